@@ -2,6 +2,7 @@
  * The smoke part of the simulator: some seeds, each of them twice.
  */
 import t from 'tap';
+import { withTightImage } from './planted/image.js';
 import { openRunner } from './run-seed.js';
 
 const SEEDS = Number(process.env['HOLDFAST_SIM_SEEDS'] ?? 16);
@@ -10,7 +11,7 @@ const FIRST = Number(process.env['HOLDFAST_SIM_SEED'] ?? 1);
 t.test(
   'no seed breaks an invariant, every healed cluster serves everyone, all replay',
   async (t) => {
-    const runSeed = await openRunner();
+    const runSeed = await withTightImage(openRunner);
     let operations = 0;
     let faults = 0;
     const seen = new Map<string, number>();

@@ -8,6 +8,7 @@ import { fork } from 'node:child_process';
 import { availableParallelism } from 'node:os';
 import { parseArgs } from 'node:util';
 import { compiledFile } from '../gate/paths.js';
+import { withTightImage } from './planted/image.js';
 import { runPlanted } from './planted/planted.js';
 import { openRunner } from './run-seed.js';
 import { addTotals, noTotals, type Range, runRange, type Totals } from './sweep.js';
@@ -16,6 +17,13 @@ const REPORT_MS = 10_000;
 /** Seeds that a process gets at once, and below which one process does all. */
 const SHARE = 10;
 const ALONE_MAX = 20;
+/** Nearly all that a seed allocates dies with it: the collector is to come seldom. */
+const WORKER_FLAGS = [
+  '--min-semi-space-size=32',
+  '--max-semi-space-size=32',
+  '--heap-growing-percent=400',
+  '--single-threaded-gc',
+];
 
 const { values, positionals } = parseArgs({
   allowPositionals: true,
@@ -60,11 +68,18 @@ function report(totals: Totals, startedMs: number, jobs: number): void {
 }
 
 /** Spreads the range over processes, a share at a time. */
-function spread({ first, count }: Range, jobs: number, totals: Totals): Promise<void> {
+function spread(
+  { first, count }: Range,
+  jobs: number,
+  totals: Totals,
+  image: string,
+): Promise<void> {
   let next = first;
   let reportedMs = performance.now();
   const work = (): Promise<void> => {
-    const child = fork(compiledFile('test/sim/sweep-worker.ts'));
+    const child = fork(compiledFile('test/sim/sweep-worker.ts'), [image], {
+      execArgv: [...process.execArgv, ...WORKER_FLAGS],
+    });
     return new Promise((resolve, reject) => {
       let isDone = false;
       child.on('message', (message: Totals | null) => {
@@ -91,9 +106,11 @@ function spread({ first, count }: Range, jobs: number, totals: Totals): Promise<
 async function main(range: Range, jobs: number): Promise<void> {
   const totals = noTotals();
   const startedMs = performance.now();
-  const isAlone = jobs === 1 || range.count <= ALONE_MAX || values.trace;
-  if (isAlone) addTotals(totals, runRange(range, await openRunner(), values.trace, say));
-  else await spread(range, jobs, totals);
+  const isAlone = range.count <= ALONE_MAX || values.trace;
+  await withTightImage(async (image) => {
+    if (isAlone) addTotals(totals, runRange(range, await openRunner(image), values.trace, say));
+    else await spread(range, jobs, totals, image);
+  });
   report(totals, startedMs, isAlone ? 1 : jobs);
   process.exitCode = totals.failed === 0 && totals.seeds === range.count ? 0 : 1;
 }

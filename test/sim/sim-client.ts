@@ -7,6 +7,7 @@
 import { Packr, Unpackr } from 'msgpackr';
 import { Connection } from '../../src/replica/connection.js';
 import type { SimCluster, SimNode } from './sim-cluster.js';
+import { pooledCopy } from './sim-network.js';
 
 const packr = new Packr({ useRecords: false, variableMapSize: true });
 const unpackr = new Unpackr({ useRecords: false, int64AsType: 'number' });
@@ -56,7 +57,7 @@ export class SimClient {
       backlogBytes: 0,
       flush: (): void => {
         connection.sealFrame();
-        const bytes = connection.out.bytes.slice(0, connection.out.length);
+        const bytes = pooledCopy(connection.out);
         connection.out.clear();
         world.after(this.delay(), () => this.receive(connection, bytes));
       },

@@ -49,10 +49,22 @@ export function acquaintanceOf(standing: CommittedMembers): Acquaintance {
   return new Acquaintance({ records: standing.members, committed: standing });
 }
 
+/** How a link was judged, and what each end was then (standingOf). */
+interface Verdict {
+  readonly from: number;
+  readonly to: number;
+  readonly isWelcome: boolean;
+}
+
+/** All that a node's part in a hello depends on, as one number. */
+function standingOf({ life, known, replica }: SimNode): number {
+  return (life * 4_096 + (known?.serial ?? -1) + 1) * 16 + (replica?.featureLevel ?? 0);
+}
+
 export class SimMembers {
   /** A change is asked for and not answered yet: nothing may be lost for good meanwhile. */
   isChanging = false;
-  private readonly verdicts = new Map<string, boolean>();
+  private readonly verdicts = new Map<number, Verdict>();
 
   constructor(
     private readonly cluster: SimCluster,
@@ -135,16 +147,18 @@ export class SimMembers {
    * members. A process that does not run, or stands still, says and learns nothing.
    */
   isWelcome(from: SimNode, to: SimNode): boolean {
-    const key = this.keyOf(from, to);
-    const known = this.verdicts.get(key);
-    if (known !== undefined) return known;
+    const link = from.nodeId * 64 + to.nodeId;
+    const known = this.verdicts.get(link);
+    if (known?.from === standingOf(from) && known.to === standingOf(to)) return known.isWelcome;
     this.tell(from, to);
     const isLetIn = this.judge(from, to);
     this.tell(to, from);
-    const verdict = isLetIn && this.judge(to, from);
+    const isWelcome = isLetIn && this.judge(to, from);
     const isAwake = (node: SimNode): boolean => node.replica !== null && !node.isPaused;
-    if (isAwake(from) && isAwake(to)) this.verdicts.set(this.keyOf(from, to), verdict);
-    return verdict;
+    if (isAwake(from) && isAwake(to)) {
+      this.verdicts.set(link, { from: standingOf(from), to: standingOf(to), isWelcome });
+    }
+    return isWelcome;
   }
 
   /**
@@ -180,21 +194,10 @@ export class SimMembers {
     return isFounding ? (standing?.members ?? null) : before.records;
   }
 
-  private keyOf(from: SimNode, to: SimNode): string {
-    const side = ({ nodeId, life, known, replica }: SimNode) =>
-      `${nodeId}.${life}.${known?.serial}.${replica?.featureLevel}`;
-    return `${side(from)}>${side(to)}`;
-  }
-
   private helloOf({ nodeId, diskId, known, featureLevel }: SimNode): PeerHello {
     const told = known === null ? null : membersTell(known.newest.committed);
-    const who = { version: PEER_VERSION, featureLevel, nodeId };
-    return {
-      ...who,
-      clusterId: this.clusterId,
-      diskId,
-      ...(told === null ? {} : { members: told }),
-    };
+    const who = { version: PEER_VERSION, featureLevel, nodeId, clusterId: this.clusterId, diskId };
+    return told === null ? who : Object.assign(who, { members: told });
   }
 
   private membershipOf({ nodeId, known, replica }: SimNode): Membership {
@@ -202,7 +205,7 @@ export class SimMembers {
     return {
       nodeId,
       clusterId: this.clusterId,
-      members: records.map((record) => ({ ...record, host: 'sim', port: record.nodeId })),
+      members: records.map(({ nodeId, diskId }) => ({ nodeId, diskId, host: 'sim', port: nodeId })),
       membersIndex: committed?.membersIndex ?? 0,
       clusterFeatureLevel: replica?.featureLevel ?? FEATURE_LEVEL_FIRST,
     };

@@ -78,7 +78,7 @@ export class SimNetwork {
     this.watch(message);
     if (this.isCut(from, to) || (this.loss > 0 && world.chance(this.loss))) return;
     encodeMessage(this.out, message, checksum);
-    const frame = this.out.bytes.slice(0, this.out.length);
+    const frame = pooledCopy(this.out);
     this.out.clear();
     const copies = this.duplication > 0 && world.chance(this.duplication) ? 2 : 1;
     for (let i = 0; i < copies; i += 1) {
@@ -147,6 +147,14 @@ export class SimNetwork {
   }
 }
 
+/** What `out` holds, in Node's pool: memory of its own costs a frame more than all else. */
+export function pooledCopy({ bytes, length }: OutBuffer): Uint8Array {
+  const { buffer, byteOffset } = Buffer.allocUnsafe(length);
+  const copy = new Uint8Array(buffer, byteOffset, length);
+  copy.set(bytes.subarray(0, length));
+  return copy;
+}
+
 /** The receiver reads what the sender said. */
 function isSame(got: Message, sent: Message): boolean {
   const isHeadSame =
@@ -167,7 +175,7 @@ function isSame(got: Message, sent: Message): boolean {
     if (original === undefined) return false;
     const { index, term, kind, data } = original;
     const isEntrySame = entry.index === index && entry.term === term && entry.kind === kind;
-    return isEntrySame && entry.data.length === data.length && crc32(entry.data) === crc32(data);
+    return isEntrySame && Buffer.compare(entry.data, data) === 0;
   });
 }
 

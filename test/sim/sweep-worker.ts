@@ -6,7 +6,7 @@
 import { openRunner } from './run-seed.js';
 import { type Range, runRange } from './sweep.js';
 
-const runSeed = await openRunner();
+const runSeed = await openRunner(process.argv[2] as string);
 process.on('message', (range: Range) => {
   const totals = runRange(range, runSeed, false, (text) => process.stdout.write(`${text}\n`));
   process.send?.(totals);

@@ -22,8 +22,8 @@ export interface Patch {
 const COPIED = ['src', 'test/sim', 'test/model'];
 
 /**
- * Bounds so small that windows close, appends split, and entries leave memory, which takes hours
- * and gigabytes otherwise.
+ * Bounds so small that windows close, appends split, entries leave memory and tables grow, which
+ * takes hours and gigabytes otherwise.
  */
 export const TIGHT_LIMITS: readonly Patch[] = [
   limit('INFLIGHT_APPENDS_MAX', '64', '3'),
@@ -33,11 +33,13 @@ export const TIGHT_LIMITS: readonly Patch[] = [
   limit('BATCH_OPERATIONS_MAX', '4_096', '6'),
   limit('APPLY_OPERATIONS_MAX', '16_384', '8'),
   limit('READ_ROUNDS_MAX', '64', '2'),
+  limit('CAPACITY_INITIAL', '1_024', '4', 'core/locks/tables/table.ts'),
+  limit('PAGE_BYTES', '1 << 18', '1 << 13', 'collections/byte-store.ts'),
 ];
 
-function limit(name: string, value: string, tight: string): Patch {
+function limit(name: string, value: string, tight: string, file = 'limits.ts'): Patch {
   const find = `export const ${name} = ${value};`;
-  return { file: 'limits.ts', find, replace: `export const ${name} = ${tight};` };
+  return { file, find, replace: `export const ${name} = ${tight};` };
 }
 
 function transpile(text: string): string {
@@ -83,4 +85,14 @@ export function buildImage(name: string, patches: readonly Patch[]): string {
     writeFileSync(path.join(folder, 'src', file.replace(/\.ts$/, '.js')), transpile(text));
   }
   return folder;
+}
+
+/** What `use` makes of an image with TIGHT_LIMITS, which is gone afterwards. */
+export async function withTightImage<T>(use: (image: string) => Promise<T>): Promise<T> {
+  const image = buildImage(`tight-${process.pid}`, TIGHT_LIMITS);
+  try {
+    return await use(image);
+  } finally {
+    rmSync(image, { recursive: true, force: true });
+  }
 }
