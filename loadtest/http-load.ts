@@ -47,19 +47,14 @@ class HttpSeat {
     private readonly stem: string,
   ) {}
 
-  /** The next request. */
+  /** The next request, made of the copy that autocannon hands over. */
   next(request: Request): Request {
     this.beganMs = performance.now();
     this.kind = this.lease === '' ? CommandKind.Acquire : CommandKind.Release;
     this.load.meter.onSent(this.kind);
     if (this.kind === CommandKind.Release) {
-      return {
-        ...request,
-        method: 'DELETE',
-        path: `/v1/leases/${this.lease}`,
-        headers: {},
-        body: '',
-      };
+      const path = `/v1/leases/${this.lease}`;
+      return Object.assign(request, { method: 'DELETE', path, headers: {}, body: '' });
     }
     this.requests += 1;
     const body = JSON.stringify({ ttl_ms: LEASE_TTL_MS, session_id: this.session.id });
@@ -69,7 +64,7 @@ class HttpSeat {
       'holdfast-session-secret': this.session.secret,
     };
     const path = `/v1/locks/${this.load.nextName()}/acquire`;
-    return { ...request, method: 'POST', path, headers, body };
+    return Object.assign(request, { method: 'POST', path, headers, body });
   }
 
   answer(status: number, text: string): void {

@@ -11,11 +11,13 @@ import { ErrorCode, errorRow } from './errors.js';
 
 export type Json = { readonly [name: string]: unknown };
 
+const HEX_OF_BYTE = Array.from({ length: 256 }, (_, byte) => byte.toString(16).padStart(2, '0'));
+
 /** 32 hexadecimal digits. */
 export function hexOf(bytes: unknown): string {
   if (!(bytes instanceof Uint8Array)) return '';
   let text = '';
-  for (const byte of bytes) text += byte.toString(16).padStart(2, '0');
+  for (const byte of bytes) text += HEX_OF_BYTE[byte];
   return text;
 }
 

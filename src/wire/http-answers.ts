@@ -25,16 +25,23 @@ export interface Asked {
 /** The bytes of hexadecimal digits, or null when the text is not 32 of them. */
 export function bytesOfHex(text: string): Uint8Array | null {
   if (!/^[0-9a-fA-F]{32}$/.test(text)) return null;
-  return Uint8Array.from({ length: 16 }, (_, at) =>
-    Number.parseInt(text.slice(2 * at, 2 * at + 2), 16),
-  );
+  const bytes = new Uint8Array(16);
+  for (let at = 0; at < 16; at += 1)
+    bytes[at] = 16 * digitAt(text, 2 * at) + digitAt(text, 2 * at + 1);
+  return bytes;
+}
+
+/** In ASCII the low bits of a digit are its value, those of a letter of either case 9 less. */
+function digitAt(text: string, at: number): number {
+  const code = text.charCodeAt(at);
+  return (code & 0xf) + (code > 0x39 ? 9 : 0);
 }
 
 /** A replay is of an earlier time: how much is left by now it cannot say, so it does not. */
 function termOf(reply: Reply, expiresAt: number, ttlMs: number): Json {
   const now = Math.max(0, reply.clusterTimeMs);
-  const term = { ttl_ms: ttlMs, expires_at: expiresAt };
-  return reply.isReplay ? term : { ...term, expires_in_ms: Math.max(0, expiresAt - now) };
+  if (reply.isReplay) return { ttl_ms: ttlMs, expires_at: expiresAt };
+  return { ttl_ms: ttlMs, expires_at: expiresAt, expires_in_ms: Math.max(0, expiresAt - now) };
 }
 
 /** lease, token, revision, deadline, ttl_ms from `at` on. */

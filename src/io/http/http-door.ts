@@ -103,7 +103,6 @@ export interface HttpDoorOptions {
 const MS_PER_S = 1_000;
 const ELECTION_STREAM = 'observe';
 const TRACE = /^[0-9a-f]{2}-([0-9a-f]{32})-[0-9a-f]{16}-[0-9a-f]{2}/;
-const UTF8 = new TextEncoder();
 
 /** The steps of a route that explains without a lock's name; null for every other route. */
 function explainStepsOf({ id }: Route, { subject }: Names): ExplainSteps | null {
@@ -204,7 +203,7 @@ export class HttpDoor {
       answerBad(call, this.here(), query.field, query.message);
       return;
     }
-    const values = new Map([...query, ...body]);
+    const values = query.size === 0 ? body : new Map([...query, ...body]);
     const fault = checkTogether(route, values);
     if (fault !== null) {
       answerBad(call, this.here(), fault.field, fault.message);
@@ -269,7 +268,7 @@ export class HttpDoor {
       return null;
     }
     const key = head.key !== '' ? head.key : String(values.get('request_id') ?? '');
-    if (route.isNamed && (key === '' || UTF8.encode(key).length > REQUEST_ID_BYTES_MAX)) {
+    if (route.isNamed && (key === '' || Buffer.byteLength(key) > REQUEST_ID_BYTES_MAX)) {
       const words = `name the operation by Idempotency-Key or request_id, 1 to 64 bytes`;
       answerBad(call, this.here(), 'request_id', words);
       return null;

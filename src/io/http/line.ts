@@ -16,8 +16,11 @@ export interface Caller {
   onLost(mayHaveTakenEffect: boolean): void;
 }
 
+/** For replies that nobody wants. */
+export const NOBODY: Caller = { onReply: () => undefined, onLost: () => undefined };
+
 interface Waiting {
-  readonly caller: Caller;
+  caller: Caller;
   /** ms of performance.now() after which nobody waits any more. */
   giveUpAtMs: number;
   readonly waitMs: number;
@@ -122,13 +125,16 @@ export abstract class Line {
   private hand(reply: Reply): void {
     const entry = this.waiting.get(reply.correlation);
     if (entry === undefined) return;
+    const { caller } = entry;
     if (reply.code === ErrorCode.Queued) {
       if (!entry.isQueued) entry.giveUpAtMs += entry.waitMs;
       entry.isQueued = true;
     } else {
       this.waiting.delete(reply.correlation);
+      // Tables that the map has outgrown keep the entry until a full collection: not its request.
+      entry.caller = NOBODY;
     }
-    entry.caller.onReply(reply);
+    caller.onReply(reply);
   }
 
   private nextCorrelation(): number {

@@ -88,18 +88,18 @@ export class HttpCall {
     });
   }
 
-  /** Reads the body, then calls `then`; null when it is too large. */
+  /** Reads the body, then lends it to `then`; null when it is too large. */
   readBody(then: (body: Buffer | null) => void): void {
     const chunks: Buffer[] = [];
     let bytes = 0;
     this.response.onData((chunk, isLast) => {
-      if (bytes <= HTTP_BODY_BYTES_MAX) {
-        bytes += chunk.byteLength;
-        // The chunk is dead when this returns.
-        if (bytes <= HTTP_BODY_BYTES_MAX) chunks.push(Buffer.from(Buffer.from(chunk)));
-      }
+      bytes += chunk.byteLength;
+      // The chunk is dead when this returns.
+      const lent = Buffer.from(chunk);
+      if (bytes <= HTTP_BODY_BYTES_MAX) chunks.push(isLast ? lent : Buffer.from(lent));
       if (!isLast || this.isOver) return;
-      then(bytes > HTTP_BODY_BYTES_MAX ? null : Buffer.concat(chunks));
+      if (bytes > HTTP_BODY_BYTES_MAX) then(null);
+      else then(chunks.length === 1 ? lent : Buffer.concat(chunks));
     });
   }
 
