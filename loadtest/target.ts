@@ -49,7 +49,7 @@ export class Target {
 
   /** Five nodes of our own. */
   static async start(): Promise<Target> {
-    const cluster = await Cluster.start({ logLevel: 'warn' });
+    const cluster = await Cluster.start({ logLevel: 'warn', hasSourceMaps: false });
     return new Target(cluster, cluster.endpoints.map(endpointOf));
   }
 

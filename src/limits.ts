@@ -188,9 +188,15 @@ export const INFLIGHT_BYTES_MAX = 8 << 20;
 export const APPEND_BYTES_MAX = 2 << 20;
 /** Entries in one append message. */
 export const APPEND_ENTRIES_MAX = 256;
-/** Entries and bytes that a replica keeps in memory behind the applied index for followers. */
+/**
+ * Entries and bytes that a replica keeps in memory behind the applied index for followers; who is
+ * further behind is served from the disk. Few bytes, so that under load entries die young
+ * (docs/decisions/0025).
+ */
 export const LOG_WINDOW_ENTRIES = 4_096;
-export const LOG_WINDOW_BYTES = 32 << 20;
+export const LOG_WINDOW_BYTES = 4 << 20;
+/** Heap of the log thread, whose records are not on it. Full: the node ends. */
+export const LOG_THREAD_HEAP_MIB_MAX = 256;
 /** Body bytes of one frame on the peer port. */
 export const PEER_FRAME_BYTES_MAX = 8 << 20;
 /** Bytes queued for one peer. Past it messages are dropped; raft sends again. */
@@ -320,6 +326,7 @@ assertLimit(HEARTBEAT_TICKS * 4 < ELECTION_TICKS_MIN, 'three heartbeats may be l
 assertLimit(ELECTION_TICKS_MIN < ELECTION_TICKS_MAX, 'election time-outs are spread');
 assertLimit(PULSE_MS < CLOCK_STEP_MS_MAX, 'a pulse never runs into the clock cap');
 assertLimit((LOG_RING_BYTES & (LOG_RING_BYTES - 1)) === 0, 'the ring is a power of two');
+assertLimit(APPEND_BYTES_MAX <= LOG_WINDOW_BYTES, 'the newest entry stays in memory');
 assertLimit(BATCH_BYTES_MAX <= LOG_RING_BYTES / 4, 'about every batch fits the ring');
 assertLimit(BATCHES_IN_FLIGHT_MAX < LOG_APPENDS_PAUSE, 'the log queue holds every batch in flight');
 assertLimit(

@@ -15,7 +15,7 @@ export const PEER_OFFSET = 200;
 export const LOCAL_NODES = 5;
 const LOOPBACK = '127.0.0.1';
 
-/** For node processes that share two cores; see docs/OPERATIONS for a machine of their own. */
+/** For node processes that share two cores; a node with a machine of its own needs none. */
 export const NODE_FLAGS: readonly string[] = ['--max-semi-space-size=64', '--v8-pool-size=1'];
 export const NODE_ENVIRONMENT: Readonly<Record<string, string>> = { UV_THREADPOOL_SIZE: '2' };
 

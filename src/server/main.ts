@@ -6,6 +6,7 @@
  * would wait for a log thread that may be blocked in the kernel. Used by: cli/commands/serve.ts.
  */
 import { writeSync } from 'node:fs';
+import { setFlagsFromString } from 'node:v8';
 import { LogError } from '../io/log/log-error.js';
 import { createLogger, type Logger } from '../observe/logger.js';
 import { FoundingRefused, hexOf } from './founding.js';
@@ -17,6 +18,12 @@ export const SHUTDOWN_MS_MAX = 8_000;
 
 /** Why serve could not go on, as the CLI maps it to a status. */
 export type ServeEnd = 'stopped' | 'refused' | 'disk' | 'fault';
+
+/**
+ * The heap is small and hardly grows, so V8 would leave it 8 MiB of room, and it counts the buffers
+ * that pass through against that: a full collection every second or two (docs/decisions/0025).
+ */
+const HEAP_GROWTH_FLAG = '--heap-growing-percent=200';
 
 const STOP_SIGNALS = ['SIGTERM', 'SIGINT', 'SIGHUP'] as const;
 
@@ -64,6 +71,7 @@ class StopDesk {
  * @returns why it ended. A fault or a failed log does not return: the process is gone.
  */
 export async function serve(options: ServeOptions): Promise<ServeEnd> {
+  setFlagsFromString(HEAP_GROWTH_FLAG);
   const logger = createLogger(options.logLevel, logFields(options));
   process.on('uncaughtException', (error) => endByFault(logger, error));
   process.on('unhandledRejection', (error) => endByFault(logger, error));

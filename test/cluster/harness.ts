@@ -66,6 +66,8 @@ export interface ClusterOptions {
   readonly nodeProgram?: (nodeId: number) => string;
   /** Log level of the nodes, info by default. */
   readonly logLevel?: string;
+  /** False: nodes run as those of `npm start`, without the heap that source maps take. */
+  readonly hasSourceMaps?: boolean;
 }
 
 /** A node that waits to be added, as `holdfast member add` wants it. */
@@ -373,7 +375,8 @@ export class Cluster {
     const output = openSync(node.outputFile, 'a');
     const script = this.options.nodeProgram?.(nodeId) ?? compiledFile('src/cli/main.ts');
     const prefix = this.options.nodePrefix?.(nodeId) ?? [];
-    const start = [process.execPath, ...NODE_FLAGS, '--enable-source-maps', script];
+    const maps = this.options.hasSourceMaps === false ? [] : ['--enable-source-maps'];
+    const start = [process.execPath, ...NODE_FLAGS, ...maps, script];
     const [command = '', ...rest] = [...prefix, ...start, ...words];
     const child = spawn(command, rest, {
       stdio: ['pipe', output, output],

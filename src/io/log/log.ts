@@ -11,7 +11,7 @@ import { Entry } from '../../core/raft/message.js';
 import {
   LOG_APPENDS_MAX,
   LOG_SILENCE_MS_MAX,
-  LOG_WINDOW_BYTES,
+  LOG_THREAD_HEAP_MIB_MAX,
   SEGMENT_BYTES_MAX,
 } from '../../limits.js';
 import type { AppendOrder, LogEvents, LogPort, LogState } from '../../replica/ports.js';
@@ -274,7 +274,7 @@ export async function openLog(options: LogOptions): Promise<OpenedLogPort> {
   const worker = new Worker(new URL('./log-thread.js', import.meta.url), {
     workerData: threadOptions,
     // The tail of the log and a read answer are all that lives on the thread's heap.
-    resourceLimits: { maxOldGenerationSizeMb: Math.ceil(LOG_WINDOW_BYTES >> 20) * 8 },
+    resourceLimits: { maxOldGenerationSizeMb: LOG_THREAD_HEAP_MIB_MAX },
   });
   try {
     const opened = await awaitOpened(worker, options);
