@@ -59,6 +59,8 @@ export const BATCH_BYTES_MAX = 1 << 20;
 export const BATCHES_IN_FLIGHT_MAX = 64;
 /** Operations that one turn applies before sockets and timers get theirs. */
 export const APPLY_OPERATIONS_MAX = 16_384;
+/** … and the time after which it begins no further entry: heartbeats wait for their answer. */
+export const APPLY_US_MAX = 10_000;
 /** The longest that an open batch waits for company under load. */
 export const BATCH_GAP_US_MAX = 5_000;
 

@@ -8,7 +8,7 @@
 import { CommandKind } from '../core/locks/command.js';
 import { OutcomeCode } from '../core/locks/outcome.js';
 import type { Entry } from '../core/raft/message.js';
-import { APPEND_BYTES_MAX, APPLY_OPERATIONS_MAX } from '../limits.js';
+import { APPEND_BYTES_MAX, APPLY_OPERATIONS_MAX, APPLY_US_MAX } from '../limits.js';
 import type { Listener } from './attachments.js';
 import type { Connection } from './connection.js';
 import type { PendingBatch } from './pending.js';
@@ -16,12 +16,13 @@ import { beginEntry, decodeLogged } from './replay.js';
 import { replyCompletion, replyNotLeader, replyOutcome } from './replies.js';
 import { APPLY_READ, type ReplicaState } from './state.js';
 
-/** Applies what is committed and in memory, a bounded number of operations a turn. */
+/** Applies what is committed and in memory, bounded in operations and in time a turn. */
 export function applyCommitted(state: ReplicaState): void {
   const { raft, options } = state;
   let operations = 0;
   while (state.appliedIndex < raft.commitIndex) {
-    if (operations >= APPLY_OPERATIONS_MAX) {
+    const isLate = operations > 0 && options.clock.nowUs() - state.nowUs >= APPLY_US_MAX;
+    if (isLate || operations >= APPLY_OPERATIONS_MAX) {
       options.turn.soon();
       return;
     }
