@@ -281,6 +281,7 @@ async function sqliteCases(t: Test, { place }: Resource): Promise<void> {
       throw new Error('the work failed');
     };
     t.throws(() => guard.transaction(fence, fail), /the work failed/);
+    // @ts-expect-error: the types refuse it too
     t.throws(() => guard.transaction(fence, async () => insert()), { code: 'BAD_REQUEST' });
     t.match(count(), { n: 0 });
     t.equal((await guard.mark('sqlite')).token, 0);

@@ -31,6 +31,11 @@ export interface SqliteGuardOptions {
   readonly busyMsMax?: number;
 }
 
+/** What work may give: anything but a promise. */
+type Synchronous<T> = T extends PromiseLike<unknown> ? never : T;
+
+/** Functions whose body runs on after the call has returned, and so outside the transaction. */
+const DEFERRING = ['AsyncFunction', 'AsyncGeneratorFunction', 'GeneratorFunction'];
 const RESOURCE = 'sqlite';
 const BUSY_MS_DEFAULT = 10_000;
 
@@ -62,22 +67,24 @@ export class SqliteGuard<D extends SqliteDatabase = SqliteDatabase> implements G
   /**
    * Runs `work` in a transaction that has passed the check, and commits. Throws StaleTokenError
    * before `work` is called; with the error of `work` after a rollback. `work` is not asynchronous:
-   * the whole file is locked meanwhile.
+   * the whole file is locked meanwhile. BAD_REQUEST for an `async` function, which is not called;
+   * and, after a rollback, for another that gives a promise: what that writes later is not fenced.
    *
    * @example
    * guard.transaction(fenceOf(lease), (database) => {
    *   database.prepare('UPDATE cursor SET position = ?').run(700);
    * });
    */
-  transaction<T>(fence: Fence, work: (database: D) => T): T {
+  transaction<T>(fence: Fence, work: (database: D) => Synchronous<T>): T {
     const checked = checkFence(fence);
+    const kind = String(Reflect.get(work, Symbol.toStringTag));
+    if (DEFERRING.includes(kind)) throw badRequest('work', `work must be synchronous, is ${kind}`);
     const database = this.#database;
     const seen = this.#begin(checked);
     let result: T;
     try {
       result = work(database);
-      if (isThenable(result))
-        throw badRequest('work', 'work gave a promise: it must be synchronous');
+      if (isThenable(result)) throw refusalOfPromise(result);
       database.exec('COMMIT');
     } catch (error) {
       this.#rollBack(error);
@@ -134,6 +141,14 @@ export class SqliteGuard<D extends SqliteDatabase = SqliteDatabase> implements G
       suppress(reason, error); // some errors of SQLite have rolled back already
     }
   }
+}
+
+function refusalOfPromise(promise: unknown): Error {
+  const words = 'work must be synchronous, gave a promise: what it writes later is not fenced';
+  const refusal = badRequest('work', words);
+  // Real promises alone: `then` of a query builder would start its query.
+  if (promise instanceof Promise) promise.catch((error: unknown) => suppress(refusal, error));
+  return refusal;
 }
 
 function isThenable(value: unknown): boolean {

@@ -1,4 +1,5 @@
 /** The SQLite guard where its work fails in ways that a single guard does not show. */
+import { setImmediate as nextTurn } from 'node:timers/promises';
 import { DatabaseSync } from '@photostructure/sqlite';
 import t from 'tap';
 import { SqliteGuard } from '../../../src/guards/sqlite/sqlite-guard.js';
@@ -23,4 +24,26 @@ t.test('a refusal by another guard within the work undoes the work', async (t) =
   t.match(await guard.mark('l'), { token: 0, refused: 0 }, 'this one has refused nothing');
   guard.transaction(fence, () => undefined);
   t.match([guard.tally, other.tally], [{ accepted: 1, refused: 0 }, { refused: 1 }]);
+});
+
+t.test('asynchronous work writes nothing behind its refusal, and ends no program', async (t) => {
+  const database = new DatabaseSync(':memory:');
+  t.teardown(() => database.close());
+  database.exec('CREATE TABLE numbers (value INTEGER)');
+  const guard = new SqliteGuard(database);
+  const insert = (): void => database.exec('INSERT INTO numbers VALUES (1)');
+  const late = async (): Promise<void> => {
+    await Promise.resolve();
+    insert();
+  };
+  const rejecting = (): Promise<void> => {
+    insert();
+    return Promise.reject(new Error('nobody waits for this'));
+  };
+  for (const work of [late, late.bind(null), rejecting]) {
+    // @ts-expect-error: the types refuse it too
+    t.throws(() => guard.transaction({ lock: 'l', token: 1 }, work), { code: 'BAD_REQUEST' });
+  }
+  await nextTurn();
+  t.match(database.prepare('SELECT count(*) AS n FROM numbers').get(), { n: 0 });
 });
