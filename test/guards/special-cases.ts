@@ -160,7 +160,11 @@ async function postgresCases(t: Test, resource: Resource): Promise<void> {
       });
       t.ok(performance.now() - startedMs > STALL_MS / 2, 'B waited for A’s transaction');
       relay.letGo();
-      t.ok((await held) instanceof Error, 'A does not believe that it wrote');
+      t.match(
+        await held,
+        { code: 'UNKNOWN_OUTCOME', outcome: 'unknown' },
+        'A does not believe that it wrote',
+      );
       t.equal(await quick.read(), 'by B');
       t.equal(await balanceOf(pool), 100);
     },

@@ -45,6 +45,8 @@ const RESOURCE = 'postgres';
 const STALL_MS_DEFAULT = 10_000;
 /** SQLSTATE of holdfast.guard. */
 const STALE_STATE = 'HF001';
+/** Connection, resources, operator, system, internal; statement_completion_unknown. */
+const UNDECIDED_STATES = /^(08|53|57|58|XX|40003)/;
 
 interface Admission {
   readonly is_accepted: boolean;
@@ -226,8 +228,13 @@ class Loan<C extends PostgresClient> {
   }
 }
 
-/** An error that the server sent: it has a SQLSTATE, of other classes than 08 and 57. */
+/**
+ * An error by which the server says that it has rolled back. Only the server's have a severity:
+ * EPIPE looks like a SQLSTATE too. One that ends the connection may come behind the commit record;
+ * severities are translated, so the classes of such errors are left out as well.
+ */
 function isRefusedByServer(error: unknown): boolean {
-  const state: unknown = Reflect.get(Object(error), 'code');
-  return typeof state === 'string' && /^[0-9A-Z]{5}$/.test(state) && !/^(08|57)/.test(state);
+  const { code, severity } = Object(error) as { code?: unknown; severity?: unknown };
+  if (typeof severity !== 'string' || severity === 'FATAL' || severity === 'PANIC') return false;
+  return typeof code === 'string' && !UNDECIDED_STATES.test(code);
 }
