@@ -154,10 +154,7 @@ async function postgresCases(t: Test, resource: Resource): Promise<void> {
       const held = slow.write({ lock: 'pg/commit', token: 41 }, 'by A').catch((error) => error);
       await relay.holds();
       const startedMs = performance.now();
-      await quick.write({ lock: 'pg/commit', token: 42 }, 'by B').catch(async () => {
-        // Its own wait is bounded too, and may end a moment before A's transaction does.
-        await quick.write({ lock: 'pg/commit', token: 42 }, 'by B');
-      });
+      await quick.write({ lock: 'pg/commit', token: 42 }, 'by B');
       t.ok(performance.now() - startedMs > STALL_MS / 2, 'B waited for A’s transaction');
       relay.letGo();
       t.match(
@@ -218,6 +215,25 @@ async function postgresRefusalCases(t: Test, resource: Resource): Promise<void> 
     const client = await pool.connect();
     t.teardown(() => client.release());
     t.match(await refusalOf(guard.admit(client, { lock, token: 41 })), { seen: 42 });
+  });
+}
+
+async function postgresWaitCases(t: Test, { place }: Resource): Promise<void> {
+  await t.test('the wait for the mark outlasts a stall, and does not bind the work', async (t) => {
+    const pool = new pg.Pool({ ...addressOf(place.port), lock_timeout: 77_000 });
+    t.teardown(() => pool.end());
+    const guard = new PostgresGuard<pg.PoolClient>(pool, { stallMsMax: STALL_MS });
+    const fence = { lock: 'pg/wait', token: 1 };
+    const show = () => guard.transaction(fence, (client) => client.query('SHOW lock_timeout'));
+    t.same((await show()).rows, [{ lock_timeout: '77s' }]);
+    const client = await pool.connect();
+    t.teardown(() => client.release());
+    await client.query('BEGIN');
+    await guard.admit(client, fence);
+    const startedMs = performance.now();
+    await t.rejects(show(), { code: 'OVERLOADED', outcome: 'none', retryable: true });
+    t.ok(performance.now() - startedMs > 1.5 * STALL_MS);
+    await client.query('ROLLBACK');
   });
 }
 
@@ -435,6 +451,7 @@ export const SPECIAL_CASES: Readonly<Record<Kind, (t: Test, r: Resource) => Prom
   postgres: async (t, resource) => {
     await postgresCases(t, resource);
     await postgresRefusalCases(t, resource);
+    await postgresWaitCases(t, resource);
   },
   redis: redisCases,
   sqlite: sqliteCases,

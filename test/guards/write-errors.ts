@@ -10,10 +10,10 @@ import { ObjectStoreError } from '../../src/guards/object-store/s3-store.js';
 import type { WriteOutcome } from './written.js';
 
 /**
- * SQLSTATE of PostgreSQL: a lock was waited for too long; the transaction of a client that stood
- * still was ended; the connection was closed by the server.
+ * SQLSTATE of PostgreSQL: the transaction of a client that stood still was ended; the connection
+ * was closed by the server.
  */
-const SQL_STATES = ['55P03', '25P03', '57P01'];
+const SQL_STATES = ['25P03', '57P01'];
 /** SQLITE_BUSY: another client was stopped while it had the file. */
 const FILE_BUSY = 5;
 /** Of node's sockets and of fetch: the connection ended. */

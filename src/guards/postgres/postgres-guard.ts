@@ -6,7 +6,7 @@
  * it takes a pool of `pg`, or anything alike. Used by: programs, `holdfast guard`.
  */
 import { readFileSync } from 'node:fs';
-import { badRequest, suppress } from '../../client/errors.js';
+import { badRequest, ErrorCode, HoldfastError, suppress } from '../../client/errors.js';
 import { checkName } from '../../client/options.js';
 import { checkFence, checkToken, type Fence, type Mark } from '../fence.js';
 import type { Guard } from '../guard.js';
@@ -47,6 +47,18 @@ const STALL_MS_DEFAULT = 10_000;
 const STALE_STATE = 'HF001';
 /** Connection, resources, operator, system, internal; statement_completion_unknown. */
 const UNDECIDED_STATES = /^(08|53|57|58|XX|40003)/;
+const LOCK_TIMEOUT_STATE = '55P03';
+/** The wait for the mark outlasts a stall: else the next holder gives up just before its turn. */
+const WAIT_STALLS = 2;
+const SETTING_MS_MAX = 2 ** 31 - 1;
+
+/** OFFSET 0 has the caller's own setting read before it is replaced. */
+const BOUND = `SELECT former, set_config('idle_in_transaction_session_timeout', $1, true),
+  set_config('lock_timeout', $2, true)
+  FROM (SELECT current_setting('lock_timeout') AS former OFFSET 0) AS own`;
+/** Behind the check the caller's own setting is in force again. */
+const ADMIT = `SELECT is_accepted, seen, set_config('lock_timeout', $4, true)
+  FROM holdfast.admit($1, $2, $3)`;
 
 interface Admission {
   readonly is_accepted: boolean;
@@ -90,6 +102,7 @@ export class PostgresGuard<C extends PostgresClient = PostgresClient> implements
    * Runs `work` in a transaction that has passed the check, and commits. Rejects StaleTokenError
    * before `work` is called; with the error of `work` after a rollback; UNKNOWN_OUTCOME when the
    * connection broke during the commit. Write through the client that is passed, nothing else.
+   * OVERLOADED, before `work` is called, when the mark stays locked for twice `stallMsMax`.
    *
    * @example
    * await guard.transaction(fenceOf(lease), async (client) => {
@@ -149,18 +162,18 @@ export class PostgresGuard<C extends PostgresClient = PostgresClient> implements
 
   async #admit(loan: Loan<C>, fence: Required<Fence>): Promise<number> {
     const { client } = loan;
-    const stall = String(this.#stallMsMax);
-    const bounds = `SELECT set_config('idle_in_transaction_session_timeout', $1, true),
-      set_config('lock_timeout', $1, true)`;
-    const text = 'SELECT is_accepted, seen FROM holdfast.admit($1, $2, $3)';
+    const waitMs = Math.min(WAIT_STALLS * this.#stallMsMax, SETTING_MS_MAX);
     let admission: Admission;
     try {
-      await client.query(bounds, [stall]);
-      const { rows } = await client.query(text, [fence.lock, fence.token, fence.kind]);
+      const bounds = await client.query(BOUND, [String(this.#stallMsMax), String(waitMs)]);
+      const { former } = bounds.rows[0] as { former: string };
+      const { rows } = await client.query(ADMIT, [fence.lock, fence.token, fence.kind, former]);
       admission = rows[0] as Admission;
     } catch (error) {
       await loan.rollBack(error);
-      throw error;
+      if (Reflect.get(Object(error), 'code') !== LOCK_TIMEOUT_STATE) throw error;
+      const message = `try later: a transaction kept the mark of ${fence.lock} for ${waitMs} ms`;
+      throw new HoldfastError(ErrorCode.Overloaded, { message, outcome: 'none', cause: error });
     }
     const seen = Number(admission.seen);
     if (admission.is_accepted) return seen;
