@@ -168,8 +168,9 @@ export class ObjectGuard implements Guard {
     contentType: string,
   ): Promise<void> {
     try {
-      // False: a lost answer to the same bytes under the same key; the key is ours alone.
-      await this.#store.put(data, body, { condition: null, contentType });
+      const isDone = await this.#store.put(data, body, { condition: null, contentType });
+      // The key is new, and yet a store may refuse (409, 404): no head may name it then.
+      if (!isDone) throw new Error(`the store refused to create ${data}`);
     } catch (error) {
       // Nothing refers to the data, so the object is as it was.
       const message = `${RESOURCE} did not take the data of a write under ${fence.lock}`;

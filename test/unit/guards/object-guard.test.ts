@@ -210,3 +210,14 @@ t.test('what is no head is left alone', async (t) => {
   const head = { lock: 'é', token: 3, nonce: 'n', data: null, contentType: 'a/b' };
   t.same(decodeHead(encodeHead(head)), head);
 });
+
+t.test('data that the store refused are named by no head', async (t) => {
+  const store = new MemoryStore();
+  const guard = new ObjectGuard(store, KEY);
+  await guard.write({ lock: 'l', token: 1 }, bytes('one'));
+  const put = store.put.bind(store);
+  store.put = async (key, body, options) => key === KEY && put(key, body, options);
+  const wanted = { code: 'UNKNOWN_OUTCOME', outcome: 'none' };
+  await t.rejects(guard.write({ lock: 'l', token: 2 }, bytes('two')), wanted);
+  t.equal(await textOf(guard), 'one');
+});
