@@ -131,6 +131,8 @@ export const HISTORY_CURSORS_MAX = 2;
 export const REFUSAL_REPORT_MS = 1_000;
 /** Locks of which one process keeps refusals until then. Full: counted as dropped, not reported. */
 export const REFUSED_LOCKS_MAX = 1_024;
+/** Requests whose body or answer a write proxy holds. Full: OVERLOADED, the body is not kept. */
+export const PROXY_REQUESTS_MAX = 128;
 /** Bytes a second that the background check of the disk reads, by default. */
 export const SCRUB_BYTES_PER_SECOND = 4 << 20;
 /** From the end of one pass of it to the next, and from the start of a node to the first. */

@@ -11,6 +11,7 @@ import { createServer, type IncomingMessage, type Server, type ServerResponse } 
 import type { AddressInfo } from 'node:net';
 import type { Duplex } from 'node:stream';
 import { badRequest, HoldfastError } from '../../client/errors.js';
+import { PROXY_REQUESTS_MAX } from '../../limits.js';
 import { checkFence, type Fence, type FenceKind } from '../fence.js';
 import type { SqliteDatabase } from '../sqlite/sqlite-guard.js';
 import { StaleTokenError } from '../stale-token.js';
@@ -71,6 +72,8 @@ export class WriteProxy {
   readonly #ended = new AbortController();
   /** Requests that are not over yet. */
   readonly #handling = new Set<Promise<void>>();
+  /** Answers that may still be in memory, since their caller reads slowly. */
+  readonly #leaving = new Map<ServerResponse, Duplex>();
 
   private constructor(options: WriteProxyOptions) {
     this.#upstream = parseUpstream(options.upstream);
@@ -79,9 +82,14 @@ export class WriteProxy {
     this.tally = new Tally(RESOURCE, options.observer);
     // Strict whatever Node was started with: a length that can be read in two ways is refused.
     this.#server = createServer({ insecureHTTPParser: false }, (request, response) => {
+      if (this.#countHeld() >= PROXY_REQUESTS_MAX) return answer(response, FULL);
+      const { socket } = request;
       const handled = this.#handle(request, response)
         .catch((error: unknown) => fail(response, error))
-        .finally(() => this.#handling.delete(handled));
+        .finally(() => {
+          this.#handling.delete(handled);
+          this.#leaving.set(response, socket);
+        });
       this.#handling.add(handled);
     });
     this.#server.on('connect', (request: IncomingMessage, socket: Duplex) => {
@@ -117,6 +125,14 @@ export class WriteProxy {
     this.#ended.abort();
     await closed;
     await Promise.all(this.#handling);
+  }
+
+  /** Looks, since an answer that waits behind another is not told that its connection ended. */
+  #countHeld(): number {
+    for (const [response, socket] of this.#leaving) {
+      if (response.writableFinished || socket.destroyed) this.#leaving.delete(response);
+    }
+    return this.#handling.size + this.#leaving.size;
   }
 
   async #handle(request: IncomingMessage, response: ServerResponse): Promise<void> {
@@ -226,6 +242,10 @@ const OVERLOADED: Refusal = {
   message: 'try later: too many writes wait for this lock',
   retryable: true,
   outcome: 'none',
+};
+const FULL: Refusal = {
+  ...OVERLOADED,
+  message: `try later: the proxy holds ${PROXY_REQUESTS_MAX} requests already`,
 };
 const UNREACHABLE: Refusal = {
   status: 502,

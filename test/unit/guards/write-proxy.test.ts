@@ -2,10 +2,13 @@
  * What bytes at the write proxy reach which server: targets that name another one, framing in two
  * ways, headers between neighbours, redirects past the proxy, and answers that are none.
  */
+import { once } from 'node:events';
 import { type AddressInfo, connect, createServer, type Server, type Socket } from 'node:net';
 import { DatabaseSync } from '@photostructure/sqlite';
 import t, { type Test } from 'tap';
 import { WriteProxy } from '../../../src/guards/proxy/write-proxy.js';
+import { PROXY_REQUESTS_MAX } from '../../../src/limits.js';
+import { waitFor } from '../../cluster/wait-for.js';
 
 const OK = 'HTTP/1.1 200 OK\r\ncontent-length: 2\r\n\r\nok';
 const FENCE = 'holdfast-lock: a\r\nholdfast-token: 7\r\n';
@@ -278,4 +281,20 @@ t.test('an upstream is an origin, without path', async (t) => {
     const starting = WriteProxy.start({ upstream, database }, '127.0.0.1', 0);
     await t.rejects(starting, { code: 'BAD_REQUEST' }, upstream);
   }
+});
+
+t.test('a request beyond those that the proxy holds is refused until there is room', async (t) => {
+  const service = await startServer(t);
+  const { proxy } = await startProxy(t, service.port);
+  const head = get('/', 'PUT', `${FENCE}Content-Length: 9\r\nExpect: 100-continue\r\n`);
+  const slow = Array.from({ length: PROXY_REQUESTS_MAX }, () => connect(proxy.port, '127.0.0.1'));
+  for (const socket of slow) socket.write(head);
+  await Promise.all(slow.map((socket) => once(socket, 'data')));
+  const write = (): Promise<string> => ask(proxy.port, get('/', 'PUT', FENCE));
+  t.match(bodyOf(await write()), { code: 'OVERLOADED', retryable: true, outcome: 'none' });
+  t.same(service.seen, []);
+  slow[0]?.destroy();
+  await waitFor('room for one', async () => (await write()).startsWith('HTTP/1.1 200'));
+  t.match(await write(), /^HTTP\/1\.1 200 /, 'who was answered has left its place');
+  for (const socket of slow) socket.destroy();
 });
