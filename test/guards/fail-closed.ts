@@ -16,8 +16,8 @@ import { compiledFile } from '../gate/paths.js';
 import { type Belief, type BelieverOrder, monotonicMs } from './believer-process.js';
 
 const TTL_MS = 1_000;
-/** Survives a change of leader on a busy machine. */
-const LONG_TTL_MS = 10_000;
+/** Survives an unanswered renewal and then an election, on a busy machine. */
+const LONG_TTL_MS = 15_000;
 /** Is renewed while others come to wait in line. */
 const CUT_TTL_MS = 3_000;
 /** Of a lease that a command runs under: a busy machine ends it within 2.5 % of this. */
@@ -145,6 +145,33 @@ async function darkCase(t: Test, cluster: Cluster, believer: Believer): Promise<
   await cluster.leader();
 }
 
+/** Of three nodes one more stands still, so that nobody leads until the believer has noticed. */
+async function leaderCase(t: Test, cluster: Cluster, believer: Believer): Promise<void> {
+  const lock = 'closed/leader';
+  const lookUntil = (what: string, isSo: (belief: Belief) => boolean): Promise<Belief> =>
+    waitFor(what, async () => {
+      believer.send({ type: 'look', lock });
+      const belief = await believer.next('looked', lock);
+      return belief.state === 'lost' || isSo(belief) ? belief : null;
+    });
+  const { token } = await believer.acquire(lock, LONG_TTL_MS);
+  const leader = await cluster.leader();
+  const follower = cluster.runningIds.find((nodeId) => nodeId !== leader) as number;
+  await cluster.stop(follower);
+  await cluster.kill(leader);
+  // Nothing that the old leader has answered reaches so far.
+  const beyondMs = monotonicMs() + LONG_TTL_MS;
+  const unsure = await lookUntil('the believer to doubt', ({ state }) => state !== 'held');
+  t.equal(unsure.state, 'jeopardy');
+  await cluster.cont(follower);
+  const sure = await lookUntil(
+    'a renewal by the next leader',
+    (belief) => belief.state === 'held' && believedUntilMs(belief) > beyondMs,
+  );
+  t.match(sure, { state: 'held', token });
+  await cluster.restart(leader);
+}
+
 export async function failClosedCases(t: Test, cluster: Cluster): Promise<void> {
   const believer = new Believer(cluster.endpointList);
   const client = await connect({ endpoints: cluster.endpoints });
@@ -189,20 +216,9 @@ export async function failClosedCases(t: Test, cluster: Cluster): Promise<void> 
     t.equal(lost.state, 'lost');
   });
 
-  await t.test('a change of leader keeps the lease, under the same token', async (t) => {
-    const { token } = await believer.acquire('closed/leader', LONG_TTL_MS);
-    const leader = await cluster.leader();
-    await cluster.kill(leader);
-    await cluster.leaderOtherThan(leader);
-    const belief = await waitFor('the believer to be sure again', async () => {
-      believer.send({ type: 'look', lock: 'closed/leader' });
-      const each = await believer.next('looked', 'closed/leader');
-      t.not(each.state, 'lost');
-      return each.state === 'held' && each.remainingMs > 0.7 * LONG_TTL_MS ? each : null;
-    });
-    t.equal(belief.token, token);
-    await cluster.restart(leader);
-  });
+  await t.test('a change of leader keeps the lease, under the same token', (t) =>
+    leaderCase(t, cluster, believer),
+  );
 
   await t.test('cut off alone, it believes no longer than until the next grant', (t) =>
     cutCase(t, cluster, client),
