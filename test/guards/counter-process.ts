@@ -47,6 +47,8 @@ async function writeNext(lease: Lease): Promise<void> {
     await door.write(fenceOf(lease), String(token));
   } catch (error) {
     outcome = outcomeOf(error);
+    // Neither a refused claim counts, nor a write that may have been done before it was overtaken.
+    if (isStaleToken(error) && outcome === 'none') tell({ type: 'refused' });
     throw error;
   } finally {
     tell({ type: 'outside', token, after, outcome });
@@ -55,7 +57,6 @@ async function writeNext(lease: Lease): Promise<void> {
 
 function tellFailure(error: unknown): void {
   // Stale, lost, cut off, or a wait that took too long: the next round begins anew.
-  if (isStaleToken(error)) tell({ type: 'refused' });
   if (isExpected(error)) return;
   tell({ type: 'fault', what: error instanceof Error ? (error.stack ?? '') : String(error) });
 }
