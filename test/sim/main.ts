@@ -103,5 +103,5 @@ const jobs = Number(values.jobs);
 if (range === null || !Number.isSafeInteger(jobs) || jobs < 1) {
   process.stderr.write('sim: --seeds takes a count or A..B, --seed and --jobs whole numbers\n');
   process.exitCode = 64;
-} else if (values.planted) process.exitCode = runPlanted(positionals);
+} else if (values.planted) process.exitCode = await runPlanted(positionals, jobs);
 else await main(range, jobs);

@@ -36,10 +36,9 @@ t.test('a patch that does not compile is told from a bug', (t) => {
 });
 
 for (const [at, name] of HUNTED.entries()) {
-  t.test(`caught: ${name}`, (t) => {
+  t.test(`caught: ${name}`, async (t) => {
     const plant = PLANTS.find((each) => each.name === name) as Plant;
-    const found = hunt(plant, `gate-${process.pid}-${at}`);
+    const found = await hunt(plant, `gate-${process.pid}-${at}`);
     t.ok(found, `${found?.checker} after ${found?.seeds} seeds: ${found?.said}`);
-    t.end();
   });
 }

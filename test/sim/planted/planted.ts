@@ -2,11 +2,14 @@
  * npm run sim -- --planted [WORD…]: plants each bug and runs seeds until a checker sees it.
  *
  * Owns: the table: bug, seeds until it was caught, the checker, what it said. A bug that is not
- * caught within SEEDS_MAX seeds is a hole in the simulator; one that does not compile shows nothing
- * and counts as not caught. Called by: main.ts.
+ * caught within SEEDS_MAX seeds is a hole in the simulator; one that does not compile, whose
+ * process crashes or whose control run does not end shows nothing: BROKEN, and not caught.
+ * Called by: main.ts.
  */
-import { spawnSync } from 'node:child_process';
+
+import { type ExecFileException, execFile } from 'node:child_process';
 import { rmSync } from 'node:fs';
+import { promisify } from 'node:util';
 import { compiledFile } from '../../gate/paths.js';
 import { buildImage, TIGHT_LIMITS } from './image.js';
 import { PLANTS, type Plant, patchesOf } from './plants.js';
@@ -28,58 +31,94 @@ function checkerOf(problem: string): string {
   return /^I\d+$/.test(name) ? `ledger ${name}` : name;
 }
 
-/** Plants one bug in the image `name` and runs seeds against it. Null: not caught. */
-export function hunt(plant: Plant, name: string): Catch | null {
+/** Plants one bug in the image `name` and runs seeds against it; answers as `compare` does. */
+export async function hunt(plant: Plant, name: string): Promise<Catch | null> {
   const image = buildImage(name, [...TIGHT_LIMITS, ...patchesOf(plant)]);
   const untouched = buildImage(`${name}-untouched`, TIGHT_LIMITS);
   try {
-    for (let first = 1; first <= SEEDS_MAX; ) {
-      const found = search(image, first, SEEDS_MAX);
-      // What a seed says without the bug as well says nothing of the bug.
-      if (found === null || search(untouched, found.seeds, found.seeds) === null) return found;
-      first = found.seeds + 1;
-    }
-    return null;
+    return await compare(image, untouched);
   } finally {
     for (const folder of [image, untouched]) rmSync(folder, { recursive: true, force: true });
   }
 }
 
+/**
+ * The first seed that fails on `image` and passes on `untouched`. Null: not caught. Rejects when a
+ * process crashes, or the control run does not end.
+ */
+export async function compare(
+  image: string,
+  untouched: string,
+  controlMsMax = TIME_MS_MAX,
+): Promise<Catch | null> {
+  for (let first = 1; first <= SEEDS_MAX; ) {
+    const found = await search(image, first, SEEDS_MAX, TIME_MS_MAX);
+    if (found === null || found === 'late') return null;
+    // What a seed says without the bug as well says nothing of the bug.
+    const control = await search(untouched, found.seeds, found.seeds, controlMsMax);
+    if (control === 'late') throw new Error(`seed ${found.seeds} did not end without the bug`);
+    if (control === null) return found;
+    first = found.seeds + 1;
+  }
+  return null;
+}
+
 /** The first seed of `first` to `last` that fails on an image. */
-function search(image: string, first: number, last: number): Catch | null {
+async function search(
+  image: string,
+  first: number,
+  last: number,
+  msMax: number,
+): Promise<Catch | null | 'late'> {
   const worker = compiledFile('test/sim/planted/plant-worker.ts');
   const words = [worker, image, String(first), String(last - first + 1)];
-  const result = spawnSync(process.execPath, words, { encoding: 'utf8', timeout: TIME_MS_MAX });
-  if (result.signal !== null) return null;
-  if (result.status !== 0) {
-    const said = result.stderr.trim().split('\n').at(-1) ?? '';
-    return { seeds: first, checker: 'process', said };
+  let printed: string;
+  try {
+    printed = (await promisify(execFile)(process.execPath, words, { timeout: msMax })).stdout;
+  } catch (error) {
+    const { killed, signal, code, stderr } = error as ExecFileException & { stderr?: string };
+    if (killed === true) return 'late';
+    throw new Error(`its process ended with ${signal ?? code}\n${stderr?.trim() ?? ''}`);
   }
-  const { seed, problem } = JSON.parse(result.stdout) as { seed: number; problem: string };
+  const { seed, problem } = JSON.parse(printed) as { seed: number; problem: string };
   if (seed === 0) return null;
   return { seeds: seed, checker: checkerOf(problem), said: problem.split('\n')[0] ?? '' };
 }
 
-/** Runs the plants whose names contain one of `words`, or all. Returns the exit status. */
-export function runPlanted(words: readonly string[]): number {
+/** Prints the row of one bug. True: caught. */
+async function runPlant(plant: Plant, name: string, types: TypeCheck): Promise<boolean> {
+  const say = (words: string) => process.stdout.write(`${plant.name.padEnd(76)} ${words}\n`);
+  try {
+    const [fault] = types.faultsOf(patchesOf(plant));
+    if (fault !== undefined) throw new Error(fault);
+    const found = await hunt(plant, name);
+    const seeds = found === null ? 'none' : `seed ${found.seeds}`;
+    say(`${seeds.padEnd(12)} ${found?.checker ?? 'NOT CAUGHT'}`);
+    if (found !== null) process.stdout.write(`    ${found.said.slice(0, WORDS_MAX)}\n`);
+    return found !== null;
+  } catch (error) {
+    say(`BROKEN: ${error instanceof Error ? error.message : String(error)}`);
+    return false;
+  }
+}
+
+/**
+ * Runs the plants whose names contain one of `words`, or all, `jobs` at once, each in an image of
+ * its own. Resolves with the exit status.
+ */
+export async function runPlanted(words: readonly string[], jobs: number): Promise<number> {
   const plants = PLANTS.filter(
     ({ name }) => words.length === 0 || words.some((word) => name.includes(word)),
   );
   const types = new TypeCheck();
+  const waiting = plants.entries();
   let caught = 0;
-  for (const [at, plant] of plants.entries()) {
-    const [fault] = types.faultsOf(patchesOf(plant));
-    if (fault !== undefined) {
-      process.stdout.write(`${plant.name.padEnd(76)} BROKEN: ${fault}\n`);
-      continue;
+  const work = async (): Promise<void> => {
+    for (const [at, plant] of waiting) {
+      if (await runPlant(plant, `plant-${process.pid}-${at}`, types)) caught += 1;
     }
-    const found = hunt(plant, `plant-${process.pid}-${at}`);
-    if (found !== null) caught += 1;
-    const seeds = found === null ? 'none' : `seed ${found.seeds}`;
-    const line = `${plant.name.padEnd(76)} ${seeds.padEnd(12)} ${found?.checker ?? 'NOT CAUGHT'}`;
-    process.stdout.write(`${line}\n`);
-    if (found !== null) process.stdout.write(`    ${found.said.slice(0, WORDS_MAX)}\n`);
-  }
+  };
+  await Promise.all(Array.from({ length: jobs }, work));
   process.stdout.write(`${caught} of ${plants.length} caught\n`);
   return caught === plants.length && caught > 0 ? 0 : 1;
 }
