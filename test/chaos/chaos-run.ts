@@ -185,6 +185,7 @@ async function underFire(plan: ChaosPlan, site: Site, cluster: Cluster): Promise
     await faults.stop();
     await cluster.leader(60_000);
     await users.stop();
+    await faults.revive(); // the last fault may have ended its node late
     const statuses = await cluster.settled(60_000);
     const revision = statuses[0]?.revision ?? 0;
     await watcher.end(revision);
@@ -197,14 +198,18 @@ async function underFire(plan: ChaosPlan, site: Site, cluster: Cluster): Promise
     const digests = new Set(statuses.map(({ digest }) => digest));
     if (statuses.length !== NODES.length || digests.size !== 1) problems.push('digests differ');
   } finally {
+    // Told here, since a node that ended may be why the run breaks off.
+    faults.ends.judge();
+    for (const problem of faults.ends.problems) say(`VIOLATION ${problem}`);
     for (const caller of users.callers) caller.giveUp();
     await watcher.close();
     keep(history, say);
   }
   report(users, faults, say);
   for (const problem of problems) say(`VIOLATION ${problem}`);
-  say(`${problems.length} violations`);
-  return problems.length === 0 ? 0 : 1;
+  const violations = problems.length + faults.ends.problems.length;
+  say(`${violations} violations`);
+  return violations === 0 ? 0 : 1;
 }
 
 /** What is left of a run to be judged. */

@@ -11,6 +11,7 @@ import type { Shim } from '../shim/fsync-shim.js';
 import { type ChaosClient, cutMidFrame } from './chaos-client.js';
 import type { LeaderDeaths } from './leader-deaths.js';
 import type { Namespaces } from './namespaces.js';
+import { NodeEnds } from './node-ends.js';
 import type { SmallDisk } from './small-disk.js';
 
 export interface RealDevices {
@@ -37,6 +38,7 @@ function pause(ms: number): Promise<void> {
 
 export class RealFaults {
   readonly counts = new Map<string, number>();
+  readonly ends: NodeEnds;
   private readonly prng: Prng;
   private isOver = false;
   private loop: Promise<void> | null = null;
@@ -47,6 +49,7 @@ export class RealFaults {
     private readonly say: (line: string) => void,
   ) {
     this.prng = new Prng(seed);
+    this.ends = new NodeEnds(devices.cluster);
   }
 
   /** Resolves when stopped. Rejects when a fault could not be brought about or taken back. */
@@ -112,9 +115,10 @@ export class RealFaults {
 
   private async kill(victims: readonly number[]): Promise<Undo> {
     const { cluster, deaths } = this.devices;
+    const leader = await cluster.leader(500).catch(() => 0);
     const running = cluster.runningIds;
     const both = victims.filter((nodeId) => running.includes(nodeId));
-    const leader = await cluster.leader(500).catch(() => 0);
+    for (const nodeId of both) this.ends.onHarm(nodeId, 'kill');
     await Promise.all(both.map((nodeId) => cluster.kill(nodeId)));
     if (both.includes(leader)) deaths.note();
     return nothing; // revive() starts them
@@ -123,7 +127,10 @@ export class RealFaults {
   private async suspend(victim: number): Promise<Undo> {
     const { cluster } = this.devices;
     if (!cluster.runningIds.includes(victim)) return nothing;
-    await cluster.stop(victim);
+    await cluster.stop(victim).catch((error: unknown) => {
+      // It may have been ending just then: revive() asks why.
+      if (cluster.runningIds.includes(victim)) throw error;
+    });
     return async () => {
       if (cluster.runningIds.includes(victim)) await cluster.cont(victim);
     };
@@ -180,11 +187,13 @@ export class RealFaults {
 
   private hold(victim: number): Promise<Undo> {
     this.devices.shims.get(victim)?.hold();
+    this.ends.onHarm(victim, 'held');
     return this.passLater(victim);
   }
 
   private fail(victim: number): Promise<Undo> {
     this.devices.shims.get(victim)?.fail('EIO');
+    this.ends.onHarm(victim, 'failing');
     return this.passLater(victim);
   }
 
@@ -199,6 +208,7 @@ export class RealFaults {
   private async fillDisk({ nodeId, disk }: NonNullable<RealDevices['smallDisk']>): Promise<Undo> {
     const { cluster } = this.devices;
     const isFull = this.prng.below(2) === 0;
+    if (isFull) this.ends.onHarm(nodeId, 'full');
     disk.fill(isFull ? undefined : LOG_FREE_BYTES_LOW - 1);
     for (
       let look = 0;
@@ -218,10 +228,12 @@ export class RealFaults {
     return this.devices.cluster.nodeIds.filter((nodeId) => nodeId !== victim);
   }
 
-  /** Starts every node that does not run: killed, or ended by its disk. */
-  private async revive(): Promise<void> {
+  /** Starts every node that does not run, when its end has been judged. */
+  async revive(): Promise<void> {
     const { cluster } = this.devices;
     const down = cluster.nodeIds.filter((nodeId) => !cluster.runningIds.includes(nodeId));
+    this.ends.judge();
+    for (const nodeId of down) this.ends.onStart(nodeId);
     await Promise.all(down.map((nodeId) => cluster.restart(nodeId)));
   }
 
