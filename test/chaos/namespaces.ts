@@ -62,7 +62,7 @@ export class Namespaces {
     let fault = '';
     for (let slot = 1; slot <= SLOTS; slot += 1) {
       const namespaces = new Namespaces(nodes, slot);
-      if (isOrphan(namespaces.bridge)) namespaces.close();
+      if (isOrphan(namespaces.bridge)) namespaces.clearOrphan();
       fault = run('ip', 'link', 'add', namespaces.bridge, 'type', 'bridge');
       if (fault.includes('exists')) continue;
       if (fault !== '') return fault;
@@ -70,7 +70,9 @@ export class Namespaces {
         namespaces.build();
       } catch (error) {
         namespaces.close();
-        return error instanceof Error ? error.message : String(error);
+        fault = error instanceof Error ? error.message : String(error);
+        if (fault.includes('exists')) continue; // left by another run: no lack of permission
+        return fault;
       }
       try {
         namespaces.probe();
@@ -80,7 +82,7 @@ export class Namespaces {
       }
       return namespaces;
     }
-    return fault;
+    throw new Error(`cut links: all ${SLOTS} slots are taken: ${fault}`);
   }
 
   host(nodeId: number): string {
@@ -108,8 +110,24 @@ export class Namespaces {
   }
 
   close(): void {
-    for (const nodeId of this.nodes) run('ip', 'netns', 'del', this.name(nodeId));
+    for (const nodeId of this.nodes) {
+      // A namespace outlives its name while it has a socket, and would keep the link's name taken.
+      run('ip', 'link', 'del', this.outside(nodeId));
+      run('ip', 'netns', 'del', this.name(nodeId));
+    }
     run('ip', 'link', 'del', this.bridge);
+  }
+
+  /** One run at a time, by a name that only one can make: a second would clear the first's own. */
+  private clearOrphan(): void {
+    const claim = `hfclear${this.slot}`;
+    if (run('ip', 'link', 'add', claim, 'type', 'bridge') !== '') return;
+    if (isOrphan(this.bridge)) this.close();
+    run('ip', 'link', 'del', claim);
+  }
+
+  private outside(nodeId: number): string {
+    return `hfv${this.slot}-${nodeId}`;
   }
 
   private get bridge(): string {
@@ -129,7 +147,7 @@ export class Namespaces {
     must('ip', 'link', 'set', bridge, 'up');
     for (const nodeId of this.nodes) {
       const name = this.name(nodeId);
-      const outside = `hfv${this.slot}-${nodeId}`;
+      const outside = this.outside(nodeId);
       must('ip', 'netns', 'add', name);
       const pair = ['type', 'veth', 'peer', 'name', 'eth0', 'netns', name];
       must('ip', 'link', 'add', outside, ...pair);

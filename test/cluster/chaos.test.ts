@@ -1,3 +1,4 @@
+import { closeSync, openSync } from 'node:fs';
 import t, { type Test } from 'tap';
 import { type ChaosPlan, runChaos } from '../chaos/chaos-run.js';
 import { Namespaces } from '../chaos/namespaces.js';
@@ -62,4 +63,26 @@ t.test('a link that is not cut, though nothing failed, is found before the run',
   });
   if (mayCut) t.throws(() => Namespaces.open([1, 2]), /cut links: .* node 1 reaches node 2/);
   else t.pass('SKIPPED: cut links, not permitted here', { skip: true });
+});
+
+t.test('three runs have three networks, also while that of a former run lingers', async (t) => {
+  if (!mayCut) {
+    t.pass('SKIPPED: cut links, not permitted here', { skip: true });
+    return;
+  }
+  const open = (): Namespaces => {
+    const opened = Namespaces.open([1, 2]);
+    if (typeof opened === 'string') throw new Error(opened);
+    return opened;
+  };
+  const former = open();
+  const lingering = openSync(`/var/run/netns/${former.prefix(1).at(-1)}`, 'r');
+  t.teardown(() => closeSync(lingering));
+  former.close();
+  const hosts = [1, 2, 3].map(() => {
+    const namespaces = open();
+    t.teardown(() => namespaces.close());
+    return namespaces.host(1);
+  });
+  t.equal(new Set(hosts).size, 3);
 });
