@@ -23,6 +23,9 @@ const CONNECT_MS = 1_000;
 const RETRY_MS = 30;
 /** One sending in so many carries the request twice. */
 const TWICE_IN = 15;
+/** Every so manyth sending ends within its frame; the first early, for short runs. */
+const CUT_IN = 100;
+const CUT_FIRST = 3;
 
 export function nowUs(): number {
   return Math.round(performance.now() * US_PER_MS);
@@ -52,6 +55,9 @@ function wireForm(reply: Reply): WireReply {
 export class Asker {
   /** Requests that were sent twice at once. */
   twice = 0;
+  /** Requests that were cut within their frame. */
+  cut = 0;
+  private sendings = 0;
   private isGivenUp = false;
   private connection: RawConnection | null = null;
   private opening: Promise<RawConnection> | null = null;
@@ -102,6 +108,12 @@ export class Asker {
     try {
       connection = await this.connected();
       if (session !== null && !this.attached.has(session)) await this.attach(connection, session);
+      this.sendings += 1;
+      if (this.sendings % CUT_IN === CUT_FIRST && connection.isOpen) {
+        this.cut += 1;
+        connection.cut(question.sent, (frameBytes) => 1 + this.prng.below(frameBytes - 1));
+        return null;
+      }
       const isTwice = operation.id !== '' && this.prng.below(TWICE_IN) === 0;
       const requests = [this.send(connection, question)];
       if (isTwice) {

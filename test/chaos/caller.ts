@@ -74,6 +74,11 @@ export class Caller {
     return this.own.twice + this.others.twice;
   }
 
+  /** Requests that were cut within their frame. */
+  get cut(): number {
+    return this.own.cut + this.others.cut;
+  }
+
   /** Resolves when every repeat is answered. */
   async stop(): Promise<void> {
     this.isStopping = true;

@@ -272,7 +272,8 @@ function report(users: Users, faults: RealFaults, say: (line: string) => void): 
   });
   const twice = callers.reduce((sum, caller) => sum + caller.twice, 0);
   say(`asked again: ${now} at once, ${later} later, ${behind} behind a leader's death;`);
-  say(`sent twice at once: ${twice}`);
+  const cut = callers.reduce((sum, caller) => sum + caller.cut, 0);
+  say(`sent twice at once: ${twice}; cut within their frame: ${cut}`);
   const longest = Math.round(service.longestMs);
   const without = (service.withoutMs / 1_000).toFixed(1);
   say(`without service: ${without} s in gaps of ${GAP_MS_MIN} ms or more, longest ${longest} ms`);

@@ -27,6 +27,7 @@ t.test(
     t.equal(status, 0);
     t.match(lines.join('\n'), /asked again: [1-9]/);
     t.match(lines.join('\n'), /sent twice at once: [1-9]/);
+    t.match(lines.join('\n'), /cut within their frame: [1-9]/);
   },
 );
 

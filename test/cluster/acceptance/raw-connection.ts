@@ -87,7 +87,7 @@ export class RawConnection {
     // A test may look at one of the two only.
     first.catch(() => undefined);
     final.catch(() => undefined);
-    if (this.endedBy === null) this.send(operation, deadlineMs);
+    if (this.endedBy === null) this.socket.write(this.frameOf(operation, deadlineMs));
     else this.waiting.get(correlation)?.onEnd(this.endedBy);
     return { first, final };
   }
@@ -95,6 +95,14 @@ export class RawConnection {
   /** Sends one operation; resolves with its final reply. */
   call(operation: readonly PackValue[], deadlineMs = DEADLINE_DEFAULT_MS): Promise<Reply> {
     return this.request(operation, deadlineMs).final;
+  }
+
+  /** Sends the first bytes of an operation's frame, as many as `keep` says, and hangs up. */
+  cut(operation: readonly PackValue[], keep: (frameBytes: number) => number): void {
+    this.correlation += 1;
+    const frame = this.frameOf(operation, DEADLINE_DEFAULT_MS);
+    this.socket.write(frame.subarray(0, keep(frame.length)), () => this.close());
+    this.end(new Error('the connection was cut within a frame'));
   }
 
   get isOpen(): boolean {
@@ -105,12 +113,12 @@ export class RawConnection {
     this.socket.destroy();
   }
 
-  private send(operation: readonly PackValue[], deadlineMs: number): void {
+  private frameOf(operation: readonly PackValue[], deadlineMs: number): Uint8Array {
     const out = new OutBuffer();
     const position = beginFrame(out);
     encodeRequest(out, this.correlation, deadlineMs, operation);
     endFrame(out, position, 1);
-    this.socket.write(out.take());
+    return out.take();
   }
 
   private onBytes(bytes: Uint8Array): void {
