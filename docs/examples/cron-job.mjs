@@ -3,7 +3,7 @@
  *
  * Whoever comes second finds the lock held and ends at once, as cron wants it. What the job writes
  * is in PostgreSQL and goes there under the token, so a run that was paused past its lease writes
- * nothing.
+ * nothing once a later run has written. Until then its write still passes.
  *
  *     HOLDFAST_ENDPOINTS=… DATABASE_URL=… node docs/examples/cron-job.mjs
  */

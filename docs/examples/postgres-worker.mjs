@@ -1,8 +1,8 @@
 /**
  * A worker that moves money in PostgreSQL, and what it looks like when its token is stale.
  *
- * It runs the check twice: once with the token of its lease, and once with a smaller one, as a
- * worker would that was paused while another took over. The second is refused and changes nothing.
+ * It runs the check twice: once with the token of its lease, and once with that of a lease before,
+ * as a worker would that was paused while another took over. That is refused and changes nothing.
  *
  *     HOLDFAST_ENDPOINTS=… DATABASE_URL=… node docs/examples/postgres-worker.mjs
  */
@@ -30,10 +30,11 @@ try {
   await guard.migrate();
   await pool.query('CREATE TABLE IF NOT EXISTS purses (id int PRIMARY KEY, balance int NOT NULL)');
   await pool.query('INSERT INTO purses VALUES (1, 100), (2, 0) ON CONFLICT DO NOTHING');
+  const former = await client.withLock('purses', { ttlMs: 10_000 }, async (old) => fenceOf(old));
   await client.withLock('purses', { ttlMs: 10_000 }, async (lease) => {
     await transfer(fenceOf(lease));
     try {
-      await transfer({ lock: lease.name, token: lease.token - 1 });
+      await transfer(former);
     } catch (error) {
       if (!isStaleToken(error)) throw error;
     }

@@ -10,7 +10,8 @@ import type { Fence } from './fence.js';
 
 /**
  * The write was refused, and nothing of it was done: the resource has seen a newer token of this
- * lock. Stop working under this lease; trying again cannot help.
+ * lock. Stop working under this lease; trying again cannot help. Only with outcome `unknown` an
+ * attempt whose answer was lost may have been done before the newer token came.
  */
 export class StaleTokenError extends HoldfastError {
   /** Name of the lock. */
