@@ -96,7 +96,7 @@ export const CLI_CODES = {
   },
   NO_SNAPSHOT: {
     status: ExitCode.Unavailable,
-    meaning: '`repair`, `backup`: no member had a snapshot that is new enough in time.',
+    meaning: '`repair`, `backup`, `snapshot`: no member had a snapshot that is new enough in time.',
   },
   FOLDER_NOT_EMPTY: {
     status: ExitCode.Configuration,

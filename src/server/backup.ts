@@ -4,7 +4,7 @@
  * Owns: whom to ask in which order, the wait for the node to make its snapshot, and that the folder
  * gets its name only when every byte is on disk and the state that it gives has the digest that the
  * node's own state had. Never: a change of the cluster; the node makes the snapshot that it would
- * have made anyway, a little earlier. Used by: cli/commands/backup.ts.
+ * have made anyway, a little earlier. Used by: cli/commands/backup.ts, demand-snapshot.ts.
  */
 import fs from 'node:fs';
 import path from 'node:path';
@@ -51,8 +51,8 @@ interface Given {
   readonly fetched: FetchResult;
 }
 
-/** One try at one node. Rejects with the reason; what was fetched stays for the next. */
-async function fetchFrom(draft: string, address: Endpoint, leastIndex: number): Promise<Given> {
+/** Who is at a peer port, and the hello with which somebody who is no member is let in there. */
+export async function meetAsGuest(address: Endpoint) {
   const { nodeId, record } = await askIdentity(address);
   if (record === null) throw new Error('it is not founded');
   const founding = readRecord(record);
@@ -63,6 +63,12 @@ async function fetchFrom(draft: string, address: Endpoint, leastIndex: number): 
     clusterId: founding.clusterId,
     diskId: new Uint8Array(ID_BYTES),
   };
+  return { nodeId, founding, hello };
+}
+
+/** One try at one node. Rejects with the reason; what was fetched stays for the next. */
+async function fetchFrom(draft: string, address: Endpoint, leastIndex: number): Promise<Given> {
+  const { nodeId, founding, hello } = await meetAsGuest(address);
   const task = { dataFolder: draft, address, hello, leastIndex, isBackup: true };
   return { nodeId, founding, fetched: await fetchSnapshot(task) };
 }

@@ -15,7 +15,8 @@ import { recordJson, recordLines } from '../verify/backup-words.js';
 
 const WAIT_DEFAULT = '10m';
 
-function readPeers(text: string | undefined): Endpoint[] {
+/** The addresses of `--peers`; without it, those of the local cluster. */
+export function readPeers(text: string | undefined): Endpoint[] {
   if (text === undefined) return localNodes('', BASE_PORT_DEFAULT).map(({ peer }) => peer);
   return text.split(',').map((word) => parseEndpoint('--peers', word.trim()));
 }

@@ -21,6 +21,7 @@ import { repairCommand } from './repair.js';
 import { restoreCommand } from './restore.js';
 import { serveCommand } from './serve.js';
 import { sessionCommands } from './session.js';
+import { snapshotCommand } from './snapshot.js';
 import { statusCommand } from './status.js';
 import { transferCommand } from './transfer.js';
 import { unsafeRecoverCommand } from './unsafe-recover.js';
@@ -39,6 +40,7 @@ export const COMMANDS: readonly CommandSpec[] = [
   statusCommand,
   verifyCommand,
   repairCommand,
+  snapshotCommand,
   backupCommand,
   restoreCommand,
   unsafeRecoverCommand,

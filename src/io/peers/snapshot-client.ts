@@ -14,9 +14,10 @@ import {
   PeerKind,
   PeerVerdict,
 } from '../../wire/peer.js';
+import type { SnapshotManifest } from '../../wire/snapshot-manifest.js';
 import type { PeerAddress } from './founding-client.js';
 import { checksum, PeerSocket } from './peer-socket.js';
-import { type FetchResult, fetchSteps } from './snapshot-fetch.js';
+import { askManifest, type Fetch, type FetchResult, fetchSteps } from './snapshot-fetch.js';
 
 export interface FetchTask {
   readonly dataFolder: string;
@@ -30,6 +31,8 @@ export interface FetchTask {
   /** Ms for one answer, SNAPSHOT_ANSWER_MS_MAX by default. */
   readonly answerMsMax?: number;
 }
+
+type AskTask = Omit<FetchTask, 'dataFolder'>;
 
 type Decode<T> = (bytes: Uint8Array, start: number, end: number) => T | null;
 
@@ -87,7 +90,7 @@ class Asker {
   }
 }
 
-async function greet(asker: Asker, { hello, isBackup = false }: FetchTask): Promise<void> {
+async function greet(asker: Asker, { hello, isBackup = false }: AskTask): Promise<void> {
   const kind = isBackup ? PeerKind.BackupHello : PeerKind.FetchHello;
   const reply = await asker.ask(
     ({ out }) => encodePeerHello(out, hello, checksum, kind),
@@ -100,10 +103,18 @@ async function greet(asker: Asker, { hello, isBackup = false }: FetchTask): Prom
  * Resolves when the whole snapshot is durable in `incoming-…`, with its manifest. Rejects with the
  * reason; what was fetched stays for the next try.
  */
-export async function fetchSnapshot(task: FetchTask): Promise<FetchResult> {
-  const asker = new Asker(task.address, task.answerMsMax ?? SNAPSHOT_ANSWER_MS_MAX);
+export function fetchSnapshot(task: FetchTask): Promise<FetchResult> {
   const { dataFolder, hello, leastIndex } = task;
-  const steps = fetchSteps({ dataFolder, clusterId: hello.clusterId, leastIndex });
+  return converse(task, fetchSteps({ dataFolder, clusterId: hello.clusterId, leastIndex }));
+}
+
+/** Resolves with the manifest and fetches no chunk. Rejects with NoSnapshotYet, or the reason. */
+export function fetchManifest(task: AskTask): Promise<SnapshotManifest> {
+  return converse(task, askManifest(task.hello.clusterId, task.leastIndex));
+}
+
+async function converse<T>(task: AskTask, steps: Fetch<T>): Promise<T> {
+  const asker = new Asker(task.address, task.answerMsMax ?? SNAPSHOT_ANSWER_MS_MAX);
   try {
     await greet(asker, task);
     let step = steps.next();

@@ -63,7 +63,7 @@ export type Fetch<T> = Generator<Question, T, Uint8Array>;
  * what was fetched stays for the next try, unless it is a FailedWrite: then nobody tries again.
  */
 export function* fetchSteps(goal: FetchGoal): Fetch<FetchResult> {
-  const manifest = yield* askManifest(goal);
+  const manifest = yield* askManifest(goal.clusterId, goal.leastIndex);
   const folder = incomingPlace(goal.dataFolder, manifest.index);
   removeOtherIncoming(goal.dataFolder, manifest.index);
   writing(() => fs.mkdirSync(folder, { recursive: true }));
@@ -77,7 +77,8 @@ export function* fetchSteps(goal: FetchGoal): Fetch<FetchResult> {
   return { manifest, resumed, bytes };
 }
 
-function* askManifest({ clusterId, leastIndex }: FetchGoal): Fetch<SnapshotManifest> {
+/** The first question alone. Throws NoSnapshotYet, or what is wrong with the answer. */
+export function* askManifest(clusterId: Uint8Array, leastIndex: number): Fetch<SnapshotManifest> {
   const bytes = yield {
     encode: (out) => encodeSnapshotAsk(out, leastIndex, checksum),
     decode: decodeSnapshotTell,

@@ -1,0 +1,64 @@
+/**
+ * `holdfast snapshot`: has nodes make a snapshot now, one after the other.
+ *
+ * Owns: the words of the command, and what each snapshot has to hold: everything that was
+ * acknowledged when the command began. Never: a socket (server/demand-snapshot.ts).
+ * Used by: commands/table.ts.
+ */
+import { readClusterOptions } from '../cluster-options.js';
+import { CLUSTER_OPTIONS, type CommandInput, type CommandSpec } from '../command.js';
+import { parseDuration } from '../duration.js';
+import { ExitCode } from '../exit-codes.js';
+import { readLeaderBound } from '../repair/leader-bound.js';
+import { readPeers } from './backup.js';
+
+const WAIT_DEFAULT = '10m';
+
+async function run(input: CommandInput): Promise<number> {
+  const peers = readPeers(input.text('peers'));
+  const waitMs = parseDuration('--wait', input.text('wait') ?? WAIT_DEFAULT);
+  const leastIndex = await readLeaderBound(readClusterOptions(input));
+  const { demandSnapshot } = await import('../../server/demand-snapshot.js');
+  const snapshots: object[] = [];
+  const lines: string[] = [];
+  for (const address of peers) {
+    const { nodeId, index, bytes } = await demandSnapshot(address, leastIndex, waitMs);
+    snapshots.push({ node_id: nodeId, index, bytes });
+    lines.push(`node ${nodeId} has a snapshot of index ${index}, ${bytes} bytes`);
+  }
+  input.output.result({ snapshots }, lines);
+  return ExitCode.Ok;
+}
+
+export const snapshotCommand: CommandSpec = {
+  path: ['snapshot'],
+  summary: 'have nodes make a snapshot now',
+  details:
+    'Each node that is named, one after the other, makes a snapshot that holds at least ' +
+    'everything that was acknowledged when the command began, unless it has one. Nodes do so by ' +
+    'themselves as their log grows; before a planned restart it saves them the replay. The ' +
+    'command ends at the first node that is not reached or makes none in time.',
+  arguments: [],
+  options: [
+    {
+      name: 'peers',
+      kind: 'text',
+      value: 'HOST:PORT,…',
+      summary: 'peer addresses of the nodes',
+      defaultText: '127.0.0.1:7601 to 7605',
+    },
+    {
+      name: 'wait',
+      kind: 'text',
+      value: 'TIME',
+      summary: 'how long to wait for each node',
+      defaultText: WAIT_DEFAULT,
+    },
+    ...CLUSTER_OPTIONS,
+  ],
+  examples: [
+    { words: 'snapshot', says: 'every node of the local cluster' },
+    { words: 'snapshot --endpoints 10.0.0.1:7401 --peers 10.0.0.2:7601', says: 'node 2 alone' },
+  ],
+  run,
+};

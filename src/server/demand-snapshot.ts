@@ -1,0 +1,45 @@
+/**
+ * Has a node that serves make a snapshot now, and waits until it counts.
+ *
+ * Owns: the asking, again and again, as a backup asks. Never: a chunk; the snapshot stays where it
+ * is made. Used by: cli/commands/snapshot.ts, the load generator.
+ */
+import { setTimeout as delay } from 'node:timers/promises';
+import { fetchManifest } from '../io/peers/snapshot-client.js';
+import { NoSnapshotYet } from '../io/peers/snapshot-fetch.js';
+import { BACKUP_ROUND_MS } from '../limits.js';
+import { meetAsGuest } from './backup.js';
+import { type Endpoint, formatEndpoint } from './options.js';
+import { RestoreRefused } from './restore-refused.js';
+
+export interface StandingSnapshot {
+  readonly nodeId: number;
+  readonly index: number;
+  readonly bytes: number;
+}
+
+/**
+ * Resolves when the node at the peer port `address` has a snapshot of `leastIndex` or later.
+ * Rejects with RestoreRefused NO_SNAPSHOT: after `waitMs`, or at once when it is not reached.
+ */
+export async function demandSnapshot(
+  address: Endpoint,
+  leastIndex: number,
+  waitMs: number,
+): Promise<StandingSnapshot> {
+  const untilMs = performance.now() + waitMs;
+  for (;;) {
+    try {
+      const { nodeId, hello } = await meetAsGuest(address);
+      const { index, chunks } = await fetchManifest({ address, hello, leastIndex, isBackup: true });
+      return { nodeId, index, bytes: chunks.reduce((sum, chunk) => sum + chunk.bytes, 0) };
+    } catch (error) {
+      if (!(error instanceof NoSnapshotYet) || performance.now() >= untilMs) {
+        const reason = error instanceof Error ? error.message : String(error);
+        const text = `Look at the node at ${formatEndpoint(address)}: ${reason}`;
+        throw new RestoreRefused('NO_SNAPSHOT', text);
+      }
+    }
+    await delay(BACKUP_ROUND_MS);
+  }
+}
