@@ -93,8 +93,8 @@ class Filler {
 
 function bytesNow(): number {
   globalThis.gc?.();
-  const { heapUsed, arrayBuffers } = process.memoryUsage();
-  return heapUsed + arrayBuffers;
+  // Not the size of the arrays: rows that were never written take no memory (ADR-0024).
+  return process.memoryUsage.rss();
 }
 
 export async function measure(): Promise<Figure[]> {

@@ -10,7 +10,7 @@
 
 import { assert } from './assert.js';
 import { DeadlineHeap } from './deadline-heap.js';
-import { growFloat64, growInt32 } from './slot-allocator.js';
+import { capacityFor, growFloat64, growInt32 } from './slot-allocator.js';
 
 const CAPACITY_MIN = 64;
 /** Ms that a bucket covers, and buckets of one round: together four minutes. Powers of two. */
@@ -150,9 +150,12 @@ export class DeadlineWheel {
   private grow(slot: number): void {
     let capacity = this.next.length;
     while (capacity <= slot) capacity *= 2;
+    // The one column that is filled, and so takes memory for every row: it only doubles.
+    this.next = growInt32(this.next, capacity, ABSENT);
+    if (slot < this.deadlines.length) return;
+    capacity = capacityFor(slot, this.deadlines.length);
     this.deadlines = growFloat64(this.deadlines, capacity);
     this.orders = growFloat64(this.orders, capacity);
-    this.next = growInt32(this.next, capacity, ABSENT);
     this.previous = growInt32(this.previous, capacity);
   }
 }

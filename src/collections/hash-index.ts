@@ -29,15 +29,21 @@ export class HashIndex {
   private findHash = 0;
   private findPlace = 0;
 
-  /** `expected`: entries to make room for at once, 0 or more. */
-  constructor(expected = 0) {
+  /**
+   * `expected`: entries to make room for at once, 0 or more. `loadMax`: share of the places, below
+   * 1, at which the table doubles.
+   */
+  constructor(
+    expected = 0,
+    private readonly loadMax = LOAD_MAX,
+  ) {
     let capacity = CAPACITY_MIN;
-    while (capacity * LOAD_MAX < expected) capacity *= 2;
+    while (capacity * loadMax < expected) capacity *= 2;
     assert(capacity <= CAPACITY_MAX, 'keep a hash index below 2^27 places');
     this.entries = new Int32Array(2 * capacity);
     this.mask = capacity - 1;
     this.shift = Math.clz32(capacity) + 1;
-    this.countMax = Math.floor(capacity * LOAD_MAX);
+    this.countMax = Math.floor(capacity * loadMax);
   }
 
   /** Entries in the index. */
@@ -131,10 +137,11 @@ export class HashIndex {
   private grow(): void {
     const old = this.entries;
     assert(old.length < 2 * CAPACITY_MAX, 'keep a hash index below 2^27 places');
-    this.entries = new Int32Array(2 * old.length);
+    // Written before it is probed: a new page that is read first costs two page faults.
+    this.entries = new Int32Array(2 * old.length).fill(0);
     this.mask = old.length - 1;
     this.shift -= 1;
-    this.countMax = Math.floor(old.length * LOAD_MAX);
+    this.countMax = Math.floor(old.length * this.loadMax);
     for (let at = 0; at < old.length; at += 2) {
       const held = old[at + 1]!;
       if (held !== 0) this.place(old[at]!, held);

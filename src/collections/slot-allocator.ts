@@ -11,6 +11,9 @@ import { assert } from './assert.js';
 const CAPACITY_INITIAL = 64;
 /** Slots of one table. Full: the node ends; the replicated settings bound tables far below. */
 const CAPACITY_MAX = 1 << 26;
+/** Rows up to which columns double, and those that they get next. */
+const CAPACITY_DOUBLED_MAX = 1 << 17;
+const CAPACITY_LEAP = 1 << 22;
 /** In the column of links: a live slot. Otherwise the next free slot plus one, 0 at the end. */
 const LIVE = -1;
 
@@ -75,6 +78,18 @@ export class SlotAllocator {
     assert(capacity > this.links.length, 'keep a table below 2^26 rows');
     this.links = growInt32(this.links, capacity);
   }
+}
+
+/**
+ * Rows for columns of `capacity` rows that have to hold `slot`. Small ones double. Large ones leap
+ * to more than the default settings let a table have: rows of zeroes take no memory until they are
+ * written, while copying half a million rows stops every node at the same entry, for longer than
+ * an election waits (ADR-0024). So columns that grow by this are not filled.
+ */
+export function capacityFor(slot: number, capacity: number): number {
+  let grown = capacity;
+  while (grown <= slot) grown *= 2;
+  return grown > CAPACITY_DOUBLED_MAX ? Math.max(grown, CAPACITY_LEAP) : grown;
 }
 
 /** A column of `capacity` rows that starts with those of `column`; new rows hold `fill`. */

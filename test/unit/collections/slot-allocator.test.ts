@@ -3,6 +3,7 @@
 import fc from 'fast-check';
 import t from 'tap';
 import {
+  capacityFor,
   growFloat64,
   growInt32,
   growUint8,
@@ -77,4 +78,11 @@ t.test('a grown column keeps its rows and fills the new ones', async (t) => {
   t.throws(() => growUint32(new Uint32Array(2), 1), { name: 'AssertionError' });
   t.throws(() => growInt32(new Int32Array(2), 1), { name: 'AssertionError' });
   t.throws(() => growUint8(new Uint8Array(2), 1), { name: 'AssertionError' });
+});
+
+t.test('small columns double, large ones leap, and double again beyond the leap', async (t) => {
+  t.equal(capacityFor(1_024, 1_024), 2_048);
+  t.equal(capacityFor(100_000, 64), 1 << 17);
+  t.equal(capacityFor(1 << 17, 1 << 17), 1 << 22);
+  t.equal(capacityFor(1 << 22, 1 << 22), 1 << 23);
 });

@@ -1,9 +1,13 @@
 /** The size that the lease table is made for: a million leases held at once, half then kept. */
 
 import t from 'tap';
+import { ByteStore } from '../../../src/collections/byte-store.js';
+import { RecordHash } from '../../../src/collections/digest.js';
 import { CommandKind, OPERATION_VERSION } from '../../../src/core/locks/command.js';
 import { LockMachine } from '../../../src/core/locks/lock-machine.js';
 import { defaultSettings } from '../../../src/core/locks/settings.js';
+import { LISTED_LEFT_MAX } from '../../../src/core/locks/tables/digest-column.js';
+import { LeaseTable } from '../../../src/core/locks/tables/lease-table.js';
 import { Replayer } from '../../../src/replica/replay.js';
 import { EntryWriter } from '../../../src/wire/entry.js';
 import { type PackValue, writeValue } from '../../../src/wire/msgpack-writer.js';
@@ -57,6 +61,7 @@ t.test('a million leases: granted and read, half of them run out, half are kept'
     log.append(1, operations);
   }
   t.equal(machine.counts.leases, LEASES, 'every lease is held at once');
+  t.ok(machine.settleDigest(LISTED_LEFT_MAX), 'what the digest has still to hash is bounded');
   const last = Buffer.from(`job/${LEASES - 1}`);
   t.equal(machine.get(last, 0, last.length, 0)?.holder?.token, LEASES, 'one token a grant');
 
@@ -74,4 +79,12 @@ t.test('a million leases: granted and read, half of them run out, half are kept'
   t.equal(machine.get(first, 0, first.length, 0)?.holder ?? null, null, 'the first has run out');
   t.equal(machine.get(last, 0, last.length, 0)?.holder?.token, LEASES, 'the last is still held');
   t.end();
+});
+
+t.test('the columns of a large table are not copied on its way to a million', async (t) => {
+  const leases = new LeaseTable(new ByteStore(), new RecordHash(1, 2, 3, 4));
+  while (leases.count < LEASES / 5) leases.create(leases.count, 0, 0, 0);
+  const { token } = leases;
+  while (leases.count < LEASES) leases.create(leases.count, 0, 0, 0);
+  t.ok(leases.token === token);
 });

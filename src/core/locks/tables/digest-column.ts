@@ -28,6 +28,11 @@ const LISTED_SLOTS_MAX = 1 << 26;
 const LISTED_MAX = 1 << 14;
 /** Listed records that one entry hashes when there are too many. */
 const SETTLED_PER_ENTRY = 512;
+/**
+ * Changed records that an entry leaves at most. Large entries change more than their share hashes:
+ * without this, a status or a snapshot after a million grants hashes half of them in one turn.
+ */
+export const LISTED_LEFT_MAX = 1 << 17;
 
 export class DigestColumn {
   private readonly sum = new StateDigest();
@@ -69,7 +74,8 @@ export class DigestColumn {
 
   /** Keeps the list of changed records short; called once an entry. */
   settleSome(): void {
-    if (this.listed.length > LISTED_MAX) this.settle(SETTLED_PER_ENTRY);
+    const listed = this.listed.length;
+    if (listed > LISTED_MAX) this.settle(Math.max(SETTLED_PER_ENTRY, listed - LISTED_LEFT_MAX));
   }
 
   /** Hashes up to `recordsMax` of the changed records. Returns how many are left. */

@@ -13,6 +13,8 @@ import type { SessionTable } from './session-table.js';
 import { CAPACITY_INITIAL, NONE, Table } from './table.js';
 
 const TAG_LEASE = 2;
+/** Not that of the index of names, which fills in step: one entry would double both. */
+const INDEX_LOAD_MAX = 0.55;
 
 export class LeaseTable extends Table {
   id0 = new Int32Array(CAPACITY_INITIAL);
@@ -36,7 +38,7 @@ export class LeaseTable extends Table {
 
   /** Keys are lower bounds of the deadlines: a session's renewal does not move them. */
   readonly deadlines = new DeadlineWheel();
-  private readonly byId = new HashIndex();
+  private readonly byId = new HashIndex(0, INDEX_LOAD_MAX);
   /** Rows name their lock and session; set once by the machine. */
   locks!: LockTable;
   sessions!: SessionTable;
@@ -94,8 +96,8 @@ export class LeaseTable extends Table {
     this.id1 = growInt32(this.id1, capacity, 0);
     this.id2 = growInt32(this.id2, capacity, 0);
     this.id3 = growInt32(this.id3, capacity, 0);
-    this.lock = growInt32(this.lock, capacity, NONE);
-    this.session = growInt32(this.session, capacity, NONE);
+    this.lock = growInt32(this.lock, capacity, 0);
+    this.session = growInt32(this.session, capacity, 0);
     this.principal = growUint32(this.principal, capacity, 0);
     this.token = growFloat64(this.token, capacity, 0);
     this.grantedAt = growFloat64(this.grantedAt, capacity, 0);
@@ -103,7 +105,7 @@ export class LeaseTable extends Table {
     this.ttlMs = growFloat64(this.ttlMs, capacity, 0);
     this.deadlineFloor = growFloat64(this.deadlineFloor, capacity, 0);
     this.metadata = growUint32(this.metadata, capacity, 0);
-    this.previousInSession = growInt32(this.previousInSession, capacity, NONE);
-    this.nextInSession = growInt32(this.nextInSession, capacity, NONE);
+    this.previousInSession = growInt32(this.previousInSession, capacity, 0);
+    this.nextInSession = growInt32(this.nextInSession, capacity, 0);
   }
 }

@@ -124,13 +124,13 @@ export class LockTable extends Table {
   protected override growColumns(capacity: number): void {
     this.name = growUint32(this.name, capacity, 0);
     this.nameHash = growInt32(this.nameHash, capacity, 0);
-    this.holder = growInt32(this.holder, capacity, NONE);
-    this.firstWait = growInt32(this.firstWait, capacity, NONE);
-    this.lastWait = growInt32(this.lastWait, capacity, NONE);
+    this.holder = growInt32(this.holder, capacity, 0);
+    this.firstWait = growInt32(this.firstWait, capacity, 0);
+    this.lastWait = growInt32(this.lastWait, capacity, 0);
     this.waiters = growUint32(this.waiters, capacity, 0);
     this.lastRevision = growFloat64(this.lastRevision, capacity, 0);
-    this.previousIdle = growInt32(this.previousIdle, capacity, NONE);
-    this.nextIdle = growInt32(this.nextIdle, capacity, NONE);
+    this.previousIdle = growInt32(this.previousIdle, capacity, 0);
+    this.nextIdle = growInt32(this.nextIdle, capacity, 0);
     this.isIdle = growInt32(this.isIdle, capacity, 0);
   }
 }

@@ -336,17 +336,17 @@ export class ResultTable extends Table {
   protected override growColumns(capacity: number): void {
     this.state = growUint8(this.state, capacity, 0);
     this.principal = growUint32(this.principal, capacity, 0);
-    this.session = growInt32(this.session, capacity, NONE);
+    this.session = growInt32(this.session, capacity, 0);
     this.sequence = growFloat64(this.sequence, capacity, 0);
     this.free = growUint32(this.free, capacity, 0);
     this.digest0 = growInt32(this.digest0, capacity, 0);
     this.digest1 = growInt32(this.digest1, capacity, 0);
     this.anyParameters = growUint8(this.anyParameters, capacity, 0);
     this.notAfter = growFloat64(this.notAfter, capacity, 0);
-    this.wait = growInt32(this.wait, capacity, NONE);
+    this.wait = growInt32(this.wait, capacity, 0);
     this.ordinal = growFloat64(this.ordinal, capacity, 0);
-    this.previousInSession = growInt32(this.previousInSession, capacity, NONE);
-    this.nextInSession = growInt32(this.nextInSession, capacity, NONE);
+    this.previousInSession = growInt32(this.previousInSession, capacity, 0);
+    this.nextInSession = growInt32(this.nextInSession, capacity, 0);
     this.code = growUint8(this.code, capacity, 0);
     this.kind = growUint8(this.kind, capacity, 0);
     this.cause = growUint8(this.cause, capacity, 0);

@@ -157,11 +157,11 @@ export class SessionTable extends Table {
     this.deadline = growFloat64(this.deadline, capacity, 0);
     this.endedAt = growFloat64(this.endedAt, capacity, 0);
     this.metadata = growUint32(this.metadata, capacity, 0);
-    this.firstLease = growInt32(this.firstLease, capacity, NONE);
-    this.lastLease = growInt32(this.lastLease, capacity, NONE);
-    this.firstWait = growInt32(this.firstWait, capacity, NONE);
-    this.lastWait = growInt32(this.lastWait, capacity, NONE);
-    this.firstResult = growInt32(this.firstResult, capacity, NONE);
+    this.firstLease = growInt32(this.firstLease, capacity, 0);
+    this.lastLease = growInt32(this.lastLease, capacity, 0);
+    this.firstWait = growInt32(this.firstWait, capacity, 0);
+    this.lastWait = growInt32(this.lastWait, capacity, 0);
+    this.firstResult = growInt32(this.firstResult, capacity, 0);
     this.results = growUint32(this.results, capacity, 0);
     this.isIndexed = growUint8(this.isIndexed, capacity, 0);
     this.finals = growUint32(this.finals, capacity, 0);

@@ -7,7 +7,7 @@
  */
 import type { ByteStore } from '../../../collections/byte-store.js';
 import type { RecordHash } from '../../../collections/digest.js';
-import { SlotAllocator } from '../../../collections/slot-allocator.js';
+import { capacityFor, SlotAllocator } from '../../../collections/slot-allocator.js';
 import { DigestColumn, type DigestSource } from './digest-column.js';
 
 /** Slots that a table starts with. */
@@ -38,14 +38,14 @@ export abstract class Table implements DigestSource {
 
   abstract hashRecord(slot: number, hash: RecordHash): void;
 
-  /** Enlarges every column to `capacity`, keeping what is there. */
+  /** Enlarges every column to `capacity`, keeping what is there and writing no new row. */
   protected abstract growColumns(capacity: number): void;
 
   /** A free slot whose columns hold whatever the last record left: set all of them. */
   protected take(): number {
     const slot = this.slots.allocate();
     if (slot >= this.capacity) {
-      while (this.capacity <= slot) this.capacity *= 2;
+      this.capacity = capacityFor(slot, this.capacity);
       this.growColumns(this.capacity);
       this.digest.grow(this.capacity);
     }
