@@ -58,6 +58,7 @@ const ROWS: { readonly [counter: string]: readonly [string, Kind, string] } = {
   audits_compacted: ['audits_compacted_total', 'counter', 'Audit readers told COMPACTED.'],
   audit_reads: ['audit_reads', 'gauge', 'Audit pages that are waited for.'],
   oldest_audited_revision: ['audit_oldest_revision', 'gauge', 'Oldest revision of the history.'],
+  snapshots_begun: ['snapshots_begun_total', 'counter', 'Snapshots given to the worker.'],
   snapshots_taken: ['snapshots_taken_total', 'counter', 'Snapshots made and kept.'],
   snapshots_discarded: ['snapshots_discarded_total', 'counter', 'Drafts of another digest: alarm.'],
   snapshots_failed: ['snapshots_failed_total', 'counter', 'Snapshots that could not be made.'],
@@ -206,7 +207,7 @@ export class Metrics {
     this.set('heap_used_bytes', 'JavaScript heap in use.', memory.heapUsed);
     const { heap_size_limit: limit } = getHeapStatistics();
     this.set('heap_limit_bytes', 'Heap at which the process ends.', limit);
-    this.set('array_buffers_bytes', 'Memory of array buffers.', memory.arrayBuffers);
+    this.set('array_buffers_bytes', 'Size of array buffers, written or not.', memory.arrayBuffers);
     const { user, system } = process.cpuUsage();
     this.cpu.reset();
     this.cpu.inc({ mode: 'user' }, user / US_PER_S);

@@ -35,6 +35,7 @@ export function compactWhenDue(state: ReplicaState): void {
     return;
   }
   compaction.phase = Phase.Making;
+  state.counters.snapshots_begun += 1;
   compaction.draftIndex = state.appliedIndex;
   compaction.liveDigest = state.machine.digest();
   compaction.restartCount();

@@ -22,6 +22,7 @@ export class Counters {
   read_rounds = 0;
   reads = 0;
   protocol_faults = 0;
+  snapshots_begun = 0;
   snapshots_taken = 0;
   /** Drafts that did not have the digest of the live state: an alarm. */
   snapshots_discarded = 0;
