@@ -152,6 +152,11 @@ export class Fleet {
     for (const lane of this.lanes) lane.connection.close();
   }
 
+  /** Closes every connection; sessions and leases stay. */
+  leave(): void {
+    for (const lane of this.lanes) lane.leave();
+  }
+
   onSent(): void {
     this.waiting += 1;
   }
@@ -207,6 +212,11 @@ export class Lane {
       this.meter.onSent(CommandKind.SessionOpen);
       return [CommandKind.SessionOpen, `${stem}-${at}`, null, null, null, ttlMs];
     });
+  }
+
+  leave(): void {
+    this.isClosing = true;
+    this.connection.close();
   }
 
   async closeSessions(): Promise<void> {

@@ -8,6 +8,7 @@ import { execFileSync } from 'node:child_process';
 import { existsSync, readFileSync, statSync } from 'node:fs';
 
 const US_PER_S = 1_000_000;
+const KIB_PER_MIB = 1_024;
 const CLOCK_TICKS_PER_S = 100;
 /** Fields of /proc/PID/stat behind the name: user and system time, in ticks. */
 const USER_FIELD = 11;
@@ -26,6 +27,13 @@ export function cpuOf(pid: number): CpuTime {
   const fields = stat.slice(stat.lastIndexOf(')') + 2).split(' ');
   const us = (field: number): number => (Number(fields[field]) * US_PER_S) / CLOCK_TICKS_PER_S;
   return { userUs: us(USER_FIELD), systemUs: us(SYSTEM_FIELD) };
+}
+
+/** The most memory that a process has had resident so far, all threads and mapped files, MiB. */
+export function peakMibOf(pid: number): number {
+  const kib = /^VmHWM:\s+(\d+) kB$/m.exec(readFileSync(`/proc/${pid}/status`, 'latin1'))?.[1];
+  if (kib === undefined) throw new Error(`process ${pid} has no VmHWM`);
+  return Math.ceil(Number(kib) / KIB_PER_MIB);
 }
 
 export function ownCpu(): CpuTime {

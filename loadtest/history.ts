@@ -54,6 +54,7 @@ const TARGETS: Readonly<Record<string, string>> = {
   hot: '1,000 hand-overs/s; goal 3,000',
   expiry: 'freed within 5 s, others’ p99 ≤ 100 ms, p99 ≤ 500 ms late; goal 2 s, 150 ms',
   failover: 'p50 ≤ 1 s, p99 ≤ 1.5 s; goal p99 0.7 s',
+  snapshot: 'restart ≤ 10 s, ≤ 1 GiB a process, no stall above 50 ms; goal 3 s, 400 MiB, 10 ms',
   peers: '6 times etcd, 20 times ZooKeeper; goal 10 and 40 times',
 };
 
@@ -134,6 +135,14 @@ function particulars(row: Kept): string {
       const tail = `p99 ${msAt(row, 'failover_ms.p99')}, longest ${msAt(row, 'failover_ms.max')}`;
       return `${deaths}: p50 ${msAt(row, 'failover_ms.p50')}, ${tail}`;
     }
+    case 'snapshot': {
+      const all = `all five at once ${msAt(row, 'snapshot.restart_all_ms')}`;
+      const restart = `restart ${msAt(row, 'snapshot.restart_ms')}, ${all}`;
+      const peak = `${countAt(row, 'snapshot.peak_mib')} MiB at peak`;
+      const together = `all five at once ${msAt(row, 'snapshot.stall_all_ms')}`;
+      const stall = `longest stall ${msAt(row, 'snapshot.stall_ms')}, ${together}`;
+      return `${countAt(row, 'snapshot.leases')} leases: ${restart}; ${peak}; ${stall}`;
+    }
     default:
       return '';
   }
@@ -148,11 +157,13 @@ function spread(row: Kept): string {
   return `${runs} runs, ${least} to ${most}`;
 }
 
-/** In flight or a second, and for how long. */
-function askedFor({ load }: Kept): string {
+/** In flight or a second, for how long, and beside how much compaction. */
+function askedFor({ load, cluster }: Kept): string {
   const { inflight, rate } = load;
   const much = rate === null ? `${count(inflight ?? 0)} in flight` : `${count(rate)}/s`;
-  return `${much}, ${count(load.duration_s)} s`;
+  const asked = `${much}, ${count(load.duration_s)} s`;
+  if (!cluster.compaction) return asked;
+  return `${asked}; ${cluster.snapshots.begun} snapshots begun, ${cluster.snapshots.made} made`;
 }
 
 const COLUMNS = 'ops/s | runs | p50 ms | p99 ms | p99.9 ms | CPU µs/op | ops a commit';

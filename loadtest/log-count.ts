@@ -3,20 +3,19 @@
  *
  * Owns: walking the records of every segment, read-only in effect. Every record's checksum is
  * looked at, so a damaged one is an error and not a smaller count. Never: a running node's log.
- * Used by: verdict.ts.
+ * Segments that compaction has moved to the history count like the others. Used by: verdict.ts.
  */
-import path from 'node:path';
 import { CommandKind, LOGGED_COMMAND_MIN } from '../src/core/locks/command.js';
+import { historySegments } from '../src/io/history/history-folder.js';
 import { Environment } from '../src/io/log/environment.js';
 import { RECORD_HEADER_BYTES, RecordHeader } from '../src/io/log/record.js';
-import { listSegments, segmentFolder } from '../src/io/log/segment-files.js';
 import { EntryReader } from '../src/wire/entry.js';
 import { arrayHeaderBytes, unsignedAt } from '../src/wire/msgpack-reader.js';
 
 const COMMANDS_MAX = 64;
 
 export interface LogCount {
-  /** Index of the first entry that is there; above 1 when older ones were compacted away. */
+  /** Index of the first entry that is there; above 1 when the history lacks older ones. */
   readonly firstIndex: number;
   readonly lastIndex: number;
   readonly entries: number;
@@ -26,15 +25,14 @@ export interface LogCount {
 
 /** @param dataFolder of a node whose process has ended */
 export function countLog(dataFolder: string): LogCount {
-  const folder = path.join(dataFolder, 'log');
   const operations = new Float64Array(COMMANDS_MAX);
   const header = new RecordHeader();
   const reader = new EntryReader();
-  const firsts = listSegments(folder);
+  const segments = historySegments(dataFolder);
   let entries = 0;
   let lastIndex = 0;
-  for (const first of firsts) {
-    const environment = Environment.open(segmentFolder(folder, first));
+  for (const folder of segments.values()) {
+    const environment = Environment.open(folder);
     for (const index of environment.keys()) {
       const record = environment.get(index);
       if (record === null || !header.tryRead(record)) {
@@ -50,7 +48,7 @@ export function countLog(dataFolder: string): LogCount {
     }
     environment.close();
   }
-  return { firstIndex: firsts[0] ?? 1, lastIndex, entries, operations };
+  return { firstIndex: [...segments.keys()][0] ?? 1, lastIndex, entries, operations };
 }
 
 function countOperation(

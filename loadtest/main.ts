@@ -8,6 +8,7 @@
  * is printed. Called by package.json.
  */
 import { writeFileSync } from 'node:fs';
+import { SNAPSHOT_ENTRIES } from '../src/limits.js';
 import { measureBaseline } from './baseline.js';
 import { keep, writePage } from './history.js';
 import { readLoad } from './machine.js';
@@ -41,8 +42,8 @@ interface Judged {
 async function runProfile(options: BenchOptions): Promise<Judged> {
   const runner = RUNNERS[options.profile];
   if (runner === undefined) throw new UsageError(`profile ${options.profile}: nothing runs it`);
-  const { endpoints } = options;
-  const target = endpoints === null ? await Target.start() : Target.at(endpoints);
+  const { endpoints, snapshotEntries } = options;
+  const target = endpoints === null ? await Target.start(snapshotEntries) : Target.at(endpoints);
   try {
     const run = await target.whileLed(runner(target, options));
     const verdict = await judge(target, run.meters, run.isRepeating);
@@ -50,7 +51,11 @@ async function runProfile(options: BenchOptions): Promise<Judged> {
       window: run.window,
       verdict: { ...verdict, checks: [...verdict.checks, ...run.checks] },
       nodes: target.nodes,
-      extra: { ...run.extra, renewals_logged: verdict.renewalsLogged },
+      extra: {
+        ...run.extra,
+        renewals_logged: verdict.renewalsLogged,
+        snapshot_entries: endpoints === null ? (snapshotEntries ?? SNAPSHOT_ENTRIES) : null,
+      },
     };
   } finally {
     await target.close();

@@ -8,7 +8,7 @@ import { parseArgs } from 'node:util';
 
 /** Wrong options, as sysexits.h numbers it. */
 export const EXIT_USAGE = 64;
-/** Not in this build, not on this machine, or the cluster did not stay with its leader. */
+/** Not on this machine, or the cluster did not stay with its leader. */
 export const EXIT_UNAVAILABLE = 69;
 
 export interface ProfileDefaults {
@@ -19,20 +19,17 @@ export interface ProfileDefaults {
   /** Operations a second that a schedule asks for; null in a closed loop. */
   readonly rate: number | null;
   readonly durationS: number;
-  /** False: has its name, comes later. */
-  readonly isBuilt: boolean;
+  readonly leases?: number;
+  /** Entries between two snapshots, where a run would end before the nodes' own count is full. */
+  readonly snapshotEntries?: number;
 }
 
 function closed(says: string, connections: number, inflight: number): ProfileDefaults {
-  return { says, connections, inflight, rate: null, durationS: 10, isBuilt: true };
+  return { says, connections, inflight, rate: null, durationS: 10 };
 }
 
 function open(says: string, rate: number, durationS: number): ProfileDefaults {
-  return { says, connections: 8, inflight: null, rate, durationS, isBuilt: true };
-}
-
-function later(says: string): ProfileDefaults {
-  return { says, connections: 1, inflight: null, rate: null, durationS: 10, isBuilt: false };
+  return { says, connections: 8, inflight: null, rate, durationS };
 }
 
 /** The profiles, in the order of the help. */
@@ -43,11 +40,14 @@ export const PROFILES: Readonly<Record<string, ProfileDefaults>> = {
   'open-loop': open('a fixed schedule of 50,000/s, latency from the moment due', 50_000, 10),
   latency: closed('one connection, one in flight', 1, 1),
   unpipelined: closed('256 connections, one in flight each', 256, 256),
-  interview: open(
-    '20,000 leases renewed every 10 s, 2,000 acquires/s, 2,000 releases/s, one replica down',
-    6_000,
-    30,
-  ),
+  interview: {
+    ...open(
+      '20,000 leases renewed every 10 s, 2,000 acquires/s, 2,000 releases/s, one replica down',
+      6_000,
+      30,
+    ),
+    snapshotEntries: 4_000,
+  },
   burst: open('the interview load to 60,000/s at once, and back', 60_000, 60),
   zipf: closed('names by Zipf 0.99, contended acquires wait; beside headline', 8, 2_048),
   hot: closed('one lock, 1,000 waiters: hand-overs a second', 8, 1_000),
@@ -58,7 +58,10 @@ export const PROFILES: Readonly<Record<string, ProfileDefaults>> = {
     ...open('5,000 watchers, 50 on each of 100 prefixes; 2,000 events/s to all of them', 2_000, 10),
     connections: 100,
   },
-  snapshot: later('a million leases: restart, memory, pauses'),
+  snapshot: {
+    ...open('a million leases, snapshots under a light load: restart, memory, pauses', 1_000, 10),
+    leases: 1_000_000,
+  },
   http: closed('HTTP/JSON by autocannon: 64 keep-alive connections, each in a session', 64, 64),
 };
 
@@ -69,6 +72,8 @@ export interface BenchOptions {
   readonly inflight: number | null;
   readonly rate: number | null;
   readonly leases: number;
+  /** Of nodes of our own; null: their default. */
+  readonly snapshotEntries: number | null;
   readonly repeats: number;
   readonly json: string | null;
   readonly hgrm: string | null;
@@ -95,11 +100,11 @@ export class UsageError extends Error {
 
 const LEASES_DEFAULT = 100_000;
 /** Profiles that start and end what they measure. */
-const OWN_NODES = ['failover', 'peers'];
+const OWN_NODES = ['failover', 'peers', 'snapshot'];
 
 export function helpText(): string {
-  const lines = Object.entries(PROFILES).map(([name, { says, isBuilt }]) => {
-    return `  ${name.padEnd(14)}${says}${isBuilt ? '' : ' (not in this build yet)'}`;
+  const lines = Object.entries(PROFILES).map(([name, { says }]) => {
+    return `  ${name.padEnd(14)}${says}`;
   });
   return `usage: npm run bench -- --profile NAME [options]
 
@@ -114,7 +119,8 @@ Options:
   --rate R          operations a second, in an open loop
   --connections C   connections to the leader
   --inflight I      requests in flight over all of them, in a closed loop
-  --leases N        leases that end together (expiry: ${LEASES_DEFAULT})
+  --leases N        leases that end together (expiry: ${LEASES_DEFAULT}), or are held (snapshot)
+  --snapshot-entries N  entries after which each node makes a snapshot
   --repeats N       runs, each on nodes of its own; reported is the one in the middle
   --json FILE       the report, also as a file
   --hgrm FILE       the whole latency distribution
@@ -125,7 +131,7 @@ Options:
 
 Ends with 0 when the figure may be believed: no error, no wrong or missing reply, equal digests,
 every operation found in the log. 1: it may not. ${EXIT_USAGE}: wrong options.
-${EXIT_UNAVAILABLE}: not in this build, or the leader was lost under load.`;
+${EXIT_UNAVAILABLE}: not on this machine, or the leader was lost under load.`;
 }
 
 const WORDS = {
@@ -135,6 +141,7 @@ const WORDS = {
   connections: { type: 'string' },
   inflight: { type: 'string' },
   leases: { type: 'string' },
+  'snapshot-entries': { type: 'string' },
   repeats: { type: 'string' },
   json: { type: 'string' },
   hgrm: { type: 'string' },
@@ -155,9 +162,6 @@ export function parseBench(words: readonly string[]): BenchWish {
   if (defaults === undefined) {
     throw new UsageError(`--profile ${profile}: one of ${Object.keys(PROFILES).join(', ')}`);
   }
-  if (!defaults.isBuilt) {
-    throw new UsageError(`profile ${profile}: not in this build yet`, EXIT_UNAVAILABLE);
-  }
   const number = (name: string, text: string | undefined, otherwise: number | null) =>
     text === undefined ? otherwise : positive(name, text);
   if (values.rate !== undefined && defaults.rate === null) {
@@ -169,6 +173,10 @@ export function parseBench(words: readonly string[]): BenchWish {
   if (values.endpoints !== undefined && OWN_NODES.includes(profile)) {
     throw new UsageError(`--endpoints: ${profile} ends nodes, it wants nodes of its own`);
   }
+  const entries = values['snapshot-entries'];
+  if (entries !== undefined && (values.endpoints !== undefined || profile === 'peers')) {
+    throw new UsageError('--snapshot-entries: not beside --endpoints or the profile peers');
+  }
   return {
     kind: 'run',
     options: {
@@ -177,7 +185,8 @@ export function parseBench(words: readonly string[]): BenchWish {
       connections: number('connections', values.connections, defaults.connections) ?? 0,
       inflight: number('inflight', values.inflight, defaults.inflight),
       rate: number('rate', values.rate, defaults.rate),
-      leases: number('leases', values.leases, LEASES_DEFAULT) ?? 0,
+      leases: number('leases', values.leases, defaults.leases ?? LEASES_DEFAULT) ?? 0,
+      snapshotEntries: number('snapshot-entries', entries, defaults.snapshotEntries ?? null),
       repeats: number('repeats', values.repeats, 1) ?? 1,
       json: values.json ?? null,
       hgrm: values.hgrm ?? null,

@@ -46,7 +46,9 @@ export interface Report {
     readonly durable: true;
     readonly durability: string;
     readonly settings: string;
+    /** True when a snapshot was begun or made within the measured time. */
     readonly compaction: boolean;
+    readonly snapshots: Window['snapshots'];
   };
   readonly load: LoadShape;
   readonly ops: number;
@@ -159,7 +161,8 @@ export function reportOf(
       durable: true,
       durability: DURABILITY,
       settings: nodeSettings(),
-      compaction: false,
+      compaction: window.snapshots.begun + window.snapshots.made > 0,
+      snapshots: window.snapshots,
     },
     load,
     ops: window.ops,
@@ -236,6 +239,7 @@ export function summary(report: Report): string[] {
     `  kernel    ${processes(cpu.system)}`,
     `bytes/op    client ${bytes.client}, between nodes ${bytes.peer ?? 'not counted'}`,
     `commits     ${report.commits_per_second}/s, ${report.ops_per_commit} ops each`,
+    `snapshots   ${cluster.snapshots.begun} begun, ${cluster.snapshots.made} made, by all nodes`,
     `time        cluster time ran at ${report.cluster_time_rate} of real time`,
   ];
   for (const check of report.verified) {

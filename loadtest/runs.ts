@@ -17,6 +17,7 @@ import { acquireP99 } from './report.js';
 import type { Run, Runner } from './run.js';
 import { runFanOut } from './run-fan-out.js';
 import { runHttp } from './run-http.js';
+import { runSnapshot } from './run-snapshot.js';
 import type { Target } from './target.js';
 import type { Check } from './verdict.js';
 import { record, runLoad, say, sleep, WARM_UP_MS, type Window } from './window.js';
@@ -410,6 +411,7 @@ export const RUNNERS: Readonly<Record<string, Runner>> = {
   hot: runHot,
   expiry: runExpiry,
   failover: runFailover,
+  snapshot: runSnapshot,
   http: runHttp,
   'watch-fanout': runFanOut,
 };

@@ -12,6 +12,8 @@ import type { Leader } from './fleet.js';
 import { EXIT_UNAVAILABLE } from './options.js';
 
 export const DURABILITY = 'fdatasync of every entry on a majority before it is acknowledged';
+/** What compaction drops from the log stays in the history, to be counted after the run. */
+const WHOLE_HISTORY = ['--history-mib', '1000000'];
 const STATUS_MS_MAX = 5_000;
 const SETTLE_MS_MAX = 120_000;
 
@@ -47,9 +49,11 @@ export class Target {
     this.lost.catch(() => undefined); // told to whoever is inside whileLed
   }
 
-  /** Five nodes of our own. */
-  static async start(): Promise<Target> {
-    const cluster = await Cluster.start({ logLevel: 'warn' });
+  /** Five nodes of our own. `snapshotEntries`: between two snapshots, null for their default. */
+  static async start(snapshotEntries: number | null = null): Promise<Target> {
+    const often = snapshotEntries === null ? [] : ['--snapshot-entries', String(snapshotEntries)];
+    const nodeWords = () => [...WHOLE_HISTORY, ...often];
+    const cluster = await Cluster.start({ logLevel: 'warn', nodeWords });
     return new Target(cluster, cluster.endpoints.map(endpointOf));
   }
 

@@ -93,7 +93,7 @@ export function logCheck(
 ): Check {
   const name = `log of node ${nodeId}`;
   if (count.firstIndex > 1) {
-    const detail = `SKIPPED: it begins at index ${count.firstIndex}, older entries were compacted`;
+    const detail = `SKIPPED: its history begins at ${count.firstIndex}: an install, or no room`;
     return { name, isKept: null, detail };
   }
   const faults: string[] = [];

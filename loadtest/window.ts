@@ -23,6 +23,7 @@ const MS_PER_S = 1_000;
 
 interface Reading {
   readonly atMs: number;
+  readonly statuses: readonly HeardStatus[];
   readonly leaderId: number;
   readonly appliedIndex: number;
   readonly appliedOperations: number;
@@ -57,6 +58,8 @@ export interface Window {
   readonly appliedOperations: number;
   /** Cluster time that passed for each ms of real time. */
   readonly clusterTimeRate: number;
+  /** Of all nodes together. One that was made may have been begun before. */
+  readonly snapshots: { readonly begun: number; readonly made: number };
 }
 
 function leaderOf(statuses: readonly HeardStatus[]): HeardStatus {
@@ -69,7 +72,8 @@ function leaderOf(statuses: readonly HeardStatus[]): HeardStatus {
 
 async function read(target: Target, load: Load): Promise<Reading> {
   const { cluster } = target;
-  const leader = leaderOf(await target.statuses());
+  const statuses = await target.statuses();
+  const leader = leaderOf(statuses);
   const nodes = new Map<number, CpuTime>();
   const ports: number[] = [];
   for (const nodeId of cluster?.runningIds ?? []) {
@@ -78,6 +82,7 @@ async function read(target: Target, load: Load): Promise<Reading> {
     ports.push(Number(cluster.peerEndpoint(nodeId).split(':')[1]));
   }
   return {
+    statuses,
     leaderId: leader.nodeId,
     appliedIndex: leader.appliedIndex,
     appliedOperations: leader.counters['applied_operations'] ?? 0,
@@ -90,6 +95,17 @@ async function read(target: Target, load: Load): Promise<Reading> {
     clientBytes: load.bytes,
     atMs: performance.now(),
   };
+}
+
+/** By how much a counter rose, over all nodes; one that was restarted has forgotten some. */
+function riseOf(counter: string, before: Reading, after: Reading): number {
+  let rise = 0;
+  for (const { nodeId, counters } of after.statuses) {
+    const now = counters[counter] ?? 0;
+    const then = before.statuses.find((status) => status.nodeId === nodeId)?.counters[counter];
+    rise += Math.max(0, now - (then ?? now));
+  }
+  return rise;
 }
 
 function difference(meter: Meter, before: Reading, after: Reading): Window {
@@ -119,6 +135,10 @@ function difference(meter: Meter, before: Reading, after: Reading): Window {
     flushes: since(after.flushes, before.flushes),
     commits: after.appliedIndex - before.appliedIndex,
     appliedOperations: after.appliedOperations - before.appliedOperations,
+    snapshots: {
+      begun: riseOf('snapshots_begun', before, after),
+      made: riseOf('snapshots_taken', before, after),
+    },
     clusterTimeRate:
       (after.clusterTimeMs - before.clusterTimeMs) / (after.heardAtMs - before.heardAtMs),
   };

@@ -64,6 +64,7 @@ t.test('a closed loop: every field, a distribution, a page, and nothing wrong', 
   const found = paths(ran.report);
   for (const field of FIELDS) t.ok(found.includes(field), field);
   t.match(ran.words, /ok log of node 5 +\d+ operations/, 'every log was counted');
+  t.match(ran.report, { cluster: { compaction: false, snapshots: { begun: 0, made: 0 } } });
   t.match(readFileSync(hgrm, 'utf8'), /Percentile/);
   const page = readFileSync(plot, 'utf8');
   t.match(page, /new uPlot/);
@@ -103,7 +104,17 @@ t.test('watchers in small: every event told to each of them, once, in order', as
   t.ok(Number(deliveries) >= 50 * 20, `${deliveries} deliveries`);
 });
 
-t.test('profiles to come, and wrong words, end with a status of their own', async (t) => {
-  t.equal(bench('--profile', 'snapshot').status, 69);
+t.test('snapshots in small: made by every node, started from, no lease lost', async (t) => {
+  const ran = bench('--profile', 'snapshot', '--leases', '5000', '--duration', '1');
+  t.equal(ran.status, 0, ran.words);
+  t.match(ran.report, { cluster: { compaction: true, snapshots: { begun: 6, made: 6 } } });
+  t.match(ran.words, /ok leases +5000 on each node/);
+  const figures = ran.report['snapshot'] as Record<string, number>;
+  for (const name of ['restart_ms', 'restart_all_ms', 'peak_mib', 'stall_ms', 'stall_all_ms']) {
+    t.ok(Number(figures[name]) > 0, `${name} ${figures[name]}`);
+  }
+});
+
+t.test('wrong words end with a status of their own', async (t) => {
   t.equal(bench('--profile', 'none').status, 64);
 });

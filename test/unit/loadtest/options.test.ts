@@ -1,7 +1,6 @@
 /** The command line of `npm run bench`: every profile has its name, wrong words are refused. */
 import t from 'tap';
 import {
-  EXIT_UNAVAILABLE,
   EXIT_USAGE,
   helpText,
   PROFILES,
@@ -19,13 +18,13 @@ function refused(words: readonly string[]): number {
   return 0;
 }
 
-t.test('every profile is in the help, and those to come say so', async (t) => {
+t.test('every profile is in the help, and is taken', async (t) => {
   const help = helpText();
-  for (const [name, { isBuilt }] of Object.entries(PROFILES)) {
+  for (const name of Object.keys(PROFILES)) {
     const line = help.split('\n').find((each) => each.startsWith(`  ${name} `)) ?? '';
-    t.equal(line.includes('not in this build yet'), !isBuilt, line);
+    t.not(line, '', name);
     const status = refused(['--profile', name]);
-    t.equal(status, isBuilt ? 0 : EXIT_UNAVAILABLE, name);
+    t.equal(status, 0, name);
   }
 });
 
@@ -38,6 +37,7 @@ t.test('options of another kind of loop, and numbers that are none, are refused'
     ['--duration', 'long'],
     ['--connections', '1.5'],
     ['--unknown'],
+    ['--snapshot-entries', '100', '--endpoints', '127.0.0.1:7401'],
     ['--profile', 'failover', '--endpoints', '127.0.0.1:7401'],
   ]) {
     t.equal(refused(words), EXIT_USAGE, words.join(' '));

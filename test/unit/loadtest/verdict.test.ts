@@ -9,7 +9,9 @@ import { logCheck } from '../../../loadtest/verdict.js';
 import { CommandKind } from '../../../src/core/locks/command.js';
 import { OutcomeCode } from '../../../src/core/locks/outcome.js';
 import { EntryKind } from '../../../src/core/raft/message.js';
+import { keepSegments } from '../../../src/io/history/history-folder.js';
 import { RECORD_HEADER_BYTES, viewOf, writeHeader } from '../../../src/io/log/record.js';
+import { listSegments, segmentFolder } from '../../../src/io/log/segment-files.js';
 import { openSegmentedLog } from '../../../src/io/log/verify.js';
 import { EntryWriter } from '../../../src/wire/entry.js';
 import { ErrorCode } from '../../../src/wire/errors.js';
@@ -40,7 +42,7 @@ const renew: PackValue[] = [CommandKind.Renew, null, null, null, null, ID];
 // Segments so small that the entries lie in several.
 const folder = path.join(data, 'log');
 mkdirSync(folder);
-const { log } = openSegmentedLog(folder, 5_000, null, { onProgress: () => undefined });
+const { log } = openSegmentedLog(folder, 1_000, null, { onProgress: () => undefined });
 for (let index = 1; index <= 40; index += 1) {
   const operations = index % 4 === 0 ? [] : [acquire, acquire, renew];
   log.append(index, record(operations));
@@ -95,3 +97,13 @@ t.test(
     t.equal(logCheck(1, countLog(data), [lost], false).isKept, false);
   },
 );
+
+t.test('what compaction has moved to the history is counted, and once', async (t) => {
+  const whole = countLog(data);
+  const [first = 0, second = 0] = listSegments(folder);
+  t.ok(second > first);
+  keepSegments(data, second);
+  t.same(countLog(data), whole, 'under both names');
+  rmSync(segmentFolder(folder, first), { recursive: true });
+  t.same(countLog(data), whole, 'dropped from the log');
+});

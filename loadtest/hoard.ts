@@ -1,0 +1,64 @@
+/**
+ * Very many leases that are taken once and outlast the run, each on a lock of its own.
+ *
+ * Owns: taking them, in sessions, and the token that each was told with. Its connections end when
+ * all are taken, so nodes may be restarted under them. Never: a renewal, a release.
+ * Used by: run-snapshot.ts.
+ */
+import { Fleet, type FleetHandler, type Leader, type Seat } from './fleet.js';
+import { REQUEST_DEADLINE_MS } from './load.js';
+import { Meter } from './meter.js';
+
+const SEATS = 1_024;
+const TTL_MS = 86_400_000;
+const TAKING_MS_MAX = 600_000;
+
+export class Hoard implements FleetHandler {
+  readonly meter = new Meter();
+  /** Token of each lease. */
+  readonly tokens: Float64Array;
+  private readonly fleet: Fleet;
+  /** The lease that each seat has asked for. */
+  private readonly asked = new Uint32Array(SEATS);
+  private sent = 0;
+
+  constructor(leader: Leader, connections: number, leases: number) {
+    const times = { sessionTtlMs: TTL_MS, deadlineMs: REQUEST_DEADLINE_MS };
+    const options = { leader, connections, seats: SEATS, sessions: SEATS, ...times };
+    this.fleet = new Fleet(options, this.meter, this);
+    this.tokens = new Float64Array(leases);
+  }
+
+  static nameOf(lease: number): string {
+    return `hoard/${lease}`;
+  }
+
+  /** Rejects unless every lease was granted. */
+  async take(): Promise<void> {
+    await this.fleet.open();
+    for (const seat of this.fleet.seats) this.takeNext(seat);
+    await this.fleet.drain(TAKING_MS_MAX);
+    this.fleet.leave();
+    if (this.meter.errors > 0) {
+      throw new Error(`taking leases: ${JSON.stringify(this.meter.answersByCode())}`);
+    }
+  }
+
+  onAnswer(seat: Seat): void {
+    if (!seat.isHolding) return;
+    this.tokens[this.asked[seat.index] as number] = seat.token;
+    seat.isHolding = false; // the lease is its session's from here on
+    this.takeNext(seat);
+  }
+
+  onQueued(): void {
+    this.meter.onWrong('a try was queued');
+  }
+
+  private takeNext(seat: Seat): void {
+    if (this.sent === this.tokens.length) return;
+    this.asked[seat.index] = this.sent;
+    seat.lane.acquire(seat, Buffer.from(Hoard.nameOf(this.sent)), TTL_MS, 0, performance.now());
+    this.sent += 1;
+  }
+}

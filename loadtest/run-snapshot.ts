@@ -1,0 +1,183 @@
+/**
+ * The profile snapshot: what a million leases cost in pauses, in memory and at a restart.
+ *
+ * Owns: the course of the run. Leases are taken; under a light load all nodes make a snapshot at
+ * once, as they do by themselves, then the leader alone one from that; a follower is killed and
+ * started, then all five. Never: a verdict on a figure, only on whether it may be believed.
+ * Used by: runs.ts.
+ */
+import { NodeCall } from '../src/cli/node-call.js';
+import { connect } from '../src/client/index.js';
+import { demandSnapshot } from '../src/server/demand-snapshot.js';
+import { parseEndpoint } from '../src/server/options.js';
+import { CommandKind } from '../src/wire/request.js';
+import type { Cluster } from '../test/cluster/harness.js';
+import { waitFor } from '../test/cluster/wait-for.js';
+import { peakMibOf } from './gauges.js';
+import { Hoard } from './hoard.js';
+import { sessionTtlMs } from './load.js';
+import { OpenLoop } from './open-loop.js';
+import type { BenchOptions } from './options.js';
+import type { Run } from './run.js';
+import type { Target } from './target.js';
+import type { Check } from './verdict.js';
+import { record, say, sleep, WARM_UP_MS, type Window } from './window.js';
+
+const MS_PER_S = 1_000;
+const PATIENCE_MS = 240_000;
+/** After a snapshot counts, old log is dropped and the worker ends: that is watched too. */
+const AFTERMATH_MS = 2_000;
+const LIGHT = { sessions: 64, names: 10_000, churning: 512, held: 0, renewalsPerSecond: 0 };
+/** Leases that are read back one by one; the digests stand for the others. */
+const SAMPLES = 1_000;
+
+interface Round {
+  /** Until the last node had it. */
+  readonly took_ms: number;
+  readonly bytes: number;
+  readonly stall_ms_by_node: readonly number[];
+}
+
+export async function runSnapshot(target: Target, options: BenchOptions): Promise<Run> {
+  const { cluster } = target;
+  if (cluster === null) throw new Error('snapshot kills nodes: it wants a cluster of its own');
+  const hoard = new Hoard(await target.leader(), options.connections, options.leases);
+  say(`taking ${options.leases} leases`);
+  await readStallsMs(cluster);
+  await hoard.take();
+  await target.settled();
+  const takingStallMs = Math.max(...(await readStallsMs(cluster)));
+  const holdingMib = peakMib(cluster);
+  say(`taken: ${holdingMib} MiB, the longest stall ${takingStallMs} ms`);
+  const { window, rounds } = await snapshotUnderLoad(target, cluster, options);
+  const snapshottingMib = peakMib(cluster);
+  const [before] = await target.settled();
+  const follower = cluster.nodeIds.find((nodeId) => nodeId !== before?.leaderId) ?? 0;
+  const restartMs = await restart(cluster, [follower]);
+  const restartAllMs = await restart(cluster, cluster.nodeIds);
+  const restartedMib = peakMib(cluster);
+  const [stallAllMs, stallMs] = rounds.map((round) => Math.max(...round.stall_ms_by_node));
+  const snapshot = {
+    leases: options.leases,
+    restart_ms: restartMs,
+    restart_all_ms: restartAllMs,
+    peak_mib: Math.max(snapshottingMib, restartedMib),
+    peak_mib_before: holdingMib,
+    peak_mib_restarted: restartedMib,
+    stall_ms: stallMs,
+    stall_all_ms: stallAllMs,
+    stall_ms_taking: takingStallMs,
+    rounds,
+  };
+  say(`restart     ${restartMs} ms to serving; all five at once ${restartAllMs} ms`);
+  say(`memory      ${snapshot.peak_mib} MiB at peak; ${holdingMib} before the first snapshot`);
+  say(`stall       ${stallMs} ms while snapshotting; all five at once ${stallAllMs} ms`);
+  const checks = [madeCheck(window, target.nodes), await heldCheck(target, cluster, hoard)];
+  const meters = [hoard.meter, window.meter];
+  return { window, meters, extra: { snapshot }, checks, isRepeating: false };
+}
+
+async function snapshotUnderLoad(target: Target, cluster: Cluster, options: BenchOptions) {
+  const { connections, durationS, profile } = options;
+  const leader = await target.leader();
+  const load = new OpenLoop({
+    ...LIGHT,
+    leader,
+    connections,
+    sessionTtlMs: sessionTtlMs(durationS),
+    acquiresPerSecond: (options.rate ?? 1) / 2,
+  });
+  await load.open();
+  load.start();
+  await sleep(WARM_UP_MS);
+  const rounds: Round[] = [];
+  const window = await record(target, load, durationS, profile, async () => {
+    const least = sleep(durationS * MS_PER_S);
+    rounds.push(await snapshotAt(cluster, cluster.nodeIds, leader.nodeId));
+    rounds.push(await snapshotAt(cluster, [leader.nodeId], leader.nodeId));
+    await least;
+  });
+  await load.stop();
+  await load.close();
+  return { window, rounds };
+}
+
+async function snapshotAt(
+  cluster: Cluster,
+  nodeIds: readonly number[],
+  leaderId: number,
+): Promise<Round> {
+  await readStallsMs(cluster);
+  const { appliedIndex } = await cluster.status(leaderId);
+  const startedMs = performance.now();
+  const peers = nodeIds.map((id) => parseEndpoint('peer', cluster.peerEndpoint(id)));
+  const made = await Promise.all(peers.map((at) => demandSnapshot(at, appliedIndex, PATIENCE_MS)));
+  const tookMs = Math.round(performance.now() - startedMs);
+  await sleep(AFTERMATH_MS);
+  const bytes = Math.max(...made.map((each) => each.bytes));
+  return { took_ms: tookMs, bytes, stall_ms_by_node: await readStallsMs(cluster, nodeIds) };
+}
+
+/**
+ * Of each node, the longest time between two ticks of a timer of 10 ms since the last call: an
+ * upper bound of its longest stall, with the wait for a processor in it.
+ */
+function readStallsMs(
+  cluster: Cluster,
+  nodeIds: readonly number[] = cluster.nodeIds,
+): Promise<number[]> {
+  return Promise.all(
+    nodeIds.map(async (nodeId) => {
+      const text = await (await fetch(`${cluster.httpUrl(nodeId)}/metrics`)).text();
+      const seconds = /^holdfast_event_loop_delay_max_seconds (\S+)$/m.exec(text)?.[1];
+      if (seconds === undefined) throw new Error(`node ${nodeId} tells no delay of its loop`);
+      return Number((Number(seconds) * MS_PER_S).toFixed(1));
+    }),
+  );
+}
+
+function peakMib(cluster: Cluster): number {
+  return Math.max(...cluster.nodeIds.map((nodeId) => peakMibOf(cluster.pid(nodeId))));
+}
+
+/** Kills nodes with -9. Returns the ms from their start until each answered a linearizable read. */
+async function restart(cluster: Cluster, nodeIds: readonly number[]): Promise<number> {
+  await Promise.all(nodeIds.map((nodeId) => cluster.kill(nodeId)));
+  const startedMs = performance.now();
+  for (const nodeId of nodeIds) cluster.launchOnly(nodeId);
+  for (const nodeId of nodeIds) {
+    await waitFor(`node ${nodeId} to serve`, () => readAt(cluster.endpoint(nodeId)), PATIENCE_MS);
+  }
+  return Math.round(performance.now() - startedMs);
+}
+
+async function readAt(endpoint: string): Promise<boolean> {
+  const call = await NodeCall.open(parseEndpoint('node', endpoint), MS_PER_S);
+  try {
+    await call.request([CommandKind.Get, Hoard.nameOf(0), false, null]);
+    return true;
+  } finally {
+    call.close();
+  }
+}
+
+function madeCheck({ snapshots: { begun, made } }: Window, nodes: number): Check {
+  const detail = `${made} of ${begun} had the digest of the live state`;
+  return { name: 'snapshots', isKept: made > nodes && made >= begun, detail };
+}
+
+async function heldCheck(target: Target, cluster: Cluster, { tokens }: Hoard): Promise<Check> {
+  const counts = (await target.settled()).map(({ counters }) => counters['leases'] ?? 0);
+  const client = await connect({ endpoints: cluster.endpoints });
+  const sample = Array.from({ length: SAMPLES }, async (_, at) => {
+    const lease = Math.floor((at * tokens.length) / SAMPLES);
+    return (await client.get(Hoard.nameOf(lease)))?.holder?.token === tokens[lease];
+  });
+  const same = (await Promise.all(sample).finally(() => client.close())).filter(Boolean).length;
+  const read = `${same} of ${SAMPLES} read back with their token`;
+  return {
+    name: 'leases',
+    isKept: same === SAMPLES && counts.every((count) => count === tokens.length),
+    detail: `${[...new Set(counts)].join(' or ')} on each node after the restarts; ${read}`,
+  };
+}
