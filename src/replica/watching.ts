@@ -178,7 +178,7 @@ function catchUp(state: ReplicaState): void {
     }
     if (watch.isTakingSnapshot) budget -= tellSnapshotPage(state, watch);
     else budget -= tellKept(state, watch);
-    isMoreDue ||= settle(state, watch);
+    if (settle(state, watch)) isMoreDue = true;
   }
   if (isMoreDue) state.options.turn.soon();
 }

@@ -1,4 +1,5 @@
 import t from 'tap';
+import { WATCH_ROWS_MAX } from '../../../src/limits.js';
 import { SimClient } from '../../sim/sim-client.js';
 import { SimCluster, type SimNode } from '../../sim/sim-cluster.js';
 import { World } from '../../sim/world.js';
@@ -304,5 +305,23 @@ t.test('I7: an abandoned wait lapses though its connection stays', (t) => {
   );
   t.equal(actor.replyTo(gone)?.[1], 1, 'and nobody is told');
   t.equal(actor.replyTo(stays)?.[1], 1);
+  t.end();
+});
+
+t.test('I9: watches that catch up side by side are each told everything', (t) => {
+  const { watcher, settle, acquire } = ground(49);
+  const kept = WATCH_ROWS_MAX + 1;
+  for (let i = 0; i < kept; i += 1) acquire(`n/${i}`);
+  settle(500);
+  // Held back, so that one turn finds all three behind.
+  setBacklog(watcher, 2 << 20);
+  const watches = [1, 1, null].map((from) => watcher.send([11, null, '', from]));
+  settle(50);
+  setBacklog(watcher, 0);
+  settle();
+  acquire('later');
+  settle();
+  const told = watches.map((watch) => rowsOf(watcher, watch).length);
+  t.same(told, [kept + 1, kept + 1, 1]);
   t.end();
 });
