@@ -58,7 +58,7 @@ export class EventRing {
     for (let i = 0; i < events.count; i += 1) {
       const event = events.at(i);
       if (event.revision !== this.next) this.begin(event.revision);
-      if (this.next - this.oldest === this.capacity && this.capacity < this.eventsMax) this.grow();
+      if (this.capacity < this.eventsMax && this.isFull()) this.grow();
       const slot = this.slotOf(event.revision);
       this.kinds[slot] = event.kind;
       this.causes[slot] = event.cause;
@@ -112,6 +112,14 @@ export class EventRing {
 
   private slotOf(revision: number): number {
     return revision & (this.capacity - 1);
+  }
+
+  /** One more event may push out the oldest: by count, or by its name and the gap before it. */
+  private isFull(): boolean {
+    const count = this.next - this.oldest;
+    if (count === 0) return false;
+    const nameBytes = this.namesEnd - (this.nameStarts[this.slotOf(this.oldest)] as number);
+    return count === this.capacity || nameBytes + 2 * NAME_BYTES_MAX > this.names.length;
   }
 
   /** Names are never split: what does not fit before the end begins at the start again. */

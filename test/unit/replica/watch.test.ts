@@ -325,3 +325,16 @@ t.test('I9: watches that catch up side by side are each told everything', (t) =>
   t.same(told, [kept + 1, kept + 1, 1]);
   t.end();
 });
+
+t.test('events of long names are kept up to the bound on their bytes', (t) => {
+  const { watcher, settle, acquire } = ground(50);
+  const names = Array.from({ length: 600 }, (_, at) => `${at}-`.padEnd(512 - (at % 7), 'n'));
+  for (const name of names) acquire(name);
+  settle(500);
+  const watch = watcher.send([11, null, '', 1]);
+  settle();
+  const told = rowsOf(watcher, watch).map((row) => row[2]);
+  t.equal(told.length, names.length);
+  t.ok(told.every((name, at) => name === names[at]));
+  t.end();
+});
