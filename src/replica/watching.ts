@@ -277,6 +277,8 @@ function tellCompacted(
 function markProgress(state: ReplicaState): void {
   const { watches, machine, nowUs } = state;
   watches.markedUs = nowUs;
+  // Who knows no leader may be cut off: marks would keep its watchers here, where nothing comes.
+  if (state.raft.leaderId === 0) return;
   watches.forEachLive((watch) => {
     if (nowUs - watch.toldUs < WATCH_PROGRESS_MS * US_PER_MS || isFull(watch.connection)) return;
     const out = watch.connection.beginItem();

@@ -338,3 +338,18 @@ t.test('events of long names are kept up to the bound on their bytes', (t) => {
   t.ok(told.every((name, at) => name === names[at]));
   t.end();
 });
+
+t.test('a node that is cut off marks no progress, so that its watchers go elsewhere', (t) => {
+  const { cluster, watcher, settle } = ground(51);
+  const watch = watcher.send([11, 'quiet']);
+  const parts = (): number => watcher.replies.get(watch)?.length ?? 0;
+  settle(50);
+  const alone = follower(cluster).nodeId;
+  for (const { nodeId } of cluster.nodes) cluster.network.cutLink(nodeId, alone);
+  settle(7_000);
+  t.equal(parts(), 1, 'nothing after the first part');
+  cluster.network.heal();
+  settle(3_000);
+  t.equal(parts(), 2, 'back with the others it says how far it is');
+  t.end();
+});
