@@ -161,11 +161,16 @@ export class WatchStream {
 
   /** Ends the watch: what was not taken is dropped. */
   close(error?: HoldfastError): void {
+    this.#items.length = 0;
+    this.#end(error);
+  }
+
+  /** Nothing more comes; what has come is still taken, before the error (I9). */
+  #end(error: HoldfastError | undefined): void {
     if (this.#isOver) return;
     this.#isOver = true;
     this.#error = error;
     this.#drop();
-    this.#items.length = 0;
     this.#wake?.();
   }
 
@@ -261,7 +266,7 @@ export class WatchStream {
     } else if (reply.correlation === 0 || error.retryable) {
       this.#lose();
     } else {
-      this.close(error);
+      this.#end(error);
     }
   }
 

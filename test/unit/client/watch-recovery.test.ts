@@ -9,7 +9,7 @@ import { WatchStream } from '../../../src/client/watch.js';
 import { beginFrame, endFrame } from '../../../src/wire/frame.js';
 import { OutBuffer } from '../../../src/wire/out-buffer.js';
 import { encodeRefusal } from '../../../src/wire/reply.js';
-import { encodeCompacted } from '../../../src/wire/watch.js';
+import { encodeCompacted, encodeEvents, putEvent } from '../../../src/wire/watch.js';
 import { waitFor } from '../../cluster/wait-for.js';
 
 /** Correlation number of the watch on its connection. */
@@ -33,9 +33,9 @@ class Streams {
   }
 }
 
-function open(streams: Streams): WatchStream {
+function open(streams: Streams, recovers = true): WatchStream {
   const nodes = { dial: streams.dial, endpoints: () => [{ host: '127.0.0.1', port: 7_401 }] };
-  const options = { fromRevision: 5, recovers: true };
+  const options = { fromRevision: 5, recovers };
   return new WatchStream(new Ambient(new SystemClock()), nodes, [null, 'jobs/'], options);
 }
 
@@ -55,4 +55,17 @@ t.test('a watch whose node ends in order goes on at another', async (t) => {
   streams.events[0]?.onOpen();
   streams.tell((out) => encodeRefusal(out, 0, ErrorCode.ShuttingDown, 'ending', -1, []));
   await waitFor('another stream', () => streams.events.length === 2, 5_000);
+});
+
+t.test('I9: what came before COMPACTED is given before it', async (t) => {
+  const streams = new Streams();
+  const stream = open(streams, false);
+  t.teardown(() => stream.close());
+  streams.events[0]?.onOpen();
+  const rows = new OutBuffer();
+  putEvent(rows, 5, 1, Buffer.from('jobs/a'), 5, 0, 0, 1, 100);
+  streams.tell((out) => encodeEvents(out, WATCH, 100, rows, 1, 5));
+  streams.tell((out) => encodeCompacted(out, WATCH, null, 9, 12));
+  t.match(await stream.next(), { type: 'granted', revision: 5 });
+  await t.rejects(stream.next(), { code: 'COMPACTED' });
 });
