@@ -45,6 +45,7 @@ export class EventStream {
   /** Elections: parts that wait for the value of who leads. */
   private readonly parts: Reply[] = [];
   private isOver = false;
+  private hasToldLocks = false;
 
   constructor(
     replica: AskedReplica,
@@ -78,15 +79,20 @@ export class EventStream {
     if (this.isOver || reply.correlation === 0) return;
     if (reply.correlation !== WATCH) {
       this.onLeaderRead(reply);
-    } else if (reply.code !== ErrorCode.Watching) {
+      return;
+    }
+    if (reply.code !== ErrorCode.Watching) {
       this.sink.send('error', 0, errorBody(reply.code, reply.message, detailOf(reply)));
       this.sink.end();
       this.close();
-    } else if (this.plan.isElection) {
-      this.onElectionPart(reply);
-    } else {
-      this.onPart(reply);
+      return;
     }
+    const hasLocks = Array.isArray(reply.fields[2]);
+    // The part that opens a watch would be a mark to resume from, before the snapshot was told.
+    if (this.plan.snapshot && !this.hasToldLocks && !hasLocks) return;
+    if (this.plan.isElection) this.onElectionPart(reply);
+    else this.onPart(reply);
+    this.hasToldLocks ||= hasLocks;
   }
 
   private onPart(reply: Reply): void {
@@ -94,7 +100,7 @@ export class EventStream {
     const locks = reply.fields[2];
     if (Array.isArray(locks)) {
       const rows = locks.map((row) => lockRowOf(row, reply.clusterTimeMs));
-      this.sink.send('snapshot', revision, { locks: rows, revision });
+      this.sink.send('snapshot', revision, { locks: rows, revision, first: !this.hasToldLocks });
       return;
     }
     const events = reply.fields[0];
