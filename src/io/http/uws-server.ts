@@ -15,6 +15,8 @@ const EXCLUSIVE_PORT = 1;
 /** A WebSocket that says nothing, not even a pong, for this long is closed. */
 const IDLE_S = 60;
 const GOING_AWAY = 1_001;
+/** What a reader of server-sent events passes over. */
+const SSE_COMMENT = ':\n\n';
 
 const STATUS_TEXTS: { readonly [status: number]: string } = {
   200: '200 OK',
@@ -74,7 +76,6 @@ export class HttpCall {
   isGone = false;
   /** Called once when the caller hangs up before the answer. */
   onGone: () => void = () => undefined;
-  private onWritable: () => void = () => undefined;
 
   constructor(
     readonly head: RequestHead,
@@ -115,19 +116,19 @@ export class HttpCall {
     });
   }
 
-  /** Begins an answer that goes on. `onWritable` is called when a write that was held has left. */
+  /** Begins an answer that goes on. `onWritable` is called when all that was held has left. */
   beginStream(headers: Headers, onWritable: () => void): void {
     if (this.isOver) return;
     const { response } = this;
-    this.onWritable = onWritable;
     response.onWritable(() => {
-      this.onWritable();
+      // With this handler the library sends what it holds only before another write.
+      if (this.write(SSE_COMMENT)) onWritable();
       return true;
     });
     response.cork(() => {
       response.writeStatus('200 OK');
       for (const [name, value] of headers) response.writeHeader(name, value);
-      response.write(':\n\n');
+      response.write(SSE_COMMENT);
     });
   }
 
