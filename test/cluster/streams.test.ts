@@ -3,11 +3,7 @@ import { existsSync } from 'node:fs';
 import t from 'tap';
 import { WebSocket } from 'ws';
 import { measuredCounters } from '../../src/observe/metrics.js';
-import { beginFrame, endFrame } from '../../src/wire/frame.js';
-import type { PackValue } from '../../src/wire/msgpack-writer.js';
-import { OutBuffer } from '../../src/wire/out-buffer.js';
-import { encodeRequest } from '../../src/wire/request.js';
-import { decodeReplies, type Reply } from '../../src/wire/response.js';
+import { FrameClient } from './frame-client.js';
 import { Cluster } from './harness.js';
 import { HttpClient, SseClient, type SseMessage } from './http-client.js';
 import { waitFor } from './wait-for.js';
@@ -32,51 +28,6 @@ async function holdAndRelease(base: string, name: string): Promise<void> {
   const granted = await client.post(path, { ttl_ms: 60_000 }, key());
   t.equal(granted.status, 200, granted.text);
   await client.delete(`${base}/v1/leases/${granted.json.lease_id}`);
-}
-
-/** A client of the binary protocol in WebSocket messages. */
-class FrameClient {
-  readonly replies: Reply[] = [];
-  closed = 0;
-  readonly socket: WebSocket;
-
-  constructor(url: string) {
-    this.socket = new WebSocket(`${url.replace('http', 'ws')}/v1/ws`);
-    this.socket.binaryType = 'nodebuffer';
-    this.socket.on('message', (data) => this.take(data as Buffer));
-    this.socket.on('error', () => undefined);
-    this.socket.on('close', (code) => {
-      this.closed = code;
-    });
-  }
-
-  async open(): Promise<this> {
-    await waitFor('the socket', () => (this.socket.readyState === WebSocket.OPEN ? true : null));
-    return this;
-  }
-
-  frame(correlation: number, operation: PackValue[]): Uint8Array {
-    const out = new OutBuffer();
-    const position = beginFrame(out);
-    encodeRequest(out, correlation, 5_000, operation);
-    endFrame(out, position, 1);
-    return out.take();
-  }
-
-  async reply(correlation: number): Promise<Reply> {
-    return waitFor(`a reply to ${correlation}`, () => {
-      return this.replies.find((reply) => reply.correlation === correlation) ?? null;
-    });
-  }
-
-  private take(data: Buffer): void {
-    let at = 0;
-    while (at < data.length) {
-      const end = at + 4 + data.readUInt32BE(at);
-      this.replies.push(...(decodeReplies(data, at + 4, end) ?? []));
-      at = end;
-    }
-  }
 }
 
 t.test('the binary protocol in WebSocket messages, by a public WebSocket client', async (t) => {
