@@ -182,7 +182,8 @@ t.test('metrics have a row for every counter', async (t) => {
   const measured = new Set(measuredCounters());
   const counters = Object.keys(status.counters);
   t.ok(counters.length > 20);
-  const missing = counters.filter((name) => !measured.has(name) && !/^match_index_\d+$/.test(name));
+  const ofOneNode = /^(match_index|feature_level)_\d+$/;
+  const missing = counters.filter((name) => !measured.has(name) && !ofOneNode.test(name));
   t.same(missing, []);
 });
 
