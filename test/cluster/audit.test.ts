@@ -7,20 +7,19 @@ import { execFileSync, spawn } from 'node:child_process';
 import fs from 'node:fs';
 import path from 'node:path';
 import t from 'tap';
+import { defaultSettings } from '../../src/core/locks/settings.js';
 import { compiledFile } from '../gate/paths.js';
 import { acquireOperation, grantIn } from './acceptance/operations.js';
 import { Cluster } from './harness.js';
 import { LeaderCaller } from './leader-caller.js';
+import { type Change, differences, LogWitness } from './log-witness.js';
 import { waitFor } from './wait-for.js';
 
 const TTL_MS = 3_600_000;
 const WORDS = ['--snapshot-entries', '80', '--log-tail-entries', '5'];
 
-interface Event {
+interface Event extends Change {
   readonly id: string;
-  readonly revision: number;
-  readonly type: string;
-  readonly name: string;
   readonly request_id: string | null;
 }
 
@@ -34,9 +33,9 @@ function eventsIn(text: string): Event[] {
 t.test(
   'every committed event is delivered, whoever was killed, and can be read again',
   async (t) => {
-    const nodeWords = () => WORDS;
-    const cluster = await Cluster.start({ test: t, nodes: 3, nodeWords });
-    const endpoints = cluster.nodeIds.map((nodeId) => cluster.endpoint(nodeId)).join(',');
+    const cluster = await Cluster.start({ test: t, nodes: 3, nodeWords: () => WORDS });
+    const witness = new LogWitness(cluster, defaultSettings());
+    const endpoints = cluster.endpointList;
     const cli = compiledFile('src/cli/main.ts');
     const folder = t.testdir({});
     const [file, checkpoint] = [path.join(folder, 'out.jsonl'), path.join(folder, 'checkpoint')];
@@ -101,15 +100,17 @@ t.test(
       rows.map((row) => [row.name, row.request_id]),
       names.map((name) => [name, name]),
     );
-    t.equal(new Set(rows.map((row) => row.id)).size, names.length);
 
     for (const nodeId of cluster.nodeIds) {
       const words = ['audit', '--json', '--endpoints', cluster.endpoint(nodeId)];
       const text = execFileSync(process.execPath, [cli, ...words], { encoding: 'utf8' });
       t.same(eventsIn(text), rows, `node ${nodeId} tells the same, from its own disk`);
     }
-    const { counters } = await cluster.status(leader);
+    const { counters, appliedIndex } = await cluster.status(leader);
     t.ok((counters['oldest_revision'] ?? 0) > 50, 'the oldest events were in no memory');
     t.equal(counters['oldest_audited_revision'], 1, 'nothing was cut');
+    const changes = await witness.changesUpTo(appliedIndex);
+    t.same(differences(rows, changes), [], 'another reader finds just these in the logs');
+    t.match(differences(rows.slice(0, -1), changes), [/distinct ids/], 'and would miss one');
   },
 );

@@ -4,21 +4,26 @@
  *     npm run audit-soak -- --minutes 10
  *
  * Five nodes that compact all the time, a consumer that writes JSON lines, clients that acquire and
- * let leases run out. At the end the lines must have every revision once, in order, and each node
- * must tell the same from its own disk. A node is started again before the next one is killed.
+ * let leases run out. At the end the lines must be the changes that an independent reader finds in
+ * the logs, one for one, and each node must tell the same from its own disk.
+ * A node is started again before the next one is killed.
  */
-import { type ChildProcess, execFileSync, spawn } from 'node:child_process';
+import { type ChildProcess, execFile, spawn } from 'node:child_process';
 import { existsSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
-import { parseArgs } from 'node:util';
+import { parseArgs, promisify } from 'node:util';
 import { connect } from '../../src/client/index.js';
 import { Prng } from '../../src/collections/prng.js';
+import { defaultSettings } from '../../src/core/locks/settings.js';
 import { Cluster } from '../cluster/harness.js';
+import { type Change, differences, LogWitness } from '../cluster/log-witness.js';
 import { waitFor } from '../cluster/wait-for.js';
 import { compiledFile } from '../gate/paths.js';
 
 const NODE_WORDS = ['--snapshot-entries', '400', '--log-tail-entries', '20'];
+/** The naive machine searches all ended leases at each release. */
+const SETTINGS = { leaseTtlMsLeast: 100, endedLeasesMax: 1_024 };
 const WORKERS = 8;
 const CATCH_UP_MS = 120_000;
 const LISTING_BYTES_MAX = 1 << 30;
@@ -34,14 +39,16 @@ const untilMs = performance.now() + Number(values.minutes) * 60_000;
 const isOver = (): boolean => performance.now() >= untilMs;
 const pause = (ms: number): Promise<void> => new Promise((resolve) => setTimeout(resolve, ms));
 
+const execute = promisify(execFile);
 const folder = mkdtempSync(path.join(tmpdir(), 'holdfast-audit-'));
 const file = path.join(folder, 'audit.jsonl');
 const cli = compiledFile('src/cli/main.ts');
 const cluster = await Cluster.start({
-  settings: { leaseTtlMsLeast: 100 },
+  settings: SETTINGS,
   nodeWords: () => NODE_WORDS,
   logLevel: 'warn',
 });
+const witness = new LogWitness(cluster, { ...defaultSettings(), ...SETTINGS });
 const counts = { consumers: 0, nodes: 0, all: 0, grants: 0 };
 const consumers: ChildProcess[] = [];
 
@@ -100,39 +107,51 @@ async function strike(): Promise<void> {
   }
 }
 
-/** Revisions of JSON lines. */
-function revisionsIn(text: string): number[] {
-  const lines = text.split('\n').filter(Boolean);
-  return lines.map((line) => Number((JSON.parse(line) as { revision: number }).revision));
+type Event = Change & { readonly id: string };
+
+/** The whole lines of a text that may still be written. */
+function linesIn(text: string): string[] {
+  return text.split('\n').slice(0, -1);
 }
 
-function isWhole(revisions: readonly number[]): boolean {
-  return revisions.every((revision, at) => revision === at + 1);
+function eventOf(line = '{}'): Event {
+  return JSON.parse(line) as Event;
+}
+
+/** A node that was given another's snapshot has no history before it: it tells the rest. */
+async function nodeFaults(nodeId: number, delivered: readonly string[]): Promise<string[]> {
+  const where = ['--endpoints', cluster.endpoint(nodeId)];
+  const words = [cli, 'audit', '--json', '--from', 'oldest', ...where];
+  const { stdout } = await execute(process.execPath, words, { maxBuffer: LISTING_BYTES_MAX });
+  const told = linesIn(stdout);
+  const { counters } = await cluster.status(nodeId);
+  const oldest = counters['oldest_audited_revision'] ?? 1;
+  process.stdout.write(`node ${nodeId} tells ${told.length} events from revision ${oldest} on\n`);
+  const isSame = delivered.slice(oldest - 1).every((line, at) => line === told[at]);
+  return isSame ? [] : [`node ${nodeId}: it tells another story than was delivered`];
 }
 
 /** What is wrong, a line each. */
 async function judge(): Promise<string[]> {
-  const faults: string[] = [];
-  const [first] = await cluster.settled(CATCH_UP_MS);
-  const revision = first?.revision ?? 0;
-  const told = (): string => (existsSync(file) ? readFileSync(file, 'utf8') : '');
-  const hasAll = async () => ((revisionsIn(told()).at(-1) ?? 0) >= revision ? true : null);
+  await cluster.leader();
+  const { revision, appliedIndex, counters } = await waitFor(
+    'the last lease to end',
+    async () => (await cluster.settled()).find((status) => status.counters['leases'] === 0),
+    CATCH_UP_MS,
+  );
+  const told = (): string[] => (existsSync(file) ? linesIn(readFileSync(file, 'utf8')) : []);
+  const hasAll = (): boolean => eventOf(told().at(-1)).revision >= revision;
   await waitFor(`the consumer to have revision ${revision}`, hasAll, CATCH_UP_MS);
   consumers.at(-1)?.kill('SIGTERM');
-  const delivered = revisionsIn(told());
-  if (!isWhole(delivered)) faults.push('delivered: a revision is missing or twice');
-  for (const nodeId of cluster.nodeIds) {
-    const words = [cli, 'audit', '--json', '--endpoints', cluster.endpoint(nodeId)];
-    const options = { encoding: 'utf8', maxBuffer: LISTING_BYTES_MAX } as const;
-    const text = execFileSync(process.execPath, words, options);
-    if (!isWhole(revisionsIn(text))) faults.push(`node ${nodeId}: a revision is missing or twice`);
-    else if (!text.startsWith(told())) {
-      faults.push(`node ${nodeId}: it tells another story than was delivered`);
-    }
-  }
-  const snapshots = first?.counters['snapshot_index'] ?? 0;
+  const delivered = told();
+  const faults: string[] = [];
+  for (const nodeId of cluster.nodeIds) faults.push(...(await nodeFaults(nodeId, delivered)));
+  const changes = await witness.changesUpTo(appliedIndex);
+  faults.push(...differences(delivered.map(eventOf), changes));
+  const snapshots = counters['snapshot_index'] ?? 0;
   if (snapshots === 0) faults.push('no snapshot was made: the run has shown nothing');
-  process.stdout.write(`${JSON.stringify({ ...counts, revision, snapshot_index: snapshots })}\n`);
+  const found = { delivered: delivered.length, in_log: changes.length, snapshot_index: snapshots };
+  process.stdout.write(`${JSON.stringify({ ...counts, ...found })}\n`);
   return faults;
 }
 

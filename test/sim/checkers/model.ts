@@ -62,7 +62,8 @@ function requestOf(request: unknown, acknowledged: unknown): ModelRequest {
   return { kind: 'sequence', sequence: request, mark, singles: list?.slice(1) };
 }
 
-class Reader {
+/** Logged operations as commands of the model; its caller teaches it the ids. */
+export class Reader {
   readonly sessions = new Names();
   readonly leases = new Names();
 
