@@ -12,6 +12,7 @@ import { lstatSync, readdirSync } from 'node:fs';
 import path from 'node:path';
 import { parseArgs } from 'node:util';
 import { Cluster } from '../cluster/harness.js';
+import { waitFor } from '../cluster/wait-for.js';
 import { Visitor, type Visits } from './visitor.js';
 
 const NODE_WORDS = [
@@ -32,6 +33,10 @@ const SETTINGS = {
 const SAMPLES = 120;
 /** What the last third may have more than the second, of the medians. */
 const GROWTH_MAX = 0.1;
+/** Failures for each lock that was granted: nodes that refuse everything are flat too. */
+const FAILURES_MAX = 0.01;
+/** Gauges that are 0 when everybody has gone: a leak too small for the medians shows here. */
+const PASSING = ['watches', 'waits', 'leases', 'http_calls', 'http_streams', 'http_websockets'];
 const MIB = 2 ** 20;
 const BLOCK_BYTES = 512;
 const SETTLED_MS_MAX = 120_000;
@@ -128,6 +133,20 @@ function judge(samples: readonly Sample[], visits: Visits): string[] {
   for (const [what, count] of Object.entries(visits)) {
     if (what !== 'failures' && count === 0) faults.push(`not one of ${what}: nothing was shown`);
   }
+  if (visits.failures > visits.operations * FAILURES_MAX) faults.push('too many visits failed');
+  return faults;
+}
+
+/** What nodes still have of their visitors, a line each. */
+async function leftOver(cluster: Cluster): Promise<string[]> {
+  const faults: string[] = [];
+  for (const nodeId of cluster.nodeIds) {
+    const text = await (await fetch(`${cluster.httpUrl(nodeId)}/metrics`)).text();
+    for (const name of PASSING) {
+      const left = metricIn(text, name);
+      if (left > 0) faults.push(`node ${nodeId} is left with ${left} ${name}`);
+    }
+  }
   return faults;
 }
 
@@ -144,6 +163,7 @@ try {
     sessions: 0,
     watches: 0,
     streams: 0,
+    sockets: 0,
     calls: 0,
     failures: 0,
   };
@@ -159,8 +179,10 @@ try {
     process.stdout.write(`${JSON.stringify({ minutes: Number(atMinutes), ...taken })}\n`);
   }
   await Promise.all(visitors);
+  const isClean = async (): Promise<boolean> => (await leftOver(cluster)).length === 0;
+  await waitFor('what visitors left to go', isClean).catch(() => undefined); // named below
   const settled = await cluster.settled(SETTLED_MS_MAX);
-  const faults = judge(samples, visits);
+  const faults = [...judge(samples, visits), ...(await leftOver(cluster))];
   if (new Set(settled.map(({ digest }) => digest)).size !== 1) faults.push('digests differ');
   process.stdout.write(`${JSON.stringify(visits)}\n`);
   for (const fault of faults) process.stdout.write(`${fault}\n`);

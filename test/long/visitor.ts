@@ -4,6 +4,8 @@
  * Owns: what is done, by seed, and that a good part of it is not cleaned up: leases run out,
  * sessions are left, streams are cut. Never: a verdict. Used by: churn.ts.
  */
+import { once } from 'node:events';
+import { WebSocket } from 'ws';
 import { type Client, connect } from '../../src/client/index.js';
 import { Prng } from '../../src/collections/prng.js';
 import type { Cluster } from '../cluster/harness.js';
@@ -20,6 +22,8 @@ export interface Visits {
   watches: number;
   /** Server-sent events. */
   streams: number;
+  /** Watches in a WebSocket. */
+  sockets: number;
   /** Acquire and release over HTTP. */
   calls: number;
   /** Of all of these; the names were taken, or a wait was too long. */
@@ -69,7 +73,8 @@ export class Visitor {
     if (what < 75) return this.wait(client);
     if (what < 82) return this.session(client);
     if (what < 88) return this.watch(client);
-    if (what < 92) return this.stream();
+    if (what < 90) return this.stream();
+    if (what < 92) return this.socket();
     return this.call();
   }
 
@@ -138,6 +143,16 @@ export class Visitor {
     } catch (error) {
       if (!cut.aborted) throw error;
     }
+  }
+
+  private async socket(): Promise<void> {
+    const url = `${this.nodeUrl().replace('http', 'ws')}/v1/watch?prefix=churn%2F`;
+    const socket = new WebSocket(url);
+    await once(socket, 'message', { signal: AbortSignal.timeout(DEADLINE_MS) });
+    this.visits.sockets += 1;
+    await pause(200 + this.prng.below(1_000));
+    if (this.prng.below(2) === 0) socket.terminate();
+    else socket.close();
   }
 
   private async call(): Promise<void> {
