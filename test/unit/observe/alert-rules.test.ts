@@ -1,0 +1,80 @@
+/** Each alert rule can ring, also those that no drill brings about: series by hand, to promtool. */
+import { spawnSync } from 'node:child_process';
+import { existsSync, readFileSync } from 'node:fs';
+import path from 'node:path';
+import t from 'tap';
+import { projectFile } from '../../gate/paths.js';
+
+const PROMTOOL = process.env['HOLDFAST_PROMTOOL'] ?? '/usr/bin/promtool';
+const skip = existsSync(PROMTOOL) ? false : 'needs the Debian package prometheus for promtool';
+const RULES = projectFile('docs/monitoring/alerts.yml');
+const MINUTES = 30;
+
+/** A series, and its start + what each minute adds: while all is well, and in trouble. */
+type Series = readonly [string, string, string];
+
+const rises = (series: string): Series[] => [[series, '0+0', '0+100']];
+const stands = (series: string, well: number, ill: number): Series[] => [
+  [series, `${well}+0`, `${ill}+0`],
+];
+const slow = (ofThousand: number): Series[] => [
+  ['holdfast_operation_duration_seconds_bucket{le="0.25"}', '0+999', `0+${1_000 - ofThousand}`],
+  ['holdfast_operation_duration_seconds_count', '0+1000', '0+1000'],
+];
+
+const CASES: Readonly<Record<string, readonly Series[]>> = {
+  HoldfastNoLeader: stands('holdfast_leader', 1, 0),
+  HoldfastNodeDown: stands('up{job="holdfast"}', 1, 0),
+  HoldfastElections: rises('holdfast_elections_won_total'),
+  HoldfastSlowDecisionsFast: slow(15),
+  HoldfastSlowDecisionsSlow: slow(7),
+  HoldfastUnknownOutcomes: rises('holdfast_unknown_outcomes_total'),
+  HoldfastOverloaded: rises('holdfast_refused_total{code="OVERLOADED"}'),
+  HoldfastPeerBehind: [
+    ...stands('holdfast_log_last_index{instance="1"}', 20_000, 20_000),
+    ...stands('holdfast_match_index{instance="1",peer="2"}', 20_000, 20_000),
+    ...stands('holdfast_match_index{instance="1",peer="3"}', 19_000, 9_000),
+  ],
+  HoldfastDiskSlow: [
+    ['holdfast_log_append_duration_seconds_bucket{le="0.5"}', '0+100', '0+90'],
+    ['holdfast_log_append_duration_seconds_bucket{le="1"}', '0+100', '0+100'],
+    ['holdfast_log_append_duration_seconds_bucket{le="+Inf"}', '0+100', '0+100'],
+  ],
+  HoldfastDiskAlmostFull: stands('holdfast_disk_free_bytes', 2 ** 31, 2 ** 29),
+  HoldfastNothingNewTaken: stands('holdfast_disks_short', 0, 1),
+  HoldfastSnapshotDiscarded: rises('holdfast_snapshots_discarded_total'),
+  HoldfastDiskDamaged: stands('holdfast_scrub_faults', 0, 1),
+  HoldfastDiskUnchecked: stands('holdfast_scrub_age_seconds', 3_600, 90_000),
+  HoldfastSnapshotsFail: rises('holdfast_snapshots_failed_total'),
+  HoldfastHistoryCut: rises('holdfast_audits_compacted_total'),
+  HoldfastZoneMajority: stands('holdfast_zone_majority', 0, 1),
+  HoldfastEventLoopStalls: stands('holdfast_event_loop_delay_p99_seconds', 0.02, 0.2),
+  HoldfastAuditNotDelivered: stands('holdfast_audit_sink_away', 0, 1),
+  HoldfastStaleWritesRefused: rises('holdfast_fencing_refusals_total'),
+  HoldfastForcedRelease: rises('holdfast_leases_ended_total{cause="forced"}'),
+  HoldfastSpansLost: rises('holdfast_spans_total{state="dropped"}'),
+};
+
+function ruleTest(alert: string, all: readonly Series[], isIll: boolean): object {
+  const expr = `count(ALERTS{alertname="${alert}",alertstate="firing"}) or vector(0)`;
+  const samples = [{ labels: '{}', value: Number(isIll) }];
+  return {
+    interval: '1m',
+    input_series: all.map(([series, well, ill]) => {
+      return { series, values: `${isIll ? ill : well}x${MINUTES}` };
+    }),
+    promql_expr_test: [{ expr, eval_time: `${MINUTES}m`, exp_samples: samples }],
+  };
+}
+
+t.test('every alert rings in its trouble, and not while all is well', { skip }, async (t) => {
+  const alerts = readFileSync(RULES, 'utf8').match(/(?<=- alert: )\w+/g) ?? [];
+  t.same(Object.keys(CASES).sort(), alerts.sort(), 'each rule has its case');
+  const tests = Object.entries(CASES).flatMap(([alert, all]) => {
+    return [ruleTest(alert, all, false), ruleTest(alert, all, true)];
+  });
+  const folder = t.testdir({ 'test.yml': JSON.stringify({ rule_files: [RULES], tests }) });
+  const words = ['test', 'rules', path.join(folder, 'test.yml')];
+  const { stdout, stderr } = spawnSync(PROMTOOL, words, { encoding: 'utf8' });
+  t.match(stdout + stderr, /SUCCESS/);
+});
