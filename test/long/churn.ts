@@ -31,6 +31,8 @@ const SETTINGS = {
   idleLocksMax: 2_048,
 };
 const SAMPLES = 120;
+/** The heap is collected for one sample in so many: resident memory is to be what it is without. */
+const HEAP_EVERY = 10;
 /** What the last third may have more than the second, of the medians. */
 const GROWTH_MAX = 0.1;
 /** Failures for each lock that was granted: nodes that refuse everything are flat too. */
@@ -54,7 +56,7 @@ const untilMs = startedMs + minutes * 60_000;
 const isOver = (): boolean => performance.now() >= untilMs;
 const pause = (ms: number): Promise<void> => new Promise((resolve) => setTimeout(resolve, ms));
 
-/** MiB that the files under a folder take on the disk; one with several names counts once. */
+/** MiB that the files under a folder take, but the ballast; one with several names counts once. */
 function diskMib(folder: string): number {
   const sizes = new Map<number, number>();
   const visit = (place: string): void => {
@@ -62,7 +64,7 @@ function diskMib(folder: string): number {
       const name = path.join(place, entry.name);
       try {
         if (entry.isDirectory()) visit(name);
-        else {
+        else if (entry.name !== 'ballast') {
           const { ino, blocks } = lstatSync(name);
           sizes.set(ino, blocks * BLOCK_BYTES);
         }
@@ -86,32 +88,45 @@ function metricIn(text: string, name: string): number {
 interface Sample {
   readonly diskMib: number;
   readonly residentMib: number;
+  /** As it was when it was last looked at. */
   readonly heapMib: number;
   readonly locks: number;
   readonly results: number;
 }
 
-async function sample(cluster: Cluster): Promise<Sample> {
+async function sample(cluster: Cluster, heapMib: number): Promise<Sample> {
   const each = await Promise.all(
     cluster.nodeIds.map(async (nodeId) => {
       const text = await (await fetch(`${cluster.httpUrl(nodeId)}/metrics`)).text();
       return {
         diskMib: diskMib(cluster.dataFolder(nodeId)),
         residentMib: metricIn(text, 'resident_memory_bytes') / MIB,
-        heapMib: metricIn(text, 'heap_used_bytes') / MIB,
         locks: metricIn(text, 'locks'),
         results: metricIn(text, 'results'),
       };
     }),
   );
-  const most = (name: keyof Sample): number => Math.round(Math.max(...each.map((at) => at[name])));
+  const most = (name: keyof (typeof each)[number]): number =>
+    Math.round(Math.max(...each.map((at) => at[name])));
   return {
     diskMib: most('diskMib'),
     residentMib: most('residentMib'),
-    heapMib: most('heapMib'),
+    heapMib,
     locks: most('locks'),
     results: most('results'),
   };
+}
+
+/** MiB on the fullest heap after a full collection (live-heap.ts). */
+async function liveHeapMib(cluster: Cluster): Promise<number> {
+  let most = 0;
+  for (const nodeId of cluster.nodeIds) {
+    const before = cluster.output(nodeId).length;
+    process.kill(cluster.pid(nodeId), 'SIGUSR2');
+    const told = () => /^live heap (\d+)$/m.exec(cluster.output(nodeId).slice(before))?.[1];
+    most = Math.max(most, Number(await waitFor(`the heap of node ${nodeId}`, told)));
+  }
+  return Number((most / MIB).toFixed(1));
 }
 
 function medianOf(numbers: readonly number[]): number {
@@ -153,6 +168,7 @@ async function leftOver(cluster: Cluster): Promise<string[]> {
 const cluster = await Cluster.start({
   settings: SETTINGS,
   nodeWords: () => NODE_WORDS,
+  nodeEnvironment: () => ({ NODE_OPTIONS: `--import=${new URL('live-heap.js', import.meta.url)}` }),
   logLevel: 'warn',
 });
 try {
@@ -171,9 +187,11 @@ try {
     return new Visitor(cluster, Number(values.seed) * 1_000 + number, visits).visitUntil(isOver);
   });
   const samples: Sample[] = [];
+  let heapMib = 0;
   while (!isOver()) {
     await pause((untilMs - startedMs) / SAMPLES);
-    const taken = await sample(cluster);
+    if (samples.length % HEAP_EVERY === 0) heapMib = await liveHeapMib(cluster);
+    const taken = await sample(cluster, heapMib);
     samples.push(taken);
     const atMinutes = ((performance.now() - startedMs) / 60_000).toFixed(1);
     process.stdout.write(`${JSON.stringify({ minutes: Number(atMinutes), ...taken })}\n`);
