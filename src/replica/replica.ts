@@ -32,7 +32,14 @@ import {
   type ReplicaOptions,
   ReplicaState,
 } from './state.js';
-import { type Health, pendingAgeMs, readHealth, readStatus } from './status.js';
+import {
+  type Health,
+  pendingAgeMs,
+  readHealth,
+  readStatus,
+  readSummary,
+  type Summary,
+} from './status.js';
 import { onLogDurable, runTurn, tellMembers } from './turn.js';
 import { handOver, onTick } from './upkeep.js';
 
@@ -66,6 +73,11 @@ export class Replica implements LogEvents, SnapshotEvents, HistoryEvents {
   /** What Status answers. */
   status(): StatusReply {
     return readStatus(this.state);
+  }
+
+  /** The same without the digest, for who asks again and again. */
+  summary(): Summary {
+    return readSummary(this.state);
   }
 
   /** The newest members that this node knows of; who joins is given those that are committed. */

@@ -23,6 +23,13 @@ export function memberRows(state: ReplicaState): MemberRow[] {
 
 /** The status of one replica; the digest is that of the state at `appliedIndex`. */
 export function readStatus(state: ReplicaState): StatusReply {
+  return { ...readSummary(state), digest: state.machine.digest() };
+}
+
+/** A status without its digest, for which all that has changed is hashed: tens of ms under load. */
+export type Summary = Omit<StatusReply, 'digest'>;
+
+export function readSummary(state: ReplicaState): Summary {
   const { raft, machine, options } = state;
   return {
     nodeId: options.nodeId,
@@ -33,7 +40,6 @@ export function readStatus(state: ReplicaState): StatusReply {
     commitIndex: raft.commitIndex,
     revision: machine.revision,
     clusterTime: machine.now,
-    digest: machine.digest(),
     featureLevel: machine.featureLevel,
     members: memberRows(state),
     counters: readCounters(state),

@@ -10,9 +10,9 @@ import type { ScrubStatus } from '../io/scrub/scrub-status.js';
 import type { CountedBuckets, Family, Labels, Sample } from '../observe/families.js';
 import type { NodeFigures } from '../observe/metrics.js';
 import type { Meters } from '../replica/meters.js';
+import type { Summary } from '../replica/status.js';
 import { COMMAND_ROWS } from '../wire/commands.js';
 import { codeName, leaseEndName } from '../wire/event-json.js';
-import type { StatusReply } from '../wire/query-reply.js';
 import type { SpanCounts } from './span-export.js';
 
 const MS_PER_S = 1_000;
@@ -39,7 +39,7 @@ export interface Surroundings {
 export interface MeasuredReplica {
   readonly meters: Meters;
   readonly pendingAgeMs: number;
-  status(): StatusReply;
+  summary(): Summary;
 }
 
 const NO_SPANS: SpanCounts = { sent: 0, failed: 0, dropped: 0, isFailing: false };
@@ -196,7 +196,7 @@ function nodeFamilies(replica: MeasuredReplica, around: Surroundings): Family[] 
 }
 
 /** What this node hears of others, and sends to them. */
-function outsideFamilies(status: StatusReply, around: Surroundings): Family[] {
+function outsideFamilies(status: Summary, around: Surroundings): Family[] {
   const { spans, silencesMs } = around;
   const { sent, failed, dropped, isFailing } = spans ?? NO_SPANS;
   const circuits: readonly (readonly [string, boolean])[] = [
@@ -240,7 +240,7 @@ function outsideFamilies(status: StatusReply, around: Surroundings): Family[] {
 /** What /metrics shows of a node. */
 export function figuresOf(replica: MeasuredReplica, around: Surroundings): NodeFigures {
   const { meters } = replica;
-  const status = replica.status();
+  const status = replica.summary();
   return {
     term: status.term,
     isLeader: status.role === 'leader',

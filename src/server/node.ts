@@ -338,7 +338,7 @@ class Node {
     const { isServing, leaderId, ageMs } = replica.health();
     if (!isServing && (leaderId === 0 || ageMs > READY_AGE_MS_MAX)) return true;
     if (snapshots.isBusy || replica.pendingAgeMs > SCRUB_BEHIND_MS) return true;
-    const { commitIndex, appliedIndex } = replica.status();
+    const { commitIndex, appliedIndex } = replica.summary();
     return commitIndex - appliedIndex > SCRUB_BEHIND_ENTRIES;
   }
 

@@ -40,12 +40,11 @@ async function nodeText(): Promise<string> {
     commitIndex: 3,
     revision: 4,
     clusterTime: 5,
-    digest: '',
     featureLevel: 1,
     members: [],
     counters: { match_index_2: 3, last_index: 3, disabled: 2 },
   } as const;
-  const replica = { meters, pendingAgeMs: 7, status: () => status };
+  const replica = { meters, pendingAgeMs: 7, summary: () => status };
   const scrub = {
     isEnabled: true,
     isRunning: false,
