@@ -133,7 +133,10 @@ export class AuditPages implements ConnectionListener {
     const { prefix, from, limit, waitMs } = wish;
     const connection = this.#connection ?? (await this.#open(setbacks === 0));
     const operation = [CommandKind.Audit, prefix, from, limit, waitMs];
-    return this.#pageOf(await this.#request(connection, operation, waitMs + SILENCE_MS));
+    const page = this.#pageOf(await this.#request(connection, operation, waitMs + SILENCE_MS));
+    // A node that is cut off says for ever that nothing has happened: the next one is asked.
+    if (waitMs > 0 && page.next === from && this.#plan.endpoints().length > 1) this.#turnAway();
+    return page;
   }
 
   /** A greeted connection; to a node that leads only when no other answers. */

@@ -299,3 +299,21 @@ t.test('options are checked before anything is sent', async (t) => {
   const after = taken(client.audit());
   await rejected(after, 'SHUTTING_DOWN');
 });
+
+t.test('a node that is cut off, and so has no news, is left for another', async (t) => {
+  const { clock, cluster, client, history, close } = await ground();
+  history.newest = 2;
+  const asked: number[] = [];
+  cluster.interfere = (request, nodeId) => {
+    if (request.command !== CommandKind.Audit) return undefined;
+    asked.push(nodeId);
+    const isCutOff = nodeId === asked[0] && asked.length < 10;
+    if (!isCutOff) return history.answer(request, nodeId);
+    return { reply: cluster.ok([[], 1, 1, 0, cluster.clusterId]) };
+  };
+  const pages = client.audit({ from: 1 })[Symbol.asyncIterator]();
+  t.match(await advanced(clock, pages.next()), { value: { revision: 0 } });
+  t.match(await advanced(clock, pages.next()), { value: { revision: 2 } });
+  t.equal(asked.length, 2, 'after one wait in vain');
+  await close();
+});
