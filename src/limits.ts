@@ -119,6 +119,9 @@ export const AUDIT_VISITS_MAX = 8_192;
 /** Kept events that an explanation looks at, the newest first, and how many of them it shows. */
 export const EXPLAIN_VISITS_MAX = 16_384;
 export const EXPLAIN_EVENTS_MAX = 16;
+/** Newest events among which metrics find hot locks and principals, and how many they tell of. */
+export const HOT_EVENTS_MAX = 1_024;
+export const HOT_RANKS_MAX = 3;
 /** Log and snapshots that a node keeps behind its last snapshot, for the audit stream. */
 export const HISTORY_BYTES_KEPT = 512 << 20;
 /** How long the thread that reads history works on one page before it says how far it is. */

@@ -187,6 +187,17 @@ export const DEGRADATION: readonly DegradationRow[] = [
     code: 'src/replica/watching.ts',
     test: 'test/unit/replica/watch.test.ts',
   },
+  {
+    dependency: 'what a guard protects',
+    timeOut: 'the guard’s own: 10 s for S3 and a locked SQLite file, 30 s behind the proxy',
+    retry: 'the caller’s, under the same token',
+    circuit: 'the proxy keeps a lock in quarantine until `guard lift`',
+    mode: 'fail closed',
+    does: 'nothing is written unchecked; UNKNOWN_OUTCOME for a lost answer; nodes do not notice',
+    metric: '',
+    code: 'src/guards/proxy/write-proxy.ts',
+    test: 'test/unit/guards/write-proxy.test.ts',
+  },
 ];
 
 /** The table in Markdown, as docs/OPERATIONS.md has it. */

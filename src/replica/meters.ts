@@ -8,6 +8,7 @@
 import { Buckets, HOLD_BOUNDS_MS, LATENCY_BOUNDS_MS } from '../collections/buckets.js';
 import { EventKind } from '../core/locks/event.js';
 import type { LockMachine } from '../core/locks/lock-machine.js';
+import { LeaseEnd } from '../core/locks/outcome.js';
 import { LOG_APPENDS_MAX } from '../limits.js';
 import type { EventRing } from './event-ring.js';
 
@@ -32,6 +33,8 @@ export class Meters {
   /** From grant to end, and from place to grant, in cluster time; of events still in memory. */
   readonly holds = new Buckets(HOLD_BOUNDS_MS);
   readonly waits = new Buckets(HOLD_BOUNDS_MS);
+  /** From the deadline of a lease that ran out to the entry that ended it, in cluster time. */
+  readonly lateness = new Buckets(LATENCY_BOUNDS_MS);
   /** Stale tokens that guards refused, as they reported it. */
   fencingRefusals = 0;
   /** µs without a known leader. */
@@ -61,9 +64,10 @@ export class Meters {
   onEvents(machine: LockMachine, events: EventRing): void {
     const { events: batch, now } = machine;
     for (let at = 0; at < batch.count; at += 1) {
-      const { kind, cause, token, place } = batch.at(at);
+      const { kind, cause, token, place, deadline } = batch.at(at);
       if (kind === EventKind.Ended) {
         this.ended[cause] = (this.ended[cause] as number) + 1;
+        if (cause !== LeaseEnd.Released && now >= deadline) this.lateness.observe(now - deadline);
         if (token >= events.oldest) this.holds.observe(now - events.stampOf(token));
       } else if (kind === EventKind.Granted && place >= events.oldest && place > 0) {
         this.waits.observe(now - events.stampOf(place));

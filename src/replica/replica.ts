@@ -12,6 +12,7 @@ import { onHistory } from './audit.js';
 import { isDiskBehind } from './batching.js';
 import { onDiscarded, onDraft, onKept } from './compaction.js';
 import type { Connection } from './connection.js';
+import { type HotSpots, readHotSpots } from './hot-spots.js';
 import { onFetched } from './install.js';
 import type { NewestMembers } from './member-book.js';
 import type { CommittedMembers } from './members.js';
@@ -99,6 +100,11 @@ export class Replica implements LogEvents, SnapshotEvents, HistoryEvents {
   /** What was measured; the caller reads it and changes nothing. */
   get meters(): Meters {
     return this.state.meters;
+  }
+
+  /** Where the newest events crowd. */
+  hotSpots(): HotSpots {
+    return readHotSpots(this.state.events);
   }
 
   /** Bytes of the newest snapshot, 0 for none. */

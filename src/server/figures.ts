@@ -9,6 +9,7 @@ import { LeaseEnd } from '../core/locks/outcome.js';
 import type { ScrubStatus } from '../io/scrub/scrub-status.js';
 import type { CountedBuckets, Family, Labels, Sample } from '../observe/families.js';
 import type { NodeFigures } from '../observe/metrics.js';
+import type { HotSpots } from '../replica/hot-spots.js';
 import type { Meters } from '../replica/meters.js';
 import type { Summary } from '../replica/status.js';
 import { COMMAND_ROWS } from '../wire/commands.js';
@@ -40,6 +41,7 @@ export interface MeasuredReplica {
   readonly meters: Meters;
   readonly pendingAgeMs: number;
   summary(): Summary;
+  hotSpots(): HotSpots;
 }
 
 const NO_SPANS: SpanCounts = { sent: 0, failed: 0, dropped: 0, isFailing: false };
@@ -125,6 +127,29 @@ function lockFamilies(meters: Meters): Family[] {
       kind: 'histogram',
       buckets: [counted(meters.waits)],
     },
+    {
+      name: 'holdfast_expiry_lateness_seconds',
+      help: 'Cluster time from the deadline of a lease that ran out to its end.',
+      kind: 'histogram',
+      buckets: [counted(meters.lateness)],
+    },
+  ];
+}
+
+function hotFamilies({ locks, principals }: HotSpots): Family[] {
+  const ranked = (shares: readonly number[]): Sample[] =>
+    shares.map((value, at) => ({ labels: { rank: String(at + 1) }, value }));
+  return [
+    gaugeOf(
+      'holdfast_hot_lock_ratio',
+      'Share of the newest events that the busiest locks have; the dashboard names them.',
+      ranked(locks),
+    ),
+    gaugeOf(
+      'holdfast_top_principal_ratio',
+      'Share of the newest events that the busiest principals have.',
+      ranked(principals),
+    ),
   ];
 }
 
@@ -253,6 +278,7 @@ export function figuresOf(replica: MeasuredReplica, around: Surroundings): NodeF
     families: [
       ...operationFamilies(meters),
       ...lockFamilies(meters),
+      ...hotFamilies(replica.hotSpots()),
       ...nodeFamilies(replica, around),
       ...scrubFamilies(around.scrub),
       ...outsideFamilies(status, around),

@@ -44,6 +44,8 @@ export class LockEvent {
   name = 0;
   /** Position in the entry of the command that brought it about; -1: the sweep did. */
   position = -1;
+  /** Ended, and not by its release: the deadline that the lease had. For meters alone. */
+  deadline = 0;
 }
 
 /** Records kept for the next entry after one that had very many. */

@@ -152,6 +152,7 @@ function endOnly(state: MachineState, lease: number, cause: number): number {
     revision,
   );
   const event = state.events.add();
+  if (cause !== LeaseEnd.Released) event.deadline = leaseDeadline(state, lease);
   event.kind = EventKind.Ended;
   event.revision = revision;
   event.token = leases.token[lease] as number;

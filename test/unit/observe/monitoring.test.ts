@@ -44,7 +44,8 @@ async function nodeText(): Promise<string> {
     members: [],
     counters: { match_index_2: 3, last_index: 3, disabled: 2 },
   } as const;
-  const replica = { meters, pendingAgeMs: 7, summary: () => status };
+  const hotSpots = () => ({ locks: [0.75, 0.25], principals: [1] });
+  const replica = { meters, hotSpots, pendingAgeMs: 7, summary: () => status };
   const scrub = {
     isEnabled: true,
     isRunning: false,
@@ -125,6 +126,7 @@ t.test('operations and histograms are counted, by operation and code', async (t)
   t.match(text, /^holdfast_leases_ended_total\{cause="expired"\} 1$/m);
   t.match(text, /^holdfast_leases_ended_total\{cause="forced"\} 0$/m, 'so that the first rises');
   t.match(text, /^holdfast_fencing_refusals_total 3$/m);
+  t.match(text, /^holdfast_hot_lock_ratio\{rank="2"\} 0.25$/m);
   t.match(text, /^holdfast_disabled_rules 2$/m);
   t.match(text, /^holdfast_log_append_duration_seconds_sum 0.003$/m);
   t.match(text, /^holdfast_lease_hold_seconds_sum 1.5$/m);
