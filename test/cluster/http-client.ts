@@ -81,7 +81,10 @@ export class HttpClient {
         const chunks: Buffer[] = [];
         response.on('data', (chunk: Buffer) => chunks.push(chunk));
         response.on('error', reject);
-        response.on('end', () => {
+        // A stream has no end: its head is its answer.
+        const isStream = String(response.headers['content-type']).includes('event-stream');
+        response.once(isStream ? 'data' : 'end', () => {
+          if (isStream) request.destroy();
           const received = Buffer.concat(chunks).toString('utf8');
           const isJson = String(response.headers['content-type']).includes('json');
           resolve({

@@ -500,7 +500,10 @@ t.test('transfer through a follower; the document says nothing that was not driv
   await client.get(`${leader}/openapi.json`);
   t.equal(Object.keys(document.paths).length, new Set(ROUTES.map((route) => route.path)).size);
   for (const route of ROUTES) {
-    if (route.kind === 'stream') continue;
+    if (route.kind === 'stream') {
+      const headers = { accept: 'text/event-stream' };
+      await client.get(leader + route.path.replace('{name}', 'streamed'), { headers });
+    }
     t.ok(client.seen.has(`${route.id} 200`), `${route.id} was driven and validated`);
   }
 });
