@@ -325,8 +325,10 @@ assertLimit(
   'a part of a watch is at most half a frame',
 );
 assertLimit(
-  AUDIT_ROWS_MAX * (NAME_BYTES_MAX + REQUEST_ID_BYTES_MAX + 192) < FRAME_BYTES_MAX / 2,
-  'a page of the audit stream is at most half a frame',
+  AUDIT_ROWS_MAX *
+    (NAME_BYTES_MAX + REQUEST_ID_BYTES_MAX + OWNER_BYTES_MAX + METADATA_BYTES_MAX + 192) <
+    FRAME_BYTES_MAX,
+  'a page of the audit stream fits a frame, with an actor and a reason in each row',
 );
 assertLimit(AUDIT_WAIT_MS_MAX < REQUEST_DEADLINE_MAX_MS, 'a page can wait within its deadline');
 assertLimit(HEARTBEAT_TICKS * 4 < ELECTION_TICKS_MIN, 'three heartbeats may be lost');

@@ -247,10 +247,10 @@ export class WatchStream {
       this.#isInSnapshot = true;
       return;
     }
-    for (const row of listAt(fields, 0)) this.#items.push(lockEventOf(row));
-    if (listAt(fields, 0).length === 0) this.#items.push({ type: 'progress', revision });
     const isBeforeSnapshot = this.#wantsSnapshot && !this.#isInSnapshot;
     if (isBeforeSnapshot) return;
+    for (const row of listAt(fields, 0)) this.#items.push(lockEventOf(row));
+    if (listAt(fields, 0).length === 0) this.#items.push({ type: 'progress', revision });
     // From here on the stream can be taken up by its revision alone.
     this.#wantsSnapshot = false;
     this.#next = revision + 1;

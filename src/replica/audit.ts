@@ -163,6 +163,8 @@ function give(state: ReplicaState, read: AuditRead, rows: readonly AuditRow[]): 
   const { machine, options, counters } = state;
   const oldest = oldestAudited(state);
   const page = { rows, next: read.next, oldest, revision: machine.revision };
+  // With what operators said in each row, a page is more than the half frame that others may be.
+  connection.sealFrame();
   const out = connection.beginItem();
   encodeAuditPage(out, correlation, machine.now, page, options.clusterId);
   finishReply(state, connection);

@@ -4,6 +4,7 @@
  * Owns: the out buffer, the frame that is open in it, and the counts that bound it. Never: a
  * socket; that is its transport. Made by: io/tcp-server.ts. Used by: replica (requests, replies).
  */
+import { FRAME_OPERATIONS_MAX } from '../limits.js';
 import { beginFrame, endFrame, isFrameFull } from '../wire/frame.js';
 import { OutBuffer } from '../wire/out-buffer.js';
 import type { Transport } from './ports.js';
@@ -45,7 +46,8 @@ export class Connection {
 
   endItem(): void {
     this.frameItems += 1;
-    if (isFrameFull(this.out, this.framePosition)) this.sealFrame();
+    const isLast = this.frameItems === FRAME_OPERATIONS_MAX;
+    if (isLast || isFrameFull(this.out, this.framePosition)) this.sealFrame();
   }
 
   /** Ends the open frame; a transport calls it before the out buffer leaves. */

@@ -202,7 +202,7 @@ function tellKept(state: ReplicaState, watch: Watch): number {
     endPassed(state, watch);
     return 1;
   }
-  if (watch.next >= events.next) return 1;
+  if (watch.next >= events.next) return 0;
   watch.isBlocked = false;
   const start = watch.next;
   const until = Math.min(events.next, start + WATCH_CATCH_UP_MAX);

@@ -15,7 +15,7 @@ import type { Route } from '../../wire/http-routes.js';
 import type { PackValue } from '../../wire/msgpack-writer.js';
 import type { Reply } from '../../wire/response.js';
 import { answerError, answerJson, answerRefusal, type Place } from './answer.js';
-import { type Caller, type Line, NOBODY } from './line.js';
+import type { Caller, Line } from './line.js';
 import type { HttpCall } from './uws-server.js';
 
 /** What an exchange is to do. */
@@ -147,10 +147,7 @@ export class Exchange implements Caller {
   }
 
   private abandon(): void {
-    const { line, correlation, place } = this;
-    line.forget(correlation);
-    const operation = [CommandKind.Abandon, correlation, place];
-    line.send(operation, this.errand.deadlineMs, 0, FORWARD_SLACK_MS, NOBODY);
+    this.line.abandon(this.correlation, this.place);
     this.done(0);
   }
 

@@ -4,6 +4,8 @@
  * Owns: the table of unanswered requests by correlation, and which sessions were attached with what
  * secret. Never: which way to take (lines.ts), JSON. Used by: local-line.ts, leader-line.ts.
  */
+import { CommandKind } from '../../core/locks/command.js';
+import { FORWARD_SLACK_MS, REQUEST_DEADLINE_DEFAULT_MS } from '../../limits.js';
 import { ErrorCode } from '../../wire/errors.js';
 import type { PackValue } from '../../wire/msgpack-writer.js';
 import { decodeReplies, type Reply } from '../../wire/response.js';
@@ -24,7 +26,8 @@ interface Waiting {
   /** ms of performance.now() after which nobody waits any more. */
   giveUpAtMs: number;
   readonly waitMs: number;
-  isQueued: boolean;
+  /** Place in a queue, 0 while it stands in none. */
+  place: number;
 }
 
 /** Sessions remembered as attached; past it all are asked for again. */
@@ -54,14 +57,16 @@ export abstract class Line {
   ): number {
     const correlation = this.nextCorrelation();
     const giveUpAtMs = performance.now() + deadlineMs + slackMs;
-    this.waiting.set(correlation, { caller, giveUpAtMs, waitMs, isQueued: false });
+    this.waiting.set(correlation, { caller, giveUpAtMs, waitMs, place: 0 });
     this.write(correlation, deadlineMs, operation);
     return correlation;
   }
 
-  /** Nobody waits for this one any more. */
-  forget(correlation: number): void {
+  /** Nobody waits for this one any more: its place is kept alive no longer (I7). */
+  abandon(correlation: number, place: number): void {
     this.waiting.delete(correlation);
+    const operation = [CommandKind.Abandon, correlation, place];
+    this.send(operation, REQUEST_DEADLINE_DEFAULT_MS, 0, FORWARD_SLACK_MS, NOBODY);
   }
 
   isAttached(session: string, secret: string): boolean {
@@ -100,9 +105,9 @@ export abstract class Line {
 
   /** Tells those who stand in a queue that nothing will come here. */
   protected loseQueued(): void {
-    for (const [correlation, { caller, isQueued }] of this.waiting) {
-      if (!isQueued) continue;
-      this.waiting.delete(correlation);
+    for (const [correlation, { caller, place }] of this.waiting) {
+      if (place === 0) continue;
+      this.abandon(correlation, place);
       caller.onLost(true);
     }
   }
@@ -127,8 +132,8 @@ export abstract class Line {
     if (entry === undefined) return;
     const { caller } = entry;
     if (reply.code === ErrorCode.Queued) {
-      if (!entry.isQueued) entry.giveUpAtMs += entry.waitMs;
-      entry.isQueued = true;
+      if (entry.place === 0) entry.giveUpAtMs += entry.waitMs;
+      entry.place = Number(reply.fields[0]);
     } else {
       this.waiting.delete(reply.correlation);
       // Tables that the map has outgrown keep the entry until a full collection: not its request.

@@ -4,6 +4,7 @@
  * Owns: one Connection and the frames through it. Its replies are decoded when the turn flushes it.
  * Never: a socket. Made by: lines.ts.
  */
+import { assert } from '../../collections/assert.js';
 import { Connection } from '../../replica/connection.js';
 import type { Transport } from '../../replica/ports.js';
 import { ErrorCode } from '../../wire/errors.js';
@@ -62,6 +63,7 @@ export class InnerConnection implements Transport {
     let at = 0;
     while (at < bytes.length) {
       const end = at + frameBytesAt(bytes, at, bytes.length);
+      assert(end > at, 'the replica writes frames within their bound');
       this.onFrame(bytes, at + FRAME_HEADER_BYTES, end);
       at = end;
     }

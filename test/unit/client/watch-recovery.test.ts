@@ -8,7 +8,7 @@ import type { Dial, TransportEvents } from '../../../src/client/transport.js';
 import { WatchStream } from '../../../src/client/watch.js';
 import { beginFrame, endFrame } from '../../../src/wire/frame.js';
 import { OutBuffer } from '../../../src/wire/out-buffer.js';
-import { encodeRefusal } from '../../../src/wire/reply.js';
+import { encodeFields, encodeRefusal } from '../../../src/wire/reply.js';
 import { encodeCompacted, encodeEvents, putEvent } from '../../../src/wire/watch.js';
 import { waitFor } from '../../cluster/wait-for.js';
 
@@ -68,4 +68,17 @@ t.test('I9: what came before COMPACTED is given before it', async (t) => {
   streams.tell((out) => encodeCompacted(out, WATCH, null, 9, 12));
   t.match(await stream.next(), { type: 'granted', revision: 5 });
   await t.rejects(stream.next(), { code: 'COMPACTED' });
+});
+
+t.test('I9: no mark of progress leaps over what COMPACTED has taken', async (t) => {
+  const streams = new Streams();
+  const stream = open(streams);
+  t.teardown(() => stream.close());
+  streams.events[0]?.onOpen();
+  streams.tell((out) => encodeCompacted(out, WATCH, null, 9, 12));
+  await waitFor('another stream', () => streams.events.length === 2, 5_000);
+  streams.events[1]?.onOpen();
+  streams.tell((out) => encodeEvents(out, WATCH, 100, new OutBuffer(), 0, 12));
+  streams.tell((out) => encodeFields(out, WATCH, ErrorCode.Watching, 100, [[], 12, []]));
+  t.match(await stream.next(), { type: 'snapshot', isFirst: true });
 });
