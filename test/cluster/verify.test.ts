@@ -185,6 +185,8 @@ t.test(
       const sound = await runLine(cluster, victim, again);
       t.equal(sound.status, 0, sound.text);
       await cluster.restart(victim);
+      // Its snapshot may be of all that has happened: a stream without an event is not verified.
+      await work.acquire(1);
       await cluster.settled();
       const { status, text } = await runLine(cluster, victim, after);
       t.equal(status, 0, text);

@@ -105,7 +105,7 @@ t.test('holdfast watch and elect from the shell', async (t) => {
   const told = await runCli(t, words, environment);
   t.equal(told.status, 0, told.err);
   const line =
-    /^\d+ {2}\d+\.\d{3} s {2}shell {2}(granted with token \d+|token \d+ ended: released)$/;
+    /^\d+ {2}at \d+\.\d{3} s {2}shell {2}(granted with token \d+|token \d+ ended: released)$/;
   const lines = told.out.trim().split('\n');
   t.same([lines.length, lines.every((each) => line.test(each))], [2, true], told.out);
   const json = await runCli(t, [...words, '--json'], environment);

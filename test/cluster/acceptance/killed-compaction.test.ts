@@ -103,12 +103,17 @@ async function reach(word: 'die' | 'hang', boundary: number | string): Promise<v
   await driver.giveUntil(`${word} ${boundary}`, () => fs.existsSync(`${strikeFile}.reached`));
 }
 
-/** Chunks of the draft on the victim's disk, and whether it has a manifest; null without one. */
-function draftOnDisk(): { chunks: number; hasManifest: boolean } | null {
+/** The folder of the draft that is on the victim's disk. */
+function draftFolder(): string {
   const parent = path.join(folder, 'snapshots');
   const draft = fs.readdirSync(parent).find((name) => name.startsWith('draft-'));
-  if (draft === undefined) return null;
-  const files = fs.readdirSync(path.join(parent, draft));
+  if (draft === undefined) throw new Error(`no draft in ${parent}`);
+  return path.join(parent, draft);
+}
+
+/** Chunks of that draft, and whether it has a manifest. */
+function draftOnDisk(): { chunks: number; hasManifest: boolean } {
+  const files = fs.readdirSync(draftFolder());
   const chunks = files.filter((name) => name.startsWith('chunk-')).length;
   return { chunks, hasManifest: files.includes('MANIFEST') };
 }
@@ -135,6 +140,9 @@ t.test('a node killed at a chunk boundary starts from the snapshot before', asyn
     const chunks = typeof boundary === 'number' ? boundary : chunkCount;
     t.same(draft, { chunks, hasManifest: boundary === 'whole' }, `boundary ${boundary}`);
     await cluster.kill(victim);
+    // A node that is back may begin the next draft at once: this one is known by a mark.
+    const mark = path.join(draftFolder(), 'mark');
+    fs.writeFileSync(mark, '');
     const said = cluster.output(victim).length;
     t.strictSame(listSnapshots(folder), [index], 'the one before stands');
     await cluster.restart(victim);
@@ -144,7 +152,7 @@ t.test('a node killed at a chunk boundary starts from the snapshot before', asyn
     t.equal(Number(restored?.[1]), index, 'it is what the node started from');
     const statuses = await cluster.settled(60_000);
     t.equal(new Set(statuses.map(({ digest }) => digest)).size, 1, 'the digest is the others’');
-    t.equal(draftOnDisk(), null, 'nothing is left of the draft');
+    t.notOk(fs.existsSync(mark), 'nothing is left of the draft');
     t.ok((await makeSnapshot()) > index, 'the next one can be made');
   }
   figure(t, 'nodes killed at chunk boundaries', boundaries.length);
