@@ -38,7 +38,15 @@ const GROWTH_MAX = 0.1;
 /** Failures for each lock that was granted: nodes that refuse everything are flat too. */
 const FAILURES_MAX = 0.01;
 /** Gauges that are 0 when everybody has gone: a leak too small for the medians shows here. */
-const PASSING = ['watches', 'waits', 'leases', 'http_calls', 'http_streams', 'http_websockets'];
+const PASSING = [
+  'watches',
+  'waits',
+  'leases',
+  'results',
+  'http_calls',
+  'http_streams',
+  'http_websockets',
+];
 const MIB = 2 ** 20;
 const BLOCK_BYTES = 512;
 const SETTLED_MS_MAX = 120_000;
@@ -138,7 +146,7 @@ function medianOf(numbers: readonly number[]): number {
 function judge(samples: readonly Sample[], visits: Visits): string[] {
   const faults: string[] = [];
   const third = Math.floor(samples.length / 3);
-  for (const name of ['diskMib', 'residentMib', 'heapMib', 'locks', 'results'] as const) {
+  for (const name of ['diskMib', 'residentMib', 'heapMib', 'locks'] as const) {
     const figures = samples.map((at) => at[name]);
     const second = medianOf(figures.slice(third, 2 * third));
     const last = medianOf(figures.slice(2 * third));
