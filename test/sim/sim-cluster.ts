@@ -48,6 +48,7 @@ interface ReplicaParts {
     readonly members: Members;
     readonly membershipIndex: number;
     entryAt(index: number): Entry | undefined;
+    transfer(nodeId: number): void;
   };
 }
 
