@@ -54,6 +54,8 @@ const TARGETS: Readonly<Record<string, string>> = {
   hot: '1,000 hand-overs/s; goal 3,000',
   expiry: 'freed within 5 s, others’ p99 ≤ 100 ms, p99 ≤ 500 ms late; goal 2 s, 150 ms',
   failover: 'p50 ≤ 1 s, p99 ≤ 1.5 s; goal p99 0.7 s',
+  http: '10,000 requests/s, nothing but 2xx; goal 25,000',
+  'watch-fanout': 'nothing lost; goal lag p99 ≤ 100 ms',
   snapshot: 'restart ≤ 10 s, ≤ 1 GiB a process, no stall above 50 ms; goal 3 s, 400 MiB, 10 ms',
   peers: '6 times etcd, 20 times ZooKeeper; goal 10 and 40 times',
 };
@@ -121,6 +123,8 @@ function particulars(row: Kept): string {
       const share = (100 * numberAt(row, 'ratio_to_headline')).toFixed(0);
       return `${share} % of headline; ${countAt(row, 'waits_timed_out')} waits timed out`;
     }
+    case 'watch-fanout':
+      return `lag p99 ${countAt(row, 'watch_fanout.lag_ms.p99')} ms`;
     case 'hot':
       return `${countAt(row, 'hand_overs_per_second')} hand-overs/s`;
     case 'expiry': {
