@@ -14,6 +14,7 @@ export const MEMBER_PLANTS: readonly Plant[] = [
   },
   {
     name: 'members: a snapshot leaves those in force that were',
+    every: 4,
     file: 'core/raft/membership.ts',
     find: 'state.memberships.push({ index, members });',
     replace: 'state.memberships.push({ index, members: state.members });',
@@ -64,12 +65,14 @@ export const MEMBER_PLANTS: readonly Plant[] = [
   },
   {
     name: 'members: who was away believes its own record',
+    every: 4,
     file: 'io/peers/membership.ts',
     find: 'told.index <= membership.membersIndex',
     replace: 'told.index > 0',
   },
   {
     name: 'members: a node that joins takes the members of its log for the newest',
+    every: 4,
     file: 'replica/members.ts',
     find: 'if (reading === null || reading.index < membersIndex) return { members, membersIndex };',
     replace: 'if (reading === null) return { members, membersIndex };',

@@ -36,7 +36,7 @@ export async function hunt(plant: Plant, name: string): Promise<Catch | null> {
   const image = buildImage(name, [...TIGHT_LIMITS, ...patchesOf(plant)]);
   const untouched = buildImage(`${name}-untouched`, TIGHT_LIMITS);
   try {
-    return await compare(image, untouched);
+    return await compare(image, untouched, TIME_MS_MAX, plant.every);
   } finally {
     for (const folder of [image, untouched]) rmSync(folder, { recursive: true, force: true });
   }
@@ -50,9 +50,10 @@ export async function compare(
   image: string,
   untouched: string,
   controlMsMax = TIME_MS_MAX,
+  every = 1,
 ): Promise<Catch | null> {
   for (let first = 1; first <= SEEDS_MAX; ) {
-    const found = await search(image, first, SEEDS_MAX, TIME_MS_MAX);
+    const found = await search(image, first, SEEDS_MAX, TIME_MS_MAX, every);
     if (found === null || found === 'late') return null;
     // What a seed says without the bug as well says nothing of the bug.
     const control = await search(untouched, found.seeds, found.seeds, controlMsMax);
@@ -69,9 +70,10 @@ async function search(
   first: number,
   last: number,
   msMax: number,
+  every = 1,
 ): Promise<Catch | null | 'late'> {
   const worker = compiledFile('test/sim/planted/plant-worker.ts');
-  const words = [worker, image, String(first), String(last - first + 1)];
+  const words = [worker, image, String(first), String(last - first + 1), String(every)];
   let printed: string;
   try {
     printed = (await promisify(execFile)(process.execPath, words, { timeout: msMax })).stdout;

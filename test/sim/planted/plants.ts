@@ -15,6 +15,8 @@ export interface Plant extends Patch {
   readonly name: string;
   /** Further pieces that the same bug takes. */
   readonly also?: readonly Patch[];
+  /** Only multiples of this are tried: the seeds that have what the bug needs (plan.ts). */
+  readonly every?: number;
 }
 
 /** Everything that a bug changes. */
