@@ -22,6 +22,8 @@ export class Acquaintance {
   serial = 0;
   /** What raft had in force when it was looked at last. */
   inForce: Members | null = null;
+  /** … and its index: an install that wrongly keeps the members moves only this. */
+  inForceSince = -1;
 
   constructor(public newest: NewestMembers) {}
 
@@ -169,8 +171,10 @@ export class SimMembers {
     const { parts, replica, known } = node;
     if (replica === null || parts === null || known === null) return [];
     const { members, membershipIndex: index, lastIndex, baseIndex } = parts.raft;
-    if (members === known.inForce && index <= lastIndex) return [];
+    const isJudged = members === known.inForce && index === known.inForceSince;
+    if (isJudged && index <= lastIndex) return [];
     known.inForce = members;
+    known.inForceSince = index;
     const who = `members: node ${node.nodeId} has in force`;
     if (index > lastIndex) return [`${who} a change at ${index}, its log ends at ${lastIndex}`];
     const onDisk = index > baseIndex ? node.disk.storedEntry(index) : undefined;
