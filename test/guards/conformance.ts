@@ -13,6 +13,7 @@ import type { Door, Resource } from './resource.js';
 import { openDoor } from './resources/open.js';
 
 const GREATEST = Number.MAX_SAFE_INTEGER;
+const TRIES_MAX = 5;
 
 /** The refusal of a write, or null when it was let through. */
 export async function refusalOf(writing: Promise<unknown>): Promise<StaleTokenError | null> {
@@ -141,13 +142,26 @@ export async function differencesFromTheRule(door: Door, lock: string): Promise<
   return differences;
 }
 
+/**
+ * Tries again after UNKNOWN_OUTCOME, as callers are told to. Ceph now and then answers 500 to one
+ * of several that race, and when another write has come since, the guard cannot know its fate.
+ */
+async function untilDecided(write: () => Promise<void>, tries = TRIES_MAX): Promise<void> {
+  try {
+    await write();
+  } catch (error) {
+    if (tries === 1 || !isHoldfastError(error, 'UNKNOWN_OUTCOME')) throw error;
+    await untilDecided(write, tries - 1);
+  }
+}
+
 async function ordersConcurrentWriters(t: Test, { lock, resource }: Stage): Promise<void> {
   const cell = `concurrent ${lock}`;
   const doors = await Promise.all(Array.from({ length: 6 }, () => openDoor(resource.place, cell)));
   const tokens = Array.from({ length: 12 }, (_, at) => 1 + ((at * 5) % 12));
   const writing = tokens.map((token, at) => {
     const mine = doors[at % doors.length] as Door;
-    return refusalOf(mine.write({ lock, token }, String(token)));
+    return refusalOf(untilDecided(() => mine.write({ lock, token }, String(token))));
   });
   const refusals = await Promise.all(writing);
   t.equal(refusals[tokens.indexOf(12)], null, 'the newest token is never refused');
