@@ -70,6 +70,12 @@ export function readHttpPorts(input: CommandInput): readonly Endpoint[] | null {
   return isLocal ? localNodes('', BASE_PORT_DEFAULT).map(({ http }) => http) : null;
 }
 
+/** The addresses of `--peers`; without it, those of the local cluster. */
+export function readPeers(text: string | undefined): Endpoint[] {
+  if (text === undefined) return localNodes('', BASE_PORT_DEFAULT).map(({ peer }) => peer);
+  return text.split(',').map((word) => parseEndpoint('--peers', word.trim()));
+}
+
 /** Reads a node id. Throws OptionError. */
 export function readNodeId(name: string, text: string): number {
   return parseWhole(name, text, 1, 65_535);

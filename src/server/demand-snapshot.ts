@@ -10,7 +10,6 @@ import { NoSnapshotYet } from '../io/peers/snapshot-fetch.js';
 import { BACKUP_ROUND_MS } from '../limits.js';
 import { meetAsGuest } from './backup.js';
 import { type Endpoint, formatEndpoint } from './options.js';
-import { RestoreRefused } from './restore-refused.js';
 
 export interface StandingSnapshot {
   readonly nodeId: number;
@@ -20,7 +19,7 @@ export interface StandingSnapshot {
 
 /**
  * Resolves when the node at the peer port `address` has a snapshot of `leastIndex` or later.
- * Rejects with RestoreRefused NO_SNAPSHOT: after `waitMs`, or at once when it is not reached.
+ * Rejects with the address and the reason: after `waitMs`, or at once when it is not reached.
  */
 export async function demandSnapshot(
   address: Endpoint,
@@ -37,7 +36,7 @@ export async function demandSnapshot(
       if (!(error instanceof NoSnapshotYet) || performance.now() >= untilMs) {
         const reason = error instanceof Error ? error.message : String(error);
         const text = `Look at the node at ${formatEndpoint(address)}: ${reason}`;
-        throw new RestoreRefused('NO_SNAPSHOT', text);
+        throw new Error(text, { cause: error });
       }
     }
     await delay(BACKUP_ROUND_MS);

@@ -4,22 +4,15 @@
  * Owns: the words of the command, and what the backup has to hold: everything that was acknowledged
  * when the command began. Never: a file or a socket (server/backup.ts). Used by: commands/table.ts.
  */
-import { type Endpoint, formatEndpoint, OptionError, parseEndpoint } from '../../server/options.js';
-import { readClusterOptions } from '../cluster-options.js';
+import { formatEndpoint, OptionError } from '../../server/options.js';
+import { readClusterOptions, readPeers } from '../cluster-options.js';
 import { CLUSTER_OPTIONS, type CommandInput, type CommandSpec } from '../command.js';
 import { parseDuration } from '../duration.js';
 import { ExitCode } from '../exit-codes.js';
-import { BASE_PORT_DEFAULT, localNodes } from '../local-cluster.js';
 import { readLeaderBound } from '../repair/leader-bound.js';
 import { recordJson, recordLines } from '../verify/backup-words.js';
 
 const WAIT_DEFAULT = '10m';
-
-/** The addresses of `--peers`; without it, those of the local cluster. */
-export function readPeers(text: string | undefined): Endpoint[] {
-  if (text === undefined) return localNodes('', BASE_PORT_DEFAULT).map(({ peer }) => peer);
-  return text.split(',').map((word) => parseEndpoint('--peers', word.trim()));
-}
 
 async function run(input: CommandInput): Promise<number> {
   const to = input.text('to');

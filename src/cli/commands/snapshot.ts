@@ -5,12 +5,11 @@
  * acknowledged when the command began. Never: a socket (server/demand-snapshot.ts).
  * Used by: commands/table.ts.
  */
-import { readClusterOptions } from '../cluster-options.js';
+import { readClusterOptions, readPeers } from '../cluster-options.js';
 import { CLUSTER_OPTIONS, type CommandInput, type CommandSpec } from '../command.js';
 import { parseDuration } from '../duration.js';
-import { ExitCode } from '../exit-codes.js';
+import { CliError, ExitCode } from '../exit-codes.js';
 import { readLeaderBound } from '../repair/leader-bound.js';
-import { readPeers } from './backup.js';
 
 const WAIT_DEFAULT = '10m';
 
@@ -22,7 +21,10 @@ async function run(input: CommandInput): Promise<number> {
   const snapshots: object[] = [];
   const lines: string[] = [];
   for (const address of peers) {
-    const { nodeId, index, bytes } = await demandSnapshot(address, leastIndex, waitMs);
+    const made = demandSnapshot(address, leastIndex, waitMs);
+    const { nodeId, index, bytes } = await made.catch((error: Error) => {
+      throw new CliError('NO_SNAPSHOT', error.message);
+    });
     snapshots.push({ node_id: nodeId, index, bytes });
     lines.push(`node ${nodeId} has a snapshot of index ${index}, ${bytes} bytes`);
   }
