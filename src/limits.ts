@@ -138,6 +138,11 @@ export const REFUSAL_REPORT_MS = 1_000;
 export const REFUSED_LOCKS_MAX = 1_024;
 /** Requests whose body or answer a write proxy holds. Full: OVERLOADED, the body is not kept. */
 export const PROXY_REQUESTS_MAX = 128;
+/**
+ * Records of a table that an entry leaves unhashed. Large entries change more than they hash:
+ * without this, a status or a snapshot after a million grants hashes half of them in one turn.
+ */
+export const DIGEST_LEFT_MAX = 1 << 17;
 /** Bytes a second that the background check of the disk reads, by default. */
 export const SCRUB_BYTES_PER_SECOND = 4 << 20;
 /** From the end of one pass of it to the next, and from the start of a node to the first. */
@@ -160,6 +165,8 @@ export const HTTP_BODY_BYTES_MAX = 64 * 1_024;
 export const HTTP_CALLS_MAX = 8_192;
 /** Room above that bound for what keeps or ends a lease: refused last. */
 export const HTTP_CALLS_RESERVE = 2_048;
+/** Sessions that a line of the HTTP door remembers as attached. Full: all are attached anew. */
+export const HTTP_ATTACHED_MAX = 10_000;
 /** Streams of events that one node serves over HTTP. Full: OVERLOADED. */
 export const HTTP_STREAMS_MAX = 10_000;
 /** How long a node that leads no more may still answer what was forwarded to it. */

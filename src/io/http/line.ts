@@ -5,7 +5,7 @@
  * secret. Never: which way to take (lines.ts), JSON. Used by: local-line.ts, leader-line.ts.
  */
 import { CommandKind } from '../../core/locks/command.js';
-import { FORWARD_SLACK_MS, REQUEST_DEADLINE_DEFAULT_MS } from '../../limits.js';
+import { FORWARD_SLACK_MS, HTTP_ATTACHED_MAX, REQUEST_DEADLINE_DEFAULT_MS } from '../../limits.js';
 import { ErrorCode } from '../../wire/errors.js';
 import type { PackValue } from '../../wire/msgpack-writer.js';
 import { decodeReplies, type Reply } from '../../wire/response.js';
@@ -29,9 +29,6 @@ interface Waiting {
   /** Place in a queue, 0 while it stands in none. */
   place: number;
 }
-
-/** Sessions remembered as attached; past it all are asked for again. */
-const ATTACHED_MAX = 10_000;
 
 export abstract class Line {
   /** Secret, in hex, with which a session was attached to this line, by its id in hex. */
@@ -74,7 +71,7 @@ export abstract class Line {
   }
 
   noteAttached(session: string, secret: string): void {
-    if (this.attached.size >= ATTACHED_MAX) this.attached.clear();
+    if (this.attached.size >= HTTP_ATTACHED_MAX) this.attached.clear();
     this.attached.set(session, secret);
   }
 

@@ -6,8 +6,8 @@ import { RecordHash } from '../../../src/collections/digest.js';
 import { CommandKind, OPERATION_VERSION } from '../../../src/core/locks/command.js';
 import { LockMachine } from '../../../src/core/locks/lock-machine.js';
 import { defaultSettings } from '../../../src/core/locks/settings.js';
-import { LISTED_LEFT_MAX } from '../../../src/core/locks/tables/digest-column.js';
 import { LeaseTable } from '../../../src/core/locks/tables/lease-table.js';
+import { DIGEST_LEFT_MAX } from '../../../src/limits.js';
 import { Replayer } from '../../../src/replica/replay.js';
 import { EntryWriter } from '../../../src/wire/entry.js';
 import { type PackValue, writeValue } from '../../../src/wire/msgpack-writer.js';
@@ -61,7 +61,7 @@ t.test('a million leases: granted and read, half of them run out, half are kept'
     log.append(1, operations);
   }
   t.equal(machine.counts.leases, LEASES, 'every lease is held at once');
-  t.ok(machine.settleDigest(LISTED_LEFT_MAX), 'what the digest has still to hash is bounded');
+  t.ok(machine.settleDigest(DIGEST_LEFT_MAX), 'what the digest has still to hash is bounded');
   const last = Buffer.from(`job/${LEASES - 1}`);
   t.equal(machine.get(last, 0, last.length, 0)?.holder?.token, LEASES, 'one token a grant');
 

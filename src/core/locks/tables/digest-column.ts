@@ -9,6 +9,7 @@ import { assert } from '../../../collections/assert.js';
 import { type RecordHash, StateDigest } from '../../../collections/digest.js';
 import { FloatRing } from '../../../collections/ring.js';
 import { growUint8, growUint32 } from '../../../collections/slot-allocator.js';
+import { DIGEST_LEFT_MAX } from '../../../limits.js';
 
 /** A table that can write the logical fields of its record (no slot numbers) into a hash. */
 export interface DigestSource {
@@ -28,11 +29,6 @@ const LISTED_SLOTS_MAX = 1 << 26;
 const LISTED_MAX = 1 << 14;
 /** Listed records that one entry hashes when there are too many. */
 const SETTLED_PER_ENTRY = 512;
-/**
- * Changed records that an entry leaves at most. Large entries change more than their share hashes:
- * without this, a status or a snapshot after a million grants hashes half of them in one turn.
- */
-export const LISTED_LEFT_MAX = 1 << 17;
 
 export class DigestColumn {
   private readonly sum = new StateDigest();
@@ -75,7 +71,7 @@ export class DigestColumn {
   /** Keeps the list of changed records short; called once an entry. */
   settleSome(): void {
     const listed = this.listed.length;
-    if (listed > LISTED_MAX) this.settle(Math.max(SETTLED_PER_ENTRY, listed - LISTED_LEFT_MAX));
+    if (listed > LISTED_MAX) this.settle(Math.max(SETTLED_PER_ENTRY, listed - DIGEST_LEFT_MAX));
   }
 
   /** Hashes up to `recordsMax` of the changed records. Returns how many are left. */
