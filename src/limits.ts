@@ -143,6 +143,8 @@ export const PROXY_REQUESTS_MAX = 128;
  * without this, a status or a snapshot after a million grants hashes half of them in one turn.
  */
 export const DIGEST_LEFT_MAX = 1 << 17;
+/** Slots whose records are hashed anew in one tick, to find memory that changed by itself. */
+export const PATROL_SLOTS_PER_TICK = 16;
 /** Bytes a second that the background check of the disk reads, by default. */
 export const SCRUB_BYTES_PER_SECOND = 4 << 20;
 /** From the end of one pass of it to the next, and from the start of a node to the first. */

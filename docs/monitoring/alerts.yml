@@ -111,6 +111,15 @@ groups:
         annotations:
           summary: "Disk and memory of a node disagree."
           runbook: docs/OPERATIONS.md#a-snapshot-does-not-agree-with-the-live-state
+      - alert: HoldfastMemoryDamaged
+        expr: >-
+          holdfast_records_flipped_total > 0
+        for: 0m
+        labels:
+          severity: critical
+        annotations:
+          summary: "A record has changed in the memory of a node by itself."
+          runbook: docs/OPERATIONS.md#memory-is-damaged
       - alert: HoldfastDiskDamaged
         expr: >-
           holdfast_scrub_faults > 0

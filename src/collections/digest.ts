@@ -145,6 +145,13 @@ export class RecordHash {
     return this.lane3 >>> 0;
   }
 
+  /** True when the four words of `column` from `at` are h0 … h3, after finish. */
+  isStoredAt(column: Uint32Array, at: number): boolean {
+    const low = (column[at]! ^ this.lane0) | (column[at + 1]! ^ this.lane1);
+    const high = (column[at + 2]! ^ this.lane2) | (column[at + 3]! ^ this.lane3);
+    return (low | high) === 0;
+  }
+
   /** Takes in two words at once. */
   private words(first: number, second: number): void {
     const mixed = mix(first, this.lane0, this.lane1);

@@ -64,6 +64,7 @@ const ROWS: { readonly [counter: string]: readonly [string, Kind, string] } = {
   snapshots_failed: ['snapshots_failed_total', 'counter', 'Snapshots that could not be made.'],
   snapshots_installed: ['snapshots_installed_total', 'counter', 'Snapshots of others installed.'],
   snapshot_fetches_failed: ['snapshot_fetches_failed_total', 'counter', 'Snapshots not fetched.'],
+  records_flipped: ['records_flipped_total', 'counter', 'Records damaged in memory: alarm.'],
   low_hand_overs: ['low_hand_overs_total', 'counter', 'Times a low disk gave leadership away.'],
   disk_low: ['disk_low', 'gauge', '1 while the disk of this node is low.'],
   disks_short: ['disks_short', 'gauge', '1 at a leader that takes nothing new: too many are low.'],

@@ -30,6 +30,8 @@ export class Counters {
   /** Snapshots of another node that this one continued from. */
   snapshots_installed = 0;
   snapshot_fetches_failed = 0;
+  /** Records that changed in memory without an entry: an alarm. */
+  records_flipped = 0;
   /** Times that this node gave leadership away because its disk was low. */
   low_hand_overs = 0;
   /** Event rows given to watches, watches that fell behind, watches that were told COMPACTED. */

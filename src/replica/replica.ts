@@ -204,6 +204,13 @@ export class Replica implements LogEvents, SnapshotEvents, HistoryEvents {
     this.turn();
   }
 
+  /** Checks up to `slotsMax` more records in memory. Returns how many had flipped. */
+  patrol(slotsMax: number): number {
+    const flipped = this.state.machine.patrol(slotsMax);
+    this.state.counters.records_flipped += flipped;
+    return flipped;
+  }
+
   /** Makes a snapshot of `leastIndex` or later as soon as that is applied, for a backup. */
   wantSnapshot(leastIndex: number): void {
     const { compaction, options } = this.state;

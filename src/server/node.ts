@@ -21,7 +21,13 @@ import type { PeerServer } from '../io/peers/peer-server.js';
 import { SnapshotLender } from '../io/snapshots/lender.js';
 import { TcpServer } from '../io/tcp-server.js';
 import { TurnScheduler } from '../io/turn.js';
-import { READY_AGE_MS_MAX, SCRUB_BEHIND_ENTRIES, SCRUB_BEHIND_MS, TICK_MS } from '../limits.js';
+import {
+  PATROL_SLOTS_PER_TICK,
+  READY_AGE_MS_MAX,
+  SCRUB_BEHIND_ENTRIES,
+  SCRUB_BEHIND_MS,
+  TICK_MS,
+} from '../limits.js';
 import type { Logger } from '../observe/logger.js';
 import { Metrics } from '../observe/metrics.js';
 import { DEFAULT_POLICY } from '../replica/compaction-state.js';
@@ -172,6 +178,7 @@ class Node {
   private readonly opened: OpenedLogPort;
   private readonly server: PeerServer;
   private readonly spans: SpanExport | null;
+  private readonly logger: Logger;
 
   constructor(options: ServeOptions, parts: NodeParts) {
     const { nodeId } = options;
@@ -180,6 +187,7 @@ class Node {
     this.opened = opened;
     this.server = server;
     this.spans = spans;
+    this.logger = logger;
     const nowMs = (): number => performance.now();
     const traced = spans === null ? null : new TracedRequests({ sink: spans, nowMs });
     this.traced = traced;
@@ -305,6 +313,8 @@ class Node {
   private onTick(): void {
     this.traced?.onTurn();
     this.replica.onTick();
+    const records = this.replica.patrol(PATROL_SLOTS_PER_TICK);
+    if (records > 0) this.logger.error({ records }, 'memory is damaged: start this node again');
   }
 
   private surroundings(): Surroundings {

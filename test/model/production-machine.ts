@@ -200,6 +200,13 @@ export class ProductionMachine {
     return machine.lookupSequence(reading.slot, request.sequence, outcome);
   }
 
+  /** Records that a patrol of all five tables takes for flipped. */
+  patrol(): number {
+    let flipped = 0;
+    for (let table = 0; table < 5; table += 1) flipped += this.machine.patrol(2 ** 26);
+    return flipped;
+  }
+
   digest(): string {
     return this.machine.digest();
   }

@@ -292,6 +292,11 @@ export class LockMachine {
     return left < recordsMax;
   }
 
+  /** Between entries: hashes up to `slotsMax` records anew. Returns how many had flipped. */
+  patrol(slotsMax: number): number {
+    return this.state.patrol.step(slotsMax);
+  }
+
   /** Cluster time before which nothing is granted, 0 for no such time. */
   get grantsFrom(): number {
     return this.state.grantsFrom;

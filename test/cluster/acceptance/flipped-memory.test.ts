@@ -1,8 +1,8 @@
 /**
  * One bit of one lease flipped in the memory of a running node: what notices, when, and what heals.
  *
- * The digest is kept up as records change, so a flip shows once its record is touched again; until
- * then the node tells the wrong token to who reads it there. The log and the other nodes are right.
+ * Nobody touches the lease: the patrol finds it. Until it is started again the node tells the wrong
+ * token to who reads it there. The log and the other nodes are right.
  */
 
 import t from 'tap';
@@ -73,26 +73,22 @@ const sound = cluster.nodeIds.find((nodeId) => nodeId !== leader && nodeId !== v
 const caller = new LeaderCaller(cluster);
 const grant = grantIn(await caller.call(acquireOperation('flip', 'flip', TTL_MS)));
 const driver = await EntryDriver.open(cluster, 'entries');
+await driver.giveUntil('a snapshot', async () => (await counterOf(victim, 'snapshots_begun')) > 0);
+await waitFor('it to count', async () => (await counterOf(victim, 'snapshots_taken')) > 0);
+// Asking for the digest has the lease hashed as it is before the flip.
 await cluster.settled();
 
-t.test('a flip in a record that nobody touches goes unnoticed', async (t) => {
+t.test('a flip in a record that nobody touches is found by its node', async (t) => {
   process.kill(cluster.pid(victim), 'SIGUSR2');
   await waitFor('the flip', () => cluster.output(victim).includes('flipped a bit'));
   t.equal(await tokenAt(sound, 'flip'), grant.token);
   t.equal(await tokenAt(victim, 'flip'), grant.token + TOKEN_BIT, 'the node tells a wrong token');
-  const digests = await waitFor('one index', digestsAtOneIndex);
-  t.equal(new Set(digests).size, 1, 'and no digest shows it');
-  const taken = await counterOf(victim, 'snapshots_taken');
-  await driver.giveUntil(
-    'a snapshot',
-    async () => (await counterOf(victim, 'snapshots_taken')) > taken,
-  );
-  t.equal(await counterOf(victim, 'snapshots_discarded'), 0, 'nor does a snapshot');
+  await waitFor('the alarm', () => cluster.output(victim).includes('memory is damaged'));
+  t.equal(await counterOf(victim, 'records_flipped'), 1);
+  t.equal(await counterOf(sound, 'records_flipped'), 0);
 });
 
-t.test('once its record is touched the digests differ, and status says so', async (t) => {
-  const { fields } = await caller.call(renewOperation(grant.leaseId));
-  t.equal(fields[2], grant.token, 'the leader knows the right token');
+t.test('the digests differ, and status says so', async (t) => {
   const digests = await waitFor('one index', async () => {
     const found = await digestsAtOneIndex();
     return found !== null && new Set(found).size > 1 ? found : null;

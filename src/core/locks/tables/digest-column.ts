@@ -86,6 +86,23 @@ export class DigestColumn {
     target.add(this.sum.s0, this.sum.s1, this.sum.s2, this.sum.s3);
   }
 
+  /**
+   * Hashes the counted records of slots `from` to `to` - 1 anew; returns how many have changed
+   * without a touch. Those are touched now, so that the digest tells what memory holds.
+   */
+  recheck(from: number, to: number): number {
+    let flipped = 0;
+    for (let slot = from; slot < to; slot += 1) {
+      if (this.states[slot] !== COUNTED) continue;
+      this.source.hashRecord(slot, this.hash);
+      this.hash.finish();
+      if (this.hash.isStoredAt(this.hashes, slot * 4)) continue;
+      this.touch(slot);
+      flipped += 1;
+    }
+    return flipped;
+  }
+
   private settle(count: number): void {
     for (let i = 0; i < count; i += 1) {
       const slot = this.listed.shift();
