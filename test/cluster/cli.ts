@@ -30,11 +30,12 @@ export class Cli {
     test: CliTest,
     words: readonly string[],
     environment: Readonly<Record<string, string>> = {},
+    cwd = process.cwd(),
   ) {
     this.child = spawn(
       process.execPath,
       ['--enable-source-maps', compiledFile('src/cli/main.ts'), ...words],
-      { stdio: ['ignore', 'pipe', 'pipe'], env: { ...process.env, ...environment } },
+      { cwd, stdio: ['ignore', 'pipe', 'pipe'], env: { ...process.env, ...environment } },
     );
     this.child.stdout?.on('data', (text: Buffer) => {
       this.out += text.toString();

@@ -10,10 +10,10 @@ import { Findings } from '../../src/cli/verify/finding.js';
 import { type Client, connect, type Lease } from '../../src/client/index.js';
 import { compiledFile } from '../gate/paths.js';
 import { buildOldCommit, testWithOldBuild } from '../model/older-build.js';
-import { codeBlocks, readPage } from '../unit/docs/markdown.js';
 import { type CliEnd, runCli } from './cli.js';
 import { Cluster } from './harness.js';
 import { Load } from './load.js';
+import { shellLines } from './runbook.js';
 import { waitFor } from './wait-for.js';
 
 const HELD = 12;
@@ -34,11 +34,7 @@ const words = new Map<number, readonly string[]>();
 
 /** The commands of the runbook, as words for the CLI. */
 function runbook(): string[][] {
-  const page = readPage('docs/OPERATIONS.md');
-  const section = page.slice(page.indexOf('\n## Upgrade\n') + 1);
-  const blocks = codeBlocks(section.slice(0, section.indexOf('\n## ', 4)));
-  const lines = blocks.flatMap(({ language, text }) => (language === 'sh' ? text.split('\n') : []));
-  return lines.filter((line) => line !== '').map((line) => line.split(' ').slice(2));
+  return shellLines('Upgrade').map((line) => line.split(' ').slice(2));
 }
 
 /** The running cluster, and what must be true of it at every step. */

@@ -7,12 +7,12 @@ import { spawn } from 'node:child_process';
 import t, { type Test } from 'tap';
 import { ErrorCode } from '../../src/wire/errors.js';
 import { compiledFile } from '../gate/paths.js';
-import { codeBlocks, readPage } from '../unit/docs/markdown.js';
 import { acquireOperation, grantIn } from './acceptance/operations.js';
 import { RawConnection } from './acceptance/raw-connection.js';
 import { runCli } from './cli.js';
 import { damageLog } from './damage.js';
 import { Cluster } from './harness.js';
+import { shellLines } from './runbook.js';
 import { waitFor } from './wait-for.js';
 
 const TTL_MS = 3_600_000;
@@ -66,10 +66,7 @@ function verify(t: Test, cluster: Cluster, ...words: string[]) {
 
 /** The commands of the runbook, line by line. */
 function runbook(): string[] {
-  const page = readPage('docs/OPERATIONS.md');
-  const section = page.slice(page.indexOf('## A damaged data folder'));
-  const blocks = codeBlocks(section.slice(0, section.indexOf('\n## ', 4)));
-  return blocks.flatMap(({ language, text }) => (language === 'sh' ? text.trim().split('\n') : []));
+  return shellLines('A damaged data folder');
 }
 
 /** Runs a line as it is written, against this cluster in place of the local one. */

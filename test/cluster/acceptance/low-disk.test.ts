@@ -8,8 +8,10 @@ import { LOG_FREE_BYTES_LOW } from '../../../src/limits.js';
 import { ballastFor } from '../../../src/server/disk-space.js';
 import { ErrorCode } from '../../../src/wire/errors.js';
 import { SmallDisk } from '../../chaos/small-disk.js';
+import { runCli } from '../cli.js';
 import { Cluster } from '../harness.js';
 import { LeaderCaller } from '../leader-caller.js';
+import { Runbook } from '../runbook.js';
 import { waitFor } from '../wait-for.js';
 import { figure } from './figures.js';
 import { HeldLocks } from './held-locks.js';
@@ -128,6 +130,16 @@ t.test('three of five are low: nothing new, renew and release pass', { skip }, a
   t.equal(own.state, 'held', 'the client renews it all the while');
   await own.release();
   t.strictSame(await held.missing(client), []);
+});
+
+t.test('the command of the runbook names the disks that are low', { skip }, async (t) => {
+  const { endpointList } = cluster;
+  const book = new Runbook(t, 'Nothing new is taken', endpointList);
+  const words = book.take('status', '--endpoints', endpointList);
+  await waitFor('status to name three', async () => {
+    return /disks that are low: of node \d, \d, \d/.test((await runCli(t, words)).out);
+  });
+  t.strictSame([...book.left, ...new Runbook(t, 'The disk is almost full', endpointList).left], []);
 });
 
 t.test('a low node that is killed comes back, and says that it is low', { skip }, async (t) => {

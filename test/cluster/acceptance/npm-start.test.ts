@@ -2,25 +2,18 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import t, { type Test } from 'tap';
-import { freePorts } from '../../../src/cli/free-ports.js';
 import { connect } from '../../../src/client/index.js';
 import { ErrorCode } from '../../../src/wire/errors.js';
 import { waitFor } from '../wait-for.js';
-import { NpmStart } from './npm-start.js';
+import { freeBasePort, NpmStart } from './npm-start.js';
 import { acquireOperation, type Grant, grantIn, renewOperation } from './operations.js';
 import { RawConnection } from './raw-connection.js';
 
 const HOUR_MS = 3_600_000;
 
-/** A base port whose ten ports are probably free: below the range that the system gives away. */
-async function basePort(): Promise<number> {
-  const [port = 0] = await freePorts(1);
-  return 20_000 + (port % 10_000);
-}
-
 const folder = mkdtempSync(path.join(tmpdir(), 'holdfast-npm-start-'));
 t.teardown(() => rmSync(folder, { recursive: true, force: true }));
-const port = await basePort();
+const port = await freeBasePort();
 const endpoints = [1, 2, 3, 4, 5].map((nodeId) => `127.0.0.1:${port + nodeId}`);
 
 /** Acquires at the node that leads, with a lease that nobody's end gives back. */

@@ -2,10 +2,11 @@
  * `npm start` as a user runs it: a process group of its own, as a terminal would give it.
  *
  * Owns: the processes of the group, killed at the end of the test if they still run. Never: another
- * way to start the nodes. Used by: npm-start.test.ts.
+ * way to start the nodes. Used by: npm-start.test.ts, runbooks.accept.ts.
  */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { readdirSync, readFileSync } from 'node:fs';
+import { freePorts } from '../../../src/cli/free-ports.js';
 import { projectRoot } from '../../gate/paths.js';
 import { isAlive } from '../process-state.js';
 import { Hopeless, waitFor } from '../wait-for.js';
@@ -23,6 +24,12 @@ export interface NpmTest {
 export interface NpmEnd {
   readonly status: number | null;
   readonly signal: NodeJS.Signals | null;
+}
+
+/** A base port whose ten ports are probably free: below the range that the system gives away. */
+export async function freeBasePort(): Promise<number> {
+  const [port = 0] = await freePorts(1);
+  return 20_000 + (port % 10_000);
 }
 
 export class NpmStart {

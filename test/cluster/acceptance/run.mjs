@@ -39,8 +39,12 @@ function printMachine(size, before) {
   console.log(`load      ${before} before, ${load()} after (1, 5, 15 minutes)`);
 }
 
+function nameOf(result) {
+  return path.basename(result.file).split('.')[0];
+}
+
 function printResult(result, figuresIn) {
-  const name = path.basename(result.file, '.test.js');
+  const name = nameOf(result);
   const verdict = result.failed === 0 ? 'kept  ' : 'BROKEN';
   const seconds = (result.ms / 1_000).toFixed(1);
   console.log(
@@ -54,7 +58,7 @@ function printResult(result, figuresIn) {
 
 /** Keeps what a broken file printed, its nodes included. Returns where. */
 function keepOutput(result) {
-  const output = path.join('dist-test/acceptance', `${path.basename(result.file, '.test.js')}.log`);
+  const output = path.join('dist-test/acceptance', `${nameOf(result)}.log`);
   mkdirSync(path.join(root, path.dirname(output)), { recursive: true });
   writeFileSync(path.join(root, output), `${result.text}\n${result.noise}`);
   return output;
@@ -73,7 +77,7 @@ async function main() {
   process.env.HOLDFAST_ACCEPTANCE = size;
   const before = load();
   const results = [];
-  for (const file of listFiles([folder]).filter((name) => name.endsWith('.test.ts'))) {
+  for (const file of listFiles([folder]).filter((name) => /\.(test|accept)\.ts$/.test(name))) {
     if (names.length > 0 && !names.some((name) => path.basename(file).includes(name))) continue;
     console.error(`running ${file}`);
     results.push(await runFile(outputOf(file), false, fileTimeMsMax));

@@ -1,0 +1,113 @@
+/** The runbooks of docs/OPERATIONS.md with the commands of the page, along one cluster's life. */
+
+import fs from 'node:fs';
+import { tmpdir } from 'node:os';
+import path from 'node:path';
+import t, { type Test } from 'tap';
+import { ExitCode } from '../../../src/cli/exit-codes.js';
+import { clientAddresses, localNodes } from '../../../src/cli/local-cluster.js';
+import { connect } from '../../../src/client/index.js';
+import { formatEndpoint } from '../../../src/server/options.js';
+import { runCli } from '../cli.js';
+import { Cluster } from '../harness.js';
+import { LeaderCaller } from '../leader-caller.js';
+import { Runbook } from '../runbook.js';
+import { waitFor } from '../wait-for.js';
+import { freeBasePort, NpmStart } from './npm-start.js';
+import { acquireOperation, grantIn, renewOperation } from './operations.js';
+
+const NAME = 'jobs/nightly';
+const TTL_MS = 3_600_000;
+const PATIENCE_MS = 60_000;
+
+t.setTimeout(600_000);
+
+const folder = fs.mkdtempSync(path.join(tmpdir(), 'holdfast-runbooks-'));
+t.teardown(() => fs.rmSync(folder, { recursive: true, force: true }));
+const port = await freeBasePort();
+const nodes = localNodes('', port);
+const endpoints = clientAddresses(nodes);
+/** A new cluster is on other ports than the local one, and does not wait for an hour's lease. */
+const NEW_WORDS = ['--peers', listOf('peer'), '--clients', listOf('client'), '--grace', '1s'];
+
+const cluster = await Cluster.start({ test: t });
+const caller = new LeaderCaller(cluster);
+t.teardown(() => caller.close());
+const held = grantIn(await caller.call(acquireOperation(NAME, NAME, TTL_MS)));
+let greatestToken = held.token;
+
+function listOf(kind: 'peer' | 'client'): string {
+  return nodes.map((node) => `${node.nodeId}=${formatEndpoint(node[kind])}`).join(',');
+}
+
+/** `npm start` on folders that a command made: the lock is granted above every earlier token. */
+async function startAndGrant(t: Test, name: string): Promise<NpmStart> {
+  const started = new NpmStart(t, path.join(folder, name), port);
+  await started.ready();
+  const client = await connect({ endpoints: endpoints.split(','), deadlineMs: PATIENCE_MS });
+  const { token } = await client.acquire(NAME, { waitMs: PATIENCE_MS });
+  await client.close();
+  t.ok(token > greatestToken, `token ${token} is above ${greatestToken}`);
+  greatestToken = token;
+  return started;
+}
+
+async function stop(started: NpmStart): Promise<void> {
+  started.pressControlC();
+  await waitFor('the nodes to end', () => started.servePids().length === 0);
+}
+
+t.test('replace a node', async (t) => {
+  const book = new Runbook(t, 'Replace a node', cluster.endpointList);
+  const { disk, peer, client } = await cluster.join(6);
+  await book.run('member replace', disk, peer, client, '--timeout', '60s');
+  t.equal(await cluster.ended(3), 'status 78');
+  await cluster.forget(3);
+  const list = await book.run('member list');
+  t.match(list, /node 6 +voter/);
+  t.notMatch(list, /node 3/);
+  t.match(await book.run('member list --http', new URL(cluster.httpUrl(1)).host), /node 6/);
+  t.equal((await caller.call(renewOperation(held.leaseId))).fields[2], held.token);
+  t.strictSame(book.left, []);
+});
+
+t.test('back up', async (t) => {
+  const book = new Runbook(t, 'Back up', cluster.endpointList, folder);
+  await book.run('backup', '--peers', cluster.peerEndpoint(1));
+  await book.run('verify');
+  t.strictSame(book.left, []);
+});
+
+t.test('a majority is lost for ever', async (t) => {
+  await Promise.all(cluster.runningIds.map((nodeId) => cluster.kill(nodeId)));
+  fs.mkdirSync(path.join(folder, '.holdfast'));
+  for (const nodeId of [1, 2]) {
+    fs.renameSync(cluster.dataFolder(nodeId), path.join(folder, '.holdfast', `node-${nodeId}`));
+  }
+  const book = new Runbook(t, 'A majority is lost for ever', endpoints, folder);
+  const look = await book.tryRun('unsafe-recover');
+  t.match(look, { status: ExitCode.Usage, err: /has the most advanced log/ });
+  t.notOk(fs.existsSync(path.join(folder, 'recovered')), 'the look writes nothing');
+  await book.run('unsafe-recover', ...NEW_WORDS);
+  await stop(await startAndGrant(t, 'recovered'));
+  t.strictSame(book.left, []);
+});
+
+t.test('restore', async (t) => {
+  fs.rmSync(path.join(folder, '.holdfast'), { recursive: true });
+  const book = new Runbook(t, 'Restore', endpoints, folder);
+  await book.run('verify');
+  await book.run('restore', ...NEW_WORDS);
+  t.strictSame(book.take('npm'), ['npm', 'start']);
+  const started = await startAndGrant(t, '.holdfast');
+  const sink = path.join(folder, 'audit.jsonl');
+  await book.run('audit send', '--to', sink, '--checkpoint', 'checkpoint', '--once');
+  const [first = ''] = fs.readFileSync(sink, 'utf8').split('\n');
+  t.match(JSON.parse(first), { type: 'restored', reason: /all five disks were lost/ });
+  await stop(started);
+  const store = ['--sqlite', path.join(folder, 'marks.db')];
+  await runCli(t, ['guard', 'migrate', ...store]);
+  await runCli(t, ['guard', 'raise', NAME, '--token', String(greatestToken), ...store]);
+  t.match(await book.run('guard show', NAME, ...store), String(greatestToken));
+  t.strictSame(book.left, []);
+});
