@@ -9,6 +9,7 @@ import { setTimeout as delay } from 'node:timers/promises';
 import { ErrorCode, HoldfastError } from '../../client/errors.js';
 import type { Member } from '../../client/reply.js';
 import { formatEndpoint, OptionError, parseEndpoint, parseZone } from '../../server/options.js';
+import type { PackValue } from '../../wire/msgpack-writer.js';
 import { CommandKind, MembersAction } from '../../wire/request.js';
 import type { ClusterOptions } from '../cluster-options.js';
 import {
@@ -32,6 +33,12 @@ import { readSaid, SAID_OPTIONS, type Said } from '../operator-words.js';
 
 const LOOK_MS = 250;
 const CATCH_UP_DEFAULT = '10m';
+/** The old member has another disk; or, lost, it holds back the feature level (ADR-0022). */
+const LIFTED_BY_REMOVAL: ReadonlySet<number> = new Set([
+  ErrorCode.Conflict,
+  ErrorCode.Overloaded,
+  ErrorCode.UnsupportedVersion,
+]);
 
 /** A node that is to be added. */
 interface NewNode {
@@ -72,13 +79,12 @@ function readNewNode(input: CommandInput, nodeId: number): NewNode {
   };
 }
 
-async function ask(
-  options: ClusterOptions,
+function operationOf(
   action: MembersAction,
   nodeId: number,
   said: Said,
   added: NewNode | null = null,
-): Promise<void> {
+): PackValue[] {
   const { diskId, peer, client, zone } = added ?? {
     diskId: null,
     peer: null,
@@ -86,8 +92,27 @@ async function ask(
     zone: null,
   };
   const { actor, reason } = said;
-  const operation = [CommandKind.Member, action, nodeId, diskId, peer, client, zone, actor, reason];
-  await withLeader(options, (call) => call.request(operation));
+  return [CommandKind.Member, action, nodeId, diskId, peer, client, zone, actor, reason];
+}
+
+async function ask(
+  options: ClusterOptions,
+  ...change: Parameters<typeof operationOf>
+): Promise<void> {
+  await withLeader(options, (call) => call.request(operationOf(...change)));
+}
+
+/** Adds a node, or finds it added. False when the member that has its id is to go first. */
+function tryAdd(options: ClusterOptions, node: NewNode, said: Said): Promise<boolean> {
+  return withLeader(options, async (call) => {
+    try {
+      await call.request(operationOf(MembersAction.Added, node.nodeId, said, node));
+      return true;
+    } catch (error) {
+      if (error instanceof HoldfastError && LIFTED_BY_REMOVAL.has(error.number)) return false;
+      throw error;
+    }
+  });
 }
 
 function membersOf(options: ClusterOptions): Promise<readonly Member[]> {
@@ -166,7 +191,9 @@ async function replace(input: CommandInput): Promise<number> {
   const said = readSaid(input);
   const catchUpMs = parseDuration('--catch-up', input.text('catch-up') ?? CATCH_UP_DEFAULT);
   const isSame = come === gone;
-  if (isSame) await ask(options, MembersAction.Removed, gone, said);
+  // Run again, the id may be the new node's already, which a removal would end for good.
+  const isInTheWay = isSame && !(await tryAdd(options, node, said));
+  if (isInTheWay) await ask(options, MembersAction.Removed, gone, said);
   await ask(options, MembersAction.Added, come, said, node);
   input.output.note(`node ${come} is added, and catches up`);
   await promoteWhenReady(options, come, said, catchUpMs);

@@ -1,0 +1,64 @@
+/** `holdfast member replace` of a node that keeps its id, against the leader's own rules. */
+
+import t, { type Test } from 'tap';
+import { COMMANDS } from '../../../src/cli/commands/table.js';
+import { NodeCall } from '../../../src/cli/node-call.js';
+import { Program } from '../../../src/cli/program.js';
+import { ErrorCode, HoldfastError } from '../../../src/client/errors.js';
+import { MembersAction } from '../../../src/core/locks/members.js';
+import { nextMembers } from '../../../src/replica/change-members.js';
+import type { MemberQuery } from '../../../src/wire/member-query.js';
+import type { MemberRecord } from '../../../src/wire/members.js';
+
+const { Added, Promoted, Removed } = MembersAction;
+const PLACE = { nodeId: 3, peer: '127.0.0.1:3', client: '127.0.0.1:4', zone: null };
+const OLD = { ...PLACE, diskId: new Uint8Array(16).fill(0x11), isLearner: false };
+const NEW = { ...OLD, diskId: new Uint8Array(16).fill(0x22) };
+const WHO = `--disk ${'22'.repeat(16)} --peer ${PLACE.peer} --client ${PLACE.client}`;
+const WORDS = `member replace 3 ${WHO} --reason lost --endpoints 127.0.0.1:1`.split(' ');
+
+/** What the command changes. `early`: the refusal of all but the old one's going. */
+async function changesFrom(t: Test, before: readonly MemberRecord[], early?: ErrorCode) {
+  let members = before;
+  const changes: unknown[] = [];
+  const request = ([, action, nodeId, diskId, peer, client, zone]: unknown[]): void => {
+    const isEarly = early !== undefined && action !== Removed && members.includes(OLD);
+    if (isEarly) throw new HoldfastError(early);
+    const next = nextMembers(members, {
+      action,
+      nodeId,
+      diskId,
+      peer,
+      client,
+      zone,
+    } as MemberQuery);
+    if (next.kind === 'refused') throw new HoldfastError(ErrorCode.Conflict);
+    if (next.kind === 'done') return;
+    ({ members } = next);
+    changes.push(action);
+  };
+  const greeting = { nodeId: 1, leaderId: 1, members: [] };
+  const leader = { greeting, request, close: () => undefined };
+  NodeCall.open = () => Promise.resolve(leader as unknown as NodeCall);
+  const sink = { write: () => undefined };
+  const program = new Program(COMMANDS, {
+    standardOutput: sink,
+    standardError: sink,
+    version: '1',
+  });
+  t.equal(await program.run(WORDS), 0);
+  return changes;
+}
+
+t.test('run again, it goes on where it was and does not remove the new node', async (t) => {
+  t.same(await changesFrom(t, [OLD]), [Removed, Added, Promoted]);
+  t.same(await changesFrom(t, []), [Added, Promoted]);
+  t.same(await changesFrom(t, [{ ...NEW, isLearner: true }]), [Promoted]);
+  t.same(await changesFrom(t, [NEW]), []);
+});
+
+t.test('a lost member that holds back the feature level is removed first', async (t) => {
+  for (const early of [ErrorCode.Overloaded, ErrorCode.UnsupportedVersion]) {
+    t.same(await changesFrom(t, [OLD], early), [Removed, Added, Promoted]);
+  }
+});
