@@ -44,9 +44,21 @@ export function admitAudit(
 
 /** The first revision that this node can show. */
 export function oldestAudited(state: ReplicaState): number {
-  const { events, options } = state;
-  const history = options.history ?? null;
-  return history === null ? events.oldest : Math.min(events.oldest, history.oldestRevision);
+  const history = state.options.history ?? null;
+  const oldest = oldestInMemory(state);
+  return history === null ? oldest : Math.min(oldest, history.oldestRevision);
+}
+
+/** Entries leave memory from the oldest on, and may do so long before their events. */
+function oldestInMemory(state: ReplicaState): number {
+  let low = state.events.oldest;
+  let high = state.events.next;
+  while (low < high) {
+    const middle = low + Math.floor((high - low) / 2);
+    if (isInMemory(state, middle)) high = middle;
+    else low = middle + 1;
+  }
+  return low;
 }
 
 /** A turn's share of the pages that are owed. */

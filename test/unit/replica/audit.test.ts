@@ -1,4 +1,5 @@
 import t from 'tap';
+import type { ReplicaState } from '../../../src/replica/state.js';
 import { SimClient } from '../../sim/sim-client.js';
 import { SimCluster, type SimNode } from '../../sim/sim-cluster.js';
 import { World } from '../../sim/world.js';
@@ -158,6 +159,23 @@ t.test(
     t.end();
   },
 );
+
+t.test('the revision named as the oldest is told, also when events outlive entries', (t) => {
+  const { follower, actor, reader, settle, page } = ground(56);
+  for (const name of ['a', 'b', 'c']) {
+    actor.send([ACQUIRE, name, null, null, null, name, 60_000]);
+    settle();
+  }
+  const { raft, events } = Reflect.get(follower.replica as object, 'state') as ReplicaState;
+  for (const gone of [1, 2, 3]) {
+    raft.trimWindow(events.indexOf(gone), 0, 0);
+    t.equal(page(reader, [null, gone]).reply?.[1], COMPACTED);
+    const { oldest } = page(reader, [null, null]);
+    t.equal(oldest, gone + 1);
+    t.equal(page(reader, [null, oldest]).next, 4);
+  }
+  t.end();
+});
 
 t.test('what is no request for a page is refused by its field', (t) => {
   const { reader, page } = ground(55);
