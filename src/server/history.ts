@@ -84,11 +84,21 @@ export class NodeHistory implements HistoryPort {
     }
   }
 
+  /**
+   * A fetched snapshot is about to count. The history goes first: a node that died between the two
+   * would start with a gap behind it, and offer revisions that it cannot tell.
+   */
+  beforeInstall(): void {
+    const { dataFolder } = this.options;
+    this.endWorker();
+    wipeHistory(dataFolder);
+    this.take(readHistory(dataFolder));
+  }
+
   /** The state is another node's from here on: what came before it is not known here. */
   onInstalled(): void {
     const { dataFolder } = this.options;
     this.endWorker();
-    wipeHistory(dataFolder);
     this.sealedIndex = 0;
     this.sealedRevision = 0;
     // The log is reset behind the snapshot only after this: what it still has counts no more.

@@ -33,7 +33,7 @@ export interface NodeSnapshotsOptions extends Omit<JobOptions, 'events' | 'onIns
   readonly log: LmdbLog;
   readonly pool: WorkerPool;
   /** What becomes of log and snapshots that are not needed any more. */
-  readonly history: Pick<NodeHistory, 'beforeDrop' | 'afterDrop' | 'onInstalled'>;
+  readonly history: Pick<NodeHistory, 'beforeDrop' | 'afterDrop' | 'beforeInstall' | 'onInstalled'>;
   readonly hello: PeerHello;
   /** Where a member is reached, null for a node that is none. */
   readonly addressOf: (nodeId: number) => PeerAddress | null;
@@ -118,6 +118,7 @@ export class NodeSnapshots implements SnapshotPort {
         return pool.compact({ dataFolder, index, baseIndex, clusterId, settings, chunkBytes });
       }
       case 'folder':
+        if (step.job === 'publishFetched') history.beforeInstall();
         return pool.run(step.job, { dataFolder, index: step.index });
       case 'drop':
         await history.beforeDrop(step.before);

@@ -4,12 +4,18 @@ import fs from 'node:fs';
 import path from 'node:path';
 import t from 'tap';
 import { defaultSettings } from '../../../src/core/locks/settings.js';
+import { historyFolder, keepSegments } from '../../../src/io/history/history-folder.js';
 import { openLog } from '../../../src/io/log/log.js';
-import { SnapshotFiles } from '../../../src/io/snapshots/snapshot-files.js';
-import { draftPlace, publishSnapshot } from '../../../src/io/snapshots/snapshot-folder.js';
+import { readManifest, SnapshotFiles } from '../../../src/io/snapshots/snapshot-files.js';
+import {
+  draftPlace,
+  incomingPlace,
+  publishSnapshot,
+} from '../../../src/io/snapshots/snapshot-folder.js';
 import { createLogger } from '../../../src/observe/logger.js';
-import type { HistoryPage } from '../../../src/replica/ports.js';
+import type { HistoryPage, SnapshotEvents } from '../../../src/replica/ports.js';
 import { NodeHistory } from '../../../src/server/history.js';
+import { NodeSnapshots, type NodeSnapshotsOptions } from '../../../src/server/snapshots.js';
 import { LogDriver } from '../../conformance/log-driver.js';
 import { CLUSTER_ID, lockEntry, machineWith } from '../io/snapshot-maker.js';
 
@@ -123,3 +129,36 @@ t.test(
     t.equal(history.oldestRevision, 51, 'the entries before it are about to go');
   },
 );
+
+t.test('a node that dies as a fetched snapshot counts keeps no history with a gap', async (t) => {
+  const dataFolder = t.testdir({});
+  const opened = await openLog({ folder: dataFolder, nodeId: 1, onFatal: (why) => t.fail(why) });
+  const { log, state } = opened;
+  t.teardown(() => log.close());
+  const driver = new LogDriver({ log, state, setEvents: log.setEvents.bind(log) });
+  await driver.append({ entries: [lockEntry(1)] });
+  await log.seal();
+  await driver.append({ entries: [lockEntry(2)] });
+  keepSegments(dataFolder, 2);
+  t.ok(fs.existsSync(historyFolder(dataFolder)));
+  const machine = machineWith(50);
+  const files = new SnapshotFiles(incomingPlace(dataFolder, 50));
+  machine.writeSnapshot(10_000, (chunk) => files.add(chunk));
+  const { now: stampMs, revision } = machine;
+  const named = { clusterId: CLUSTER_ID, index: 50, term: 1, stampMs, revision };
+  files.finish({ ...named, digest: machine.digest() });
+  const logger = createLogger('info', {}, { write: () => undefined });
+  const node = { dataFolder, clusterId: CLUSTER_ID, settings: defaultSettings(), log, logger };
+  const events = { onHistory: () => undefined };
+  const history = new NodeHistory({ ...node, pool: NO_POOL, bytesMax: 1 }, events);
+  const lastJob = await new Promise((die) => {
+    const pool = {
+      fetch: () => Promise.resolve({ manifest: readManifest(files.folder) }),
+      run: (job: string) => new Promise(() => die(job)),
+    };
+    const parts = { ...node, history, pool, hashSeeds: new Uint32Array(2), addressOf: () => ({}) };
+    new NodeSnapshots(parts as unknown as NodeSnapshotsOptions, {} as SnapshotEvents).fetch(2, 50);
+  });
+  t.equal(lastJob, 'publishFetched');
+  t.notOk(fs.existsSync(historyFolder(dataFolder)));
+});
