@@ -8,6 +8,7 @@ import { listSnapshots, snapshotPlace } from '../../../src/io/snapshots/snapshot
 import { ErrorCode } from '../../../src/wire/errors.js';
 import type { PackValue } from '../../../src/wire/msgpack-writer.js';
 import type { Reply } from '../../../src/wire/response.js';
+import { Namespaces } from '../../chaos/namespaces.js';
 import { hasShim, Shim } from '../../shim/fsync-shim.js';
 import { runCli } from '../cli.js';
 import { EntryDriver } from '../entry-driver.js';
@@ -16,7 +17,7 @@ import { LeaderCaller } from '../leader-caller.js';
 import { waitFor } from '../wait-for.js';
 import { figure } from './figures.js';
 import { acquireOperation, type Grant, grantIn } from './operations.js';
-import { sized } from './size.js';
+import { isFull, sized } from './size.js';
 
 const TTL_MS = 3_600_000;
 const NODES = sized(3, 5);
@@ -43,6 +44,10 @@ const WORDS = [
   String(TAIL_ENTRIES),
 ];
 const shims = new Map<number, Shim>();
+const NODE_IDS = Array.from({ length: NODES }, (_, at) => at + 1);
+/** A network for each node, or why there is none. */
+const network = isFull ? Namespaces.open(NODE_IDS) : 'the small size';
+if (typeof network !== 'string') t.teardown(() => network.close());
 const cluster = await Cluster.start({
   test: t,
   nodes: NODES,
@@ -52,6 +57,10 @@ const cluster = await Cluster.start({
     if (nodeId === AWAY && hasShim()) shims.set(nodeId, new Shim(folder));
   },
   nodeEnvironment: (nodeId) => shims.get(nodeId)?.environment ?? {},
+  ...(typeof network !== 'string' && {
+    nodeHost: (nodeId: number) => network.host(nodeId),
+    nodePrefix: (nodeId: number) => network.prefix(nodeId),
+  }),
 });
 const grants = new Map<string, Grant>();
 
@@ -76,6 +85,21 @@ async function makeLead(nodeId: number): Promise<void> {
   const words = ['transfer', String(nodeId), '--endpoints', cluster.endpointList];
   const { status, err } = await runCli(t, words);
   if (status !== 0) throw new Error(`transfer ended with ${status}: ${err}`);
+}
+
+/** Cuts every link of the node, which runs on; else suspends it. Resolves with the way back. */
+async function isolate(t: Test): Promise<() => Promise<void> | void> {
+  if (typeof network === 'string') {
+    figure(t, 'isolated by', `SIGSTOP (${network})`);
+    await cluster.stop(AWAY);
+    return () => cluster.cont(AWAY);
+  }
+  figure(t, 'isolated by', 'cut links');
+  for (const other of NODE_IDS.filter((nodeId) => nodeId !== AWAY)) {
+    network.cut(AWAY, other);
+    network.cut(other, AWAY);
+  }
+  return () => network.heal();
 }
 
 /** Entries up to here are no longer in the node's log. */
@@ -111,6 +135,7 @@ function gathered(): Gathered {
 
 /** How much the node had said when its present life began. */
 let saidBefore = 0;
+let kills = 0;
 
 function hasSaid(words: string): boolean {
   return cluster.output(AWAY).slice(saidBefore).includes(words);
@@ -125,6 +150,7 @@ async function strike(what: string, isReached: () => boolean): Promise<Gathered>
     await new Promise((resolve) => setImmediate(resolve));
   }
   await cluster.kill(AWAY);
+  kills += 1;
   const found = gathered();
   saidBefore = cluster.output(AWAY).length;
   cluster.launchOnly(AWAY);
@@ -144,10 +170,10 @@ async function strikeChunks(t: Test, chunks: number): Promise<void> {
 t.test('killed ten times as it fetches and installs, it comes back whole and leads', async (t) => {
   await fill();
   if ((await cluster.leader()) === AWAY) await makeLead(1);
-  const before = await cluster.settled(60_000);
-  const last = before[0]?.appliedIndex ?? 0;
-  await cluster.stop(AWAY);
+  await cluster.settled(60_000);
+  const heal = await isolate(t);
   const driver = await EntryDriver.open(cluster, 'entries');
+  const last = (await cluster.status(driver.leader)).appliedIndex;
   const awayAtMs = performance.now();
   await driver.reach(last + MISSED);
   await driver.giveUntil('a cut', async () => (await baseOf(driver.leader)) > last);
@@ -163,7 +189,7 @@ t.test('killed ten times as it fetches and installs, it comes back whole and lea
 
   shims.get(AWAY)?.delay(FSYNC_MS);
   saidBefore = cluster.output(AWAY).length;
-  await cluster.cont(AWAY);
+  await heal();
   await strikeChunks(t, chunks.length);
   const whole = await strike('the manifest', () => gathered().isWhole);
   t.equal(whole.chunks, chunks.length, 'killed when all of it was there');
@@ -172,6 +198,7 @@ t.test('killed ten times as it fetches and installs, it comes back whole and lea
   const resumed = /"resumed":(\d+)/.exec(cluster.output(AWAY))?.[1];
   t.equal(Number(resumed), chunks.length, 'nothing was fetched again');
   await strike('a start from it', () => hasSaid('"serving"'));
+  t.equal(kills, 10, 'killed ten times');
   const upAtMs = performance.now();
   shims.get(AWAY)?.pass();
   await waitFor('it to answer', () => cluster.status(AWAY), 60_000);
