@@ -24,10 +24,18 @@ import { ChaosClient } from './chaos-client.js';
 import { ChaosOperator } from './chaos-operator.js';
 import { ChaosWatcher, checkWatched } from './chaos-watcher.js';
 import { LeaderDeaths } from './leader-deaths.js';
+import { LOG_LIFE_WORDS, LogLife } from './log-life.js';
 import { Namespaces } from './namespaces.js';
 import { RealFaults } from './real-faults.js';
 import { SmallDisk } from './small-disk.js';
-import { checkEvents, checkNodes, readStream, seenEvent, type ToldStream } from './told-stream.js';
+import {
+  checkEvents,
+  checkNodes,
+  readStream,
+  seenEvent,
+  type ToldStream,
+  wholeOf,
+} from './told-stream.js';
 
 const NODES = [1, 2, 3, 4, 5];
 const CLIENTS = 16;
@@ -51,6 +59,8 @@ export interface ChaosPlan {
   readonly say: (line: string) => void;
   /** Compiled program of the nodes, by default the product's. */
   readonly nodeProgram?: string;
+  /** True: nodes compact all the time, hand leadership over, and are replaced (log-life.ts). */
+  readonly hasLogLife?: boolean;
 }
 
 /** When anything was acknowledged, over all clients. */
@@ -83,13 +93,17 @@ class Site {
     if (!hasShim()) say('SKIPPED: held and failing disks, there is no C compiler');
   }
 
-  start(nodeProgram: string | undefined): Promise<Cluster> {
+  start({ nodeProgram, hasLogLife }: ChaosPlan): Promise<Cluster> {
     const { namespaces, shims } = this;
     return Cluster.start({
       settings: SETTINGS,
-      logLevel: 'warn',
+      logLevel: hasLogLife ? 'info' : 'warn',
       nodeEnvironment: (nodeId) => shims.get(nodeId)?.environment ?? {},
-      nodeWords: () => ['--history-mib', String(HISTORY_MIB)],
+      nodeWords: () => [
+        '--history-mib',
+        String(HISTORY_MIB),
+        ...(hasLogLife ? LOG_LIFE_WORDS : []),
+      ],
       prepareFolder: (nodeId, folder) => this.prepare(nodeId, folder),
       ...(nodeProgram === undefined ? {} : { nodeProgram: () => nodeProgram }),
       ...(namespaces === null
@@ -131,7 +145,7 @@ export async function runChaos(plan: ChaosPlan): Promise<number> {
   const site = new Site(say);
   let cluster: Cluster | null = null;
   try {
-    cluster = await site.start(plan.nodeProgram);
+    cluster = await site.start(plan);
     return await underFire(plan, site, cluster);
   } finally {
     site.unmount();
@@ -176,7 +190,8 @@ async function underFire(plan: ChaosPlan, site: Site, cluster: Cluster): Promise
   const watcher = await ChaosWatcher.start(cluster.endpoints);
   const { history, clients, deaths } = users;
   const { namespaces, shims, smallDisk } = site;
-  const devices = { cluster, clients, deaths, namespaces, shims, smallDisk };
+  const logLife = plan.hasLogLife ? new LogLife(cluster, minutes * MINUTE_MS, say) : null;
+  const devices = { cluster, clients, deaths, namespaces, shims, smallDisk, logLife };
   const faults = new RealFaults(devices, seed, (line) => say(`  ${line}`));
   let problems: string[] = [];
   try {
@@ -189,12 +204,12 @@ async function underFire(plan: ChaosPlan, site: Site, cluster: Cluster): Promise
     const statuses = await cluster.settled(60_000);
     const revision = statuses[0]?.revision ?? 0;
     await watcher.end(revision);
-    const streams: ToldStream[] = [];
+    const streams: ToldStream[] = [...(logLife?.wipedStreams ?? [])];
     for (const nodeId of cluster.nodeIds) {
-      streams.push(await readStream(nodeId, cluster.endpoint(nodeId)));
+      streams.push(await (logLife?.read(nodeId) ?? readStream(nodeId, cluster.endpoint(nodeId))));
     }
     const mayBeginLate = smallDisk?.nodeId ?? null;
-    problems = judge({ history, watcher, streams, revision, mayBeginLate }, say);
+    problems = judge({ history, watcher, streams, revision, mayBeginLate, logLife }, say);
     const digests = new Set(statuses.map(({ digest }) => digest));
     if (statuses.length !== NODES.length || digests.size !== 1) problems.push('digests differ');
   } finally {
@@ -202,6 +217,7 @@ async function underFire(plan: ChaosPlan, site: Site, cluster: Cluster): Promise
     faults.ends.judge();
     for (const problem of faults.ends.problems) say(`VIOLATION ${problem}`);
     for (const caller of users.callers) caller.giveUp();
+    logLife?.gathered.close();
     await watcher.close();
     keep(history, say);
   }
@@ -220,21 +236,25 @@ interface Remains {
   /** The revision that all nodes had at the end. */
   readonly revision: number;
   readonly mayBeginLate: number | null;
+  readonly logLife: LogLife | null;
 }
 
 /** Everything that was recorded before its checkers. */
 function judge(remains: Remains, say: (line: string) => void): string[] {
-  const { history, watcher, streams, revision } = remains;
-  for (const { nodeId, rows } of streams) {
+  const { history, watcher, streams, revision, logLife } = remains;
+  for (const { nodeId, rows, wipedRevision } of streams) {
     const [first, last] = [rows[0]?.['revision'], rows.at(-1)?.['revision']];
-    say(`audit stream of node ${nodeId}: revisions ${first} to ${last}`);
+    const when = wipedRevision === undefined ? '' : ' before it was wiped';
+    const range = rows.length === 0 ? 'empty' : `revisions ${first} to ${last}`;
+    say(`audit stream of node ${nodeId}${when}: ${range}`);
   }
   const cuts = watcher.told.filter((item) => item === 'cut').length;
   const told = `${watcher.told.length} items, ${watcher.resumed} resumptions, ${cuts} cuts`;
   say(`watcher: ${told}`);
-  const rows = streams.find((stream) => stream.rows[0]?.['revision'] === 1)?.rows ?? [];
+  const rows = logLife?.gathered.rows ?? wholeOf(streams);
   const verdicts = [
-    checkNodes(streams, remains),
+    ...(logLife?.judge() ?? []),
+    checkNodes(streams, remains, rows),
     ...checkEvents(rows, history),
     checkWatched(watcher.told, rows, revision),
     ...judgeHistory(history, forcedEnds(rows.map(seenEvent))),

@@ -1,5 +1,5 @@
 /**
- * npm run chaos -- --minutes M [--seed S] [--paused-clients]: real processes under fire.
+ * npm run chaos -- --minutes M [--seed S] [--paused-clients | --log-life]: processes under fire.
  *
  * Owns: the arguments and the exit status: 0 only when nothing was violated. Called by:
  * package.json.
@@ -13,6 +13,7 @@ const { values } = parseArgs({
     minutes: { type: 'string', default: '1' },
     seed: { type: 'string', default: String(Date.now() % 1_000_000) },
     'paused-clients': { type: 'boolean', default: false },
+    'log-life': { type: 'boolean', default: false },
   },
 });
 const minutes = Number(values.minutes);
@@ -21,8 +22,13 @@ if (!(minutes > 0) || !Number.isSafeInteger(seed) || seed < 0) {
   process.stderr.write('chaos: --minutes takes a number above 0, --seed a whole one from 0\n');
   process.exit(64);
 }
+const hasLogLife = values['log-life'];
+if (hasLogLife && values['paused-clients']) {
+  process.stderr.write('chaos: give --log-life or --paused-clients, not both\n');
+  process.exit(64);
+}
 const say = (line: string): void => {
   process.stdout.write(`${line}\n`);
 };
 const run = values['paused-clients'] ? runPausedClients : runChaos;
-process.exitCode = await run({ minutes, seed, say });
+process.exitCode = await run({ minutes, seed, say, hasLogLife });

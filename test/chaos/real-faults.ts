@@ -10,6 +10,7 @@ import type { Cluster } from '../cluster/harness.js';
 import type { Shim } from '../shim/fsync-shim.js';
 import { type ChaosClient, cutMidFrame } from './chaos-client.js';
 import type { LeaderDeaths } from './leader-deaths.js';
+import type { LogLife } from './log-life.js';
 import type { Namespaces } from './namespaces.js';
 import { NodeEnds } from './node-ends.js';
 import type { SmallDisk } from './small-disk.js';
@@ -22,6 +23,8 @@ export interface RealDevices {
   readonly shims: ReadonlyMap<number, Shim>;
   /** The node that has the small disk, and the disk; null where mounts are not permitted. */
   readonly smallDisk: { readonly nodeId: number; readonly disk: SmallDisk } | null;
+  /** Null in a run without transfers and replacements. */
+  readonly logLife: LogLife | null;
 }
 
 /** For how long a disk is filled again and again: its node ends with its next write. */
@@ -70,15 +73,50 @@ export class RealFaults {
     while (!this.isOver) {
       await pause(200 + this.prng.below(2_500));
       if (this.isOver) return;
-      const [name, strike] = strikes[this.prng.below(strikes.length)] as (typeof strikes)[number];
+      // With log life the outage comes first: that a node installs is not left to the draw.
+      const isOpening = this.devices.logLife !== null && this.counts.size === 0;
+      const at = isOpening ? 0 : this.prng.below(strikes.length);
+      const [name, strike] = strikes[at] as (typeof strikes)[number];
       const victim = await this.victim();
       this.say(name === 'full disk' ? name : `${name}, node ${victim}`);
       const undo = await strike(victim);
-      this.counts.set(name, (this.counts.get(name) ?? 0) + 1);
+      this.count(name);
       await pause(100 + this.prng.below(3_000));
       await undo();
       await this.revive();
+      if (this.devices.logLife !== null) await this.replaceWhenDue(this.devices.logLife);
     }
+  }
+
+  private count(name: string): void {
+    this.counts.set(name, (this.counts.get(name) ?? 0) + 1);
+  }
+
+  /** From a whole cluster to a whole one: a wiped disk beside another fault may cost a majority. */
+  private async replaceWhenDue(logLife: LogLife): Promise<void> {
+    const { dueIds } = logLife;
+    if (dueIds.length === 0) return;
+    await logLife.caughtUp(() => this.revive());
+    const drawn = await this.victim();
+    const victim = dueIds.includes(drawn) ? drawn : (dueIds[0] as number);
+    this.say(`wiped and replaced, node ${victim}`);
+    await logLife.readLast(victim);
+    await this.kill([victim]);
+    this.ends.judge();
+    this.ends.onStart(victim);
+    await logLife.replace(victim);
+    this.count('wiped and replaced');
+    await logLife.caughtUp(() => this.revive());
+    await logLife.transfer(victim);
+  }
+
+  /** A leader that has lent a snapshot keeps its log for SNAPSHOT_LENT_MS, beyond other faults. */
+  private async outage(logLife: LogLife, victim: number): Promise<Undo> {
+    const { namespaces } = this.devices;
+    const isCut = namespaces !== null && this.prng.below(2) === 0;
+    const undo = await (isCut ? this.isolate(namespaces, victim) : this.kill([victim]));
+    await logLife.outrun();
+    return undo;
   }
 
   /** Every other time the leader, if there is one. */
@@ -91,7 +129,7 @@ export class RealFaults {
   }
 
   private strikes(): [string, (victim: number) => Promise<Undo>][] {
-    const { cluster, namespaces, shims, smallDisk } = this.devices;
+    const { cluster, namespaces, shims, smallDisk, logLife } = this.devices;
     const strikes: [string, (victim: number) => Promise<Undo>][] = [
       ['kill -9', (victim) => this.kill([victim])],
       ['kill -9 of two', (victim) => this.kill([victim, 1 + (victim % 5)])],
@@ -110,6 +148,10 @@ export class RealFaults {
       strikes.push(['EIO', (victim) => this.fail(victim)]);
     }
     if (smallDisk !== null) strikes.push(['full disk', () => this.fillDisk(smallDisk)]);
+    if (logLife !== null) {
+      strikes.unshift(['outage longer than the log', (victim) => this.outage(logLife, victim)]);
+      strikes.push(['transfer', (victim) => logLife.transfer(victim).then(() => nothing)]);
+    }
     return strikes;
   }
 

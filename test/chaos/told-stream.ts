@@ -15,6 +15,7 @@ import {
   type StreamPage,
 } from '../../src/cli/verify/stream-check.js';
 import { EventKind } from '../../src/core/locks/event.js';
+import { MembersAction } from '../../src/core/locks/members.js';
 import { LeaseEnd, OutcomeCode } from '../../src/core/locks/outcome.js';
 import { codeName, type Json, leaseEndName } from '../../src/wire/event-json.js';
 import { endpointOf } from '../cluster/acceptance/raw-connection.js';
@@ -36,6 +37,10 @@ export interface ToldStream {
   readonly rows: readonly Json[];
   /** What `holdfast verify` finds in it. */
   readonly findings: readonly string[];
+  /** Events of entries up to this one may be missing: the node went on from a snapshot there. */
+  readonly baseIndex?: number;
+  /** Of a disk that was wiped before the end: the revision that it had when it was read. */
+  readonly wipedRevision?: number;
 }
 
 /** Asks a node, and keeps every event that it tells. */
@@ -77,28 +82,36 @@ function revisionOf(row: Json | undefined): number {
   return Number(row?.['revision'] ?? 0);
 }
 
+/** The rows of a node that has them from revision 1 on; none when no node has. */
+export function wholeOf(streams: readonly ToldStream[]): readonly Json[] {
+  return streams.find(({ rows }) => revisionOf(rows[0]) === 1)?.rows ?? [];
+}
+
 /**
  * One stream, told by all: the parts that two nodes both have are the same, byte by byte.
  * `revision` is the one that all had at the end; `mayBeginLate` the node whose history gives way to
- * a full disk, or null.
+ * a full disk, or null. `whole`: the stream from revision 1 on, where no one node keeps it.
  */
 export function checkNodes(
   streams: readonly ToldStream[],
   { revision, mayBeginLate }: { readonly revision: number; readonly mayBeginLate: number | null },
+  whole = wholeOf(streams),
 ): Verdict {
   const verdict = new Verdict('streams of the nodes');
-  const whole = streams.find(({ rows }) => revisionOf(rows[0]) === 1);
-  verdict.demand(whole !== undefined, () => 'no node has the stream from revision 1 on');
-  for (const { nodeId, rows, findings } of streams) {
+  verdict.demand(revisionOf(whole[0]) === 1, () => 'no node has the stream from revision 1 on');
+  verdict.demand(whole.length >= revision, () => `${whole.length} of ${revision} events are known`);
+  for (const { nodeId, rows, findings, baseIndex = 0, wipedRevision } of streams) {
+    const from = 1 + revisionOf(whole.findLast((row) => Number(row['log_index']) <= baseIndex));
+    const until = wipedRevision ?? revision;
     const [first, last] = [revisionOf(rows[0]), revisionOf(rows.at(-1))];
     for (const found of findings) verdict.demand(false, () => `node ${nodeId}: ${found}`);
     const isLate = nodeId === mayBeginLate;
-    if (isLate && rows.length === 0) continue;
-    const isFull = first === 1 || isLate;
-    verdict.demand(isFull, () => `node ${nodeId} begins with revision ${first}`);
-    verdict.demand(last >= revision, () => `node ${nodeId} ends with ${last}, of ${revision}`);
+    if ((isLate || from > until) && rows.length === 0) continue;
+    const isFull = (first >= 1 && first <= from) || isLate;
+    verdict.demand(isFull, () => `node ${nodeId} begins with revision ${first}, not ${from}`);
+    verdict.demand(last >= until, () => `node ${nodeId} ends with ${last}, of ${until}`);
     for (const row of rows) {
-      const other = whole?.rows[revisionOf(row) - 1];
+      const other = whole[revisionOf(row) - 1];
       if (other === undefined) continue; // read after the other node
       const isSame = JSON.stringify(row) === JSON.stringify(other);
       verdict.demand(isSame, () => {
@@ -114,11 +127,19 @@ const KINDS = new Map(
 );
 const ENDS = new Map(Object.values(LeaseEnd).map((end) => [leaseEndName(end), end as number]));
 const CODES = new Map(Object.values(OutcomeCode).map((code) => [codeName(code), code as number]));
+const ACTIONS = new Map(
+  Object.entries(MembersAction).map(([name, action]) => [name.toLowerCase(), action as number]),
+);
+const CAUSES = new Map<number, ReadonlyMap<string, number>>([
+  [EventKind.Ended, ENDS],
+  [EventKind.Expelled, ENDS],
+  [EventKind.Members, ACTIONS],
+]);
 
 /** An event as the simulator's checkers take it. */
 export function seenEvent(row: Json): SeenEvent {
   const kind = KINDS.get(String(row['type'])) ?? -1;
-  const words = kind === EventKind.Ended || kind === EventKind.Expelled ? ENDS : CODES;
+  const words = CAUSES.get(kind) ?? CODES;
   const cause = row['cause'] === null ? 0 : (words.get(String(row['cause'])) ?? -1);
   return {
     kind,

@@ -145,3 +145,18 @@ t.test('a watch that lost, repeated or changed an event is found', async (t) => 
   t.match(said(a, { ...b, place: 1 }, c, d, e), /revision 2: /);
   t.match(said(a, b, c, d), /nothing was told from 5 on/);
 });
+
+t.test('a node may lack what lies before a snapshot that it installed, and no more', async (t) => {
+  const whole = ROWS.map((each, at) => ({ ...each, log_index: 10 * (at + 1) }));
+  const said = (rows: readonly Json[], more: object, known = whole): string => {
+    const streams = [{ nodeId: 2, rows, findings: [], ...more }];
+    return checkNodes(streams, { revision: 5, mayBeginLate: null }, known).problems.join('\n');
+  };
+  t.equal(said(whole.slice(2), { baseIndex: 20 }), '');
+  t.match(said(whole.slice(2), { baseIndex: 19 }), /begins with revision 3, not 2/);
+  t.equal(said([], { baseIndex: 50 }), '');
+  t.match(said([], { baseIndex: 49 }), /begins with revision 0, not 5/);
+  t.equal(said(whole.slice(0, 3), { wipedRevision: 3 }), '');
+  t.match(said(whole.slice(0, 3), { wipedRevision: 4 }), /ends with 3, of 4/);
+  t.match(said(whole, {}, whole.slice(0, 4)), /4 of 5 events are known/);
+});

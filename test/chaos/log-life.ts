@@ -1,0 +1,189 @@
+/**
+ * npm run chaos -- --log-life: snapshots all the time, transfers, and every node replaced.
+ *
+ * Owns: when a node is replaced, what is read of its disk before that is wiped, and what a run must
+ * have shown. Never: a rule about events or histories; those are the same as in every run.
+ * Used by: chaos-run.ts; real-faults.ts gives it its turns.
+ */
+import { execFile } from 'node:child_process';
+import { rmSync } from 'node:fs';
+import { promisify } from 'node:util';
+import type { Json } from '../../src/wire/event-json.js';
+import type { Cluster } from '../cluster/harness.js';
+import { joiningWords } from '../cluster/member-cli.js';
+import { Hopeless, waitFor } from '../cluster/wait-for.js';
+import { compiledFile } from '../gate/paths.js';
+import { Verdict } from '../sim/checkers/verdict.js';
+import { pause } from './asker.js';
+import { DiskStory } from './disk-story.js';
+import { GatheredStream, isPassing } from './gathered-stream.js';
+import { readStream, type ToldStream } from './told-stream.js';
+
+/** So few that a node which is away for a second or two finds its next entry in no log. */
+export const LOG_LIFE_WORDS = ['--snapshot-entries', '150', '--log-tail-entries', '10'];
+/** A run of this length must have replaced every node, and brought one back by a snapshot. */
+const COMPLETE_MS_MIN = 300_000;
+/** Replacements are spread over this share of a run: the last new node is under fire too. */
+const REPLACING_SHARE = 0.7;
+const PATIENCE_MS = 60_000;
+const TRANSFER_MS = 5_000;
+const LOOK_MS = 200;
+
+/** What a run has done to logs and members. */
+export interface Lived {
+  readonly runMs: number;
+  readonly nodeIds: readonly number[];
+  readonly replacedIds: readonly number[];
+  readonly stories: readonly DiskStory[];
+  /** The whole audit stream. */
+  readonly rows: readonly Json[];
+}
+
+export class LogLife {
+  readonly gathered = new GatheredStream();
+  /** What each disk told just before it was wiped. */
+  readonly wipedStreams: ToldStream[] = [];
+  private readonly wipedStories: DiskStory[] = [];
+  /** Where the output of a node's second disk begins. */
+  private readonly outputOffsets = new Map<number, number>();
+  private readonly replacedIds: number[] = [];
+  private readonly transfers = { asked: 0, done: 0 };
+  private readonly startedMs = performance.now();
+
+  constructor(
+    private readonly cluster: Cluster,
+    private readonly runMs: number,
+    private readonly say: (line: string) => void,
+  ) {
+    for (const nodeId of cluster.nodeIds) this.gathered.follow(nodeId, cluster.endpoint(nodeId));
+  }
+
+  /** The nodes of which one is to be replaced now; none before its time. */
+  get dueIds(): number[] {
+    const { nodeIds } = this.cluster;
+    const dueMs = (this.runMs * REPLACING_SHARE * (this.replacedIds.length + 1)) / nodeIds.length;
+    if (performance.now() - this.startedMs < dueMs) return [];
+    return nodeIds.filter((nodeId) => !this.replacedIds.includes(nodeId));
+  }
+
+  /** Waits until every node has applied what a leader has now. `revive` starts who ends late. */
+  async caughtUp(revive: () => Promise<void>): Promise<void> {
+    const { cluster } = this;
+    const { appliedIndex } = await waitFor('a leader to tell its index', async () => {
+      return cluster.status(await cluster.leader(PATIENCE_MS));
+    });
+    const haveAll = async (): Promise<boolean> => {
+      await revive();
+      const statuses = await Promise.all(cluster.nodeIds.map((nodeId) => cluster.status(nodeId)));
+      return statuses.every((status) => status.appliedIndex >= appliedIndex);
+    };
+    await waitFor(`all nodes to apply entry ${appliedIndex}`, haveAll, PATIENCE_MS);
+  }
+
+  /** Waits until the leader's log begins behind all that it has now: who is away must install. */
+  async outrun(): Promise<void> {
+    const { cluster } = this;
+    let fromIndex: number | undefined;
+    const isCut = async (): Promise<boolean> => {
+      await pause(LOOK_MS);
+      const { appliedIndex, counters } = await cluster.status(await cluster.leader());
+      fromIndex ??= appliedIndex;
+      return (counters['log_base_index'] ?? 0) > fromIndex;
+    };
+    await waitFor("the leader's log to be cut", isCut, PATIENCE_MS);
+  }
+
+  /** The stream of a node from its own disk, with how far back it has to go. */
+  async read(nodeId: number): Promise<ToldStream> {
+    const once = (): Promise<ToldStream> =>
+      readStream(nodeId, this.cluster.endpoint(nodeId)).catch((error: unknown) => {
+        throw isPassing(error) ? error : new Hopeless(`read node ${nodeId}`, { cause: error });
+      });
+    const stream = await waitFor(`the audit stream of node ${nodeId}`, once, PATIENCE_MS);
+    this.gathered.take(nodeId, stream.rows);
+    return { ...stream, baseIndex: this.story(nodeId).historyBaseIndex };
+  }
+
+  /** Keeps what a running node tells, whose disk is about to be wiped. */
+  async readLast(nodeId: number): Promise<void> {
+    const { revision } = await waitFor(`node ${nodeId}`, () => this.cluster.status(nodeId));
+    this.wipedStreams.push({ ...(await this.read(nodeId)), wipedRevision: revision });
+  }
+
+  /** Wipes the disk of a dead node and brings it back as the runbook says. */
+  async replace(nodeId: number): Promise<void> {
+    const { cluster } = this;
+    this.wipedStories.push(this.story(nodeId));
+    this.outputOffsets.set(nodeId, cluster.output(nodeId).length);
+    rmSync(cluster.dataFolder(nodeId), { recursive: true });
+    const joining = joiningWords(await cluster.join(nodeId));
+    const more = ['--reason', 'chaos', '--catch-up', `${PATIENCE_MS}ms`];
+    const words = ['member', 'replace', String(nodeId), ...joining, ...more];
+    // Run again it goes on where it was, or changes nothing.
+    await this.tryCommand(words, PATIENCE_MS);
+    if (!(await this.tryCommand(words, PATIENCE_MS))) throw new Error(`replace node ${nodeId}`);
+    this.replacedIds.push(nodeId);
+  }
+
+  /** Asks that another node leads. One that the last fault has left behind may not take over. */
+  async transfer(nodeId: number): Promise<void> {
+    const { cluster, transfers } = this;
+    const isLeader = (await cluster.leader(PATIENCE_MS)) === nodeId;
+    const target = isLeader ? 1 + (nodeId % cluster.nodeIds.length) : nodeId;
+    transfers.asked += 1;
+    if (await this.tryCommand(['transfer', String(target)], TRANSFER_MS)) transfers.done += 1;
+  }
+
+  /** Says what happened, and judges it. */
+  judge(): Verdict[] {
+    const { runMs, replacedIds, transfers, gathered, say } = this;
+    const { nodeIds } = this.cluster;
+    const stories = [...this.wipedStories, ...nodeIds.map((nodeId) => this.story(nodeId))];
+    const sum = (name: 'made' | 'installed' | 'returns' | 'discarded'): number =>
+      stories.reduce((total, story) => total + story[name], 0);
+    const installed = `${sum('installed')} installed (${sum('returns')} by nodes that fell behind)`;
+    say(`snapshots: ${sum('made')} made, ${installed}, ${sum('discarded')} discarded`);
+    say(`nodes replaced: ${replacedIds.length} of ${nodeIds.length} (${replacedIds.join(', ')})`);
+    say(`leadership transfers: ${transfers.done} of ${transfers.asked}`);
+    if (runMs < COMPLETE_MS_MIN) say('SKIPPED: a run so short need not install or replace');
+    const lived = { runMs, nodeIds, replacedIds, stories, rows: gathered.rows };
+    return [gathered.verdict, checkLived(lived)];
+  }
+
+  private story(nodeId: number): DiskStory {
+    const offset = this.outputOffsets.get(nodeId);
+    return new DiskStory(this.cluster.output(nodeId).slice(offset), offset !== undefined);
+  }
+
+  /** Runs `holdfast`. False, and says why, when it ends with another status than 0. */
+  private async tryCommand(words: readonly string[], timeoutMs: number): Promise<boolean> {
+    const where = ['--timeout', `${timeoutMs}ms`, '--endpoints', this.cluster.endpointList];
+    const program = compiledFile('src/cli/main.ts');
+    try {
+      await promisify(execFile)(process.execPath, [program, ...words, ...where]);
+      return true;
+    } catch (error) {
+      this.say(`    ${String((error as { stderr?: string }).stderr || error).trim()}`);
+      return false;
+    }
+  }
+}
+
+/** No snapshot went wrong, members changed as they were asked to, and a long run showed it all. */
+export function checkLived({ runMs, nodeIds, replacedIds, stories, rows }: Lived): Verdict {
+  const verdict = new Verdict('log life');
+  for (const { problems } of stories) {
+    verdict.demand(problems.length === 0, () => problems.join('\n'));
+  }
+  const changes = rows.filter(({ type }) => type === 'members');
+  const told = changes.map(({ cause, place }) => `${cause} ${place}`).join(', ');
+  const asked = replacedIds.map((id) => `removed ${id}, added ${id}, promoted ${id}`).join(', ');
+  verdict.demand(told === asked, () => `members were ${told}; asked for: ${asked}`);
+  if (runMs < COMPLETE_MS_MIN) return verdict;
+  const hasReturned = stories.some(({ returns }) => returns > 0);
+  verdict.demand(hasReturned, () => 'no node that fell behind installed a snapshot');
+  for (const nodeId of nodeIds) {
+    verdict.demand(replacedIds.includes(nodeId), () => `node ${nodeId} was not replaced`);
+  }
+  return verdict;
+}
