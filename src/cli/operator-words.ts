@@ -2,7 +2,7 @@
  * Who asks for what an operator does, and why: it stands in the audit stream.
  *
  * Owns: --actor and --reason, and who asks when nobody is named. Used by: commands/admin.ts,
- * commands/member.ts.
+ * commands/member.ts, commands/verify.ts.
  */
 import { hostname, userInfo } from 'node:os';
 import { OWNER_BYTES_MAX } from '../limits.js';
@@ -38,8 +38,8 @@ function typist(): string {
 }
 
 /** Throws OptionError without a reason. */
-export function readSaid(input: CommandInput): Said {
+export function readSaid(input: CommandInput, keptIn = 'the audit stream'): Said {
   const reason = input.text('reason') ?? '';
-  if (reason === '') throw new OptionError('--reason', 'say why: it stands in the audit stream');
+  if (reason === '') throw new OptionError('--reason', `say why: it stands in ${keptIn}`);
   return { actor: input.text('actor') ?? typist(), reason };
 }

@@ -7,7 +7,13 @@
  */
 import { Worker } from 'node:worker_threads';
 import type { Settings } from '../core/locks/settings.js';
-import { type HistoryShape, readHistory, wipeHistory } from '../io/history/history-folder.js';
+import {
+  cutHistory,
+  type HistoryShape,
+  readHistory,
+  wipeHistory,
+} from '../io/history/history-folder.js';
+import type { RepairOrder } from '../io/scrub/scrub-status.js';
 import { HISTORY_IDLE_MS } from '../limits.js';
 import type { Logger } from '../observe/logger.js';
 import type { HistoryEvents, HistoryPort, HistoryRequest } from '../replica/ports.js';
@@ -43,6 +49,8 @@ export class NodeHistory implements HistoryPort {
   private sealedIndex = 0;
   private sealedRevision = 0;
   private sealing: Promise<void> = Promise.resolve();
+  /** The last change of the folder that was begun. */
+  private changing: Promise<unknown> = Promise.resolve();
   private isClosed = false;
   /** What the machine was short of at the last reading, '' for nothing. */
   private shortage = '';
@@ -68,7 +76,8 @@ export class NodeHistory implements HistoryPort {
   async beforeDrop(index: number): Promise<void> {
     const { pool, dataFolder, bytesMax } = this.options;
     if (bytesMax === 0) return;
-    await pool.keepSegments({ dataFolder, index }).catch((error: unknown) => this.lose(error));
+    const kept = this.change(() => pool.keepSegments({ dataFolder, index }));
+    await kept.catch((error: unknown) => this.lose(error));
   }
 
   /** The snapshot at `index` counts: those before it are history, or go. */
@@ -76,7 +85,8 @@ export class NodeHistory implements HistoryPort {
     const { pool, dataFolder, bytesMax } = this.options;
     try {
       const freeBytesMin = this.options.freeBytesMin?.() ?? 0;
-      this.take(await pool.keepSnapshots({ dataFolder, index, bytesMax, freeBytesMin }));
+      const task = { dataFolder, index, bytesMax, freeBytesMin };
+      this.take(await this.change(() => pool.keepSnapshots(task)));
     } catch (error) {
       this.lose(error);
       await pool.run('removeBefore', { dataFolder, index });
@@ -95,6 +105,20 @@ export class NodeHistory implements HistoryPort {
     this.take(readHistory(dataFolder));
   }
 
+  /** Goes on without the `damaged` files, and logs who wanted it and which revisions it cost. */
+  async repair(damaged: readonly string[], order: RepairOrder): Promise<void> {
+    const { dataFolder, logger } = this.options;
+    const oldestBefore = this.oldestRevision;
+    try {
+      await this.change(() => cutHistory(dataFolder, damaged));
+      this.take(readHistory(dataFolder));
+    } catch (error) {
+      this.lose(error);
+    }
+    const oldest = this.oldestRevision;
+    logger.warn({ ...order, damaged, oldestBefore, oldest }, 'the history was repaired');
+  }
+
   /** The state is another node's from here on: what came before it is not known here. */
   onInstalled(): void {
     const { dataFolder } = this.options;
@@ -111,6 +135,13 @@ export class NodeHistory implements HistoryPort {
   close(): void {
     this.isClosed = true;
     this.endWorker();
+  }
+
+  /** One after the other: a repair must not delete what a compaction is moving. */
+  private change<T>(work: () => Promise<T>): Promise<T> {
+    const done = this.changing.then(work, work);
+    this.changing = done;
+    return done;
   }
 
   private take(shape: HistoryShape): void {

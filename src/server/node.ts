@@ -337,6 +337,7 @@ class Node {
       dataFolder,
       ...scrub,
       seal: () => this.opened.log.seal(),
+      repairHistory: (damaged, order) => this.history.repair(damaged, order),
       isBehind: () => this.isBehind(),
       logger,
     });

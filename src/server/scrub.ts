@@ -4,12 +4,13 @@
  * Owns: when a pass begins (now and then, or asked for), that it stands still while the node is
  * behind, and what is known to be damaged. Never: on the way of a commit; never writes, repairs or
  * ends the node: a fault is told by name, in the log, the metrics and over HTTP, and the node goes
- * on, since its memory is whole. Made by: node.ts.
+ * on, since its memory is whole. A repair that an operator orders is handed to the history.
+ * Made by: node.ts.
  */
 import { Worker } from 'node:worker_threads';
-import { FAULT_ROWS, type ScrubFault } from '../io/scrub/fault.js';
+import { FAULT_ROWS, FaultKind, type ScrubFault } from '../io/scrub/fault.js';
 import type { ScrubResult } from '../io/scrub/scrub-pass.js';
-import type { ScrubDesk, ScrubStatus } from '../io/scrub/scrub-status.js';
+import type { RepairOrder, ScrubDesk, ScrubStatus } from '../io/scrub/scrub-status.js';
 import {
   SCRUB_FAULTS_KEPT,
   SCRUB_LOOK_MS,
@@ -28,6 +29,8 @@ export interface NodeScrubOptions {
   readonly pauseMs: number;
   /** Everything ordered so far lies in segments that are written no more, when this resolves. */
   readonly seal: () => Promise<void>;
+  /** Takes these files out of the history; never rejects. */
+  readonly repairHistory: (damaged: readonly string[], order: RepairOrder) => Promise<void>;
   /** True while the node has more urgent things to do. */
   readonly isBehind: () => boolean;
   readonly logger: Logger;
@@ -49,6 +52,8 @@ export class NodeScrub implements ScrubDesk {
   private isClosed = false;
   /** Somebody has asked for a pass that begins after the present one. */
   private isAsked = false;
+  /** Carried out before the next pass, which shows what it has left. */
+  private order: RepairOrder | null = null;
   private passes = 0;
   private passesFailed = 0;
   private failure = '';
@@ -76,6 +81,11 @@ export class NodeScrub implements ScrubDesk {
     }
     this.scheduleNext();
     return this.passes + 1;
+  }
+
+  repair(order: RepairOrder): number {
+    this.order = order;
+    return this.begin();
   }
 
   get status(): ScrubStatus {
@@ -123,11 +133,14 @@ export class NodeScrub implements ScrubDesk {
   private async run(): Promise<void> {
     const { dataFolder, bytesPerSecond, restMs = SCRUB_REST_MS, seal } = this.options;
     this.isRunning = true;
+    const { order } = this;
+    this.order = null;
     this.isAsked = false;
     this.found = [];
     this.passBytes = 0;
     this.startedAtMs = performance.now();
     await seal();
+    if (order !== null) await this.carryOut(order);
     if (this.isClosed) return;
     const workerData: ScrubTask = { dataFolder, bytesPerSecond, restMs };
     const file = new URL('../workers/scrub-thread.js', import.meta.url);
@@ -136,6 +149,12 @@ export class NodeScrub implements ScrubDesk {
     worker.on('message', (report: ScrubReport) => this.onReport(report));
     worker.on('error', (error) => this.endPass(null, error.message));
     this.watchLoad();
+  }
+
+  private async carryOut(order: RepairOrder): Promise<void> {
+    const faults = this.last.faults.filter(({ kind }) => kind === FaultKind.History);
+    const damaged = [...new Set(faults.map(({ file }) => file))];
+    if (damaged.length > 0 && !this.isClosed) await this.options.repairHistory(damaged, order);
   }
 
   /** Stands still while the node is behind. */

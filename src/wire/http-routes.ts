@@ -462,6 +462,17 @@ const NODE: readonly Route[] = [
   },
   {
     ...PLAIN,
+    id: 'repair',
+    method: 'POST',
+    path: '/v1/cluster/repair',
+    kind: 'own',
+    meaning:
+      'Takes what the last pass found damaged out of this node’s history, and begins a pass.',
+    body: [ACTOR, REASON],
+    answer: 'Scrub',
+  },
+  {
+    ...PLAIN,
     id: 'transfer',
     method: 'POST',
     path: '/v1/cluster/transfer',

@@ -82,7 +82,7 @@ function answersOf(route: Route): Schema {
       : json(ref(route.answer));
   const answers: { [status: string]: Schema } = { 200: { description: route.meaning, ...good } };
   if (route.id === 'readyz') answers['503'] = { description: 'not ready', ...json(ref('Ready')) };
-  if (route.kind === 'own') return answers;
+  if (route.kind === 'own' && route.method === 'GET') return answers;
   for (const status of ERROR_STATUSES) {
     answers[status] = { description: 'refused', ...json(ref('Error')) };
   }

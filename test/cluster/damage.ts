@@ -10,8 +10,8 @@ import path from 'node:path';
  * Flips a bit of the last entry that names `name`, in a segment that is written no more. Returns
  * the segment's folder.
  */
-export function damageLog(dataFolder: string, name: string): string {
-  const log = path.join(dataFolder, 'log');
+export function damageLog(dataFolder: string, name: string, part = 'log'): string {
+  const log = path.join(dataFolder, part);
   const segments = fs.readdirSync(log).sort().slice(0, -1).reverse();
   for (const segment of segments) {
     const file = path.join(log, segment, 'data.mdb');

@@ -489,6 +489,9 @@ t.test('a node says what it knows of its disk, and checks it when it is asked', 
   const headers = { 'content-type': 'text/plain' };
   const refused = await fetch(path, { method: 'POST', body: '{}', headers });
   t.equal(refused.status, 400, 'a page of another site cannot begin one');
+  const repair = `${follower}/v1/cluster/repair`;
+  t.equal((await client.post(repair, { actor: 'ops', reason: '' })).status, 400);
+  t.equal((await client.post(repair, { actor: 'ops', reason: 'a test' })).status, 200);
 });
 
 t.test('transfer through a follower; the document says nothing that was not driven', async (t) => {

@@ -3,16 +3,18 @@
  * should be.
  *
  * Owns: the words of the command, which of the two it is, and the status. Ends with 0 only when
- * everything that was asked for was checked and nothing was found. Never: a check, a repair, or a
- * byte written. Used by: commands/table.ts.
+ * everything that was asked for was checked and nothing was found. Never: a check, or a byte
+ * written; nodes repair their history themselves. Used by: commands/table.ts.
  */
 import { OptionError, parseWhole } from '../../server/options.js';
 import { HTTP_OPTION, readClusterOptions, readHttpPorts } from '../cluster-options.js';
 import { CLUSTER_OPTIONS, type CommandInput, type CommandSpec } from '../command.js';
 import { ExitCode } from '../exit-codes.js';
+import { readSaid } from '../operator-words.js';
 import { demandClosed } from '../verify/closed-folder.js';
 
 const MIB = 1 << 20;
+const CLUSTER_FLAGS = ['scrub', 'every-node', 'repair'];
 
 async function verifyFolder(input: CommandInput, folder: string): Promise<number> {
   const at = input.text('at');
@@ -34,21 +36,30 @@ async function verifyFolder(input: CommandInput, folder: string): Promise<number
 async function verifyCluster(input: CommandInput): Promise<number> {
   if (input.text('at') !== undefined) throw new OptionError('--at', 'goes with --folder');
   const http = readHttpPorts(input);
-  const isPassWanted = input.flag('scrub');
+  const repair = input.flag('repair') ? readSaid(input, 'the log of the node') : null;
+  const isPassWanted = input.flag('scrub') || repair !== null;
   if (isPassWanted && http === null) {
-    throw new OptionError('--scrub', 'name the HTTP ports of the nodes with --http');
+    const option = repair === null ? '--scrub' : '--repair';
+    throw new OptionError(option, 'name the HTTP ports of the nodes with --http');
   }
   const { checkCluster, clusterJson, clusterLines } = await import('../verify/cluster-check.js');
   const { endpoints, timeoutMs } = readClusterOptions(input);
-  const isEveryNode = input.flag('every-node');
-  const report = await checkCluster({ endpoints, timeoutMs, http, isPassWanted, isEveryNode });
+  const isEveryNode = input.flag('every-node') || repair !== null;
+  const report = await checkCluster({
+    endpoints,
+    timeoutMs,
+    http,
+    isPassWanted,
+    isEveryNode,
+    repair,
+  });
   input.output.result(clusterJson(report), clusterLines(report));
   if (report.findings.told.length > 0) return ExitCode.Refused;
   return report.unproven.length === 0 ? ExitCode.Ok : ExitCode.Unavailable;
 }
 
 async function verifyBackup(input: CommandInput, folder: string): Promise<number> {
-  for (const name of ['scrub', 'every-node']) {
+  for (const name of CLUSTER_FLAGS) {
     if (input.flag(name)) throw new OptionError(`--${name}`, 'goes without --backup');
   }
   for (const name of ['folder', 'at', 'http']) {
@@ -68,7 +79,7 @@ function run(input: CommandInput): Promise<number> {
   if (backup !== undefined) return verifyBackup(input, backup);
   const folder = input.text('folder');
   if (folder === undefined) return verifyCluster(input);
-  for (const name of ['scrub', 'every-node']) {
+  for (const name of CLUSTER_FLAGS) {
     if (input.flag(name)) throw new OptionError(`--${name}`, 'goes without --folder');
   }
   return verifyFolder(input, folder);
@@ -124,11 +135,26 @@ export const verifyCommand: CommandSpec = {
       value: '',
       summary: 'read the audit stream of every node, not of one alone, and compare them',
     },
+    {
+      name: 'repair',
+      kind: 'flag',
+      value: '',
+      summary: 'as --scrub --every-node, and nodes take what is damaged out of their history',
+    },
+    { name: 'reason', kind: 'text', value: 'TEXT', summary: 'with --repair: why; nodes log it' },
+    {
+      name: 'actor',
+      kind: 'text',
+      value: 'NAME',
+      summary: 'with --repair: who asks',
+      defaultText: 'user@host',
+    },
     ...CLUSTER_OPTIONS,
   ],
   examples: [
     { words: 'verify', says: 'the local cluster' },
     { words: 'verify --scrub --every-node --json', says: 'everything, now, for a script' },
+    { words: 'verify --repair --reason "ticket 813"', says: 'mend the audit stream of a node' },
     { words: 'verify --folder .holdfast/node-3', says: 'the disk of a node that is stopped' },
     { words: 'verify --backup backups/monday', says: 'a backup, before it is needed' },
   ],

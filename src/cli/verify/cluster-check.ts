@@ -2,9 +2,10 @@
  * Everything that `holdfast verify` asks of a running cluster, one check after the other.
  *
  * Owns: who is asked, what is left out and said to be, and the verdict. Never: a change of anything
- * but the passes that it asks for. Used by: commands/verify.ts.
+ * but the passes and repairs that it asks for. Used by: commands/verify.ts.
  */
 import { HoldfastError } from '../../client/errors.js';
+import type { RepairOrder } from '../../io/scrub/scrub-status.js';
 import type { Endpoint } from '../../server/options.js';
 import { formatDuration } from '../duration.js';
 import { withAdvice } from '../explain.js';
@@ -29,6 +30,8 @@ export interface ClusterCheckOptions {
   readonly isPassWanted: boolean;
   /** True: the stream of every node is read, and not of one alone. */
   readonly isEveryNode: boolean;
+  /** Not null: nodes take the damage that their pass finds out of their history. */
+  readonly repair: RepairOrder | null;
 }
 
 /** The stream of one node, or why it could not be read. */
@@ -167,8 +170,10 @@ export async function checkCluster(options: ClusterCheckOptions): Promise<Cluste
   };
   const nodeIds = [...endpointOf.keys()].sort((left, right) => left - right);
   const digests = await compareDigests(nodeIds, read, options.timeoutMs, findings);
-  const { http, isPassWanted, timeoutMs } = options;
-  const scrubs = http === null ? null : await readScrubs(http, isPassWanted, timeoutMs, findings);
+  const { http, isPassWanted, timeoutMs, repair } = options;
+  // Before the streams: a node that meets damage while it reads gives all its history up.
+  const scrubs =
+    http === null ? null : await readScrubs(http, isPassWanted, timeoutMs, findings, repair);
   const answering = members.filter(({ nodeId }) => !digests.silent.includes(nodeId));
   const streams = await readStreams(answering, options, findings);
   return { digests, scrubs, streams, findings, unproven: unprovenOf(digests, scrubs, streams) };
@@ -182,10 +187,11 @@ function digestLine({ compared, index, digest }: DigestReport): string {
 function scrubLines(scrubs: readonly ScrubReport[] | null): string[] {
   if (scrubs === null) return ['disks      not asked: name the HTTP ports with --http'];
   const lines: string[] = [];
-  for (const { answer } of scrubs) {
+  for (const { answer, repaired } of scrubs) {
     if (answer === null || answer.passes === 0) continue;
     const { node, segments, snapshots, age_ms: ageMs, faults } = answer;
     const what = `${segments} segments, ${snapshots} snapshots, ${formatDuration(ageMs)} ago`;
+    for (const file of repaired) lines.push(`repaired   node ${node}: took out ${file}`);
     lines.push(`disks      node ${node}: ${what}, ${faults.length} faults`);
   }
   return lines;
@@ -221,7 +227,7 @@ export function clusterJson(report: ClusterReport): Record<string, unknown> {
   return {
     sound: findings.told.length === 0 && unproven.length === 0,
     digests: { compared, not_compared: alone, unreachable: silent, index, digest },
-    scrubs: scrubs?.map(({ address, answer, reason }) => ({ address, reason, ...answer })) ?? null,
+    scrubs: scrubs?.map(({ answer, ...rest }) => ({ ...rest, ...answer })) ?? null,
     streams: streams.map(({ nodeId, report: found, reason }) => ({
       node: nodeId,
       from: found?.from ?? null,

@@ -5,6 +5,8 @@
  * does not answer, or has no such check, is told as such. Used by: cluster-check.ts.
  */
 import { setTimeout as delay } from 'node:timers/promises';
+import { FaultKind } from '../../io/scrub/fault.js';
+import type { RepairOrder } from '../../io/scrub/scrub-status.js';
 import { type Endpoint, formatEndpoint } from '../../server/options.js';
 import { Check, type Findings } from './finding.js';
 
@@ -35,18 +37,21 @@ export interface ScrubReport {
   readonly answer: ScrubAnswer | null;
   /** Why it did not answer, or why its pass failed; '' when all is well. */
   readonly reason: string;
+  /** Damaged files of its history that a repair took out. */
+  readonly repaired: readonly string[];
 }
 
 const LOOK_MS = 100;
 
-async function ask(
-  address: string,
-  method: 'GET' | 'POST',
-  timeoutMs: number,
-): Promise<ScrubAnswer> {
-  const response = await fetch(`http://${address}/v1/cluster/scrub`, {
-    method,
-    ...(method === 'POST' && { body: '{}', headers: { 'content-type': 'application/json' } }),
+function urlOf(address: string, route: 'scrub' | 'repair'): string {
+  return `http://${address}/v1/cluster/${route}`;
+}
+
+/** GET, or POST where there is a body. */
+async function ask(url: string, body: object | null, timeoutMs: number): Promise<ScrubAnswer> {
+  const headers = { 'content-type': 'application/json' };
+  const response = await fetch(url, {
+    ...(body !== null && { method: 'POST', body: JSON.stringify(body), headers }),
     signal: AbortSignal.timeout(timeoutMs),
   });
   if (!response.ok) throw new Error(`it answers ${response.status}`);
@@ -54,14 +59,22 @@ async function ask(
 }
 
 /** Asks for a pass and waits for its end, however long that takes, while it gets on. */
-async function passNow(address: string, timeoutMs: number): Promise<ScrubAnswer> {
-  let answer = await ask(address, 'POST', timeoutMs);
+async function passNow(
+  address: string,
+  timeoutMs: number,
+  order: RepairOrder | null,
+): Promise<ScrubAnswer> {
+  let answer = await ask(
+    urlOf(address, order === null ? 'scrub' : 'repair'),
+    order ?? {},
+    timeoutMs,
+  );
   const wanted = answer.asked_pass ?? 0;
   let { bytes } = answer;
   let movedAtMs = performance.now();
   while (answer.passes < wanted) {
     await delay(LOOK_MS);
-    answer = await ask(address, 'GET', timeoutMs);
+    answer = await ask(urlOf(address, 'scrub'), null, timeoutMs);
     if (answer.bytes !== bytes) movedAtMs = performance.now();
     bytes = answer.bytes;
     if (performance.now() - movedAtMs <= timeoutMs) continue;
@@ -77,30 +90,41 @@ function reasonOf(error: unknown): string {
   return cause?.code ?? cause?.message ?? (error as Error).message;
 }
 
+function damagedHistory({ faults }: ScrubAnswer): string[] {
+  const ofHistory = faults.filter(({ kind }) => kind === FaultKind.History);
+  return [...new Set(ofHistory.map(({ file }) => file))];
+}
+
 async function reportOf(
   endpoint: Endpoint,
   isPassWanted: boolean,
   timeoutMs: number,
+  order: RepairOrder | null,
 ): Promise<ScrubReport> {
   const address = formatEndpoint(endpoint);
   try {
-    const answer = isPassWanted
-      ? await passNow(address, timeoutMs)
-      : await ask(address, 'GET', timeoutMs);
-    return { address, answer, reason: answer.failure ?? '' };
+    const found = isPassWanted
+      ? await passNow(address, timeoutMs, null)
+      : await ask(urlOf(address, 'scrub'), null, timeoutMs);
+    const damaged = damagedHistory(found);
+    const isRepairDue = order !== null && damaged.length > 0;
+    const answer = isRepairDue ? await passNow(address, timeoutMs, order) : found;
+    const repaired = damaged.filter((file) => !damagedHistory(answer).includes(file));
+    return { address, answer, reason: answer.failure ?? '', repaired };
   } catch (error) {
-    return { address, answer: null, reason: reasonOf(error) };
+    return { address, answer: null, reason: reasonOf(error), repaired: [] };
   }
 }
 
-/** Asks every node; damage that one knows of is a finding. */
+/** Asks every node; damage that one knows of is a finding, unless `order` has it repaired. */
 export async function readScrubs(
   endpoints: readonly Endpoint[],
   isPassWanted: boolean,
   timeoutMs: number,
   findings: Findings,
+  order: RepairOrder | null = null,
 ): Promise<ScrubReport[]> {
-  const asked = endpoints.map((endpoint) => reportOf(endpoint, isPassWanted, timeoutMs));
+  const asked = endpoints.map((endpoint) => reportOf(endpoint, isPassWanted, timeoutMs, order));
   const reports = await Promise.all(asked);
   for (const { answer } of reports) {
     for (const { file, index, found } of answer?.faults ?? []) {

@@ -183,6 +183,29 @@ function dropOldest(dataFolder: string, bases: readonly HistoryBase[]): boolean 
   return dropped.length + gone.length > 0;
 }
 
+/**
+ * Takes damaged files and folders out of the history, and what cannot be replayed without them. A
+ * snapshot costs no event where an older base is; a segment takes all before it along, the oldest
+ * first, so that no gap opens. What lies outside `history/` is left alone.
+ */
+export async function cutHistory(dataFolder: string, damaged: readonly string[]): Promise<void> {
+  const history = historyFolder(dataFolder);
+  const isDamaged = (folder: string): boolean =>
+    damaged.some((file) => file === folder || path.dirname(file) === folder);
+  const segments = ifThere(() => listSegments(history), []).map((at) => segmentFolder(history, at));
+  for (const folder of segments.slice(0, segments.findLastIndex(isDamaged) + 1)) {
+    await fs.promises.rm(folder, { recursive: true, force: true });
+  }
+  const bases = new Set(historyBases(dataFolder).map(({ folder }) => folder));
+  for (const index of listSnapshots(history)) {
+    const folder = snapshotPlace(history, index);
+    if (bases.has(folder) && !isDamaged(folder)) continue;
+    // Without its manifest it is no base, whatever else of it is still there.
+    await fs.promises.rm(path.join(folder, 'MANIFEST'), { force: true });
+    await fs.promises.rm(folder, { recursive: true, force: true });
+  }
+}
+
 /** Forgets everything: this node continues from another's state, or its history is damaged. */
 export function wipeHistory(dataFolder: string): void {
   fs.rmSync(historyFolder(dataFolder), { recursive: true, force: true });

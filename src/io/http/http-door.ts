@@ -8,6 +8,8 @@ import { PRINCIPAL_BUILT_IN } from '../../core/locks/command.js';
 import {
   CONNECTIONS_MAX,
   HTTP_STREAMS_MAX,
+  METADATA_BYTES_MAX,
+  OWNER_BYTES_MAX,
   READY_AGE_MS_MAX,
   REQUEST_DEADLINE_DEFAULT_MS,
   REQUEST_DEADLINE_MAX_MS,
@@ -188,6 +190,8 @@ export class HttpDoor {
       const values = readBody(parseJson(body), route.body);
       if (values instanceof BadParameter) {
         answerBad(call, this.here(), values.field, values.message);
+      } else if (route.id === 'repair') {
+        this.answerRepair(call, String(values.get('actor')), String(values.get('reason')));
       } else if (route.kind === 'own') {
         this.answerOwn(call, route);
       } else {
@@ -329,6 +333,18 @@ export class HttpDoor {
       }
       default:
         answerJson(call, this.here(), 200, statusJson(replica.status(), zones));
+    }
+  }
+
+  private answerRepair(call: HttpCall, actor: string, reason: string): void {
+    const { nodeId, scrub } = this.options;
+    if (actor === '' || Buffer.byteLength(actor) > OWNER_BYTES_MAX) {
+      answerBad(call, this.here(), 'actor', `give 1 to ${OWNER_BYTES_MAX} bytes`);
+    } else if (reason === '' || Buffer.byteLength(reason) > METADATA_BYTES_MAX) {
+      answerBad(call, this.here(), 'reason', `give 1 to ${METADATA_BYTES_MAX} bytes`);
+    } else {
+      const asked = scrub.repair({ actor, reason });
+      answerJson(call, this.here(), 200, scrubJson(nodeId, scrub.status, asked));
     }
   }
 

@@ -46,7 +46,7 @@ export const FAULT_ROWS: Readonly<Record<FaultKind, FaultRow>> = {
   },
   [FaultKind.History]: {
     means: 'older pages of the audit stream are lost here; locks are not touched',
-    remedy: 'delete `history/` while the node is down, or leave it: other nodes have the events',
+    remedy: '`holdfast verify --repair`, while the node serves: other nodes have the events',
     section: 'A damaged data folder',
   },
   [FaultKind.State]: {

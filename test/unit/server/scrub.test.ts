@@ -29,6 +29,7 @@ function scrubOf(t: Test, dataFolder: string, options: Partial<NodeScrubOptions>
     bytesPerSecond: FAST,
     pauseMs: 1_000_000,
     seal: async () => undefined,
+    repairHistory: async () => undefined,
     isBehind: () => false,
     logger: createLogger('info', {}, { write }),
     restMs: 10,

@@ -1,0 +1,71 @@
+/** `holdfast verify --repair`, as its runbook has it, on a node that goes on serving. */
+
+import fs from 'node:fs';
+import path from 'node:path';
+import t, { type Test } from 'tap';
+import { historyFolder } from '../../../src/io/history/history-folder.js';
+import { listSnapshots, snapshotPlace } from '../../../src/io/snapshots/snapshot-folder.js';
+import { flipAt } from '../../unit/io/scrub-ground.js';
+import { damageLog } from '../damage.js';
+import { EntryDriver } from '../entry-driver.js';
+import { Cluster } from '../harness.js';
+import { LeaderCaller } from '../leader-caller.js';
+import { Runbook } from '../runbook.js';
+import { acquireOperation } from './operations.js';
+
+const WORDS = ['--snapshot-entries', '200', '--log-tail-entries', '5', '--scrub-mib', '100'];
+const VICTIM = 2;
+const ROUNDS = 4;
+
+const cluster = await Cluster.start({ test: t, nodes: 3, nodeWords: () => WORDS });
+const folder = cluster.dataFolder(VICTIM);
+const history = historyFolder(folder);
+const caller = new LeaderCaller(cluster);
+const driver = await EntryDriver.open(cluster, 'entries');
+const acquire = (name: string) => caller.call(acquireOperation(name, name, 3_600_000));
+for (let round = 1; round <= ROUNDS; round += 1) {
+  await acquire(`round/${round}`);
+  await driver.giveUntil('a snapshot', () => listSnapshots(history).length >= round);
+}
+await acquire('the/last');
+caller.close();
+driver.close();
+// Its events leave memory: what it tells of the past comes from its disk.
+await cluster.restart(VICTIM);
+await cluster.leader();
+const [before] = await cluster.settled();
+
+async function repair(t: Test) {
+  const book = new Runbook(t, 'A damaged history', cluster.endpointList);
+  const http = cluster.nodeIds.map((nodeId) => new URL(cluster.httpUrl(nodeId)).host).join(',');
+  const { status, out } = await book.tryRun('verify', '--http', http, '--actor', 'ops');
+  t.strictSame(book.left, []);
+  t.equal((await cluster.settled())[0]?.digest, before?.digest, 'the locks are as they were');
+  const oldest = Number(new RegExp(`node ${VICTIM}: revisions (\\d+)`).exec(out)?.[1]);
+  return { status, out, oldest };
+}
+
+t.test('a damaged snapshot is taken out, and no event is lost', async (t) => {
+  const place = snapshotPlace(history, listSnapshots(history)[0] ?? 0);
+  const chunk = fs.readdirSync(place).find((name) => name.startsWith('chunk')) ?? '';
+  flipAt(path.join(place, chunk), 20);
+  t.match(await repair(t), { status: 0, out: `took out ${place}`, oldest: 1 });
+  const line = cluster.output(VICTIM).match(/^.*the history was repaired.*$/m)?.[0];
+  t.match(JSON.parse(line ?? '{}'), { actor: 'ops', reason: 'ticket 813', oldest: 1 });
+});
+
+t.test('a damaged segment costs the events before the next snapshot', async (t) => {
+  const place = damageLog(folder, 'round/1', 'history');
+  const repaired = await repair(t);
+  t.match(repaired, { status: 0, out: `took out ${place}` });
+  t.ok(repaired.oldest > 1, `the stream begins at ${repaired.oldest}`);
+  t.ok(listSnapshots(history).length > 0, 'the history behind it is kept');
+});
+
+t.test('damage in the log is told and left alone', async (t) => {
+  const place = damageLog(folder, 'the/last');
+  const { status, out } = await repair(t);
+  t.equal(status, 1, out);
+  t.notMatch(out, 'took out');
+  t.ok(fs.existsSync(place));
+});
