@@ -1,7 +1,15 @@
 import t from 'tap';
 import { ExitCode } from '../../src/cli/exit-codes.js';
+import { ErrorCode } from '../../src/wire/errors.js';
+import {
+  acquireOperation,
+  grantIn,
+  releaseOperation,
+  renewOperation,
+} from './acceptance/operations.js';
 import { Cli, runCli } from './cli.js';
 import { Cluster } from './harness.js';
+import { LeaderCaller } from './leader-caller.js';
 import { waitFor } from './wait-for.js';
 
 const cluster = await Cluster.start({ test: t, nodes: 3 });
@@ -37,7 +45,10 @@ t.test('status shows every node, and fails without a leader', async (t) => {
   t.match(nobody.out, /unreachable \(refused\)/);
 });
 
-t.test('transfer makes the named node lead', async (t) => {
+t.test('transfer makes the named node lead, and keeps leases and tokens', async (t) => {
+  const caller = new LeaderCaller(cluster);
+  t.teardown(() => caller.close());
+  const held = grantIn(await caller.call(acquireOperation('before', 'moved', 3_600_000)));
   const leader = await cluster.leader();
   const target = cluster.nodeIds.find((nodeId) => nodeId !== leader) ?? 0;
   const moved = await runCli(t, ['transfer', String(target), '--json'], ENDPOINTS);
@@ -50,6 +61,13 @@ t.test('transfer makes the named node lead', async (t) => {
   const unknown = await runCli(t, ['transfer', '77'], ENDPOINTS);
   t.equal(unknown.status, ExitCode.Usage);
   t.match(unknown.err, /BAD_REQUEST/);
+
+  const renewed = await caller.call(renewOperation(held.leaseId));
+  t.same([renewed.code, renewed.fields[2]], [ErrorCode.Ok, held.token], 'the lease is as it was');
+  await caller.call(releaseOperation('end before', held.leaseId));
+  const next = grantIn(await caller.call(acquireOperation('after', 'moved', 3_600_000)));
+  t.ok(next.token > held.token, 'tokens go on rising');
+  await caller.call(releaseOperation('end after', next.leaseId));
 });
 
 t.test('ls lists held locks by prefix in byte order', async (t) => {
