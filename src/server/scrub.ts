@@ -7,7 +7,9 @@
  * on, since its memory is whole. A repair that an operator orders is handed to the history.
  * Made by: node.ts.
  */
+
 import { Worker } from 'node:worker_threads';
+import { condemnedBy } from '../io/history/history-folder.js';
 import { FAULT_ROWS, FaultKind, type ScrubFault } from '../io/scrub/fault.js';
 import type { ScrubResult } from '../io/scrub/scrub-pass.js';
 import type { RepairOrder, ScrubDesk, ScrubStatus } from '../io/scrub/scrub-status.js';
@@ -153,7 +155,9 @@ export class NodeScrub implements ScrubDesk {
 
   private async carryOut(order: RepairOrder): Promise<void> {
     const faults = this.last.faults.filter(({ kind }) => kind === FaultKind.History);
-    const damaged = [...new Set(faults.map(({ file }) => file))];
+    const { dataFolder } = this.options;
+    const files = faults.flatMap(({ file, index }) => condemnedBy(dataFolder, file, index));
+    const damaged = [...new Set(files)];
     if (damaged.length > 0 && !this.isClosed) await this.options.repairHistory(damaged, order);
   }
 

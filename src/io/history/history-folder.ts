@@ -183,6 +183,15 @@ function dropOldest(dataFolder: string, bases: readonly HistoryBase[]): boolean 
   return dropped.length + gone.length > 0;
 }
 
+/** What a fault at `index` in `file` condemns: of a gap, the segments before it. */
+export function condemnedBy(dataFolder: string, file: string, index: number): string[] {
+  const history = historyFolder(dataFolder);
+  const firsts = ifThere(() => listSegments(history), []);
+  const own = firsts.find((first) => segmentFolder(history, first) === file);
+  if (own === undefined || index === 0 || index >= own) return [file];
+  return firsts.filter((first) => first < own).map((first) => segmentFolder(history, first));
+}
+
 /**
  * Takes damaged files and folders out of the history, and what cannot be replayed without them. A
  * snapshot costs no event where an older base is; a segment takes all before it along, the oldest
