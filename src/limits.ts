@@ -138,11 +138,11 @@ export const REFUSAL_REPORT_MS = 1_000;
 export const REFUSED_LOCKS_MAX = 1_024;
 /** Requests whose body or answer a write proxy holds. Full: OVERLOADED, the body is not kept. */
 export const PROXY_REQUESTS_MAX = 128;
-/**
- * Records of a table that an entry leaves unhashed. Large entries change more than they hash:
- * without this, a status or a snapshot after a million grants hashes half of them in one turn.
- */
+/** Changed records of a table that an entry leaves unhashed; most change again before a look. */
 export const DIGEST_LEFT_MAX = 1 << 17;
+/** Of those, how many one turn hashes for a look, and turns after which the rest is done. */
+export const DIGEST_RECORDS_PER_TURN = 2_048;
+export const DIGEST_TURNS_MAX = 512;
 /** Slots whose records are hashed anew in one tick, to find memory that changed by itself. */
 export const PATROL_SLOTS_PER_TICK = 16;
 /** Bytes a second that the background check of the disk reads, by default. */
@@ -200,6 +200,12 @@ export const PROMOTE_BEHIND_ENTRIES_MAX = 1_000;
 /** Append messages and bytes sent to one follower and not yet acknowledged. */
 export const INFLIGHT_APPENDS_MAX = 64;
 export const INFLIGHT_BYTES_MAX = 8 << 20;
+/** Bytes of entries kept back from a follower that no commit waits for. Full: they are sent. */
+export const SPARED_BYTES_MAX = 64 * 1_024;
+/** … and for how long: its lag, and what a commit waits when a chosen voter has failed. */
+export const SPARED_TICKS_MAX = 2;
+/** Followers are spared while batches come at least this often. */
+export const THRIFT_GAP_US_MAX = 10_000;
 /** Bytes of entries in one append message. At least one entry is always sent. */
 export const APPEND_BYTES_MAX = 2 << 20;
 /** Entries in one append message. */
@@ -271,6 +277,8 @@ export const BACKUP_ROUND_MS = 200;
 /** Entries, or bytes of entries, applied since the last snapshot after which the next is made. */
 export const SNAPSHOT_ENTRIES = 100_000;
 export const SNAPSHOT_LOG_BYTES = 256 << 20;
+/** Memory of a state that is copied for a snapshot in one turn. More: the log is replayed. */
+export const STATE_IMAGE_BYTES_MAX = 40 << 20;
 /** Entries before a snapshot that stay in the log for followers that are a little behind. */
 export const LOG_TAIL_ENTRIES = 10_000;
 
@@ -278,6 +286,8 @@ export const LOG_TAIL_ENTRIES = 10_000;
 export const CLOCK_STEP_MS_MAX = 1_000;
 /** While a record has a deadline, an idle leader appends at least this often. */
 export const PULSE_MS = 200;
+/** While more is overdue than one entry ends, a leader keeps so many entries under way. */
+export const SWEEPS_IN_FLIGHT_MAX = 4;
 /** How often a node renews the implicit sessions of its waiting connections. */
 export const KEEP_WAITS_MS = 3_000;
 /** Waits that one keep-alive names: it must fit an operation. */

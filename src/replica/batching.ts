@@ -16,6 +16,8 @@ import {
   BATCHES_IN_FLIGHT_MAX,
   LOG_APPENDS_PAUSE,
   PULSE_MS,
+  SWEEPS_IN_FLIGHT_MAX,
+  THRIFT_GAP_US_MAX,
 } from '../limits.js';
 import { ErrorCode } from '../wire/errors.js';
 import type { Connection } from './connection.js';
@@ -52,6 +54,10 @@ export function closeWhenDue(state: ReplicaState): void {
     return;
   }
   if (!raft.isProposing || isLogBehind(state)) return;
+  if (isSweepDue(state)) {
+    closeBatch(state, nowUs);
+    return;
+  }
   if (open.count === 0) {
     if (isPulseDue(state)) closeBatch(state, nowUs);
     return;
@@ -96,6 +102,11 @@ export function refuseOpenBatch(state: ReplicaState): void {
 function isPulseDue(state: ReplicaState): boolean {
   const idleUs = state.nowUs - state.lastProposedUs;
   return state.machine.hasDeadlines && idleUs >= (PULSE_MS - PULSE_EARLY_MS) * US_PER_MS;
+}
+
+/** Each entry ends a bounded number of leases: while more are overdue, entries do not wait (I8). */
+function isSweepDue({ machine, raft, appliedIndex }: ReplicaState): boolean {
+  return !machine.isDrained && raft.lastIndex - appliedIndex < SWEEPS_IN_FLIGHT_MAX;
 }
 
 function closeBatch(state: ReplicaState, nowUs: number): void {
@@ -143,7 +154,7 @@ function propose(state: ReplicaState, kind: EntryKind): void {
   const nowUs = options.clock.nowUs();
   const stampMs = state.clusterClock.stamp(nowUs);
   const data = writer.close(stampMs, state.loggedLevel, entropy);
-  const index = raft.propose(kind, data);
+  const index = raft.propose(kind, data, nowUs - state.lastProposedUs <= THRIFT_GAP_US_MAX);
   assert(index > 0, 'propose: this node leads');
   state.lastProposedUs = nowUs;
   state.counters.proposed_entries += 1;

@@ -2,6 +2,7 @@
  * The smoke part of the simulator: some seeds, each of them twice.
  */
 import t from 'tap';
+import { MEMBERS_EVERY } from './plan.js';
 import { withTightImage } from './planted/image.js';
 import { openRunner } from './run-seed.js';
 
@@ -27,7 +28,9 @@ t.test(
     }
     t.ok(operations > SEEDS * 300, `${operations} operations`);
     t.ok(faults > SEEDS * 3, `${faults} faults`);
-    for (const [checker, count] of seen)
-      t.ok(count > SEEDS, `${checker} looked at ${count} things`);
+    for (const [checker, count] of seen) {
+      const seedsWithWork = checker === 'members' ? SEEDS / MEMBERS_EVERY : SEEDS;
+      t.ok(count > seedsWithWork, `${checker} looked at ${count} things`);
+    }
   },
 );

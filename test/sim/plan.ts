@@ -86,7 +86,7 @@ const OPERATOR_EVERY = 3;
 const TAILS_EVERY = 9;
 /** Some of those in which members change as well. */
 const MEMBER_TAILS_EVERY = 12;
-const MEMBERS_EVERY = 4;
+export const MEMBERS_EVERY = 4;
 /** Not drawn either. */
 const FULL_DISKS_EVERY = 5;
 const SPARES = 2;

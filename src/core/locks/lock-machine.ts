@@ -119,6 +119,10 @@ export class LockMachine {
       leases.count > 0 || waits.count > 0 || sessions.count > 0 || results.retentions.count > 0
     );
   }
+  /** False when more was overdue than the last entry could end. */
+  get isDrained(): boolean {
+    return this.state.isDrained;
+  }
   get counts(): MachineCounts {
     const { locks, leases, waits, sessions, results, disabled } = this.state;
     return {

@@ -28,6 +28,10 @@ export class Progress {
   isReading = false;
   /** Snapshot only: the tick of the last offer. */
   offeredAtTick = 0;
+  /** Replicate only: bytes of entries that are kept back for a later append (thrift.ts). */
+  sparedBytes = 0;
+  /** Orders the followers by when their matchIndex last rose. */
+  matchOrder = 0;
 
   /** In-flight appends: last index and bytes of each, oldest first, in a ring. */
   private readonly lastIndices = new Float64Array(INFLIGHT_APPENDS_MAX);
@@ -39,7 +43,7 @@ export class Progress {
   constructor(readonly nodeId: number) {}
 
   get isPaused(): boolean {
-    if (this.isReading) return true;
+    if (this.isReading || this.sparedBytes > 0) return true;
     if (this.state === ProgressState.Probe) return this.isProbeSent;
     if (this.state === ProgressState.Snapshot) return true;
     return this.isWindowFull;
@@ -67,6 +71,7 @@ export class Progress {
     this.nextIndex = nextIndex;
     this.isProbeSent = false;
     this.isReading = false;
+    this.sparedBytes = 0;
     this.head = 0;
     this.count = 0;
     this.bytesInFlight = 0;

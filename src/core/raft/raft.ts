@@ -8,7 +8,12 @@
  */
 import { assert } from '../../collections/assert.js';
 import { Prng } from '../../collections/prng.js';
-import { ELECTION_TICKS_MIN, HEARTBEAT_TICKS, MEMBERS_MAX } from '../../limits.js';
+import {
+  ELECTION_TICKS_MIN,
+  HEARTBEAT_TICKS,
+  MEMBERS_MAX,
+  SPARED_TICKS_MAX,
+} from '../../limits.js';
 import { type Effects, type HardState, Role } from './effects.js';
 import {
   becomeFollower,
@@ -56,8 +61,10 @@ import {
   offerAgain,
   sendAppends,
   sendProbe,
+  sendSpared,
 } from './sending.js';
 import { newMessage, progressOf, RaftState, saveHardState, sendNow } from './state.js';
+import { spareFollowers } from './thrift.js';
 import { beginTransfer } from './transfer.js';
 
 export interface RaftOptions {
@@ -238,15 +245,17 @@ export class Raft {
     }
     state.transferElapsed += 1;
     if (state.transferElapsed >= ELECTION_TICKS_MIN) state.transferTarget = 0;
+    if (state.ticks % SPARED_TICKS_MAX === 0) sendSpared(state);
     state.heartbeatElapsed += 1;
     if (state.heartbeatElapsed >= HEARTBEAT_TICKS) beatInterval(state);
   }
 
   /**
    * Appends an entry as leader. The first of a term must be a NoOp (Raft §8), later ones must not.
-   * Returns its index, or 0 when this node may not propose.
+   * Returns its index, or 0 when this node may not propose. `isThrifty`: more batches follow
+   * soon, and followers that the commit does not need may get this one with them (thrift.ts).
    */
-  propose(kind: EntryKind, data: Uint8Array): number {
+  propose(kind: EntryKind, data: Uint8Array, isThrifty = false): number {
     const state = this.state;
     if (kind === EntryKind.NoOp) {
       if (!this.needsNoOp) return 0;
@@ -255,6 +264,8 @@ export class Raft {
       return appendAsLeader(state, kind, data);
     }
     if (!this.isProposing) return 0;
+    if (isThrifty && kind === EntryKind.Batch) spareFollowers(state, data.length);
+    else sendSpared(state);
     if (kind === EntryKind.Membership) return this.proposeMembers(data);
     return appendAsLeader(state, kind, data);
   }

@@ -178,6 +178,8 @@ function handleMatch(state: RaftState, progress: Progress, matchIndex: number): 
     (progress.state === ProgressState.Snapshot && progress.matchIndex >= state.log.baseIndex);
   if (isCaughtUp) progress.becomeReplicate();
   if (isNews) {
+    state.lastMatchOrder += 1;
+    progress.matchOrder = state.lastMatchOrder;
     commitByMajority(state);
     continueTransfer(state, progress);
   }

@@ -27,6 +27,16 @@ export function sendAppends(state: RaftState, progress: Progress): void {
   }
 }
 
+/** Sends every follower what it was spared (thrift.ts). */
+export function sendSpared(state: RaftState): void {
+  for (let i = 0; i < state.progress.length; i += 1) {
+    const progress = state.progress[i] as Progress;
+    if (progress.sparedBytes === 0) continue;
+    progress.sparedBytes = 0;
+    sendAppends(state, progress);
+  }
+}
+
 /** Sends an append even without entries, to learn where the follower stands. */
 export function sendProbe(state: RaftState, progress: Progress): void {
   if (!progress.isPaused) sendAppend(state, progress);
@@ -126,6 +136,8 @@ export function beatInterval(state: RaftState): void {
 
 /** Leader: tells every follower that it still leads, and asks it to confirm the newest round. */
 export function broadcastHeartbeat(state: RaftState): void {
+  // A read at a spared follower waits for what was kept from it.
+  sendSpared(state);
   const rounds = state.readRounds;
   const newest = rounds[rounds.length - 1];
   for (let i = 0; i < state.progress.length; i += 1) {

@@ -72,6 +72,8 @@ export class RaftState {
   /** Leader only: node id that leadership is being handed to, 0 for none, and ticks since then. */
   transferTarget = 0;
   transferElapsed = 0;
+  /** Leader only: the newest Progress.matchOrder. */
+  lastMatchOrder = 0;
 
   /** Leader only: rounds in the order they began. */
   readonly readRounds: ReadRound[] = [];

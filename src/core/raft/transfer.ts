@@ -8,7 +8,7 @@
 import { Role } from './effects.js';
 import { MessageKind } from './message.js';
 import type { Progress } from './progress.js';
-import { sendAppends } from './sending.js';
+import { sendAppends, sendSpared } from './sending.js';
 import { newMessage, progressOf, type RaftState, sendNow } from './state.js';
 
 /** Starts a transfer to `target`, or passes the wish to the leader. False when it cannot begin. */
@@ -28,6 +28,7 @@ export function beginTransfer(state: RaftState, target: number): boolean {
   // A timer of its own: who asks again and again must not put off CheckQuorum (thesis §6.2).
   state.transferTarget = target;
   state.transferElapsed = 0;
+  sendSpared(state);
   sendAppends(state, progress);
   continueTransfer(state, progress);
   return true;

@@ -43,8 +43,11 @@ function ground(seed: number) {
     requests += 1;
     return actor.send([36, `r-${requests}`, null, null, null, name, ttlMs, waitMs]);
   };
-  const release = (correlation: number): number =>
-    actor.send([38, null, null, null, null, actor.replyTo(correlation)?.[4]]);
+  const release = (correlation: number): number => {
+    const isAnswered = (): boolean => actor.replyTo(correlation) !== undefined;
+    if (!isAnswered()) world.run(world.nowUs + SECOND_US, isAnswered);
+    return actor.send([38, null, null, null, null, actor.replyTo(correlation)?.[4]]);
+  };
   return { world, cluster, actor, watcher, settle, acquire, release };
 }
 
