@@ -92,6 +92,12 @@ export function capacityFor(slot: number, capacity: number): number {
   return grown > CAPACITY_DOUBLED_MAX ? Math.max(grown, CAPACITY_LEAP) : grown;
 }
 
+/** Elements of a column of `length` that are enough for `rows`: one that leapt is mostly unused. */
+export function usedLength(length: number, rows: number): number {
+  if (length < CAPACITY_LEAP) return length;
+  return Math.min(length, rows * Math.ceil(length / CAPACITY_LEAP));
+}
+
 /** A column of `capacity` rows that starts with those of `column`; new rows hold `fill`. */
 export function growFloat64(
   column: Float64Array,

@@ -30,6 +30,23 @@ export const DEFAULT_POLICY: CompactionPolicy = {
   tailEntries: LOG_TAIL_ENTRIES,
 };
 
+/** Node ids that differ by less have different policies. */
+const STAGGER_STEPS = 8;
+const STAGGER_SHARE = 0.04;
+
+/**
+ * The default policy of one node: up to 28 % sooner, by its id. All nodes apply the same log, and
+ * with one policy all would make their snapshots, and be slow, at the same entry.
+ */
+export function staggeredPolicy(nodeId: number): CompactionPolicy {
+  const share = 1 - STAGGER_SHARE * ((nodeId - 1) % STAGGER_STEPS);
+  return {
+    ...DEFAULT_POLICY,
+    entries: Math.round(SNAPSHOT_ENTRIES * share),
+    logBytes: Math.round(SNAPSHOT_LOG_BYTES * share),
+  };
+}
+
 export class Compaction {
   phase: Phase = Phase.Idle;
   /** Index of the newest snapshot that counts, 0 for none. */
@@ -41,8 +58,6 @@ export class Compaction {
   liveDigest = '';
   /** A backup or a low disk waits for a snapshot of this index or later; 0: neither does. */
   wantedIndex = 0;
-  /** Turns spent in Settling. */
-  settlingTurns = 0;
   private entriesSince = 0;
   private bytesSince = 0;
 
@@ -64,6 +79,11 @@ export class Compaction {
   restartCount(): void {
     this.entriesSince = 0;
     this.bytesSince = 0;
+  }
+
+  /** The bound on bytes came before that on entries: large batches, so a heavy load (ADR-0027). */
+  get isReplayDear(): boolean {
+    return this.bytesSince >= this.policy.logBytes;
   }
 
   /** True when what is waited for can be made at `appliedIndex`. */

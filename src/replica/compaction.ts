@@ -1,19 +1,15 @@
 /**
  * When a snapshot is made, and whether it counts: the main thread's share of compaction.
  *
- * Owns: the trigger, the record of the live digest at the draft's index, and the comparison. A
- * draft comes from the disk alone; where it differs from memory one of them is wrong, so it is
- * discarded, the log is kept whole, and the operator is told. Never: reads or writes a snapshot.
+ * Owns: the trigger, the record of the live digest at the draft's index, and the comparison. Where
+ * a draft differs from memory one of them is wrong, so it is discarded, the log is kept whole, and
+ * the operator is told. Never: reads or writes a snapshot.
  * Called by: turn.ts, replica.ts (SnapshotEvents).
  */
 import { assert } from '../collections/assert.js';
 import { Phase } from './compaction-state.js';
 import type { SnapshotDraft } from './ports.js';
 import type { ReplicaState } from './state.js';
-
-/** Changed records of each kind that one turn hashes, and turns after which the rest is done. */
-const SETTLED_PER_TURN = 2_048;
-const SETTLING_TURNS_MAX = 64;
 
 /** End of a turn: begins a snapshot of what is applied when enough log has come. */
 export function compactWhenDue(state: ReplicaState): void {
@@ -26,11 +22,8 @@ export function compactWhenDue(state: ReplicaState): void {
       compaction.isDue(appliedIndex, state.rooms.isLow) || compaction.isWanted(appliedIndex);
     if (!isDue || snapshots.isLent) return;
     compaction.phase = Phase.Settling;
-    compaction.settlingTurns = 0;
   }
-  compaction.settlingTurns += 1;
-  const isSettled = state.machine.settleDigest(SETTLED_PER_TURN);
-  if (!isSettled && compaction.settlingTurns < SETTLING_TURNS_MAX) {
+  if (!state.digestWork.trySettle(state.machine)) {
     options.turn.soon();
     return;
   }
@@ -38,11 +31,15 @@ export function compactWhenDue(state: ReplicaState): void {
   state.counters.snapshots_begun += 1;
   compaction.draftIndex = state.appliedIndex;
   compaction.liveDigest = state.machine.digest();
+  // Memory that has once been doubted never reaches the disk.
+  const { snapshots_discarded, snapshots_failed, records_flipped } = state.counters;
+  const isDoubted = snapshots_discarded + snapshots_failed + records_flipped > 0;
+  const mayCopy = compaction.isReplayDear && !isDoubted;
   compaction.restartCount();
   // Whoever waits asks again: what fails is not tried again at once.
   compaction.wantedIndex = 0;
   // What is applied was handed to the log before: once sealed, it is on this node's disk.
-  snapshots.make(state.appliedIndex);
+  snapshots.make(state.appliedIndex, mayCopy ? state.machine : null);
 }
 
 export function onDraft(state: ReplicaState, draft: SnapshotDraft | null): void {

@@ -120,7 +120,7 @@ export class PendingReads {
     return read;
   }
 
-  /** The revision this read wants has not come yet: it waits for it. */
+  /** The read waits for the next turn in which the revision that it wants has come. */
   postpone(read: PendingRead): void {
     this.early.push(read);
   }

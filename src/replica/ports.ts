@@ -99,8 +99,11 @@ export interface SnapshotEvents {
 export interface SnapshotPort {
   /** Another node has read chunks of the newest snapshot in the last seconds. */
   readonly isLent: boolean;
-  /** Makes a draft of the state at `index`, from the snapshot before it and the log: onDraft. */
-  make(index: number): void;
+  /**
+   * Makes a draft of the state at `index`, from the snapshot before it and the log: onDraft.
+   * `live`: that state, lent for the call, when a copy of it may stand in for the replay.
+   */
+  make(index: number, live: LockMachine | null): void;
   /** The draft at `index` is right: it counts from now on, and the log before `logFrom` may go. */
   keep(index: number, logFrom: number): void;
   /** The draft at `index` is wrong: its digest is not `digest`. */

@@ -70,6 +70,11 @@ function answerBounded(state: ReplicaState, read: PendingRead): number {
     replyRefusal(state, connection, correlation, ErrorCode.Overloaded, message, RETRY_MS);
     return 0;
   }
+  if (read.query.kind === CommandKind.Status && !state.digestWork.trySettle(state.machine)) {
+    state.reads.postpone(read);
+    state.options.turn.soon();
+    return 0;
+  }
   state.counters.reads += 1;
   if (read.query.kind === CommandKind.List) return answerList(state, read);
   answerRead(state, read);

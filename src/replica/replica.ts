@@ -76,7 +76,14 @@ export class Replica implements LogEvents, SnapshotEvents, HistoryEvents {
     return readStatus(this.state);
   }
 
-  /** The same without the digest, for who asks again and again. */
+  /** Hashes a turn's share of what has changed. True: status() will not hold the node up. */
+  trySettleDigest(): boolean {
+    const { digestWork, machine, options } = this.state;
+    options.turn.soon();
+    return digestWork.trySettle(machine);
+  }
+
+  /** A status without the digest, for who asks again and again. */
   summary(): Summary {
     return readSummary(this.state);
   }

@@ -21,6 +21,7 @@ import { ClusterClock } from './cluster-clock.js';
 import { Compaction, type CompactionPolicy, DEFAULT_POLICY } from './compaction-state.js';
 import type { Connection } from './connection.js';
 import { Counters } from './counters.js';
+import { DigestWork } from './digest-work.js';
 import { EventRing } from './event-ring.js';
 import { MemberBook, type NewestMembers } from './member-book.js';
 import { knownMembers, membersInEntry, membersOfState } from './members.js';
@@ -90,6 +91,7 @@ export class ReplicaState {
   /** The state at `appliedIndex`. Another one after an install: never kept in a local field. */
   machine: LockMachine;
   readonly compaction: Compaction;
+  readonly digestWork = new DigestWork();
   readonly counters = new Counters();
   readonly meters = new Meters();
   readonly attachments = new Attachments();

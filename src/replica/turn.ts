@@ -30,15 +30,17 @@ export function runTurn(state: ReplicaState): void {
   closeWhenDue(state);
   beginReadRound(state);
   carryOutEffects(state);
+  // Before apply, which takes milliseconds under load: the others work meanwhile.
+  options.peers.flush();
   noteCommit(state);
   applyCommitted(state);
+  state.digestWork.onTurn();
   compactWhenDue(state);
   answerReads(state);
   tellWatches(state);
   answerAudits(state);
   raft.trimWindow(state.appliedIndex, LOG_WINDOW_ENTRIES, LOG_WINDOW_BYTES);
   flushConnections(state);
-  options.peers.flush();
 }
 
 /**

@@ -98,11 +98,13 @@ export class NodeHistory implements HistoryPort {
    * A fetched snapshot is about to count. The history goes first: a node that died between the two
    * would start with a gap behind it, and offer revisions that it cannot tell.
    */
-  beforeInstall(): void {
+  beforeInstall(): Promise<void> {
     const { dataFolder } = this.options;
-    this.endWorker();
-    wipeHistory(dataFolder);
-    this.take(readHistory(dataFolder));
+    return this.change(async () => {
+      this.endWorker();
+      wipeHistory(dataFolder);
+      this.take(readHistory(dataFolder));
+    });
   }
 
   /** Goes on without the `damaged` files, and logs who wanted it and which revisions it cost. */

@@ -24,6 +24,11 @@ export type ServeEnd = 'stopped' | 'refused' | 'disk' | 'fault';
  * that pass through against that: a full collection every second or two (docs/decisions/0025).
  */
 const HEAP_GROWTH_FLAG = '--heap-growing-percent=200';
+/**
+ * For threads that start later, which are the workers: they compile their code themselves, at their
+ * low priority, and not on the helper thread that runs as the equal of those that serve.
+ */
+const OWN_THREAD_FLAG = '--no-concurrent-recompilation';
 
 const STOP_SIGNALS = ['SIGTERM', 'SIGINT', 'SIGHUP'] as const;
 
@@ -89,6 +94,7 @@ export async function serve(options: ServeOptions): Promise<ServeEnd> {
     return explainStart(error, logger, desk);
   }
   logger.info(servingFields(options, node), 'serving');
+  setFlagsFromString(OWN_THREAD_FLAG);
   await desk.stopped;
   if (wasRemoved) logger.fatal({}, desk.reason);
   else logger.info({ reason: desk.reason }, 'stopping');

@@ -30,7 +30,7 @@ import {
 } from '../limits.js';
 import type { Logger } from '../observe/logger.js';
 import { Metrics } from '../observe/metrics.js';
-import { DEFAULT_POLICY } from '../replica/compaction-state.js';
+import { staggeredPolicy } from '../replica/compaction-state.js';
 import type { NewestMembers } from '../replica/member-book.js';
 import type { FetchedSnapshot } from '../replica/ports.js';
 import { Replica } from '../replica/replica.js';
@@ -225,7 +225,7 @@ class Node {
       logState: opened.state,
       snapshots: this.snapshots,
       history: this.history,
-      compaction: { ...DEFAULT_POLICY, ...options.compaction },
+      compaction: { ...staggeredPolicy(options.nodeId), ...options.compaction },
       start,
       peers: this.links,
       clock: new MonotonicClock(),

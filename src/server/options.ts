@@ -301,7 +301,7 @@ function parseCompaction(words: ServeWords): ServeOptions['compaction'] {
     const text = `give at most --snapshot-entries, ${entries}, not ${tailEntries}`;
     throw new OptionError('--log-tail-entries', text);
   }
-  return { entries, tailEntries };
+  return snapshotEntries === undefined ? { tailEntries } : { entries, tailEntries };
 }
 
 function parseFeatureLevel(text: string | undefined): number {

@@ -13,15 +13,16 @@ import { restoreSlices } from '../io/snapshots/restore.js';
 import { incomingPlace } from '../io/snapshots/snapshot-folder.js';
 import type { Logger } from '../observe/logger.js';
 import type { SnapshotEvents } from '../replica/ports.js';
-import type { CompactionResult } from '../workers/compaction.js';
+import type { CompactionResult, CompactionTask } from '../workers/compaction.js';
 import type { FolderJob } from '../workers/pool.js';
+import type { StateImage } from '../workers/state-image.js';
 
 /** What takes time. */
 export type Step =
   /** Everything ordered so far is durable, in segments that are written no more. */
   | { readonly kind: 'seal' }
   /** Gives a CompactionResult. */
-  | { readonly kind: 'compact'; readonly index: number; readonly baseIndex: number }
+  | ({ readonly kind: 'compact' } & Pick<CompactionTask, 'index' | 'baseIndex' | 'image'>)
   | { readonly kind: 'folder'; readonly job: FolderJob; readonly index: number }
   /** Gives the first index that is left. */
   | { readonly kind: 'drop'; readonly before: number }
@@ -51,15 +52,15 @@ function describe(error: unknown): string {
 }
 
 /**
- * Makes a draft of the state at `index`. A failure is told, and tried again later; a failed write
- * ends the job with it, and the node (I10).
+ * Makes a draft of the state at `index`, from its image or else from the log. A failure is told,
+ * and tried again later; a failed write ends the job with it, and the node (I10).
  */
-export function* makeDraft(options: JobOptions, index: number): Job {
+export function* makeDraft(options: JobOptions, index: number, image: StateImage | null): Job {
   const { lender, events, logger } = options;
   yield { kind: 'seal' };
   let made: CompactionResult;
   try {
-    made = (yield { kind: 'compact', index, baseIndex: lender.index }) as CompactionResult;
+    made = (yield { kind: 'compact', index, baseIndex: lender.index, image }) as CompactionResult;
   } catch (error) {
     if (error instanceof FailedWrite) throw error;
     logger.error({ index, reason: describe(error) }, 'a snapshot could not be made');
@@ -69,7 +70,8 @@ export function* makeDraft(options: JobOptions, index: number): Job {
   const { bytes, entries, manifest } = made;
   const replayMs = Math.round(made.replayMs);
   const writeMs = Math.round(made.writeMs);
-  logger.info({ index, bytes, entries, replayMs, writeMs }, 'made a snapshot');
+  const from = image === null ? 'log' : 'memory';
+  logger.info({ index, from, bytes, entries, replayMs, writeMs }, 'made a snapshot');
   events.onDraft({ index, digest: manifest.digest, bytes });
 }
 

@@ -7,6 +7,7 @@
  * Made by: node.ts.
  */
 import { setImmediate as rest } from 'node:timers/promises';
+import type { LockMachine } from '../core/locks/lock-machine.js';
 import type { Settings } from '../core/locks/settings.js';
 import type { LmdbLog } from '../io/log/log.js';
 import type { PeerAddress } from '../io/peers/founding-client.js';
@@ -15,6 +16,7 @@ import { SNAPSHOT_CHUNK_BYTES } from '../limits.js';
 import type { SnapshotEvents, SnapshotPort } from '../replica/ports.js';
 import type { PeerHello } from '../wire/peer.js';
 import type { WorkerPool } from '../workers/pool.js';
+import { ImageMemory } from '../workers/state-image.js';
 import type { NodeHistory } from './history.js';
 import {
   discardDraft,
@@ -43,6 +45,7 @@ export class NodeSnapshots implements SnapshotPort {
   private isClosed = false;
   private jobsUnderWay = 0;
   private readonly jobs: JobOptions;
+  private readonly images = new ImageMemory();
 
   constructor(
     private readonly options: NodeSnapshotsOptions,
@@ -60,8 +63,8 @@ export class NodeSnapshots implements SnapshotPort {
     return this.jobsUnderWay > 0;
   }
 
-  make(index: number): void {
-    this.begin(makeDraft(this.jobs, index));
+  make(index: number, live: LockMachine | null): void {
+    this.begin(makeDraft(this.jobs, index, live && this.images.tryTake(live)));
   }
 
   keep(index: number, logFrom: number): void {
@@ -113,12 +116,11 @@ export class NodeSnapshots implements SnapshotPort {
       case 'seal':
         return log.seal();
       case 'compact': {
-        const { index, baseIndex } = step;
         const chunkBytes = SNAPSHOT_CHUNK_BYTES;
-        return pool.compact({ dataFolder, index, baseIndex, clusterId, settings, chunkBytes });
+        return pool.compact({ ...step, dataFolder, clusterId, settings, chunkBytes });
       }
       case 'folder':
-        if (step.job === 'publishFetched') history.beforeInstall();
+        if (step.job === 'publishFetched') await history.beforeInstall();
         return pool.run(step.job, { dataFolder, index: step.index });
       case 'drop':
         await history.beforeDrop(step.before);

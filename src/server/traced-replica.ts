@@ -35,6 +35,10 @@ export class TracedReplica implements DoorReplica {
     return this.replica.status();
   }
 
+  trySettleDigest(): boolean {
+    return this.replica.trySettleDigest();
+  }
+
   connectionOpened(connection: Connection): void {
     this.replica.connectionOpened(connection);
   }

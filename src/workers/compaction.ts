@@ -1,20 +1,23 @@
 /**
  * Makes a snapshot from what is on disk: on a worker thread, with the production code of apply.
  *
- * Owns: the task from paths and an index to a durable draft and its digest. It gets no state: it
- * reads the last snapshot and the sealed log behind it, so that every snapshot is a rehearsal of
- * recovery, and a state that memory alone has corrupted cannot reach the disk. Never: the log's
- * newest segment, the decision whether the draft counts. Run by: jobs.ts.
+ * Owns: the task from paths and an index to a durable draft and its digest. It reads the last
+ * snapshot and the sealed log behind it, so that the snapshot is a rehearsal of recovery, and a
+ * state that memory alone has corrupted cannot reach the disk. Only under a load that replay cannot
+ * follow is it given an image of the state (ADR-0027). Never: the log's newest segment, the
+ * decision whether the draft counts. Run by: jobs.ts.
  */
 import path from 'node:path';
 import { LockMachine } from '../core/locks/lock-machine.js';
 import type { Settings } from '../core/locks/settings.js';
+import { MachineRestorer } from '../core/locks/snapshot-restorer.js';
 import { readSealed } from '../io/log/sealed-reader.js';
 import { restoreNow, wordsOf } from '../io/snapshots/restore.js';
 import { readManifest, SnapshotFiles } from '../io/snapshots/snapshot-files.js';
 import { draftPlace, snapshotPlace } from '../io/snapshots/snapshot-folder.js';
 import { Replayer } from '../replica/replay.js';
 import type { SnapshotManifest } from '../wire/snapshot-manifest.js';
+import { openImage, type StateImage } from './state-image.js';
 
 export interface CompactionTask {
   readonly dataFolder: string;
@@ -22,6 +25,8 @@ export interface CompactionTask {
   readonly index: number;
   /** Index of the snapshot to start from, 0 for the founding record. */
   readonly baseIndex: number;
+  /** The state at `index`, in place of that snapshot and the log behind it. */
+  readonly image?: StateImage | null;
   /** ID_BYTES of the cluster. */
   readonly clusterId: Uint8Array;
   /** Settings of the founding record. */
@@ -55,6 +60,35 @@ function openBase(task: CompactionTask): Base {
   return { machine, term: manifest.term };
 }
 
+function replay(task: CompactionTask, logFolder: string): Base {
+  const base = openBase(task);
+  const { machine } = base;
+  let { term } = base;
+  const replayer = new Replayer(machine);
+  readSealed(logFolder, task.baseIndex + 1, task.index, (index, entryTerm, data) => {
+    replayer.apply(index, data);
+    term = entryTerm;
+  });
+  return { machine, term };
+}
+
+/** Built from the image's rows as a start would: a damaged link or record shows in its digest. */
+function rebuild(task: CompactionTask, logFolder: string, image: StateImage): Base {
+  const restorer = new MachineRestorer(wordsOf(task.clusterId), new Uint32Array(2));
+  openImage(image).writeSnapshot(task.chunkBytes, (chunk) => {
+    restorer.add(chunk);
+    restorer.step(Number.POSITIVE_INFINITY);
+    if (restorer.fault !== '') throw new Error(`the state in memory: ${restorer.fault}`);
+  });
+  const machine = restorer.finish();
+  if (machine === null) throw new Error(`the state in memory: ${restorer.fault}`);
+  let term = 0;
+  readSealed(logFolder, task.index, task.index, (_index, found) => {
+    term = found;
+  });
+  return { machine, term };
+}
+
 /**
  * Throws when the disk does not hold what the log promised.
  * @param nowMs elapsed time, for the figures of the result only
@@ -64,15 +98,10 @@ export function compactLog(
   nowMs: () => number = () => performance.now(),
 ): CompactionResult {
   const startedMs = nowMs();
-  const base = openBase(task);
-  const { machine } = base;
-  let { term } = base;
-  const replayer = new Replayer(machine);
   const logFolder = path.join(task.dataFolder, 'log');
-  readSealed(logFolder, task.baseIndex + 1, task.index, (index, entryTerm, data) => {
-    replayer.apply(index, data);
-    term = entryTerm;
-  });
+  const { machine, term } = task.image
+    ? rebuild(task, logFolder, task.image)
+    : replay(task, logFolder);
   const replayedMs = nowMs();
   const draft = new SnapshotFiles(draftPlace(task.dataFolder, task.index));
   machine.writeSnapshot(task.chunkBytes, (chunk) => draft.add(chunk));

@@ -1,7 +1,7 @@
 /** Work that is more than one entry or one turn may do is spread, and is not left lying. */
 import t, { type Test } from 'tap';
 import { CommandKind } from '../../src/core/locks/command.js';
-import { PULSE_MS } from '../../src/limits.js';
+import { DIGEST_TURNS_MAX, PULSE_MS } from '../../src/limits.js';
 import { SimClient } from './sim-client.js';
 import { SimCluster, type SimNode } from './sim-cluster.js';
 import { World } from './world.js';
@@ -37,3 +37,18 @@ t.test(
     t.ok(machine.appliedIndex - before <= 6, 'and then it only pulses');
   },
 );
+
+t.test('a status waits for its digest turn by turn, and not for ever', async (t) => {
+  const { world, client, machine } = holding(t, 1);
+  let turns = 0;
+  const settleDigest = (): boolean => {
+    turns += 1;
+    return false;
+  };
+  Object.assign(machine, { settleDigest });
+  const status = client.send([CommandKind.Status]);
+  const members = client.send([CommandKind.Members]);
+  world.run(world.nowUs + 500 * MS_US);
+  t.same([...client.replies.keys()].slice(-2), [members, status], 'a later read overtakes it');
+  t.equal(turns, DIGEST_TURNS_MAX);
+});

@@ -6,6 +6,7 @@
  * believed is decided by server/snapshot-jobs.ts, workers, and io/snapshots. Never: a real file.
  * Used by: sim-cluster.ts.
  */
+import type { LockMachine } from '../../src/core/locks/lock-machine.js';
 import type { Settings } from '../../src/core/locks/settings.js';
 import { FailedWrite } from '../../src/io/failed-write.js';
 import { checksum } from '../../src/io/peers/peer-socket.js';
@@ -34,6 +35,7 @@ import {
   publishFetched,
   removeBefore,
 } from '../../src/workers/jobs.js';
+import { ImageMemory } from '../../src/workers/state-image.js';
 import { DeviceError, PowerCut } from './devices/media.js';
 import type { SimDisk } from './sim-disk.js';
 import type { SimLender } from './sim-lender.js';
@@ -57,6 +59,7 @@ const ANSWER_US_MAX = 300_000;
 const HELD_POLL_US = 1_000;
 /** Steps of the media, of those that a job takes at once, after which the power may go. */
 const STEPS_MAX = 6;
+const IMAGE_BYTES_MAX = 8 << 20;
 
 const SILENT = {
   logger: { info: () => undefined, warn: () => undefined, error: () => undefined },
@@ -88,6 +91,7 @@ export interface SnapshotHost {
 
 export class SimSnapshots implements SnapshotPort {
   private readonly jobs: JobOptions;
+  private readonly images = new ImageMemory(IMAGE_BYTES_MAX);
   /** The step that is under way on the media: a crash leaves half of it. */
   private underWay: (() => unknown) | null = null;
   private lastFetch = 0;
@@ -101,8 +105,9 @@ export class SimSnapshots implements SnapshotPort {
     return this.host.lender.isLent;
   }
 
-  make(index: number): void {
-    this.step(makeDraft(this.jobs, index), (job) => job.next());
+  make(index: number, live: LockMachine | null): void {
+    const image = live && this.images.tryTake(live);
+    this.step(makeDraft(this.jobs, index, image), (job) => job.next());
   }
 
   keep(index: number, logFrom: number): void {
@@ -163,9 +168,8 @@ export class SimSnapshots implements SnapshotPort {
         log.dropBefore(step.before, (first) => host.whenAwake(() => onDone(first)));
         break;
       case 'compact': {
-        const { index, baseIndex } = step;
         const { clusterId, settings, chunkBytes } = host;
-        const task = { dataFolder: disk.folder, index, baseIndex, clusterId, settings, chunkBytes };
+        const task = { ...step, dataFolder: disk.folder, clusterId, settings, chunkBytes };
         this.later(job, step.kind, COMPACT_US, () => this.compact(task));
         break;
       }

@@ -85,7 +85,7 @@ const OPTIONS: readonly OptionSpec[] = [
     kind: 'text',
     value: 'N',
     summary: 'entries of the log after which this node makes a snapshot',
-    defaultText: String(SNAPSHOT_ENTRIES),
+    defaultText: `${SNAPSHOT_ENTRIES} or up to 28 % fewer, by node id`,
   },
   {
     name: 'log-tail-entries',

@@ -65,6 +65,7 @@ import {
 export interface DoorReplica extends LedReplica {
   health(): Health;
   status(): StatusReply;
+  trySettleDigest(): boolean;
 }
 
 /** Told of each request that was answered; seconds from its arrival. */
@@ -307,7 +308,7 @@ export class HttpDoor {
   }
 
   private answerOwn(call: HttpCall, route: Route): void {
-    const { replica, nodeId, scrub, zones } = this.options;
+    const { nodeId, scrub } = this.options;
     switch (route.id) {
       case 'livez':
         answerJson(call, this.here(), 200, { live: true, node: nodeId });
@@ -332,8 +333,15 @@ export class HttpDoor {
         return;
       }
       default:
-        answerJson(call, this.here(), 200, statusJson(replica.status(), zones));
+        this.answerStatus(call);
     }
+  }
+
+  private answerStatus(call: HttpCall): void {
+    if (call.isOver) return;
+    const { replica, zones } = this.options;
+    if (!replica.trySettleDigest()) setImmediate(() => this.answerStatus(call));
+    else answerJson(call, this.here(), 200, statusJson(replica.status(), zones));
   }
 
   private answerRepair(call: HttpCall, actor: string, reason: string): void {

@@ -25,9 +25,20 @@ const WRAP = 0xffff_ffff;
 const RESERVE_BYTES = 2 * LOG_APPENDS_MAX * ALIGNMENT;
 /** Frames above this go through the port. */
 const FRAME_BYTES_MAX = LOG_RING_BYTES / 4;
+/** Fewer bytes are copied before a fill has begun. */
+const FILL_BYTES_MIN = 1_024;
 
 function aligned(bytes: number): number {
   return (bytes + ALIGNMENT - 1) & -ALIGNMENT;
+}
+
+/**
+ * `target.set(source, at)` where one of them is shared. Unless both are aligned alike, set() then
+ * goes byte by byte, at an eighth of the speed; a fill with the whole source is one memcpy.
+ */
+export function copyShared(target: Uint8Array, at: number, source: Uint8Array): void {
+  if (source.length < FILL_BYTES_MIN) target.set(source, at);
+  else Buffer.from(target.buffer, target.byteOffset + at, source.length).fill(source);
 }
 
 /** The shared memory of one ring. */
@@ -117,7 +128,7 @@ export class RingReader {
   /** Copies the frame that peek announced into `target`, of its length, and moves on. */
   take(target: Uint8Array): void {
     const at = placeOf(this.position) + LENGTH_BYTES;
-    target.set(this.bytes.subarray(at, at + target.length));
+    copyShared(target, 0, this.bytes.subarray(at, at + target.length));
     this.advance(aligned(LENGTH_BYTES + target.length));
   }
 

@@ -8,6 +8,7 @@
 import type { EntryKind } from '../../core/raft/message.js';
 import { Entry } from '../../core/raft/message.js';
 import type { AppendOrder } from '../../replica/ports.js';
+import { copyShared } from './order-ring.js';
 import { RECORD_HEADER_BYTES, viewOf, writeHeader } from './record.js';
 import { getU64, setU64 } from './u64.js';
 import type { LogBase, TermStart } from './verify.js';
@@ -114,7 +115,7 @@ export function writeOrder(
     view.setUint32(at, RECORD_HEADER_BYTES + entry.data.length);
     at += LENGTH_BYTES;
     writeHeader(view, at, entry.term, order.commitIndex, entry.kind);
-    bytes.set(entry.data, at + RECORD_HEADER_BYTES);
+    copyShared(bytes, at + RECORD_HEADER_BYTES, entry.data);
     at += RECORD_HEADER_BYTES + entry.data.length;
   }
 }

@@ -43,7 +43,7 @@ class Follower {
   private nowUs = 0;
   private readonly replica: Replica;
 
-  constructor() {
+  constructor(logBytes = 2 ** 30) {
     const { asked, onDisk } = this;
     const members = [1, OWN, 3].map((nodeId) => {
       const diskId = new Uint8Array(16).fill(nodeId);
@@ -51,7 +51,7 @@ class Follower {
     });
     const snapshots: SnapshotPort = {
       isLent: false,
-      make: (index) => asked.push(`make ${index}`),
+      make: (index, live) => asked.push(`${live === null ? 'make' : 'copy'} ${index}`),
       keep: () => undefined,
       discard: () => undefined,
       fetch: (_nodeId, index) => asked.push(`fetch ${index}`),
@@ -81,7 +81,7 @@ class Follower {
         commitIndex: 0,
       },
       snapshots,
-      compaction: { entries: 20, logBytes: 2 ** 30, tailEntries: 1 },
+      compaction: { entries: 20, logBytes, tailEntries: 1 },
       peers: { send: () => undefined, levelOf: () => 0, flush: () => undefined },
       clock: { nowUs: () => (this.nowUs += 10) },
       entropy: { fill16: (target, at) => target.fill(1, at, at + 16) },
@@ -98,6 +98,12 @@ class Follower {
     const machine = machineAt(index);
     this.replica.onFetched({ index, term: 1, bytes: 100, machine });
     this.settle();
+  }
+
+  /** The draft at `index` is not the state in memory. */
+  disagrees(index: number): void {
+    this.replica.onDraft({ index, digest: 'another', bytes: 100 });
+    this.replica.onDiscarded();
   }
 
   get appliedIndex(): number {
@@ -141,5 +147,14 @@ t.test('the next one is made behind it', (t) => {
   const follower = covered(40, 60);
   follower.take(MessageKind.Heartbeat, 3, 2, { commit: 60 });
   t.strictSame(follower.asked, [`fetch ${SNAPSHOT_AT}`, 'make 60']);
+  t.end();
+});
+
+t.test('a log of many bytes is not replayed, until memory has once been doubted', (t) => {
+  const follower = new Follower(100);
+  follower.take(MessageKind.Append, 1, 1, { index: 0, logTerm: 0, commit: 10, entries });
+  follower.disagrees(10);
+  follower.take(MessageKind.Heartbeat, 1, 1, { commit: 20 });
+  t.strictSame(follower.asked, ['copy 10', 'make 20']);
   t.end();
 });

@@ -3,10 +3,12 @@
 import fs from 'node:fs';
 import path from 'node:path';
 import t from 'tap';
+import type { MachineState } from '../../../src/core/locks/machine-state.js';
 import { defaultSettings } from '../../../src/core/locks/settings.js';
 import { openLog } from '../../../src/io/log/log.js';
 import { openSnapshots, snapshotPlace } from '../../../src/io/snapshots/snapshot-folder.js';
 import { WorkerPool } from '../../../src/workers/pool.js';
+import { ImageMemory } from '../../../src/workers/state-image.js';
 import { LogDriver } from '../../conformance/log-driver.js';
 import { CLUSTER_ID, lockEntry, machineWith } from '../io/snapshot-maker.js';
 
@@ -69,6 +71,30 @@ t.test('snapshot after snapshot is the state that apply gives, whatever is dropp
   t.strictSame(fs.readdirSync(path.join(folder, 'snapshots')), [
     path.basename(snapshotPlace(folder, 400)),
   ]);
+});
+
+t.test('an image gives the snapshot that the replay gives, unless it is damaged', async (t) => {
+  const folder = t.testdir({});
+  const pool = new WorkerPool();
+  t.teardown(() => pool.close());
+  const { log, driver } = await open(folder);
+  await append(driver, 1, 170);
+  await log.seal();
+  const replayed = await pool.compact(task(folder, 150, 0));
+  await pool.run('discardDraft', { dataFolder: folder, index: 150 });
+  await log.dropBefore(150);
+  const machine = machineWith(150);
+  const images = new ImageMemory();
+  const copy = () => pool.compact({ ...task(folder, 150, 0), image: images.tryTake(machine) });
+  t.strictSame((await copy()).manifest, replayed.manifest, 'term, digest, and every checksum');
+  await pool.run('discardDraft', { dataFolder: folder, index: 150 });
+  const digest = machine.digest();
+  const { leases } = Reflect.get(machine, 'state') as MachineState;
+  leases.token[3]! += 1;
+  t.not((await copy()).manifest.digest, digest, 'a flipped token');
+  leases.lock[3] = 4;
+  await t.rejects(copy(), /the state in memory: a lease of a lock that is not free/);
+  await log.close();
 });
 
 t.test('a log that does not hold what it promised gives no snapshot, and says where', async (t) => {

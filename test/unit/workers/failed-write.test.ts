@@ -68,11 +68,11 @@ t.test('a job gives up for any reason but a failed write, which ends it', async 
     events: { onDraft: () => told.push('no draft'), onFetched: () => told.push('not fetched') },
     onInstalled: note,
   } as unknown as JobOptions;
-  failAt(makeDraft(options, 9), 'compact', new Error('its thread has ended'));
+  failAt(makeDraft(options, 9, null), 'compact', new Error('its thread has ended'));
   failAt(fetchNewest(options, 2, 9), 'fetch', new Error('the other end closed'));
   t.strictSame(told, ['no draft', 'not fetched']);
   const failure = new FailedWrite('EIO');
-  t.throws(() => failAt(makeDraft(options, 9), 'compact', failure), failure);
+  t.throws(() => failAt(makeDraft(options, 9, null), 'compact', failure), failure);
   t.throws(() => failAt(fetchNewest(options, 2, 9), 'fetch', failure), failure);
   t.equal(told.length, 2, 'nobody is told to try again');
 });

@@ -25,10 +25,6 @@ const LISTED = 2;
 
 /** Each slot of a table is listed once at most, and a table has no more. */
 const LISTED_SLOTS_MAX = 1 << 26;
-/** Changed records that may wait; beyond it each entry hashes the oldest ones. */
-const LISTED_MAX = 1 << 14;
-/** Listed records that one entry hashes when there are too many. */
-const SETTLED_PER_ENTRY = 512;
 
 export class DigestColumn {
   private readonly sum = new StateDigest();
@@ -71,7 +67,7 @@ export class DigestColumn {
   /** Keeps the list of changed records short; called once an entry. */
   settleSome(): void {
     const listed = this.listed.length;
-    if (listed > LISTED_MAX) this.settle(Math.max(SETTLED_PER_ENTRY, listed - DIGEST_LEFT_MAX));
+    if (listed > DIGEST_LEFT_MAX) this.settle(listed - DIGEST_LEFT_MAX);
   }
 
   /** Hashes up to `recordsMax` of the changed records. Returns how many are left. */

@@ -1,0 +1,114 @@
+/**
+ * A copy of a lock machine's memory, taken in one turn and read on another thread (ADR-0027).
+ *
+ * Owns: the shared memory that the columns are copied to, and the way back to something that writes
+ * snapshot rows. It knows no column by name, so a new one cannot be forgotten; and what an image
+ * gives counts only if its rows, read back, have the live digest. Never: a machine that
+ * applies. Used by: a node's snapshots (take), compaction.ts (open).
+ */
+import { DeadlineHeap } from '../collections/deadline-heap.js';
+import { HashIndex } from '../collections/hash-index.js';
+import { usedLength } from '../collections/slot-allocator.js';
+import { CompletionBatch } from '../core/locks/completion.js';
+import { EventBatch } from '../core/locks/event.js';
+import { LockMachine } from '../core/locks/lock-machine.js';
+import { defaultSettings } from '../core/locks/settings.js';
+import { DigestColumn } from '../core/locks/tables/digest-column.js';
+import { Table } from '../core/locks/tables/table.js';
+import { STATE_IMAGE_BYTES_MAX } from '../limits.js';
+
+/** A machine's fields without their classes: what postMessage can carry. */
+export type StateImage = Record<string, unknown>;
+
+/** What an image can do of a machine's work. */
+export type StillMachine = Pick<LockMachine, 'writeSnapshot'>;
+
+/** No row is written from these; who reads rows makes them anew. */
+const DERIVED = [HashIndex, DigestColumn, DeadlineHeap, EventBatch, CompletionBatch, Map];
+const COLUMNS = [Uint8Array, Int32Array, Uint32Array, Float64Array] as const;
+type Column = InstanceType<(typeof COLUMNS)[number]>;
+type ColumnKind = new (memory: SharedArrayBuffer, offset: number, length: number) => unknown;
+const ALIGNMENT = 8;
+
+/** Lays a machine out in shared memory; no byte is copied until all is known to fit. */
+class Layout {
+  /** Where each range of the machine goes. */
+  readonly copies: { readonly source: Uint8Array; readonly offset: number }[] = [];
+  bytes = 0;
+  private readonly images = new Map<object, StateImage>();
+
+  constructor(private readonly memory: SharedArrayBuffer) {}
+
+  get isFitting(): boolean {
+    return this.bytes <= this.memory.byteLength;
+  }
+
+  /** `rows`: slots ever used of the table that `value` belongs to. */
+  imageOf(value: unknown, rows: number): unknown {
+    if (typeof value !== 'object' || value === null) return value;
+    if (!this.isFitting || DERIVED.some((kind) => value instanceof kind)) return null;
+    if (Array.isArray(value)) return value.map((each) => this.imageOf(each, rows));
+    const column = COLUMNS.find((kind) => value instanceof kind);
+    if (column !== undefined) return this.place(value as Column, column, rows);
+    const known = this.images.get(value);
+    if (known !== undefined) return known;
+    const image: StateImage = {};
+    this.images.set(value, image);
+    const ownRows = value instanceof Table ? value.slots.highest + 1 : rows;
+    for (const [name, field] of Object.entries(value)) image[name] = this.imageOf(field, ownRows);
+    return image;
+  }
+
+  private place(column: Column, Kind: ColumnKind, rows: number): unknown {
+    const length = usedLength(column.length, rows);
+    const { buffer, byteOffset, BYTES_PER_ELEMENT } = column;
+    const source = new Uint8Array(buffer, byteOffset, length * BYTES_PER_ELEMENT);
+    let copy = this.copies.at(-1);
+    // Two views of the same rows are one copy.
+    if (copy === undefined || !isSameRange(copy.source, source)) {
+      copy = { source, offset: this.bytes };
+      this.copies.push(copy);
+      this.bytes += Math.ceil(source.length / ALIGNMENT) * ALIGNMENT;
+    }
+    return this.isFitting ? new Kind(this.memory, copy.offset, length) : null;
+  }
+}
+
+function isSameRange(left: Uint8Array, right: Uint8Array): boolean {
+  const isSamePlace = left.buffer === right.buffer && left.byteOffset === right.byteOffset;
+  return isSamePlace && left.length === right.length;
+}
+
+/**
+ * Memory for one image at a time. Shared, since a buffer that is transferred makes V8 check every
+ * access to every typed array of the thread from then on.
+ */
+export class ImageMemory {
+  private memory: SharedArrayBuffer | null = null;
+
+  constructor(private readonly bytesMax = STATE_IMAGE_BYTES_MAX) {}
+
+  /** The machine as it is now, valid until the next call; null when it is too large. */
+  tryTake(machine: LockMachine): StateImage | null {
+    this.memory ??= new SharedArrayBuffer(this.bytesMax);
+    const layout = new Layout(this.memory);
+    const image = layout.imageOf(machine, Number.POSITIVE_INFINITY) as StateImage;
+    if (!layout.isFitting) return null;
+    const target = new Uint8Array(this.memory);
+    for (const { source, offset } of layout.copies) target.set(source, offset);
+    return image;
+  }
+}
+
+/** Gives the image its classes back, each from the same place in an empty machine. */
+export function openImage(image: StateImage): StillMachine {
+  revive(image, new LockMachine(defaultSettings(), new Uint32Array(4)));
+  return image as StillMachine;
+}
+
+function revive(image: unknown, model: unknown): void {
+  if (!(image instanceof Object && model instanceof Object)) return;
+  if (Object.getPrototypeOf(image) !== Object.prototype) return;
+  Object.setPrototypeOf(image, Object.getPrototypeOf(model));
+  for (const [name, field] of Object.entries(image)) revive(field, Reflect.get(model, name));
+}
