@@ -7,6 +7,7 @@
  */
 import net from 'node:net';
 import { CommandKind } from '../src/core/locks/command.js';
+import { writeOut } from '../src/io/socket-writer.js';
 import { beginFrame, endFrame, FRAME_HEADER_BYTES, frameBytesAt } from '../src/wire/frame.js';
 import { FrameAssembler } from '../src/wire/frame-assembler.js';
 import type { PackValue } from '../src/wire/msgpack-writer.js';
@@ -16,8 +17,7 @@ import { encodeRequest } from '../src/wire/request.js';
 
 /** Requests after which a frame is sent without waiting for the turn to end. */
 const FRAME_REQUESTS_MAX = 1_024;
-/** Buffers kept for the next frames; a write that is done gives its buffer back. */
-const FREE_BUFFERS_MAX = 16;
+const READ_BYTES = 64 * 1_024;
 
 /** Correlation of the hello that every connection begins with. */
 export const HELLO = 1;
@@ -31,10 +31,7 @@ export interface RawHandlers {
 export class RawConnection {
   bytesSent = 0;
   bytesReceived = 0;
-  private out = new OutBuffer();
-  private readonly free: OutBuffer[] = [];
-  /** Buffers whose write is not done, oldest first: writes are done in order. */
-  private readonly written: OutBuffer[] = [];
+  private readonly out = new OutBuffer();
   private readonly socket: net.Socket;
   private readonly assembler = new FrameAssembler(frameBytesAt);
   private readonly reader = new ReplyReader();
@@ -42,15 +39,18 @@ export class RawConnection {
   private requests = 0;
   private isFlushAsked = false;
   private readonly onFlush = (): void => this.flush();
-  private readonly onWritten = (): void => this.giveBack();
 
   constructor(
     host: string,
     port: number,
     private readonly handlers: RawHandlers,
   ) {
-    this.socket = net.connect({ host, port, noDelay: true });
-    this.socket.on('data', (chunk: Buffer) => this.onChunk(chunk));
+    const buffer = new Uint8Array(READ_BYTES);
+    const callback = (length: number): boolean => {
+      this.onChunk(buffer.subarray(0, length));
+      return true;
+    };
+    this.socket = net.connect({ host, port, noDelay: true, onread: { buffer, callback } });
     this.socket.on('error', () => undefined); // 'close' follows and is what the owner is told
     this.socket.on('close', () => handlers.onClose());
     this.begin();
@@ -89,22 +89,14 @@ export class RawConnection {
     endFrame(out, this.framePosition, this.requests);
     this.requests = 0;
     this.bytesSent += out.length;
-    this.written.push(out);
-    this.out = this.free.pop() ?? new OutBuffer();
-    this.socket.write(out.bytes.subarray(0, out.length), this.onWritten);
-  }
-
-  /** The socket has taken the oldest frame, or was destroyed: its buffer may be filled again. */
-  private giveBack(): void {
-    const done = this.written.shift();
-    if (done === undefined) return;
-    done.clear();
-    if (this.free.length < FREE_BUFFERS_MAX) this.free.push(done);
+    writeOut(this.socket, out);
   }
 
   private onChunk(chunk: Uint8Array): void {
     this.bytesReceived += chunk.length;
     const { assembler, reader, handlers } = this;
+    // What is asked in answer to this chunk leaves at its end.
+    this.isFlushAsked = true;
     assembler.push(chunk);
     while (assembler.next()) {
       const start = assembler.frameStart + FRAME_HEADER_BYTES;
@@ -113,5 +105,6 @@ export class RawConnection {
       if (reader.broken) break;
     }
     if (assembler.broken || reader.broken) this.close();
+    this.flush();
   }
 }

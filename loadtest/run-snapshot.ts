@@ -2,7 +2,7 @@
  * The profile snapshot: what a million leases cost in pauses, in memory and at a restart.
  *
  * Owns: the course of the run. Leases are taken; under a light load all nodes make a snapshot at
- * once, as they do by themselves, then the leader alone one from that; a follower is killed and
+ * once, which is the worst case, then the leader alone one from that; a follower is killed and
  * started, then all five. Never: a verdict on a figure, only on whether it may be believed.
  * Used by: runs.ts.
  */

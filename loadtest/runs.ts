@@ -20,7 +20,7 @@ import { runHttp } from './run-http.js';
 import { runSnapshot } from './run-snapshot.js';
 import type { Target } from './target.js';
 import type { Check } from './verdict.js';
-import { record, runLoad, say, sleep, WARM_UP_MS, type Window } from './window.js';
+import { record, runLoad, say, sleep, WARM_UP_MS, type Window, warmUp } from './window.js';
 import { ZipfLoad } from './zipf.js';
 
 const MS_PER_S = 1_000;
@@ -49,14 +49,16 @@ async function runClosed(target: Target, options: BenchOptions): Promise<Run> {
 const WARMING = { connections: 8, inflight: 1_024, durationS: 8 };
 
 /**
- * A closed loop of few operations a second, on nodes that have worked: those that were started just
+ * A load of few operations a second, on nodes that have worked: those that were started just
  * now would be measured while they still interpret and compile their code, for minutes.
  */
-async function runWarmed(target: Target, options: BenchOptions): Promise<Run> {
-  const warming = await closedLoop(target, { ...options, ...WARMING }, 'warm');
-  await runLoad(target, warming, WARMING.durationS, 'warming');
-  const run = await runClosed(target, options);
-  return { ...run, meters: [warming.meter, ...run.meters] };
+function warmed(runner: Runner): Runner {
+  return async (target, options) => {
+    const warming = await closedLoop(target, { ...options, ...WARMING }, 'warm');
+    await runLoad(target, warming, WARMING.durationS, 'warming', WARM_UP_MS);
+    const run = await runner(target, options);
+    return { ...run, meters: [warming.meter, ...run.meters] };
+  };
 }
 
 const OPEN_SESSIONS = 2_048;
@@ -272,31 +274,45 @@ async function runHot(target: Target, options: BenchOptions): Promise<Run> {
 
 /** The load beside the expiring leases is measured alone for this long first. */
 const QUIET_S = 5;
-/** … and the window is watched from this long before its first deadline. */
-const BEFORE_WINDOW_MS = 200;
+/** … and the nodes are read, which takes a while, this long before the first deadline. */
+const BEFORE_WINDOW_MS = 1_500;
 const SAMPLE_EVERY = 50;
+/** The first expiry in the life of a node runs in code that is not compiled yet. */
+const REHEARSED_LEASES = 20_000;
+
+async function takeExpiring(
+  target: Target,
+  options: BenchOptions,
+  leases: number,
+): Promise<Expiry> {
+  const expiry = new Expiry({
+    leader: await target.leader(),
+    connections: options.connections,
+    leases,
+    sampleEvery: SAMPLE_EVERY,
+    sessionTtlMs: sessionTtlMs(options.durationS),
+  });
+  say(`taking ${leases} leases`);
+  await expiry.open();
+  return expiry;
+}
 
 async function runExpiry(target: Target, options: BenchOptions): Promise<Run> {
   const beside = await closedLoop(target, options, 'beside');
   await beside.open();
   beside.start();
-  await sleep(WARM_UP_MS);
+  await warmUp(target, WARM_UP_MS);
+  const rehearsal = await takeExpiring(target, options, Math.min(options.leases, REHEARSED_LEASES));
+  await rehearsal.freed();
+  await rehearsal.close();
   await record(target, beside, QUIET_S, 'alone ');
   const alone = beside.meter.total();
-  const expiry = new Expiry({
-    leader: await target.leader(),
-    connections: options.connections,
-    leases: options.leases,
-    sampleEvery: SAMPLE_EVERY,
-    sessionTtlMs: sessionTtlMs(options.durationS),
-  });
-  say(`taking ${options.leases} leases`);
-  await expiry.open();
+  const expiry = await takeExpiring(target, options, options.leases);
   await sleep(Math.max(0, expiry.untilWindowMs - BEFORE_WINDOW_MS));
-  const before = new Latency();
-  before.add(beside.meter.total());
   beside.meter.restart();
+  let isWatchedWhole = false;
   const window = await record(target, beside, 0, 'expiry', async () => {
+    isWatchedWhole = expiry.untilWindowMs > 0;
     await expiry.freed();
     await sleep(MS_PER_S);
   });
@@ -307,10 +323,11 @@ async function runExpiry(target: Target, options: BenchOptions): Promise<Run> {
   const granted = `${expiry.lateness.count} of ${expiry.waiterCount} granted`;
   return {
     window,
-    meters: [beside.meter, expiry.meter],
+    meters: [beside.meter, rehearsal.meter, expiry.meter],
     extra: {
       expiry: {
         leases: options.leases,
+        is_watched_whole: isWatchedWhole,
         within_one_second: expiry.inWindow,
         waiters: expiry.waiterCount,
         window_ms: expiry.lastDeadlineMs - expiry.firstDeadlineMs,
@@ -402,13 +419,13 @@ export const RUNNERS: Readonly<Record<string, Runner>> = {
   headline: runClosed,
   saturated: runClosed,
   'inflight-1024': runClosed,
-  latency: runWarmed,
-  unpipelined: runWarmed,
+  latency: warmed(runClosed),
+  unpipelined: warmed(runClosed),
   'open-loop': runOpen,
   interview: runInterview,
   burst: runBurst,
   zipf: runZipf,
-  hot: runHot,
+  hot: warmed(runHot),
   expiry: runExpiry,
   failover: runFailover,
   snapshot: runSnapshot,

@@ -19,7 +19,16 @@ import type { Meter } from './meter.js';
 import type { HeardStatus, Target } from './target.js';
 
 export const WARM_UP_MS = 3_000;
+/** For about so long five new nodes on two cores compile their code, and their tables grow. */
+const WARM_UP_MS_MAX = 12_000;
+/** A reading stops the generator: what was out or due meanwhile is answered before it records. */
+const AFTER_READING_MS = 150;
 const MS_PER_S = 1_000;
+
+/** A load runs unrecorded for as long as it will be recorded, within these bounds. */
+function warmUpMsFor(seconds: number): number {
+  return Math.min(WARM_UP_MS_MAX, Math.max(WARM_UP_MS, seconds * MS_PER_S));
+}
 
 interface Reading {
   readonly atMs: number;
@@ -188,6 +197,8 @@ export async function record(
   during: () => Promise<void> = () => sleep(seconds * MS_PER_S),
 ): Promise<Window> {
   const before = await read(target, load);
+  await sleep(AFTER_READING_MS);
+  const beganMs = performance.now();
   load.meter.isRecording = true;
   const progress = new Progress(load.meter, label);
   try {
@@ -199,7 +210,14 @@ export async function record(
   const endedMs = performance.now();
   const after = await read(target, load);
   const window = difference(load.meter, before, after);
-  return { ...window, seconds: (endedMs - before.atMs) / MS_PER_S };
+  return { ...window, seconds: (endedMs - beganMs) / MS_PER_S };
+}
+
+/** Lets a load run. A first status costs nodes compiled code: it is not to be the recorded one. */
+export async function warmUp(target: Target, ms: number): Promise<void> {
+  await sleep(ms / 4);
+  await target.statuses();
+  await sleep((3 * ms) / 4);
 }
 
 /** The whole life of a load: open, warm up, record, stop, close. */
@@ -208,11 +226,11 @@ export async function runLoad(
   load: Load,
   seconds: number,
   label: string,
-  warmUpMs = WARM_UP_MS,
+  warmUpMs = warmUpMsFor(seconds),
 ): Promise<Window> {
   await load.open();
   load.start();
-  await sleep(warmUpMs);
+  await warmUp(target, warmUpMs);
   const window = await record(target, load, seconds, label);
   await load.stop();
   await load.close();
