@@ -140,9 +140,9 @@ export const REFUSED_LOCKS_MAX = 1_024;
 export const PROXY_REQUESTS_MAX = 128;
 /** Changed records of a table that an entry leaves unhashed; most change again before a look. */
 export const DIGEST_LEFT_MAX = 1 << 17;
-/** Of those, how many one turn hashes for a look, and turns after which the rest is done. */
-export const DIGEST_RECORDS_PER_TURN = 2_048;
-export const DIGEST_TURNS_MAX = 512;
+/** For a look, each turn hashes so many more than the one before; after so many turns, the rest. */
+export const DIGEST_RECORDS_STEP = 1_024;
+export const DIGEST_TURNS_MAX = 32;
 /** Slots whose records are hashed anew in one tick, to find memory that changed by itself. */
 export const PATROL_SLOTS_PER_TICK = 16;
 /** Bytes a second that the background check of the disk reads, by default. */

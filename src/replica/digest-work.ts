@@ -6,7 +6,7 @@
  * itself. Used by: compaction.ts, and whoever answers a status.
  */
 import type { LockMachine } from '../core/locks/lock-machine.js';
-import { DIGEST_RECORDS_PER_TURN, DIGEST_TURNS_MAX } from '../limits.js';
+import { DIGEST_RECORDS_STEP, DIGEST_TURNS_MAX } from '../limits.js';
 
 export class DigestWork {
   private turns = 0;
@@ -21,7 +21,9 @@ export class DigestWork {
   trySettle(machine: LockMachine): boolean {
     if (this.isShareDone) return false;
     this.turns += 1;
-    const isOver = machine.settleDigest(DIGEST_RECORDS_PER_TURN) || this.turns >= DIGEST_TURNS_MAX;
+    // An overloaded node has long turns that change thousands of records: the share outgrows them.
+    const share = this.turns * DIGEST_RECORDS_STEP;
+    const isOver = machine.settleDigest(share) || this.turns >= DIGEST_TURNS_MAX;
     if (isOver) this.turns = 0;
     else this.isShareDone = true;
     return isOver;
