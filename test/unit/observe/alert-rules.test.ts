@@ -43,6 +43,7 @@ const CASES: Readonly<Record<string, readonly Series[]>> = {
   HoldfastDiskAlmostFull: stands('holdfast_disk_free_bytes', 2 ** 31, 2 ** 29),
   HoldfastNothingNewTaken: stands('holdfast_disks_short', 0, 1),
   HoldfastSnapshotDiscarded: rises('holdfast_snapshots_discarded_total'),
+  HoldfastMemoryDamaged: rises('holdfast_records_flipped_total'),
   HoldfastDiskDamaged: stands('holdfast_scrub_faults', 0, 1),
   HoldfastDiskUnchecked: stands('holdfast_scrub_age_seconds', 3_600, 90_000),
   HoldfastSnapshotsFail: rises('holdfast_snapshots_failed_total'),
