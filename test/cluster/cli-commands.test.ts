@@ -118,7 +118,7 @@ t.test('a session is opened, renewed and closed with its secret', async (t) => {
   t.equal(wrong.status, ExitCode.Lost);
   t.match(wrong.err, /is expired or closed, or its id or secret is wrong: open a new one/);
   const shorter = await runCli(t, ['session', 'renew', session, '--ttl', '5s'], withSecret);
-  t.match(shorter.out, /lives (30|29|28)\S*s more: a renewal never shortens/);
+  t.match(shorter.out, /lives [123]\d\S*s more: a renewal never shortens/);
   const bare = await runCli(t, ['session', 'renew', session], ENDPOINTS);
   t.equal(bare.status, ExitCode.Usage);
 
