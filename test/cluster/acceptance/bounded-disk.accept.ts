@@ -50,7 +50,7 @@ async function round(driver: EntryDriver): Promise<{ bytes: number; entries: num
   const sampler = setInterval(() => {
     bytes = Math.max(bytes, bytesBelow(folder));
   }, 1).unref();
-  await waitFor('the older snapshot to go', () => (listSnapshots(folder)[0] ?? 0) > older);
+  await waitFor('the older snapshot to go', () => (listSnapshots(folder).at(-1) ?? 0) > older);
   const { appliedIndex } = await cluster.status(1);
   clearInterval(sampler);
   return { bytes: Math.max(bytes, bytesBelow(folder)), entries: appliedIndex - first + 1 };

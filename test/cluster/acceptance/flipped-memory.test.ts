@@ -118,7 +118,12 @@ t.test('its next snapshot is discarded and its log kept, with an alarm', async (
   const line = cluster.output(victim).match(/^.*does not agree with the live state.*$/m)?.[0];
   t.match(JSON.parse(line ?? '{}'), { level: 'error', node: victim });
   const metrics = await (await fetch(`${cluster.httpUrl(victim)}/metrics`)).text();
-  t.match(metrics, /^holdfast_snapshots_discarded_total(\{[^}]*\})? 1$/m, 'what the alert is on');
+  // The entries that came while one draft was made may have brought on the next.
+  t.match(
+    metrics,
+    /^holdfast_snapshots_discarded_total(\{[^}]*\})? [1-9]/m,
+    'what the alert is on',
+  );
   t.ok(cluster.runningIds.includes(victim), 'the node serves on');
 });
 
