@@ -111,7 +111,9 @@ export function changeMembers(state: ReplicaState, caller: Caller, query: Member
     return;
   }
   const next = nextMembers((raft.members as KnownMembers).records, query);
-  const early = isKnownToAll(state, next, query) ? null : refuseCommand(state, CHANGE, 'member');
+  // A conflict is one at any level: `member replace` learns by it alone that a member is to go.
+  const needsLevel = next.kind !== 'refused' && !isKnownToAll(state, next, query);
+  const early = needsLevel ? refuseCommand(state, CHANGE, 'member') : null;
   if (early !== null) {
     replyRefusal(state, connection, correlation, early.code, early.text, RETRY_MS);
     return;

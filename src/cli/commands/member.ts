@@ -33,12 +33,6 @@ import { readSaid, SAID_OPTIONS, type Said } from '../operator-words.js';
 
 const LOOK_MS = 250;
 const CATCH_UP_DEFAULT = '10m';
-/** The old member has another disk; or, lost, it holds back the feature level (ADR-0022). */
-const LIFTED_BY_REMOVAL: ReadonlySet<number> = new Set([
-  ErrorCode.Conflict,
-  ErrorCode.Overloaded,
-  ErrorCode.UnsupportedVersion,
-]);
 
 /** A node that is to be added. */
 interface NewNode {
@@ -109,7 +103,7 @@ function tryAdd(options: ClusterOptions, node: NewNode, said: Said): Promise<boo
       await call.request(operationOf(MembersAction.Added, node.nodeId, said, node));
       return true;
     } catch (error) {
-      if (error instanceof HoldfastError && LIFTED_BY_REMOVAL.has(error.number)) return false;
+      if (error instanceof HoldfastError && error.number === ErrorCode.Conflict) return false;
       throw error;
     }
   });

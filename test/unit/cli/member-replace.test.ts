@@ -17,13 +17,13 @@ const NEW = { ...OLD, diskId: new Uint8Array(16).fill(0x22) };
 const WHO = `--disk ${'22'.repeat(16)} --peer ${PLACE.peer} --client ${PLACE.client}`;
 const WORDS = `member replace 3 ${WHO} --reason lost --endpoints 127.0.0.1:1`.split(' ');
 
-/** What the command changes. `early`: the refusal of all but the old one's going. */
-async function changesFrom(t: Test, before: readonly MemberRecord[], early?: ErrorCode) {
+/** What the command changes. `refusals`: the answers to its first requests. */
+async function changesFrom(t: Test, before: readonly MemberRecord[], ...refusals: ErrorCode[]) {
   let members = before;
   const changes: unknown[] = [];
   const request = ([, action, nodeId, diskId, peer, client, zone]: unknown[]): void => {
-    const isEarly = early !== undefined && action !== Removed && members.includes(OLD);
-    if (isEarly) throw new HoldfastError(early);
+    const refusal = refusals.shift();
+    if (refusal !== undefined) throw new HoldfastError(refusal);
     const next = nextMembers(members, {
       action,
       nodeId,
@@ -57,8 +57,7 @@ t.test('run again, it goes on where it was and does not remove the new node', as
   t.same(await changesFrom(t, [NEW]), []);
 });
 
-t.test('a lost member that holds back the feature level is removed first', async (t) => {
-  for (const early of [ErrorCode.Overloaded, ErrorCode.UnsupportedVersion]) {
-    t.same(await changesFrom(t, [OLD], early), [Removed, Added, Promoted]);
-  }
+t.test('a leader that is busy is asked again: that says nothing of who has the id', async (t) => {
+  t.same(await changesFrom(t, [{ ...NEW, isLearner: true }], ErrorCode.Overloaded), [Promoted]);
+  t.same(await changesFrom(t, [OLD], ErrorCode.Overloaded), [Removed, Added, Promoted]);
 });
