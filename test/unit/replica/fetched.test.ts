@@ -3,120 +3,10 @@
  * None is made over it at the same index.
  */
 import t, { type Test } from 'tap';
-import { LockMachine } from '../../../src/core/locks/lock-machine.js';
-import { defaultSettings } from '../../../src/core/locks/settings.js';
-import { Entry, EntryKind, Message, MessageKind } from '../../../src/core/raft/message.js';
-import { wordsOf } from '../../../src/io/snapshots/restore.js';
-import type { SnapshotPort } from '../../../src/replica/ports.js';
-import { Replayer } from '../../../src/replica/replay.js';
-import { Replica } from '../../../src/replica/replica.js';
-import { EntryWriter } from '../../../src/wire/entry.js';
+import { MessageKind } from '../../../src/core/raft/message.js';
+import { entries, Follower } from './follower.js';
 
-const CLUSTER_ID = new Uint8Array(16).fill(7);
-const ENTRIES = 80;
 const SNAPSHOT_AT = 50;
-const OWN = 2;
-const SETTINGS = defaultSettings();
-
-function makeEntries(): Entry[] {
-  const writer = new EntryWriter();
-  return Array.from({ length: ENTRIES }, (_, at) => {
-    writer.open();
-    const kind = at === 0 ? EntryKind.NoOp : EntryKind.Batch;
-    return new Entry(at + 1, 1, kind, writer.close((at + 1) * 10, 1, new Uint8Array(16)));
-  });
-}
-
-const entries = makeEntries();
-
-function machineAt(index: number): LockMachine {
-  const machine = new LockMachine(SETTINGS, wordsOf(CLUSTER_ID));
-  const replayer = new Replayer(machine);
-  for (const entry of entries.slice(0, index)) replayer.apply(entry.index, entry.data);
-  return machine;
-}
-
-/** A follower with a policy of a snapshot each 20 entries, and what it asks of its snapshots. */
-class Follower {
-  readonly asked: string[] = [];
-  private readonly onDisk: (() => void)[] = [];
-  private nowUs = 0;
-  private readonly replica: Replica;
-
-  constructor(logBytes = 2 ** 30) {
-    const { asked, onDisk } = this;
-    const members = [1, OWN, 3].map((nodeId) => {
-      const diskId = new Uint8Array(16).fill(nodeId);
-      return { nodeId, diskId, peer: 'p', client: 'c', zone: null, isLearner: false };
-    });
-    const snapshots: SnapshotPort = {
-      isLent: false,
-      make: (index, live) => asked.push(`${live === null ? 'make' : 'copy'} ${index}`),
-      keep: () => undefined,
-      discard: () => undefined,
-      fetch: (_nodeId, index) => asked.push(`fetch ${index}`),
-    };
-    this.replica = new Replica({
-      shard: 0,
-      nodeId: OWN,
-      clusterId: CLUSTER_ID,
-      diskId: new Uint8Array(16).fill(OWN),
-      members,
-      membersIndex: 0,
-      settings: SETTINGS,
-      featureLevel: 1,
-      seed: 1,
-      log: {
-        append: ({ appendId }) => onDisk.push(() => this.replica.onDurable(appendId)),
-        read: () => undefined,
-        close: () => Promise.resolve(),
-      },
-      logState: {
-        hardState: { term: 1, votedFor: 0 },
-        firstIndex: 1,
-        lastIndex: 0,
-        termStarts: [],
-        memberships: [],
-        tail: [],
-        commitIndex: 0,
-      },
-      snapshots,
-      compaction: { entries: 20, logBytes, tailEntries: 1 },
-      peers: { send: () => undefined, levelOf: () => 0, flush: () => undefined },
-      clock: { nowUs: () => (this.nowUs += 10) },
-      entropy: { fill16: (target, at) => target.fill(1, at, at + 16) },
-      turn: { soon: () => undefined, after: () => undefined },
-    });
-  }
-
-  take(kind: MessageKind, from: number, term: number, fields: Partial<Message>): void {
-    this.replica.onMessage(Object.assign(new Message(kind, from, OWN), { term, ...fields }));
-    this.settle();
-  }
-
-  fetched(index: number): void {
-    const machine = machineAt(index);
-    this.replica.onFetched({ index, term: 1, bytes: 100, machine });
-    this.settle();
-  }
-
-  /** The draft at `index` is not the state in memory. */
-  disagrees(index: number): void {
-    this.replica.onDraft({ index, digest: 'another', bytes: 100 });
-    this.replica.onDiscarded();
-  }
-
-  get appliedIndex(): number {
-    return this.replica.status().appliedIndex;
-  }
-
-  private settle(): void {
-    for (let turn = 0; turn < 4; turn += 1) {
-      this.replica.turn();
-      for (const done of this.onDisk.splice(0)) done();
-    }
-  }
-}
 
 /** It lacks entries 11 to 50, is offered a snapshot, and then sent what it lacks by another. */
 function covered(commit: number, last: number): Follower {
@@ -147,14 +37,5 @@ t.test('the next one is made behind it', (t) => {
   const follower = covered(40, 60);
   follower.take(MessageKind.Heartbeat, 3, 2, { commit: 60 });
   t.strictSame(follower.asked, [`fetch ${SNAPSHOT_AT}`, 'make 60']);
-  t.end();
-});
-
-t.test('a log of many bytes is not replayed, until memory has once been doubted', (t) => {
-  const follower = new Follower(100);
-  follower.take(MessageKind.Append, 1, 1, { index: 0, logTerm: 0, commit: 10, entries });
-  follower.disagrees(10);
-  follower.take(MessageKind.Heartbeat, 1, 1, { commit: 20 });
-  t.strictSame(follower.asked, ['copy 10', 'make 20']);
   t.end();
 });

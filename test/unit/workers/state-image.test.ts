@@ -1,7 +1,6 @@
 /** An image writes the rows that its machine would have written when it was taken (ADR-0027). */
 import t from 'tap';
 import type { MachineState } from '../../../src/core/locks/machine-state.js';
-import { staggeredPolicy } from '../../../src/replica/compaction-state.js';
 import { Replayer } from '../../../src/replica/replay.js';
 import { ImageMemory, openImage, type StillMachine } from '../../../src/workers/state-image.js';
 import { lockEntry, machineWith } from '../io/snapshot-maker.js';
@@ -33,9 +32,4 @@ t.test('of columns that leapt it takes the rows in use', async (t) => {
 
 t.test('a state that is too large has none', async (t) => {
   t.equal(new ImageMemory(1 << 20).tryTake(machineWith(10)), null);
-});
-
-t.test('five nodes make their snapshots at five different entries', async (t) => {
-  const entries = [1, 2, 3, 4, 5].map((nodeId) => staggeredPolicy(nodeId).entries);
-  t.same(entries, [100_000, 96_000, 92_000, 88_000, 84_000]);
 });

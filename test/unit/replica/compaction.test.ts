@@ -1,0 +1,19 @@
+/** When a snapshot is begun, and from what (ADR-0027). */
+import t from 'tap';
+import { MessageKind } from '../../../src/core/raft/message.js';
+import { staggeredPolicy } from '../../../src/replica/compaction-state.js';
+import { entries, Follower } from './follower.js';
+
+t.test('a log of many bytes is not replayed, until memory has once been doubted', (t) => {
+  const follower = new Follower(100);
+  follower.take(MessageKind.Append, 1, 1, { index: 0, logTerm: 0, commit: 10, entries });
+  follower.disagrees(10);
+  follower.take(MessageKind.Heartbeat, 1, 1, { commit: 20 });
+  t.strictSame(follower.asked, ['copy 10', 'make 20']);
+  t.end();
+});
+
+t.test('five nodes make their snapshots at five different entries', async (t) => {
+  const bounds = [1, 2, 3, 4, 5].map((nodeId) => staggeredPolicy(nodeId).entries);
+  t.same(bounds, [100_000, 96_000, 92_000, 88_000, 84_000]);
+});
