@@ -45,6 +45,7 @@ const WORDS = [
 ];
 const shims = new Map<number, Shim>();
 const NODE_IDS = Array.from({ length: NODES }, (_, at) => at + 1);
+const OTHERS = NODE_IDS.filter((nodeId) => nodeId !== AWAY);
 /** A network for each node, or why there is none. */
 const network = isFull ? Namespaces.open(NODE_IDS) : 'the small size';
 if (typeof network !== 'string') t.teardown(() => network.close());
@@ -87,19 +88,30 @@ async function makeLead(nodeId: number): Promise<void> {
   if (status !== 0) throw new Error(`transfer ended with ${status}: ${err}`);
 }
 
-/** Cuts every link of the node, which runs on; else suspends it. Resolves with the way back. */
-async function isolate(t: Test): Promise<() => Promise<void> | void> {
+/**
+ * Cuts every link of the node, which runs on; else kills it. One that is only suspended finds so
+ * many entries in its sockets that it may need no snapshot. Resolves with the way back.
+ */
+async function isolate(t: Test): Promise<() => void> {
   if (typeof network === 'string') {
-    figure(t, 'isolated by', `SIGSTOP (${network})`);
-    await cluster.stop(AWAY);
-    return () => cluster.cont(AWAY);
+    figure(t, 'isolated by', `SIGKILL (${network})`);
+    await cluster.kill(AWAY);
+    return () => cluster.launchOnly(AWAY);
   }
   figure(t, 'isolated by', 'cut links');
-  for (const other of NODE_IDS.filter((nodeId) => nodeId !== AWAY)) {
+  for (const other of OTHERS) {
     network.cut(AWAY, other);
     network.cut(other, AWAY);
   }
   return () => network.heal();
+}
+
+/** Has the others make a snapshot now, so that none is under way or due when the fetch begins. */
+async function snapshotOthers(): Promise<void> {
+  const peers = OTHERS.map((nodeId) => cluster.peerEndpoint(nodeId)).join(',');
+  const endpoints = OTHERS.map((nodeId) => cluster.endpoint(nodeId)).join(',');
+  const { status, err } = await runCli(t, ['snapshot', '--endpoints', endpoints, '--peers', peers]);
+  if (status !== 0) throw new Error(`snapshot ended with ${status}: ${err}`);
 }
 
 /** Entries up to here are no longer in the node's log. */
@@ -180,6 +192,7 @@ t.test('killed ten times as it fetches and installs, it comes back whole and lea
   figure(t, 'entries missed', (await cluster.status(driver.leader)).appliedIndex - last);
   figure(t, 'away', `${Math.round((performance.now() - awayAtMs) / 1_000)} s`);
   driver.close();
+  await snapshotOthers();
   const folder = cluster.dataFolder(driver.leader);
   const manifest = readManifest(snapshotPlace(folder, listSnapshots(folder)[0] ?? 0));
   if (typeof manifest === 'string') throw new Error(manifest);
@@ -189,7 +202,7 @@ t.test('killed ten times as it fetches and installs, it comes back whole and lea
 
   shims.get(AWAY)?.delay(FSYNC_MS);
   saidBefore = cluster.output(AWAY).length;
-  await heal();
+  heal();
   await strikeChunks(t, chunks.length);
   const whole = await strike('the manifest', () => gathered().isWhole);
   t.equal(whole.chunks, chunks.length, 'killed when all of it was there');
