@@ -46,6 +46,11 @@ const program = buildNodeImage(t, 'killed-compaction', [
     find: 'export const SNAPSHOT_CHUNK_BYTES = 1 << 20;',
     replace: 'export const SNAPSHOT_CHUNK_BYTES = 1 << 11;',
   },
+  {
+    file: 'replica/compaction.ts',
+    find: 'compaction.isReplayDear &&',
+    replace: "process.env['HOLDFAST_SOURCE'] === 'memory' &&",
+  },
   { file: 'workers/compaction.ts', find: "import path from 'node:path';", replace: STRIKE },
   {
     file: 'workers/compaction.ts',
@@ -63,6 +68,8 @@ const program = buildNodeImage(t, 'killed-compaction', [
   },
 ]);
 
+/** What a node that starts makes its snapshots from (ADR-0027). */
+let source: 'log' | 'memory' = 'log';
 const strikes = new Map<number, string>();
 const cluster = await Cluster.start({
   test: t,
@@ -71,7 +78,10 @@ const cluster = await Cluster.start({
   nodeProgram: () => program,
   nodeWords: () => WORDS,
   prepareFolder: (nodeId, folder) => strikes.set(nodeId, path.join(folder, 'strike')),
-  nodeEnvironment: (nodeId) => ({ HOLDFAST_STRIKE: strikes.get(nodeId) ?? '' }),
+  nodeEnvironment: (nodeId) => ({
+    HOLDFAST_STRIKE: strikes.get(nodeId) ?? '',
+    HOLDFAST_SOURCE: source,
+  }),
 });
 const grants: Grant[] = [];
 const caller = new LeaderCaller(cluster);
@@ -95,12 +105,23 @@ async function makeSnapshot(): Promise<number> {
   return counterOf('snapshot_index');
 }
 
+async function isDrafting(): Promise<boolean> {
+  const { counters } = await cluster.status(victim);
+  const ended = (counters['snapshots_taken'] ?? 0) + (counters['snapshots_failed'] ?? 0);
+  return (counters['snapshots_begun'] ?? 0) > ended;
+}
+
 /** Entries until the worker has come to the boundary. */
 async function reach(word: 'die' | 'hang', boundary: number | string): Promise<void> {
   fs.rmSync(`${strikeFile}.reached`, { force: true });
   fs.writeFileSync(`${strikeFile}.draft`, `${word} ${boundary}\n`);
   fs.renameSync(`${strikeFile}.draft`, strikeFile);
-  await driver.giveUntil(`${word} ${boundary}`, () => fs.existsSync(`${strikeFile}.reached`));
+  const isReached = (): boolean => fs.existsSync(`${strikeFile}.reached`);
+  await driver.giveUntil(`${word} ${boundary}`, async () => {
+    // Entries that came during a draft would bring on the next as soon as this one has failed.
+    await waitFor('the worker', async () => isReached() || !(await isDrafting()));
+    return isReached();
+  });
 }
 
 /** The folder of the draft that is on the victim's disk. */
@@ -130,9 +151,7 @@ const chunkCount = manifest.chunks.length;
 const all: (number | string)[] = [...Array(chunkCount).keys(), 'last', 'whole'];
 const some = [0, Math.floor(chunkCount / 2), 'last', 'whole'];
 
-t.test('a node killed at a chunk boundary starts from the snapshot before', async (t) => {
-  t.ok(chunkCount >= 5, `${chunkCount} chunks`);
-  const boundaries = isFull ? all : some;
+async function killAt(t: Test, boundaries: readonly (number | string)[]): Promise<void> {
   for (const boundary of boundaries) {
     await reach('hang', boundary);
     const index = await counterOf('snapshot_index');
@@ -154,9 +173,15 @@ t.test('a node killed at a chunk boundary starts from the snapshot before', asyn
     t.equal(new Set(statuses.map(({ digest }) => digest)).size, 1, 'the digest is the others’');
     t.notOk(fs.existsSync(mark), 'nothing is left of the draft');
     t.ok((await makeSnapshot()) > index, 'the next one can be made');
+    t.match(cluster.output(victim).slice(said), `"from":"${source}"`);
   }
-  figure(t, 'nodes killed at chunk boundaries', boundaries.length);
+  figure(t, `nodes killed at chunk boundaries, writing from ${source}`, boundaries.length);
   await demandSameGrants(t);
+}
+
+t.test('a node killed at a chunk boundary starts from the snapshot before', async (t) => {
+  t.ok(chunkCount >= 5, `${chunkCount} chunks`);
+  await killAt(t, isFull ? all : some);
 });
 
 t.test('a worker that dies alone costs its draft, and the node serves on', async (t) => {
@@ -187,6 +212,13 @@ t.test('a worker that dies alone costs its draft, and the node serves on', async
   await cluster.restart(victim);
   await cluster.settled(60_000);
   await demandSameGrants(t);
+});
+
+t.test('a node killed as it writes a copy of its memory starts from the one before', async (t) => {
+  source = 'memory';
+  await cluster.restart(victim);
+  await cluster.settled(60_000);
+  await killAt(t, isFull ? all : [Math.floor(chunkCount / 2)]);
   driver.close();
   caller.close();
 });
