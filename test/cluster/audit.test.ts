@@ -82,8 +82,11 @@ t.test(
       return ((await cluster.status(leader)).counters['log_base_index'] ?? 0) > 100;
     });
     await cluster.kill(leader);
-    await work(60);
+    // Pulses included it must not miss two snapshots: a node that fetches one loses its history.
+    await work(20);
     await cluster.restart(leader);
+    await cluster.settled();
+    await work(40);
     await cluster.settled();
     await deliveredAtLeast(names.length);
     await waitFor('the metrics to say so', () => {

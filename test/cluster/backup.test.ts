@@ -17,9 +17,9 @@ import {
   releaseOperation,
   renewOperation,
 } from './acceptance/operations.js';
-import { RawConnection } from './acceptance/raw-connection.js';
 import { Cli, runCli } from './cli.js';
 import { Cluster } from './harness.js';
+import { LeaderCaller } from './leader-caller.js';
 import { waitFor } from './wait-for.js';
 
 const TTL_MS = 3_600_000;
@@ -38,16 +38,8 @@ function scratch(t: Test): string {
   return folder;
 }
 
-async function connect(cluster: Cluster): Promise<RawConnection> {
-  const leader = await waitFor('a leader that takes operations', async () => {
-    const nodeId = await cluster.leader();
-    return (await cluster.status(nodeId)).isServing ? nodeId : null;
-  });
-  return RawConnection.open(cluster.endpoint(leader));
-}
-
 /** Acquires `count` locks, many at once. */
-async function grantMany(at: RawConnection, prefix: string, count: number): Promise<Grant[]> {
+async function grantMany(at: LeaderCaller, prefix: string, count: number): Promise<Grant[]> {
   const grants: Grant[] = [];
   for (let from = 0; from < count; from += AT_ONCE) {
     const names = Array.from({ length: AT_ONCE }, (_, i) => `${prefix}/${from + i}`);
@@ -75,20 +67,23 @@ async function json(t: Test, ...words: string[]) {
 }
 
 /** Starts the nodes of a restored folder, each from its place below it. */
-function startRestored(t: Test, nodes: number, placeOf: (nodeId: number) => string) {
-  return Cluster.start({
+async function startRestored(t: Test, nodes: number, placeOf: (nodeId: number) => string) {
+  const cluster = await Cluster.start({
     test: t,
     nodes,
+    waitsForLeader: false, // a folder may be another cluster's, whose node follows nobody
     prepareFolder: (nodeId, folder) => {
       fs.renameSync(placeOf(nodeId), path.join(folder, 'data'));
     },
   });
+  await cluster.leader(120_000);
+  return cluster;
 }
 
 /** What a restored cluster must answer to who comes back from the old one. */
 async function checkRestored(t: Test, cluster: Cluster, old: readonly Grant[], above: number) {
   const startedMs = performance.now();
-  const at = await connect(cluster);
+  const at = new LeaderCaller(cluster);
   const busy = await at.call(acquireOperation('try', 'after/try', TTL_MS));
   t.equal(busy.code, OutcomeCode.LockBusy, 'nothing is granted in the grace');
   t.equal(busy.fields[HOLDER_TOKEN], 0, 'and nobody holds it');
@@ -124,7 +119,7 @@ t.test('a backup under load, 5,000 grants later, restored twice', async (t) => {
   const folder = scratch(t);
   const place = (...names: string[]) => path.join(folder, ...names);
   const old = await Cluster.start({ test: t });
-  const at = await connect(old);
+  const at = new LeaderCaller(old);
   const before = await grantMany(at, 'before', 1_000);
   const follower = old.nodeIds.find((nodeId) => nodeId !== 0)!;
   const load = grantMany(at, 'meanwhile', 1_500);
@@ -183,7 +178,7 @@ t.test('a restore that is killed leaves nothing to start from', async (t) => {
   const folder = scratch(t);
   const place = (...names: string[]) => path.join(folder, ...names);
   const source = await Cluster.start({ test: t, nodes: 1 });
-  const at = await connect(source);
+  const at = new LeaderCaller(source);
   const [grant] = await grantMany(at, 'before', AT_ONCE);
   at.close();
   const words = ['--endpoints', source.endpointList, '--peers', source.peerEndpoint(1)];
@@ -204,7 +199,7 @@ t.test('a restore that is killed leaves nothing to start from', async (t) => {
   t.match(refused.out + refused.err, /restore again/);
   await json(t, ...restore, ...memberWords(1), '--grace', '0');
   const cluster = await startRestored(t, 1, (nodeId) => place('new', `node-${nodeId}`));
-  const again = await connect(cluster);
+  const again = new LeaderCaller(cluster);
   const reply = await again.call(acquireOperation('x', 'before/0', TTL_MS));
   t.ok(grantIn(reply).token > (grant as Grant).token);
   again.close();
@@ -223,7 +218,7 @@ t.test('what is left of a lost majority goes on, with the most advanced log', as
   const old = await Cluster.start({ test: t });
   const leader = await old.leader();
   const behind = old.nodeIds.find((nodeId) => nodeId !== leader)!;
-  const at = await connect(old);
+  const at = new LeaderCaller(old);
   await old.kill(behind);
   const grants = await grantMany(at, 'before', 1_000);
   at.close();

@@ -5,6 +5,8 @@ import { Namespaces } from '../chaos/namespaces.js';
 import { buildNodeImage } from './node-image.js';
 
 const MINUTES = 0.12;
+/** The same faults each time: other seeds are for runs of minutes (npm run chaos). */
+const SEED = 1;
 const RUN_MS_MAX = 400_000;
 
 /** Runs it. What it said is in the test's output; what the machine forbids is a skipped test. */
@@ -15,7 +17,7 @@ async function run(t: Test, plan: Partial<ChaosPlan>) {
     if (line.startsWith('SKIPPED')) t.pass(line, { skip: true });
     else t.comment(line);
   };
-  const status = await runChaos({ minutes: MINUTES, seed: Date.now() % 1_000_000, ...plan, say });
+  const status = await runChaos({ minutes: MINUTES, seed: SEED, ...plan, say });
   return { status, lines };
 }
 

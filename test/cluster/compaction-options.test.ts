@@ -55,15 +55,16 @@ async function countersOf(cluster: Cluster): Promise<Readonly<Record<string, num
 t.test('a snapshot comes after as many entries as were said, and the tail stays', async (t) => {
   const words = ['--snapshot-entries', '50', '--log-tail-entries', '20'];
   const { cluster, driver } = await started(words);
-  await driver.giveUntil('two cuts of the log', async () => {
+  await driver.giveUntil('two snapshots', async () => {
     // Entries that came while a snapshot is made would make the next one as much later.
     await waitFor('the snapshot that is due', async () => {
       const { counters, appliedIndex } = await cluster.status(1);
       return appliedIndex - (counters['snapshot_index'] ?? 0) < 50;
     });
-    const { log_base_index: base = 0, snapshots_taken: taken = 0 } = await countersOf(cluster);
-    return taken >= 2 && base > 0;
+    return ((await countersOf(cluster))['snapshots_taken'] ?? 0) >= 2;
   });
+  // A snapshot is counted before its cut: more entries meanwhile would bring on a third.
+  await waitFor('the cut', async () => ((await countersOf(cluster))['log_base_index'] ?? 0) > 0);
   const { snapshot_index: index = 0, log_base_index: base = 0 } = await countersOf(cluster);
   t.ok(index - base >= 20, `at least 20 of ${index - base} entries before it stay`);
   t.ok(index - base <= 50 + 20, 'and no more than one snapshot’s worth beyond');

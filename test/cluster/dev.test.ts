@@ -4,6 +4,7 @@ import path from 'node:path';
 import t, { type Test } from 'tap';
 import { ExitCode } from '../../src/cli/exit-codes.js';
 import { freePorts } from '../../src/cli/free-ports.js';
+import { readStatus } from '../../src/cli/node-status.js';
 import { Cli } from './cli.js';
 import { childrenOf, isAlive } from './process-state.js';
 import { waitFor } from './wait-for.js';
@@ -30,6 +31,14 @@ async function startDev(test: Test, folder: string, port: number): Promise<Cli> 
     120_000,
   );
   return cli;
+}
+
+/** The ready line needs a majority only: the log of another node may still be empty. */
+async function waitForEntries(port: number, nodeId: number): Promise<void> {
+  await waitFor(`node ${nodeId} to have entries`, async () => {
+    const status = await readStatus({ host: '127.0.0.1', port: port + nodeId }, 2_000);
+    return status.appliedIndex > 0;
+  });
 }
 
 t.test('one ready line, Ctrl-C ends all five, a restart founds nothing', async (t) => {
@@ -115,6 +124,7 @@ t.test('a lost state record and an emptied folder: the others serve, both are to
   const port = await basePort();
   const first = await startDev(t, folder, port);
   t.equal(readyLines(first).length, 1, first.err);
+  await waitForEntries(port, 3);
   const busy = new Cli(t, ['dev', '--data', folder, '--base-port', String(port + 1_000)]);
   t.match((await busy.ended).err, /FOLDER_IN_USE: stop process \d+ first/);
   first.signal('SIGINT');
@@ -126,6 +136,7 @@ t.test('a lost state record and an emptied folder: the others serve, both are to
   rmSync(path.join(folder, 'node-4'), { recursive: true });
   const second = await startDev(t, folder, port);
   t.equal(readyLines(second).length, 1, second.err);
+  await waitFor('the report', () => second.err.includes('NODE_ENDED: node 3'));
   t.match(second.err, /NODE_ENDED: node 4 is not started: .*a wiped node returns only by/);
   t.match(second.err, /NODE_ENDED: node 3 ended with status 74: .*member replace/);
   t.equal(nodePids(second).length, 3);
@@ -137,6 +148,7 @@ t.test('a node whose log is damaged throughout is told, and the others serve', a
   const folder = path.join(t.testdir({}), 'data');
   const port = await basePort();
   const first = await startDev(t, folder, port);
+  await waitForEntries(port, 4);
   first.signal('SIGINT');
   await first.ended;
   const log = path.join(folder, 'node-4', 'log');

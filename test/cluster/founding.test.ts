@@ -66,6 +66,7 @@ t.test('killed in the middle of founding, the re-run ends in one cluster', async
   await cluster.kill(1);
   cluster.launchOnly(1, true);
   await cluster.leader();
+  await cluster.settled(); // the other two may have elected without node 1
   const ids = cluster.nodeIds.map(
     (id) => /"cluster":"([0-9a-f]{32})"/.exec(cluster.output(id))?.[1],
   );

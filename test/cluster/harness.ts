@@ -114,7 +114,7 @@ export class Cluster {
     this.folder = mkdtempSync(path.join(tmpdir(), 'holdfast-test-'));
   }
 
-  /** Starts and founds a cluster; resolves when a leader serves. */
+  /** Starts and founds a cluster; resolves when a leader serves and every node follows it. */
   static async start(options: ClusterOptions = {}): Promise<Cluster> {
     const cluster = new Cluster(options);
     options.test?.teardown(() => cluster.close());
@@ -187,7 +187,7 @@ export class Cluster {
     return readStatus(this.node(nodeId).place.client, STATUS_TIMEOUT_MS);
   }
 
-  /** Waits until a running node leads and a majority follows it; resolves with its id. */
+  /** Waits until a running node serves and a majority follows it; resolves with its id. */
   async leader(timeoutMs = 30_000): Promise<number> {
     const found = await waitFor('a leader that a majority follows', () => this.look(), timeoutMs);
     return found;
@@ -327,13 +327,15 @@ export class Cluster {
     }
   }
 
-  /** Looks for a leader, and fails at once when a node has ended. */
+  /** Looks for a leader that all follow, and fails at once when a node has ended. */
   private async lookAtStart(): Promise<number | null> {
     const ended = this.nodes.find((node) => !node.isRunning);
     if (ended !== undefined) {
       throw new Hopeless(`node ${ended.place.nodeId} ended at the start: ${ended.lastEnd}`);
     }
-    return this.look();
+    const all = await Promise.all(this.nodeIds.map((nodeId) => this.status(nodeId)));
+    const leader = all.find(({ isServing }) => isServing)?.nodeId ?? null;
+    return all.every((each) => each.leaderId === leader && each.appliedIndex > 0) ? leader : null;
   }
 
   private async place(): Promise<void> {
@@ -413,7 +415,7 @@ export class Cluster {
     const leaders = statuses.filter((status) => status.role === 'leader');
     leaders.sort((left, right) => right.term - left.term);
     const leader = leaders[0];
-    if (leader === undefined) return null;
+    if (leader === undefined || !leader.isServing) return null;
     const followers = statuses.filter(
       (status) => status.term === leader.term && status.leaderId === leader.nodeId,
     );

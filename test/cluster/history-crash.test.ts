@@ -14,9 +14,12 @@ import { RawConnection } from './acceptance/raw-connection.js';
 import { readEvents } from './audit-pages.js';
 import { Cluster } from './harness.js';
 import { LeaderCaller } from './leader-caller.js';
+import { waitFor } from './wait-for.js';
 
 const TTL_MS = 3_600_000;
 const WORDS = ['--snapshot-entries', '30', '--log-tail-entries', '30'];
+/** With no more entries behind a snapshot, pulses take two seconds to bring on the next. */
+const RESTING_ENTRIES_MAX = 18;
 
 /** The folders of a node, and the segment of its log that becomes history next. */
 interface Folders {
@@ -69,6 +72,15 @@ async function acquireUntil(cluster: Cluster, names: string[], snapshots: number
     base = found;
   }
   caller.close();
+  await waitFor('one snapshot, and no other under way', () => isResting(cluster));
+}
+
+/** The entries that came while one snapshot was made may have brought on the next. */
+async function isResting(cluster: Cluster): Promise<boolean> {
+  const { appliedIndex } = await cluster.status(1);
+  // The one before leaves the folder last, when the log is cut.
+  const [index = 0, ...others] = listSnapshots(cluster.dataFolder(1));
+  return others.length === 0 && appliedIndex - index <= RESTING_ENTRIES_MAX;
 }
 
 async function demandEvents(t: Test, cluster: Cluster, names: readonly string[]): Promise<void> {

@@ -340,6 +340,8 @@ t.test('elections: campaign, proclaim, resign, and who observes hears of no lead
   const resigned = await client.post(`${path}/resign`, { lease_id: first.json.lease_id });
   t.equal(resigned.json.released, true);
   t.equal((await client.get(path)).json.leader, null);
+  // An end and a grant that a follower applies in one turn are told as a hand-over.
+  await waitFor('the resignation to be told', () => events.events.length >= 3);
   await client.post(`${path}/campaign`, { value: 'b:1', ttl_ms: 60_000 }, key());
   await waitFor('four events', () => (events.events.length >= 4 ? true : null));
   const told = events.events.map(({ event, data }) => [event, data.leader?.fencing_token ?? 0]);

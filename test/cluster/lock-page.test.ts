@@ -113,6 +113,7 @@ t.test('a page that watches a lock', { skip: skipsBrowser }, async (t) => {
       t.match(await rows(), wanted, 'the newest first');
       await release(second.json.lease_id);
       await isShown('#holder', 'nobody');
+      await waitFor('the last change', async () => (await rows()).length === wanted.length + 1);
       t.same(problems, [], 'no error in the console');
       t.same([...hosts], [new URL(url).host], 'nothing from elsewhere');
     },
@@ -154,6 +155,8 @@ t.test('a page that watches a lock', { skip: skipsBrowser }, async (t) => {
     await waitFor('what was missed', async () => (await rows()).length === count + 1);
     await release(lease.lease_id);
     await isShown('#holder', 'nobody');
+    // A reading of the lock may overtake the event.
+    await waitFor('the change', async () => (await rows()).length === count + 2);
     t.match((await rows())[0], /ended: released/);
   });
 

@@ -57,11 +57,13 @@ t.test('snapshots shorten the log, re-seed who was away, and keep every result',
   const leader = await cluster.leader();
   const away = cluster.nodeIds.find((nodeId) => nodeId !== leader) as number;
   await cluster.kill(away);
-  const before = await counter(cluster, leader, 'log_base_index');
+  const last = await counter(cluster, leader, 'last_index');
   await acquireMany(cluster, grants, 3 * SNAPSHOT_ENTRIES);
-  await waitFor('the leader to have dropped what the other lacks', async () => {
-    return (await counter(cluster, leader, 'log_base_index')) > before + 2 * SNAPSHOT_ENTRIES;
-  });
+  for (const nodeId of cluster.runningIds) {
+    await waitFor(`node ${nodeId} to have dropped what node ${away} lacks`, async () => {
+      return (await counter(cluster, nodeId, 'log_base_index')) > last;
+    });
+  }
   await cluster.restart(away);
   await waitFor('it to install a snapshot', async () => {
     return (await counter(cluster, away, 'snapshots_installed')) === 1;

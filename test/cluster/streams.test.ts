@@ -74,7 +74,7 @@ t.test(
     await waitFor('both to begin', () => (lock.messages[0] && prefix.messages[0] ? true : null));
     await holdAndRelease(base, 'sse/a');
     await holdAndRelease(base, 'sse/b');
-    await waitFor('the events', () => (prefix.events.length >= 4 ? true : null));
+    await waitFor('the events', () => lock.events.length >= 2 && prefix.events.length >= 4);
     t.same(
       lock.events.map((each) => each.event),
       ['granted', 'ended'],

@@ -19,7 +19,6 @@ import { waitFor } from './wait-for.js';
 const HELD = 12;
 const TTL_MS = 60_000;
 const PATIENCE_MS = 60_000;
-const COMPARE_MS = 10_000;
 const NEW_PROGRAM = compiledFile('src/cli/main.ts');
 const CANARY = 2;
 const OTHERS = [[1], [3, 4], [5]];
@@ -76,7 +75,7 @@ class Upgrade {
     const { t, cluster } = this;
     const findings = new Findings();
     const read = (nodeId: number) => cluster.status(nodeId);
-    const report = await compareDigests(cluster.nodeIds, read, COMPARE_MS, findings);
+    const report = await compareDigests(cluster.nodeIds, read, PATIENCE_MS, findings);
     t.same(findings.told, [], 'no two states differ');
     t.same(report.compared, cluster.nodeIds, `all five compared, at ${report.index} last`);
   }

@@ -69,8 +69,8 @@ function runbook(): string[] {
   return shellLines('A damaged data folder');
 }
 
-/** Runs a line as it is written, against this cluster in place of the local one. */
-function runLine(cluster: Cluster, nodeId: number, line: string) {
+/** Starts a line as it is written, against this cluster in place of the local one. */
+function startLine(cluster: Cluster, nodeId: number, line: string) {
   const cli = `'${process.execPath}' '${compiledFile('src/cli/main.ts')}'`;
   const script = line
     .replace('npx holdfast', cli)
@@ -80,9 +80,24 @@ function runLine(cluster: Cluster, nodeId: number, line: string) {
   const child = spawn('/bin/sh', ['-ec', script], { env });
   let text = '';
   for (const stream of [child.stdout, child.stderr]) stream.on('data', (part) => (text += part));
-  return new Promise<{ status: number | null; text: string }>((resolve) => {
+  const ended = new Promise<{ status: number | null; text: string }>((resolve) => {
     child.once('close', (status) => resolve({ status, text }));
   });
+  return { ended, said: () => text };
+}
+
+function runLine(cluster: Cluster, nodeId: number, line: string) {
+  return startLine(cluster, nodeId, line).ended;
+}
+
+/** Ends with a lock right behind a new snapshot: pulses will not soon compact its entry away. */
+async function workPastSnapshot(cluster: Cluster, nodeId: number, work: Work): Promise<void> {
+  const counter = async (name: string) => (await cluster.status(nodeId)).counters[name] ?? 0;
+  const begun = await counter('snapshots_begun');
+  while ((await counter('snapshots_begun')) === begun) await work.acquire(10);
+  await waitFor('the snapshot', async () => (await counter('snapshots_taken')) > begun);
+  await work.acquire(1);
+  await cluster.settled();
 }
 
 async function metric(cluster: Cluster, nodeId: number, name: string): Promise<number> {
@@ -135,6 +150,7 @@ t.test(
     });
 
     await t.test('a flipped bit is found by the running node', async (t) => {
+      await workPastSnapshot(cluster, victim, work);
       t.equal((await verify(t, cluster, '--scrub')).status, 0, 'everything is sealed now');
       const place = damageLog(folder, `verify/${work.count}`);
       const { status, out } = await verify(t, cluster, '--scrub', '--json');
@@ -173,9 +189,10 @@ t.test(
       const hasty = await runLine(cluster, victim, `${repair} --wait 0s`);
       t.equal(hasty.status, 69, hasty.text);
       t.match(hasty.text, /NO_SNAPSHOT: .* no member gave a snapshot of index \d+ or later: node/);
-      const repairing = runLine(cluster, victim, repair);
+      const repairing = startLine(cluster, victim, repair);
+      await waitFor('the repair to wait', () => repairing.said().includes('waiting for a'));
       await work.acquire(SNAPSHOT_ENTRIES + 50);
-      const repaired = await repairing;
+      const repaired = await repairing.ended;
       t.equal(repaired.status, 0, repaired.text);
       t.match(repaired.text, /waiting for a snapshot of index/);
       t.match(repaired.text, /the folder has the snapshot of index \d+, from node \d: start/);

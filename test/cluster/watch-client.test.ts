@@ -62,6 +62,8 @@ t.test('a watch ends by break, by signal and with its client', async (t) => {
     seen.filter((type) => type !== 'progress'),
     ['snapshot', 'granted', 'ended'],
   );
+  // A node that applies the release as the watch begins would tell of progress twice.
+  await cluster.settled();
   const other = await connect({ endpoints: cluster.endpoints });
   const iterator = other.watch('quiet')[Symbol.asyncIterator]();
   await iterator.next();

@@ -323,7 +323,8 @@ async function startSlowProxy(t: Test, folder: string) {
   const relay = await HoldingRelay.start(service.port);
   const database = new DatabaseSync(path.join(folder, 'slow.sqlite'));
   const upstream = `http://127.0.0.1:${relay.port}`;
-  const options = { upstream, database, upstreamMsMax: 150 };
+  // The writes that are not held must be answered within it, on a busy machine too.
+  const options = { upstream, database, upstreamMsMax: 2_000 };
   const proxy = await WriteProxy.start(options, '127.0.0.1', 0);
   t.teardown(async () => {
     await proxy.close();

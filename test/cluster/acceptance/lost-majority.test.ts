@@ -5,6 +5,7 @@ import type { PackValue } from '../../../src/wire/msgpack-writer.js';
 import { CommandKind } from '../../../src/wire/request.js';
 import type { Reply } from '../../../src/wire/response.js';
 import { Cluster } from '../harness.js';
+import { LeaderCaller } from '../leader-caller.js';
 import { figure, figureOfTimes } from './figures.js';
 import { HeldLocks } from './held-locks.js';
 import { acquireOperation, renewOperation } from './operations.js';
@@ -101,8 +102,8 @@ async function askMinority(t: Test, nodeId: number, held: HeldLocks): Promise<As
 }
 
 /** What a lookup says of a request id: done, queued, unknown. */
-async function lookup(connection: RawConnection, requestId: string): Promise<unknown> {
-  const reply = await connection.call([CommandKind.Lookup, null, requestId]);
+async function lookup(caller: LeaderCaller, requestId: string): Promise<unknown> {
+  const reply = await caller.call([CommandKind.Lookup, null, requestId]);
   return reply.fields[0];
 }
 
@@ -121,6 +122,8 @@ for (const withLeader of [true, false]) {
   const who = withLeader ? 'the leader among them' : 'the leader alive';
   t.test(`three of five killed, ${who}: nothing is granted or renewed`, async (t) => {
     const held = await holdSome(t);
+    // Else one that is left may apply these grants only in the outage (ADR-0026).
+    await cluster.settled(60_000);
     const killed = await victims(3, withLeader);
     const left = cluster.nodeIds.filter((nodeId) => !killed.includes(nodeId));
     await Promise.all(killed.map((nodeId) => cluster.kill(nodeId)));
@@ -134,16 +137,17 @@ for (const withLeader of [true, false]) {
     t.equal(newestOf(after), newestOf(before), 'no revision came to be');
 
     await Promise.all(killed.map((nodeId) => cluster.restart(nodeId)));
-    const leader = await cluster.leader(60_000);
+    await cluster.leader(60_000);
     t.strictSame(await held.missing(client), [], 'every lease is held by its token again');
-    const connection = await connectionTo(t, leader);
+    const caller = new LeaderCaller(cluster);
+    t.teardown(() => caller.close());
     const [hold] = held.kept;
-    const renewed = await connection.call(renewOperation(hold?.leaseId ?? ''));
+    const renewed = await caller.call(renewOperation(hold?.leaseId ?? ''));
     t.equal(renewed.code, ErrorCode.Ok, 'and can be renewed');
     const lies: string[] = [];
     for (const { requestId, reply } of asked) {
       if (requestId === '' || reply.code === ErrorCode.UnknownOutcome) continue;
-      const found = await lookup(connection, requestId);
+      const found = await lookup(caller, requestId);
       if (found !== 'unknown') lies.push(`${requestId}: ${reply.code}, but ${String(found)}`);
     }
     t.strictSame(lies, [], 'what was refused without an effect has had none');
