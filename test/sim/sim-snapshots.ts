@@ -11,6 +11,7 @@ import type { Settings } from '../../src/core/locks/settings.js';
 import { FailedWrite } from '../../src/io/failed-write.js';
 import { checksum } from '../../src/io/peers/peer-socket.js';
 import { type FetchResult, fetchSteps, type Question } from '../../src/io/peers/snapshot-fetch.js';
+import { incomingPlace } from '../../src/io/snapshots/snapshot-folder.js';
 import type { SnapshotEvents, SnapshotPort } from '../../src/replica/ports.js';
 import {
   discardDraft,
@@ -262,6 +263,7 @@ export class SimSnapshots implements SnapshotPort {
       }
       if (next.done === true) {
         const { value } = next;
+        this.checkDurable(value);
         this.lastFetch += 1;
         host.whenAwake(() => this.step(job, (at) => at.next(value)));
       } else put(next.value);
@@ -296,6 +298,14 @@ export class SimSnapshots implements SnapshotPort {
     world.after(world.between(...CONNECT_US), () => {
       if (host.isAlive()) goOn(null);
     });
+  }
+
+  /** I10: a fetch that has ended would survive the power, whether or not this run takes it away. */
+  private checkDurable({ manifest }: FetchResult): void {
+    const { media, folder } = this.host.disk;
+    for (const name of media.files.unsyncedIn(incomingPlace(folder, manifest.index))) {
+      this.host.onProblem(`has fetched snapshot ${manifest.index}, and not synced its ${name}`);
+    }
   }
 }
 

@@ -180,6 +180,15 @@ export class SimFiles {
     this.top = backup.copy();
   }
 
+  /** Names of the files in a folder whose bytes a loss of power could change. */
+  unsyncedIn(path: string): string[] {
+    const folder = this.find(path);
+    if (!(folder instanceof SimFolder)) return [];
+    return [...folder.names]
+      .filter(([, node]) => node instanceof SimFile && node.bytes !== node.synced)
+      .map(([name]) => name);
+  }
+
   /** Paths of all files, sorted. */
   list(): string[] {
     const found: string[] = [];

@@ -13,11 +13,12 @@ function imageOf(body: string): string {
   return folder;
 }
 
-t.test('a crash is no catch, and a control run that does not end is not clean', async (t) => {
+t.test('a crash is no catch, and a run that does not end is not clean', async (t) => {
   const failing = imageOf("return { problems: ['fifo: overtaken'] };");
   const clean = imageOf('return { problems: [] };');
   t.match(await compare(failing, clean), { seeds: 1, checker: 'fifo' });
   await t.rejects(compare(imageOf('throw new Error();'), clean), /ended with 1/);
   await t.rejects(compare(failing, imageOf('process.kill(process.pid, 9);')), /with SIGKILL/);
-  await t.rejects(compare(failing, imageOf('for (;;);'), 100), /did not end without the bug/);
+  await t.rejects(compare(failing, imageOf('for (;;);'), 5_000), /did not end without the bug/);
+  await t.rejects(compare(imageOf('for (;;);'), clean, 100), /no end of its seeds in 100 ms/);
 });

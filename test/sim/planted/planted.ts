@@ -3,7 +3,7 @@
  *
  * Owns: the table: bug, seeds until it was caught, the checker, what it said. A bug that is not
  * caught within SEEDS_MAX seeds is a hole in the simulator; one that does not compile, whose
- * process crashes or whose control run does not end shows nothing: BROKEN, and not caught.
+ * process crashes or whose runs do not end in time shows nothing: BROKEN, and not caught.
  * Called by: main.ts.
  */
 
@@ -44,19 +44,20 @@ export async function hunt(plant: Plant, name: string): Promise<Catch | null> {
 
 /**
  * The first seed that fails on `image` and passes on `untouched`. Null: not caught. Rejects when a
- * process crashes, or the control run does not end.
+ * process crashes, or does not end within `msMax`.
  */
 export async function compare(
   image: string,
   untouched: string,
-  controlMsMax = TIME_MS_MAX,
+  msMax = TIME_MS_MAX,
   every = 1,
 ): Promise<Catch | null> {
   for (let first = 1; first <= SEEDS_MAX; ) {
-    const found = await search(image, first, SEEDS_MAX, TIME_MS_MAX, every);
-    if (found === null || found === 'late') return null;
+    const found = await search(image, first, SEEDS_MAX, msMax, every);
+    if (found === 'late') throw new Error(`no end of its seeds in ${msMax} ms (HOLDFAST_PLANT_MS)`);
+    if (found === null) return null;
     // What a seed says without the bug as well says nothing of the bug.
-    const control = await search(untouched, found.seeds, found.seeds, controlMsMax);
+    const control = await search(untouched, found.seeds, found.seeds, msMax);
     if (control === 'late') throw new Error(`seed ${found.seeds} did not end without the bug`);
     if (control === null) return found;
     first = found.seeds + 1;
