@@ -155,12 +155,13 @@ export class Caller {
   }
 
   private async again(question: Question): Promise<void> {
-    const when = this.prng.below(3);
+    let when = this.prng.below(3);
     if (when === 1) await this.rest(LATER_MS_MAX / 5 + this.prng.below((LATER_MS_MAX * 4) / 5));
     if (when === 2) {
       const { deaths } = this.options;
       const { count } = deaths;
       await this.rest(DEATH_MS_MAX, () => deaths.count > count);
+      if (deaths.count === count) when = 1; // no leader has died: it is only late
     }
     // A session answers on one connection at a time, so its repeats go by the user's own.
     const asker = question.session === null ? this.others : this.own;

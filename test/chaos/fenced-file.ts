@@ -10,6 +10,8 @@ import { readFileSync, writeFileSync } from 'node:fs';
 export class FencedFile {
   accepted = 0;
   refused = 0;
+  /** Those of `refused` that were writes. */
+  refusedWrites = 0;
   /** Writes that did not follow from what was in the file: an update was lost. */
   lost = 0;
   private mark = 0;
@@ -29,7 +31,10 @@ export class FencedFile {
 
   /** True when written, false when the token is stale. */
   write(token: number, count: number): boolean {
-    if (!this.passes(token)) return false;
+    if (!this.passes(token)) {
+      this.refusedWrites += 1;
+      return false;
+    }
     if (count !== this.count + 1) this.lost += 1;
     writeFileSync(this.file, String(count));
     this.accepted += 1;

@@ -3,7 +3,7 @@
  * lease, over a file that is guarded by fencing tokens.
  *
  * Owns: a real cluster, the client processes, the stops, the fenced file. No update may be lost,
- * and some stale tokens must have been refused, or the run has shown nothing. Called by: main.ts.
+ * and some stale writes must have been refused, or the run has shown nothing. Called by: main.ts.
  */
 import { type ChildProcess, fork } from 'node:child_process';
 import path from 'node:path';
@@ -17,6 +17,8 @@ import type { FileAnswer, FileRequest } from './paused-client.js';
 
 const CLIENTS = 5;
 const STOP_MS = 5_000;
+/** One stop in so many strikes any client, wherever it is. */
+const ANYWHERE_EVERY = 4;
 const MINUTE_MS = 60_000;
 
 function pause(ms: number): Promise<void> {
@@ -101,15 +103,15 @@ export async function runPausedClients({ minutes, seed, say }: ChaosPlan): Promi
     await waitFor('every client to be connected', () => clients.every((each) => each.isReady));
     const stops = await stopAndGo(clients, minutes, new Prng(seed));
     await Promise.all(clients.map((client) => client.end()));
-    const { accepted, refused, lost, count } = file;
+    const { accepted, refused, refusedWrites, lost, count } = file;
     say(`${stops} stops, ${accepted} writes accepted, ${refused} stale tokens refused`);
-    say(`the counter is ${count}, ${lost} updates lost`);
+    say(`${refusedWrites} of them on a write; the counter is ${count}, ${lost} updates lost`);
     const isKept = lost === 0 && count === accepted && accepted > 0;
     const crashed = clients.filter(({ ending }) => ending !== 'status 0');
     for (const { ending } of crashed) say(`VIOLATION a client ended with ${ending}`);
     if (!isKept) say('VIOLATION an update was lost');
-    if (refused === 0) say('VIOLATION no stale token was refused: the run has shown nothing');
-    return isKept && refused > 0 && crashed.length === 0 ? 0 : 1;
+    if (refusedWrites === 0) say('VIOLATION no stale write was refused: the run has shown nothing');
+    return isKept && refusedWrites > 0 && crashed.length === 0 ? 0 : 1;
   } finally {
     for (const client of clients) client.kill();
     await cluster.close();
@@ -127,8 +129,8 @@ async function stopAndGo(
   while (performance.now() < endMs) {
     const inside = clients.find((client) => client.isInside && !client.isStopped);
     const anybody = clients[prng.below(clients.length)] as PausedClient;
-    const victim = inside ?? anybody;
-    if (victim.isStopped) {
+    const victim = stops % ANYWHERE_EVERY === ANYWHERE_EVERY - 1 ? anybody : inside;
+    if (victim === undefined || victim.isStopped) {
       await pause(5);
       continue;
     }

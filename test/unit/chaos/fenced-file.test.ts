@@ -23,4 +23,5 @@ t.test('I3: a token below one that was shown is refused, to readers and to write
   t.equal(file.read(6), null);
   t.notOk(file.write(6, 1));
   t.same([file.refused, file.accepted, file.lost, file.count], [2, 0, 0, 0]);
+  t.equal(file.refusedWrites, 1);
 });
