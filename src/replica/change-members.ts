@@ -65,14 +65,15 @@ export function nextMembers(now: readonly MemberRecord[], query: MemberQuery): N
   return { kind: 'record', members: [...others, added] };
 }
 
-/** Voters of `next` that a leader hears, and those of whom it cannot say so soon in its term. */
+/** Voters of `next` that a leader hears, and those of whom it cannot say yet. */
 function countHeard({ raft }: ReplicaState, next: Members): { heard: number; unsure: number } {
   let heard = next.voters.includes(raft.nodeId) ? 1 : 0;
   let unsure = 0;
-  raft.forEachProgress((nodeId, matchIndex, _next, isActive) => {
-    if (!isActive || !next.voters.includes(nodeId)) return;
+  raft.forEachProgress((nodeId, matchIndex, _next, isActive, wasActive) => {
+    // Right behind a CheckQuorum nobody is active, until the next answers come.
+    if (!(isActive || wasActive) || !next.voters.includes(nodeId)) return;
     // A new leader counts everybody as active at first; who has its first entry was heard.
-    if (matchIndex >= raft.termStartIndex) heard += 1;
+    if (isActive && matchIndex >= raft.termStartIndex) heard += 1;
     else unsure += 1;
   });
   return { heard, unsure };
@@ -111,7 +112,7 @@ export function changeMembers(state: ReplicaState, caller: Caller, query: Member
     return;
   }
   const next = nextMembers((raft.members as KnownMembers).records, query);
-  // A conflict is one at any level: `member replace` learns by it alone that a member is to go.
+  // What the record forbids is told at any level: so `member replace` learns who is in the way.
   const needsLevel = next.kind !== 'refused' && !isKnownToAll(state, next, query);
   const early = needsLevel ? refuseCommand(state, CHANGE, 'member') : null;
   if (early !== null) {
@@ -132,7 +133,8 @@ export function changeMembers(state: ReplicaState, caller: Caller, query: Member
     const weakness = weaknessOf(state, members, query);
     const refusal = raft.refuseChange(members);
     if (weakness !== '') refuse(OutcomeCode.Conflict, weakness);
-    else if (isUnsure(state, members, query)) refuse(ErrorCode.Overloaded, 'it has just won');
+    else if (isUnsure(state, members, query))
+      refuse(ErrorCode.Overloaded, 'too few were heard yet');
     else if (refusal === ChangeRefusal.NoVoter) refuse(OutcomeCode.Conflict, 'nobody would vote');
     else if (refusal === ChangeRefusal.None) propose(state, caller, next.members, query);
     else {

@@ -10,6 +10,7 @@ import { defaultSettings, type Settings } from '../../src/core/locks/settings.js
 import { Role } from '../../src/core/raft/effects.js';
 import type { Members } from '../../src/core/raft/members.js';
 import { type Entry, type Message, MessageKind } from '../../src/core/raft/message.js';
+import type { Raft } from '../../src/core/raft/raft.js';
 import { FailedWrite } from '../../src/io/failed-write.js';
 import { LogError } from '../../src/io/log/log-error.js';
 import { decodeState } from '../../src/io/log/state-record.js';
@@ -47,6 +48,7 @@ interface ReplicaParts {
     readonly lastIndex: number;
     readonly members: Members;
     readonly membershipIndex: number;
+    readonly forEachProgress: Raft['forEachProgress'];
     entryAt(index: number): Entry | undefined;
     transfer(nodeId: number): void;
   };

@@ -188,6 +188,7 @@ export function checkQuorum(state: RaftState): void {
   let active = state.isVoter ? 1 : 0;
   for (const progress of state.progress) {
     if (progress.isActive && state.members.voters.includes(progress.nodeId)) active += 1;
+    progress.wasActive = progress.isActive;
     progress.isActive = false;
   }
   if (active < majorityOf(state.members.voters.length)) becomeFollower(state, state.term, 0);

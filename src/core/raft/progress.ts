@@ -20,6 +20,8 @@ export class Progress {
   nextIndex = 1;
   /** Heard from since the last CheckQuorum. */
   isActive = false;
+  /** What that CheckQuorum found. Raft decides nothing by it. */
+  wasActive = false;
   /** Probe only: an append is out; the next goes after an answer or a heartbeat's answer. */
   isProbeSent = false;
   /** The heartbeat interval has passed: one answer may send again what may have been lost. */

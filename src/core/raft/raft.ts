@@ -219,10 +219,16 @@ export class Raft {
 
   /** For status: what the leader knows of each other member. */
   forEachProgress(
-    visit: (nodeId: number, matchIndex: number, nextIndex: number, isActive: boolean) => void,
+    visit: (
+      nodeId: number,
+      matchIndex: number,
+      nextIndex: number,
+      isActive: boolean,
+      wasActive: boolean,
+    ) => void,
   ): void {
-    for (const progress of this.state.progress) {
-      visit(progress.nodeId, progress.matchIndex, progress.nextIndex, progress.isActive);
+    for (const { nodeId, matchIndex, nextIndex, isActive, wasActive } of this.state.progress) {
+      visit(nodeId, matchIndex, nextIndex, isActive, wasActive);
     }
   }
 

@@ -149,3 +149,32 @@ t.test('a new leader counts only whom it has heard in its term', async (t) => {
   t.equal(next.replica?.isServing, true);
   cluster.close();
 });
+
+t.test('who answers is never taken for lost, also just behind a CheckQuorum', async (t) => {
+  const world = new World(74);
+  const cluster = new SimCluster(world);
+  world.run(10_000_000, () => cluster.serving()?.replica?.featureLevel === 2);
+  const leader = cluster.serving() as SimNode;
+  const victim = cluster.nodes.find((node) => node !== leader) as SimNode;
+  const client = new SimClient(cluster, 1);
+  client.connect(leader);
+  cluster.network.delayUs = [5_000, 5_000];
+  world.run(world.nowUs + 1_000_000);
+  const isJustChecked = (): boolean => {
+    let active = 0;
+    leader.parts?.raft.forEachProgress((_nodeId, _match, _next, isActive) => {
+      if (isActive) active += 1;
+    });
+    return active === 0;
+  };
+  t.ok(world.run(world.nowUs + 1_000_000, isJustChecked));
+  const remove = (): unknown => {
+    const said = [null, null, null, null, 'ops', 'why'];
+    const asked = client.send([CommandKind.Member, Removed, victim.nodeId, ...said] as never);
+    world.run(world.nowUs + 100_000);
+    return codeOf(client, asked);
+  };
+  t.equal(remove(), ErrorCode.Overloaded, 'which is worth another try');
+  t.equal(remove(), ErrorCode.Ok);
+  cluster.close();
+});
