@@ -57,14 +57,17 @@ async function play(stage: Stage, cluster: DrillCluster, disk: SmallDisk | null)
   const filledMs = performance.now();
   disk.fill();
   story.tell(`the disk of node ${OWNER}, which leads, is filled up`);
-  const next = await until('another node to lead', async () => {
-    const leader = await cluster.leader();
-    return leader === OWNER ? null : leader;
-  });
-  story.tell(`node ${OWNER} is low, and has handed leadership over to node ${next}`);
+  // On a shared disk the ballast of one node is room for the others: nobody need hand over.
+  if (stage.isProtected) {
+    const next = await until('another node to lead', async () => {
+      const leader = await cluster.leader();
+      return leader === OWNER ? null : leader;
+    });
+    story.tell(`node ${OWNER} is low, and has handed leadership over to node ${next}`);
+  }
   await until(`node ${OWNER} to end`, () => {
     disk.fill();
-    return !cluster.runningIds.includes(OWNER);
+    return !sharers(stage.isProtected).some((nodeId) => cluster.runningIds.includes(nodeId));
   });
   const words = reasonIn(cluster.log(OWNER));
   story.tell(`node ${OWNER} has ended: ${words}`);
