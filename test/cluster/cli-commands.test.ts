@@ -1,5 +1,6 @@
 import t from 'tap';
 import { ExitCode } from '../../src/cli/exit-codes.js';
+import { FEATURE_LEVEL_MAX } from '../../src/core/locks/feature-levels.js';
 import { ErrorCode } from '../../src/wire/errors.js';
 import {
   acquireOperation,
@@ -19,7 +20,7 @@ t.test('status shows every node, and fails without a leader', async (t) => {
   // Until then a line says who is waited for.
   await waitFor('the feature level to rise', async () => {
     const statuses = await cluster.settled();
-    return statuses.every(({ featureLevel }) => featureLevel === 2);
+    return statuses.every(({ featureLevel }) => featureLevel === FEATURE_LEVEL_MAX);
   });
   const plain = await runCli(t, ['status'], ENDPOINTS);
   t.equal(plain.status, 0, plain.err);

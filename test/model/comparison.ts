@@ -6,6 +6,7 @@
  */
 
 import { EventKind } from '../../src/core/locks/event.js';
+import { FEATURE_LEVEL_MAX } from '../../src/core/locks/feature-levels.js';
 import type { Coverage } from './coverage.js';
 import { type DraftEntry, type DraftLog, NAMES } from './drafts.js';
 import { InvariantChecker } from './invariants.js';
@@ -53,7 +54,7 @@ function demandSame(got: unknown, wanted: unknown, place: string, about?: ModelC
   throw new Error(lines.join('\n'));
 }
 
-/** Entries of the first feature level in each log; those behind them are of the second. */
+/** Entries of the first feature level in each log; those behind them are of the newest. */
 const RAISED_BEHIND = 12;
 
 /** Runs both machines through one log. */
@@ -82,7 +83,7 @@ export class Comparison {
   applyEntry(draft: DraftEntry, coverage: Coverage): void {
     this.now += roundUp(draft.advanceMs, this.history.gridMs);
     const commands: ModelCommand[] = [];
-    const featureLevel = this.entries.length < RAISED_BEHIND ? 1 : 2;
+    const featureLevel = this.entries.length < RAISED_BEHIND ? 1 : FEATURE_LEVEL_MAX;
     this.entries.push({ stamp: this.now, featureLevel, commands });
     try {
       const step = this.compareEntry(draft, commands, featureLevel);

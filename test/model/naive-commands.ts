@@ -102,6 +102,7 @@ function openSession(machine: NaiveMachine, command: ModelCommand): Fields {
     state: 'live',
     deadAt: 0,
     floor: 0,
+    mark: 0,
     table: new Map(),
   };
   machine.sessions.push(session);

@@ -29,6 +29,8 @@ export interface SessionRecord {
   /** Its table of results is dead from here on, once it ended. */
   deadAt: number;
   floor: number;
+  /** The highest acknowledgement mark so far. */
+  mark: number;
   readonly table: Map<number, RequestRecord>;
 }
 

@@ -138,6 +138,7 @@ function acknowledge(
     table.delete(sequence);
   }
   session.floor = floor;
+  session.mark = Math.max(session.mark, mark);
   for (const single of singles) {
     const isFinal = table.delete(single);
     if (isFinal)

@@ -10,9 +10,12 @@ import type { NaiveMachine } from './naive-machine.js';
 import type { RequestRecord, SessionRecord } from './naive-records.js';
 import { keyOfFree } from './naive-requests.js';
 
-function sessionState(session: SessionRecord): unknown {
+/** Below this feature level no digest tells of a session's mark. */
+const MARK_LEVEL = 3;
+
+function sessionState(session: SessionRecord, featureLevel: number): unknown {
   const table = [...session.table].sort(([a], [b]) => a - b);
-  return { ...session, table };
+  return { ...session, table, mark: featureLevel < MARK_LEVEL ? 0 : session.mark };
 }
 
 /** Every logical record and counter as one text; equal texts are equal states. */
@@ -25,7 +28,9 @@ export function snapshotOf(machine: NaiveMachine): string {
   const waits = machine.waits
     .map((wait) => ({ ...wait, session: wait.session?.number, request: undefined }))
     .sort((a, b) => a.place - b.place);
-  const sessions = [...machine.sessions].sort((a, b) => a.number - b.number).map(sessionState);
+  const sessions = [...machine.sessions]
+    .sort((a, b) => a.number - b.number)
+    .map((session) => sessionState(session, featureLevel));
   const free = [...machine.free].sort(([a], [b]) => (a < b ? -1 : 1));
   const rules = [...machine.rules].sort((a, b) => a.revision - b.revision);
   const counters = { settings, revision, sharedFloor, sessionsOpened, featureLevel };

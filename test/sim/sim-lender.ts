@@ -5,8 +5,12 @@
  * Used by: sim-cluster.ts.
  */
 import { crc32 } from 'node:zlib';
+import { FEATURE_LEVEL_WHOLE_DIGEST } from '../../src/core/locks/feature-levels.js';
+import { MachineRestorer } from '../../src/core/locks/snapshot-restorer.js';
 import { checksum } from '../../src/io/peers/peer-socket.js';
 import { SnapshotLender } from '../../src/io/snapshots/lender.js';
+import { chunkFile } from '../../src/io/snapshots/snapshot-files.js';
+import { snapshotPlace } from '../../src/io/snapshots/snapshot-folder.js';
 import { OutBuffer } from '../../src/wire/out-buffer.js';
 import { isPeerFrameIntact, PEER_HEADER_BYTES } from '../../src/wire/peer.js';
 import { decodeManifest, encodeManifest } from '../../src/wire/snapshot-manifest.js';
@@ -26,6 +30,9 @@ const NOTHING = new Uint8Array(0);
 export class SimLender extends SnapshotLender {
   /** True while what it lends is rotten: changed, and yet with the checksums that belong to it. */
   isRotten: () => boolean = () => false;
+  /** The feature level of the snapshot of `levelIndex`. */
+  private level = 0;
+  private levelIndex = 0;
 
   /** The frame that answers `frame`; null when the connection would be ended. */
   answer(media: Media, frame: Uint8Array): Uint8Array | null {
@@ -37,14 +44,39 @@ export class SimLender extends SnapshotLender {
       const folder = this.lendManifest(leastIndex);
       const bytes = folder === '' ? NOTHING : bytesOf(media, `${folder}/MANIFEST`);
       const body = bytes.subarray(CRC_BYTES);
-      encodeSnapshotTell(out, this.isRotten() ? this.rottenManifest(media, body) : body, checksum);
+      encodeSnapshotTell(
+        out,
+        this.isRotting(media) ? this.rottenManifest(media, body) : body,
+        checksum,
+      );
     } else if (name !== null) {
       const file = this.lendChunk(name);
       const bytes = file === '' ? NOTHING : bytesOf(media, file);
-      const isChanged = this.isRotten() && name.position > 0;
+      const isChanged = name.position > 0 && this.isRotting(media);
       encodeChunkTell(out, name, isChanged ? rotten(bytes, this.index) : bytes, checksum);
     } else return null;
     return out.bytes.slice(0, out.length);
+  }
+
+  /** A snapshot of a lower level is spared: its digest is known to leave fields out (ADR-0028). */
+  private isRotting(media: Media): boolean {
+    if (!this.isRotten()) return false;
+    if (this.levelIndex !== this.index) {
+      this.levelIndex = this.index;
+      this.level = this.readLevel(media);
+    }
+    return this.level >= FEATURE_LEVEL_WHOLE_DIGEST;
+  }
+
+  /** 0 when the snapshot is absent or damaged. */
+  private readLevel(media: Media): number {
+    const restorer = new MachineRestorer(new Uint32Array(4), new Uint32Array(2));
+    for (let position = 0; ; position += 1) {
+      const chunk = bytesOf(media, chunkFile(snapshotPlace(this.dataFolder, this.index), position));
+      if (chunk.length === 0) return restorer.finish()?.featureLevel ?? 0;
+      restorer.add(chunk);
+      restorer.step(Number.POSITIVE_INFINITY);
+    }
   }
 
   /** Only its digest tells it from a sound one. The first chunk has the head, and stays. */

@@ -14,8 +14,10 @@ const TAG_LEVEL = 14;
 
 /** The level of every founding, and of every build that knows no other. */
 export const FEATURE_LEVEL_FIRST = 1;
+/** From this level on the digest also covers when results and sessions are forgotten (ADR-0028). */
+export const FEATURE_LEVEL_WHOLE_DIGEST = 3;
 /** The highest level that this build can apply. */
-export const FEATURE_LEVEL_MAX = 2;
+export const FEATURE_LEVEL_MAX = 3;
 /** Above every level: it has its place in the frame, and no build knows it. */
 export const FEATURE_LEVEL_UNKNOWN = 0x1_0000;
 
@@ -57,6 +59,14 @@ export function fieldAbove(level: number, command: Command): LevelledField | '' 
   if (command.lockDelayMs !== -1 && level < FIELD_LEVELS.lock_delay_ms) return 'lock_delay_ms';
   if (command.holdMsMax !== -1 && level < FIELD_LEVELS.hold_ms_max) return 'hold_ms_max';
   return '';
+}
+
+/** Puts a level in force, which is not below the one that is. */
+export function enterLevel(state: MachineState, level: number): void {
+  state.featureLevel = level;
+  if (level < FEATURE_LEVEL_WHOLE_DIGEST) return;
+  state.sessions.hashWhole();
+  state.results.hashWhole();
 }
 
 /** A record of its own in the digest: a state of the first level has the digest it always had. */

@@ -13,7 +13,7 @@ import { applyCancel } from './cancel.js';
 import { type Command, CommandKind } from './command.js';
 import type { CompletionBatch } from './completion.js';
 import type { EventBatch, LockEvent } from './event.js';
-import { digestLevel } from './feature-levels.js';
+import { digestLevel, enterLevel } from './feature-levels.js';
 import { applyRelease, applyRenew } from './lease-commands.js';
 import { MachineState, type MembersReading } from './machine-state.js';
 import { applyMembers, digestMembers } from './members.js';
@@ -138,7 +138,7 @@ export class LockMachine {
   /** The next entry is the first of a higher feature level: it is in force from there on. */
   raiseLevel(level: number): void {
     assert(level > this.state.featureLevel, 'the feature level never falls along the log');
-    this.state.featureLevel = level;
+    enterLevel(this.state, level);
   }
 
   /**
@@ -268,6 +268,7 @@ export class LockMachine {
     hash.number(state.revision);
     hash.number(state.idleFloor);
     hash.number(state.sessionNumber);
+    if (state.results.isHashedWhole) hash.number(state.results.lastOrdinal);
     for (const name of Object.keys(SettingNumber) as SettingName[]) {
       hash.number(SettingNumber[name]);
       hash.number(settings[name]);

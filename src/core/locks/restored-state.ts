@@ -10,6 +10,7 @@
 import type { StateDigest } from '../../collections/digest.js';
 import { type Command, PRINCIPAL_CLUSTER } from './command.js';
 import { EventKind } from './event.js';
+import { enterLevel } from './feature-levels.js';
 import { MachineState } from './machine-state.js';
 import { LeaseEnd, type Outcome, OutcomeCode } from './outcome.js';
 
@@ -74,7 +75,7 @@ export function restoredState(
   state.sessionNumber = source.sessionNumber;
   state.results.lastOrdinal = source.results.lastOrdinal;
   state.grantsFrom = source.now + terms.graceMs;
-  state.featureLevel = source.featureLevel;
+  enterLevel(state, source.featureLevel);
   copyEnded(source, state);
   copyDisabled(source, state);
   return state;

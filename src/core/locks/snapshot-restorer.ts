@@ -8,7 +8,7 @@
  */
 import { StateDigest } from '../../collections/digest.js';
 import { RowReader } from '../../collections/row-bytes.js';
-import { FEATURE_LEVEL_MAX } from './feature-levels.js';
+import { enterLevel, FEATURE_LEVEL_MAX } from './feature-levels.js';
 import { LockMachine } from './lock-machine.js';
 import { MachineState } from './machine-state.js';
 import { appendToSession, leaseDeadline, linkWait, waitDeadline } from './ownership.js';
@@ -135,7 +135,7 @@ export class MachineRestorer {
     if (level > FEATURE_LEVEL_MAX) {
       this.refuse(`is of feature level ${level}; this build knows up to ${FEATURE_LEVEL_MAX}`);
     } else if (level <= state.featureLevel) this.refuse('a feature level twice, or the first');
-    else state.featureLevel = level;
+    else enterLevel(state, level);
   }
 
   private readHead(): void {

@@ -11,7 +11,6 @@ import type { MachineState, MembersReading } from './machine-state.js';
 import { type SettingName, SettingNumber } from './settings.js';
 import type { DisabledRule } from './tables/disabled-names.js';
 import { ResultState } from './tables/result-table.js';
-import { SessionState } from './tables/session-table.js';
 import { NONE } from './tables/table.js';
 
 /** First byte of a row. Rows come in the order of this list. */
@@ -101,8 +100,7 @@ export function writeSession(state: MachineState, slot: number, out: RowWriter):
   out.number(sessions.floor[slot] as number);
   out.number(sessions.mark[slot] as number);
   // The retention may be older than the setting that stands now: it cannot be computed again.
-  const isLive = sessions.state[slot] === SessionState.Live;
-  out.number(isLive ? -1 : sessions.retentions.deadlineOf(slot));
+  out.number(sessions.retentionOf(slot));
   writeBytes(state, sessions.metadata[slot] as number, out);
 }
 
@@ -174,7 +172,7 @@ export function writeResult(
   out.u32(results.digest1[slot] as number);
   out.u8(results.anyParameters[slot] as number);
   out.number(results.notAfter[slot] as number);
-  out.number(results.retentions.has(slot) ? results.retentions.deadlineOf(slot) : -1);
+  out.number(results.retentionOf(slot));
   const wait = results.wait[slot] as number;
   out.number(wait === NONE ? -1 : (waits.place[wait] as number));
   if (results.state[slot] !== ResultState.Acknowledged) writeAnswer(state, slot, out);

@@ -20,7 +20,7 @@ export class SnapshotLender {
    * `index`: that of the newest snapshot, 0 for none. `nowMs`: elapsed time.
    */
   constructor(
-    private readonly dataFolder: string,
+    protected readonly dataFolder: string,
     public index: number,
     private readonly nowMs: () => number = () => performance.now(),
   ) {}

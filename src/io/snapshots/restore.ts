@@ -41,9 +41,18 @@ export function* restoreSlices(
   }
   const machine = restorer.finish();
   if (machine === null) return restorer.fault;
+  return differenceFrom(manifest, machine) || machine;
+}
+
+/** How `machine` is not the state that the manifest names, in words; '' when it is. */
+export function differenceFrom(
+  manifest: Pick<SnapshotManifest, 'index' | 'stampMs' | 'digest'>,
+  machine: LockMachine,
+): string {
   if (machine.appliedIndex !== manifest.index) return `is of index ${machine.appliedIndex}`;
+  if (machine.now !== manifest.stampMs) return `is of cluster time ${machine.now}`;
   const digest = machine.digest();
-  return digest === manifest.digest ? machine : `has digest ${digest}, wanted ${manifest.digest}`;
+  return digest === manifest.digest ? '' : `has digest ${digest}, wanted ${manifest.digest}`;
 }
 
 /** The same at once: where nobody waits for the thread. */

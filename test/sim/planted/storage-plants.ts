@@ -97,8 +97,8 @@ export const STORAGE_PLANTS: readonly Plant[] = [
   {
     name: 'snapshots: one is taken whatever its digest is',
     file: 'io/snapshots/restore.ts',
-    find: 'return digest === manifest.digest ? machine',
-    replace: 'return digest.length > 0 ? machine',
+    find: 'return digest === manifest.digest ?',
+    replace: 'return digest.length > 0 ?',
   },
   {
     name: 'snapshots: the checksum of a chunk is not looked at',

@@ -97,7 +97,7 @@ t.test('a member that is lost for ever can be removed, which raises the level', 
   t.equal(ask(MembersAction.Added, 6, place), ErrorCode.Overloaded, 'it may come back yet');
   t.equal(ask(MembersAction.Added, lost.nodeId, place), ErrorCode.Conflict, 'it is in the way');
   t.equal(ask(MembersAction.Removed, lost.nodeId, SAID), 0);
-  t.same(new Set(levelsOf(cluster)), new Set([2, undefined]));
+  t.same(new Set(levelsOf(cluster)), new Set([FEATURE_LEVEL_MAX, undefined]));
   t.same(cluster.problems, []);
   cluster.close();
 });

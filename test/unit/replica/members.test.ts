@@ -2,6 +2,7 @@
 
 import t from 'tap';
 import { CommandKind } from '../../../src/core/locks/command.js';
+import { FEATURE_LEVEL_MAX } from '../../../src/core/locks/feature-levels.js';
 import { MembersAction } from '../../../src/core/locks/members.js';
 import { OutcomeCode } from '../../../src/core/locks/outcome.js';
 import { nextMembers } from '../../../src/replica/change-members.js';
@@ -129,7 +130,8 @@ t.test('a new leader counts only whom it has heard in its term', async (t) => {
     SimNode,
   ];
   // Before, members do not change.
-  const isRaised = (): boolean => cluster.nodes.every(({ replica }) => replica?.featureLevel === 2);
+  const isRaised = (): boolean =>
+    cluster.nodes.every(({ replica }) => replica?.featureLevel === FEATURE_LEVEL_MAX);
   t.ok(world.run(world.nowUs + 1_000_000, isRaised));
   for (const node of down) cluster.crash(node);
   world.run(world.nowUs + 1_000_000);
@@ -153,7 +155,7 @@ t.test('a new leader counts only whom it has heard in its term', async (t) => {
 t.test('who answers is never taken for lost, also just behind a CheckQuorum', async (t) => {
   const world = new World(74);
   const cluster = new SimCluster(world);
-  world.run(10_000_000, () => cluster.serving()?.replica?.featureLevel === 2);
+  world.run(10_000_000, () => cluster.serving()?.replica?.featureLevel === FEATURE_LEVEL_MAX);
   const leader = cluster.serving() as SimNode;
   const victim = cluster.nodes.find((node) => node !== leader) as SimNode;
   const client = new SimClient(cluster, 1);

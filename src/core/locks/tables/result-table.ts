@@ -304,6 +304,11 @@ export class ResultTable extends Table {
     if (blob !== 0) outcome.blob = this.store.copyOf(blob);
   }
 
+  /** Cluster time in ms at which the record is forgotten, -1 while it has no such time. */
+  retentionOf(slot: number): number {
+    return this.retentions.has(slot) ? this.retentions.deadlineOf(slot) : -1;
+  }
+
   override hashRecord(slot: number, hash: RecordHash): void {
     hash.begin(TAG_RESULT);
     hash.word(this.state[slot] as number);
@@ -316,6 +321,9 @@ export class ResultTable extends Table {
     hash.word(this.anyParameters[slot] as number);
     hash.numberAt(this.notAfter, slot);
     if (this.state[slot] !== ResultState.Acknowledged) this.hashAnswer(slot, hash);
+    if (!this.isHashedWhole) return;
+    hash.numberAt(this.ordinal, slot);
+    hash.number(this.retentionOf(slot));
   }
 
   private hashAnswer(slot: number, hash: RecordHash): void {

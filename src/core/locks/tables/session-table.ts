@@ -53,12 +53,12 @@ export class SessionTable extends Table {
   /** Every sequence up to here is either in the result table or forgotten (invariant I6). */
   floor = new Float64Array(CAPACITY_INITIAL);
   /**
-   * The highest acknowledgement mark that was applied; never above the floor. No part of the
-   * logical record: nothing at or below it is in the table, so it only spares a walk.
+   * The highest acknowledgement mark that was applied; never above the floor. Nothing at or below
+   * it is in the table, which spares a walk.
    */
   mark = new Float64Array(CAPACITY_INITIAL);
   /**
-   * The highest sequence that ever had a record. No part of the logical record either: it answers
+   * The highest sequence that ever had a record. No part of the logical record: it answers
    * "never heard" for the next sequence of a client without a look into the index.
    */
   highest = new Float64Array(CAPACITY_INITIAL);
@@ -119,6 +119,11 @@ export class SessionTable extends Table {
     hash.numberAt(this.number, slot);
   }
 
+  /** Cluster time in ms at which the record is forgotten, -1 while it has no such time. */
+  retentionOf(slot: number): number {
+    return this.retentions.has(slot) ? this.retentions.deadlineOf(slot) : -1;
+  }
+
   override hashRecord(slot: number, hash: RecordHash): void {
     hash.begin(TAG_SESSION);
     hash.word(this.id0[slot] as number);
@@ -138,6 +143,9 @@ export class SessionTable extends Table {
     hash.numberAt(this.endedAt, slot);
     hash.numberAt(this.floor, slot);
     this.hashBytes(this.metadata[slot] as number, hash);
+    if (!this.isHashedWhole) return;
+    hash.numberAt(this.mark, slot);
+    hash.number(this.retentionOf(slot));
   }
 
   protected override growColumns(capacity: number): void {

@@ -19,6 +19,8 @@ export const NONE = -1;
 export abstract class Table implements DigestSource {
   readonly slots = new SlotAllocator();
   readonly digest: DigestColumn;
+  /** False while hashes leave out what the first feature levels did (ADR-0028). */
+  isHashedWhole = false;
   private capacity = CAPACITY_INITIAL;
 
   constructor(
@@ -37,6 +39,15 @@ export abstract class Table implements DigestSource {
   }
 
   abstract hashRecord(slot: number, hash: RecordHash): void;
+
+  /** Hashes cover every field from now on, also of the records that are there. */
+  hashWhole(): void {
+    if (this.isHashedWhole) return;
+    this.isHashedWhole = true;
+    for (let slot = 0; slot <= this.slots.highest; slot += 1) {
+      if (this.isLive(slot)) this.digest.touch(slot);
+    }
+  }
 
   /** Enlarges every column to `capacity`, keeping what is there and writing no new row. */
   protected abstract growColumns(capacity: number): void;
