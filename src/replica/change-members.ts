@@ -69,23 +69,21 @@ export function nextMembers(now: readonly MemberRecord[], query: MemberQuery): N
 function countHeard({ raft }: ReplicaState, next: Members): { heard: number; unsure: number } {
   let heard = next.voters.includes(raft.nodeId) ? 1 : 0;
   let unsure = 0;
-  raft.forEachProgress((nodeId, matchIndex, _next, isActive, wasActive) => {
+  for (const { nodeId, matchIndex, isActive, wasActive } of raft.progress) {
     // Right behind a CheckQuorum nobody is active, until the next answers come.
-    if (!(isActive || wasActive) || !next.voters.includes(nodeId)) return;
+    if (!(isActive || wasActive) || !next.voters.includes(nodeId)) continue;
     // A new leader counts everybody as active at first; who has its first entry was heard.
     if (isActive && matchIndex >= raft.termStartIndex) heard += 1;
     else unsure += 1;
-  });
+  }
   return { heard, unsure };
 }
 
 /** Why the cluster would not stand on `next`, '' when it would. */
 function weaknessOf(state: ReplicaState, next: Members, query: MemberQuery): string {
   const { raft } = state;
-  let behind = 0;
-  raft.forEachProgress((nodeId, matchIndex) => {
-    if (nodeId === query.nodeId) behind = raft.lastIndex - matchIndex;
-  });
+  const progress = raft.progress.find(({ nodeId }) => nodeId === query.nodeId);
+  const behind = progress === undefined ? 0 : raft.lastIndex - progress.matchIndex;
   if (query.action === MembersAction.Promoted && behind > PROMOTE_BEHIND_ENTRIES_MAX) {
     return `node ${query.nodeId} is ${behind} entries behind: wait until it has caught up`;
   }

@@ -70,11 +70,11 @@ function handOverLow(state: ReplicaState): void {
 export function mostAdvanced({ raft }: ReplicaState, mayLead: (nodeId: number) => boolean): number {
   let target = 0;
   let best = -1;
-  raft.forEachProgress((nodeId, matchIndex) => {
-    if (matchIndex <= best || !raft.members.voters.includes(nodeId) || !mayLead(nodeId)) return;
+  for (const { nodeId, matchIndex } of raft.progress) {
+    if (matchIndex <= best || !raft.members.voters.includes(nodeId) || !mayLead(nodeId)) continue;
     target = nodeId;
     best = matchIndex;
-  });
+  }
   return target;
 }
 

@@ -100,9 +100,9 @@ function readCounters(state: ReplicaState): { [name: string]: number } {
     gauges[`feature_level_${nodeId}`] = announcedLevel(state, nodeId);
   }
   if (raft.role === Role.Leader) {
-    raft.forEachProgress((nodeId, matchIndex) => {
+    for (const { nodeId, matchIndex } of raft.progress) {
       gauges[`match_index_${nodeId}`] = matchIndex;
-    });
+    }
   }
   return gauges;
 }

@@ -234,13 +234,7 @@ t.test('§5.3: a refusal that was overtaken does not send the leader back', (t) 
 t.test('§5.3: repeated and reordered acknowledgements never take a match back', (t) => {
   const leader = leaderWith({ log: [1, 1, 1], term: 1 });
   const { term } = leader;
-  const matchOf2 = (): number => {
-    let found = 0;
-    leader.forEachProgress((nodeId, matchIndex) => {
-      if (nodeId === 2) found = matchIndex;
-    });
-    return found;
-  };
+  const matchOf2 = () => leader.progress.find(({ nodeId }) => nodeId === 2)?.matchIndex;
   for (const index of [4, 2, 4, 3, 1, 4]) {
     leader.step(messageOf(MessageKind.AppendReply, 2, 1, { term, index }));
     take(leader);

@@ -48,7 +48,7 @@ interface ReplicaParts {
     readonly lastIndex: number;
     readonly members: Members;
     readonly membershipIndex: number;
-    readonly forEachProgress: Raft['forEachProgress'];
+    readonly progress: Raft['progress'];
     entryAt(index: number): Entry | undefined;
     transfer(nodeId: number): void;
   };

@@ -36,6 +36,7 @@ import {
   refuseChange,
 } from './membership.js';
 import { type Entry, EntryKind, type Message, MessageKind } from './message.js';
+import type { Progress } from './progress.js';
 import { ProgressState } from './progress.js';
 import {
   abortOverdueReads,
@@ -217,19 +218,9 @@ export class Raft {
     return installSnapshot(this.state, index, term, members);
   }
 
-  /** For status: what the leader knows of each other member. */
-  forEachProgress(
-    visit: (
-      nodeId: number,
-      matchIndex: number,
-      nextIndex: number,
-      isActive: boolean,
-      wasActive: boolean,
-    ) => void,
-  ): void {
-    for (const { nodeId, matchIndex, nextIndex, isActive, wasActive } of this.state.progress) {
-      visit(nodeId, matchIndex, nextIndex, isActive, wasActive);
-    }
+  /** What the leader knows of each other member. */
+  get progress(): readonly Readonly<Progress>[] {
+    return this.state.progress;
   }
 
   /** One unit of time (TICK_MS) has passed. */

@@ -162,13 +162,8 @@ t.test('who answers is never taken for lost, also just behind a CheckQuorum', as
   client.connect(leader);
   cluster.network.delayUs = [5_000, 5_000];
   world.run(world.nowUs + 1_000_000);
-  const isJustChecked = (): boolean => {
-    let active = 0;
-    leader.parts?.raft.forEachProgress((_nodeId, _match, _next, isActive) => {
-      if (isActive) active += 1;
-    });
-    return active === 0;
-  };
+  const isJustChecked = (): boolean =>
+    !leader.parts?.raft.progress.some(({ isActive }) => isActive);
   t.ok(world.run(world.nowUs + 1_000_000, isJustChecked));
   const remove = (): unknown => {
     const said = [null, null, null, null, 'ops', 'why'];
