@@ -86,6 +86,8 @@ export class SpanExport implements TraceSink {
   private readonly exporter: OTLPTraceExporter;
   private readonly processor: BatchSpanProcessor;
   private made = 0;
+  /** Wall clock in ms at which the monotonic one was 0. */
+  private epochMs = 0;
   private sent = 0;
   private failed = 0;
   private dropped = 0;
@@ -128,6 +130,7 @@ export class SpanExport implements TraceSink {
     const operation = OPERATIONS.get(request.command) ?? `command_${request.command}`;
     const attributes = { 'holdfast.operation': operation, 'holdfast.code': wordOf(code) };
     const leader = drawId();
+    this.readWallClock();
     this.add(request, `leader ${operation}`, leader, null, receivedMs, repliedMs, attributes);
     if (appliesMs === 0) return;
     const entry = { 'holdfast.log_index': index };
@@ -139,6 +142,7 @@ export class SpanExport implements TraceSink {
   onWaited(request: TracedRequest): void {
     const attributes = { 'holdfast.code': wordOf(request.waitCode) };
     const { repliedMs, waitedMs } = request;
+    this.readWallClock();
     this.add(request, 'wait', drawId(), null, repliedMs, waitedMs, attributes);
   }
 
@@ -151,6 +155,11 @@ export class SpanExport implements TraceSink {
     // What could not be sent is counted; there is nobody left to tell.
     await Promise.race([this.processor.shutdown().catch(() => undefined), late]);
     clearTimeout(timer);
+  }
+
+  /** Once a request, so that its spans nest exactly: the wall clock has whole milliseconds. */
+  private readWallClock(): void {
+    this.epochMs = Date.now() - performance.now();
   }
 
   private add(
@@ -167,8 +176,7 @@ export class SpanExport implements TraceSink {
       return;
     }
     this.made += 1;
-    // Durations are monotonic; where they lie on the wall clock is what it says now.
-    const epochMs = Date.now() - performance.now();
+    const { epochMs } = this;
     const traceId = request.traceId.toString('hex');
     const code = attributes['holdfast.code'] ?? 'OK';
     const context = { traceId, spanId: id.toString('hex'), traceFlags: SAMPLED };
