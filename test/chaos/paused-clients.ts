@@ -126,7 +126,9 @@ async function stopAndGo(
 ): Promise<number> {
   const endMs = performance.now() + minutes * MINUTE_MS;
   let stops = 0;
+  let stoppedMs = performance.now();
   while (performance.now() < endMs) {
+    if (performance.now() - stoppedMs > MINUTE_MS) throw new Error('no lock for a minute');
     const inside = clients.find((client) => client.isInside && !client.isStopped);
     const anybody = clients[prng.below(clients.length)] as PausedClient;
     const victim = stops % ANYWHERE_EVERY === ANYWHERE_EVERY - 1 ? anybody : inside;
@@ -136,6 +138,7 @@ async function stopAndGo(
     }
     victim.stop();
     stops += 1;
+    stoppedMs = performance.now();
     setTimeout(() => victim.cont(), STOP_MS);
     await pause(1_000 + prng.below(2_000));
   }
