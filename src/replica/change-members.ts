@@ -31,13 +31,13 @@ const CHANGE = CommandKind.ChangeMembers;
 /** What came of looking at a request: done already, refused, or the record to propose. */
 type Next =
   | { readonly kind: 'done' }
-  | { readonly kind: 'refused'; readonly text: string }
+  | { readonly kind: 'refused'; readonly code: ErrorCode; readonly text: string }
   | { readonly kind: 'record'; readonly members: readonly MemberRecord[] };
 
 const DONE: Next = { kind: 'done' };
 
-function refused(text: string): Next {
-  return { kind: 'refused', text };
+function refused(text: string, code: ErrorCode = ErrorCode.Conflict): Next {
+  return { kind: 'refused', code, text };
 }
 
 /** The members once `query` is done. */
@@ -53,13 +53,16 @@ export function nextMembers(now: readonly MemberRecord[], query: MemberQuery): N
     if (!known.isLearner) return DONE;
     return { kind: 'record', members: [...others, { ...known, isLearner: false }] };
   }
-  if (known !== undefined) {
-    const isSame = isSameBytes(known.diskId, diskId) && known.peer === peer;
-    if (isSame && known.client === client) return DONE;
-    return refused(`node ${nodeId} is a member with another disk or address: remove it first`);
-  }
   const twin = now.find((member) => isSameBytes(member.diskId, diskId));
-  if (twin !== undefined) return refused(`node ${twin.nodeId} has that disk: it was copied`);
+  if (twin !== undefined) {
+    if (twin === known && twin.peer === peer && twin.client === client) return DONE;
+    // No CONFLICT, which `member replace` answers with a removal: none would help.
+    const why = twin === known ? 'at another address' : 'it was copied';
+    return refused(`node ${twin.nodeId} has that disk: ${why}`, ErrorCode.BadRequest);
+  }
+  if (known !== undefined) {
+    return refused(`node ${nodeId} is a member with another disk: remove it first`);
+  }
   if (now.length >= MEMBERS_MAX) return refused(`there are ${now.length} members, the most`);
   const added = { nodeId, diskId, peer, client, zone, isLearner: true };
   return { kind: 'record', members: [...others, added] };
@@ -125,7 +128,7 @@ export function changeMembers(state: ReplicaState, caller: Caller, query: Member
     replyRefusal(state, connection, correlation, code, text, RETRY_MS);
   const wait = waitingFor(state, query);
   if (wait !== '') refuse(ErrorCode.Overloaded, wait);
-  else if (next.kind === 'refused') refuse(OutcomeCode.Conflict, next.text);
+  else if (next.kind === 'refused') refuse(next.code, next.text);
   else if (next.kind === 'record') {
     const members = knownMembers(next.members, options);
     const weakness = weaknessOf(state, members, query);

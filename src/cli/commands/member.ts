@@ -221,7 +221,7 @@ export const memberCommands: readonly CommandSpec[] = [
     details:
       'Start the node with `serve --join` first: it logs its disk id and waits. Added, it is ' +
       'sent what it lacks, and votes once `member promote` says so. Ends with 1 and CONFLICT ' +
-      'when the node is a member with another disk or address.',
+      'when the node is a member with another disk; a disk that a member has is a BAD_REQUEST.',
     arguments: [NODE],
     options: [...IDENTITY, ...MEMBER_OPTIONS],
     examples: [

@@ -1,6 +1,6 @@
 /** `holdfast member replace` of a node that keeps its id, against the leader's own rules. */
 
-import t, { type Test } from 'tap';
+import t from 'tap';
 import { COMMANDS } from '../../../src/cli/commands/table.js';
 import { NodeCall } from '../../../src/cli/node-call.js';
 import { Program } from '../../../src/cli/program.js';
@@ -18,7 +18,7 @@ const WHO = `--disk ${'22'.repeat(16)} --peer ${PLACE.peer} --client ${PLACE.cli
 const WORDS = `member replace 3 ${WHO} --reason lost --endpoints 127.0.0.1:1`.split(' ');
 
 /** What the command changes. `refusals`: the answers to its first requests. */
-async function changesFrom(t: Test, before: readonly MemberRecord[], ...refusals: ErrorCode[]) {
+async function changesFrom(before: readonly MemberRecord[], ...refusals: ErrorCode[]) {
   let members = before;
   const changes: unknown[] = [];
   const request = ([, action, nodeId, diskId, peer, client, zone]: unknown[]): void => {
@@ -32,7 +32,7 @@ async function changesFrom(t: Test, before: readonly MemberRecord[], ...refusals
       client,
       zone,
     } as MemberQuery);
-    if (next.kind === 'refused') throw new HoldfastError(ErrorCode.Conflict);
+    if (next.kind === 'refused') throw new HoldfastError(next.code);
     if (next.kind === 'done') return;
     ({ members } = next);
     changes.push(action);
@@ -46,18 +46,23 @@ async function changesFrom(t: Test, before: readonly MemberRecord[], ...refusals
     standardError: sink,
     version: '1',
   });
-  t.equal(await program.run(WORDS), 0);
+  if ((await program.run(WORDS)) !== 0) changes.push('refused');
   return changes;
 }
 
 t.test('run again, it goes on where it was and does not remove the new node', async (t) => {
-  t.same(await changesFrom(t, [OLD]), [Removed, Added, Promoted]);
-  t.same(await changesFrom(t, []), [Added, Promoted]);
-  t.same(await changesFrom(t, [{ ...NEW, isLearner: true }]), [Promoted]);
-  t.same(await changesFrom(t, [NEW]), []);
+  t.same(await changesFrom([OLD]), [Removed, Added, Promoted]);
+  t.same(await changesFrom([]), [Added, Promoted]);
+  t.same(await changesFrom([{ ...NEW, isLearner: true }]), [Promoted]);
+  t.same(await changesFrom([NEW]), []);
 });
 
 t.test('a leader that is busy is asked again: that says nothing of who has the id', async (t) => {
-  t.same(await changesFrom(t, [{ ...NEW, isLearner: true }], ErrorCode.Overloaded), [Promoted]);
-  t.same(await changesFrom(t, [OLD], ErrorCode.Overloaded), [Removed, Added, Promoted]);
+  t.same(await changesFrom([{ ...NEW, isLearner: true }], ErrorCode.Overloaded), [Promoted]);
+  t.same(await changesFrom([OLD], ErrorCode.Overloaded), [Removed, Added, Promoted]);
+});
+
+t.test('a disk that is a member’s already is refused before anybody is removed', async (t) => {
+  t.same(await changesFrom([{ ...NEW, peer: 'elsewhere:1' }]), ['refused'], 'its own');
+  t.same(await changesFrom([OLD, { ...NEW, nodeId: 4 }]), ['refused'], 'another one’s');
 });

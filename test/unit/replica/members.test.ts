@@ -58,11 +58,8 @@ t.test('a change names the state that it wants', async (t) => {
 
 t.test('what cannot be is refused in words', async (t) => {
   t.match(after(query(Promoted, 9)), /node 9 is no member: add it first/);
-  t.match(
-    after(query(Added, 2, { diskId: DISK })),
-    /with another disk or address: remove it first/,
-  );
-  t.match(after(query(Added, 2, { peer: 'elsewhere:1' })), /another disk or address/);
+  t.match(after(query(Added, 2, { diskId: DISK })), /with another disk: remove it first/);
+  t.match(after(query(Added, 2, { peer: 'elsewhere:1' })), /at another address/);
   t.match(
     after(query(Added, 7, { diskId: member(3).diskId })),
     /node 3 has that disk: it was copied/,
