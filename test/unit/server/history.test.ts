@@ -1,7 +1,6 @@
 /** The node's side of history: when the log is sealed, when the thread lives, what damage does. */
 
 import fs from 'node:fs';
-import path from 'node:path';
 import t from 'tap';
 import { defaultSettings } from '../../../src/core/locks/settings.js';
 import { historyFolder, keepSegments } from '../../../src/io/history/history-folder.js';
@@ -17,6 +16,7 @@ import type { HistoryPage, SnapshotEvents } from '../../../src/replica/ports.js'
 import { NodeHistory } from '../../../src/server/history.js';
 import { NodeSnapshots, type NodeSnapshotsOptions } from '../../../src/server/snapshots.js';
 import { LogDriver } from '../../conformance/log-driver.js';
+import { damageEntry } from '../io/scrub-ground.js';
 import { CLUSTER_ID, lockEntry, machineWith } from '../io/snapshot-maker.js';
 
 const NO_POOL = {
@@ -81,10 +81,7 @@ t.test(
     t.equal((await read(101, 101))?.rows.length, 1);
     t.equal(seals, 2, 'sealed anew for what came behind it');
 
-    const file = path.join(dataFolder, 'log', 'segment-0000000000000001', 'data.mdb');
-    const bytes = fs.readFileSync(file);
-    bytes[bytes.indexOf('name-30')]! ^= 1;
-    fs.writeFileSync(file, bytes);
+    damageEntry(dataFolder, 30);
     history.onInstalled(); // forgets the places that have read it already
     t.equal(history.isGivenUp, false);
     t.equal(await read(1, 101), null);

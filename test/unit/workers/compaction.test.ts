@@ -10,6 +10,7 @@ import { openSnapshots, snapshotPlace } from '../../../src/io/snapshots/snapshot
 import { WorkerPool } from '../../../src/workers/pool.js';
 import { ImageMemory } from '../../../src/workers/state-image.js';
 import { LogDriver } from '../../conformance/log-driver.js';
+import { damageEntry } from '../io/scrub-ground.js';
 import { CLUSTER_ID, lockEntry, machineWith } from '../io/snapshot-maker.js';
 
 async function open(folder: string) {
@@ -106,13 +107,8 @@ t.test('a log that does not hold what it promised gives no snapshot, and says wh
   await log.seal();
   await t.rejects(pool.compact(task(folder, 301, 0)), /record of index 301 is missing/);
   await t.rejects(pool.compact(task(folder, 100, 50)), /snapshot .*manifest is missing/);
-  const first = path.join(folder, 'log', 'segment-0000000000000001', 'data.mdb');
-  const bytes = fs.readFileSync(first);
-  const at = bytes.indexOf('name-17');
-  t.ok(at > 0);
-  bytes[at]! ^= 1;
-  fs.writeFileSync(first, bytes);
-  await t.rejects(pool.compact(task(folder, 200, 0)), /index \d+ is damaged/);
+  damageEntry(folder, 17);
+  await t.rejects(pool.compact(task(folder, 200, 0)), /index 17 is damaged/);
   await log.dropBefore(250);
   await t.rejects(pool.compact(task(folder, 300, 0)), /record of index 1 is missing/);
   await log.close();

@@ -17,6 +17,7 @@ import type { AuditRow } from '../../../src/wire/audit.js';
 import { HistoryReader } from '../../../src/workers/history-reader.js';
 import { WorkerPool } from '../../../src/workers/pool.js';
 import { LogDriver } from '../../conformance/log-driver.js';
+import { damageEntry } from '../io/scrub-ground.js';
 import { CLUSTER_ID, lockEntry } from '../io/snapshot-maker.js';
 
 const NO_BOUND = 2 ** 40;
@@ -43,11 +44,10 @@ async function ground(
   const driver = new LogDriver({ log, state, setEvents: log.setEvents.bind(log) });
   let at = 0;
   const append = async (to: number) => {
-    while (at < to) {
-      at += 1;
-      const id = driver.give({ entries: [lockEntry(at)] });
-      if (at % 100 === 0 || at === to) await driver.durable(id);
-    }
+    // One order, one commit: the bytes of a segment depend on how its records were grouped.
+    const entries = Array.from({ length: to - at }, (_, step) => lockEntry(at + 1 + step));
+    await driver.append({ entries });
+    at = to;
     await log.seal();
   };
   let baseIndex = 0;
@@ -204,15 +204,9 @@ t.test('a folder that was made for a segment, and not filled, is no segment', as
 
 t.test('damage is told, never a wrong event', async (t) => {
   const { dataFolder } = await ground(t, [300], 400);
-  const [[, place] = [0, '']] = historySegments(dataFolder);
-  const file = path.join(place, 'data.mdb');
-  const bytes = fs.readFileSync(file);
-  const at = bytes.indexOf('name-17');
-  t.ok(at > 0);
-  bytes[at]! ^= 1;
-  fs.writeFileSync(file, bytes);
+  const place = damageEntry(dataFolder, 17);
   const reader = readerOf(dataFolder);
-  t.throws(() => readAll(reader, 1, 400), /index 1\d is damaged/);
+  t.throws(() => readAll(reader, 1, 400), /index 17 is damaged/);
   demandRows(t, readAll(reader, 301, 400), 301, 400);
   fs.rmSync(place, { recursive: true });
   t.equal(reader.read({ from: 5, prefix: EVERYTHING, limit: 5, sealedIndex: 400 }), null);
