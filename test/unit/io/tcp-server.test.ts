@@ -137,17 +137,18 @@ t.test('a frame that does not end in time ends its connection and no other', asy
   const good = new RawClient(t, port);
   const slow = new RawClient(t, port);
   const frame = frameOf(Buffer.alloc(1_000, 1));
+  const hello = frameOf(Buffer.from('hello'));
   let sent = 0;
   const started = performance.now();
   while (!slow.isEnded) {
-    // A byte now and then, so that the connection is never idle.
-    if (sent < frame.length) slow.send(frame.subarray(sent, sent + 1));
+    // A byte now and then, so that the connection is never idle; never the last one.
+    if (sent < frame.length - 1) slow.send(frame.subarray(sent, sent + 1));
     sent += 1;
-    const answered = (sent * 5) | 0;
-    good.send(frameOf(Buffer.from('hello')));
-    await good.bytes(answered);
+    good.send(hello);
+    await good.bytes(sent * hello.length);
   }
   t.ok(performance.now() - started >= 150, 'not before its time');
+  t.ok(sent < frame.length - 1, 'while its bytes still came');
   t.notOk(good.isEnded);
   t.equal(echo.closed.length, 1);
 });
