@@ -13,6 +13,8 @@ import { Child } from './child.js';
 
 const noShim = hasShim() ? false : 'there is no C compiler';
 const WRITER = 'test/unit/io/log-writer.ts';
+/** Longer than a sync of the real disk takes while other tests write to it. */
+const SILENCE_MS = 3_000;
 
 async function open(folder: string, segmentBytesMax = 64 << 20) {
   const notes: string[] = [];
@@ -195,26 +197,30 @@ t.test(
   async (t) => {
     const folder = t.testdir({ data: {} });
     const shim = new Shim(folder);
-    const words = [path.join(folder, 'data'), '2000', '4', String(64 << 20), '800'];
+    const words = [path.join(folder, 'data'), '2000', '4', String(64 << 20), String(SILENCE_MS)];
     const child = new Child(t, WRITER, words, shim.environment);
     await child.reach('durable', 20);
     shim.delay(100);
     const slow = lastDurable(child);
-    await child.reach('durable', slow + 12);
+    // At most four entries a commit, of 200 ms: slow for longer than it may be silent.
+    await child.reach('durable', slow + 80);
     shim.hold();
     const { signal } = await child.ended;
     t.equal(signal, 'SIGKILL');
-    t.match(child.lines.at(-1), /^fatal the log has not answered for 800 ms$/);
+    t.equal(child.lines.at(-1), `fatal the log has not answered for ${SILENCE_MS} ms`);
   },
 );
 
 t.test('a node that was stopped for longer than the silence allows goes on', async (t) => {
   const folder = t.testdir({});
-  const child = new Child(t, WRITER, [folder, '2000', '4', String(64 << 20), '300']);
+  const child = new Child(t, WRITER, [folder, '2000', '4', String(64 << 20), String(SILENCE_MS)]);
   await child.reach('durable', 20);
   child.signal('SIGSTOP');
   const stoppedAt = performance.now();
-  await waitFor('more than the allowed silence', () => performance.now() - stoppedAt > 700);
+  await waitFor(
+    'more than the allowed silence',
+    () => performance.now() - stoppedAt > 1.5 * SILENCE_MS,
+  );
   const before = lastDurable(child);
   child.signal('SIGCONT');
   await child.reach('durable', before + 60);

@@ -12,8 +12,17 @@ import { makeEntry } from '../../conformance/log-driver.js';
 
 const [folder, entryBytes, inFlight, segmentBytes, silenceMs] = process.argv.slice(2);
 
+/** Returns when the line has left. The pipe does not block, and is full after some 280 lines. */
 function say(line: string): void {
-  writeSync(1, `${line}\n`);
+  for (;;) {
+    try {
+      writeSync(1, `${line}\n`);
+      return;
+    } catch (error) {
+      if ((error as NodeJS.ErrnoException).code !== 'EAGAIN') throw error;
+      Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 1);
+    }
+  }
 }
 
 async function main(): Promise<void> {
