@@ -15,11 +15,15 @@ import { isAlive, stateOf } from '../../cluster/process-state.js';
 import { waitFor } from '../../cluster/wait-for.js';
 import { compiledFile } from '../../gate/paths.js';
 
+/** The watchdog has a tenth of it to be scheduled for its KILL, a command a quarter to end. */
+const TTL_MS = 8_000;
+const SIGKILL_BIT = 1 << 8;
+
 /** A lease whose time the test sets. */
 class TestLease implements CommandLease {
   readonly token = 41;
   readonly leaseId = '00112233445566778899aabbccddeeff';
-  readonly ttlMs = 2_000;
+  readonly ttlMs = TTL_MS;
   readonly lossController = new AbortController();
   readonly lost = this.lossController.signal;
   released = 0;
@@ -76,6 +80,17 @@ async function pidIn(file: string): Promise<number> {
     return content.endsWith('\n') ? content : null;
   });
   return Number(text);
+}
+
+/** False from the SIGKILL on: a killed process looks alive until it gets a core to end on. */
+function canRun(pid: number): boolean {
+  try {
+    const status = readFileSync(`/proc/${pid}/status`, 'latin1');
+    const pending = Number.parseInt(/^ShdPnd:.*(\w{4})$/m.exec(status)?.[1] ?? '0', 16);
+    return (pending & SIGKILL_BIT) === 0 && isAlive(pid);
+  } catch {
+    return false; // the process has gone, and its folder with it
+  }
 }
 
 /** A command that ignores TERM and writes down until when it ran, in seconds of uptime. */
@@ -176,7 +191,7 @@ t.test('a lost lease ends the command: TERM first', async (t) => {
   lease.lossController.abort();
   t.equal(await status, ExitCode.Lost);
   t.equal(readFileSync(path.join(folder, 'term'), 'utf8'), 'term\n');
-  t.notOk(isAlive(pid));
+  t.notOk(canRun(pid));
   t.match(failed, [['LEASE_EXPIRED', /^the lease of jobs\/nightly is lost \(lost\)/]]);
 });
 
@@ -189,10 +204,11 @@ t.test('a lost lease ends a command that ignores TERM, and its children: KILL', 
   const status = runUnderLock(run);
   const pid = await pidIn(path.join(folder, 'pid'));
   const inner = await pidIn(path.join(folder, 'inner'));
+  t.ok(canRun(inner));
   lease.lossController.abort();
   t.equal(await status, ExitCode.Lost);
-  t.notOk(isAlive(pid));
-  t.notOk(isAlive(inner));
+  t.notOk(canRun(pid));
+  t.notOk(canRun(inner));
 });
 
 t.test('without renewals the command is gone before the safe deadline', async (t) => {
@@ -203,7 +219,7 @@ t.test('without renewals the command is gone before the safe deadline', async (t
   lease.stopRenewing();
   const deadline = uptime() + lease.ttlMs / 1_000;
   t.equal(await status, ExitCode.Lost);
-  t.notOk(isAlive(pid));
+  t.notOk(canRun(pid));
   const lastSeen = lastUptime(folder);
   t.ok(lastSeen < deadline, `seen at ${lastSeen}, the deadline was ${deadline}`);
   t.ok(lastSeen > deadline - lease.ttlMs / 2_000, 'not long before either: TERM was ignored');
@@ -226,7 +242,7 @@ t.test('what the command leaves behind is ended before the release', async (t) =
   );
   let aliveAtRelease = true;
   lease.onRelease = () => {
-    aliveAtRelease = isAlive(Number(readFileSync(path.join(folder, 'pid'), 'utf8')));
+    aliveAtRelease = canRun(Number(readFileSync(path.join(folder, 'pid'), 'utf8')));
   };
   t.equal(await runUnderLock(run), 0);
   t.notOk(aliveAtRelease);
@@ -256,7 +272,7 @@ t.test('a stopped command is ended too', async (t) => {
   await waitFor('the command to stop', () => stateOf(pid) === 'T');
   lease.lossController.abort();
   t.equal(await status, ExitCode.Lost);
-  t.notOk(isAlive(pid));
+  t.notOk(canRun(pid));
 });
 
 t.test('a killed watchdog: the CLI ends the command', async (t) => {
@@ -293,10 +309,10 @@ t.test('kill -9 of the CLI ends the command at once', async (t) => {
 
 t.test('a stopped CLI: the command is gone when the last deadline comes', async (t) => {
   const folder = t.testdir({});
-  const cli = startProcess(3_000, stubborn(folder));
+  const cli = startProcess(TTL_MS, stubborn(folder));
   const pid = await pidIn(path.join(folder, 'pid'));
   cli.kill('SIGSTOP');
-  const deadline = uptime() + 3;
+  const deadline = uptime() + TTL_MS / 1_000;
   await waitFor('the command to end', () => !isAlive(pid));
   const status = new Promise((resolve) => cli.once('exit', resolve));
   cli.kill('SIGCONT');
