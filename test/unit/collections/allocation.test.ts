@@ -4,7 +4,13 @@ import { execFileSync } from 'node:child_process';
 import t from 'tap';
 import { compiledFile } from '../../gate/paths.js';
 
-const flags = ['--expose-gc', '--min-semi-space-size=64', '--max-semi-space-size=128'];
+const flags = [
+  '--expose-gc',
+  '--min-semi-space-size=64',
+  '--max-semi-space-size=128',
+  // Code allocates until it is optimised, and a compiler on its own thread may be late.
+  '--no-concurrent-recompilation',
+];
 const probe = compiledFile('test/unit/collections/allocation-probe.ts');
 
 t.test('an operation allocates nothing on the heap', async (t) => {

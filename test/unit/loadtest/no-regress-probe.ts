@@ -2,9 +2,10 @@
  * Measures an operation of the product beside the plainest lock table there could be.
  *
  * Prints one JSON line. Both go through the same requests in the same process, in turns: codecs
- * and lock machine of the product, then msgpackr and a Map. The least of many short rounds counts,
- * so that other work on the machine falls on neither. Bytes are counted, not timed. Runs in a
- * process of its own with a collector that can be called. Started by no-regress.test.ts.
+ * and lock machine of the product, then msgpackr and a Map. The median ratio of many short rounds
+ * counts: the machine's speed changes, and is most alike for neighbours. Bytes are counted, not
+ * timed. Runs in a process of its own with a collector that can be called. Started by
+ * no-regress.test.ts.
  */
 import { Packr, Unpackr } from 'msgpackr';
 import { bytesOf } from '../../../native-bench/apply.js';
@@ -13,8 +14,9 @@ import { ApplyLoop } from '../../../native-bench/apply-loop.js';
 const SEATS = 2_048;
 const NAMES = 20_000;
 const OPERATIONS = 512;
-const ROUNDS = 12;
-const ENTRIES_A_ROUND = 20;
+const ROUNDS = 41;
+/** Every seat acquires and releases once. */
+const ENTRIES_A_ROUND = (2 * SEATS) / OPERATIONS;
 const WARM_UP_ENTRIES = 200;
 const NS_PER_MS = 1_000_000;
 
@@ -79,25 +81,27 @@ function nsOfRound(subject: { step(): void }): number {
   return ((performance.now() - startedMs) * NS_PER_MS) / (ENTRIES_A_ROUND * OPERATIONS);
 }
 
+function median(values: number[]): number {
+  return values.sort((left, right) => left - right)[values.length >> 1]!;
+}
+
 const loop = new ApplyLoop(SEATS, NAMES, OPERATIONS);
 const plain = new PlainTable();
 const wasteful = new WastefulLoop(new ApplyLoop(SEATS, NAMES, OPERATIONS));
 for (const subject of [loop, plain, wasteful]) {
   for (let i = 0; i < WARM_UP_ENTRIES; i += 1) subject.step();
 }
-const least = { loop: Number.POSITIVE_INFINITY, plain: Number.POSITIVE_INFINITY, wasteful: 0 };
-least.wasteful = Number.POSITIVE_INFINITY;
-for (let round = 0; round < ROUNDS; round += 1) {
-  least.loop = Math.min(least.loop, nsOfRound(loop));
-  least.plain = Math.min(least.plain, nsOfRound(plain));
-  least.wasteful = Math.min(least.wasteful, nsOfRound(wasteful));
-}
+const rounds = Array.from({ length: ROUNDS }, () => ({
+  loop: nsOfRound(loop),
+  plain: nsOfRound(plain),
+  wasteful: nsOfRound(wasteful),
+}));
 const perOp = (bytes: number): number => bytes / OPERATIONS;
 console.log(
   JSON.stringify({
-    ratio: least.loop / least.plain,
-    wasteful: least.wasteful / least.plain,
-    ns: least.loop,
+    ratio: median(rounds.map((ns) => ns.loop / ns.plain)),
+    wasteful: median(rounds.map((ns) => ns.wasteful / ns.plain)),
+    ns: median(rounds.map((ns) => ns.loop)),
     heapBytes: bytesOf(loop),
     requestBytes: perOp(loop.requestBytes),
     entryBytes: perOp(loop.entryBytes),

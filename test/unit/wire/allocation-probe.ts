@@ -179,10 +179,7 @@ function run(operation: () => void, count: number): void {
   for (let at = 0; at < count; at += 1) operation();
 }
 
-/**
- * The least of up to eight rounds: one in which nothing was compiled counts. On a busy machine the
- * compiler's own thread is late, so the rounds go on until one is clean.
- */
+/** The least of up to eight rounds: one in which nothing was compiled counts. */
 function bytesPerOperation(operation: () => void): number {
   run(operation, OPERATIONS);
   let least = Number.POSITIVE_INFINITY;
