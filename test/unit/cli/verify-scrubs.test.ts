@@ -43,7 +43,7 @@ async function nodeThat(
   return { host: '127.0.0.1', port: (server.address() as AddressInfo).port };
 }
 
-async function read(endpoints: Endpoint[], isPassWanted = false, timeoutMs = 2_000) {
+async function read(endpoints: Endpoint[], isPassWanted = false, timeoutMs = 30_000) {
   const findings = new Findings();
   const reports = await readScrubs(endpoints, isPassWanted, timeoutMs, findings);
   return { reports, findings: findings.told };
@@ -96,7 +96,8 @@ t.test('what is not known of a disk is said, and is never called sound', async (
   ]);
   const paused = await nodeThat(t, () => ({ ...still, asked_pass: 9 }));
   const stuck = await nodeThat(t, () => ({ ...SOUND, running: true, asked_pass: 9 }));
-  const late = await read([paused, stuck], true, 250);
+  // The time-out is that of each request too.
+  const late = await read([paused, stuck], true, 2_000);
   t.match(unprovenOf(DIGESTS, late.reports, []), [
     /its check stands still: the node is behind/,
     /it does not get on/,

@@ -104,7 +104,7 @@ t.test('a full stream says so and tells when it drains', async (t) => {
     reader = socket.pause();
   });
   const heard = dialled(port);
-  await heard.opened;
+  await Promise.all([heard.opened, once(server, 'connection')]);
   let hasRoom = true;
   for (let mebibyte = 0; hasRoom && mebibyte < 64; mebibyte += 1) {
     hasRoom = heard.transport.write(new Uint8Array(1 << 20));

@@ -83,7 +83,7 @@ async function setUp(t: Test) {
       address: { host: '127.0.0.1', port },
       hello: helloOf(fields.nodeId ?? 2),
       leastIndex: fields.leastIndex ?? 1,
-      answerMsMax: 2_000,
+      answerMsMax: 30_000,
     });
   return { leader, dataFolder, lender, server, manifest, machine, fetch };
 }

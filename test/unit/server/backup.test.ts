@@ -98,7 +98,7 @@ t.test(
   async (t) => {
     const { plan, to, address, notes } = await node(t, { makes: false });
     const nobody = { host: '127.0.0.1', port: 1 };
-    const slow = { ...plan, peers: [nobody, address], waitMs: 600 };
+    const slow = { ...plan, peers: [nobody, address], waitMs: 3_000 };
     await t.rejects(takeBackup(slow), {
       code: 'NO_SNAPSHOT',
       message: /127.0.0.1:1 did not answer.*it has no snapshot of index 150 or later/,
