@@ -64,6 +64,22 @@ t.test('leader, commit and apply go to the collector under the trace id', async 
   t.same(spans.counts, { sent: 3, failed: 0, dropped: 0, isFailing: false });
 });
 
+t.test('the spans of a request nest though the wall clock moves between them', async (t) => {
+  const collector = await Collector.open(t);
+  const spans = exportTo(`${collector.url}/v1/traces`);
+  let wallMs = Date.now();
+  const clock = t.capture(Date, 'now', () => {
+    wallMs += 1_000;
+    return wallMs;
+  });
+  spans.onAnswered(requestOf(ErrorCode.Ok));
+  clock.restore();
+  await spans.close();
+  const [leader, commit, apply] = collector.spans;
+  t.equal(commit!.toMs, apply!.fromMs);
+  t.equal(apply!.toMs, leader!.toMs);
+});
+
 t.test('a refusal has no commit; what is a failure is told from what is not', async (t) => {
   const collector = await Collector.open(t);
   const spans = exportTo(`${collector.url}/v1/traces`);
