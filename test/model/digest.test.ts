@@ -11,7 +11,7 @@ import { checkLogs, runsOr } from './check-logs.js';
 import { Comparison } from './comparison.js';
 import { Coverage } from './coverage.js';
 import { smallSettings } from './drafts.js';
-import { disable, enable, fullMachine } from './full-machine.js';
+import { disable, enable, fullMachine, machineWithRules } from './full-machine.js';
 import type { ModelCommand } from './model-types.js';
 import { snapshotOf } from './naive-snapshot.js';
 import { ProductionMachine } from './production-machine.js';
@@ -109,6 +109,17 @@ t.test('another key gives another digest for the same log', async (t) => {
 t.test('a state without rules has the digest that it had before there were any', async (t) => {
   // By the machine of the build before the first that knew rules, from the same log.
   t.equal(fullMachine().digest(), '827a1bb8b8c8c3d54dbe8bff4ccbe1ba');
+});
+
+t.test('each level keeps its digest, whichever way the state came there', async (t) => {
+  const [stepwise, direct] = [machineWithRules(), machineWithRules()];
+  stepwise.apply(13, [], 2);
+  // By the last build that knew no higher level.
+  t.equal(stepwise.digest(), 'dd08b8bc32c40f986fdedd2beca294ee');
+  for (const machine of [stepwise, direct]) {
+    machine.apply(13, [], 3);
+    t.equal(machine.digest(), '54c854eafb46be8b4e85880d543af883');
+  }
 });
 
 /** Advances the revision by one and leaves nothing behind but its result. */

@@ -5,11 +5,19 @@
  * name, so one that is added to a row and forgotten in the digest fails it.
  */
 import t from 'tap';
+import { RowWriter } from '../../src/collections/row-bytes.js';
 import { CommandKind } from '../../src/core/locks/command.js';
 import { FEATURE_LEVEL_MAX } from '../../src/core/locks/feature-levels.js';
 import type { LockMachine } from '../../src/core/locks/lock-machine.js';
+import type { MachineState } from '../../src/core/locks/machine-state.js';
 import { MachineRestorer } from '../../src/core/locks/snapshot-restorer.js';
-import { RowKind } from '../../src/core/locks/snapshot-rows.js';
+import {
+  ROW_ORDER,
+  RowKind,
+  writeEnd,
+  writeGrace,
+  writeMembers,
+} from '../../src/core/locks/snapshot-rows.js';
 import { differenceFrom } from '../../src/io/snapshots/restore.js';
 import { machineWithRules } from './full-machine.js';
 import type { ModelCommand } from './model-types.js';
@@ -44,10 +52,23 @@ function rowsOfEveryShape(): Uint8Array[] {
   ];
   machine.apply(13, commands, FEATURE_LEVEL_MAX);
   t.match(machine.counts, { sessions: 2, leases: 2, waits: 2 });
-  return machine.snapshot(1);
+  return withRareRows(machine.snapshot(1));
+}
+
+/** Adds the rows that no client's command makes: a grace and members. */
+function withRareRows(rows: readonly Uint8Array[]): Uint8Array[] {
+  const out = new RowWriter(64);
+  writeGrace({ grantsFrom: 99 } as MachineState, out);
+  const grace = out.take().slice();
+  writeMembers({ index: 2, record: Uint8Array.of(1, 2, 3) }, out);
+  const members = out.take().slice();
+  const all = rows.toSpliced(1, 0, grace, members);
+  writeEnd(all.length - 1, out);
+  return all.with(-1, out.take());
 }
 
 const rows = rowsOfEveryShape();
+t.same([...new Set(rows.map(([kind]) => kind))], ROW_ORDER, 'every kind of row is there');
 
 t.test('a flipped bit is refused, or restores the very same state', async (t) => {
   const sound = restore(rows) as LockMachine;
