@@ -50,6 +50,8 @@ export interface ClusterOptions {
   readonly settings?: Partial<Settings>;
   /** More environment for one node, at each of its starts. */
   readonly nodeEnvironment?: (nodeId: number) => Record<string, string>;
+  /** More flags for Node itself; they win over those of a local cluster. */
+  readonly nodeFlags?: readonly string[];
   /** More words for `serve` for one node, at each of its starts. */
   readonly nodeWords?: (nodeId: number) => readonly string[];
   /** Closes the cluster at the end of this test, and prints the nodes' logs if it failed. */
@@ -378,7 +380,8 @@ export class Cluster {
     const script = this.options.nodeProgram?.(nodeId) ?? compiledFile('src/cli/main.ts');
     const prefix = this.options.nodePrefix?.(nodeId) ?? [];
     const maps = this.options.hasSourceMaps === false ? [] : ['--enable-source-maps'];
-    const start = [process.execPath, ...NODE_FLAGS, ...maps, script];
+    const flags = [...NODE_FLAGS, ...(this.options.nodeFlags ?? []), ...maps];
+    const start = [process.execPath, ...flags, script];
     const [command = '', ...rest] = [...prefix, ...start, ...words];
     const child = spawn(command, rest, {
       stdio: ['pipe', output, output],

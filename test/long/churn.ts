@@ -30,6 +30,11 @@ const SETTINGS = {
   endedLeasesMax: 2_048,
   idleLocksMax: 2_048,
 };
+/**
+ * V8's young generation is such a bound too, and doubles when it likes. This is its default, which
+ * a node with a machine of its own has; a local cluster's 64 MiB may take half an hour to reach.
+ */
+const YOUNG_GENERATION = '--max-semi-space-size=16';
 const SAMPLES = 120;
 /** The heap is collected for one sample in so many: resident memory is to be what it is without. */
 const HEAP_EVERY = 10;
@@ -176,6 +181,7 @@ async function leftOver(cluster: Cluster): Promise<string[]> {
 const cluster = await Cluster.start({
   settings: SETTINGS,
   nodeWords: () => NODE_WORDS,
+  nodeFlags: [YOUNG_GENERATION],
   nodeEnvironment: () => ({ NODE_OPTIONS: `--import=${new URL('live-heap.js', import.meta.url)}` }),
   logLevel: 'warn',
 });
