@@ -39,9 +39,11 @@ export const FRAME_BYTES_MAX = 1 << 20;
 export const OPERATION_BYTES_MAX = 32 * 1_024;
 /** Operations one frame may carry. */
 export const FRAME_OPERATIONS_MAX = 8_192;
-/** Locks that one page of a list shows, when its caller names no limit, and at most. */
+/** Rows in one page of a list or the inventory, when its caller names no limit, and at most. */
 export const LIST_ROWS_DEFAULT = 100;
 export const LIST_ROWS_MAX = 250;
+/** Bytes of a cursor of the inventory. */
+export const INVENTORY_CURSOR_BYTES_MAX = 64;
 /** Bytes of what a client calls itself, and of its credential. */
 export const CLIENT_NAME_BYTES_MAX = 64;
 export const CREDENTIAL_BYTES_MAX = 1_024;
@@ -78,7 +80,7 @@ export const PENDING_REQUESTS_MAX = 65_536;
 export const PENDING_RESERVE = 16_384;
 /** Reads waiting for their read point on one node. Full: OVERLOADED. */
 export const PENDING_READS_MAX = 16_384;
-/** Names that a list looks at for one page, and what each counts for in the turn's budget. */
+/** Names or slots that one page looks at, and what each counts for in the turn's budget. */
 export const LIST_VISITS_MAX = 10_000;
 export const LIST_VISIT_BYTES = 64;
 /** Bytes of read answers that one turn encodes, and what each answer counts for at least. */
@@ -304,7 +306,7 @@ assertLimit(
 );
 assertLimit(
   LIST_ROWS_MAX * (NAME_BYTES_MAX + METADATA_BYTES_MAX + 128) < FRAME_BYTES_MAX / 2,
-  'a full page of locks is at most half a frame',
+  'a full page of locks, or of the inventory, is at most half a frame',
 );
 assertLimit(
   BATCH_BYTES_MAX + OPERATION_BYTES_MAX < APPEND_BYTES_MAX,

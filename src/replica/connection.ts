@@ -9,12 +9,18 @@ import { beginFrame, endFrame, isFrameFull } from '../wire/frame.js';
 import { OutBuffer } from '../wire/out-buffer.js';
 import type { Transport } from './ports.js';
 
+const NO_NAME = new Uint8Array(0);
+
 export class Connection {
   readonly out = new OutBuffer();
   /** The principal's number; every request of the connection acts for it. */
   principal: number;
   /** True once hello was answered; before it nothing else is. */
   greeted = false;
+  /** What the client called itself in its hello; empty: nothing. */
+  clientName: Uint8Array = NO_NAME;
+  /** Counts the connections of the replica from 1, over all ports; given when it is opened. */
+  number = 0;
   /** True while the connection is in the replica's list of those to flush this turn. */
   dirty = false;
   /** Requests received and not decided. */

@@ -11,6 +11,7 @@ import { FRAME_BYTES_MAX, PENDING_READS_MAX } from '../limits.js';
 import { ErrorCode } from '../wire/errors.js';
 import { faultCode, faultField } from '../wire/fault.js';
 import { FRAME_VERSION } from '../wire/frame.js';
+import { isReplicated } from '../wire/inventory.js';
 import { decodeQuery, Query } from '../wire/query.js';
 import { encodeHello, encodePong } from '../wire/query-reply.js';
 import { admitAudit } from './audit.js';
@@ -41,7 +42,7 @@ export function admitQuery(
   }
   switch (query.kind) {
     case CommandKind.Hello:
-      greet(state, connection, correlation, query.version);
+      greet(state, connection, correlation, query);
       return;
     case CommandKind.Ping:
       encodePong(connection.beginItem(), correlation, state.machine.now);
@@ -73,7 +74,8 @@ export function admitQuery(
 
 /** True for what any state of this node answers. */
 function needsNoReadPoint(query: Query): boolean {
-  const { kind } = query;
+  const { kind, inventory } = query;
+  if (inventory !== null) return !isReplicated(inventory.kind);
   return query.stale || kind === CommandKind.Status || kind === CommandKind.Members;
 }
 
@@ -98,14 +100,15 @@ function greet(
   state: ReplicaState,
   connection: Connection,
   correlation: number,
-  versionMax: number,
+  query: Query,
 ): void {
   const { options, raft } = state;
-  if (versionMax < FRAME_VERSION) {
+  if (query.version < FRAME_VERSION) {
     replyRefusal(state, connection, correlation, ErrorCode.UnsupportedVersion);
     return;
   }
   connection.greeted = true;
+  connection.clientName = query.clientName;
   encodeHello(connection.beginItem(), correlation, {
     version: FRAME_VERSION,
     featureLevel: state.machine.featureLevel,

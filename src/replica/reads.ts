@@ -28,6 +28,7 @@ import {
 } from '../wire/query-reply.js';
 import { encodeLookup } from '../wire/reply.js';
 import { answerExplain } from './explain.js';
+import { answerInventory } from './inventory.js';
 import type { PendingRead } from './pending-reads.js';
 import { finishReply, replyRefusal } from './replies.js';
 import type { ReplicaState } from './state.js';
@@ -77,6 +78,7 @@ function answerBounded(state: ReplicaState, read: PendingRead): number {
   }
   state.counters.reads += 1;
   if (read.query.kind === CommandKind.List) return answerList(state, read);
+  if (read.query.inventory !== null) return answerInventory(state, read, read.query.inventory);
   answerRead(state, read);
   return connection.out.length - before;
 }

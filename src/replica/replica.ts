@@ -125,6 +125,8 @@ export class Replica implements LogEvents, SnapshotEvents, HistoryEvents {
   }
 
   connectionOpened(connection: Connection): void {
+    this.state.lastConnectionNumber += 1;
+    connection.number = this.state.lastConnectionNumber;
     this.state.connections.add(connection);
   }
 

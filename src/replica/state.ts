@@ -95,7 +95,9 @@ export class ReplicaState {
   readonly counters = new Counters();
   readonly meters = new Meters();
   readonly attachments = new Attachments();
+  /** In the order of their numbers. */
   readonly connections = new Set<Connection>();
+  lastConnectionNumber = 0;
 
   /** Reused records of the hot path. */
   readonly frame = new FrameReader();

@@ -36,6 +36,8 @@ export class Watch {
   readonly topic: Topic;
 
   constructor(
+    /** Counts the watches of the node from 1. */
+    readonly number: number,
     readonly connection: Connection,
     readonly correlation: number,
     topic: Topic,
@@ -89,7 +91,13 @@ export class Watches {
   private readonly exact = new Map<string, Topic>();
   private readonly prefixes = new Map<number, Map<string, Topic>>();
   private readonly byConnection = new Map<Connection, Map<number, Watch>>();
-  count = 0;
+  /** In the order of their numbers. */
+  readonly all = new Set<Watch>();
+  private lastNumber = 0;
+
+  get count(): number {
+    return this.all.size;
+  }
 
   countOf(connection: Connection): number {
     return this.byConnection.get(connection)?.size ?? 0;
@@ -105,9 +113,10 @@ export class Watches {
   ): Watch {
     this.remove(connection, correlation);
     const topic = this.topicOf(name, isPrefix);
-    const watch = new Watch(connection, correlation, topic, next);
+    this.lastNumber += 1;
+    const watch = new Watch(this.lastNumber, connection, correlation, topic, next);
     topic.count += 1;
-    this.count += 1;
+    this.all.add(watch);
     this.behind.push(watch);
     const own = this.byConnection.get(connection);
     if (own === undefined) this.byConnection.set(connection, new Map([[correlation, watch]]));
@@ -176,7 +185,7 @@ export class Watches {
     const { topic } = watch;
     topic.live.delete(watch);
     topic.count -= 1;
-    this.count -= 1;
+    this.all.delete(watch);
     if (topic.count > 0) return;
     if (!topic.isPrefix) {
       this.exact.delete(topic.key);

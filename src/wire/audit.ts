@@ -136,7 +136,8 @@ function sessionOf(command: Command): PackValue {
   return idOf(command.session0, command.session1, command.session2, command.session3);
 }
 
-function idOf(word0: number, word1: number, word2: number, word3: number): Uint8Array {
+/** The 16 bytes of an id that is kept as four big-endian words. */
+export function idOf(word0: number, word1: number, word2: number, word3: number): Uint8Array {
   const id = new Uint8Array(ID_BYTES);
   const view = new DataView(id.buffer);
   view.setInt32(0, word0);

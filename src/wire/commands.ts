@@ -6,7 +6,7 @@
  */
 import { CommandKind, LOGGED_COMMAND_MIN } from '../core/locks/command.js';
 import { type CommandRow, type FieldRow, NAME, needed, optional } from './command-row.js';
-import { MEMBER, OPERATORS } from './operator-commands.js';
+import { INVENTORY, MEMBER, OPERATORS } from './operator-commands.js';
 
 /** Elements 0 to 4 of every logged command. */
 export const HEAD_ROWS: readonly FieldRow[] = [
@@ -377,6 +377,7 @@ const INTERNAL: readonly CommandRow[] = [
 export const COMMAND_ROWS: readonly CommandRow[] = [
   ...QUERIES,
   MEMBER,
+  INVENTORY,
   ...SESSIONS,
   ...LEASES,
   ...INTERNAL,

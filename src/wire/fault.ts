@@ -62,6 +62,7 @@ export const Fault = {
   Peer: 48,
   Client: 49,
   Zone: 50,
+  Kind: 51,
 } as const;
 export type Fault = (typeof Fault)[keyof typeof Fault];
 
@@ -118,6 +119,7 @@ const FAULT_FIELDS: readonly string[] = [
   'peer',
   'client',
   'zone',
+  'kind',
 ];
 
 /** The offending field as BAD_REQUEST names it; empty for Fault.None. */

@@ -35,6 +35,28 @@ export const MEMBER: CommandRow = {
   ],
 };
 
+/** Asked of any node, and not logged. */
+export const INVENTORY: CommandRow = {
+  number: CommandKind.Inventory,
+  name: 'inventory',
+  isLogged: false,
+  meaning:
+    'Sessions or waits of the cluster, or connections or watches of the node that is asked, ' +
+    'whoever owns them, page by page.',
+  fields: [
+    needed('kind', 'uint', '1 sessions, 2 waits, 3 connections, 4 watches'),
+    optional('cursor', 'text', 'next_cursor of the page before, from the same node'),
+    optional('limit', 'uint', 'rows wanted, 1 to 250; absent: 100'),
+  ],
+  replyFields: [
+    needed('rows', 'array', 'of rows of that kind'),
+    optional('next_cursor', 'text', 'nil on the last page'),
+    needed('node_id', 'uint', 'the node that answers: connections and watches are its own'),
+    needed('revision', 'uint', 'last revision that this node has applied'),
+    needed('applied_index', 'uint', 'last log entry that it has applied'),
+  ],
+};
+
 const RULED: readonly FieldRow[] = [
   optional('name', 'text', 'the lock; or'),
   optional('prefix', 'text', 'first bytes of the names; empty: every lock'),

@@ -2,7 +2,7 @@
  * Reads the elements of a query one by one, as its decoder asks for them.
  *
  * Owns: that what is left out at the end reads as nil. Never: what an element means.
- * Used by: query.ts, member-query.ts.
+ * Used by: query.ts, member-query.ts, inventory.ts.
  */
 import { copyOf } from './copy.js';
 import {

@@ -21,6 +21,7 @@ import {
 } from '../limits.js';
 import { Fault } from './fault.js';
 import { CORRELATION_MAX } from './frame.js';
+import { decodeInventoryQuery, type InventoryQuery } from './inventory.js';
 import { decodeMemberQuery, type MemberQuery } from './member-query.js';
 import {
   arrayAt,
@@ -85,6 +86,8 @@ export class Query {
   nodeId = 0;
   /** Member: which node, and what shall become of it. */
   member: MemberQuery | null = null;
+  /** Inventory: which page of what. */
+  inventory: InventoryQuery | null = null;
 
   /** Watch: true when `name` is a prefix. */
   isPrefix = false;
@@ -117,6 +120,7 @@ export function queryFieldsMax(kind: number): number {
       return 3;
     case CommandKind.Hello:
     case CommandKind.Get:
+    case CommandKind.Inventory:
       return 4;
     case CommandKind.Explain:
       return 5;
@@ -183,6 +187,8 @@ function decodeFields(fields: QueryFields, query: Query): number {
       return decodeExplain(fields, query);
     case CommandKind.Member:
       return decodeMember(fields, query);
+    case CommandKind.Inventory:
+      return decodeInventory(fields, query);
     default:
       return fields.at;
   }
@@ -363,6 +369,13 @@ function decodeMember(fields: QueryFields, query: Query): number {
   const member = decodeMemberQuery(fields);
   if (typeof member === 'number') return member;
   query.member = member;
+  return fields.at;
+}
+
+function decodeInventory(fields: QueryFields, query: Query): number {
+  const inventory = decodeInventoryQuery(fields);
+  if (typeof inventory === 'number') return inventory;
+  query.inventory = inventory;
   return fields.at;
 }
 

@@ -28,6 +28,8 @@ export const CommandKind = {
   Explain: 16,
   /** Adds, promotes or removes a member: the leader turns it into a ChangeMembers. */
   Member: 17,
+  /** Lists sessions, waits, connections or watches. */
+  Inventory: 18,
 
   SessionOpen: 32,
   SessionRenew: 33,

@@ -14,6 +14,14 @@ import { type Command, CommandKind } from './command.js';
 import type { CompletionBatch } from './completion.js';
 import type { EventBatch, LockEvent } from './event.js';
 import { digestLevel, enterLevel } from './feature-levels.js';
+import {
+  type ListedSession,
+  type ListedWait,
+  listSessions,
+  listWaits,
+  type Page,
+  type PageBounds,
+} from './inventory.js';
 import { applyRelease, applyRenew } from './lease-commands.js';
 import { MachineState, type MembersReading } from './machine-state.js';
 import { applyMembers, digestMembers } from './members.js';
@@ -340,6 +348,16 @@ export class LockMachine {
   /** Held or waited-for locks under a prefix, in byte order: see listLocks. */
   list(prefix: Uint8Array, cursor: Uint8Array | null, limit: number, visitsMax: number): LockPage {
     return listLocks(this.state, prefix, cursor, limit, visitsMax);
+  }
+
+  /** A page of the sessions that live, whoever owns them. */
+  listSessions(bounds: PageBounds): Page<ListedSession> {
+    return listSessions(this.state, bounds);
+  }
+
+  /** A page of the waits of all locks. */
+  listWaits(bounds: PageBounds): Page<ListedWait> {
+    return listWaits(this.state, bounds);
   }
 
   /** The session with this id, if `principal` owns it; four words of 32 bits. */
