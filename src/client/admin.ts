@@ -1,16 +1,29 @@
 /**
- * What an operator may do to locks and sessions, and what a guard reports.
+ * What an operator may list and do to locks and sessions, and what a guard reports.
  *
- * Owns: the checks before anything is sent, and what each command answers with. Each is one request
- * with an id, so a retry has no second effect. Never: whoever holds is removed because nobody was
- * named: that has to be said (`any`). Made by: client.ts.
+ * Owns: the checks before anything is sent, and what each command answers with. Each change is one
+ * request with an id, so a retry has no second effect. Never: whoever holds is removed because
+ * nobody was named: that has to be said (`any`). Made by: client.ts.
  */
 import { GUARD_KIND_BYTES_MAX, METADATA_BYTES_MAX, OWNER_BYTES_MAX } from '../limits.js';
+import type { InventoryKind } from '../wire/inventory.js';
 import type { PackValue } from '../wire/msgpack-writer.js';
 import { CommandKind } from '../wire/request.js';
 import type { Reply } from '../wire/response.js';
 import { attended } from './attended.js';
 import { badRequest } from './errors.js';
+import {
+  connectionOf,
+  type InventoryOptions,
+  inventoryPages,
+  type ListedConnection,
+  type ListedSession,
+  type ListedWait,
+  type ListedWatch,
+  sessionOf,
+  waitOf,
+  watchOf,
+} from './inventory.js';
 import {
   type CallOptions,
   checkDeadline,
@@ -22,7 +35,7 @@ import {
 } from './options.js';
 import type { Parts } from './parts.js';
 import { bytesOfId, isCount } from './reads.js';
-import { bytesAt, numberAt } from './reply.js';
+import { bytesAt, listAt, numberAt } from './reply.js';
 
 /** How an operator's command is sent. */
 export interface AdminCallOptions extends CallOptions {
@@ -143,6 +156,51 @@ export class Admin {
     options: AdminCallOptions = {},
   ): Promise<AdminChange> {
     return attended(this.#reportRefusal(name, report, options));
+  }
+
+  /**
+   * The sessions that live, whoever owns them, in no order. Each page is linearizable by itself,
+   * and what lives through all of them is told once. Throws CONFLICT when another node answers
+   * than for the page before: list again; BAD_REQUEST, OVERLOADED, NO_QUORUM or DEADLINE_PASSED.
+   *
+   * @example
+   * for await (const { id, hasLeases } of client.admin.sessions()) console.log(id, hasLeases);
+   */
+  sessions(options: InventoryOptions = {}): AsyncIterable<ListedSession> {
+    return this.#list('sessions', sessionOf, options);
+  }
+
+  /** The acquires that stand in line for any lock, in no order; as sessions. */
+  waits(options: InventoryOptions = {}): AsyncIterable<ListedWait> {
+    return this.#list('waits', waitOf, options);
+  }
+
+  /**
+   * The connections of one node, the oldest first: of the leader, and while there is none of any
+   * that answers. `nodeId` says which. Throws as sessions does.
+   */
+  connections(options: InventoryOptions = {}): AsyncIterable<ListedConnection> {
+    return this.#list('connections', connectionOf, options);
+  }
+
+  /** The watches of one node, the oldest first; as connections. */
+  watches(options: InventoryOptions = {}): AsyncIterable<ListedWatch> {
+    return this.#list('watches', watchOf, options);
+  }
+
+  async *#list<Item>(
+    kind: InventoryKind,
+    itemOf: (row: readonly unknown[], page: Reply) => Item,
+    options: InventoryOptions,
+  ): AsyncGenerator<Item, void, undefined> {
+    checkOptions(kind, options, ['deadlineMs', 'pageSize']);
+    const deadlineMs = checkDeadline(options.deadlineMs);
+    const ask = (operation: PackValue[]): Promise<Reply> =>
+      this.#parts.leader.call({ operation, deadlineMs, isLogged: false, isRead: true }).result;
+    for await (const page of inventoryPages(ask, kind, options.pageSize)) {
+      const rows = listAt(page.fields, 0);
+      for (let at = 0; at < rows.length; at += 1) yield itemOf(listAt(rows, at), page);
+    }
   }
 
   async #forceRelease(

@@ -29,6 +29,14 @@ export {
 } from './errors.js';
 export type { ExplainQuestion, Explanation } from './explain.js';
 export type { HoldState as LeaseState } from './hold.js';
+export type {
+  InventoryOptions,
+  ListedCaller,
+  ListedConnection,
+  ListedSession,
+  ListedWait,
+  ListedWatch,
+} from './inventory.js';
 export { Lease, type Released } from './lease.js';
 export { LeaseSet } from './lease-set.js';
 export type {

@@ -98,7 +98,8 @@ export function nameAt(fields: readonly unknown[], index: number): string {
   return typeof value === 'string' ? value : DECODER.decode(bytesAt(fields, index));
 }
 
-function optionalBytesAt(fields: readonly unknown[], index: number): Uint8Array | null {
+/** Bytes, or null for nil. */
+export function optionalBytesAt(fields: readonly unknown[], index: number): Uint8Array | null {
   return fields[index] === null ? null : bytesAt(fields, index);
 }
 

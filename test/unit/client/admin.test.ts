@@ -181,3 +181,50 @@ t.test('an observer of an election is told nothing of what operators say', async
   for await (const view of observe(stream(), read)) told.push(view);
   t.same(told, [{ type: 'no-leader' }, { type: 'leader', token: 9, value: null }]);
 });
+
+async function all<Item>(items: AsyncIterable<Item>): Promise<Item[]> {
+  const found: Item[] = [];
+  for await (const item of items) found.push(item);
+  return found;
+}
+
+t.test('the inventory is read to its last page, past an empty one', async (t) => {
+  const { clock, cluster, client } = await connected();
+  const { admin } = client;
+  const asked: (readonly unknown[])[] = [];
+  let row: PackValue = null;
+  cluster.interfere = ({ command, elements }) => {
+    if (command !== CommandKind.Inventory) return undefined;
+    asked.push(elements.slice(1));
+    return { reply: cluster.ok(elements[2] === null ? [[], '1.9', 3] : [[row], null, 3]) };
+  };
+  const [id, metadata] = [new Uint8Array(16).fill(0xab), Uint8Array.of(7)];
+  const rest = { principal: 1, metadata, clusterTimeMs: Number };
+  row = [id, 30, 40, 70, true, 1, metadata];
+  t.match(await advanced(clock, all(admin.sessions({ pageSize: 2 }))), [
+    { id: LEASE, ttlMs: 30, lastRenewedMs: 40, deadlineMs: 70, hasLeases: true, ...rest },
+  ]);
+  t.same(asked, [
+    [1, null, 2],
+    [1, '1.9', 2],
+  ]);
+  row = ['a', 5, 40, 70, id, 1, metadata];
+  t.match(await advanced(clock, all(admin.waits())), [
+    { name: 'a', place: 5, sinceMs: 40, untilMs: 70, sessionId: LEASE, ...rest },
+  ]);
+  const caller = { nodeId: 3, connection: 8, address: '::1', clientName: null, principal: 1 };
+  row = [8, '::1', null, 1, 2, 4, 5, 6];
+  t.same(await advanced(clock, all(admin.connections())), [
+    { ...caller, unanswered: 2, waits: 4, watches: 5, unsentBytes: 6 },
+  ]);
+  row = [8, '::1', null, 1, 'a/', true, 9, false];
+  t.same(await advanced(clock, all(admin.watches())), [
+    { ...caller, name: 'a/', isPrefix: true, nextRevision: 9, isBlocked: false },
+  ]);
+  t.same([...new Set(asked.map(([kind]) => kind))], [1, 2, 3, 4]);
+  for (const pageSize of [0, 1.5, 251]) {
+    const error = await rejected(all(admin.waits({ pageSize })), 'BAD_REQUEST');
+    t.equal(error.details.field, 'limit');
+  }
+  await advanced(clock, client.close());
+});
