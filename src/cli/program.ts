@@ -29,7 +29,7 @@ export interface ProgramHost {
 const GROUP_SUMMARIES: Readonly<Record<string, string>> = {
   member: 'members: who is in the cluster, and changing that',
   session: 'sessions: a presence that many leases can share',
-  admin: 'what operators do: free a lock by force, disable and enable, end a session',
+  admin: 'what operators do: list, free a lock by force, disable and enable, end a session',
   guard: 'guards: the check of fencing tokens at a resource',
 };
 

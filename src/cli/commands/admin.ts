@@ -249,7 +249,7 @@ export const adminCommands: readonly CommandSpec[] = [
     examples: [
       {
         words: 'admin expire-session 5f0c9e3a6b1d47c28e90a1b2c3d4e5f6 --reason "its host is gone"',
-        says: 'the id is in the audit stream, with what its owner did',
+        says: 'the id is in `admin ls sessions`, and in the audit stream with what its owner did',
       },
     ],
     run: expireSession,

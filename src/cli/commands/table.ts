@@ -6,6 +6,7 @@
  */
 import type { CommandSpec } from '../command.js';
 import { adminCommands } from './admin.js';
+import { adminListCommand } from './admin-ls.js';
 import { auditCommands } from './audit.js';
 import { backupCommand } from './backup.js';
 import { devCommand } from './dev.js';
@@ -47,6 +48,7 @@ export const COMMANDS: readonly CommandSpec[] = [
   transferCommand,
   ...memberCommands,
   ...sessionCommands,
+  adminListCommand,
   ...adminCommands,
   ...guardCommands,
   ...guardProxyCommands,

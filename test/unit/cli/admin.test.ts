@@ -3,6 +3,7 @@
 import t from 'tap';
 import { auditLine } from '../../../src/cli/audit/line.js';
 import { releasedLines } from '../../../src/cli/commands/admin.js';
+import { inventoryLines } from '../../../src/cli/commands/admin-ls.js';
 import { COMMANDS } from '../../../src/cli/commands/table.js';
 import { eventWords } from '../../../src/cli/event-words.js';
 import { ExitCode } from '../../../src/cli/exit-codes.js';
@@ -32,6 +33,8 @@ t.test('what is missing is said, and nobody is asked', async (t) => {
     [['disable', 'a'], /--reason: say why/],
     [['expire-session', 'abc', ...why], /SESSION: give 32 hexadecimal digits/],
     [['expire-session', 'ab'.repeat(16)], /--reason: say why/],
+    [['ls'], /missing required argument 'KIND'/],
+    [['ls', 'toString'], /KIND: give sessions, waits, connections or watches, not 'toString'/],
   ];
   for (const [words, message] of cases) {
     const { status, out, err } = await shown(['admin', ...words]);
@@ -42,6 +45,20 @@ t.test('what is missing is said, and nobody is asked', async (t) => {
   const help = await shown(['admin', 'force-release', '--help']);
   t.match(help.out, /barrier token[\s\S]*holdfast admin force-release jobs\/nightly --token 41/);
   t.match((await shown(['admin', '--help'])).out, /what operators do[\s\S]*expire-session/);
+});
+
+t.test('the inventory is a table for people, and nothing when it is empty', async (t) => {
+  const session = { session_id: 'ab', ttl_ms: 60_000, expires_in_ms: 250, has_leases: true };
+  t.same(inventoryLines('sessions', [{ ...session, metadata: null }]), [
+    'session  ttl  ends in  holds  metadata',
+    'ab       1m   250ms    yes    -',
+  ]);
+  const caller = { node: 2, connection: 7, address: '::1', client_name: 'w' };
+  const watch = { ...caller, name: 'jobs/', is_prefix: true, next_revision: 9, blocked: false };
+  t.match(inventoryLines('watches', [watch])[1], /^2 +7 +::1 +w +jobs\/\* +9 +no$/);
+  const connection = { ...caller, unanswered: 1, waits: 3, watches: 4, unsent_bytes: 5 };
+  t.match(inventoryLines('connections', [connection])[1], /^2 +7 +::1 +w +1 +3 +4 +5$/);
+  t.same(inventoryLines('waits', []), []);
 });
 
 t.test('a forced release says how soon its holder hears of it at the latest', async (t) => {

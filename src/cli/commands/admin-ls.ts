@@ -1,0 +1,173 @@
+/**
+ * `holdfast admin ls KIND`: every session, wait, connection or watch.
+ *
+ * Owns: who is asked, and the columns for people. Sessions and waits are the cluster's, so the
+ * leader tells them; connections and watches are each node's own, so every endpoint is asked.
+ * Never: passes over a node in silence. Used by: commands/table.ts.
+ */
+import { HoldfastError } from '../../client/errors.js';
+import { inventoryPages } from '../../client/inventory.js';
+import { type Endpoint, formatEndpoint, OptionError } from '../../server/options.js';
+import type { Json } from '../../wire/event-json.js';
+import { type InventoryKind, isInventoryKind, isReplicated } from '../../wire/inventory.js';
+import { inventoryRowsOf } from '../../wire/inventory-json.js';
+import type { PackValue } from '../../wire/msgpack-writer.js';
+import type { Reply } from '../../wire/response.js';
+import { type ClusterOptions, readClusterOptions } from '../cluster-options.js';
+import { CLUSTER_OPTIONS, type CommandInput, type CommandSpec } from '../command.js';
+import { formatDuration } from '../duration.js';
+import { ExitCode } from '../exit-codes.js';
+import { withAdvice } from '../explain.js';
+import { withLeader } from '../leader-call.js';
+import { NodeCall } from '../node-call.js';
+import { formatTable } from '../output.js';
+
+const KIND_WORDS = 'sessions, waits, connections or watches';
+
+type Cell = (row: Json) => string;
+
+function plain(name: string): Cell {
+  return (row) => String(row[name] ?? '-');
+}
+
+function duration(name: string): Cell {
+  return (row) => formatDuration(Number(row[name]));
+}
+
+function yesNo(name: string): Cell {
+  return (row) => (row[name] === true ? 'yes' : 'no');
+}
+
+const CALLER = {
+  node: plain('node'),
+  connection: plain('connection'),
+  address: plain('address'),
+  client: plain('client_name'),
+};
+
+/** Cells by their heading. */
+const COLUMNS: Readonly<Record<InventoryKind, Readonly<Record<string, Cell>>>> = {
+  sessions: {
+    session: plain('session_id'),
+    ttl: duration('ttl_ms'),
+    'ends in': duration('expires_in_ms'),
+    holds: yesNo('has_leases'),
+    metadata: plain('metadata'),
+  },
+  waits: {
+    name: plain('name'),
+    place: plain('place'),
+    waited: duration('waited_ms'),
+    session: plain('session_id'),
+    metadata: plain('metadata'),
+  },
+  connections: {
+    ...CALLER,
+    unanswered: plain('unanswered'),
+    waits: plain('waits'),
+    watches: plain('watches'),
+    'unsent bytes': plain('unsent_bytes'),
+  },
+  watches: {
+    ...CALLER,
+    name: (row) => `${row['name']}${row['is_prefix'] === true ? '*' : ''}`,
+    'next revision': plain('next_revision'),
+    blocked: yesNo('blocked'),
+  },
+};
+
+/** The table for people; no line without a row. */
+export function inventoryLines(kind: InventoryKind, rows: readonly Json[]): string[] {
+  if (rows.length === 0) return [];
+  const cells = Object.values(COLUMNS[kind]);
+  const body = rows.map((row) => cells.map((cell) => cell(row)));
+  return formatTable([Object.keys(COLUMNS[kind]), ...body]);
+}
+
+async function readRows(
+  kind: InventoryKind,
+  ask: (operation: PackValue[]) => Promise<Reply>,
+): Promise<Json[]> {
+  const rows: Json[] = [];
+  for await (const page of inventoryPages(ask, kind)) rows.push(...inventoryRowsOf(kind, page));
+  return rows;
+}
+
+interface Listed {
+  readonly rows: readonly Json[];
+  /** Nodes whose rows are missing. */
+  readonly unreachable: readonly { readonly address: string; readonly reason: string }[];
+}
+
+/** Page by page, since withLeader gives one node less time than a long list takes. */
+async function askLeader(kind: InventoryKind, options: ClusterOptions): Promise<Listed> {
+  const ask = (operation: PackValue[]) => withLeader(options, (call) => call.request(operation));
+  const rows = await readRows(kind, ask);
+  // Nodes tell them in no order; by place, the waits of a lock are in the order of its queue.
+  if (kind === 'waits') rows.sort((left, right) => Number(left['place']) - Number(right['place']));
+  return { rows, unreachable: [] };
+}
+
+async function askNode(kind: InventoryKind, endpoint: Endpoint, timeoutMs: number) {
+  const call = await NodeCall.open(endpoint, timeoutMs);
+  try {
+    return await readRows(kind, (operation) => call.request(operation));
+  } finally {
+    call.close();
+  }
+}
+
+/** Rejects with the failure of the first when no node answers. */
+async function askEachNode(kind: InventoryKind, options: ClusterOptions): Promise<Listed> {
+  const { endpoints, timeoutMs } = options;
+  const failures: { address: string; error: HoldfastError }[] = [];
+  const asked = endpoints.map((endpoint) =>
+    askNode(kind, endpoint, timeoutMs).catch((error: unknown) => {
+      if (!(error instanceof HoldfastError)) throw error;
+      failures.push({ address: formatEndpoint(endpoint), error });
+      return [];
+    }),
+  );
+  const rows = (await Promise.all(asked)).flat();
+  if (failures.length === endpoints.length) throw withAdvice(failures[0]?.error);
+  const unreachable = failures.map(({ address, error }) => {
+    return { address, reason: error.details.silent?.[0]?.reason ?? error.message };
+  });
+  return { rows, unreachable };
+}
+
+async function list(input: CommandInput): Promise<number> {
+  const [kind = ''] = input.words;
+  if (!isInventoryKind(kind)) throw new OptionError('KIND', `give ${KIND_WORDS}, not '${kind}'`);
+  const options = readClusterOptions(input);
+  const { output } = input;
+  const { rows, unreachable } = await (isReplicated(kind) ? askLeader : askEachNode)(kind, options);
+  const json = { [kind]: rows, ...(isReplicated(kind) ? {} : { unreachable }) };
+  output.result(json, inventoryLines(kind, rows));
+  if (output.isJson) return ExitCode.Ok;
+  if (rows.length === 0) output.note(`no ${kind}`);
+  for (const { address, reason } of unreachable) {
+    output.note(`the ${kind} of ${address} are missing: ${reason}`);
+  }
+  return ExitCode.Ok;
+}
+
+export const adminListCommand: CommandSpec = {
+  path: ['admin', 'ls'],
+  summary: `list ${KIND_WORDS}, whoever owns them`,
+  details:
+    'Sessions and waits are those of the cluster. Connections and watches are each node’s own: ' +
+    'every node of --endpoints is asked, and no other, also without a leader. One that does not ' +
+    'answer is named on standard error, with --json in `unreachable`; it is a success while one ' +
+    'answers. No secret and no lease id is shown. Ends with 1 and CONFLICT when the leader ' +
+    'changes between two pages: ask again.',
+  arguments: [{ name: 'KIND', summary: KIND_WORDS, isRequired: true }],
+  options: CLUSTER_OPTIONS,
+  examples: [
+    { words: 'admin ls sessions', says: 'with the ids that `admin expire-session` takes' },
+    { words: 'admin ls waits', says: 'who stands in line for which lock, the oldest first' },
+    { words: 'admin ls connections --endpoints 127.0.0.1:7402', says: 'those of one node' },
+    { words: 'admin ls watches --json', says: 'how far each has been told, for a script' },
+  ],
+  run: list,
+};
