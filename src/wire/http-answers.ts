@@ -8,6 +8,8 @@ import { auditPageOf } from './audit.js';
 import { ErrorCode } from './errors.js';
 import { codeName, hexOf, type Json, leaseEndName } from './event-json.js';
 import { explanationOf } from './explain.js';
+import { isInventoryKind } from './inventory.js';
+import { inventoryPageOf } from './inventory-json.js';
 import { countAt, listAt, lockJson, lockRowOf, ruleJson, textOrBytes } from './lock-json.js';
 import type { Reply } from './response.js';
 
@@ -238,6 +240,7 @@ export function answerOf(routeId: string, reply: Reply, asked: Asked): Json {
     case 'transfer':
       return { node_id: asked.nodeId, asked: true };
     default:
+      if (isInventoryKind(routeId)) return inventoryPageOf(routeId, reply);
       throw new Error(`http: no answer for route ${routeId}`);
   }
 }

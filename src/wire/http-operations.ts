@@ -7,6 +7,7 @@
 import { CommandKind } from '../core/locks/command.js';
 import { bytesOfHex } from './http-answers.js';
 import type { Parameter, Route } from './http-routes.js';
+import { INVENTORY_KINDS, isInventoryKind } from './inventory.js';
 import type { PackValue } from './msgpack-writer.js';
 
 /** Parameters that passed their checks, by name. */
@@ -188,6 +189,7 @@ export function operationOf(route: Route, values: Values, names: Names): PackVal
     case 'transfer':
       return [CommandKind.Transfer, at('node_id')];
     default:
-      throw new Error(`http: no operation for route ${route.id}`);
+      if (!isInventoryKind(route.id)) throw new Error(`http: no operation for route ${route.id}`);
+      return [CommandKind.Inventory, INVENTORY_KINDS[route.id], at('cursor'), at('limit')];
   }
 }

@@ -432,6 +432,48 @@ const ADMIN: readonly Route[] = [
   },
 ];
 
+const PAGED = {
+  ...PLAIN,
+  method: 'GET',
+  kind: 'read',
+  query: [
+    optional('cursor', 'text', 'next_cursor of the page before, from the same node'),
+    optional('limit', 'count', 'rows wanted, 1 to 250; absent: 100'),
+  ],
+} as const;
+
+/** Their ids are the kinds of inventory.ts. */
+const INVENTORY: readonly Route[] = [
+  {
+    ...PAGED,
+    id: 'sessions',
+    path: '/v1/admin/sessions',
+    meaning: 'Sessions of the cluster that live, whoever owns them, page by page.',
+    answer: 'SessionPage',
+  },
+  {
+    ...PAGED,
+    id: 'waits',
+    path: '/v1/admin/waits',
+    meaning: 'Acquires that stand in line, for any lock of the cluster, page by page.',
+    answer: 'WaitPage',
+  },
+  {
+    ...PAGED,
+    id: 'connections',
+    path: '/v1/admin/connections',
+    meaning: 'Client connections of the node that is asked, and of no other, page by page.',
+    answer: 'ConnectionPage',
+  },
+  {
+    ...PAGED,
+    id: 'watches',
+    path: '/v1/admin/watches',
+    meaning: 'Watches of the node that is asked, and of no other, page by page.',
+    answer: 'WatchPage',
+  },
+];
+
 const NODE: readonly Route[] = [
   {
     ...PLAIN,
@@ -530,6 +572,7 @@ export const ROUTES: readonly Route[] = [
   ...AUDIT,
   ...ELECTIONS,
   ...ADMIN,
+  ...INVENTORY,
   ...NODE,
 ];
 

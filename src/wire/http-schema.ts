@@ -304,6 +304,71 @@ const SCRUB = object({
   asked_pass: nullable(COUNT),
 });
 
+const LISTED_SESSION = object(
+  {
+    session_id: ID,
+    ttl_ms: COUNT,
+    last_renewed: TIME,
+    expires_at: TIME,
+    expires_in_ms: COUNT,
+    has_leases: FLAG,
+    principal: COUNT,
+    metadata: METADATA,
+    metadata_base64: TEXT,
+  },
+  ['metadata_base64'],
+);
+
+const LISTED_WAIT = object(
+  {
+    name: TEXT,
+    place: PLACE,
+    since: TIME,
+    waited_ms: COUNT,
+    until: TIME,
+    session_id: nullable(ID),
+    principal: COUNT,
+    metadata: METADATA,
+    metadata_base64: TEXT,
+  },
+  ['metadata_base64'],
+);
+
+const CALLER = {
+  node: COUNT,
+  connection: { ...COUNT, description: 'counts the connections of that node since its start' },
+  address: { ...TEXT, description: 'an IP address, "http" or "websocket"' },
+  client_name: nullable(TEXT),
+  principal: COUNT,
+};
+
+const LISTED_CONNECTION = object({
+  ...CALLER,
+  unanswered: COUNT,
+  waits: COUNT,
+  watches: COUNT,
+  unsent_bytes: COUNT,
+});
+
+const LISTED_WATCH = object({
+  ...CALLER,
+  name: TEXT,
+  is_prefix: FLAG,
+  next_revision: { ...COUNT, description: 'every event below it has been told' },
+  blocked: { ...FLAG, description: 'it reads too slowly to be told anything' },
+});
+
+function inventoryPage(kind: string, row: Schema): Schema {
+  return object({
+    [kind]: { type: 'array', items: row },
+    next_cursor: { type: ['string', 'null'] },
+    node: { ...COUNT, description: 'who answers: connections, watches and cursors are its own' },
+    revision: COUNT,
+    applied_index: COUNT,
+    cluster_time: TIME,
+  });
+}
+
 /** Every component, by its name. */
 export const HTTP_SCHEMAS: { readonly [name: string]: Schema } = {
   Holder: HOLDER,
@@ -400,6 +465,10 @@ export const HTTP_SCHEMAS: { readonly [name: string]: Schema } = {
     ['metadata_base64'],
   ),
   AdminChange: object({ revision: COUNT, cluster_time: TIME, replay: FLAG, request_id: TEXT }),
+  SessionPage: inventoryPage('sessions', LISTED_SESSION),
+  WaitPage: inventoryPage('waits', LISTED_WAIT),
+  ConnectionPage: inventoryPage('connections', LISTED_CONNECTION),
+  WatchPage: inventoryPage('watches', LISTED_WATCH),
   Transfer: object({ node_id: COUNT, asked: { const: true } }),
   Status: STATUS,
   Scrub: SCRUB,

@@ -1,6 +1,8 @@
 import http from 'node:http';
 import t from 'tap';
+import { connect } from '../../src/client/index.js';
 import { ROUTES } from '../../src/wire/http-routes.js';
+import { runCli } from './cli.js';
 import { Cluster } from './harness.js';
 import { HttpClient, SseClient } from './http-client.js';
 import { waitFor } from './wait-for.js';
@@ -308,6 +310,51 @@ t.test('I6: an operator’s command has one effect, on any node, and says who ho
   t.match(spoken.at(-1), { asked_by: 'redis', refusals: 2, fencing_token: token, place: barrier });
 });
 
+t.test('the inventory is the same by HTTP, client and command line, without secrets', async (t) => {
+  const operator = await connect({ endpoints: cluster.endpoints, clientName: 'lister' });
+  t.teardown(() => operator.close());
+  const session = await operator.openSession({ ttlMs: 60_000 });
+  const { json: other } = await client.post(`${leader}/v1/sessions`, { metadata: 'w-1' }, key());
+  const held = await client.post(`${leader}/v1/locks/listed/acquire`, { ttl_ms: 60_000 }, key());
+  const waiting = operator.acquire('listed', { session, waitMs: 60_000 });
+  const events = new SseClient(`${follower}/v1/watch?prefix=listed`);
+  t.teardown(() => events.close());
+  const ask = (base: string, path: string) => client.get(`${base}/v1/admin/${path}`);
+  const wait = await waitFor(
+    'the wait',
+    async () => (await ask(follower, 'waits')).json.waits[0] ?? null,
+  );
+  t.match(wait, { name: 'listed', session_id: session.id });
+  const watch = await waitFor('the watch', async () => {
+    return (await ask(follower, 'watches')).json.watches[0] ?? null;
+  });
+  t.match(watch, { name: 'listed', is_prefix: true, address: 'http', blocked: false });
+  t.same((await ask(leader, 'watches')).json.watches, [], 'watches are each node’s own');
+  t.match((await ask(leader, 'connections')).text, /"client_name":"lister".*?"waits":1/);
+  const sessions = await ask(follower, 'sessions');
+  t.match(sessions.text, new RegExp(`${other.session_id}[^}]*"metadata":"w-1"`));
+  t.notMatch(sessions.text, new RegExp(`${other.secret}|${held.json.lease_id}`));
+  const { next_cursor: cursor } = (await ask(follower, 'sessions?limit=1')).json;
+  t.equal((await ask(follower, `sessions?cursor=${cursor}`)).status, 200);
+  const foreign = await ask(leader, `sessions?cursor=${cursor}`);
+  t.match([foreign.status, foreign.json.error], [409, { code: 'CONFLICT', message: /again/ }]);
+  const ids: string[] = [];
+  for await (const { id } of operator.admin.sessions({ pageSize: 1 })) ids.push(id);
+  t.same(ids.sort(), [session.id, other.session_id].sort());
+
+  const environment = { HOLDFAST_ENDPOINTS: `${cluster.endpointList},127.0.0.1:1` };
+  const waits = await runCli(t, ['admin', 'ls', 'waits'], environment);
+  t.match(waits.out, new RegExp(`^name .*\\nlisted +${wait.place} +\\d\\S+ +${session.id} +-\\n$`));
+  const watches = await runCli(t, ['admin', 'ls', 'watches', '--json'], environment);
+  const unreachable = [{ address: '127.0.0.1:1', reason: 'refused' }];
+  t.match(JSON.parse(watches.out), {
+    watches: [{ node: watch.node, name: 'listed' }],
+    unreachable,
+  });
+  await client.delete(`${leader}/v1/leases/${held.json.lease_id}`);
+  await waiting;
+});
+
 t.test('explain says why a lock is mine or not, on any node', async (t) => {
   const why = encodeURIComponent('why/not');
   const mine = await client.post(`${leader}/v1/locks/${why}/acquire`, {}, key());
@@ -403,6 +450,8 @@ t.test(
       [400, 'name', 'GET', '/v1/locks/a%00', '', {}],
       [400, 'stale', 'GET', '/v1/locks/x?stale=1', '', {}],
       [400, 'limit', 'GET', '/v1/locks?limit=251', '', {}],
+      [400, 'limit', 'GET', '/v1/admin/waits?limit=251', '', {}],
+      [400, 'cursor', 'GET', '/v1/admin/sessions?cursor=x', '', {}],
       [400, 'token', 'GET', '/v1/locks/x/check', '', {}],
       [400, 'lease_id', 'DELETE', '/v1/leases/00', '', {}],
       [400, 'accept', 'GET', '/v1/watch', '', {}],
