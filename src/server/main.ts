@@ -24,6 +24,8 @@ export type ServeEnd = 'stopped' | 'refused' | 'disk' | 'fault';
  * that pass through against that: a full collection every second or two (docs/decisions/0025).
  */
 const HEAP_GROWTH_FLAG = '--heap-growing-percent=200';
+/** Twice V8's budget: an operation is many small functions (docs/decisions/0029). */
+const INLINING_FLAG = '--max-inlined-bytecode-size-cumulative=1800';
 /**
  * For threads that start later, which are the workers: they compile their code themselves, at their
  * low priority, and not on the helper thread that runs as the equal of those that serve.
@@ -77,6 +79,7 @@ class StopDesk {
  */
 export async function serve(options: ServeOptions): Promise<ServeEnd> {
   setFlagsFromString(HEAP_GROWTH_FLAG);
+  setFlagsFromString(INLINING_FLAG);
   const logger = createLogger(options.logLevel, logFields(options));
   process.on('uncaughtException', (error) => endByFault(logger, error));
   process.on('unhandledRejection', (error) => endByFault(logger, error));

@@ -16,7 +16,13 @@ import { installMissing, listFiles, root } from './project.mjs';
 
 const stampFile = path.join(root, 'dist/.built');
 const commandLine = path.join(root, 'dist/cli/main.js');
-const settings = ['package.json', 'package-lock.json', 'tsconfig.json', 'tsconfig.build.json'];
+const settings = [
+  'package.json',
+  'package-lock.json',
+  'tsconfig.json',
+  'tsconfig.build.json',
+  'test/gate/constant-bindings.mjs',
+];
 const assets = new Set(['.html', '.css', '.svg', '.json', '.sql', '.lua']);
 
 function isAsset(file) {
@@ -55,8 +61,7 @@ export function isBuilt() {
 export function build(outputFd) {
   fs.rmSync(stampFile, { force: true });
   const digest = digestOfSources();
-  const compiler = path.join(root, 'node_modules/typescript/bin/tsc');
-  const compiled = spawnSync(process.execPath, [compiler, '-p', 'tsconfig.build.json'], {
+  const compiled = spawnSync(process.execPath, ['test/gate/emit.mjs'], {
     cwd: root,
     stdio: ['ignore', outputFd, outputFd],
   });

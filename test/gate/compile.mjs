@@ -10,6 +10,7 @@
 import fs from 'node:fs';
 import path from 'node:path';
 import ts from 'typescript';
+import { constantBindings } from './constant-bindings.mjs';
 import { listFiles, root } from './project.mjs';
 
 const folders = ['src', 'test', 'loadtest', 'native-bench'];
@@ -70,7 +71,11 @@ export function compile() {
     const compilerOptions = { ...options, sourceRoot };
     const isScript = file.endsWith('.ts');
     const result = isScript
-      ? ts.transpileModule(text, { compilerOptions, fileName: source })
+      ? ts.transpileModule(text, {
+          compilerOptions,
+          fileName: source,
+          transformers: constantBindings,
+        })
       : null;
     writeWhole(output, result === null ? text : result.outputText);
     written += 1;

@@ -1,0 +1,78 @@
+/**
+ * A step of the compiler: what a module imports and exports, it also has as a constant of its own.
+ *
+ * V8 keeps an exported name in a cell, and reads and checks that cell at every use, in the module
+ * itself too. A constant it folds into the machine code (docs/decisions/0029). Both mean the same
+ * as long as no export is assigned twice and no modules import each other; either fails loudly.
+ * Called by emit.mjs and compile.mjs, on JavaScript: after the types are gone.
+ */
+
+import ts from 'typescript';
+
+const { factory } = ts;
+
+/** The name of the cell. No source has a name that ends so. */
+const cellOf = (name) => `${name}$`;
+
+function constants(pairs) {
+  const each = pairs.map(([name, value]) =>
+    factory.createVariableDeclaration(name, undefined, undefined, factory.createIdentifier(value)),
+  );
+  const list = factory.createVariableDeclarationList(each, ts.NodeFlags.Const);
+  return factory.createVariableStatement(undefined, list);
+}
+
+/** `import { a } from './x.js'` → `import { a as a$ } from './x.js'; const a = a$;` */
+function bindImport(statement) {
+  const { importClause: clause, moduleSpecifier: from, attributes } = statement;
+  const named = clause?.namedBindings;
+  const isOurs = from.text.startsWith('.') && named !== undefined && ts.isNamedImports(named);
+  if (!isOurs || named.elements.length === 0) return [statement];
+  const cells = named.elements.map(({ propertyName, name }) => {
+    const cell = factory.createIdentifier(cellOf(name.text));
+    return factory.createImportSpecifier(false, propertyName ?? name, cell);
+  });
+  const bindings = factory.updateNamedImports(named, cells);
+  const bound = factory.updateImportClause(clause, clause.phaseModifier, clause.name, bindings);
+  return [
+    factory.updateImportDeclaration(statement, undefined, bound, from, attributes),
+    constants(named.elements.map(({ name }) => [name.text, cellOf(name.text)])),
+  ];
+}
+
+/** The names that a statement declares and exports; none where that is not done plainly. */
+function exportedBy(statement) {
+  const kinds = (statement.modifiers ?? []).map(({ kind }) => kind);
+  if (!kinds.includes(ts.SyntaxKind.ExportKeyword)) return [];
+  if (kinds.includes(ts.SyntaxKind.DefaultKeyword)) return [];
+  if (!ts.isVariableStatement(statement)) return [statement.name.text];
+  const { flags, declarations } = statement.declarationList;
+  if ((flags & ts.NodeFlags.Const) === 0) {
+    throw new Error(`export a constant, not the variable ${declarations[0].name.text}`);
+  }
+  const isPlain = declarations.every(({ name }) => ts.isIdentifier(name));
+  return isPlain ? declarations.map(({ name }) => name.text) : [];
+}
+
+/** `export const a = 1;` → `const a = 1; const a$ = a; export { a$ as a };` */
+function bindExport(statement) {
+  const names = exportedBy(statement);
+  if (names.length === 0) return [statement];
+  const others = statement.modifiers.filter(({ kind }) => kind !== ts.SyntaxKind.ExportKeyword);
+  const cells = names.map((name) => factory.createExportSpecifier(false, cellOf(name), name));
+  return [
+    factory.replaceModifiers(statement, others),
+    constants(names.map((name) => [cellOf(name), name])),
+    factory.createExportDeclaration(undefined, false, factory.createNamedExports(cells)),
+  ];
+}
+
+function bindAll(file) {
+  const statements = file.statements.flatMap((statement) =>
+    ts.isImportDeclaration(statement) ? bindImport(statement) : bindExport(statement),
+  );
+  return factory.updateSourceFile(file, statements);
+}
+
+/** For `emit` and `transpileModule`. */
+export const constantBindings = { after: [() => bindAll] };
