@@ -7,6 +7,7 @@
  * operation bytes unchanged. No-ops and pulses have no operations. Never: what operations mean.
  * Used by: replica (writes, reads), snapshot compaction (reads).
  */
+import { Viewer } from '../collections/viewer.js';
 import { u32At, u64At } from './msgpack-reader.js';
 import { putU32, putU64 } from './msgpack-writer.js';
 
@@ -19,6 +20,8 @@ export const ENTROPY_BYTES = 16;
 const STAMP_OFFSET = 8;
 const ENTROPY_OFFSET = 16;
 const CAPACITY_INITIAL = 64 * 1_024;
+/** Up to this a loop beats the view that set() needs. */
+const COPY_LOOP_BYTES_MAX = 256;
 
 /** Gathers operations into an open batch. Reused; its buffer grows and stays. */
 export class EntryWriter {
@@ -28,6 +31,8 @@ export class EntryWriter {
   length = ENTRY_HEADER_BYTES;
 
   private bytes: Uint8Array = new Uint8Array(CAPACITY_INITIAL);
+  private readonly targets = new Viewer();
+  private readonly sources = new Viewer();
 
   /** Starts an empty batch. */
   open(): void {
@@ -45,11 +50,13 @@ export class EntryWriter {
   ): void {
     const size = end - start;
     this.reserve(OPERATION_PREFIX_BYTES + size);
-    const target = this.bytes;
-    putU32(target, this.length, version << 24);
-    putU32(target, this.length + 4, principal);
-    const at = putU32(target, this.length + 8, size);
-    copyInto(target, at, bytes, start, end);
+    const target = this.targets.of(this.bytes);
+    target.setInt32(this.length, version << 24);
+    target.setInt32(this.length + 4, principal);
+    target.setInt32(this.length + 8, size);
+    const at = this.length + OPERATION_PREFIX_BYTES;
+    if (size > COPY_LOOP_BYTES_MAX) this.bytes.set(bytes.subarray(start, end), at);
+    else copyFew(target, at, this.sources.of(bytes), start, end);
     this.length = at + size;
     this.count += 1;
   }
@@ -99,28 +106,12 @@ export class EntryWriter {
   }
 }
 
-/** Below this a loop beats the view that set() needs. */
-const COPY_LOOP_BYTES_MAX = 256;
-
-function copyInto(
-  target: Uint8Array,
-  at: number,
-  source: Uint8Array,
-  start: number,
-  end: number,
-): void {
-  if (end - start > COPY_LOOP_BYTES_MAX) {
-    target.set(source.subarray(start, end), at);
-    return;
-  }
-  let to = at;
-  for (let from = start; from < end; from += 1) {
-    target[to] = source[from]!;
-    to += 1;
-  }
+function copyFew(target: DataView, at: number, source: DataView, start: number, end: number): void {
+  const shift = at - start;
+  let from = start;
+  for (; from + 4 <= end; from += 4) target.setInt32(from + shift, source.getInt32(from));
+  for (; from < end; from += 1) target.setUint8(from + shift, source.getUint8(from));
 }
-
-const NO_BYTES = new Uint8Array(0);
 
 /** Walks the operations of one entry, in place. Reused. */
 export class EntryReader {
@@ -140,7 +131,7 @@ export class EntryReader {
   start = 0;
   end = 0;
 
-  private data: Uint8Array = NO_BYTES;
+  private data: DataView = new DataView(new ArrayBuffer(0));
   private remaining = 0;
 
   /**
@@ -149,8 +140,9 @@ export class EntryReader {
    */
   open(data: Uint8Array): boolean {
     this.remaining = 0;
-    if (!isEntry(data)) return false;
-    this.data = data;
+    if (!hasHeader(data)) return false;
+    this.data = new DataView(data.buffer, data.byteOffset, data.length);
+    if (!isFilled(this.data)) return false;
     this.featureLevel = (data[2]! << 8) | data[3]!;
     this.count = u32At(data, 4);
     this.stampMs = u64At(data, STAMP_OFFSET);
@@ -168,28 +160,30 @@ export class EntryReader {
     if (this.remaining === 0) return false;
     this.remaining -= 1;
     const prefix = this.end;
-    this.version = this.data[prefix]!;
-    this.principal = u32At(this.data, prefix + 4);
+    this.version = this.data.getUint8(prefix);
+    this.principal = this.data.getUint32(prefix + 4);
     this.start = prefix + OPERATION_PREFIX_BYTES;
-    this.end = this.start + u32At(this.data, prefix + 8);
+    this.end = this.start + this.data.getUint32(prefix + 8);
     return true;
   }
 }
 
-/** The operations fill the entry exactly, and everything reserved is zero. */
-function isEntry(data: Uint8Array): boolean {
+function hasHeader(data: Uint8Array): boolean {
   if (data.length < ENTRY_HEADER_BYTES) return false;
-  if (data[0] !== ENTRY_FORMAT || data[1] !== 0) return false;
-  if (u64At(data, STAMP_OFFSET) < 0) return false;
-  const count = u32At(data, 4);
+  return data[0] === ENTRY_FORMAT && data[1] === 0 && u64At(data, STAMP_OFFSET) >= 0;
+}
+
+/** The operations fill the entry exactly, and everything reserved is zero. */
+function isFilled(data: DataView): boolean {
+  const length = data.byteLength;
+  const count = data.getUint32(4);
   let at = ENTRY_HEADER_BYTES;
   for (let index = 0; index < count; index += 1) {
-    if (at + OPERATION_PREFIX_BYTES > data.length) return false;
-    if ((u32At(data, at) & 0xff_ffff) !== 0) return false;
-    at += OPERATION_PREFIX_BYTES + u32At(data, at + 8);
-    if (at > data.length) return false;
+    if (at + OPERATION_PREFIX_BYTES > length) return false;
+    if ((data.getInt32(at) & 0xff_ffff) !== 0) return false;
+    at += OPERATION_PREFIX_BYTES + data.getUint32(at + 8);
   }
-  return at === data.length;
+  return at === length;
 }
 
 /** The feature level at which an entry was written; 0 when the bytes are too short. */

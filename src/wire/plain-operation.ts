@@ -72,10 +72,11 @@ export function decodePlain(
   command.requestKind = RequestKind.Sequence;
   command.sequence = sequence;
   command.hasSession = true;
-  command.session0 = wordAt(bytes, session);
-  command.session1 = wordAt(bytes, session + 4);
-  command.session2 = wordAt(bytes, session + 8);
-  command.session3 = wordAt(bytes, session + 12);
+  const view = command.viewer.of(bytes);
+  command.session0 = view.getInt32(session);
+  command.session1 = view.getInt32(session + 4);
+  command.session2 = view.getInt32(session + 8);
+  command.session3 = view.getInt32(session + 12);
   command.acknowledgedMark = mark;
   return true;
 }
@@ -83,10 +84,11 @@ export function decodePlain(
 function readLease(bytes: Uint8Array, at: number, end: number, command: Command): boolean {
   if (at + PACKED_ID_BYTES !== end || !isIdAt(bytes, at)) return false;
   command.hasLease = true;
-  command.lease0 = wordAt(bytes, at + 2);
-  command.lease1 = wordAt(bytes, at + 6);
-  command.lease2 = wordAt(bytes, at + 10);
-  command.lease3 = wordAt(bytes, at + 14);
+  const view = command.viewer.of(bytes);
+  command.lease0 = view.getInt32(at + 2);
+  command.lease1 = view.getInt32(at + 6);
+  command.lease2 = view.getInt32(at + 10);
+  command.lease3 = view.getInt32(at + 14);
   command.nameOffset = -1;
   command.nameBytes = 0;
   command.ttlMs = -1;

@@ -5,6 +5,7 @@
  * a decoded operation has. Never: bytes on a wire; wire/operation.ts fills a Command from them.
  * Read by: the lock machine, wire (tables, decoder), replica.
  */
+import { Viewer } from '../../collections/viewer.js';
 import { ACKNOWLEDGED_SINGLES_MAX } from '../../limits.js';
 
 /** Numbers below 32 never reach the log: they are answered by the node that is asked. */
@@ -87,6 +88,8 @@ const NO_BYTES = new Uint8Array(0);
 export class Command {
   /** The decoder's: every field that a plain acquire or release has not is absent already. */
   isPlain = false;
+  /** The decoder's, too. */
+  readonly viewer = new Viewer();
   kind = 0;
   principal = 0;
   bytes: Uint8Array = NO_BYTES;
