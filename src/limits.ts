@@ -65,6 +65,8 @@ export const APPLY_OPERATIONS_MAX = 16_384;
 export const APPLY_US_MAX = 10_000;
 /** The longest that an open batch waits for company under load. */
 export const BATCH_GAP_US_MAX = 5_000;
+/** … and while a large one is under way, so that the nodes have work meanwhile. */
+export const BATCH_BUSY_GAP_US_MAX = 15_000;
 
 /** Client connections a node accepts. Full: the new one is closed with OVERLOADED. */
 export const CONNECTIONS_MAX = 10_000;
@@ -354,6 +356,7 @@ assertLimit(
 assertLimit(AUDIT_WAIT_MS_MAX < REQUEST_DEADLINE_MAX_MS, 'a page can wait within its deadline');
 assertLimit(HEARTBEAT_TICKS * 4 < ELECTION_TICKS_MIN, 'three heartbeats may be lost');
 assertLimit(ELECTION_TICKS_MIN < ELECTION_TICKS_MAX, 'election time-outs are spread');
+assertLimit(BATCH_BUSY_GAP_US_MAX < PULSE_MS * 1_000, 'a batch that waits delays no pulse');
 assertLimit(PULSE_MS < CLOCK_STEP_MS_MAX, 'a pulse never runs into the clock cap');
 assertLimit((LOG_RING_BYTES & (LOG_RING_BYTES - 1)) === 0, 'the ring is a power of two');
 assertLimit(APPEND_BYTES_MAX <= LOG_WINDOW_BYTES, 'the newest entry stays in memory');

@@ -63,7 +63,7 @@ export function closeWhenDue(state: ReplicaState): void {
     return;
   }
   if (open.openedUs === 0) open.openedUs = nowUs;
-  const waitUs = pacer.waitUs(nowUs, open.count);
+  const waitUs = pacer.waitUs(nowUs, open.count, state.pending.operations);
   if (waitUs > 0) state.options.turn.after(waitUs);
   else closeBatch(state, nowUs);
 }

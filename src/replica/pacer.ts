@@ -6,7 +6,7 @@
  * (docs/decisions/0003-commit-gap.md). Never: a timer; the turn asks when to come back.
  * Used by: turn of the leader.
  */
-import { BATCH_GAP_US_MAX } from '../limits.js';
+import { BATCH_BUSY_GAP_US_MAX, BATCH_GAP_US_MAX } from '../limits.js';
 
 /** The rate is an average over about this long. */
 const RATE_WINDOW_US = 20_000;
@@ -16,6 +16,8 @@ const CROWD_WINDOW_US = 100_000;
 const RATE_PATIENT = 0.001;
 /** From this rate on a batch waits for the whole gap. */
 const RATE_BUSY = 0.005;
+/** Fewer operations than this cost less than their commit: such a crowd is not halved. */
+const HALF_OPERATIONS_MIN = 128;
 
 export class Pacer {
   private ratePerUs = 0;
@@ -23,13 +25,19 @@ export class Pacer {
   /** The most operations that were unanswered at once, lately. */
   private crowd = 0;
 
-  /** µs to wait before the open batch of `operations` may be closed; 0 or less: close it now. */
-  waitUs(nowUs: number, operations: number): number {
+  /**
+   * µs to wait before the open batch of `operations` may be closed, while `unanswered` others are
+   * under way; 0 or less: close it now.
+   */
+  waitUs(nowUs: number, operations: number, unanswered: number): number {
     if (this.ratePerUs <= RATE_PATIENT) return 0;
     // All who ask at a time are in this batch: they wait for it, and nobody else will come.
     if (operations >= this.crowd) return 0;
+    // Two halves take turns: one is on the disks while the other is applied and answered.
+    if (operations >= Math.max(this.crowd / 2, HALF_OPERATIONS_MIN)) return 0;
     const share = (this.ratePerUs - RATE_PATIENT) / (RATE_BUSY - RATE_PATIENT);
-    return this.lastCloseUs + Math.min(1, share) * BATCH_GAP_US_MAX - nowUs;
+    const gapUs = unanswered >= HALF_OPERATIONS_MIN ? BATCH_BUSY_GAP_US_MAX : BATCH_GAP_US_MAX;
+    return this.lastCloseUs + Math.min(1, share) * gapUs - nowUs;
   }
 
   /** A batch of `operations` is closed at `nowUs` while `unanswered` others are under way. */
