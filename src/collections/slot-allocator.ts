@@ -1,9 +1,11 @@
 /**
  * Numbers for records that are kept as columns: a slot is a row of every column of its table.
  *
- * Owns: which slots are live and the list of free ones. Never: the columns; their owner grows them
- * to `capacity` with the functions below after an allocate that raised it. A freed slot is the
- * next to be given out, while its row is still in the cache. Used by: the lock machine's tables.
+ * Owns: which slots are live, and which is given out next. Never: the columns; their owner grows
+ * them with the functions below. Free slots are given out in rising order, round and round (next
+ * fit), so records of like age share cache lines in every column. The slot freed last would cost a
+ * miss a column, once records end in another order than they began (docs/decisions/0030).
+ * Used by: the lock machine's tables.
  */
 
 import { assert } from './assert.js';
@@ -14,20 +16,21 @@ const CAPACITY_MAX = 1 << 26;
 /** Rows up to which columns double, and those that they get next. */
 const CAPACITY_DOUBLED_MAX = 1 << 17;
 const CAPACITY_LEAP = 1 << 22;
-/** In the column of links: a live slot. Otherwise the next free slot plus one, 0 at the end. */
-const LIVE = -1;
+/** A round has as many free slots as there are live ones, but no more than this. */
+const SPARE_SLOTS_MAX = 1 << 16;
 
 export class SlotAllocator {
-  private links: Int32Array;
-  /** The slot freed last, plus one; 0 when only never used ones are free. */
-  private freed = 0;
+  /** 1 for a live slot. */
+  private marks: Uint8Array;
+  /** Where the search for a free slot goes on. */
+  private next = 0;
   private used = 0;
   private liveCount = 0;
 
   /** `capacity`: rows to start with, 1 or more. */
   constructor(capacity = CAPACITY_INITIAL) {
     assert(capacity >= 1 && capacity <= CAPACITY_MAX, 'start a table with 1 to 2^26 rows');
-    this.links = new Int32Array(capacity);
+    this.marks = new Uint8Array(capacity);
   }
 
   /** Live slots. */
@@ -37,7 +40,7 @@ export class SlotAllocator {
 
   /** Rows that every column of the table must have. */
   get capacity(): number {
-    return this.links.length;
+    return this.marks.length;
   }
 
   /** The greatest slot ever given out, -1 when there was none: no live slot lies above it. */
@@ -47,36 +50,37 @@ export class SlotAllocator {
 
   /** Gives out a slot, 0 or more. `capacity` is greater than the slot afterwards. */
   allocate(): number {
+    // A round is longer than there are live slots: the search ends.
+    const roundEnd = this.liveCount + Math.min(this.liveCount, SPARE_SLOTS_MAX) + 1;
+    const { marks, used } = this;
+    let slot = this.next < roundEnd ? this.next : 0;
+    while (slot < used && marks[slot] === 1) slot = slot + 1 < roundEnd ? slot + 1 : 0;
+    if (slot === used) this.extend();
+    this.marks[slot] = 1;
+    this.next = slot + 1;
     this.liveCount += 1;
-    let slot = this.freed - 1;
-    if (slot >= 0) {
-      this.freed = this.links[slot]!;
-    } else {
-      slot = this.used;
-      if (slot === this.links.length) this.grow();
-      this.used += 1;
-    }
-    this.links[slot] = LIVE;
     return slot;
   }
 
   /** Takes a slot back. Asserts that it is live. */
   release(slot: number): void {
-    assert(this.links[slot] === LIVE, 'release a live slot');
-    this.links[slot] = this.freed;
-    this.freed = slot + 1;
+    assert(this.marks[slot] === 1, 'release a live slot');
+    this.marks[slot] = 0;
     this.liveCount -= 1;
   }
 
   /** True for a slot that is given out. */
   isLive(slot: number): boolean {
-    return this.links[slot] === LIVE;
+    return this.marks[slot] === 1;
   }
 
-  private grow(): void {
-    const capacity = Math.min(2 * this.links.length, CAPACITY_MAX);
-    assert(capacity > this.links.length, 'keep a table below 2^26 rows');
-    this.links = growInt32(this.links, capacity);
+  /** One more slot has been used. */
+  private extend(): void {
+    this.used += 1;
+    if (this.used <= this.marks.length) return;
+    const capacity = Math.min(2 * this.marks.length, CAPACITY_MAX);
+    assert(capacity > this.marks.length, 'keep a table below 2^26 rows');
+    this.marks = growUint8(this.marks, capacity);
   }
 }
 

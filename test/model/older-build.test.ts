@@ -39,7 +39,9 @@ async function compareBuilds(t: Test): Promise<void> {
     rows += written.length;
     const faults = [now.faultOf(oldWritten), before.faultOf(written)];
     if (faults.join('') !== '') throw new Error(`refused: ${faults}\n${comparison.describe()}`);
-    if (Buffer.concat(written).equals(Buffer.concat(oldWritten))) return;
+    // Rows are in the order of slots, which is each build's own.
+    const isAsLong = Buffer.concat(written).length === Buffer.concat(oldWritten).length;
+    if (isAsLong && now.contentOf(written) === now.contentOf(oldWritten)) return;
     throw new Error(`the snapshots differ\n${comparison.describe()}`);
   });
   t.ok(rows > RUNS_SMOKE, `${rows} chunks`);

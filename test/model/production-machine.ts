@@ -7,6 +7,7 @@
  */
 
 import { Command, CommandKind } from '../../src/core/locks/command.js';
+import { FEATURE_LEVEL_MAX } from '../../src/core/locks/feature-levels.js';
 import { LockMachine, type MachineCounts } from '../../src/core/locks/lock-machine.js';
 import { Outcome, OutcomeCode } from '../../src/core/locks/outcome.js';
 import type { LockPage } from '../../src/core/locks/readings.js';
@@ -112,14 +113,28 @@ export class ProductionMachine {
 
   /** What a restorer says of these chunks, '' when it takes them. */
   faultOf(chunks: readonly Uint8Array[]): string {
+    const restorer = this.restorerOf(chunks);
+    if (restorer.fault === '') restorer.finish();
+    return restorer.fault;
+  }
+
+  /** A digest of every field in these chunks (ADR-0028), whatever the order of their rows. */
+  contentOf(chunks: readonly Uint8Array[]): string {
+    const restorer = this.restorerOf(chunks);
+    const restored = restorer.finish();
+    if (restored === null) throw new Error(`the snapshot is refused: ${restorer.fault}`);
+    restored.raiseLevel(FEATURE_LEVEL_MAX);
+    return restored.digest();
+  }
+
+  private restorerOf(chunks: readonly Uint8Array[]): MachineRestorer {
     const restorer = new MachineRestorer(this.digestKey, new Uint32Array(2));
     for (const chunk of chunks) {
       restorer.add(chunk);
       while (!restorer.step(100));
-      if (restorer.fault !== '') return restorer.fault;
+      if (restorer.fault !== '') break;
     }
-    restorer.finish();
-    return restorer.fault;
+    return restorer;
   }
 
   snapshot(chunkBytes: number): Uint8Array[] {

@@ -143,10 +143,11 @@ function hashes(): () => void {
 
 function slots(): () => void {
   const allocator = new SlotAllocator();
-  for (let at = 0; at < ROWS; at += 1) allocator.allocate();
+  const held = Int32Array.from({ length: ROWS }, () => allocator.allocate());
   return () => {
-    allocator.release(prng.below(ROWS));
-    sink[0]! += allocator.allocate();
+    const at = prng.below(ROWS);
+    allocator.release(held[at]!);
+    held[at] = allocator.allocate();
   };
 }
 

@@ -1,4 +1,4 @@
-/** Slots are given out once, the one freed last first; columns grow with what they hold. */
+/** Slots are given out once, in rising order round and round; columns grow with what they hold. */
 
 import fc from 'fast-check';
 import t from 'tap';
@@ -11,25 +11,23 @@ import {
   SlotAllocator,
 } from '../../../src/collections/slot-allocator.js';
 
-t.test('allocates and releases like a stack of free slots', async (t) => {
+t.test('gives out only free slots, and no more rows than twice the live ones', async (t) => {
   const step = fc.record({ isRelease: fc.boolean(), pick: fc.nat() });
   const steps = fc.array(step, { maxLength: 400, size: 'max' });
   fc.assert(
     fc.property(steps, fc.integer({ min: 1, max: 9 }), (list, capacity) => {
       const slots = new SlotAllocator(capacity);
       const live: number[] = [];
-      const freed: number[] = [];
       let used = 0;
       for (const { isRelease, pick } of list) {
         if (isRelease && live.length > 0) {
           const [slot] = live.splice(pick % live.length, 1);
           slots.release(slot!);
-          freed.push(slot!);
         } else {
-          const wanted = freed.pop() ?? used;
-          if (wanted === used) used += 1;
-          if (slots.allocate() !== wanted) return false;
-          live.push(wanted);
+          const slot = slots.allocate();
+          if (live.includes(slot) || slot > used || slot > 2 * live.length) return false;
+          if (slot === used) used += 1;
+          live.push(slot);
         }
         if (slots.count !== live.length || slots.highest !== used - 1) return false;
         if (slots.capacity < used || slots.capacity < capacity) return false;
@@ -42,6 +40,26 @@ t.test('allocates and releases like a stack of free slots', async (t) => {
     { numRuns: 300 },
   );
   t.pass('on random steps');
+});
+
+t.test('records that end in any order are followed by neighbours', async (t) => {
+  const slots = new SlotAllocator();
+  const take = (count: number): number[] => Array.from({ length: count }, () => slots.allocate());
+  take(10);
+  for (const slot of [7, 1, 4, 9, 0, 3]) slots.release(slot);
+  t.strictSame(take(7), [0, 1, 3, 4, 7, 9, 10]);
+});
+
+t.test('a large table that churns takes a bounded number of spare rows', async (t) => {
+  const live = 200_000;
+  const slots = new SlotAllocator();
+  const held = Array.from({ length: live }, () => slots.allocate());
+  for (let turn = 0; turn < 2 * live; turn += 1) {
+    slots.release(held[turn % live]!);
+    held[turn % live] = slots.allocate();
+  }
+  t.equal(new Set(held).size, live);
+  t.equal(slots.highest + 1, live + 2 ** 16);
 });
 
 t.test('capacity doubles, and covers each slot before it is given out', async (t) => {
