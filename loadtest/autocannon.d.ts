@@ -12,6 +12,11 @@ declare module 'autocannon' {
 
   export interface Client {
     setRequests(requests: readonly Request[]): void;
+    /* The next two are not documented by the library: look at them when its version changes. */
+    /** Asked once for each request that is sent. */
+    getRequestBuffer(): string;
+    /** Told of each whole answer, before the next request is asked for. */
+    readonly requestIterator: { recordBody(request: unknown, status: number, body: string): void };
   }
 
   export interface Options {

@@ -6,7 +6,7 @@
  * all alike. Never: a retry. The only file that imports autocannon. Used by: the profile http.
  */
 import { randomUUID } from 'node:crypto';
-import autocannon, { type Request, type Result, type Run } from 'autocannon';
+import autocannon, { type Client, type Result, type Run } from 'autocannon';
 import { CommandKind } from '../src/core/locks/command.js';
 import { OutcomeCode } from '../src/core/locks/outcome.js';
 import { ERROR_ROWS, ErrorCode } from '../src/wire/errors.js';
@@ -47,24 +47,23 @@ class HttpSeat {
     private readonly stem: string,
   ) {}
 
-  /** The next request, made of the copy that autocannon hands over. */
-  next(request: Request): Request {
+  /** The next request as it goes on the wire. */
+  next(): string {
+    const { load, session } = this;
     this.beganMs = performance.now();
     this.kind = this.lease === '' ? CommandKind.Acquire : CommandKind.Release;
-    this.load.meter.onSent(this.kind);
+    load.meter.onSent(this.kind);
     if (this.kind === CommandKind.Release) {
-      const path = `/v1/leases/${this.lease}`;
-      return Object.assign(request, { method: 'DELETE', path, headers: {}, body: '' });
+      return `DELETE /v1/leases/${this.lease} HTTP/1.1\r\nhost: ${load.host}\r\n\r\n`;
     }
     this.requests += 1;
-    const body = JSON.stringify({ ttl_ms: LEASE_TTL_MS, session_id: this.session.id });
-    const headers = {
-      'content-type': 'application/json',
-      'idempotency-key': `${this.stem}-${this.requests}`,
-      'holdfast-session-secret': this.session.secret,
-    };
-    const path = `/v1/locks/${this.load.nextName()}/acquire`;
-    return Object.assign(request, { method: 'POST', path, headers, body });
+    const body = `{"ttl_ms":${LEASE_TTL_MS},"session_id":"${session.id}"}`;
+    return (
+      `POST /v1/locks/${load.nextName()}/acquire HTTP/1.1\r\nhost: ${load.host}\r\n` +
+      `content-type: application/json\r\ncontent-length: ${body.length}\r\n` +
+      `idempotency-key: ${this.stem}-${this.requests}\r\n` +
+      `holdfast-session-secret: ${session.secret}\r\n\r\n${body}`
+    );
   }
 
   answer(status: number, text: string): void {
@@ -99,6 +98,8 @@ export class HttpLoad implements Load {
   readonly meter = new Meter();
   /** Of the bodies that came; autocannon does not tell what it sent. */
   bytes = 0;
+  /** `host:port` that is asked. */
+  readonly host: string;
   private readonly names: RoundRobin;
   private readonly seats: HttpSeat[] = [];
   private readonly sessions: Session[] = [];
@@ -106,6 +107,7 @@ export class HttpLoad implements Load {
   private result: Result | null = null;
 
   constructor(private readonly options: HttpLoadOptions) {
+    this.host = new URL(options.url).host;
     this.names = new RoundRobin(makeNames(options.names, 'http'));
   }
 
@@ -140,18 +142,21 @@ export class HttpLoad implements Load {
       setupClient: (client) => {
         const seat = free.pop();
         if (seat === undefined) throw new Error('http: more connections than seats');
-        client.setRequests([
-          {
-            method: 'GET',
-            setupRequest: (request) => seat.next(request),
-            onResponse: (status, text) => {
-              this.bytes += text.length;
-              seat.answer(status, text);
-            },
-          },
-        ]);
+        this.seatOn(client, seat);
       },
     });
+  }
+
+  /**
+   * `setupRequest` and `onResponse` merge options and copy headers for each request, which took as
+   * much of the shared processors as the leader: requests are handed over as they are to be sent.
+   */
+  private seatOn(client: Client, seat: HttpSeat): void {
+    client.getRequestBuffer = () => seat.next();
+    client.requestIterator.recordBody = (_request, status, text) => {
+      this.bytes += text.length;
+      seat.answer(status, text);
+    };
   }
 
   /** What is out when it stops is not answered: the log may have it. */
