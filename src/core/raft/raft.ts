@@ -36,8 +36,7 @@ import {
   refuseChange,
 } from './membership.js';
 import { type Entry, EntryKind, type Message, MessageKind } from './message.js';
-import type { Progress } from './progress.js';
-import { ProgressState } from './progress.js';
+import { type Progress, ProgressState } from './progress.js';
 import {
   abortOverdueReads,
   answerConfirmedRounds,
