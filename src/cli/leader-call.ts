@@ -27,7 +27,13 @@ const WORTH_ANOTHER_TRY: ReadonlySet<number> = new Set([
   ErrorCode.ShuttingDown,
   ErrorCode.Overloaded,
   ErrorCode.NoSpace,
+  ErrorCode.UnknownOutcome,
 ]);
+
+/** The error to tell of two: a later refusal does not undo what an earlier try may have done. */
+function toTell(earlier: HoldfastError | null, later: HoldfastError): HoldfastError {
+  return earlier?.number === ErrorCode.UnknownOutcome ? earlier : later;
+}
 
 /** The address of the leader that a greeted node names, null when it names none or itself. */
 function leaderNamed(call: NodeCall): Endpoint | null {
@@ -45,9 +51,9 @@ function isLeader(call: NodeCall): boolean {
  * Runs `work` on a connection to the leader, again after a leader change, until it succeeds.
  *
  * @param work may run several times; it must be harmless when an earlier run had its effect.
- * Rejects, when the time-out of `options` is over, with the last refusal of a node, or with whom it
- *   could not reach; sooner when every node refuses to be reached and no time-out was given; at
- *   once with any other refusal than those that a new leader lifts.
+ * Rejects, when the time-out of `options` is over, with UNKNOWN_OUTCOME if a node said so, else the
+ *   last refusal, or whom it could not reach; sooner when every node refuses to be reached and no
+ *   time-out was given; at once with any other refusal than those that a new leader lifts.
  */
 export async function withLeader<T>(
   options: ClusterOptions,
@@ -60,7 +66,7 @@ export async function withLeader<T>(
   do {
     const round = await askAll(options.endpoints, () => timeoutMs - elapsedMs(), work);
     if (round.kind === 'done') return round.value;
-    lastError = round.error;
+    lastError = toTell(lastError, round.error);
     if (!isTimeoutGiven && elapsedMs() > HOPELESS_MS && isHopeless(lastError)) break;
     await delay(Math.max(0, Math.min(RETRY_MS, timeoutMs - elapsedMs())));
   } while (timeoutMs - elapsedMs() >= ROUND_MS_LEAST);
@@ -89,12 +95,12 @@ async function askAll<T>(
       const result = await tryNode(next, Math.min(leftMs(), NODE_TIMEOUT_MS), work);
       if (result.kind === 'done') return result;
       const message = `no leader: ${address} does not lead and knows no leader that answers`;
-      heard = new HoldfastError(ErrorCode.NoQuorum, { message });
+      heard = toTell(heard, new HoldfastError(ErrorCode.NoQuorum, { message }));
       if (result.leader !== null) candidates.unshift(result.leader);
     } catch (error) {
       if (!(error instanceof HoldfastError)) throw error;
       if (!WORTH_ANOTHER_TRY.has(error.number)) throw error;
-      if (error.details.silent === undefined) heard = error;
+      if (error.details.silent === undefined) heard = toTell(heard, error);
       else silent.push(...error.details.silent);
     }
   }

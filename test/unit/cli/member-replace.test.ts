@@ -2,6 +2,7 @@
 
 import t from 'tap';
 import { COMMANDS } from '../../../src/cli/commands/table.js';
+import { withLeader } from '../../../src/cli/leader-call.js';
 import { NodeCall } from '../../../src/cli/node-call.js';
 import { Program } from '../../../src/cli/program.js';
 import { ErrorCode, HoldfastError } from '../../../src/client/errors.js';
@@ -60,6 +61,24 @@ t.test('run again, it goes on where it was and does not remove the new node', as
 t.test('a leader that is busy is asked again: that says nothing of who has the id', async (t) => {
   t.same(await changesFrom([{ ...NEW, isLearner: true }], ErrorCode.Overloaded), [Promoted]);
   t.same(await changesFrom([OLD], ErrorCode.Overloaded), [Removed, Added, Promoted]);
+});
+
+t.test('an outcome that is not known is asked for again: a change names a state', async (t) => {
+  const unknown = ErrorCode.UnknownOutcome;
+  t.same(await changesFrom([OLD], unknown), [Removed, Added, Promoted], 'it had no effect');
+  t.same(await changesFrom([{ ...NEW, isLearner: true }], unknown), [Promoted], 'it had');
+});
+
+t.test('when the time is over, an unknown outcome is not told as one without effect', async (t) => {
+  const refusals: ErrorCode[] = [ErrorCode.UnknownOutcome];
+  const request = () => Promise.reject(new HoldfastError(refusals.shift() ?? ErrorCode.NoQuorum));
+  const leader = { greeting: { nodeId: 1, leaderId: 1 }, request, close: () => undefined };
+  NodeCall.open = () => Promise.resolve(leader as unknown as NodeCall);
+  const endpoints = [1, 2].map((port) => ({ host: '127.0.0.1', port }));
+  const options = { endpoints, timeoutMs: 300, isTimeoutGiven: true };
+  const asking = withLeader(options, (call) => call.request([]));
+  await t.rejects(asking, { code: 'UNKNOWN_OUTCOME' });
+  t.equal(refusals.length, 0);
 });
 
 t.test('a disk that is a member’s already is refused before anybody is removed', async (t) => {
