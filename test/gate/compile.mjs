@@ -15,6 +15,7 @@ import { listFiles, root } from './project.mjs';
 
 const folders = ['src', 'test', 'loadtest', 'native-bench'];
 const copied = new Set(['.html', '.css', '.svg', '.json', '.sql', '.lua']);
+const stepChangedMs = fs.statSync(path.join(root, 'test/gate/constant-bindings.mjs')).mtimeMs;
 
 function readOptions() {
   const file = path.join(root, 'tsconfig.json');
@@ -35,7 +36,8 @@ function readOptions() {
 
 function isFresh(source, output) {
   const written = fs.statSync(output, { throwIfNoEntry: false });
-  return written !== undefined && written.mtimeMs >= fs.statSync(source).mtimeMs;
+  const changedMs = Math.max(stepChangedMs, fs.statSync(source).mtimeMs);
+  return written !== undefined && written.mtimeMs >= changedMs;
 }
 
 function writeWhole(output, text) {

@@ -40,16 +40,16 @@ function bindImport(statement) {
   ];
 }
 
+function isExported({ modifiers = [] }) {
+  const has = (wanted) => modifiers.some(({ kind }) => kind === wanted);
+  return has(ts.SyntaxKind.ExportKeyword) && !has(ts.SyntaxKind.DefaultKeyword);
+}
+
 /** The names that a statement declares and exports; none where that is not done plainly. */
 function exportedBy(statement) {
-  const kinds = (statement.modifiers ?? []).map(({ kind }) => kind);
-  if (!kinds.includes(ts.SyntaxKind.ExportKeyword)) return [];
-  if (kinds.includes(ts.SyntaxKind.DefaultKeyword)) return [];
+  if (!isExported(statement)) return [];
   if (!ts.isVariableStatement(statement)) return [statement.name.text];
-  const { flags, declarations } = statement.declarationList;
-  if ((flags & ts.NodeFlags.Const) === 0) {
-    throw new Error(`export a constant, not the variable ${declarations[0].name.text}`);
-  }
+  const { declarations } = statement.declarationList;
   const isPlain = declarations.every(({ name }) => ts.isIdentifier(name));
   return isPlain ? declarations.map(({ name }) => name.text) : [];
 }
@@ -67,7 +67,24 @@ function bindExport(statement) {
   ];
 }
 
+/** Throws for an exported `let` or `var`: who imports it would keep its first value. */
+function refuseVariables({ statements }) {
+  const listed = statements
+    .filter((statement) => ts.isExportDeclaration(statement) && !statement.moduleSpecifier)
+    .flatMap(({ exportClause }) => exportClause.elements)
+    .map(({ propertyName, name }) => (propertyName ?? name).text);
+  for (const statement of statements.filter(ts.isVariableStatement)) {
+    const { flags, declarations } = statement.declarationList;
+    if ((flags & ts.NodeFlags.Const) !== 0) continue;
+    const found = declarations.find(
+      ({ name }) => isExported(statement) || listed.includes(name.text),
+    );
+    if (found) throw new Error(`export a constant, not the variable ${found.name.getText()}`);
+  }
+}
+
 function bindAll(file) {
+  refuseVariables(file);
   const statements = file.statements.flatMap((statement) =>
     ts.isImportDeclaration(statement) ? bindImport(statement) : bindExport(statement),
   );

@@ -65,5 +65,7 @@ t.test(
   'an export that may change is refused: who imports it would keep its first value',
   async (t) => {
     t.throws(() => compiled('export let count = 0;'), /not the variable count/);
+    t.throws(() => compiled('let count = 0; export { count as n };'), /not the variable count/);
+    t.doesNotThrow(() => compiled('let own = 0; const n = own++; export { n };'));
   },
 );
