@@ -16,8 +16,8 @@ const CROWD_WINDOW_US = 100_000;
 const RATE_PATIENT = 0.001;
 /** From this rate on a batch waits for the whole gap. */
 const RATE_BUSY = 0.005;
-/** Fewer operations than this cost less than their commit: such a crowd is not halved. */
-const HALF_OPERATIONS_MIN = 128;
+/** Fewer operations under way than this keep nobody busy. */
+const LARGE_OPERATIONS_MIN = 128;
 
 export class Pacer {
   private ratePerUs = 0;
@@ -33,10 +33,10 @@ export class Pacer {
     if (this.ratePerUs <= RATE_PATIENT) return 0;
     // All who ask at a time are in this batch: they wait for it, and nobody else will come.
     if (operations >= this.crowd) return 0;
-    // Two halves take turns: one is on the disks while the other is applied and answered.
-    if (operations >= Math.max(this.crowd / 2, HALF_OPERATIONS_MIN)) return 0;
     const share = (this.ratePerUs - RATE_PATIENT) / (RATE_BUSY - RATE_PATIENT);
-    const gapUs = unanswered >= HALF_OPERATIONS_MIN ? BATCH_BUSY_GAP_US_MAX : BATCH_GAP_US_MAX;
+    // The nodes have work: this batch may grow as large, and then two halves of a crowd take turns.
+    const isBehindLarger = unanswered >= LARGE_OPERATIONS_MIN && operations < unanswered;
+    const gapUs = isBehindLarger ? BATCH_BUSY_GAP_US_MAX : BATCH_GAP_US_MAX;
     return this.lastCloseUs + Math.min(1, share) * gapUs - nowUs;
   }
 

@@ -29,19 +29,29 @@ t.test('callers who are all in the batch do not wait for others', async (t) => {
   t.ok(pacer.waitUs(nowUs + 100, 64, 0) <= 0, 'all are there');
 });
 
-t.test('a large crowd goes in two halves', async (t) => {
+t.test('a stream on a fast disk makes no more commits than the gap allows', async (t) => {
+  const [stepUs, commitUs, operationsAStep] = [100, 1_000, 10];
   const pacer = new Pacer();
-  const nowUs = run(pacer, 1_024, 8_000, 1_024);
-  t.ok(pacer.waitUs(nowUs + 100, 1_023, 1_024) > 0, 'one is missing');
-  t.ok(pacer.waitUs(nowUs + 100, 1_024, 1_024) <= 0, 'half of all are there');
+  let closedUs = run(pacer, 500, BATCH_GAP_US_MAX, 0);
+  let [open, last, commits] = [0, 500, 0];
+  for (let nowUs = closedUs + stepUs; nowUs <= 3_000_000; nowUs += stepUs) {
+    open += operationsAStep;
+    const unanswered = nowUs - closedUs < commitUs ? last : 0;
+    if (pacer.waitUs(nowUs, open, unanswered) > 0) continue;
+    pacer.onClosed(nowUs, open, unanswered);
+    [last, open, closedUs] = [open, 0, nowUs];
+    if (nowUs > 2_000_000) commits += 1;
+  }
+  t.ok(commits < (1.1 * 1_000_000) / BATCH_GAP_US_MAX, `${commits} in the last second`);
 });
 
-t.test('a batch waits longer only while a large one is under way', async (t) => {
+t.test('a batch waits longer only while a larger one is under way', async (t) => {
   const pacer = new Pacer();
   const nowUs = run(pacer, 1_024, 8_000, 1_024);
   t.ok(pacer.waitUs(nowUs + BATCH_GAP_US_MAX, 100, 1_024) > 0);
   t.ok(pacer.waitUs(nowUs + BATCH_BUSY_GAP_US_MAX, 100, 1_024) <= 0, 'and not for ever');
-  t.ok(pacer.waitUs(nowUs + BATCH_GAP_US_MAX, 100, 30) <= 0, 'not behind a small one');
+  t.ok(pacer.waitUs(nowUs + BATCH_GAP_US_MAX, 900, 900) <= 0, 'not when it is as large');
+  t.ok(pacer.waitUs(nowUs + BATCH_GAP_US_MAX, 10, 30) <= 0, 'not behind a small one');
   t.ok(pacer.waitUs(nowUs + BATCH_GAP_US_MAX, 100, 0) <= 0, 'not when the nodes have no work');
 });
 
