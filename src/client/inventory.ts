@@ -28,7 +28,7 @@ export interface ListedSession {
   readonly ttlMs: number;
   readonly lastRenewedMs: number;
   readonly deadlineMs: number;
-  /** Which they are, `explain({ session })` tells. */
+  /** `explain({ session })` names those that were granted lately. */
   readonly hasLeases: boolean;
   readonly principal: number;
   readonly metadata: Uint8Array | null;

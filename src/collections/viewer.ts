@@ -3,7 +3,8 @@
  *
  * Owns: one view, made anew when other bytes come. A word through a view is one checked access
  * where four bytes are four, and the operations of a frame or an entry lie in the same bytes.
- * Never: a copy. Used by: the decoder of operations, the writer and the reader of entries.
+ * Never: a copy; the bytes stay their owner's, and reachable from here until others come.
+ * Used by: the decoder of operations, the writer of entries.
  */
 
 export class Viewer {

@@ -32,7 +32,7 @@ export function answerInventory(
 ): number {
   const scope = scopeOf(state, query.kind);
   if (query.cursor !== null && query.cursor.scope !== scope) {
-    const message = 'begin again without a cursor: this one is of another list, node or start';
+    const message = 'list again from the beginning: the cursor is of another list, node or start';
     replyRefusal(state, connection, correlation, OutcomeCode.Conflict, message);
     return 0;
   }

@@ -118,13 +118,13 @@ export class ProductionMachine {
     return restorer.fault;
   }
 
-  /** A digest of every field in these chunks (ADR-0028), whatever the order of their rows. */
+  /** Every field in these chunks (ADR-0028) as one text, whatever the order of their rows. */
   contentOf(chunks: readonly Uint8Array[]): string {
     const restorer = this.restorerOf(chunks);
     const restored = restorer.finish();
     if (restored === null) throw new Error(`the snapshot is refused: ${restorer.fault}`);
     restored.raiseLevel(FEATURE_LEVEL_MAX);
-    return restored.digest();
+    return `${restored.digest()} at ${restored.now}, entry ${restored.appliedIndex}`;
   }
 
   private restorerOf(chunks: readonly Uint8Array[]): MachineRestorer {

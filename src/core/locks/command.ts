@@ -88,7 +88,7 @@ const NO_BYTES = new Uint8Array(0);
 export class Command {
   /** The decoder's: every field that a plain acquire or release has not is absent already. */
   isPlain = false;
-  /** The decoder's, too. */
+  /** The decoder's, which has no other place to keep a view from one operation to the next. */
   readonly viewer = new Viewer();
   kind = 0;
   principal = 0;

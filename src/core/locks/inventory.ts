@@ -3,7 +3,7 @@
  *
  * Owns: the walk over a table in the order of its slots. A record keeps its slot while it lives, so
  * what lives through a walk is met once; on another node, or after an install, it has another.
- * Never: a secret, a lease id or a request id, whose lookup would give one; never changes anything.
+ * Never: a secret or a lease id in a row; never changes anything.
  * Called by: lock-machine.ts.
  */
 import type { MachineState } from './machine-state.js';
