@@ -20,7 +20,7 @@ export class ProcessOutput implements Output {
 
   result(value: unknown, lines: readonly string[]): void {
     if (this.isJson) this.standardOutput.write(`${JSON.stringify(value)}\n`);
-    else for (const line of lines) this.standardOutput.write(`${line}\n`);
+    else for (const line of lines) this.standardOutput.write(`${printable(line)}\n`);
   }
 
   note(text: string): void {
@@ -36,8 +36,17 @@ export class ProcessOutput implements Output {
   }
 }
 
+/** What callers wrote, such as metadata, forges no line and drives no terminal. */
+function printable(text: string): string {
+  return text.replace(
+    /\p{Cc}/gu,
+    (found) => `\\x${found.charCodeAt(0).toString(16).padStart(2, '0')}`,
+  );
+}
+
 /** Lines of a table: columns as wide as their longest cell, two blanks between them. */
-export function formatTable(rows: readonly (readonly string[])[]): string[] {
+export function formatTable(given: readonly (readonly string[])[]): string[] {
+  const rows = given.map((row) => row.map(printable));
   const widths: number[] = [];
   for (const row of rows) {
     row.forEach((cell, column) => {

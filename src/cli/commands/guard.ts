@@ -128,7 +128,7 @@ async function migrate(input: CommandInput): Promise<number> {
   if (input.flag('print')) {
     const { marksSql } = await import('../../guards/postgres/postgres-guard.js');
     const text = marksSql();
-    input.output.result({ sql: text }, [text.trimEnd()]);
+    input.output.result({ sql: text }, text.trimEnd().split('\n'));
     return ExitCode.Ok;
   }
   return withGuard(input, async (opened) => {
