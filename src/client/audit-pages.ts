@@ -17,7 +17,7 @@ import { HELLO_TIMEOUT_MS, SEEK_BACKOFF_MS, SEEK_BACKOFF_MS_MAX } from './bounds
 import { Call } from './call.js';
 import { Connection, type ConnectionListener } from './connection.js';
 import { asHoldfastError, ErrorCode, HoldfastError } from './errors.js';
-import { errorOf, greetingOf } from './reply.js';
+import { errorOf, greetingOf, type Member } from './reply.js';
 import { fullJitterMs } from './retry-budget.js';
 import type { Dial, Endpoint } from './transport.js';
 
@@ -47,6 +47,8 @@ export interface PageWish {
 export interface AuditPlan {
   readonly dial: Dial;
   readonly endpoints: () => readonly Endpoint[];
+  /** Told who the members are, by each node that is greeted. */
+  readonly onMembers?: (members: readonly Member[]) => void;
   /** Milliseconds without a page after which one is given up; absent: never. */
   readonly deadlineMs?: number | undefined;
 }
@@ -62,6 +64,8 @@ export class AuditPages implements ConnectionListener {
   readonly #plan: AuditPlan;
   #connection: Connection | undefined;
   #node: number;
+  /** `host:port` of the node that was dialled last. */
+  #address = '';
   #isOver = false;
   #wake: (() => void) | undefined;
 
@@ -80,7 +84,7 @@ export class AuditPages implements ConnectionListener {
     const { clock } = this.#ambient;
     const startedAtMs = clock.nowMs();
     const { deadlineMs = Number.POSITIVE_INFINITY } = this.#plan;
-    const compacted = new Set<number>();
+    const compacted = new Set<string>();
     let gone: HoldfastError | undefined;
     for (let setbacks = 0; !this.#isOver; setbacks += 1) {
       try {
@@ -88,15 +92,15 @@ export class AuditPages implements ConnectionListener {
       } catch (thrown) {
         if (this.#isOver) break;
         const error = asHoldfastError(thrown);
-        const endpoints = this.#plan.endpoints().length;
         if (error.number === ErrorCode.Compacted) {
           gone = error;
-          compacted.add(this.#node % endpoints);
+          compacted.add(this.#address);
         } else if (!error.retryable) {
           throw error;
         }
         const triedMs = clock.nowMs() - startedAtMs;
-        const isHopeless = compacted.size >= endpoints || triedMs >= COMPACTED_PATIENCE_MS;
+        const isEverywhere = this.#plan.endpoints().every((at) => compacted.has(addressOf(at)));
+        const isHopeless = isEverywhere || triedMs >= COMPACTED_PATIENCE_MS;
         if (gone !== undefined && isHopeless) throw gone;
         if (triedMs >= deadlineMs) throw gone ?? unanswered(error, deadlineMs);
         this.#turnAway();
@@ -146,9 +150,11 @@ export class AuditPages implements ConnectionListener {
     if (endpoint === undefined || this.#isOver) throw new HoldfastError(ErrorCode.NoQuorum);
     const connection = new Connection(this.#ambient, this.#plan.dial, endpoint, this);
     this.#connection = connection;
+    this.#address = addressOf(endpoint);
     const hello = [CommandKind.Hello, FRAME_VERSION, CLIENT_NAME, null];
     const greeting = greetingOf(await this.#request(connection, hello, HELLO_TIMEOUT_MS));
     if (greeting === null) throw malformed('a greeting');
+    this.#plan.onMembers?.(greeting.members);
     if (!isChoosing || greeting.leaderId !== greeting.nodeId || endpoints.length < 2) {
       return connection;
     }
@@ -196,6 +202,10 @@ export class AuditPages implements ConnectionListener {
       };
     });
   }
+}
+
+function addressOf({ host, port }: Endpoint): string {
+  return `${host}:${port}`;
 }
 
 /** Codes of a request that nobody answered. */

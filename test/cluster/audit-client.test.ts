@@ -1,7 +1,8 @@
-/** client.audit() over real nodes that are killed: each event at least once, from a checkpoint. */
+/** Readers of the audit stream over real nodes that are killed: each event at least once. */
 
 import t from 'tap';
 import { type AuditCheckpoint, type AuditEvent, connect } from '../../src/client/index.js';
+import { Cli } from './cli.js';
 import { Cluster } from './harness.js';
 import { waitFor } from './wait-for.js';
 
@@ -48,6 +49,29 @@ t.test('a consumer that ends and begins again has every event once, over kills',
     told.map((event) => event.command),
     told.map(({ type }) => (type === 'granted' ? 'acquire' : 'release')),
   );
+});
+
+t.test('the command goes on at another member when its one endpoint is lost', async (t) => {
+  const cluster = await Cluster.start({ test: t, nodes: 3 });
+  const client = await connect({ endpoints: cluster.endpoints });
+  t.teardown(() => client.close());
+  const lost = await cluster.leader();
+  const words = [
+    '--follow',
+    '--from',
+    '1',
+    '--timeout',
+    '60s',
+    '--endpoints',
+    cluster.endpoint(lost),
+  ];
+  const audit = new Cli(t, ['audit', ...words]);
+  await client.withLock('before', {}, async () => undefined);
+  await waitFor('an event', () => audit.out.includes('before'));
+  await cluster.kill(lost);
+  await client.withLock('after', { deadlineMs: 60_000 }, async () => undefined);
+  await waitFor('an event from another node', () => audit.out.includes('after'));
+  t.equal(audit.child.exitCode, null, audit.err);
 });
 
 t.test('COMPACTED says from where the nodes still have it', async (t) => {

@@ -62,9 +62,9 @@ async function startOf(pages: AuditPages, from: string | undefined): Promise<num
 }
 
 async function show(input: CommandInput): Promise<number> {
-  const { openPages } = await import('../audit/source.js');
+  const { openClusterPages } = await import('../audit/source.js');
   const signal = untilStopped();
-  const pages = openPages(readClusterOptions(input), signal);
+  const pages = openClusterPages(readClusterOptions(input), signal);
   const prefix = input.text('prefix') ?? '';
   const isFollowing = input.flag('follow');
   const limit = parseWhole('--count', input.text('count') ?? '0', 0, Number.MAX_SAFE_INTEGER);
@@ -190,13 +190,13 @@ async function openDelivery(
 }
 
 async function send(input: CommandInput): Promise<number> {
-  const { openPages } = await import('../audit/source.js');
+  const { openClusterPages } = await import('../audit/source.js');
   const tell = await openMetrics(input);
   const signal = untilStopped();
   const file = needed(input, 'checkpoint');
   let lag = 0;
   const delivery: Delivery = await openDelivery(input, file, signal, () => tell(delivery, lag));
-  const pages = openPages(readClusterOptions(input), signal);
+  const pages = openClusterPages(readClusterOptions(input), signal);
   try {
     const place = await placeOf(input, file, pages);
     while (!signal.aborted) {
