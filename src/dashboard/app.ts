@@ -45,9 +45,12 @@ function secondsOf(ms: number): string {
   return `${(ms / MS_PER_S).toFixed(1)} s`;
 }
 
-function Header({ status, isLive }: { status: Status | null; isLive: boolean }) {
+function Header(shown: { status: Status | null; isOpen: boolean; isSilent: boolean }) {
+  const { status, isOpen, isSilent } = shown;
   const leader = status?.leader ?? null;
-  const word = isLive ? 'live' : 'reconnecting';
+  const isLive = isOpen && !isSilent;
+  const trouble = isOpen ? 'no answer: what is shown is old' : 'reconnecting';
+  const word = isLive ? 'live' : trouble;
   return html`<header>
     <h1>Holdfast</h1>
     <p>
@@ -83,13 +86,14 @@ function Members({ status }: { status: Status | null }) {
   const members = status?.members ?? [];
   return html`<section>
     <h2>Nodes</h2>
-    <table>
-      <tr><th>node</th><th>address</th><th>role</th></tr>
+    <table id="nodes">
+      <tr><th>node</th><th>address</th><th>role</th><th>link</th></tr>
       ${members.map(
         (each) => html`<tr>
           <td>${each.node_id}</td>
           <td>${each.address}</td>
           <td>${each.node_id === status?.leader?.node_id ? 'leader' : each.role}</td>
+          ${each.feature_level > 0 ? html`<td>up</td>` : html`<td class="serious">down</td>`}
         </tr>`,
       )}
     </table>
@@ -131,7 +135,7 @@ function Queue({ lock, onClose }: { lock: Lock; onClose: () => void }) {
     <ol>
       ${queue.map(
         (waiter) => html`<li>
-          ${waiter.metadata ?? `who queued with revision ${waiter.place}`}: waits for
+          ${waiter.metadata ?? `who queued with revision ${waiter.place}`}: waits for${' '}
           ${secondsOf(now - waiter.since)}, lapses in ${secondsOf(waiter.until - now)} or later
         </li>`,
       )}
@@ -210,10 +214,10 @@ function Events({ events }: { events: readonly LiveEvent[] }) {
     <ul id="events">
       ${events.slice(0, EVENTS_SHOWN).map(
         (event) => html`<li key=${event.revision}>
-          <span class="quiet">${event.revision}</span>
+          <span class="quiet">${event.revision}</span>${' '}
           <span class=${isSerious(event) ? 'serious' : ''}>
             ${event.type}${event.cause ? ` (${event.cause})` : ''}
-          </span>
+          </span>${' '}
           ${subjectOf(event)}
         </li>`,
       )}
@@ -270,15 +274,22 @@ function repeated(look: (isWanted: () => boolean) => Promise<void>): () => void 
 
 function App() {
   const [status, setStatus] = useState<Status | null>(null);
-  const [isLive, setIsLive] = useState(false);
+  const [isOpen, setIsOpen] = useState(false);
+  const [isSilent, setIsSilent] = useState(false);
   const [events, setEvents] = useState<readonly LiveEvent[]>([]);
   const [figures, setFigures] = useState<readonly Figure[]>([]);
-  useEffect(() => repeated(async () => setStatus(await readStatus())), []);
+  useEffect(() => {
+    return repeated(async () => {
+      const told = await readStatus().catch(() => null);
+      setIsSilent(told === null);
+      if (told !== null) setStatus(told);
+    });
+  }, []);
   useEffect(() => {
     const onEvent = (event: LiveEvent): void => {
       setEvents((known) => [event, ...known].slice(0, HOT_EVENTS));
     };
-    const live = new LiveEvents(onEvent, setIsLive);
+    const live = new LiveEvents(onEvent, setIsOpen);
     return () => live.close();
   }, []);
   useEffect(() => {
@@ -296,7 +307,7 @@ function App() {
       beforeMs = nowMs;
     });
   }, []);
-  return html`<${Header} status=${status} isLive=${isLive} />
+  return html`<${Header} status=${status} isOpen=${isOpen} isSilent=${isSilent} />
     <main>
       <${Cards} status=${status} />
       <${Locks} />

@@ -6,6 +6,14 @@
  */
 import { browser, type Socket } from './browser.js';
 
+export interface Member {
+  readonly node_id: number;
+  readonly address: string;
+  readonly role: string;
+  /** 0 while the node that serves the page has no link to it. */
+  readonly feature_level: number;
+}
+
 export interface Status {
   readonly node: number;
   readonly role: string;
@@ -16,7 +24,7 @@ export interface Status {
   readonly cluster_time: number;
   readonly feature_level: number;
   readonly digest: { readonly value: string };
-  readonly members: readonly { node_id: number; address: string; role: string }[];
+  readonly members: readonly Member[];
   readonly counters: { readonly [name: string]: number };
 }
 
@@ -84,6 +92,8 @@ export interface LiveEvent {
 }
 
 const RETRY_MS = 1_000;
+/** A node that takes longer for its status is shown as one that does not answer. */
+const STATUS_MS_MAX = 5_000;
 
 async function read<Value>(path: string, question: RequestInit = {}): Promise<Value> {
   const response = await fetch(path, question);
@@ -94,7 +104,7 @@ async function read<Value>(path: string, question: RequestInit = {}): Promise<Va
 }
 
 export function readStatus(): Promise<Status> {
-  return read('/v1/cluster/status');
+  return read('/v1/cluster/status', { signal: AbortSignal.timeout(STATUS_MS_MAX) });
 }
 
 /** A page of locks as this node has applied them. */

@@ -37,7 +37,14 @@ t.test('the dashboard in headless Chromium', { skip: skipsBrowser }, async (t) =
     await page.locator('#locks').getByText('jobs/nightly').click();
     await page.locator('#queue').getByText('worker-8').waitFor();
     await acquire('live/one', { ttl_ms: 600_000 }, 'c');
-    await page.locator('#events').getByText('live/one').waitFor();
+    await page
+      .locator('#events')
+      .getByText(/^\d+ granted live\/one$/)
+      .waitFor();
+    await page
+      .locator('#queue')
+      .getByText(/waits for \d/)
+      .waitFor();
     await page.locator('#hot').getByText('live/one').waitFor();
     await page.waitForSelector('#latency canvas');
     await page.locator('#prefix').fill('live/');
@@ -158,7 +165,20 @@ t.test('the dashboard in headless Chromium', { skip: skipsBrowser }, async (t) =
       return answer.status === 200 ? true : null;
     });
     await page.locator('#events').getByText('live/two').waitFor();
-    t.pass('events go on');
+    const down = page.locator('#nodes tr', { hasText: 'down' });
+    await down.getByText(String(killed), { exact: true }).waitFor();
+    t.pass('events go on, and the node is shown as down');
+    await page.close();
+  });
+
+  await t.test('says so when its node is silent, and when it is back', async (t) => {
+    const { page } = await open(browser, base, { viewport: SIZES[0] });
+    await page.waitForSelector('#live.good');
+    await page.route('**/v1/cluster/status', () => undefined);
+    await page.locator('#live.bad').getByText('no answer').waitFor();
+    await page.unrouteAll({ behavior: 'ignoreErrors' });
+    await page.waitForSelector('#live.good');
+    t.pass('live, silent, live');
     await page.close();
   });
 
