@@ -15,7 +15,7 @@ import {
   REQUEST_ID_BYTES_MAX,
   TRACE_ID_BYTES,
 } from '../limits.js';
-import { isPlainText } from '../wire/utf8.js';
+import { isPlainText, LONE_SURROGATE } from '../wire/utf8.js';
 import { WAIT_DEFAULT_MS } from './bounds.js';
 import { badRequest } from './errors.js';
 import { optionOfField } from './field-options.js';
@@ -88,7 +88,6 @@ export interface AcquirePlan {
 }
 
 const ENCODER = new TextEncoder();
-const LONE_SURROGATE = /\p{Surrogate}/u;
 
 /** A safe integer from `least` up, or null when absent. Throws BAD_REQUEST `field`. */
 function optionalInteger(field: string, value: number | undefined, least: number): number | null {
@@ -214,6 +213,7 @@ export function checkText(
   if (typeof value !== 'string') {
     throw badRequest(field, `${name} is ${shown(value)}, wanted a string`);
   }
+  if (LONE_SURROGATE.test(value)) throw badRequest(field, `${name} has half a surrogate pair`);
   const length = ENCODER.encode(value).length;
   if (length >= 1 && length <= bytesMax) return value;
   throw badRequest(field, `${name} has ${length} bytes, wanted 1 to ${bytesMax}`);

@@ -9,6 +9,7 @@ import { bytesOfHex } from './http-answers.js';
 import type { Parameter, Route } from './http-routes.js';
 import { INVENTORY_KINDS, isInventoryKind } from './inventory.js';
 import type { PackValue } from './msgpack-writer.js';
+import { LONE_SURROGATE } from './utf8.js';
 
 /** Parameters that passed their checks, by name. */
 export type Values = Map<string, PackValue>;
@@ -26,7 +27,7 @@ const DIGITS = /^\d{1,16}$/;
 /** Reads the body's members. Absent and null are the same. */
 export function readBody(body: unknown, parameters: readonly Parameter[]): Values | BadParameter {
   if (typeof body !== 'object' || body === null || Array.isArray(body)) {
-    return new BadParameter('body', 'send one JSON object');
+    return new BadParameter('body', 'send one JSON object, in UTF-8');
   }
   const values: Values = new Map();
   for (const [name, value] of Object.entries(body)) {
@@ -76,6 +77,7 @@ function readJson(parameter: Parameter, value: unknown): PackValue | BadParamete
       return typeof value === 'boolean' ? value : new BadParameter(name, 'give true or false');
     default:
       if (typeof value !== 'string') return new BadParameter(name, 'give a text');
+      if (LONE_SURROGATE.test(value)) return new BadParameter(name, 'has half a surrogate pair');
       return type === 'text' ? value : readText(parameter, value);
   }
 }

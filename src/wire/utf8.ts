@@ -3,8 +3,11 @@
  *
  * Owns: that rule, which bounds what can appear in logs, metrics and terminals. Never: a string;
  * names stay bytes and are compared as bytes, so no form of Unicode is made equal to another.
- * Used by: operation and query decoders.
+ * Used by: operation and query decoders; the client and HTTP, before they encode a text.
  */
+
+/** Finds what UTF-8 cannot say: an encoder makes U+FFFD of each, and so one text of several. */
+export const LONE_SURROGATE = /\p{Surrogate}/u;
 
 /**
  * True when bytes `start` … `end` are valid UTF-8 (RFC 3629: no overlong forms, no surrogates,

@@ -505,7 +505,7 @@ t.test('livez, readyz, status, metrics say what is', async (t) => {
   }
 });
 
-t.test('requests are pipelined on one connection', async (t) => {
+t.test('one connection takes one request after the other', async (t) => {
   const { hostname, port } = new URL(follower);
   const agent = new http.Agent({ keepAlive: true, maxSockets: 1 });
   t.teardown(() => agent.destroy());

@@ -4,6 +4,7 @@
  * Owns: the order of the checks, the streams, the WebSockets, and their bounds. Never: an answer to
  * an operation; the replica gives it, this node's or the leader's. Made by: server/node.ts.
  */
+import { isUtf8 } from 'node:buffer';
 import { PRINCIPAL_BUILT_IN } from '../../core/locks/command.js';
 import {
   CONNECTIONS_MAX,
@@ -30,7 +31,7 @@ import {
   readQuery,
   type Values,
 } from '../../wire/http-operations.js';
-import { type Route, WEBSOCKET_PATH } from '../../wire/http-routes.js';
+import { HttpHeader, type Route, WEBSOCKET_PATH } from '../../wire/http-routes.js';
 import type { PackValue } from '../../wire/msgpack-writer.js';
 import { openApiOf, pathParameter } from '../../wire/openapi.js';
 import type { StatusReply } from '../../wire/query-reply.js';
@@ -48,6 +49,7 @@ import { EventStream, type StreamPlan } from './event-stream.js';
 import { Exchange } from './exchange.js';
 import { ExplainExchange } from './explain-exchange.js';
 import { FrameSocket } from './frame-socket.js';
+import { keyFault } from './idempotency-key.js';
 import { type LedReplica, Lines } from './lines.js';
 import { isHostAllowed, isOriginAllowed } from './origin.js';
 import { matchRoute } from './route-match.js';
@@ -272,6 +274,11 @@ export class HttpDoor {
       answerBad(call, this.here(), parameter, 'give 32 hexadecimal digits');
       return null;
     }
+    const advice = route.isNamed ? keyFault(head.key) : '';
+    if (advice !== '') {
+      answerBad(call, this.here(), HttpHeader.Key, advice);
+      return null;
+    }
     const key = head.key !== '' ? head.key : String(values.get('request_id') ?? '');
     if (route.isNamed && (key === '' || Buffer.byteLength(key) > REQUEST_ID_BYTES_MAX)) {
       const words = `name the operation by Idempotency-Key or request_id, 1 to 64 bytes`;
@@ -434,9 +441,12 @@ export class HttpDoor {
       answerBad(call, this.here(), values.field, values.message);
       return null;
     }
-    const last = /^\d{1,15}$/.test(call.head.lastEventId)
-      ? Number(call.head.lastEventId) + 1
-      : null;
+    const { lastEventId } = call.head;
+    if (!/^\d{0,16}$/.test(lastEventId) || !Number.isSafeInteger(Number(lastEventId) + 1)) {
+      answerBad(call, this.here(), 'last-event-id', 'give the id of a message, or none');
+      return null;
+    }
+    const last = lastEventId === '' ? null : Number(lastEventId) + 1;
     const isPrefix = route.id === 'watch-prefix';
     const asked = values.get('revision');
     const revision = last ?? (typeof asked === 'number' ? asked : null);
@@ -484,6 +494,8 @@ export class HttpDoor {
 
 /** The value, or undefined when it is no JSON. */
 function parseJson(body: Buffer): unknown {
+  // Decoded, all bytes that are no UTF-8 would be one character, and two request ids one.
+  if (!isUtf8(body)) return undefined;
   try {
     return JSON.parse(body.toString('utf8'));
   } catch {

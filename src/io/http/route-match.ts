@@ -12,7 +12,7 @@ export interface Match {
   readonly subject: string;
   /** When `route` is null: empty for an unknown path. */
   readonly allowed: readonly string[];
-  /** True when the segment in braces is no percent-encoded UTF-8. */
+  /** True when the segment in braces is no UTF-8, percent-encoded or not. */
   readonly isBroken: boolean;
 }
 
@@ -62,6 +62,8 @@ export function matchRoute(method: string, path: string): Match {
 }
 
 function decode(text: string): string | null {
+  // What the server makes of any byte that is no UTF-8: several names would be one.
+  if (text.includes('\ufffd')) return null;
   if (!text.includes('%')) return text;
   try {
     return decodeURIComponent(text);

@@ -52,6 +52,7 @@ t.test('a mistyped option is refused by every call, never ignored', async (t) =>
     ['acquire', ['a', { ttlMs: '5s' }], /^ttlMs is "5s", wanted a whole number from 1 up/],
     ['acquire', ['a', { waitMs: -1 }], /^waitMs is -1/],
     ['acquire', ['a', { metadata: 7 }], /^metadata is number, wanted a string or bytes/],
+    ['acquire', ['a', { session: null, requestId: 'a\ud83d' }], /^requestId has half a surrogate/],
     ['acquire', ['a', { session: null, requestId: 7 }], /^requestId is 7, wanted a string/],
     ['tryAcquire', ['a', { wait: 0 }], /^tryAcquire: no option wait/],
     ['acquireInOrder', [['a'], { waitMs: 5 }], /^acquireInOrder: no option waitMs/],
