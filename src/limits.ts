@@ -65,7 +65,7 @@ export const APPLY_OPERATIONS_MAX = 16_384;
 export const APPLY_US_MAX = 10_000;
 /** The longest that an open batch waits for company under load. */
 export const BATCH_GAP_US_MAX = 5_000;
-/** … and while a larger one is under way, so that the nodes have work meanwhile. */
+/** … and while a large one is under way, so that the nodes have work meanwhile. */
 export const BATCH_BUSY_GAP_US_MAX = 15_000;
 
 /** Client connections a node accepts. Full: the new one is closed with OVERLOADED. */

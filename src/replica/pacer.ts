@@ -34,9 +34,9 @@ export class Pacer {
     // All who ask at a time are in this batch: they wait for it, and nobody else will come.
     if (operations >= this.crowd) return 0;
     const share = (this.ratePerUs - RATE_PATIENT) / (RATE_BUSY - RATE_PATIENT);
-    // The nodes have work: this batch may grow as large, and then two halves of a crowd take turns.
-    const isBehindLarger = unanswered >= LARGE_OPERATIONS_MIN && operations < unanswered;
-    const gapUs = isBehindLarger ? BATCH_BUSY_GAP_US_MAX : BATCH_GAP_US_MAX;
+    // The nodes have work: this batch may grow to half the crowd, and then two halves take turns.
+    const mayGrow = unanswered >= LARGE_OPERATIONS_MIN && operations < this.crowd / 2;
+    const gapUs = mayGrow ? BATCH_BUSY_GAP_US_MAX : BATCH_GAP_US_MAX;
     return this.lastCloseUs + Math.min(1, share) * gapUs - nowUs;
   }
 

@@ -45,12 +45,12 @@ t.test('a stream on a fast disk makes no more commits than the gap allows', asyn
   t.ok(commits < (1.1 * 1_000_000) / BATCH_GAP_US_MAX, `${commits} in the last second`);
 });
 
-t.test('a batch waits longer only while a larger one is under way', async (t) => {
+t.test('a batch waits longer only while a large one is under way', async (t) => {
   const pacer = new Pacer();
   const nowUs = run(pacer, 1_024, 8_000, 1_024);
   t.ok(pacer.waitUs(nowUs + BATCH_GAP_US_MAX, 100, 1_024) > 0);
   t.ok(pacer.waitUs(nowUs + BATCH_BUSY_GAP_US_MAX, 100, 1_024) <= 0, 'and not for ever');
-  t.ok(pacer.waitUs(nowUs + BATCH_GAP_US_MAX, 900, 900) <= 0, 'not when it is as large');
+  t.ok(pacer.waitUs(nowUs + BATCH_GAP_US_MAX, 1_024, 1_024) <= 0, 'not with half the crowd');
   t.ok(pacer.waitUs(nowUs + BATCH_GAP_US_MAX, 10, 30) <= 0, 'not behind a small one');
   t.ok(pacer.waitUs(nowUs + BATCH_GAP_US_MAX, 100, 0) <= 0, 'not when the nodes have no work');
 });
