@@ -169,7 +169,7 @@ export class FanOut implements Load, FleetHandler {
     }
     for (let at = 0; at < watchers; at += 1) {
       const lane = this.lanes[at % connections] as WatchLane;
-      lane.watch(Math.floor(at / connections) % PREFIXES);
+      lane.watch(Math.floor((at * PREFIXES) / watchers));
     }
     await this.until(() => this.watches.every((watch) => watch.isBegun));
     await this.fleet.open();
