@@ -4,8 +4,8 @@
  *
  *     npm run churn -- --minutes 60 --visitors 24
  *
- * All bounds that state grows into (idle locks, ended leases, results, history, log tail) are set
- * so low that they are full within the first third; what grows after it, grows for ever. The rows
+ * The bounds that have a setting (idle locks, ended leases, results, history, log tail) are set so
+ * low that they are full within the first third; the events kept for watches take longer. The rows
  * are samples: minutes, then the most of any node in MiB.
  */
 import { lstatSync, readdirSync } from 'node:fs';
@@ -36,7 +36,7 @@ const SETTINGS = {
  */
 const YOUNG_GENERATION = '--max-semi-space-size=16';
 const SAMPLES = 120;
-/** The heap is collected for one sample in so many: resident memory is to be what it is without. */
+/** The heap is collected for one sample in so many: garbage is to be in most of them. */
 const HEAP_EVERY = 10;
 /** What the last third may have more than the second, of the medians. */
 const GROWTH_MAX = 0.1;

@@ -9,12 +9,18 @@
  */
 import fs from 'node:fs';
 import path from 'node:path';
-import { open, type RootDatabase } from 'lmdb';
+import * as lmdb from 'lmdb';
 import { syncFolder } from '../sync-folder.js';
 import { setU64 } from './u64.js';
 
 /** Address space of one environment; a file never comes near it (SEGMENT_BYTES_MAX is less). */
 const MAP_BYTES = 512 << 20;
+
+/**
+ * The library notes here every environment by its name, also after it is closed, and never looks.
+ * Each segment has a new name: in time they would fill the log thread's heap.
+ */
+const EVER_OPENED = Reflect.get(lmdb, 'allDbs') as Map<string, unknown>;
 
 /** Offsets in a meta page of LMDB's data format 2: page header, then MDB_meta, native order. */
 const META = {
@@ -94,12 +100,12 @@ export function findDamage(folder: string): string | null {
 
 /** An open environment. Every method may throw an Error of LMDB; the caller then stops for good. */
 export class Environment {
-  private readonly database: RootDatabase<Uint8Array, Uint8Array>;
+  private readonly database: lmdb.RootDatabase<Uint8Array, Uint8Array>;
   private readonly key = new Uint8Array(8);
   private readonly keyView = new DataView(this.key.buffer);
 
   private constructor(readonly folder: string) {
-    this.database = open<Uint8Array, Uint8Array>(folder, {
+    this.database = lmdb.open<Uint8Array, Uint8Array>(folder, {
       encoding: 'binary',
       keyEncoding: 'binary',
       overlappingSync: false,
@@ -109,6 +115,7 @@ export class Environment {
       maxDbs: 1,
       mapSize: MAP_BYTES,
     });
+    EVER_OPENED.clear();
   }
 
   /** Opens the environment in `folder`, which findDamage has passed; another thread may have it. */

@@ -8,6 +8,7 @@
  */
 import fs from 'node:fs';
 import path from 'node:path';
+import { setImmediate } from 'node:timers/promises';
 import { parentPort, receiveMessageOnPort, workerData } from 'node:worker_threads';
 import { syncFolder } from '../sync-folder.js';
 import { giveBallastBack } from './ballast.js';
@@ -25,6 +26,8 @@ import { freeBytesOf, SpaceGuard } from './space-guard.js';
 
 /** Memory for orders between two commits; what does not fit is allocated. */
 const ARENA_BYTES = 4 << 20;
+/** Between two rounds of the thread's event loop, at least. */
+const LOOP_ROUND_MS = 1_000;
 
 function tell(reply: LogReply, transfer: ArrayBuffer[] = []): void {
   parentPort!.postMessage(reply, transfer);
@@ -135,10 +138,22 @@ function open(options: ThreadOptions, source: OrderSource): GroupCommit {
 }
 
 /**
- * Opens the folder and serves it until closed; the main thread learns how it ended. The thread
- * blocks between requests and never comes back to its event loop.
+ * The thread blocks between requests. But LMDB's library starts a timer at each read, which holds
+ * its environment until it has run: so the event loop gets a round now and then, between groups.
  */
-function main(): void {
+async function serve(group: GroupCommit, source: RingSource): Promise<void> {
+  let roundAtMs = performance.now();
+  while (group.run()) {
+    if (performance.now() - roundAtMs >= LOOP_ROUND_MS) {
+      await setImmediate();
+      roundAtMs = performance.now();
+    }
+    source.wait();
+  }
+}
+
+/** Opens the folder and serves it until closed; the main thread learns how it ended. */
+async function main(): Promise<void> {
   const options = workerData as ThreadOptions;
   const source = new RingSource(options.ring);
   let group: GroupCommit;
@@ -150,10 +165,10 @@ function main(): void {
     return;
   }
   try {
-    while (group.run()) source.wait();
+    await serve(group, source);
   } catch (error) {
     tell({ kind: 'failed', text: describe(error) });
   }
 }
 
-main();
+await main();
