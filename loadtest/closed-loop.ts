@@ -43,7 +43,7 @@ export class ClosedLoop implements Load, FleetHandler {
   }
 
   start(): void {
-    for (const seat of this.fleet.seats) this.next(seat);
+    for (const seat of this.fleet.seats) this.next(seat, performance.now());
   }
 
   async stop(): Promise<void> {
@@ -55,17 +55,17 @@ export class ClosedLoop implements Load, FleetHandler {
     return this.fleet.close();
   }
 
+  /** The next operation counts from where this one ended: no moment is in neither. */
   onAnswer(seat: Seat): void {
-    if (!this.isStopping) this.next(seat);
+    if (!this.isStopping) this.next(seat, seat.lane.connection.receivedMs);
   }
 
   onQueued(): void {
     this.meter.onWrong('a try was queued');
   }
 
-  private next(seat: Seat): void {
+  private next(seat: Seat, nowMs: number): void {
     const { lane } = seat;
-    const nowMs = performance.now();
     if (seat.isHolding) lane.release(seat, nowMs);
     else lane.acquire(seat, this.names.take(), LEASE_TTL_MS, 0, nowMs);
   }

@@ -307,7 +307,7 @@ export class Lane {
       return;
     }
     const { kind } = seat;
-    const latencyMs = performance.now() - seat.beganMs;
+    const latencyMs = this.connection.receivedMs - seat.beganMs;
     seat.kind = 0;
     if (kind !== CommandKind.Renew && seat.session.answered < seat.sequence) {
       seat.session.answered = seat.sequence;

@@ -31,6 +31,8 @@ export interface RawHandlers {
 export class RawConnection {
   bytesSent = 0;
   bytesReceived = 0;
+  /** When the replies that are being handled were read, performance.now(). */
+  receivedMs = 0;
   private readonly out = new OutBuffer();
   private readonly socket: net.Socket;
   private readonly assembler = new FrameAssembler(frameBytesAt);
@@ -93,6 +95,7 @@ export class RawConnection {
   }
 
   private onChunk(chunk: Uint8Array): void {
+    this.receivedMs = performance.now();
     this.bytesReceived += chunk.length;
     const { assembler, reader, handlers } = this;
     // What is asked in answer to this chunk leaves at its end.
