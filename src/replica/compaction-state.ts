@@ -20,6 +20,8 @@ export interface CompactionPolicy {
   /** Entries, or bytes of entries, applied since the last snapshot after which one is made. */
   readonly entries: number;
   readonly logBytes: number;
+  /** The share of logBytes that brings the very first snapshot about; all of them when absent. */
+  readonly firstShare?: number;
   /** Entries before a snapshot that stay in the log. */
   readonly tailEntries: number;
 }
@@ -30,20 +32,23 @@ export const DEFAULT_POLICY: CompactionPolicy = {
   tailEntries: LOG_TAIL_ENTRIES,
 };
 
-/** Node ids that differ by less have different policies. */
+/** Node ids that differ by less have different bounds on entries. */
 const STAGGER_STEPS = 8;
 const STAGGER_SHARE = 0.04;
+/** Nodes that take turns under heavy load. */
+const TURNS = 5;
 
 /**
- * The default policy of one node: up to 28 % sooner, by its id. All nodes apply the same log, and
- * with one policy all would make their snapshots, and be slow, at the same entry.
+ * The default policy of one node. All nodes apply the same log, and with one policy all would make
+ * their snapshots, and be slow, at the same entry. So the bound on entries is up to 28 % lower, by
+ * the id; and by that on bytes, which is reached every half minute, the nodes take turns.
  */
 export function staggeredPolicy(nodeId: number): CompactionPolicy {
   const share = 1 - STAGGER_SHARE * ((nodeId - 1) % STAGGER_STEPS);
   return {
     ...DEFAULT_POLICY,
     entries: Math.round(SNAPSHOT_ENTRIES * share),
-    logBytes: Math.round(SNAPSHOT_LOG_BYTES * share),
+    firstShare: 1 - ((nodeId - 1) % TURNS) / TURNS,
   };
 }
 
@@ -83,7 +88,7 @@ export class Compaction {
 
   /** The bound on bytes came before that on entries: large batches, so a heavy load (ADR-0027). */
   get isReplayDear(): boolean {
-    return this.bytesSince >= this.policy.logBytes;
+    return this.bytesSince >= this.logBytes;
   }
 
   /** True when what is waited for can be made at `appliedIndex`. */
@@ -99,9 +104,13 @@ export class Compaction {
    */
   isDue(appliedIndex: number, isLow: boolean): boolean {
     if (appliedIndex <= this.snapshotIndex) return false;
-    const { entries, logBytes } = this.policy;
-    if (this.entriesSince >= entries) return true;
+    if (this.entriesSince >= this.policy.entries) return true;
     if (isLow && this.bytesSince >= SEGMENT_BYTES_MAX) return true;
-    return this.bytesSince >= Math.max(logBytes, this.snapshotBytes);
+    return this.bytesSince >= Math.max(this.logBytes, this.snapshotBytes);
+  }
+
+  private get logBytes(): number {
+    const { logBytes, firstShare = 1 } = this.policy;
+    return this.snapshotIndex === 0 ? logBytes * firstShare : logBytes;
   }
 }

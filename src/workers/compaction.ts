@@ -14,9 +14,11 @@ import { MachineRestorer } from '../core/locks/snapshot-restorer.js';
 import { readSealed } from '../io/log/sealed-reader.js';
 import { restoreNow, wordsOf } from '../io/snapshots/restore.js';
 import { readManifest, SnapshotFiles } from '../io/snapshots/snapshot-files.js';
-import { draftPlace, snapshotPlace } from '../io/snapshots/snapshot-folder.js';
+import { draftPlace, removeSnapshot, snapshotPlace } from '../io/snapshots/snapshot-folder.js';
+import { SNAPSHOT_ROWS_AT_ONCE } from '../limits.js';
 import { Replayer } from '../replica/replay.js';
 import type { SnapshotManifest } from '../wire/snapshot-manifest.js';
+import { Pace } from './pace.js';
 import { openImage, type StateImage } from './state-image.js';
 
 export interface CompactionTask {
@@ -49,6 +51,12 @@ interface Base {
   readonly term: number;
 }
 
+/** A state whose rows are in the draft, and when the machine was complete. */
+interface Drafted extends Base {
+  readonly draft: SnapshotFiles;
+  readonly builtMs: number;
+}
+
 function openBase(task: CompactionTask): Base {
   const { dataFolder, baseIndex, clusterId, settings } = task;
   if (baseIndex === 0) return { machine: new LockMachine(settings, wordsOf(clusterId)), term: 0 };
@@ -60,7 +68,7 @@ function openBase(task: CompactionTask): Base {
   return { machine, term: manifest.term };
 }
 
-function replay(task: CompactionTask, logFolder: string): Base {
+function replay(task: CompactionTask, logFolder: string, nowMs: () => number): Drafted {
   const base = openBase(task);
   const { machine } = base;
   let { term } = base;
@@ -69,29 +77,46 @@ function replay(task: CompactionTask, logFolder: string): Base {
     replayer.apply(index, data);
     term = entryTerm;
   });
-  return { machine, term };
+  const builtMs = nowMs();
+  const draft = new SnapshotFiles(draftPlace(task.dataFolder, task.index));
+  machine.writeSnapshot(task.chunkBytes, (chunk) => draft.add(chunk));
+  return { machine, term, draft, builtMs };
 }
 
-/** Built from the image's rows as a start would: a damaged link or record shows in its digest. */
-function rebuild(task: CompactionTask, logFolder: string, image: StateImage): Base {
-  const restorer = new MachineRestorer(wordsOf(task.clusterId), new Uint32Array(2));
-  openImage(image).writeSnapshot(task.chunkBytes, (chunk) => {
-    restorer.add(chunk);
-    restorer.step(Number.POSITIVE_INFINITY);
-    if (restorer.fault !== '') throw new Error(`the state in memory: ${restorer.fault}`);
-  });
-  const machine = restorer.finish();
-  if (machine === null) throw new Error(`the state in memory: ${restorer.fault}`);
+/**
+ * Writes the image's rows, and builds a machine from them as a start would: a damaged link or
+ * record shows in its digest. There are images only under heavy load, so it takes its time.
+ */
+function copy(
+  task: CompactionTask,
+  logFolder: string,
+  image: StateImage,
+  nowMs: () => number,
+): Drafted {
   let term = 0;
   readSealed(logFolder, task.index, task.index, (_index, found) => {
     term = found;
   });
-  return { machine, term };
+  const pace = new Pace(nowMs);
+  const draft = new SnapshotFiles(draftPlace(task.dataFolder, task.index));
+  const restorer = new MachineRestorer(wordsOf(task.clusterId), new Uint32Array(2));
+  const refuse = (): never => {
+    removeSnapshot(draft.folder);
+    throw new Error(`the state in memory: ${restorer.fault}`);
+  };
+  openImage(image).writeSnapshot(task.chunkBytes, (chunk) => {
+    restorer.add(chunk);
+    do pace.restWhenDue();
+    while (!restorer.step(SNAPSHOT_ROWS_AT_ONCE));
+    if (restorer.fault !== '') refuse();
+    draft.add(chunk);
+  });
+  return { machine: restorer.finish() ?? refuse(), term, draft, builtMs: nowMs() };
 }
 
 /**
  * Throws when the disk does not hold what the log promised.
- * @param nowMs elapsed time, for the figures of the result only
+ * @param nowMs elapsed time, for the pace of a copy and the figures of the result
  */
 export function compactLog(
   task: CompactionTask,
@@ -99,12 +124,9 @@ export function compactLog(
 ): CompactionResult {
   const startedMs = nowMs();
   const logFolder = path.join(task.dataFolder, 'log');
-  const { machine, term } = task.image
-    ? rebuild(task, logFolder, task.image)
-    : replay(task, logFolder);
-  const replayedMs = nowMs();
-  const draft = new SnapshotFiles(draftPlace(task.dataFolder, task.index));
-  machine.writeSnapshot(task.chunkBytes, (chunk) => draft.add(chunk));
+  const { machine, term, draft, builtMs } = task.image
+    ? copy(task, logFolder, task.image, nowMs)
+    : replay(task, logFolder, nowMs);
   const manifest = draft.finish({
     clusterId: task.clusterId,
     index: task.index,
@@ -117,7 +139,7 @@ export function compactLog(
     manifest,
     bytes: draft.bytes,
     entries: task.index - task.baseIndex,
-    replayMs: replayedMs - startedMs,
-    writeMs: nowMs() - replayedMs,
+    replayMs: builtMs - startedMs,
+    writeMs: nowMs() - builtMs,
   };
 }

@@ -1,7 +1,7 @@
 /** When a snapshot is begun, and from what (ADR-0027). */
 import t from 'tap';
 import { MessageKind } from '../../../src/core/raft/message.js';
-import { staggeredPolicy } from '../../../src/replica/compaction-state.js';
+import { Compaction, staggeredPolicy } from '../../../src/replica/compaction-state.js';
 import { entries, Follower } from './follower.js';
 
 t.test('a log of many bytes is not replayed, until memory has once been doubted', (t) => {
@@ -16,4 +16,20 @@ t.test('a log of many bytes is not replayed, until memory has once been doubted'
 t.test('five nodes make their snapshots at five different entries', async (t) => {
   const bounds = [1, 2, 3, 4, 5].map((nodeId) => staggeredPolicy(nodeId).entries);
   t.same(bounds, [100_000, 96_000, 92_000, 88_000, 84_000]);
+});
+
+t.test('by bytes they take turns, and keep their distance', async (t) => {
+  const stepBytes = staggeredPolicy(1).logBytes / 5;
+  const nodes = [1, 2, 3, 4, 5].map((nodeId) => new Compaction(staggeredPolicy(nodeId)));
+  const turns: number[][] = [];
+  for (let index = 1; index <= 10; index += 1) {
+    for (const node of nodes) node.onApplied(stepBytes + 1);
+    const due = nodes.filter((node) => node.isDue(index, false) && node.isReplayDear);
+    for (const node of due) {
+      node.restartCount();
+      node.onSnapshot(index, 1);
+    }
+    turns.push(due.map((node) => nodes.indexOf(node) + 1));
+  }
+  t.same(turns, [[5], [4], [3], [2], [1], [5], [4], [3], [2], [1]]);
 });

@@ -1,12 +1,19 @@
 /** A worker makes a snapshot from files alone, while the log thread goes on writing. */
 
+import { once } from 'node:events';
 import fs from 'node:fs';
 import path from 'node:path';
+import { setTimeout as delay } from 'node:timers/promises';
+import type { Worker } from 'node:worker_threads';
 import t from 'tap';
 import type { MachineState } from '../../../src/core/locks/machine-state.js';
 import { defaultSettings } from '../../../src/core/locks/settings.js';
 import { openLog } from '../../../src/io/log/log.js';
-import { openSnapshots, snapshotPlace } from '../../../src/io/snapshots/snapshot-folder.js';
+import {
+  draftPlace,
+  openSnapshots,
+  snapshotPlace,
+} from '../../../src/io/snapshots/snapshot-folder.js';
 import { WorkerPool } from '../../../src/workers/pool.js';
 import { ImageMemory } from '../../../src/workers/state-image.js';
 import { LogDriver } from '../../conformance/log-driver.js';
@@ -95,6 +102,7 @@ t.test('an image gives the snapshot that the replay gives, unless it is damaged'
   t.not((await copy()).manifest.digest, digest, 'a flipped token');
   leases.lock[3] = 4;
   await t.rejects(copy(), /the state in memory: a lease of a lock that is not free/);
+  t.notOk(fs.existsSync(draftPlace(folder, 150)), 'and nothing of it is left');
   await log.close();
 });
 
@@ -116,4 +124,25 @@ t.test('a log that does not hold what it promised gives no snapshot, and says wh
     openSnapshots(folder, () => t.fail('no snapshot is damaged')),
     null,
   );
+});
+
+t.test('the thread ends soon after a replay, and stays for the next copy', async (t) => {
+  const folder = t.testdir({});
+  const pool = new WorkerPool();
+  t.teardown(() => pool.close());
+  const { log, driver } = await open(folder);
+  await append(driver, 1, 20);
+  await log.seal();
+  const threads: Worker[] = [];
+  process.on('worker', (thread) => threads.push(thread));
+  await pool.compact(task(folder, 10, 0));
+  await once(threads[0]!, 'exit');
+  const image = new ImageMemory().tryTake(machineWith(20));
+  await pool.compact({ ...task(folder, 20, 0), image });
+  await delay(1_500); // longer than the first one stayed
+  await pool.run('discardDraft', { dataFolder: folder, index: 20 });
+  t.equal(threads.length, 2);
+  await pool.close();
+  await t.rejects(pool.compact(task(folder, 10, 0)), /closed/);
+  await log.close();
 });
