@@ -63,6 +63,10 @@ export const BATCHES_IN_FLIGHT_MAX = 64;
 export const APPLY_OPERATIONS_MAX = 16_384;
 /** … and the time after which it begins no further entry: heartbeats wait for their answer. */
 export const APPLY_US_MAX = 10_000;
+/** Events that gather before the replica takes them: so few stay in the processor's cache. */
+export const APPLY_EVENTS_MAX = 32;
+/** Committed entries that a follower leaves until its acknowledgement is out. More: it applies. */
+export const APPLY_PUT_OFF_ENTRIES_MAX = 2;
 /** The longest that an open batch waits for company under load. */
 export const BATCH_GAP_US_MAX = 5_000;
 /** … and while a large one is under way, so that the nodes have work meanwhile. */
@@ -154,6 +158,8 @@ export const SCRUB_BYTES_PER_SECOND = 4 << 20;
 /** From the end of one pass of it to the next, and from the start of a node to the first. */
 export const SCRUB_PAUSE_MS = 3_600_000;
 export const SCRUB_START_MS = 60_000;
+/** … later for each node id: a pass begins with a new segment, and a majority would wait for it. */
+export const SCRUB_STAGGER_MS = 10_000;
 /** From the beginning of a pass to the next at least, also when it is asked for. */
 export const SCRUB_SPACING_MS = 2_000;
 /** How often a pass asks whether the node is behind, and how far behind that is, in entries. */
@@ -209,7 +215,7 @@ export const SPARED_BYTES_MAX = 64 * 1_024;
 /** … and for how long: its lag, and what a commit waits when a chosen voter has failed. */
 export const SPARED_TICKS_MAX = 2;
 /** Followers are spared while batches come at least this often. */
-export const THRIFT_GAP_US_MAX = 10_000;
+export const THRIFT_GAP_US_MAX = 20_000;
 /** Bytes of entries in one append message. At least one entry is always sent. */
 export const APPEND_BYTES_MAX = 2 << 20;
 /** Entries in one append message. */

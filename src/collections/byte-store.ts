@@ -9,6 +9,7 @@
  */
 
 import { assert } from './assert.js';
+import { areFewEqual, copyFew, Viewer } from './viewer.js';
 
 /** Bytes of the longest string. */
 export const STRING_BYTES_MAX = 2_048;
@@ -51,12 +52,14 @@ function classesByGranules(): Uint8Array {
 const CLASS_BY_GRANULES = classesByGranules();
 
 const NO_PAGE = new Uint8Array(0);
+const NO_VIEW = new DataView(NO_PAGE.buffer);
 /** Page 0 is never used, so that no handle is 0. */
 const NONE = 0;
 
 /** One page: its bytes, its free slots, its neighbours in the list of its class. */
 class Page {
   bytes: Uint8Array = NO_PAGE;
+  view: DataView = NO_VIEW;
   sizeClass = 0;
   slotBytes = 0;
   /** Strings that live here. */
@@ -70,6 +73,11 @@ class Page {
   next = NONE;
   /** True while the page stands in that list. */
   isListed = false;
+
+  hold(bytes: Uint8Array): void {
+    this.bytes = bytes;
+    this.view = new DataView(bytes.buffer);
+  }
 }
 
 /** The length in a slot's header. Asserts that the slot is live. */
@@ -87,6 +95,7 @@ export class ByteStore {
   private readonly vacant: number[] = [];
   /** First page with room of each class. */
   private readonly roomy = new Int32Array(CLASSES);
+  private readonly sources = new Viewer();
   private slotBytesLive = 0;
   private pagesHeld = 0;
 
@@ -167,14 +176,19 @@ export class ByteStore {
 
   /** True when the string is the `length` bytes of `source` from `offset`. */
   equals(handle: number, source: Uint8Array, offset: number, length: number): boolean {
-    const bytes = this.pageAt(handle >>> PAGE_GRANULE_BITS).bytes;
+    const { bytes, view } = this.pageAt(handle >>> PAGE_GRANULE_BITS);
     const start = (handle & PAGE_GRANULE_MASK) << GRANULE_SHIFT;
     if (lengthAt(bytes, start) !== length) return false;
-    const from = start + HEADER_BYTES;
-    for (let at = 0; at < length; at += 1) {
-      if (bytes[from + at] !== source[offset + at]) return false;
-    }
-    return true;
+    return areFewEqual(view, start + HEADER_BYTES, this.sources.of(source), offset, length);
+  }
+
+  /** Writes the string into `target` from `at` on, where there is room. Returns its length. */
+  copyTo(handle: number, target: DataView, at: number): number {
+    const { bytes, view } = this.pageAt(handle >>> PAGE_GRANULE_BITS);
+    const start = (handle & PAGE_GRANULE_MASK) << GRANULE_SHIFT;
+    const length = lengthAt(bytes, start);
+    copyFew(target, at, view, start + HEADER_BYTES, length);
+    return length;
   }
 
   /** Compares two strings bytewise: negative, 0 or positive; a prefix sorts first. */
@@ -241,7 +255,7 @@ export class ByteStore {
       assert(number < PAGES_MAX, 'keep a byte store below 16 GiB');
       this.pages.push(new Page());
     }
-    this.pages[number]!.bytes = new Uint8Array(PAGE_BYTES);
+    this.pages[number]!.hold(new Uint8Array(PAGE_BYTES));
     this.pagesHeld += 1;
     return number;
   }
@@ -253,7 +267,7 @@ export class ByteStore {
       this.empty.push(number);
       return;
     }
-    page.bytes = NO_PAGE;
+    page.hold(NO_PAGE);
     this.vacant.push(number);
     this.pagesHeld -= 1;
   }

@@ -63,6 +63,14 @@ export class RecordHash {
     this.word(tag);
   }
 
+  /** begin, then word, at once. */
+  beginWith(tag: number, value: number): void {
+    this.lane0 = this.key2;
+    this.lane1 = this.key3;
+    this.lane2 = mix(tag, this.key0, this.key1);
+    this.lane3 = mix(value, this.key1, this.key2);
+  }
+
   /** Takes in one u32. */
   word(value: number): void {
     const mixed = mix(value, this.lane0, this.lane1);
@@ -70,6 +78,24 @@ export class RecordHash {
     this.lane1 = this.lane2;
     this.lane2 = this.lane3;
     this.lane3 = mixed;
+  }
+
+  /** Takes in two words at once. */
+  words(first: number, second: number): void {
+    const mixed = mix(first, this.lane0, this.lane1);
+    const mixedNext = mix(second, this.lane1, this.lane2);
+    this.lane0 = this.lane2;
+    this.lane1 = this.lane3;
+    this.lane2 = mixed;
+    this.lane3 = mixedNext;
+  }
+
+  /** Takes in the four words of an id at once. */
+  id(word0: number, word1: number, word2: number, word3: number): void {
+    this.lane0 = mix(word0, this.lane0, this.lane1);
+    this.lane1 = mix(word1, this.lane1, this.lane2);
+    this.lane2 = mix(word2, this.lane2, this.lane3);
+    this.lane3 = mix(word3, this.lane3, this.lane0);
   }
 
   /** Takes in a whole number from -1 to 2^53 as two words; different numbers, different words. */
@@ -150,16 +176,6 @@ export class RecordHash {
     const low = (column[at]! ^ this.lane0) | (column[at + 1]! ^ this.lane1);
     const high = (column[at + 2]! ^ this.lane2) | (column[at + 3]! ^ this.lane3);
     return (low | high) === 0;
-  }
-
-  /** Takes in two words at once. */
-  private words(first: number, second: number): void {
-    const mixed = mix(first, this.lane0, this.lane1);
-    const mixedNext = mix(second, this.lane1, this.lane2);
-    this.lane0 = this.lane2;
-    this.lane1 = this.lane3;
-    this.lane2 = mixed;
-    this.lane3 = mixedNext;
   }
 }
 

@@ -4,7 +4,7 @@
  * Owns: one view, made anew when other bytes come. A word through a view is one checked access
  * where four bytes are four, and the operations of a frame or an entry lie in the same bytes.
  * Never: a copy; the bytes stay their owner's, and reachable from here until others come.
- * Used by: the decoder of operations, the writer of entries.
+ * Used by: who reads, copies or compares the few bytes of an operation or a name.
  */
 
 export class Viewer {
@@ -21,4 +21,44 @@ export class Viewer {
     this.bytes = bytes;
     this.view = new DataView(bytes.buffer, bytes.byteOffset, bytes.length);
   }
+}
+
+/* For a few dozen bytes: word by word, and the last word overlaps the one before. */
+
+/** Copies `length` bytes of `source` from `from` to `at` of `target`, which is other memory. */
+export function copyFew(
+  target: DataView,
+  at: number,
+  source: DataView,
+  from: number,
+  length: number,
+): void {
+  const last = length - 4;
+  if (last < 0) {
+    for (let i = 0; i < length; i += 1) target.setUint8(at + i, source.getUint8(from + i));
+    return;
+  }
+  for (let i = 0; i < last; i += 4) target.setInt32(at + i, source.getInt32(from + i, true), true);
+  target.setInt32(at + last, source.getInt32(from + last, true), true);
+}
+
+/** True when `length` bytes of `left` from `at` are those of `right` from `from`. */
+export function areFewEqual(
+  left: DataView,
+  at: number,
+  right: DataView,
+  from: number,
+  length: number,
+): boolean {
+  const last = length - 4;
+  if (last < 0) {
+    for (let i = 0; i < length; i += 1) {
+      if (left.getUint8(at + i) !== right.getUint8(from + i)) return false;
+    }
+    return true;
+  }
+  for (let i = 0; i < last; i += 4) {
+    if (left.getInt32(at + i, true) !== right.getInt32(from + i, true)) return false;
+  }
+  return left.getInt32(at + last, true) === right.getInt32(from + last, true);
 }

@@ -8,7 +8,12 @@
 import { CommandKind } from '../core/locks/command.js';
 import { OutcomeCode } from '../core/locks/outcome.js';
 import type { Entry } from '../core/raft/message.js';
-import { APPEND_BYTES_MAX, APPLY_OPERATIONS_MAX, APPLY_US_MAX } from '../limits.js';
+import {
+  APPEND_BYTES_MAX,
+  APPLY_EVENTS_MAX,
+  APPLY_OPERATIONS_MAX,
+  APPLY_US_MAX,
+} from '../limits.js';
 import type { Listener } from './attachments.js';
 import type { Connection } from './connection.js';
 import type { PendingBatch } from './pending.js';
@@ -64,13 +69,11 @@ function applyEntry(state: ReplicaState, entry: Entry): number {
   while (entryReader.next()) {
     applyOperation(state, entry, callers, position);
     if (machine.completions.count > told) told = tellCompletions(state, told);
+    if (machine.events.count >= APPLY_EVENTS_MAX) takeEvents(state);
     position += 1;
   }
   machine.endEntry();
-  if (machine.events.count > 0) {
-    state.events.record(machine);
-    state.meters.onEvents(machine, state.events);
-  }
+  if (machine.events.count > 0) takeEvents(state);
   const tookUs = callers === null ? -1_000 : Math.max(0, state.nowUs - callers.openedUs);
   state.meters.onEntry(tookUs / 1_000);
   if (callers !== null) state.pending.give(callers);
@@ -79,6 +82,12 @@ function applyEntry(state: ReplicaState, entry: Entry): number {
   counters.applied_entries += 1;
   counters.applied_operations += position;
   return position;
+}
+
+function takeEvents({ machine, events, meters }: ReplicaState): void {
+  events.record(machine);
+  meters.onEvents(machine, events);
+  machine.events.drop();
 }
 
 function applyOperation(

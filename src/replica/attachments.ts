@@ -6,12 +6,6 @@
  */
 import type { Connection } from './connection.js';
 
-interface Attachment {
-  /** The session's number: tells it from an earlier session in the same slot. */
-  readonly number: number;
-  readonly connection: Connection;
-}
-
 /** A caller that is owed the final result of a wait. */
 export interface Listener {
   readonly connection: Connection;
@@ -21,14 +15,17 @@ export interface Listener {
 }
 
 export class Attachments {
-  private readonly bySlot: (Attachment | undefined)[] = [];
+  private readonly bySlot: (Connection | undefined)[] = [];
+  /** The session's number, by slot: tells it from an earlier session in the same one. */
+  private readonly numbers: number[] = [];
   private readonly byPlace = new Map<number, Listener[]>();
   /** Slots that were attached to each open connection; some may be another's by now. */
   private readonly slotsOf = new Map<Connection, Set<number>>();
 
   /** Binds a session to a connection; the one it was bound to loses it. */
   attach(slot: number, number: number, connection: Connection): void {
-    this.bySlot[slot] = { number, connection };
+    this.bySlot[slot] = connection;
+    this.numbers[slot] = number;
     const slots = this.slotsOf.get(connection);
     if (slots === undefined) this.slotsOf.set(connection, new Set([slot]));
     else slots.add(slot);
@@ -36,12 +33,7 @@ export class Attachments {
 
   /** True when `connection` may speak for the session in `slot`. */
   isAttached(slot: number, number: number, connection: Connection): boolean {
-    const attachment = this.bySlot[slot];
-    return (
-      attachment !== undefined &&
-      attachment.connection === connection &&
-      attachment.number === number
-    );
+    return this.bySlot[slot] === connection && this.numbers[slot] === number;
   }
 
   /** `connection` is owed the final result of the wait at `place`. */
@@ -89,6 +81,7 @@ export class Attachments {
    */
   replaceState(stands: (place: number) => boolean): readonly Listener[] {
     this.bySlot.length = 0;
+    this.numbers.length = 0;
     this.slotsOf.clear();
     const lost: Listener[] = [];
     for (const [place, listeners] of this.byPlace) {
@@ -102,7 +95,7 @@ export class Attachments {
   /** Forgets every session that spoke through a connection that has closed. */
   detach(connection: Connection): void {
     for (const slot of this.slotsOf.get(connection) ?? []) {
-      if (this.bySlot[slot]?.connection === connection) this.bySlot[slot] = undefined;
+      if (this.bySlot[slot] === connection) this.bySlot[slot] = undefined;
     }
     this.slotsOf.delete(connection);
   }

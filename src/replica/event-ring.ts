@@ -7,7 +7,7 @@
  * Written by: apply.ts. Read by: watches.ts.
  */
 import { assert } from '../collections/assert.js';
-import type { EventBatch } from '../core/locks/event.js';
+import type { LockEvent } from '../core/locks/event.js';
 import type { LockMachine } from '../core/locks/lock-machine.js';
 import {
   NAME_BYTES_MAX,
@@ -38,7 +38,10 @@ export class EventRing {
   private indexes = new Float64Array(this.capacity);
   private positions = new Int32Array(this.capacity);
   private names = new Uint8Array(this.nameCapacity);
+  private namesView = new DataView(this.names.buffer);
+  /** Bytes of names ever written, gaps included, and where in `names` that is. */
   private namesEnd = 0;
+  private namesAt = 0;
 
   constructor(private readonly eventsMax = WATCH_EVENTS_KEPT) {}
 
@@ -54,7 +57,7 @@ export class EventRing {
 
   /** Takes the events of the entry that `machine` has just applied. */
   record(machine: LockMachine): void {
-    const events: EventBatch = machine.events;
+    const { events, now, appliedIndex } = machine;
     for (let i = 0; i < events.count; i += 1) {
       const event = events.at(i);
       if (event.revision !== this.next) this.begin(event.revision);
@@ -65,13 +68,13 @@ export class EventRing {
       this.principals[slot] = event.principal;
       this.tokens[slot] = event.token;
       this.places[slot] = event.place;
-      this.stamps[slot] = machine.now;
-      this.indexes[slot] = machine.appliedIndex;
+      this.stamps[slot] = now;
+      this.indexes[slot] = appliedIndex;
       this.positions[slot] = event.position;
-      this.keepName(slot, machine, event.name);
+      this.keepName(slot, machine, event);
       this.next += 1;
-      this.forget();
     }
+    if (this.next > this.oldest) this.forget();
   }
 
   kindOf(revision: number): number {
@@ -122,17 +125,19 @@ export class EventRing {
     return count === this.capacity || nameBytes + 2 * NAME_BYTES_MAX > this.names.length;
   }
 
-  /** Names are never split: what does not fit before the end begins at the start again. */
-  private keepName(slot: number, machine: LockMachine, name: number): void {
-    const size = this.names.length;
-    const length = machine.nameLength(name);
+  /** Names are never split: where the longest would not fit, they begin at the start again. */
+  private keepName(slot: number, machine: LockMachine, event: LockEvent): void {
+    const left = this.names.length - this.namesAt;
+    if (left < NAME_BYTES_MAX) {
+      this.namesEnd += left;
+      this.namesAt = 0;
+    }
+    const length = machine.copyName(event, this.namesView, this.namesAt);
     assert(length <= NAME_BYTES_MAX, 'events: a name fits the ring of names');
-    const left = size - (this.namesEnd % size);
-    if (left < length) this.namesEnd += left;
-    machine.copyName(name, this.names, this.namesEnd % size);
     this.nameStarts[slot] = this.namesEnd;
     this.nameLengths[slot] = length;
     this.namesEnd += length;
+    this.namesAt += length;
   }
 
   /** Lets go of events that are too many, or whose names are overwritten. */
@@ -158,6 +163,7 @@ export class EventRing {
     this.indexes = new Float64Array(this.capacity);
     this.positions = new Int32Array(this.capacity);
     this.names = new Uint8Array(this.nameCapacity);
+    this.namesView = new DataView(this.names.buffer);
     this.namesEnd = 0;
     for (let revision = this.oldest; revision < this.next; revision += 1) {
       const from = revision & oldMask;
@@ -177,5 +183,6 @@ export class EventRing {
       this.nameLengths[to] = length;
       this.namesEnd += length;
     }
+    this.namesAt = this.namesEnd;
   }
 }

@@ -18,6 +18,8 @@ const RATE_PATIENT = 0.001;
 const RATE_BUSY = 0.005;
 /** Fewer operations under way than this keep nobody busy. */
 const LARGE_OPERATIONS_MIN = 128;
+/** A batch of so many is worth its commit, however soon that comes behind the last. */
+const WORTHY_OPERATIONS_MIN = 512;
 
 export class Pacer {
   private ratePerUs = 0;
@@ -33,9 +35,11 @@ export class Pacer {
     if (this.ratePerUs <= RATE_PATIENT) return 0;
     // All who ask at a time are in this batch: they wait for it, and nobody else will come.
     if (operations >= this.crowd) return 0;
+    const isHalf = operations >= this.crowd / 2;
+    if (isHalf && operations >= WORTHY_OPERATIONS_MIN) return 0;
     const share = (this.ratePerUs - RATE_PATIENT) / (RATE_BUSY - RATE_PATIENT);
     // The nodes have work: this batch may grow to half the crowd, and then two halves take turns.
-    const mayGrow = unanswered >= LARGE_OPERATIONS_MIN && operations < this.crowd / 2;
+    const mayGrow = unanswered >= LARGE_OPERATIONS_MIN && !isHalf;
     const gapUs = mayGrow ? BATCH_BUSY_GAP_US_MAX : BATCH_GAP_US_MAX;
     return this.lastCloseUs + Math.min(1, share) * gapUs - nowUs;
   }

@@ -7,7 +7,12 @@
 import { assert } from '../collections/assert.js';
 import { Role } from '../core/raft/effects.js';
 import { type Message, MessageKind } from '../core/raft/message.js';
-import { APPEND_BYTES_MAX, LOG_WINDOW_BYTES, LOG_WINDOW_ENTRIES } from '../limits.js';
+import {
+  APPEND_BYTES_MAX,
+  APPLY_PUT_OFF_ENTRIES_MAX,
+  LOG_WINDOW_BYTES,
+  LOG_WINDOW_ENTRIES,
+} from '../limits.js';
 import { levelIn, stampOf } from '../wire/entry.js';
 import { applyCommitted } from './apply.js';
 import { answerAudits } from './audit.js';
@@ -33,7 +38,7 @@ export function runTurn(state: ReplicaState): void {
   // Before apply, which takes milliseconds under load: the others work meanwhile.
   options.peers.flush();
   noteCommit(state);
-  applyCommitted(state);
+  if (!isApplyPutOff(state)) applyCommitted(state);
   state.digestWork.onTurn();
   compactWhenDue(state);
   answerReads(state);
@@ -41,6 +46,15 @@ export function runTurn(state: ReplicaState): void {
   answerAudits(state);
   raft.trimWindow(state.appliedIndex, LOG_WINDOW_ENTRIES, LOG_WINDOW_BYTES);
   flushConnections(state);
+}
+
+/**
+ * True while a follower's acknowledgement waits for its disk: it is not to wait for an apply as
+ * well. The turn that sends it applies, while the leader does.
+ */
+function isApplyPutOff({ raft, held, appliedIndex }: ReplicaState): boolean {
+  const isFew = raft.commitIndex - appliedIndex <= APPLY_PUT_OFF_ENTRIES_MAX;
+  return isFew && held.length > 0 && raft.role === Role.Follower;
 }
 
 /**

@@ -22,10 +22,13 @@ import { SnapshotLender } from '../io/snapshots/lender.js';
 import { TcpServer } from '../io/tcp-server.js';
 import { TurnScheduler } from '../io/turn.js';
 import {
+  MEMBERS_MAX,
   PATROL_SLOTS_PER_TICK,
   READY_AGE_MS_MAX,
   SCRUB_BEHIND_ENTRIES,
   SCRUB_BEHIND_MS,
+  SCRUB_STAGGER_MS,
+  SCRUB_START_MS,
   TICK_MS,
 } from '../limits.js';
 import type { Logger } from '../observe/logger.js';
@@ -332,10 +335,11 @@ class Node {
     };
   }
 
-  private openScrub({ dataFolder, scrub }: ServeOptions, logger: Logger): NodeScrub {
+  private openScrub({ dataFolder, scrub, nodeId }: ServeOptions, logger: Logger): NodeScrub {
     return new NodeScrub({
       dataFolder,
       ...scrub,
+      startMs: SCRUB_START_MS + ((nodeId - 1) % MEMBERS_MAX) * SCRUB_STAGGER_MS,
       seal: () => this.opened.log.seal(),
       repairHistory: (damaged, order) => this.history.repair(damaged, order),
       isBehind: () => this.isBehind(),

@@ -7,7 +7,7 @@
  * operation bytes unchanged. No-ops and pulses have no operations. Never: what operations mean.
  * Used by: replica (writes, reads), snapshot compaction (reads).
  */
-import { Viewer } from '../collections/viewer.js';
+import { copyFew, Viewer } from '../collections/viewer.js';
 import { u32At, u64At } from './msgpack-reader.js';
 import { putU32, putU64 } from './msgpack-writer.js';
 
@@ -56,7 +56,7 @@ export class EntryWriter {
     target.setInt32(this.length + 8, size);
     const at = this.length + OPERATION_PREFIX_BYTES;
     if (size > COPY_LOOP_BYTES_MAX) this.bytes.set(bytes.subarray(start, end), at);
-    else copyFew(target, at, this.sources.of(bytes), start, end);
+    else copyFew(target, at, this.sources.of(bytes), start, size);
     this.length = at + size;
     this.count += 1;
   }
@@ -104,13 +104,6 @@ export class EntryWriter {
     grown.set(this.bytes.subarray(0, this.length));
     this.bytes = grown;
   }
-}
-
-function copyFew(target: DataView, at: number, source: DataView, start: number, end: number): void {
-  const shift = at - start;
-  let from = start;
-  for (; from + 4 <= end; from += 4) target.setInt32(from + shift, source.getInt32(from));
-  for (; from < end; from += 1) target.setUint8(from + shift, source.getUint8(from));
 }
 
 /** Walks the operations of one entry, in place. Reused. */

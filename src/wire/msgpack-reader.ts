@@ -16,6 +16,13 @@ const TWO_32 = 2 ** 32;
 /** High half of the largest integer that a double holds exactly, 2^53 - 1. */
 const HIGH_MAX = 0x1f_ffff;
 
+/** Bytes of a value whose lead byte tells them, else 0. Filled at load, never written after. */
+const SIZE_BY_LEAD = Uint8Array.from({ length: 256 }, (_, lead) => {
+  if (lead < 0x80 || lead === 0xc0 || lead === 0xc2 || lead === 0xc3) return 1;
+  if (lead >= 0xa0 && lead <= 0xbf) return 1 + (lead & 0x1f);
+  return lead >= 0xcc && lead <= 0xd3 ? integerBytes(lead) : 0;
+});
+
 /**
  * The big-endian word at `at` as a signed integer; the caller has checked that four bytes are
  * there. The hot path calls this and writes `>>> 0` behind it: V8 hands a result from 2^31 up over
@@ -171,7 +178,8 @@ function boundedBy(end: number, next: number): number {
   return next > end ? INVALID : next;
 }
 
-function skipElements(
+/** Passes over `count` values that stand `depth` levels above the bound: see skipAt. */
+export function skipElements(
   bytes: Uint8Array,
   from: number,
   end: number,
@@ -181,10 +189,15 @@ function skipElements(
   if (depth === 0 || count > end - from) return INVALID;
   let at = from;
   for (let element = 0; element < count; element += 1) {
-    at = skipAt(bytes, at, end, depth - 1);
+    if (at >= end) return INVALID;
+    const lead = bytes[at]!;
+    const size = SIZE_BY_LEAD[lead]!;
+    if (size !== 0) at += size;
+    else if (lead === 0xc4 && at + 1 < end) at += 2 + bytes[at + 1]!;
+    else at = skipAt(bytes, at, end, depth - 1);
     if (at < 0) return INVALID;
   }
-  return at;
+  return boundedBy(end, at);
 }
 
 /** Lead bytes 0xc0 to 0xdf. */

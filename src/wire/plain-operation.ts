@@ -22,8 +22,10 @@ const PACKED_ID_BYTES = 2 + ID_BYTES;
 const SHORT_TEXT = 0xa0;
 const SHORT_TEXT_MAX = 0xbf;
 
-const DELETE = 0x7f;
-const SPACE = 0x20;
+/** Four times: a space, one, the upper bit of a byte. */
+const SPACES = 0x2020_2020;
+const ONES = 0x0101_0101;
+const UPPER_BITS = 0x8080_8080 | 0;
 
 /** Any other value than nil or an integer of up to 32 bits that a small integer can hold. */
 const UNUSUAL = -2;
@@ -102,10 +104,7 @@ function readName(bytes: Uint8Array, from: number, end: number, command: Command
   if (lead <= SHORT_TEXT || lead > SHORT_TEXT_MAX) return false;
   const nameEnd = from + 1 + (lead - SHORT_TEXT);
   if (nameEnd >= end) return false;
-  for (let at = from + 1; at < nameEnd; at += 1) {
-    const byte = bytes[at]!;
-    if (byte < SPACE || byte >= DELETE) return false;
-  }
+  if (!isPrintable(command.viewer.of(bytes), from + 1, nameEnd)) return false;
   const ttlMs = integerAt(bytes, nameEnd);
   let at = nameEnd + integerBytes(bytes[nameEnd]!);
   const waitMs = integerAt(bytes, at);
@@ -117,4 +116,20 @@ function readName(bytes: Uint8Array, from: number, end: number, command: Command
   command.waitMs = waitMs;
   command.hasLease = false;
   return true;
+}
+
+/**
+ * True when `from` … `end` are bytes of 0x20 to 0x7e, four at a time: a lower one borrows into its
+ * upper bit, 0x7f carries into it. Four bytes or more stand before `end`: the head of an operation.
+ */
+function isPrintable(view: DataView, from: number, end: number): boolean {
+  let last = view.getInt32(end - 4, true);
+  const before = 8 * (4 - (end - from));
+  if (before > 0) last = (last >>> before) | (SPACES << (32 - before));
+  let marks = (last - SPACES) | (last + ONES) | last;
+  for (let at = from; at < end - 4; at += 4) {
+    const word = view.getInt32(at, true);
+    marks |= (word - SPACES) | (word + ONES) | word;
+  }
+  return (marks & UPPER_BITS) === 0;
 }

@@ -12,7 +12,7 @@ import {
   booleanAt,
   integerBytes,
   NIL,
-  skipAt,
+  skipElements,
   unsignedAt,
   wordAt,
 } from './msgpack-reader.js';
@@ -106,11 +106,9 @@ export class ReplyReader {
   }
 
   private passFields(): boolean {
-    let at = this.fieldsStart;
-    for (let field = 0; field < this.fieldCount; field += 1) {
-      at = skipAt(this.bytes, at, this.end, NESTING_DEPTH_MAX);
-      if (at < 0) return false;
-    }
+    const { bytes, fieldsStart, end, fieldCount } = this;
+    const at = skipElements(bytes, fieldsStart, end, fieldCount, NESTING_DEPTH_MAX + 1);
+    if (at < 0) return false;
     this.fieldsEnd = at;
     this.position = at;
     return true;

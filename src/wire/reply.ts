@@ -27,6 +27,7 @@ import {
   writeValue,
 } from './msgpack-writer.js';
 import type { OutBuffer } from './out-buffer.js';
+import { isPlainOutcome, putPlainOutcome } from './plain-reply.js';
 
 /** More than any outcome takes without its blob: 12 integers, two ids, a header. */
 const OUTCOME_BYTES_MAX = 12 * INTEGER_BYTES_MAX + 2 * PACKED_ID_BYTES + 2 * HEADER_BYTES_MAX;
@@ -38,6 +39,10 @@ const HEAD_FIELDS = 4;
  */
 export function encodeOutcome(out: OutBuffer, correlation: number, outcome: Outcome): void {
   out.reserve(OUTCOME_BYTES_MAX + outcome.blob.length);
+  if (isPlainOutcome(outcome)) {
+    out.length = putPlainOutcome(out.view, out.length, correlation, outcome);
+    return;
+  }
   const bytes = out.bytes;
   const fields = outcomeFields(outcome);
   let at = putArrayHeader(bytes, out.length, HEAD_FIELDS + fields);

@@ -9,6 +9,7 @@
 import { DeadlineHeap } from '../collections/deadline-heap.js';
 import { HashIndex } from '../collections/hash-index.js';
 import { usedLength } from '../collections/slot-allocator.js';
+import { Viewer } from '../collections/viewer.js';
 import { CompletionBatch } from '../core/locks/completion.js';
 import { EventBatch } from '../core/locks/event.js';
 import { LockMachine } from '../core/locks/lock-machine.js';
@@ -24,7 +25,16 @@ export type StateImage = Record<string, unknown>;
 export type StillMachine = Pick<LockMachine, 'writeSnapshot'>;
 
 /** No row is written from these; who reads rows makes them anew. */
-const DERIVED = [HashIndex, DigestColumn, DeadlineHeap, EventBatch, CompletionBatch, Map];
+const DERIVED = [
+  HashIndex,
+  DigestColumn,
+  DeadlineHeap,
+  EventBatch,
+  CompletionBatch,
+  Viewer,
+  DataView,
+  Map,
+];
 const COLUMNS = [Uint8Array, Int32Array, Uint32Array, Float64Array] as const;
 type Column = InstanceType<(typeof COLUMNS)[number]>;
 type ColumnKind = new (memory: SharedArrayBuffer, offset: number, length: number) => unknown;

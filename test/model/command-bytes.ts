@@ -7,7 +7,7 @@
  */
 
 import type { Command } from '../../src/core/locks/command.js';
-import { RequestKind } from '../../src/core/locks/command.js';
+import { CommandKind, RequestKind } from '../../src/core/locks/command.js';
 import type { ModelCommand } from './model-types.js';
 
 /** 128 bits as four big-endian u32. */
@@ -107,6 +107,24 @@ function fillNumbers(target: Command, command: ModelCommand): void {
   target.numbersCount = target.numbers.length;
 }
 
+const PLAIN_FIELDS: ReadonlyMap<number, readonly string[]> = new Map([
+  [CommandKind.Acquire, ['kind', 'principal', 'request', 'session', 'name', 'ttlMs', 'waitMs']],
+  [CommandKind.Release, ['kind', 'principal', 'request', 'session', 'lease']],
+]);
+
+/** As the decoder would say it, so that the model judges the short ways too. */
+function isPlain(filled: Command, command: ModelCommand): boolean {
+  const allowed = PLAIN_FIELDS.get(command.kind) ?? [];
+  const { requestKind, hasSession, acknowledgedCount, sequence, ttlMs, waitMs } = filled;
+  return (
+    requestKind === RequestKind.Sequence &&
+    hasSession &&
+    acknowledgedCount === 0 &&
+    Math.max(sequence, ttlMs, waitMs) < 2 ** 30 &&
+    Object.entries(command).every(([name, value]) => value === undefined || allowed.includes(name))
+  );
+}
+
 /**
  * Sets every field of `target` from `command`.
  *
@@ -137,4 +155,5 @@ export function fillCommand(
     [target.lease0, target.lease1, target.lease2, target.lease3] = lease;
   }
   target.bytes = ranges.toBytes();
+  target.isPlain = isPlain(target, command);
 }

@@ -89,6 +89,8 @@ class Draft {
   sum = 0;
   stampMs = 0;
   outcomes: SeenOutcome[] = [];
+  /** Those that the replica has taken from the machine already. */
+  events: SeenEvent[] = [];
 }
 
 const text = new TextDecoder();
@@ -230,6 +232,7 @@ export class Ledger {
       draft.sum = mix(stampMs, entropy[0]);
       draft.stampMs = stampMs;
       draft.outcomes = [];
+      draft.events = [];
       beginEntry.call(machine, index, stampMs, ...entropy);
     };
     machine.apply = (command: Command, outcome: Outcome): void => {
@@ -237,8 +240,14 @@ export class Ledger {
       draft.sum = mixOutcome(draft.sum, outcome);
       if (machine.appliedIndex > this.entries.length) draft.outcomes.push(copyOutcome(outcome));
     };
+    const { drop } = machine.events;
+    machine.events.drop = (): void => {
+      draft.events = draft.events.concat(copyEvents(machine, draft.stampMs));
+      drop.call(machine.events);
+    };
     machine.endEntry = (): void => {
       endEntry.call(machine);
+      draft.events = draft.events.concat(copyEvents(machine, draft.stampMs));
       this.onApplied(nodeId, machine, draft, entryAt(machine.appliedIndex));
     };
   }
@@ -250,11 +259,10 @@ export class Ledger {
     entry: Entry | undefined,
   ): void {
     const index = machine.appliedIndex;
-    const { events, completions } = machine;
+    const { completions } = machine;
     let { sum } = draft;
     if (entry !== undefined) sum = mix(sum, crc32(entry.data));
-    for (let i = 0; i < events.count; i += 1) {
-      const event = events.at(i);
+    for (const event of draft.events) {
       sum = mix(mix(mix(sum, event.kind), event.revision), event.cause);
       sum = mix(mix(sum, event.token), event.place);
     }
@@ -304,7 +312,7 @@ export class Ledger {
       makerId: made?.nodeId ?? 0,
       outcomes: draft.outcomes,
       completions: copyCompletions(machine),
-      events: copyEvents(machine, draft.stampMs),
+      events: draft.events,
       sum,
       digest,
       revision: machine.revision,

@@ -12,6 +12,7 @@ import { enqueue, grant, leaseDeadline, settleLock } from './ownership.js';
 import { answerKnown, refuseField, storePending, storeResult } from './requests.js';
 import { reserveLock } from './reserved-locks.js';
 import { enterSession, isSessionLive } from './sessions.js';
+import { findPredecessor, storeSuccessor } from './successor.js';
 import { NONE } from './tables/table.js';
 
 export function applyAcquire(state: MachineState, command: Command, outcome: Outcome): void {
@@ -20,13 +21,12 @@ export function applyAcquire(state: MachineState, command: Command, outcome: Out
     return;
   }
   enterSession(state, command);
-  if (answerKnown(state, command, outcome, settleLock)) return;
+  const predecessor = command.waitMs > 0 ? NONE : findPredecessor(state, command);
+  if (predecessor === NONE && answerKnown(state, command, outcome, settleLock)) return;
   const wait = decide(state, command, outcome);
-  if (wait === NONE) {
-    storeResult(state, command, outcome);
-    return;
-  }
-  state.waits.result[wait] = storePending(state, command, wait);
+  if (wait !== NONE) state.waits.result[wait] = storePending(state, command, wait);
+  else if (predecessor === NONE) storeResult(state, command, outcome);
+  else storeSuccessor(state, command, outcome, predecessor);
 }
 
 /** Carries the acquire out. Returns the wait's slot when it was queued, else NONE. */
@@ -97,7 +97,7 @@ function isWellFormed(
   outcome: Outcome,
 ): boolean {
   const { settings } = state;
-  const field = fieldAbove(state.featureLevel, command);
+  const field = command.isPlain ? '' : fieldAbove(state.featureLevel, command);
   if (field !== '') {
     refuseField(outcome, OutcomeCode.BadRequest, field);
     return false;

@@ -86,7 +86,10 @@ const NO_BYTES = new Uint8Array(0);
  * absent field stays distinguishable from an empty one (parameter digest, I6).
  */
 export class Command {
-  /** The decoder's: every field that a plain acquire or release has not is absent already. */
+  /**
+   * An acquire or a release by a sequence, with no field but mark, name, TTL and wait, or lease;
+   * no number is above 2^30. Whoever has a short way for those may take it.
+   */
   isPlain = false;
   /** The decoder's, which has no other place to keep a view from one operation to the next. */
   readonly viewer = new Viewer();

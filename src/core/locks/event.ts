@@ -2,7 +2,7 @@
  * Committed events: what a watch shows, in the order of their revisions.
  *
  * Owns: event numbers (on the wire and on disk for ever) and the batch that `apply` writes into.
- * Never: subscribers. The batch is read after every entry and begins anew with the next.
+ * Never: subscribers. The batch is read within or after an entry, and begins anew with the next.
  * Read by: lock machine (writes), replica (drains), later the event store.
  */
 
@@ -62,6 +62,11 @@ export class EventBatch {
     this.count = 0;
     this.position = -1;
     if (this.items.length > EVENTS_KEPT) this.items.length = EVENTS_KEPT;
+  }
+
+  /** Who has read the events so far lets go of them: the same few records are used again. */
+  drop(): void {
+    this.count = 0;
   }
 
   /** The next record to fill. */

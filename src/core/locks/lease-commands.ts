@@ -10,6 +10,7 @@ import { LeaseEnd, type Outcome, OutcomeCode } from './outcome.js';
 import { endLease, endOverdueLease, leaseDeadline, settleLock } from './ownership.js';
 import { answerKnown, refuseField, storeResult } from './requests.js';
 import { enterSession } from './sessions.js';
+import { findPredecessor, storeSuccessor } from './successor.js';
 import { NONE } from './tables/table.js';
 
 /** The live lease that the command names, settled, or NONE. */
@@ -60,11 +61,13 @@ function replaceMetadata(state: MachineState, command: Command, lease: number): 
 
 export function applyRelease(state: MachineState, command: Command, outcome: Outcome): void {
   enterSession(state, command);
-  if (answerKnown(state, command, outcome, settleLock)) return;
+  const predecessor = findPredecessor(state, command);
+  if (predecessor === NONE && answerKnown(state, command, outcome, settleLock)) return;
   const lease = findLive(state, command);
   if (lease !== NONE) outcome.revision = endLease(state, lease, LeaseEnd.Released);
   else answerReleased(state, command, outcome);
-  storeResult(state, command, outcome);
+  if (predecessor === NONE) storeResult(state, command, outcome);
+  else storeSuccessor(state, command, outcome, predecessor);
 }
 
 /**

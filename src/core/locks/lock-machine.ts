@@ -237,19 +237,12 @@ export class LockMachine {
     results.digest.settleSome();
   }
 
-  /** Bytes of the lock name that an event is about; `name` is its handle, 0 for no lock. */
-  nameLength(name: number): number {
-    return name === 0 ? 0 : this.state.store.lengthOf(name);
-  }
-
-  /** Writes that name into `target` from `offset` on. */
-  copyName(name: number, target: Uint8Array, offset: number): void {
-    if (name === 0) return;
-    const { store } = this.state;
-    const page = store.pageOf(name);
-    const from = store.offsetOf(name);
-    const length = store.lengthOf(name);
-    for (let at = 0; at < length; at += 1) target[offset + at] = page[from + at] as number;
+  /**
+   * Writes the lock name that an event is about into `target` from `at` on, where NAME_BYTES_MAX
+   * have room. Returns its length, 0 for an event of no lock.
+   */
+  copyName(event: LockEvent, target: DataView, at: number): number {
+    return event.name === 0 ? 0 : this.state.store.copyTo(event.name, target, at);
   }
 
   /** A copy of the lock name an event is about. */

@@ -28,6 +28,31 @@ const HAS_RARE = 1 << 17;
  */
 export function digestParameters(state: MachineState, command: Command): void {
   const { hash } = state;
+  if (!command.isPlain) digestAny(hash, command);
+  else if (command.hasLease) digestPlainRelease(hash, command);
+  else digestPlainAcquire(hash, command);
+  hash.finish();
+  state.parameters0 = hash.h0 | 0;
+  state.parameters1 = hash.h1 | 0;
+}
+
+/* What digestAny makes of a plain command, without asking for the fields that it has not. */
+
+function digestPlainRelease(hash: RecordHash, command: Command): void {
+  hash.beginWith(TAG_PARAMETERS, CommandKind.Release | HAS_LEASE);
+  hash.id(command.lease0, command.lease1, command.lease2, command.lease3);
+}
+
+function digestPlainAcquire(hash: RecordHash, command: Command): void {
+  const { ttlMs, waitMs } = command;
+  const fields = HAS_NAME | (ttlMs >= 0 ? HAS_TTL : 0) | (waitMs >= 0 ? HAS_WAIT : 0);
+  hash.beginWith(TAG_PARAMETERS, CommandKind.Acquire | fields);
+  hash.bytes(command.bytes, command.nameOffset, command.nameBytes);
+  if (ttlMs >= 0) hash.words(ttlMs, 0);
+  if (waitMs >= 0) hash.words(waitMs, 0);
+}
+
+function digestAny(hash: RecordHash, command: Command): void {
   const { bytes } = command;
   const fields = presentFields(command);
   hash.begin(TAG_PARAMETERS);
@@ -55,9 +80,6 @@ export function digestParameters(state: MachineState, command: Command): void {
   if ((fields & HAS_TARGET_SEQUENCE) !== 0) hash.number(command.targetSequence);
   if ((fields & HAS_RARE) !== 0) digestRare(hash, command);
   if (command.kind >= CommandKind.ForceRelease) digestAdmin(hash, command);
-  hash.finish();
-  state.parameters0 = hash.h0 | 0;
-  state.parameters1 = hash.h1 | 0;
 }
 
 function presentFields(command: Command): number {

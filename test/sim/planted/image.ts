@@ -32,6 +32,7 @@ export const TIGHT_LIMITS: readonly Patch[] = [
   limit('BATCHES_IN_FLIGHT_MAX', '64', '12'),
   limit('BATCH_OPERATIONS_MAX', '4_096', '6'),
   limit('APPLY_OPERATIONS_MAX', '16_384', '8'),
+  limit('APPLY_EVENTS_MAX', '32', '2'),
   limit('READ_ROUNDS_MAX', '64', '2'),
   limit('CAPACITY_INITIAL', '1_024', '4', 'core/locks/tables/table.ts'),
   limit('PAGE_BYTES', '1 << 18', '1 << 13', 'collections/byte-store.ts'),

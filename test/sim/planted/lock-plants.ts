@@ -151,6 +151,18 @@ export const LOCK_PLANTS: readonly Plant[] = [
     replace: 'hash.bytes(bytes, command.nameOffset, 0);',
   },
   {
+    name: 'results: a plain acquire of another lock gets the result of the first',
+    file: 'core/locks/parameters.ts',
+    find: 'hash.bytes(command.bytes, command.nameOffset, command.nameBytes);',
+    replace: 'hash.bytes(command.bytes, command.nameOffset, 0);',
+  },
+  {
+    name: 'results: a successor is kept under the sequence before it',
+    file: 'core/locks/successor.ts',
+    find: 'results.renumber(slot, command.sequence,',
+    replace: 'results.renumber(slot, command.acknowledgedMark,',
+  },
+  {
     name: 'locks: a renewal with metadata leaves the old ones',
     file: 'core/locks/lease-commands.ts',
     find: 'if (command.metadataOffset !== -1) replaceMetadata(state, command, lease);',

@@ -2,7 +2,7 @@
  * One replica that is handed a leader's messages by hand.
  *
  * Owns: a log of empty entries, and ports that only note what is asked of them. Used by: tests of
- * when snapshots are made and fetched.
+ * when entries are applied, and snapshots made and fetched.
  */
 import { LockMachine } from '../../../src/core/locks/lock-machine.js';
 import { defaultSettings } from '../../../src/core/locks/settings.js';
@@ -40,6 +40,8 @@ function machineAt(index: number): LockMachine {
 export class Follower {
   readonly asked: string[] = [];
   private readonly onDisk: (() => void)[] = [];
+  /** While true, the disk does not say that anything is durable. */
+  isDiskBusy = false;
   private nowUs = 0;
   private readonly replica: Replica;
 
@@ -110,10 +112,10 @@ export class Follower {
     return this.replica.status().appliedIndex;
   }
 
-  private settle(): void {
+  settle(): void {
     for (let turn = 0; turn < 4; turn += 1) {
       this.replica.turn();
-      for (const done of this.onDisk.splice(0)) done();
+      if (!this.isDiskBusy) for (const done of this.onDisk.splice(0)) done();
     }
   }
 }

@@ -75,3 +75,9 @@ t.test('a crowd that has gone is forgotten', async (t) => {
   pacer.onClosed(4_000_500, 10, 0);
   t.ok(pacer.waitUs(4_000_501, 10, 0) <= 0);
 });
+
+t.test('half of a large crowd does not wait, half of a small one does', async (t) => {
+  const [large, small] = [new Pacer(), new Pacer()];
+  t.ok(large.waitUs(run(large, 1_024, 8_000, 1_024) + 1, 1_024, 1_024) <= 0);
+  t.ok(small.waitUs(run(small, 128, 5_000, 128) + 1, 128, 128) > 0);
+});

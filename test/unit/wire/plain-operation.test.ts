@@ -99,3 +99,22 @@ t.test('unusual forms are left to the long way', async (t) => {
     compare(bytes, command);
   }
 });
+
+t.test('a name takes the short way exactly when each byte is printable ASCII', async (t) => {
+  const command = new Command();
+  const wrong: string[] = [];
+  for (let length = 1; length <= 9; length += 1) {
+    const session = new Uint8Array(16);
+    const name = '~ '.repeat(5).slice(0, length);
+    const sound = packOurs([CommandKind.Acquire, 7, session, 6, null, name, 1, 0]);
+    for (let at = sound.length - 2 - length; at < sound.length - 2; at += 1) {
+      for (let byte = 0; byte < 256; byte += 1) {
+        const bytes = sound.with(at, byte);
+        const isPrintable = byte >= 0x20 && byte < 0x7f;
+        const isTaken = decodePlain(bytes, 0, bytes.length, command);
+        if (isTaken !== isPrintable) wrong.push(`${byte} at ${at} of ${length}`);
+      }
+    }
+  }
+  t.same(wrong, []);
+});

@@ -185,6 +185,19 @@ export class ResultTable extends Table {
     return slot;
   }
 
+  /**
+   * Makes the record of a sequence, which is in no index, that of a later one of its session. The
+   * caller writes the answer.
+   */
+  renumber(slot: number, sequence: number, digest0: number, digest1: number): void {
+    this.lastOrdinal += 1;
+    this.ordinal[slot] = this.lastOrdinal;
+    this.sequence[slot] = sequence;
+    this.digest0[slot] = digest0;
+    this.digest1[slot] = digest1;
+    this.anyParameters[slot] = 0;
+  }
+
   /** Stores an answer that has no more than a code: of a wait that stands, of a cancelled id. */
   writeBare(slot: number, code: number, kind: number, entryTime: number): void {
     this.digest.touch(slot);

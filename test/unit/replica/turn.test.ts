@@ -1,0 +1,26 @@
+/** The order of a follower's work (ADR-0031). */
+import t from 'tap';
+import { MessageKind } from '../../../src/core/raft/message.js';
+import { APPLY_PUT_OFF_ENTRIES_MAX } from '../../../src/limits.js';
+import { entries, Follower } from './follower.js';
+
+/** A follower that has ten entries on their way to its disk, `commit` of them committed. */
+function writing(commit: number): Follower {
+  const follower = new Follower();
+  follower.isDiskBusy = true;
+  const append = { index: 0, logTerm: 0, commit, entries: entries.slice(0, 10) };
+  follower.take(MessageKind.Append, 1, 1, append);
+  return follower;
+}
+
+t.test('it applies once its acknowledgement is out', async (t) => {
+  const follower = writing(APPLY_PUT_OFF_ENTRIES_MAX);
+  t.equal(follower.appliedIndex, 0);
+  follower.isDiskBusy = false;
+  follower.settle();
+  t.equal(follower.appliedIndex, APPLY_PUT_OFF_ENTRIES_MAX);
+});
+
+t.test('a slow disk does not keep it more than a few entries behind', async (t) => {
+  t.equal(writing(APPLY_PUT_OFF_ENTRIES_MAX + 1).appliedIndex, APPLY_PUT_OFF_ENTRIES_MAX + 1);
+});
