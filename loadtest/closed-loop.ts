@@ -27,7 +27,13 @@ export class ClosedLoop implements Load, FleetHandler {
   constructor(options: ClosedLoopOptions) {
     const { inflight } = options;
     this.fleet = new Fleet(
-      { ...options, seats: inflight, sessions: inflight, deadlineMs: REQUEST_DEADLINE_MS },
+      {
+        ...options,
+        seats: inflight,
+        sessions: inflight,
+        deadlineMs: REQUEST_DEADLINE_MS,
+        isChained: true,
+      },
       this.meter,
       this,
     );

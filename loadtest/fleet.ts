@@ -47,6 +47,11 @@ export interface FleetOptions {
   readonly sessionTtlMs: number;
   /** Time that a request has, ms. */
   readonly deadlineMs: number;
+  /**
+   * An operation ends when its reply was read, and the seat's next one counts from there: one look
+   * at the clock serves many. Else it ends when its reply is handled.
+   */
+  readonly isChained?: boolean;
 }
 
 /** What a load does with an answer; the seat is free again. */
@@ -307,7 +312,8 @@ export class Lane {
       return;
     }
     const { kind } = seat;
-    const latencyMs = this.connection.receivedMs - seat.beganMs;
+    const endedMs = this.fleet.options.isChained ? this.connection.receivedMs : performance.now();
+    const latencyMs = endedMs - seat.beganMs;
     seat.kind = 0;
     if (kind !== CommandKind.Renew && seat.session.answered < seat.sequence) {
       seat.session.answered = seat.sequence;

@@ -67,6 +67,8 @@ export const APPLY_US_MAX = 10_000;
 export const APPLY_EVENTS_MAX = 32;
 /** Committed entries that a follower leaves until its acknowledgement is out. More: it applies. */
 export const APPLY_PUT_OFF_ENTRIES_MAX = 2;
+/** … and the time for which a disk may keep it from them. */
+export const APPLY_PUT_OFF_US_MAX = 10_000;
 /** The longest that an open batch waits for company under load. */
 export const BATCH_GAP_US_MAX = 5_000;
 /** … and while a large one is under way, so that the nodes have work meanwhile. */

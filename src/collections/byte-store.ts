@@ -95,6 +95,7 @@ export class ByteStore {
   private readonly vacant: number[] = [];
   /** First page with room of each class. */
   private readonly roomy = new Int32Array(CLASSES);
+  /** Keeps the bytes that were compared last from the collector. */
   private readonly sources = new Viewer();
   private slotBytesLive = 0;
   private pagesHeld = 0;

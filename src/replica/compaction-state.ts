@@ -20,7 +20,7 @@ export interface CompactionPolicy {
   /** Entries, or bytes of entries, applied since the last snapshot after which one is made. */
   readonly entries: number;
   readonly logBytes: number;
-  /** The share of logBytes that brings the very first snapshot about; all of them when absent. */
+  /** Under heavy load, the share of those that is enough after a start or an install, or 1. */
   readonly firstShare?: number;
   /** Entries before a snapshot that stay in the log. */
   readonly tailEntries: number;
@@ -65,6 +65,8 @@ export class Compaction {
   wantedIndex = 0;
   private entriesSince = 0;
   private bytesSince = 0;
+  /** The count began with a start or an install: perhaps at the same entry as another node's. */
+  private isFirstCount = true;
 
   constructor(readonly policy: CompactionPolicy) {}
 
@@ -84,11 +86,21 @@ export class Compaction {
   restartCount(): void {
     this.entriesSince = 0;
     this.bytesSince = 0;
+    this.isFirstCount = false;
+  }
+
+  /** Another node's snapshot stands for all that was counted. */
+  onInstalled(): void {
+    this.restartCount();
+    this.isFirstCount = true;
   }
 
   /** The bound on bytes came before that on entries: large batches, so a heavy load (ADR-0027). */
   get isReplayDear(): boolean {
-    return this.bytesSince >= this.logBytes;
+    const { entries, logBytes, firstShare = 1 } = this.policy;
+    if (this.bytesSince >= logBytes) return true;
+    const shareOfBytes = this.bytesSince / logBytes;
+    return this.isFirstCount && shareOfBytes >= Math.max(firstShare, this.entriesSince / entries);
   }
 
   /** True when what is waited for can be made at `appliedIndex`. */
@@ -106,11 +118,6 @@ export class Compaction {
     if (appliedIndex <= this.snapshotIndex) return false;
     if (this.entriesSince >= this.policy.entries) return true;
     if (isLow && this.bytesSince >= SEGMENT_BYTES_MAX) return true;
-    return this.bytesSince >= Math.max(this.logBytes, this.snapshotBytes);
-  }
-
-  private get logBytes(): number {
-    const { logBytes, firstShare = 1 } = this.policy;
-    return this.snapshotIndex === 0 ? logBytes * firstShare : logBytes;
+    return this.isReplayDear && this.bytesSince >= this.snapshotBytes;
   }
 }

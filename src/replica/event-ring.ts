@@ -55,7 +55,7 @@ export class EventRing {
     this.next = revision;
   }
 
-  /** Takes the events of the entry that `machine` has just applied. */
+  /** Takes the events that `machine` holds: those of an entry, or of a part of it. */
   record(machine: LockMachine): void {
     const { events, now, appliedIndex } = machine;
     for (let i = 0; i < events.count; i += 1) {

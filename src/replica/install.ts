@@ -61,7 +61,7 @@ function install(state: ReplicaState, snapshot: FetchedSnapshot): void {
   state.events.begin(machine.revision + 1);
   state.appliedIndex = index;
   state.isApplyReading = false;
-  state.compaction.restartCount();
+  state.compaction.onInstalled();
   for (const { batch, entry } of skipped) answerSkipped(state, batch, entry);
   for (let batch = state.pending.takeUpTo(index); batch !== null; ) {
     state.pending.give(batch);

@@ -60,7 +60,7 @@ export class Meters {
     }
   }
 
-  /** The events of the entry that `machine` has just applied; `events` has recorded them. */
+  /** The events that `machine` holds; `events` has recorded them. */
   onEvents(machine: LockMachine, events: EventRing): void {
     const { events: batch, now } = machine;
     for (let at = 0; at < batch.count; at += 1) {

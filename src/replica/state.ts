@@ -83,6 +83,8 @@ export interface ReplicaOptions {
 /** Messages that leave once the append with this id is durable. */
 export interface HeldMessages {
   readonly appendId: number;
+  /** ClockPort µs of the turn that gave the order. */
+  readonly sinceUs: number;
   readonly messages: readonly Message[];
 }
 

@@ -10,6 +10,7 @@ import { type Message, MessageKind } from '../core/raft/message.js';
 import {
   APPEND_BYTES_MAX,
   APPLY_PUT_OFF_ENTRIES_MAX,
+  APPLY_PUT_OFF_US_MAX,
   LOG_WINDOW_BYTES,
   LOG_WINDOW_ENTRIES,
 } from '../limits.js';
@@ -50,11 +51,12 @@ export function runTurn(state: ReplicaState): void {
 
 /**
  * True while a follower's acknowledgement waits for its disk: it is not to wait for an apply as
- * well. The turn that sends it applies, while the leader does.
+ * well. Not for long and not for many entries: readers and watchers here wait meanwhile.
  */
-function isApplyPutOff({ raft, held, appliedIndex }: ReplicaState): boolean {
+function isApplyPutOff({ raft, held, appliedIndex, nowUs }: ReplicaState): boolean {
+  if (held.length === 0 || raft.role !== Role.Follower) return false;
   const isFew = raft.commitIndex - appliedIndex <= APPLY_PUT_OFF_ENTRIES_MAX;
-  return isFew && held.length > 0 && raft.role === Role.Follower;
+  return isFew && nowUs - (held[0] as HeldMessages).sinceUs < APPLY_PUT_OFF_US_MAX;
 }
 
 /**
@@ -129,7 +131,7 @@ function carryOutEffects(state: ReplicaState): void {
   if (effects.messagesWhenDurable.length > 0) {
     if (state.lastAppendId > state.durableAppendId) {
       const messages = effects.messagesWhenDurable.slice();
-      state.held.push({ appendId: state.lastAppendId, messages });
+      state.held.push({ appendId: state.lastAppendId, sinceUs: state.nowUs, messages });
     } else {
       sendAll(state, effects.messagesWhenDurable);
     }

@@ -2,7 +2,7 @@
  * The short way for the answers that nearly all traffic has: a grant, and a release that is done.
  *
  * Owns: the same bytes that reply.ts would write, a word at a time. Never: another outcome.
- * A test holds them against those of the general writer. Used by: reply.ts.
+ * A test holds them against what writeValue makes of the same values. Used by: reply.ts.
  */
 import { CommandKind } from '../core/locks/command.js';
 import { type Outcome, OutcomeCode } from '../core/locks/outcome.js';

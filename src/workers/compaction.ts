@@ -11,6 +11,7 @@ import path from 'node:path';
 import { LockMachine } from '../core/locks/lock-machine.js';
 import type { Settings } from '../core/locks/settings.js';
 import { MachineRestorer } from '../core/locks/snapshot-restorer.js';
+import { FailedWrite } from '../io/failed-write.js';
 import { readSealed } from '../io/log/sealed-reader.js';
 import { restoreNow, wordsOf } from '../io/snapshots/restore.js';
 import { readManifest, SnapshotFiles } from '../io/snapshots/snapshot-files.js';
@@ -42,6 +43,7 @@ export interface CompactionResult {
   readonly manifest: SnapshotManifest;
   readonly bytes: number;
   readonly entries: number;
+  /** Until the machine stood; for a copy, with its rests and its chunks. */
   readonly replayMs: number;
   readonly writeMs: number;
 }
@@ -83,10 +85,7 @@ function replay(task: CompactionTask, logFolder: string, nowMs: () => number): D
   return { machine, term, draft, builtMs };
 }
 
-/**
- * Writes the image's rows, and builds a machine from them as a start would: a damaged link or
- * record shows in its digest. There are images only under heavy load, so it takes its time.
- */
+/** Of an image that is not sound nothing is left. */
 function copy(
   task: CompactionTask,
   logFolder: string,
@@ -97,21 +96,37 @@ function copy(
   readSealed(logFolder, task.index, task.index, (_index, found) => {
     term = found;
   });
-  const pace = new Pace(nowMs);
   const draft = new SnapshotFiles(draftPlace(task.dataFolder, task.index));
+  try {
+    const machine = copyRows(task, image, draft, new Pace(nowMs));
+    return { machine, term, draft, builtMs: nowMs() };
+  } catch (error) {
+    if (!(error instanceof FailedWrite)) removeSnapshot(draft.folder);
+    throw error;
+  }
+}
+
+/**
+ * Writes the image's rows, and builds a machine from them as a start would: a damaged link or
+ * record shows in its digest. There are images only under heavy load, so it takes its time.
+ */
+function copyRows(
+  task: CompactionTask,
+  image: StateImage,
+  draft: SnapshotFiles,
+  pace: Pace,
+): LockMachine {
   const restorer = new MachineRestorer(wordsOf(task.clusterId), new Uint32Array(2));
-  const refuse = (): never => {
-    removeSnapshot(draft.folder);
-    throw new Error(`the state in memory: ${restorer.fault}`);
-  };
   openImage(image).writeSnapshot(task.chunkBytes, (chunk) => {
     restorer.add(chunk);
     do pace.restWhenDue();
     while (!restorer.step(SNAPSHOT_ROWS_AT_ONCE));
-    if (restorer.fault !== '') refuse();
+    if (restorer.fault !== '') throw new Error(`the state in memory: ${restorer.fault}`);
     draft.add(chunk);
   });
-  return { machine: restorer.finish() ?? refuse(), term, draft, builtMs: nowMs() };
+  const machine = restorer.finish();
+  if (machine === null) throw new Error(`the state in memory: ${restorer.fault}`);
+  return machine;
 }
 
 /**

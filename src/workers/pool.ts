@@ -37,6 +37,8 @@ export class WorkerPool {
   private idleMs = IDLE_MS;
   private idleTimer: NodeJS.Timeout | undefined;
   private isClosed = false;
+  /** The last thread that was told to end has ended. */
+  private ended: Promise<void> | undefined;
 
   /** Makes a draft; rejects with the reason when there is none: FailedWrite for the disk's. */
   async compact(task: CompactionTask): Promise<CompactionResult> {
@@ -46,6 +48,7 @@ export class WorkerPool {
 
   /** Fetches another member's snapshot; rejects as compact does when it is not whole. */
   async fetch(task: FetchTask): Promise<FetchResult> {
+    this.idleMs = IDLE_MS;
     return receivedFrom((await this.carryOut('fetch', task)) as Written<FetchResult>);
   }
 
@@ -67,7 +70,8 @@ export class WorkerPool {
   /** Ends every thread, also one that works: a draft that is not whole counts for nothing. */
   async close(): Promise<void> {
     this.isClosed = true;
-    await this.endThread();
+    this.endThread();
+    await this.ended;
   }
 
   private async carryOut(name: string, task: unknown): Promise<unknown> {
@@ -90,9 +94,8 @@ export class WorkerPool {
     }
   }
 
-  private async endThread(): Promise<void> {
-    const { pool } = this;
+  private endThread(): void {
+    if (this.pool !== null) this.ended = this.pool.destroy();
     this.pool = null;
-    await pool?.destroy();
   }
 }

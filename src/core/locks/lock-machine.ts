@@ -227,7 +227,7 @@ export class LockMachine {
     }
   }
 
-  /** Closes the entry. Events and completions stay readable until the next one begins. */
+  /** Closes the entry. Completions, and events not dropped, stay readable until the next one. */
   endEntry(): void {
     const { locks, leases, sessions, waits, results } = this.state;
     locks.digest.settleSome();

@@ -33,3 +33,20 @@ t.test('by bytes they take turns, and keep their distance', async (t) => {
   }
   t.same(turns, [[5], [4], [3], [2], [1], [5], [4], [3], [2], [1]]);
 });
+
+t.test(
+  'who has installed a snapshot is out of step again, but only under heavy load',
+  async (t) => {
+    const policy = staggeredPolicy(5);
+    const isDueAfter = (count: number): boolean => {
+      const node = new Compaction(policy);
+      node.restartCount();
+      node.onSnapshot(1, 1);
+      node.onInstalled();
+      for (let i = 0; i < count; i += 1) node.onApplied(policy.logBytes / 4 / count);
+      return node.isDue(1 + count, false);
+    };
+    t.ok(isDueAfter(policy.entries / 10), 'a quarter of the bytes in a tenth of the entries');
+    t.notOk(isDueAfter(policy.entries / 2), 'not in half of them');
+  },
+);

@@ -42,7 +42,7 @@ export class Follower {
   private readonly onDisk: (() => void)[] = [];
   /** While true, the disk does not say that anything is durable. */
   isDiskBusy = false;
-  private nowUs = 0;
+  nowUs = 0;
   private readonly replica: Replica;
 
   constructor(logBytes = 2 ** 30) {

@@ -1,7 +1,7 @@
 /** The order of a follower's work (ADR-0031). */
 import t from 'tap';
 import { MessageKind } from '../../../src/core/raft/message.js';
-import { APPLY_PUT_OFF_ENTRIES_MAX } from '../../../src/limits.js';
+import { APPLY_PUT_OFF_ENTRIES_MAX, APPLY_PUT_OFF_US_MAX } from '../../../src/limits.js';
 import { entries, Follower } from './follower.js';
 
 /** A follower that has ten entries on their way to its disk, `commit` of them committed. */
@@ -23,4 +23,11 @@ t.test('it applies once its acknowledgement is out', async (t) => {
 
 t.test('a slow disk does not keep it more than a few entries behind', async (t) => {
   t.equal(writing(APPLY_PUT_OFF_ENTRIES_MAX + 1).appliedIndex, APPLY_PUT_OFF_ENTRIES_MAX + 1);
+});
+
+t.test('a disk that hangs does not keep it from a single one', async (t) => {
+  const follower = writing(1);
+  follower.nowUs += APPLY_PUT_OFF_US_MAX;
+  follower.settle();
+  t.equal(follower.appliedIndex, 1);
 });

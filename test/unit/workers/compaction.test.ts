@@ -134,7 +134,9 @@ t.test('the thread ends soon after a replay, and stays for the next copy', async
   await append(driver, 1, 20);
   await log.seal();
   const threads: Worker[] = [];
-  process.on('worker', (thread) => threads.push(thread));
+  const onThread = (thread: Worker): number => threads.push(thread);
+  process.on('worker', onThread);
+  t.teardown(() => process.off('worker', onThread));
   await pool.compact(task(folder, 10, 0));
   await once(threads[0]!, 'exit');
   const image = new ImageMemory().tryTake(machineWith(20));
