@@ -42,9 +42,9 @@ export function sipHash128(
   let high3 = key3 ^ 0x74656462 ^ message1;
   let swap = 0;
   for (let round = 1; round <= ROUNDS; round += 1) {
-    // v0 += v1; v1 = (v1 <<< 13) ^ v0; v0 <<<= 32. The carry is the top bit of the majority.
+    // v0 += v1; v1 = (v1 <<< 13) ^ v0; v0 <<<= 32. A sum that is less than a summand has a carry.
     swap = (low0 + low1) | 0;
-    high0 = (high0 + high1 + (((low0 & low1) | ((low0 | low1) & ~swap)) >>> 31)) | 0;
+    high0 = (high0 + high1 + +(swap >>> 0 < low0 >>> 0)) | 0;
     low0 = swap;
     swap = (low1 << 13) | (high1 >>> 19);
     high1 = ((high1 << 13) | (low1 >>> 19)) ^ high0;
@@ -54,21 +54,21 @@ export function sipHash128(
     high0 = swap;
     // v2 += v3; v3 = (v3 <<< 16) ^ v2.
     swap = (low2 + low3) | 0;
-    high2 = (high2 + high3 + (((low2 & low3) | ((low2 | low3) & ~swap)) >>> 31)) | 0;
+    high2 = (high2 + high3 + +(swap >>> 0 < low2 >>> 0)) | 0;
     low2 = swap;
     swap = (low3 << 16) | (high3 >>> 16);
     high3 = ((high3 << 16) | (low3 >>> 16)) ^ high2;
     low3 = swap ^ low2;
     // v0 += v3; v3 = (v3 <<< 21) ^ v0.
     swap = (low0 + low3) | 0;
-    high0 = (high0 + high3 + (((low0 & low3) | ((low0 | low3) & ~swap)) >>> 31)) | 0;
+    high0 = (high0 + high3 + +(swap >>> 0 < low0 >>> 0)) | 0;
     low0 = swap;
     swap = (low3 << 21) | (high3 >>> 11);
     high3 = ((high3 << 21) | (low3 >>> 11)) ^ high0;
     low3 = swap ^ low0;
     // v2 += v1; v1 = (v1 <<< 17) ^ v2; v2 <<<= 32.
     swap = (low2 + low1) | 0;
-    high2 = (high2 + high1 + (((low2 & low1) | ((low2 | low1) & ~swap)) >>> 31)) | 0;
+    high2 = (high2 + high1 + +(swap >>> 0 < low2 >>> 0)) | 0;
     low2 = swap;
     swap = (low1 << 17) | (high1 >>> 15);
     high1 = ((high1 << 17) | (low1 >>> 15)) ^ high2;
