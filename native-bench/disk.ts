@@ -33,7 +33,8 @@ async function appends(folder: string): Promise<Figure[]> {
   return figuresOf('append + fdatasync of 20 kB', measured);
 }
 
-function openDatabase(folder: string) {
+/** An environment whose commits are durable when they return. */
+export function openDatabase(folder: string) {
   return open<Uint8Array, Uint8Array>(folder, {
     encoding: 'binary',
     keyEncoding: 'binary',

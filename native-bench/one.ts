@@ -10,6 +10,7 @@ import type { Figure } from './figure.js';
 import { measure as leases } from './leases.js';
 import { measure as log } from './log.js';
 import { measure as memory } from './memory.js';
+import { measure as quorum } from './quorum.js';
 import { measure as socket } from './socket.js';
 import { measure as threads } from './threads.js';
 
@@ -20,6 +21,7 @@ const BENCHES: Readonly<Record<string, () => Promise<Figure[]>>> = {
   leases,
   log,
   memory,
+  quorum,
   socket,
   threads,
 };
