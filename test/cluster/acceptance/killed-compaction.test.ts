@@ -63,6 +63,15 @@ const program = buildNodeImage(t, 'killed-compaction', [
   },
   {
     file: 'workers/compaction.ts',
+    find: '    draft.add(chunk);\n  });\n  const machine = restorer.finish();',
+    replace: `    strike(draft.chunks.length);
+    draft.add(chunk);
+  });
+  strike('last');
+  const machine = restorer.finish();`,
+  },
+  {
+    file: 'workers/compaction.ts',
     find: '  return {\n    manifest,',
     replace: "  strike('whole');\n  return {\n    manifest,",
   },
