@@ -112,6 +112,11 @@ export class Follower {
     return this.replica.status().appliedIndex;
   }
 
+  /** The stamp of the last entry that is applied. */
+  get clusterTimeMs(): number {
+    return this.replica.status().clusterTime;
+  }
+
   settle(): void {
     for (let turn = 0; turn < 4; turn += 1) {
       this.replica.turn();

@@ -3,6 +3,7 @@ import t, { type Test } from 'tap';
 import { CommandKind } from '../../../src/core/locks/command.js';
 import { InnerConnection } from '../../../src/io/http/local-line.js';
 import { LIST_ROWS_MAX, WATCH_OUT_BYTES_MAX } from '../../../src/limits.js';
+import { DEFAULT_POLICY } from '../../../src/replica/compaction-state.js';
 import { ErrorCode } from '../../../src/wire/errors.js';
 import { hexOf } from '../../../src/wire/event-json.js';
 import { INVENTORY_KINDS, type InventoryKind } from '../../../src/wire/inventory.js';
@@ -16,9 +17,9 @@ const US_PER_MS = 1_000;
 const { Acquire, Inventory, SessionClose, SessionOpen, Unwatch, Watch } = CommandKind;
 
 /** A cluster with an actor at its leader and an operator at a follower. */
-function ground(t: Test) {
+function ground(t: Test, compaction = DEFAULT_POLICY) {
   const world = new World(7);
-  const cluster = new SimCluster(world, {});
+  const cluster = new SimCluster(world, { compaction });
   t.teardown(() => cluster.close());
   world.run(5_000 * US_PER_MS, () => cluster.serving() !== undefined);
   const leader = cluster.serving() as SimNode;
@@ -116,6 +117,21 @@ t.test('a cursor of another kind, node or start is refused, and so is nonsense',
     const refusal = call(operator, [Inventory, ...fields]);
     t.same([refusal.code, refusal.fields.at(-1)], [ErrorCode.BadRequest, field], String(fields));
   }
+});
+
+t.test('a cursor from before an install is refused: every record has another slot', async (t) => {
+  const often = { ...DEFAULT_POLICY, entries: 10, tailEntries: 1 };
+  const { cluster, leader, follower, pass, page, open } = ground(t, often);
+  for (const name of ['a', 'b']) open(name);
+  const { cursor } = page('sessions', null, 1);
+  cluster.network.cutLink(leader.nodeId, follower.nodeId);
+  for (let at = 0; at < 40; at += 1) open(`later-${at}`);
+  pass(5_000);
+  cluster.network.heal();
+  pass(5_000);
+  t.equal(follower.replica!.status().counters.snapshots_installed, 1);
+  t.equal(page('sessions', cursor).code, ErrorCode.Conflict);
+  t.equal(page('sessions').rows.length, 42);
 });
 
 t.test('connections and watches are the node’s own, told without a majority too', async (t) => {

@@ -1,7 +1,8 @@
 /** The order of a follower's work (ADR-0031). */
 import t from 'tap';
-import { MessageKind } from '../../../src/core/raft/message.js';
+import { Entry, EntryKind, MessageKind } from '../../../src/core/raft/message.js';
 import { APPLY_PUT_OFF_ENTRIES_MAX, APPLY_PUT_OFF_US_MAX } from '../../../src/limits.js';
+import { EntryWriter } from '../../../src/wire/entry.js';
 import { entries, Follower } from './follower.js';
 
 /** A follower that has ten entries on their way to its disk, `commit` of them committed. */
@@ -30,4 +31,16 @@ t.test('a disk that hangs does not keep it from a single one', async (t) => {
   follower.nowUs += APPLY_PUT_OFF_US_MAX;
   follower.settle();
   t.equal(follower.appliedIndex, 1);
+});
+
+t.test('a new leader meanwhile: what was committed is applied, what it cut is not', async (t) => {
+  const follower = writing(1);
+  const writer = new EntryWriter();
+  writer.open();
+  const noOp = new Entry(2, 2, EntryKind.NoOp, writer.close(777, 1, new Uint8Array(16)));
+  follower.take(MessageKind.Append, 3, 2, { index: 1, logTerm: 1, commit: 2, entries: [noOp] });
+  t.equal(follower.appliedIndex, 0);
+  follower.isDiskBusy = false;
+  follower.settle();
+  t.same([follower.appliedIndex, follower.clusterTimeMs], [2, 777]);
 });
