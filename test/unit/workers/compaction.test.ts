@@ -3,7 +3,7 @@
 import { once } from 'node:events';
 import fs from 'node:fs';
 import path from 'node:path';
-import { setTimeout as delay } from 'node:timers/promises';
+import { mock } from 'node:test';
 import type { Worker } from 'node:worker_threads';
 import t from 'tap';
 import type { MachineState } from '../../../src/core/locks/machine-state.js';
@@ -137,11 +137,14 @@ t.test('the thread ends soon after a replay, and stays for the next copy', async
   const onThread = (thread: Worker): number => threads.push(thread);
   process.on('worker', onThread);
   t.teardown(() => process.off('worker', onThread));
+  mock.timers.enable({ apis: ['setTimeout'] });
+  t.teardown(() => mock.timers.reset());
   await pool.compact(task(folder, 10, 0));
-  await once(threads[0]!, 'exit');
   const image = new ImageMemory().tryTake(machineWith(20));
-  await pool.compact({ ...task(folder, 20, 0), image });
-  await delay(1_500); // longer than the first one stayed
+  mock.timers.tick(2_000);
+  // The next job comes while the first thread is still ending.
+  await Promise.all([once(threads[0]!, 'exit'), pool.compact({ ...task(folder, 20, 0), image })]);
+  mock.timers.tick(60_000);
   await pool.run('discardDraft', { dataFolder: folder, index: 20 });
   t.equal(threads.length, 2);
   await pool.close();
