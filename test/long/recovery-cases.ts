@@ -7,6 +7,8 @@
  */
 import fs from 'node:fs';
 import path from 'node:path';
+import { ClosedLoop } from '../../loadtest/closed-loop.js';
+import { Target } from '../../loadtest/target.js';
 import { type Client, connect } from '../../src/client/index.js';
 import { HeldLocks } from '../cluster/acceptance/held-locks.js';
 import { acquireOperation, grantIn } from '../cluster/acceptance/operations.js';
@@ -15,6 +17,7 @@ import { RawConnection } from '../cluster/acceptance/raw-connection.js';
 import { runCli } from '../cluster/cli.js';
 import { damageLog } from '../cluster/damage.js';
 import { Cluster } from '../cluster/harness.js';
+import { waitFor } from '../cluster/wait-for.js';
 
 /** What a failure cost. */
 export interface Cost {
@@ -40,6 +43,9 @@ const TTL_MS = 3_600_000;
 const WHOLE_MS_MAX = 60_000;
 const SNAPSHOT_ENTRIES = 300;
 const NODE_WORDS = ['--snapshot-entries', String(SNAPSHOT_ENTRIES), '--log-tail-entries', '20'];
+/** Operations that make nearly all the log that the defaults allow between two snapshots. */
+const LONG_LOG_OPERATIONS = 4_000_000;
+const LONG_LOG_MS_MAX = 300_000;
 const GRACE = '2s';
 const MEMBERS = 5;
 const CONSENT = '--i-know-that-acknowledged-operations-may-be-lost';
@@ -57,8 +63,8 @@ class Stage {
     readonly probe: Probe,
   ) {}
 
-  static async with<T>(use: (stage: Stage) => Promise<T>): Promise<T> {
-    const cluster = await Cluster.start({ nodeWords: () => NODE_WORDS });
+  static async with<T>(use: (stage: Stage) => Promise<T>, words = NODE_WORDS): Promise<T> {
+    const cluster = await Cluster.start({ nodeWords: () => words });
     const { endpoints } = cluster;
     const client = await connect({ endpoints, deadlineMs: WHOLE_MS_MAX });
     const probe = await Probe.start(endpoints);
@@ -127,6 +133,23 @@ const twoKilled = (): Promise<Cost> =>
 
 const allKilled = (): Promise<Cost> =>
   Stage.with((stage) => stage.killAndStart(stage.cluster.nodeIds));
+
+/** A start applies the log behind its snapshot: with the defaults, this is about the most. */
+const allKilledBehindLoad = (): Promise<Cost> =>
+  Stage.with(async (stage) => {
+    const { cluster } = stage;
+    const leader = await Target.at(cluster.endpointList).leader();
+    const shape = { connections: 8, inflight: 2_048, names: 100_000, sessionTtlMs: TTL_MS };
+    const load = new ClosedLoop({ leader, ...shape });
+    await load.open();
+    load.meter.isRecording = true;
+    load.start();
+    const isLong = (): boolean => load.meter.operations >= LONG_LOG_OPERATIONS;
+    await waitFor('a long log', isLong, LONG_LOG_MS_MAX);
+    await load.stop();
+    await load.close();
+    return stage.killAndStart(cluster.nodeIds);
+  }, []);
 
 const diskLost = (): Promise<Cost> =>
   Stage.with(async (stage) => {
@@ -223,6 +246,12 @@ export const CASES: readonly FailureCase[] = [
   { failure: 'the leader is killed', wayBack: 'none', ...CERTAIN, measure: leaderKilled },
   { failure: 'two are killed, one leads', wayBack: 'none', ...CERTAIN, measure: twoKilled },
   { failure: 'all five are killed', wayBack: 'start them', ...CERTAIN, measure: allKilled },
+  {
+    failure: 'all five, behind 4,000,000 operations',
+    wayBack: 'start them',
+    ...CERTAIN,
+    measure: allKilledBehindLoad,
+  },
   { failure: 'a disk is lost', wayBack: '`member replace`', ...CERTAIN, measure: diskLost },
   { failure: 'a folder is damaged', wayBack: '`repair`', ...CERTAIN, measure: folderDamaged },
   {
