@@ -7,6 +7,7 @@
  * Used by: runs.ts.
  */
 import { NodeCall } from '../src/cli/node-call.js';
+import type { NodeStatus } from '../src/cli/node-status.js';
 import { connect } from '../src/client/index.js';
 import { demandSnapshot } from '../src/server/demand-snapshot.js';
 import { parseEndpoint } from '../src/server/options.js';
@@ -21,7 +22,7 @@ import type { BenchOptions } from './options.js';
 import type { Run } from './run.js';
 import type { Target } from './target.js';
 import type { Check } from './verdict.js';
-import { record, say, sleep, WARM_UP_MS, type Window } from './window.js';
+import { record, say, sleep, WARM_UP_MS } from './window.js';
 
 const MS_PER_S = 1_000;
 const PATIENCE_MS = 240_000;
@@ -51,8 +52,8 @@ export async function runSnapshot(target: Target, options: BenchOptions): Promis
   say(`taken: ${holdingMib} MiB, the longest stall ${takingStallMs} ms`);
   const { window, rounds } = await snapshotUnderLoad(target, cluster, options);
   const snapshottingMib = peakMib(cluster);
-  const [before] = await target.settled();
-  const follower = cluster.nodeIds.find((nodeId) => nodeId !== before?.leaderId) ?? 0;
+  const before = await target.settled();
+  const follower = cluster.nodeIds.find((nodeId) => nodeId !== before[0]?.leaderId) ?? 0;
   const restartMs = await restart(cluster, [follower]);
   const restartAllMs = await restart(cluster, cluster.nodeIds);
   const restartedMib = peakMib(cluster);
@@ -72,7 +73,10 @@ export async function runSnapshot(target: Target, options: BenchOptions): Promis
   say(`restart     ${restartMs} ms to serving; all five at once ${restartAllMs} ms`);
   say(`memory      ${snapshot.peak_mib} MiB at peak; ${holdingMib} before the first snapshot`);
   say(`stall       ${stallMs} ms while snapshotting; all five at once ${stallAllMs} ms`);
-  const checks = [madeCheck(window, target.nodes), await heldCheck(target, cluster, hoard)];
+  const checks = [
+    madeCheck(window.snapshots.made, before),
+    await heldCheck(target, cluster, hoard),
+  ];
   const meters = [hoard.meter, window.meter];
   return { window, meters, extra: { snapshot }, checks, isRepeating: false };
 }
@@ -161,9 +165,14 @@ async function readAt(endpoint: string): Promise<boolean> {
   }
 }
 
-function madeCheck({ snapshots: { begun, made } }: Window, nodes: number): Check {
-  const detail = `${made} of ${begun} had the digest of the live state`;
-  return { name: 'snapshots', isKept: made > nodes && made >= begun, detail };
+/** Each node has made one, the leader two, and none has come to nothing since its start. */
+export function madeCheck(made: number, nodes: readonly Pick<NodeStatus, 'counters'>[]): Check {
+  let lost = 0;
+  for (const { counters } of nodes) {
+    lost += (counters['snapshots_discarded'] ?? 0) + (counters['snapshots_failed'] ?? 0);
+  }
+  const detail = `${made} had the digest of the live state, ${lost} were discarded or failed`;
+  return { name: 'snapshots', isKept: made > nodes.length && lost === 0, detail };
 }
 
 async function heldCheck(target: Target, cluster: Cluster, { tokens }: Hoard): Promise<Check> {
