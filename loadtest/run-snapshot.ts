@@ -165,11 +165,11 @@ async function readAt(endpoint: string): Promise<boolean> {
   }
 }
 
-/** Each node has made one, the leader two, and none has come to nothing since its start. */
+/** More were made than there are nodes, and none has come to nothing since a node's start. */
 export function madeCheck(made: number, nodes: readonly Pick<NodeStatus, 'counters'>[]): Check {
   let lost = 0;
   for (const { counters } of nodes) {
-    lost += (counters['snapshots_discarded'] ?? 0) + (counters['snapshots_failed'] ?? 0);
+    lost += Number(counters['snapshots_discarded']) + Number(counters['snapshots_failed']);
   }
   const detail = `${made} had the digest of the live state, ${lost} were discarded or failed`;
   return { name: 'snapshots', isKept: made > nodes.length && lost === 0, detail };

@@ -8,6 +8,8 @@ t.test('a snapshot that came to nothing is not hidden by one more that was made'
   t.ok(madeCheck(3, [sound, sound]).isKept);
   t.notOk(madeCheck(2, [sound, sound]).isKept, 'the leader’s second is missing');
   for (const counter of Object.keys(sound.counters)) {
-    t.notOk(madeCheck(4, [sound, { counters: { [counter]: 1 } }]).isKept, counter);
+    const counters = { ...sound.counters, [counter]: 1 };
+    t.notOk(madeCheck(4, [sound, { counters }]).isKept, counter);
   }
+  t.notOk(madeCheck(4, [sound, { counters: {} }]).isKept, 'a node that does not tell');
 });
