@@ -115,7 +115,7 @@ function particulars(row: Kept): string {
     }
     case 'burst': {
       const during = `${countAt(row, 'burst.ops_per_second')} ops/s during it`;
-      const tail = `p99 ${msAt(row, 'burst.p99_ms_during')}`;
+      const tail = `p99 ${msAt(row, 'burst.p99_ms_during')} in its median second`;
       const back = `back after ${countAt(row, 'burst.p99_back_after_s')} s`;
       return `${during}, ${tail}; ${back}; ${count(row.refusals)} refused; ${lost}`;
     }
