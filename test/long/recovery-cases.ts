@@ -134,7 +134,7 @@ const twoKilled = (): Promise<Cost> =>
 const allKilled = (): Promise<Cost> =>
   Stage.with((stage) => stage.killAndStart(stage.cluster.nodeIds));
 
-/** A start applies the log behind its snapshot: with the defaults, this is about the most. */
+/** A start applies the log behind its snapshot: nodes take turns, so only some have all of it. */
 const allKilledBehindLoad = (): Promise<Cost> =>
   Stage.with(async (stage) => {
     const { cluster } = stage;

@@ -141,10 +141,10 @@ t.test('the thread ends soon after a replay, and stays for the next copy', async
   t.teardown(() => mock.timers.reset());
   await pool.compact(task(folder, 10, 0));
   const image = new ImageMemory().tryTake(machineWith(20));
-  mock.timers.tick(2_000);
+  mock.timers.tick(2_000); // longer than it waits after a replay
   // The next job comes while the first thread is still ending.
   await Promise.all([once(threads[0]!, 'exit'), pool.compact({ ...task(folder, 20, 0), image })]);
-  mock.timers.tick(60_000);
+  mock.timers.tick(60_000); // longer than from one copy to the next
   await pool.run('discardDraft', { dataFolder: folder, index: 20 });
   t.equal(threads.length, 2);
   await pool.close();
