@@ -1,7 +1,7 @@
 /**
  * What one durable order costs: latency and CPU of the log on LMDB, all threads counted.
  *
- * `node test/gate/exec.mjs native-bench/log-commit.ts [orders] [bytes]` writes so many orders of so
+ * `node src/tools/exec.mjs native-bench/log-commit.ts [orders] [bytes]` writes so many orders of so
  * many bytes (3,000 of 20,000) with one in flight and with eight, to a scratch folder in the
  * working directory, and prints a line for each. Run it on a quiet machine, more than once.
  */

@@ -3,7 +3,7 @@
  *
  * Owns: a log of acquires in batches, on a real disk, and the report as one JSON line. Compares with
  * the alternative, writing rows of the live state, by the time that writing alone takes. Run by
- * hand: `node test/gate/exec.mjs native-bench/snapshot.ts [leases [operations an entry]]`.
+ * hand: `node src/tools/exec.mjs native-bench/snapshot.ts [leases [operations an entry]]`.
  */
 import fs from 'node:fs';
 import os from 'node:os';

@@ -72,7 +72,7 @@ function exampleFor(cluster: Cluster): string {
 
 /** Brings dist up to date, as the gate has done before its tests; types are a step of their own. */
 function buildIfStale(): void {
-  const builder = pathToFileURL(projectFile('test/gate/build.mjs')).href;
+  const builder = pathToFileURL(projectFile('src/tools/build.mjs')).href;
   const program = `import { build, isBuilt } from '${builder}'; isBuilt() || build(1);`;
   const words = ['--input-type=module', '--eval', program];
   const built = spawnSync(process.execPath, words, { cwd: projectRoot, encoding: 'utf8' });

@@ -6,7 +6,7 @@ import t from 'tap';
 import ts from 'typescript';
 import { projectFile } from './paths.js';
 
-const step = pathToFileURL(projectFile('test/gate/constant-bindings.mjs')).href;
+const step = pathToFileURL(projectFile('src/tools/constant-bindings.mjs')).href;
 const { constantBindings } = (await import(step)) as { constantBindings: ts.CustomTransformers };
 
 function compiled(source: string): string {

@@ -14,7 +14,7 @@ import { spawn } from 'node:child_process';
 import fs from 'node:fs';
 import os from 'node:os';
 import path from 'node:path';
-import { installMissing, listFiles, root } from './project.mjs';
+import { installMissing, listFiles, root } from '../../src/tools/project.mjs';
 import { excerptOf, runFiles } from './tap.mjs';
 
 const tsc = 'node_modules/typescript/bin/tsc';
@@ -25,7 +25,7 @@ const biomeWords = ['--config-path=test/gate/lint.json', '--error-on-warnings', 
 const checks = [
   { name: 'types', words: [tsc, '-p', 'tsconfig.json', '--pretty', 'false'] },
   { name: 'types-core', words: [tsc, '-p', 'src/core/tsconfig.json', '--pretty', 'false'] },
-  { name: 'build', words: ['test/gate/build.mjs'] },
+  { name: 'build', words: ['src/tools/build.mjs'] },
   { name: 'lint', words: [biome, 'check', ...biomeWords, '--max-diagnostics=50', '.'] },
 ];
 
@@ -151,12 +151,12 @@ async function buildFor(selection) {
   if (!selection.suites.some(({ needsDist }) => needsDist) && !selection.files.some(isOfGuards)) {
     return;
   }
-  const { build, isBuilt } = await import('./build.mjs');
+  const { build, isBuilt } = await import('../../src/tools/build.mjs');
   if (!isBuilt() && !build(1)) throw new Error('the build failed');
 }
 
 async function runTests(selection) {
-  const { compile, outputOf } = await import('./compile.mjs');
+  const { compile, outputOf } = await import('../../src/tools/compile.mjs');
   compile();
   await buildFor(selection);
   for (const { name, jobs, least } of selection.suites) {
@@ -167,7 +167,9 @@ async function runTests(selection) {
     complaints.push(`--- ${name}: ${files.length} test files, wanted at least ${least}`);
   }
   if (selection.files.length > 0) {
-    const hasCluster = selection.files.some((file) => /^test\/(cluster|drills)\//.test(file));
+    const hasCluster = selection.files.some((file) =>
+      /^test\/(cluster|drills|integration)\//.test(file),
+    );
     const jobs = hasCluster ? 1 : cores;
     await runSuite('tests', selection.files, jobs, outputOf);
   }

@@ -9,7 +9,7 @@
 
 import { spawn } from 'node:child_process';
 import path from 'node:path';
-import { root } from './project.mjs';
+import { root } from '../../src/tools/project.mjs';
 
 const fileTimeMsMax = 300_000;
 const outputBytesMax = 8 * 1024 * 1024;

@@ -12,7 +12,7 @@ import { mkdirSync, writeFileSync } from 'node:fs';
 import os from 'node:os';
 import path from 'node:path';
 import { pathToFileURL } from 'node:url';
-import { installMissing, listFiles, root } from '../../gate/project.mjs';
+import { installMissing, listFiles, root } from '../../../src/tools/project.mjs';
 
 const folder = 'test/cluster/acceptance';
 const fileTimeMsMax = 900_000;
@@ -69,7 +69,7 @@ async function main() {
   const size = words.includes('--quick') ? 'quick' : 'full';
   const names = words.filter((word) => !word.startsWith('--'));
   installMissing();
-  const { compile, outputOf } = await import('../../gate/compile.mjs');
+  const { compile, outputOf } = await import('../../../src/tools/compile.mjs');
   const { excerptOf, runFile } = await import('../../gate/tap.mjs');
   compile();
   const figures = path.join(root, outputOf(`${folder}/figures.ts`));

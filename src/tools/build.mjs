@@ -4,7 +4,7 @@
  * Owns dist/. An output whose source is gone is deleted, and dist/.built holds a digest of what was
  * built, so that `npm start` knows whether to build again. Code with a type error is written, but
  * the build fails and the digest is not: a broken build is never taken for a fresh one.
- * Called by `npm run build`, by the gate and by src/cli/start.mjs.
+ * Called by `npm run build`, by the gate and by src/tools/start.mjs.
  */
 
 import { spawnSync } from 'node:child_process';
@@ -21,7 +21,7 @@ const settings = [
   'package-lock.json',
   'tsconfig.json',
   'tsconfig.build.json',
-  'test/gate/constant-bindings.mjs',
+  'src/tools/constant-bindings.mjs',
 ];
 const assets = new Set(['.html', '.css', '.svg', '.json', '.sql', '.lua']);
 
@@ -61,7 +61,7 @@ export function isBuilt() {
 export function build(outputFd) {
   fs.rmSync(stampFile, { force: true });
   const digest = digestOfSources();
-  const compiled = spawnSync(process.execPath, ['test/gate/emit.mjs'], {
+  const compiled = spawnSync(process.execPath, ['src/tools/emit.mjs'], {
     cwd: root,
     stdio: ['ignore', outputFd, outputFd],
   });

@@ -15,7 +15,7 @@ import { listFiles, root } from './project.mjs';
 
 const folders = ['src', 'test', 'loadtest', 'native-bench'];
 const copied = new Set(['.html', '.css', '.svg', '.json', '.sql', '.lua']);
-const stepChangedMs = fs.statSync(path.join(root, 'test/gate/constant-bindings.mjs')).mtimeMs;
+const stepChangedMs = fs.statSync(path.join(root, 'src/tools/constant-bindings.mjs')).mtimeMs;
 
 function readOptions() {
   const file = path.join(root, 'tsconfig.json');

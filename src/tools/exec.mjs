@@ -1,7 +1,7 @@
 /**
  * Runs a TypeScript entry of the project that is not part of dist: load tests, simulator, tools.
  *
- * `node test/gate/exec.mjs loadtest/main.ts --rate 10` installs what is missing, brings dist-test/
+ * `node src/tools/exec.mjs loadtest/main.ts --rate 10` installs what is missing, brings dist-test/
  * up to date, and imports the compiled entry in this same process with the arguments that follow.
  * Called by the scripts of package.json.
  */
@@ -12,7 +12,7 @@ import { installMissing, root } from './project.mjs';
 
 const [entry, ...words] = process.argv.slice(2);
 if (entry === undefined) {
-  console.error('usage: node test/gate/exec.mjs FILE.ts [ARGUMENT…]');
+  console.error('usage: node src/tools/exec.mjs FILE.ts [ARGUMENT…]');
   process.exit(2);
 }
 installMissing();

@@ -7,8 +7,8 @@
  */
 
 import { fileURLToPath } from 'node:url';
-import { build, isBuilt } from '../../test/gate/build.mjs';
-import { installMissing } from '../../test/gate/project.mjs';
+import { build, isBuilt } from './build.mjs';
+import { installMissing } from './project.mjs';
 
 installMissing();
 if (!isBuilt()) {

@@ -2,7 +2,7 @@
  * What the scripts of the gate share: the project's root, its files, and the install step.
  *
  * Plain JavaScript on Node's own modules, since it runs before anything is installed or compiled.
- * Called by run.mjs, exec.mjs, build.mjs, compile.mjs and src/cli/start.mjs.
+ * Called by run.mjs, exec.mjs, build.mjs, compile.mjs and src/tools/start.mjs.
  */
 
 import { spawnSync } from 'node:child_process';
