@@ -175,6 +175,14 @@ export const SCRUB_REST_MS = 1_000;
 export const SCRUB_FAULTS_KEPT = 64;
 /** Body bytes of one HTTP request. */
 export const HTTP_BODY_BYTES_MAX = 64 * 1_024;
+/** Bytes of the request line and all headers, on the node:http engine. More: status 431. */
+export const HTTP_HEADER_BYTES_MAX = 64 * 1_024;
+/** Pipelined requests that wait on one connection. Further ones: OVERLOADED. */
+export const HTTP_PIPELINED_MAX = 1_024;
+/** Connections of the node:http engine. Full: the new one is closed. */
+export const HTTP_CONNECTIONS_MAX = 40_000;
+/** An idle connection stays open this long: a load balancer (60 to 600 s) must close it first. */
+export const HTTP_KEEP_ALIVE_MS = 620_000;
 /** HTTP requests that one node has not answered, waits included. Full: OVERLOADED. */
 export const HTTP_CALLS_MAX = 8_192;
 /** Room above that bound for what keeps or ends a lease: refused last. */
@@ -343,6 +351,10 @@ assertLimit(LOG_TAIL_ENTRIES < SNAPSHOT_ENTRIES, 'a snapshot frees more log than
 assertLimit(
   HTTP_CALLS_MAX + HTTP_CALLS_RESERVE < CONNECTION_REQUESTS_MAX,
   'the HTTP door is never stopped from asking',
+);
+assertLimit(
+  HTTP_CALLS_MAX + HTTP_CALLS_RESERVE + HTTP_STREAMS_MAX + CONNECTIONS_MAX < HTTP_CONNECTIONS_MAX,
+  'requests, streams and WebSockets are refused with an answer before connections are dropped',
 );
 assertLimit(HTTP_BODY_BYTES_MAX > OPERATION_BYTES_MAX, 'an operation fits a body');
 assertLimit((WATCH_EVENTS_KEPT & (WATCH_EVENTS_KEPT - 1)) === 0, 'the events are a power of two');

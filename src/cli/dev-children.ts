@@ -1,5 +1,5 @@
 /**
- * The five node processes of `holdfast dev`.
+ * The node processes of `holdfast dev`.
  *
  * Owns: starting them, their log files, and their end. Each holds the other end of its standard
  * input, so that they end by themselves when this process dies, however it dies. Never: hides a
@@ -97,21 +97,20 @@ export class DevChildren {
   /**
    * Starts `started`, which know all of `nodes` as members.
    *
-   * @param settings for the founding record; only with `isFounding`.
+   * @param flags further flags of `serve`, for every node
    */
   start(
     nodes: readonly LocalNode[],
     started: readonly LocalNode[],
     isFounding: boolean,
-    settings: readonly string[],
+    flags: readonly string[],
   ): void {
     mkdirSync(this.logFolder, { recursive: true });
-    const extra = isFounding ? settings.flatMap((setting) => ['--setting', setting]) : [];
     const script = fileURLToPath(new URL('./main.js', import.meta.url));
     for (const node of started) {
       const words = serveWords(nodes, node, isFounding && node.nodeId === 1);
       const log = this.openLog(node.nodeId);
-      const child = spawn(process.execPath, [...NODE_FLAGS, script, ...words, ...extra], {
+      const child = spawn(process.execPath, [...NODE_FLAGS, script, ...words, ...flags], {
         stdio: ['pipe', log.handle, log.handle],
         env: { ...process.env, ...NODE_ENVIRONMENT },
       });

@@ -74,7 +74,7 @@ export const CLI_CODES = {
   },
   FOLDER_WIPED: {
     status: ExitCode.Configuration,
-    meaning: '`dev`: too many of the five data folders are empty to serve without them.',
+    meaning: '`dev`: too many of the data folders are empty to serve without them.',
   },
   NODE_ENDED: {
     status: ExitCode.Refused,

@@ -1,5 +1,5 @@
 /**
- * Five nodes on one machine: their ports, folders and command lines.
+ * The nodes of a cluster on one machine: their ports, folders and command lines.
  *
  * Owns: the fixed surface (clients 7400 + i, HTTP 7500 + i, peers 7600 + i, folders node-1 to
  * node-5) and the flags that keep many processes on two cores apart. Never: starts one.
@@ -27,10 +27,10 @@ export interface LocalNode {
   readonly peer: Endpoint;
 }
 
-/** The nodes 1 … 5 under `folder`, with ports counted from `basePort`. */
-export function localNodes(folder: string, basePort: number): LocalNode[] {
+/** The nodes 1 … `count` under `folder`, with ports counted from `basePort`. */
+export function localNodes(folder: string, basePort: number, count = LOCAL_NODES): LocalNode[] {
   const nodes: LocalNode[] = [];
-  for (let nodeId = 1; nodeId <= LOCAL_NODES; nodeId += 1) {
+  for (let nodeId = 1; nodeId <= count; nodeId += 1) {
     nodes.push({
       nodeId,
       dataFolder: path.join(folder, `node-${nodeId}`),

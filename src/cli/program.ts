@@ -53,6 +53,8 @@ function collect(text: string, earlier: readonly string[] | undefined): string[]
 function toOption(spec: OptionSpec): Option {
   const suffix = spec.defaultText === undefined ? '' : ` (default: ${spec.defaultText})`;
   const option = new Option(optionFlags(spec), spec.summary + suffix);
+  // To commander `--no-x` would negate an option `--x`. Here it is a flag like any other.
+  option.negate = false;
   if (spec.kind === 'list') option.argParser(collect);
   return option;
 }

@@ -10,10 +10,9 @@ import { useEffect, useRef, useState } from 'preact/hooks';
 import { browser, type Element } from './browser.js';
 import { type Figure, figureBetween } from './figures.js';
 import { ForceRelease } from './force.js';
+import { type LiveEvent, LiveEvents } from './live-events.js';
 import { html } from './markup.js';
 import {
-  type LiveEvent,
-  LiveEvents,
   type Lock,
   type LockRow,
   type Rule,

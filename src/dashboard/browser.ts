@@ -26,7 +26,7 @@ interface Media {
 
 interface BrowserScope {
   readonly document: { getElementById(id: string): Element | null };
-  readonly location: { readonly host: string; readonly protocol: string };
+  readonly location: { readonly href: string };
   readonly WebSocket: new (url: string) => Socket;
   matchMedia(query: string): Media;
   addEventListener(event: 'resize', call: () => void): void;

@@ -1,10 +1,9 @@
 /**
- * What the dashboard asks of the node that serves it: status, locks, metrics, live events.
+ * What the dashboard asks of the node that serves it: status, locks and metrics.
  *
- * Owns: the requests, and the WebSocket of events with its resumption. Never: a change of anything
- * but a forced release, which somebody has typed a reason for. Used by: app.ts, force.ts.
+ * Paths are relative, so that the page works below a proxy's path prefix. The only request that
+ * changes anything is a forced release, for which somebody has typed a reason.
  */
-import { browser, type Socket } from './browser.js';
 
 export interface Member {
   readonly node_id: number;
@@ -82,16 +81,6 @@ export interface LockPage {
   readonly next_cursor: string | null;
 }
 
-export interface LiveEvent {
-  readonly type: string;
-  readonly revision: number;
-  readonly name: string;
-  readonly fencing_token: number;
-  readonly place: number;
-  readonly cause: string | null;
-}
-
-const RETRY_MS = 1_000;
 /** A node that takes longer for its status is shown as one that does not answer. */
 const STATUS_MS_MAX = 5_000;
 
@@ -104,16 +93,16 @@ async function read<Value>(path: string, question: RequestInit = {}): Promise<Va
 }
 
 export function readStatus(): Promise<Status> {
-  return read('/v1/cluster/status', { signal: AbortSignal.timeout(STATUS_MS_MAX) });
+  return read('v1/cluster/status', { signal: AbortSignal.timeout(STATUS_MS_MAX) });
 }
 
 /** A page of locks as this node has applied them. */
 export function readLocks(prefix: string, limit: number): Promise<LockPage> {
-  return read(`/v1/locks?stale=true&limit=${limit}&prefix=${encodeURIComponent(prefix)}`);
+  return read(`v1/locks?stale=true&limit=${limit}&prefix=${encodeURIComponent(prefix)}`);
 }
 
 export function readLock(name: string): Promise<Lock> {
-  return read(`/v1/locks/${encodeURIComponent(name)}?stale=true`);
+  return read(`v1/locks/${encodeURIComponent(name)}?stale=true`);
 }
 
 /** A name for one request; also on a page that came over plain HTTP. */
@@ -125,7 +114,7 @@ export function newKey(): string {
 /** Rejects with code and words when another lease holds by now; sent again under the same key. */
 export function forceRelease(name: string, ordered: Ordered): Promise<Forced> {
   const { token, actor, reason, key } = ordered;
-  return read(`/v1/admin/locks/${encodeURIComponent(name)}/force-release`, {
+  return read(`v1/admin/locks/${encodeURIComponent(name)}/force-release`, {
     method: 'POST',
     headers: { 'content-type': 'application/json', 'idempotency-key': key },
     body: JSON.stringify({ fencing_token: token, actor, reason }),
@@ -134,54 +123,11 @@ export function forceRelease(name: string, ordered: Ordered): Promise<Forced> {
 
 /** Every sample of /metrics whose name begins with `holdfast_`, by its whole series. */
 export async function readMetrics(): Promise<Map<string, number>> {
-  const text = await (await fetch('/metrics')).text();
+  const text = await (await fetch('metrics')).text();
   const samples = new Map<string, number>();
   for (const line of text.split('\n')) {
     const at = line.lastIndexOf(' ');
     if (line.startsWith('holdfast_')) samples.set(line.slice(0, at), Number(line.slice(at + 1)));
   }
   return samples;
-}
-
-/** Follows every event of the cluster, from now on, over lost connections. */
-export class LiveEvents {
-  private socket: Socket | null = null;
-  private revision = 0;
-  private isClosed = false;
-
-  constructor(
-    private readonly onEvent: (event: LiveEvent) => void,
-    private readonly onLive: (isLive: boolean) => void,
-  ) {
-    this.open();
-  }
-
-  close(): void {
-    this.isClosed = true;
-    this.socket?.close();
-  }
-
-  private open(): void {
-    const from = this.revision > 0 ? `?revision=${this.revision + 1}` : '';
-    const scheme = browser.location.protocol === 'https:' ? 'wss' : 'ws';
-    const socket = new browser.WebSocket(`${scheme}://${browser.location.host}/v1/watch${from}`);
-    this.socket = socket;
-    socket.onopen = () => this.onLive(true);
-    socket.onmessage = ({ data }) => this.take(data);
-    socket.onclose = () => {
-      this.onLive(false);
-      if (!this.isClosed) setTimeout(() => this.open(), RETRY_MS);
-    };
-  }
-
-  private take(text: string): void {
-    const message = JSON.parse(text) as { event: string; revision: number; data: LiveEvent };
-    if (message.event === 'error') {
-      // The history has been cut: what is live goes on from now.
-      this.revision = 0;
-      return;
-    }
-    this.revision = message.revision;
-    if (message.event !== 'progress') this.onEvent(message.data);
-  }
 }

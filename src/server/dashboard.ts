@@ -11,7 +11,16 @@ import { createRequire } from 'node:module';
 import path from 'node:path';
 import type { Asset } from '../io/http/http-door.js';
 
-const MODULES = ['app', 'browser', 'figures', 'force', 'markup', 'node', 'plot'] as const;
+const MODULES = [
+  'app',
+  'browser',
+  'figures',
+  'force',
+  'live-events',
+  'markup',
+  'node',
+  'plot',
+] as const;
 const SCRIPT = 'text/javascript; charset=utf-8';
 const STYLE = 'text/css; charset=utf-8';
 

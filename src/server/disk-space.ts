@@ -43,6 +43,8 @@ export function ballastFor(snapshotBytes: number): number {
 
 export interface DiskSpaceOptions {
   readonly device: SpaceDevice;
+  /** False: no ballast is made, and one from an earlier start is deleted. Default true. */
+  readonly hasBallast?: boolean;
   /** Bytes of the newest snapshot, 0 for none. */
   readonly snapshotBytes: () => number;
   readonly logger: Pick<Logger, 'info' | 'warn'>;
@@ -79,7 +81,11 @@ export class DiskSpace {
   /** Resolves when the disk was looked at once; its ballast may still be in the making. */
   async start(): Promise<void> {
     this.ticker = setInterval(() => void this.look(), SPACE_LOOK_MS);
-    await this.attempt(() => this.measure());
+    const { device, hasBallast = true } = this.options;
+    await this.attempt(() => {
+      if (!hasBallast) device.giveBack();
+      return this.measure();
+    });
     void this.look();
   }
 
@@ -113,12 +119,12 @@ export class DiskSpace {
   }
 
   private async measure(): Promise<void> {
-    const { device, snapshotBytes } = this.options;
+    const { device, snapshotBytes, hasBallast = true } = this.options;
     const { freeBytes, ballastBytes } = await device.read();
     this.isKnown = true;
     this.freeBytes = freeBytes;
     this.ballastBytes = ballastBytes;
-    this.missingBytes = Math.max(0, ballastFor(snapshotBytes()) - ballastBytes);
+    this.missingBytes = hasBallast ? Math.max(0, ballastFor(snapshotBytes()) - ballastBytes) : 0;
   }
 
   private async keepBallast(): Promise<void> {
@@ -131,7 +137,8 @@ export class DiskSpace {
       this.say('low', () => logger.warn(fields, 'the disk is low: no room for its ballast'));
       if (ballastBytes > 0) await this.measure();
     } else if (missingBytes === 0) {
-      this.say('whole', () => logger.info(fields, 'the disk has room, and its ballast'));
+      const text = ballastBytes > 0 ? 'the disk has room, and its ballast' : 'the disk has room';
+      this.say('whole', () => logger.info(fields, text));
     } else if (roomBytes >= LOG_FREE_BYTES_ROOMY && nowMs() >= this.restUntilMs) {
       await device.grow(ballastBytes + missingBytes);
       await this.measure();

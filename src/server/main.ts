@@ -7,6 +7,7 @@
  */
 import { writeSync } from 'node:fs';
 import { setFlagsFromString } from 'node:v8';
+import { EngineUnavailable } from '../io/http/choose-engine.js';
 import { LogError } from '../io/log/log-error.js';
 import { createLogger, type Logger } from '../observe/logger.js';
 import { FoundingRefused, hexOf } from './founding.js';
@@ -135,7 +136,7 @@ function explainStart(error: unknown, logger: Logger, desk: StopDesk): ServeEnd 
     logger.info({ reason: desk.reason }, 'stopped before serving');
     return 'stopped';
   }
-  if (error instanceof FoundingRefused) {
+  if (error instanceof FoundingRefused || error instanceof EngineUnavailable) {
     logger.fatal({}, error.message);
     return 'refused';
   }

@@ -13,6 +13,7 @@ import type { Message } from '../core/raft/message.js';
 import type { ConnectionHandlers } from '../io/client-socket.js';
 import { MonotonicClock } from '../io/clock.js';
 import { SystemEntropy } from '../io/entropy.js';
+import type { HttpEngine } from '../io/http/engine.js';
 import { type DoorReplica, HttpDoor } from '../io/http/http-door.js';
 import { type OpenedLogPort, openLog } from '../io/log/log.js';
 import type { PeerMember } from '../io/peers/membership.js';
@@ -45,6 +46,7 @@ import { figuresOf, type Surroundings } from './figures.js';
 import { levelToAnnounce, refuseNewerFolder } from './folder-level.js';
 import { hexOf, warnOfSettings } from './founding.js';
 import { NodeHistory } from './history.js';
+import { openHttpEngine } from './http-engine.js';
 import { OpenParts } from './open-parts.js';
 import type { ServeOptions } from './options.js';
 import { PeerContacts } from './peer-contacts.js';
@@ -71,8 +73,9 @@ export interface RunningNode {
 }
 
 /**
- * Starts a node; resolves when it serves clients. Rejects with LogError, FoundingRefused, the
- * system's error of a port, or the reason of `stop`; what was opened is closed again.
+ * Starts a node; resolves when it serves clients. Rejects with LogError, FoundingRefused,
+ * EngineUnavailable, the system's error of a port, or the reason of `stop`; what was opened is
+ * closed again.
  */
 export async function startNode(
   options: ServeOptions,
@@ -82,6 +85,7 @@ export async function startNode(
 ): Promise<RunningNode> {
   const parts = new OpenParts();
   try {
+    const engine = await openHttpEngine(options, logger);
     const opened = await openNodeLog(options, logger);
     parts.add(() => opened.log.close());
     refuseNewerFolder(options.dataFolder, opened.state);
@@ -97,7 +101,8 @@ export async function startNode(
     const start = restoreStart(from, logger);
     const spans = await openSpans(options, record, logger);
     if (spans !== null) parts.add(() => spans.close());
-    const node = new Node(options, { opened, record, server, start, spans, logger, onRemoved });
+    const made = { opened, record, server, start, spans, engine, logger, onRemoved };
+    const node = new Node(options, made);
     standing.read = () => node.standingRecord(record);
     parts.add(() => node.close());
     await node.open(options.zone);
@@ -142,6 +147,8 @@ interface NodeParts {
   readonly server: PeerServer;
   readonly start: FetchedSnapshot | null;
   readonly spans: SpanExport | null;
+  /** Null for a node without an HTTP port. */
+  readonly engine: HttpEngine | null;
   readonly logger: Logger;
   /** This node is no member any more. */
   readonly onRemoved: () => void;
@@ -205,6 +212,7 @@ class Node {
     server.onSnapshotWanted = (leastIndex) => this.replica.wantSnapshot(leastIndex);
     this.space = new DiskSpace({
       device: spaceDevice(options.dataFolder),
+      hasBallast: options.hasBallast,
       snapshotBytes: () => this.replica.snapshotBytes,
       logger,
       nowMs,
@@ -241,7 +249,7 @@ class Node {
     const handlers = handlersOf(asked, traced);
     this.clients = new TcpServer({ ...options.client, principal: PRINCIPAL_BUILT_IN, handlers });
     this.scrub = this.openScrub(options, logger);
-    this.door = this.openDoor(options, asked, handlers);
+    this.door = this.openDoor(options, parts.engine, asked, handlers);
   }
 
   private openLinks(parts: NodeParts, featureLevel: number): PeerLinks {
@@ -373,15 +381,19 @@ class Node {
 
   private openDoor(
     options: ServeOptions,
+    engine: HttpEngine | null,
     replica: DoorReplica,
     handlers: ConnectionHandlers,
   ): HttpDoor | null {
-    if (options.http === null) return null;
+    if (options.http === null || engine === null) return null;
     return new HttpDoor({
       ...options.http,
       nodeId: options.nodeId,
       version: this.version,
-      names: [options.http.host, ...options.httpNames],
+      engine,
+      names: options.httpNames,
+      prefix: options.httpPrefix,
+      logger: this.logger,
       replica,
       handlers,
       meter: this.metrics,

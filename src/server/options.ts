@@ -15,6 +15,7 @@ import {
 } from '../core/locks/settings.js';
 
 export type { SettingName } from '../core/locks/settings.js';
+export { OptionError };
 
 import {
   HISTORY_BYTES_KEPT,
@@ -26,6 +27,8 @@ import {
 } from '../limits.js';
 import { isLogLevel, LOG_LEVELS, type LogLevel } from '../observe/logger.js';
 import type { CompactionPolicy } from '../replica/compaction-state.js';
+import { type HttpFlags, type HttpOptions, parseHttpOptions } from './http-options.js';
+import { OptionError } from './option-error.js';
 
 /** A TCP address; `host` without the brackets of an IPv6 address. */
 export interface Endpoint {
@@ -41,7 +44,7 @@ export interface MemberAddress {
   readonly client: Endpoint;
 }
 
-export interface ServeOptions {
+export interface ServeOptions extends HttpOptions {
   /** 1 … NODE_ID_MAX, and among `members`. */
   readonly nodeId: number;
   /** Folder of this node's log and identity; made when missing. */
@@ -51,8 +54,6 @@ export interface ServeOptions {
   readonly peer: Endpoint;
   /** HTTP and WebSocket port; null: none. */
   readonly http: Endpoint | null;
-  /** Names by which the HTTP port may be asked, beside addresses and localhost. */
-  readonly httpNames: readonly string[];
   /** True when the dashboard of this node may free a lock by force. */
   readonly dashboardAdmin: boolean;
   /** This node and every member; one that joins names some of them. By ascending node id. */
@@ -74,6 +75,8 @@ export interface ServeOptions {
   readonly historyBytesMax: number;
   /** The background check of the disk: bytes a second (0: none), and the pause between passes. */
   readonly scrub: { readonly bytesPerSecond: number; readonly pauseMs: number };
+  /** False when no disk space is reserved against a full disk. */
+  readonly hasBallast: boolean;
   /** Whole address to which spans are sent by OTLP over HTTP; null: none are made. */
   readonly spansUrl: string | null;
   /** True when the end of standard input ends the node (a supervisor holds the other end). */
@@ -81,13 +84,12 @@ export interface ServeOptions {
 }
 
 /** The same, as text from a command line; absent where the option was not given. */
-export interface ServeWords {
+export interface ServeWords extends HttpFlags {
   readonly nodeId?: string | undefined;
   readonly data?: string | undefined;
   readonly client?: string | undefined;
   readonly peer?: string | undefined;
   readonly http?: string | undefined;
-  readonly httpName?: readonly string[] | undefined;
   readonly dashboardAdmin?: boolean | undefined;
   readonly peers?: string | undefined;
   readonly clients?: string | undefined;
@@ -105,6 +107,7 @@ export interface ServeWords {
   readonly historyMib?: string | undefined;
   readonly scrubMib?: string | undefined;
   readonly scrubPauseS?: string | undefined;
+  readonly noBallast?: boolean | undefined;
   readonly untilStdinEnds?: boolean | undefined;
 }
 
@@ -117,21 +120,7 @@ const HISTORY_MIB_GREATEST = 1_000_000;
 const SCRUB_MIB_GREATEST = 1_000;
 const SCRUB_PAUSE_S_GREATEST = 1_000_000;
 const MS_PER_S = 1_000;
-const HOST_NAME_PATTERN = /^[A-Za-z0-9._-]{1,253}$/;
 const ZONE_PATTERN = /^[A-Za-z0-9._-]{0,64}$/;
-
-/** A command line that cannot be served; `option` is the one to look at. */
-export class OptionError extends Error {
-  override readonly name = 'OptionError';
-  readonly code = 'USAGE';
-
-  constructor(
-    readonly option: string,
-    message: string,
-  ) {
-    super(`${option}: ${message}`);
-  }
-}
 
 /** Reads a whole number in [least, greatest], written in decimal digits only. */
 export function parseWhole(option: string, text: string, least: number, greatest: number): number {
@@ -223,15 +212,6 @@ export function defaultSettingMs(name: SettingName): number {
 
 function isSettingName(text: string): text is SettingName {
   return Object.hasOwn(SETTING_RANGES, text);
-}
-
-/** Reads host names, without ports. */
-function parseHttpNames(words: readonly string[]): readonly string[] {
-  for (const word of words) {
-    if (HOST_NAME_PATTERN.test(word)) continue;
-    throw new OptionError('--http-name', `give a host name without a port, not '${word}'`);
-  }
-  return words;
 }
 
 function parseDashboardAdmin({ dashboardAdmin = false, http }: ServeWords): boolean {
@@ -383,7 +363,7 @@ export function parseServeOptions(words: ServeWords): ServeOptions {
     client,
     peer,
     http,
-    httpNames: parseHttpNames(words.httpName ?? []),
+    ...parseHttpOptions(words),
     dashboardAdmin: parseDashboardAdmin(words),
     members,
     bootstrap: words.bootstrap ?? false,
@@ -395,6 +375,7 @@ export function parseServeOptions(words: ServeWords): ServeOptions {
     compaction: parseCompaction(words),
     historyBytesMax: parseHistory(words.historyMib),
     scrub: parseScrub(words),
+    hasBallast: words.noBallast !== true,
     spansUrl: parseSpansUrl(words),
     untilStdinEnds: words.untilStdinEnds ?? false,
   };

@@ -17,7 +17,12 @@ const SCHEMA_OF: { readonly [type in Parameter['type']]: Schema } = {
 
 /** Statuses with which a request can be refused. */
 const ERROR_STATUSES: readonly number[] = [
-  ...new Set([404, 405, ...ERROR_ROWS.filter((row) => row.number < 60).map((row) => row.status)]),
+  ...new Set([
+    404,
+    405,
+    500,
+    ...ERROR_ROWS.filter((row) => row.number < 60).map((row) => row.status),
+  ]),
 ].sort((left, right) => left - right);
 
 function json(schema: Schema): Schema {

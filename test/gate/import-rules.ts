@@ -30,6 +30,7 @@ export const reach: Record<string, readonly string[]> = {
   guards: ['limits', 'collections', 'wire', 'client'],
   dashboard: ['limits', 'collections', 'wire', 'client'],
   cli: ['limits', 'collections', 'wire', 'observe', 'client', 'guards', 'io', 'server'],
+  testing: ['cli'],
 };
 
 /** Parts that see only their arguments: no Node module, whatever its name. */

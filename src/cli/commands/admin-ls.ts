@@ -5,6 +5,7 @@
  * leader tells them; connections and watches are each node's own, so every endpoint is asked.
  * Never: passes over a node in silence. Used by: commands/table.ts.
  */
+
 import { HoldfastError } from '../../client/errors.js';
 import { inventoryPages } from '../../client/inventory.js';
 import { type Endpoint, formatEndpoint, OptionError } from '../../server/options.js';
@@ -19,6 +20,7 @@ import { formatDuration } from '../duration.js';
 import { ExitCode } from '../exit-codes.js';
 import { withAdvice } from '../explain.js';
 import { withLeader } from '../leader-call.js';
+import { withLocalDefaults } from '../local-defaults.js';
 import { NodeCall } from '../node-call.js';
 import { formatTable } from '../output.js';
 
@@ -139,7 +141,7 @@ async function askEachNode(kind: InventoryKind, options: ClusterOptions): Promis
 async function list(input: CommandInput): Promise<number> {
   const [kind = ''] = input.words;
   if (!isInventoryKind(kind)) throw new OptionError('KIND', `give ${KIND_WORDS}, not '${kind}'`);
-  const options = readClusterOptions(input);
+  const options = readClusterOptions(await withLocalDefaults(input));
   const { output } = input;
   const { rows, unreachable } = await (isReplicated(kind) ? askLeader : askEachNode)(kind, options);
   const json = { [kind]: rows, ...(isReplicated(kind) ? {} : { unreachable }) };

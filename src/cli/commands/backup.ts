@@ -4,17 +4,20 @@
  * Owns: the words of the command, and what the backup has to hold: everything that was acknowledged
  * when the command began. Never: a file or a socket (server/backup.ts). Used by: commands/table.ts.
  */
+
 import { formatEndpoint, OptionError } from '../../server/options.js';
 import { readClusterOptions, readPeers } from '../cluster-options.js';
 import { CLUSTER_OPTIONS, type CommandInput, type CommandSpec } from '../command.js';
 import { parseDuration } from '../duration.js';
 import { ExitCode } from '../exit-codes.js';
+import { withLocalDefaults } from '../local-defaults.js';
 import { readLeaderBound } from '../repair/leader-bound.js';
 import { recordJson, recordLines } from '../verify/backup-words.js';
 
 const WAIT_DEFAULT = '10m';
 
-async function run(input: CommandInput): Promise<number> {
+async function run(given: CommandInput): Promise<number> {
+  const input = await withLocalDefaults(given);
   const to = input.text('to');
   if (to === undefined || to === '') throw new OptionError('--to', 'is required');
   const peers = readPeers(input.text('peers'));

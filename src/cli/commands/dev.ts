@@ -1,15 +1,14 @@
 /**
- * `holdfast dev`: five durable nodes on this machine, as child processes of this one.
+ * `holdfast dev`: one, three or five durable nodes on this machine, as child processes.
  *
- * Owns: when to found (all five folders empty, or a founding that was interrupted), what is checked
- * before a node starts, and the readiness line. Never: restarts a node; one that ends is reported.
- * Used by: commands/table.ts, npm start.
+ * It checks flags, directories and ports before it starts a node, and prints one line when a leader
+ * serves. A node that ends is reported, not restarted.
  */
-import { existsSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { createServer } from 'node:net';
 import path from 'node:path';
 import { findFolderHolder } from '../../io/log/folder-lock.js';
 import { makeFolders } from '../../io/log/folders.js';
+import { parseHttpOptions } from '../../server/http-options.js';
 import {
   type Endpoint,
   formatEndpoint,
@@ -19,7 +18,17 @@ import {
 } from '../../server/options.js';
 import type { CommandInput, CommandSpec } from '../command.js';
 import { DevChildren } from '../dev-children.js';
+import {
+  type DevPlan,
+  endBootstrap,
+  isEmpty,
+  majorityOf,
+  NODE_COUNTS,
+  nodeCountOf,
+  planDev,
+} from '../dev-plan.js';
 import { CliError, ExitCode } from '../exit-codes.js';
+import { HTTP_FLAGS, readHttpFlags } from '../http-flags.js';
 import {
   BASE_PORT_DEFAULT,
   clientAddresses,
@@ -31,47 +40,9 @@ import {
 import { findLeader } from '../node-status.js';
 
 const DATA_DEFAULT = '.holdfast';
-/** Its presence says: a founding began and was not seen to end. */
-const FOUNDING_MARK = 'founding';
 const PORT_MAX = 65_535;
 /** Between two looks for a leader. */
 const LOOK_MS = 100;
-/** So many nodes serve without the others. */
-const MAJORITY = Math.floor(LOCAL_NODES / 2) + 1;
-
-function isEmpty(folder: string): boolean {
-  return !existsSync(folder) || readdirSync(folder).length === 0;
-}
-
-/** Which nodes a run of `dev` starts, and whether it founds the cluster. */
-export interface DevPlan {
-  readonly isFounding: boolean;
-  readonly started: readonly LocalNode[];
-  /** Nodes whose folders are empty while others are not: they have forgotten their votes. */
-  readonly wiped: readonly LocalNode[];
-}
-
-/**
- * Looks at the five data folders; `folder` exists. Throws CliError FOLDER_WIPED when too many are
- * empty: a wiped node must not come back as if it remembered its votes.
- */
-export function planDev(folder: string, nodes: readonly LocalNode[]): DevPlan {
-  const mark = path.join(folder, FOUNDING_MARK);
-  const wiped = nodes.filter((node) => isEmpty(node.dataFolder));
-  if (wiped.length === nodes.length || existsSync(mark)) {
-    writeFileSync(mark, 'holdfast dev is founding a cluster in this folder\n');
-    return { isFounding: true, started: nodes, wiped: [] };
-  }
-  const started = nodes.filter((node) => !wiped.includes(node));
-  if (started.length >= MAJORITY) return { isFounding: false, started, wiped };
-  const names = wiped.map((node) => path.basename(node.dataFolder)).join(', ');
-  throw new CliError(
-    'FOLDER_WIPED',
-    `restore ${names} in ${folder}: empty, while the others are not, and ${started.length} ` +
-      `nodes of ${nodes.length} are no majority. Or delete all of ${folder} for a new cluster; ` +
-      'it counts its tokens from 1 again, so whatever has stored a larger token will refuse it',
-  );
-}
 
 /** Makes the folder of the cluster. Throws CliError FOLDER_UNUSABLE. */
 function makeDataFolder(folder: string): void {
@@ -128,7 +99,22 @@ async function waitForLeader(
 function readNodes(input: CommandInput, folder: string): LocalNode[] {
   const text = input.text('base-port') ?? String(BASE_PORT_DEFAULT);
   const greatest = PORT_MAX - 2 * LOCAL_NODES - 200;
-  return localNodes(folder, parseWhole('--base-port', text, 1, greatest));
+  const basePort = parseWhole('--base-port', text, 1, greatest);
+  return localNodes(folder, basePort, nodeCountOf(folder, input.text('nodes')));
+}
+
+/** The flags of `serve` that every node gets. Throws OptionError. */
+function nodeFlags(input: CommandInput): string[] {
+  const settings = input.list('setting');
+  parseSettings('--setting', settings);
+  const { httpEngine, httpNames, httpPrefix } = parseHttpOptions(readHttpFlags(input));
+  return [
+    '--no-ballast',
+    `--http-engine=${httpEngine}`,
+    ...httpNames.map((name) => `--http-name=${name}`),
+    ...(httpPrefix === '' ? [] : [`--http-prefix=${httpPrefix}`]),
+    ...settings.map((setting) => `--setting=${setting}`),
+  ];
 }
 
 /** Everything that can be found wrong before a node is started. */
@@ -137,8 +123,6 @@ async function prepare(
   folder: string,
   nodes: readonly LocalNode[],
 ): Promise<DevPlan> {
-  const settings = input.list('setting');
-  parseSettings('--setting', settings);
   await checkFoldersFree(nodes);
   const taken = await findTakenPort(nodes);
   if (taken !== '') {
@@ -148,7 +132,7 @@ async function prepare(
   }
   makeDataFolder(folder);
   const plan = planDev(folder, nodes);
-  if (!plan.isFounding && settings.length > 0) {
+  if (!plan.isFounding && input.list('setting').length > 0) {
     throw new OptionError('--setting', `counts at the founding, and ${folder} is founded`);
   }
   return plan;
@@ -157,18 +141,19 @@ async function prepare(
 async function run(input: CommandInput): Promise<number> {
   const folder = path.resolve(input.text('data') ?? DATA_DEFAULT);
   const nodes = readNodes(input, folder);
+  const flags = nodeFlags(input);
   const { isFounding, started, wiped } = await prepare(input, folder, nodes);
   const children = new DevChildren(path.join(folder, 'logs'), input.output);
   for (const { nodeId, dataFolder } of wiped) {
     const text = 'and a wiped node returns only by `holdfast member replace`';
     children.skip(nodeId, `${dataFolder} is empty, ${text}`);
   }
-  children.start(nodes, started, isFounding, input.list('setting'));
-  const needed = isFounding ? LOCAL_NODES : MAJORITY;
+  children.start(nodes, started, isFounding, flags);
+  const needed = isFounding ? nodes.length : majorityOf(nodes);
   const cannotServe = (): boolean => children.runningCount < needed;
   const leader = await waitForLeader(nodes, () => children.isEnding || cannotServe());
   if (leader !== null && !children.isEnding) {
-    rmSync(path.join(folder, FOUNDING_MARK), { force: true });
+    endBootstrap(folder);
     const addresses = clientAddresses(nodes);
     const http = httpAddresses(nodes);
     const ready = { ready: true, leader, clients: addresses.split(','), http: http.split(',') };
@@ -186,19 +171,26 @@ async function run(input: CommandInput): Promise<number> {
 
 export const devCommand: CommandSpec = {
   path: ['dev'],
-  summary: 'run five durable nodes on this machine until Ctrl-C',
+  summary: 'run a durable cluster on this machine until Ctrl-C',
   details:
     'Node i serves clients on the base port + i, HTTP on the base port + 100 + i and other nodes ' +
-    'on the base port + 200 + i. The cluster is founded when all five data folders are empty. ' +
-    'Founded, it starts with three good nodes of five; the others are reported. Node logs are in ' +
-    'DIR/logs.',
+    'on the base port + 200 + i. The cluster is bootstrapped when all data directories are ' +
+    'empty. After that it starts with a majority of its nodes, and the others are reported. The ' +
+    'nodes reserve no disk space (--no-ballast). Their logs are in DIR/logs.',
   arguments: [],
   options: [
+    {
+      name: 'nodes',
+      kind: 'text',
+      value: NODE_COUNTS.join('|'),
+      summary: 'how many nodes a new cluster has',
+      defaultText: `those of the cluster in DIR, else ${LOCAL_NODES}`,
+    },
     {
       name: 'data',
       kind: 'text',
       value: 'DIR',
-      summary: 'folder for the five data folders and logs',
+      summary: 'directory for the nodes’ data and logs',
       defaultText: DATA_DEFAULT,
     },
     {
@@ -215,9 +207,11 @@ export const devCommand: CommandSpec = {
       summary:
         'a replicated setting for the founding (docs/GLOSSARY.md, Settings); may be repeated',
     },
+    ...HTTP_FLAGS,
   ],
   examples: [
     { words: 'dev', says: 'five nodes, clients at 127.0.0.1:7401 to 7405' },
+    { words: 'dev --nodes 1', says: 'one node, clients at 127.0.0.1:7401' },
     { words: 'dev --data /tmp/trial --base-port 17400', says: 'a second cluster beside it' },
   ],
   run,

@@ -15,18 +15,14 @@ import { LOG_LEVELS } from '../../observe/logger.js';
 import { parseServeOptions } from '../../server/options.js';
 import type { CommandInput, CommandSpec, OptionSpec } from '../command.js';
 import { ExitCode } from '../exit-codes.js';
+import { HTTP_FLAGS, readHttpFlags } from '../http-flags.js';
 
 const OPTIONS: readonly OptionSpec[] = [
   { name: 'node-id', kind: 'text', value: 'N', summary: 'this node’s id, 1 to 65535' },
   { name: 'data', kind: 'text', value: 'DIR', summary: 'folder of its log and identity' },
   { name: 'client', kind: 'text', value: 'HOST:PORT', summary: 'where clients connect' },
   { name: 'http', kind: 'text', value: 'HOST:PORT', summary: 'where HTTP and WebSockets connect' },
-  {
-    name: 'http-name',
-    kind: 'list',
-    value: 'NAME',
-    summary: 'a name by which the HTTP port may be asked; may be repeated',
-  },
+  ...HTTP_FLAGS,
   {
     name: 'dashboard-admin',
     kind: 'flag',
@@ -117,6 +113,12 @@ const OPTIONS: readonly OptionSpec[] = [
     defaultText: String(SCRUB_PAUSE_MS / 1_000),
   },
   {
+    name: 'no-ballast',
+    kind: 'flag',
+    value: '',
+    summary: 'reserve no disk space against a full disk; for development and tests',
+  },
+  {
     name: 'otlp-endpoint',
     kind: 'text',
     value: 'URL',
@@ -146,7 +148,7 @@ async function run(input: CommandInput): Promise<number> {
     client: input.text('client'),
     peer: input.text('peer'),
     http: input.text('http'),
-    httpName: input.list('http-name'),
+    ...readHttpFlags(input),
     dashboardAdmin: input.flag('dashboard-admin'),
     peers: input.text('peers'),
     clients: input.text('clients'),
@@ -161,6 +163,7 @@ async function run(input: CommandInput): Promise<number> {
     historyMib: input.text('history-mib'),
     scrubMib: input.text('scrub-mib'),
     scrubPauseS: input.text('scrub-pause-s'),
+    noBallast: input.flag('no-ballast'),
     otlpEndpoint: input.text('otlp-endpoint'),
     environment: process.env,
     untilStdinEnds: input.flag('until-stdin-ends'),

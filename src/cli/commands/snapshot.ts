@@ -5,15 +5,18 @@
  * acknowledged when the command began. Never: a socket (server/demand-snapshot.ts).
  * Used by: commands/table.ts.
  */
+
 import { readClusterOptions, readPeers } from '../cluster-options.js';
 import { CLUSTER_OPTIONS, type CommandInput, type CommandSpec } from '../command.js';
 import { parseDuration } from '../duration.js';
 import { CliError, ExitCode } from '../exit-codes.js';
+import { withLocalDefaults } from '../local-defaults.js';
 import { readLeaderBound } from '../repair/leader-bound.js';
 
 const WAIT_DEFAULT = '10m';
 
-async function run(input: CommandInput): Promise<number> {
+async function run(given: CommandInput): Promise<number> {
+  const input = await withLocalDefaults(given);
   const peers = readPeers(input.text('peers'));
   const waitMs = parseDuration('--wait', input.text('wait') ?? WAIT_DEFAULT);
   const leastIndex = await readLeaderBound(readClusterOptions(input));

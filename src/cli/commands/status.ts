@@ -5,12 +5,14 @@
  * that do not answer. Succeeds when a leader serves; a cluster without one is a failure with a
  * status of its own. Used by: commands/table.ts.
  */
+
 import { HoldfastError } from '../../client/errors.js';
 import { type Endpoint, formatEndpoint } from '../../server/options.js';
 import { type ClusterOptions, readClusterOptions } from '../cluster-options.js';
 import { CLUSTER_OPTIONS, type CommandInput, type CommandSpec } from '../command.js';
 import { formatDuration } from '../duration.js';
 import { ExitCode } from '../exit-codes.js';
+import { withLocalDefaults } from '../local-defaults.js';
 import { type NodeStatus, readStatus, type StatusMember } from '../node-status.js';
 import { formatTable } from '../output.js';
 
@@ -183,7 +185,7 @@ export function explainDisks(statuses: readonly NodeStatus[]): string[] {
 }
 
 async function run(input: CommandInput): Promise<number> {
-  const rows = await askEveryone(readClusterOptions(input));
+  const rows = await askEveryone(readClusterOptions(await withLocalDefaults(input)));
   const statuses = rows.flatMap((row) => (row.status === null ? [] : [row.status]));
   const serving = statuses.find((status) => status.isServing);
   const leader = serving?.nodeId ?? 0;

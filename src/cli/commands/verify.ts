@@ -6,10 +6,12 @@
  * everything that was asked for was checked and nothing was found. Never: a check, or a byte
  * written; nodes repair their history themselves. Used by: commands/table.ts.
  */
+
 import { OptionError, parseWhole } from '../../server/options.js';
 import { HTTP_OPTION, readClusterOptions, readHttpPorts } from '../cluster-options.js';
 import { CLUSTER_OPTIONS, type CommandInput, type CommandSpec } from '../command.js';
 import { ExitCode } from '../exit-codes.js';
+import { withLocalDefaults } from '../local-defaults.js';
 import { readSaid } from '../operator-words.js';
 import { demandClosed } from '../verify/closed-folder.js';
 
@@ -33,7 +35,8 @@ async function verifyFolder(input: CommandInput, folder: string): Promise<number
   return isSound(report) ? ExitCode.Ok : ExitCode.Disk;
 }
 
-async function verifyCluster(input: CommandInput): Promise<number> {
+async function verifyCluster(given: CommandInput): Promise<number> {
+  const input = await withLocalDefaults(given);
   if (input.text('at') !== undefined) throw new OptionError('--at', 'goes with --folder');
   const http = readHttpPorts(input);
   const repair = input.flag('repair') ? readSaid(input, 'the log of the node') : null;

@@ -2,20 +2,26 @@
  * Writes answers of the HTTP interface: JSON, statuses, the headers that every answer has.
  *
  * Owns: how an error looks. Never: decides one.
- * Used by: http-door.ts, exchange.ts, streams.
+ * Every error has the same JSON shape, whichever part refuses the request.
  */
 import { ErrorCode, errorRow } from '../../wire/errors.js';
 import type { Json } from '../../wire/event-json.js';
 import { detailOf } from '../../wire/http-answers.js';
 import type { Reply } from '../../wire/response.js';
-import type { Headers, HttpCall } from './uws-server.js';
+import type { Headers, HttpCall } from './http-call.js';
 
 const JSON_TYPE = ['content-type', 'application/json'] as const;
 const NO_STORE = ['cache-control', 'no-store'] as const;
 const NO_SNIFF = ['x-content-type-options', 'nosniff'] as const;
 const MS_PER_S = 1_000;
+const UNAUTHORIZED = 401;
 const TOO_MANY = 429;
 const UNAVAILABLE = 503;
+/** A path that has more segments where a name belongs. */
+const SLASH_IN_NAME = /^\/v1\/(admin\/)?(locks|elections|requests)\/[^/]*\/./;
+const SLASH_ADVICE =
+  '. Write a slash in a name as %2F, and let a proxy pass the path on without decoding it ' +
+  '(see --http-prefix)';
 
 /** Who answers, and who led when it did. */
 export interface Place {
@@ -30,8 +36,14 @@ export function placeHeaders(place: Place): Headers {
   ];
 }
 
-export function answerJson(call: HttpCall, place: Place, status: number, body: Json): void {
-  const headers = [JSON_TYPE, NO_STORE, NO_SNIFF, ...placeHeaders(place)];
+export function answerJson(
+  call: HttpCall,
+  place: Place,
+  status: number,
+  body: Json,
+  more: Headers = [],
+): void {
+  const headers = [JSON_TYPE, NO_STORE, NO_SNIFF, ...placeHeaders(place), ...more];
   call.answer(status, headers, JSON.stringify(body));
 }
 
@@ -52,12 +64,14 @@ export function answerError(
   detail: Json = {},
 ): number {
   const { status } = errorRow(code);
-  const headers = [JSON_TYPE, NO_STORE, NO_SNIFF, ...placeHeaders(place)];
+  const headers: [string, string][] = [];
+  // RFC 9110 §15.5.2 requires a challenge.
+  if (status === UNAUTHORIZED) headers.push(['www-authenticate', 'Holdfast-Session-Secret']);
   if (status === TOO_MANY || status === UNAVAILABLE) {
     const after = typeof detail['retry_after_ms'] === 'number' ? detail['retry_after_ms'] : 0;
     headers.push(['retry-after', String(Math.max(1, Math.ceil(after / MS_PER_S)))]);
   }
-  call.answer(status, headers, JSON.stringify(errorBody(code, message, detail)));
+  answerJson(call, place, status, errorBody(code, message, detail), headers);
   return status;
 }
 
@@ -66,27 +80,56 @@ export function answerRefusal(call: HttpCall, place: Place, reply: Reply, extra:
   return answerError(call, place, reply.code, reply.message, { ...detailOf(reply), ...extra });
 }
 
-/** BAD_REQUEST that names the parameter. */
-export function answerBad(call: HttpCall, place: Place, field: string, message: string): number {
-  return answerError(call, place, ErrorCode.BadRequest, `${field}: ${message}`, { field });
+/** OVERLOADED, for a bound of the gateway itself. */
+export function answerOverloaded(call: HttpCall, place: Place): number {
+  return answerError(call, place, ErrorCode.Overloaded, '', { retry_after_ms: MS_PER_S });
 }
 
-/** Paths that are no route, and methods that a path does not take: HTTP's own two refusals. */
-export function answerNoRoute(call: HttpCall, place: Place, allowed: readonly string[]): number {
-  const isKnown = allowed.length > 0;
-  const status = isKnown ? 405 : 404;
-  const code = isKnown ? 'METHOD_NOT_ALLOWED' : 'NOT_FOUND';
-  const { method, path } = call.head;
-  const message = isKnown
-    ? `${path} takes ${allowed.join(', ')}, not ${method}`
-    : `there is no ${path}; /openapi.json lists what there is`;
-  const headers: [string, string][] = [[...JSON_TYPE], ...placeHeaders(place).map(copyOf)];
-  if (isKnown) headers.push(['allow', allowed.join(', ')]);
-  const error = { code, message, retryable: false, outcome: 'none' };
-  call.answer(status, headers, JSON.stringify({ error }));
+/** BAD_REQUEST that names the parameter. */
+export function answerBad(
+  call: HttpCall,
+  place: Place,
+  field: string,
+  message: string,
+  headers: Headers = [],
+): number {
+  const { status } = errorRow(ErrorCode.BadRequest);
+  const body = errorBody(ErrorCode.BadRequest, `${field}: ${message}`, { field });
+  answerJson(call, place, status, body, headers);
   return status;
 }
 
-function copyOf([name, value]: readonly [string, string]): [string, string] {
-  return [name, value];
+/** The operation may have been sent before the exception, so its outcome is unknown. */
+export function answerInternalError(call: HttpCall, place: Place): void {
+  const message = 'the node failed to handle this request; its log has the cause';
+  answerJson(call, place, 500, errorBody(ErrorCode.UnknownOutcome, message, {}));
+}
+
+/**
+ * Answers a request that matches no route: 404, 405, or 204 for OPTIONS.
+ *
+ * @param path without the prefix
+ * @param methods those of the routes that have this path
+ */
+export function answerNoRoute(
+  call: HttpCall,
+  place: Place,
+  path: string,
+  methods: readonly string[],
+): void {
+  const { method } = call.head;
+  const refuse = (status: number, code: string, message: string, headers: Headers): void => {
+    const error = { code, message, retryable: false, outcome: 'none' };
+    answerJson(call, place, status, { error }, headers);
+  };
+  if (methods.length === 0 && path !== '*') {
+    const advice = SLASH_IN_NAME.test(path) ? SLASH_ADVICE : '';
+    const message = `there is no ${call.head.path}; /openapi.json lists what there is${advice}`;
+    refuse(404, 'NOT_FOUND', message, []);
+    return;
+  }
+  const allowed = [...methods, ...(methods.includes('GET') ? ['HEAD'] : []), 'OPTIONS'].join(', ');
+  const headers = [['allow', allowed]] as const;
+  if (method === 'OPTIONS') call.answer(204, [...headers, ...placeHeaders(place)], '');
+  else refuse(405, 'METHOD_NOT_ALLOWED', `${path} takes ${allowed}, not ${method}`, headers);
 }

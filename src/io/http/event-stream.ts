@@ -3,7 +3,7 @@
  *
  * Owns: its connection to this node's replica, so that a slow reader holds up only itself, and how
  * the parts of a watch are said in JSON. Never: an event of its own making, but for elections: it
- * says there who leads, and when nobody does. Made by: http-door.ts.
+ * says there who leads, and when nobody does. Made by: stream-routes.ts.
  */
 import { CommandKind } from '../../core/locks/command.js';
 import { REQUEST_DEADLINE_MAX_MS, WATCH_OUT_BYTES_MAX } from '../../limits.js';
@@ -23,6 +23,8 @@ export interface EventSink {
   /** `revision`: everything up to it has been told once this message is. */
   send(event: string, revision: number, data: Json): void;
   end(): void;
+  /** Ends the stream after an exception. */
+  fail(error: unknown): void;
 }
 
 /** What a stream shows. */
@@ -56,7 +58,11 @@ export class EventStream {
   ) {
     const backlog = (): number => (sink.isBlocked ? WATCH_OUT_BYTES_MAX + 1 : 0);
     const onFrame = (bytes: Uint8Array, start: number, end: number): void => {
-      for (const reply of decodeReplies(bytes, start, end) ?? []) this.onReply(reply);
+      try {
+        for (const reply of decodeReplies(bytes, start, end) ?? []) this.onReply(reply);
+      } catch (error) {
+        sink.fail(error);
+      }
     };
     this.inner = new InnerConnection(replica, principal, onFrame, backlog);
     const { name, prefix, revision, snapshot } = plan;

@@ -4,7 +4,7 @@
  * Owns: the attach of its session before it, what becomes of it when its caller hangs up, and the
  * words when no reply comes. Never: sends an operation twice; an attach that another connection
  * took away is repeated, since the operation behind it was refused before the log.
- * Made by: http-door.ts.
+ * Made by: operation-routes.ts.
  */
 import { CommandKind } from '../../core/locks/command.js';
 import { FORWARD_SLACK_MS } from '../../limits.js';
@@ -15,8 +15,8 @@ import type { Route } from '../../wire/http-routes.js';
 import type { PackValue } from '../../wire/msgpack-writer.js';
 import type { Reply } from '../../wire/response.js';
 import { answerError, answerJson, answerRefusal, type Place } from './answer.js';
-import type { Caller, Line } from './line.js';
-import type { HttpCall } from './uws-server.js';
+import type { HttpCall } from './http-call.js';
+import { type Caller, guarded, type Line } from './line.js';
 
 /** What an exchange is to do. */
 export interface Errand {
@@ -87,7 +87,13 @@ export class Exchange implements Caller {
 
   private send(): void {
     const { operation, deadlineMs, waitMs } = this.errand;
-    this.correlation = this.line.send(operation, deadlineMs, waitMs, FORWARD_SLACK_MS, this);
+    this.correlation = this.line.send(
+      operation,
+      deadlineMs,
+      waitMs,
+      FORWARD_SLACK_MS,
+      guarded(this.call, this),
+    );
   }
 
   private attach(): void {
@@ -95,7 +101,7 @@ export class Exchange implements Caller {
     if (session === null) return;
     const { id, secret } = session;
     const operation = [CommandKind.SessionAttach, id, secret];
-    this.line.send(operation, deadlineMs, 0, FORWARD_SLACK_MS, {
+    const caller: Caller = {
       onReply: (reply) => {
         if (this.call.isGone) {
           this.done(0);
@@ -108,7 +114,8 @@ export class Exchange implements Caller {
       },
       // An attach has no effect that anybody would miss.
       onLost: () => this.onLost(false),
-    });
+    };
+    this.line.send(operation, deadlineMs, 0, FORWARD_SLACK_MS, guarded(this.call, caller));
   }
 
   private answer(reply: Reply): void {

@@ -2,15 +2,15 @@
  * One HTTP request that is answered by several reads of this node: explain without a lock's name.
  *
  * Owns: which step is under way. Never: a step of its own (wire/explain-steps.ts), an effect: all
- * are reads, so a caller that hangs up leaves nothing behind. Made by: http-door.ts.
+ * are reads, so a caller that hangs up leaves nothing behind. Made by: operation-routes.ts.
  */
 import { FORWARD_SLACK_MS } from '../../limits.js';
 import { ERROR_CODE_MIN, ErrorCode } from '../../wire/errors.js';
 import type { ExplainStep, ExplainSteps } from '../../wire/explain-step.js';
 import type { Reply } from '../../wire/response.js';
 import { answerError, answerJson, answerRefusal, type Place } from './answer.js';
-import type { Caller, Line } from './line.js';
-import type { HttpCall } from './uws-server.js';
+import type { HttpCall } from './http-call.js';
+import { type Caller, guarded, type Line } from './line.js';
 
 export class ExplainExchange implements Caller {
   private step: ExplainStep | null = null;
@@ -55,6 +55,6 @@ export class ExplainExchange implements Caller {
     }
     this.step = next.value;
     const leftMs = Math.max(1, Math.floor(this.untilMs - performance.now()));
-    this.line.send(next.value.operation, leftMs, 0, FORWARD_SLACK_MS, this);
+    this.line.send(next.value.operation, leftMs, 0, FORWARD_SLACK_MS, guarded(this.call, this));
   }
 }

@@ -12,10 +12,7 @@ import { ErrorCode } from '../../wire/errors.js';
 import { FRAME_HEADER_BYTES, frameBytesAt } from '../../wire/frame.js';
 import type { ConnectionHandlers } from '../client-socket.js';
 import { appendNotice } from '../client-socket.js';
-import type { SocketHandle, SocketListener } from './uws-server.js';
-
-const NORMAL_CLOSURE = 1_000;
-const UNSUPPORTED_DATA = 1_003;
+import { CloseCode, type SocketHandle, type SocketListener } from './engine.js';
 
 export class FrameSocket implements SocketListener, Transport {
   private connection: Connection | null = null;
@@ -42,7 +39,7 @@ export class FrameSocket implements SocketListener, Transport {
     const { connection, handlers } = this;
     if (connection === null || connection.closed) return;
     if (!isBinary) {
-      this.socket?.end(UNSUPPORTED_DATA, 'send frames of the binary protocol');
+      this.socket?.end(CloseCode.UnsupportedData, 'send frames of the binary protocol');
       return;
     }
     let at = 0;
@@ -67,10 +64,6 @@ export class FrameSocket implements SocketListener, Transport {
     }
   }
 
-  onDrain(): void {
-    // What is unsent is asked for by backlogBytes; nothing waits for the moment.
-  }
-
   onClose(): void {
     const { connection } = this;
     if (connection === null) return;
@@ -83,14 +76,14 @@ export class FrameSocket implements SocketListener, Transport {
     if (connection === null || socket === null || connection.out.length === 0) return;
     connection.sealFrame();
     this.handlers.onFlush?.(connection);
-    // The library copies what it cannot send at once, so the buffer is ours again.
+    // The engine copies the bytes, so the buffer is ours again.
     socket.send(connection.out.bytes.subarray(0, connection.out.length));
     connection.out.clear();
   }
 
   close(): void {
     this.flush();
-    this.socket?.end(NORMAL_CLOSURE, '');
+    this.socket?.end(CloseCode.Normal, '');
   }
 
   pauseReading(): void {

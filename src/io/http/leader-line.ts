@@ -80,8 +80,14 @@ export class LeaderLine extends Line {
     operation: readonly PackValue[],
   ): void {
     const { out } = this;
+    const { length } = out;
     if (this.frameItems === 0) this.framePosition = beginFrame(out);
-    encodeRequest(out, correlation, deadlineMs, operation);
+    try {
+      encodeRequest(out, correlation, deadlineMs, operation);
+    } catch (error) {
+      out.length = length; // half a request would break the frame of the others
+      throw error;
+    }
     this.frameItems += 1;
     const isFull = this.frameItems === FRAME_OPERATIONS_MAX || isFrameFull(out, this.framePosition);
     if (isFull) this.sealFrame();

@@ -9,6 +9,7 @@ import { FORWARD_SLACK_MS, HTTP_ATTACHED_MAX, REQUEST_DEADLINE_DEFAULT_MS } from
 import { ErrorCode } from '../../wire/errors.js';
 import type { PackValue } from '../../wire/msgpack-writer.js';
 import { decodeReplies, type Reply } from '../../wire/response.js';
+import type { HttpCall } from './http-call.js';
 
 /** Who waits for a reply. */
 export interface Caller {
@@ -20,6 +21,14 @@ export interface Caller {
 
 /** For replies that nobody wants. */
 export const NOBODY: Caller = { onReply: () => undefined, onLost: () => undefined };
+
+/** Replies arrive in the replica's turn or on a shared connection, which no request may break. */
+export function guarded(call: HttpCall, caller: Caller): Caller {
+  return {
+    onReply: (reply) => call.guard(() => caller.onReply(reply)),
+    onLost: (mayHaveTakenEffect) => call.guard(() => caller.onLost(mayHaveTakenEffect)),
+  };
+}
 
 interface Waiting {
   caller: Caller;
@@ -55,7 +64,12 @@ export abstract class Line {
     const correlation = this.nextCorrelation();
     const giveUpAtMs = performance.now() + deadlineMs + slackMs;
     this.waiting.set(correlation, { caller, giveUpAtMs, waitMs, place: 0 });
-    this.write(correlation, deadlineMs, operation);
+    try {
+      this.write(correlation, deadlineMs, operation);
+    } catch (error) {
+      this.waiting.delete(correlation);
+      throw error;
+    }
     return correlation;
   }
 

@@ -2,7 +2,7 @@
  * Chooses the way of each HTTP request: this node's own replica, or one line to the leader.
  *
  * Owns: the line to the present leader, and those to earlier ones until their last answers came.
- * Never: asks twice. Used by: http-door.ts.
+ * Never: asks twice. Used by: operation-routes.ts.
  */
 import { FORWARD_LINGER_MS, HTTP_CALLS_MAX, HTTP_CALLS_RESERVE } from '../../limits.js';
 import { LeaderLine } from './leader-line.js';

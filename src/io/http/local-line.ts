@@ -14,6 +14,7 @@ import { OutBuffer } from '../../wire/out-buffer.js';
 import { encodeRequest } from '../../wire/request.js';
 import type { Reply } from '../../wire/response.js';
 import { Line } from './line.js';
+import { inReplica } from './request-errors.js';
 
 /** What the door uses of a replica. */
 export interface AskedReplica {
@@ -38,7 +39,7 @@ export class InnerConnection implements Transport {
     // Ids of connections only have to differ among those of one port: none is read by its id.
     this.connection = new Connection(0, principal, this, 'http');
     this.connection.greeted = true;
-    replica.connectionOpened(this.connection);
+    inReplica(() => replica.connectionOpened(this.connection));
   }
 
   get backlogBytes(): number {
@@ -51,7 +52,8 @@ export class InnerConnection implements Transport {
     const position = beginFrame(scratch);
     encodeRequest(scratch, correlation, deadlineMs, operation);
     endFrame(scratch, position, 1);
-    this.replica.receive(this.connection, scratch.bytes, FRAME_HEADER_BYTES, scratch.length);
+    const { replica, connection } = this;
+    inReplica(() => replica.receive(connection, scratch.bytes, FRAME_HEADER_BYTES, scratch.length));
   }
 
   /** A caller may ask again from inside: so the bytes are taken out first. */
@@ -72,7 +74,7 @@ export class InnerConnection implements Transport {
   close(): void {
     if (this.connection.closed) return;
     this.connection.closed = true;
-    this.replica.connectionClosed(this.connection);
+    inReplica(() => this.replica.connectionClosed(this.connection));
   }
 
   pauseReading(): void {

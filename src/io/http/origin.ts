@@ -1,26 +1,53 @@
 /**
- * Keeps web pages of other sites from driving a node.
+ * The Host and Origin checks, which keep web pages of other sites from driving a node.
  *
- * Owns: the rule. A browser names in Host what was typed, and in Origin which page asks: a page of
- * another site shows in Origin, and a name of another site that was made to point here shows in
- * Host. Never: credentials. Used by: http-door.ts.
+ * A page of another site shows in Origin. A foreign name that was made to resolve to this node
+ * (DNS rebinding) shows in Host. These checks are not authentication.
  */
 import net from 'node:net';
 
-/** The host of a Host header, without port and brackets, in lower case. */
-function hostOf(header: string): string {
-  const match = /^(?:\[([^\]]+)\]|([^:]*))(?::\d{1,5})?$/.exec(header);
+const AUTHORITY = /^(?:\[([^\]]+)\]|([^:]*))(?::\d{1,5})?$/;
+/** What may be shown as the value of a flag: a shell finds nothing to expand in it. */
+const FLAG_VALUE = /^[a-z0-9_][a-z0-9._-]{0,252}(:\d{1,5})?$/;
+
+/** The host of `host:port`, without brackets, in lower case. */
+function hostOf(authority: string): string {
+  const match = AUTHORITY.exec(authority);
   return (match?.[1] ?? match?.[2] ?? '').toLowerCase();
 }
 
-/** True when Host is an address, localhost, or one of the names given to this node. */
-export function isHostAllowed(header: string, names: ReadonlySet<string>): boolean {
-  const host = hostOf(header);
-  return net.isIP(host) !== 0 || host === 'localhost' || names.has(host);
+function advice(value: string): string {
+  return `--http-name ${FLAG_VALUE.test(value) ? value : 'NAME'}`;
 }
 
-/** True when there is no Origin, or it is that of this very host and port. */
-export function isOriginAllowed(origin: string, host: string): boolean {
-  if (origin === '') return true;
-  return origin === `http://${host}` || origin === `https://${host}`;
+export class OriginPolicy {
+  private readonly hosts: ReadonlySet<string>;
+  private readonly origins: ReadonlySet<string>;
+
+  /** @param names the values of --http-name: `NAME` or `NAME:PORT` */
+  constructor(listenHost: string, names: readonly string[]) {
+    this.hosts = new Set(['localhost', listenHost.toLowerCase(), ...names.map(hostOf)]);
+    this.origins = new Set(names.map((name) => name.toLowerCase().replace(/:(80|443)$/, '')));
+  }
+
+  /** Why a Host header is refused, or ''. Browsers always send one, so its absence is allowed. */
+  hostRefusal(header: string): string {
+    const host = hostOf(header);
+    if (header === '' || net.isIP(host) !== 0 || this.hosts.has(host)) return '';
+    return `Host ${JSON.stringify(header)} is not allowed. Add it with ${advice(host)}`;
+  }
+
+  /**
+   * Why an Origin header is refused, or ''. A proxy may have rewritten Host, so an origin that the
+   * operator has named is allowed beside that of the request itself.
+   */
+  originRefusal(origin: string, host: string): string {
+    if (origin === '' || origin === `http://${host}` || origin === `https://${host}`) return '';
+    const authority = /^https?:\/\/(.+)$/.exec(origin)?.[1]?.toLowerCase() ?? '';
+    if (this.origins.has(authority)) return '';
+    return (
+      `Origin ${JSON.stringify(origin)} is not allowed. If that is the address of a proxy in ` +
+      `front of this node, add it with ${advice(authority)}`
+    );
+  }
 }

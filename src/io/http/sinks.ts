@@ -2,14 +2,13 @@
  * The two forms of a stream of events: server-sent events, and JSON messages of a WebSocket.
  *
  * Owns: the text of one message. Never: what is told.
- * Used by: http-door.ts.
+ * Used by: stream-routes.ts.
  */
 import { WATCH_OUT_BYTES_MAX } from '../../limits.js';
 import type { Json } from '../../wire/event-json.js';
+import { CloseCode, type SocketHandle } from './engine.js';
 import type { EventSink } from './event-stream.js';
-import type { HttpCall, SocketHandle } from './uws-server.js';
-
-const NORMAL_CLOSURE = 1_000;
+import type { HttpCall } from './http-call.js';
 
 /** Server-sent events; the id is what a browser sends back as Last-Event-ID. */
 export class SseSink implements EventSink {
@@ -27,11 +26,18 @@ export class SseSink implements EventSink {
   end(): void {
     this.call.endStream();
   }
+
+  fail(error: unknown): void {
+    this.call.onError(error);
+  }
 }
 
 /** `{"event","revision","data"}`, one a message. */
 export class SocketSink implements EventSink {
-  constructor(private readonly socket: SocketHandle) {}
+  constructor(
+    private readonly socket: SocketHandle,
+    private readonly onError: (error: unknown) => void,
+  ) {}
 
   get isBlocked(): boolean {
     return this.socket.backlogBytes > WATCH_OUT_BYTES_MAX;
@@ -42,6 +48,11 @@ export class SocketSink implements EventSink {
   }
 
   end(): void {
-    this.socket.end(NORMAL_CLOSURE, 'the watch has ended');
+    this.socket.end(CloseCode.Normal, 'the watch has ended');
+  }
+
+  fail(error: unknown): void {
+    this.onError(error);
+    this.socket.end(CloseCode.InternalError, 'the node failed to serve this watch');
   }
 }

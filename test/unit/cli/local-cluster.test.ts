@@ -1,7 +1,7 @@
 import { mkdirSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import t from 'tap';
-import { planDev } from '../../../src/cli/commands/dev.js';
+import { planDev } from '../../../src/cli/dev-plan.js';
 import { findDisagreement } from '../../../src/cli/commands/status.js';
 import { describeEnd, isSecondWish } from '../../../src/cli/dev-children.js';
 import { lastWordsIn } from '../../../src/cli/last-words.js';

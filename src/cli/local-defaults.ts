@@ -1,0 +1,40 @@
+/**
+ * Fits the default addresses to a local cluster of one or three nodes.
+ *
+ * The defaults name five nodes. A command that asks every node would report the others
+ * as unreachable, or wait for them.
+ */
+import { type Endpoint, formatEndpoint } from '../server/options.js';
+import { readClusterOptions } from './cluster-options.js';
+import type { CommandInput } from './command.js';
+import { BASE_PORT_DEFAULT, LOCAL_NODES, type LocalNode, localNodes } from './local-cluster.js';
+import { readStatus } from './node-status.js';
+
+/**
+ * `input` with --endpoints, --http and --peers defaulting to the local cluster's members.
+ * It is returned as it is when endpoints are named, or when no local node answers.
+ */
+export async function withLocalDefaults(
+  input: CommandInput,
+  basePort = BASE_PORT_DEFAULT,
+): Promise<CommandInput> {
+  if ((input.text('endpoints') ?? process.env['HOLDFAST_ENDPOINTS']) !== undefined) return input;
+  const { timeoutMs } = readClusterOptions(input);
+  const all = localNodes('', basePort);
+  const asked = all.map(({ client }) => readStatus(client, timeoutMs));
+  const members = (await Promise.any(asked).catch(() => null))?.members ?? [];
+  const nodes = all.filter(({ client }) =>
+    members.some(({ endpoint }) => formatEndpoint(endpoint) === formatEndpoint(client)),
+  );
+  if (nodes.length === 0 || nodes.length === LOCAL_NODES || nodes.length < members.length) {
+    return input;
+  }
+  const list = (pick: (node: LocalNode) => Endpoint): string =>
+    nodes.map((node) => formatEndpoint(pick(node))).join(',');
+  const defaults: Readonly<Record<string, string>> = {
+    endpoints: list((node) => node.client),
+    http: list((node) => node.http),
+    peers: list((node) => node.peer),
+  };
+  return { ...input, text: (name) => input.text(name) ?? defaults[name] };
+}

@@ -1,0 +1,94 @@
+/**
+ * Follows every event of the cluster, from now on, and resumes after a lost connection.
+ *
+ * It prefers a WebSocket, which does not count against the browser's six connections to a host.
+ * When none opens, as behind nginx with its default settings, it tries server-sent events.
+ */
+import { browser } from './browser.js';
+
+export interface LiveEvent {
+  readonly type: string;
+  readonly revision: number;
+  readonly name: string;
+  readonly fencing_token: number;
+  readonly place: number;
+  readonly cause: string | null;
+}
+
+const RETRY_MS = 1_000;
+const SSE_MESSAGE = /event: ([^\n]*)\ndata: ([^\n]*)/;
+
+export class LiveEvents {
+  private readonly closing = new AbortController();
+  private revision = 0;
+
+  constructor(
+    private readonly onEvent: (event: LiveEvent) => void,
+    private readonly onLive: (isLive: boolean) => void,
+  ) {
+    void this.follow();
+  }
+
+  close(): void {
+    this.closing.abort();
+  }
+
+  private async follow(): Promise<void> {
+    const { signal } = this.closing;
+    while (!signal.aborted) {
+      const from = this.revision > 0 ? `?revision=${this.revision + 1}` : '';
+      const url = new URL(`v1/watch${from}`, browser.location.href).href;
+      const hasOpened = await this.readSocket(url.replace(/^http/, 'ws'));
+      // A failure shows as "not live", and the loop tries again.
+      if (!hasOpened) await this.readStream(url).catch(() => undefined);
+      this.onLive(false);
+      await new Promise((resolve) => setTimeout(resolve, RETRY_MS));
+    }
+  }
+
+  /** Resolves when the socket has closed, with whether it had opened. */
+  private readSocket(url: string): Promise<boolean> {
+    const { signal } = this.closing;
+    const socket = new browser.WebSocket(url);
+    const close = (): void => socket.close();
+    signal.addEventListener('abort', close);
+    let hasOpened = false;
+    socket.onopen = () => {
+      hasOpened = true;
+      this.onLive(true);
+    };
+    socket.onmessage = ({ data: text }) => {
+      const { event, data } = JSON.parse(text) as { event: string; data: LiveEvent };
+      this.take(event, data);
+    };
+    return new Promise((resolve) => {
+      socket.onclose = () => {
+        signal.removeEventListener('abort', close);
+        resolve(hasOpened);
+      };
+    });
+  }
+
+  private async readStream(url: string): Promise<void> {
+    const headers = { accept: 'text/event-stream' };
+    const { ok, body } = await fetch(url, { headers, signal: this.closing.signal });
+    if (!ok || body === null) return;
+    this.onLive(true);
+    const reader = body.pipeThrough(new TextDecoderStream()).getReader();
+    let rest = '';
+    for (let part = await reader.read(); !part.done; part = await reader.read()) {
+      const blocks = (rest + part.value).split('\n\n');
+      rest = blocks.pop() ?? '';
+      for (const block of blocks) {
+        const [, event, data] = SSE_MESSAGE.exec(block) ?? [];
+        if (event !== undefined && data !== undefined) this.take(event, JSON.parse(data));
+      }
+    }
+  }
+
+  private take(event: string, data: LiveEvent): void {
+    // After an error the history has been cut: what is live goes on from now.
+    this.revision = event === 'error' ? 0 : data.revision;
+    if (event !== 'error' && event !== 'progress') this.onEvent(data);
+  }
+}

@@ -1,0 +1,106 @@
+/**
+ * One HTTP request and its response, the same on every engine.
+ *
+ * A call is answered at most once, and nothing is written after the client has gone.
+ * An exception inside `guard` ends this call only.
+ */
+import { HTTP_BODY_BYTES_MAX } from '../../limits.js';
+import type { RequestHead } from './request-head.js';
+
+export type Headers = readonly (readonly [string, string])[];
+
+/** A comment line, which readers of server-sent events ignore. */
+export const SSE_COMMENT = ':\n\n';
+
+/** What an engine does for one call. */
+export interface ResponsePort {
+  /** Delivers the request body. A chunk is valid until `onChunk` returns. */
+  read(onChunk: (chunk: Buffer, isLast: boolean) => void): void;
+  /** Sends a whole response. The answer to HEAD has the body's length, but not the body. */
+  respond(status: number, headers: Headers, body: string | Uint8Array): void;
+  /** Sends status 200 with a body of unknown length. `onWritable`: the backlog has left. */
+  beginStream(headers: Headers, onWritable: () => void): void;
+  /** Returns false when the client reads too slowly; `onWritable` follows later. */
+  write(text: string): boolean;
+  endStream(): void;
+  /** Closes the connection without completing the response. */
+  abort(): void;
+}
+
+export class HttpCall {
+  /** The response is complete, or the client has gone. */
+  isOver = false;
+  isGone = false;
+  /** Called once when the connection ends before the response is complete. */
+  onGone: () => void = () => undefined;
+  /** Called with an exception inside `guard`. It may answer the call, or throw. */
+  onError: (error: unknown) => void = (error) => {
+    throw error;
+  };
+  private isStreaming = false;
+
+  constructor(
+    readonly head: RequestHead,
+    private readonly port: ResponsePort,
+  ) {}
+
+  /** Runs work that belongs to this call. */
+  guard(work: () => void): void {
+    try {
+      work();
+    } catch (error) {
+      this.onError(error);
+    }
+  }
+
+  /** Reads the body and calls `then`, with null when it exceeds HTTP_BODY_BYTES_MAX. */
+  readBody(then: (body: Buffer | null) => void): void {
+    const chunks: Buffer[] = [];
+    let bytes = 0;
+    this.port.read((chunk, isLast) => {
+      bytes += chunk.length;
+      const fits = bytes <= HTTP_BODY_BYTES_MAX;
+      if (fits && chunk.length > 0) chunks.push(isLast ? chunk : Buffer.from(chunk));
+      if (!isLast || this.isOver) return;
+      const whole = chunks.length === 1 ? (chunks[0] as Buffer) : Buffer.concat(chunks);
+      this.guard(() => then(fits ? whole : null));
+    });
+  }
+
+  /** Sends the whole response. A stream that has begun cannot take one, and is aborted. */
+  answer(status: number, headers: Headers, body: string | Uint8Array): void {
+    if (this.isOver) return;
+    if (this.isStreaming) {
+      this.port.abort();
+      this.disconnected();
+      return;
+    }
+    this.port.respond(status, headers, body);
+    this.isOver = true;
+  }
+
+  beginStream(headers: Headers, onWritable: () => void): void {
+    if (this.isOver) return;
+    this.isStreaming = true;
+    this.port.beginStream(headers, onWritable);
+  }
+
+  /** Writes a piece of a stream. Returns false when the client reads too slowly. */
+  write(text: string): boolean {
+    return this.isOver || this.port.write(text);
+  }
+
+  endStream(): void {
+    if (this.isOver) return;
+    this.isOver = true;
+    this.port.endStream();
+  }
+
+  /** For the engine: the connection has ended. */
+  disconnected(): void {
+    if (this.isOver) return;
+    this.isOver = true;
+    this.isGone = true;
+    this.guard(this.onGone);
+  }
+}

@@ -1,0 +1,71 @@
+/**
+ * Serves a request whose target has UTF-8 that is not percent-encoded, as in curl's `?prefix=café`.
+ *
+ * Node's parser rejects such bytes, and the API accepts them. The rejected request is given to a
+ * new parser with those bytes percent-encoded. Its connection closes after the response.
+ */
+import { Duplex } from 'node:stream';
+
+/** An error of node:http's 'clientError' event. */
+export interface ParseError extends Error {
+  readonly code?: string;
+  /** The chunk that the parser was reading. */
+  readonly rawPacket?: Buffer;
+}
+
+const REQUEST_LINE = /^[A-Z]+ [^ ]+ HTTP\/1\.[01]\r\n$/;
+const NON_ASCII = /[\x80-\xff]/g;
+
+const replaced = new WeakSet<Duplex>();
+
+/** Stands for a socket, and begins with the corrected request. */
+export class EscapedConnection extends Duplex {
+  private constructor(
+    private readonly socket: Duplex,
+    first: Buffer,
+  ) {
+    super();
+    replaced.add(socket);
+    this.push(first);
+    // This takes the socket's bytes away from the parser that has failed.
+    socket.removeAllListeners('data').on('data', (chunk: Buffer) => {
+      if (!this.push(chunk)) socket.pause();
+    });
+    socket.on('end', () => this.destroy()).on('close', () => this.destroy());
+  }
+
+  /** Returns null when `error` has another cause. */
+  static replace(socket: Duplex, error: ParseError): EscapedConnection | null {
+    if (error.code !== 'HPE_INVALID_URL' || socket instanceof EscapedConnection) return null;
+    const text = error.rawPacket?.toString('latin1') ?? '';
+    const line = text.slice(0, text.indexOf('\n') + 1);
+    const escaped = line.replace(NON_ASCII, (byte) => `%${byte.charCodeAt(0).toString(16)}`);
+    if (escaped === line || !REQUEST_LINE.test(line)) return null;
+    return new EscapedConnection(socket, Buffer.from(escaped + text.slice(line.length), 'latin1'));
+  }
+
+  /** True when the errors of the socket's own parser no longer matter. */
+  static hasReplaced(socket: Duplex): boolean {
+    return replaced.has(socket);
+  }
+
+  override _read(): void {
+    this.socket.resume();
+  }
+
+  override _write(chunk: Buffer, _encoding: string, done: (error?: Error | null) => void): void {
+    this.socket.write(chunk, done);
+  }
+
+  override _final(done: () => void): void {
+    this.socket.end(() => {
+      done();
+      this.destroy();
+    });
+  }
+
+  override _destroy(error: Error | null, done: (error: Error | null) => void): void {
+    this.socket.destroy();
+    done(error);
+  }
+}

@@ -1,0 +1,37 @@
+/**
+ * Decides what an exception during an HTTP request ends: the request, or the node.
+ *
+ * An exception in the gateway ends the request with status 500. An exception that comes out of the
+ * replica, or a failed assertion, may have left replicated state half changed, and ends the node.
+ */
+import { AssertionError } from '../../collections/assert.js';
+import type { Logger } from '../../observe/logger.js';
+import { answerInternalError, type Place } from './answer.js';
+import type { HttpCall } from './http-call.js';
+
+/** Runs a call into the replica. Whatever it throws is a broken invariant. */
+export function inReplica<Result>(work: () => Result): Result {
+  try {
+    return work();
+  } catch (error) {
+    if (error instanceof AssertionError) throw error;
+    throw new AssertionError(`the replica threw: ${describe(error)}`);
+  }
+}
+
+/** Logs the exception and answers the call. Rethrows a broken invariant. */
+export function failCall(
+  call: HttpCall,
+  error: unknown,
+  place: Place,
+  logger: Pick<Logger, 'error'>,
+): void {
+  if (error instanceof AssertionError) throw error;
+  // The path is not logged: it may hold a lease id, which is a secret.
+  logger.error({ method: call.head.method, error: describe(error) }, 'an HTTP request failed');
+  answerInternalError(call, place);
+}
+
+function describe(error: unknown): string {
+  return error instanceof Error ? (error.stack ?? error.message) : String(error);
+}

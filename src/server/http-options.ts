@@ -1,0 +1,59 @@
+/**
+ * The flags of the HTTP port, which `serve` and `dev` share.
+ *
+ * Each refusal names the flag, the value and what is allowed.
+ * Nothing is opened or loaded here.
+ */
+import { OptionError } from './option-error.js';
+
+export const HTTP_ENGINES = ['auto', 'uws', 'node'] as const;
+
+export interface HttpOptions {
+  readonly httpEngine: (typeof HTTP_ENGINES)[number];
+  /** `NAME` or `NAME:PORT`: allowed in Host and Origin, beside addresses and localhost. */
+  readonly httpNames: readonly string[];
+  /** A path such as `/holdfast` below which everything is served too; '' for none. */
+  readonly httpPrefix: string;
+}
+
+/** The same as text from a command line. */
+export interface HttpFlags {
+  readonly httpEngine?: string | undefined;
+  readonly httpName?: readonly string[] | undefined;
+  readonly httpPrefix?: string | undefined;
+}
+
+const NAME = /^[A-Za-z0-9._-]{1,253}(:\d{1,5})?$/;
+const PREFIX = /^(\/[A-Za-z0-9_~-][A-Za-z0-9._~-]*)*$/;
+/** With one of these as its first segment, a prefix would hide the node's own paths. */
+const RESERVED_PREFIX = /^\/(v1|ui|livez|readyz|metrics|openapi\.json)(\/|$)/;
+
+function parseEngine(text = 'auto'): HttpOptions['httpEngine'] {
+  const engine = HTTP_ENGINES.find((name) => name === text);
+  if (engine !== undefined) return engine;
+  throw new OptionError('--http-engine', `give one of ${HTTP_ENGINES.join(', ')}, not '${text}'`);
+}
+
+function parseName(text: string): string {
+  if (NAME.test(text)) return text;
+  throw new OptionError('--http-name', `give one NAME or NAME:PORT for each flag, not '${text}'`);
+}
+
+function parsePrefix(text = ''): string {
+  const prefix = `/${text.replace(/^\//, '')}`.replace(/\/$/, '');
+  if (!PREFIX.test(prefix)) {
+    const message = `give a path such as /holdfast, of A-Z a-z 0-9 . _ ~ -, not '${text}'`;
+    throw new OptionError('--http-prefix', message);
+  }
+  if (!RESERVED_PREFIX.test(prefix)) return prefix;
+  throw new OptionError('--http-prefix', `'${text}' begins like a path that the node serves`);
+}
+
+/** Throws OptionError. */
+export function parseHttpOptions(flags: HttpFlags): HttpOptions {
+  return {
+    httpEngine: parseEngine(flags.httpEngine),
+    httpNames: (flags.httpName ?? []).map(parseName),
+    httpPrefix: parsePrefix(flags.httpPrefix),
+  };
+}
