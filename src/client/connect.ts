@@ -88,8 +88,16 @@ async function tracingOf(provider: TracerProvider | undefined): Promise<Tracing 
     const message = 'tracerProvider is none of OpenTelemetry: it has no getTracer';
     throw badRequest('tracer_provider', message);
   }
-  const { Tracing: Opened } = await import('./tracing.js');
-  return new Opened(provider);
+  try {
+    const { Tracing: Opened } = await import('./tracing.js');
+    return new Opened(provider);
+  } catch (error) {
+    // holdfast-client does not install the API. Without it nobody has registered a provider.
+    const { code = '' } = error as NodeJS.ErrnoException;
+    if (!String(code).endsWith('MODULE_NOT_FOUND')) throw error;
+    if (provider === undefined) return undefined;
+    throw badRequest('tracer_provider', 'tracerProvider needs the package @opentelemetry/api');
+  }
 }
 
 /**

@@ -4,6 +4,7 @@
  * Owns: which names are public. Never: code. The only barrel of the project.
  * Used by: programs, the CLI, guards and the dashboard.
  */
+/// <reference lib="esnext.disposable" preserve="true" />
 export type {
   Admin,
   AdminCallOptions,

@@ -15,7 +15,6 @@ import {
   SpanStatusCode,
   TraceFlags,
   type Tracer,
-  type TracerProvider,
   trace,
 } from '@opentelemetry/api';
 import { COMMAND_ROWS, HEAD_ROWS } from '../wire/commands.js';
@@ -24,7 +23,21 @@ import type { Reply } from '../wire/response.js';
 import type { Call, CallSpec } from './call.js';
 import { asHoldfastError, ErrorCode } from './errors.js';
 
-export type { TracerProvider } from '@opentelemetry/api';
+/**
+ * A TracerProvider of OpenTelemetry. No exported type names `@opentelemetry/api`, so that
+ * holdfast-client's declarations compile without that package.
+ */
+export interface TracerProvider {
+  getTracer(name: string, version?: string): object;
+}
+
+/** The span of one request. */
+export interface RequestSpan {
+  /** The request as it is to be sent. */
+  readonly spec: CallSpec;
+  /** Ends the span when the call is settled. */
+  follow(call: Call): void;
+}
 
 /** Place of the trace id in a logged operation. */
 const TRACE_ELEMENT = HEAD_ROWS.findIndex(({ name }) => name === 'trace');
@@ -54,7 +67,7 @@ export class Tracing {
 
   /** `provider` undefined: the global one, also when it is registered later. */
   constructor(provider: TracerProvider | undefined) {
-    this.#tracer = (provider ?? trace).getTracer('holdfast');
+    this.#tracer = (provider ?? trace).getTracer('holdfast') as Tracer;
   }
 
   /** Begins the span of a request. */
@@ -75,11 +88,11 @@ export class Tracing {
       },
       parentOf(spec, traceId),
     );
-    if (!spec.isLogged || traceId !== '') return new RequestSpan(span, spec);
+    if (!spec.isLogged || traceId !== '') return new OpenSpan(span, spec);
     const own = span.spanContext();
-    if ((own.traceFlags & TraceFlags.SAMPLED) === 0) return new RequestSpan(span, spec);
+    if ((own.traceFlags & TraceFlags.SAMPLED) === 0) return new OpenSpan(span, spec);
     const traced: PackValue[] = operation.with(TRACE_ELEMENT, bytesOf(own.traceId));
-    return new RequestSpan(span, { ...spec, operation: traced });
+    return new OpenSpan(span, { ...spec, operation: traced });
   }
 }
 
@@ -107,19 +120,16 @@ function bytesOf(hex: string): Uint8Array {
   return Uint8Array.from(Buffer.from(hex, 'hex'));
 }
 
-/** The span of one request. */
-export class RequestSpan {
+class OpenSpan implements RequestSpan {
   readonly #span: Span;
 
   constructor(
     span: Span,
-    /** The request as it is to be sent. */
     readonly spec: CallSpec,
   ) {
     this.#span = span;
   }
 
-  /** Ends the span when the call is settled. */
   follow(call: Call): void {
     call.result.then(
       (reply) => this.#onReply(call, reply),

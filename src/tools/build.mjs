@@ -4,7 +4,6 @@
  * Owns dist/. An output whose source is gone is deleted, and dist/.built holds a digest of what was
  * built, so that `npm start` knows whether to build again. Code with a type error is written, but
  * the build fails and the digest is not: a broken build is never taken for a fresh one.
- * Called by `npm run build`, by the gate and by src/tools/start.mjs.
  */
 
 import { spawnSync } from 'node:child_process';
@@ -16,13 +15,7 @@ import { installMissing, listFiles, root } from './project.mjs';
 
 const stampFile = path.join(root, 'dist/.built');
 const commandLine = path.join(root, 'dist/cli/main.js');
-const settings = [
-  'package.json',
-  'package-lock.json',
-  'tsconfig.json',
-  'tsconfig.build.json',
-  'src/tools/constant-bindings.mjs',
-];
+const settings = ['package.json', 'tsconfig.json', 'tsconfig.build.json'];
 const assets = new Set(['.html', '.css', '.svg', '.json', '.sql', '.lua']);
 
 function isAsset(file) {
@@ -43,6 +36,7 @@ function digestOfSources() {
 function deleteOrphans() {
   const sources = new Set(listFiles(['src']));
   for (const file of listFiles(['dist'])) {
+    if (file.startsWith('dist/cjs/')) continue; // written anew by each build
     const stem = path
       .join('src', path.relative('dist', file))
       .replace(/(\.d\.ts|\.js)(\.map)?$/, '');
@@ -76,6 +70,17 @@ export function build(outputFd) {
   if (compiled.status !== 0) return false;
   fs.writeFileSync(stampFile, digest);
   return true;
+}
+
+/**
+ * Builds dist/ unless it is current. The compiler's errors go to standard error.
+ *
+ * @returns {boolean} whether dist/ is complete
+ */
+export function buildIfStale() {
+  if (isBuilt()) return true;
+  console.error('holdfast: building dist');
+  return build(2);
 }
 
 if (import.meta.url === pathToFileURL(process.argv[1] ?? '').href) {

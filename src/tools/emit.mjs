@@ -1,5 +1,5 @@
 /**
- * What `tsc -p tsconfig.build.json` does, with the one step that tsc has no option for.
+ * What `tsc -p tsconfig.build.json` does, with constant bindings and a CommonJS copy added.
  *
  * Prints the compiler's errors and ends with status 1 when there are any; the code is written all
  * the same. Started by build.mjs as a process of its own, so that `npm start` keeps no compiler.
@@ -7,6 +7,7 @@
 
 import path from 'node:path';
 import ts from 'typescript';
+import { writeCommonJs } from './commonjs.mjs';
 import { constantBindings } from './constant-bindings.mjs';
 import { root } from './project.mjs';
 
@@ -19,6 +20,7 @@ if (config !== undefined) {
   problems.push(...config.errors, ...ts.getPreEmitDiagnostics(program));
   const emitted = program.emit(undefined, undefined, undefined, false, constantBindings);
   problems.push(...emitted.diagnostics);
+  if (problems.length === 0) writeCommonJs();
 }
 const names = {
   getCanonicalFileName: (name) => name,

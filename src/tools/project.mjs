@@ -1,8 +1,8 @@
 /**
- * What the scripts of the gate share: the project's root, its files, and the install step.
+ * What the build and test scripts share: the project's root, its files, and the install step.
  *
  * Plain JavaScript on Node's own modules, since it runs before anything is installed or compiled.
- * Called by run.mjs, exec.mjs, build.mjs, compile.mjs and src/tools/start.mjs.
+ * This directory is not part of the published package.
  */
 
 import { spawnSync } from 'node:child_process';
@@ -33,7 +33,8 @@ export function listFiles(folders) {
   return found.sort();
 }
 
-function readJson(file) {
+/** @param {string} file relative to the root */
+export function readJson(file) {
   return JSON.parse(fs.readFileSync(path.join(root, file), 'utf8'));
 }
 
@@ -58,7 +59,10 @@ export function installMissing() {
   const fresh = !fs.existsSync(path.join(root, 'node_modules'));
   const words = fresh ? ['ci'] : ['install', '--no-save'];
   console.error(`holdfast: npm ${words.join(' ')} (what package-lock.json names is not installed)`);
-  const result = spawnSync('npm', [...words, '--no-audit', '--no-fund', '--loglevel=error'], {
+  // The npm command that runs this script passes its own settings down in the environment.
+  const own = ['--include=dev', '--global=false', '--dry-run=false', '--json=false'];
+  const quiet = ['--no-audit', '--no-fund', '--loglevel=error'];
+  const result = spawnSync('npm', [...words, `--prefix=${root}`, ...own, ...quiet], {
     cwd: root,
     stdio: ['ignore', 2, 2],
     shell: process.platform === 'win32',

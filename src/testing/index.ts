@@ -1,0 +1,71 @@
+/**
+ * `import { startCluster } from 'holdfast/testing'`: a real one-node cluster for a test suite.
+ *
+ * The node is `holdfast serve` in a child process, with free loopback ports and a temporary data
+ * directory. It never outlives the process that started it.
+ */
+/// <reference lib="esnext.disposable" preserve="true" />
+import { freePorts } from '../cli/free-ports.js';
+import { NodeProcess } from './node-process.js';
+
+export interface StartClusterOptions {
+  /** Cluster settings by name, such as `{ leaseTtlMsLeast: 100 }` for leases shorter than 1 s. */
+  readonly settings?: Readonly<Record<string, number>>;
+}
+
+export interface TestCluster extends AsyncDisposable {
+  /** For `connect({ endpoints })`; joined by commas, for HOLDFAST_ENDPOINTS. */
+  readonly endpoints: string[];
+  /** Such as `http://127.0.0.1:20311`. */
+  readonly httpUrl: string;
+  /** The temporary directory with the node's data and its log, `node.log`. */
+  readonly directory: string;
+  /** Ends the node and deletes the directory. May be called more than once. */
+  stop(): Promise<void>;
+}
+
+/** Another process can take a port between the search for it and the node's start. */
+const PORT_ATTEMPTS_MAX = 5;
+
+function isRecord(value: unknown): value is object {
+  return typeof value === 'object' && value !== null && !Array.isArray(value);
+}
+
+/** The node itself checks names and ranges. */
+function settingFlags(options: StartClusterOptions): string[] {
+  if (!isRecord(options)) throw new TypeError('startCluster: options must be an object');
+  const { settings = {}, ...others } = options;
+  const [unknown] = Object.keys(others);
+  if (unknown !== undefined) {
+    throw new TypeError(`startCluster: there is no option ${unknown}; the only one is settings`);
+  }
+  if (!isRecord(settings)) throw new TypeError('startCluster: settings must be an object');
+  return Object.entries(settings).map(([name, value]) => `--setting=${name}=${value}`);
+}
+
+/**
+ * Starts a cluster and resolves when it grants locks. Rejects with the node's own message when it
+ * cannot start, and leaves nothing behind.
+ *
+ * @example
+ * const cluster = await startCluster();
+ * const client = await connect({ endpoints: cluster.endpoints });
+ */
+export async function startCluster(options: StartClusterOptions = {}): Promise<TestCluster> {
+  const flags = settingFlags(options);
+  for (let attempt = 1; ; attempt += 1) {
+    const [client = '', http = '', peer = ''] = (await freePorts(3)).map((n) => `127.0.0.1:${n}`);
+    const node = new NodeProcess({ client, http, peer }, flags);
+    const stop = (): Promise<void> => node.stop();
+    try {
+      await node.ready();
+    } catch (error) {
+      await stop();
+      if (attempt < PORT_ATTEMPTS_MAX && String(error).includes('EADDRINUSE')) continue;
+      throw error;
+    }
+    const { directory } = node;
+    const httpUrl = `http://${http}`;
+    return { endpoints: [client], httpUrl, directory, stop, [Symbol.asyncDispose]: stop };
+  }
+}

@@ -1,0 +1,109 @@
+/**
+ * The child process and the temporary directory of a test cluster's only node.
+ *
+ * A running node does not keep its parent alive, and ends when its standard input does. It uses no
+ * global timer and no global fetch, which test frameworks replace.
+ */
+import { type ChildProcess, spawn } from 'node:child_process';
+import { closeSync, mkdtempSync, openSync, readFileSync, rmSync } from 'node:fs';
+import { get } from 'node:http';
+import type { Socket } from 'node:net';
+import { tmpdir } from 'node:os';
+import path from 'node:path';
+import { setTimeout as delay } from 'node:timers/promises';
+import { fileURLToPath } from 'node:url';
+import { lastWordsIn } from '../cli/last-words.js';
+
+const POLL_MS = 20;
+/** About a minute. */
+const POLLS_MAX = 3_000;
+
+/** Each is `host:port`. */
+export interface NodeAddresses {
+  readonly client: string;
+  readonly http: string;
+  readonly peer: string;
+}
+
+const running = new Set<NodeProcess>();
+
+function discardAll(): void {
+  for (const node of running) node.discard();
+}
+
+export class NodeProcess {
+  readonly directory = mkdtempSync(path.join(tmpdir(), 'holdfast-'));
+  private readonly logFile = path.join(this.directory, 'node.log');
+  private readonly child: ChildProcess;
+  private readonly ended: Promise<void>;
+  /** How the process ended; '' while it runs. */
+  private end = '';
+
+  constructor(
+    private readonly addresses: NodeAddresses,
+    flags: readonly string[],
+  ) {
+    const { client, http, peer } = addresses;
+    const argv = [
+      fileURLToPath(new URL('../cli/main.js', import.meta.url)),
+      ...['serve', '--node-id=1', `--data=${path.join(this.directory, 'data')}`, '--bootstrap'],
+      ...[`--client=${client}`, `--clients=1=${client}`, `--peer=${peer}`, `--peers=1=${peer}`],
+      ...[`--http=${http}`, '--no-ballast', '--until-stdin-ends', ...flags],
+    ];
+    const log = openSync(this.logFile, 'a');
+    // The application's tracing variables are not meant for this node.
+    const env = { ...process.env, OTEL_SDK_DISABLED: 'true' };
+    this.child = spawn(process.execPath, argv, { stdio: ['pipe', log, log], env });
+    closeSync(log);
+    this.ended = new Promise((resolve) => {
+      const onEnd = (how: string): void => {
+        this.end = how;
+        resolve();
+      };
+      this.child.on('error', (error) => onEnd(error.message));
+      this.child.on('exit', (status, signal) => onEnd(signal ?? `exit status ${status}`));
+    });
+    this.child.unref();
+    (this.child.stdin as Socket | null)?.unref();
+    if (running.size === 0) process.on('exit', discardAll);
+    running.add(this);
+  }
+
+  /** Resolves when the node is the leader and serves. */
+  async ready(): Promise<void> {
+    for (let poll = 0; poll < POLLS_MAX && this.end === ''; poll += 1) {
+      // The log line proves that the HTTP port is this node's, not that of another process.
+      const isListening = readFileSync(this.logFile, 'utf8').includes('"serving"');
+      if (isListening && (await this.isReady())) return;
+      await delay(POLL_MS);
+    }
+    const reason = lastWordsIn(this.logFile, 0) || this.end || 'it was not ready after a minute';
+    throw new Error(`startCluster: the node did not start: ${reason}`);
+  }
+
+  async stop(): Promise<void> {
+    this.child.ref();
+    // The data is deleted, so there is nothing to shut down gracefully for.
+    this.child.kill('SIGKILL');
+    await this.ended;
+    this.discard();
+  }
+
+  /** Like stop, but it does not wait for the process. */
+  discard(): void {
+    this.child.kill('SIGKILL');
+    rmSync(this.directory, { recursive: true, force: true, maxRetries: 3 });
+    running.delete(this);
+    if (running.size === 0) process.off('exit', discardAll);
+  }
+
+  private isReady(): Promise<boolean> {
+    return new Promise((resolve) => {
+      const request = get(`http://${this.addresses.http}/readyz`, { agent: false }, (response) => {
+        response.resume();
+        resolve(response.statusCode === 200);
+      });
+      request.on('error', () => resolve(false));
+    });
+  }
+}

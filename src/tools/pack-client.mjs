@@ -1,0 +1,65 @@
+/**
+ * `npm run pack:client`: packs `holdfast-client`, the client without the server and the CLI.
+ *
+ * It takes from dist/ the files that the client imports. Arguments go to `npm pack`, which writes
+ * the tarball to the project's root unless `--pack-destination` names another directory.
+ */
+
+import { spawnSync } from 'node:child_process';
+import fs from 'node:fs';
+import os from 'node:os';
+import path from 'node:path';
+import { buildIfStale } from './build.mjs';
+import { installMissing, readJson, root } from './project.mjs';
+
+/** @returns {object} the package.json of holdfast-client */
+function clientManifest() {
+  const whole = readJson('package.json');
+  const { version, keywords, license, type, engines, main, types, dependencies } = whole;
+  return {
+    name: 'holdfast-client',
+    description: 'The client of Holdfast, a distributed lock service with fencing tokens.',
+    ...{ version, keywords, license, type, engines, main, types },
+    exports: { '.': whole.exports['.'], './package.json': './package.json' },
+    dependencies: { msgpackr: dependencies.msgpackr },
+    // An application that traces has its own copy, and the client must use that one.
+    peerDependencies: { '@opentelemetry/api': '^1.3.0' },
+    peerDependenciesMeta: { '@opentelemetry/api': { optional: true } },
+  };
+}
+
+/** @param {string} folder receives the package's files */
+async function stage(folder) {
+  const { importClosure } = await import('./commonjs.mjs');
+  /** @type {(from: string, to?: string) => void} */
+  const copy = (from, to = from) => {
+    const text = fs.readFileSync(path.join(root, from), 'utf8');
+    fs.mkdirSync(path.dirname(path.join(folder, to)), { recursive: true });
+    fs.writeFileSync(path.join(folder, to), text.replace(/^\/\/# sourceMappingURL=.*$/m, ''));
+  };
+  for (const build of ['dist', 'dist/cjs']) {
+    for (const extension of /** @type {const} */ (['.js', '.d.ts'])) {
+      const files = importClosure(path.join(root, build), ['client/index'], extension);
+      for (const file of files) copy(path.join(build, file));
+    }
+  }
+  copy('dist/cjs/package.json');
+  copy('LICENSE');
+  copy('src/tools/client-readme.md', 'README.md');
+  const manifest = `${JSON.stringify(clientManifest(), null, 2)}\n`;
+  fs.writeFileSync(path.join(folder, 'package.json'), manifest);
+}
+
+installMissing();
+if (!buildIfStale()) process.exit(1);
+const folder = fs.mkdtempSync(path.join(os.tmpdir(), 'holdfast-client-'));
+try {
+  await stage(folder);
+  const packed = spawnSync('npm', ['pack', folder, '--loglevel=warn', ...process.argv.slice(2)], {
+    cwd: root,
+    stdio: 'inherit',
+  });
+  process.exitCode = packed.status ?? 1;
+} finally {
+  fs.rmSync(folder, { recursive: true, force: true });
+}
