@@ -19,6 +19,9 @@ export interface CliTest {
   teardown(end: () => void): unknown;
 }
 
+/** After the exit, how long to read from pipes that stay open. */
+const OPEN_PIPES_MS = 200;
+
 export class Cli {
   out = '';
   err = '';
@@ -45,10 +48,13 @@ export class Cli {
     });
     this.ended = new Promise((resolve) => {
       this.child.once('exit', (status, signal) => {
-        // Pipes may stay open in what the command left behind; the last bytes come right after.
-        setImmediate(() => {
+        const end = (): void => {
+          clearTimeout(timer);
           resolve({ status: status ?? signal ?? '', out: this.out, err: this.err });
-        });
+        };
+        // Output may still be in the pipes, which a process left behind may also keep open.
+        const timer = setTimeout(() => setImmediate(end), OPEN_PIPES_MS);
+        this.child.once('close', end);
       });
     });
     test.teardown(() => this.child.kill('SIGKILL'));

@@ -1,5 +1,5 @@
 /**
- * Real nodes for tests: processes of their own, on free ports, with disks in a scratch folder.
+ * Real nodes for tests: processes of their own, on reserved ports, with disks in a scratch folder.
  *
  * Owns: every process it starts (ended at close, by its id), their output (in files, printed when
  * the test failed) and the scratch folder. Never: sleeps; states are waited for through the status
@@ -22,7 +22,6 @@ import {
 } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
-import { freePorts } from '../../src/cli/free-ports.js';
 import {
   clientAddresses,
   type LocalNode,
@@ -34,7 +33,10 @@ import { type NodeStatus, readStatus } from '../../src/cli/node-status.js';
 import type { Settings } from '../../src/core/locks/settings.js';
 import { formatEndpoint } from '../../src/server/options.js';
 import { compiledFile } from '../gate/paths.js';
+import { isFull } from './acceptance/size.js';
+import { reservePorts } from './ports.js';
 import { stateOf } from './process-state.js';
+import { steadyLeaderEnvironment } from './steady-leader.js';
 import { Hopeless, waitFor } from './wait-for.js';
 
 /** What the harness uses of a tap test, to close the cluster and print logs if it failed. */
@@ -70,6 +72,11 @@ export interface ClusterOptions {
   readonly logLevel?: string;
   /** False: nodes run as those of `npm start`, without the heap that source maps take. */
   readonly hasSourceMaps?: boolean;
+  /**
+   * True: the leader changes only when a process ends or is stopped, or by a transfer, however busy
+   * the machine is (steady-leader.ts). The default is true with `test`, except in the full size.
+   */
+  readonly hasSteadyLeader?: boolean;
 }
 
 /** A node that waits to be added, as `holdfast member add` wants it. */
@@ -80,9 +87,10 @@ export interface Joining {
   readonly client: string;
 }
 
-/** How many times a cluster is started anew when somebody took a port in between. */
-const START_ATTEMPTS = 4;
-const STATUS_TIMEOUT_MS = 2_000;
+/** A poll gives up on a silent node after this long, and asks again in its next round. */
+const POLL_TIMEOUT_MS = 2_000;
+/** A single status request fails after this long: the node hangs. */
+const STATUS_TIMEOUT_MS = 30_000;
 /** Printed of each node's output when a test failed. */
 const OUTPUT_TAIL_BYTES = 8_000;
 /** A node answers this long after its start, on a machine that is busy with other things. */
@@ -103,6 +111,14 @@ class HarnessNode {
 
   get isRunning(): boolean {
     return this.child !== null;
+  }
+
+  get isStopped(): boolean {
+    return this.child?.pid !== undefined && stateOf(this.child.pid) === 'T';
+  }
+
+  poll(): Promise<NodeStatus> {
+    return readStatus(this.place.client, POLL_TIMEOUT_MS);
   }
 }
 
@@ -184,15 +200,24 @@ export class Cluster {
     return this.node(nodeId).lastEnd;
   }
 
-  /** What a node says of itself. Rejects when it does not answer within 2 s. */
+  /** What a node says of itself. Rejects when the node is down, stopped or hangs. */
   status(nodeId: number): Promise<NodeStatus> {
-    return readStatus(this.node(nodeId).place.client, STATUS_TIMEOUT_MS);
+    const { place, isStopped } = this.node(nodeId);
+    return readStatus(place.client, isStopped ? POLL_TIMEOUT_MS : STATUS_TIMEOUT_MS);
   }
 
   /** Waits until a running node serves and a majority follows it; resolves with its id. */
   async leader(timeoutMs = 30_000): Promise<number> {
     const found = await waitFor('a leader that a majority follows', () => this.look(), timeoutMs);
     return found;
+  }
+
+  /** Waits for a leader; resolves with the id of a running node that is not the leader. */
+  async follower(): Promise<number> {
+    const leader = await this.leader();
+    const follower = this.runningIds.find((nodeId) => nodeId !== leader);
+    if (follower === undefined) throw new Error(`only the leader, node ${leader}, is running`);
+    return follower;
   }
 
   /** Waits until some node other than `nodeId` leads. */
@@ -254,7 +279,7 @@ export class Cluster {
     this.launch(node, false);
     const isUp = (): Promise<NodeStatus> => {
       if (!node.isRunning) throw new Hopeless(`node ${nodeId} ended: ${node.lastEnd}`);
-      return this.status(nodeId);
+      return node.poll();
     };
     await waitFor(`node ${nodeId} to answer`, isUp, START_MS_MAX);
   }
@@ -268,7 +293,7 @@ export class Cluster {
   async join(nodeId: number): Promise<Joining> {
     const known = this.nodes.find((node) => node.place.nodeId === nodeId);
     if (known === undefined) {
-      const [client, http, peer] = await freePorts(3);
+      const [client, http, peer] = await reservePorts(3);
       this.nodes.push(this.newNode(nodeId, [client ?? 0, http ?? 0, peer ?? 0]));
     }
     const node = this.node(nodeId);
@@ -313,20 +338,10 @@ export class Cluster {
   }
 
   private async startAll(): Promise<void> {
-    for (let attempt = 1; ; attempt += 1) {
-      await this.place();
-      for (const node of this.nodes) this.launch(node, node.place.nodeId === 1);
-      if (this.options.waitsForLeader === false) return;
-      try {
-        await waitFor('the cluster to found itself and elect', () => this.lookAtStart(), 120_000);
-        return;
-      } catch (error) {
-        const isPortTaken = this.nodeIds.some((id) => this.output(id).includes('EADDRINUSE'));
-        if (!isPortTaken || attempt === START_ATTEMPTS) throw error;
-        await Promise.all(this.nodes.map((node) => this.endNode(node, 'SIGKILL')));
-        for (const node of this.nodes) rmSync(path.dirname(node.outputFile), { recursive: true });
-      }
-    }
+    await this.place();
+    for (const node of this.nodes) this.launch(node, node.place.nodeId === 1);
+    if (this.options.waitsForLeader === false) return;
+    await waitFor('the cluster to found itself and elect', () => this.lookAtStart(), 120_000);
   }
 
   /** Looks for a leader that all follow, and fails at once when a node has ended. */
@@ -335,14 +350,14 @@ export class Cluster {
     if (ended !== undefined) {
       throw new Hopeless(`node ${ended.place.nodeId} ended at the start: ${ended.lastEnd}`);
     }
-    const all = await Promise.all(this.nodeIds.map((nodeId) => this.status(nodeId)));
+    const all = await Promise.all(this.nodes.map((node) => node.poll()));
     const leader = all.find(({ isServing }) => isServing)?.nodeId ?? null;
     return all.every((each) => each.leaderId === leader && each.appliedIndex > 0) ? leader : null;
   }
 
   private async place(): Promise<void> {
     const count = this.options.nodes ?? 5;
-    const ports = await freePorts(3 * count);
+    const ports = await reservePorts(3 * count);
     this.nodes = Array.from({ length: count }, (_, at) => {
       return this.newNode(at + 1, ports.slice(3 * at, 3 * at + 3));
     });
@@ -383,9 +398,16 @@ export class Cluster {
     const flags = [...NODE_FLAGS, ...(this.options.nodeFlags ?? []), ...maps];
     const start = [process.execPath, ...flags, script];
     const [command = '', ...rest] = [...prefix, ...start, ...words];
+    const { test, hasSteadyLeader = test !== undefined && !isFull } = this.options;
+    const steady = hasSteadyLeader ? steadyLeaderEnvironment(this.folder) : {};
+    const environment = {
+      ...NODE_ENVIRONMENT,
+      ...steady,
+      ...this.options.nodeEnvironment?.(nodeId),
+    };
     const child = spawn(command, rest, {
       stdio: ['pipe', output, output],
-      env: { ...process.env, ...NODE_ENVIRONMENT, ...this.options.nodeEnvironment?.(nodeId) },
+      env: { ...process.env, ...environment },
     });
     closeSync(output);
     child.stdin?.on('error', () => undefined);
@@ -411,8 +433,8 @@ export class Cluster {
 
   /** The leader's id when a majority of all nodes says the same one, in its term. */
   private async look(): Promise<number | null> {
-    const running = this.nodes.filter((node) => node.isRunning);
-    const answers = await Promise.allSettled(running.map((node) => this.status(node.place.nodeId)));
+    const running = this.nodes.filter((node) => node.isRunning && !node.isStopped);
+    const answers = await Promise.allSettled(running.map((node) => node.poll()));
     const statuses: NodeStatus[] = [];
     for (const answer of answers) if (answer.status === 'fulfilled') statuses.push(answer.value);
     const leaders = statuses.filter((status) => status.role === 'leader');

@@ -5,7 +5,9 @@
  * Used by: the cluster harness and every test with a real process.
  */
 
-const POLL_MS = 10;
+/** The pause between two looks is a tenth of the time waited so far, within these bounds. */
+const POLL_MS_MIN = 10;
+const POLL_MS_MAX = 80;
 
 /** Thrown by a `look` when the state can no longer come: waitFor gives up at once. */
 export class Hopeless extends Error {
@@ -35,9 +37,11 @@ export async function waitFor<T>(
       if (error instanceof Hopeless) throw error;
       trouble = error;
     }
-    if (performance.now() - started > timeoutMs) {
+    const waitedMs = performance.now() - started;
+    if (waitedMs > timeoutMs) {
       throw new Error(`waited ${timeoutMs} ms for ${what}`, { cause: trouble });
     }
-    await new Promise((resolve) => setTimeout(resolve, POLL_MS));
+    const pauseMs = Math.min(POLL_MS_MAX, Math.max(POLL_MS_MIN, waitedMs / 10));
+    await new Promise((resolve) => setTimeout(resolve, pauseMs));
   }
 }

@@ -74,7 +74,7 @@ async function main() {
   compile();
   const figures = path.join(root, outputOf(`${folder}/figures.ts`));
   const { figuresIn } = await import(pathToFileURL(figures).href);
-  process.env.HOLDFAST_ACCEPTANCE = size;
+  process.env.HOLDFAST_TEST_SIZE = size;
   const before = load();
   const results = [];
   for (const file of listFiles([folder]).filter((name) => /\.(test|accept)\.ts$/.test(name))) {

@@ -1,11 +1,10 @@
 /**
- * The two sizes of the acceptance tests: quick for the gate, full for `npm run acceptance`.
+ * The two sizes of the long tests: quick for `npm test`, full when HOLDFAST_TEST_SIZE=full.
  *
- * Owns: the variable that chooses, HOLDFAST_ACCEPTANCE=full. Never: what a test asserts; both sizes
- * hold a promise to the same words, the full one more often and for longer.
- * Used by: every test in this folder.
+ * Both sizes make the same checks; the full one repeats them more often, on larger clusters. Only
+ * the full size asserts upper bounds on time, so it needs an otherwise idle machine.
  */
-export const isFull = process.env['HOLDFAST_ACCEPTANCE'] === 'full';
+export const isFull = process.env['HOLDFAST_TEST_SIZE'] === 'full';
 
 /** The value for the size that runs. */
 export function sized<T>(quick: T, full: T): T {
