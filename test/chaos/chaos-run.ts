@@ -4,11 +4,12 @@
  * Owns: the cluster and its devices, the clients, the time without service, and the verdict: the
  * checkers of the simulator on the recorded history, the audit stream of every node, what a watcher
  * was told, and the digests of all nodes at the end.
- * Called by: main.ts, test/cluster/chaos.test.ts.
+ * Called by: main.ts, test/integration/cluster/chaos.test.ts.
  */
 import { mkdirSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { Cluster } from '../cluster/harness.js';
+import { waitFor } from '../cluster/wait-for.js';
 import { projectFile } from '../gate/paths.js';
 import { hasShim, Shim } from '../shim/fsync-shim.js';
 import { checkTokens } from '../sim/checkers/exclusion.js';
@@ -179,6 +180,15 @@ class Users {
     return [...this.clients, this.operator].map(({ caller }) => caller);
   }
 
+  /** True once a request was asked again, one was sent twice, and one was cut within its frame. */
+  get hasRepeatedAndCut(): boolean {
+    const { callers } = this;
+    const hasRepeated = callers.some(({ repeats }) => (repeats[0] ?? 0) > 0);
+    return (
+      hasRepeated && callers.some(({ twice }) => twice > 0) && callers.some(({ cut }) => cut > 0)
+    );
+  }
+
   async stop(): Promise<void> {
     await Promise.all([...this.clients, this.operator].map((user) => user.stop()));
   }
@@ -199,6 +209,8 @@ async function underFire(plan: ChaosPlan, site: Site, cluster: Cluster): Promise
     await Promise.race([isOver, faults.start()]);
     await faults.stop();
     await cluster.leader(60_000);
+    // A short run on a slow machine may not have got this far yet.
+    await waitFor('requests to be repeated and cut', () => users.hasRepeatedAndCut);
     await users.stop();
     await faults.revive(); // the last fault may have ended its node late
     const statuses = await cluster.settled(60_000);

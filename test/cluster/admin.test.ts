@@ -6,15 +6,19 @@
 import t from 'tap';
 import { connect, type LockEvent } from '../../src/client/index.js';
 import { runCli } from './cli.js';
+import { runInProcess } from './cli-in-process.js';
 import { Cluster } from './harness.js';
 import { HttpClient } from './http-client.js';
 import { waitFor } from './wait-for.js';
 
 const SAID = { actor: 'ops@bastion', reason: 'ticket 812' };
 const LOCK = 'ops/a';
+/** Of a lease that learns of its end from its next background renewal, which the test waits for. */
+const RENEWED_TTL_MS = 15_000;
 
 const cluster = await Cluster.start({ test: t, nodes: 3 });
 const environment = { HOLDFAST_ENDPOINTS: cluster.endpointList };
+const run = (words: readonly string[]) => runInProcess(words, cluster.endpointList);
 const holder = await connect({ endpoints: cluster.endpoints });
 const operator = await connect({ endpoints: cluster.endpoints });
 const http = new HttpClient();
@@ -48,7 +52,7 @@ async function order(path: string, body: object, key: string) {
 
 t.test('a forced release shows everywhere, and hands over at once', async (t) => {
   const a = await holder.acquire(LOCK, { session: null, ttlMs: 600_000, metadata: 'worker-7' });
-  const waiting = operator.acquire(LOCK, { waitMs: 60_000, ttlMs: 3_000 });
+  const waiting = operator.acquire(LOCK, { waitMs: 60_000, ttlMs: RENEWED_TTL_MS });
   await told('queued');
   const wrong = ['--token', String(a.token + 1_000), '--reason', 'a slip', '--actor', 'typist'];
   const refused = await runCli(t, ['admin', 'force-release', LOCK, ...wrong], environment);
@@ -67,7 +71,7 @@ t.test('a forced release shows everywhere, and hands over at once', async (t) =>
   t.equal(a.state, 'lost');
   t.equal(a.signal.aborted, true);
 
-  const shell = await runCli(t, ['explain', LOCK], environment);
+  const shell = await run(['explain', LOCK]);
   t.match(shell.out, /^ops\/a: held/);
   t.match(
     shell.out,
@@ -80,13 +84,11 @@ t.test('a forced release shows everywhere, and hands over at once', async (t) =>
   );
   const again = ['--token', String(b.token), '--reason', 'again', '--request', 'cli-1', '--json'];
   const words = ['admin', 'force-release', LOCK, ...again];
-  const [first, second] = [
-    await runCli(t, words, environment),
-    await runCli(t, words, environment),
-  ];
-  t.equal(first?.status, 0, first?.err);
-  t.equal(second?.out, first?.out, 'asked again under the same name: the same barrier');
-  const { barrier_token: next, next: command } = JSON.parse(first?.out ?? '');
+  const first = await runCli(t, words, environment);
+  const second = await run(words);
+  t.equal(first.status, 0, first.err);
+  t.equal(second.out, first.out, 'asked again under the same name: the same barrier');
+  const { barrier_token: next, next: command } = JSON.parse(first.out);
   t.equal(command, `holdfast guard raise ops/a --token ${next}`);
   await waitFor('a session to find that its lease was ended', () => b.state === 'lost');
   t.match(b.signal.reason, { code: 'STALE_LEASE', details: { leaseEnd: 'forced' } });
@@ -107,7 +109,7 @@ t.test('a disabled prefix refuses new acquires, and says by which rule', async (
   t.match(why.says.join(' '), /lock under "ops\/" was disabled .*, by ops@bastion/);
   const lock = await runCli(t, ['lock', 'ops/new', '--', 'true'], environment);
   t.equal(lock.status, 75, lock.err);
-  const shown = await runCli(t, ['get', 'ops/new'], environment);
+  const shown = await run(['get', 'ops/new']);
   t.match(shown.out, /disabled {2}since revision \d+ \(ops\/\*\) by ops@bastion: ticket 812/);
   t.match(await told('disabled'), { name: 'ops/', place: 1, revision });
 });
@@ -120,7 +122,7 @@ t.test('a session that is ended takes its leases with it', async (t) => {
   t.match(await told('expelled', 'forced'), { name: '', revision: expired.json.revision });
   await t.rejects(lease.renew(), { code: 'STALE_LEASE', details: { leaseEnd: 'forced' } });
   const gone = ['admin', 'expire-session', session.id, '--reason', 'again'];
-  t.equal((await runCli(t, gone, environment)).status, 70);
+  t.equal((await run(gone)).status, 70);
 });
 
 t.test('I6: a leader killed between two attempts of one id leaves one barrier', async (t) => {
@@ -152,7 +154,7 @@ t.test('guards report, metrics count, the audit stream has it all with who and w
     t.match(text, /^holdfast_disabled_rules 1$/m);
     t.match(text, /^holdfast_operations_total\{operation="force_release",code="CONFLICT"\} 1$/m);
   }
-  const shown = await runCli(t, ['audit', '--json'], environment);
+  const shown = await run(['audit', '--json']);
   const rows = shown.out
     .trim()
     .split('\n')
@@ -176,6 +178,6 @@ t.test('guards report, metrics count, the audit stream has it all with who and w
   t.match(asked[0], { asked_by: 'typist', reason: 'a slip', revision: Number });
   t.match(asked.at(-1), { asked_by: 'redis', refusals: 5, fencing_token: 3, place: 4 });
   t.ok(asked.slice(1, 3).every(({ reason }) => reason === SAID.reason));
-  const verified = await runCli(t, ['verify'], environment);
+  const verified = await run(['verify']);
   t.equal(verified.status, 0, verified.out + verified.err);
 });

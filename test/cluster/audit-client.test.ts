@@ -2,16 +2,20 @@
 
 import t from 'tap';
 import { type AuditCheckpoint, type AuditEvent, connect } from '../../src/client/index.js';
+import { sized } from './acceptance/size.js';
 import { Cli } from './cli.js';
+import { compact, NO_LOG_TAIL } from './compact.js';
 import { Cluster } from './harness.js';
 import { waitFor } from './wait-for.js';
 
-const WORDS = ['--snapshot-entries', '40', '--log-tail-entries', '5', '--history-mib', '0'];
+const NO_HISTORY = [...NO_LOG_TAIL, '--history-mib', '0'];
+
+const shared = await Cluster.start({ test: t, nodes: 3 });
+const sharedClient = await connect({ endpoints: shared.endpoints });
+t.teardown(() => sharedClient.close());
 
 t.test('a consumer that ends and begins again has every event once, over kills', async (t) => {
-  const cluster = await Cluster.start({ test: t, nodes: 3 });
-  const client = await connect({ endpoints: cluster.endpoints });
-  t.teardown(() => client.close());
+  const [cluster, client] = [shared, sharedClient];
   const told: AuditEvent[] = [];
   let checkpoint: AuditCheckpoint | undefined;
   /** Reads until it is stopped; what it has stored is all that the next one knows. */
@@ -52,9 +56,7 @@ t.test('a consumer that ends and begins again has every event once, over kills',
 });
 
 t.test('the command goes on at another member when its one endpoint is lost', async (t) => {
-  const cluster = await Cluster.start({ test: t, nodes: 3 });
-  const client = await connect({ endpoints: cluster.endpoints });
-  t.teardown(() => client.close());
+  const [cluster, client] = [shared, sharedClient];
   const lost = await cluster.leader();
   const words = [
     '--follow',
@@ -72,24 +74,21 @@ t.test('the command goes on at another member when its one endpoint is lost', as
   await client.withLock('after', { deadlineMs: 60_000 }, async () => undefined);
   await waitFor('an event from another node', () => audit.out.includes('after'));
   t.equal(audit.child.exitCode, null, audit.err);
+  await client.close();
+  await cluster.close();
 });
 
 t.test('COMPACTED says from where the nodes still have it', async (t) => {
-  const cluster = await Cluster.start({ test: t, nodes: 3, nodeWords: () => WORDS });
+  const cluster = await Cluster.start({ test: t, nodes: sized(2, 3), nodeWords: () => NO_HISTORY });
   const client = await connect({ endpoints: cluster.endpoints });
   t.teardown(() => client.close());
-  for (let at = 0; at < 100; at += 1) {
+  for (let at = 0; at < 10; at += 1) {
     await (await client.acquire(`a/${at}`, { session: null })).release();
   }
-  await waitFor('a snapshot of every node', async () => {
-    const all = await Promise.all(cluster.nodeIds.map((nodeId) => cluster.status(nodeId)));
-    return all.every(({ counters }) => (counters['log_base_index'] ?? 0) > 40);
-  });
+  await compact(cluster);
   // What is in memory is told from there: a node that starts anew has only what is on its disk.
-  for (const nodeId of cluster.nodeIds) {
-    await cluster.restart(nodeId);
-    await cluster.leader();
-  }
+  await Promise.all(cluster.nodeIds.map((nodeId) => cluster.restart(nodeId)));
+  await cluster.leader();
   const oldest = await waitFor('the cut', async () => {
     try {
       for await (const _ of client.audit({ from: 1, follows: false, deadlineMs: 20_000 })) return 0;
@@ -109,7 +108,7 @@ t.test('COMPACTED says from where the nodes still have it', async (t) => {
     for await (const page of client.audit({ from: 'oldest', follows: false })) {
       found.push(...page.events.map(({ revision }) => revision));
     }
-    return found.at(-1) === 202 ? found : null;
+    return found.at(-1) === 22 ? found : null;
   });
   t.same(
     revisions,

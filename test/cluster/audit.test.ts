@@ -3,20 +3,21 @@
  * while the consumer that delivers it is killed too.
  */
 
-import { execFileSync, spawn } from 'node:child_process';
+import { spawn } from 'node:child_process';
 import fs from 'node:fs';
 import path from 'node:path';
 import t from 'tap';
 import { defaultSettings } from '../../src/core/locks/settings.js';
 import { compiledFile } from '../gate/paths.js';
 import { acquireOperation, grantIn } from './acceptance/operations.js';
+import { runInProcess } from './cli-in-process.js';
+import { compact, NO_LOG_TAIL } from './compact.js';
 import { Cluster } from './harness.js';
 import { LeaderCaller } from './leader-caller.js';
 import { type Change, differences, LogWitness } from './log-witness.js';
 import { waitFor } from './wait-for.js';
 
 const TTL_MS = 3_600_000;
-const WORDS = ['--snapshot-entries', '80', '--log-tail-entries', '5'];
 
 interface Event extends Change {
   readonly id: string;
@@ -33,7 +34,7 @@ function eventsIn(text: string): Event[] {
 t.test(
   'every committed event is delivered, whoever was killed, and can be read again',
   async (t) => {
-    const cluster = await Cluster.start({ test: t, nodes: 3, nodeWords: () => WORDS });
+    const cluster = await Cluster.start({ test: t, nodes: 3, nodeWords: () => NO_LOG_TAIL });
     const witness = new LogWitness(cluster, defaultSettings());
     const endpoints = cluster.endpointList;
     const cli = compiledFile('src/cli/main.ts');
@@ -67,26 +68,24 @@ t.test(
       );
 
     let child = consumer();
-    await work(100);
-    await deliveredAtLeast(50);
+    await work(30);
+    await deliveredAtLeast(15);
     child.kill('SIGKILL');
-    await work(150);
+    await work(30);
+    await compact(cluster);
     // The consumer is away; its place is in nobody's memory after this.
     await Promise.all(cluster.nodeIds.map((nodeId) => cluster.kill(nodeId)));
     await Promise.all(cluster.nodeIds.map((nodeId) => cluster.restart(nodeId)));
     const leader = await cluster.leader();
     child = consumer();
-    await work(60);
+    await work(10);
     // It starts from a snapshot, and has in memory only what came after it.
-    await waitFor('a snapshot of the leader', async () => {
-      return ((await cluster.status(leader)).counters['log_base_index'] ?? 0) > 100;
-    });
+    await compact(cluster, [leader]);
     await cluster.kill(leader);
-    // Pulses included it must not miss two snapshots: a node that fetches one loses its history.
-    await work(20);
+    await work(10);
     await cluster.restart(leader);
     await cluster.settled();
-    await work(40);
+    await work(10);
     await cluster.settled();
     await deliveredAtLeast(names.length);
     await waitFor('the metrics to say so', () => {
@@ -105,9 +104,8 @@ t.test(
     );
 
     for (const nodeId of cluster.nodeIds) {
-      const words = ['audit', '--json', '--endpoints', cluster.endpoint(nodeId)];
-      const text = execFileSync(process.execPath, [cli, ...words], { encoding: 'utf8' });
-      t.same(eventsIn(text), rows, `node ${nodeId} tells the same, from its own disk`);
+      const { out } = await runInProcess(['audit', '--json'], cluster.endpoint(nodeId));
+      t.same(eventsIn(out), rows, `node ${nodeId} tells the same, from its own disk`);
     }
     const { counters, appliedIndex } = await cluster.status(leader);
     t.ok((counters['oldest_revision'] ?? 0) > 50, 'the oldest events were in no memory');

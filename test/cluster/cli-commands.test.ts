@@ -9,12 +9,17 @@ import {
   renewOperation,
 } from './acceptance/operations.js';
 import { Cli, runCli } from './cli.js';
+import { runInProcess } from './cli-in-process.js';
 import { Cluster } from './harness.js';
 import { LeaderCaller } from './leader-caller.js';
+import { childrenOf } from './process-state.js';
 import { waitFor } from './wait-for.js';
+
+const HOUR_MS = 3_600_000;
 
 const cluster = await Cluster.start({ test: t, nodes: 3 });
 const ENDPOINTS = { HOLDFAST_ENDPOINTS: cluster.endpointList };
+const run = (words: readonly string[]) => runInProcess(words, cluster.endpointList);
 
 t.test('status shows every node, and fails without a leader', async (t) => {
   // Until then a line says who is waited for.
@@ -32,7 +37,7 @@ t.test('status shows every node, and fails without a leader', async (t) => {
   t.equal(rows.length, 3);
   t.equal(rows.filter((row) => row.includes('leader, serving')).length, 1);
 
-  const json = await runCli(t, ['status', '--json'], ENDPOINTS);
+  const json = await run(['status', '--json']);
   const status = JSON.parse(json.out);
   t.equal(status.leader, await cluster.leader());
   t.same(status.disagreeing, []);
@@ -41,7 +46,7 @@ t.test('status shows every node, and fails without a leader', async (t) => {
     t.match(node, { reachable: true, node_id: Number, term: Number, digest: /^[0-9a-f]{32}$/ });
   }
 
-  const nobody = await runCli(t, ['status', '--endpoints', '127.0.0.1:1', '--timeout', '500ms']);
+  const nobody = await runInProcess(['status'], '127.0.0.1:1');
   t.equal(nobody.status, ExitCode.Unavailable);
   t.match(nobody.out, /unreachable \(refused\)/);
 });
@@ -56,10 +61,10 @@ t.test('transfer makes the named node lead, and keeps leases and tokens', async 
   t.equal(moved.status, 0, moved.err);
   t.same(JSON.parse(moved.out), { leader: target, previous: leader });
   t.equal(await cluster.leader(), target);
-  const again = await runCli(t, ['transfer', String(target)], ENDPOINTS);
+  const again = await run(['transfer', String(target)]);
   t.equal(again.status, 0);
   t.match(again.out, /leads already/);
-  const unknown = await runCli(t, ['transfer', '77'], ENDPOINTS);
+  const unknown = await run(['transfer', '77']);
   t.equal(unknown.status, ExitCode.Usage);
   t.match(unknown.err, /BAD_REQUEST/);
 
@@ -73,9 +78,9 @@ t.test('transfer makes the named node lead, and keeps leases and tokens', async 
 
 t.test('ls lists held locks by prefix in byte order', async (t) => {
   const names = ['list/b', 'list/a', 'other'];
-  const holders = names.map((name) => new Cli(t, ['lock', name, '--', 'sleep', '60'], ENDPOINTS));
+  const holders = names.map((name) => new Cli(t, ['lock', name, '--', 'sleep', '600'], ENDPOINTS));
   const listed = await waitFor('three locks', async () => {
-    const { out } = await runCli(t, ['ls', '--json'], ENDPOINTS);
+    const { out } = await run(['ls', '--json']);
     const { locks } = JSON.parse(out) as { locks: { name: string }[] };
     return locks.length === 3 ? locks.map((lock) => lock.name) : null;
   });
@@ -85,13 +90,16 @@ t.test('ls lists held locks by prefix in byte order', async (t) => {
   t.match(lines[0], /^name +state +token +waiters +holder$/);
   t.match(lines[1], /^list\/a +held +\d+ +0 +.* pid \d+: sleep$/);
   t.equal(lines.length, 3);
+  await waitFor('every watchdog to start', () =>
+    holders.every(({ child }) => childrenOf(child.pid ?? 0).length > 0),
+  );
   for (const holder of holders) holder.signal('SIGINT');
   for (const holder of holders) t.equal((await holder.ended).status, 128 + 2);
-  const empty = await runCli(t, ['ls'], ENDPOINTS);
+  const empty = await run(['ls']);
   t.equal(empty.status, 0);
   t.equal(empty.out, '');
   t.equal(empty.err, 'holdfast: no lock is held or waited for\n');
-  const none = await runCli(t, ['ls', '--json'], ENDPOINTS);
+  const none = await run(['ls', '--json']);
   t.equal(none.err, '', 'the result says it');
 });
 
@@ -99,28 +107,32 @@ t.test('get shows a free lock as free', async (t) => {
   const { status, out } = await runCli(t, ['get', 'never-used'], ENDPOINTS);
   t.equal(status, 0);
   t.equal(out, 'never-used  free (not in use)\n');
-  const stale = await runCli(t, ['get', 'never-used', '--stale', '--json'], ENDPOINTS);
+  const stale = await run(['get', 'never-used', '--stale', '--json']);
   t.match(JSON.parse(stale.out), { name: 'never-used', holder: null, waiters: 0, age_ms: Number });
 });
 
 t.test('a session is opened, renewed and closed with its secret', async (t) => {
-  const opened = await runCli(t, ['session', 'open', '--ttl', '30s', '--json'], ENDPOINTS);
+  const opened = await runCli(t, ['session', 'open', '--ttl', '1h', '--json'], ENDPOINTS);
   t.equal(opened.status, 0, opened.err);
   const { session, secret, ttl_ms: ttlMs } = JSON.parse(opened.out);
   t.match(session, /^[0-9a-f]{32}$/);
-  t.equal(ttlMs, 30_000);
+  t.equal(ttlMs, HOUR_MS);
   const withSecret = { ...ENDPOINTS, HOLDFAST_SESSION_SECRET: secret };
 
-  const renewed = await runCli(t, ['session', 'renew', session, '--json'], withSecret);
+  const renewed = await runCli(
+    t,
+    ['session', 'renew', session, '--ttl', '3h', '--json'],
+    withSecret,
+  );
   t.equal(renewed.status, 0, renewed.err);
-  t.ok(JSON.parse(renewed.out).expires_in_ms > 29_000);
+  t.ok(JSON.parse(renewed.out).expires_in_ms > 2 * HOUR_MS, renewed.out);
 
-  const wrong = await runCli(t, ['session', 'renew', session, '--secret', session], ENDPOINTS);
+  const wrong = await run(['session', 'renew', session, '--secret', session]);
   t.equal(wrong.status, ExitCode.Lost);
   t.match(wrong.err, /is expired or closed, or its id or secret is wrong: open a new one/);
   const shorter = await runCli(t, ['session', 'renew', session, '--ttl', '5s'], withSecret);
-  t.match(shorter.out, /lives [123]\d\S*s more: a renewal never shortens/);
-  const bare = await runCli(t, ['session', 'renew', session], ENDPOINTS);
+  t.match(shorter.out, /lives [23]h.* more: a renewal never shortens/);
+  const bare = await run(['session', 'renew', session]);
   t.equal(bare.status, ExitCode.Usage);
 
   const closed = await runCli(t, ['session', 'close', session], withSecret);
@@ -143,7 +155,7 @@ t.test('a value that the cluster refuses is named with its option and its range'
     [['ls', '\u0001'], 'prefix', /^PREFIX: "\\u0001" is malformed/],
   ];
   for (const [[command = '', ...words], field, message] of cases) {
-    const { status, err } = await runCli(t, [command, '--json', ...words], ENDPOINTS);
+    const { status, err } = await run([command, '--json', ...words]);
     t.equal(status, ExitCode.Usage, err);
     t.match(JSON.parse(err).error, { code: 'BAD_REQUEST', field, message });
   }
@@ -175,7 +187,8 @@ t.test('bad values are 64 before anything is sent', async (t) => {
     ['serve', '--node-id', '1'],
   ];
   for (const words of cases) {
-    const { status, out } = await runCli(t, words, ENDPOINTS);
+    const hasEndpoints = words[0] === 'serve' || words.includes('--endpoints');
+    const { status, out } = await (hasEndpoints ? runInProcess(words) : run(words));
     t.equal(status, ExitCode.Usage, words.join(' '));
     t.equal(out, '');
   }

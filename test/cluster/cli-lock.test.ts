@@ -8,10 +8,12 @@ import { Cluster } from './harness.js';
 import { isAlive } from './process-state.js';
 import { waitFor } from './wait-for.js';
 
+/** Of a lease whose expiry the test waits for. It has to last until its command has started. */
+const EXPIRING_TTL = '6s';
+
 const cluster = await Cluster.start({
   test: t,
   nodes: 3,
-  settings: { leaseTtlMsLeast: 250, sessionTtlMsLeast: 250 },
 });
 const ENDPOINTS = { HOLDFAST_ENDPOINTS: cluster.endpointList };
 
@@ -29,7 +31,7 @@ async function pidIn(file: string): Promise<number> {
 }
 
 function loop(folder: string, name: string): string {
-  return `echo $$ > ${folder}/${name}; while :; do sleep 0.02; done`;
+  return `echo $$ > ${folder}/${name}; while :; do sleep 0.2; done`;
 }
 
 /** Prints `alone` or `overlap`: a zombie that nobody has reaped yet does nothing any more. */
@@ -161,7 +163,11 @@ t.test('SIGTERM while waiting: the command never starts, the place is given up',
 
 t.test('kill -9 of the CLI: its command is gone before the next one starts', async (t) => {
   const folder = t.testdir({});
-  const first = new Cli(t, lockWords('handover', loop(folder, 'first'), '--ttl', '2s'), ENDPOINTS);
+  const first = new Cli(
+    t,
+    lockWords('handover', loop(folder, 'first'), '--ttl', EXPIRING_TTL),
+    ENDPOINTS,
+  );
   const firstPid = await pidIn(path.join(folder, 'first'));
   const words = lockWords('handover', lookFor(firstPid), '--wait', '30s');
   const second = runCli(t, words, ENDPOINTS);
@@ -175,7 +181,7 @@ t.test('kill -9 of the CLI: its command is gone before the next one starts', asy
 t.test('a stopped CLI: its command is gone before the next one starts', async (t) => {
   const folder = t.testdir({});
   const script = `trap "" TERM; ${loop(folder, 'first')}`;
-  const first = new Cli(t, lockWords('stopped', script, '--ttl', '2s'), ENDPOINTS);
+  const first = new Cli(t, lockWords('stopped', script, '--ttl', EXPIRING_TTL), ENDPOINTS);
   const firstPid = await pidIn(path.join(folder, 'first'));
   first.signal('SIGSTOP');
   const words = lockWords('stopped', lookFor(firstPid), '--wait', '30s');
@@ -189,12 +195,10 @@ t.test('a stopped CLI: its command is gone before the next one starts', async (t
 t.test('a lease that was ended by force while the command ran is 70, and says so', async (t) => {
   const folder = t.testdir();
   const go = path.join(folder, 'go');
-  const script = `while [ ! -e ${go} ]; do sleep 0.02; done; exit 0`;
+  const script = `echo $$ > ${folder}/pid; while [ ! -e ${go} ]; do sleep 0.1; done; exit 0`;
   const cli = new Cli(t, lockWords('forced', script, '--ttl', '10m'), ENDPOINTS);
-  const { holder } = await waitFor('the lock to be held', async () => {
-    const lock = await client.get('forced');
-    return lock.holder === null ? null : lock;
-  });
+  await pidIn(path.join(folder, 'pid'));
+  const { holder } = await client.get('forced');
   const { token = 0 } = holder ?? {};
   const words = { actor: 'ops@bastion', reason: 'it hangs' };
   await client.admin.forceRelease('forced', { token }, words);
@@ -206,7 +210,7 @@ t.test('a lease that was ended by force while the command ran is 70, and says so
 
 t.test('the lock survives a leader change', async (t) => {
   const folder = t.testdir({});
-  const holder = new Cli(t, lockWords('steady', loop(folder, 'pid'), '--ttl', '10s'), ENDPOINTS);
+  const holder = new Cli(t, lockWords('steady', loop(folder, 'pid'), '--ttl', '10m'), ENDPOINTS);
   const pid = await pidIn(path.join(folder, 'pid'));
   const before = await client.get('steady');
   const leader = await cluster.leader();
@@ -217,6 +221,7 @@ t.test('the lock survives a leader change', async (t) => {
   t.ok(isAlive(pid));
   holder.signal('SIGTERM');
   t.equal((await holder.ended).status, 128 + 15);
+  t.equal((await client.get('steady')).holder, null, 'it was released at the new leader');
 });
 
 t.test('no quorum: 69, and nothing runs', async (t) => {

@@ -35,11 +35,11 @@ export class Cli {
     environment: Readonly<Record<string, string>> = {},
     cwd = process.cwd(),
   ) {
-    this.child = spawn(
-      process.execPath,
-      ['--enable-source-maps', compiledFile('src/cli/main.ts'), ...words],
-      { cwd, stdio: ['ignore', 'pipe', 'pipe'], env: { ...process.env, ...environment } },
-    );
+    this.child = spawn(process.execPath, [compiledFile('src/cli/main.ts'), ...words], {
+      cwd,
+      stdio: ['ignore', 'pipe', 'pipe'],
+      env: { ...process.env, ...environment },
+    });
     this.child.stdout?.on('data', (text: Buffer) => {
       this.out += text.toString();
     });

@@ -2,12 +2,12 @@
 
 import fs from 'node:fs';
 import path from 'node:path';
-import t from 'tap';
+import t, { type Test } from 'tap';
 import { ExitCode } from '../../src/cli/exit-codes.js';
 import { ErrorCode } from '../../src/wire/errors.js';
 import { CommandKind } from '../../src/wire/request.js';
 import { RawConnection } from './acceptance/raw-connection.js';
-import { runCli } from './cli.js';
+import { runInProcess } from './cli-in-process.js';
 import { EntryDriver } from './entry-driver.js';
 import { Cluster } from './harness.js';
 import { waitFor } from './wait-for.js';
@@ -32,7 +32,7 @@ t.test('what cannot be is refused with 64, the option and what it takes', async 
     [['--history-mib', '12GiB'], /--history-mib: give a whole number 0 to 1000000, not '12GiB'/],
   ];
   for (const [words, said] of cases) {
-    const { status, out, err } = await runCli(t, [...SERVE, '--data', data, ...words]);
+    const { status, out, err } = await runInProcess([...SERVE, '--data', data, ...words]);
     t.equal(status, ExitCode.Usage, words.join(' '));
     t.match(err, said);
     t.equal(out, '');
@@ -42,6 +42,7 @@ t.test('what cannot be is refused with 64, the option and what it takes', async 
 
 /** A cluster of one node with these words, which has given so many entries. */
 async function started(
+  t: Test,
   words: readonly string[],
 ): Promise<{ cluster: Cluster; driver: EntryDriver }> {
   const cluster = await Cluster.start({ test: t, nodes: 1, nodeWords: () => words });
@@ -54,7 +55,7 @@ async function countersOf(cluster: Cluster): Promise<Readonly<Record<string, num
 
 t.test('a snapshot comes after as many entries as were said, and the tail stays', async (t) => {
   const words = ['--snapshot-entries', '50', '--log-tail-entries', '20'];
-  const { cluster, driver } = await started(words);
+  const { cluster, driver } = await started(t, words);
   await driver.giveUntil('two snapshots', async () => {
     // Entries that came while a snapshot is made would make the next one as much later.
     await waitFor('the snapshot that is due', async () => {
@@ -73,7 +74,7 @@ t.test('a snapshot comes after as many entries as were said, and the tail stays'
 
 t.test('with --history-mib 0 nothing is kept, and who comes late is told from where', async (t) => {
   const words = ['--snapshot-entries', '30', '--log-tail-entries', '0', '--history-mib', '0'];
-  const { cluster, driver } = await started(words);
+  const { cluster, driver } = await started(t, words);
   await driver.giveUntil('a cut of the log', async () => {
     return ((await countersOf(cluster))['log_base_index'] ?? 0) > 0;
   });
@@ -91,7 +92,7 @@ t.test('with --history-mib 0 nothing is kept, and who comes late is told from wh
 });
 
 t.test('by default the history is kept, and reaches back to the first revision', async (t) => {
-  const { cluster, driver } = await started(['--snapshot-entries', '30']);
+  const { cluster, driver } = await started(t, ['--snapshot-entries', '30']);
   await driver.giveUntil('a cut of the log', async () => {
     return ((await countersOf(cluster))['log_base_index'] ?? 0) > 0;
   });

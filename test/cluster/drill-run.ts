@@ -9,6 +9,8 @@ export interface DrillRecord {
   readonly drill: string;
   readonly complete: boolean;
   readonly operation_id: string;
+  readonly service: { readonly not_back: readonly string[] };
+  readonly reconciliation: { readonly faults: readonly string[] };
   readonly checks: readonly { readonly what: string; readonly kept: boolean }[];
   readonly story: readonly { readonly what: string }[];
   readonly events: readonly { readonly type: string; readonly request_id: string | null }[];

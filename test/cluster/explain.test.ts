@@ -4,13 +4,15 @@ import t from 'tap';
 import { connect } from '../../src/client/index.js';
 import { acquireOperation, grantIn, releaseOperation } from './acceptance/operations.js';
 import { RawConnection } from './acceptance/raw-connection.js';
+import { sized } from './acceptance/size.js';
 import { runCli } from './cli.js';
+import { runInProcess } from './cli-in-process.js';
 import { Cluster } from './harness.js';
 
 const TTL_MS = 600_000;
 
 t.test('a request and a lease are explained without the lock’s name', async (t) => {
-  const cluster = await Cluster.start({ test: t, nodes: 3 });
+  const cluster = await Cluster.start({ test: t, nodes: sized(2, 3) });
   const client = await connect({ endpoints: cluster.endpoints });
   t.teardown(() => client.close());
   const leader = await cluster.leader();
@@ -19,11 +21,12 @@ t.test('a request and a lease are explained without the lock’s name', async (t
   const { leaseId } = grantIn(await raw.call(acquireOperation('first', 'jobs/é', TTL_MS)));
   await raw.call(acquireOperation('busy', 'jobs/é', TTL_MS));
   const environment = { HOLDFAST_ENDPOINTS: cluster.endpointList };
+  const run = (words: readonly string[]) => runInProcess(words, cluster.endpointList);
 
   /** The same by every way in. */
   const explained = async (kind: 'request' | 'lease' | 'session', id: string) => {
     const mine = await client.explain({ [kind]: id });
-    const shell = await runCli(t, ['explain', `--${kind}`, id, '--json'], environment);
+    const shell = await run(['explain', `--${kind}`, id, '--json']);
     t.equal(shell.status, 0, shell.err);
     const told = JSON.parse(shell.out);
     for (const nodeId of cluster.nodeIds) {
@@ -48,11 +51,11 @@ t.test('a request and a lease are explained without the lock’s name', async (t
   t.match(await explained('request', 'first'), { name: 'jobs/é', cause: 'lost_released' });
   t.match(await client.explain({ name: 'jobs/é' }), { cause: 'free_released' });
 
-  const opened = await runCli(t, ['session', 'open', '--ttl', '1m', '--json'], environment);
+  const opened = await run(['session', 'open', '--ttl', '1h', '--json']);
   const { session } = JSON.parse(opened.out);
   t.match(await explained('session', session), { name: null, cause: 'session_quiet' });
   const expire = ['admin', 'expire-session', session, '--reason', 'its host is gone'];
-  t.equal((await runCli(t, expire, environment)).status, 0);
+  t.equal((await run(expire)).status, 0);
   const { cause, says } = await explained('session', session);
   t.equal(cause, 'session_expelled');
   t.match(says.join(' '), /by \S+@\S+: its host is gone/);
@@ -60,7 +63,7 @@ t.test('a request and a lease are explained without the lock’s name', async (t
 
   const shell = await runCli(t, ['explain', '--request', 'never'], environment);
   t.match(shell.out, /^a lock that nothing names any more: request_unknown\n/);
-  const none = await runCli(t, ['explain'], environment);
+  const none = await run(['explain']);
   t.match(none.err, /give a lock, --request, --lease or --session/);
   const bad = await fetch(`${cluster.httpUrl(leader)}/v1/leases/xyz/explain`);
   t.equal(bad.status, 400);

@@ -1,12 +1,14 @@
 import { rmSync } from 'node:fs';
 import { createServer } from 'node:net';
 import t from 'tap';
+import { runCli } from './cli.js';
 import { Cluster } from './harness.js';
 import { runMember } from './member-cli.js';
 import { waitFor } from './wait-for.js';
 
+const cluster = await Cluster.start({ test: t });
+
 t.test('five real nodes found themselves, elect, and agree', async (t) => {
-  const cluster = await Cluster.start({ test: t });
   const leader = await cluster.leader();
   t.ok(cluster.nodeIds.includes(leader));
   const statuses = await cluster.settled();
@@ -21,12 +23,49 @@ t.test('five real nodes found themselves, elect, and agree', async (t) => {
   }
 });
 
+t.test('SIGTERM is an orderly end with status 0; --bootstrap again changes nothing', async (t) => {
+  const leader = await cluster.leader();
+  t.equal(await cluster.terminate(leader), 'status 0');
+  const next = await cluster.leaderOtherThan(leader);
+  t.not(next, leader);
+  t.match(cluster.output(leader), /"message":"stopped"/);
+  cluster.launchOnly(leader, true);
+  await waitFor('the node to answer', () => cluster.status(leader));
+  await cluster.settled();
+});
+
+t.test('a second process on one folder is refused with 78', async (t) => {
+  const second = await Cluster.start({
+    test: t,
+    nodes: 1,
+    nodeWords: () => ['--data', cluster.dataFolder(1)],
+    waitsForLeader: false,
+  });
+  t.equal(await second.ended(1), 'status 78');
+  t.match(second.output(1), /FOLDER_LOCKED/);
+});
+
+t.test('a wiped node is refused with 78 and does not touch the cluster', async (t) => {
+  const leader = await cluster.leader();
+  const victim = cluster.nodeIds.find((nodeId) => nodeId !== leader) ?? 0;
+  await cluster.kill(victim);
+  rmSync(cluster.dataFolder(victim), { recursive: true });
+  for (const isBootstrap of [false, true]) {
+    cluster.launchOnly(victim, isBootstrap);
+    t.equal(await cluster.ended(victim), 'status 78');
+  }
+  t.match(cluster.output(victim), /Refusing to join cluster .* as node \d.*member replace/);
+  t.equal(await cluster.leader(), leader);
+  await cluster.close();
+});
+
 t.test(
   'members have the zones they were founded with; one with a majority is warned of',
   async (t) => {
     const zones = ['a', 'b', 'a'];
     const nodeWords = (nodeId: number): string[] => ['--zone', zones[nodeId - 1] ?? ''];
     const cluster = await Cluster.start({ test: t, nodes: 3, nodeWords });
+    t.match(cluster.output(2), /"zone":"b"/);
     const warning =
       '"message":"a zone holds a majority of the voters: the cluster is lost with it"';
     for (const nodeId of cluster.nodeIds) {
@@ -37,7 +76,7 @@ t.test(
     }
     const http = cluster.nodeIds.map((nodeId) => cluster.httpUrl(nodeId).replace('http://', ''));
     const list = (...words: string[]): Promise<string> => {
-      return runMember(t, cluster, 'list', '--http', http.join(','), ...words);
+      return runMember(cluster, 'list', '--http', http.join(','), ...words);
     };
     const table = await list();
     t.match(table, /^node 2 {2}voter {2}\S+ {2}zone b$/m);
@@ -52,7 +91,9 @@ t.test(
     t.match(cluster.output(3), /"wanted":"c","recorded":"a".*holdfast member replace/);
     t.match(JSON.parse(await list('--json')), { members: wanted }, 'what is recorded stands');
 
-    t.match(await runMember(t, cluster, 'remove', '3'), /node 3 is no member/);
+    const remove = ['member', 'remove', '3', '--reason', 'test', '--timeout', '60s'];
+    const removed = await runCli(t, remove, { HOLDFAST_ENDPOINTS: cluster.endpointList });
+    t.match(removed, { status: 0, out: /node 3 is no member/ });
     const over = 'no zone holds a majority of the voters any more';
     await waitFor('the end to be told', () => cluster.output(2).includes(over));
     t.match(JSON.parse(await list('--json')), { members: wanted.slice(0, 2), zone_majority: null });
@@ -72,49 +113,6 @@ t.test('killed in the middle of founding, the re-run ends in one cluster', async
   );
   t.equal(new Set(ids).size, 1);
   t.match(ids[0], /^[0-9a-f]{32}$/);
-});
-
-t.test('SIGTERM is an orderly end with status 0; --bootstrap again changes nothing', async (t) => {
-  const cluster = await Cluster.start({ test: t, nodes: 3 });
-  const leader = await cluster.leader();
-  t.equal(await cluster.terminate(leader), 'status 0');
-  const next = await cluster.leaderOtherThan(leader);
-  t.not(next, leader);
-  t.match(cluster.output(leader), /"message":"stopped"/);
-  cluster.launchOnly(leader, true);
-  await waitFor('the node to answer', () => cluster.status(leader));
-  await cluster.settled();
-});
-
-t.test('a wiped node is refused with 78 and does not touch the cluster', async (t) => {
-  const cluster = await Cluster.start({ test: t, nodes: 3 });
-  const leader = await cluster.leader();
-  const victim = cluster.nodeIds.find((nodeId) => nodeId !== leader) ?? 0;
-  await cluster.kill(victim);
-  rmSync(cluster.dataFolder(victim), { recursive: true });
-  for (const isBootstrap of [false, true]) {
-    cluster.launchOnly(victim, isBootstrap);
-    t.equal(await cluster.ended(victim), 'status 78');
-  }
-  t.match(cluster.output(victim), /Refusing to join cluster .* as node \d.*member replace/);
-  t.equal(await cluster.leader(), leader);
-});
-
-t.test('a second process on one folder is refused with 78', async (t) => {
-  const cluster = await Cluster.start({
-    test: t,
-    nodes: 1,
-    nodeWords: () => ['--zone', 'rack-1'],
-  });
-  t.match(cluster.output(1), /"zone":"rack-1"/);
-  const second = await Cluster.start({
-    test: t,
-    nodes: 1,
-    nodeWords: () => ['--data', cluster.dataFolder(1)],
-    waitsForLeader: false,
-  });
-  t.equal(await second.ended(1), 'status 78');
-  t.match(second.output(1), /FOLDER_LOCKED/);
 });
 
 t.test('a port that is taken is refused with 78', async (t) => {

@@ -4,13 +4,13 @@
  */
 import path from 'node:path';
 import t, { type Test } from 'tap';
-import { freePorts } from '../../src/cli/free-ports.js';
 import { connect } from '../../src/client/index.js';
 import { LOCK_HEADER, TOKEN_HEADER } from '../../src/guards/proxy/write-proxy.js';
 import { HoldingRelay } from '../guards/holding-relay.js';
 import { PlainService } from '../guards/resources/proxy-resource.js';
 import { Cli, runCli } from './cli.js';
 import { Cluster } from './harness.js';
+import { reservePorts } from './ports.js';
 import { waitFor } from './wait-for.js';
 
 /** Longer than any test: whoever waits for the held answer hangs. */
@@ -40,7 +40,7 @@ async function startProxy(
   { relay, marks }: { relay: HoldingRelay; marks: string },
   words: readonly string[] = [],
 ): Promise<Running> {
-  const [port = 0] = await freePorts(1);
+  const [port = 0] = await reservePorts(1);
   const upstream = `http://127.0.0.1:${relay.port}`;
   const places = ['--upstream', upstream, '--listen', `127.0.0.1:${port}`, '--marks', marks];
   const times = ['--upstream-timeout', UPSTREAM_TIMEOUT];
@@ -58,7 +58,7 @@ async function startProxy(
 }
 
 t.test('with --report the cluster is told of every stale write, to the last', async (t) => {
-  const cluster = await Cluster.start({ test: t, nodes: 3 });
+  const cluster = await Cluster.start({ test: t, nodes: 1 });
   const environment = { HOLDFAST_ENDPOINTS: cluster.endpointList };
   const client = await connect({ endpoints: cluster.endpoints });
   t.teardown(() => client.close());

@@ -70,7 +70,7 @@ export interface ClusterOptions {
   readonly nodeProgram?: (nodeId: number) => string;
   /** Log level of the nodes, info by default. */
   readonly logLevel?: string;
-  /** False: nodes run as those of `npm start`, without the heap that source maps take. */
+  /** Source maps cost heap and start-up time. Off by default with `test`, except in full size. */
   readonly hasSourceMaps?: boolean;
   /**
    * True: the leader changes only when a process ends or is stopped, or by a transfer, however busy
@@ -394,11 +394,12 @@ export class Cluster {
     const output = openSync(node.outputFile, 'a');
     const script = this.options.nodeProgram?.(nodeId) ?? compiledFile('src/cli/main.ts');
     const prefix = this.options.nodePrefix?.(nodeId) ?? [];
-    const maps = this.options.hasSourceMaps === false ? [] : ['--enable-source-maps'];
+    const isQuickTest = this.options.test !== undefined && !isFull;
+    const { hasSourceMaps = !isQuickTest, hasSteadyLeader = isQuickTest } = this.options;
+    const maps = hasSourceMaps ? ['--enable-source-maps'] : [];
     const flags = [...NODE_FLAGS, ...(this.options.nodeFlags ?? []), ...maps];
     const start = [process.execPath, ...flags, script];
     const [command = '', ...rest] = [...prefix, ...start, ...words];
-    const { test, hasSteadyLeader = test !== undefined && !isFull } = this.options;
     const steady = hasSteadyLeader ? steadyLeaderEnvironment(this.folder) : {};
     const environment = {
       ...NODE_ENVIRONMENT,

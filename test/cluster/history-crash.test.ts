@@ -12,14 +12,15 @@ import { listSnapshots, snapshotPlace } from '../../src/io/snapshots/snapshot-fo
 import { acquireOperation, grantIn } from './acceptance/operations.js';
 import { RawConnection } from './acceptance/raw-connection.js';
 import { readEvents } from './audit-pages.js';
+import { takeSnapshots } from './compact.js';
 import { Cluster } from './harness.js';
 import { LeaderCaller } from './leader-caller.js';
 import { waitFor } from './wait-for.js';
 
 const TTL_MS = 3_600_000;
-const WORDS = ['--snapshot-entries', '30', '--log-tail-entries', '30'];
-/** With no more entries behind a snapshot, pulses take two seconds to bring on the next. */
-const RESTING_ENTRIES_MAX = 18;
+/** With a tail, the segment before the newest snapshot stays in the log. */
+const WORDS = ['--log-tail-entries', '5'];
+const EVENTS_PER_SNAPSHOT = 10;
 
 /** The folders of a node, and the segment of its log that becomes history next. */
 interface Folders {
@@ -54,36 +55,26 @@ const STATES: readonly [string, (folders: Folders) => void][] = [
   ],
 ];
 
-async function countersOf(cluster: Cluster): Promise<Readonly<Record<string, number>>> {
-  return (await cluster.status(1)).counters;
-}
+const cluster = await Cluster.start({ test: t, nodes: 1, nodeWords: () => WORDS });
+const names: string[] = [];
 
-/** Acquires locks, each in an entry of its own, until so many more snapshots were made. */
-async function acquireUntil(cluster: Cluster, names: string[], snapshots: number): Promise<void> {
+/** Acquires locks, each in an entry of its own, and makes two snapshots meanwhile. */
+async function acquireAndSnapshot(): Promise<void> {
   const caller = new LeaderCaller(cluster);
-  let made = 0;
-  let base = (await countersOf(cluster))['log_base_index'] ?? 0;
-  while (made < snapshots) {
-    const name = `event/${names.length + 1}`;
-    grantIn(await caller.call(acquireOperation(name, name, TTL_MS)));
-    names.push(name);
-    const found = (await countersOf(cluster))['log_base_index'] ?? 0;
-    if (found > base) made += 1;
-    base = found;
+  for (let snapshot = 0; snapshot < 2; snapshot += 1) {
+    for (let at = 0; at < EVENTS_PER_SNAPSHOT; at += 1) {
+      const name = `event/${names.length + 1}`;
+      grantIn(await caller.call(acquireOperation(name, name, TTL_MS)));
+      names.push(name);
+    }
+    await takeSnapshots(cluster, [1]);
+    // The snapshot before leaves the folder last, when the log is cut.
+    await waitFor('one snapshot', () => listSnapshots(cluster.dataFolder(1)).length === 1);
   }
   caller.close();
-  await waitFor('one snapshot, and no other under way', () => isResting(cluster));
 }
 
-/** The entries that came while one snapshot was made may have brought on the next. */
-async function isResting(cluster: Cluster): Promise<boolean> {
-  const { appliedIndex } = await cluster.status(1);
-  // The one before leaves the folder last, when the log is cut.
-  const [index = 0, ...others] = listSnapshots(cluster.dataFolder(1));
-  return others.length === 0 && appliedIndex - index <= RESTING_ENTRIES_MAX;
-}
-
-async function demandEvents(t: Test, cluster: Cluster, names: readonly string[]): Promise<void> {
+async function demandEvents(t: Test): Promise<void> {
   const connection = await RawConnection.open(cluster.endpoint(await cluster.leader()));
   const rows = await readEvents(connection, 1);
   connection.close();
@@ -94,17 +85,10 @@ async function demandEvents(t: Test, cluster: Cluster, names: readonly string[])
   );
 }
 
-async function restart(cluster: Cluster): Promise<void> {
-  await cluster.kill(1);
-  await cluster.restart(1);
-  await cluster.leader();
-}
+await acquireAndSnapshot();
 
 for (const [state, makeState] of STATES) {
   t.test(state, async (t) => {
-    const cluster = await Cluster.start({ test: t, nodes: 1, nodeWords: () => WORDS });
-    const names: string[] = [];
-    await acquireUntil(cluster, names, 2);
     await cluster.kill(1);
     const dataFolder = cluster.dataFolder(1);
     const log = path.join(dataFolder, 'log');
@@ -114,12 +98,12 @@ for (const [state, makeState] of STATES) {
 
     await cluster.restart(1);
     await cluster.leader();
-    await demandEvents(t, cluster, names);
-    await acquireUntil(cluster, names, 2);
+    await demandEvents(t);
+    await acquireAndSnapshot();
     t.ok((listSegments(log)[0] ?? 0) > oldest, 'the segment is history by now');
     t.equal(listSnapshots(dataFolder).length, 1, 'one snapshot, the others are history');
-    await restart(cluster);
-    await demandEvents(t, cluster, names);
+    await cluster.restart(1);
+    await demandEvents(t);
     t.notMatch(cluster.output(1), /history cannot be read/);
   });
 }

@@ -1,13 +1,16 @@
 /**
- * Callers that acquire and release without pause while something is done to the cluster.
+ * Callers that acquire and release in a loop while something is done to the cluster.
  *
  * Owns: the check that each lock's tokens rise, and the count of grants. Used by: tests of members
  * and of upgrades.
  */
 import type { Client } from '../../src/client/index.js';
+import { isFull, pass, sized } from './acceptance/size.js';
 
-const CALLERS = 4;
-const TTL_MS = 30_000;
+const CALLERS = sized(2, 4);
+const TTL_MS = 600_000;
+/** Between two rounds in the quick size, so that the load does not take a whole core. */
+const PAUSE_MS = 50;
 
 export class Load {
   grants = 0;
@@ -38,6 +41,7 @@ export class Load {
       last = lease.token;
       this.grants += 1;
       await lease.release();
+      if (!isFull) await pass(PAUSE_MS);
     }
   }
 }

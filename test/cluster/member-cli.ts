@@ -3,16 +3,14 @@
  *
  * Owns: the words that every call has. Used by: the tests of members.
  */
-import type { Test } from 'tap';
-import { Cli } from './cli.js';
+import { runInProcess } from './cli-in-process.js';
 import type { Cluster, Joining } from './harness.js';
 
 /** Runs the command; rejects with what it said when it ends with another status than 0. */
-export async function runMember(t: Test, cluster: Cluster, ...words: string[]): Promise<string> {
+export async function runMember(cluster: Cluster, ...words: string[]): Promise<string> {
   const said = words[0] === 'list' ? [] : ['--reason', 'test'];
   const rest = [...said, '--timeout', '60s', '--endpoints', cluster.endpointList];
-  const run = new Cli(t, ['member', ...words, ...rest]);
-  const { status, out, err } = await run.ended;
+  const { status, out, err } = await runInProcess(['member', ...words, ...rest]);
   if (status !== 0) throw new Error(`member ${words.join(' ')} ended with ${status}: ${out}${err}`);
   return out;
 }

@@ -8,6 +8,7 @@ import path from 'node:path';
 import t from 'tap';
 import { connect } from '../../src/client/index.js';
 import { acquireOperation, grantIn } from './acceptance/operations.js';
+import { sized } from './acceptance/size.js';
 import { Cli } from './cli.js';
 import { Cluster } from './harness.js';
 import { LeaderCaller } from './leader-caller.js';
@@ -15,12 +16,12 @@ import { joiningWords, runMember } from './member-cli.js';
 import { waitFor } from './wait-for.js';
 
 const TTL_MS = 600_000;
-const ENTRIES = 120;
+const ENTRIES = sized(90, 120);
 /** So short a log that who was away, or joins, needs a snapshot, and has the members from it. */
 const WORDS = ['--snapshot-entries', '40', '--log-tail-entries', '10'];
 
 const cluster = await Cluster.start({ test: t, nodes: 3, nodeWords: () => WORDS });
-const member = (...words: string[]): Promise<string> => runMember(t, cluster, ...words);
+const member = (...words: string[]): Promise<string> => runMember(cluster, ...words);
 
 async function replace(old: number, by: number): Promise<void> {
   const joining = await cluster.join(by);

@@ -1,48 +1,51 @@
 /**
- * Members come and go under load: all five nodes are replaced one after the other, then one whose
+ * Members come and go under load: all nodes are replaced one after the other, then one whose
  * disk is lost. Nothing that is held is lost, tokens go on rising, who went ends by itself.
  */
 import { rmSync } from 'node:fs';
-import { setTimeout as delay } from 'node:timers/promises';
 import t from 'tap';
 import { connect, type Lease } from '../../src/client/index.js';
+import { sized } from './acceptance/size.js';
 import { Cluster } from './harness.js';
 import { Load } from './load.js';
 import { joiningWords, runMember } from './member-cli.js';
+import { waitFor } from './wait-for.js';
 
 const HELD = 20;
 const PATIENCE_MS = 60_000;
-const UNHEARD_MS = 2_000;
+const NODES = sized(3, 5);
+const OLD_IDS = Array.from({ length: NODES }, (_, at) => at + 1);
+const NEW_IDS = OLD_IDS.map((nodeId) => nodeId + 5);
 
-const cluster = await Cluster.start({ test: t });
+const cluster = await Cluster.start({ test: t, nodes: NODES });
 
-const member = (...words: string[]): Promise<string> => runMember(t, cluster, ...words);
+const member = (...words: string[]): Promise<string> => runMember(cluster, ...words);
 
 const client = await connect({ endpoints: cluster.endpoints, deadlineMs: PATIENCE_MS });
 t.teardown(() => client.close());
 
-t.test('all five are replaced under load: every hold stays, who went ends by itself', async (t) => {
+t.test('all are replaced under load: every hold stays, who went ends by itself', async (t) => {
   const held: Lease[] = [];
   for (let at = 0; at < HELD; at += 1) {
     held.push(await client.acquire(`held/${at}`, { ttlMs: 30_000 }));
   }
   const load = new Load(client, PATIENCE_MS);
-  for (const old of [1, 2, 3, 4, 5]) {
+  for (const old of OLD_IDS) {
     const joining = await cluster.join(old + 5);
     const before = load.grants;
     await member('replace', String(old), '--by', String(old + 5), ...joiningWords(joining));
     t.match(await cluster.ended(old), 'status 78', `node ${old} has ended by itself`);
     t.match(cluster.output(old), /the other members have removed this node/);
     await cluster.forget(old);
-    t.ok(load.grants > before, `${load.grants - before} grants meanwhile`);
+    await waitFor('the load to go on', () => load.grants > before);
   }
   await load.end();
   const statuses = await cluster.settled();
-  t.same(cluster.nodeIds, [6, 7, 8, 9, 10]);
+  t.same(cluster.nodeIds, NEW_IDS);
   t.equal(new Set(statuses.map(({ digest }) => digest)).size, 1, 'one digest');
   t.same(
     (await client.members()).map(({ nodeId, role }) => [nodeId, role]),
-    [6, 7, 8, 9, 10].map((nodeId) => [nodeId, 'voter']),
+    NEW_IDS.map((nodeId) => [nodeId, 'voter']),
   );
   for (const lease of held)
     t.equal(lease.state, 'held', `${lease.name} is held with token ${lease.token}`);
@@ -65,7 +68,7 @@ t.test('a node whose disk is lost comes back by replacement only', async (t) => 
   const joining = await cluster.join(victim);
   await member('replace', String(victim), ...joiningWords(joining));
   const statuses = await cluster.settled();
-  t.equal(statuses.length, 5);
+  t.equal(statuses.length, NODES);
   t.equal(new Set(statuses.map(({ digest }) => digest)).size, 1, 'one digest');
 });
 
@@ -75,12 +78,17 @@ t.test('what the cluster would not stand on is refused, what is so is answered',
   await t.rejects(member('promote', '77'), /node 77 is no member/);
   t.match(await member('remove', '77'), /node 77 is no member/);
   t.match(await member('promote', '8'), /node 8 votes/);
-  const down = [9, 10];
-  for (const nodeId of down) await cluster.kill(nodeId);
+  // The leader is among those that go down, so that the next one has never heard from them.
+  const leader = await cluster.leader();
+  const [removed = 0, ...others] = NEW_IDS.filter((nodeId) => nodeId !== leader);
+  const majority = (NODES + 1) / 2;
+  const down = [leader, ...others].slice(0, NODES - majority);
+  await Promise.all(down.map((nodeId) => cluster.kill(nodeId)));
   await cluster.leader();
-  await delay(UNHEARD_MS); // until the leader has noticed that it does not hear them
-  await t.rejects(member('remove', '8'), /2 of 4 voters would be reached, 3 are wanted/);
-  for (const nodeId of down) await cluster.restart(nodeId);
-  t.match(await member('remove', '8'), /node 8 is no member/);
-  t.equal(await cluster.ended(8), 'status 78');
+  const refusal = `${majority - 1} of ${NODES - 1} voters would be reached, ${majority} are wanted`;
+  await t.rejects(member('remove', String(removed)), new RegExp(refusal));
+  await Promise.all(down.map((nodeId) => cluster.restart(nodeId)));
+  await cluster.settled();
+  t.match(await member('remove', String(removed)), `node ${removed} is no member`);
+  t.equal(await cluster.ended(removed), 'status 78');
 });

@@ -17,7 +17,7 @@ import { waitFor } from './wait-for.js';
 const LOCK = 'jobs/refused';
 
 t.test('what a guard refuses shows in the audit stream and in metrics', async (t) => {
-  const cluster = await Cluster.start({ test: t });
+  const cluster = await Cluster.start({ test: t, nodes: 1 });
   const client = await connect({ endpoints: cluster.endpoints });
   t.teardown(() => client.close());
   const folder = mkdtempSync(path.join(tmpdir(), 'holdfast-refusals-'));

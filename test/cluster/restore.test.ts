@@ -112,7 +112,8 @@ t.test('every member starts from its folder, with the same state', async (t) => 
   const local = path.join(parent, 'local');
   const nodes = localNodes(local, BASE_PORT_DEFAULT);
   await restoreBackup({ ...plan, to: local, members: nodes });
-  t.match(planDev(local, nodes), { isFounding: false, wiped: [] }, 'npm start goes on from there');
+  const { isFounding, wiped } = planDev(local, nodes);
+  t.strictSame([isFounding, wiped], [false, []], 'npm start goes on from there');
 });
 
 t.test('a second restore begins above the first, whatever it was asked', async (t) => {

@@ -1,6 +1,6 @@
 /** Snapshots on real nodes: the log stays short, a node that was away comes back by one. */
 
-import t from 'tap';
+import t, { type Test } from 'tap';
 import { acquireOperation, type Grant, grantIn } from './acceptance/operations.js';
 import { Cluster } from './harness.js';
 import { LeaderCaller } from './leader-caller.js';
@@ -32,13 +32,10 @@ async function counter(cluster: Cluster, nodeId: number, name: string): Promise<
 }
 
 /** Asks for every grant again under its request id: same lease, same token. */
-async function demandSameGrants(cluster: Cluster, grants: ReadonlyMap<string, Grant>) {
+async function demandSameGrants(t: Test, cluster: Cluster, grants: ReadonlyMap<string, Grant>) {
   const caller = new LeaderCaller(cluster);
-  for (const [name, grant] of grants) {
-    const again = grantIn(await caller.call(acquireOperation(name, name, TTL_MS)));
-    if (JSON.stringify(again) === JSON.stringify(grant)) continue;
-    throw new Error(`${name} was granted ${JSON.stringify(grant)}, now ${JSON.stringify(again)}`);
-  }
+  const operations = [...grants.keys()].map((name) => acquireOperation(name, name, TTL_MS));
+  t.strictSame((await caller.callAll(operations)).map(grantIn), [...grants.values()]);
   caller.close();
 }
 
@@ -66,7 +63,7 @@ t.test('snapshots shorten the log, re-seed who was away, and keep every result',
   }
   await cluster.restart(away);
   await waitFor('it to install a snapshot', async () => {
-    return (await counter(cluster, away, 'snapshots_installed')) === 1;
+    return (await counter(cluster, away, 'snapshots_installed')) >= 1;
   });
   await cluster.settled();
   t.equal(await counter(cluster, away, 'snapshots_discarded'), 0);
@@ -82,7 +79,7 @@ t.test('snapshots shorten the log, re-seed who was away, and keep every result',
   for (const nodeId of cluster.nodeIds) {
     t.match(cluster.output(nodeId), /restored a snapshot/, `node ${nodeId} started from one`);
   }
-  await demandSameGrants(cluster, grants);
+  await demandSameGrants(t, cluster, grants);
   const tokens = [...grants.values()].map(({ token }) => token);
   t.strictSame(
     tokens,

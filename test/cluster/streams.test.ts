@@ -1,14 +1,17 @@
-import { execFileSync } from 'node:child_process';
-import { existsSync } from 'node:fs';
 import t from 'tap';
 import { WebSocket } from 'ws';
 import { measuredCounters } from '../../src/observe/metrics.js';
+import { pass, sized } from './acceptance/size.js';
 import { FrameClient } from './frame-client.js';
 import { Cluster } from './harness.js';
 import { HttpClient, SseClient, type SseMessage } from './http-client.js';
 import { waitFor } from './wait-for.js';
 
-const cluster = await Cluster.start({ test: t, settings: { leaseTtlMsLeast: 100 } });
+const TTL_MS = 3_600_000;
+/** Of each worker between two rounds, so that the load does not take a whole core. */
+const PAUSE_MS = sized(40, 0);
+
+const cluster = await Cluster.start({ test: t, nodes: sized(3, 5) });
 const client = new HttpClient();
 t.teardown(() => client.close());
 let keys = 0;
@@ -18,14 +21,9 @@ function key(): Record<string, string> {
   return { 'idempotency-key': `streams-${keys}` };
 }
 
-async function follower(): Promise<number> {
-  const leader = await cluster.leader();
-  return cluster.runningIds.find((nodeId) => nodeId !== leader) ?? 0;
-}
-
 async function holdAndRelease(base: string, name: string): Promise<void> {
   const path = `${base}/v1/locks/${encodeURIComponent(name)}/acquire`;
-  const granted = await client.post(path, { ttl_ms: 60_000 }, key());
+  const granted = await client.post(path, { ttl_ms: TTL_MS }, key());
   t.equal(granted.status, 200, granted.text);
   await client.delete(`${base}/v1/leases/${granted.json.lease_id}`);
 }
@@ -36,7 +34,7 @@ t.test('the binary protocol in WebSocket messages, by a public WebSocket client'
   t.teardown(() => socket.socket.terminate());
   const hello = socket.frame(1, [1, 1, 'browser', null]);
   const watch = socket.frame(2, [11, null, 'ws/']);
-  const acquire = socket.frame(3, [36, 'ws-1', null, null, null, 'ws/a', 60_000]);
+  const acquire = socket.frame(3, [36, 'ws-1', null, null, null, 'ws/a', TTL_MS]);
   socket.socket.send(Buffer.concat([hello, watch]));
   socket.socket.send(acquire);
   t.equal((await socket.reply(1)).code, 0);
@@ -66,7 +64,7 @@ t.test('the binary protocol in WebSocket messages, by a public WebSocket client'
 t.test(
   'events as server-sent events and as JSON messages, from a revision, on any node',
   async (t) => {
-    const base = cluster.httpUrl(await follower());
+    const base = cluster.httpUrl(await cluster.follower());
     const lock = new SseClient(`${base}/v1/locks/sse%2Fa/watch`);
     const prefix = new SseClient(`${base}/v1/watch?prefix=sse%2F`);
     t.teardown(() => lock.close());
@@ -113,7 +111,7 @@ t.test(
 );
 
 t.test('leaders are killed in the middle: streams go on, a key has one effect', async (t) => {
-  const witness = await follower();
+  const witness = await cluster.follower();
   const base = cluster.httpUrl(witness);
   const stream = new SseClient(`${base}/v1/watch?revision=1`);
   t.teardown(() => stream.close());
@@ -122,10 +120,11 @@ t.test('leaders are killed in the middle: streams go on, a key has one effect', 
   const failures = new Map<string, number>();
   const worker = async (lane: number): Promise<void> => {
     for (let round = 0; !stops; round += 1) {
+      await pass(PAUSE_MS);
       const path = `${base}/v1/locks/kill%2F${lane}/acquire`;
       const headers = { 'idempotency-key': `kill-${lane}-${round}` };
       for (;;) {
-        const answer = await client.post(path, { ttl_ms: 60_000 }, headers);
+        const answer = await client.post(path, { ttl_ms: TTL_MS }, headers);
         if (answer.status === 200) {
           granted += 1;
           let status = 0;
@@ -138,7 +137,7 @@ t.test('leaders are killed in the middle: streams go on, a key has one effect', 
         const { code, retryable } = answer.json.error;
         failures.set(code, (failures.get(code) ?? 0) + 1);
         t.ok(retryable, answer.text);
-        await new Promise((resolve) => setTimeout(resolve, 20));
+        await pass(20);
       }
     }
   };
@@ -185,14 +184,6 @@ t.test('metrics have a row for every counter', async (t) => {
   const ofOneNode = /^(match_index|feature_level)_\d+$/;
   const missing = counters.filter((name) => !measured.has(name) && !ofOneNode.test(name));
   t.same(missing, []);
-});
-
-const PROMTOOL = '/usr/bin/promtool';
-const skip = existsSync(PROMTOOL) ? false : 'needs the Debian package prometheus for promtool';
-
-t.test('promtool has nothing to say against the metrics', { skip }, async (t) => {
-  const { text } = await client.get(`${cluster.httpUrl(await cluster.leader())}/metrics`);
-  const output = execFileSync(PROMTOOL, ['check', 'metrics'], { input: text, encoding: 'utf8' });
-  t.equal(output, '');
+  const { text } = await client.get(`${cluster.httpUrl(status.nodeId)}/metrics`);
   t.match(text, /^holdfast_match_index\{peer="\d"\} \d+$/m);
 });

@@ -10,21 +10,30 @@ import { Findings } from '../../src/cli/verify/finding.js';
 import { type Client, connect, type Lease } from '../../src/client/index.js';
 import { compiledFile } from '../gate/paths.js';
 import { buildOldCommit, testWithOldBuild } from '../model/older-build.js';
-import { type CliEnd, runCli } from './cli.js';
+import { sized } from './acceptance/size.js';
+import type { CliEnd } from './cli.js';
+import { runInProcess } from './cli-in-process.js';
 import { Cluster } from './harness.js';
 import { Load } from './load.js';
 import { shellLines } from './runbook.js';
 import { waitFor } from './wait-for.js';
 
 const HELD = 12;
-const TTL_MS = 60_000;
+const TTL_MS = 600_000;
 const PATIENCE_MS = 60_000;
 const NEW_PROGRAM = compiledFile('src/cli/main.ts');
 const CANARY = 2;
-const OTHERS = [[1], [3, 4], [5]];
-const PAIRS = [[1, 2], [3, 4], [5]];
+const NODES = sized(3, 5);
+/** Groups that restart together, each a minority: all but the canary, and all nodes. */
+const OTHERS = sized([[1], [3]], [[1], [3, 4], [5]]);
+const GROUPS = sized([[1], [2], [3]], [[1, 2], [3, 4], [5]]);
 /** So few that each build starts from snapshots that the other has written. */
-const SNAPSHOTS = ['--snapshot-entries', '1000', '--log-tail-entries', '500'];
+const SNAPSHOTS = [
+  '--snapshot-entries',
+  sized('400', '1000'),
+  '--log-tail-entries',
+  sized('400', '500'),
+];
 const HOLD = ['--feature-level-max', '1'];
 
 /** What each node runs at its next start. */
@@ -77,7 +86,7 @@ class Upgrade {
     const read = (nodeId: number) => cluster.status(nodeId);
     const report = await compareDigests(cluster.nodeIds, read, PATIENCE_MS, findings);
     t.same(findings.told, [], 'no two states differ');
-    t.same(report.compared, cluster.nodeIds, `all five compared, at ${report.index} last`);
+    t.same(report.compared, cluster.nodeIds, `all compared, at ${report.index} last`);
   }
 
   async levels(): Promise<number[]> {
@@ -87,7 +96,7 @@ class Upgrade {
   }
 
   run(line: readonly string[]): Promise<CliEnd> {
-    return runCli(this.t, line, { HOLDFAST_ENDPOINTS: this.cluster.endpointList });
+    return runInProcess(line, this.cluster.endpointList);
   }
 }
 
@@ -100,6 +109,7 @@ async function upgradeAndBack(t: Test): Promise<void> {
   const oldProgram = path.join(buildOldCommit(), 'src/cli/main.js');
   const cluster = await Cluster.start({
     test: t,
+    nodes: NODES,
     nodeProgram: (nodeId) => programs.get(nodeId) ?? oldProgram,
     nodeWords: (nodeId) => [...SNAPSHOTS, ...(words.get(nodeId) ?? [])],
   });
@@ -108,7 +118,7 @@ async function upgradeAndBack(t: Test): Promise<void> {
   const held = await hold(client);
   const load = new Load(client, PATIENCE_MS, 2);
   const upgrade = new Upgrade(t, cluster, load);
-  const removal = ['member', 'remove', '77', '--reason', 'nobody', '--timeout', '5s'];
+  const removal = ['member', 'remove', '77', '--reason', 'nobody', '--timeout', '60s'];
 
   t.comment('one node first, compared by the commands of the runbook');
   await upgrade.change([CANARY], NEW_PROGRAM, HOLD);
@@ -121,16 +131,16 @@ async function upgradeAndBack(t: Test): Promise<void> {
 
   t.comment('then the others; the canary holds the level');
   for (const some of OTHERS) await upgrade.change(some, NEW_PROGRAM);
-  t.same(await upgrade.levels(), [1, 1, 1, 1, 1]);
+  t.same(await upgrade.levels(), new Array(NODES).fill(1));
   const refused = await upgrade.run(removal);
   t.match(refused.err, /UNSUPPORTED_VERSION.*needs feature level 2.*held by node 2/s);
   t.match((await upgrade.run(['status'])).out, /feature level 1: 3 waits for node 2/);
 
-  t.comment('back to the older build, on the same folders, two at a time');
-  for (const some of PAIRS) await upgrade.change(some, oldProgram);
+  t.comment('back to the older build, on the same folders');
+  for (const some of GROUPS) await upgrade.change(some, oldProgram);
 
   t.comment('and forth again: with the last node the level rises');
-  for (const some of PAIRS) await upgrade.change(some, NEW_PROGRAM);
+  for (const some of GROUPS) await upgrade.change(some, NEW_PROGRAM);
   await waitFor('the level to rise', async () => (await upgrade.levels()).every((at) => at === 3));
   await upgrade.compare();
   const done = await upgrade.run(removal);

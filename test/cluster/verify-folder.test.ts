@@ -3,8 +3,6 @@
 import fs from 'node:fs';
 import path from 'node:path';
 import t from 'tap';
-import { COMMANDS } from '../../src/cli/commands/table.js';
-import { Program } from '../../src/cli/program.js';
 import { historyFolder } from '../../src/io/history/history-folder.js';
 import { openLog } from '../../src/io/log/log.js';
 import { chunkFile, readManifest } from '../../src/io/snapshots/snapshot-files.js';
@@ -14,17 +12,9 @@ import { restoreStart } from '../../src/server/start-state.js';
 import type { SnapshotManifest } from '../../src/wire/snapshot-manifest.js';
 import { damageEntry, flipAt, makeGround, openGround, treeOf } from '../unit/io/scrub-ground.js';
 import { machineWith } from '../unit/io/snapshot-maker.js';
+import { runInProcess } from './cli-in-process.js';
 
-async function run(...words: string[]) {
-  let [out, err] = ['', ''];
-  const program = new Program(COMMANDS, {
-    standardOutput: { write: (text) => (out += text) },
-    standardError: { write: (text) => (err += text) },
-    version: '0',
-  });
-  const status = await program.run(words);
-  return { status, out, err };
-}
+const run = (...words: string[]) => runInProcess(words);
 
 const USUAL = { snapshots: [150, 400], last: 620 };
 /** Nobody listens there. */
@@ -53,8 +43,8 @@ t.test('a sound folder is told with its state, and the status is 0', async (t) =
     history: { first: 1 },
     snapshots: [150, 400],
     state: { index: 400, term: 1, digest: machineWith(400).digest() },
-    faults: [],
   });
+  t.strictSame(JSON.parse(json.out).faults, []);
   t.strictSame(treeOf(folder), before, 'nothing was written');
 });
 

@@ -1,57 +1,40 @@
 /**
- * Verify, scrub and repair on five real nodes: sound while they work, a flipped bit found and told
+ * Verify, scrub and repair on real nodes: sound while they work, a flipped bit found and told
  * by the node that has it, and the way back of docs/OPERATIONS.md walked as it is written.
  */
 
 import { spawn } from 'node:child_process';
-import t, { type Test } from 'tap';
-import { ErrorCode } from '../../src/wire/errors.js';
+import t from 'tap';
 import { compiledFile } from '../gate/paths.js';
 import { acquireOperation, grantIn } from './acceptance/operations.js';
-import { RawConnection } from './acceptance/raw-connection.js';
-import { runCli } from './cli.js';
+import { sized } from './acceptance/size.js';
+import { runInProcess } from './cli-in-process.js';
+import { compact, NO_LOG_TAIL, takeSnapshots } from './compact.js';
 import { damageLog } from './damage.js';
 import { Cluster } from './harness.js';
+import { LeaderCaller } from './leader-caller.js';
 import { shellLines } from './runbook.js';
 import { waitFor } from './wait-for.js';
 
 const TTL_MS = 3_600_000;
-const SNAPSHOT_ENTRIES = 300;
-const WORDS = [
-  '--snapshot-entries',
-  String(SNAPSHOT_ENTRIES),
-  '--log-tail-entries',
-  '20',
-  '--scrub-mib',
-  '100',
-];
+const NODES = sized(3, 5);
+const LOCKS = sized(40, 300);
+const WORDS = [...NO_LOG_TAIL, '--scrub-mib', '100'];
 const NODE = 'node-3';
 
 /** Acquires one lock after the other, each in an entry of its own. */
 class Work {
   count = 0;
-  private connection: RawConnection | null = null;
   constructor(private readonly cluster: Cluster) {}
 
   async acquire(count: number): Promise<void> {
+    const caller = new LeaderCaller(this.cluster);
     for (let at = 0; at < count; at += 1) {
       this.count += 1;
       const name = `verify/${this.count}`;
-      await waitFor(`${name} to be granted`, () => this.isGranted(name));
+      grantIn(await caller.call(acquireOperation(name, name, TTL_MS)));
     }
-    this.connection?.close();
-    this.connection = null;
-  }
-
-  /** A leader may lose its place on a busy machine: then the next one is asked, by the same id. */
-  private async isGranted(name: string): Promise<boolean> {
-    const { cluster } = this;
-    this.connection ??= await RawConnection.open(cluster.endpoint(await cluster.leader()));
-    const reply = await this.connection.call(acquireOperation(name, name, TTL_MS));
-    if (reply.code === ErrorCode.Ok) return grantIn(reply).token > 0;
-    this.connection.close();
-    this.connection = null;
-    return false;
+    caller.close();
   }
 }
 
@@ -59,9 +42,9 @@ function httpList(cluster: Cluster): string {
   return cluster.nodeIds.map((id) => cluster.httpUrl(id).replace('http://', '')).join(',');
 }
 
-function verify(t: Test, cluster: Cluster, ...words: string[]) {
+function verify(cluster: Cluster, ...words: string[]) {
   const where = ['--endpoints', cluster.endpointList, '--http', httpList(cluster)];
-  return runCli(t, ['verify', ...where, ...words]);
+  return runInProcess(['verify', ...where, ...words]);
 }
 
 /** The commands of the runbook, line by line. */
@@ -90,16 +73,6 @@ function runLine(cluster: Cluster, nodeId: number, line: string) {
   return startLine(cluster, nodeId, line).ended;
 }
 
-/** Ends with a lock right behind a new snapshot: pulses will not soon compact its entry away. */
-async function workPastSnapshot(cluster: Cluster, nodeId: number, work: Work): Promise<void> {
-  const counter = async (name: string) => (await cluster.status(nodeId)).counters[name] ?? 0;
-  const begun = await counter('snapshots_begun');
-  while ((await counter('snapshots_begun')) === begun) await work.acquire(10);
-  await waitFor('the snapshot', async () => (await counter('snapshots_taken')) > begun);
-  await work.acquire(1);
-  await cluster.settled();
-}
-
 async function metric(cluster: Cluster, nodeId: number, name: string): Promise<number> {
   const text = await (await fetch(`${cluster.httpUrl(nodeId)}/metrics`)).text();
   return Number(new RegExp(`^${name} (\\S+)$`, 'm').exec(text)?.[1]);
@@ -108,25 +81,26 @@ async function metric(cluster: Cluster, nodeId: number, name: string): Promise<n
 t.test(
   'a cluster is verified while it works, and its damage found, told and repaired',
   async (t) => {
-    const cluster = await Cluster.start({ test: t, nodeWords: () => WORDS });
+    const cluster = await Cluster.start({ test: t, nodes: NODES, nodeWords: () => WORDS });
     const work = new Work(cluster);
-    await work.acquire(SNAPSHOT_ENTRIES + 50);
+    await work.acquire(LOCKS);
+    await compact(cluster);
 
     await t.test('all is sound, also while locks are taken', async (t) => {
-      const working = work.acquire(200);
-      const { status, out, err } = await verify(t, cluster, '--scrub', '--every-node', '--json');
+      const working = work.acquire(LOCKS);
+      const { status, out, err } = await verify(cluster, '--scrub', '--every-node', '--json');
       await working;
       t.equal(status, 0, out + err);
       const report = JSON.parse(out);
-      t.match(report, { sound: true, findings: [], unproven: [] });
-      t.strictSame(report.digests.compared, [1, 2, 3, 4, 5]);
+      t.strictSame([report.sound, report.findings, report.unproven], [true, [], []]);
+      t.strictSame(report.digests.compared, cluster.nodeIds);
       t.match(report.digests.digest, /^[0-9a-f]{32}$/);
-      t.equal(report.scrubs.length, 5);
+      t.equal(report.scrubs.length, NODES);
       for (const scrub of report.scrubs)
         t.ok(scrub.passes >= 1 && scrub.segments > 0, scrub.address);
-      t.equal(report.streams.length, 5);
+      t.equal(report.streams.length, NODES);
       for (const { from, to, locks } of report.streams) {
-        t.ok(from === 1 && to >= SNAPSHOT_ENTRIES && locks >= SNAPSHOT_ENTRIES, `${from} ${to}`);
+        t.ok(from === 1 && to >= LOCKS && locks >= LOCKS, `${from} ${to}`);
       }
     });
 
@@ -135,32 +109,36 @@ t.test(
     const folder = cluster.dataFolder(victim);
 
     await t.test('words for people; what is not asked is said', async (t) => {
-      const { status, out } = await verify(t, cluster);
+      const { status, out } = await verify(cluster);
       t.equal(status, 0, out);
-      t.match(out, /^digests {4}nodes 1 2 3 4 5, at index \d+: [0-9a-f]{32}$/m);
+      const nodes = cluster.nodeIds.join(' ');
+      t.match(out, new RegExp(`^digests {4}nodes ${nodes}, at index \\d+: [0-9a-f]{32}$`, 'm'));
       t.match(out, /^disks {6}node 1: \d+ segments, \d+ snapshots, .* ago, 0 faults$/m);
       t.match(out, /^events {5}node \d: revisions 1 to \d+; \d+ locks in use compared$/m);
       t.match(out, /\nno fault\n$/);
-      const blind = await runCli(t, ['verify', '--endpoints', cluster.endpointList]);
+      const blind = await runInProcess(['verify', '--endpoints', cluster.endpointList]);
       t.equal(blind.status, 0, blind.out);
       t.match(blind.out, /disks {6}not asked: name the HTTP ports/);
-      const held = await runCli(t, ['verify', '--folder', folder]);
+      const held = await runInProcess(['verify', '--folder', folder]);
       t.equal(held.status, 78);
       t.match(held.err, new RegExp(`FOLDER_IN_USE: Stop process ${cluster.pid(victim)} first`));
     });
 
     await t.test('a flipped bit is found by the running node', async (t) => {
-      await workPastSnapshot(cluster, victim, work);
-      t.equal((await verify(t, cluster, '--scrub')).status, 0, 'everything is sealed now');
+      await compact(cluster, [victim]);
+      await work.acquire(1);
+      await cluster.settled();
+      t.equal((await verify(cluster, '--scrub')).status, 0, 'everything is sealed now');
       const place = damageLog(folder, `verify/${work.count}`);
-      const { status, out } = await verify(t, cluster, '--scrub', '--json');
+      const { status, out } = await verify(cluster, '--scrub', '--json');
       t.equal(status, 1, out);
       const { findings } = JSON.parse(out);
+      t.equal(findings.length, 1);
       t.match(findings, [{ check: 'scrub', found: /the record has a wrong checksum/ }]);
       const { where } = findings[0];
       t.match(where, new RegExp(`^node ${victim}: ${place}, index \\d+$`));
       t.equal(await metric(cluster, victim, 'holdfast_scrub_faults'), 1);
-      t.ok((await metric(cluster, victim, 'holdfast_scrub_bytes_total')) > 10_000);
+      t.ok((await metric(cluster, victim, 'holdfast_scrub_bytes_total')) > 1_000);
       t.equal(await metric(cluster, leader, 'holdfast_scrub_faults'), 0);
       const line = cluster
         .output(victim)
@@ -174,7 +152,7 @@ t.test(
 
     await t.test('a node that is down is told as not verified', async (t) => {
       await cluster.kill(victim);
-      const { status, out } = await verify(t, cluster);
+      const { status, out } = await verify(cluster);
       t.equal(status, 69, out);
       t.match(out, new RegExp(`not verified: node ${victim} does not answer`));
       cluster.launchOnly(victim);
@@ -191,7 +169,7 @@ t.test(
       t.match(hasty.text, /NO_SNAPSHOT: .* no member gave a snapshot of index \d+ or later: node/);
       const repairing = startLine(cluster, victim, repair);
       await waitFor('the repair to wait', () => repairing.said().includes('waiting for a'));
-      await work.acquire(SNAPSHOT_ENTRIES + 50);
+      await takeSnapshots(cluster, cluster.runningIds);
       const repaired = await repairing.ended;
       t.equal(repaired.status, 0, repaired.text);
       t.match(repaired.text, /waiting for a snapshot of index/);
@@ -204,10 +182,8 @@ t.test(
       await cluster.settled();
       const { status, text } = await runLine(cluster, victim, after);
       t.equal(status, 0, text);
-      await work.acquire(SNAPSHOT_ENTRIES + 50);
-      await waitFor('it to make a snapshot of its own', async () => {
-        return ((await cluster.status(victim)).counters['snapshots_taken'] ?? 0) > 0;
-      });
+      await takeSnapshots(cluster, [victim]);
+      t.equal((await cluster.status(victim)).counters['snapshots_taken'], 1, 'one of its own');
       await cluster.settled();
       t.equal(runbook().length, 4);
     });

@@ -4,18 +4,19 @@
  */
 import t from 'tap';
 import { acquireOperation, grantIn, releaseOperation } from './acceptance/operations.js';
+import { sized } from './acceptance/size.js';
+import { compact, NO_LOG_TAIL } from './compact.js';
 import { Cluster } from './harness.js';
 import { HttpClient, SseClient, type SseMessage } from './http-client.js';
 import { LeaderCaller } from './leader-caller.js';
 import { waitFor } from './wait-for.js';
 
 const PREFIX = 'seen-';
-const WORDS = ['--snapshot-entries', '60', '--log-tail-entries', '60'];
 const TTL_MS = 600_000;
 
 type Event = SseMessage['data'];
 
-const cluster = await Cluster.start({ test: t, nodeWords: () => WORDS });
+const cluster = await Cluster.start({ test: t, nodes: sized(3, 5), nodeWords: () => NO_LOG_TAIL });
 const [caller, http] = [new LeaderCaller(cluster), new HttpClient()];
 t.teardown(() => caller.close());
 t.teardown(() => http.close());
@@ -80,11 +81,9 @@ t.test('I9: over a killed leader, compaction and a restart of its own node', asy
   first.close();
 
   await work();
-  const counter = async (name: string) => (await cluster.status(follower)).counters[name] ?? 0;
-  // One snapshot may be under way, and one counts before it is durable: then the third is proof.
-  const taken = await counter('snapshots_taken');
-  while ((await counter('snapshots_taken')) < taken + 3) await work();
+  await compact(cluster, [follower]);
   await cluster.restart(follower);
+  await cluster.leader();
   await cluster.settled();
   const refused = watch('revision=1', { 'last-event-id': String(mark) });
   await waitFor('the end of the stream', () => refused.isEnded);

@@ -1,10 +1,12 @@
 import t from 'tap';
 import { connect, type LeaderView, type LockEvent } from '../../src/client/index.js';
+import { sized } from './acceptance/size.js';
 import { runCli } from './cli.js';
+import { runInProcess } from './cli-in-process.js';
 import { Cluster } from './harness.js';
 import { waitFor } from './wait-for.js';
 
-const cluster = await Cluster.start({ test: t, settings: { leaseTtlMsLeast: 100 } });
+const cluster = await Cluster.start({ test: t, nodes: sized(3, 5) });
 const client = await connect({ endpoints: cluster.endpoints });
 t.teardown(() => client.close());
 
@@ -119,8 +121,8 @@ t.test('holdfast watch and elect from the shell', async (t) => {
     types.filter((type: string) => type !== 'progress'),
     ['granted', 'ended'],
   );
-  const both = await runCli(t, ['watch', 'a', '--prefix', 'b'], environment);
+  const both = await runInProcess(['watch', 'a', '--prefix', 'b'], cluster.endpointList);
   t.not(both.status, 0);
-  const neither = await runCli(t, ['elect', 'primary'], environment);
+  const neither = await runInProcess(['elect', 'primary'], cluster.endpointList);
   t.not(neither.status, 0);
 });

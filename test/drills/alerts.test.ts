@@ -4,7 +4,7 @@
  * Five nodes are scraped while the drill is played; promtool then evaluates the rules over that.
  */
 import { execFile } from 'node:child_process';
-import { existsSync, readFileSync, writeFileSync } from 'node:fs';
+import { readFileSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { promisify } from 'node:util';
 import t from 'tap';
@@ -13,10 +13,10 @@ import { ExitCode } from '../../src/cli/exit-codes.js';
 import { runCli } from '../cluster/cli.js';
 import { scratch } from '../cluster/drill-run.js';
 import { projectFile } from '../gate/paths.js';
+import { findProgram } from '../integration/cluster/programs.js';
 import { Scrapes } from './scrapes.js';
 
-const PROMTOOL = process.env['HOLDFAST_PROMTOOL'] ?? '/usr/bin/promtool';
-const skip = existsSync(PROMTOOL) ? false : 'needs the Debian package prometheus for promtool';
+const PROMTOOL = process.env['HOLDFAST_PROMTOOL'] ?? findProgram('promtool', 'prometheus');
 const RULES = projectFile('docs/monitoring/alerts.yml');
 
 /** What each drill has to ring. */
@@ -62,7 +62,7 @@ async function promtool(file: string): Promise<string> {
 t.jobs = 2;
 
 for (const name of DRILL_NAMES) {
-  const options = { skip, buffered: true };
+  const options = { buffered: true };
   t.test(`drill ${name} rings what is for it, and nothing else`, options, async (t) => {
     const { folder, environment } = scratch(t);
     const scrapes = new Scrapes(folder);

@@ -24,10 +24,12 @@ for (const name of DRILL_NAMES) {
       state: { log_index: Number, digest: /^[0-9a-f]{32}$/ },
       projection_checkpoint: { cluster_id: /^[0-9a-f]{32}$/, next_revision: Number },
       retry_policy: { words: /same request id/, retries: Number, resends: Number },
-      reconciliation: { status: 'reconciled', faults: [] },
+      reconciliation: { status: 'reconciled' },
       owner: null,
-      service: { before: { success: Number, p99_ms: Number, lag_ms: Number }, not_back: [] },
+      service: { before: { success: Number, p99_ms: Number, lag_ms: Number } },
     });
+    t.strictSame(record?.reconciliation.faults, []);
+    t.strictSame(record?.service.not_back, []);
     t.ok((record?.checks.length ?? 0) >= 9, `${record?.checks.length} checks`);
     t.ok((record?.story.length ?? 0) >= 5, `${record?.story.length} steps`);
     const named = record?.events.filter((event) => event.request_id === record.operation_id);

@@ -11,6 +11,7 @@ import { Leash } from '../../src/cli/drills/leash.js';
 import { SystemClock } from '../../src/client/clock.js';
 import { connectWith } from '../../src/client/connect.js';
 import type { Lease } from '../../src/client/index.js';
+import { isHoldfastError } from '../../src/client/index.js';
 
 /** What it is told. */
 export type BelieverOrder =
@@ -33,6 +34,8 @@ export interface Belief {
   readonly state: string;
   readonly token: number;
   readonly atMs: number;
+  /** Just before the lease was looked at; `atMs` is just after. */
+  readonly askedMs: number;
   readonly remainingMs: number;
   /** Of the command that was started; else 0. */
   readonly pid: number;
@@ -56,12 +59,19 @@ async function believe(addresses: string[]): Promise<void> {
   const say = (type: Belief['type'], lock: string, pid = 0): void => {
     const lease = leases.get(lock);
     if (lease === undefined) return;
-    // The clock is read after the question: an answer is never younger than it says.
+    // The process may be descheduled here, so the clock is read on both sides of the question.
+    const askedMs = monotonicMs();
     const { state, token } = lease;
     const remainingMs = lease.remainingMs();
-    const belief = { type, lock, state, token, remainingMs, pid, atMs: monotonicMs() };
+    const belief = { type, lock, state, token, remainingMs, pid, askedMs, atMs: monotonicMs() };
     process.send?.(belief satisfies Belief);
   };
+  /** A short lease may end before its grant is heard of; the caller then never held it. */
+  const acquire = (lock: string, ttlMs: number): Promise<Lease> =>
+    client.acquire(lock, { ttlMs, session: null }).catch((error: unknown) => {
+      if (!isHoldfastError(error, 'LEASE_EXPIRED')) throw error;
+      return acquire(lock, ttlMs);
+    });
   const run = async (lock: string, ttlMs: number): Promise<void> => {
     const work = async (lease: Lease): Promise<void> => {
       leases.set(lock, lease);
@@ -77,7 +87,7 @@ async function believe(addresses: string[]): Promise<void> {
   process.on('message', async (order: BelieverOrder) => {
     const { lock } = order;
     if (order.type === 'acquire') {
-      const lease = await client.acquire(lock, { ttlMs: order.ttlMs, session: null });
+      const lease = await acquire(lock, order.ttlMs);
       leases.set(lock, lease);
       lease.signal.addEventListener('abort', () => say('lost', lock));
     } else if (order.type === 'block') {

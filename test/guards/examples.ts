@@ -29,7 +29,7 @@ const PRINTS: Readonly<Record<string, readonly string[]>> = {
 /** Runs one with these variables beside the others. Gives what it printed, without the end. */
 type Run = (name: string, more?: Readonly<Record<string, string>>) => Promise<string>;
 
-/** Runs until it is ended: test/cluster/lock-page.test.ts. */
+/** Runs until it is ended: test/integration/browser/lock-page.test.ts. */
 const IN_A_BROWSER = 'lock-page.mjs';
 
 export async function exampleCases(

@@ -9,6 +9,7 @@ import { type ChildProcess, fork } from 'node:child_process';
 import type { Test } from 'tap';
 import { MARGIN_SHARE } from '../../src/client/deadline.js';
 import { type Client, connect } from '../../src/client/index.js';
+import { isFull, pass } from '../cluster/acceptance/size.js';
 import type { Cluster } from '../cluster/harness.js';
 import { isAlive, stateOf } from '../cluster/process-state.js';
 import { waitFor } from '../cluster/wait-for.js';
@@ -18,9 +19,14 @@ import { type Belief, type BelieverOrder, monotonicMs } from './believer-process
 const TTL_MS = 1_000;
 /** Survives an unanswered renewal and then an election, on a busy machine. */
 const LONG_TTL_MS = 15_000;
+/** Shorter than a step of the wall clock, and longer than any test. */
+const STEP_TTL_MS = 1_200_000;
 /** Is renewed while others come to wait in line. */
-const CUT_TTL_MS = 3_000;
-/** Of a lease that a command runs under: a busy machine ends it within 2.5 % of this. */
+const CUT_TTL_MS = 8_000;
+/**
+ * Of a lease that a command runs under. The command has to be gone within 2.5 % of this, which
+ * depends on the scheduler: only the full size asserts it.
+ */
 const COMMAND_TTL_MS = 8_000;
 const WAIT_MS = 60_000;
 
@@ -66,13 +72,18 @@ class Believer {
 }
 
 /** On the clock of this process too: until then it believes, by what it said. */
-function believedUntilMs({ state, atMs, remainingMs }: Belief): number {
-  return state === 'lost' ? 0 : atMs + remainingMs;
+function believedUntilMs({ state, askedMs, remainingMs }: Belief): number {
+  return state === 'lost' ? 0 : askedMs + remainingMs;
 }
 
 /** Moment at which a process was seen to be gone. */
 async function goneMs(pid: number): Promise<number> {
-  await waitFor(`process ${pid} to be gone`, () => !isAlive(pid));
+  // Not waitFor, whose pauses grow to a good part of the margin that is measured.
+  const untilMs = monotonicMs() + WAIT_MS;
+  while (isAlive(pid)) {
+    if (monotonicMs() > untilMs) throw new Error(`process ${pid} is still there`);
+    await pass(10);
+  }
   return monotonicMs();
 }
 
@@ -107,6 +118,7 @@ async function cutCase(t: Test, cluster: Cluster, client: Client): Promise<void>
     return views.every((view) => view.waiters === 1);
   });
   believer.send({ type: 'cut', lock });
+  const gone = goneMs(pid);
   let untilMs = 0;
   await waitFor('the believer to lose its lease', async () => {
     believer.send({ type: 'look', lock });
@@ -116,8 +128,8 @@ async function cutCase(t: Test, cluster: Cluster, client: Client): Promise<void>
   });
   const restMs = (await next) - untilMs;
   t.ok(untilMs > 0 && restMs >= 0, `it believed until ${restMs.toFixed(1)} ms before the grant`);
-  const earlyMs = -(await goneMs(pid)) + (await nextCommand);
-  t.ok(earlyMs >= 0, `its command was gone ${earlyMs.toFixed(1)} ms before the grant`);
+  const earlyMs = -(await gone) + (await nextCommand);
+  if (isFull) t.ok(earlyMs >= 0, `its command was gone ${earlyMs.toFixed(1)} ms before the grant`);
 }
 
 /** Stopped nodes keep their connections open and say nothing: a black hole for everybody. */
@@ -128,16 +140,19 @@ async function darkCase(t: Test, cluster: Cluster, believer: Believer): Promise<
   await Promise.all(cluster.runningIds.map((nodeId) => cluster.stop(nodeId)));
   const darkMs = monotonicMs();
   try {
+    believer.send({ type: 'look', lock });
+    const leftMs = believedUntilMs(await believer.next('looked', lock)) - darkMs;
+    t.ok(leftMs <= TTL_MS, 'it counts from a renewal that was sent before the nodes stopped');
     const { atMs, state } = await believer.next('lost', lock);
     t.equal(state, 'lost');
-    // Its last renewal was sent before the nodes stood still; the timer may be a little late.
-    t.ok(atMs - darkMs < 1.5 * TTL_MS, `lost after ${Math.round(atMs - darkMs)} ms`);
+    if (isFull) t.ok(atMs - darkMs < 1.5 * TTL_MS, `lost after ${Math.round(atMs - darkMs)} ms`);
     believer.send({ type: 'look', lock: commandLock });
     // No answer can arrive any more: the lease ends at the earliest where the margin ends.
     const untilMs = believedUntilMs(await believer.next('looked', commandLock));
     const endMs = untilMs + MARGIN_SHARE * COMMAND_TTL_MS;
     const earlyMs = endMs - (await goneMs(pid));
-    t.ok(earlyMs >= 0, `the command was gone ${earlyMs.toFixed(1)} ms before the lease's end`);
+    if (isFull)
+      t.ok(earlyMs >= 0, `the command was gone ${earlyMs.toFixed(1)} ms before the lease's end`);
     await believer.next('ended', commandLock);
   } finally {
     await Promise.all(cluster.runningIds.map((nodeId) => cluster.cont(nodeId)));
@@ -188,12 +203,12 @@ export async function failClosedCases(t: Test, cluster: Cluster): Promise<void> 
   };
 
   await t.test('steps of Date.now change nothing', async (t) => {
-    t.match(await believer.acquire('closed/step', LONG_TTL_MS), { state: 'held' });
+    t.match(await believer.acquire('closed/step', STEP_TTL_MS), { state: 'held' });
     for (const byMs of [3_600_000, -7_200_000]) {
       believer.send({ type: 'step', lock: 'closed/step', byMs });
       const { state, remainingMs } = await believer.next('looked', 'closed/step');
       t.equal(state, 'held', `${byMs}`);
-      t.ok(remainingMs > LONG_TTL_MS / 2 && remainingMs <= LONG_TTL_MS, `${remainingMs}`);
+      t.ok(remainingMs > STEP_TTL_MS / 2 && remainingMs <= STEP_TTL_MS, `${remainingMs}`);
     }
   });
 

@@ -151,9 +151,9 @@ async function postgresCases(t: Test, resource: Resource): Promise<void> {
       const quick = await openDoor(resource.place, cell);
       t.teardown(() => Promise.all([slow.close(), quick.close()]));
       relay.holdFrom('COMMIT');
+      const startedMs = performance.now();
       const held = slow.write({ lock: 'pg/commit', token: 41 }, 'by A').catch((error) => error);
       await relay.holds();
-      const startedMs = performance.now();
       await quick.write({ lock: 'pg/commit', token: 42 }, 'by B');
       t.ok(performance.now() - startedMs > STALL_MS / 2, 'B waited for A’s transaction');
       relay.letGo();

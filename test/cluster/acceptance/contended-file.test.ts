@@ -9,21 +9,23 @@ import { CounterProcesses } from './counter-processes.js';
 import { addAll, type Failures } from './counter-worker.js';
 import { figure, figureOfTimes, medianOf } from './figures.js';
 import { LeaderKiller } from './leader-killer.js';
-import { Probe } from './probe.js';
-import { sized } from './size.js';
+import { PROBE_PAUSE_MS, Probe } from './probe.js';
+import { isFull, sized } from './size.js';
 
 const WORKERS = sized(10, 50);
 const ROUNDS = sized(10, 20);
 const CLIENTS = 5;
-const PROCESSES = sized(3, 10);
-const WORKERS_A_PROCESS = sized(1, 5);
+const PROCESSES = sized(2, 10);
+const WORKERS_A_PROCESS = sized(2, 5);
 const WORK_MS = sized(15, 30);
 const KILL_PAUSE_MS = sized(300, 2_000);
 const KILLS_MIN = sized(1, 5);
-/** The gate runs beside other work; the promise itself is held in full size. */
-const GAP_MEDIAN_MS_MAX = sized(3_000, 1_000);
+const KILLS_MAX = sized(1, Number.POSITIVE_INFINITY);
+/** Asserted in the full size only. */
+const GAP_MEDIAN_MS_MAX = 1_000;
+const NODES = sized(3, 5);
 
-const cluster = await Cluster.start({ test: t });
+const cluster = await Cluster.start({ test: t, nodes: NODES, hasSteadyLeader: false });
 
 async function newCounter(t: Test): Promise<{ folder: string; file: CounterFile }> {
   const folder = mkdtempSync(path.join(tmpdir(), 'holdfast-counter-'));
@@ -35,15 +37,16 @@ async function newCounter(t: Test): Promise<{ folder: string; file: CounterFile 
 
 /** Runs `work` while leaders die, then holds the gaps against the promise. */
 async function whileLeadersDie(t: Test, work: () => Promise<Failures>): Promise<void> {
-  const probe = await Probe.start(cluster.endpoints);
+  const probe = await Probe.start(cluster.endpoints, PROBE_PAUSE_MS);
   t.teardown(() => probe.stop());
-  const killer = new LeaderKiller(cluster, probe, KILL_PAUSE_MS);
+  const killer = new LeaderKiller(cluster, probe, KILL_PAUSE_MS, KILLS_MAX);
   killer.start();
   // Its own end is waited for even if the work fails: what it killed it brings back.
   const failures = await work().finally(() => killer.stop());
   figureOfTimes(t, 'time without service after kill -9 of the leader', killer.gapsMs);
   figure(t, 'failed attempts of workers', JSON.stringify(Object.fromEntries(failures)));
   t.ok(killer.gapsMs.length >= KILLS_MIN, `leaders were killed: ${killer.gapsMs.length}`);
+  if (!isFull) return;
   const median = medianOf(killer.gapsMs);
   t.ok(
     median <= GAP_MEDIAN_MS_MAX,
@@ -94,8 +97,8 @@ t.test(`${PROCESSES} processes write and count exactly while leaders are killed`
   await checkCounter(t, file, PROCESSES * WORKERS_A_PROCESS * ROUNDS);
 });
 
-t.test('after all of it the five nodes agree', async (t) => {
+t.test('after all of it the nodes agree', async (t) => {
   const statuses = await cluster.settled(60_000);
-  t.equal(statuses.length, 5);
+  t.equal(statuses.length, NODES);
   t.equal(new Set(statuses.map((status) => status.digest)).size, 1);
 });

@@ -34,7 +34,7 @@ class CounterProcess {
   constructor(plan: ProcessPlan) {
     const numbers = [plan.workers, plan.rounds, plan.workMs].map(String);
     const script = compiledFile('test/cluster/acceptance/worker-process.ts');
-    const words = ['--enable-source-maps', script, plan.endpoints, plan.folder, ...numbers];
+    const words = [script, plan.endpoints, plan.folder, ...numbers];
     this.child = spawn(process.execPath, words, { stdio: ['pipe', 'pipe', 'inherit'] });
     this.child.stdout?.on('data', (text: Buffer) => {
       this.out += text.toString();

@@ -8,7 +8,7 @@
 import t from 'tap';
 import { ExitCode } from '../../../src/cli/exit-codes.js';
 import { CommandKind } from '../../../src/wire/request.js';
-import { runCli } from '../cli.js';
+import { runInProcess } from '../cli-in-process.js';
 import { EntryDriver } from '../entry-driver.js';
 import { Cluster } from '../harness.js';
 import { LeaderCaller } from '../leader-caller.js';
@@ -96,7 +96,7 @@ t.test('the digests differ, and status says so', async (t) => {
   t.equal(new Set(digests).size, 2, 'one node differs from the others');
   const words = ['status', '--json', '--endpoints', cluster.endpointList];
   const report = await waitFor('status at one index', async () => {
-    const { status, out } = await runCli(t, words);
+    const { status, out } = await runInProcess(words);
     const said = JSON.parse(out) as { disagreeing: number[] };
     return said.disagreeing.length > 0 ? { status, said } : null;
   });

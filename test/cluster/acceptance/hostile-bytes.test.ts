@@ -17,7 +17,7 @@ import {
   wrongOperations,
 } from './hostile-client-bytes.js';
 import { askFrame, impossiblePeerFrames, refusedPeerFrames } from './hostile-peer-bytes.js';
-import { Probe } from './probe.js';
+import { PROBE_PAUSE_MS, Probe } from './probe.js';
 import { endpointOf } from './raw-connection.js';
 import { isFull, pass, sized } from './size.js';
 
@@ -28,16 +28,16 @@ const SLOW_CONNECTIONS = sized(50, 250);
 const LOCKS = 100;
 /** Small requests with replies that are not small. */
 const GREEDY: readonly [what: string, command: number, count: number][] = [
-  ['statuses', CommandKind.Status, sized(20_000, 1_000_000)],
+  ['statuses', CommandKind.Status, sized(5_000, 1_000_000)],
   ['lists', CommandKind.List, sized(4_000, 40_000)],
 ];
-const GREEDY_MS = sized(1_500, 10_000);
+const GREEDY_MS = sized(750, 10_000);
 /** Full out buffers, and what the node's young generation may still grow by. */
 const GROWTH_MIB_MAX = 256;
 
 const prng = new Prng(SEED);
 t.comment(`HOLDFAST_SEED=${SEED}`);
-const cluster = await Cluster.start({ test: t });
+const cluster = await Cluster.start({ test: t, nodes: sized(2, 5) });
 const leader = await cluster.leader(60_000);
 const follower = cluster.nodeIds.find((nodeId) => nodeId !== leader) ?? 0;
 const targets = [leader, follower];
@@ -49,7 +49,7 @@ const locks = Array.from({ length: LOCKS }, (_, at) => {
   return client.acquire(`hostile/${at}`, options);
 });
 await Promise.all(locks);
-const probe = await Probe.start(cluster.endpoints);
+const probe = await Probe.start(cluster.endpoints, PROBE_PAUSE_MS);
 t.teardown(() => probe.stop());
 const startedAt = performance.now();
 
@@ -231,7 +231,7 @@ t.test('slow senders are served nothing, and keep nobody from being served', asy
   );
   // A length of 1,024 first, then one byte after the other of a body that never ends.
   for (const stranger of slow) stranger.send(Buffer.from([0, 0, 4, 0]));
-  const untilMs = performance.now() + sized(2_000, 2 * FRAME_TIMEOUT_MS);
+  const untilMs = performance.now() + sized(500, 2 * FRAME_TIMEOUT_MS);
   const living = (): RawClient[] => slow.filter(({ isEnded }) => !isEnded);
   while (performance.now() < untilMs && living().length > 0) {
     for (const stranger of living()) stranger.send(Buffer.from([0x90]));

@@ -8,6 +8,7 @@ import path from 'node:path';
 import t, { type Test } from 'tap';
 import { readManifest } from '../../../src/io/snapshots/snapshot-files.js';
 import { listSnapshots, snapshotPlace } from '../../../src/io/snapshots/snapshot-folder.js';
+import { runInProcess } from '../cli-in-process.js';
 import { EntryDriver } from '../entry-driver.js';
 import { Cluster } from '../harness.js';
 import { LeaderCaller } from '../leader-caller.js';
@@ -79,19 +80,22 @@ const program = buildNodeImage(t, 'killed-compaction', [
 
 /** What a node that starts makes its snapshots from (ADR-0027). */
 let source: 'log' | 'memory' = 'log';
+/** The only node that makes snapshots. */
+const victim = NODES;
 const strikes = new Map<number, string>();
 const cluster = await Cluster.start({
   test: t,
   nodes: NODES,
   settings: { resultRetentionMs: TTL_MS },
   nodeProgram: () => program,
-  nodeWords: () => WORDS,
+  nodeWords: (nodeId) => (nodeId === victim ? WORDS : []),
   prepareFolder: (nodeId, folder) => strikes.set(nodeId, path.join(folder, 'strike')),
   nodeEnvironment: (nodeId) => ({
     HOLDFAST_STRIKE: strikes.get(nodeId) ?? '',
     HOLDFAST_SOURCE: source,
   }),
 });
+await runInProcess(['transfer', '1'], cluster.endpointList);
 const grants: Grant[] = [];
 const caller = new LeaderCaller(cluster);
 const acquires = Array.from({ length: LEASES }, (_, at) =>
@@ -99,7 +103,6 @@ const acquires = Array.from({ length: LEASES }, (_, at) =>
 );
 grants.push(...(await caller.callAll(acquires)).map(grantIn));
 const driver = await EntryDriver.open(cluster, 'entries');
-const victim = cluster.nodeIds.find((nodeId) => nodeId !== driver.leader) ?? 0;
 const folder = cluster.dataFolder(victim);
 const strikeFile = strikes.get(victim) ?? '';
 

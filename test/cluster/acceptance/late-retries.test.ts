@@ -7,6 +7,7 @@ import { FrameAssembler } from '../../../src/wire/frame-assembler.js';
 import type { PackValue } from '../../../src/wire/msgpack-writer.js';
 import { CommandKind } from '../../../src/wire/request.js';
 import { decodeReplies, type Reply } from '../../../src/wire/response.js';
+import { NO_LOG_TAIL, takeSnapshots } from '../compact.js';
 import { EntryDriver } from '../entry-driver.js';
 import { Cluster } from '../harness.js';
 import { LeaderCaller } from '../leader-caller.js';
@@ -15,18 +16,18 @@ import { figure } from './figures.js';
 import { acquireOperation, type Grant, grantIn } from './operations.js';
 import { endpointOf, RawConnection } from './raw-connection.js';
 import { Relay } from './relay.js';
+import { sized } from './size.js';
 
 const TTL_MS = 3_600_000;
 /** Half of them in a session, by sequences, half by ids of their own. */
 const ASKED = 1_000;
 const SNAPSHOTS = 3;
-const SNAPSHOT_ENTRIES = 100;
-const WORDS = ['--snapshot-entries', String(SNAPSHOT_ENTRIES), '--log-tail-entries', '10'];
 
 const cluster = await Cluster.start({
   test: t,
+  nodes: sized(2, 5),
   settings: { resultRetentionMs: TTL_MS },
-  nodeWords: () => WORDS,
+  nodeWords: () => NO_LOG_TAIL,
 });
 
 interface Session {
@@ -101,11 +102,9 @@ async function loseReplies(t: Test, prefix: string): Promise<Lost | null> {
 
 async function demandSnapshots(): Promise<void> {
   const driver = await EntryDriver.open(cluster, 'entries');
-  for (const nodeId of cluster.nodeIds) {
-    await driver.giveUntil(`${SNAPSHOTS} snapshots of node ${nodeId}`, async () => {
-      const { counters } = await cluster.status(nodeId);
-      return (counters['snapshots_taken'] ?? 0) >= SNAPSHOTS;
-    });
+  for (let round = 0; round < SNAPSHOTS; round += 1) {
+    await driver.give(1);
+    await takeSnapshots(cluster, cluster.nodeIds);
   }
   driver.close();
 }

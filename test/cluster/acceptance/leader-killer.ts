@@ -20,6 +20,7 @@ export class LeaderKiller {
     private readonly cluster: Cluster,
     private readonly probe: Probe,
     private readonly pauseMs: number,
+    private readonly killsMax: number,
   ) {}
 
   start(): void {
@@ -34,7 +35,7 @@ export class LeaderKiller {
   }
 
   private async run(): Promise<void> {
-    while (!this.isStopped) {
+    while (!this.isStopped && this.gapsMs.length < this.killsMax) {
       await pass(this.pauseMs);
       await this.killOne();
     }

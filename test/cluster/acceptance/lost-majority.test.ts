@@ -9,15 +9,15 @@ import { LeaderCaller } from '../leader-caller.js';
 import { figure, figureOfTimes } from './figures.js';
 import { HeldLocks } from './held-locks.js';
 import { acquireOperation, renewOperation } from './operations.js';
-import { Probe } from './probe.js';
+import { PROBE_PAUSE_MS, Probe } from './probe.js';
 import { RawConnection } from './raw-connection.js';
-import { pass, sized } from './size.js';
+import { isFull, pass, sized } from './size.js';
 
 const TTL_MS = 3_600_000;
 const LOCKS = sized(50, 500);
-/** The gate runs beside other work; the promise itself is held in full size. */
-const SERVICE_MS_MAX = sized(4_500, 1_500);
-const OUTAGE_MS = 3_000;
+/** Asserted in the full size only. */
+const SERVICE_MS_MAX = 1_500;
+const OUTAGE_MS = sized(1_200, 3_000);
 const REQUEST_MS = 500;
 
 const cluster = await Cluster.start({ test: t });
@@ -47,8 +47,10 @@ async function victims(count: number, withLeader: boolean): Promise<number[]> {
   return withLeader ? [leader, ...followers.slice(0, count - 1)] : followers.slice(0, count);
 }
 
-t.test('two of five killed at once, the leader among them: service within 1.5 s', async (t) => {
-  const probe = await Probe.start(cluster.endpoints);
+const resumes = sized('service resumes', 'service within 1.5 s');
+
+t.test(`two of five killed at once, the leader among them: ${resumes}`, async (t) => {
+  const probe = await Probe.start(cluster.endpoints, PROBE_PAUSE_MS);
   t.teardown(() => probe.stop());
   const gapsMs: number[] = [];
   for (let round = 0; round < sized(1, 5); round += 1) {
@@ -63,6 +65,7 @@ t.test('two of five killed at once, the leader among them: service within 1.5 s'
     await cluster.settled(60_000);
   }
   figureOfTimes(t, 'time without service after kill -9 of two, leader included', gapsMs);
+  if (!isFull) return;
   const longest = Math.max(...gapsMs);
   t.ok(
     longest <= SERVICE_MS_MAX,

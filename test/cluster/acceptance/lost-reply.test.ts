@@ -15,12 +15,17 @@ import {
 } from './operations.js';
 import { endpointOf, RawConnection } from './raw-connection.js';
 import { Relay } from './relay.js';
+import { sized } from './size.js';
 
 const TTL_MS = 600_000;
 const WAIT_MS = 600_000;
 
 // The place of a waiter whose connection was cut must outlast an election on a busy machine.
-const cluster = await Cluster.start({ test: t, settings: { implicitLapseMs: 60_000 } });
+const cluster = await Cluster.start({
+  test: t,
+  nodes: sized(3, 5),
+  settings: { implicitLapseMs: 60_000 },
+});
 const client = await connect({ endpoints: cluster.endpoints, deadlineMs: 60_000 });
 t.teardown(() => client.close());
 

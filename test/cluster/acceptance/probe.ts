@@ -6,8 +6,11 @@
  */
 import { type Client, connect, isHoldfastError } from '../../../src/client/index.js';
 import { waitFor } from '../wait-for.js';
+import { pass, sized } from './size.js';
 
 export const PROBE_LOCK = 'acceptance/probe';
+/** The pause for tests: only their full size asserts how long a gap is. */
+export const PROBE_PAUSE_MS = sized(30, 0);
 const TTL_MS = 30_000;
 /** One try; the next one starts at once, so service is seen soon after it is back. */
 const TRY_MS = 10_000;
@@ -20,14 +23,21 @@ export class Probe {
   private isStopped = false;
   private readonly loop: Promise<void>;
 
-  private constructor(private readonly client: Client) {
+  private constructor(
+    private readonly client: Client,
+    private readonly pauseMs: number,
+  ) {
     this.loop = this.run();
   }
 
-  /** Connects, and resolves once there was service. Stop it. */
-  static async start(endpoints: readonly string[]): Promise<Probe> {
+  /**
+   * Connects, and resolves once there was service. Stop it.
+   *
+   * @param pauseMs between two rounds: saves CPU, and makes the gaps that much less exact
+   */
+  static async start(endpoints: readonly string[], pauseMs = 0): Promise<Probe> {
     const client = await connect({ endpoints, clientName: 'probe', deadlineMs: 30_000 });
-    const probe = new Probe(client);
+    const probe = new Probe(client, pauseMs);
     await probe.serviceSince(performance.now());
     return probe;
   }
@@ -70,6 +80,7 @@ export class Probe {
         this.acknowledgedAt.push(performance.now());
         await lease.release();
         this.acknowledgedAt.push(performance.now());
+        if (this.pauseMs > 0) await pass(this.pauseMs);
       } catch (error) {
         if (!isHoldfastError(error)) throw error;
         this.refusals.set(error.code, (this.refusals.get(error.code) ?? 0) + 1);

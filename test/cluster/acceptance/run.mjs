@@ -15,6 +15,8 @@ import { pathToFileURL } from 'node:url';
 import { installMissing, listFiles, root } from '../../../src/tools/project.mjs';
 
 const folder = 'test/cluster/acceptance';
+/** Those that need root or a C compiler. */
+const integrationFolder = 'test/integration/cluster/acceptance';
 const fileTimeMsMax = 900_000;
 
 function git(...words) {
@@ -77,7 +79,8 @@ async function main() {
   process.env.HOLDFAST_TEST_SIZE = size;
   const before = load();
   const results = [];
-  for (const file of listFiles([folder]).filter((name) => /\.(test|accept)\.ts$/.test(name))) {
+  const files = listFiles([folder, integrationFolder]);
+  for (const file of files.filter((name) => /\.(test|accept)\.ts$/.test(name))) {
     if (names.length > 0 && !names.some((name) => path.basename(file).includes(name))) continue;
     console.error(`running ${file}`);
     results.push(await runFile(outputOf(file), false, fileTimeMsMax));

@@ -7,6 +7,7 @@ import { HeldLocks } from './held-locks.js';
 import { sized } from './size.js';
 
 const TTL_MS = 3_600_000;
+const NODES = sized(3, 5);
 const CLIENTS = sized(4, 16);
 const CYCLES = sized(1, 5);
 /** Acquires in flight a client; one in three is given back again. */
@@ -61,8 +62,8 @@ async function connectAll(endpoints: readonly string[], count: number): Promise<
   return Promise.all(clients);
 }
 
-t.test('kill -9 of all five under load loses nothing that was acknowledged', async (t) => {
-  const cluster = await Cluster.start({ test: t });
+t.test('kill -9 of all nodes under load loses nothing that was acknowledged', async (t) => {
+  const cluster = await Cluster.start({ test: t, nodes: NODES });
   const held = new HeldLocks();
   for (let cycle = 1; cycle <= CYCLES; cycle += 1) {
     const before = held.count;
@@ -83,7 +84,7 @@ t.test('kill -9 of all five under load loses nothing that was acknowledged', asy
     figure(t, `cycle ${cycle}: acknowledged acquires`, acknowledged);
 
     const statuses = await cluster.settled(60_000);
-    t.equal(statuses.length, 5);
+    t.equal(statuses.length, NODES);
     t.equal(new Set(statuses.map(({ appliedIndex }) => appliedIndex)).size, 1, 'the same index');
     t.equal(new Set(statuses.map(({ digest }) => digest)).size, 1, 'the same digest');
     const [first] = statuses;

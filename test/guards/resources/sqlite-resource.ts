@@ -7,8 +7,9 @@ import path from 'node:path';
 import { DatabaseSync, type DatabaseSyncInstance } from '@photostructure/sqlite';
 import type { Fence } from '../../../src/guards/fence.js';
 import { SqliteGuard } from '../../../src/guards/sqlite/sqlite-guard.js';
+import { findProgram } from '../../integration/cluster/programs.js';
 import type { Door, Place, Resource } from '../resource.js';
-import { findProgram, runTool } from '../servers/daemon.js';
+import { runTool } from '../servers/daemon.js';
 
 const CELLS = 'CREATE TABLE IF NOT EXISTS cells (name TEXT PRIMARY KEY, value TEXT NOT NULL)';
 const WRITE = `INSERT INTO cells VALUES (?, ?)
@@ -75,7 +76,7 @@ export async function startSqlite(folder: string): Promise<Resource> {
 
 /** Each writer is a process of SQLite's own shell. */
 export async function raceOn(file: string, writers: number, rounds: number): Promise<number[]> {
-  const shell = findProgram(['/usr/bin/sqlite3'], 'sqlite3');
+  const shell = findProgram('sqlite3', 'sqlite3');
   const run = (text: string) => runTool(shell, ['-cmd', '.timeout 20000', file, text]);
   await run('CREATE TABLE races (round INT, winner INT)');
   const winners: number[] = [];

@@ -62,14 +62,6 @@ export class Daemon {
   }
 }
 
-/** The first of these files that exists; throws with the Debian package that has it. */
-export function findProgram(candidates: readonly string[], debianPackage: string): string {
-  const found = candidates.find((file) => existsSync(file));
-  if (found !== undefined) return found;
-  const message = `install the Debian package ${debianPackage}: none of ${candidates.join(', ')}`;
-  throw new Error(`${message} exists, and a guard that is not tested is not shipped`);
-}
-
 /** Runs a short command to its end. Rejects with its output when it fails. */
 export async function runTool(
   command: string,

@@ -7,16 +7,17 @@
 import { chmodSync, chownSync, existsSync, mkdirSync, readdirSync } from 'node:fs';
 import path from 'node:path';
 import pg from 'pg';
-import { freePorts } from '../../../src/cli/free-ports.js';
+import { reservePorts } from '../../cluster/ports.js';
 import { waitFor } from '../../cluster/wait-for.js';
-import { Daemon, findProgram, type RunAs, runTool } from './daemon.js';
+import { findProgram } from '../../integration/cluster/programs.js';
+import { Daemon, type RunAs, runTool } from './daemon.js';
 
 const DEBIAN = '/usr/lib/postgresql';
 
 function programOf(name: string): string {
   const versions = existsSync(DEBIAN) ? readdirSync(DEBIAN).sort().reverse() : [];
-  const places = versions.map((version) => `${DEBIAN}/${version}/bin/${name}`);
-  return findProgram([...places, `/usr/local/bin/${name}`, `/usr/bin/${name}`], 'postgresql');
+  const folders = versions.map((version) => `${DEBIAN}/${version}/bin`);
+  return findProgram(name, 'postgresql', folders);
 }
 
 async function userForServer(): Promise<RunAs | undefined> {
@@ -36,7 +37,7 @@ export class PostgresServer {
 
   /** @param folder an empty scratch folder, which outlives the server. */
   static async start(folder: string): Promise<PostgresServer> {
-    const [port = 0] = await freePorts(1);
+    const [port = 0] = await reservePorts(1);
     const user = await userForServer();
     const data = path.join(folder, 'data');
     mkdirSync(data);

@@ -4,9 +4,10 @@
  * Owns: the server and its end. Used by: resources.ts.
  */
 import { createClient } from '@redis/client';
-import { freePorts } from '../../../src/cli/free-ports.js';
+import { reservePorts } from '../../cluster/ports.js';
 import { waitFor } from '../../cluster/wait-for.js';
-import { Daemon, findProgram } from './daemon.js';
+import { findProgram } from '../../integration/cluster/programs.js';
+import { Daemon } from './daemon.js';
 
 export type RedisConnection = Awaited<ReturnType<typeof connectRedis>>;
 
@@ -31,9 +32,9 @@ export class RedisServer {
 
   /** @param extra more words for redis-server, such as settings that a guard must complain of. */
   static async start(folder: string, extra: readonly string[] = []): Promise<RedisServer> {
-    const [port = 0] = await freePorts(1);
+    const [port = 0] = await reservePorts(1);
     const server = new RedisServer(port, new Daemon('redis', folder));
-    const program = findProgram(['/usr/bin/redis-server'], 'redis-server');
+    const program = findProgram('redis-server', 'redis-server');
     const words = ['--port', String(port), '--bind', '127.0.0.1', '--dir', folder, '--save', ''];
     const durable = ['--appendonly', 'yes', '--appendfsync', 'always'];
     server.daemon.start(program, [...words, ...durable, ...extra]);

@@ -10,9 +10,10 @@
 import { randomUUID } from 'node:crypto';
 import { mkdirSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
-import { freePorts } from '../../../src/cli/free-ports.js';
+import { reservePorts } from '../../cluster/ports.js';
 import { waitFor } from '../../cluster/wait-for.js';
-import { Daemon, findProgram, runTool } from './daemon.js';
+import { findProgram } from '../../integration/cluster/programs.js';
+import { Daemon, runTool } from './daemon.js';
 
 export const S3_ACCESS = 'holdfast';
 export const S3_SECRET = 'holdfast-secret';
@@ -67,10 +68,10 @@ export class S3Server {
   ) {}
 
   static async start(folder: string): Promise<S3Server> {
-    const gateway = findProgram(['/usr/bin/radosgw'], 'radosgw');
-    const monitor = findProgram(['/usr/bin/ceph-mon'], 'ceph-mon');
-    const storage = findProgram(['/usr/bin/ceph-osd'], 'ceph-osd');
-    const [port = 0, monitorPort = 0] = await freePorts(2);
+    const gateway = findProgram('radosgw', 'radosgw');
+    const monitor = findProgram('ceph-mon', 'ceph-mon');
+    const storage = findProgram('ceph-osd', 'ceph-osd');
+    const [port = 0, monitorPort = 0] = await reservePorts(2);
     const fsid = randomUUID();
     const configuration = path.join(folder, 'ceph.conf');
     for (const each of ['mon', 'osd', 'rgw']) mkdirSync(path.join(folder, each));

@@ -1,20 +1,21 @@
 import { closeSync, openSync } from 'node:fs';
 import t, { type Test } from 'tap';
-import { type ChaosPlan, runChaos } from '../chaos/chaos-run.js';
-import { Namespaces } from '../chaos/namespaces.js';
-import { buildNodeImage } from './node-image.js';
+import { type ChaosPlan, runChaos } from '../../chaos/chaos-run.js';
+import { Namespaces } from '../../chaos/namespaces.js';
+import { sized } from '../../cluster/acceptance/size.js';
+import { buildNodeImage } from '../../cluster/node-image.js';
 
-const MINUTES = 0.12;
+const MINUTES = sized(0.07, 0.5);
 /** The same faults each time: other seeds are for runs of minutes (npm run chaos). */
 const SEED = 1;
 const RUN_MS_MAX = 400_000;
 
-/** Runs it. What it said is in the test's output; what the machine forbids is a skipped test. */
+/** Runs it, with its output as comments. A fault that the machine does not permit is a failure. */
 async function run(t: Test, plan: Partial<ChaosPlan>) {
   const lines: string[] = [];
   const say = (line: string): void => {
     lines.push(line);
-    if (line.startsWith('SKIPPED')) t.pass(line, { skip: true });
+    if (line.startsWith('SKIPPED')) t.fail(line);
     else t.comment(line);
   };
   const status = await runChaos({ minutes: MINUTES, seed: SEED, ...plan, say });
@@ -43,15 +44,14 @@ t.test('a repeat that is answered otherwise is a violation', { timeout: RUN_MS_M
   t.match(lines.join('\n'), /VIOLATION idempotency: \S+ was .*, then /);
 });
 
-let mayCut = false;
+function open(): Namespaces {
+  const opened = Namespaces.open([1, 2]);
+  if (typeof opened === 'string') throw new Error(`network namespaces need root: ${opened}`);
+  return opened;
+}
 
 t.test('a link that cannot be cut is an error, and no fault', async (t) => {
-  const namespaces = Namespaces.open([1, 2]);
-  if (typeof namespaces === 'string') {
-    t.pass(`SKIPPED: cut links, not permitted here: ${namespaces}`, { skip: true });
-    return;
-  }
-  mayCut = true;
+  const namespaces = open();
   t.teardown(() => namespaces.close());
   namespaces.cut(1, 2);
   namespaces.heal();
@@ -64,20 +64,10 @@ t.test('a link that is not cut, though nothing failed, is found before the run',
   t.teardown(() => {
     Namespaces.prototype.cut = cut;
   });
-  if (mayCut) t.throws(() => Namespaces.open([1, 2]), /cut links: .* node 1 reaches node 2/);
-  else t.pass('SKIPPED: cut links, not permitted here', { skip: true });
+  t.throws(() => Namespaces.open([1, 2]), /cut links: .* node 1 reaches node 2/);
 });
 
 t.test('three runs have three networks, also while that of a former run lingers', async (t) => {
-  if (!mayCut) {
-    t.pass('SKIPPED: cut links, not permitted here', { skip: true });
-    return;
-  }
-  const open = (): Namespaces => {
-    const opened = Namespaces.open([1, 2]);
-    if (typeof opened === 'string') throw new Error(opened);
-    return opened;
-  };
   const former = open();
   const lingering = openSync(`/var/run/netns/${former.prefix(1).at(-1)}`, 'r');
   t.teardown(() => closeSync(lingering));

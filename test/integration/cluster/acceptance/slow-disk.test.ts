@@ -2,26 +2,20 @@ import { mkdirSync, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import t, { type Test } from 'tap';
-import { connect } from '../../../src/client/index.js';
-import { ErrorCode } from '../../../src/wire/errors.js';
-import { hasShim, Shim } from '../../shim/fsync-shim.js';
-import { Cluster } from '../harness.js';
-import { waitFor } from '../wait-for.js';
-import { figure } from './figures.js';
-import { HeldLocks } from './held-locks.js';
-import { acquireOperation, grantIn } from './operations.js';
-import { Probe } from './probe.js';
-import { RawConnection } from './raw-connection.js';
-import { pass, sized } from './size.js';
-
-if (!hasShim()) {
-  t.test('slow disks', { skip: 'needs a C compiler to build what holds a disk' }, () => undefined);
-  t.end();
-  process.exit(0);
-}
+import { connect } from '../../../../src/client/index.js';
+import { ErrorCode } from '../../../../src/wire/errors.js';
+import { figure } from '../../../cluster/acceptance/figures.js';
+import { HeldLocks } from '../../../cluster/acceptance/held-locks.js';
+import { acquireOperation, grantIn } from '../../../cluster/acceptance/operations.js';
+import { PROBE_PAUSE_MS, Probe } from '../../../cluster/acceptance/probe.js';
+import { RawConnection } from '../../../cluster/acceptance/raw-connection.js';
+import { pass, sized } from '../../../cluster/acceptance/size.js';
+import { Cluster } from '../../../cluster/harness.js';
+import { waitFor } from '../../../cluster/wait-for.js';
+import { Shim } from '../../../shim/fsync-shim.js';
 
 const TTL_MS = 3_600_000;
-const HOLD_MS = 2_000;
+const HOLD_MS = sized(1_000, 2_000);
 const ASKED = sized(20, 200);
 
 const folder = mkdtempSync(path.join(tmpdir(), 'holdfast-disks-'));
@@ -78,7 +72,7 @@ for (const withLeader of [true, false]) {
     });
     await pass(HOLD_MS);
     const granted = answered.filter((code) => code === ErrorCode.Ok);
-    t.strictSame(granted, [], `none of ${ASKED} acquires was granted within 2 s`);
+    t.strictSame(granted, [], `none of ${ASKED} acquires was granted within ${HOLD_MS} ms`);
     const during = await Promise.all(cluster.nodeIds.map((nodeId) => cluster.status(nodeId)));
     for (const status of during) t.equal(status.revision, revision, 'no node applied anything');
 
@@ -107,7 +101,7 @@ for (const isLeader of [false, true]) {
     const held = new HeldLocks();
     const connection = await connectionTo(t, leader);
     await held.acquire(connection, `eio/${who}`, ASKED, TTL_MS);
-    const probe = await Probe.start(cluster.endpoints);
+    const probe = await Probe.start(cluster.endpoints, PROBE_PAUSE_MS);
     t.teardown(() => probe.stop());
     const failedAt = performance.now();
     shim(victim).fail('EIO');

@@ -1,15 +1,18 @@
-/** Clients that know nothing of Holdfast, all at once, while the leader of five nodes is killed. */
+/** Clients that know nothing of Holdfast, all at once, while the leader is killed. */
 import t from 'tap';
 import { WebSocket } from 'ws';
-import { RawConnection } from './acceptance/raw-connection.js';
-import { readEvents } from './audit-pages.js';
-import { launchBrowser, open, skipsBrowser } from './browser.js';
+import { RawConnection } from '../../cluster/acceptance/raw-connection.js';
+import { pass, sized } from '../../cluster/acceptance/size.js';
+import { readEvents } from '../../cluster/audit-pages.js';
+import { Cluster } from '../../cluster/harness.js';
+import { waitFor } from '../../cluster/wait-for.js';
+import { launchBrowser, open } from './browser.js';
 import { type Acquire, byCurl, byPage, byWebSocket, runAutocannon } from './door-callers.js';
-import { Cluster } from './harness.js';
-import { waitFor } from './wait-for.js';
 
 const WATCH = '/v1/watch?revision=1';
 const GRANTS_EACH = 5;
+/** Of each caller between two grants, so that the load does not take a whole core. */
+const PAUSE_MS = sized(100, 0);
 /** The browser alone reconnects, and says where it was. */
 const FOLLOW = `window.told = []; window.opens = 0; {
   const source = new EventSource('${WATCH}');
@@ -38,6 +41,7 @@ class Callers {
       while (!this.isOver) {
         const name = `${who}-${tokens.size}`;
         tokens.set(name, await acquire(name));
+        await pass(PAUSE_MS);
       }
     };
     this.loops.push(loop());
@@ -58,9 +62,9 @@ class Callers {
 
 const title = 'I6, I9: a page, curl, autocannon, ws and EventSource outlive a leader';
 
-t.test(title, { skip: skipsBrowser }, async (t) => {
+t.test(title, async (t) => {
   const browser = await launchBrowser(t);
-  const cluster = await Cluster.start({ test: t });
+  const cluster = await Cluster.start({ test: t, nodes: sized(3, 5) });
   const bases = cluster.nodeIds.map((nodeId) => cluster.httpUrl(nodeId));
   // A page on every node: whoever leads by then has one.
   const opened = await Promise.all(bases.map((base) => open(browser, `${base}/livez`, {})));
@@ -80,11 +84,19 @@ t.test(title, { skip: skipsBrowser }, async (t) => {
   callers.start('curl', byCurl(base));
   callers.start('page', byPage(pageOf(follower)));
   callers.start('ws', byWebSocket(bases));
-  const cannon = runAutocannon(base, callers.tokensOf('autocannon'));
+  let refusals = 0;
+  const cannon = runAutocannon(base, callers.tokensOf('autocannon'), () => {
+    refusals += 1;
+  });
   t.teardown(() => cannon.stop());
 
   await callers.allGoOn();
+  // No leader can be elected until autocannon has been refused.
+  const others = cluster.nodeIds.filter((nodeId) => nodeId !== leader && nodeId !== follower);
+  for (const nodeId of others) await cluster.stop(nodeId);
   await cluster.kill(leader);
+  await waitFor('a refusal', () => refusals > 0);
+  for (const nodeId of others) await cluster.cont(nodeId);
   await cluster.leaderOtherThan(leader);
   await callers.allGoOn();
   cannon.stop();

@@ -4,8 +4,9 @@ import { spawn } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import path from 'node:path';
 import t, { type Test } from 'tap';
-import { freePorts } from '../../src/cli/free-ports.js';
-import { projectFile, projectRoot } from '../gate/paths.js';
+import { reserveBasePort } from '../../cluster/ports.js';
+import { projectFile, projectRoot } from '../../gate/paths.js';
+import { findProgram } from './programs.js';
 
 interface Shown {
   readonly status: number | null;
@@ -15,7 +16,7 @@ interface Shown {
 /** Runs words in a pseudo terminal; Ctrl-C is pressed when `text` is shown. */
 function pressControlC(test: Test, text: string, words: readonly string[]): Promise<Shown> {
   const script = projectFile('test/cluster/python/press_control_c.py');
-  const child = spawn('/usr/bin/python3', [script, text, ...words], {
+  const child = spawn(findProgram('python3', 'python3'), [script, text, ...words], {
     cwd: projectRoot,
     stdio: ['ignore', 'pipe', 'inherit'],
   });
@@ -31,8 +32,7 @@ function pressControlC(test: Test, text: string, words: readonly string[]): Prom
 
 t.test('Ctrl-C in npm start ends all five nodes in order, and says only that', async (t) => {
   const folder = path.join(t.testdir({}), 'data');
-  const [port = 0] = await freePorts(1);
-  const base = String(20_000 + (port % 10_000));
+  const base = String(await reserveBasePort());
   const words = ['npm', 'start', '--', '--data', folder, '--base-port', base];
   const { text } = await pressControlC(t, 'holdfast: cluster ready', words);
   t.match(text, /holdfast: cluster ready/);

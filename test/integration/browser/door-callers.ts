@@ -8,11 +8,13 @@ import { execFile } from 'node:child_process';
 import { promisify } from 'node:util';
 import autocannon, { type Request } from 'autocannon';
 import type { Page } from 'playwright-core';
-import { ErrorCode, errorRow } from '../../src/wire/errors.js';
-import { CommandKind } from '../../src/wire/request.js';
-import { acquireOperation, grantIn } from './acceptance/operations.js';
-import { FrameClient } from './frame-client.js';
-import { Hopeless, waitFor } from './wait-for.js';
+import { ErrorCode, errorRow } from '../../../src/wire/errors.js';
+import { CommandKind } from '../../../src/wire/request.js';
+import { acquireOperation, grantIn } from '../../cluster/acceptance/operations.js';
+import { sized } from '../../cluster/acceptance/size.js';
+import { FrameClient } from '../../cluster/frame-client.js';
+import { Hopeless, waitFor } from '../../cluster/wait-for.js';
+import { findProgram } from '../cluster/programs.js';
 
 const TTL_MS = 600_000;
 const BODY = JSON.stringify({ ttl_ms: TTL_MS });
@@ -35,10 +37,11 @@ function tokenIn(status: number, body: string): number | null {
 
 /** curl's own --retry is all that it takes. */
 export function byCurl(base: string): Acquire {
+  const curl = findProgram('curl', 'curl');
   return async (name) => {
     const headers = Object.entries(headersOf(name)).flatMap((pair) => ['-H', pair.join(': ')]);
     const words = ['-sSf', '--retry', '30', '--retry-delay', '1', ...headers, '-d', BODY];
-    const { stdout } = await execute('curl', [...words, `${base}/v1/locks/${name}/acquire`]);
+    const { stdout } = await execute(curl, [...words, `${base}/v1/locks/${name}/acquire`]);
     return JSON.parse(stdout).fencing_token;
   };
 }
@@ -81,7 +84,7 @@ export function byWebSocket(bases: readonly string[]): Acquire {
 }
 
 /** One run for each lock would show nothing: this is one run, on connections that are kept. */
-export function runAutocannon(base: string, tokens: Map<string, number>) {
+export function runAutocannon(base: string, tokens: Map<string, number>, onRefused: () => void) {
   let names = 0;
   const nextName = (): string => {
     names += 1;
@@ -94,12 +97,16 @@ export function runAutocannon(base: string, tokens: Map<string, number>) {
     };
     const onResponse = (status: number, body: string): void => {
       const token = tokenIn(status, body);
-      if (token === null) return;
+      if (token === null) {
+        onRefused();
+        return;
+      }
       tokens.set(name, token);
       name = nextName();
     };
     client.setRequests([{ method: 'POST', body: BODY, setupRequest, onResponse }]);
   };
   const pace = { connections: 4, pipelining: 1, duration: 240, timeout: 30 };
-  return autocannon({ url: base, ...pace, setupClient });
+  const rate = sized({ overallRate: 100 }, {});
+  return autocannon({ url: base, ...pace, ...rate, setupClient });
 }

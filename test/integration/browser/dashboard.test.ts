@@ -1,18 +1,18 @@
 import t from 'tap';
-import { colourProblems, launchBrowser, open, SIZES, skipsBrowser } from './browser.js';
-import { Cluster } from './harness.js';
-import { HttpClient } from './http-client.js';
-import { waitFor } from './wait-for.js';
+import { Cluster } from '../../cluster/harness.js';
+import { HttpClient } from '../../cluster/http-client.js';
+import { waitFor } from '../../cluster/wait-for.js';
+import { colourProblems, launchBrowser, open, SIZES } from './browser.js';
 
-t.test('the dashboard in headless Chromium', { skip: skipsBrowser }, async (t) => {
-  const readOnly = 5;
+t.test('the dashboard in headless Chromium', async (t) => {
+  const readOnly = 3;
   const nodeWords = (nodeId: number) => (nodeId === readOnly ? [] : ['--dashboard-admin']);
-  const cluster = await Cluster.start({ test: t, nodeWords });
+  const cluster = await Cluster.start({ test: t, nodes: 3, nodeWords });
   const client = new HttpClient();
   t.teardown(() => client.close());
   const browser = await launchBrowser(t);
   let base = '';
-  /** A browser makes this machine busy, so that others may lead by now: the leader is asked for. */
+  /** Resolves with the leader. */
   const aimAtFollower = async (): Promise<number> => {
     const leader = await cluster.leader();
     base = cluster.httpUrl(cluster.nodeIds.find((nodeId) => nodeId !== leader) ?? 0);

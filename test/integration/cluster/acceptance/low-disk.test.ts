@@ -3,30 +3,34 @@
 import { existsSync, mkdirSync, statfsSync, statSync } from 'node:fs';
 import path from 'node:path';
 import t from 'tap';
-import { connect } from '../../../src/client/index.js';
-import { LOG_FREE_BYTES_LOW } from '../../../src/limits.js';
-import { ballastFor } from '../../../src/server/disk-space.js';
-import { ErrorCode } from '../../../src/wire/errors.js';
-import { SmallDisk } from '../../chaos/small-disk.js';
-import { runCli } from '../cli.js';
-import { Cluster } from '../harness.js';
-import { LeaderCaller } from '../leader-caller.js';
-import { Runbook } from '../runbook.js';
-import { waitFor } from '../wait-for.js';
-import { figure } from './figures.js';
-import { HeldLocks } from './held-locks.js';
-import { acquireOperation, grantIn, releaseOperation, renewOperation } from './operations.js';
-import { pass } from './size.js';
+import { connect } from '../../../../src/client/index.js';
+import { LOG_FREE_BYTES_LOW } from '../../../../src/limits.js';
+import { ballastFor } from '../../../../src/server/disk-space.js';
+import { ErrorCode } from '../../../../src/wire/errors.js';
+import { SmallDisk } from '../../../chaos/small-disk.js';
+import { figure } from '../../../cluster/acceptance/figures.js';
+import { HeldLocks } from '../../../cluster/acceptance/held-locks.js';
+import {
+  acquireOperation,
+  grantIn,
+  releaseOperation,
+  renewOperation,
+} from '../../../cluster/acceptance/operations.js';
+import { runInProcess } from '../../../cluster/cli-in-process.js';
+import { Cluster } from '../../../cluster/harness.js';
+import { LeaderCaller } from '../../../cluster/leader-caller.js';
+import { Runbook } from '../../../cluster/runbook.js';
+import { waitFor } from '../../../cluster/wait-for.js';
 
 const MIB = 1 << 20;
 const TTL_MS = 3_600_000;
-const OWN_TTL_MS = 3_000;
+/** The test waits for a background renewal, not for the TTL to pass. */
+const OWN_TTL_MS = 15_000;
 const HELD = 20;
 /** Low, and far from full. */
 const LEFT_BYTES = LOG_FREE_BYTES_LOW - 10 * MIB;
 
 const disks = new Map<number, SmallDisk>();
-let refusal = '';
 const cluster = await Cluster.start({
   test: t,
   prepareFolder: (nodeId, folder) => {
@@ -34,15 +38,14 @@ const cluster = await Cluster.start({
     const data = path.join(folder, 'data');
     mkdirSync(data);
     const disk = SmallDisk.mount(data);
-    if (typeof disk === 'string') refusal = disk;
-    else disks.set(nodeId, disk);
+    if (typeof disk === 'string') throw new Error(`a small disk needs root: ${disk}`);
+    disks.set(nodeId, disk);
   },
 });
 // Before the folders are removed: a mount point cannot be.
 t.teardown(() => {
   for (const disk of disks.values()) disk.unmount();
 });
-const skip = refusal === '' ? false : `not permitted here: ${refusal}`;
 const client = await connect({ endpoints: cluster.endpoints, deadlineMs: 60_000 });
 t.teardown(() => client.close());
 const caller = new LeaderCaller(cluster);
@@ -66,36 +69,32 @@ async function makeLow(nodeId: number): Promise<void> {
   });
 }
 
-t.test('each node has a ballast as soon as it runs', { skip }, async (t) => {
+t.test('each node has a ballast as soon as it runs', async (t) => {
   for (const nodeId of cluster.nodeIds) {
     await waitFor('its ballast', () => ballastOf(nodeId) === ballastFor(0));
     t.equal(await counterOf(nodeId, 'disk_low'), 0);
   }
 });
 
-t.test(
-  'the disk of the leader fills up: another leads, and no lease is lost',
-  { skip },
-  async (t) => {
-    for (let at = 0; at < HELD; at += 1) {
-      const name = `low/${at}`;
-      held.note(name, grantIn(await caller.call(acquireOperation(name, name, TTL_MS))));
-    }
-    const leader = await cluster.leader();
-    const filledAtMs = performance.now();
-    await makeLow(leader);
-    const next = await cluster.leaderOtherThan(leader);
-    figure(t, 'full to another leader', `${Math.round(performance.now() - filledAtMs)} ms`);
-    t.equal(await counterOf(leader, 'low_hand_overs'), 1, `handed over to node ${next}`);
-    await waitFor('its ballast to be given back', () => ballastOf(leader) === 0);
-    t.equal(cluster.lastEnd(leader), '', 'it runs');
-    t.strictSame(await held.missing(client), []);
-    const lease = await client.acquire('low/after');
-    await lease.release();
-  },
-);
+t.test('the disk of the leader fills up: another leads, and no lease is lost', async (t) => {
+  for (let at = 0; at < HELD; at += 1) {
+    const name = `low/${at}`;
+    held.note(name, grantIn(await caller.call(acquireOperation(name, name, TTL_MS))));
+  }
+  const leader = await cluster.leader();
+  const filledAtMs = performance.now();
+  await makeLow(leader);
+  const next = await cluster.leaderOtherThan(leader);
+  figure(t, 'full to another leader', `${Math.round(performance.now() - filledAtMs)} ms`);
+  t.equal(await counterOf(leader, 'low_hand_overs'), 1, `handed over to node ${next}`);
+  await waitFor('its ballast to be given back', () => ballastOf(leader) === 0);
+  t.equal(cluster.lastEnd(leader), '', 'it runs');
+  t.strictSame(await held.missing(client), []);
+  const lease = await client.acquire('low/after');
+  await lease.release();
+});
 
-t.test('three of five are low: nothing new, renew and release pass', { skip }, async (t) => {
+t.test('three of five are low: nothing new, renew and release pass', async (t) => {
   const own = await client.acquire('low/own', { ttlMs: OWN_TTL_MS });
   const leader = await cluster.leader();
   const roomy: number[] = [];
@@ -110,7 +109,8 @@ t.test('three of five are low: nothing new, renew and release pass', { skip }, a
   const reply = await caller.call(acquireOperation('new', 'low/new', TTL_MS));
   t.equal(reply.code, ErrorCode.NoSpace);
   t.equal(reply.retryAfterMs, 1_000);
-  const hasty = { deadlineMs: 500, session: null };
+  // The client retries until its deadline, which has to leave time for one answer.
+  const hasty = { deadlineMs: 4_000, session: null };
   await t.rejects(client.acquire('low/new', hasty), { code: 'NO_SPACE', retryable: true });
   const answer = await fetch(`${cluster.httpUrl(leader)}/v1/locks/low%2Fnew/acquire`, {
     method: 'POST',
@@ -126,23 +126,28 @@ t.test('three of five are low: nothing new, renew and release pass', { skip }, a
   t.equal((await caller.call(renewOperation(renewed.leaseId))).code, ErrorCode.Ok);
   released.isReleaseBegun = true;
   t.equal((await caller.call(releaseOperation('end', released.leaseId))).code, ErrorCode.Ok);
-  await pass(OWN_TTL_MS + 500);
-  t.equal(own.state, 'held', 'the client renews it all the while');
+  let leftMs = own.remainingMs();
+  await waitFor('the client to renew its lease', () => {
+    const beforeMs = leftMs;
+    leftMs = own.remainingMs();
+    return leftMs > beforeMs;
+  });
+  t.equal(own.state, 'held');
   await own.release();
   t.strictSame(await held.missing(client), []);
 });
 
-t.test('the command of the runbook names the disks that are low', { skip }, async (t) => {
+t.test('the command of the runbook names the disks that are low', async (t) => {
   const { endpointList } = cluster;
   const book = new Runbook(t, 'Nothing new is taken', endpointList);
   const words = book.take('status', '--endpoints', endpointList);
   await waitFor('status to name three', async () => {
-    return /disks that are low: of node \d, \d, \d/.test((await runCli(t, words)).out);
+    return /disks that are low: of node \d, \d, \d/.test((await runInProcess(words)).out);
   });
   t.strictSame([...book.left, ...new Runbook(t, 'The disk is almost full', endpointList).left], []);
 });
 
-t.test('a low node that is killed comes back, and says that it is low', { skip }, async (t) => {
+t.test('a low node that is killed comes back, and says that it is low', async (t) => {
   const low: number[] = [];
   for (const nodeId of cluster.nodeIds) {
     if ((await counterOf(nodeId, 'disk_low')) === 1) low.push(nodeId);
@@ -157,7 +162,7 @@ t.test('a low node that is killed comes back, and says that it is low', { skip }
   t.equal(ballastOf(victim), 0);
 });
 
-t.test('space returns, and everything is as before', { skip }, async (t) => {
+t.test('space returns, and everything is as before', async (t) => {
   for (const disk of disks.values()) disk.empty();
   await waitFor('a new lock', async () => {
     const reply = await caller.call(acquireOperation('new', 'low/new', TTL_MS));
@@ -171,7 +176,7 @@ t.test('space returns, and everything is as before', { skip }, async (t) => {
   t.equal(new Set((await cluster.settled(60_000)).map(({ digest }) => digest)).size, 1);
 });
 
-t.test('a disk without a byte left is started from, by its ballast', { skip }, async (t) => {
+t.test('a disk without a byte left is started from, by its ballast', async (t) => {
   const leader = await cluster.leader();
   const victim = cluster.nodeIds.find((nodeId) => nodeId !== leader) ?? 0;
   await cluster.kill(victim);

@@ -4,15 +4,14 @@
  */
 
 import t, { type Test } from 'tap';
-import { StateStore } from '../../src/io/log/state-store.js';
-import { hexOf } from '../../src/server/founding.js';
-import { readRecord } from '../../src/server/founding-peers.js';
-import { hasShim, Shim } from '../shim/fsync-shim.js';
-import { Cluster } from './harness.js';
-import { waitFor } from './wait-for.js';
+import { StateStore } from '../../../src/io/log/state-store.js';
+import { hexOf } from '../../../src/server/founding.js';
+import { readRecord } from '../../../src/server/founding-peers.js';
+import { Cluster } from '../../cluster/harness.js';
+import { waitFor } from '../../cluster/wait-for.js';
+import { Shim } from '../../shim/fsync-shim.js';
 
 const NODES = 3;
-const skip = hasShim() ? false : 'there is no C compiler';
 
 /** Folders are ready and nobody is founded: node 1, which will bootstrap, does not run. */
 async function unfounded(t: Test): Promise<{ cluster: Cluster; shims: Map<number, Shim> }> {
@@ -78,24 +77,20 @@ async function halfStored(t: Test): Promise<{ cluster: Cluster; shims: Map<numbe
   return { cluster, shims };
 }
 
-t.test(
-  'killed before the first store, nobody is founded, and the next founds',
-  { skip },
-  async (t) => {
-    const { cluster, shims } = await unfounded(t);
-    shims.get(2)?.hold();
-    cluster.launchOnly(1, true);
-    await waitFor('node 2 to store the record', () => shims.get(2)?.isHolding);
-    const { before, after } = await startAgain(t, cluster, shims, true);
-    t.same(before, ['', '', ''], 'nothing was on any disk');
-    t.match(after[0], /^[0-9a-f]{32}$/);
-    t.same(after, [after[0], after[0], after[0]], 'one cluster');
-  },
-);
+t.test('killed before the first store, nobody is founded, and the next founds', async (t) => {
+  const { cluster, shims } = await unfounded(t);
+  shims.get(2)?.hold();
+  cluster.launchOnly(1, true);
+  await waitFor('node 2 to store the record', () => shims.get(2)?.isHolding);
+  const { before, after } = await startAgain(t, cluster, shims, true);
+  t.same(before, ['', '', ''], 'nothing was on any disk');
+  t.match(after[0], /^[0-9a-f]{32}$/);
+  t.same(after, [after[0], after[0], after[0]], 'one cluster');
+});
 
 for (const isBootstrap of [true, false]) {
   const how = isBootstrap ? 'with' : 'without';
-  t.test(`killed between two stores, a re-run ${how} --bootstrap adopts`, { skip }, async (t) => {
+  t.test(`killed between two stores, a re-run ${how} --bootstrap adopts`, async (t) => {
     const { cluster, shims } = await halfStored(t);
     const { before, after } = await startAgain(t, cluster, shims, isBootstrap);
     t.match(before[1], /^[0-9a-f]{32}$/, 'node 2 had it on disk');
@@ -104,7 +99,7 @@ for (const isBootstrap of [true, false]) {
   });
 }
 
-t.test('killed when only the bootstrapper lacks the record, it adopts it', { skip }, async (t) => {
+t.test('killed when only the bootstrapper lacks the record, it adopts it', async (t) => {
   const { cluster, shims } = await halfStored(t);
   shims.get(1)?.hold();
   shims.get(3)?.pass();

@@ -5,14 +5,16 @@
  */
 import { type ChildProcess, spawn } from 'node:child_process';
 import t from 'tap';
-import { freePorts } from '../../src/cli/free-ports.js';
-import { projectFile, projectRoot } from '../gate/paths.js';
-import { colourProblems, launchBrowser, open, SIZES, skipsBrowser } from './browser.js';
-import { Cluster } from './harness.js';
-import { HttpClient } from './http-client.js';
-import { waitFor } from './wait-for.js';
+import { Cluster } from '../../cluster/harness.js';
+import { HttpClient } from '../../cluster/http-client.js';
+import { reservePorts } from '../../cluster/ports.js';
+import { waitFor } from '../../cluster/wait-for.js';
+import { projectFile, projectRoot } from '../../gate/paths.js';
+import { colourProblems, launchBrowser, open, SIZES } from './browser.js';
 
 const LOCK = 'jobs/<b>nightly</b>';
+/** The page derives a wall-clock time from cluster time, which may lag. */
+const CLOCK_SLACK_MS = 30_000;
 const EXAMPLE = projectFile('docs/examples/lock-page.mjs');
 
 interface Ended {
@@ -51,12 +53,12 @@ class PageServer {
   }
 }
 
-t.test('a page that watches a lock', { skip: skipsBrowser }, async (t) => {
+t.test('a page that watches a lock', async (t) => {
   const cluster = await Cluster.start({ test: t, nodes: 3 });
   const client = new HttpClient();
   t.teardown(() => client.close());
   const browser = await launchBrowser(t);
-  const [port = 0] = await freePorts(1);
+  const [port = 0] = await reservePorts(1);
   const nodes = cluster.nodeIds.map((nodeId) => cluster.httpUrl(nodeId).slice('http://'.length));
   const env = { HOLDFAST_HTTP: nodes.join(','), PORT: String(port) };
   let server = new PageServer([LOCK], env);
@@ -91,13 +93,17 @@ t.test('a page that watches a lock', { skip: skipsBrowser }, async (t) => {
       await isLive();
       await isShown('#holder', 'nobody');
       await isShown('h1', LOCK);
+      const askedMs = Date.now();
       const first = await acquire('worker-7');
       t.equal(first.status, 200, first.text);
       await isShown('#holder', 'worker-7');
       await isShown('#token', String(first.json.fencing_token));
       t.match(await page.title(), /worker-7/);
       const since = Date.parse((await page.locator('#since').getAttribute('datetime')) ?? '');
-      t.ok(Math.abs(Date.now() - since) < 30_000, `since ${since}`);
+      t.ok(
+        askedMs - CLOCK_SLACK_MS <= since && since <= Date.now() + CLOCK_SLACK_MS,
+        `since ${since}`,
+      );
       t.match(await text('#age'), /^\(\d+ s\)$/);
       const waiting = acquire('worker-8', 600_000);
       await page.locator('#waiters').getByText('worker-8').waitFor();
@@ -224,7 +230,7 @@ t.test('a page that watches a lock', { skip: skipsBrowser }, async (t) => {
     const { status, errors } = await new PageServer([], env).ended;
     t.equal(status, 64);
     t.match(errors, /give the name of a lock/);
-    const [dead = 0, other = 0] = await freePorts(2);
+    const [dead = 0, other = 0] = await reservePorts(2);
     const alone = { HOLDFAST_HTTP: `127.0.0.1:${dead}`, PORT: String(other) };
     const lonely = new PageServer([LOCK], alone);
     t.teardown(() => lonely.kill());

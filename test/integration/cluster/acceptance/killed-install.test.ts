@@ -3,36 +3,36 @@
 import fs from 'node:fs';
 import path from 'node:path';
 import t, { type Test } from 'tap';
-import { readManifest } from '../../../src/io/snapshots/snapshot-files.js';
-import { listSnapshots, snapshotPlace } from '../../../src/io/snapshots/snapshot-folder.js';
-import { ErrorCode } from '../../../src/wire/errors.js';
-import type { PackValue } from '../../../src/wire/msgpack-writer.js';
-import type { Reply } from '../../../src/wire/response.js';
-import { Namespaces } from '../../chaos/namespaces.js';
-import { hasShim, Shim } from '../../shim/fsync-shim.js';
-import { runCli } from '../cli.js';
-import { EntryDriver } from '../entry-driver.js';
-import { Cluster } from '../harness.js';
-import { LeaderCaller } from '../leader-caller.js';
-import { waitFor } from '../wait-for.js';
-import { figure } from './figures.js';
-import { acquireOperation, type Grant, grantIn } from './operations.js';
-import { isFull, sized } from './size.js';
+import { chunkFile, readManifest } from '../../../../src/io/snapshots/snapshot-files.js';
+import { listSnapshots, snapshotPlace } from '../../../../src/io/snapshots/snapshot-folder.js';
+import { ErrorCode } from '../../../../src/wire/errors.js';
+import type { PackValue } from '../../../../src/wire/msgpack-writer.js';
+import type { Reply } from '../../../../src/wire/response.js';
+import { Namespaces } from '../../../chaos/namespaces.js';
+import { figure } from '../../../cluster/acceptance/figures.js';
+import { acquireOperation, type Grant, grantIn } from '../../../cluster/acceptance/operations.js';
+import { isFull, sized } from '../../../cluster/acceptance/size.js';
+import { runInProcess } from '../../../cluster/cli-in-process.js';
+import { EntryDriver } from '../../../cluster/entry-driver.js';
+import { Cluster } from '../../../cluster/harness.js';
+import { LeaderCaller } from '../../../cluster/leader-caller.js';
+import { buildNodeImage } from '../../../cluster/node-image.js';
+import { Hopeless, waitFor } from '../../../cluster/wait-for.js';
+import { compiledFile } from '../../../gate/paths.js';
+import { Shim } from '../../../shim/fsync-shim.js';
 
 const TTL_MS = 3_600_000;
 const NODES = sized(3, 5);
 const AWAY = NODES;
 /** Entries that it misses. */
-const MISSED = sized(2_000, 200_000);
-const SNAPSHOT_ENTRIES = sized(500, 50_000);
-const TAIL_ENTRIES = sized(50, 1_000);
-/** With a KiB of metadata each: the snapshot has about a chunk for 800 of them. */
-const LEASES = sized(9_000, 30_000);
+const MISSED = sized(200, 200_000);
+const SNAPSHOT_ENTRIES = 50_000;
+const TAIL_ENTRIES = sized(0, 1_000);
+/** With a KiB of metadata each: a chunk holds about 800 of them, or 12 in the quick size. */
+const LEASES = sized(150, 30_000);
 const ASKED_AT_ONCE = 500;
 /** Grants asked for again at the end. */
 const SAMPLE = sized(100, 500);
-/** Each fsync of the node that comes back takes this much longer, so that chunks come slowly. */
-const FSYNC_MS = 40;
 const CHUNK_STRIKES = 6;
 const STRIKE_MS_MAX = 60_000;
 const METADATA = new Uint8Array(1_024).fill(0x6d);
@@ -43,6 +43,14 @@ const WORDS = [
   '--log-tail-entries',
   String(TAIL_ENTRIES),
 ];
+const SMALL_CHUNKS = {
+  file: 'limits.ts',
+  find: 'export const SNAPSHOT_CHUNK_BYTES = 1 << 20;',
+  replace: 'export const SNAPSHOT_CHUNK_BYTES = 1 << 14;',
+};
+const program = isFull
+  ? compiledFile('src/cli/main.ts')
+  : buildNodeImage(t, 'killed-install', [SMALL_CHUNKS]);
 const shims = new Map<number, Shim>();
 const NODE_IDS = Array.from({ length: NODES }, (_, at) => at + 1);
 const OTHERS = NODE_IDS.filter((nodeId) => nodeId !== AWAY);
@@ -54,8 +62,9 @@ const cluster = await Cluster.start({
   nodes: NODES,
   settings: { resultRetentionMs: TTL_MS },
   nodeWords: () => WORDS,
+  nodeProgram: () => program,
   prepareFolder: (nodeId, folder) => {
-    if (nodeId === AWAY && hasShim()) shims.set(nodeId, new Shim(folder));
+    if (nodeId === AWAY) shims.set(nodeId, new Shim(folder));
   },
   nodeEnvironment: (nodeId) => shims.get(nodeId)?.environment ?? {},
   ...(typeof network !== 'string' && {
@@ -84,7 +93,7 @@ async function fill(): Promise<void> {
 
 async function makeLead(nodeId: number): Promise<void> {
   const words = ['transfer', String(nodeId), '--endpoints', cluster.endpointList];
-  const { status, err } = await runCli(t, words);
+  const { status, err } = await runInProcess(words);
   if (status !== 0) throw new Error(`transfer ended with ${status}: ${err}`);
 }
 
@@ -110,7 +119,13 @@ async function isolate(t: Test): Promise<() => void> {
 async function snapshotOthers(): Promise<void> {
   const peers = OTHERS.map((nodeId) => cluster.peerEndpoint(nodeId)).join(',');
   const endpoints = OTHERS.map((nodeId) => cluster.endpoint(nodeId)).join(',');
-  const { status, err } = await runCli(t, ['snapshot', '--endpoints', endpoints, '--peers', peers]);
+  const { status, err } = await runInProcess([
+    'snapshot',
+    '--endpoints',
+    endpoints,
+    '--peers',
+    peers,
+  ]);
   if (status !== 0) throw new Error(`snapshot ended with ${status}: ${err}`);
 }
 
@@ -153,28 +168,43 @@ function hasSaid(words: string): boolean {
   return cluster.output(AWAY).slice(saidBefore).includes(words);
 }
 
-/** Kills the node as soon as a state is reached, and starts it again. */
-async function strike(what: string, isReached: () => boolean): Promise<Gathered> {
-  const startedMs = performance.now();
-  while (!isReached()) {
-    if (!cluster.runningIds.includes(AWAY)) throw new Error(`it ended: ${cluster.lastEnd(AWAY)}`);
-    if (performance.now() - startedMs > STRIKE_MS_MAX) throw new Error(`never ${what}`);
-    await new Promise((resolve) => setImmediate(resolve));
-  }
+/** Lets the node go on: at first by ending its isolation, later by starting it. */
+let resume = (): void => undefined;
+
+/**
+ * Lets the node go on and kills it when a state is reached.
+ *
+ * @param heldFile the fsync of a file with this name does not return, so the node gets no further
+ */
+async function strike(
+  what: string,
+  heldFile: string | null,
+  isReached: () => boolean,
+): Promise<Gathered> {
+  const shim = shims.get(AWAY) as Shim;
+  if (heldFile === null) shim.pass();
+  else shim.holdIn(`/${heldFile}`);
+  saidBefore = cluster.output(AWAY).length;
+  resume();
+  const look = (): boolean => {
+    if (!cluster.runningIds.includes(AWAY))
+      throw new Hopeless(`it ended: ${cluster.lastEnd(AWAY)}`);
+    return (heldFile === null || shim.isHolding) && isReached();
+  };
+  await waitFor(what, look, STRIKE_MS_MAX);
   await cluster.kill(AWAY);
   kills += 1;
-  const found = gathered();
-  saidBefore = cluster.output(AWAY).length;
-  cluster.launchOnly(AWAY);
-  return found;
+  resume = () => cluster.launchOnly(AWAY);
+  return gathered();
 }
 
 /** Six kills while chunks come, each further on. */
 async function strikeChunks(t: Test, chunks: number): Promise<void> {
   for (let number = 1; number <= CHUNK_STRIKES; number += 1) {
     const least = Math.ceil((chunks * number) / (CHUNK_STRIKES + 1));
-    const found = await strike(`${least} chunks`, () => gathered().chunks >= least);
-    t.ok(found.chunks >= least, `killed with ${found.chunks} of ${chunks} chunks`);
+    const held = chunkFile('', least - 1);
+    const found = await strike(`${least} chunks`, held, () => gathered().chunks >= least);
+    t.ok(found.chunks < chunks, `killed with ${found.chunks} of ${chunks} chunks`);
     t.notOk(found.isWhole, 'and without the manifest');
   }
 }
@@ -183,16 +213,16 @@ t.test('killed ten times as it fetches and installs, it comes back whole and lea
   await fill();
   if ((await cluster.leader()) === AWAY) await makeLead(1);
   await cluster.settled(60_000);
-  const heal = await isolate(t);
+  resume = await isolate(t);
   const driver = await EntryDriver.open(cluster, 'entries');
   const last = (await cluster.status(driver.leader)).appliedIndex;
   const awayAtMs = performance.now();
   await driver.reach(last + MISSED);
-  await driver.giveUntil('a cut', async () => (await baseOf(driver.leader)) > last);
   figure(t, 'entries missed', (await cluster.status(driver.leader)).appliedIndex - last);
   figure(t, 'away', `${Math.round((performance.now() - awayAtMs) / 1_000)} s`);
   driver.close();
   await snapshotOthers();
+  for (const nodeId of OTHERS) await waitFor('a cut', async () => (await baseOf(nodeId)) > last);
   const folder = cluster.dataFolder(driver.leader);
   const manifest = readManifest(snapshotPlace(folder, listSnapshots(folder)[0] ?? 0));
   if (typeof manifest === 'string') throw new Error(manifest);
@@ -200,20 +230,21 @@ t.test('killed ten times as it fetches and installs, it comes back whole and lea
   figure(t, 'chunks of the snapshot', chunks.length);
   t.ok(chunks.length > CHUNK_STRIKES, `${chunks.length} chunks`);
 
-  shims.get(AWAY)?.delay(FSYNC_MS);
-  saidBefore = cluster.output(AWAY).length;
-  heal();
   await strikeChunks(t, chunks.length);
-  const whole = await strike('the manifest', () => gathered().isWhole);
+  const whole = await strike('the manifest', 'MANIFEST', () => gathered().isWhole);
   t.equal(whole.chunks, chunks.length, 'killed when all of it was there');
-  await strike('a fetch that finds everything', () => hasSaid('fetching a snapshot'));
-  await strike('an install', () => hasSaid('fetched a snapshot'));
+  await strike('a fetch that finds everything', chunkFile('', 0), () =>
+    hasSaid('fetching a snapshot'),
+  );
+  await strike('an install', null, () => hasSaid('fetched a snapshot'));
   const resumed = /"resumed":(\d+)/.exec(cluster.output(AWAY))?.[1];
   t.equal(Number(resumed), chunks.length, 'nothing was fetched again');
-  await strike('a start from it', () => hasSaid('"serving"'));
+  const isInstalled = () => listSnapshots(cluster.dataFolder(AWAY)).includes(manifest.index);
+  await strike('a start from it', null, () => hasSaid('"serving"') && isInstalled());
   t.equal(kills, 10, 'killed ten times');
   const upAtMs = performance.now();
-  shims.get(AWAY)?.pass();
+  saidBefore = cluster.output(AWAY).length;
+  resume();
   await waitFor('it to answer', () => cluster.status(AWAY), 60_000);
   const after = await cluster.settled(60_000);
   figure(t, 'caught up after the last kill', `${Math.round(performance.now() - upAtMs)} ms`);

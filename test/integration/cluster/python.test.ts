@@ -1,10 +1,13 @@
-import { spawn } from 'node:child_process';
-import { existsSync } from 'node:fs';
+import { spawn, spawnSync } from 'node:child_process';
 import t from 'tap';
-import { projectFile } from '../gate/paths.js';
-import { Cluster } from './harness.js';
+import { Cluster } from '../../cluster/harness.js';
+import { projectFile } from '../../gate/paths.js';
+import { programsNamed } from './programs.js';
 
-const PYTHON = '/usr/bin/python3';
+/** The first Python on PATH may be a virtual environment without the system's packages. */
+const PYTHON = programsNamed('python3').find((program) => {
+  return spawnSync(program, ['-c', 'import msgpack']).status === 0;
+});
 
 interface Ended {
   readonly status: number | null;
@@ -13,6 +16,7 @@ interface Ended {
 
 /** Runs the system's Python without leaving compiled files in the tree. */
 function python(...words: readonly string[]): Promise<Ended> {
+  if (PYTHON === undefined) throw new Error('Install Python 3 with msgpack (python3-msgpack).');
   return new Promise((resolve, reject) => {
     const child = spawn(PYTHON, ['-B', ...words], { stdio: ['ignore', 'pipe', 'pipe'] });
     let output = '';
@@ -23,16 +27,9 @@ function python(...words: readonly string[]): Promise<Ended> {
   });
 }
 
-async function hasPython(): Promise<boolean> {
-  return existsSync(PYTHON) && (await python('-c', 'import msgpack')).status === 0;
-}
-
-const skip = (await hasPython()) ? false : 'needs the Debian package python3-msgpack';
-
-t.test('a client in another language holds, waits and hands over', { skip }, async (t) => {
-  const cluster = await Cluster.start({ test: t, nodes: 3 });
-  const leader = await cluster.leader();
-  const follower = [1, 2, 3].find((nodeId) => nodeId !== leader) ?? 0;
+t.test('a client in another language holds, waits and hands over', async (t) => {
+  const cluster = await Cluster.start({ test: t, nodes: 2 });
+  const follower = await cluster.follower();
   const script = projectFile('test/cluster/python/hold_and_hand_over.py');
   const { status, output } = await python(script, cluster.endpoint(follower));
   t.equal(status, 0, output);

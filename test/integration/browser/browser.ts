@@ -4,17 +4,13 @@
  * Owns: the browser it starts. The only file that knows playwright. Never: a page's content.
  * Used by: dashboard.test.ts, lock-page.test.ts.
  */
-import { existsSync } from 'node:fs';
 import { type Browser, chromium, type Page } from 'playwright-core';
 import type { Test } from 'tap';
+import { findProgram } from '../cluster/programs.js';
 
-const CHROMIUM = '/usr/bin/chromium';
-const FLAGS = ['--no-sandbox', '--disable-gpu', '--disable-dev-shm-usage'];
+const FLAGS = ['--disable-gpu', '--disable-dev-shm-usage'];
 /** WCAG 2, level AA, for text of any size. */
 const CONTRAST_LEAST = 4.5;
-
-/** Why tests with a browser are left out, or false. */
-export const skipsBrowser = existsSync(CHROMIUM) ? false : 'needs the Debian package chromium';
 
 export const SIZES = [
   { width: 1_280, height: 900 },
@@ -31,7 +27,10 @@ export interface Opened {
 
 /** Ends with the test. */
 export async function launchBrowser(t: Test): Promise<Browser> {
-  const browser = await chromium.launch({ executablePath: CHROMIUM, args: FLAGS });
+  const executablePath = findProgram('chromium', 'chromium');
+  // Chromium refuses to run its sandbox as root. Without it, Playwright adds --no-sandbox.
+  const chromiumSandbox = process.getuid?.() !== 0;
+  const browser = await chromium.launch({ executablePath, chromiumSandbox, args: FLAGS });
   t.teardown(() => browser.close());
   return browser;
 }

@@ -5,21 +5,20 @@
 
 import { existsSync } from 'node:fs';
 import t from 'tap';
-import { StateStore } from '../../../src/io/log/state-store.js';
-import { readManifest } from '../../../src/io/snapshots/snapshot-files.js';
-import { listSnapshots, snapshotPlace } from '../../../src/io/snapshots/snapshot-folder.js';
-import { hasShim, Shim } from '../../shim/fsync-shim.js';
-import { runCli } from '../cli.js';
-import { EntryDriver } from '../entry-driver.js';
-import { Cluster } from '../harness.js';
-import { LeaderCaller } from '../leader-caller.js';
-import { figure } from './figures.js';
-import { acquireOperation, grantIn } from './operations.js';
+import { StateStore } from '../../../../src/io/log/state-store.js';
+import { readManifest } from '../../../../src/io/snapshots/snapshot-files.js';
+import { listSnapshots, snapshotPlace } from '../../../../src/io/snapshots/snapshot-folder.js';
+import { figure } from '../../../cluster/acceptance/figures.js';
+import { acquireOperation, grantIn } from '../../../cluster/acceptance/operations.js';
+import { runInProcess } from '../../../cluster/cli-in-process.js';
+import { compact, NO_LOG_TAIL } from '../../../cluster/compact.js';
+import { Cluster } from '../../../cluster/harness.js';
+import { LeaderCaller } from '../../../cluster/leader-caller.js';
+import { Hopeless, waitFor } from '../../../cluster/wait-for.js';
+import { Shim } from '../../../shim/fsync-shim.js';
 
 const TTL_MS = 3_600_000;
 const VICTIM = 3;
-const WORDS = ['--snapshot-entries', '40', '--log-tail-entries', '0'];
-const INSTALL_MS_MAX = 25_000;
 
 /** Term, vote and identity as they are on the disk of a node that does not run. */
 function storedTerm(dataFolder: string): number {
@@ -29,15 +28,13 @@ function storedTerm(dataFolder: string): number {
   return term;
 }
 
-const skip = hasShim() ? false : 'there is no C compiler';
-
-t.test('killed between a durable snapshot and its term, the node starts', { skip }, async (t) => {
+t.test('killed between a durable snapshot and its term, the node starts', async (t) => {
   const shims = new Map<number, Shim>();
   const cluster = await Cluster.start({
     test: t,
     nodes: 3,
     settings: { resultRetentionMs: TTL_MS },
-    nodeWords: () => WORDS,
+    nodeWords: () => NO_LOG_TAIL,
     prepareFolder: (nodeId, folder) => shims.set(nodeId, new Shim(folder)),
     nodeEnvironment: (nodeId) => (nodeId === VICTIM ? (shims.get(VICTIM)?.environment ?? {}) : {}),
     // The thread that fetches yields to everybody, and must be done before the silent disk ends the
@@ -46,7 +43,7 @@ t.test('killed between a durable snapshot and its term, the node starts', { skip
   });
   const transfer = async (nodeId: number): Promise<void> => {
     const words = ['transfer', String(nodeId), '--endpoints', cluster.endpointList];
-    const { status, err } = await runCli(t, words);
+    const { status, err } = await runInProcess(words);
     if (status !== 0) throw new Error(`transfer ended with ${status}: ${err}`);
   };
   if ((await cluster.leader()) === VICTIM) await transfer(1);
@@ -59,21 +56,15 @@ t.test('killed between a durable snapshot and its term, the node starts', { skip
   const oldTerm = storedTerm(folder);
 
   await transfer((await cluster.leader()) === 1 ? 2 : 1);
-  const driver = await EntryDriver.open(cluster, 'entries');
-  await driver.giveUntil('a log that begins behind what the node has', async () => {
-    const { counters } = await cluster.status(driver.leader);
-    return (counters['log_base_index'] ?? 0) > last;
-  });
+  await compact(cluster);
   const shim = shims.get(VICTIM) as Shim;
   shim.holdIn('/state/');
   cluster.launchOnly(VICTIM);
-  const startedMs = performance.now();
   const installed = (): number => listSnapshots(folder).find((index) => index > last) ?? 0;
-  while (installed() === 0) {
-    if (performance.now() - startedMs > INSTALL_MS_MAX) throw new Error('nothing was installed');
-    if (!cluster.runningIds.includes(VICTIM)) throw new Error(`ended: ${cluster.lastEnd(VICTIM)}`);
-    await new Promise((resolve) => setImmediate(resolve));
-  }
+  await waitFor('a snapshot to be installed', () => {
+    if (cluster.runningIds.includes(VICTIM)) return installed() > 0;
+    throw new Hopeless(`the node ended: ${cluster.lastEnd(VICTIM)}`);
+  });
   await cluster.kill(VICTIM);
   const manifest = readManifest(snapshotPlace(folder, installed()));
   if (typeof manifest === 'string') throw new Error(manifest);
@@ -88,7 +79,6 @@ t.test('killed between a durable snapshot and its term, the node starts', { skip
   t.match(cluster.output(VICTIM).slice(said), /restored a snapshot/);
   const statuses = await cluster.settled(60_000);
   t.equal(new Set(statuses.map(({ digest }) => digest)).size, 1, 'and agrees with the others');
-  driver.close();
   await transfer(VICTIM);
   const again = await caller.call(acquireOperation('first', 'first', TTL_MS));
   t.equal(caller.leader, VICTIM, 'it leads');

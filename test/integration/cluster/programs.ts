@@ -1,0 +1,32 @@
+/** Finds the programs that integration tests need: on PATH first, then where Debian puts them. */
+import { accessSync, constants, statSync } from 'node:fs';
+import path from 'node:path';
+
+const DEBIAN_FOLDERS = ['/usr/bin', '/usr/sbin'];
+
+function isExecutable(file: string): boolean {
+  try {
+    accessSync(file, constants.X_OK);
+    return statSync(file).isFile();
+  } catch {
+    return false;
+  }
+}
+
+/** Every installed program of this name, the preferred one first. */
+export function programsNamed(name: string, moreFolders: readonly string[] = []): string[] {
+  const onPath = (process.env['PATH'] ?? '').split(path.delimiter).filter(Boolean);
+  const folders = new Set([...onPath, ...moreFolders, ...DEBIAN_FOLDERS]);
+  return [...folders].map((folder) => path.resolve(folder, name)).filter(isExecutable);
+}
+
+/** The path of a program. Throws, naming the Debian package, when it is not installed. */
+export function findProgram(
+  name: string,
+  debianPackage: string,
+  moreFolders: readonly string[] = [],
+): string {
+  const [found] = programsNamed(name, moreFolders);
+  if (found !== undefined) return found;
+  throw new Error(`${name} was not found. Install it (Debian package ${debianPackage}).`);
+}
