@@ -6,6 +6,7 @@
 import fc from 'fast-check';
 import type { Test } from 'tap';
 import { EntryKind } from '../../src/core/raft/message.js';
+import { matchExactly } from '../gate/match-exactly.js';
 import { LogDriver, makeEntries, makeEntry, type OpenLog, plain } from './log-driver.js';
 
 /** Storage that outlives the log on it. `open` may be called again after `close` of the last. */
@@ -38,7 +39,7 @@ export function logConformance(t: Test, makeStorage: () => LogStorage, runs = 10
 
   t.test('a fresh log is empty', async (t) => {
     const { driver } = await start();
-    t.match(driver.state, {
+    matchExactly(t, driver.state, {
       firstIndex: 1,
       lastIndex: 0,
       commitIndex: 0,
@@ -144,7 +145,7 @@ export function logConformance(t: Test, makeStorage: () => LogStorage, runs = 10
     await driver.append({ entries: makeEntries(1, 30, 1) });
     await driver.append({ truncateFrom: 1 });
     const empty = await reopen(driver);
-    t.match(empty.state, { firstIndex: 1, lastIndex: 0, termStarts: [] });
+    matchExactly(t, empty.state, { firstIndex: 1, lastIndex: 0, termStarts: [] });
     await empty.append({ entries: makeEntries(1, 2, 3) });
     const again = await reopen(empty);
     t.strictSame(plain(again.state.tail), plain(makeEntries(1, 2, 3)));

@@ -2,6 +2,7 @@
 
 import { readFileSync } from 'node:fs';
 import t from 'tap';
+import { matchExactly } from './match-exactly.js';
 import { filesBelow, projectFile } from './paths.js';
 import { anyBorders, fileLinesMax, headerLines, tidy } from './tidy.js';
 
@@ -48,6 +49,13 @@ const planted: [rule: string, file: string, text: string, complaint: RegExp][] =
   ['a folder named by kind', 'src/io/utils/a.ts', header, /by kind/],
   ['a silenced compiler', 'src/io/a.ts', `${header}// @ts-${'ignore'}\n`, /silences/],
   ['a focused test', 'test/unit/a.test.ts', "t.only('a', () => {});\n", /one test only/],
+  ['an empty array as a pattern', 'test/cluster/a.test.ts', 't.match(a, []);', /matches anything/],
+  ['an empty object as a pattern', 'test/unit/a.test.ts', 't.has(a, {});', /matches anything/],
+  ['a nested empty array', 'test/unit/a.ts', 't.match(a, [{ b: [] }]);', /matches anything/],
+  ['a cast empty array', 'test/unit/a.ts', 't.hasStrict(a, [] as B[]);', /matches anything/],
+  ['an empty array in an error', 'test/unit/a.ts', 't.throws(a, { b: [] });', /matches anything/],
+  ['unseeded fast-check', 'test/cluster/a.ts', "import fc from 'fast-check';", /without a seed/],
+  ['an unseeded number', 'test/unit/a.test.ts', 'const a = Math.random();', /unseeded/],
 ];
 
 /** Code that differs between two nodes or two runs, planted in the core. */
@@ -72,7 +80,7 @@ const impure = [
 
 t.test('a planted violation of each rule is found', async (t) => {
   for (const [rule, file, text, complaint] of planted) {
-    t.match(tidy(file, text), [complaint], rule);
+    matchExactly(t, tidy(file, text), [complaint], rule);
   }
   for (const code of impure) {
     for (const file of ['src/core/locks/a.ts', 'src/core/raft/a.ts', 'src/collections/a.ts']) {
@@ -82,6 +90,11 @@ t.test('a planted violation of each rule is found', async (t) => {
   }
   t.not(tidy('src/replica/a.ts', `${header}const a = Date.now();\n`).length, 0);
   t.not(tidy('src/wire/a.ts', `${header}const a = Buffer.alloc(1);\n`).length, 0);
+});
+
+t.test('an empty array is allowed where it is compared exactly', async (t) => {
+  const code = 't.strictSame(a, []); matchExactly(t, a, { b: [] }); t.match(c([]), { d: e({}) });';
+  t.strictSame(tidy('test/unit/a.test.ts', code), []);
 });
 
 t.test('a name that only looks like a banned one is left alone', async (t) => {

@@ -1,5 +1,6 @@
 /**
- * What a formatter cannot hold: sizes, file headers, names, and the purity of the core.
+ * What a formatter cannot hold: sizes, file headers, names, the purity of the core, and tests that
+ * cannot fail or have no seed.
  *
  * Reads the syntax tree of one file and returns a line for each thing that is wrong. The core sees
  * only its arguments, so whatever differs between two nodes or two runs is refused there by name:
@@ -145,13 +146,49 @@ function commentProblems(file: string, lines: readonly string[]): string[] {
   return problems;
 }
 
-function focusProblems(file: string, source: ts.SourceFile): string[] {
+/** tap assertions that ignore whatever their pattern, the second argument, does not mention. */
+const partialMatchers = /^(match|matchStrict|has|hasStrict|throws|rejects|resolveMatch)$/;
+
+/** Whether a pattern is or contains `[]` or `{}`, which match every array or object. */
+function hasEmptyPattern(node: ts.Node): boolean {
+  if (ts.isArrayLiteralExpression(node)) {
+    return node.elements.length === 0 || node.elements.some(hasEmptyPattern);
+  }
+  if (ts.isObjectLiteralExpression(node)) {
+    return node.properties.length === 0 || node.properties.some(hasEmptyPattern);
+  }
+  if (ts.isPropertyAssignment(node)) return hasEmptyPattern(node.initializer);
+  const isWrapped = ts.isAsExpression(node) || ts.isParenthesizedExpression(node);
+  return isWrapped && hasEmptyPattern(node.expression);
+}
+
+/** Suites that run no real cluster, so that a seed can decide all of their inputs. */
+const isSeededSuite = /^test\/(unit|paper|golden|model|sim|conformance)\//;
+const seededFastCheck = 'test/gate/fast-check.ts';
+
+function testProblemOf(file: string, node: ts.Node): string | undefined {
+  if (ts.isImportDeclaration(node) && file !== seededFastCheck) {
+    const isDirect = (node.moduleSpecifier as ts.StringLiteral).text === 'fast-check';
+    if (isDirect) return `imports fast-check without a seed: import ${seededFastCheck}`;
+  }
+  if (isSeededSuite.test(file) && isChance(node)) {
+    return 'draws an unseeded random number: use Prng with TEST_SEED of test/gate/seed.ts';
+  }
+  if (!ts.isCallExpression(node) || !ts.isPropertyAccessExpression(node.expression)) return;
+  const method = node.expression.name.text;
+  if (method === 'only') return 'runs one test only';
+  const pattern = node.arguments[1];
+  if (partialMatchers.test(method) && pattern !== undefined && hasEmptyPattern(pattern)) {
+    return 'has [] or {} in a pattern, which matches anything: use strictSame or matchExactly';
+  }
+  return undefined;
+}
+
+function testProblems(file: string, source: ts.SourceFile): string[] {
   const problems: string[] = [];
   const visit = (node: ts.Node): void => {
-    const isCall = ts.isCallExpression(node) && ts.isPropertyAccessExpression(node.expression);
-    if (isCall && node.expression.name.text === 'only') {
-      problems.push(`${file}:${lineOf(source, node)} runs one test only`);
-    }
+    const problem = testProblemOf(file, node);
+    if (problem !== undefined) problems.push(`${file}:${lineOf(source, node)} ${problem}`);
     ts.forEachChild(node, visit);
   };
   visit(source);
@@ -166,7 +203,7 @@ export function tidy(file: string, text: string): string[] {
   problems.push(...nameProblems(file));
   if (file.startsWith('src/')) problems.push(...headerProblems(file, text));
   if (file.startsWith('src/')) problems.push(...purityProblems(file, source));
-  if (file.startsWith('test/')) problems.push(...focusProblems(file, source));
+  if (file.startsWith('test/')) problems.push(...testProblems(file, source));
   return problems;
 }
 

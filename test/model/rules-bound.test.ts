@@ -7,6 +7,7 @@
 
 import t from 'tap';
 import { OutcomeCode } from '../../src/core/locks/outcome.js';
+import { matchExactly } from '../gate/match-exactly.js';
 import { differences } from './comparison.js';
 import { smallSettings } from './drafts.js';
 import { disable, enable } from './full-machine.js';
@@ -32,13 +33,20 @@ t.test('the 257th name or prefix is refused, and heard again it is refused again
   t.equal(production.counts.disabled, RULES_MAX);
   const limit = { code: OutcomeCode.Limit, blob: 'disabled' };
   const tooMany = disable('more', false, 'more');
-  t.match(applyBoth(1_000, tooMany).outcomes, [limit]);
-  t.match(applyBoth(1_001, disable('n7', true, 'known')).outcomes, [
+  matchExactly(t, applyBoth(1_000, tooMany).outcomes, [limit]);
+  matchExactly(t, applyBoth(1_001, disable('n7', true, 'known')).outcomes, [
     { code: OutcomeCode.Ok, revision: 16 },
   ]);
   applyBoth(1_002, enable('n7', true, 'enable'));
-  t.match(applyBoth(1_003, tooMany).outcomes, [{ ...limit, replay: true }], 'it was answered once');
-  t.match(applyBoth(1_004, disable('more', false, 'again')).outcomes, [{ code: OutcomeCode.Ok }]);
-  t.match(applyBoth(1_005, disable('most', true, 'most')).outcomes, [limit]);
+  matchExactly(
+    t,
+    applyBoth(1_003, tooMany).outcomes,
+    [{ ...limit, replay: true }],
+    'it was answered once',
+  );
+  matchExactly(t, applyBoth(1_004, disable('more', false, 'again')).outcomes, [
+    { code: OutcomeCode.Ok },
+  ]);
+  matchExactly(t, applyBoth(1_005, disable('most', true, 'most')).outcomes, [limit]);
   t.equal(production.counts.disabled, RULES_MAX);
 });

@@ -13,6 +13,7 @@ import { CommandKind } from '../../src/core/locks/command.js';
 import { OutcomeCode } from '../../src/core/locks/outcome.js';
 import { MachineRestorer } from '../../src/core/locks/snapshot-restorer.js';
 import { RowKind } from '../../src/core/locks/snapshot-rows.js';
+import { matchExactly } from '../gate/match-exactly.js';
 import { checkLogs, runsOr } from './check-logs.js';
 import { Comparison } from './comparison.js';
 import { Coverage } from './coverage.js';
@@ -121,7 +122,7 @@ t.test(
     machine.restart(64, 3);
     t.equal(machine.counts.disabled, 1);
     const again = { ...acquireOf('jobs/7'), request: { kind: 'free', id: 'again' } as const };
-    t.match(machine.apply(40, [again]).outcomes, [
+    matchExactly(t, machine.apply(40, [again]).outcomes, [
       { code: OutcomeCode.Disabled, revision: RULE_REVISIONS[1] },
     ]);
   },

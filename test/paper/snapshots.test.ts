@@ -5,6 +5,7 @@ import t from 'tap';
 import { RaftLog } from '../../src/core/raft/log.js';
 import { Entry, EntryKind, MessageKind } from '../../src/core/raft/message.js';
 import { ELECTION_TICKS_MIN, HEARTBEAT_TICKS } from '../../src/limits.js';
+import { matchExactly } from '../gate/match-exactly.js';
 import {
   entriesOf,
   leaderWith,
@@ -32,7 +33,7 @@ t.test('§7: what is committed is not fetched: the leader is told where to go on
   raft.step(offer(2, 1));
   const taken = take(raft);
   t.equal(taken.snapshotIndex, 0);
-  t.match(taken.later, [{ kind: MessageKind.AppendReply, to: 2, index: 2, reject: false }]);
+  matchExactly(t, taken.later, [{ kind: MessageKind.AppendReply, to: 2, index: 2, reject: false }]);
   t.end();
 });
 
@@ -42,7 +43,7 @@ t.test('§7: a log that holds the entry of the snapshot keeps it, and commits up
   const taken = take(raft);
   t.equal(taken.snapshotIndex, 0);
   t.equal(taken.commitIndex, 3);
-  t.match(taken.later, [{ kind: MessageKind.AppendReply, index: 3 }]);
+  matchExactly(t, taken.later, [{ kind: MessageKind.AppendReply, index: 3 }]);
   t.equal(raft.lastIndex, 4, 'entries that follow it are retained');
   t.end();
 });
@@ -75,12 +76,12 @@ t.test(
     t.strictSame([raft.lastIndex, raft.baseIndex, raft.durableIndex], [5, 5, 5]);
     t.strictSame([raft.termAt(4), raft.termAt(5), raft.termAt(6)], [0, 3, 0]);
     t.equal(taken.now.length, 0);
-    t.match(taken.later, [{ kind: MessageKind.SnapshotReply, to: 2, index: 5, term: 5 }]);
+    matchExactly(t, taken.later, [{ kind: MessageKind.SnapshotReply, to: 2, index: 5, term: 5 }]);
     const next = { term: 5, index: 5, logTerm: 3, entries: entriesOf([5], 6), commit: 6 };
     raft.step(messageOf(MessageKind.Append, 2, 1, next));
     const after = take(raft);
     t.equal(after.commitIndex, 6);
-    t.match(after.later, [{ kind: MessageKind.AppendReply, index: 6 }]);
+    matchExactly(t, after.later, [{ kind: MessageKind.AppendReply, index: 6 }]);
     t.end();
   },
 );
@@ -127,9 +128,9 @@ t.test('a node that starts behind a snapshot votes by its index and term (§5.4.
   const raft = raftWith({ baseIndex: 10, baseTerm: 3, term: 3, log: [] });
   const stale = { term: 4, index: 9, logTerm: 3 };
   raft.step(messageOf(MessageKind.PreVote, 2, 1, stale));
-  t.match(take(raft).now, [{ kind: MessageKind.PreVoteReply, reject: true }]);
+  matchExactly(t, take(raft).now, [{ kind: MessageKind.PreVoteReply, reject: true }]);
   raft.step(messageOf(MessageKind.PreVote, 2, 1, { ...stale, index: 10 }));
-  t.match(take(raft).now, [{ kind: MessageKind.PreVoteReply, reject: false }]);
+  matchExactly(t, take(raft).now, [{ kind: MessageKind.PreVoteReply, reject: false }]);
   t.end();
 });
 
@@ -146,7 +147,9 @@ function leaderWhoOffered() {
 
 t.test('thesis §5.3: a leader that dropped what a follower needs offers its snapshot', (t) => {
   const { leader } = leaderWhoOffered();
-  t.match(take(leader).now, [{ kind: MessageKind.SnapshotOffer, to: 2, index: 10, logTerm: 3 }]);
+  matchExactly(t, take(leader).now, [
+    { kind: MessageKind.SnapshotOffer, to: 2, index: 10, logTerm: 3 },
+  ]);
   t.end();
 });
 

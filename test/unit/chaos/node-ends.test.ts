@@ -1,6 +1,7 @@
 /** Which ends of a node a chaos run takes for its own doing. */
 import t from 'tap';
 import { type Harm, NodeEnds } from '../../chaos/node-ends.js';
+import { matchExactly } from '../../gate/match-exactly.js';
 
 const EIO = 'holdfast: node 1 ends: Input/output error\n';
 const ASSERTION = 'holdfast: a fault ends this node: AssertionError: two holders\n';
@@ -27,7 +28,7 @@ t.test('an end is a violation unless what was done to that process explains it',
   t.same(live(['kill'], ''), [], 'the words were those of the process before');
   t.same(live(['held'], 'holdfast: node 1 ends: the log has not answered for 20000 ms\n'), []);
   t.same(live(['full'], 'holdfast: node 1 ends: free space on the disk of /data\n'), []);
-  t.match(live(['failing', 'kill'], ASSERTION), [/node 1 .*SIGKILL.*two holders/s]);
+  matchExactly(t, live(['failing', 'kill'], ASSERTION), [/node 1 .*SIGKILL.*two holders/s]);
   t.equal(live(['held'], '').length, 1, 'killed by somebody else');
-  t.match(live(['kill'], '', 'SIGSEGV'), [/SIGSEGV/]);
+  matchExactly(t, live(['kill'], '', 'SIGSEGV'), [/SIGSEGV/]);
 });

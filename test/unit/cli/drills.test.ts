@@ -22,6 +22,7 @@ import { DRILLS } from '../../../src/cli/drills/table.js';
 import { readTestMode } from '../../../src/cli/drills/test-mode.js';
 import { Hopeless, until } from '../../../src/cli/drills/until.js';
 import type { Json } from '../../../src/wire/event-json.js';
+import { matchExactly } from '../../gate/match-exactly.js';
 
 const LOCK = 'a';
 
@@ -254,7 +255,7 @@ t.test('a record is complete only when all was kept and the service is back', as
   const kept = { what: 'x', isKept: true, found: 'fine' };
   const good = record([kept], FAST);
   t.equal(good.isComplete, true);
-  t.match(good.json, {
+  matchExactly(t, good.json, {
     complete: true,
     operation_id: 'drill/1',
     last_durable_revision: 8,
@@ -302,7 +303,7 @@ t.test(
       throw new Error('busy');
     });
     backstage.add(() => order.push('nodes'));
-    t.match(backstage.strike(), [{ message: 'busy' }]);
+    matchExactly(t, backstage.strike(), [{ message: 'busy' }]);
     t.same(order, ['nodes', 'folder']);
     t.same(backstage.strike(), []);
   },

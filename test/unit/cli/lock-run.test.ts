@@ -13,6 +13,7 @@ import {
 import { parsePlace } from '../../../src/cli/watchdog/session.js';
 import { isAlive, stateOf } from '../../cluster/process-state.js';
 import { waitFor } from '../../cluster/wait-for.js';
+import { matchExactly } from '../../gate/match-exactly.js';
 import { compiledFile } from '../../gate/paths.js';
 
 /** The watchdog has a tenth of it to be scheduled for its KILL, a command a quarter to end. */
@@ -192,7 +193,7 @@ t.test('a lost lease ends the command: TERM first', async (t) => {
   t.equal(await status, ExitCode.Lost);
   t.equal(readFileSync(path.join(folder, 'term'), 'utf8'), 'term\n');
   t.notOk(canRun(pid));
-  t.match(failed, [['LEASE_EXPIRED', /^the lease of jobs\/nightly is lost \(lost\)/]]);
+  matchExactly(t, failed, [['LEASE_EXPIRED', /^the lease of jobs\/nightly is lost \(lost\)/]]);
 });
 
 t.test('a lost lease ends a command that ignores TERM, and its children: KILL', async (t) => {
@@ -285,7 +286,7 @@ t.test('a killed watchdog: the CLI ends the command', async (t) => {
   const pid = await pidIn(path.join(folder, 'pid'));
   process.kill(watchdog, 'SIGKILL');
   t.equal(await status, ExitCode.Fault);
-  t.match(failed, [['WATCHDOG_KILLED', /the command was ended/]]);
+  matchExactly(t, failed, [['WATCHDOG_KILLED', /the command was ended/]]);
   await waitFor('the command to end', () => !isAlive(pid));
   t.equal(lease.released, 1);
 });

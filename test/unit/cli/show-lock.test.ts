@@ -12,6 +12,7 @@ import {
 import { findTarget } from '../../../src/cli/commands/transfer.js';
 import type { NodeStatus } from '../../../src/cli/node-status.js';
 import type { LockView } from '../../../src/client/lock-view.js';
+import { matchExactly } from '../../gate/match-exactly.js';
 
 const FREE: LockView = {
   name: 'a',
@@ -131,7 +132,10 @@ t.test('status names the disks that fill up, and what is refused for them', asyn
   };
   t.same(explainDisks([node(1, 0), node(2, 0)]), []);
   t.same(explainDisks([node(1, 0), node(2, 1)]), ['disks that are low: of node 2']);
-  t.match(explainDisks([node(1, 1, 1), node(2, 1)]), [/of node 1, 2/, /no new lock or session/]);
+  matchExactly(t, explainDisks([node(1, 1, 1), node(2, 1)]), [
+    /of node 1, 2/,
+    /no new lock or session/,
+  ]);
 });
 
 t.test('transfer names the voters when the node is none', async (t) => {

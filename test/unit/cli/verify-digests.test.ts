@@ -4,6 +4,7 @@ import t from 'tap';
 import type { NodeStatus } from '../../../src/cli/node-status.js';
 import { compareDigests } from '../../../src/cli/verify/digests.js';
 import { Findings } from '../../../src/cli/verify/finding.js';
+import { matchExactly } from '../../gate/match-exactly.js';
 
 function statusOf(nodeId: number, appliedIndex: number, digest: string): NodeStatus {
   return { nodeId, appliedIndex, digest } as NodeStatus;
@@ -19,7 +20,7 @@ t.test('nodes that are at one index by turns are all compared', async (t) => {
     return statusOf(nodeId, index, `digest of ${index}`);
   };
   const report = await compareDigests([1, 2, 3], read, 5_000, findings);
-  t.match(report, { compared: [1, 2, 3], alone: [], silent: [] });
+  matchExactly(t, report, { compared: [1, 2, 3], alone: [], silent: [] });
   t.equal(report.digest, `digest of ${report.index}`);
   t.strictSame(findings.told, []);
 });
@@ -30,7 +31,7 @@ t.test('two digests at one index are a fault, told once for two nodes', async (t
     statusOf(nodeId, 7, nodeId === 2 ? 'bad' : 'good');
   const report = await compareDigests([1, 2, 3], read, 1_000, findings);
   t.strictSame(report.compared, [1, 2, 3]);
-  t.match(findings.told, [
+  matchExactly(t, findings.told, [
     {
       check: 'digests',
       where: 'nodes 1 and 2',
@@ -47,5 +48,5 @@ t.test('a node that is silent, or never at an index of another, is not called so
     return statusOf(nodeId, nodeId === 4 ? 99 : 7, 'same');
   };
   const report = await compareDigests([1, 2, 3, 4], read, 200, new Findings());
-  t.match(report, { compared: [1, 2], alone: [4], silent: [3] });
+  matchExactly(t, report, { compared: [1, 2], alone: [4], silent: [3] });
 });

@@ -7,6 +7,7 @@ import { clusterJson, clusterLines, unprovenOf } from '../../../src/cli/verify/c
 import { Check, Findings } from '../../../src/cli/verify/finding.js';
 import { readScrubs, type ScrubAnswer } from '../../../src/cli/verify/scrub-reports.js';
 import type { Endpoint } from '../../../src/server/options.js';
+import { matchExactly } from '../../gate/match-exactly.js';
 
 const SOUND: ScrubAnswer = {
   node: 2,
@@ -58,7 +59,7 @@ t.test('damage that a node knows of is a finding with its place', async (t) => {
   ];
   const node = await nodeThat(t, () => ({ ...SOUND, faults }));
   const { findings, reports } = await read([node]);
-  t.match(findings, [
+  matchExactly(t, findings, [
     { check: 'scrub', where: 'node 2: /data/log/segment-1, index 7', found: 'a wrong checksum' },
     { where: 'node 2: /data/log/segment-9', found: 'data.mdb is missing' },
   ]);
@@ -87,7 +88,7 @@ t.test('what is not known of a disk is said, and is never called sound', async (
     { host: '127.0.0.1', port: 1 },
   ];
   const { reports } = await read(nodes);
-  t.match(unprovenOf(DIGESTS, reports, []), [
+  matchExactly(t, unprovenOf(DIGESTS, reports, []), [
     /node 2 does not check its disk/,
     /node 2 could not check its disk: ENOTDIR/,
     /node 2 has not checked its disk yet/,
@@ -98,7 +99,7 @@ t.test('what is not known of a disk is said, and is never called sound', async (
   const stuck = await nodeThat(t, () => ({ ...SOUND, running: true, asked_pass: 9 }));
   // The time-out is that of each request too.
   const late = await read([paused, stuck], true, 2_000);
-  t.match(unprovenOf(DIGESTS, late.reports, []), [
+  matchExactly(t, unprovenOf(DIGESTS, late.reports, []), [
     /its check stands still: the node is behind/,
     /it does not get on/,
   ]);

@@ -17,6 +17,7 @@ import {
 } from '../../../src/cli/verify/stream-model.js';
 import { ErrorCode, HoldfastError } from '../../../src/client/errors.js';
 import type { Json } from '../../../src/wire/event-json.js';
+import { matchExactly } from '../../gate/match-exactly.js';
 
 function granted(revision: number, name: string, place = 0, token = revision): Json {
   return { type: 'granted', revision, name, fencing_token: token, place };
@@ -170,7 +171,7 @@ t.test('where only a prefix is told, revisions of others lie between', async (t)
   const { faults } = modelOf([granted(3, 'a'), ended(7, 'a', 3)], 1, false);
   t.strictSame(faults, []);
   const { faults: late } = modelOf([granted(3, 'a'), granted(2, 'ab')], 1, false);
-  t.match(late, [{ rule: StreamRule.Order, found: 'it comes after revision 3' }, Object]);
+  matchExactly(t, late, [{ rule: StreamRule.Order, found: 'it comes after revision 3' }, Object]);
 });
 
 t.test('a lock that is shown otherwise than the stream left it is told', async (t) => {
@@ -278,15 +279,17 @@ t.test('what differs for a moment is read again, what stays is told', async (t) 
   t.strictSame((await judge(t, node)).findings, []);
   const wrong = new FakeNode(STORY);
   wrong.locks = [shown('a', 8, 1, 7)];
-  t.match((await judge(t, wrong)).findings, [
+  matchExactly(t, (await judge(t, wrong)).findings, [
     { check: 'state', where: 'a at revision 9', found: /token 8, by the stream it is 7/ },
   ]);
   const lost = new FakeNode(STORY);
   lost.locks = [];
-  t.match((await judge(t, lost)).findings, [{ where: 'a at revision 9', found: /token 0, by/ }]);
+  matchExactly(t, (await judge(t, lost)).findings, [
+    { where: 'a at revision 9', found: /token 0, by/ },
+  ]);
   const made = new FakeNode(STORY);
   made.locks.push(shown('never', 5, 0, 5));
-  t.match((await judge(t, made)).findings, [
+  matchExactly(t, (await judge(t, made)).findings, [
     { where: 'never at revision 9', found: /token 5, the stream says it is free/ },
   ]);
 });

@@ -8,6 +8,7 @@ import type { WatchItem } from '../../../src/client/watch.js';
 import { ErrorCode } from '../../../src/wire/errors.js';
 import type { PackValue } from '../../../src/wire/msgpack-writer.js';
 import { CommandKind } from '../../../src/wire/request.js';
+import { matchExactly } from '../../gate/match-exactly.js';
 import type { FakeCluster, FakeReply } from './fake-cluster.js';
 import { advanced, connected, rejected } from './ground.js';
 
@@ -201,7 +202,7 @@ t.test('the inventory is read to its last page, past an empty one', async (t) =>
   const [id, metadata] = [new Uint8Array(16).fill(0xab), Uint8Array.of(7)];
   const rest = { principal: 1, metadata, clusterTimeMs: Number };
   row = [id, 30, 40, 70, true, 1, metadata];
-  t.match(await advanced(clock, all(admin.sessions({ pageSize: 2 }))), [
+  matchExactly(t, await advanced(clock, all(admin.sessions({ pageSize: 2 }))), [
     { id: LEASE, ttlMs: 30, lastRenewedMs: 40, deadlineMs: 70, hasLeases: true, ...rest },
   ]);
   t.same(asked, [
@@ -209,7 +210,7 @@ t.test('the inventory is read to its last page, past an empty one', async (t) =>
     [1, '1.9', 2],
   ]);
   row = ['a', 5, 40, 70, id, 1, metadata];
-  t.match(await advanced(clock, all(admin.waits())), [
+  matchExactly(t, await advanced(clock, all(admin.waits())), [
     { name: 'a', place: 5, sinceMs: 40, untilMs: 70, sessionId: LEASE, ...rest },
   ]);
   const caller = { nodeId: 3, connection: 8, address: '::1', clientName: null, principal: 1 };

@@ -5,6 +5,7 @@ import type { AuditPage } from '../../../src/client/index.js';
 import { ErrorCode } from '../../../src/wire/errors.js';
 import type { PackValue } from '../../../src/wire/msgpack-writer.js';
 import { CommandKind } from '../../../src/wire/request.js';
+import { matchExactly } from '../../gate/match-exactly.js';
 import { FakeClock } from './fake-clock.js';
 import { FakeCluster, type Interference, refusal } from './fake-cluster.js';
 import type { FakeRequest } from './fake-network.js';
@@ -83,7 +84,11 @@ t.test('what is kept is told in pages, each with the place behind it', async (t)
     [6, 9, 11],
   );
   const clusterId = '07'.repeat(16);
-  t.match(pages[0], { oldestRevision: 3, revision: 10, checkpoint: { clusterId, prefix: '' } });
+  matchExactly(t, pages[0], {
+    oldestRevision: 3,
+    revision: 10,
+    checkpoint: { clusterId, prefix: '' },
+  });
   t.same(pages[0]?.events[0], {
     id: `${clusterId}-3`,
     schema: 1,
@@ -128,7 +133,7 @@ t.test('what operators and guards said is in the event that it caused', async (t
   };
   const [page] = await advanced(clock, taken(client.audit({ from: 1, follows: false })));
   const words = { askedBy: 'ops@bastion', reason: 'it hangs', refusals: null };
-  t.match(page?.events, [
+  matchExactly(t, page?.events, [
     { type: 'ended', cause: 'forced', token: 41, command: 'force_release', ...words },
     { type: 'refused', cause: 'CONFLICT', name: 'a', ...words },
     {

@@ -2,6 +2,7 @@ import { setImmediate as nextTurn } from 'node:timers/promises';
 import t from 'tap';
 import type { Lease } from '../../../src/client/lease.js';
 import { CommandKind } from '../../../src/core/locks/command.js';
+import { matchExactly } from '../../gate/match-exactly.js';
 import { settle } from './fake-clock.js';
 import { advanced, connected, rejected, watchRejections } from './ground.js';
 
@@ -78,7 +79,7 @@ t.test(
     const working = client.withLock('a', options, () => Promise.reject(failure));
     const error = await advanced(clock, working).catch((caught: unknown) => caught);
     t.equal(error, failure);
-    t.match(Reflect.get(failure, 'suppressed'), [{ code: 'UNKNOWN_OUTCOME' }]);
+    matchExactly(t, Reflect.get(failure, 'suppressed'), [{ code: 'UNKNOWN_OUTCOME' }]);
     t.notOk(Object.keys(failure).includes('suppressed'), 'it does not show in logs of the error');
     t.equal(client.counters.releaseFailures, 1);
     const odd = ['text', null, Object.freeze(new Error('frozen'))];
@@ -140,7 +141,7 @@ t.test('an error of work whose lease was lost is the one that is thrown', async 
   await clock.advance(100);
   for (const address of cluster.endpoints) cluster.network.blackHole(address);
   t.equal(await advanced(clock, working).catch((caught: unknown) => caught), failure);
-  t.match(Reflect.get(failure, 'suppressed'), [{ code: 'LEASE_EXPIRED' }]);
+  matchExactly(t, Reflect.get(failure, 'suppressed'), [{ code: 'LEASE_EXPIRED' }]);
   await advanced(clock, client.close());
 });
 

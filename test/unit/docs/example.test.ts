@@ -2,6 +2,7 @@ import { mkdirSync, rmSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import t from 'tap';
 import ts from 'typescript';
+import { matchExactly } from '../../gate/match-exactly.js';
 import { projectFile } from '../../gate/paths.js';
 import { codeBlocks, readPage } from './markdown.js';
 
@@ -42,5 +43,5 @@ t.test('the README’s example is TypeScript under strict', async (t) => {
 
 t.test('a wrong example would be seen', async (t) => {
   const wrong = "import { connect } from 'holdfast';\nawait connect({ endpoints: 7401 });\n";
-  t.match(diagnose('wrong.mts', wrong), [/number.*not assignable/]);
+  matchExactly(t, diagnose('wrong.mts', wrong), [/number.*not assignable/]);
 });

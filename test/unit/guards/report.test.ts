@@ -1,5 +1,6 @@
 /** When a long run over the guards has shown what it should: test/guards/report.ts. */
 import t from 'tap';
+import { matchExactly } from '../../gate/match-exactly.js';
 import { failedRow, type GuardRow, reportOf, violationsOf } from '../../guards/report.js';
 
 const GOOD: GuardRow = {
@@ -20,9 +21,9 @@ t.test('a guard that refused, wrote and lost nothing has no violation', async (t
 });
 
 t.test('every other one has', async (t) => {
-  t.match(violationsOf({ ...GOOD, refused: 0 }), ['redis: no stale write was refused']);
-  t.match(violationsOf({ ...GOOD, lost: 1 }), ['redis: 1 updates were lost']);
-  t.match(violationsOf({ ...GOOD, writes: 0 }), ['redis: nothing was written']);
+  matchExactly(t, violationsOf({ ...GOOD, refused: 0 }), ['redis: no stale write was refused']);
+  matchExactly(t, violationsOf({ ...GOOD, lost: 1 }), ['redis: 1 updates were lost']);
+  matchExactly(t, violationsOf({ ...GOOD, writes: 0 }), ['redis: nothing was written']);
   t.same(violationsOf({ ...GOOD, faults: ['the mark is 3'] }), ['redis: the mark is 3']);
   const failed = violationsOf(failedRow('s3', 'Ceph', new Error('no gateway')));
   t.match(failed[0], 's3: the run failed: no gateway');

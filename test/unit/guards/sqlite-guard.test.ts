@@ -3,6 +3,7 @@ import { setImmediate as nextTurn } from 'node:timers/promises';
 import { DatabaseSync } from '@photostructure/sqlite';
 import t from 'tap';
 import { SqliteGuard } from '../../../src/guards/sqlite/sqlite-guard.js';
+import { matchExactly } from '../../gate/match-exactly.js';
 
 t.test('a refusal by another guard within the work undoes the work', async (t) => {
   const [outer, inner] = [new DatabaseSync(':memory:'), new DatabaseSync(':memory:')];
@@ -23,7 +24,7 @@ t.test('a refusal by another guard within the work undoes the work', async (t) =
   t.match(outer.prepare('SELECT count(*) AS n FROM numbers').get(), { n: 0 });
   t.match(await guard.mark('l'), { token: 0, refused: 0 }, 'this one has refused nothing');
   guard.transaction(fence, () => undefined);
-  t.match([guard.tally, other.tally], [{ accepted: 1, refused: 0 }, { refused: 1 }]);
+  matchExactly(t, [guard.tally, other.tally], [{ accepted: 1, refused: 0 }, { refused: 1 }]);
 });
 
 t.test('asynchronous work writes nothing behind its refusal, and ends no program', async (t) => {

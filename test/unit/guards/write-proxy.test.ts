@@ -9,6 +9,7 @@ import t, { type Test } from 'tap';
 import { WriteProxy } from '../../../src/guards/proxy/write-proxy.js';
 import { PROXY_REQUESTS_MAX } from '../../../src/limits.js';
 import { waitFor } from '../../cluster/wait-for.js';
+import { matchExactly } from '../../gate/match-exactly.js';
 
 const OK = 'HTTP/1.1 200 OK\r\ncontent-length: 2\r\n\r\nok';
 const FENCE = 'holdfast-lock: a\r\nholdfast-token: 7\r\n';
@@ -149,7 +150,7 @@ t.test('framing that can be read in two ways is refused, and nothing is smuggled
   t.same(service.seen, []);
   const read = get('/', 'GET', `Content-Length: ${inner.length}\r\n`);
   await ask(proxy.port, `${read}${inner}`);
-  t.match(service.seen, [/\r\nconnection: close\r\n/i], 'one request a connection');
+  matchExactly(t, service.seen, [/\r\nconnection: close\r\n/i], 'one request a connection');
   t.match(service.seen[0], new RegExp(`\r\ncontent-length: ${inner.length}\r\n`, 'i'));
 });
 
@@ -236,7 +237,7 @@ t.test('an answer that is none, or that no caller can be given, is a quarantine'
     const text = await ask(proxy.port, get('/value', 'PUT', FENCE));
     t.match(text, /^HTTP\/1\.1 504 /, reply);
     t.match(bodyOf(text), { code: 'UNKNOWN_OUTCOME', outcome: 'unknown' });
-    t.match(proxy.flights.list(), [{ lock: 'a', token: 7, reason: 'broken' }]);
+    matchExactly(t, proxy.flights.list(), [{ lock: 'a', token: 7, reason: 'broken' }]);
   }
 });
 

@@ -3,6 +3,7 @@ import t from 'tap';
 import { ErrorCode, HoldfastError } from '../../../src/client/errors.js';
 import { ObjectStoreError } from '../../../src/guards/object-store/s3-store.js';
 import { StaleTokenError, unknownWrite } from '../../../src/guards/stale-token.js';
+import { matchExactly } from '../../gate/match-exactly.js';
 import { isExpected, outcomeOf } from '../../guards/write-errors.js';
 import { type WriteOutcome, type WriteRecord, writtenCell } from '../../guards/written.js';
 
@@ -37,10 +38,10 @@ t.test('a stale write that got through is seen, whichever came last', async (t) 
 
 t.test('what cannot be is a fault', async (t) => {
   const faultsOf = (records: WriteRecord[], last: number) => writtenCell(records, last).faults;
-  t.match(faultsOf([write(1, 0)], 9), ['token 9 is in the cell, and no client wrote it']);
-  t.match(faultsOf([write(1, 0, 'none')], 1), ['token 1 was refused, and has written']);
-  t.match(faultsOf([write(1, 0), write(1, 0)], 1), ['token 1 has written twice']);
-  t.match(faultsOf([write(1, 2), write(2, 1)], 1), ['token 1 has written after 2']);
+  matchExactly(t, faultsOf([write(1, 0)], 9), ['token 9 is in the cell, and no client wrote it']);
+  matchExactly(t, faultsOf([write(1, 0, 'none')], 1), ['token 1 was refused, and has written']);
+  matchExactly(t, faultsOf([write(1, 0), write(1, 0)], 1), ['token 1 has written twice']);
+  matchExactly(t, faultsOf([write(1, 2), write(2, 1)], 1), ['token 1 has written after 2']);
 });
 
 t.test('errors that say what became of a write', async (t) => {

@@ -12,6 +12,7 @@ import { chunkFile, SnapshotFiles } from '../../../src/io/snapshots/snapshot-fil
 import { snapshotPlace } from '../../../src/io/snapshots/snapshot-folder.js';
 import { encodeFounding } from '../../../src/wire/founding.js';
 import { makeEntry } from '../../conformance/log-driver.js';
+import { matchExactly } from '../../gate/match-exactly.js';
 import {
   damageEntry,
   flipAt,
@@ -53,7 +54,7 @@ t.test('a sound folder has no fault, and the state that its entries give', async
   t.equal(report.committedIndex, 619);
   const machine = machineWith(620);
   const { replay } = report;
-  t.match(replay, { from: 400, isCut: false, compared: [150, 400] });
+  matchExactly(t, replay, { from: 400, isCut: false, compared: [150, 400] });
   t.match(replay?.end, { index: 620, term: 1, revision: 620, digest: machine.digest() });
   t.match(replay?.committed, { index: 619, digest: machineWith(619).digest() });
   t.equal(report.identity.state?.nodeId, 1);
@@ -91,7 +92,12 @@ t.test('damage in what only the audit stream needs is told as such', async (t) =
   const [fault] = demandFaults(t, folder, [['history', 60, /has a wrong checksum/]]);
   t.match(fault?.file, /\/history\/segment-0000000000000001$/);
   const { replay } = checkFolder(folder);
-  t.match(replay, { end: { index: 620 }, compared: [400] }, 'it is gone round by the snapshot');
+  matchExactly(
+    t,
+    replay,
+    { end: { index: 620 }, compared: [400] },
+    'it is gone round by the snapshot',
+  );
 });
 
 t.test('a snapshot that is not whole is told with its chunk', async (t) => {
@@ -106,7 +112,7 @@ t.test('a snapshot that is not whole is told with its chunk', async (t) => {
   t.match(checkFolder(folder).replay?.end, { index: 620, digest: machineWith(620).digest() });
   fs.truncateSync(chunkFile(place, 1), 10);
   fs.rmSync(chunkFile(place, 0));
-  t.match(checkFolder(folder).faults, [
+  matchExactly(t, checkFolder(folder).faults, [
     { found: /chunk-000000 is missing/ },
     { found: /chunk-000001 has 10 bytes, wanted \d+/ },
     { found: /chunk-000002 has a wrong checksum/ },
@@ -232,7 +238,7 @@ t.test('a state record that is damaged or lost is told', async (t) => {
   fs.rmSync(path.join(folder, 'state'), { recursive: true });
   demandFaults(t, folder, [['identity', 0, /data.mdb is missing/]]);
   fs.rmSync(logOf(folder), { recursive: true });
-  t.match(checkFolder(folder), { faults: [], remarks: [/holds nothing/] });
+  matchExactly(t, checkFolder(folder), { faults: [], remarks: [/holds nothing/] });
 });
 
 t.test('a log that is gone, or begins behind the snapshot, is told', async (t) => {
@@ -257,7 +263,7 @@ t.test('what a snapshot has superseded is a remark, as a start takes it', async 
   fs.rmSync(segmentFolder(log, second), { recursive: true });
   const report = checkFolder(folder);
   t.strictSame(report.faults, []);
-  t.match(report.remarks, [/is superseded by a snapshot: the next start drops it/]);
+  matchExactly(t, report.remarks, [/is superseded by a snapshot: the next start drops it/]);
   t.equal(report.log.first, third);
   t.not(first, third);
 });
@@ -268,7 +274,7 @@ t.test('history that does not reach the log is told', async (t) => {
   const newest = segmentsOf(history).at(-1)!;
   fs.rmSync(segmentFolder(history, newest), { recursive: true });
   const { faults } = checkFolder(folder);
-  t.match(faults, [
+  matchExactly(t, faults, [
     { kind: 'history', index: newest, found: /history ends at \d+, the log begins/ },
   ]);
 });
@@ -301,7 +307,7 @@ t.test('an entry that is whole and cannot be applied is told', async (t) => {
 t.test('a node that was never founded is a remark', async (t) => {
   const folder = await makeGround(t, { isFounded: false });
   const report = checkFolder(folder);
-  t.match(report, { faults: [], remarks: [/never founded/], replay: null });
+  matchExactly(t, report, { faults: [], remarks: [/never founded/], replay: null });
 });
 
 t.test('a folder with very many faults is told with their number', async (t) => {

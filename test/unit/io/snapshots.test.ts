@@ -20,6 +20,7 @@ import {
   removeSnapshot,
   snapshotPlace,
 } from '../../../src/io/snapshots/snapshot-folder.js';
+import { matchExactly } from '../../gate/match-exactly.js';
 import { CLUSTER_ID, machineWith } from './snapshot-maker.js';
 
 /** Writes the snapshot of a machine at `index`, in chunks of about a hundred bytes. */
@@ -104,7 +105,7 @@ t.test(
       fs.rmSync(file);
       const { index, notes } = openIn(folder);
       t.equal(index, 5);
-      t.match(notes, [new RegExp(`${name} is missing`)]);
+      matchExactly(t, notes, [new RegExp(`${name} is missing`)]);
       fs.writeFileSync(file, whole);
     }
     t.equal(openIn(folder).index, 9, 'whole again');
@@ -118,13 +119,18 @@ t.test('a manifest that is cut or flipped is refused', async (t) => {
   const whole = fs.readFileSync(file);
   for (const bytes of [whole.subarray(0, 3), whole.subarray(0, -1), Buffer.alloc(0)]) {
     fs.writeFileSync(file, bytes);
-    t.match(openIn(folder), { index: 0, notes: [/manifest/] });
+    matchExactly(t, openIn(folder), { index: 0, notes: [/manifest/] });
   }
   for (let at = 0; at < whole.length; at += 1) {
     const flipped = Buffer.from(whole);
     flipped[at]! ^= 4;
     fs.writeFileSync(file, flipped);
-    t.match(openIn(folder), { index: 0, notes: [/manifest has a wrong checksum/] }, `byte ${at}`);
+    matchExactly(
+      t,
+      openIn(folder),
+      { index: 0, notes: [/manifest has a wrong checksum/] },
+      `byte ${at}`,
+    );
   }
 });
 

@@ -5,6 +5,7 @@ import path from 'node:path';
 import t from 'tap';
 import { FailedWrite, writing } from '../../../src/io/failed-write.js';
 import { syncFolder } from '../../../src/io/sync-folder.js';
+import { matchExactly } from '../../gate/match-exactly.js';
 import { hasShim, Shim } from '../../shim/fsync-shim.js';
 import { Child } from './child.js';
 
@@ -51,7 +52,7 @@ t.test('on a disk that fails, every way to sync a folder says so', { skip: noShi
     shim.fail(code);
     const failing = new Child(t, SYNCER, [data], shim.environment);
     t.equal((await failing.ended).code, 0, failing.errors);
-    t.match(failing.lines, [
+    matchExactly(t, failing.lines, [
       new RegExp(`^a folder: Error ${code}: .*, fsync$`),
       new RegExp(`^the start: Error ${code}: .*, fsync$`),
       new RegExp(`^a file: FailedWrite ${code}: .*, fsync$`),

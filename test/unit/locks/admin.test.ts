@@ -3,6 +3,7 @@
 import t from 'tap';
 import { EventKind } from '../../../src/core/locks/event.js';
 import { LeaseEnd, OutcomeCode } from '../../../src/core/locks/outcome.js';
+import { matchExactly } from '../../gate/match-exactly.js';
 import {
   acquire,
   answerAt,
@@ -39,7 +40,7 @@ t.test('a force-release ends the lease, whoever owns it, and says what it remove
       principal: 1,
     },
   ]);
-  t.match(answerAt(step, 0), {
+  matchExactly(t, answerAt(step, 0), {
     code: OutcomeCode.Ok,
     revision: 2,
     token: held,
@@ -87,7 +88,9 @@ t.test('the lease or token that is meant must be the holder’s, else CONFLICT',
   for (const [index, meant] of wrong.entries()) {
     const step = log.after(1, forceRelease('a', `f${index}`, { ...meant, ...OTHER }));
     t.match(answerAt(step, 0), conflict);
-    t.match(step.events, [{ kind: EventKind.Refused, name: 'a', cause: OutcomeCode.Conflict }]);
+    matchExactly(t, step.events, [
+      { kind: EventKind.Refused, name: 'a', cause: OutcomeCode.Conflict },
+    ]);
     t.equal(step.events[0]?.principal, 2, 'the one who asked');
   }
   t.equal(log.get('a').token, held);
@@ -130,7 +133,7 @@ t.test(
     const step = log.after(10, forceRelease('a', 'f'));
     const barrier = answerAt(step, 0).revision;
     t.ok(barrier > held);
-    t.match(step.events, [
+    matchExactly(t, step.events, [
       { kind: EventKind.Ended, revision: barrier, token: held },
       { kind: EventKind.Granted, revision: barrier + 1, place: places[0] },
     ]);
@@ -160,7 +163,7 @@ t.test('dead waiters leave before the end, also when the sweep is behind', async
   const step = log.after(1_000, forceRelease('a', 'f', { token }));
   const barrier = answerAt(step, 0).revision;
   const ofLock = step.events.filter(({ name }) => name === 'a');
-  t.match(ofLock, [
+  matchExactly(t, ofLock, [
     { kind: EventKind.Left, place: places[0], cause: OutcomeCode.WaitTimeout },
     { kind: EventKind.Left, place: places[1], cause: OutcomeCode.WaitTimeout },
     { kind: EventKind.Ended, revision: barrier, cause: LeaseEnd.Forced },
@@ -194,7 +197,7 @@ t.test(
     const place = log.answer(0, acquire('a', 'w', { waitMs: 9_000 })).revision;
     const step = log.after(1_000, forceRelease('a', 'f', { token: held }));
     const ofLock = step.events.filter(({ name }) => name === 'a');
-    t.match(ofLock, [
+    matchExactly(t, ofLock, [
       { kind: EventKind.Ended, token: held, cause: LeaseEnd.Expired },
       { kind: EventKind.Granted, place },
       { kind: EventKind.Refused, cause: OutcomeCode.Conflict },
@@ -264,7 +267,7 @@ t.test('cancelling what an operator did changes nothing and says how it went', a
   log.after(0, acquire('a', 'i'));
   log.after(0, forceRelease('a', 'f'), forceRelease('a', 'g'));
   const step = log.after(0, cancel('f'), cancel('g'));
-  t.match(answerAt(step, 0), {
+  matchExactly(t, answerAt(step, 0), {
     code: OutcomeCode.Ok,
     cause: OutcomeCode.Ok,
     token: 0,
@@ -304,7 +307,7 @@ t.test('an expelled session loses its waits in order of place, then its leases',
   const places = log.after(0, ...waits).outcomes.map(({ revision }) => revision);
   const next = log.answer(0, acquire('a', 'next', { waitMs: 9_000, ...OTHER })).revision;
   const step = log.after(0, { ...expireSession(1, 'e'), ...OTHER });
-  t.match(step.events, [
+  matchExactly(t, step.events, [
     { kind: EventKind.Left, place: places[0], cause: OutcomeCode.SessionExpired },
     { kind: EventKind.Left, place: places[1], cause: OutcomeCode.SessionExpired },
     { kind: EventKind.Ended, token: tokens[0], cause: LeaseEnd.Forced },
@@ -349,7 +352,7 @@ t.test('what was overdue in an expelled session ended by itself', async (t) => {
   const own = step.events.filter(
     ({ name, place: at }) => name !== 'x' && (at === 0 || at === place),
   );
-  t.match(own, [
+  matchExactly(t, own, [
     { kind: EventKind.Left, place, cause: OutcomeCode.WaitTimeout },
     { kind: EventKind.Ended, token: dead, cause: LeaseEnd.Expired },
     { kind: EventKind.Ended, token: live, cause: LeaseEnd.Forced },
@@ -363,14 +366,14 @@ t.test('a session that is not live, or unknown, is SESSION_EXPIRED with an event
   const held = log.answer(0, acquire('a', 'i', { session: 1, ttlMs: 1_000 })).token;
   const step = log.after(1_000, { ...expireSession(1, 'e'), ...OTHER });
   t.equal(answerAt(step, 0).code, OutcomeCode.SessionExpired);
-  t.match(step.events, [
+  matchExactly(t, step.events, [
     { kind: EventKind.Ended, name: 'x' },
     { kind: EventKind.Ended, token: held, cause: LeaseEnd.SessionExpired },
     { kind: EventKind.Refused, name: '', cause: OutcomeCode.SessionExpired, principal: 2 },
   ]);
   const unknown = log.after(0, expireSession(77, 'u'), expireSession(1, 'again'));
   for (const { code } of unknown.outcomes) t.equal(code, OutcomeCode.SessionExpired);
-  t.match(unknown.events, [{ kind: EventKind.Refused }, { kind: EventKind.Refused }]);
+  matchExactly(t, unknown.events, [{ kind: EventKind.Refused }, { kind: EventKind.Refused }]);
 });
 
 t.test('a guard’s report is an event and nothing else', async (t) => {

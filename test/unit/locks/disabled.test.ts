@@ -3,6 +3,7 @@
 import t from 'tap';
 import { EventKind } from '../../../src/core/locks/event.js';
 import { OutcomeCode } from '../../../src/core/locks/outcome.js';
+import { matchExactly } from '../../gate/match-exactly.js';
 import {
   acquire,
   answerAt,
@@ -51,7 +52,7 @@ t.test('a disabled prefix covers what begins with it, the empty one everything',
     t.equal(log.answer(1, acquire(name, name)).code, OutcomeCode.Ok, name);
   }
   const step = log.after(0, disable('', 'all', { isPrefix: true }));
-  t.match(step.events, [{ kind: EventKind.Disabled, name: '', place: 1 }]);
+  matchExactly(t, step.events, [{ kind: EventKind.Disabled, name: '', place: 1 }]);
   t.match(log.answer(1, acquire('ä', 'ä')), {
     code: OutcomeCode.Disabled,
     revision: answerAt(step, 0).revision,
@@ -85,14 +86,14 @@ t.test('enable takes exactly that rule away; without one it is Ok with revision 
   const log = new LockDriver();
   log.after(0, disable('a', 'd'));
   const nothing = log.after(0, enable('a', 'e1', { isPrefix: true }), enable('b', 'e2'));
-  t.match(nothing.outcomes, [
+  matchExactly(t, nothing.outcomes, [
     { code: OutcomeCode.Ok, revision: 0 },
     { code: OutcomeCode.Ok, revision: 0 },
   ]);
   t.strictSame(nothing.events, []);
   const step = log.after(0, enable('a', 'e3', OTHER));
   const about = { kind: EventKind.Enabled, name: 'a', place: 0, cause: 0, principal: 2 };
-  t.match(step.events, [about]);
+  matchExactly(t, step.events, [about]);
   t.equal(answerAt(step, 0).revision, step.events[0]?.revision);
   t.equal(log.answer(0, acquire('a', 'i')).code, OutcomeCode.Ok);
 });
@@ -112,7 +113,11 @@ t.test('in one entry a name is disabled, refused and enabled in order', async (t
     step.outcomes.map(({ code }) => code),
     [Ok, Ok, Disabled, Ok, LockBusy],
   );
-  t.match(step.events, [{ name: 'a' }, { name: 'a', revision: 2 }, { name: 'a', revision: 3 }]);
+  matchExactly(t, step.events, [
+    { name: 'a' },
+    { name: 'a', revision: 2 },
+    { name: 'a', revision: 3 },
+  ]);
 });
 
 t.test('a disabled lock keeps its holder and its queue, and hands over', async (t) => {
@@ -136,7 +141,7 @@ t.test('a disabled name does not settle its lock: a refusal changes nothing', as
   log.after(0, enable('a', 'e'), acquire('a', 'h', { ttlMs: 1_000 }), disable('a', 'd2'));
   const step = log.after(1_000, acquire('a', 'i'));
   t.equal(answerAt(step, 0).code, OutcomeCode.Disabled);
-  t.match(step.events, [{ name: 'x' }]);
+  matchExactly(t, step.events, [{ name: 'x' }]);
 });
 
 t.test('bad parameters and a full principal come before DISABLED', async (t) => {

@@ -3,6 +3,7 @@
 import t from 'tap';
 import { EventKind } from '../../../src/core/locks/event.js';
 import { LeaseEnd, OutcomeCode } from '../../../src/core/locks/outcome.js';
+import { matchExactly } from '../../gate/match-exactly.js';
 import type { ModelCommand } from '../../model/model-types.js';
 import {
   acquire,
@@ -65,7 +66,7 @@ t.test('an expiry hands over in the entry that frees, to the first live waiter',
     .after(0, acquire('a', 'w1', { waitMs: 1_000 }), acquire('a', 'w2', { waitMs: 5_000 }))
     .outcomes.map(({ revision }) => revision);
   const step = log.after(1_000);
-  t.match(step.events, [
+  matchExactly(t, step.events, [
     { kind: EventKind.Ended, cause: LeaseEnd.Expired },
     { kind: EventKind.Left, place: places[0] },
     { kind: EventKind.Granted },
@@ -85,7 +86,7 @@ t.test('leases come first in the sweep, then waits, then sessions', async (t) =>
   log.after(0, acquire('x', 'w', { session: 1, waitMs: 60_000 }));
   log.after(0, acquire('a', 'i', { session: 1 }));
   const step = log.after(1_000);
-  t.match(step.events, [
+  matchExactly(t, step.events, [
     { kind: EventKind.Ended, name: 'a', cause: LeaseEnd.SessionExpired },
     { kind: EventKind.Left, name: 'x', cause: OutcomeCode.SessionExpired },
   ]);
@@ -95,7 +96,9 @@ t.test('a wait ends at its own time even when its session ends with it', async (
   const log = new LockDriver();
   log.after(0, open('o', { ttlMs: 1_000 }), acquire('x', 'h', { ttlMs: 60_000 }));
   log.after(0, acquire('x', 'w', { session: 1, waitMs: 1_000 }));
-  t.match(log.after(1_000).events, [{ kind: EventKind.Left, cause: OutcomeCode.WaitTimeout }]);
+  matchExactly(t, log.after(1_000).events, [
+    { kind: EventKind.Left, cause: OutcomeCode.WaitTimeout },
+  ]);
 });
 
 t.test(
@@ -107,7 +110,7 @@ t.test(
     for (let i = 1; i < 20; i += 1) {
       t.strictSame(log.after(500, acquire('a', `try ${i}`)).events, [], `${log.now} ms`);
     }
-    t.match(log.after(500).events, [{ kind: EventKind.Ended, cause: LeaseEnd.Expired }]);
+    matchExactly(t, log.after(500).events, [{ kind: EventKind.Ended, cause: LeaseEnd.Expired }]);
   },
 );
 

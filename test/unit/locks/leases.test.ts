@@ -3,6 +3,7 @@
 import t from 'tap';
 import { EventKind } from '../../../src/core/locks/event.js';
 import { LeaseEnd, OutcomeCode } from '../../../src/core/locks/outcome.js';
+import { matchExactly } from '../../gate/match-exactly.js';
 import {
   acquire,
   answerAt,
@@ -40,7 +41,7 @@ t.test('250 ms means 250 ms: what is granted is what is said and what is kept', 
   t.match(held, { ttlMs: 250, deadline: 263, entryTime: 13 });
   t.match(log.get('a'), { token: held.token, since: 13, deadline: 263 });
   t.strictSame(log.after(249).events, [], 'held to the last ms');
-  t.match(log.after(1).events, [{ kind: EventKind.Ended, cause: LeaseEnd.Expired }]);
+  matchExactly(t, log.after(1).events, [{ kind: EventKind.Ended, cause: LeaseEnd.Expired }]);
 });
 
 t.test('a TTL out of range is refused by type and changes nothing', async (t) => {

@@ -3,6 +3,7 @@
 import t from 'tap';
 import { EventKind } from '../../../src/core/locks/event.js';
 import { LeaseEnd, OutcomeCode } from '../../../src/core/locks/outcome.js';
+import { matchExactly } from '../../gate/match-exactly.js';
 import type { ModelCommand } from '../../model/model-types.js';
 import {
   acquire,
@@ -46,7 +47,9 @@ t.test('a dead waiter is told when its session dies, not when the lock is freed'
   t.strictSame(log.after(1_999).completions, []);
   const step = log.after(1);
   t.equal(completionOf(step, place).code, OutcomeCode.SessionExpired);
-  t.match(step.events, [{ kind: EventKind.Left, place, cause: OutcomeCode.SessionExpired }]);
+  matchExactly(t, step.events, [
+    { kind: EventKind.Left, place, cause: OutcomeCode.SessionExpired },
+  ]);
   t.strictSame(log.get('a').places, []);
 });
 
@@ -78,7 +81,7 @@ t.test(
     t.ok(step.outcomes.every(({ code }) => code === OutcomeCode.Ok));
     t.equal(grantsIn(step).length, names.length);
     const freed = log.after(0, release(answerAt(step, 1).token));
-    t.match(freed.events, [{ kind: EventKind.Ended, name: 'a/' }]);
+    matchExactly(t, freed.events, [{ kind: EventKind.Ended, name: 'a/' }]);
     for (const [index, name] of names.entries()) {
       t.equal(log.get(name).token, index === 1 ? 0 : answerAt(step, index).token, name);
     }
@@ -92,7 +95,7 @@ t.test('a try takes a dead lock immediately', async (t) => {
   // The sweep frees b only; a is freed by the try itself.
   const step = log.after(1, acquire('a', 'i4'));
   t.equal(answerAt(step, 0).code, OutcomeCode.Ok);
-  t.match(step.events, [
+  matchExactly(t, step.events, [
     { kind: EventKind.Ended, name: 'b', cause: LeaseEnd.Expired },
     { kind: EventKind.Ended, name: 'a', cause: LeaseEnd.Expired },
     { kind: EventKind.Granted, name: 'a' },
@@ -290,7 +293,7 @@ t.test(
     const step = log.after(1, closeSession(1));
     t.equal(completionOf(step, own ?? 0).code, OutcomeCode.Cancelled);
     t.equal(completionOf(step, next ?? 0).code, OutcomeCode.Ok);
-    t.match(step.events, [
+    matchExactly(t, step.events, [
       { kind: EventKind.Left, name: 'b', cause: OutcomeCode.Cancelled },
       { kind: EventKind.Ended, name: 'a', cause: LeaseEnd.SessionClosed },
       { kind: EventKind.Granted, name: 'a' },

@@ -4,6 +4,7 @@ import t from 'tap';
 import { CommandKind } from '../../../src/core/locks/command.js';
 import { LeaseEnd, OutcomeCode } from '../../../src/core/locks/outcome.js';
 import { SettingNumber } from '../../../src/core/locks/settings.js';
+import { matchExactly } from '../../gate/match-exactly.js';
 import type { ModelCommand, ModelOutcome } from '../../model/model-types.js';
 import {
   acquire,
@@ -321,7 +322,7 @@ t.test('the replay of a result stored ahead answers the command that arrives', a
   const log = new LockDriver();
   log.after(0, cancel('id'), cancel('other'));
   const step = log.after(0, acquire('a', 'id'), open('other'));
-  t.match(step.outcomes, [
+  matchExactly(t, step.outcomes, [
     { code: OutcomeCode.Cancelled, kind: CommandKind.Acquire },
     { code: OutcomeCode.Cancelled, kind: CommandKind.SessionOpen },
   ]);

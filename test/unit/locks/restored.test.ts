@@ -12,6 +12,7 @@ import {
 } from '../../../src/core/locks/restored-state.js';
 import type { Settings } from '../../../src/core/locks/settings.js';
 import { RowKind } from '../../../src/core/locks/snapshot-rows.js';
+import { matchExactly } from '../../gate/match-exactly.js';
 import {
   acquire,
   cancel,
@@ -248,7 +249,7 @@ t.test('the first entry tells of the restore; a client cannot', async (t) => {
   t.strictSame(forged.events, []);
   const step = log.after(0, { ...note, principal: PRINCIPAL_CLUSTER });
   const revision = TERMS.unixSeconds * REVISIONS_PER_SECOND + 1;
-  t.match(step.events, [{ kind: EventKind.Restored, revision, name: '', token: 0 }]);
+  matchExactly(t, step.events, [{ kind: EventKind.Restored, revision, name: '', token: 0 }]);
 });
 
 t.test('restores of one state agree on every node, and differ by cluster', async (t) => {

@@ -3,6 +3,7 @@
 import t from 'tap';
 import { EventKind } from '../../../src/core/locks/event.js';
 import { LeaseEnd, OutcomeCode } from '../../../src/core/locks/outcome.js';
+import { matchExactly } from '../../gate/match-exactly.js';
 import {
   acquire,
   answerAt,
@@ -44,11 +45,11 @@ t.test('a session is dead at its deadline, and everything of it in one entry', a
       request: sequence(1),
     }),
   );
-  t.match(step.outcomes, [
+  matchExactly(t, step.outcomes, [
     { code: OutcomeCode.SessionExpired },
     { code: OutcomeCode.SessionExpired },
   ]);
-  t.match(step.events, [
+  matchExactly(t, step.events, [
     { kind: EventKind.Ended, token: held, cause: LeaseEnd.SessionExpired },
     { kind: EventKind.Left, place, cause: OutcomeCode.SessionExpired },
   ]);

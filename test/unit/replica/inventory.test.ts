@@ -9,6 +9,7 @@ import { hexOf } from '../../../src/wire/event-json.js';
 import { INVENTORY_KINDS, type InventoryKind } from '../../../src/wire/inventory.js';
 import { inventoryRowsOf } from '../../../src/wire/inventory-json.js';
 import type { Reply } from '../../../src/wire/response.js';
+import { matchExactly } from '../../gate/match-exactly.js';
 import { SimClient } from '../../sim/sim-client.js';
 import { SimCluster, type SimNode } from '../../sim/sim-cluster.js';
 import { World } from '../../sim/world.js';
@@ -158,7 +159,7 @@ t.test('connections and watches are the node’s own, told without a majority to
   const { rows: watches, cursor } = page('watches', first.cursor);
   t.same([first.rows.length, watches.length, cursor], [1, 2, null]);
   const own = { node: follower.nodeId, connection: 1, address: 'sim', client_name: 'sim' };
-  t.match(watches, [
+  matchExactly(t, watches, [
     { ...own, name: 'jobs/', is_prefix: true, next_revision: Number(token) + 1, blocked: false },
     { connection: 2, name: 'jobs/a', is_prefix: false, next_revision: token, blocked: true },
   ]);
@@ -166,6 +167,6 @@ t.test('connections and watches are the node’s own, told without a majority to
   const counts = { principal: 2, unanswered: 1, waits: 0, watches: 1, unsent_bytes: 0 };
   t.same(connections.rows, [{ ...own, ...counts }]);
   const { rows } = page('connections', connections.cursor);
-  t.match(rows, [{ connection: 2, client_name: null, unsent_bytes: backlogBytes }]);
+  matchExactly(t, rows, [{ connection: 2, client_name: null, unsent_bytes: backlogBytes }]);
   t.equal(page('sessions').code, ErrorCode.NoQuorum, 'what is replicated needs a read point');
 });

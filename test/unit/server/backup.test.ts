@@ -14,6 +14,7 @@ import { type BackupPlan, takeBackup } from '../../../src/server/backup.js';
 import { encodeFounding } from '../../../src/wire/founding.js';
 import { PEER_VERSION } from '../../../src/wire/peer.js';
 import { waitFor } from '../../cluster/wait-for.js';
+import { matchExactly } from '../../gate/match-exactly.js';
 import { flipAt, foundingOf } from '../io/scrub-ground.js';
 import { CLUSTER_ID, machineWith } from '../io/snapshot-maker.js';
 
@@ -83,7 +84,7 @@ t.test('a snapshot that is not there yet is asked for, fetched, checked and name
   t.strictSame(wanted, [150], 'once: then it is there');
   const digest = machineWith(INDEX).digest();
   t.match(record, { index: INDEX, term: 2, nodeId: 1, digest, clusterId: '07'.repeat(16) });
-  t.match(record.members, [{ nodeId: 1 }, { nodeId: 2 }, { nodeId: 3 }]);
+  matchExactly(t, record.members, [{ nodeId: 1 }, { nodeId: 2 }, { nodeId: 3 }]);
   const { faults, machine } = checkBackup(to);
   t.strictSame(faults, []);
   t.equal(machine?.digest(), digest);

@@ -8,6 +8,7 @@ import { Entry, EntryKind } from '../../../src/core/raft/message.js';
 import { LogErrorCode } from '../../../src/io/log/log-error.js';
 import { levelToAnnounce, refuseNewerFolder } from '../../../src/server/folder-level.js';
 import { EntryWriter } from '../../../src/wire/entry.js';
+import { matchExactly } from '../../gate/match-exactly.js';
 
 /** What a log says whose entries are of these levels. */
 function logOf(...levels: number[]): { tail: Entry[] } {
@@ -42,5 +43,5 @@ t.test('a node announces what it is told to, and no less than its folder has', a
   const raised = new LockMachine(defaultSettings(), new Uint32Array(4));
   raised.raiseLevel(2);
   t.equal(announce(1, [], raised), 2, 'by its snapshot, with an empty log');
-  t.match(warnings, [/holds nothing: the cluster is at level 2/, /holds nothing/]);
+  matchExactly(t, warnings, [/holds nothing: the cluster is at level 2/, /holds nothing/]);
 });

@@ -10,6 +10,7 @@ import { snapshotPlace } from '../../../src/io/snapshots/snapshot-folder.js';
 import { createLogger } from '../../../src/observe/logger.js';
 import { NodeScrub, type NodeScrubOptions } from '../../../src/server/scrub.js';
 import { waitFor } from '../../cluster/wait-for.js';
+import { matchExactly } from '../../gate/match-exactly.js';
 import { damageEntry, flipAt, logOf, openGround, segmentsOf } from '../io/scrub-ground.js';
 import { lockEntry } from '../io/snapshot-maker.js';
 
@@ -52,14 +53,16 @@ t.test('everything but what is being written is read, and a sound disk has no fa
   const { folder, log } = await openGround(t, USUAL);
   t.teardown(() => log.close());
   const { pass, lines, scrub } = scrubOf(t, folder, { seal: () => log.seal() });
-  t.match(scrub.status, { passes: 0, isEnabled: true, isRunning: false, faults: [] });
+  matchExactly(t, scrub.status, { passes: 0, isEnabled: true, isRunning: false, faults: [] });
   const { faults, segments, snapshots, bytes } = await pass();
   t.strictSame(faults, []);
   const kept = new Set([...segmentsOf(logOf(folder)), ...segmentsOf(historyFolder(folder))]);
   t.equal(segments, kept.size - 1, 'the newest is being written');
   t.equal(snapshots, 2);
   t.ok(bytes > 20_000, `${bytes} bytes`);
-  t.match(lines, [{ level: 'info', message: 'checked the disk', segments, bytes, faults: 0 }]);
+  matchExactly(t, lines, [
+    { level: 'info', message: 'checked the disk', segments, bytes, faults: 0 },
+  ]);
 });
 
 t.test('damage in log, history and snapshot is told by file, index and range', async (t) => {
@@ -73,7 +76,7 @@ t.test('damage in log, history and snapshot is told by file, index and range', a
   const chunk = chunkFile(snapshotPlace(folder, 400), 1);
   flipAt(chunk, 40);
   const { faults } = await pass();
-  t.match(faults, [
+  matchExactly(t, faults, [
     { kind: 'snapshot', file: chunk, index: 400, found: /chunk-000001 has a wrong checksum/ },
     { kind: 'history', file: history, index: 60, found: /wrong checksum/ },
     { kind: 'log', file: segment, index: 500, found: /wrong checksum/ },
@@ -98,13 +101,15 @@ t.test('a segment that is gone, emptied or cut short is told', async (t) => {
   const data = path.join(place, 'data.mdb');
   const saved = fs.readFileSync(data);
   fs.truncateSync(data, 5_000);
-  t.match((await pass()).faults, [{ file: place, found: /data.mdb has 5000 bytes, wanted/ }]);
+  matchExactly(t, (await pass()).faults, [
+    { file: place, found: /data.mdb has 5000 bytes, wanted/ },
+  ]);
   fs.rmSync(data);
-  t.match((await pass()).faults, [{ file: place, found: /data.mdb is missing/ }]);
+  matchExactly(t, (await pass()).faults, [{ file: place, found: /data.mdb is missing/ }]);
   fs.rmSync(place, { recursive: true });
   const missing = new RegExp(`records ${third} to ${fourth - 1} are missing before`);
   const next = segmentFolder(logOf(folder), fourth);
-  t.match((await pass()).faults, [{ file: next, index: third, found: missing }]);
+  matchExactly(t, (await pass()).faults, [{ file: next, index: third, found: missing }]);
   fs.mkdirSync(place);
   fs.copyFileSync(path.join(segmentFolder(logOf(folder), second), 'data.mdb'), data);
   const { faults } = await pass();
@@ -128,7 +133,7 @@ t.test('a pass stands still while the node is behind, and one can be asked for',
   t.match(scrub.status, { isRunning: true, passes: 0 });
   isBehind = false;
   await waitFor('both passes', () => scrub.status.passes === 2);
-  t.match(scrub.status, { isRunning: false, isPaused: false, faults: [] });
+  matchExactly(t, scrub.status, { isRunning: false, isPaused: false, faults: [] });
 });
 
 t.test('a pass keeps to its rate', async (t) => {
@@ -176,9 +181,11 @@ t.test('a folder that cannot be read is told, and tried again', async (t) => {
   const { passesFailed, failure } = await pass();
   t.equal(passesFailed, 1);
   t.match(failure, /ENOTDIR/);
-  t.match(lines, [{ level: 'warn', message: 'the disk could not be checked', reason: /ENOTDIR/ }]);
+  matchExactly(t, lines, [
+    { level: 'warn', message: 'the disk could not be checked', reason: /ENOTDIR/ },
+  ]);
   fs.rmSync(path.join(folder, 'log'));
-  t.match(await pass(), { passes: 2, passesFailed: 1, failure: '' });
+  matchExactly(t, await pass(), { passes: 2, passesFailed: 1, failure: '' });
 });
 
 t.test('passes that are asked for again and again keep a distance', async (t) => {

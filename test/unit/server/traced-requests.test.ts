@@ -16,6 +16,7 @@ import { beginFrame, endFrame, FRAME_HEADER_BYTES } from '../../../src/wire/fram
 import { type PackValue, writeValue } from '../../../src/wire/msgpack-writer.js';
 import { OutBuffer } from '../../../src/wire/out-buffer.js';
 import { CommandKind, encodeRequest } from '../../../src/wire/request.js';
+import { matchExactly } from '../../gate/match-exactly.js';
 
 const QUIET: Transport = {
   backlogBytes: 0,
@@ -132,7 +133,7 @@ t.test('a refusal before the log has neither commit nor entry', async (t) => {
   flush();
   // The new leader logs the same bytes when the caller asks it: here that is another's entry.
   requests.onOrdered(orderOf([batchOf(50, [traced])]));
-  t.match(answered, [{ index: 0, appliesMs: 0, isDecided: false, repliedMs: 1_002 }]);
+  matchExactly(t, answered, [{ index: 0, appliesMs: 0, isDecided: false, repliedMs: 1_002 }]);
 });
 
 t.test('a session that is gone is answered from the state, without an entry', async (t) => {
@@ -141,7 +142,7 @@ t.test('a session that is gone is answered from the state, without an entry', as
   requests.onTurn();
   reply(2, ErrorCode.SessionExpired, 9_000);
   flush();
-  t.match(answered, [{ index: 0, appliesMs: 0, isDecided: true }]);
+  matchExactly(t, answered, [{ index: 0, appliesMs: 0, isDecided: true }]);
 });
 
 t.test(
@@ -171,14 +172,14 @@ t.test('a queued acquire is answered, and waits', async (t) => {
   reply(2, ErrorCode.Queued, 9_000);
   world.nowMs = 1_100;
   flush();
-  t.match(answered, [{ code: ErrorCode.Queued, repliedMs: 1_100 }]);
+  matchExactly(t, answered, [{ code: ErrorCode.Queued, repliedMs: 1_100 }]);
   reply(5, ErrorCode.Ok, 9_000);
   flush();
   t.equal(waited.length, 0, 'that was another');
   reply(2, ErrorCode.Ok, 12_000);
   world.nowMs = 3_000;
   flush();
-  t.match(waited, [{ waitCode: ErrorCode.Ok, repliedMs: 1_100, waitedMs: 3_000 }]);
+  matchExactly(t, waited, [{ waitCode: ErrorCode.Ok, repliedMs: 1_100, waitedMs: 3_000 }]);
   reply(2, ErrorCode.Ok, 12_000);
   flush();
   t.same([answered.length, waited.length], [1, 1], 'once each');
@@ -209,7 +210,7 @@ t.test('what was logged and cut again is not taken for committed', async (t) => 
   requests.onTurn();
   reply(2, ErrorCode.NotLeader, null);
   flush();
-  t.match(answered, [{ index: 41, appliesMs: 0, isDecided: false }]);
+  matchExactly(t, answered, [{ index: 41, appliesMs: 0, isDecided: false }]);
 });
 
 t.test('past the bound requests are counted, not followed, until others have ended', async (t) => {

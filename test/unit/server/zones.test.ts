@@ -2,6 +2,7 @@
 import t from 'tap';
 import { createLogger } from '../../../src/observe/logger.js';
 import { majorityZone, type ZonedMember, Zones } from '../../../src/server/zones.js';
+import { matchExactly } from '../../gate/match-exactly.js';
 
 /** Nodes 1 … in these zones, '' for none; a zone with a question mark is that of a learner. */
 function membersIn(...zones: readonly string[]): ZonedMember[] {
@@ -56,7 +57,7 @@ t.test('a zone that comes to hold a majority is warned of once, its end is told'
   t.equal(zones.majority, 'a');
   t.equal(zones.zoneOf(3), 'b');
   t.equal(zones.zoneOf(7), null);
-  t.match(lines, [{ level: 'warn', majorityZone: 'a', nodes: '1, 2, 4' }]);
+  matchExactly(t, lines, [{ level: 'warn', majorityZone: 'a', nodes: '1, 2, 4' }]);
   t.equal(lines.length, 1);
   zones.onMembers(membersIn('a', 'b', 'b', 'b', 'c'));
   t.match(lines[1], { level: 'warn', majorityZone: 'b', nodes: '2, 3, 4' }, 'another one is');
@@ -74,7 +75,7 @@ t.test('a node with another zone than the cluster has recorded is told that this
   t.same(lines, [], 'what is so, or not said, is nothing to tell');
   zones.checkOwn(1, 'b');
   zones.checkOwn(2, 'b');
-  t.match(lines, [
+  matchExactly(t, lines, [
     { level: 'warn', wanted: 'b', recorded: 'a', message: /holdfast member replace/ },
     { level: 'warn', wanted: 'b', recorded: null, message: /holdfast member replace/ },
   ]);

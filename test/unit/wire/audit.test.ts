@@ -7,6 +7,7 @@ import { LeaseEnd, OutcomeCode } from '../../../src/core/locks/outcome.js';
 import { type AuditedEvent, AuditRows, auditEventOf } from '../../../src/wire/audit.js';
 import { ENTROPY_BYTES, EntryWriter } from '../../../src/wire/entry.js';
 import type { PackValue } from '../../../src/wire/msgpack-writer.js';
+import { matchExactly } from '../../gate/match-exactly.js';
 import { packOurs } from './oracle.js';
 
 const SESSION = Uint8Array.from({ length: 16 }, (_, index) => 0xe0 + index);
@@ -99,7 +100,7 @@ t.test('an expelled session is the row’s session, in each event of its end', a
   const expelled = { kind: EventKind.Expelled, cause: LeaseEnd.Forced };
   const named = { command: 'expire_session', session_id: HEX, asked_by: 'änna' };
   t.match(jsonOf(rows, eventAt(0, left)), { type: 'left', cause: 'SESSION_EXPIRED', ...named });
-  t.match(jsonOf(rows, eventAt(0, expelled), ''), {
+  matchExactly(t, jsonOf(rows, eventAt(0, expelled), ''), {
     type: 'expelled',
     name: '',
     cause: 'forced',

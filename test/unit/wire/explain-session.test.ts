@@ -8,6 +8,7 @@ import type { Json } from '../../../src/wire/event-json.js';
 import { explainSteps } from '../../../src/wire/explain-steps.js';
 import { CommandKind } from '../../../src/wire/request.js';
 import type { Reply } from '../../../src/wire/response.js';
+import { matchExactly } from '../../gate/match-exactly.js';
 
 const NOW = 100_000;
 const [MINE, OTHER] = [new Uint8Array(16).fill(5), new Uint8Array(16).fill(6)];
@@ -151,7 +152,10 @@ t.test('what no event tells is not guessed', (t) => {
     { kind: Ended, token: 1, cause: LeaseEnd.Expired, by: MINE },
     { kind: Granted, token: 4, place: 2, by: MINE },
   ];
-  t.match(new Node(others, 'session_gone').explain(), { cause: 'session_unknown', events: [] });
+  matchExactly(t, new Node(others, 'session_gone').explain(), {
+    cause: 'session_unknown',
+    events: [],
+  });
   t.end();
 });
 

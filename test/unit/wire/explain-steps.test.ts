@@ -6,6 +6,7 @@ import type { Json } from '../../../src/wire/event-json.js';
 import { type ExplainTarget, explainSteps } from '../../../src/wire/explain-steps.js';
 import { CommandKind } from '../../../src/wire/request.js';
 import type { Reply } from '../../../src/wire/response.js';
+import { matchExactly } from '../../gate/match-exactly.js';
 
 const [HELD, ENDED, BUSY] = ['held', 'ended', ErrorCode.LockBusy];
 const LEASE = new Uint8Array(16).fill(5);
@@ -86,7 +87,12 @@ t.test(
 t.test('what nothing names any more is explained without a lock', async (t) => {
   const unknown = explained(['unknown', 0, 0, 0, 0], null);
   const nothing = run({ request: 'r' }, [unknown]);
-  t.match(nothing.explanation, { name: null, frees: null, cause: 'request_unknown', events: [] });
+  matchExactly(t, nothing.explanation, {
+    name: null,
+    frees: null,
+    cause: 'request_unknown',
+    events: [],
+  });
   const ended = explained(null, [ENDED, null, 0, 0, 1, 60]);
   // The history was cut, or what comes there is another event.
   for (const page of [null, pageOf(61, 'jobs/2'), replyOf([[], 61, 1, 90, LEASE])]) {

@@ -18,6 +18,7 @@ import { listSnapshots } from '../../../src/io/snapshots/snapshot-folder.js';
 import { HistoryReader } from '../../../src/workers/history-reader.js';
 import { WorkerPool } from '../../../src/workers/pool.js';
 import { LogDriver } from '../../conformance/log-driver.js';
+import { matchExactly } from '../../gate/match-exactly.js';
 import { logOf, openGround } from '../io/scrub-ground.js';
 import { CLUSTER_ID, lockEntry } from '../io/snapshot-maker.js';
 
@@ -225,8 +226,8 @@ t.test('who runs out of files has lost no history', async (t) => {
   };
   const refused = reader.read(ask);
   fs.openSync = real;
-  t.match(refused, { rows: [], next: 1, shortage: /EMFILE/ }, 'it is asked for again');
-  t.match(reader.read(ask), { next: 21, shortage: '' });
+  matchExactly(t, refused, { rows: [], next: 1, shortage: /EMFILE/ }, 'it is asked for again');
+  matchExactly(t, reader.read(ask), { next: 21, shortage: '' });
   reader.forget();
   await log.close();
 });
