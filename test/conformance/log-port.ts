@@ -3,9 +3,10 @@
  *
  * Used by: test/unit/io/log.test.ts, and the simulator's own tests.
  */
-import fc from 'fast-check';
+
 import type { Test } from 'tap';
 import { EntryKind } from '../../src/core/raft/message.js';
+import { fc } from '../gate/fast-check.js';
 import { matchExactly } from '../gate/match-exactly.js';
 import { LogDriver, makeEntries, makeEntry, type OpenLog, plain } from './log-driver.js';
 

@@ -1,11 +1,10 @@
 /**
  * Examines random logs until one fails, and reports the shortest that still does.
  *
- * Owns: seed and number of runs (HOLDFAST_MODEL_SEED, HOLDFAST_MODEL_RUNS) and the report. Never:
- * what is examined. Used by: the property tests beside it.
+ * Owns: the number of runs (HOLDFAST_MODEL_RUNS) and the report. HOLDFAST_TEST_SEED sets the seed.
  */
 
-import fc from 'fast-check';
+import { fc } from '../gate/fast-check.js';
 import { type DraftLog, logArbitrary } from './drafts.js';
 import { shrinkLog } from './shrink.js';
 
@@ -18,8 +17,6 @@ interface Reporter {
 
 /** Throws when the log shows what must not be. */
 export type Examine = (log: DraftLog) => void;
-
-const SEED = Number(process.env.HOLDFAST_MODEL_SEED ?? 20_261_129);
 
 /** How many logs to examine: `smoke` unless the environment asks for another number. */
 export function runsOr(smoke: number): number {
@@ -50,7 +47,7 @@ function shortestFailure(examine: Examine, log: DraftLog): string {
  */
 export function checkLogs(t: Reporter, runs: number, entriesMax: number, examine: Examine): void {
   const property = fc.property(logArbitrary(entriesMax), examine);
-  const result = fc.check(property, { numRuns: runs, seed: SEED, endOnFailure: true });
+  const result = fc.check(property, { numRuns: runs, endOnFailure: true });
   if (!result.failed) {
     t.equal(result.numRuns, runs, 'every log was examined');
     return;

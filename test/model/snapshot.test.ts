@@ -7,12 +7,12 @@
  * can lose is therefore found by what it decides: order of queues, of idleness, of retention.
  */
 
-import fc from 'fast-check';
 import t from 'tap';
 import { CommandKind } from '../../src/core/locks/command.js';
 import { OutcomeCode } from '../../src/core/locks/outcome.js';
 import { MachineRestorer } from '../../src/core/locks/snapshot-restorer.js';
 import { RowKind } from '../../src/core/locks/snapshot-rows.js';
+import { fc } from '../gate/fast-check.js';
 import { matchExactly } from '../gate/match-exactly.js';
 import { checkLogs, runsOr } from './check-logs.js';
 import { Comparison } from './comparison.js';

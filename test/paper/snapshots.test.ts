@@ -1,10 +1,10 @@
 /** Raft §7, thesis §5: a snapshot stands for a prefix of the log, on leader and follower. */
 
-import fc from 'fast-check';
 import t from 'tap';
 import { RaftLog } from '../../src/core/raft/log.js';
 import { Entry, EntryKind, MessageKind } from '../../src/core/raft/message.js';
 import { ELECTION_TICKS_MIN, HEARTBEAT_TICKS } from '../../src/limits.js';
+import { fc } from '../gate/fast-check.js';
 import { matchExactly } from '../gate/match-exactly.js';
 import {
   entriesOf,

@@ -1,4 +1,3 @@
-import fc from 'fast-check';
 import t from 'tap';
 import {
   deadlineFrom,
@@ -9,6 +8,8 @@ import {
   sleepBeforeLook,
   whatIsDue,
 } from '../../../src/cli/watchdog/deadline.js';
+import { waitFor } from '../../cluster/wait-for.js';
+import { fc } from '../../gate/fast-check.js';
 
 const START: Instant = { monotonicMs: 1_000, uptimeMs: 500_000 };
 
@@ -74,8 +75,7 @@ t.test('property: the watchdog never sleeps past the next thing that is due', as
 
 t.test('both clocks of this machine go forward', async (t) => {
   const before = readInstant();
-  const now = readInstant();
-  t.ok(now.monotonicMs >= before.monotonicMs);
-  t.ok(now.uptimeMs >= before.uptimeMs);
-  t.ok(remainingUntil(deadlineFrom(before, 1_000, 1_000), now) <= 1_000);
+  await waitFor('the monotonic clock', () => readInstant().monotonicMs > before.monotonicMs);
+  await waitFor('the uptime', () => readInstant().uptimeMs > before.uptimeMs);
+  t.ok(remainingUntil(deadlineFrom(before, 1_000, 1_000), readInstant()) < 1_000);
 });

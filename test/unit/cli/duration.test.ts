@@ -1,7 +1,7 @@
-import fc from 'fast-check';
 import t from 'tap';
 import { formatDuration, parseDuration } from '../../../src/cli/duration.js';
 import { OptionError } from '../../../src/server/options.js';
+import { fc } from '../../gate/fast-check.js';
 
 t.test('durations with a unit are read as whole milliseconds', async (t) => {
   const cases: readonly [string, number][] = [

@@ -1,9 +1,9 @@
-import fc from 'fast-check';
 import t from 'tap';
 import { Alarm } from '../../../src/client/alarm.js';
 import { TIMER_MS_MAX } from '../../../src/client/bounds.js';
 import type { Timer } from '../../../src/client/clock.js';
 import { LoopDelay } from '../../../src/client/loop-delay.js';
+import { fc } from '../../gate/fast-check.js';
 import { FakeClock } from './fake-clock.js';
 
 /** Records every timer that is started; the base refuses any above 2^31 − 1. */

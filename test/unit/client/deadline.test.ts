@@ -1,7 +1,7 @@
-import fc from 'fast-check';
 import t from 'tap';
 import { elapsedMs, type Instant, SystemClock } from '../../../src/client/clock.js';
 import { boundOf, longerBound, marginMs, remainingMs } from '../../../src/client/deadline.js';
+import { fc } from '../../gate/fast-check.js';
 import { FakeClock } from './fake-clock.js';
 
 const clock = new FakeClock();

@@ -1,7 +1,7 @@
-import fc from 'fast-check';
 import t from 'tap';
 import { type Acknowledgement, Sequences } from '../../../src/client/sequences.js';
 import { ACKNOWLEDGED_SINGLES_MAX } from '../../../src/limits.js';
+import { fc } from '../../gate/fast-check.js';
 
 t.test('the mark rises over settled sequences only, in any order of settling', (t) => {
   const sequences = new Sequences();

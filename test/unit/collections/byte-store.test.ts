@@ -1,9 +1,9 @@
 /** A byte store gives back what was put in, keeps strings apart and reuses their room. */
 
-import fc from 'fast-check';
 import t from 'tap';
 import { ByteStore, PAGE_BYTES, STRING_BYTES_MAX } from '../../../src/collections/byte-store.js';
 import { Prng } from '../../../src/collections/prng.js';
+import { fc } from '../../gate/fast-check.js';
 
 function stored(store: ByteStore, text: string): number {
   const bytes = Buffer.from(text);

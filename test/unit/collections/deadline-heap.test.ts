@@ -1,9 +1,9 @@
 /** A deadline heap gives slots in (deadline, order), whatever was pushed, moved and removed. */
 
-import fc from 'fast-check';
 import t from 'tap';
 import { DeadlineHeap } from '../../../src/collections/deadline-heap.js';
 import { Prng } from '../../../src/collections/prng.js';
+import { fc } from '../../gate/fast-check.js';
 
 interface Entry {
   slot: number;

@@ -1,9 +1,9 @@
 /** A deadline wheel gives what is due in (deadline, order), and nothing before its time. */
 
-import fc from 'fast-check';
 import t from 'tap';
 import { DeadlineWheel } from '../../../src/collections/deadline-wheel.js';
 import { Prng } from '../../../src/collections/prng.js';
+import { fc } from '../../gate/fast-check.js';
 
 interface Entry {
   slot: number;

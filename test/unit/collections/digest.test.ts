@@ -1,9 +1,9 @@
 /** A record hash depends on every bit and their order; a state digest on the set of records. */
 
-import fc from 'fast-check';
 import t from 'tap';
 import { RecordHash, StateDigest } from '../../../src/collections/digest.js';
 import { Prng } from '../../../src/collections/prng.js';
+import { fc } from '../../gate/fast-check.js';
 
 const KEY = [0x243f6a88, 0x85a308d3, 0x13198a2e, 0x03707344] as const;
 

@@ -1,9 +1,9 @@
 /** A hash index finds what a map of sets finds, however weak the hashes; its hashes are keyed. */
 
-import fc from 'fast-check';
 import t from 'tap';
 import { HashIndex, hashBytes, hashPair, hashWords } from '../../../src/collections/hash-index.js';
 import { Prng } from '../../../src/collections/prng.js';
+import { fc } from '../../gate/fast-check.js';
 
 function candidates(index: HashIndex, hash: number): number[] {
   const slots: number[] = [];

@@ -1,10 +1,10 @@
 /** The name order lists what a sorted array lists, from any key on, through splits and merges. */
 
-import fc from 'fast-check';
 import t from 'tap';
 import { ByteStore } from '../../../src/collections/byte-store.js';
 import { NameOrder } from '../../../src/collections/name-order.js';
 import { Prng } from '../../../src/collections/prng.js';
+import { fc } from '../../gate/fast-check.js';
 
 /** An index beside the plain thing: names in hexadecimal, which sorts like their bytes. */
 class Pair {

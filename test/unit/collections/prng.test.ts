@@ -1,8 +1,8 @@
 /** The same seed gives the same numbers; they are uniform, and other seeds give others. */
 
-import fc from 'fast-check';
 import t from 'tap';
 import { Prng } from '../../../src/collections/prng.js';
+import { fc } from '../../gate/fast-check.js';
 
 /** xoshiro128** over big integers, from a state. */
 function* reference(state: bigint[]): Generator<number> {

@@ -1,8 +1,8 @@
 /** A ring is a bounded queue: first in, first out, no at its bound, and it lets go of its items. */
 
-import fc from 'fast-check';
 import t from 'tap';
 import { FloatRing, Ring } from '../../../src/collections/ring.js';
+import { fc } from '../../gate/fast-check.js';
 
 interface Queue<T> {
   readonly length: number;

@@ -1,8 +1,8 @@
 /** Rows come back as they were written, and what is cut or foreign is broken, never read. */
 
-import fc from 'fast-check';
 import t from 'tap';
 import { RowReader, RowWriter } from '../../../src/collections/row-bytes.js';
+import { fc } from '../../gate/fast-check.js';
 
 const CELL = fc.oneof(
   fc.record({ kind: fc.constant('u8' as const), value: fc.nat(255) }),

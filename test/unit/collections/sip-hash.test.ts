@@ -1,8 +1,8 @@
 /** SipHash-2-4-128 agrees with the published vectors and with a plain 64-bit transcription. */
 
-import fc from 'fast-check';
 import t from 'tap';
 import { sipHash128 } from '../../../src/collections/sip-hash.js';
+import { fc } from '../../gate/fast-check.js';
 
 const MASK = 2n ** 64n - 1n;
 

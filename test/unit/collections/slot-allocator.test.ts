@@ -1,6 +1,5 @@
 /** Slots are given out once, in rising order round and round; columns grow with what they hold. */
 
-import fc from 'fast-check';
 import t from 'tap';
 import {
   capacityFor,
@@ -10,6 +9,7 @@ import {
   growUint32,
   SlotAllocator,
 } from '../../../src/collections/slot-allocator.js';
+import { fc } from '../../gate/fast-check.js';
 
 t.test('gives out only free slots, and no more rows than twice the live ones', async (t) => {
   const step = fc.record({ isRelease: fc.boolean(), pick: fc.nat() });

@@ -53,5 +53,5 @@ t.test('the bounds that the page counts with are the code’s', async (t) => {
   t.match(page, `at most ${said(settings.idleLocksMax)}`);
   t.match(page, `at most ${said(settings.endedLeasesMax)}`);
   t.match(page, `more than ${said(PENDING_REQUESTS_MAX)} requests`);
-  t.match(page, `${LOG_WINDOW_BYTES / 1_048_576} MiB`);
+  t.match(page, `for followers, at most | ${LOG_WINDOW_BYTES / 1_048_576} MiB`);
 });

@@ -1,10 +1,10 @@
 /** Frames come out of the ring whole and in order, however it wraps, and never overwrite one. */
 
 import { Worker } from 'node:worker_threads';
-import fc from 'fast-check';
 import t from 'tap';
 import { makeRing, RingReader, RingWriter } from '../../../src/io/log/order-ring.js';
 import { LOG_RING_BYTES } from '../../../src/limits.js';
+import { fc } from '../../gate/fast-check.js';
 
 /** Puts a frame whose bytes tell its number. False when it has to take the port. */
 function put(writer: RingWriter, number: number, length: number): boolean {

@@ -1,10 +1,11 @@
 /**
  * RaftLog against a plain array of entries, on random operations.
  */
-import fc from 'fast-check';
+
 import t from 'tap';
 import { RaftLog } from '../../../src/core/raft/log.js';
 import { Entry, EntryKind } from '../../../src/core/raft/message.js';
+import { fc } from '../../gate/fast-check.js';
 import { entriesOf, termStartsOf } from '../../paper/single.js';
 
 function logOf(

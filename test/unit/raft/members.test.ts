@@ -1,9 +1,10 @@
 /**
  * Quorum arithmetic against its definition.
  */
-import fc from 'fast-check';
+
 import t from 'tap';
 import { majorityOf, majorityValue } from '../../../src/core/raft/members.js';
+import { fc } from '../../gate/fast-check.js';
 
 t.test('a majority is more than half', (t) => {
   for (let voters = 1; voters <= 9; voters += 1) {

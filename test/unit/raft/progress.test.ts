@@ -1,10 +1,11 @@
 /**
  * Progress: probing, pipelining, windows, and answers in any order.
  */
-import fc from 'fast-check';
+
 import t from 'tap';
 import { Progress, ProgressState } from '../../../src/core/raft/progress.js';
 import { INFLIGHT_APPENDS_MAX, INFLIGHT_BYTES_MAX } from '../../../src/limits.js';
+import { fc } from '../../gate/fast-check.js';
 
 function replicating(matchIndex: number): Progress {
   const progress = new Progress(2);

@@ -1,6 +1,5 @@
 import assert from 'node:assert/strict';
 import { crc32 } from 'node:zlib';
-import fc from 'fast-check';
 import t from 'tap';
 import { defaultSettings } from '../../../src/core/locks/settings.js';
 import {
@@ -22,6 +21,7 @@ import {
 import type { PackValue } from '../../../src/wire/msgpack-writer.js';
 import { OutBuffer } from '../../../src/wire/out-buffer.js';
 import { isPeerFrameIntact, PEER_HEADER_BYTES, PeerKind } from '../../../src/wire/peer.js';
+import { fc } from '../../gate/fast-check.js';
 import { bitFlips, holds, packOurs, unpackOracle } from './oracle.js';
 
 const checksum = (bytes: Uint8Array): number => crc32(bytes);

@@ -1,5 +1,4 @@
 import assert from 'node:assert/strict';
-import fc from 'fast-check';
 import t from 'tap';
 import { FRAME_BYTES_MAX, FRAME_OPERATIONS_MAX } from '../../../src/limits.js';
 import {
@@ -15,6 +14,7 @@ import { INVALID } from '../../../src/wire/msgpack-reader.js';
 import type { PackValue } from '../../../src/wire/msgpack-writer.js';
 import { OutBuffer } from '../../../src/wire/out-buffer.js';
 import { encodeRequest } from '../../../src/wire/request.js';
+import { fc } from '../../gate/fast-check.js';
 import {
   bitFlips,
   bytesOf,

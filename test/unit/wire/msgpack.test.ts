@@ -1,5 +1,4 @@
 import assert from 'node:assert/strict';
-import fc from 'fast-check';
 import t from 'tap';
 import { NESTING_DEPTH_MAX } from '../../../src/limits.js';
 import { unpackValue } from '../../../src/wire/msgpack.js';
@@ -18,6 +17,7 @@ import {
 import { type PackValue, writeValue } from '../../../src/wire/msgpack-writer.js';
 import { OutBuffer } from '../../../src/wire/out-buffer.js';
 import { isPlainText } from '../../../src/wire/utf8.js';
+import { fc } from '../../gate/fast-check.js';
 import {
   bitFlips,
   bytesOf,

@@ -1,5 +1,4 @@
 import assert from 'node:assert/strict';
-import fc from 'fast-check';
 import t from 'tap';
 import { Command, CommandKind } from '../../../src/core/locks/command.js';
 import { OPERATION_BYTES_MAX } from '../../../src/limits.js';
@@ -7,6 +6,7 @@ import { COMMAND_ROWS, HEAD_ROWS } from '../../../src/wire/commands.js';
 import { Fault, faultCode, faultField } from '../../../src/wire/fault.js';
 import type { PackValue } from '../../../src/wire/msgpack-writer.js';
 import { decodeOperation, operationFieldsMax } from '../../../src/wire/operation.js';
+import { fc } from '../../gate/fast-check.js';
 import {
   bitFlips,
   bytesOf,

@@ -4,7 +4,7 @@
  * Owns: how msgpackr is told to write standard MessagePack, the generators of valid operations, and
  * the way back from a decoded Command to the elements it was made of. Used by: the tests beside it.
  */
-import fc from 'fast-check';
+
 import { Packr } from 'msgpackr';
 import type { Test } from 'tap';
 import { type Command, CommandKind, RequestKind } from '../../../src/core/locks/command.js';
@@ -17,6 +17,7 @@ import {
 } from '../../../src/limits.js';
 import { type PackValue, writeValue } from '../../../src/wire/msgpack-writer.js';
 import { OutBuffer } from '../../../src/wire/out-buffer.js';
+import { fc } from '../../gate/fast-check.js';
 
 const PACKR = new Packr({ useRecords: false, mapsAsObjects: true, int64AsType: 'number' });
 const UTF8 = new TextEncoder();

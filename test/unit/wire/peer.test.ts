@@ -1,6 +1,5 @@
 import assert from 'node:assert/strict';
 import { crc32 } from 'node:zlib';
-import fc from 'fast-check';
 import t from 'tap';
 import { Entry, EntryKind, Message, MessageKind } from '../../../src/core/raft/message.js';
 import { APPEND_ENTRIES_MAX, PEER_FRAME_BYTES_MAX } from '../../../src/limits.js';
@@ -17,6 +16,7 @@ import {
   PEER_HEADER_BYTES,
   peerFrameBytesAt,
 } from '../../../src/wire/peer.js';
+import { fc } from '../../gate/fast-check.js';
 import { bitFlips, bytesOf, holds, ids, integers } from './oracle.js';
 
 const checksum = (bytes: Uint8Array): number => crc32(bytes);

@@ -1,7 +1,6 @@
 /** The short way of the decoder takes the common operations, and says what the long way says. */
 
 import assert from 'node:assert/strict';
-import fc from 'fast-check';
 import t from 'tap';
 import { Command, CommandKind } from '../../../src/core/locks/command.js';
 import { Fault } from '../../../src/wire/fault.js';
@@ -9,6 +8,7 @@ import { decodeAny, decodeOperation } from '../../../src/wire/operation.js';
 import { OutBuffer } from '../../../src/wire/out-buffer.js';
 import { decodePlain } from '../../../src/wire/plain-operation.js';
 import { encodeAcquire, encodeRelease } from '../../../src/wire/request.js';
+import { fc } from '../../gate/fast-check.js';
 import { bitFlips, holds, packOurs, readBack, validOperations } from './oracle.js';
 
 const id = fc.uint8Array({ minLength: 16, maxLength: 16 });

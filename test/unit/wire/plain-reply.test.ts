@@ -1,11 +1,11 @@
 /** The short way of the encoder writes what the general writer makes of the same values. */
 
 import assert from 'node:assert/strict';
-import fc from 'fast-check';
 import t from 'tap';
 import { CommandKind } from '../../../src/core/locks/command.js';
 import { Outcome } from '../../../src/core/locks/outcome.js';
 import { isPlainOutcome, putPlainOutcome } from '../../../src/wire/plain-reply.js';
+import { fc } from '../../gate/fast-check.js';
 import { holds, ids, integers, packOurs } from './oracle.js';
 
 const EDGES = [0x7f, 0xff, 0xffff, 2 ** 31 - 1, 2 ** 32 - 1];

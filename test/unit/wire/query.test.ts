@@ -1,5 +1,4 @@
 import assert from 'node:assert/strict';
-import fc from 'fast-check';
 import t from 'tap';
 import { CommandKind, RequestKind } from '../../../src/core/locks/command.js';
 import type { LockReading } from '../../../src/core/locks/readings.js';
@@ -18,6 +17,7 @@ import {
   encodePong,
   encodeStatus,
 } from '../../../src/wire/query-reply.js';
+import { fc } from '../../gate/fast-check.js';
 import {
   bitFlips,
   freeIds,

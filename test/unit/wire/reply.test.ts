@@ -1,5 +1,4 @@
 import assert from 'node:assert/strict';
-import fc from 'fast-check';
 import t from 'tap';
 import { CommandKind } from '../../../src/core/locks/command.js';
 import { Outcome, OutcomeCode } from '../../../src/core/locks/outcome.js';
@@ -17,6 +16,7 @@ import {
 } from '../../../src/wire/reply.js';
 import { ReplyReader } from '../../../src/wire/reply-reader.js';
 import { decodeReplies } from '../../../src/wire/response.js';
+import { fc } from '../../gate/fast-check.js';
 import { bitFlips, bytesOf, holds, ids, integers, metadata, unpackOracle } from './oracle.js';
 
 function wordsOf(id: Uint8Array): [number, number, number, number] {

@@ -1,5 +1,4 @@
 import assert from 'node:assert/strict';
-import fc from 'fast-check';
 import t from 'tap';
 import { CommandKind } from '../../../src/core/locks/command.js';
 import { OutBuffer } from '../../../src/wire/out-buffer.js';
@@ -9,6 +8,7 @@ import {
   encodeRenew,
   encodeRequest,
 } from '../../../src/wire/request.js';
+import { fc } from '../../gate/fast-check.js';
 import { holds, ids, integers, names, positives } from './oracle.js';
 
 const absentOr = fc.oneof(fc.constant(-1), integers);

@@ -1,6 +1,5 @@
 /** A manifest comes back as it was written; anything else is refused in words. */
 
-import fc from 'fast-check';
 import t from 'tap';
 import { SNAPSHOT_CHUNK_BYTES_MAX } from '../../../src/limits.js';
 import {
@@ -8,6 +7,7 @@ import {
   encodeManifest,
   type SnapshotManifest,
 } from '../../../src/wire/snapshot-manifest.js';
+import { fc } from '../../gate/fast-check.js';
 
 const MANIFEST: SnapshotManifest = {
   clusterId: new Uint8Array(16).fill(9),
