@@ -28,6 +28,7 @@ export function buildShim(): string {
   const draft = `${library}.${process.pid}`;
   const words = ['-O2', '-Wall', '-Wextra', '-Werror', '-shared', '-fPIC', '-o', draft, source];
   const result = spawnSync('cc', [...words, '-ldl'], { encoding: 'utf8' });
+  if (result.error !== undefined) throw result.error;
   if (result.status !== 0) throw new Error(`cc failed on ${source}:\n${result.stderr}`);
   // Renamed, so that a test file that runs beside this one never loads half a library.
   fs.renameSync(draft, library);

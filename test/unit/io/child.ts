@@ -62,6 +62,12 @@ export class Child {
     await new Promise<string>((resolve) => this.waiting.push({ has, resolve }));
   }
 
+  /** The number in the latest line `<word> <number>`; 0 if there is none. */
+  last(word: string): number {
+    const line = this.lines.findLast((text) => text.startsWith(`${word} `));
+    return Number(line?.split(' ')[1] ?? 0);
+  }
+
   signal(name: NodeJS.Signals): void {
     this.process.kill(name);
   }

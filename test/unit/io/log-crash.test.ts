@@ -1,4 +1,4 @@
-/** The log across kills, bad disks, silent disks and a second process on its folder. */
+/** The log across kills, and with a second process on its folder. */
 
 import fs from 'node:fs';
 import path from 'node:path';
@@ -6,15 +6,10 @@ import t, { type Test } from 'tap';
 import { openLog } from '../../../src/io/log/log.js';
 import { LogError } from '../../../src/io/log/log-error.js';
 import { SpaceGuard } from '../../../src/io/log/space-guard.js';
-import { waitFor } from '../../cluster/wait-for.js';
 import { LogDriver, makeEntries, makeEntry, plain } from '../../conformance/log-driver.js';
-import { hasShim, Shim } from '../../shim/fsync-shim.js';
 import { Child } from './child.js';
 
-const noShim = hasShim() ? false : 'there is no C compiler';
 const WRITER = 'test/unit/io/log-writer.ts';
-/** Longer than a sync of the real disk takes while other tests write to it. */
-const SILENCE_MS = 3_000;
 
 async function open(folder: string, segmentBytesMax = 64 << 20) {
   const notes: string[] = [];
@@ -30,17 +25,12 @@ async function open(folder: string, segmentBytesMax = 64 << 20) {
   return { log, state, identity, driver, notes };
 }
 
-function lastDurable(child: Child): number {
-  const line = child.lines.filter((text) => text.startsWith('durable')).at(-1);
-  return Number(line?.split(' ')[1] ?? 0);
-}
-
 async function killAndReopen(t: Test, words: string[], least: number) {
   const folder = t.testdir({});
   const child = new Child(t, WRITER, [folder, ...words]);
   await child.reach('durable', least);
   await child.kill();
-  const durable = lastDurable(child);
+  const durable = child.last('durable');
   const { log, state, driver } = await open(folder, Number(words[2]));
   t.ok(state.lastIndex >= durable, `index ${durable} was reported, ${state.lastIndex} is there`);
   const bytes = Number(words[0]);
@@ -166,66 +156,6 @@ t.test('whole old segments are dropped, and what is left opens', async (t) => {
   const last = await open(folder, 5_000);
   t.equal(last.state.lastIndex, 49, 'the newest segment always stays, and goes on from its name');
   await last.log.close();
-});
-
-t.test(
-  'on a disk that fails or fills up the node ends and never retries',
-  { skip: noShim },
-  async (t) => {
-    for (const code of ['EIO', 'ENOSPC'] as const) {
-      const folder = t.testdir({ data: {} });
-      const shim = new Shim(folder);
-      const words = [path.join(folder, 'data'), '2000', '4'];
-      const child = new Child(t, WRITER, words, shim.environment);
-      await child.reach('durable', 20);
-      shim.fail(code);
-      const { signal } = await child.ended;
-      t.equal(signal, 'SIGKILL');
-      t.match(child.lines.at(-1), /^fatal/, 'nothing is reported durable after the failure');
-      t.match(child.errors, /^holdfast: node 1 ends: /);
-      const durable = lastDurable(child);
-      const { log, state } = await open(path.join(folder, 'data'));
-      t.ok(state.lastIndex >= durable, `${code}: what was reported is still there`);
-      await log.close();
-    }
-  },
-);
-
-t.test(
-  'a disk that stays silent ends the node, one that is slow does not',
-  { skip: noShim },
-  async (t) => {
-    const folder = t.testdir({ data: {} });
-    const shim = new Shim(folder);
-    const words = [path.join(folder, 'data'), '2000', '4', String(64 << 20), String(SILENCE_MS)];
-    const child = new Child(t, WRITER, words, shim.environment);
-    await child.reach('durable', 20);
-    shim.delay(100);
-    const slow = lastDurable(child);
-    // At most four entries a commit, of 200 ms: slow for longer than it may be silent.
-    await child.reach('durable', slow + 80);
-    shim.hold();
-    const { signal } = await child.ended;
-    t.equal(signal, 'SIGKILL');
-    t.equal(child.lines.at(-1), `fatal the log has not answered for ${SILENCE_MS} ms`);
-  },
-);
-
-t.test('a node that was stopped for longer than the silence allows goes on', async (t) => {
-  const folder = t.testdir({});
-  const child = new Child(t, WRITER, [folder, '2000', '4', String(64 << 20), String(SILENCE_MS)]);
-  await child.reach('durable', 20);
-  child.signal('SIGSTOP');
-  const stoppedAt = performance.now();
-  await waitFor(
-    'more than the allowed silence',
-    () => performance.now() - stoppedAt > 1.5 * SILENCE_MS,
-  );
-  const before = lastDurable(child);
-  child.signal('SIGCONT');
-  await child.reach('durable', before + 60);
-  t.pass('it still writes');
-  await child.kill();
 });
 
 t.test('the log stops before its disk is full, and gives its ballast back before', (t) => {

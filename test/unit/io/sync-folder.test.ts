@@ -5,12 +5,6 @@ import path from 'node:path';
 import t from 'tap';
 import { FailedWrite, writing } from '../../../src/io/failed-write.js';
 import { syncFolder } from '../../../src/io/sync-folder.js';
-import { matchExactly } from '../../gate/match-exactly.js';
-import { hasShim, Shim } from '../../shim/fsync-shim.js';
-import { Child } from './child.js';
-
-const noShim = hasShim() ? false : 'there is no C compiler';
-const SYNCER = 'test/unit/io/folder-syncer.ts';
 
 /** Linux has folders of its own that refuse fsync with EINVAL. */
 const REFUSES = '/proc/self';
@@ -39,30 +33,4 @@ t.test('what is no error of the system keeps its name', async (t) => {
     writing(() => 7),
     7,
   );
-});
-
-t.test('on a disk that fails, every way to sync a folder says so', { skip: noShim }, async (t) => {
-  const folder = t.testdir({ data: { snapshots: { removed: { MANIFEST: 'a' } } } });
-  const data = path.join(folder, 'data');
-  const shim = new Shim(folder);
-  for (const code of ['EIO', 'ENOSPC'] as const) {
-    fs.rmSync(path.join(data, 'snapshots'), { recursive: true });
-    fs.mkdirSync(path.join(data, 'snapshots', 'removed'), { recursive: true });
-    fs.writeFileSync(path.join(data, 'snapshots', 'removed', 'MANIFEST'), 'a');
-    shim.fail(code);
-    const failing = new Child(t, SYNCER, [data], shim.environment);
-    t.equal((await failing.ended).code, 0, failing.errors);
-    matchExactly(t, failing.lines, [
-      new RegExp(`^a folder: Error ${code}: .*, fsync$`),
-      new RegExp(`^the start: Error ${code}: .*, fsync$`),
-      new RegExp(`^a file: FailedWrite ${code}: .*, fsync$`),
-      new RegExp(`^a rename: Error ${code}: .*, fsync$`),
-      new RegExp(`^a removal: FailedWrite ${code}: .*, fsync$`),
-    ]);
-  }
-  fs.rmSync(path.join(data, 'snapshots'), { recursive: true });
-  shim.pass();
-  const sound = new Child(t, SYNCER, [data], shim.environment);
-  await sound.ended;
-  t.equal(sound.lines.filter((line) => line.endsWith(': done')).length, 5, `${sound.lines}`);
 });

@@ -1,15 +1,11 @@
 /** What operators are given: alerts, board, degradation table; held against what a node says. */
 
-import { execFileSync } from 'node:child_process';
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import t from 'tap';
-import { metricsText as deliveryText } from '../../../src/cli/audit/metrics-file.js';
-import { FaultKind } from '../../../src/io/scrub/fault.js';
 import { DEGRADATION, degradationTable } from '../../../src/observe/degradation.js';
-import { Metrics } from '../../../src/observe/metrics.js';
 import { Meters } from '../../../src/replica/meters.js';
-import { figuresOf } from '../../../src/server/figures.js';
 import { projectFile } from '../../gate/paths.js';
+import { metricsText } from './metrics-text.js';
 
 const PAGE = projectFile('docs/OPERATIONS.md');
 const ALERTS = projectFile('docs/monitoring/alerts.yml');
@@ -17,69 +13,6 @@ const METRICS = projectFile('docs/METRICS.md');
 const BOARD = projectFile('docs/monitoring/grafana.json');
 const METRIC_TABLE = /<!-- metrics: .*? -->\n([\s\S]*?)\n<!-- end of metrics -->/;
 const TABLE = /<!-- degradation: .*? -->\n([\s\S]*?)\n<!-- end of degradation -->/;
-
-/** The metrics of a node in which everything has happened once. */
-async function nodeText(): Promise<string> {
-  const meters = new Meters();
-  meters.onApplied(36, 0);
-  meters.onApplied(36, 10);
-  meters.onEntry(3);
-  meters.onRefused(44);
-  meters.ended[2] = 1;
-  meters.fencingRefusals = 3;
-  meters.holds.observe(1_500);
-  meters.waits.observe(20);
-  meters.onOrdered(1, 1_000);
-  meters.onDurable(1, 4_000);
-  const status = {
-    nodeId: 1,
-    role: 'leader',
-    term: 2,
-    leaderId: 1,
-    appliedIndex: 3,
-    commitIndex: 3,
-    revision: 4,
-    clusterTime: 5,
-    featureLevel: 1,
-    members: [],
-    counters: { match_index_2: 3, last_index: 3, disabled: 2 },
-  } as const;
-  const hotSpots = () => ({ locks: [0.75, 0.25], principals: [1] });
-  const replica = { meters, hotSpots, pendingAgeMs: 7, summary: () => status };
-  const scrub = {
-    isEnabled: true,
-    isRunning: false,
-    isPaused: false,
-    passes: 3,
-    passesFailed: 1,
-    failure: '',
-    bytes: 7,
-    ageMs: 8_000,
-    segments: 9,
-    snapshots: 1,
-    faults: [{ kind: FaultKind.Log, file: 'x', index: 2, found: 'y' }],
-  };
-  const around = {
-    space: { freeBytes: 5, ballastBytes: 6 },
-    historyBytes: 6,
-    isHistoryGivenUp: true,
-    spans: { sent: 7, failed: 8, dropped: 9, isFailing: true },
-    silencesMs: new Map([[2, 250]]),
-    version: '1.2.3',
-    hasZoneMajority: true,
-    scrub,
-  };
-  const metrics = new Metrics(() => figuresOf(replica, around));
-  t.teardown(() => metrics.close());
-  metrics.onAnswered('get', 200, 0.01);
-  return (await metrics.read({ calls: 0, streams: 0, sockets: 0 })).text;
-}
-
-/** The metrics of a node, and those of a delivery of audit events. */
-async function metricsText(): Promise<string> {
-  const figures = { delivered: 5, dead: 1, lag: 2, isSinkAway: true };
-  return (await nodeText()) + deliveryText(figures);
-}
 
 /** Names of series: of a histogram also those with its endings. */
 function seriesIn(text: string): Set<string> {
@@ -229,14 +162,4 @@ t.test('the degradation table of the page is that of the code', async (t) => {
     t.ok(existsSync(projectFile(code)), code);
     t.ok(existsSync(projectFile(test)), `${dependency} is brought about by ${test}`);
   }
-});
-
-const PROMTOOL = process.env['HOLDFAST_PROMTOOL'] ?? '/usr/bin/promtool';
-const skip = existsSync(PROMTOOL) ? false : 'needs the Debian package prometheus for promtool';
-
-t.test('promtool has nothing to say against metrics and rules', { skip }, async (t) => {
-  const input = await metricsText();
-  t.equal(execFileSync(PROMTOOL, ['check', 'metrics'], { input, encoding: 'utf8' }), '');
-  const output = execFileSync(PROMTOOL, ['check', 'rules', ALERTS], { encoding: 'utf8' });
-  t.match(output, /SUCCESS: \d+ rules found/);
 });

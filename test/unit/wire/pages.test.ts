@@ -1,5 +1,4 @@
-import { execFileSync } from 'node:child_process';
-import { existsSync, readFileSync } from 'node:fs';
+import { readFileSync } from 'node:fs';
 import t from 'tap';
 import { Command, CommandKind, LOGGED_COMMAND_MIN } from '../../../src/core/locks/command.js';
 import { ERROR_ROWS, ErrorCode } from '../../../src/wire/errors.js';
@@ -92,30 +91,6 @@ t.test('the examples show every command that a client is meant to use', async (t
   for (const command of wanted) t.ok(shown.has(command), `command ${command}`);
 });
 
-const PYTHON = '/usr/bin/python3';
-
-/** True when the interpreter of the system is there and has a MessagePack library. */
-function hasPython(): boolean {
-  if (!existsSync(PYTHON)) return false;
-  try {
-    execFileSync(PYTHON, ['-c', 'import msgpack'], { stdio: 'ignore' });
-    return true;
-  } catch {
-    return false; // the library is an optional package of the system
-  }
-}
-
-const withoutPython = hasPython() ? false : 'needs the Debian package python3-msgpack';
-
-t.test(
-  'a client written from the page alone agrees with every example',
-  { skip: withoutPython },
-  async (t) => {
-    const script = projectFile('test/cluster/python/check_examples.py');
-    const output = execFileSync(PYTHON, ['-B', script, projectFile('docs/PROTOCOL.md')], {
-      encoding: 'utf8',
-    });
-    t.match(output, new RegExp(`${ALL.length} examples`));
-    t.match(dumpOf(ALL[0]!.frame), /^00 00 00 /);
-  },
-);
+t.test('an example is printed as hexadecimal bytes', async (t) => {
+  t.match(dumpOf(ALL[0]!.frame), /^00 00 00 /);
+});

@@ -1,12 +1,10 @@
 /** Each alert rule can ring, also those that no drill brings about: series by hand, to promtool. */
 import { spawnSync } from 'node:child_process';
-import { existsSync, readFileSync } from 'node:fs';
+import { readFileSync } from 'node:fs';
 import path from 'node:path';
 import t from 'tap';
 import { projectFile } from '../../gate/paths.js';
 
-const PROMTOOL = process.env['HOLDFAST_PROMTOOL'] ?? '/usr/bin/promtool';
-const skip = existsSync(PROMTOOL) ? false : 'needs the Debian package prometheus for promtool';
 const RULES = projectFile('docs/monitoring/alerts.yml');
 const MINUTES = 30;
 
@@ -68,7 +66,7 @@ function ruleTest(alert: string, all: readonly Series[], isIll: boolean): object
   };
 }
 
-t.test('every alert rings in its trouble, and not while all is well', { skip }, async (t) => {
+t.test('every alert rings in its trouble, and not while all is well', async (t) => {
   const alerts = readFileSync(RULES, 'utf8').match(/(?<=- alert: )\w+/g) ?? [];
   t.same(Object.keys(CASES).sort(), alerts.sort(), 'each rule has its case');
   const tests = Object.entries(CASES).flatMap(([alert, all]) => {
@@ -76,6 +74,7 @@ t.test('every alert rings in its trouble, and not while all is well', { skip }, 
   });
   const folder = t.testdir({ 'test.yml': JSON.stringify({ rule_files: [RULES], tests }) });
   const words = ['test', 'rules', path.join(folder, 'test.yml')];
-  const { stdout, stderr } = spawnSync(PROMTOOL, words, { encoding: 'utf8' });
+  const { error, stdout, stderr } = spawnSync('promtool', words, { encoding: 'utf8' });
+  t.error(error);
   t.match(stdout + stderr, /SUCCESS/);
 });

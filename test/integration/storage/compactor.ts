@@ -5,7 +5,7 @@
 import { defaultSettings } from '../../../src/core/locks/settings.js';
 import { FailedWrite } from '../../../src/io/failed-write.js';
 import { WorkerPool } from '../../../src/workers/pool.js';
-import { CLUSTER_ID } from '../io/snapshot-maker.js';
+import { CLUSTER_ID } from '../../unit/io/snapshot-maker.js';
 
 const [dataFolder = '', index = '1'] = process.argv.slice(2);
 const pool = new WorkerPool();

@@ -1,0 +1,71 @@
+/** A sample of every metric that the product exports, in the Prometheus text format. */
+
+import t from 'tap';
+import { metricsText as deliveryText } from '../../../src/cli/audit/metrics-file.js';
+import { FaultKind } from '../../../src/io/scrub/fault.js';
+import { Metrics } from '../../../src/observe/metrics.js';
+import { Meters } from '../../../src/replica/meters.js';
+import { figuresOf } from '../../../src/server/figures.js';
+
+/** The metrics of a node in which everything has happened once. */
+async function nodeText(): Promise<string> {
+  const meters = new Meters();
+  meters.onApplied(36, 0);
+  meters.onApplied(36, 10);
+  meters.onEntry(3);
+  meters.onRefused(44);
+  meters.ended[2] = 1;
+  meters.fencingRefusals = 3;
+  meters.holds.observe(1_500);
+  meters.waits.observe(20);
+  meters.onOrdered(1, 1_000);
+  meters.onDurable(1, 4_000);
+  const status = {
+    nodeId: 1,
+    role: 'leader',
+    term: 2,
+    leaderId: 1,
+    appliedIndex: 3,
+    commitIndex: 3,
+    revision: 4,
+    clusterTime: 5,
+    featureLevel: 1,
+    members: [],
+    counters: { match_index_2: 3, last_index: 3, disabled: 2 },
+  } as const;
+  const hotSpots = () => ({ locks: [0.75, 0.25], principals: [1] });
+  const replica = { meters, hotSpots, pendingAgeMs: 7, summary: () => status };
+  const scrub = {
+    isEnabled: true,
+    isRunning: false,
+    isPaused: false,
+    passes: 3,
+    passesFailed: 1,
+    failure: '',
+    bytes: 7,
+    ageMs: 8_000,
+    segments: 9,
+    snapshots: 1,
+    faults: [{ kind: FaultKind.Log, file: 'x', index: 2, found: 'y' }],
+  };
+  const around = {
+    space: { freeBytes: 5, ballastBytes: 6 },
+    historyBytes: 6,
+    isHistoryGivenUp: true,
+    spans: { sent: 7, failed: 8, dropped: 9, isFailing: true },
+    silencesMs: new Map([[2, 250]]),
+    version: '1.2.3',
+    hasZoneMajority: true,
+    scrub,
+  };
+  const metrics = new Metrics(() => figuresOf(replica, around));
+  t.teardown(() => metrics.close());
+  metrics.onAnswered('get', 200, 0.01);
+  return (await metrics.read({ calls: 0, streams: 0, sockets: 0 })).text;
+}
+
+/** The metrics of a node, and those of a delivery of audit events. */
+export async function metricsText(): Promise<string> {
+  const figures = { delivered: 5, dead: 1, lag: 2, isSinkAway: true };
+  return (await nodeText()) + deliveryText(figures);
+}
