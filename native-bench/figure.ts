@@ -12,6 +12,9 @@ export interface Figure {
   readonly value: number;
   /** What is counted: which way is better depends on it. */
   readonly isRate: boolean;
+  /** Bounds on the median of the rounds. The run fails if one is broken. */
+  readonly below?: number;
+  readonly above?: number;
 }
 
 export function cost(name: string, unit: string, value: number): Figure {

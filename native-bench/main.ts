@@ -23,6 +23,7 @@ const BENCHES = [
   'memory',
   'threads',
   'apply',
+  'ratio',
   'leases',
   'log',
 ];
@@ -101,6 +102,17 @@ function print(rows: readonly Row[], before: Kept | null): void {
   }
 }
 
+function checkBounds(rows: readonly Row[]): void {
+  for (const { name, value, below, above } of rows) {
+    let wanted = '';
+    if (below !== undefined && !(value < below)) wanted = `below ${below}`;
+    if (above !== undefined && !(value > above)) wanted = `above ${above}`;
+    if (wanted === '') continue;
+    console.error(`"${name}" is ${text(value)}; it must be ${wanted}.`);
+    process.exitCode = 1;
+  }
+}
+
 function main(): void {
   const { values, positionals } = parseArgs({
     options: {
@@ -128,6 +140,7 @@ function main(): void {
   console.log(`${machine.cpu}, ${machine.cores} cores, Linux ${machine.kernel}, ${machine.node}`);
   console.log(`commit ${commit}, load before ${load}, ${rounds} rounds\n`);
   print(rows, lastKept());
+  checkBounds(rows);
   if (values['no-history'] || positionals.length > 0) return;
   const at = new Date().toISOString();
   const kept: Kept = { at, commit, machine, machine_load: load, rounds, figures: rows };

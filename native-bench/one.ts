@@ -11,6 +11,7 @@ import { measure as leases } from './leases.js';
 import { measure as log } from './log.js';
 import { measure as memory } from './memory.js';
 import { measure as quorum } from './quorum.js';
+import { measure as ratio } from './ratio.js';
 import { measure as socket } from './socket.js';
 import { measure as threads } from './threads.js';
 
@@ -22,6 +23,7 @@ const BENCHES: Readonly<Record<string, () => Promise<Figure[]>>> = {
   log,
   memory,
   quorum,
+  ratio,
   socket,
   threads,
 };
