@@ -166,12 +166,16 @@ function hasEmptyPattern(node: ts.Node): boolean {
 const isSeededSuite = /^test\/(unit|paper|golden|model|sim|conformance)\//;
 const seededFastCheck = 'test/gate/fast-check.ts';
 
+function isMathRandom(node: ts.Node): boolean {
+  return ts.isPropertyAccessExpression(node) && isChance(node.expression);
+}
+
 function testProblemOf(file: string, node: ts.Node): string | undefined {
   if (ts.isImportDeclaration(node) && file !== seededFastCheck) {
     const isDirect = (node.moduleSpecifier as ts.StringLiteral).text === 'fast-check';
     if (isDirect) return `imports fast-check without a seed: import ${seededFastCheck}`;
   }
-  if (isSeededSuite.test(file) && isChance(node)) {
+  if (isSeededSuite.test(file) && ts.isCallExpression(node) && isMathRandom(node.expression)) {
     return 'draws an unseeded random number: use Prng with TEST_SEED of test/gate/seed.ts';
   }
   if (!ts.isCallExpression(node) || !ts.isPropertyAccessExpression(node.expression)) return;

@@ -1,7 +1,6 @@
 import t from 'tap';
 import { marginMs } from '../../src/client/deadline.js';
 import { OutcomeCode } from '../../src/core/locks/outcome.js';
-import { matchExactly } from '../gate/match-exactly.js';
 import { type Reply, SimClient } from './sim-client.js';
 import { SimCluster, type SimNode } from './sim-cluster.js';
 import { World } from './world.js';
@@ -144,7 +143,7 @@ for (const how of ['transfer', 'crash'] as const) {
       }
     }
     const got = ask(cluster, client, [6, 'kept']);
-    matchExactly(t, got[4], ['kept', Number, [kept[5]]], 'the renewed lease has the same token');
+    t.match(got[4], ['kept', Number, [kept[5]]], 'the renewed lease has the same token');
     t.ok(freedUs > 0, 'the orphan is freed');
     const lateMs = (freedUs - orphanUs) / US_PER_MS - ttlMs;
     t.comment(`orphan freed ${lateMs.toFixed(0)} ms late, bound ${boundUs / US_PER_MS - ttlMs}`);

@@ -116,6 +116,7 @@ t.test('a snapshot that is not whole is told with its chunk', async (t) => {
     { found: /chunk-000000 is missing/ },
     { found: /chunk-000001 has 10 bytes, wanted \d+/ },
     { found: /chunk-000002 has a wrong checksum/ },
+    { found: /the log begins at \d+, the newest whole snapshot is 0/ },
   ]);
   fs.symlinkSync('/proc/self/mem', chunkFile(place, 0));
   t.match(checkFolder(folder).faults[0]?.found, /cannot be read \(EIO\)/);
