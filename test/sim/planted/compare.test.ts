@@ -1,8 +1,10 @@
 /** What counts as the catch of a planted bug, over images that only pretend to simulate. */
-import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import t from 'tap';
+import { waitFor } from '../../cluster/wait-for.js';
+import { useVirtualTime } from '../../unit/virtual-time.js';
 import { compare } from './planted.js';
 
 function imageOf(body: string): string {
@@ -13,12 +15,28 @@ function imageOf(body: string): string {
   return folder;
 }
 
-t.test('a crash is no catch, and a run that does not end is not clean', async (t) => {
+t.test('a crash is no catch', async (t) => {
   const failing = imageOf("return { problems: ['fifo: overtaken'] };");
   const clean = imageOf('return { problems: [] };');
   t.match(await compare(failing, clean), { seeds: 1, checker: 'fifo' });
   await t.rejects(compare(imageOf('throw new Error();'), clean), /ended with 1/);
   await t.rejects(compare(failing, imageOf('process.kill(process.pid, 9);')), /with SIGKILL/);
-  await t.rejects(compare(failing, imageOf('for (;;);'), 5_000), /did not end without the bug/);
-  await t.rejects(compare(imageOf('for (;;);'), clean, 100), /no end of its seeds in 100 ms/);
+});
+
+t.test('a run that does not end is neither a catch nor clean', async (t) => {
+  const time = useVirtualTime(t);
+  const failing = imageOf("return { problems: ['fifo: overtaken'] };");
+  const cases = [
+    { isControlEndless: true, complaint: /did not end without the bug/ },
+    { isControlEndless: false, complaint: /no end of its seeds in 100 ms/ },
+  ];
+  for (const { isControlEndless, complaint } of cases) {
+    const endless = imageOf(
+      "require('node:fs').writeFileSync(__dirname + '/started', ''); for (;;);",
+    );
+    const comparing = compare(isControlEndless ? failing : endless, endless, 100);
+    await waitFor('the endless run', () => existsSync(path.join(endless, 'test/sim/started')));
+    time.advance(100);
+    await t.rejects(comparing, complaint);
+  }
 });

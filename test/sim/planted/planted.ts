@@ -76,12 +76,17 @@ async function search(
   const worker = compiledFile('test/sim/planted/plant-worker.ts');
   const words = [worker, image, String(first), String(last - first + 1), String(every)];
   let printed: string;
+  const running = promisify(execFile)(process.execPath, words);
+  // Not the timeout option of execFile, whose timer a test cannot replace.
+  const timer = setTimeout(() => running.child.kill(), msMax);
   try {
-    printed = (await promisify(execFile)(process.execPath, words, { timeout: msMax })).stdout;
+    printed = (await running).stdout;
   } catch (error) {
     const { killed, signal, code, stderr } = error as ExecFileException & { stderr?: string };
     if (killed === true) return 'late';
     throw new Error(`its process ended with ${signal ?? code}\n${stderr?.trim() ?? ''}`);
+  } finally {
+    clearTimeout(timer);
   }
   const { seed, problem } = JSON.parse(printed) as { seed: number; problem: string };
   if (seed === 0) return null;

@@ -4,6 +4,9 @@
  * Arguments: TTL in ms, then the command. The lease renews itself for ever while this process runs.
  */
 import { runUnderLock } from '../../../src/cli/lock-run.js';
+import { preloadInChildren } from './file-clock.js';
+
+preloadInChildren();
 
 const [ttl = '', command = '', ...words] = process.argv.slice(2);
 const ttlMs = Number(ttl);

@@ -1,8 +1,9 @@
+// First, so that the code under test binds the virtual uptime.
+import './file-clock.js';
 import { type ChildProcess, spawn } from 'node:child_process';
 import { existsSync, readFileSync } from 'node:fs';
-import { uptime } from 'node:os';
 import path from 'node:path';
-import t from 'tap';
+import t, { type Test } from 'tap';
 import { ExitCode } from '../../../src/cli/exit-codes.js';
 import {
   type CommandLease,
@@ -15,10 +16,15 @@ import { isAlive, stateOf } from '../../cluster/process-state.js';
 import { waitFor } from '../../cluster/wait-for.js';
 import { matchExactly } from '../../gate/match-exactly.js';
 import { compiledFile } from '../../gate/paths.js';
+import { FileClock } from './file-clock.js';
 
-/** The watchdog has a tenth of it to be scheduled for its KILL, a command a quarter to end. */
 const TTL_MS = 8_000;
+/** The watchdog sends TERM and KILL when so much of the lease is left. */
+const TERM_LEAD_MS = TTL_MS / 4;
+const KILL_LEAD_MS = TTL_MS / 10;
 const SIGKILL_BIT = 1 << 8;
+
+const clock = new FileClock(t);
 
 /** A lease whose time the test sets. */
 class TestLease implements CommandLease {
@@ -33,12 +39,12 @@ class TestLease implements CommandLease {
   private deadline = Number.POSITIVE_INFINITY;
 
   remainingMs(): number {
-    return Math.min(this.ttlMs, this.deadline - performance.now());
+    return Math.min(this.ttlMs, this.deadline - clock.nowMs);
   }
 
   /** From now on nothing renews it. */
   stopRenewing(): void {
-    this.deadline = performance.now() + this.ttlMs;
+    this.deadline = clock.nowMs + this.ttlMs;
   }
 
   async release(): Promise<void> {
@@ -94,18 +100,18 @@ function canRun(pid: number): boolean {
   }
 }
 
-/** A command that ignores TERM and writes down until when it ran, in seconds of uptime. */
+/** A command that records TERM in the file `term` and keeps running. */
 function stubborn(folder: string): string {
-  return (
-    `trap "" TERM; read now rest < /proc/uptime; echo $now > ${folder}/seen; ` +
-    `echo $$ > ${folder}/pid; ` +
-    `while :; do sleep 0.02; read now rest < /proc/uptime; echo $now >> ${folder}/seen; done`
-  );
+  return `trap ": > ${folder}/term" TERM; echo $$ > ${folder}/pid; while :; do sleep 0.02; done`;
 }
 
-function lastUptime(folder: string): number {
-  const lines = readFileSync(path.join(folder, 'seen'), 'utf8').trim().split('\n');
-  return Number(lines.at(-1));
+/** Moves the clock to KILL_LEAD_MS before the end of a fresh lease; the command must then end. */
+async function runOutLease(t: Test, folder: string, pid: number): Promise<void> {
+  clock.advance(TTL_MS - TERM_LEAD_MS);
+  await waitFor('TERM', () => existsSync(path.join(folder, 'term')));
+  t.ok(canRun(pid), 'TERM comes first, and is ignored');
+  clock.advance(TERM_LEAD_MS - KILL_LEAD_MS);
+  await waitFor('the command to end before the deadline', () => !isAlive(pid));
 }
 
 t.test('the command gets lock, token, lease id and endpoints in its environment', async (t) => {
@@ -199,14 +205,16 @@ t.test('a lost lease ends the command: TERM first', async (t) => {
 t.test('a lost lease ends a command that ignores TERM, and its children: KILL', async (t) => {
   const folder = t.testdir({});
   const { run, lease } = scene(
-    `trap "" TERM; sh -c 'echo $$ > ${folder}/inner; while :; do sleep 0.02; done' & ` +
-      `echo $$ > ${folder}/pid; while :; do sleep 0.02; done`,
+    `sh -c 'trap "" TERM; echo $$ > ${folder}/inner; while :; do sleep 0.02; done' & ` +
+      stubborn(folder),
   );
   const status = runUnderLock(run);
   const pid = await pidIn(path.join(folder, 'pid'));
   const inner = await pidIn(path.join(folder, 'inner'));
-  t.ok(canRun(inner));
   lease.lossController.abort();
+  await waitFor('TERM', () => existsSync(path.join(folder, 'term')));
+  t.ok(canRun(pid) && canRun(inner));
+  clock.advance(TERM_LEAD_MS);
   t.equal(await status, ExitCode.Lost);
   t.notOk(canRun(pid));
   t.notOk(canRun(inner));
@@ -218,12 +226,9 @@ t.test('without renewals the command is gone before the safe deadline', async (t
   const status = runUnderLock(run);
   const pid = await pidIn(path.join(folder, 'pid'));
   lease.stopRenewing();
-  const deadline = uptime() + lease.ttlMs / 1_000;
+  await runOutLease(t, folder, pid);
   t.equal(await status, ExitCode.Lost);
   t.notOk(canRun(pid));
-  const lastSeen = lastUptime(folder);
-  t.ok(lastSeen < deadline, `seen at ${lastSeen}, the deadline was ${deadline}`);
-  t.ok(lastSeen > deadline - lease.ttlMs / 2_000, 'not long before either: TERM was ignored');
 });
 
 t.test('a lease with no time left starts nothing', async (t) => {
@@ -252,10 +257,11 @@ t.test('what the command leaves behind is ended before the release', async (t) =
 t.test('a child in a process group of its own is ended with the session', async (t) => {
   const folder = t.testdir({});
   const { run, lease } = scene(
-    `set -m; sh -c 'trap "" TERM HUP; echo $$ > ${folder}/pid; ` +
+    // timeout(1) puts itself and its command into a new process group.
+    `timeout 600 sh -c 'trap "" TERM HUP; echo $$ > ${folder}/pid; ` +
       `while :; do sleep 0.02; done' & wait`,
   );
-  const status = runUnderLock({ ...run, command: '/bin/bash' });
+  const status = runUnderLock(run);
   const pid = await pidIn(path.join(folder, 'pid'));
   const place = parsePlace(readFileSync(`/proc/${pid}/stat`, 'latin1'));
   t.not(place.group, place.session, 'its group is not that of the watchdog');
@@ -302,10 +308,9 @@ t.test('kill -9 of the CLI ends the command at once', async (t) => {
   const folder = t.testdir({});
   const cli = startProcess(60_000, `echo $$ > ${folder}/pid; while :; do sleep 0.02; done`);
   const pid = await pidIn(path.join(folder, 'pid'));
-  const killed = performance.now();
   cli.kill('SIGKILL');
-  await waitFor('the command to end', () => !isAlive(pid));
-  t.ok(performance.now() - killed < 30_000, 'long before the lease ends');
+  const ending = waitFor('the command to end', () => !isAlive(pid));
+  await t.resolves(ending, 'the clock has not moved, so no deadline has ended it');
 });
 
 t.test('a stopped CLI: the command is gone when the last deadline comes', async (t) => {
@@ -313,11 +318,9 @@ t.test('a stopped CLI: the command is gone when the last deadline comes', async 
   const cli = startProcess(TTL_MS, stubborn(folder));
   const pid = await pidIn(path.join(folder, 'pid'));
   cli.kill('SIGSTOP');
-  const deadline = uptime() + TTL_MS / 1_000;
-  await waitFor('the command to end', () => !isAlive(pid));
+  await waitFor('the CLI to stop', () => stateOf(cli.pid!) === 'T');
+  await runOutLease(t, folder, pid);
   const status = new Promise((resolve) => cli.once('exit', resolve));
   cli.kill('SIGCONT');
-  const lastSeen = lastUptime(folder);
-  t.ok(lastSeen < deadline, `seen at ${lastSeen}, the deadline was ${deadline}`);
   t.equal(await status, ExitCode.Lost);
 });

@@ -8,6 +8,7 @@ import { Check, Findings } from '../../../src/cli/verify/finding.js';
 import { readScrubs, type ScrubAnswer } from '../../../src/cli/verify/scrub-reports.js';
 import type { Endpoint } from '../../../src/server/options.js';
 import { matchExactly } from '../../gate/match-exactly.js';
+import { useVirtualTime } from '../virtual-time.js';
 
 const SOUND: ScrubAnswer = {
   node: 2,
@@ -95,10 +96,14 @@ t.test('what is not known of a disk is said, and is never called sound', async (
     /its disk is not known: it answers 503/,
     /127\.0\.0\.1:1: its disk is not known: (ECONNREFUSED|bad port)/,
   ]);
-  const paused = await nodeThat(t, () => ({ ...still, asked_pass: 9 }));
-  const stuck = await nodeThat(t, () => ({ ...SOUND, running: true, asked_pass: 9 }));
-  // The time-out is that of each request too.
-  const late = await read([paused, stuck], true, 2_000);
+  const time = useVirtualTime(t);
+  const slowly = (answer: ScrubAnswer) => () => {
+    time.stall(10_000);
+    return answer;
+  };
+  const paused = await nodeThat(t, slowly({ ...still, asked_pass: 9 }));
+  const stuck = await nodeThat(t, slowly({ ...SOUND, running: true, asked_pass: 9 }));
+  const late = await read([paused, stuck], true);
   matchExactly(t, unprovenOf(DIGESTS, late.reports, []), [
     /its check stands still: the node is behind/,
     /it does not get on/,

@@ -2,7 +2,6 @@
 
 import t from 'tap';
 import { Ambient } from '../../../src/client/ambient.js';
-import { SystemClock } from '../../../src/client/clock.js';
 import { ErrorCode } from '../../../src/client/errors.js';
 import type { Dial, TransportEvents } from '../../../src/client/transport.js';
 import { WatchStream } from '../../../src/client/watch.js';
@@ -10,13 +9,14 @@ import { beginFrame, endFrame } from '../../../src/wire/frame.js';
 import { OutBuffer } from '../../../src/wire/out-buffer.js';
 import { encodeFields, encodeRefusal } from '../../../src/wire/reply.js';
 import { encodeCompacted, encodeEvents, putEvent } from '../../../src/wire/watch.js';
-import { waitFor } from '../../cluster/wait-for.js';
+import { FakeClock } from './fake-clock.js';
 
 /** Correlation number of the watch on its connection. */
 const WATCH = 2;
 
 /** Streams in memory, the newest last. */
 class Streams {
+  readonly clock = new FakeClock();
   readonly events: TransportEvents[] = [];
   readonly dial: Dial = (_endpoint, events) => {
     this.events.push(events);
@@ -36,7 +36,7 @@ class Streams {
 function open(streams: Streams, recovers = true): WatchStream {
   const nodes = { dial: streams.dial, endpoints: () => [{ host: '127.0.0.1', port: 7_401 }] };
   const options = { fromRevision: 5, recovers };
-  return new WatchStream(new Ambient(new SystemClock()), nodes, [null, 'jobs/'], options);
+  return new WatchStream(new Ambient(streams.clock), nodes, [null, 'jobs/'], options);
 }
 
 t.test('a watch that is told COMPACTED asks again, for a snapshot', async (t) => {
@@ -45,7 +45,8 @@ t.test('a watch that is told COMPACTED asks again, for a snapshot', async (t) =>
   t.teardown(() => stream.close());
   streams.events[0]?.onOpen();
   streams.tell((out) => encodeCompacted(out, WATCH, null, 9, 12));
-  await waitFor('another stream', () => streams.events.length === 2, 5_000);
+  await streams.clock.until(() => streams.events.length === 2, 5_000);
+  t.equal(streams.events.length, 2, 'another stream is opened');
 });
 
 t.test('a watch whose node ends in order goes on at another', async (t) => {
@@ -54,7 +55,8 @@ t.test('a watch whose node ends in order goes on at another', async (t) => {
   t.teardown(() => stream.close());
   streams.events[0]?.onOpen();
   streams.tell((out) => encodeRefusal(out, 0, ErrorCode.ShuttingDown, 'ending', -1, []));
-  await waitFor('another stream', () => streams.events.length === 2, 5_000);
+  await streams.clock.until(() => streams.events.length === 2, 5_000);
+  t.equal(streams.events.length, 2, 'another stream is opened');
 });
 
 t.test('I9: what came before COMPACTED is given before it', async (t) => {
@@ -76,7 +78,8 @@ t.test('I9: no mark of progress leaps over what COMPACTED has taken', async (t) 
   t.teardown(() => stream.close());
   streams.events[0]?.onOpen();
   streams.tell((out) => encodeCompacted(out, WATCH, null, 9, 12));
-  await waitFor('another stream', () => streams.events.length === 2, 5_000);
+  await streams.clock.until(() => streams.events.length === 2, 5_000);
+  t.equal(streams.events.length, 2, 'another stream is opened');
   streams.events[1]?.onOpen();
   streams.tell((out) => encodeEvents(out, WATCH, 100, new OutBuffer(), 0, 12));
   streams.tell((out) => encodeFields(out, WATCH, ErrorCode.Watching, 100, [[], 12, []]));

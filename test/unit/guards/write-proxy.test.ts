@@ -10,6 +10,7 @@ import { WriteProxy } from '../../../src/guards/proxy/write-proxy.js';
 import { PROXY_REQUESTS_MAX } from '../../../src/limits.js';
 import { waitFor } from '../../cluster/wait-for.js';
 import { matchExactly } from '../../gate/match-exactly.js';
+import { useVirtualTime } from '../virtual-time.js';
 
 const OK = 'HTTP/1.1 200 OK\r\ncontent-length: 2\r\n\r\nok';
 const FENCE = 'holdfast-lock: a\r\nholdfast-token: 7\r\n';
@@ -40,6 +41,7 @@ async function startServer(t: Test, reply: (socket: Socket) => string = () => OK
 }
 
 async function startProxy(t: Test, upstreamPort: number, upstreamMsMax = 5_000) {
+  useVirtualTime(t);
   const database = new DatabaseSync(':memory:');
   const upstream = `http://127.0.0.1:${upstreamPort}`;
   const options = { upstream, database, upstreamMsMax };
@@ -253,11 +255,14 @@ t.test('a gateway that had no answer from the service is no answer to a write', 
 });
 
 t.test('a quarantine that is lifted while its write is under way is set again', async (t) => {
-  const { proxy } = await startProxy(t, (await startServer(t, () => '')).port, 200);
+  const service = await startServer(t, () => '');
+  const { proxy } = await startProxy(t, service.port, 200);
   const answered = ask(proxy.port, get('/value', 'PUT', FENCE));
-  while (proxy.flights.list().length === 0) await new Promise(setImmediate);
+  await waitFor('the write to reach the service', () => Boolean(service.seen[0]));
+  t.equal(proxy.flights.list().length, 1);
   await proxy.flights.lift('a');
   t.same(proxy.flights.list(), []);
+  useVirtualTime(t).advance(200);
   t.match(await answered, /^HTTP\/1\.1 504 /);
   const row = { lock: 'a', token: 7, what: 'PUT /value', reason: 'timeout' };
   t.same(proxy.flights.list(), [row]);

@@ -4,11 +4,13 @@ import t from 'tap';
 import { MonotonicClock } from '../../../src/io/clock.js';
 import { SystemEntropy } from '../../../src/io/entropy.js';
 import { TurnScheduler } from '../../../src/io/turn.js';
+import { useVirtualTime } from '../virtual-time.js';
 
 t.test('the clock counts µs and never goes back', (t) => {
   const clock = new MonotonicClock();
   const started = process.hrtime.bigint();
   const first = clock.nowUs();
+  const innerStarted = process.hrtime.bigint();
   let last = first;
   let backwards = 0;
   while (last - first < 20_000) {
@@ -16,9 +18,12 @@ t.test('the clock counts µs and never goes back', (t) => {
     if (now < last) backwards += 1;
     last = now;
   }
-  const elapsedUs = Number(process.hrtime.bigint() - started) / 1_000;
+  const innerUs = Number(process.hrtime.bigint() - innerStarted) / 1_000;
+  const countedUs = clock.nowUs() - first;
+  const outerUs = Number(process.hrtime.bigint() - started) / 1_000;
   t.equal(backwards, 0);
-  t.ok(elapsedUs >= 20_000 && elapsedUs < 2_000_000, `${elapsedUs} µs of the kernel's clock`);
+  // The kernel's clock is read inside and outside the interval. 1 µs allows for rounding.
+  t.ok(innerUs - 1 <= countedUs && countedUs <= outerUs + 1, `${innerUs} ${countedUs} ${outerUs}`);
   t.end();
 });
 
@@ -67,25 +72,29 @@ t.test('several wishes are one turn, after what is readable now', async (t) => {
 });
 
 t.test('soon overtakes after, and the turn takes both', async (t) => {
+  const time = useVirtualTime(t, 0);
   let turns = 0;
   const turn = new TurnScheduler(() => {
     turns += 1;
   });
   turn.after(5_000);
   turn.soon();
-  await new Promise((resolve) => setTimeout(resolve, 20));
+  await new Promise(setImmediate);
+  t.equal(turns, 1);
+  time.advance(5);
   t.equal(turns, 1);
 });
 
-t.test('after waits about its time, and the earliest wish stands', async (t) => {
-  const started = performance.now();
-  const ranAt = await new Promise<number>((resolve) => {
-    const turn = new TurnScheduler(() => resolve(performance.now()));
-    turn.after(10_000_000);
-    turn.after(30_000);
-    turn.after(60_000);
-  });
-  t.ok(ranAt - started >= 29 && ranAt - started < 5_000, `${ranAt - started} ms`);
+t.test('after waits its time, and the earliest request wins', async (t) => {
+  const time = useVirtualTime(t, 0);
+  const startedMs = performance.now();
+  const ranAfterMs: number[] = [];
+  const turn = new TurnScheduler(() => ranAfterMs.push(performance.now() - startedMs));
+  turn.after(10_000_000);
+  turn.after(30_000);
+  turn.after(60_000);
+  time.advance(10_000);
+  t.strictSame(ranAfterMs, [30]);
 });
 
 t.test('a turn may wish for the next, at once or less than half a ms away', async (t) => {
@@ -103,6 +112,7 @@ t.test('a turn may wish for the next, at once or less than half a ms away', asyn
 });
 
 t.test('a closed scheduler runs nothing', async (t) => {
+  const time = useVirtualTime(t, 0);
   let turns = 0;
   const turn = new TurnScheduler(() => {
     turns += 1;
@@ -111,6 +121,7 @@ t.test('a closed scheduler runs nothing', async (t) => {
   turn.close();
   turn.soon();
   turn.after(1_000);
-  await new Promise((resolve) => setTimeout(resolve, 10));
+  await new Promise(setImmediate);
+  time.advance(1);
   t.equal(turns, 0);
 });

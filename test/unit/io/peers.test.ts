@@ -10,11 +10,14 @@ import { PeerLinks, type PeerLinksOptions } from '../../../src/io/peers/peer-lin
 import { PeerServer } from '../../../src/io/peers/peer-server.js';
 import { checksum } from '../../../src/io/peers/peer-socket.js';
 import {
+  PEER_BACKOFF_MS_MAX,
   PEER_CONNECTIONS_MAX,
   PEER_FRAME_BYTES_MAX,
   PEER_GREETING_BYTES_MAX,
   PEER_GREETING_MS_MAX,
   PEER_OUT_BYTES_MAX,
+  PEER_PROBE_MS,
+  PEER_PROBES_LOST_MAX,
 } from '../../../src/limits.js';
 import { peersOf } from '../../../src/server/peer-port.js';
 import { encodeMembers, type MemberRecord } from '../../../src/wire/members.js';
@@ -27,6 +30,7 @@ import {
   type PeerHello,
 } from '../../../src/wire/peer.js';
 import { waitFor } from '../../cluster/wait-for.js';
+import { useVirtualTime } from '../virtual-time.js';
 import { RawClient } from './raw-client.js';
 
 const HOST = '127.0.0.1';
@@ -113,9 +117,11 @@ function memberOf(node: Node): PeerMember {
 }
 
 async function makeNodes(t: Test, count: number) {
+  // The pauses before a redial stay real. No greeting or probe times out unless a test says so.
+  const time = useVirtualTime(t, PEER_BACKOFF_MS_MAX);
   const nodes = Array.from({ length: count }, (_, at) => new Node(t, at + 1));
   for (const node of nodes) await node.listen();
-  return { nodes, members: nodes.map(memberOf) };
+  return { nodes, members: nodes.map(memberOf), time };
 }
 
 async function linkAll(t: Test, count: number) {
@@ -494,11 +500,12 @@ t.test('the same refusal is told once, and a flood of different ones is bounded'
 });
 
 t.test('a crowd that says nothing is bounded, then ended', async (t) => {
-  const { nodes } = await makeNodes(t, 1);
+  const { nodes, time } = await makeNodes(t, 1);
   const [one] = nodes as [Node];
   const crowd = Array.from({ length: PEER_CONNECTIONS_MAX + 10 }, () => new RawClient(t, one.port));
   await waitFor('the bound', () => crowd.filter(({ isEnded }) => isEnded).length >= 10);
   t.equal(one.server.connectionCount, PEER_CONNECTIONS_MAX);
+  time.advance(2 * PEER_GREETING_MS_MAX);
   await waitFor('the rest', () => one.server.connectionCount === 0);
 });
 
@@ -507,15 +514,14 @@ t.test('a crowd of silent strangers does not keep a member out', async (t) => {
   const [one, two] = nodes as [Node, Node];
   for (let i = 0; i < 2 * PEER_CONNECTIONS_MAX; i += 1) new RawClient(t, one.port);
   await waitFor('the bound', () => one.server.connectionCount === PEER_CONNECTIONS_MAX);
-  const startedMs = performance.now();
   one.join(members);
   two.join(members);
   await upTo(two, 1);
-  t.ok(performance.now() - startedMs < PEER_GREETING_MS_MAX, 'it did not wait for them to end');
+  t.strictSame(two.states, ['1 up'], 'the clock has not moved, so no stranger has timed out');
 });
 
 t.test('a link whose other end does not answer is dialled anew', async (t) => {
-  const { nodes, members } = await makeNodes(t, 2);
+  const { nodes, members, time } = await makeNodes(t, 2);
   const [one, two] = nodes as [Node, Node];
   await two.close();
   let greetings = 0;
@@ -530,6 +536,8 @@ t.test('a link whose other end does not answer is dialled anew', async (t) => {
   });
   await new Promise<void>((resolve) => black.listen(two.port, HOST, resolve));
   one.join(members);
+  await upTo(one, 1);
+  time.advance((PEER_PROBES_LOST_MAX + 1) * PEER_PROBE_MS);
   await upTo(one, 2);
   t.equal(greetings, 2);
   t.strictSame(one.states, ['2 up', '2 down', '2 up']);

@@ -4,11 +4,17 @@ import net from 'node:net';
 import t, { type Test } from 'tap';
 import { ClientSocket, type ConnectionHandlers } from '../../../src/io/client-socket.js';
 import { TcpServer, type TcpServerOptions } from '../../../src/io/tcp-server.js';
-import { CONNECTION_OUT_BYTES_MAX, FRAME_BYTES_MAX } from '../../../src/limits.js';
+import {
+  CLOSE_LINGER_MS,
+  CONNECTION_OUT_BYTES_MAX,
+  FRAME_BYTES_MAX,
+  FRAME_TIMEOUT_MS,
+} from '../../../src/limits.js';
 import type { Connection } from '../../../src/replica/connection.js';
 import { ErrorCode } from '../../../src/wire/errors.js';
 import { ReplyReader } from '../../../src/wire/reply-reader.js';
 import { waitFor } from '../../cluster/wait-for.js';
+import { useVirtualTime } from '../virtual-time.js';
 import { frameOf, RawClient } from './raw-client.js';
 
 /** Handlers that greet everybody, echo each frame at once, and remember what happened. */
@@ -41,12 +47,13 @@ class Echo implements ConnectionHandlers {
 }
 
 async function serve(t: Test, options: Partial<TcpServerOptions> = {}) {
+  const time = useVirtualTime(t);
   const echo = new Echo();
   const base = { host: '127.0.0.1', port: 0, handlers: echo, principal: 1 };
   const server = new TcpServer({ ...base, ...options });
   const port = await server.listen();
   t.teardown(() => server.close());
-  return { echo, server, port };
+  return { echo, server, port, time };
 }
 
 /** The code of the one notice in `bytes`. */
@@ -133,30 +140,36 @@ t.test('a handler that answers false ends the connection after what it said', as
 });
 
 t.test('a frame that does not end in time ends its connection and no other', async (t) => {
-  const { echo, port } = await serve(t, { frameTimeoutMs: 150 });
+  const { echo, port, time } = await serve(t);
   const good = new RawClient(t, port);
   const slow = new RawClient(t, port);
   const frame = frameOf(Buffer.alloc(1_000, 1));
   const hello = frameOf(Buffer.from('hello'));
-  let sent = 0;
-  const started = performance.now();
-  while (!slow.isEnded) {
+  // The echo of the whole frame shows that the server has read the start of the next one.
+  slow.send(Buffer.concat([hello, frame.subarray(0, 1)]));
+  await slow.bytes(hello.length);
+  const steps = 10;
+  for (let sent = 1; sent <= steps; sent += 1) {
+    time.advance(FRAME_TIMEOUT_MS / steps);
     // A byte now and then, so that the connection is never idle; never the last one.
-    if (sent < frame.length - 1) slow.send(frame.subarray(sent, sent + 1));
-    sent += 1;
+    slow.send(frame.subarray(sent, sent + 1));
     good.send(hello);
     await good.bytes(sent * hello.length);
   }
-  t.ok(performance.now() - started >= 150, 'not before its time');
-  t.ok(sent < frame.length - 1, 'while its bytes still came');
-  t.notOk(good.isEnded);
+  t.equal(echo.closed.length, 0, 'not before its time');
+  time.advance(CLOSE_LINGER_MS);
+  await slow.ended();
+  good.send(hello);
+  await good.bytes((steps + 1) * hello.length);
   t.equal(echo.closed.length, 1);
 });
 
 t.test('a connection that says no hello in time is ended', async (t) => {
-  const { echo, port } = await serve(t, { frameTimeoutMs: 100 });
+  const { echo, port, time } = await serve(t, { frameTimeoutMs: 1_000 });
   echo.greets = false;
   const client = new RawClient(t, port);
+  await waitFor('the connection', () => echo.open.length === 1);
+  time.advance(2_000);
   await client.ended();
   t.equal(echo.bodies.length, 0);
 });

@@ -17,12 +17,14 @@ import { waitFor } from '../../cluster/wait-for.js';
 import { matchExactly } from '../../gate/match-exactly.js';
 import { flipAt, foundingOf } from '../io/scrub-ground.js';
 import { CLUSTER_ID, machineWith } from '../io/snapshot-maker.js';
+import { useVirtualTime } from '../virtual-time.js';
 
 const INDEX = 200;
 const DISK_ID = new Uint8Array(16).fill(1);
 
 /** A peer port as node 1 of a founded cluster has it; its snapshot is made when it is wanted. */
 async function node(t: Test, { isFounded = true, makes = true } = {}) {
+  useVirtualTime(t);
   const dataFolder = path.join(t.testdir({}), 'node');
   const wanted: number[] = [];
   const lender = new SnapshotLender(dataFolder, 0);
@@ -99,7 +101,11 @@ t.test(
   async (t) => {
     const { plan, to, address, notes } = await node(t, { makes: false });
     const nobody = { host: '127.0.0.1', port: 1 };
-    const slow = { ...plan, peers: [nobody, address], waitMs: 3_000 };
+    const onNote = (text: string): void => {
+      plan.onNote(text);
+      useVirtualTime(t).stall(plan.waitMs);
+    };
+    const slow = { ...plan, peers: [nobody, address], onNote };
     await t.rejects(takeBackup(slow), {
       code: 'NO_SNAPSHOT',
       message: /127.0.0.1:1 did not answer.*it has no snapshot of index 150 or later/,
@@ -121,12 +127,9 @@ t.test('a node that is not founded, or of another cluster, gives nothing', async
 
 t.test('a chunk that is damaged on the node never becomes a backup', async (t) => {
   const { plan, to, server, dataFolder } = await node(t);
-  const make = server.onSnapshotWanted!;
-  server.onSnapshotWanted = (leastIndex) => {
-    make(leastIndex);
-    flipAt(chunkFile(snapshotPlace(dataFolder, INDEX), 1), 10);
-  };
-  await t.rejects(takeBackup({ ...plan, waitMs: 500 }), {
+  server.onSnapshotWanted!(plan.leastIndex);
+  flipAt(chunkFile(snapshotPlace(dataFolder, INDEX), 1), 10);
+  await t.rejects(takeBackup({ ...plan, waitMs: 0 }), {
     code: 'NO_SNAPSHOT',
     message: /chunk-000001 has a wrong checksum/,
   });

@@ -13,6 +13,7 @@ import { waitFor } from '../../cluster/wait-for.js';
 import { matchExactly } from '../../gate/match-exactly.js';
 import { damageEntry, flipAt, logOf, openGround, segmentsOf } from '../io/scrub-ground.js';
 import { lockEntry } from '../io/snapshot-maker.js';
+import { useVirtualTime } from '../virtual-time.js';
 
 const FAST = 1 << 30;
 
@@ -147,6 +148,7 @@ t.test('a pass keeps to its rate', async (t) => {
   // The last slice, of 256 KiB at most, is not waited for.
   const leastMs = ((bytes - (256 << 10)) / bytesPerSecond) * 1_000;
   t.ok(leastMs > 300, `${bytes} bytes`);
+  // The worker thread paces by the real clock. A slow machine cannot break a lower bound.
   t.ok(tookMs >= leastMs, `${tookMs} ms for ${bytes} bytes, wanted ${leastMs}`);
 });
 
@@ -195,14 +197,17 @@ t.test('passes that are asked for again and again keep a distance', async (t) =>
   const seal = async () => {
     seals += 1;
   };
-  const spacingMs = 150;
+  const time = useVirtualTime(t);
+  const spacingMs = 2_000;
   const { scrub, pass } = scrubOf(t, folder, { seal, spacingMs });
-  const startedMs = performance.now();
-  for (let wanted = 1; wanted <= 4; wanted += 1) {
+  await pass();
+  for (let wanted = 2; wanted <= 4; wanted += 1) {
     for (let ask = 0; ask < 10; ask += 1) t.equal(scrub.begin(), wanted);
-    await pass();
+    time.advance(spacingMs - 1);
+    t.equal(seals, wanted - 1, 'not before the spacing is over');
+    time.advance(1);
+    await waitFor(`pass ${wanted}`, () => scrub.status.passes === wanted);
   }
-  t.ok(performance.now() - startedMs >= 3 * spacingMs);
   t.equal(seals, 4, 'one for each pass');
 });
 

@@ -1,6 +1,6 @@
 /** Spans as a collector gets them, and a collector that does not take them. */
 
-import t from 'tap';
+import t, { type Test } from 'tap';
 import { createLogger } from '../../../src/observe/logger.js';
 import { Connection } from '../../../src/replica/connection.js';
 import type { Transport } from '../../../src/replica/ports.js';
@@ -9,13 +9,21 @@ import { TracedRequest } from '../../../src/server/traced-requests.js';
 import { ErrorCode } from '../../../src/wire/errors.js';
 import { CommandKind } from '../../../src/wire/request.js';
 import { waitFor } from '../../cluster/wait-for.js';
+import { useVirtualTime } from '../virtual-time.js';
 import { Collector } from './collector.js';
 
 const TRACE_ID = '0af7651916cd43dd8448eb211c80319c';
 
-function exportTo(url: string, lines: string[] = []): SpanExport {
+function exportTo(t: Test, url: string, lines: string[] = []): SpanExport {
+  useVirtualTime(t);
   const logger = createLogger('info', {}, { write: (line) => lines.push(line) });
   return new SpanExport({ url, nodeId: 3, clusterId: 'ab', version: '1.2.3', logger });
+}
+
+/** Lets the batch delay of 1 s pass, and waits for the collector's answer. */
+async function sendUntil(t: Test, what: string, isAnswered: () => boolean): Promise<void> {
+  useVirtualTime(t).advance(1_000);
+  await waitFor(what, isAnswered);
 }
 
 function requestOf(code: number, change: Partial<TracedRequest> = {}): TracedRequest {
@@ -36,9 +44,11 @@ function requestOf(code: number, change: Partial<TracedRequest> = {}): TracedReq
 
 t.test('leader, commit and apply go to the collector under the trace id', async (t) => {
   const collector = await Collector.open(t);
-  const spans = exportTo(`${collector.url}/v1/traces`);
-  const beganMs = Date.now();
+  const spans = exportTo(t, `${collector.url}/v1/traces`);
+  const wallMs = 1_700_000_000_000;
+  const wallClock = t.capture(Date, 'now', () => wallMs);
   spans.onAnswered(requestOf(ErrorCode.Ok));
+  wallClock.restore();
   await spans.close();
   t.same(collector.paths, ['/v1/traces']);
   t.same(
@@ -60,13 +70,13 @@ t.test('leader, commit and apply go to the collector under the trace id', async 
   t.equal(Number(commit?.attributes.get('holdfast.log_index')), 41);
   const lasts = collector.spans.map(({ fromMs, toMs }) => Math.round(toMs - fromMs));
   t.same(lasts, [50, 25, 15]);
-  t.ok(Math.abs((leader?.toMs ?? 0) - beganMs) < 1_000, 'on the wall clock it is now');
+  t.equal(Math.round(leader?.toMs ?? 0), wallMs, 'on the wall clock it is now');
   t.same(spans.counts, { sent: 3, failed: 0, dropped: 0, isFailing: false });
 });
 
 t.test('the spans of a request nest though the wall clock moves between them', async (t) => {
   const collector = await Collector.open(t);
-  const spans = exportTo(`${collector.url}/v1/traces`);
+  const spans = exportTo(t, `${collector.url}/v1/traces`);
   let wallMs = Date.now();
   const clock = t.capture(Date, 'now', () => {
     wallMs += 1_000;
@@ -82,7 +92,7 @@ t.test('the spans of a request nest though the wall clock moves between them', a
 
 t.test('a refusal has no commit; what is a failure is told from what is not', async (t) => {
   const collector = await Collector.open(t);
-  const spans = exportTo(`${collector.url}/v1/traces`);
+  const spans = exportTo(t, `${collector.url}/v1/traces`);
   spans.onAnswered(requestOf(ErrorCode.NotLeader, { appliesMs: 0 }));
   spans.onAnswered(requestOf(ErrorCode.LockBusy, { appliesMs: 0, index: 0 }));
   spans.onAnswered(requestOf(-1, { appliesMs: 0 }));
@@ -107,16 +117,16 @@ t.test(
     const collector = await Collector.open(t);
     collector.status = 400;
     const lines: string[] = [];
-    const spans = exportTo(`${collector.url}/v1/traces`, lines);
+    const spans = exportTo(t, `${collector.url}/v1/traces`, lines);
     t.teardown(() => spans.close());
     for (const failed of [3, 6]) {
       spans.onAnswered(requestOf(ErrorCode.Ok));
-      await waitFor('the refusal', () => spans.counts.failed === failed);
+      await sendUntil(t, 'the refusal', () => spans.counts.failed === failed);
     }
     t.match(spans.counts, { sent: 0, failed: 6, isFailing: true });
     collector.status = 200;
     spans.onAnswered(requestOf(ErrorCode.Ok));
-    await waitFor('the spans', () => spans.counts.sent === 3);
+    await sendUntil(t, 'the spans', () => spans.counts.sent === 3);
     t.equal(spans.counts.isFailing, false);
     t.equal(lines.filter((line) => line.includes('does not take spans')).length, 1);
     t.equal(lines.filter((line) => line.includes('takes spans again')).length, 1);
@@ -126,12 +136,12 @@ t.test(
 t.test(
   'what waits is bounded, and an end does not wait for a collector that is away',
   async (t) => {
-    const spans = exportTo('http://127.0.0.1:1/v1/traces');
+    const spans = exportTo(t, 'http://127.0.0.1:1/v1/traces');
     const request = requestOf(ErrorCode.Ok, { appliesMs: 0 });
     for (let at = 0; at < SPANS_WAITING_MAX + 5; at += 1) spans.onAnswered(request);
     t.equal(spans.counts.dropped, 5);
-    const began = performance.now();
-    await spans.close();
-    t.ok(performance.now() - began < 3_000);
+    const closing = spans.close();
+    useVirtualTime(t).advance(1_000);
+    await t.resolves(closing, 'it gives up after 1 s');
   },
 );

@@ -6,9 +6,9 @@ t.test('a stretch of work is followed by a rest of four times as long', async (t
   let workedMs = 0;
   const pace = new Pace(() => workedMs);
   workedMs = 10;
-  const beganMs = performance.now();
+  const rests = t.capture(Atomics, 'wait');
   pace.restWhenDue();
-  t.ok(performance.now() - beganMs >= 39);
+  t.strictSame(rests.args(), [[new Int32Array(1), 0, 0, 40]], 'it waits on a value that is there');
 });
 
 t.test('steps that are shorter together than a stretch bring no rest', async (t) => {
