@@ -7,6 +7,7 @@
 
 import t from 'tap';
 import { CommandKind } from '../../src/core/locks/command.js';
+import { sized } from '../gate/size.js';
 import { checkLogs, runsOr } from './check-logs.js';
 import { Comparison } from './comparison.js';
 import { Coverage } from './coverage.js';
@@ -16,7 +17,7 @@ import type { ModelCommand } from './model-types.js';
 import { snapshotOf } from './naive-snapshot.js';
 import { ProductionMachine } from './production-machine.js';
 
-const RUNS_SMOKE = 60;
+const RUNS_SMOKE = sized(25, 60);
 const ENTRIES_MAX = 80;
 
 t.setTimeout(0);

@@ -19,6 +19,7 @@ import {
   writeMembers,
 } from '../../src/core/locks/snapshot-rows.js';
 import { differenceFrom } from '../../src/io/snapshots/restore.js';
+import { sized } from '../gate/size.js';
 import { machineWithRules } from './full-machine.js';
 import type { ModelCommand } from './model-types.js';
 
@@ -67,6 +68,11 @@ function withRareRows(rows: readonly Uint8Array[]): Uint8Array[] {
   return all.with(-1, out.take());
 }
 
+/** By default two bits of each byte: the lowest, which passes most range checks, and another. */
+function isFlipped(at: number, bit: number): boolean {
+  return sized(bit === 0 || bit === 1 + (at % 7), true);
+}
+
 const rows = rowsOfEveryShape();
 t.same([...new Set(rows.map(([kind]) => kind))], ROW_ORDER, 'every kind of row is there');
 
@@ -80,10 +86,11 @@ t.test('a flipped bit is refused, or restores the very same state', async (t) =>
     const [kind] = Object.entries(RowKind).find(([, number]) => number === row[0]) ?? [];
     for (let bit = 0; bit < row.length * 8; bit += 1) {
       const at = bit >>> 3;
+      if (!isFlipped(at, bit & 7)) continue;
       const machine = restore(rows.with(position, row.with(at, row[at]! ^ (1 << (bit & 7)))));
       if (machine === null || differenceFrom(wanted, machine) !== '') continue;
       if (!bytesOf(machine).equals(soundBytes)) unnoticed.add(`${kind} row, byte ${at}`);
     }
   }
-  t.equal([...unnoticed].join('; '), '', `of ${soundBytes.length * 8} bits`);
+  t.equal([...unnoticed].join('; '), '', `of ${soundBytes.length} bytes`);
 });

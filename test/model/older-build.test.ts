@@ -5,6 +5,7 @@
 import path from 'node:path';
 import { pathToFileURL } from 'node:url';
 import t, { type Test } from 'tap';
+import { sized } from '../gate/size.js';
 import { checkLogs, runsOr } from './check-logs.js';
 import { Comparison } from './comparison.js';
 import { Coverage } from './coverage.js';
@@ -12,14 +13,14 @@ import { smallSettings } from './drafts.js';
 import { buildOldCommit, testWithOldBuild } from './older-build.js';
 import { ProductionMachine } from './production-machine.js';
 
-const RUNS_SMOKE = 60;
+const RUNS_SMOKE = sized(30, 60);
 const ENTRIES_MAX = 80;
 const CHUNK_BYTES = 500;
 
 t.setTimeout(0);
 
 async function compareBuilds(t: Test): Promise<void> {
-  const file = path.join(buildOldCommit(), 'test/model/production-machine.js');
+  const file = path.join(buildOldCommit('model'), 'test/model/production-machine.js');
   const older: unknown = await import(pathToFileURL(file).href);
   const OldMachine = Reflect.get(older as object, 'ProductionMachine') as typeof ProductionMachine;
   t.not(OldMachine, ProductionMachine, 'two builds');

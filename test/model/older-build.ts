@@ -20,7 +20,11 @@ import type { Test } from 'tap';
 import ts from 'typescript';
 import { filesBelow, projectFile, projectRoot } from '../gate/paths.js';
 
-const PARTS = ['src', 'test/model'];
+/** The paths in each kind of build. The model needs only the lock machine. */
+const PARTS = {
+  whole: ['src', 'test/model'],
+  model: ['src/limits.ts', 'src/collections', 'src/core/locks', 'test/model'],
+};
 
 /** Knows the first feature level only: no change_members, no members in a hello. */
 export const OLD_COMMIT = '1effd87e83d24b1ca5871f5a6a362b2780c3d957';
@@ -49,13 +53,13 @@ function isInHistory(commit: string): boolean {
   }
 }
 
-function compileFolder(top: string, part: string, to: string): void {
+function compileFolder(top: string, to: string): void {
   const compilerOptions = {
     target: ts.ScriptTarget.ES2022,
     module: ts.ModuleKind.ESNext,
     verbatimModuleSyntax: true,
   };
-  for (const file of filesBelow(path.join(top, part))) {
+  for (const file of filesBelow(top)) {
     const target = path.join(to, path.relative(top, file));
     mkdirSync(path.dirname(target), { recursive: true });
     if (!file.endsWith('.ts')) cpSync(projectFile(file), target);
@@ -69,19 +73,24 @@ function compileFolder(top: string, part: string, to: string): void {
 }
 
 /** Builds the product of OLD_COMMIT, unless that is done. Returns the folder of its outputs. */
-export function buildOldCommit(): string {
+export function buildOldCommit(kind: keyof typeof PARTS = 'whole'): string {
   const commit = OLD_COMMIT;
-  const folder = projectFile(`dist-test/images/commit-${commit}`);
+  const folder = projectFile(`dist-test/images/${kind}-${commit}`);
   if (existsSync(folder)) return folder;
   const draft = `dist-test/images/draft-${process.pid}`;
   const sources = path.join(draft, 'sources');
   mkdirSync(projectFile(sources), { recursive: true });
   const limits = { cwd: projectRoot, maxBuffer: 256 << 20 };
-  const archive = execFileSync('git', ['archive', '--format=tar', commit, ...PARTS], limits);
+  const archive = execFileSync('git', ['archive', '--format=tar', commit, ...PARTS[kind]], limits);
   execFileSync('tar', ['-x', '-C', projectFile(sources)], { input: archive });
-  for (const part of PARTS) compileFolder(sources, part, projectFile(path.join(draft, 'whole')));
-  // Another test may have been faster: then its folder stays.
-  if (!existsSync(folder)) renameSync(projectFile(path.join(draft, 'whole')), folder);
+  const outputs = projectFile(path.join(draft, 'outputs'));
+  compileFolder(sources, outputs);
+  try {
+    renameSync(outputs, folder);
+  } catch (error) {
+    // Another test may have been faster: then its folder stays.
+    if (!existsSync(folder)) throw error;
+  }
   rmSync(projectFile(draft), { recursive: true, force: true });
   return folder;
 }

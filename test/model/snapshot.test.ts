@@ -14,6 +14,7 @@ import { MachineRestorer } from '../../src/core/locks/snapshot-restorer.js';
 import { RowKind } from '../../src/core/locks/snapshot-rows.js';
 import { fc } from '../gate/fast-check.js';
 import { matchExactly } from '../gate/match-exactly.js';
+import { sized } from '../gate/size.js';
 import { checkLogs, runsOr } from './check-logs.js';
 import { Comparison } from './comparison.js';
 import { Coverage } from './coverage.js';
@@ -21,7 +22,7 @@ import { enable, machineWithRules, RULE_REVISIONS } from './full-machine.js';
 import type { ModelCommand } from './model-types.js';
 import { ProductionMachine } from './production-machine.js';
 
-const RUNS_SMOKE = 150;
+const RUNS_SMOKE = sized(40, 150);
 const ENTRIES_MAX = 120;
 
 t.setTimeout(0);
@@ -94,7 +95,7 @@ t.test('any bytes at all are refused without a throw', async (t) => {
       bytes.set(noise.subarray(0, whole.length - at), at);
       faultOf([bytes]);
     }),
-    { numRuns: 3_000 },
+    { numRuns: sized(1_000, 3_000) },
   );
   t.pass();
 });

@@ -23,7 +23,7 @@ export interface Plant {
   /** A piece of it that stands there exactly once. */
   readonly find: string;
   readonly replace: string;
-  /** A seed that caught it once, to begin with; 1 when absent. */
+  /** The seed at which the search begins, 1 by default. Update it when the search gets long. */
   readonly seed?: number;
 }
 
@@ -33,6 +33,7 @@ export const PLANTS: readonly Plant[] = [
     file: 'replication.ts',
     find: 'if (index <= state.commitIndex || state.log.termAt(index) !== state.term) return;',
     replace: 'if (index <= state.commitIndex) return;',
+    seed: 1_349,
   },
   {
     name: '§5.2: a vote is not stored, so a restart may vote again',
@@ -51,7 +52,7 @@ export const PLANTS: readonly Plant[] = [
     file: 'election.ts',
     find: 'if (kind === MessageKind.Vote) sendWhenDurable(state, message);\n    else sendNow',
     replace: 'sendNow',
-    seed: 107,
+    seed: 1_647,
   },
   {
     name: '§5.2: a vote is forgotten within its term',
@@ -76,6 +77,7 @@ export const PLANTS: readonly Plant[] = [
     file: 'replication.ts',
     find: 'if (log.termAt(entry.index) === entry.term) continue;',
     replace: '',
+    seed: 205,
   },
   {
     name: '§5.3: an append may follow any term',
@@ -106,44 +108,49 @@ export const PLANTS: readonly Plant[] = [
     file: 'read-index.ts',
     find: 'return confirmed >= majorityOf(state.members.voters.length);',
     replace: 'return true;',
+    seed: 117,
   },
   {
     name: 'thesis §6.4: a confirmation of an earlier round counts for later ones',
     file: 'read-index.ts',
     find: 'if (waiting.round > round) break;',
     replace: '',
-    seed: 3239,
+    seed: 3_239,
   },
   {
     name: 'thesis §6.4: forwarded reads are numbered from 1 in every life',
     file: 'state.ts',
     find: 'prng.nextU32() * FORWARDED_PER_LIFE',
     replace: '0',
-    seed: 1150,
+    seed: 5_457,
   },
   {
     name: 'thesis §6.4: a leader answers reads before its own term has a commit',
     file: 'read-index.ts',
     find: 'if (!state.isTermOpen || state.commitIndex < state.termStartIndex) {',
     replace: 'if (!state.isTermOpen) {',
+    seed: 60,
   },
   {
     name: 'thesis §4.1: a change is in force on its leader alone until it is committed',
     file: 'replication.ts',
     find: '    noteAppended(state, entry);\n',
     replace: '',
+    seed: 200,
   },
   {
     name: 'thesis §4.1: two voters come or go in one change',
     file: 'membership.ts',
     find: 'come + gone > 1',
     replace: 'come + gone > 2',
+    seed: 323,
   },
   {
     name: 'thesis §4.1: a change is proposed while another is not committed',
     file: 'membership.ts',
     find: 'if (membershipIndex(state) > state.commitIndex) return ChangeRefusal.Pending;',
     replace: '',
+    seed: 77,
   },
   {
     name: 'thesis §4.1: a change is proposed before the own term has a commit',
@@ -157,10 +164,16 @@ export const PLANTS: readonly Plant[] = [
     file: 'replication.ts',
     find: '  noteTruncated(state, from);\n',
     replace: '',
+    seed: 3_250,
   },
 ];
 
+/** Outputs by source text. Builds differ in one file at most, so the others are compiled once. */
+const transpiled = new Map<string, string>();
+
 function transpile(text: string): string {
+  const known = transpiled.get(text);
+  if (known !== undefined) return known;
   const { outputText } = ts.transpileModule(text, {
     compilerOptions: {
       target: ts.ScriptTarget.ES2022,
@@ -168,6 +181,7 @@ function transpile(text: string): string {
       verbatimModuleSyntax: true,
     },
   });
+  transpiled.set(text, outputText);
   return outputText;
 }
 

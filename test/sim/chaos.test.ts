@@ -1,13 +1,23 @@
 /**
- * The smoke part of the simulator: some seeds, each of them twice.
+ * The smoke part of the simulator: a few seeds, and a second run that must be identical.
  */
 import t from 'tap';
+import { sized } from '../gate/size.js';
 import { MEMBERS_EVERY } from './plan.js';
 import { withTightImage } from './planted/image.js';
 import { openRunner } from './run-seed.js';
 
-const SEEDS = Number(process.env['HOLDFAST_SIM_SEEDS'] ?? 16);
-const FIRST = Number(process.env['HOLDFAST_SIM_SEED'] ?? 1);
+/**
+ * These cover every kind of run in plan.ts: full disks and an upgrade (5), leader hunts
+ * and an operator (6), lost log tails (8), wild clocks (9) and membership changes (8, 12).
+ */
+const SEEDS_OF_EVERY_KIND = [5, 6, 8, 9, 12];
+const COUNT = process.env['HOLDFAST_SIM_SEEDS'];
+const FIRST = process.env['HOLDFAST_SIM_SEED'];
+const range = Array.from({ length: Number(COUNT ?? 16) }, (_, at) => Number(FIRST ?? 1) + at);
+const seeds = (COUNT ?? FIRST) === undefined ? sized(SEEDS_OF_EVERY_KIND, range) : range;
+/** These run twice. An odd and an even seed cover both builds. */
+const replayed = seeds === range ? seeds : seeds.slice(0, 2);
 
 t.test(
   'no seed breaks an invariant, every healed cluster serves everyone, all replay',
@@ -16,7 +26,7 @@ t.test(
     let operations = 0;
     let faults = 0;
     const seen = new Map<string, number>();
-    for (let seed = FIRST; seed < FIRST + SEEDS; seed += 1) {
+    for (const seed of seeds) {
       const result = runSeed(seed);
       operations += result.operations;
       faults += result.faults;
@@ -24,12 +34,13 @@ t.test(
         seen.set(checker, (seen.get(checker) ?? 0) + count);
       }
       t.same(result.problems, [], `seed ${seed}`);
+      if (!replayed.includes(seed)) continue;
       t.equal(runSeed(seed).digest, result.digest, `seed ${seed} goes alike a second time`);
     }
-    t.ok(operations > SEEDS * 300, `${operations} operations`);
-    t.ok(faults > SEEDS * 3, `${faults} faults`);
+    t.ok(operations > seeds.length * 300, `${operations} operations`);
+    t.ok(faults > seeds.length * 3, `${faults} faults`);
     for (const [checker, count] of seen) {
-      const seedsWithWork = checker === 'members' ? SEEDS / MEMBERS_EVERY : SEEDS;
+      const seedsWithWork = checker === 'members' ? seeds.length / MEMBERS_EVERY : seeds.length;
       t.ok(count > seedsWithWork, `${checker} looked at ${count} things`);
     }
   },

@@ -15,6 +15,7 @@ import {
 import { OutBuffer } from '../../src/wire/out-buffer.js';
 import { PEER_HEADER_BYTES } from '../../src/wire/peer.js';
 import { publishFetched } from '../../src/workers/jobs.js';
+import { sized } from '../gate/size.js';
 import { CLUSTER_ID, machineWith } from '../unit/io/snapshot-maker.js';
 import { PowerCut } from './devices/media.js';
 import { SimDisk } from './sim-disk.js';
@@ -22,10 +23,11 @@ import { SimLender } from './sim-lender.js';
 
 const OLD = 20;
 const NEW = 60;
-const POWER_SEEDS = 6;
+const POWER_SEEDS = sized(2, 6);
+const MACHINES = { [OLD]: machineWith(OLD), [NEW]: machineWith(NEW) };
 
-function makeSnapshot({ folder }: SimDisk, index: number): void {
-  const machine = machineWith(index);
+function makeSnapshot({ folder }: SimDisk, index: typeof OLD | typeof NEW): void {
+  const machine = MACHINES[index];
   const files = new SnapshotFiles(draftPlace(folder, index));
   machine.writeSnapshot(500, (chunk) => files.add(chunk));
   const { now: stampMs, revision } = machine;
@@ -135,7 +137,7 @@ t.test('a fetch that goes on after a kill makes a snapshot that survives the pow
     const index = indexAtStart(disk, t);
     if (index !== NEW) t.fail(`${about}: the snapshot that was fetched is gone, ${index} is there`);
   });
-  t.ok(resumed > 100, `${resumed} chunks were there already`);
+  t.ok(resumed > 17 * POWER_SEEDS, `${resumed} chunks were there already`);
   t.end();
 });
 

@@ -1,6 +1,7 @@
 import t from 'tap';
 import { marginMs } from '../../src/client/deadline.js';
 import { OutcomeCode } from '../../src/core/locks/outcome.js';
+import { sized } from '../gate/size.js';
 import { type Reply, SimClient } from './sim-client.js';
 import { SimCluster, type SimNode } from './sim-cluster.js';
 import { World } from './world.js';
@@ -9,6 +10,8 @@ const US_PER_MS = 1_000;
 const SECOND_US = 1_000_000;
 /** The assumed bound of clock rates (I8). */
 const RHO = 0.01;
+const LOAD_US = sized(2, 10) * SECOND_US;
+const LEASES = sized(2_000, 10_000);
 
 function servingNode(cluster: SimCluster, world: World): SimNode {
   world.run(world.nowUs + 10 * SECOND_US, () => cluster.serving() !== undefined);
@@ -48,10 +51,10 @@ t.test('under load cluster time runs within 1 % of real time', (t) => {
       sent += 1;
       client.send([36, `load-${sent}`, null, null, null, `lock-${sent}`, 1_000]);
     }
-    if (world.nowUs < startedUs + 10 * SECOND_US) world.after(US_PER_MS, load);
+    if (world.nowUs < startedUs + LOAD_US) world.after(US_PER_MS, load);
   };
   load();
-  world.run(startedUs + 10 * SECOND_US);
+  world.run(startedUs + LOAD_US);
   const last = answer(world, client, client.send([36, 'last', null, null, null, 'z', 60_000]));
   const clusterMs = (last[2] as number) - (first[2] as number);
   const trueMs = (world.nowUs - startedUs) / US_PER_MS;
@@ -61,7 +64,7 @@ t.test('under load cluster time runs within 1 % of real time', (t) => {
   t.end();
 });
 
-t.test('10,000 leases, clocks at opposite ends of rho: nobody believes too long', (t) => {
+t.test(`${LEASES} leases, clocks at opposite ends of rho: nobody believes too long`, (t) => {
   let smallestUs = Number.POSITIVE_INFINITY;
   let judged = 0;
   for (const [nodeRate, clientRate] of [[1 + RHO, 1 - RHO] as const, [1 - RHO, 1 + RHO] as const]) {
@@ -71,7 +74,7 @@ t.test('10,000 leases, clocks at opposite ends of rho: nobody believes too long'
     const client = new SimClient(cluster, 1);
     client.connect(servingNode(cluster, world));
     const leases: { sentUs: number; first: number; second: number }[] = [];
-    for (let i = 0; i < 5_000; i += 1) {
+    for (let i = 0; i < LEASES / 2; i += 1) {
       const ttlMs = 1_000 + world.prng.below(4_000);
       const name = `lock-${i}`;
       const sentUs = world.nowUs;
@@ -91,7 +94,7 @@ t.test('10,000 leases, clocks at opposite ends of rho: nobody believes too long'
       judged += 1;
     }
   }
-  t.equal(judged, 10_000);
+  t.equal(judged, LEASES);
   t.comment(`smallest gap ${(smallestUs / US_PER_MS).toFixed(3)} ms`);
   t.ok(smallestUs > 0, 'the earlier holder had stopped before the next grant arrived');
   t.end();

@@ -10,7 +10,8 @@ import { changedSources, type Patch } from './image.js';
 export class TypeCheck {
   private readonly parsed = new Map<string, ts.SourceFile | undefined>();
   private readonly options: ts.CompilerOptions;
-  private readonly files: readonly string[];
+  /** Ambient declarations. The patched files and their imports are all else that is loaded. */
+  private readonly declarations: readonly string[];
   private before: ts.Program | undefined;
 
   constructor() {
@@ -21,7 +22,9 @@ export class TypeCheck {
     const loose = { noUnusedLocals: false, noUnusedParameters: false };
     this.options = { ...project.options, ...loose, noEmit: true, incremental: false };
     const source = projectFile('src/');
-    this.files = project.fileNames.filter((file) => file.startsWith(source));
+    this.declarations = project.fileNames.filter(
+      (file) => file.startsWith(source) && file.endsWith('.d.ts'),
+    );
   }
 
   /** What the compiler has against the patched files, a line each. */
@@ -37,7 +40,8 @@ export class TypeCheck {
       if (!this.parsed.has(file)) this.parsed.set(file, read(file, version, ...rest));
       return this.parsed.get(file);
     };
-    const program = ts.createProgram(this.files, this.options, host, this.before);
+    const roots = [...this.declarations, ...changed.keys()];
+    const program = ts.createProgram(roots, this.options, host, this.before);
     this.before = program;
     const faults: string[] = [];
     for (const file of changed.keys()) {

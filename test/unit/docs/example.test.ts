@@ -22,26 +22,36 @@ const OPTIONS: ts.CompilerOptions = {
   skipLibCheck: true,
 };
 
+const SOURCES = {
+  'first-lock.mts': codeBlocks(readPage('README.md')).find(({ language }) => language === 'ts')
+    ?.text,
+  'wrong.mts': "import { connect } from 'holdfast';\nawait connect({ endpoints: 7401 });\n",
+};
+
+mkdirSync(FOLDER, { recursive: true });
+t.teardown(() => rmSync(FOLDER, { recursive: true, force: true }));
+for (const [name, text] of Object.entries(SOURCES))
+  writeFileSync(path.join(FOLDER, name), text ?? '');
+
+/** One program for both files, so that the client and the libraries are parsed once. */
+const program = ts.createProgram(
+  Object.keys(SOURCES).map((name) => path.join(FOLDER, name)),
+  OPTIONS,
+);
+
 /** What a strict compiler says of a program that imports the client by the package's name. */
-function diagnose(name: string, source: string): string[] {
-  const file = path.join(FOLDER, name);
-  writeFileSync(file, source);
-  const program = ts.createProgram([file], OPTIONS);
-  const parsed = program.getSourceFile(file);
+function diagnose(name: keyof typeof SOURCES): string[] {
+  const parsed = program.getSourceFile(path.join(FOLDER, name));
   const found: ts.Diagnostic[] = [...program.getSyntacticDiagnostics(parsed)];
   found.push(...program.getSemanticDiagnostics(parsed));
   return found.map(({ messageText }) => ts.flattenDiagnosticMessageText(messageText, '\n'));
 }
 
-t.before(() => mkdirSync(FOLDER, { recursive: true }));
-t.teardown(() => rmSync(FOLDER, { recursive: true, force: true }));
-
 t.test('the README’s example is TypeScript under strict', async (t) => {
-  const block = codeBlocks(readPage('README.md')).find(({ language }) => language === 'ts');
-  t.same(diagnose('first-lock.mts', block?.text ?? ''), []);
+  t.ok(SOURCES['first-lock.mts'], 'there is an example');
+  t.same(diagnose('first-lock.mts'), []);
 });
 
 t.test('a wrong example would be seen', async (t) => {
-  const wrong = "import { connect } from 'holdfast';\nawait connect({ endpoints: 7401 });\n";
-  matchExactly(t, diagnose('wrong.mts', wrong), [/number.*not assignable/]);
+  matchExactly(t, diagnose('wrong.mts'), [/number.*not assignable/]);
 });

@@ -5,6 +5,7 @@ import path from 'node:path';
 import t, { type Test } from 'tap';
 import { openLog } from '../../../src/io/log/log.js';
 import { LogDriver, makeEntry } from '../../conformance/log-driver.js';
+import { sized } from '../../gate/size.js';
 import { Child } from './child.js';
 
 /** A record of this size has pages of its own, with its data in one piece. */
@@ -27,12 +28,17 @@ async function open(folder: string) {
 }
 
 /** A closed log of eight entries in three segments; each entry is an order of its own. */
-async function makeLog(folder: string, commitIndex = 0): Promise<void> {
-  const { log, driver } = await open(folder);
+const template = t.testdir({});
+t.before(async () => {
+  const { log, driver } = await open(template);
   for (let index = 1; index <= 8; index++) {
-    await driver.append({ entries: [makeEntry(index, 1, ENTRY_BYTES)], commitIndex });
+    await driver.append({ entries: [makeEntry(index, 1, ENTRY_BYTES)], commitIndex: 0 });
   }
   await log.close();
+});
+
+function copyLog(folder: string): void {
+  fs.cpSync(template, folder, { recursive: true });
 }
 
 function dataFile(folder: string, first: number): string {
@@ -55,7 +61,7 @@ function damage(folder: string, first: number, index: number): void {
 
 t.test('a bad record at the very end may have been acknowledged: refused, never cut', async (t) => {
   const folder = t.testdir({});
-  await makeLog(folder);
+  copyLog(folder);
   damage(folder, 7, 8);
   await t.rejects(open(folder), { code: 'LOG_CORRUPT', message: /record of index 8/ });
   await t.rejects(open(folder), { code: 'LOG_CORRUPT' }, 'and again: nothing was cut');
@@ -68,7 +74,7 @@ t.test('a bad record with a good one behind it is refused, by segment and index'
     [7, 7],
   ] as const) {
     const folder = t.testdir({});
-    await makeLog(folder);
+    copyLog(folder);
     damage(folder, first, index);
     await t.rejects(open(folder), {
       code: 'LOG_CORRUPT',
@@ -85,7 +91,7 @@ t.test('a bad record with a good one behind it is refused, by segment and index'
 t.test('a record of another log does not follow, though its checksum is right', async (t) => {
   const folders = t.testdir({ one: {}, two: {} });
   const [one, two] = [path.join(folders, 'one'), path.join(folders, 'two')];
-  await makeLog(one);
+  copyLog(one);
   const { log, driver } = await open(two);
   for (let index = 1; index <= 8; index++) {
     await driver.append({ entries: [makeEntry(index, 2, ENTRY_BYTES)] });
@@ -97,7 +103,7 @@ t.test('a record of another log does not follow, though its checksum is right', 
 
 t.test('a missing segment and an emptied one are refused', async (t) => {
   const folder = t.testdir({});
-  await makeLog(folder);
+  copyLog(folder);
   const middle = path.dirname(dataFile(folder, 4));
   fs.renameSync(middle, path.join(folder, 'aside'));
   await t.rejects(open(folder), { code: 'LOG_CORRUPT', message: /index 4 is missing before/ });
@@ -107,7 +113,7 @@ t.test('a missing segment and an emptied one are refused', async (t) => {
 
 t.test('a file that was cut short is refused before it is mapped', async (t) => {
   const folder = t.testdir({});
-  await makeLog(folder);
+  copyLog(folder);
   const file = dataFile(folder, 4);
   for (const size of [20_000, 6_000, 100, 0]) {
     fs.truncateSync(file, size);
@@ -148,12 +154,12 @@ async function readApart(t: Test, folder: string): Promise<string> {
 
 t.test('no flipped bit anywhere in a segment goes unnoticed and changes an entry', async (t) => {
   const folder = t.testdir({});
-  await makeLog(folder);
+  copyLog(folder);
   const intact = await readApart(t, folder);
   const file = dataFile(folder, 4);
   const saved = fs.readFileSync(file);
   const verdicts = new Set<string>();
-  for (let flips = 0; flips < 14; flips++) {
+  for (let flips = sized(1, 0); flips < 14; flips += sized(3, 1)) {
     // Across the whole file, another place in the page and another bit each time.
     const offset = Math.floor((saved.length * flips) / 14) + ((flips * 577) % 1_000);
     flip(file, offset, 1 << (flips % 8));

@@ -1,5 +1,6 @@
 /** A process that ends in the middle of rebuilding its log, on real LMDB folders, at every step. */
 
+import { createHash } from 'node:crypto';
 import fs from 'node:fs';
 import path from 'node:path';
 import t, { type Test } from 'tap';
@@ -11,9 +12,11 @@ import { openSegmentedLog } from '../../../src/io/log/verify.js';
 import { SnapshotFiles } from '../../../src/io/snapshots/snapshot-files.js';
 import { draftPlace, publishSnapshot } from '../../../src/io/snapshots/snapshot-folder.js';
 import { LogDriver, makeEntries, makeEntry, plain } from '../../conformance/log-driver.js';
+import { sized } from '../../gate/size.js';
 import { CLUSTER_ID, machineWith } from './snapshot-maker.js';
 
-const SEGMENT_BYTES_MAX = 5_000;
+/** Smaller segments make more of them, and so more steps of the same kinds. */
+const SEGMENT_BYTES_MAX = sized(10_000, 5_000);
 const LAST = 40;
 const NO_EVENTS = { onProgress: () => undefined };
 
@@ -116,14 +119,36 @@ async function* leftBehind(
   }
 }
 
-/** Ended before each step, then in the middle of each deletion. */
+/** A hash of the names and contents below a folder, without LMDB's lock files. */
+function fingerprintOf(folder: string): string {
+  const hash = createHash('sha256');
+  for (const name of fs.readdirSync(folder, { recursive: true, encoding: 'utf8' }).sort()) {
+    const file = path.join(folder, name);
+    hash.update(name);
+    if (fs.statSync(file).isFile() && !name.endsWith('lock.mdb'))
+      hash.update(fs.readFileSync(file));
+  }
+  return hash.digest('hex');
+}
+
+/**
+ * Ended before each step, then in the middle of each deletion. Many steps leave the same files, and
+ * opening a log costs a thread, so each distinct result is given once.
+ */
 async function* bothWays(
   template: string,
   scratch: string,
   work: (log: SegmentedLog) => void,
 ): AsyncGenerator<string> {
-  yield* leftBehind(template, scratch, false, work);
-  yield* leftBehind(template, scratch, true, work);
+  const seen = new Set<string>();
+  for (const isHalf of [false, true]) {
+    for await (const found of leftBehind(template, scratch, isHalf, work)) {
+      const fingerprint = fingerprintOf(found);
+      if (seen.has(fingerprint)) continue;
+      seen.add(fingerprint);
+      yield found;
+    }
+  }
 }
 
 for (const [name, index, term] of [
@@ -147,7 +172,7 @@ for (const [name, index, term] of [
       t.strictSame(read, plain([makeEntry(index + 1, 2)]), 'and goes on behind it');
       await log.close();
     }
-    t.ok(steps > 12, `${steps} steps`);
+    t.ok(steps > sized(8, 12), `${steps} steps`);
   });
 }
 

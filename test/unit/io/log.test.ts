@@ -7,6 +7,7 @@ import path from 'node:path';
 import t from 'tap';
 import { openLog } from '../../../src/io/log/log.js';
 import { logConformance } from '../../conformance/log-port.js';
+import { sized } from '../../gate/size.js';
 
 let folders = 0;
 
@@ -28,11 +29,11 @@ function makeStorage(folder: string, segmentBytesMax: number) {
 
 t.test('with small segments', async (t) => {
   const folder = t.testdir({});
-  logConformance(t, () => makeStorage(folder, 2_000), 6);
+  logConformance(t, () => makeStorage(folder, 2_000), sized(3, 6));
 });
 
 t.test('with segments of full size', async (t) => {
   const folder = t.testdir({});
-  logConformance(t, () => makeStorage(folder, 64 << 20), 3);
+  logConformance(t, () => makeStorage(folder, 64 << 20), sized(1, 3));
   t.teardown(() => fs.rmSync(folder, { recursive: true, force: true }));
 });

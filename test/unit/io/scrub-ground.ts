@@ -9,12 +9,14 @@ import fs from 'node:fs';
 import path from 'node:path';
 import type { Test } from 'tap';
 import { defaultSettings } from '../../../src/core/locks/settings.js';
+import { receivedFrom } from '../../../src/io/failed-write.js';
 import { historyFolder } from '../../../src/io/history/history-folder.js';
 import { type LmdbLog, openLog } from '../../../src/io/log/log.js';
 import { segmentFolder } from '../../../src/io/log/segment-files.js';
 import type { FoundingRecord } from '../../../src/wire/founding.js';
 import { encodeFounding } from '../../../src/wire/founding.js';
-import { WorkerPool } from '../../../src/workers/pool.js';
+import type { CompactionTask } from '../../../src/workers/compaction.js';
+import { compact, keepSegments, keepSnapshots, publishDraft } from '../../../src/workers/jobs.js';
 import { LogDriver } from '../../conformance/log-driver.js';
 import { CLUSTER_ID, lockEntry } from './snapshot-maker.js';
 
@@ -64,13 +66,32 @@ export interface OpenGround {
   snapshot(index: number): Promise<void>;
 }
 
+/**
+ * Makes a snapshot of a sealed log and drops all but `tail` of the entries before it, with the jobs
+ * that a node runs. They run on this thread, which saves the start of a worker.
+ *
+ * @param bytesMax the bound on the history; 0 keeps none
+ */
+export async function compactTo(
+  log: LmdbLog,
+  task: Pick<CompactionTask, 'dataFolder' | 'index' | 'baseIndex'>,
+  tail: number,
+  bytesMax: number,
+): Promise<void> {
+  const { dataFolder, index } = task;
+  const settings = defaultSettings();
+  receivedFrom(await compact({ ...task, clusterId: CLUSTER_ID, settings, chunkBytes: 5_000 }));
+  publishDraft({ dataFolder, index });
+  if (bytesMax > 0) keepSegments({ dataFolder, index: index - tail });
+  await log.dropBefore(index - tail);
+  keepSnapshots({ dataFolder, index, bytesMax });
+}
+
 /** Opens a folder below the test's own, and writes it. */
 export async function openGround(t: Test, options: GroundOptions = {}): Promise<OpenGround> {
   const { snapshots = [], last = 0, keepsHistory = true, isFounded = true } = options;
   const { tail = TAIL } = options;
   const folder = options.folder ?? path.join(t.testdir({}), 'data');
-  const pool = new WorkerPool();
-  t.teardown(() => pool.close());
   const { log, state, identity } = await openLog({
     folder,
     nodeId: 1,
@@ -91,13 +112,12 @@ export async function openGround(t: Test, options: GroundOptions = {}): Promise<
   };
   const snapshot = async (index: number): Promise<void> => {
     await log.seal();
-    const task = { dataFolder: folder, index, baseIndex, clusterId: CLUSTER_ID };
-    await pool.compact({ ...task, settings: defaultSettings(), chunkBytes: 5_000 });
-    await pool.run('publishDraft', { dataFolder: folder, index });
-    if (keepsHistory) await pool.keepSegments({ dataFolder: folder, index: index - tail });
-    await log.dropBefore(index - tail);
-    const bytesMax = keepsHistory ? NO_BOUND : 0;
-    await pool.keepSnapshots({ dataFolder: folder, index, bytesMax });
+    await compactTo(
+      log,
+      { dataFolder: folder, index, baseIndex },
+      tail,
+      keepsHistory ? NO_BOUND : 0,
+    );
     baseIndex = index;
   };
   for (const index of snapshots) {

@@ -12,8 +12,10 @@ import { Replayer } from '../../../src/replica/replay.js';
 import { EntryWriter } from '../../../src/wire/entry.js';
 import { type PackValue, writeValue } from '../../../src/wire/msgpack-writer.js';
 import { OutBuffer } from '../../../src/wire/out-buffer.js';
+import { sized } from '../../gate/size.js';
 
-const LEASES = 1_000_000;
+const MILLION = 1_000_000;
+const LEASES = sized(100_000, MILLION);
 const BATCH = 1_000;
 const TTL_MS = 30_000;
 const KEPT_TTL_MS = 300_000;
@@ -41,7 +43,7 @@ class Log {
   }
 }
 
-t.test('a million leases: granted and read, half of them run out, half are kept', (t) => {
+t.test(`${LEASES} leases: granted and read, half of them run out, half are kept`, (t) => {
   const log = new Log();
   const { machine } = log;
   for (let first = 0; first < LEASES; first += BATCH) {
@@ -83,8 +85,8 @@ t.test('a million leases: granted and read, half of them run out, half are kept'
 
 t.test('the columns of a large table are not copied on its way to a million', async (t) => {
   const leases = new LeaseTable(new ByteStore(), new RecordHash(1, 2, 3, 4));
-  while (leases.count < LEASES / 5) leases.create(leases.count, 0, 0, 0);
+  while (leases.count < MILLION / 5) leases.create(leases.count, 0, 0, 0);
   const { token } = leases;
-  while (leases.count < LEASES) leases.create(leases.count, 0, 0, 0);
+  while (leases.count < MILLION) leases.create(leases.count, 0, 0, 0);
   t.ok(leases.token === token);
 });

@@ -13,10 +13,12 @@ import { defaultSettings } from '../../../src/core/locks/settings.js';
 import { ResultTable } from '../../../src/core/locks/tables/result-table.js';
 import type { PackValue } from '../../../src/wire/msgpack-writer.js';
 import { decodeAny, decodeOperation } from '../../../src/wire/operation.js';
+import { sized } from '../../gate/size.js';
 import { packOurs } from '../wire/oracle.js';
 
 const SETTINGS = { ...defaultSettings(), sessionWindow: 12 };
 const TTL_MS = 2_000;
+const SEEDS = sized(15, 60);
 
 class Twins {
   private readonly ways = [decodeOperation, decodeAny].map((decode) => {
@@ -94,11 +96,14 @@ class Caller {
 
 t.test('outcomes and digests are the same after every operation', async (t) => {
   const renumbered = t.capture(ResultTable.prototype, 'renumber', ResultTable.prototype.renumber);
-  for (let seed = 1; seed <= 60; seed += 1) {
+  for (let seed = 1; seed <= SEEDS; seed += 1) {
     const [twins, prng] = [new Twins(), new Prng(seed)];
     const callers = ['a', 'b', 'c'].map((name) => new Caller(twins, prng, name));
     // Long enough for the sessions to run out.
     for (let step = 0; step < 300; step += 1) callers[prng.below(callers.length)]!.step();
   }
-  t.ok(renumbered.calls.length > 2_000, `${renumbered.calls.length} took the short way`);
+  t.ok(
+    renumbered.calls.length > (SEEDS * 100) / 3,
+    `${renumbered.calls.length} took the short way`,
+  );
 });

@@ -48,7 +48,15 @@ function ground(seed: number) {
     if (!isAnswered()) world.run(world.nowUs + SECOND_US, isAnswered);
     return actor.send([38, null, null, null, null, actor.replyTo(correlation)?.[4]]);
   };
-  return { world, cluster, actor, watcher, settle, acquire, release };
+  /** Makes more events than a node keeps in memory. Large batches keep the simulation short. */
+  const overflowEvents = (): void => {
+    const names = Array.from({ length: 300 }, (_, at) => `${at}-`.padEnd(512, 'n'));
+    for (let round = 0; round < 30; round += 1) {
+      for (const held of names.map((name) => acquire(name))) release(held);
+    }
+    settle();
+  };
+  return { world, cluster, actor, watcher, settle, acquire, release, overflowEvents };
 }
 
 function rowsOf(client: SimClient, correlation: number): Row[] {
@@ -155,17 +163,10 @@ t.test('I9: a watch goes on over a change of leader and on a restarted node', (t
 });
 
 t.test('a watch older than what is kept is told COMPACTED, then takes a snapshot', (t) => {
-  const { watcher, settle, acquire, release, actor } = ground(44);
+  const { watcher, settle, acquire, actor, overflowEvents } = ground(44);
   const kept = acquire('kept');
   settle();
-  const long = (at: number): string => `${at}-`.padEnd(512, 'n');
-  for (let i = 0; i < 9_000; i += 1) {
-    const held = acquire(long(i % 50));
-    settle(1);
-    release(held);
-    if (i % 20 === 0) settle(5);
-  }
-  settle();
+  overflowEvents();
   const late = watcher.send([11, null, '', 1]);
   settle();
   const refusal = watcher.replyTo(late);
@@ -202,18 +203,20 @@ t.test('I9: snapshot and tail under changes come to the state that a read shows'
   }
   settle(1_000);
   const believed = new Map<string, number>();
+  const problems: string[] = [];
   for (const part of watcher.replies.get(watch) ?? []) {
     for (const lock of (part[6] as [string, number, unknown][] | undefined) ?? []) {
-      t.notOk(believed.has(lock[0]), 'a lock is told once');
+      if (believed.has(lock[0])) problems.push(`${lock[0]} is told twice`);
       if (lock[2] !== null) believed.set(lock[0], lock[1]);
     }
     for (const row of part[4] as Row[]) {
       if (row[1] === GRANTED) {
-        t.notOk(believed.has(row[2]), 'a grant follows an end');
+        if (believed.has(row[2])) problems.push(`${row[2]} is granted while it is held`);
         believed.set(row[2], row[0]);
-      } else t.ok(believed.delete(row[2]), 'what ends was held');
+      } else if (!believed.delete(row[2])) problems.push(`${row[2]} ends and was not held`);
     }
   }
+  t.strictSame(problems, []);
   const real = new Map<string, number>();
   let cursor: unknown = null;
   do {
@@ -229,7 +232,7 @@ t.test('I9: snapshot and tail under changes come to the state that a read shows'
 });
 
 t.test('a slow watcher costs the others nothing and loses nothing while it is kept', (t) => {
-  const { cluster, watcher, settle, acquire, release } = ground(46);
+  const { cluster, watcher, settle, acquire, release, overflowEvents } = ground(46);
   const quick = new SimClient(cluster, 3);
   quick.connect(follower(cluster));
   settle(5);
@@ -249,14 +252,7 @@ t.test('a slow watcher costs the others nothing and loses nothing while it is ke
   settle();
   t.same(rowsOf(watcher, slow), rowsOf(quick, live), 'it catches up');
   setBacklog(watcher, 2 << 20);
-  const long = (at: number): string => `${at}-`.padEnd(512, 'n');
-  for (let i = 0; i < 9_000; i += 1) {
-    const held = acquire(long(i % 50));
-    settle(1);
-    release(held);
-    if (i % 20 === 0) settle(5);
-  }
-  settle();
+  overflowEvents();
   const end = watcher.replyTo(slow);
   t.equal(end?.[1], COMPACTED, 'passed by what is kept: it is told');
   t.match(end?.[4], /slow/);

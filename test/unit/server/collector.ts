@@ -79,13 +79,15 @@ export class Collector {
   readonly paths: string[] = [];
   /** What it answers with. */
   status = 200;
+  private released = Promise.resolve();
 
   private constructor(private readonly server: Server) {
     server.on('request', (request, response) => {
       const parts: Buffer[] = [];
       this.paths.push(request.url ?? '');
       request.on('data', (part: Buffer) => parts.push(part));
-      request.on('end', () => {
+      request.on('end', async () => {
+        await this.released;
         if (this.status === 200) {
           this.spans.push(...spansIn(JSON.parse(Buffer.concat(parts).toString()) as RawBody));
         }
@@ -103,6 +105,15 @@ export class Collector {
       server.close();
     });
     return collector;
+  }
+
+  /** Answers nothing until the returned function is called. */
+  hold(): () => void {
+    let release = (): void => undefined;
+    this.released = new Promise((resolve) => {
+      release = resolve;
+    });
+    return release;
   }
 
   /** `http://host:port`, as OTEL_EXPORTER_OTLP_ENDPOINT has it. */

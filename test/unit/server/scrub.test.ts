@@ -11,6 +11,7 @@ import { createLogger } from '../../../src/observe/logger.js';
 import { NodeScrub, type NodeScrubOptions } from '../../../src/server/scrub.js';
 import { waitFor } from '../../cluster/wait-for.js';
 import { matchExactly } from '../../gate/match-exactly.js';
+import { sized } from '../../gate/size.js';
 import { damageEntry, flipAt, logOf, openGround, segmentsOf } from '../io/scrub-ground.js';
 import { lockEntry } from '../io/snapshot-maker.js';
 import { useVirtualTime } from '../virtual-time.js';
@@ -160,7 +161,7 @@ t.test('what is cut, dropped and replaced while it is read is no damage', async 
   scrub.start();
   let at = 400;
   let base = 150;
-  while (scrub.status.passes < 12) {
+  const rewrite = async (): Promise<void> => {
     const cut = at - 150;
     const entries = Array.from({ length: 300 }, (_, step) => lockEntry(cut + step));
     for (let from = 0; from < entries.length; from += 100) {
@@ -169,9 +170,14 @@ t.test('what is cut, dropped and replaced while it is read is no damage', async 
       await driver.append({ truncateFrom, entries: part, commitIndex: cut - 1 });
     }
     at = cut + entries.length - 1;
-    if (at - base < 600) continue;
+    if (at - base < 600) return;
     base = at - 200;
     await ground.snapshot(base);
+  };
+  for (let passes = 0; passes < sized(4, 12); passes += 1) {
+    // Bounded, or the log would grow for as long as a slow machine keeps the pass waiting.
+    for (let round = 0; round < 12 && scrub.status.passes <= passes; round += 1) await rewrite();
+    await waitFor(`pass ${passes + 1}`, () => scrub.status.passes > passes);
   }
   t.strictSame(scrub.status.faults, []);
   t.equal(scrub.status.passesFailed, 0, scrub.status.failure);

@@ -133,15 +133,17 @@ t.test(
   },
 );
 
-t.test(
-  'what waits is bounded, and an end does not wait for a collector that is away',
-  async (t) => {
-    const spans = exportTo(t, 'http://127.0.0.1:1/v1/traces');
-    const request = requestOf(ErrorCode.Ok, { appliesMs: 0 });
-    for (let at = 0; at < SPANS_WAITING_MAX + 5; at += 1) spans.onAnswered(request);
-    t.equal(spans.counts.dropped, 5);
-    const closing = spans.close();
-    useVirtualTime(t).advance(1_000);
-    await t.resolves(closing, 'it gives up after 1 s');
-  },
-);
+t.test('what waits is bounded, and an end does not wait for a collector that hangs', async (t) => {
+  const collector = await Collector.open(t);
+  const release = collector.hold();
+  const spans = exportTo(t, `${collector.url}/v1/traces`);
+  const request = requestOf(ErrorCode.Ok, { appliesMs: 0 });
+  for (let at = 0; at < SPANS_WAITING_MAX + 5; at += 1) spans.onAnswered(request);
+  t.equal(spans.counts.dropped, 5);
+  const closing = spans.close();
+  useVirtualTime(t).advance(1_000);
+  await t.resolves(closing, 'it gives up after 1 s');
+  t.equal(spans.counts.sent, 0);
+  release();
+  await waitFor('the spans that waited', () => spans.counts.sent === SPANS_WAITING_MAX);
+});

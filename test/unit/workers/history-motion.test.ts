@@ -27,7 +27,12 @@ const PAGE_ROWS = 33;
 
 function readerOf(dataFolder: string): HistoryReader {
   const settings = defaultSettings();
-  return new HistoryReader({ dataFolder, clusterId: CLUSTER_ID, settings, sliceMs: 10_000 });
+  return new HistoryReader({
+    dataFolder,
+    clusterId: CLUSTER_ID,
+    settings,
+    sliceMs: Number.POSITIVE_INFINITY,
+  });
 }
 
 /** Revisions from `from` on, page after page; throws when one is said to be gone. */

@@ -15,9 +15,8 @@ import { openLog } from '../../../src/io/log/log.js';
 import { listSegments, segmentFolder } from '../../../src/io/log/segment-files.js';
 import type { AuditRow } from '../../../src/wire/audit.js';
 import { HistoryReader } from '../../../src/workers/history-reader.js';
-import { WorkerPool } from '../../../src/workers/pool.js';
 import { LogDriver } from '../../conformance/log-driver.js';
-import { damageEntry } from '../io/scrub-ground.js';
+import { compactTo, damageEntry } from '../io/scrub-ground.js';
 import { CLUSTER_ID, lockEntry } from '../io/snapshot-maker.js';
 
 const NO_BOUND = 2 ** 40;
@@ -33,8 +32,6 @@ async function ground(
   segmentBytesMax = 20_000,
 ) {
   const dataFolder = t.testdir({});
-  const pool = new WorkerPool();
-  t.teardown(() => pool.close());
   const { log, state } = await openLog({
     folder: dataFolder,
     nodeId: 1,
@@ -53,13 +50,7 @@ async function ground(
   let baseIndex = 0;
   for (const index of indexes) {
     await append(index + 5);
-    const settings = defaultSettings();
-    const task = { dataFolder, index, baseIndex, clusterId: CLUSTER_ID, settings };
-    await pool.compact({ ...task, chunkBytes: 5_000 });
-    await pool.run('publishDraft', { dataFolder, index });
-    await pool.keepSegments({ dataFolder, index: index - TAIL });
-    await log.dropBefore(index - TAIL);
-    await pool.keepSnapshots({ dataFolder, index, bytesMax });
+    await compactTo(log, { dataFolder, index, baseIndex }, TAIL, bytesMax);
     baseIndex = index;
   }
   await append(last);
@@ -67,7 +58,7 @@ async function ground(
   return { dataFolder, log, append, sealedIndex: last };
 }
 
-function readerOf(dataFolder: string, sliceMs = 10_000): HistoryReader {
+function readerOf(dataFolder: string, sliceMs = Number.POSITIVE_INFINITY): HistoryReader {
   const settings = defaultSettings();
   return new HistoryReader({ dataFolder, clusterId: CLUSTER_ID, settings, sliceMs });
 }
