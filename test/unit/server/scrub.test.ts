@@ -10,8 +10,11 @@ import { snapshotPlace } from '../../../src/io/snapshots/snapshot-folder.js';
 import { createLogger } from '../../../src/observe/logger.js';
 import { NodeScrub, type NodeScrubOptions } from '../../../src/server/scrub.js';
 import { waitFor } from '../../cluster/wait-for.js';
+import { matchExactly } from '../../gate/match-exactly.js';
+import { sized } from '../../gate/size.js';
 import { damageEntry, flipAt, logOf, openGround, segmentsOf } from '../io/scrub-ground.js';
 import { lockEntry } from '../io/snapshot-maker.js';
+import { useVirtualTime } from '../virtual-time.js';
 
 const FAST = 1 << 30;
 
@@ -52,14 +55,16 @@ t.test('everything but what is being written is read, and a sound disk has no fa
   const { folder, log } = await openGround(t, USUAL);
   t.teardown(() => log.close());
   const { pass, lines, scrub } = scrubOf(t, folder, { seal: () => log.seal() });
-  t.match(scrub.status, { passes: 0, isEnabled: true, isRunning: false, faults: [] });
+  matchExactly(t, scrub.status, { passes: 0, isEnabled: true, isRunning: false, faults: [] });
   const { faults, segments, snapshots, bytes } = await pass();
   t.strictSame(faults, []);
   const kept = new Set([...segmentsOf(logOf(folder)), ...segmentsOf(historyFolder(folder))]);
   t.equal(segments, kept.size - 1, 'the newest is being written');
   t.equal(snapshots, 2);
   t.ok(bytes > 20_000, `${bytes} bytes`);
-  t.match(lines, [{ level: 'info', message: 'checked the disk', segments, bytes, faults: 0 }]);
+  matchExactly(t, lines, [
+    { level: 'info', message: 'checked the disk', segments, bytes, faults: 0 },
+  ]);
 });
 
 t.test('damage in log, history and snapshot is told by file, index and range', async (t) => {
@@ -73,7 +78,7 @@ t.test('damage in log, history and snapshot is told by file, index and range', a
   const chunk = chunkFile(snapshotPlace(folder, 400), 1);
   flipAt(chunk, 40);
   const { faults } = await pass();
-  t.match(faults, [
+  matchExactly(t, faults, [
     { kind: 'snapshot', file: chunk, index: 400, found: /chunk-000001 has a wrong checksum/ },
     { kind: 'history', file: history, index: 60, found: /wrong checksum/ },
     { kind: 'log', file: segment, index: 500, found: /wrong checksum/ },
@@ -98,13 +103,15 @@ t.test('a segment that is gone, emptied or cut short is told', async (t) => {
   const data = path.join(place, 'data.mdb');
   const saved = fs.readFileSync(data);
   fs.truncateSync(data, 5_000);
-  t.match((await pass()).faults, [{ file: place, found: /data.mdb has 5000 bytes, wanted/ }]);
+  matchExactly(t, (await pass()).faults, [
+    { file: place, found: /data.mdb has 5000 bytes, wanted/ },
+  ]);
   fs.rmSync(data);
-  t.match((await pass()).faults, [{ file: place, found: /data.mdb is missing/ }]);
+  matchExactly(t, (await pass()).faults, [{ file: place, found: /data.mdb is missing/ }]);
   fs.rmSync(place, { recursive: true });
   const missing = new RegExp(`records ${third} to ${fourth - 1} are missing before`);
   const next = segmentFolder(logOf(folder), fourth);
-  t.match((await pass()).faults, [{ file: next, index: third, found: missing }]);
+  matchExactly(t, (await pass()).faults, [{ file: next, index: third, found: missing }]);
   fs.mkdirSync(place);
   fs.copyFileSync(path.join(segmentFolder(logOf(folder), second), 'data.mdb'), data);
   const { faults } = await pass();
@@ -128,7 +135,7 @@ t.test('a pass stands still while the node is behind, and one can be asked for',
   t.match(scrub.status, { isRunning: true, passes: 0 });
   isBehind = false;
   await waitFor('both passes', () => scrub.status.passes === 2);
-  t.match(scrub.status, { isRunning: false, isPaused: false, faults: [] });
+  matchExactly(t, scrub.status, { isRunning: false, isPaused: false, faults: [] });
 });
 
 t.test('a pass keeps to its rate', async (t) => {
@@ -142,6 +149,7 @@ t.test('a pass keeps to its rate', async (t) => {
   // The last slice, of 256 KiB at most, is not waited for.
   const leastMs = ((bytes - (256 << 10)) / bytesPerSecond) * 1_000;
   t.ok(leastMs > 300, `${bytes} bytes`);
+  // The worker thread paces by the real clock. A slow machine cannot break a lower bound.
   t.ok(tookMs >= leastMs, `${tookMs} ms for ${bytes} bytes, wanted ${leastMs}`);
 });
 
@@ -153,7 +161,7 @@ t.test('what is cut, dropped and replaced while it is read is no damage', async 
   scrub.start();
   let at = 400;
   let base = 150;
-  while (scrub.status.passes < 12) {
+  const rewrite = async (): Promise<void> => {
     const cut = at - 150;
     const entries = Array.from({ length: 300 }, (_, step) => lockEntry(cut + step));
     for (let from = 0; from < entries.length; from += 100) {
@@ -162,9 +170,14 @@ t.test('what is cut, dropped and replaced while it is read is no damage', async 
       await driver.append({ truncateFrom, entries: part, commitIndex: cut - 1 });
     }
     at = cut + entries.length - 1;
-    if (at - base < 600) continue;
+    if (at - base < 600) return;
     base = at - 200;
     await ground.snapshot(base);
+  };
+  for (let passes = 0; passes < sized(4, 12); passes += 1) {
+    // Bounded, or the log would grow for as long as a slow machine keeps the pass waiting.
+    for (let round = 0; round < 12 && scrub.status.passes <= passes; round += 1) await rewrite();
+    await waitFor(`pass ${passes + 1}`, () => scrub.status.passes > passes);
   }
   t.strictSame(scrub.status.faults, []);
   t.equal(scrub.status.passesFailed, 0, scrub.status.failure);
@@ -176,9 +189,11 @@ t.test('a folder that cannot be read is told, and tried again', async (t) => {
   const { passesFailed, failure } = await pass();
   t.equal(passesFailed, 1);
   t.match(failure, /ENOTDIR/);
-  t.match(lines, [{ level: 'warn', message: 'the disk could not be checked', reason: /ENOTDIR/ }]);
+  matchExactly(t, lines, [
+    { level: 'warn', message: 'the disk could not be checked', reason: /ENOTDIR/ },
+  ]);
   fs.rmSync(path.join(folder, 'log'));
-  t.match(await pass(), { passes: 2, passesFailed: 1, failure: '' });
+  matchExactly(t, await pass(), { passes: 2, passesFailed: 1, failure: '' });
 });
 
 t.test('passes that are asked for again and again keep a distance', async (t) => {
@@ -188,14 +203,17 @@ t.test('passes that are asked for again and again keep a distance', async (t) =>
   const seal = async () => {
     seals += 1;
   };
-  const spacingMs = 150;
+  const time = useVirtualTime(t);
+  const spacingMs = 2_000;
   const { scrub, pass } = scrubOf(t, folder, { seal, spacingMs });
-  const startedMs = performance.now();
-  for (let wanted = 1; wanted <= 4; wanted += 1) {
+  await pass();
+  for (let wanted = 2; wanted <= 4; wanted += 1) {
     for (let ask = 0; ask < 10; ask += 1) t.equal(scrub.begin(), wanted);
-    await pass();
+    time.advance(spacingMs - 1);
+    t.equal(seals, wanted - 1, 'not before the spacing is over');
+    time.advance(1);
+    await waitFor(`pass ${wanted}`, () => scrub.status.passes === wanted);
   }
-  t.ok(performance.now() - startedMs >= 3 * spacingMs);
   t.equal(seals, 4, 'one for each pass');
 });
 
