@@ -36,6 +36,8 @@ export interface FanOutOptions {
   readonly leader: Leader;
   /** Nodes that serve the watchers. */
   readonly nodes: readonly Endpoint[];
+  /** For 'websocket', `nodes` are HTTP ports. */
+  readonly transport: 'tcp' | 'websocket';
   readonly connections: number;
   readonly watchers: number;
   /** Operations, and so events, a second. */
@@ -59,12 +61,18 @@ class WatchLane {
 
   constructor(
     endpoint: Endpoint,
+    transport: FanOutOptions['transport'],
     private readonly load: FanOut,
   ) {
-    this.connection = new RawConnection(endpoint.host, endpoint.port, {
-      onReply: (reader, bytes) => this.onReply(reader, bytes),
-      onClose: () => load.onLost(),
-    });
+    this.connection = new RawConnection(
+      endpoint.host,
+      endpoint.port,
+      {
+        onReply: (reader, bytes) => this.onReply(reader, bytes),
+        onClose: () => load.onLost(),
+      },
+      transport,
+    );
   }
 
   get bytes(): number {
@@ -163,9 +171,9 @@ export class FanOut implements Load, FleetHandler {
   }
 
   async open(): Promise<void> {
-    const { nodes, connections, watchers } = this.options;
+    const { nodes, transport, connections, watchers } = this.options;
     for (let at = 0; at < connections; at += 1) {
-      this.lanes.push(new WatchLane(nodes[at % nodes.length] as Endpoint, this));
+      this.lanes.push(new WatchLane(nodes[at % nodes.length] as Endpoint, transport, this));
     }
     for (let at = 0; at < watchers; at += 1) {
       const lane = this.lanes[at % connections] as WatchLane;

@@ -7,6 +7,7 @@
  */
 import { appendFileSync, existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { projectFile } from '../test/gate/paths.js';
+import { describeRatios, type EngineRatios } from './engines.js';
 import { PROFILES } from './options.js';
 import type { PeerFigure } from './peers/peer.js';
 import type { Report } from './report.js';
@@ -105,6 +106,13 @@ function msAt(row: Kept, name: string): string {
   return `${ms(numberAt(row, ...name.split('.')))} ms`;
 }
 
+function engines(row: Kept): string[] {
+  const engine = row['http_engine'];
+  const ratios = row['uws_over_node'] as EngineRatios | undefined;
+  if (engine === undefined) return [];
+  return [`HTTP engine ${engine}`, ...(ratios === undefined ? [] : [describeRatios(ratios)])];
+}
+
 /** What a profile shows beside rate and latency. */
 function particulars(row: Kept): string {
   const lost = `${countAt(row, 'renewals.lost_leases')} leases lost`;
@@ -124,7 +132,9 @@ function particulars(row: Kept): string {
       return `${share} % of headline; ${countAt(row, 'waits_timed_out')} waits timed out`;
     }
     case 'watch-fanout':
-      return `lag p99 ${countAt(row, 'watch_fanout.lag_ms.p99')} ms`;
+      return [`lag p99 ${countAt(row, 'watch_fanout.lag_ms.p99')} ms`, ...engines(row)].join('; ');
+    case 'http':
+      return engines(row).join('; ');
     case 'hot':
       return `${countAt(row, 'hand_overs_per_second')} hand-overs/s`;
     case 'expiry': {

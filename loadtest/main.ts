@@ -8,12 +8,20 @@
  * is printed. Called by package.json.
  */
 import { writeFileSync } from 'node:fs';
+import { loadUws } from '../src/io/http/uws-library.js';
 import { SNAPSHOT_ENTRIES } from '../src/limits.js';
 import { measureBaseline } from './baseline.js';
+import { describeRatios, engineRatios } from './engines.js';
 import { keep, writePage } from './history.js';
 import { readLoad } from './machine.js';
 import type { Meter } from './meter.js';
-import { type BenchOptions, helpText, parseBench, UsageError } from './options.js';
+import {
+  type BenchOptions,
+  EXIT_UNAVAILABLE,
+  helpText,
+  parseBench,
+  UsageError,
+} from './options.js';
 import { comparePeers, peerLines } from './peers/compare.js';
 import { plotPage } from './plot.js';
 import { isSound, percentileTable, type Report, reportOf, summary } from './report.js';
@@ -42,8 +50,9 @@ interface Judged {
 async function runProfile(options: BenchOptions): Promise<Judged> {
   const runner = RUNNERS[options.profile];
   if (runner === undefined) throw new UsageError(`profile ${options.profile}: nothing runs it`);
-  const { endpoints, snapshotEntries } = options;
-  const target = endpoints === null ? await Target.start(snapshotEntries) : Target.at(endpoints);
+  const { endpoints, snapshotEntries, httpEngine } = options;
+  const target =
+    endpoints === null ? await Target.start(snapshotEntries, httpEngine) : Target.at(endpoints);
   try {
     const run = await target.whileLed(runner(target, options));
     const verdict = await judge(target, run.meters, run.isRepeating);
@@ -53,6 +62,7 @@ async function runProfile(options: BenchOptions): Promise<Judged> {
       nodes: target.nodes,
       extra: {
         ...run.extra,
+        ...(httpEngine === null ? {} : { http_engine: httpEngine }),
         renewals_logged: verdict.renewalsLogged,
         snapshot_entries: endpoints === null ? (snapshotEntries ?? SNAPSHOT_ENTRIES) : null,
       },
@@ -123,15 +133,29 @@ function publish(options: BenchOptions, { report, meter }: Finished): void {
   if (options.plot !== null) writeFileSync(options.plot, plotPage(report, meter));
 }
 
+/** The runs on Node's server, with the ratios of those on uWebSockets.js to them. */
+function withRatios(onNode: readonly Finished[], onUws: readonly Finished[]): Finished {
+  const reportsOf = (runs: readonly Finished[]): Report[] => runs.map(({ report }) => report);
+  const ratios = engineRatios(reportsOf(onNode), reportsOf(onUws));
+  say(describeRatios(ratios));
+  const { report, meter } = middleOf(onNode);
+  return { report: { ...report, uws_over_node: ratios }, meter };
+}
+
 async function bench(options: BenchOptions): Promise<number> {
+  const isBoth = options.httpEngine === 'both';
+  const uws = isBoth || options.httpEngine === 'uws' ? loadUws() : null;
+  if (typeof uws === 'string') throw new UsageError(`--http-engine: ${uws}`, EXIT_UNAVAILABLE);
   const runs: Finished[] = [];
+  const onUws: Finished[] = [];
   for (let run = 1; run <= options.repeats; run += 1) {
     if (options.repeats > 1) say(`run ${run} of ${options.repeats}`);
-    runs.push(await runOnce(options));
+    runs.push(await runOnce(isBoth ? { ...options, httpEngine: 'node' } : options));
+    if (isBoth) onUws.push(await runOnce({ ...options, httpEngine: 'uws' }));
   }
-  const finished = middleOf(runs);
+  const finished = isBoth ? withRatios(runs, onUws) : middleOf(runs);
   publish(options, finished);
-  const isEverySound = runs.every(({ report }) => isSound(report));
+  const isEverySound = [...runs, ...onUws].every(({ report }) => isSound(report));
   if (options.keep !== null && isEverySound) {
     keep(finished.report, options.keep);
     writePage();

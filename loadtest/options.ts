@@ -74,6 +74,8 @@ export interface BenchOptions {
   readonly leases: number;
   /** Of nodes of our own; null: their default. */
   readonly snapshotEntries: number | null;
+  /** Null: the nodes' default, and watch-fanout uses TCP. */
+  readonly httpEngine: 'node' | 'uws' | 'both' | null;
   readonly repeats: number;
   readonly json: string | null;
   readonly hgrm: string | null;
@@ -122,6 +124,8 @@ Options:
   --leases N        leases that end together (expiry: ${LEASES_DEFAULT}), or are held (snapshot)
   --snapshot-entries N  entries after which each node makes a snapshot
   --repeats N       runs, each on nodes of its own; reported is the one in the middle
+  --http-engine E   node, uws, or both in turns with their ratio; for http, and for watch-fanout,
+                    whose watchers then use WebSockets
   --json FILE       the report, also as a file
   --hgrm FILE       the whole latency distribution
   --plot FILE       the same and every second of the run, as a page for a browser
@@ -142,6 +146,7 @@ const WORDS = {
   inflight: { type: 'string' },
   leases: { type: 'string' },
   'snapshot-entries': { type: 'string' },
+  'http-engine': { type: 'string' },
   repeats: { type: 'string' },
   json: { type: 'string' },
   hgrm: { type: 'string' },
@@ -187,6 +192,7 @@ export function parseBench(words: readonly string[]): BenchWish {
       rate: number('rate', values.rate, defaults.rate),
       leases: number('leases', values.leases, defaults.leases ?? LEASES_DEFAULT) ?? 0,
       snapshotEntries: number('snapshot-entries', entries, defaults.snapshotEntries ?? null),
+      httpEngine: parseEngine(values['http-engine'], profile, values.endpoints),
       repeats: number('repeats', values.repeats, 1) ?? 1,
       json: values.json ?? null,
       hgrm: values.hgrm ?? null,
@@ -195,6 +201,19 @@ export function parseBench(words: readonly string[]): BenchWish {
       keep: values.keep ?? null,
     },
   };
+}
+
+function parseEngine(
+  text: string | undefined,
+  profile: string,
+  endpoints: string | undefined,
+): BenchOptions['httpEngine'] {
+  if (text === undefined) return null;
+  if (!['http', 'watch-fanout'].includes(profile) || endpoints !== undefined) {
+    throw new UsageError('--http-engine: only for http and watch-fanout, without --endpoints');
+  }
+  if (text === 'node' || text === 'uws' || text === 'both') return text;
+  throw new UsageError(`--http-engine ${text}: give node, uws or both`);
 }
 
 function parseWords(words: readonly string[]) {

@@ -6,6 +6,7 @@
  * the reader it passes on is reused. Used by: the load generator and the long-running checks.
  */
 import net from 'node:net';
+import type { Duplex } from 'node:stream';
 import { CommandKind } from '../src/core/locks/command.js';
 import { writeOut } from '../src/io/socket-writer.js';
 import { beginFrame, endFrame, FRAME_HEADER_BYTES, frameBytesAt } from '../src/wire/frame.js';
@@ -14,6 +15,7 @@ import type { PackValue } from '../src/wire/msgpack-writer.js';
 import { OutBuffer } from '../src/wire/out-buffer.js';
 import { ReplyReader } from '../src/wire/reply-reader.js';
 import { encodeRequest } from '../src/wire/request.js';
+import { webSocketStream } from './websocket-stream.js';
 
 /** Requests after which a frame is sent without waiting for the turn to end. */
 const FRAME_REQUESTS_MAX = 1_024;
@@ -34,7 +36,7 @@ export class RawConnection {
   /** When the replies that are being handled were read, performance.now(). */
   receivedMs = 0;
   private readonly out = new OutBuffer();
-  private readonly socket: net.Socket;
+  private readonly socket: Duplex;
   private readonly assembler = new FrameAssembler(frameBytesAt);
   private readonly reader = new ReplyReader();
   private framePosition = 0;
@@ -46,13 +48,17 @@ export class RawConnection {
     host: string,
     port: number,
     private readonly handlers: RawHandlers,
+    transport: 'tcp' | 'websocket' = 'tcp',
   ) {
     const buffer = new Uint8Array(READ_BYTES);
     const callback = (length: number): boolean => {
       this.onChunk(buffer.subarray(0, length));
       return true;
     };
-    this.socket = net.connect({ host, port, noDelay: true, onread: { buffer, callback } });
+    this.socket =
+      transport === 'tcp'
+        ? net.connect({ host, port, noDelay: true, onread: { buffer, callback } })
+        : webSocketStream(host, port).on('data', (chunk: Buffer) => this.onChunk(chunk));
     this.socket.on('error', () => undefined); // 'close' follows and is what the owner is told
     this.socket.on('close', () => handlers.onClose());
     this.begin();

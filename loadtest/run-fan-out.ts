@@ -14,9 +14,11 @@ const WATCHERS = 5_000;
 
 export async function runFanOut(target: Target, options: BenchOptions): Promise<Run> {
   const rate = options.rate ?? 1;
+  const transport = options.httpEngine === null ? 'tcp' : 'websocket';
   const load = new FanOut({
     leader: await target.leader(),
-    nodes: target.endpoints,
+    nodes: options.httpEngine === null ? target.endpoints : target.httpEndpoints,
+    transport,
     connections: options.connections,
     watchers: WATCHERS,
     rate,
@@ -31,6 +33,7 @@ export async function runFanOut(target: Target, options: BenchOptions): Promise<
     extra: {
       watch_fanout: {
         watchers: WATCHERS,
+        transport,
         connections: options.connections,
         deliveries,
         deliveries_per_second: Math.round(deliveries / window.seconds),

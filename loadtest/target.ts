@@ -50,9 +50,13 @@ export class Target {
   }
 
   /** Five nodes of our own. `snapshotEntries`: between two snapshots, null for their default. */
-  static async start(snapshotEntries: number | null = null): Promise<Target> {
+  static async start(
+    snapshotEntries: number | null = null,
+    httpEngine: string | null = null,
+  ): Promise<Target> {
     const often = snapshotEntries === null ? [] : ['--snapshot-entries', String(snapshotEntries)];
-    const nodeWords = () => [...WHOLE_HISTORY, ...often];
+    const engine = httpEngine === null ? [] : ['--http-engine', httpEngine];
+    const nodeWords = () => [...WHOLE_HISTORY, ...often, ...engine];
     const cluster = await Cluster.start({ logLevel: 'warn', nodeWords, hasSourceMaps: false });
     return new Target(cluster, cluster.endpoints.map(endpointOf));
   }
@@ -60,6 +64,12 @@ export class Target {
   /** @param list host:port,… of the client ports */
   static at(list: string): Target {
     return new Target(null, list.split(',').map(endpointOf));
+  }
+
+  /** Empty for a cluster that somebody else runs. */
+  get httpEndpoints(): Endpoint[] {
+    const { cluster } = this;
+    return cluster?.nodeIds.map((id) => endpointOf(new URL(cluster.httpUrl(id)).host)) ?? [];
   }
 
   get nodes(): number {

@@ -5,11 +5,11 @@
  * Owns: the rule for when the bytes are free again. Never: framing. Used by: tcp-server.ts and the
  * peer links.
  */
-import type { Socket } from 'node:net';
+import type { Writable } from 'node:stream';
 import type { OutBuffer } from '../wire/out-buffer.js';
 
 /** Writes what `out` holds in one write and empties it. */
-export function writeOut(socket: Socket, out: OutBuffer): void {
+export function writeOut(socket: Writable, out: OutBuffer): void {
   if (out.length === 0) return;
   socket.write(out.bytes.subarray(0, out.length));
   // `writableLength` counts bytes until the kernel has them, those in flight included. At 0 the

@@ -437,7 +437,7 @@ class Node {
   private async handOver(): Promise<void> {
     this.replica.beginShutdown();
     const started = performance.now();
-    while (this.replica.leaderId === this.nodeId) {
+    while (this.replica.leaderId === this.nodeId && this.peers.length > 1) {
       if (performance.now() - started > HAND_OVER_MS_MAX) return;
       await delay(HAND_OVER_LOOK_MS);
     }

@@ -1,36 +1,21 @@
 import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { createServer } from 'node:net';
 import path from 'node:path';
-import t, { type Test } from 'tap';
+import t from 'tap';
 import { ExitCode } from '../../src/cli/exit-codes.js';
-import { freePorts } from '../../src/cli/free-ports.js';
 import { readStatus } from '../../src/cli/node-status.js';
 import { Cli } from './cli.js';
+import { diskBytesOf, readyLines, startDev } from './dev-run.js';
+import { reserveBasePort } from './ports.js';
 import { childrenOf, isAlive } from './process-state.js';
 import { waitFor } from './wait-for.js';
 
-/** A base port whose ten ports are probably free: below the range that the system gives away. */
-async function basePort(): Promise<number> {
-  const [port = 0] = await freePorts(1);
-  return 20_000 + (port % 10_000);
-}
-
-function readyLines(cli: Cli): string[] {
-  return cli.out.split('\n').filter((line) => line.startsWith('holdfast: cluster ready'));
+function logOf(folder: string, nodeId: number): string {
+  return readFileSync(path.join(folder, 'logs', `node-${nodeId}.log`), 'utf8');
 }
 
 function nodePids(cli: Cli): number[] {
   return childrenOf(cli.child.pid ?? 0);
-}
-
-async function startDev(test: Test, folder: string, port: number): Promise<Cli> {
-  const cli = new Cli(test, ['dev', '--data', folder, '--base-port', String(port)]);
-  await waitFor(
-    'the ready line',
-    () => readyLines(cli).length > 0 || cli.child.exitCode !== null,
-    120_000,
-  );
-  return cli;
 }
 
 /** The ready line needs a majority only: the log of another node may still be empty. */
@@ -43,7 +28,7 @@ async function waitForEntries(port: number, nodeId: number): Promise<void> {
 
 t.test('one ready line, Ctrl-C ends all five, a restart founds nothing', async (t) => {
   const folder = path.join(t.testdir({}), 'data');
-  const port = await basePort();
+  const port = await reserveBasePort();
   const first = await startDev(t, folder, port);
   t.equal(first.out.trim().split('\n').length, 1, first.err);
   const addresses = [1, 2, 3, 4, 5].map((id) => `127.0.0.1:${port + id}`).join(',');
@@ -52,6 +37,10 @@ t.test('one ready line, Ctrl-C ends all five, a restart founds nothing', async (
     new RegExp(`^holdfast: cluster ready {2}leader [1-5] {2}clients ${addresses} `),
   );
   t.notOk(existsSync(path.join(folder, 'founding')));
+  await waitFor('every node to look at its disk', () =>
+    [1, 2, 3, 4, 5].every((nodeId) => logOf(folder, nodeId).includes('the disk has room')),
+  );
+  t.ok(diskBytesOf(folder) < 50e6, `${diskBytesOf(folder)} bytes on disk`);
   const pids = nodePids(first);
   t.equal(pids.length, 5);
   first.signal('SIGINT');
@@ -59,8 +48,7 @@ t.test('one ready line, Ctrl-C ends all five, a restart founds nothing', async (
   for (const pid of pids) t.notOk(isAlive(pid));
 
   const clusterOf = (nodeId: number): string | undefined => {
-    const log = readFileSync(path.join(folder, 'logs', `node-${nodeId}.log`), 'utf8');
-    return [...log.matchAll(/"cluster":"([0-9a-f]{32})"/g)].at(-1)?.[1];
+    return [...logOf(folder, nodeId).matchAll(/"cluster":"([0-9a-f]{32})"/g)].at(-1)?.[1];
   };
   const before = clusterOf(1);
   const second = await startDev(t, folder, port);
@@ -80,10 +68,10 @@ t.test('one ready line, Ctrl-C ends all five, a restart founds nothing', async (
 
 t.test('kill -9 of the supervisor ends the nodes', async (t) => {
   const folder = path.join(t.testdir({}), 'data');
-  const cli = await startDev(t, folder, await basePort());
+  const cli = await startDev(t, folder, await reserveBasePort(), ['--nodes', '3']);
   t.equal(readyLines(cli).length, 1, cli.err);
   const pids = nodePids(cli);
-  t.equal(pids.length, 5);
+  t.equal(pids.length, 3);
   cli.signal('SIGKILL');
   await waitFor('all nodes to end', () => !pids.some(isAlive));
 });
@@ -91,7 +79,7 @@ t.test('kill -9 of the supervisor ends the nodes', async (t) => {
 t.test('too many empty folders: refused, and nothing is started', async (t) => {
   const folder = path.join(t.testdir({}), 'data');
   mkdirSync(path.join(folder, 'node-1', 'something'), { recursive: true });
-  const port = String(await basePort());
+  const port = String(await reserveBasePort());
   const cli = new Cli(t, ['dev', '--data', folder, '--base-port', port]);
   const { status, err } = await cli.ended;
   t.equal(status, ExitCode.Configuration);
@@ -101,7 +89,7 @@ t.test('too many empty folders: refused, and nothing is started', async (t) => {
 
 t.test('what can be found wrong before a node starts is said by dev itself', async (t) => {
   const folder = path.join(t.testdir({ file: '' }), 'data');
-  const port = String(await basePort());
+  const port = String(await reserveBasePort());
   const cases: readonly (readonly [readonly string[], number, RegExp])[] = [
     [
       ['--data', `${folder}/../file/x`],
@@ -121,11 +109,17 @@ t.test('what can be found wrong before a node starts is said by dev itself', asy
 
 t.test('a lost state record and an emptied folder: the others serve, both are told', async (t) => {
   const folder = path.join(t.testdir({}), 'data');
-  const port = await basePort();
+  const port = await reserveBasePort();
   const first = await startDev(t, folder, port);
   t.equal(readyLines(first).length, 1, first.err);
   await waitForEntries(port, 3);
-  const busy = new Cli(t, ['dev', '--data', folder, '--base-port', String(port + 1_000)]);
+  const busy = new Cli(t, [
+    'dev',
+    '--data',
+    folder,
+    '--base-port',
+    String(await reserveBasePort()),
+  ]);
   t.match((await busy.ended).err, /FOLDER_IN_USE: stop process \d+ first/);
   first.signal('SIGINT');
   // The second one comes at once, as from npm.
@@ -146,12 +140,12 @@ t.test('a lost state record and an emptied folder: the others serve, both are to
 
 t.test('a node whose log is damaged throughout is told, and the others serve', async (t) => {
   const folder = path.join(t.testdir({}), 'data');
-  const port = await basePort();
-  const first = await startDev(t, folder, port);
-  await waitForEntries(port, 4);
+  const port = await reserveBasePort();
+  const first = await startDev(t, folder, port, ['--nodes', '3']);
+  await waitForEntries(port, 3);
   first.signal('SIGINT');
   await first.ended;
-  const log = path.join(folder, 'node-4', 'log');
+  const log = path.join(folder, 'node-3', 'log');
   const [segment = ''] = readdirSync(log);
   const file = path.join(log, segment, 'data.mdb');
   const bytes = readFileSync(file);
@@ -160,8 +154,8 @@ t.test('a node whose log is damaged throughout is told, and the others serve', a
   writeFileSync(file, bytes);
   const second = await startDev(t, folder, port);
   t.equal(readyLines(second).length, 1, second.err);
-  await waitFor('the report', () => second.err.includes('NODE_ENDED: node 4'));
-  t.match(second.err, /node 4 ended .*member replace/);
+  await waitFor('the report', () => second.err.includes('NODE_ENDED: node 3'));
+  t.match(second.err, /node 3 ended .*member replace/);
   second.signal('SIGINT');
   await second.ended;
 });
@@ -170,7 +164,7 @@ t.test('a port that is taken is 78, and nothing is started', async (t) => {
   const folder = path.join(t.testdir({}), 'data');
   const server = createServer();
   t.teardown(() => server.close());
-  const port = await basePort();
+  const port = await reserveBasePort();
   await new Promise<void>((resolve) => {
     server.listen(port + 203, '127.0.0.1', () => resolve());
   });

@@ -390,6 +390,8 @@ export class Cluster {
       words.push('--setting', `${name}=${value}`);
     }
     words.push('--log-level', this.options.logLevel ?? 'info');
+    const engine = process.env['HOLDFAST_TEST_HTTP_ENGINE'];
+    if (engine !== undefined) words.push('--http-engine', engine);
     words.push(...(this.options.nodeWords?.(nodeId) ?? []), ...more);
     const output = openSync(node.outputFile, 'a');
     const script = this.options.nodeProgram?.(nodeId) ?? compiledFile('src/cli/main.ts');

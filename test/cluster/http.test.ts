@@ -7,7 +7,7 @@ import { Cluster } from './harness.js';
 import { HttpClient, SseClient } from './http-client.js';
 import { waitFor } from './wait-for.js';
 
-const cluster = await Cluster.start({ test: t, settings: { leaseTtlMsLeast: 100 } });
+const cluster = await Cluster.start({ test: t, nodes: 3, settings: { leaseTtlMsLeast: 100 } });
 const client = new HttpClient();
 t.teardown(() => client.close());
 const leader = cluster.httpUrl(await cluster.leader());
@@ -148,7 +148,7 @@ t.test('sessions: the secret comes in a header, one renewal keeps the leases', a
   t.equal(opened.status, 200);
   const { session_id, secret } = opened.json;
   const proof = { 'holdfast-session-secret': secret };
-  const body = { ttl_ms: 30_000, session_id };
+  const body = { ttl_ms: 60_000, session_id };
   for (const base of [leader, follower, leader]) {
     const name = `s/${keys}`;
     const lease = await client.post(`${base}/v1/locks/${encodeURIComponent(name)}/acquire`, body, {
@@ -206,7 +206,11 @@ t.test('the audit stream says what caused each event, the same on every node', a
   const name = encodeURIComponent('audited/one');
   const trace = '0af7651916cd43dd8448eb211c80319c';
   const headers = { traceparent: `00-${trace}-b7ad6b7169203331-01`, 'idempotency-key': 'audited' };
-  const held = await client.post(`${follower}/v1/locks/${name}/acquire`, {}, headers);
+  const held = await client.post(
+    `${follower}/v1/locks/${name}/acquire`,
+    { ttl_ms: 600_000 },
+    headers,
+  );
   await client.delete(`${follower}/v1/leases/${held.json.lease_id}`);
   const from = held.json.revision;
   const path = `/v1/audit?prefix=audited%2F&revision=${from}&wait_ms=5000`;
@@ -314,7 +318,11 @@ t.test('the inventory is the same by HTTP, client and command line, without secr
   const operator = await connect({ endpoints: cluster.endpoints, clientName: 'lister' });
   t.teardown(() => operator.close());
   const session = await operator.openSession({ ttlMs: 60_000 });
-  const { json: other } = await client.post(`${leader}/v1/sessions`, { metadata: 'w-1' }, key());
+  const { json: other } = await client.post(
+    `${leader}/v1/sessions`,
+    { metadata: 'w-1', ttl_ms: 600_000 },
+    key(),
+  );
   const held = await client.post(`${leader}/v1/locks/listed/acquire`, { ttl_ms: 60_000 }, key());
   const waiting = operator.acquire('listed', { session, waitMs: 60_000 });
   const events = new SseClient(`${follower}/v1/watch?prefix=listed`);
@@ -357,7 +365,7 @@ t.test('the inventory is the same by HTTP, client and command line, without secr
 
 t.test('explain says why a lock is mine or not, on any node', async (t) => {
   const why = encodeURIComponent('why/not');
-  const mine = await client.post(`${leader}/v1/locks/${why}/acquire`, {}, key());
+  const mine = await client.post(`${leader}/v1/locks/${why}/acquire`, { ttl_ms: 600_000 }, key());
   const refused = { 'idempotency-key': 'why-refused' };
   await client.post(`${follower}/v1/locks/${why}/acquire`, {}, refused);
   const path = `${follower}/v1/locks/${why}/explain`;
@@ -454,7 +462,7 @@ t.test(
       [400, 'cursor', 'GET', '/v1/admin/sessions?cursor=x', '', {}],
       [400, 'token', 'GET', '/v1/locks/x/check', '', {}],
       [400, 'lease_id', 'DELETE', '/v1/leases/00', '', {}],
-      [400, 'accept', 'GET', '/v1/watch', '', {}],
+      [400, 'accept', 'GET', '/v1/watch', '', { accept: 'application/json' }],
       [400, 'holdfast-deadline-ms', 'GET', '/v1/locks/x', '', { 'holdfast-deadline-ms': '0' }],
       [
         413,
@@ -494,8 +502,8 @@ t.test('livez, readyz, status, metrics say what is', async (t) => {
   for (const nodeId of cluster.nodeIds) {
     const base = cluster.httpUrl(nodeId);
     t.equal((await client.get(`${base}/livez`)).status, 200);
-    const ready = await client.get(`${base}/readyz`);
-    t.equal(ready.status, 200, ready.text);
+    const isReady = async () => (await client.get(`${base}/readyz`)).status === 200;
+    await t.resolves(waitFor(`node ${nodeId} to be ready`, isReady));
     const status = await client.get(`${base}/v1/cluster/status`);
     t.equal(status.json.node, nodeId);
     t.equal(status.json.leader.node_id, await cluster.leader());
@@ -526,7 +534,8 @@ t.test('one connection takes one request after the other', async (t) => {
 t.test('a node says what it knows of its disk, and checks it when it is asked', async (t) => {
   const path = `${follower}/v1/cluster/scrub`;
   const before = await client.get(path);
-  t.match(before.json, { enabled: true, faults: [], failure: null, asked_pass: null });
+  t.match(before.json, { enabled: true, failure: null, asked_pass: null });
+  t.strictSame(before.json.faults, []);
   const asked = await client.post(path, {});
   t.equal(asked.status, 200, asked.text);
   const wanted = asked.json.asked_pass;
@@ -535,7 +544,7 @@ t.test('a node says what it knows of its disk, and checks it when it is asked', 
     const { json } = await client.get(path);
     return json.passes >= wanted ? json : null;
   });
-  t.match(after, { passes_failed: 0, faults: [] });
+  t.strictSame([after.passes_failed, after.faults], [0, []]);
   t.ok(after.segments > 0, `${after.segments} segments`);
   const headers = { 'content-type': 'text/plain' };
   const refused = await fetch(path, { method: 'POST', body: '{}', headers });

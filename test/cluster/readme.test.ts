@@ -2,7 +2,6 @@ import { spawn, spawnSync } from 'node:child_process';
 import { mkdirSync, rmSync, writeFileSync } from 'node:fs';
 import { writeFile } from 'node:fs/promises';
 import path from 'node:path';
-import { pathToFileURL } from 'node:url';
 import t from 'tap';
 import { readStatus } from '../../src/cli/node-status.js';
 import { parseEndpoint } from '../../src/server/options.js';
@@ -70,17 +69,7 @@ function exampleFor(cluster: Cluster): string {
   return example().replace(/\[('127\.0\.0\.1:\d+'(, )?)+\]/, `[${addresses}]`);
 }
 
-/** Brings dist up to date, as the gate has done before its tests; types are a step of their own. */
-function buildIfStale(): void {
-  const builder = pathToFileURL(projectFile('src/tools/build.mjs')).href;
-  const program = `import { build, isBuilt } from '${builder}'; isBuilt() || build(1);`;
-  const words = ['--input-type=module', '--eval', program];
-  const built = spawnSync(process.execPath, words, { cwd: projectRoot, encoding: 'utf8' });
-  if (built.status !== 0) throw new Error(`no build: ${built.stdout}${built.stderr}`);
-}
-
 t.before(() => {
-  buildIfStale();
   mkdirSync(path.join(FOLDER, 'bin'), { recursive: true });
   const main = projectFile('dist/cli/main.js');
   const script = `#!/bin/sh\nshift\nexec '${process.execPath}' '${main}' "$@"\n`;
@@ -98,7 +87,7 @@ t.test('npx finds holdfast in the clone', async (t) => {
 });
 
 t.test('what the README shows works against a cluster', async (t) => {
-  const cluster = await Cluster.start({ test: t });
+  const cluster = await Cluster.start({ test: t, nodes: 3 });
   const endpoints = cluster.endpointList;
 
   await t.test('the example runs in the clone and gives the lock back', async (t) => {

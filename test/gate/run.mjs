@@ -1,59 +1,42 @@
 /**
- * The gate: types, build, lint, then the test suites. `npm test` runs all of it on a fresh clone,
- * `npm run gate` all but the clusters of real processes.
+ * The test runner behind `npm test`: it installs what is missing, then runs checks and test files.
  *
- * With arguments it runs only the steps, suites, test files or folders named:
- * `npm test -- types`, `npm test -- unit`, `npm test -- test/unit/ring.test.ts`. Suites that take
- * minutes each and guard little that others do not are run only when they are named.
- * Prints one line a step with its time, then what failed, and last `N passed, N failed`: the
- * assertions of the tests, plus one for each other step. Running no test at all is a failure.
- * Called by package.json and .ci/run. Needs nothing installed: it installs first.
+ * Arguments name checks, suites, folders or files (selection.mjs). `--full` runs tests at their
+ * full size, `--strict-skips` fails on a skip that skips.mjs does not list, and `--jobs N` sets how
+ * many files run at once. The last line is `N passed, N failed`: assertions, plus one for a check.
  */
 
 import { spawn } from 'node:child_process';
-import fs from 'node:fs';
 import os from 'node:os';
-import path from 'node:path';
-import { installMissing, listFiles, root } from '../../src/tools/project.mjs';
-import { excerptOf, runFiles } from './tap.mjs';
+import { parseArgs } from 'node:util';
+import { buildIfStale } from '../../src/tools/build.mjs';
+import { installMissing, root } from '../../src/tools/project.mjs';
+import { missingFor } from './prerequisites.mjs';
+import { select, suiteOf } from './selection.mjs';
+import { isExpected, skipsIn } from './skips.mjs';
+import { excerptOf, runFile } from './tap.mjs';
 
-const tsc = 'node_modules/typescript/bin/tsc';
-const biome = 'node_modules/@biomejs/biome/bin/biome';
-const biomeWords = ['--config-path=test/gate/lint.json', '--error-on-warnings', '--colors=off'];
+const OPTIONS = {
+  full: { type: 'boolean', default: false },
+  'strict-skips': { type: 'boolean', default: false },
+  jobs: { type: 'string' },
+};
+/** Cluster tests mostly wait, so more files run at once than there are cores. */
+const JOBS_DEFAULT = Math.min(2 * os.availableParallelism(), 12);
+const FULL_FILE_MS_MAX = 1_800_000;
+const SLOWEST_SHOWN = 8;
+/** These run programs that import the package by its name. */
+const NEEDS_DIST = /^test\/(guards|integration|cluster\/(readme|acceptance\/npm-start))/;
 
-/** The steps that are not tests: each is a script and its arguments, and counts as one. */
-const checks = [
-  { name: 'types', words: [tsc, '-p', 'tsconfig.json', '--pretty', 'false'] },
-  { name: 'types-core', words: [tsc, '-p', 'src/core/tsconfig.json', '--pretty', 'false'] },
-  { name: 'build', words: ['src/tools/build.mjs'] },
-  { name: 'lint', words: [biome, 'check', ...biomeWords, '--max-diagnostics=50', '.'] },
-];
-
-const cores = os.availableParallelism();
-
-/**
- * The suites, in the order in which they run. Real processes are started one file at a time. A
- * suite of fewer files than `least` fails: tests do not get lost unnoticed. `needsDist`: its tests
- * run programs that import the package by its name.
- */
-const suites = [
-  { name: 'gate', jobs: cores, least: 5 },
-  { name: 'unit', jobs: cores, least: 75 },
-  { name: 'paper', jobs: cores, least: 12 },
-  { name: 'golden', jobs: cores, least: 1 },
-  { name: 'model', jobs: cores, least: 2 },
-  { name: 'sim', jobs: cores, least: 4 },
-  { name: 'guards', jobs: 1, least: 1, needsDist: true },
-  { name: 'cluster', jobs: 1, least: 16 },
-  { name: 'drills', jobs: 1, least: 4, isNamedOnly: true },
-];
-
-const totals = { passed: 0, failed: 0, tests: 0 };
+const totals = { passed: 0, failed: 0 };
 const complaints = [];
 
+function seconds(ms) {
+  return `${(ms / 1_000).toFixed(1)} s`;
+}
+
 function report(name, ok, detail, ms) {
-  const time = `${(ms / 1_000).toFixed(1)} s`;
-  console.log(`${ok ? 'ok    ' : 'FAILED'} ${name.padEnd(12)} ${detail.padEnd(36)} ${time}`);
+  console.log(`${ok ? 'ok    ' : 'FAILED'} ${name.padEnd(12)} ${detail.padEnd(40)} ${seconds(ms)}`);
 }
 
 function runCheck({ name, words }) {
@@ -68,8 +51,7 @@ function runCheck({ name, words }) {
     }
     child.once('close', (status) => {
       const ok = status === 0;
-      if (ok) totals.passed += 1;
-      else totals.failed += 1;
+      totals[ok ? 'passed' : 'failed'] += 1;
       if (!ok) complaints.push(`--- ${name}\n${output.split('\n').slice(0, 300).join('\n')}`);
       report(name, ok, '', Date.now() - started);
       resolve();
@@ -77,126 +59,103 @@ function runCheck({ name, words }) {
   });
 }
 
-/** Runs the checks two at a time: each is one thread of work on a machine of two cores. */
-async function runChecks(wanted) {
-  const queue = [...wanted];
-  const work = async () => {
-    for (let check = queue.shift(); check !== undefined; check = queue.shift()) {
-      await runCheck(check);
-    }
+/** Calls `work` for each item, `jobs` at a time. */
+async function inParallel(items, jobs, work) {
+  const queue = [...items];
+  const drain = async () => {
+    while (queue.length > 0) await work(queue.shift());
   };
-  await Promise.all([work(), work()]);
+  await Promise.all(Array.from({ length: jobs }, drain));
 }
 
-function describe(result) {
-  const skipped = result.skipped > 0 ? `, ${result.skipped} skipped` : '';
-  const failed = result.failed > 0 ? `, ${result.failed} failed` : '';
-  return `${result.passed} passed${failed}${skipped}`;
+/** One line for some results; the time is the sum of theirs. */
+function reportResults(name, results) {
+  const sum = (field) => results.reduce((total, result) => total + result[field], 0);
+  const counts = ['failed', 'skipped'].filter((field) => sum(field) > 0);
+  const detail = ['passed', ...counts].map((field) => `${sum(field)} ${field}`).join(', ');
+  const files = results.length > 1 ? ` (${results.length} files)` : '';
+  report(name, sum('failed') === 0, detail + files, sum('ms'));
 }
 
-function sourceOf(output) {
-  return output.replace(/^dist-test\//, '').replace(/\.js$/, '.ts');
-}
-
-async function runSuite(name, files, jobs, outputOf) {
-  const started = Date.now();
-  const verbose = name === 'tests';
-  const onDone = (result) => {
-    if (verbose) report(sourceOf(result.file), result.failed === 0, describe(result), result.ms);
-  };
-  const single = verbose && files.length === 1;
-  const results = await runFiles(files.map(outputOf), jobs, single ? undefined : onDone);
-  const sum = { passed: 0, failed: 0, skipped: 0 };
-  for (const result of results) {
-    sum.passed += result.passed;
-    sum.failed += result.failed;
-    sum.skipped += result.skipped;
-    if (result.failed === 0) continue;
-    const words = single ? '' : `\n${excerptOf(result.text)}\n${result.noise.slice(-4_000)}`;
-    complaints.push(`--- ${sourceOf(result.file)}: ${result.reason}${words}`);
+function count(result, isShown, isStrict) {
+  const { file, text, noise } = result;
+  totals.passed += result.passed;
+  totals.failed += result.failed;
+  if (result.failed > 0) {
+    const details = isShown ? '' : `\n${excerptOf(text)}\n${noise.slice(-4_000)}`;
+    complaints.push(`--- ${file}: ${result.reason}${details}`);
   }
-  totals.passed += sum.passed;
-  totals.failed += sum.failed;
-  totals.tests += sum.passed + sum.failed;
-  const count = `${files.length} ${files.length === 1 ? 'file' : 'files'}`;
-  report(name, sum.failed === 0, `${describe(sum)} (${count})`, Date.now() - started);
-}
-
-function testFilesBelow(folder) {
-  return listFiles([folder]).filter((file) => file.endsWith('.test.ts'));
-}
-
-/** Sorts the arguments into checks, suites and test files; refuses what is none of them. */
-function select(words) {
-  if (words.length === 0) {
-    return { checks, suites: suites.filter(({ isNamedOnly }) => !isNamedOnly), files: [] };
-  }
-  const selection = { checks: [], suites: [], files: [] };
-  for (const word of words) {
-    const check = checks.find(({ name }) => name === word);
-    const suite = suites.find(({ name }) => name === word);
-    const file = path.relative(root, path.resolve(word));
-    if (check !== undefined) selection.checks.push(check);
-    else if (suite !== undefined) selection.suites.push(suite);
-    else if (!fs.existsSync(path.join(root, file))) throw new Error(`no step or file: ${word}`);
-    else if (file.endsWith('.ts')) selection.files.push(file);
-    else selection.files.push(...testFilesBelow(file));
-  }
-  return selection;
-}
-
-/** Brings dist/ up to date when something of the selection runs on it. */
-async function buildFor(selection) {
-  const isOfGuards = (file) => file.startsWith('test/guards/');
-  if (!selection.suites.some(({ needsDist }) => needsDist) && !selection.files.some(isOfGuards)) {
-    return;
-  }
-  const { build, isBuilt } = await import('../../src/tools/build.mjs');
-  if (!isBuilt() && !build(1)) throw new Error('the build failed');
-}
-
-async function runTests(selection) {
-  const { compile, outputOf } = await import('../../src/tools/compile.mjs');
-  compile();
-  await buildFor(selection);
-  for (const { name, jobs, least } of selection.suites) {
-    const files = testFilesBelow(`test/${name}`);
-    if (files.length > 0) await runSuite(name, files, jobs, outputOf);
-    if (files.length >= least) continue;
+  for (const skip of skipsIn(text)) {
+    console.log(`skip   ${file}: ${skip.name}: ${skip.reason}`);
+    if (!isStrict || isExpected(skip)) continue;
     totals.failed += 1;
-    complaints.push(`--- ${name}: ${files.length} test files, wanted at least ${least}`);
+    complaints.push(`--- ${file}: a skip that test/gate/skips.mjs does not list: ${skip.name}`);
   }
-  if (selection.files.length > 0) {
-    const hasCluster = selection.files.some((file) =>
-      /^test\/(cluster|drills|integration)\//.test(file),
-    );
-    const jobs = hasCluster ? 1 : cores;
-    await runSuite('tests', selection.files, jobs, outputOf);
-  }
+}
+
+async function runTests(files, options, outputOf) {
+  const isShown = files.length === 1;
+  const results = [];
+  await inParallel(files, options.jobs, async (file) => {
+    const timeMsMax = options.full ? FULL_FILE_MS_MAX : undefined;
+    const result = { ...(await runFile(outputOf(file), isShown, timeMsMax)), file };
+    results.push(result);
+    count(result, isShown, options['strict-skips']);
+    const inSuite = (each) => suiteOf(each) === suiteOf(file);
+    const done = results.filter((each) => inSuite(each.file));
+    if (result.failed > 0 && !isShown) reportResults(file, [result]);
+    if (done.length === files.filter(inSuite).length) reportResults(suiteOf(file), done);
+  });
+  if (isShown) return;
+  console.log('\nslowest files:');
+  const slowest = results.sort((left, right) => right.ms - left.ms).slice(0, SLOWEST_SHOWN);
+  for (const { file, ms } of slowest) console.log(`${seconds(ms).padStart(9)}  ${file}`);
+}
+
+function demandPrograms(files) {
+  const missing = missingFor(files);
+  if (missing.length === 0) return;
+  throw new Error(
+    `no test was started, because these programs are missing: ` +
+      `${missing.map(({ name }) => name).join(', ')}.\nOn Debian: apt-get install ` +
+      missing.map(({ packages }) => packages).join(' '),
+  );
+}
+
+function readArguments() {
+  const { values, positionals } = parseArgs({ options: OPTIONS, allowPositionals: true });
+  // At full size a test may need the whole machine.
+  const jobs = Number(values.jobs ?? (values.full ? 1 : JOBS_DEFAULT));
+  if (!Number.isInteger(jobs) || jobs < 1) throw new Error('--jobs: give a whole number from 1');
+  return { ...select(positionals), options: { ...values, jobs } };
 }
 
 async function main() {
-  const started = Date.now();
-  const selection = select(process.argv.slice(2));
+  const { checks, files, options } = readArguments();
+  if (options.full) process.env.HOLDFAST_TEST_SIZE = 'full';
+  demandPrograms(files);
   installMissing();
-  await runChecks(selection.checks);
-  if (selection.suites.length + selection.files.length > 0) {
-    await runTests(selection);
-    if (totals.tests === 0) {
-      totals.failed += 1;
-      complaints.push('--- no test ran');
-    }
+  if (files.some((file) => NEEDS_DIST.test(file)) && !buildIfStale()) {
+    throw new Error('the build failed');
   }
-  for (const complaint of complaints) console.log(`\n${complaint}`);
-  console.log(`\n${((Date.now() - started) / 1_000).toFixed(1)} s`);
-  console.log(`${totals.passed} passed, ${totals.failed} failed`);
-  process.exitCode = totals.failed === 0 ? 0 : 1;
+  // The first check runs in its own process while this one compiles.
+  const checked = inParallel(checks, files.length > 0 ? 1 : 2, runCheck);
+  if (files.length > 0) {
+    const { compile, outputOf } = await import('../../src/tools/compile.mjs');
+    compile();
+    await runTests(files, options, outputOf);
+  }
+  await checked;
 }
 
+const started = Date.now();
 try {
   await main();
 } catch (error) {
-  console.log(error.stack);
-  console.log(`${totals.passed} passed, ${totals.failed + 1} failed`);
-  process.exitCode = 1;
+  totals.failed += 1;
+  complaints.push(`--- ${error.constructor === Error ? error.message : error.stack}`);
 }
+for (const complaint of complaints) console.log(`\n${complaint}`);
+console.log(`\n${seconds(Date.now() - started)}`);
+console.log(`${totals.passed} passed, ${totals.failed} failed`);
+process.exitCode = totals.failed === 0 ? 0 : 1;

@@ -20,7 +20,8 @@ interface Runner {
   excerptOf(text: string): string;
 }
 
-const runner: Runner = await import(pathToFileURL(projectFile('test/gate/tap.mjs')).href);
+const gateModule = (name: string): string => pathToFileURL(projectFile(`test/gate/${name}`)).href;
+const runner: Runner = await import(gateModule('tap.mjs'));
 
 const cases: [name: string, code: string, wanted: Partial<Result>][] = [
   ['passes', 't.equal(1, 1); t.equal(2, 2);', { passed: 2, failed: 0, reason: '' }],
@@ -76,4 +77,32 @@ t.test('the excerpt shows the failed assertion and no other', async (t) => {
   const text =
     '    ok 1 - fine\n    not ok 2 - bad\n      ---\n      why: x\n      ...\n    ok 3 - fine\n';
   t.equal(runner.excerptOf(text), '    not ok 2 - bad\n      ---\n      why: x\n      ...');
+});
+
+t.test('skips are found with their reasons, and only listed ones are expected', async (t) => {
+  const { skipsIn, isExpected } = await import(gateModule('skips.mjs'));
+  const code = `import t from 'tap';
+    t.test('outer', async (t) => {
+      t.test('a', { skip: 'etcd is not installed here' }, () => {});
+      t.pass('b', { skip: true });
+      t.todo('c');
+    });`;
+  const file = path.relative(projectRoot, path.join(t.testdir({ 'a.mjs': code }), 'a.mjs'));
+  const skips = skipsIn((await runner.runFile(file, false)).text);
+  t.strictSame(
+    skips.map((skip: { name: string }) => [skip.name, isExpected(skip)]),
+    [
+      ['a', true],
+      ['b', false],
+      ['c', false],
+    ],
+  );
+});
+
+t.test('npm test selects no test that needs another program', async (t) => {
+  const { select } = await import(gateModule('selection.mjs'));
+  const { files } = select([]);
+  t.ok(files.length > 200);
+  t.notOk(files.some((file: string) => /^test\/(integration|guards|drills)\//.test(file)));
+  t.throws(() => select(['no-such-suite']), /there is no check, suite or file no-such-suite/);
 });

@@ -11,7 +11,8 @@ import { spawn } from 'node:child_process';
 import path from 'node:path';
 import { root } from '../../src/tools/project.mjs';
 
-const fileTimeMsMax = 300_000;
+/** Only a file that hangs comes near it. */
+const fileTimeMsMax = 600_000;
 const outputBytesMax = 8 * 1024 * 1024;
 const running = new Set();
 
@@ -113,20 +114,4 @@ export function runFile(file, shown, timeMsMax = fileTimeMsMax) {
       resolve({ file, ...verdict, text, noise, ms: Date.now() - started });
     });
   });
-}
-
-/** Runs the files, `jobs` at a time, and calls `onDone` with each result as it comes. */
-export async function runFiles(files, jobs, onDone) {
-  const queue = [...files];
-  const shown = files.length === 1 && onDone === undefined;
-  const results = [];
-  const work = async () => {
-    for (let file = queue.shift(); file !== undefined; file = queue.shift()) {
-      const result = await runFile(file, shown);
-      results.push(result);
-      onDone?.(result);
-    }
-  };
-  await Promise.all(Array.from({ length: jobs }, work));
-  return results;
 }

@@ -29,12 +29,25 @@ t.test('any enters by one file at most', async (t) => {
 
 t.test('versions are exact and the lock file has no addresses to download from', async (t) => {
   const manifest = JSON.parse(read('package.json'));
-  for (const kind of ['dependencies', 'devDependencies']) {
+  for (const kind of ['dependencies', 'optionalDependencies', 'devDependencies']) {
     for (const [name, version] of Object.entries<string>(manifest[kind])) {
       t.match(version, /^(npm:@?[^@]+@)?\d+\.\d+\.\d+[-.\w]*$/, `${name} has an exact version`);
     }
   }
   t.notMatch(read('package-lock.json'), /"resolved": "http/);
+});
+
+t.test('src imports every runtime dependency', async (t) => {
+  const { dependencies, optionalDependencies } = JSON.parse(read('package.json'));
+  const sources = files
+    .filter((file) => /^src\/.*\.ts$/.test(file))
+    .map(read)
+    .join('');
+  const names = Object.keys({ ...dependencies, ...optionalDependencies });
+  t.strictSame(
+    names.filter((name) => !sources.includes(`'${name}'`)),
+    [],
+  );
 });
 
 const header = '/**\n * One.\n * Two.\n * Three.\n */\n';

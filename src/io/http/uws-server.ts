@@ -41,7 +41,7 @@ class UwsResponsePort implements ResponsePort {
     response.cork(() => {
       this.writeHead(status, headers);
       if (status === NO_CONTENT) response.endWithoutBody();
-      else if (this.isHead) response.endWithoutBody(Buffer.byteLength(body));
+      else if (this.isHead) response.endWithoutBody(Buffer.byteLength(body), false);
       else response.end(body);
     });
   }

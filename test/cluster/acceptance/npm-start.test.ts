@@ -4,8 +4,9 @@ import path from 'node:path';
 import t, { type Test } from 'tap';
 import { connect } from '../../../src/client/index.js';
 import { ErrorCode } from '../../../src/wire/errors.js';
+import { reserveBasePort } from '../ports.js';
 import { waitFor } from '../wait-for.js';
-import { freeBasePort, NpmStart } from './npm-start.js';
+import { NpmStart } from './npm-start.js';
 import { acquireOperation, type Grant, grantIn, renewOperation } from './operations.js';
 import { RawConnection } from './raw-connection.js';
 
@@ -13,7 +14,7 @@ const HOUR_MS = 3_600_000;
 
 const folder = mkdtempSync(path.join(tmpdir(), 'holdfast-npm-start-'));
 t.teardown(() => rmSync(folder, { recursive: true, force: true }));
-const port = await freeBasePort();
+const port = await reserveBasePort();
 const endpoints = [1, 2, 3, 4, 5].map((nodeId) => `127.0.0.1:${port + nodeId}`);
 
 /** Acquires at the node that leads, with a lease that nobody's end gives back. */

@@ -6,7 +6,6 @@
  */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { readdirSync, readFileSync } from 'node:fs';
-import { freePorts } from '../../../src/cli/free-ports.js';
 import { projectRoot } from '../../gate/paths.js';
 import { isAlive } from '../process-state.js';
 import { Hopeless, waitFor } from '../wait-for.js';
@@ -24,12 +23,6 @@ export interface NpmTest {
 export interface NpmEnd {
   readonly status: number | null;
   readonly signal: NodeJS.Signals | null;
-}
-
-/** A base port whose ten ports are probably free: below the range that the system gives away. */
-export async function freeBasePort(): Promise<number> {
-  const [port = 0] = await freePorts(1);
-  return 20_000 + (port % 10_000);
 }
 
 export class NpmStart {

@@ -11,9 +11,10 @@ import { formatEndpoint } from '../../../src/server/options.js';
 import { runCli } from '../cli.js';
 import { Cluster } from '../harness.js';
 import { LeaderCaller } from '../leader-caller.js';
+import { reserveBasePort } from '../ports.js';
 import { Runbook } from '../runbook.js';
 import { waitFor } from '../wait-for.js';
-import { freeBasePort, NpmStart } from './npm-start.js';
+import { NpmStart } from './npm-start.js';
 import { acquireOperation, grantIn, renewOperation } from './operations.js';
 
 const NAME = 'jobs/nightly';
@@ -24,7 +25,7 @@ t.setTimeout(600_000);
 
 const folder = fs.mkdtempSync(path.join(tmpdir(), 'holdfast-runbooks-'));
 t.teardown(() => fs.rmSync(folder, { recursive: true, force: true }));
-const port = await freeBasePort();
+const port = await reserveBasePort();
 const nodes = localNodes('', port);
 const endpoints = clientAddresses(nodes);
 /** A new cluster is on other ports than the local one, and does not wait for an hour's lease. */

@@ -1,9 +1,9 @@
 import { mkdirSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import t from 'tap';
-import { planDev } from '../../../src/cli/dev-plan.js';
 import { findDisagreement } from '../../../src/cli/commands/status.js';
 import { describeEnd, isSecondWish } from '../../../src/cli/dev-children.js';
+import { planDev } from '../../../src/cli/dev-plan.js';
 import { lastWordsIn } from '../../../src/cli/last-words.js';
 import {
   clientAddresses,

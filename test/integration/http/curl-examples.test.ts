@@ -1,11 +1,7 @@
 import { spawn } from 'node:child_process';
-import { existsSync } from 'node:fs';
 import t from 'tap';
-import { codeBlocks, readPage } from '../unit/docs/markdown.js';
-import { Cluster } from './harness.js';
-
-const CURL = '/usr/bin/curl';
-const skip = existsSync(CURL) ? false : 'needs curl';
+import { Cluster } from '../../cluster/harness.js';
+import { codeBlocks, readPage } from '../../unit/docs/markdown.js';
 
 interface Ended {
   readonly status: number | null;
@@ -29,7 +25,7 @@ function runBlock(cluster: Cluster, block: string): Promise<Ended> {
   });
 }
 
-t.test('every line of curl in the documents works against a cluster', { skip }, async (t) => {
+t.test('every line of curl in the documents works against a cluster', async (t) => {
   const cluster = await Cluster.start({ test: t });
   const blocks = ['docs/HTTP.md', 'README.md'].flatMap((page) =>
     codeBlocks(readPage(page)).filter(({ text }) => text.includes('curl ')),

@@ -1,0 +1,17 @@
+/**
+ * Preloaded into a node: makes built-in functions throw for requests with certain texts, as a bug
+ * in the HTTP gateway would.
+ */
+const { stringify } = JSON;
+JSON.stringify = ((...given: Parameters<typeof stringify>): string => {
+  const text = stringify(...given);
+  if (text?.includes('throw-in-answer')) throw new TypeError('planted in an answer');
+  return text;
+}) as typeof stringify;
+
+globalThis.URLSearchParams = class extends URLSearchParams {
+  constructor(query?: string) {
+    if (query === 'throw-in-request') throw new TypeError('planted in a request');
+    super(query);
+  }
+};

@@ -1,0 +1,63 @@
+/** `startCluster` of holdfast/testing. */
+import { execFile } from 'node:child_process';
+import { existsSync, readdirSync } from 'node:fs';
+import { pathToFileURL } from 'node:url';
+import { promisify } from 'node:util';
+import t from 'tap';
+import { connect } from '../../src/client/index.js';
+import { startCluster } from '../../src/testing/index.js';
+import { compiledFile } from '../gate/paths.js';
+import { childrenOf } from './process-state.js';
+import { waitFor } from './wait-for.js';
+
+t.test('clusters are real and separate, and stop leaves nothing behind', async (t) => {
+  const clusters = await Promise.all([
+    startCluster(),
+    startCluster({ settings: { leaseTtlMsLeast: 100 } }),
+  ]);
+  const statuses: number[] = [];
+  for (const { endpoints, httpUrl } of clusters) {
+    const client = await connect({ endpoints });
+    await client.acquire('same-name', { ttlMs: 600_000, waitMs: 0 });
+    const headers = { 'content-type': 'application/json', 'idempotency-key': 'short' };
+    const init = { method: 'POST', headers, body: '{"ttl_ms":100}' };
+    statuses.push((await fetch(`${httpUrl}/v1/locks/short/acquire`, init)).status);
+    await client.close();
+  }
+  t.strictSame(statuses, [400, 200], 'the setting is that of the second cluster');
+  t.equal(childrenOf(process.pid).length, 2);
+  await Promise.all([clusters[0].stop(), clusters[0].stop(), clusters[1][Symbol.asyncDispose]()]);
+  t.strictSame(childrenOf(process.pid), []);
+  t.notOk(clusters.some(({ directory }) => existsSync(directory)));
+});
+
+t.test('bad options are rejected with the reason', async (t) => {
+  await t.rejects(startCluster({ settings: { ttl: 1 } }), /did not start: .*Names: lease/);
+  await t.rejects(startCluster({ nodes: 3 } as never), /there is no option nodes/);
+  await t.rejects(startCluster(null as never), /options must be an object/);
+  await t.rejects(startCluster({ settings: [] as never }), /settings must be an object/);
+  t.strictSame(childrenOf(process.pid), []);
+});
+
+for (const [how, ending] of [
+  ['forgets to stop it', ''],
+  ['is killed', "process.kill(process.pid, 'SIGKILL');"],
+]) {
+  t.test(`the node ends with a program that ${how}`, async (t) => {
+    const folder = t.testdir({});
+    const entry = pathToFileURL(compiledFile('src/testing/index.ts'));
+    const program = `import { writeSync } from 'node:fs'; import { startCluster } from '${entry}';
+      writeSync(1, (await startCluster()).httpUrl); ${ending}`;
+    const words = ['--input-type=module', '-e', program];
+    const env = { ...process.env, TMPDIR: folder };
+    const { stdout } = await promisify(execFile)(process.execPath, words, { env }).catch((e) => e);
+    t.match(stdout, /^http:/);
+    const isGone = () =>
+      fetch(`${stdout}/livez`).then(
+        () => false,
+        () => true,
+      );
+    await waitFor('the node to end', isGone);
+    if (ending === '') t.strictSame(readdirSync(folder), []);
+  });
+}

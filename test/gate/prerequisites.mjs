@@ -1,0 +1,69 @@
+/**
+ * The programs that `npm run test:integration` needs, and the Debian packages that have them.
+ *
+ * The runner names the missing ones before it starts a test. Run as a script, this file prints
+ * their packages, which .ci/run installs.
+ */
+
+import { spawnSync } from 'node:child_process';
+import fs from 'node:fs';
+import path from 'node:path';
+import { pathToFileURL } from 'node:url';
+
+/** Debian installs servers outside an ordinary user's PATH. */
+function folders() {
+  const postgres = '/usr/lib/postgresql';
+  const versions = fs.existsSync(postgres) ? fs.readdirSync(postgres) : [];
+  const onPath = (process.env.PATH ?? '').split(path.delimiter).filter(Boolean);
+  return [...onPath, '/usr/bin', '/usr/sbin', ...versions.map((v) => `${postgres}/${v}/bin`)];
+}
+
+function installed(name) {
+  return folders()
+    .map((folder) => path.join(folder, name))
+    .filter(fs.existsSync);
+}
+
+/** `files` matches the test files that need the program. */
+function program(name, packages, files) {
+  return { name, packages, files, isThere: () => installed(name).length > 0 };
+}
+
+const guards = /^test\/guards\//;
+const faults = /^test\/integration\/(cluster|storage)\//;
+
+const PREREQUISITES = [
+  program('cc', 'gcc libc6-dev', faults),
+  program('ip', 'iproute2', /chaos/),
+  program('curl', 'curl', /curl-examples/),
+  program('nginx', 'nginx-light', /proxies|behind-nginx/),
+  program('haproxy', 'haproxy', /proxies/),
+  program('chromium', 'chromium', /^test\/integration\/browser\//),
+  program('promtool', 'prometheus', /monitoring|promtool/),
+  program('postgres', 'postgresql', guards),
+  program('redis-server', 'redis-server', /^test\/guards\/|peers/),
+  program('sqlite3', 'sqlite3', guards),
+  program('radosgw', 'radosgw', guards),
+  program('ceph-mon', 'ceph-mon', guards),
+  program('ceph-osd', 'ceph-osd', guards),
+  {
+    name: 'python3 with msgpack',
+    packages: 'python3-msgpack',
+    files: /python|terminal/,
+    isThere: () =>
+      installed('python3').some((file) => spawnSync(file, ['-c', 'import msgpack']).status === 0),
+  },
+];
+
+/** What these test files need and this machine lacks: `{ name, packages }` each. */
+export function missingFor(testFiles) {
+  const external = testFiles.filter((file) => /^test\/(integration|guards)\//.test(file));
+  return PREREQUISITES.filter(
+    ({ files, isThere }) => external.some((file) => files.test(file)) && !isThere(),
+  );
+}
+
+if (import.meta.url === pathToFileURL(process.argv[1] ?? '').href) {
+  const missing = PREREQUISITES.filter(({ isThere }) => !isThere());
+  console.log(missing.map(({ packages }) => packages).join(' '));
+}

@@ -1,0 +1,32 @@
+/** The dashboard below a path prefix of nginx, whose default settings pass no WebSocket. */
+import t from 'tap';
+import { Cluster } from '../../cluster/harness.js';
+import { HttpClient } from '../../cluster/http-client.js';
+import { reservePorts } from '../../cluster/ports.js';
+import { startNginx, withDefaults } from '../http/proxy.js';
+import { launchBrowser, open } from './browser.js';
+
+t.test('the dashboard loads, shows a lock and is live', async (t) => {
+  const [port = 0] = await reservePorts(1);
+  const flags = [
+    '--http-name=holdfast',
+    `--http-name=127.0.0.1:${port}`,
+    '--http-prefix=/holdfast',
+  ];
+  const cluster = await Cluster.start({ test: t, nodes: 3, nodeWords: () => flags });
+  const base = `${await startNginx(t, cluster, port, withDefaults)}/holdfast`;
+  const { page, problems } = await open(await launchBrowser(t), `${base}/`, {});
+  await page.waitForSelector('#live.good');
+  const client = new HttpClient();
+  t.teardown(() => client.close());
+  const body = { ttl_ms: 600_000, metadata: 'worker-7', request_id: 'a' };
+  await client.post(`${base}/v1/locks/jobs%2Fnightly/acquire`, body);
+  await page
+    .locator('#events')
+    .getByText(/granted jobs\/nightly$/)
+    .waitFor();
+  await page.locator('#locks').getByText('jobs/nightly').click();
+  await page.locator('#queue').waitFor();
+  const others = problems.filter((problem) => !problem.includes('WebSocket'));
+  t.strictSame(others, []);
+});

@@ -1,0 +1,108 @@
+/** Both packages, installed outside the checkout, from ESM, CommonJS, TypeScript and jest. */
+import { existsSync, writeFileSync } from 'node:fs';
+import path from 'node:path';
+import t, { type Test } from 'tap';
+import { diskBytesOf } from '../../cluster/dev-run.js';
+import { Cluster } from '../../cluster/harness.js';
+import { projectFile, projectRoot } from '../../gate/paths.js';
+import { projectWith, run, scratchFolder, TAKE_LOCK } from './project.js';
+
+const JEST = 'jest@29.7.0';
+const NODE = process.execPath;
+const TSC = [
+  NODE,
+  projectFile('node_modules/typescript/bin/tsc'),
+  '--strict',
+  '--target',
+  'es2022',
+];
+/** Node before 20.19 and 22.12 cannot require() an ES module. */
+const AS_OLDER_NODE = process.allowedNodeEnvironmentFlags.has('--no-experimental-require-module')
+  ? ['--no-experimental-require-module']
+  : [];
+
+const tarballs = scratchFolder(t);
+
+async function pack(command: readonly string[]): Promise<string> {
+  const out = await run(projectRoot, [...command, '--json', '--pack-destination', tarballs]);
+  return path.join(tarballs, JSON.parse(out)[0].filename);
+}
+
+const [cluster, jestProject] = await Promise.all([
+  Cluster.start({ test: t, nodes: 1 }),
+  projectWith(t, [JEST]),
+]);
+const ENDPOINTS = `const endpoints = ${JSON.stringify(cluster.endpoints)};`;
+
+function writer(folder: string): (file: string, text: string) => string {
+  return (file, text) => {
+    writeFileSync(path.join(folder, file), text);
+    return file;
+  };
+}
+
+function jest(folder: string): Promise<string> {
+  return run(folder, [NODE, path.join(jestProject, 'node_modules/jest/bin/jest.js'), '-i']);
+}
+
+/** `types`: more TypeScript that must compile. */
+async function useEveryWay(t: Test, folder: string, name: string, types: string): Promise<void> {
+  const write = writer(folder);
+  const imported = `import { connect } from '${name}'; ${ENDPOINTS}`;
+  const required = `const { connect } = require('${name}'); ${ENDPOINTS}`;
+  const main = `void (async () => { ${TAKE_LOCK} })();`;
+  await t.resolves(run(folder, [NODE, write('esm.mjs', imported + main)]), 'import');
+  write('cjs.js', required + main);
+  await t.resolves(run(folder, [NODE, 'cjs.js']), 'require');
+  await t.resolves(run(folder, [NODE, ...AS_OLDER_NODE, 'cjs.js']), 'require, CommonJS build');
+  if (AS_OLDER_NODE.length > 0) {
+    const same = `import('${name}').then((m) => console.log(m.Lease === require('${name}').Lease))`;
+    t.equal(await run(folder, [NODE, '-e', same]), 'true\n', 'one copy for import and require');
+  }
+  const source = `${imported}\n${types}\n// @ts-${'expect-error'} the types are not any
+    const wrong = () => connect({ endpoints: 1 }); ${main}`;
+  write('typed.ts', source);
+  await t.resolves(run(folder, [...TSC, '--module', 'commonjs', 'typed.ts']), 'tsc commonjs');
+  await t.resolves(run(folder, [NODE, 'typed.js']), 'what tsc wrote runs');
+  const node16 = [...TSC, '--module', 'node16', '--noEmit', 'typed.ts', write('typed.mts', source)];
+  await t.resolves(run(folder, node16), 'tsc node16, as CommonJS and as ESM');
+  write('lock.test.js', `${required} test('a lock', async () => { ${TAKE_LOCK} }, 120000);`);
+  await t.resolves(jest(folder), 'jest');
+}
+
+t.test('holdfast-client', async (t) => {
+  const tarball = await pack(['npm', 'run', '--silent', 'pack:client', '--']);
+  const folder = await projectWith(t, [tarball]);
+  const bytes = diskBytesOf(path.join(folder, 'node_modules'));
+  t.ok(bytes < 5e6, `${bytes} bytes installed`);
+  // msgpackr's optional accelerator is the only native code.
+  await run(folder, ['npm', 'prune', '--omit=optional', '--no-audit', '--prefer-offline']);
+  t.equal(await run(folder, ['find', 'node_modules', '-name', '*.node']), '');
+  await useEveryWay(t, folder, 'holdfast-client', '');
+  t.notOk(existsSync(path.join(folder, 'node_modules/@opentelemetry')));
+  for (const flags of [[], AS_OLDER_NODE]) {
+    const traced = run(folder, [NODE, ...flags, 'cjs.js'], { OTEL_TRACES_EXPORTER: 'otlp' });
+    await t.resolves(traced, 'tracing variables without OpenTelemetry');
+  }
+});
+
+t.test('holdfast', async (t) => {
+  const folder = await projectWith(t, [await pack(['npm', 'pack']), '@types/node@20.19.43']);
+  const write = writer(folder);
+  write(
+    'entries.test.js',
+    `const { connect } = require('holdfast');
+    const { marksSql } = require('holdfast/guards');
+    const { startCluster } = require('holdfast/testing');
+    test('a guard finds its SQL', () => expect(marksSql()).toMatch(/create schema/i));
+    test('a cluster of the test', async () => {
+      const cluster = await startCluster();
+      const { endpoints } = cluster; ${TAKE_LOCK}
+      await cluster.stop();
+    }, 120000);`,
+  );
+  const types = `import { fenceOf } from 'holdfast/guards';
+    import { startCluster } from 'holdfast/testing';
+    export const entries = [fenceOf, startCluster];`;
+  await useEveryWay(t, folder, 'holdfast', types);
+});
