@@ -56,7 +56,11 @@ const TURNS_TO_SETTLE = 12;
 
 /** Lets promises, ticks and the fake network come to rest. */
 export async function settle(): Promise<void> {
-  for (let turn = 0; turn < TURNS_TO_SETTLE; turn += 1) await nextTurn();
+  for (let turn = 0; turn < TURNS_TO_SETTLE; turn += 1) {
+    await nextTurn();
+    // One turn runs every promise callback. Only a waiting immediate needs another.
+    if (!process.getActiveResourcesInfo().includes('Immediate')) return;
+  }
 }
 
 export class FakeClock implements Clock {

@@ -1,5 +1,6 @@
 /** A data folder is checked as a whole: each kind of damage is told with its place. */
 
+import { execFileSync } from 'node:child_process';
 import fs from 'node:fs';
 import path from 'node:path';
 import t, { type Test } from 'tap';
@@ -27,6 +28,16 @@ import { CLUSTER_ID, lockEntry, machineWith } from './snapshot-maker.js';
 
 const USUAL = { snapshots: [150, 400], last: 620 };
 
+const template = path.join(t.testdir({}), 'usual');
+t.before(() => makeGround(t, { ...USUAL, folder: template }));
+
+/** A copy of the usual folder. Log and history share files, and `cp -a` keeps those hard links. */
+function copyUsual(t: Test): string {
+  const folder = path.join(t.testdir({}), 'data');
+  execFileSync('cp', ['-a', template, folder]);
+  return folder;
+}
+
 /** Demands exactly these faults: kind, index, words. */
 function demandFaults(
   t: Test,
@@ -42,7 +53,7 @@ function demandFaults(
 }
 
 t.test('a sound folder has no fault, and the state that its entries give', async (t) => {
-  const folder = await makeGround(t, USUAL);
+  const folder = copyUsual(t);
   const before = treeOf(folder);
   const bytes: number[] = [];
   const report = checkFolder(folder, { onProgress: (read) => bytes.push(read) });
@@ -62,7 +73,7 @@ t.test('a sound folder has no fault, and the state that its entries give', async
 });
 
 t.test('the state at an index before the end can be asked for', async (t) => {
-  const folder = await makeGround(t, USUAL);
+  const folder = copyUsual(t);
   for (const at of [1, 149, 150, 151, 400, 500]) {
     const { replay } = checkFolder(folder, { at });
     t.match(replay?.end, { index: at, digest: machineWith(at).digest() }, `at ${at}`);
@@ -71,7 +82,7 @@ t.test('the state at an index before the end can be asked for', async (t) => {
 });
 
 t.test('flipped bits are told by segment and index, all of them', async (t) => {
-  const folder = await makeGround(t, USUAL);
+  const folder = copyUsual(t);
   const places = [500, 501, 610].map((index) => damageEntry(folder, index));
   const faults = demandFaults(t, folder, [
     ['log', 500, /has a wrong checksum/],
@@ -87,7 +98,7 @@ t.test('flipped bits are told by segment and index, all of them', async (t) => {
 });
 
 t.test('damage in what only the audit stream needs is told as such', async (t) => {
-  const folder = await makeGround(t, USUAL);
+  const folder = copyUsual(t);
   damageEntry(folder, 60);
   const [fault] = demandFaults(t, folder, [['history', 60, /has a wrong checksum/]]);
   t.match(fault?.file, /\/history\/segment-0000000000000001$/);
@@ -101,7 +112,7 @@ t.test('damage in what only the audit stream needs is told as such', async (t) =
 });
 
 t.test('a snapshot that is not whole is told with its chunk', async (t) => {
-  const folder = await makeGround(t, USUAL);
+  const folder = copyUsual(t);
   const place = snapshotPlace(folder, 400);
   flipAt(chunkFile(place, 2), 77);
   const [fault] = demandFaults(t, folder, [
@@ -197,7 +208,7 @@ t.test('a term that falls, and one that the node has not been in, are told', asy
 });
 
 t.test('a folder of another disk, or a snapshot of another cluster, is told', async (t) => {
-  const folder = await makeGround(t, USUAL);
+  const folder = copyUsual(t);
   const store = StateStore.open(folder, 1, true);
   store.saveFounding(encodeFounding(foundingOf(new Uint8Array(16).fill(9))));
   store.close();
@@ -270,7 +281,7 @@ t.test('what a snapshot has superseded is a remark, as a start takes it', async 
 });
 
 t.test('history that does not reach the log is told', async (t) => {
-  const folder = await makeGround(t, USUAL);
+  const folder = copyUsual(t);
   const history = historyFolder(folder);
   const newest = segmentsOf(history).at(-1)!;
   fs.rmSync(segmentFolder(history, newest), { recursive: true });
@@ -281,7 +292,7 @@ t.test('history that does not reach the log is told', async (t) => {
 });
 
 t.test('a snapshot that is whole and of another state is told by its digest', async (t) => {
-  const folder = await makeGround(t, USUAL);
+  const folder = copyUsual(t);
   const machine = machineWith(399);
   const files = new SnapshotFiles(snapshotPlace(folder, 400));
   machine.writeSnapshot(5_000, (chunk) => files.add(chunk));
