@@ -3,7 +3,9 @@
  * that somebody else uses. A drill also judges latency; runs that must pass that are in test/drills.
  */
 
-import { readdirSync } from 'node:fs';
+import { mkdtempSync, readdirSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import path from 'node:path';
 import t from 'tap';
 import { ExitCode } from '../../src/cli/exit-codes.js';
 import { connect } from '../../src/client/index.js';
@@ -11,9 +13,13 @@ import { sized } from './acceptance/size.js';
 import { Cli, runCli } from './cli.js';
 import { runInProcess } from './cli-in-process.js';
 import { recordsIn, scratch } from './drill-run.js';
-import { Cluster } from './harness.js';
+import { CLUSTER_START_MS_MAX, Cluster } from './harness.js';
 import { childrenOf, isAlive } from './process-state.js';
+import { steadyLeaderEnvironment } from './steady-leader.js';
 import { waitFor } from './wait-for.js';
+
+const roles = mkdtempSync(path.join(tmpdir(), 'holdfast-roles-'));
+t.teardown(() => rmSync(roles, { recursive: true, force: true }));
 
 t.test('a drill that the machine does not permit is refused by a code', async (t) => {
   const { folder, environment } = scratch(t);
@@ -27,11 +33,16 @@ t.test('a drill that the machine does not permit is refused by a code', async (t
 
 t.test('a signal ends a drill, its nodes and its folder', async (t) => {
   const { folder, environment } = scratch(t);
-  const cli = new Cli(t, ['drill', 'paused-owner'], environment);
-  const pids = await waitFor('five nodes and the program', () => {
-    const children = childrenOf(cli.child.pid ?? 0);
-    return children.length >= 6 ? children : null;
-  });
+  const steady = steadyLeaderEnvironment(roles);
+  const cli = new Cli(t, ['drill', 'paused-owner'], { ...environment, ...steady });
+  const pids = await waitFor(
+    'five nodes and the program',
+    () => {
+      const children = childrenOf(cli.child.pid ?? 0);
+      return children.length >= 6 ? children : null;
+    },
+    CLUSTER_START_MS_MAX,
+  );
   cli.signal('SIGINT');
   t.equal((await cli.ended).status, 128 + 2, cli.err);
   await waitFor('every process to end', () => !pids.some(isAlive));

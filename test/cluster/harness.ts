@@ -95,6 +95,8 @@ const STATUS_TIMEOUT_MS = 30_000;
 const OUTPUT_TAIL_BYTES = 8_000;
 /** A node answers this long after its start, on a machine that is busy with other things. */
 const START_MS_MAX = 90_000;
+/** A cluster that has no leader this long after its start hangs. */
+export const CLUSTER_START_MS_MAX = 120_000;
 /** An orderly stop takes at most this long in a test. */
 const STOP_MS_MAX = 15_000;
 
@@ -341,7 +343,11 @@ export class Cluster {
     await this.place();
     for (const node of this.nodes) this.launch(node, node.place.nodeId === 1);
     if (this.options.waitsForLeader === false) return;
-    await waitFor('the cluster to found itself and elect', () => this.lookAtStart(), 120_000);
+    await waitFor(
+      'the cluster to found itself and elect',
+      () => this.lookAtStart(),
+      CLUSTER_START_MS_MAX,
+    );
   }
 
   /** Looks for a leader that all follow, and fails at once when a node has ended. */

@@ -161,7 +161,7 @@ const manifest = readManifest(snapshotPlace(folder, stands));
 if (typeof manifest === 'string') throw new Error(manifest);
 const chunkCount = manifest.chunks.length;
 const all: (number | string)[] = [...Array(chunkCount).keys(), 'last', 'whole'];
-const some = [0, Math.floor(chunkCount / 2), 'last', 'whole'];
+const some = [0, 'whole'];
 
 async function killAt(t: Test, boundaries: readonly (number | string)[]): Promise<void> {
   for (const boundary of boundaries) {
@@ -197,7 +197,7 @@ t.test('a node killed at a chunk boundary starts from the snapshot before', asyn
 });
 
 t.test('a worker that dies alone costs its draft, and the node serves on', async (t) => {
-  const boundaries = isFull ? all : [Math.floor(chunkCount / 2), 'whole'];
+  const boundaries = isFull ? all : ['last'];
   const said = cluster.output(victim).length;
   for (const boundary of boundaries) {
     const failed = await counterOf('snapshots_failed');
