@@ -13,7 +13,7 @@ const EXPIRING_TTL = '6s';
 
 const cluster = await Cluster.start({
   test: t,
-  nodes: 3,
+  nodes: 1,
 });
 const ENDPOINTS = { HOLDFAST_ENDPOINTS: cluster.endpointList };
 
@@ -208,31 +208,37 @@ t.test('a lease that was ended by force while the command ran is 70, and says so
   t.match(err, /LEASE_EXPIRED: the lease of forced had ended while the command ran \(forced\)/);
 });
 
-t.test('the lock survives a leader change', async (t) => {
-  const folder = t.testdir({});
-  const holder = new Cli(t, lockWords('steady', loop(folder, 'pid'), '--ttl', '10m'), ENDPOINTS);
-  const pid = await pidIn(path.join(folder, 'pid'));
-  const before = await client.get('steady');
-  const leader = await cluster.leader();
-  await cluster.kill(leader);
-  await cluster.leaderOtherThan(leader);
-  await cluster.restart(leader);
-  t.equal((await client.get('steady')).holder?.token, before.holder?.token);
-  t.ok(isAlive(pid));
-  holder.signal('SIGTERM');
-  t.equal((await holder.ended).status, 128 + 15);
-  t.equal((await client.get('steady')).holder, null, 'it was released at the new leader');
-});
+t.test('on three nodes', async (t) => {
+  const cluster = await Cluster.start({ test: t, nodes: 3 });
+  const endpoints = { HOLDFAST_ENDPOINTS: cluster.endpointList };
+  const client = await connect({ endpoints: cluster.endpoints });
+  t.teardown(() => client.close());
 
-t.test('no quorum: 69, and nothing runs', async (t) => {
-  const leader = await cluster.leader();
-  const others = cluster.nodeIds.filter((nodeId) => nodeId !== leader);
-  for (const nodeId of others) await cluster.stop(nodeId);
-  const words = lockWords('nobody', 'echo never', '--timeout', '1500ms', '--wait', '0s');
-  const { status, out, err } = await runCli(t, words, ENDPOINTS);
-  for (const nodeId of others) await cluster.cont(nodeId);
-  t.ok(status === ExitCode.Unavailable || status === ExitCode.Unknown, `${status}: ${err}`);
-  t.equal(out, '');
+  await t.test('the lock survives a leader change', async (t) => {
+    const folder = t.testdir({});
+    const holder = new Cli(t, lockWords('steady', loop(folder, 'pid'), '--ttl', '10m'), endpoints);
+    const pid = await pidIn(path.join(folder, 'pid'));
+    const before = await client.get('steady');
+    const leader = await cluster.leader();
+    await cluster.kill(leader);
+    await cluster.leaderOtherThan(leader);
+    t.equal((await client.get('steady')).holder?.token, before.holder?.token);
+    t.ok(isAlive(pid));
+    holder.signal('SIGTERM');
+    t.equal((await holder.ended).status, 128 + 15);
+    t.equal((await client.get('steady')).holder, null, 'it was released at the new leader');
+  });
+
+  await t.test('no quorum: 69, and nothing runs', async (t) => {
+    const leader = await cluster.leader();
+    const others = cluster.runningIds.filter((nodeId) => nodeId !== leader);
+    for (const nodeId of others) await cluster.stop(nodeId);
+    const words = lockWords('nobody', 'echo never', '--timeout', '1500ms', '--wait', '0s');
+    const { status, out, err } = await runCli(t, words, endpoints);
+    for (const nodeId of others) await cluster.cont(nodeId);
+    t.ok(status === ExitCode.Unavailable || status === ExitCode.Unknown, `${status}: ${err}`);
+    t.equal(out, '');
+  });
 });
 
 t.test('nobody there at all: 69', async (t) => {

@@ -8,19 +8,17 @@ import path from 'node:path';
 import t from 'tap';
 import { connect } from '../../src/client/index.js';
 import { acquireOperation, grantIn } from './acceptance/operations.js';
-import { sized } from './acceptance/size.js';
 import { Cli } from './cli.js';
+import { compact, NO_LOG_TAIL, takeSnapshots } from './compact.js';
 import { Cluster } from './harness.js';
 import { LeaderCaller } from './leader-caller.js';
 import { joiningWords, runMember } from './member-cli.js';
 import { waitFor } from './wait-for.js';
 
 const TTL_MS = 600_000;
-const ENTRIES = sized(90, 120);
-/** So short a log that who was away, or joins, needs a snapshot, and has the members from it. */
-const WORDS = ['--snapshot-entries', '40', '--log-tail-entries', '10'];
+const ENTRIES = 5;
 
-const cluster = await Cluster.start({ test: t, nodes: 3, nodeWords: () => WORDS });
+const cluster = await Cluster.start({ test: t, nodes: 3, nodeWords: () => NO_LOG_TAIL });
 const member = (...words: string[]): Promise<string> => runMember(cluster, ...words);
 
 async function replace(old: number, by: number): Promise<void> {
@@ -46,6 +44,8 @@ t.test('one that was away learns who the members are from whoever reaches it', a
     await cluster.forget(old);
     await acquire(old * ENTRIES, ENTRIES);
   }
+  // Whoever was away, or joins later, needs a snapshot and learns the members from it.
+  await compact(cluster);
   await cluster.restart(3);
   const statuses = await cluster.settled();
   t.equal(new Set(statuses.map(({ digest }) => digest)).size, 1, 'one digest');
@@ -79,6 +79,7 @@ t.test('one that joins is killed while it catches up, and once more', async (t) 
   await cluster.kill(7);
   await added;
   await acquire(6 * ENTRIES, ENTRIES);
+  await compact(cluster, [await cluster.leader()]);
   cluster.launchOnly(7);
   await cluster.kill(7);
   await cluster.restart(7);
@@ -108,7 +109,11 @@ async function repair(
   truncateSync(path.join(folder, 'log', segment, 'data.mdb'), 4_096);
   const peers = ['--peers', `${known}=${cluster.peerEndpoint(known)}`];
   const words = ['repair', '--folder', folder, '--endpoints', cluster.endpointList, ...peers];
-  const { status, out, err } = await new Cli(t, words).ended;
+  const cli = new Cli(t, words);
+  const isWaiting = (): boolean => (cli.out + cli.err).includes('waiting for a snapshot');
+  await waitFor('the repair to wait or end', () => isWaiting() || cli.child.exitCode !== null);
+  if (isWaiting()) await takeSnapshots(cluster, cluster.runningIds);
+  const { status, out, err } = await cli.ended;
   return { status, text: out + err };
 }
 
