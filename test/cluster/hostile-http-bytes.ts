@@ -25,7 +25,7 @@ export function hostileRequests(): Map<string, Buffer> {
   const fields = Array.from({ length: 4_000 }, (_, at) => [at, 1]);
   const keys = JSON.stringify(Object.fromEntries(fields));
   return new Map([
-    ['no request at all', Buffer.from('\r\n\r\n\r\n')],
+    ['no request at all', Buffer.from('\r\n\r\n?\r\n')],
     ['a method that is none', Buffer.from(`${'X'.repeat(4_000)} / HTTP/1.1\r\n${HEAD}\r\n`)],
     ['a version that is none', Buffer.from(`GET / HTTP/9.9\r\n${HEAD}\r\n`)],
     ['a path of 64 KiB', Buffer.from(`GET /${'a'.repeat(65_536)} HTTP/1.1\r\n${HEAD}\r\n`)],

@@ -9,8 +9,9 @@ JSON.stringify = ((...given: Parameters<typeof stringify>): string => {
   return text;
 }) as typeof stringify;
 
-globalThis.URLSearchParams = class extends URLSearchParams {
-  constructor(query?: string) {
+const Original = URLSearchParams;
+globalThis.URLSearchParams = class extends Original {
+  constructor(query?: ConstructorParameters<typeof Original>[0]) {
     if (query === 'throw-in-request') throw new TypeError('planted in a request');
     super(query);
   }

@@ -3,7 +3,7 @@
 import fs from 'node:fs';
 import path from 'node:path';
 import t, { type Test } from 'tap';
-import { planDev } from '../../src/cli/commands/dev.js';
+import { planDev } from '../../src/cli/dev-plan.js';
 import { BASE_PORT_DEFAULT, localNodes } from '../../src/cli/local-cluster.js';
 import { RESTORE_LEAP, REVISIONS_PER_SECOND } from '../../src/core/locks/restored-state.js';
 import { openLog } from '../../src/io/log/log.js';

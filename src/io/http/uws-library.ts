@@ -27,7 +27,7 @@ export interface UwsResponse {
   writeHeader(name: string, value: string): void;
   write(text: string): boolean;
   end(body?: string | Uint8Array): void;
-  endWithoutBody(contentLength?: number, closeConnection?: boolean): void;
+  endWithoutBody(): void;
   close(): void;
   upgrade<Data>(data: Data, key: string, protocol: string, extensions: string, ctx: unknown): void;
 }

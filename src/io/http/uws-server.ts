@@ -40,9 +40,15 @@ class UwsResponsePort implements ResponsePort {
     const { response } = this;
     response.cork(() => {
       this.writeHead(status, headers);
-      if (status === NO_CONTENT) response.endWithoutBody();
-      else if (this.isHead) response.endWithoutBody(Buffer.byteLength(body), false);
-      else response.end(body);
+      if (status === NO_CONTENT) {
+        response.endWithoutBody();
+      } else if (this.isHead) {
+        // Given the length itself, the library closes the connection at the next request.
+        response.writeHeader('content-length', String(Buffer.byteLength(body)));
+        response.endWithoutBody();
+      } else {
+        response.end(body);
+      }
     });
   }
 

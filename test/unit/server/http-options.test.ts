@@ -14,10 +14,10 @@ t.test('a prefix is taken with or without slashes at its ends', async (t) => {
 
 t.test('a value that cannot be used is refused with its flag', async (t) => {
   for (const httpPrefix of ['//a', '/a b', '/a/../b', '/a?b', 'http://a/b', '/v1', '/ui/x', '/é']) {
-    t.throws(() => parseHttpOptions({ httpPrefix }), { option: '--http-prefix' }, httpPrefix);
+    t.throws(() => parseHttpOptions({ httpPrefix }), /^--http-prefix: /, httpPrefix);
   }
   for (const name of ['', 'a,b', 'http://a', '*.a', 'a:']) {
-    t.throws(() => parseHttpOptions({ httpName: [name] }), { option: '--http-name' }, name);
+    t.throws(() => parseHttpOptions({ httpName: [name] }), /^--http-name: /, name);
   }
   t.throws(() => parseHttpOptions({ httpEngine: 'express' }), /auto, uws, node, not 'express'/);
 });

@@ -1,4 +1,3 @@
-import fc from 'fast-check';
 import t from 'tap';
 import {
   doubtsOf,
@@ -11,6 +10,7 @@ import {
   parseWhole,
   type ServeWords,
 } from '../../../src/server/options.js';
+import { fc } from '../../gate/fast-check.js';
 
 const COMPLETE: ServeWords = {
   nodeId: '2',
@@ -43,10 +43,11 @@ t.test('a complete command line gives members by id and plain defaults', async (
     dataFolder: '/data',
     bootstrap: false,
     zone: '',
-    settings: {},
     logLevel: 'info',
+    hasBallast: true,
     untilStdinEnds: false,
   });
+  t.strictSame(options.settings, {});
 });
 
 t.test('every required option is named when it is missing or empty', async (t) => {
