@@ -6,7 +6,8 @@ import { promisify } from 'node:util';
 import t from 'tap';
 import { connect } from '../../src/client/index.js';
 import { startCluster } from '../../src/testing/index.js';
-import { compiledFile } from '../gate/paths.js';
+import { compiledFile, projectRoot } from '../gate/paths.js';
+import { codeBlocks, readPage } from '../unit/docs/markdown.js';
 import { childrenOf } from './process-state.js';
 import { waitFor } from './wait-for.js';
 
@@ -29,6 +30,13 @@ t.test('clusters are real and separate, and stop leaves nothing behind', async (
   await Promise.all([clusters[0].stop(), clusters[0].stop(), clusters[1][Symbol.asyncDispose]()]);
   t.strictSame(childrenOf(process.pid), []);
   t.notOk(clusters.some(({ directory }) => existsSync(directory)));
+});
+
+t.test('the example of docs/INSTALL.md runs', async (t) => {
+  const example = codeBlocks(readPage('docs/INSTALL.md')).find(({ language }) => language === 'js');
+  const words = ['--input-type=module', '-e', example?.text ?? ''];
+  const { stdout } = await promisify(execFile)(process.execPath, words, { cwd: projectRoot });
+  t.match(stdout, /^\d+\n$/);
 });
 
 t.test('bad options are rejected with the reason', async (t) => {

@@ -26,7 +26,8 @@ const JOBS_DEFAULT = Math.min(2 * os.availableParallelism(), 12);
 const FULL_FILE_MS_MAX = 1_800_000;
 const SLOWEST_SHOWN = 8;
 /** These run programs that import the package by its name. */
-const NEEDS_DIST = /^test\/(guards|integration|cluster\/(readme|acceptance\/npm-start))/;
+const NEEDS_DIST =
+  /^test\/(guards|integration|cluster\/(readme|start-cluster|acceptance\/npm-start))/;
 
 const totals = { passed: 0, failed: 0 };
 const complaints = [];

@@ -13,6 +13,7 @@ const TSC = [
   NODE,
   projectFile('node_modules/typescript/bin/tsc'),
   '--strict',
+  '--skipDefaultLibCheck',
   '--target',
   'es2022',
 ];

@@ -7,7 +7,7 @@ import { codeBlocks, codeSpans, pages, readPage, tableUnder } from './markdown.j
 
 const README = readPage('README.md');
 /** What npm does by itself, and what it runs under another word. */
-const NPM_OWN = new Set(['install', 'ci', 'audit', 'exec', 'run']);
+const NPM_OWN = new Set(['install', 'ci', 'audit', 'exec', 'run', 'pack']);
 
 const packageFile = JSON.parse(readPage('package.json')) as {
   readonly name: string;
@@ -26,7 +26,7 @@ t.test('every npm script that a page names exists', async (t) => {
   let named = 0;
   for (const page of pages()) {
     for (const line of shownCode(page)) {
-      const match = /^npm (?:run )?([\w-]+)/.exec(line);
+      const match = /^npm (?:run )?([\w:-]+)/.exec(line);
       const script = match?.[1];
       if (script === undefined || (NPM_OWN.has(script) && !line.startsWith('npm run '))) continue;
       named += 1;
@@ -64,8 +64,8 @@ t.test('every holdfast command and option that a page shows exists', async (t) =
 });
 
 t.test('the README names the version of Node that package.json asks for', async (t) => {
-  const version = packageFile.engines.node.replace('>=', '');
-  t.ok(README.includes(`Node ${version} or newer`), version);
+  const versions = packageFile.engines.node.match(/\d+\.\d+/g) ?? [];
+  t.ok(versions.length > 0 && versions.every((version) => README.includes(version)), `${versions}`);
 });
 
 t.test('the folder list of the README is src, test and docs, whole', async (t) => {
