@@ -10,7 +10,7 @@ import { sized } from '../gate/size.js';
 import { buildRaft, TIGHT_LIMITS } from './patched-raft.js';
 import { RandomSchedule } from './random-schedule.js';
 
-const SCHEDULES_DEFAULT = sized(400, 2_000);
+const SCHEDULES_DEFAULT = sized(250, 2_000);
 const STEPS = 300;
 const VIOLATIONS_MAX = 5;
 

@@ -1,6 +1,7 @@
 import t from 'tap';
 import type { Client } from '../../../src/client/client.js';
 import type { Lease } from '../../../src/client/lease.js';
+import { sized } from '../../gate/size.js';
 import { FakeClock, settle } from './fake-clock.js';
 import { FakeCluster, type Interference } from './fake-cluster.js';
 import { advanced, connectedTo, watchRejections } from './ground.js';
@@ -160,7 +161,7 @@ class Run {
   }
 }
 
-const SEEDS = 12;
+const SEEDS = sized(4, 12);
 const MOMENTS = 400;
 
 for (let seed = 1; seed <= SEEDS; seed += 1) {
