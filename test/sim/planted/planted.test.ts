@@ -1,5 +1,5 @@
 /**
- * The list of planted bugs fits the sources as they are, and the simulator catches a sample of them.
+ * The list of planted bugs fits the current sources, and the simulator catches a sample of them.
  * The whole list is a command of its own: npm run sim -- --planted.
  */
 import t from 'tap';

@@ -59,14 +59,30 @@ t.test(
     );
     t.teardown(() => history.close());
     let lastId = 0;
-    const read = (from: number, applied: number): Promise<HistoryPage | null> => {
+    const readPage = (
+      from: number,
+      limit: number,
+      applied: number,
+    ): Promise<HistoryPage | null> => {
       lastId += 1;
       const readId = lastId;
       const prefix = new Uint8Array(0);
       return new Promise((resolve) => {
         waiting.set(readId, resolve);
-        history.read({ readId, from, prefix, limit: 50, appliedIndex: applied, revision: applied });
+        history.read({ readId, from, prefix, limit, appliedIndex: applied, revision: applied });
       });
+    };
+    /** Up to 50 rows. A page also ends when its time slice does, so this may take several. */
+    const read = async (from: number, applied: number) => {
+      const rows: HistoryPage['rows'][number][] = [];
+      let next = from;
+      while (rows.length < 50 && next <= applied) {
+        const page = await readPage(next, 50 - rows.length, applied);
+        if (page === null) return null;
+        rows.push(...page.rows);
+        next = page.next;
+      }
+      return { rows, next };
     };
     t.equal(history.oldestRevision, 1);
     const first = await read(1, 100);
