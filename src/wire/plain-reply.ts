@@ -34,17 +34,22 @@ export function putPlainOutcome(
   view.setUint8(at, OutcomeCode.Ok);
   at = putHalves(view, at + 1, highOf(outcome.entryTime), outcome.entryTime | 0);
   view.setUint8(at, FALSE);
-  if (isGrant) return putGrant(view, at + 1, outcome);
-  return putHalves(view, at + 1, highOf(outcome.revision), outcome.revision | 0);
+  return isGrant ? putGrant(view, at + 1, outcome) : putRelease(view, at + 1, outcome);
+}
+
+/** Kept separate: in a rare branch V8 does not inline highOf, and allocates its argument. */
+function putRelease(view: DataView, at: number, outcome: Outcome): number {
+  return putHalves(view, at, highOf(outcome.revision), outcome.revision | 0);
 }
 
 /** lease, token, revision, deadline, ttl. */
 function putGrant(view: DataView, from: number, outcome: Outcome): number {
   view.setUint16(from, ID_HEADER);
-  view.setInt32(from + 2, outcome.id0);
-  view.setInt32(from + 6, outcome.id1);
-  view.setInt32(from + 10, outcome.id2);
-  view.setInt32(from + 14, outcome.id3);
+  // Without `| 0`, V8 in Node 24 deoptimises on a word from 2^31 up and then allocates each one.
+  view.setInt32(from + 2, outcome.id0 | 0);
+  view.setInt32(from + 6, outcome.id1 | 0);
+  view.setInt32(from + 10, outcome.id2 | 0);
+  view.setInt32(from + 14, outcome.id3 | 0);
   let at = putHalves(view, from + 18, highOf(outcome.token), outcome.token | 0);
   at = putHalves(view, at, highOf(outcome.revision), outcome.revision | 0);
   at = putHalves(view, at, highOf(outcome.deadline), outcome.deadline | 0);
