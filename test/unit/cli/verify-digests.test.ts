@@ -5,12 +5,14 @@ import type { NodeStatus } from '../../../src/cli/node-status.js';
 import { compareDigests } from '../../../src/cli/verify/digests.js';
 import { Findings } from '../../../src/cli/verify/finding.js';
 import { matchExactly } from '../../gate/match-exactly.js';
+import { useVirtualTime } from '../virtual-time.js';
 
 function statusOf(nodeId: number, appliedIndex: number, digest: string): NodeStatus {
   return { nodeId, appliedIndex, digest } as NodeStatus;
 }
 
 t.test('nodes that are at one index by turns are all compared', async (t) => {
+  useVirtualTime(t);
   const findings = new Findings();
   let look = 0;
   const read = async (nodeId: number): Promise<NodeStatus> => {
