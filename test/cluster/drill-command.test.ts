@@ -1,6 +1,6 @@
 /**
  * The command around the drills: what it refuses, how a signal ends it, and the canary on a cluster
- * that somebody else uses. A drill also judges latency; runs that must pass that are in test/drills.
+ * that somebody else uses. A drill also judges latency: see test/drills for those runs.
  */
 
 import { mkdtempSync, readdirSync, rmSync } from 'node:fs';

@@ -77,6 +77,8 @@ export interface ClusterOptions {
    * the machine is (steady-leader.ts). The default is true with `test`, except in the full size.
    */
   readonly hasSteadyLeader?: boolean;
+  /** False: --no-ballast, which saves disk space. The default with `test`, except in full size. */
+  readonly hasBallast?: boolean;
 }
 
 /** A node that waits to be added, as `holdfast member add` wants it. */
@@ -386,6 +388,12 @@ export class Cluster {
 
   private launch(node: HarnessNode, isBootstrap: boolean, more: readonly string[] = []): void {
     if (node.isRunning) throw new Error(`node ${node.place.nodeId} runs already`);
+    const isQuick = this.options.test !== undefined && !isFull;
+    const {
+      hasSourceMaps = !isQuick,
+      hasSteadyLeader = isQuick,
+      hasBallast = !isQuick,
+    } = this.options;
     const { nodeId } = node.place;
     const words = serveWords(
       this.nodes.map((each) => each.place),
@@ -395,6 +403,7 @@ export class Cluster {
     for (const [name, value] of Object.entries(this.options.settings ?? {})) {
       words.push('--setting', `${name}=${value}`);
     }
+    if (!hasBallast) words.push('--no-ballast');
     words.push('--log-level', this.options.logLevel ?? 'info');
     const engine = process.env['HOLDFAST_TEST_HTTP_ENGINE'];
     if (engine !== undefined) words.push('--http-engine', engine);
@@ -402,8 +411,6 @@ export class Cluster {
     const output = openSync(node.outputFile, 'a');
     const script = this.options.nodeProgram?.(nodeId) ?? compiledFile('src/cli/main.ts');
     const prefix = this.options.nodePrefix?.(nodeId) ?? [];
-    const isQuickTest = this.options.test !== undefined && !isFull;
-    const { hasSourceMaps = !isQuickTest, hasSteadyLeader = isQuickTest } = this.options;
     const maps = hasSourceMaps ? ['--enable-source-maps'] : [];
     const flags = [...NODE_FLAGS, ...(this.options.nodeFlags ?? []), ...maps];
     const start = [process.execPath, ...flags, script];

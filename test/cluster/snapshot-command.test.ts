@@ -1,6 +1,7 @@
 /** `holdfast snapshot` against real nodes. */
 import t from 'tap';
 import { connect } from '../../src/client/index.js';
+import { matchExactly } from '../gate/match-exactly.js';
 import { runCli } from './cli.js';
 import { Cluster } from './harness.js';
 
@@ -19,7 +20,7 @@ t.test('the nodes that are named make one of all that was acknowledged, no other
   const { status, out, err } = await snapshot(1, 3);
   t.equal(status, 0, err);
   const { snapshots } = JSON.parse(out) as { snapshots: { node_id: number; index: number }[] };
-  t.match(snapshots, [{ node_id: 1 }, { node_id: 3 }]);
+  matchExactly(t, snapshots, [{ node_id: 1 }, { node_id: 3 }]);
   for (const { node_id: nodeId, index } of snapshots) {
     t.ok(index >= appliedIndex, `node ${nodeId} at ${index}`);
     const { counters } = await cluster.status(nodeId);

@@ -43,6 +43,7 @@ t.test('the binary protocol in WebSocket messages, by a public WebSocket client'
   const events = (): unknown[] =>
     socket.replies.filter((each) => each.code === 2).flatMap((each) => each.fields[0] as unknown[]);
   await waitFor('the event', () => (events().length > 0 ? true : null));
+  t.equal(events().length, 1);
   t.match(events(), [[granted.fields[2], 1, 'ws/a', granted.fields[1]]]);
   const text = await new FrameClient(cluster.httpUrl(leader)).open();
   text.socket.send('hello');

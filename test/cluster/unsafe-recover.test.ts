@@ -67,7 +67,10 @@ t.test('what is left of a lost majority goes on, with the most advanced log', as
   await json(...recover('waiting', '1h'), ...reason, CONSENT);
   await checkGrace(t, place('waiting'));
   const recovered = await json(...words, ...reason, CONSENT);
-  t.match(recovered, { taken_node_id: leader, survivors: [{ node_id: behind }, {}] });
+  t.match(recovered, {
+    taken_node_id: leader,
+    survivors: [{ node_id: behind }, { node_id: leader }],
+  });
   const cluster = await startRestored(t, 1, (nodeId) => place('new', `node-${nodeId}`));
   await checkRestored(t, cluster, grants, greatest(grants));
   await checkAudit(t, cluster, /^unsafely from node \d.*are lost, by .*: three disks burnt$/);

@@ -110,6 +110,7 @@ async function upgradeAndBack(t: Test): Promise<void> {
   const cluster = await Cluster.start({
     test: t,
     nodes: NODES,
+    hasBallast: true, // the older build has no --no-ballast
     nodeProgram: (nodeId) => programs.get(nodeId) ?? oldProgram,
     nodeWords: (nodeId) => [...SNAPSHOTS, ...(words.get(nodeId) ?? [])],
   });

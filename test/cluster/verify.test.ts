@@ -5,6 +5,7 @@
 
 import { spawn } from 'node:child_process';
 import t from 'tap';
+import { matchExactly } from '../gate/match-exactly.js';
 import { compiledFile } from '../gate/paths.js';
 import { acquireOperation, grantIn } from './acceptance/operations.js';
 import { sized } from './acceptance/size.js';
@@ -133,8 +134,7 @@ t.test(
       const { status, out } = await verify(cluster, '--scrub', '--json');
       t.equal(status, 1, out);
       const { findings } = JSON.parse(out);
-      t.equal(findings.length, 1);
-      t.match(findings, [{ check: 'scrub', found: /the record has a wrong checksum/ }]);
+      matchExactly(t, findings, [{ check: 'scrub', found: /the record has a wrong checksum/ }]);
       const { where } = findings[0];
       t.match(where, new RegExp(`^node ${victim}: ${place}, index \\d+$`));
       t.equal(await metric(cluster, victim, 'holdfast_scrub_faults'), 1);

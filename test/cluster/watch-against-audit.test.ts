@@ -3,6 +3,7 @@
  * prefix, event by event, and what it is not told lies between its last mark and COMPACTED's.
  */
 import t from 'tap';
+import { matchExactly } from '../gate/match-exactly.js';
 import { acquireOperation, grantIn, releaseOperation } from './acceptance/operations.js';
 import { sized } from './acceptance/size.js';
 import { compact, NO_LOG_TAIL } from './compact.js';
@@ -87,7 +88,7 @@ t.test('I9: over a killed leader, compaction and a restart of its own node', asy
   await cluster.settled();
   const refused = watch('revision=1', { 'last-event-id': String(mark) });
   await waitFor('the end of the stream', () => refused.isEnded);
-  t.match(refused.messages, [{ event: 'error', data: { error: { code: 'COMPACTED' } } }]);
+  matchExactly(t, refused.messages, [{ event: 'error', data: { error: { code: 'COMPACTED' } } }]);
   const oldest = refused.messages[0]?.data.error.oldest_revision;
 
   const [rest, anew] = [watch(`revision=${oldest}`), watch('snapshot=true')];

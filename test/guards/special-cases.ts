@@ -16,6 +16,7 @@ import { LOCK_HEADER, TOKEN_HEADER, WriteProxy } from '../../src/guards/proxy/wr
 import { RedisGuard } from '../../src/guards/redis/redis-guard.js';
 import { SqliteGuard } from '../../src/guards/sqlite/sqlite-guard.js';
 import { waitFor } from '../cluster/wait-for.js';
+import { matchExactly } from '../gate/match-exactly.js';
 import { refusalOf } from './conformance.js';
 import { HoldingRelay } from './holding-relay.js';
 import type { Kind, Resource } from './resource.js';
@@ -84,7 +85,7 @@ async function postgresCases(t: Test, resource: Resource): Promise<void> {
       await client.query('COMMIT');
       t.match(await guard.mark('pg/plain'), { token: 43, refused: 0 }, 'rolled back: not counted');
       const { rows } = await client.query("SELECT * FROM holdfast.admit('pg/plain', 42)");
-      t.match(rows, [{ is_accepted: false, seen: '43' }]);
+      matchExactly(t, rows, [{ is_accepted: false, seen: '43' }]);
       t.match(await guard.mark('pg/plain'), { token: 43, refused: 1 }, 'committed: counted');
     },
   );
@@ -269,7 +270,7 @@ async function redisCases(t: Test, { place }: Resource): Promise<void> {
     const guard = new RedisGuard((words) => client.sendCommand(words));
     t.same(await guard.weaknesses(), []);
     await client.sendCommand(['CONFIG', 'SET', 'maxmemory-policy', 'allkeys-lru']);
-    t.match(await guard.weaknesses(), [/allkeys-lru.*evicted/]);
+    matchExactly(t, await guard.weaknesses(), [/allkeys-lru.*evicted/]);
     await client.sendCommand(['CONFIG', 'SET', 'maxmemory-policy', 'noeviction']);
   });
 
@@ -354,7 +355,9 @@ async function proxyCases(t: Test, { place }: Resource): Promise<void> {
     t.match(await put(1, 'x', 'other'), { status: 200 }, 'other locks go on');
     t.match(await put(42, 'by B'), { status: 503 }, 'and not by itself');
     const flights = new FlightLog(database);
-    t.match(flights.list(), [{ lock: 'slow', token: 41, what: 'PUT /value', reason: 'timeout' }]);
+    matchExactly(t, flights.list(), [
+      { lock: 'slow', token: 41, what: 'PUT /value', reason: 'timeout' },
+    ]);
     t.match(await flights.lift('slow', 42), { token: 41 });
     t.match(await put(41, 'by A again'), { status: 410, code: 'STALE_TOKEN' });
     t.match(await put(42, 'by B'), { status: 200 });
@@ -372,7 +375,7 @@ async function proxyCases(t: Test, { place }: Resource): Promise<void> {
       const upstream = 'http://127.0.0.1:9';
       const proxy = await WriteProxy.start({ upstream, database }, '127.0.0.1', 0);
       t.teardown(() => proxy.close());
-      t.match(proxy.flights.list(), [{ lock: 'crashed', reason: 'restart' }]);
+      matchExactly(t, proxy.flights.list(), [{ lock: 'crashed', reason: 'restart' }]);
     },
   );
 

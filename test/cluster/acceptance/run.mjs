@@ -76,7 +76,7 @@ async function main() {
   compile();
   const figures = path.join(root, outputOf(`${folder}/figures.ts`));
   const { figuresIn } = await import(pathToFileURL(figures).href);
-  process.env.HOLDFAST_TEST_SIZE = size;
+  process.env.HOLDFAST_TEST_SIZE = size === 'full' ? size : '';
   const before = load();
   const results = [];
   const files = listFiles([folder, integrationFolder]);

@@ -1,15 +1,13 @@
 /**
- * The two sizes of the long tests: quick for `npm test`, full when HOLDFAST_TEST_SIZE=full.
+ * The two sizes of the cluster tests: quick for `npm test`, full when HOLDFAST_TEST_SIZE=full.
  *
- * Both sizes make the same checks; the full one repeats them more often, on larger clusters. Only
- * the full size asserts upper bounds on time, so it needs an otherwise idle machine.
+ * The full size repeats the checks more often, on larger clusters. Only the full size asserts upper
+ * bounds on time, so it needs an otherwise idle machine.
  */
-export const isFull = process.env['HOLDFAST_TEST_SIZE'] === 'full';
+import { sized } from '../../gate/size.js';
 
-/** The value for the size that runs. */
-export function sized<T>(quick: T, full: T): T {
-  return isFull ? full : quick;
-}
+export { sized };
+export const isFull = sized(false, true);
 
 /** Lets time pass between two disturbances, or while a state has to last. Never to wait for one. */
 export function pass(ms: number): Promise<void> {

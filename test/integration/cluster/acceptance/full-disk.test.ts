@@ -38,6 +38,7 @@ const LEFT_BYTES = LOG_FREE_BYTES_MIN + 20 * MIB;
 let small: SmallDisk;
 const cluster = await Cluster.start({
   test: t,
+  hasBallast: true,
   nodes: NODES,
   settings: { resultRetentionMs: TTL_MS },
   nodeWords: () => WORDS,

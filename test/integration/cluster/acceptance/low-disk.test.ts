@@ -33,6 +33,7 @@ const LEFT_BYTES = LOG_FREE_BYTES_LOW - 10 * MIB;
 const disks = new Map<number, SmallDisk>();
 const cluster = await Cluster.start({
   test: t,
+  hasBallast: true,
   prepareFolder: (nodeId, folder) => {
     // What a node prints is elsewhere: it has to say why it cannot go on.
     const data = path.join(folder, 'data');
