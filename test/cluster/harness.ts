@@ -79,6 +79,8 @@ export interface ClusterOptions {
   readonly hasSteadyLeader?: boolean;
   /** False: --no-ballast, which saves disk space. The default with `test`, except in full size. */
   readonly hasBallast?: boolean;
+  /** False: the nodes open no HTTP port. */
+  readonly hasHttp?: boolean;
 }
 
 /** A node that waits to be added, as `holdfast member add` wants it. */
@@ -403,6 +405,7 @@ export class Cluster {
     for (const [name, value] of Object.entries(this.options.settings ?? {})) {
       words.push('--setting', `${name}=${value}`);
     }
+    if (this.options.hasHttp === false) words.splice(words.indexOf('--http'), 2);
     if (!hasBallast) words.push('--no-ballast');
     words.push('--log-level', this.options.logLevel ?? 'info');
     const engine = process.env['HOLDFAST_TEST_HTTP_ENGINE'];

@@ -111,6 +111,7 @@ async function upgradeAndBack(t: Test): Promise<void> {
     test: t,
     nodes: NODES,
     hasBallast: true, // the older build has no --no-ballast
+    hasHttp: false, // its HTTP server does not run on Node 24
     nodeProgram: (nodeId) => programs.get(nodeId) ?? oldProgram,
     nodeWords: (nodeId) => [...SNAPSHOTS, ...(words.get(nodeId) ?? [])],
   });
