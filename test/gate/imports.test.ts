@@ -4,15 +4,15 @@ import t from 'tap';
 import { brokenRules, reach, readImports, sharedPackages } from './import-rules.js';
 import { projectRoot } from './paths.js';
 
+const result = await readImports(projectRoot);
+
 t.test('imports of the product go downhill, and a package has one importer', async (t) => {
-  const result = await readImports(projectRoot);
   t.ok(result.modules.length > 0, 'there is something to check');
   t.strictSame(brokenRules(result), []);
   t.strictSame(sharedPackages(result.modules), []);
 });
 
 t.test('every part of src has its place in the table', async (t) => {
-  const result = await readImports(projectRoot);
   const parts = result.modules
     .map(({ source }) => source)
     .filter((source) => source.startsWith('src/'))
