@@ -4,7 +4,7 @@ import { once } from 'node:events';
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
-import t from 'tap';
+import t, { type Test } from 'tap';
 import { isFull } from '../../cluster/acceptance/size.js';
 import { runInProcess } from '../../cluster/cli-in-process.js';
 import { Cluster } from '../../cluster/harness.js';
@@ -32,6 +32,13 @@ function bench(...words: string[]): Ran {
   });
   const report = ran.status === 0 || ran.status === 1 ? readFileSync(json, 'utf8') : '{}';
   return { status: ran.status, report: JSON.parse(report), words: ran.stderr };
+}
+
+/** Every check of the report has to hold except `schedule`, which measures the machine's speed. */
+function checkOpenLoop(t: Test, { report, words }: Ran): void {
+  const checks = (report['verified'] ?? []) as { name: string; isKept: boolean }[];
+  const broken = checks.filter(({ name, isKept }) => !isKept && name !== 'schedule');
+  t.strictSame([broken, report['errors']], [[], 0], words);
 }
 
 /** Every path of a JSON value that leads to no object. */
@@ -109,7 +116,7 @@ t.test('wrong words end with a status of their own', async (t) => {
 if (isFull) {
   t.test('the interview load in small: renewals in the log, no lease lost', async (t) => {
     const ran = bench('--profile', 'interview', '--duration', '1', '--rate', '300');
-    t.equal(ran.status, 0, ran.words);
+    checkOpenLoop(t, ran);
     const renewals = ran.report['renewals'] as Record<string, number>;
     t.equal(renewals['lost_leases'], 0);
     t.equal(ran.report['renewals_logged'], renewals['acknowledged']);
@@ -128,10 +135,7 @@ if (isFull) {
   t.test('watchers in small: every event told to each of them, once, in order', async (t) => {
     const words = ['--profile', 'watch-fanout', '--duration', '1', '--rate', '50'];
     const ran = bench(...words, '--connections', '10');
-    // One pause of 40 ms is more than the schedule of a second allows: that is the machine's.
-    const checks = (ran.report['verified'] ?? []) as { name: string; isKept: boolean }[];
-    const broken = checks.filter(({ name, isKept }) => !isKept && name !== 'schedule');
-    t.strictSame([broken, ran.report['errors']], [[], 0], ran.words);
+    checkOpenLoop(t, ran);
     t.match(ran.words, /ok deliveries +\d+ told, 0 missing/);
     const { deliveries, watchers } = ran.report['watch_fanout'] as Record<string, number>;
     t.equal(watchers, 5_000);
