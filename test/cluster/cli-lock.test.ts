@@ -119,7 +119,8 @@ t.test('a busy lock is 75 at once, and says who holds it', async (t) => {
 
 t.test('with --json every failure of lock is one line on standard error', async (t) => {
   const cases: readonly (readonly [string, number, string])[] = [
-    ['no-such-command', ExitCode.NotFound, 'COMMAND_NOT_FOUND'],
+    // Not a bare name: a folder on PATH that this user may not read turns ENOENT into EACCES.
+    ['/no/such/command', ExitCode.NotFound, 'COMMAND_NOT_FOUND'],
     ['/etc/passwd', ExitCode.NotExecutable, 'COMMAND_NOT_STARTED'],
   ];
   for (const [command, status, code] of cases) {

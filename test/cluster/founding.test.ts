@@ -1,14 +1,15 @@
 import { rmSync } from 'node:fs';
 import { createServer } from 'node:net';
 import t from 'tap';
+import { sized } from './acceptance/size.js';
 import { runCli } from './cli.js';
 import { Cluster } from './harness.js';
 import { runMember } from './member-cli.js';
 import { waitFor } from './wait-for.js';
 
-const cluster = await Cluster.start({ test: t });
+const cluster = await Cluster.start({ test: t, nodes: sized(3, 5) });
 
-t.test('five real nodes found themselves, elect, and agree', async (t) => {
+t.test('real nodes found themselves, elect, and agree', async (t) => {
   const leader = await cluster.leader();
   t.ok(cluster.nodeIds.includes(leader));
   const statuses = await cluster.settled();
