@@ -75,7 +75,7 @@ export const DEGRADATION: readonly DegradationRow[] = [
     does: 'the node ends by SIGKILL; another leads',
     metric: 'holdfast_log_append_duration_seconds',
     code: 'src/io/log/watchdog.ts',
-    test: 'test/cluster/acceptance/slow-disk.test.ts',
+    test: 'test/integration/cluster/acceptance/slow-disk.test.ts',
   },
   {
     dependency: 'room on one log disk',
@@ -86,7 +86,7 @@ export const DEGRADATION: readonly DegradationRow[] = [
     does: 'gives its ballast back, makes a snapshot, lets history go; another node leads',
     metric: 'holdfast_disk_low',
     code: 'src/server/disk-space.ts',
-    test: 'test/cluster/acceptance/low-disk.test.ts',
+    test: 'test/integration/cluster/acceptance/low-disk.test.ts',
   },
   {
     dependency: 'room on a majority of log disks',

@@ -34,6 +34,7 @@ const faults = /^test\/integration\/(cluster|storage)\//;
 
 const PREREQUISITES = [
   program('cc', 'gcc libc6-dev', faults),
+  program('mount', 'mount', faults),
   program('ip', 'iproute2', /chaos/),
   program('curl', 'curl', /curl-examples/),
   program('nginx', 'nginx-light', /proxies|behind-nginx/),
@@ -46,6 +47,12 @@ const PREREQUISITES = [
   program('radosgw', 'radosgw', guards),
   program('ceph-mon', 'ceph-mon', guards),
   program('ceph-osd', 'ceph-osd', guards),
+  {
+    name: 'root (for mounts and network namespaces)',
+    packages: '',
+    files: /cluster\/(chaos|history-mount|acceptance\/(full|low)-disk)/,
+    isThere: () => process.getuid?.() === 0,
+  },
   {
     name: 'python3 with msgpack',
     packages: 'python3-msgpack',

@@ -116,10 +116,12 @@ async function runTests(files, options, outputOf) {
 function demandPrograms(files) {
   const missing = missingFor(files);
   if (missing.length === 0) return;
+  const names = missing.map(({ name }) => name).join(', ');
+  const packages = missing.flatMap((each) => each.packages || []).join(' ');
+  const advice = packages === '' ? '' : `\nOn Debian: apt-get install ${packages}`;
   throw new Error(
-    `no test was started, because these programs are missing: ` +
-      `${missing.map(({ name }) => name).join(', ')}.\nOn Debian: apt-get install ` +
-      missing.map(({ packages }) => packages).join(' '),
+    `no test was started, because this is missing: ${names}.${advice}\n` +
+      'To run some of the tests, name their folder: npm test -- test/integration/http',
   );
 }
 

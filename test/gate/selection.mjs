@@ -22,15 +22,15 @@ const CHECKS = [
  */
 const SUITES = [
   { name: 'guards', least: 1, isExtra: true },
-  { name: 'integration', least: 1, isExtra: true },
-  { name: 'drills', least: 1, isExtra: true },
-  { name: 'cluster', least: 1 },
-  { name: 'sim', least: 1 },
-  { name: 'paper', least: 1 },
-  { name: 'model', least: 1 },
-  { name: 'gate', least: 1 },
+  { name: 'integration', least: 31, isExtra: true },
+  { name: 'drills', least: 5, isExtra: true },
+  { name: 'cluster', least: 48 },
+  { name: 'sim', least: 16 },
+  { name: 'paper', least: 15 },
+  { name: 'model', least: 6 },
+  { name: 'gate', least: 8 },
   { name: 'golden', least: 1 },
-  { name: 'unit', least: 1 },
+  { name: 'unit', least: 177 },
 ];
 
 /** `surface`: the tests of HTTP, the command line and the packages, for other versions of Node. */
