@@ -53,17 +53,21 @@ export class HttpCall {
     }
   }
 
-  /** Reads the body and calls `then`, with null when it exceeds HTTP_BODY_BYTES_MAX. */
+  /** Reads the body and calls `then`, which must answer null: HTTP_BODY_BYTES_MAX is exceeded. */
   readBody(then: (body: Buffer | null) => void): void {
     const chunks: Buffer[] = [];
     let bytes = 0;
     this.port.read((chunk, isLast) => {
       bytes += chunk.length;
-      const fits = bytes <= HTTP_BODY_BYTES_MAX;
-      if (fits && chunk.length > 0) chunks.push(isLast ? chunk : Buffer.from(chunk));
-      if (!isLast || this.isOver) return;
+      if (this.isOver) return;
+      if (bytes > HTTP_BODY_BYTES_MAX) {
+        this.guard(() => then(null));
+        return;
+      }
+      if (chunk.length > 0) chunks.push(isLast ? chunk : Buffer.from(chunk));
+      if (!isLast) return;
       const whole = chunks.length === 1 ? (chunks[0] as Buffer) : Buffer.concat(chunks);
-      this.guard(() => then(fits ? whole : null));
+      this.guard(() => then(whole));
     });
   }
 
