@@ -53,8 +53,12 @@ export function isInstalled() {
   return true;
 }
 
-/** Installs what the lock file names, if it is not there. Npm's own words go to stderr. */
-export function installMissing() {
+/**
+ * Installs what the lock file names, if it is not there. npm's output goes to standard error.
+ *
+ * @param {Record<string, string>} environment more variables for npm and its scripts
+ */
+export function installMissing(environment = {}) {
   if (isInstalled()) return;
   const fresh = !fs.existsSync(path.join(root, 'node_modules'));
   const words = fresh ? ['ci'] : ['install', '--no-save'];
@@ -65,6 +69,7 @@ export function installMissing() {
   const result = spawnSync('npm', [...words, `--prefix=${root}`, ...own, ...quiet], {
     cwd: root,
     stdio: ['ignore', 2, 2],
+    env: { ...process.env, ...environment },
     shell: process.platform === 'win32',
   });
   if (result.status !== 0) throw new Error(`npm ${words[0]} failed with status ${result.status}`);

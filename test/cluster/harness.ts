@@ -408,8 +408,10 @@ export class Cluster {
     if (this.options.hasHttp === false) words.splice(words.indexOf('--http'), 2);
     if (!hasBallast) words.push('--no-ballast');
     words.push('--log-level', this.options.logLevel ?? 'info');
-    const engine = process.env['HOLDFAST_TEST_HTTP_ENGINE'];
-    if (engine !== undefined) words.push('--http-engine', engine);
+    // Naming the engine saves each start the probe. The tests of `dev` and of packages use `auto`.
+    const engine = process.env['HOLDFAST_TEST_HTTP_ENGINE'] ?? 'node';
+    if (this.options.test !== undefined && this.options.hasHttp !== false)
+      words.push('--http-engine', engine);
     words.push(...(this.options.nodeWords?.(nodeId) ?? []), ...more);
     const output = openSync(node.outputFile, 'a');
     const script = this.options.nodeProgram?.(nodeId) ?? compiledFile('src/cli/main.ts');

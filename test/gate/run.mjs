@@ -9,7 +9,6 @@
 import { spawn } from 'node:child_process';
 import os from 'node:os';
 import { parseArgs } from 'node:util';
-import { buildIfStale } from '../../src/tools/build.mjs';
 import { installMissing, root } from '../../src/tools/project.mjs';
 import { missingFor } from './prerequisites.mjs';
 import { select, suiteOf } from './selection.mjs';
@@ -137,18 +136,19 @@ async function main() {
   const { checks, files, options } = readArguments();
   if (options.full) process.env.HOLDFAST_TEST_SIZE = 'full';
   demandPrograms(files);
-  installMissing();
-  if (files.some((file) => NEEDS_DIST.test(file)) && !buildIfStale()) {
-    throw new Error('the build failed');
-  }
-  // The first check runs in its own process while this one compiles.
-  const checked = inParallel(checks, files.length > 0 ? 1 : 2, runCheck);
-  if (files.length > 0) {
-    const { compile, outputOf } = await import('../../src/tools/compile.mjs');
-    compile();
-    await runTests(files, options, outputOf);
-  }
-  await checked;
+  // The build runs below, in its own process, while this one compiles the tests.
+  installMissing({ HOLDFAST_PREPARE: 'skip' });
+  const isBuild = ({ name }) => name === 'build';
+  const needsDist = checks.some(isBuild) || files.some((file) => NEEDS_DIST.test(file));
+  const built = needsDist ? runCheck(select(['build']).checks[0]) : null;
+  const compiler = files.length > 0 ? await import('../../src/tools/compile.mjs') : null;
+  compiler?.compile();
+  await built;
+  const others = checks.filter((check) => !isBuild(check));
+  await Promise.all([
+    inParallel(others, compiler === null ? 2 : 1, runCheck),
+    compiler && runTests(files, options, compiler.outputOf),
+  ]);
 }
 
 const started = Date.now();

@@ -10,21 +10,23 @@ const biomeWords = ['--config-path=test/gate/lint.json', '--error-on-warnings', 
 
 /** The steps that are not tests: each is a script and its arguments, and counts as one. */
 const CHECKS = [
+  { name: 'build', words: ['src/tools/prepare.mjs'] },
   { name: 'types', words: [tsc, '-p', 'tsconfig.json', '--pretty', 'false'] },
   { name: 'types-core', words: [tsc, '-p', 'src/core/tsconfig.json', '--pretty', 'false'] },
-  { name: 'build', words: ['src/tools/prepare.mjs'] },
   { name: 'lint', words: [biome, 'check', ...biomeWords, '--max-diagnostics=50', '.'] },
 ];
 
 /**
- * The folders of test/, those with the longest files first. A suite with fewer files than `least`
- * fails, so that tests cannot vanish unnoticed. `npm test` leaves out those that are `isExtra`.
+ * The folders of test/ and test/cluster/acceptance, those with the longest files first.
+ * A suite with fewer files than `least` fails, so that tests cannot vanish unnoticed. `npm test`
+ * leaves out those that are `isExtra`.
  */
 const SUITES = [
   { name: 'guards', least: 1, isExtra: true },
   { name: 'integration', least: 31, isExtra: true },
+  { name: 'acceptance', least: 10, isExtra: true },
   { name: 'drills', least: 5, isExtra: true },
-  { name: 'cluster', least: 48 },
+  { name: 'cluster', least: 38 },
   { name: 'sim', least: 16 },
   { name: 'paper', least: 15 },
   { name: 'model', least: 6 },
@@ -35,13 +37,13 @@ const SUITES = [
 
 /** `surface`: the tests of HTTP, the command line and the packages, for other versions of Node. */
 const SURFACE = [
-  /^test\/cluster\/(http|hostile-http|streams|stalled-watchers|cli-|dev|readme|start-cluster)/,
+  /^test\/cluster\/(acceptance\/(npm-start|http)|http|hostile-http|streams|stalled-watchers|cli-|dev|readme|start-cluster)/,
   /^test\/integration\/(http\/(?!.*-on-uws)|package\/)/,
   /^test\/unit\/(cli\/|io\/(choose-engine|sse-sink|request-errors))/,
 ];
 
 export function suiteOf(file) {
-  return file.split('/')[1];
+  return file.startsWith('test/cluster/acceptance/') ? 'acceptance' : file.split('/')[1];
 }
 
 function testFilesBelow(folder) {
@@ -55,9 +57,11 @@ function add(selection, word) {
   if (check !== undefined) {
     selection.checks.push(check);
   } else if (suite !== undefined) {
-    const files = testFilesBelow(`test/${word}`);
+    const files = testFilesBelow('test').filter((each) => suiteOf(each) === word);
     if (files.length < suite.least) {
-      throw new Error(`test/${word} has ${files.length} test files, wanted ${suite.least} or more`);
+      throw new Error(
+        `the suite ${word} has ${files.length} test files, wanted ${suite.least} or more`,
+      );
     }
     selection.files.push(...files);
   } else if (word === 'surface') {

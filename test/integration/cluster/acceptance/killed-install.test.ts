@@ -129,9 +129,8 @@ async function snapshotOthers(): Promise<void> {
   if (status !== 0) throw new Error(`snapshot ended with ${status}: ${err}`);
 }
 
-/** Entries up to here are no longer in the node's log. */
-async function baseOf(nodeId: number): Promise<number> {
-  return (await cluster.status(nodeId)).counters['log_base_index'] ?? 0;
+async function counterOf(nodeId: number, name: string): Promise<number> {
+  return (await cluster.status(nodeId)).counters[name] ?? 0;
 }
 
 /** Names in a folder, in order; none when it is not there, or no longer. */
@@ -222,7 +221,15 @@ t.test('killed ten times as it fetches and installs, it comes back whole and lea
   figure(t, 'away', `${Math.round((performance.now() - awayAtMs) / 1_000)} s`);
   driver.close();
   await snapshotOthers();
-  for (const nodeId of OTHERS) await waitFor('a cut', async () => (await baseOf(nodeId)) > last);
+  // The log is dropped by segments, and one that goes on after the first snapshot needs a second.
+  const ends = await Promise.all(OTHERS.map((nodeId) => counterOf(nodeId, 'last_index')));
+  await waitFor('the end of the log to be applied', async () => {
+    return (await cluster.status(driver.leader)).appliedIndex >= Math.max(...ends);
+  });
+  await snapshotOthers();
+  for (const nodeId of OTHERS) {
+    await waitFor('a cut', async () => (await counterOf(nodeId, 'log_base_index')) > last);
+  }
   const folder = cluster.dataFolder(driver.leader);
   const manifest = readManifest(snapshotPlace(folder, listSnapshots(folder)[0] ?? 0));
   if (typeof manifest === 'string') throw new Error(manifest);
