@@ -50,8 +50,8 @@ function exportedBy(statement) {
   if (!isExported(statement)) return [];
   if (!ts.isVariableStatement(statement)) return [statement.name.text];
   const { declarations } = statement.declarationList;
-  const isPlain = declarations.every(({ name }) => ts.isIdentifier(name));
-  return isPlain ? declarations.map(({ name }) => name.text) : [];
+  const names = declarations.map(({ name }) => name);
+  return names.every(ts.isIdentifier) ? names.map(({ text }) => text) : [];
 }
 
 /** `export const a = 1;` → `const a = 1; const a$ = a; export { a$ as a };` */

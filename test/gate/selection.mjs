@@ -13,6 +13,7 @@ const CHECKS = [
   { name: 'build', words: ['src/tools/prepare.mjs'] },
   { name: 'types', words: [tsc, '-p', 'tsconfig.json', '--pretty', 'false'] },
   { name: 'types-core', words: [tsc, '-p', 'src/core/tsconfig.json', '--pretty', 'false'] },
+  { name: 'types-tools', words: [tsc, '-p', 'src/tools/tsconfig.json', '--pretty', 'false'] },
   { name: 'lint', words: [biome, 'check', ...biomeWords, '--max-diagnostics=50', '.'] },
 ];
 
@@ -37,7 +38,8 @@ const SUITES = [
 
 /** `surface`: the tests of HTTP, the command line and the packages, for other versions of Node. */
 const SURFACE = [
-  /^test\/cluster\/(acceptance\/(npm-start|http)|http|hostile-http|streams|stalled-watchers|cli-|dev|readme|start-cluster)/,
+  /^test\/cluster\/(acceptance\/)?(npm-start|http|hostile-http|streams|stalled-watchers)/,
+  /^test\/cluster\/(cli-|dev|readme|start-cluster)/,
   /^test\/integration\/(http\/(?!.*-on-uws)|package\/)/,
   /^test\/unit\/(cli\/|io\/(choose-engine|sse-sink|request-errors))/,
 ];
