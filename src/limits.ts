@@ -177,6 +177,8 @@ export const SCRUB_FAULTS_KEPT = 64;
 export const HTTP_BODY_BYTES_MAX = 64 * 1_024;
 /** Bytes of the request line and all headers, on the node:http engine. More: status 431. */
 export const HTTP_HEADER_BYTES_MAX = 64 * 1_024;
+/** A request that has not arrived completely after this long gets status 408. */
+export const HTTP_RECEIVE_MS_MAX = 60_000;
 /** Pipelined requests that wait on one connection. Further ones: OVERLOADED. */
 export const HTTP_PIPELINED_MAX = 1_024;
 /** Connections of the node:http engine. Full: the new one is closed. */

@@ -12,5 +12,16 @@ import { buildIfStale } from './build.mjs';
 import { installMissing, root } from './project.mjs';
 
 if (process.env.HOLDFAST_PREPARE === 'skip') process.exit(0);
-if (!fs.existsSync(path.join(root, 'node_modules/typescript'))) installMissing();
+if (!fs.existsSync(path.join(root, 'node_modules/typescript'))) {
+  // For `npm install -g git+…`, npm links its temporary clone into the global directory instead of
+  // installing the compiler, and then unpacks the dependencies over that link.
+  if (process.env.npm_config_global === 'true' && path.basename(root).startsWith('git-clone')) {
+    console.error(
+      'holdfast: npm cannot build a global installation from a git URL. ' +
+        'Run `npm pack URL`, then `npm install -g` with the tarball.',
+    );
+    process.exit(1);
+  }
+  installMissing();
+}
 if (!buildIfStale()) process.exit(1);

@@ -118,6 +118,43 @@ const SYNTAX: Record<string, Case> = {
       assert.ok(status === 200 || (status === 429 && at >= HTTP_PIPELINED_MAX), `${at}: ${status}`);
     }
   },
+  'a client that has shut down its sending half gets its answers': async (open) => {
+    const connection = open()
+      .send(acquire('half') + request('GET /v1/locks/half'))
+      .shutDown();
+    assert.equal((await connection.next()).status, 200);
+    assert.match((await connection.next()).body, /"fencing_token"/);
+    await connection.until('the close', () => connection.isClosed);
+  },
+  'a waiter or a stream that shuts down its sending half has hung up': async (open) => {
+    await expect(open, acquire('left'), 200);
+    const wait = acquire('left', randomUUID(), '{"wait_ms":600000}');
+    for (const bytes of [wait, request('GET /v1/watch')]) {
+      const connection = open().send(bytes).shutDown();
+      await connection.until('the close', () => connection.isClosed);
+    }
+  },
+  'what follows a request in a pipeline does not cost it its answer': async (open) => {
+    const followers: [string, number][] = [
+      ['garbage\r\n\r\n', 400],
+      [request('GET /livez', [`cookie: ${'x'.repeat(66_000)}`]), 431],
+      [upgradeTo('/v1/ws').toString(), 101],
+    ];
+    for (const [bytes, status] of followers) {
+      const connection = open().send(acquire(`before-${status}`) + bytes);
+      assert.equal((await connection.next()).status, 200);
+      assert.equal((await connection.next()).status, status);
+    }
+    const last = acquire('before-close', `${randomUUID()}\r\nconnection: close`);
+    await expect(open, last + request('GET /livez'), 200);
+  },
+  'a malformed chunk is answered with 400': async (open) => {
+    const head = request('POST /v1/locks/a/acquire', [JSON_TYPE, 'transfer-encoding: chunked']);
+    await expect(open, `${head}zz\r\n{}\r\n0\r\n\r\n`, 400);
+  },
+  'a body that is too long is refused before it is sent': async (open) => {
+    await expect(open, request('POST /v1/sessions', [JSON_TYPE, 'content-length: 999999']), 413);
+  },
   'any valid header name': async (open) => {
     for (const name of ['x_request_id', 'x.trace', "!#$%&'*+^`|~9"]) {
       await expect(open, request('GET /v1/locks/a', [`${name}: 1`]), 200);
@@ -234,6 +271,7 @@ const PROXIES: Record<string, Case> = {
     ]) {
       await expect(open, from(origin), 403);
     }
+    await expect(open, request('GET /ui/app.js', ['origin: http://unnamed.test']), 200);
     const refusal = await expect(open, from('http://locks.test:81'), 403);
     assert.match(errorOf(refusal)['message'] ?? '', /--http-name locks\.test:81$/);
   },
@@ -280,6 +318,9 @@ const STREAMS: Record<string, Case> = {
   },
   'a WebSocket handshake agrees only to version 13 and its own subprotocol': async (open) => {
     const handshake = upgradeTo('/v1/ws').toString();
+    for (const bytes of [request('GET /v1/ws'), upgradeTo('/livez')]) {
+      assert.equal(errorOf(await expect(open, bytes, 400))['field'], 'upgrade');
+    }
     const old = await expect(open, handshake.replace('Version: 13', 'Version: 7'), 400);
     assert.equal(old.headers['sec-websocket-version'], '13');
     for (const [offer, agreed] of [['mqtt'], ['mqtt, holdfast', 'holdfast']]) {

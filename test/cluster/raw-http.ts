@@ -34,6 +34,12 @@ export class RawHttp {
     return this;
   }
 
+  /** Ends the sending half only. */
+  shutDown(): this {
+    this.socket.end();
+    return this;
+  }
+
   close(): void {
     this.socket.destroy();
   }

@@ -57,6 +57,7 @@ export class Exchange implements Caller {
 
   onReply(reply: Reply): void {
     if (reply.code === ErrorCode.Queued) {
+      if (this.place === 0) this.call.beginWait();
       this.place = Number(reply.fields[0] ?? 0);
       if (this.call.isGone) this.abandon();
       return;

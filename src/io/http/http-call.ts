@@ -20,6 +20,8 @@ export interface ResponsePort {
   respond(status: number, headers: Headers, body: string | Uint8Array): void;
   /** Sends status 200 with a body of unknown length. `onWritable`: the backlog has left. */
   beginStream(headers: Headers, onWritable: () => void): void;
+  /** From now on, a client that finishes sending counts as gone. */
+  closeOnHangUp(): void;
   /** Returns false when the client reads too slowly; `onWritable` follows later. */
   write(text: string): boolean;
   endStream(): void;
@@ -55,6 +57,10 @@ export class HttpCall {
 
   /** Reads the body and calls `then`, which must answer null: HTTP_BODY_BYTES_MAX is exceeded. */
   readBody(then: (body: Buffer | null) => void): void {
+    if (this.head.contentLength > HTTP_BODY_BYTES_MAX) {
+      then(null);
+      return;
+    }
     const chunks: Buffer[] = [];
     let bytes = 0;
     this.port.read((chunk, isLast) => {
@@ -87,6 +93,15 @@ export class HttpCall {
     if (this.isOver) return;
     this.isStreaming = true;
     this.port.beginStream(headers, onWritable);
+    this.port.closeOnHangUp();
+  }
+
+  /**
+   * The answer may take very long. A client that has finished sending cannot be told from one that
+   * has gone, so from now on it counts as gone.
+   */
+  beginWait(): void {
+    if (!this.isOver) this.port.closeOnHangUp();
   }
 
   /** Writes a piece of a stream. Returns false when the client reads too slowly. */

@@ -72,6 +72,7 @@ export interface HttpDoorOptions extends NodeRoutesOptions, OperationRoutesOptio
 const PROBES: ReadonlySet<string> = new Set(['/livez', '/readyz', '/metrics']);
 const NO_VALUES: Values = new Map();
 const WEBSOCKET_VERSION = '13';
+const WEBSOCKET_ADVICE = 'ask for a WebSocket; a proxy must pass Upgrade and Connection on';
 
 export class HttpDoor {
   private readonly server: HttpServer;
@@ -150,7 +151,8 @@ export class HttpDoor {
       return;
     }
     const { route, subject, allowed, isBroken } = matchRoute(method, path);
-    if (route === null) answerNoRoute(call, this.here(), path, allowed);
+    if (path === WEBSOCKET_PATH) answerBad(call, this.here(), 'upgrade', WEBSOCKET_ADVICE);
+    else if (route === null) answerNoRoute(call, this.here(), path, allowed);
     else if (isBroken) answerBad(call, this.here(), pathParameter(route.path), 'is no UTF-8');
     else if (isStreamed(call, route)) this.streams.openSse(call, route, subject);
     else if (route.method === 'POST') this.onPost(call, route, subject);
@@ -161,7 +163,9 @@ export class HttpDoor {
   private isAllowed(call: HttpCall, path: string): boolean {
     const { host, origin } = call.head;
     const hostRefusal = PROBES.has(path) ? '' : this.origins.hostRefusal(host);
-    const refusal = hostRefusal || this.origins.originRefusal(origin, host);
+    // The dashboard's files are public. Without them a refusal would show as a blank page.
+    const isAsset = this.options.assets.has(path);
+    const refusal = hostRefusal || (isAsset ? '' : this.origins.originRefusal(origin, host));
     if (refusal !== '') answerError(call, this.here(), ErrorCode.Forbidden, refusal);
     return refusal === '';
   }
@@ -204,8 +208,10 @@ export class HttpDoor {
       ]);
     } else if (path === WEBSOCKET_PATH) {
       return this.openFrameSocket(call);
-    } else if (route === null || !(route.kind === 'stream' || route.id === 'get')) {
+    } else if (route === null) {
       answerNoRoute(call, this.here(), path, allowed);
+    } else if (route.kind !== 'stream' && route.id !== 'get') {
+      answerBad(call, this.here(), 'upgrade', 'this path has no WebSocket; ask without Upgrade');
     } else if (isBroken) {
       answerBad(call, this.here(), pathParameter(route.path), 'is no UTF-8');
     } else {

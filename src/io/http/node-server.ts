@@ -12,12 +12,14 @@ import {
   HTTP_HEADER_BYTES_MAX,
   HTTP_KEEP_ALIVE_MS,
   HTTP_PIPELINED_MAX,
+  HTTP_RECEIVE_MS_MAX,
   KEEPALIVE_MS,
 } from '../../limits.js';
 import { ErrorCode } from '../../wire/errors.js';
 import { errorBody } from './answer.js';
 import type { HttpHandlers, HttpServer } from './engine.js';
 import { type Headers, HttpCall, type ResponsePort, SSE_COMMENT } from './http-call.js';
+import { Pipeline } from './node-pipeline.js';
 import { NodeWebSockets } from './node-websockets.js';
 import { EscapedConnection, type ParseError } from './raw-target.js';
 import { RequestHead } from './request-head.js';
@@ -71,6 +73,15 @@ class NodeResponsePort implements ResponsePort {
     this.response.writeHead(200, fieldsOf(headers)).write(SSE_COMMENT);
   }
 
+  closeOnHangUp(): void {
+    const { response } = this;
+    const { socket } = this.request;
+    const close = (): void => void socket.destroy();
+    if (socket.readableEnded) close();
+    socket.once('end', close);
+    response.once('close', () => socket.off('end', close));
+  }
+
   write(text: string): boolean {
     return this.response.write(text) || this.response.writableLength < STREAM_BACKLOG_BYTES;
   }
@@ -106,19 +117,23 @@ export class NodeServer implements HttpServer {
     IncomingMessage: Request,
     maxHeaderSize: HTTP_HEADER_BYTES_MAX,
     keepAliveTimeout: HTTP_KEEP_ALIVE_MS,
+    headersTimeout: HTTP_RECEIVE_MS_MAX,
+    requestTimeout: HTTP_RECEIVE_MS_MAX,
+    connectionsCheckingInterval: HTTP_RECEIVE_MS_MAX / 10,
     keepAlive: true,
     keepAliveInitialDelay: KEEPALIVE_MS,
     // Health checks of load balancers often have none.
     requireHostHeader: false,
   });
   private readonly webSockets = new NodeWebSockets();
-  /** Requests of a connection whose responses have not been sent completely. */
-  private readonly unfinished = new WeakMap<Duplex, number>();
+  private readonly pipelines = new WeakMap<Duplex, Pipeline>();
 
   constructor(private readonly handlers: HttpHandlers) {
     const { server } = this;
     // Their size is the limit. Past a count Node would drop headers silently.
     server.maxHeadersCount = 0;
+    // Without this, Node drops the responses to a client that has only finished sending.
+    Object.assign(server, { httpAllowHalfOpen: true });
     server.maxConnections = HTTP_CONNECTIONS_MAX;
     server.on('request', (request, response) => this.onRequest(request, response));
     server.on('upgrade', (request, socket, rest) => this.onUpgrade(request, socket, rest));
@@ -146,21 +161,23 @@ export class NodeServer implements HttpServer {
     this.server.closeAllConnections();
   }
 
-  private countUnfinished(socket: Duplex, change: number): number {
-    const count = (this.unfinished.get(socket) ?? 0) + change;
-    this.unfinished.set(socket, count);
-    return count;
+  private pipelineOf(socket: Duplex): Pipeline {
+    let pipeline = this.pipelines.get(socket);
+    if (pipeline === undefined) {
+      pipeline = new Pipeline(socket);
+      this.pipelines.set(socket, pipeline);
+    }
+    return pipeline;
   }
 
   private onRequest(request: IncomingMessage, response: ServerResponse): void {
     const { socket } = request;
+    const pipeline = this.pipelineOf(socket);
+    if (pipeline.isEnded) return; // the rest of a request that was refused for coming too slowly
     const call = callOf(request, response);
     if (socket instanceof EscapedConnection) response.shouldKeepAlive = false;
-    response.on('close', () => {
-      this.countUnfinished(socket, -1);
-      call.disconnected();
-    });
-    if (this.countUnfinished(socket, 1) > HTTP_PIPELINED_MAX) {
+    pipeline.add({ request, response, call });
+    if (pipeline.length > HTTP_PIPELINED_MAX) {
       // Queued responses also make Node stop reading the connection, which bounds the memory.
       const message = `at most ${HTTP_PIPELINED_MAX} requests may be pipelined on a connection`;
       const body = JSON.stringify(errorBody(ErrorCode.Overloaded, message, {}));
@@ -171,7 +188,7 @@ export class NodeServer implements HttpServer {
     } else {
       // Node gives a response the socket when the response before it is complete.
       const start = (): void => {
-        if (socket.writable) this.handlers.onCall(call);
+        if (socket.writable && !call.isOver) this.handlers.onCall(call);
       };
       response.once('socket', () => process.nextTick(start));
     }
@@ -179,10 +196,13 @@ export class NodeServer implements HttpServer {
 
   private onUpgrade(request: IncomingMessage, socket: Duplex, rest: Buffer): void {
     socket.on('error', () => socket.destroy());
-    if (this.countUnfinished(socket, 0) > 0) {
-      socket.destroy(); // the handshake would be written into the middle of another response
-      return;
-    }
+    this.pipelineOf(socket).endWith(() => {
+      if (this.server.listening) this.upgrade(request, socket, rest);
+      else socket.destroy();
+    });
+  }
+
+  private upgrade(request: IncomingMessage, socket: Duplex, rest: Buffer): void {
     // The response is used only to refuse.
     const response = new ServerResponse(request);
     response.shouldKeepAlive = false;
@@ -197,18 +217,15 @@ export class NodeServer implements HttpServer {
   }
 
   private onClientError(error: ParseError, socket: Duplex): void {
-    if (EscapedConnection.hasReplaced(socket)) return;
-    const isIdle = socket.writable && this.countUnfinished(socket, 0) === 0;
-    const escaped = isIdle ? EscapedConnection.replace(socket, error) : null;
-    if (escaped !== null) {
-      this.server.emit('connection', escaped);
+    const pipeline = this.pipelineOf(socket);
+    // A parser that has failed reports every further chunk too.
+    if (pipeline.isEnded) return;
+    if (!socket.writable) {
+      socket.destroy();
       return;
     }
-    if (isIdle) {
-      const status = STATUS_BY_PARSE_ERROR[error.code ?? ''] ?? 400;
-      const fields = 'content-length: 0\r\nconnection: close';
-      socket.write(`HTTP/1.1 ${status} ${http.STATUS_CODES[status]}\r\n${fields}\r\n\r\n`);
-    }
-    socket.destroy();
+    const escaped = pipeline.length === 0 ? EscapedConnection.replace(socket, error) : null;
+    if (escaped === null) pipeline.refuse(STATUS_BY_PARSE_ERROR[error.code ?? ''] ?? 400);
+    else pipeline.endWith(() => this.server.emit('connection', escaped));
   }
 }

@@ -11,12 +11,12 @@ export interface ParseError extends Error {
   readonly code?: string;
   /** The chunk that the parser was reading. */
   readonly rawPacket?: Buffer;
+  /** Where in that chunk it failed. */
+  readonly bytesParsed?: number;
 }
 
 const REQUEST_LINE = /^[A-Z]+ [^ ]+ HTTP\/1\.[01]\r\n$/;
 const NON_ASCII = /[\x80-\xff]/g;
-
-const replaced = new WeakSet<Duplex>();
 
 /** Stands for a socket, and begins with the corrected request. */
 export class EscapedConnection extends Duplex {
@@ -25,13 +25,15 @@ export class EscapedConnection extends Duplex {
     first: Buffer,
   ) {
     super();
-    replaced.add(socket);
     this.push(first);
     // This takes the socket's bytes away from the parser that has failed.
     socket.removeAllListeners('data').on('data', (chunk: Buffer) => {
       if (!this.push(chunk)) socket.pause();
     });
-    socket.on('end', () => this.destroy()).on('close', () => this.destroy());
+    socket
+      .removeAllListeners('end')
+      .on('end', () => this.push(null))
+      .on('close', () => this.destroy());
   }
 
   /** Returns null when `error` has another cause. */
@@ -40,13 +42,9 @@ export class EscapedConnection extends Duplex {
     const text = error.rawPacket?.toString('latin1') ?? '';
     const line = text.slice(0, text.indexOf('\n') + 1);
     const escaped = line.replace(NON_ASCII, (byte) => `%${byte.charCodeAt(0).toString(16)}`);
-    if (escaped === line || !REQUEST_LINE.test(line)) return null;
+    const hasFailedInLine = (error.bytesParsed ?? 0) < line.length;
+    if (escaped === line || !hasFailedInLine || !REQUEST_LINE.test(line)) return null;
     return new EscapedConnection(socket, Buffer.from(escaped + text.slice(line.length), 'latin1'));
-  }
-
-  /** True when the errors of the socket's own parser no longer matter. */
-  static hasReplaced(socket: Duplex): boolean {
-    return replaced.has(socket);
   }
 
   override _read(): void {

@@ -15,6 +15,8 @@ export class RequestHead {
   host = '';
   origin = '';
   contentType = '';
+  /** 0 when the header is absent. */
+  contentLength = 0;
   accept = '';
   key = '';
   /** True when two Idempotency-Key headers differ. */
@@ -50,6 +52,9 @@ export class RequestHead {
         break;
       case 'content-type':
         this.contentType ||= value;
+        break;
+      case 'content-length':
+        this.contentLength = Number(value);
         break;
       case 'accept':
         this.accept = this.accept === '' ? value : `${this.accept},${value}`;

@@ -65,6 +65,10 @@ class UwsResponsePort implements ResponsePort {
     });
   }
 
+  closeOnHangUp(): void {
+    // The library always does.
+  }
+
   write(text: string): boolean {
     let isTaken = true;
     this.response.cork(() => {
