@@ -1,121 +1,139 @@
-/** The target of each benchmark profile, and how to read its result from the reports. */
+/**
+ * The speed targets, and where each finds its value among the kept runs. All but the designed rate
+ * and two bounds on resources are ratios, because the speed of a machine drifts.
+ */
+import { ROUNDS_MIN } from './options.js';
+import type { Summary } from './rounds.js';
+import type { Spread } from './spread.js';
 
-/** Returns the median, over the current runs, of a field such as `latency_ms.p99`. */
-export type Median = (path: string) => number;
+/** The release that ratios between builds refer to. */
+const RELEASE = '37d15af';
 
-export interface Target {
-  readonly load: string;
-  readonly target: string;
-  readonly isMet: (median: Median) => boolean;
-  /** Results beside throughput and latency; `{path}` stands for the median of that field. */
-  readonly details?: string;
+/** The part of a line of native-bench/history.jsonl that is read here. */
+export interface NativeRun {
+  readonly rounds: number;
+  readonly figures: readonly {
+    readonly name: string;
+    readonly unit: string;
+    readonly value: number;
+    readonly least: number;
+    readonly most: number;
+  }[];
 }
 
-const OPS = 'ops_per_second';
-const P99 = 'latency_ms.p99';
+export interface Found extends Spread {
+  readonly command: string;
+  /** The run and the measure that the value comes from, so that it is not listed twice. */
+  readonly source?: { readonly run: Summary; readonly name: string };
+}
 
-export const TARGETS: Readonly<Record<string, Target>> = {
-  headline: {
-    load: 'closed loop of acquire and release on 100,000 names, 2,048 in flight',
-    target: '100,000 ops/s with p99 ≤ 25 ms and 16 µs of CPU each; goal 200,000',
-    isMet: (of) => of(OPS) >= 100_000 && of(P99) <= 25 && of('cpu_us_per_op.total') <= 16,
-  },
-  saturated: {
-    load: 'the same with 8,192 in flight',
-    target: '150,000 ops/s with p99 ≤ 100 ms; goal 250,000 with 60 ms',
-    isMet: (of) => of(OPS) >= 150_000 && of(P99) <= 100,
-  },
-  'inflight-1024': {
-    load: 'the same with 1,024 in flight',
-    target: '100,000 ops/s; goal 150,000, and 1.5 times Redlock',
-    isMet: (of) => of(OPS) >= 100_000,
-  },
-  'open-loop': {
-    load: 'a fixed schedule of 50,000 operations a second',
-    target: 'p99 ≤ 15 ms; goal the same at 100,000/s',
-    isMet: (of) => of(P99) <= 15,
-  },
-  latency: {
-    load: 'one connection, one in flight',
-    target: 'p50 ≤ 1.0 ms; goal 0.7 ms',
-    isMet: (of) => of('latency_ms.p50') <= 1,
-  },
-  unpipelined: {
-    load: '256 connections, one in flight each',
-    target: '30,000 ops/s; goal 40,000',
-    isMet: (of) => of(OPS) >= 30_000,
-  },
-  interview: {
-    load: 'the mixed workload: 20,000 leases, 6,000 operations a second, one follower down',
-    target: 'acquire p99 ≤ 200 ms; goal 20 ms',
-    isMet: (of) => of('acquire_p99_ms') <= 200,
-    details: 'acquire p99 {acquire_p99_ms} ms; {renewals.lost_leases} leases lost',
-  },
-  burst: {
-    load: 'the mixed workload, a jump to 60,000 operations a second, and back',
-    target: 'no lease lost; p99 recovers in 5 s',
-    isMet: (of) => of('renewals.lost_leases') === 0 && of('burst.p99_back_after_s') <= 5,
-    details:
-      '{burst.ops_per_second} ops/s in the burst, with p99 {burst.p99_ms_during} ms in its ' +
-      'median second; recovered after {burst.p99_back_after_s} s; {refusals} rejected; ' +
-      '{renewals.lost_leases} leases lost',
-  },
-  zipf: {
-    load: 'as headline, with names by Zipf 0.99; contended acquires wait up to 1 s',
-    target: '0.7 of headline in the same run; goal 0.9',
-    isMet: (of) => of('ratio_to_headline') >= 0.7,
-    details: '{ratio_to_headline} of headline; {waits_timed_out} waits timed out',
-  },
-  hot: {
-    load: 'one lock with 1,000 waiters',
-    target: '1,000 hand-overs/s; goal 3,000',
-    isMet: (of) => of('hand_overs_per_second') >= 1_000,
-    details: '{hand_overs_per_second} hand-overs/s',
-  },
-  expiry: {
-    load: '100,000 leases expire within a second, beside the headline load',
-    target: 'freed in 5 s, p99 ≤ 500 ms late, others’ p99 ≤ 100 ms; goal 2 s, 150 ms late',
-    isMet: (of) =>
-      of('expiry.last_freed_late_ms') <= 5_000 &&
-      of('expiry.lateness_ms.p99') <= 500 &&
-      of('expiry.others_p99_ms') <= 100,
-    details:
-      'p99 {expiry.lateness_ms.p99} ms late, the last {expiry.last_freed_late_ms} ms; ' +
-      'others’ p99 {expiry.others_p99_ms} ms',
-  },
-  failover: {
-    load: 'the leader is killed repeatedly under 16 callers',
-    target: 'outage p50 ≤ 1 s, p99 ≤ 1.5 s; goal p99 0.7 s',
-    isMet: (of) => of('failover_ms.p50') <= 1_000 && of('failover_ms.p99') <= 1_500,
-    details: '{failover_ms.count} kills: outage p50 {failover_ms.p50} ms, p99 {failover_ms.p99} ms',
-  },
-  'watch-fanout': {
-    load: '5,000 watchers, 50 on each of 100 prefixes; 2,000 events a second',
-    target: 'no event lost; goal lag p99 ≤ 100 ms',
-    isMet: (of) => of('errors') === 0,
-    details: 'lag p99 {watch_fanout.lag_ms.p99} ms',
-  },
-  snapshot: {
-    load: 'a million leases; snapshots and restarts under 1,000 operations a second',
-    target: 'restart ≤ 10 s, ≤ 1 GiB, stalls ≤ 50 ms; goal 3 s, 400 MiB, 10 ms',
-    isMet: (of) =>
-      of('snapshot.restart_all_ms') <= 10_000 &&
-      of('snapshot.peak_mib') <= 1_024 &&
-      of('snapshot.stall_all_ms') <= 50,
-    details:
-      'one node: restart {snapshot.restart_ms} ms, stall {snapshot.stall_ms} ms; all five at ' +
-      'once: {snapshot.restart_all_ms} ms and {snapshot.stall_all_ms} ms; peak ' +
-      '{snapshot.peak_mib} MiB',
-  },
-  http: {
-    load: 'HTTP/JSON by autocannon: 64 keep-alive connections, each with a session',
-    target: '10,000 requests/s; goal 25,000',
-    isMet: (of) => of(OPS) >= 10_000,
-  },
-};
+export interface Target {
+  readonly measure: string;
+  readonly bound: 'at least' | 'at most';
+  readonly value: number;
+  /** The command to show while no run is kept. */
+  readonly command: string;
+  /** The value from the newest run that qualifies. */
+  find(history: readonly Summary[], native: readonly NativeRun[]): Found | undefined;
+}
 
-/** The target and the goal for Holdfast's best throughput, as multiples of a peer's best. */
-export const PEER_TARGETS: Readonly<Record<string, { target: number; goal: number }>> = {
-  etcd: { target: 6, goal: 10 },
-  ZooKeeper: { target: 20, goal: 40 },
-};
+/** True if a run had nodes of its own and the profile's own load. */
+export function hasDefaultLoad(run: Summary): boolean {
+  const isChanged = /--(connections|inflight|leases|rate \d)/.test(run.command);
+  return !isChanged && run['snapshot_entries'] !== null;
+}
+
+/**
+ * The measure `name` of the newest run of a profile with enough rounds. If `flags` has --against,
+ * the value is its ratio to the release.
+ */
+function kept(
+  profile: string,
+  flags: string,
+  name: string,
+  qualifies: (run: Summary) => boolean = () => true,
+): Pick<Target, 'command' | 'find'> {
+  const isRatio = flags.includes('--against');
+  const spreadIn = ({ against, measures }: Summary): Spread | undefined => {
+    if (!isRatio) return measures[name];
+    return against?.commit === RELEASE ? against.ratios[name] : undefined;
+  };
+  const find = (history: readonly Summary[]): Found | undefined => {
+    const run = history.findLast((each) => {
+      const isUsual = each.profile === profile && hasDefaultLoad(each) && qualifies(each);
+      return isUsual && each.repeats.count >= ROUNDS_MIN && spreadIn(each) !== undefined;
+    });
+    if (run === undefined) return undefined;
+    const found = { ...(spreadIn(run) as Spread), command: run.command };
+    return isRatio ? found : { ...found, source: { run, name } };
+  };
+  return { command: `npm run bench -- --profile ${profile} ${flags}`, find };
+}
+
+const TURNS_COMMAND = 'npm run native-bench -- turns';
+
+/** The longest of the turns that the newest such run measured. */
+function longestTurn(_: readonly Summary[], native: readonly NativeRun[]): Found | undefined {
+  const turnsOf = ({ figures }: NativeRun): NativeRun['figures'] =>
+    figures.filter(({ name, unit }) => /^longest turn/i.test(name) && unit === 'ms');
+  const turns = native.map(turnsOf).findLast((figures) => figures.length > 0) ?? [];
+  const [longest] = [...turns].sort((left, right) => right.value - left.value);
+  if (longest === undefined) return undefined;
+  return { median: longest.value, min: longest.least, max: longest.most, command: TURNS_COMMAND };
+}
+
+function atLeast(value: number, measure: string, source: Pick<Target, 'command' | 'find'>): Target {
+  return { measure, bound: 'at least', value, ...source };
+}
+
+function atMost(value: number, measure: string, source: Pick<Target, 'command' | 'find'>): Target {
+  return { measure, bound: 'at most', value, ...source };
+}
+
+const ROUNDS = `--rounds ${ROUNDS_MIN}`;
+const AGAINST = `--against ${RELEASE}`;
+const client = (name: string) => kept('client', `--duration 5 ${ROUNDS}`, name);
+const peers = (name: string) => kept('peers', `--duration 3 --systems targets ${ROUNDS}`, name);
+
+/** True if an open loop ran at half of headline's rate, with a snapshot in its median round. */
+function isHalfWithSnapshots({ measures }: Summary): boolean {
+  return 'headline_ops_per_second' in measures && (measures['snapshots']?.median ?? 0) > 0;
+}
+
+export const TARGETS: readonly Target[] = [
+  atLeast(100_000, '`headline`: operations a second', kept('headline', ROUNDS, 'ops_per_second')),
+  atLeast(0.55, 'client ÷ raw, both at 1,024 in flight', client('client_over_raw')),
+  atLeast(4.5, 'client ÷ node-redlock, each at its best', peers('client_over_node_redlock')),
+  atLeast(55, 'client ÷ the etcd3 library, each at its best', peers('client_over_etcd3')),
+  atMost(0.2, 'client CPU per operation ÷ node-redlock’s', peers('cpu_client_over_node_redlock')),
+  atLeast(0.9, '`withLock` ÷ acquire and release', client('with_lock_over_client')),
+  atLeast(
+    1,
+    `raw ÷ raw at \`${RELEASE}\` with its own generator`,
+    kept('headline', AGAINST, 'ops_per_second'),
+  ),
+  atLeast(3, 'raw ÷ raw Redlock, each at its best', peers('raw_over_redlock')),
+  atLeast(1.2, 'one in flight: operations a second ÷ etcd’s', peers('alone_over_etcd')),
+  atMost(3, 'one in flight: p99 ÷ p50', kept('latency', `--duration 5 ${ROUNDS}`, 'p99_over_p50')),
+  atLeast(
+    1.3,
+    `\`hot\`: hand-overs a second ÷ those of \`${RELEASE}\``,
+    kept('hot', `--duration 5 ${AGAINST}`, 'hand_overs_per_second'),
+  ),
+  atMost(
+    3,
+    '`open-loop` at half of `headline`’s rate, with snapshots: p99 ÷ p50',
+    kept('open-loop', `--duration 60 --rate half ${ROUNDS}`, 'p99_over_p50', isHalfWithSnapshots),
+  ),
+  atMost(
+    550,
+    'a million leases: peak resident memory of a node, MiB',
+    kept('snapshot', ROUNDS, 'peak_mib'),
+  ),
+  atMost(50, 'longest turn, ms of CPU time', { command: TURNS_COMMAND, find: longestTurn }),
+  atMost(
+    0.5,
+    `CPU of an idle cluster ÷ that of \`${RELEASE}\``,
+    kept('idle', `--duration 10 ${AGAINST}`, 'idle_cpu_percent'),
+  ),
+];

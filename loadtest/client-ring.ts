@@ -22,6 +22,11 @@ export class ClientRing {
     this.count += 1;
   }
 
+  /** The one that take() would return. */
+  peek(): VirtualClient | null {
+    return this.virtualClients[this.head] ?? null;
+  }
+
   /** The oldest, null when there is none. */
   take(): VirtualClient | null {
     if (this.count === 0) return null;

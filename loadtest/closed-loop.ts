@@ -1,10 +1,15 @@
 /**
- * The closed loop: each virtual client has a session, and repeatedly acquires and releases a lock
- * of its own. Requests have distinct names and request ids, and every reply is checked. Nothing
- * waits or is retried.
+ * The closed loop: each virtual client repeatedly acquires and releases a lock of its own. Those of
+ * one connection share a session, like the callers of one client. Every reply is checked.
  */
-import { Fleet, type FleetHandler, type Leader, type VirtualClient } from './fleet.js';
-import { LEASE_TTL_MS, type Load, makeNames, REQUEST_DEADLINE_MS, RoundRobin } from './load.js';
+import {
+  Fleet,
+  type FleetHandler,
+  type Leader,
+  sharedSessions,
+  type VirtualClient,
+} from './fleet.js';
+import { type Load, makeNames, REQUEST_DEADLINE_MS, RoundRobin } from './load.js';
 import { Meter } from './meter.js';
 
 export interface ClosedLoopOptions {
@@ -29,7 +34,7 @@ export class ClosedLoop implements Load, FleetHandler {
       {
         ...options,
         virtualClients: inflight,
-        sessions: inflight,
+        sessions: sharedSessions(options.connections, inflight),
         deadlineMs: REQUEST_DEADLINE_MS,
         isChained: true,
       },
@@ -67,12 +72,12 @@ export class ClosedLoop implements Load, FleetHandler {
   }
 
   onQueued(): void {
-    this.meter.onWrong('a try was queued');
+    this.meter.onWrong('an uncontended acquire was queued');
   }
 
   private next(virtualClient: VirtualClient, nowMs: number): void {
     const { lane } = virtualClient;
     if (virtualClient.isHolding) lane.release(virtualClient, nowMs);
-    else lane.acquire(virtualClient, this.names.take(), LEASE_TTL_MS, 0, nowMs);
+    else lane.acquire(virtualClient, this.names.take(), nowMs);
   }
 }

@@ -154,7 +154,7 @@ export class Expiry implements FleetHandler {
       const virtualClient = this.takers.virtualClients[this.sent] as VirtualClient;
       const name = this.names[this.sent] as Uint8Array;
       this.sent += 1;
-      virtualClient.lane.acquire(virtualClient, name, Math.max(1_000, Math.round(ttlMs)), 0, nowMs);
+      virtualClient.lane.acquire(virtualClient, name, nowMs, Math.max(1_000, Math.round(ttlMs)), 0);
     }
     if (this.sent === leases && this.takers.waiting === 0) this.onPhaseDone?.();
   }
@@ -194,6 +194,6 @@ export class Expiry implements FleetHandler {
     const virtualClient = this.waiters.virtualClients[this.queued] as VirtualClient;
     this.queued += 1;
     const name = this.names[lease] as Uint8Array;
-    virtualClient.lane.acquire(virtualClient, name, 30_000, WAIT_MS, performance.now());
+    virtualClient.lane.acquire(virtualClient, name, performance.now(), 30_000, WAIT_MS);
   }
 }

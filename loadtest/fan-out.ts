@@ -13,7 +13,7 @@ import { skipAt } from '../src/wire/msgpack/reader.js';
 import { unpackValue } from '../src/wire/msgpack/values.js';
 import { Fleet, type FleetHandler, type Leader, type VirtualClient } from './fleet.js';
 import { Latency } from './latency.js';
-import { LEASE_TTL_MS, type Load, REQUEST_DEADLINE_MS } from './load.js';
+import { type Load, REQUEST_DEADLINE_MS } from './load.js';
 import { Meter } from './meter.js';
 import { HELLO, RawConnection } from './raw-connection.js';
 import type { ReplyReader } from './reply-reader.js';
@@ -241,7 +241,7 @@ export class FanOut implements Load, FleetHandler {
   }
 
   onQueued(): void {
-    this.meter.onWrong('a try was queued');
+    this.meter.onWrong('an uncontended acquire was queued');
   }
 
   /** A grant's event may arrive before its reply, while the acquire is still in flight. */
@@ -268,8 +268,6 @@ export class FanOut implements Load, FleetHandler {
       virtualClient.lane.acquire(
         virtualClient,
         this.names[virtualClient.index] as Uint8Array,
-        LEASE_TTL_MS,
-        0,
         nowMs,
       );
     }

@@ -77,6 +77,22 @@ export function encodeRelease(
   out.length = putBinary(bytes, at, lease);
 }
 
+/** Appends a release as the client sends it: without a request id, since `lease` identifies it. */
+export function encodeLeaseRelease(
+  out: OutBuffer,
+  correlation: number,
+  deadlineMs: number,
+  lease: Uint8Array,
+): void {
+  out.reserve(REQUEST_BYTES_MAX);
+  const bytes = out.bytes;
+  let at = putRequestHead(bytes, out.length, correlation, deadlineMs);
+  at = putArrayHeader(bytes, at, 6);
+  at = putUnsigned(bytes, at, CommandKind.Release);
+  for (let absent = 0; absent < 4; absent += 1) at = putNil(bytes, at);
+  out.length = putBinary(bytes, at, lease);
+}
+
 /** Appends a renewal, which needs no request id; `ttlMs` -1 keeps the TTL as it is. */
 export function encodeRenew(
   out: OutBuffer,

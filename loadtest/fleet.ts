@@ -1,14 +1,15 @@
 /**
  * The connections, sessions and virtual clients of one load, and the checks on every reply. A
- * virtual client has at most one request in flight. Nothing is allocated per operation, and nothing
- * is retried.
+ * virtual client has at most one request in flight, and sends the fields that the shipped client
+ * sends. Nothing is allocated per operation, and nothing is retried.
  */
+import { SESSION_SEQUENCES_MAX, WAIT_DEFAULT_MS } from '../src/client/bounds.js';
 import { CommandKind } from '../src/schema/commands.js';
 import { ErrorCode, OutcomeCode } from '../src/schema/errors.js';
 import { codeName } from '../src/views/event-json.js';
 import { integerBytes, unsignedAt } from '../src/wire/msgpack/reader.js';
 import type { PackValue } from '../src/wire/msgpack/writer.js';
-import { encodeAcquire, encodeRelease, encodeRenew } from './fast-requests.js';
+import { encodeAcquire, encodeLeaseRelease, encodeRenew } from './fast-requests.js';
 import type { Meter } from './meter.js';
 import { HELLO, RawConnection } from './raw-connection.js';
 import type { ReplyReader } from './reply-reader.js';
@@ -20,6 +21,10 @@ const PACKED_ID_BYTES = ID_BYTES + 2;
 const FIRST_CLIENT = 2;
 const FIRST_SESSION = 1 << 24;
 const OPEN_MS_MAX = 60_000;
+/** Connections that are opened at once. More would overflow the node's listen backlog. */
+const CONNECTING_MAX = 256;
+/** As a TTL: the acquire names none, so the cluster's default applies. */
+export const DEFAULT_TTL = -1;
 /** Field counts of successful replies. */
 const GRANT_FIELDS = 5;
 const RELEASE_FIELDS = 1;
@@ -61,8 +66,21 @@ export interface FleetHandler {
 export class Session {
   readonly id = new Uint8Array(ID_BYTES);
   sequence = 0;
-  /** Every sequence up to here has been answered: replies of one connection come in order. */
+  /**
+   * The acknowledgement watermark: every sequence up to here has been answered. Replies of one
+   * connection come in order unless an acquire is queued, so a load that queues shares no session.
+   */
   answered = 0;
+
+  /** True while another acquire fits the session's window. */
+  get hasCapacity(): boolean {
+    return this.sequence - this.answered < SESSION_SEQUENCES_MAX;
+  }
+}
+
+/** One session for each connection, as the client has, or more if their windows are too small. */
+export function sharedSessions(connections: number, inflight: number): number {
+  return connections * Math.ceil(inflight / connections / SESSION_SEQUENCES_MAX);
 }
 
 /** A sender with at most one request in flight. */
@@ -107,7 +125,11 @@ export class Fleet {
   /** Connects and opens every session; resolves when every virtual client may send. */
   async open(): Promise<void> {
     const { connections, virtualClients, sessions } = this.options;
-    for (let c = 0; c < connections; c += 1) this.lanes.push(new Lane(this, c));
+    for (let c = 0; c < connections; c += 1) {
+      const lane = new Lane(this, c);
+      this.lanes.push(lane);
+      if (this.lanes.length % CONNECTING_MAX === 0) await lane.connected();
+    }
     for (let s = 0; s < sessions; s += 1) {
       const session = new Session();
       this.sessions.push(session);
@@ -208,8 +230,12 @@ export class Lane {
     return this.connection.bytesSent + this.connection.bytesReceived;
   }
 
+  connected(): Promise<void> {
+    return within(this.hasHandshake, OPEN_MS_MAX, 'hello');
+  }
+
   async open(): Promise<void> {
-    await within(this.hasHandshake, OPEN_MS_MAX, 'hello');
+    await this.connected();
     const ttlMs = this.fleet.options.sessionTtlMs;
     const stem = `load-${process.pid}-${Date.now()}-${this.number}`;
     await this.forSessions((at) => {
@@ -232,13 +258,16 @@ export class Lane {
     });
   }
 
-  /** Acquires `name` for an idle virtual client. For `beganMs`, see VirtualClient. */
+  /**
+   * Acquires `name` for an idle virtual client, by default with the client's TTL and wait. For
+   * `beganMs`, see VirtualClient.
+   */
   acquire(
     virtualClient: VirtualClient,
     name: Uint8Array,
-    ttlMs: number,
-    waitMs: number,
     beganMs: number,
+    ttlMs: number = DEFAULT_TTL,
+    waitMs: number = WAIT_DEFAULT_MS,
   ): void {
     const { session, correlation } = virtualClient;
     const out = this.connection.begin();
@@ -264,22 +293,10 @@ export class Lane {
 
   /** Releases what the virtual client holds. */
   release(virtualClient: VirtualClient, beganMs: number): void {
-    const { session, correlation } = virtualClient;
     const out = this.connection.begin();
     this.begin(virtualClient, CommandKind.Release, beganMs);
-    session.sequence += 1;
-    virtualClient.sequence = session.sequence;
     const { deadlineMs } = this.fleet.options;
-    const mark = session.answered;
-    encodeRelease(
-      out,
-      correlation,
-      deadlineMs,
-      session.id,
-      virtualClient.sequence,
-      mark,
-      virtualClient.lease,
-    );
+    encodeLeaseRelease(out, virtualClient.correlation, deadlineMs, virtualClient.lease);
     this.connection.end();
   }
 
@@ -334,7 +351,7 @@ export class Lane {
     const endedMs = this.fleet.options.isChained ? this.connection.receivedMs : performance.now();
     const latencyMs = endedMs - virtualClient.beganMs;
     virtualClient.kind = 0;
-    if (kind !== CommandKind.Renew && virtualClient.session.answered < virtualClient.sequence) {
+    if (kind === CommandKind.Acquire && virtualClient.session.answered < virtualClient.sequence) {
       virtualClient.session.answered = virtualClient.sequence;
     }
     if (reader.code === OutcomeCode.Ok) this.onGood(virtualClient, kind, reader, bytes);

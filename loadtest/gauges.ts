@@ -27,16 +27,30 @@ export function cpuOf(pid: number): CpuTime {
   return { userUs: us(USER_FIELD), systemUs: us(SYSTEM_FIELD) };
 }
 
+function mibOf(pid: number, field: 'VmHWM' | 'RssAnon'): number {
+  const status = readFileSync(`/proc/${pid}/status`, 'latin1');
+  const kib = new RegExp(`^${field}:\\s+(\\d+) kB$`, 'm').exec(status)?.[1];
+  if (kib === undefined) throw new Error(`process ${pid} has no ${field}`);
+  return Math.ceil(Number(kib) / KIB_PER_MIB);
+}
+
 /** The most memory that a process has had resident so far, all threads and mapped files, MiB. */
 export function peakMibOf(pid: number): number {
-  const kib = /^VmHWM:\s+(\d+) kB$/m.exec(readFileSync(`/proc/${pid}/status`, 'latin1'))?.[1];
-  if (kib === undefined) throw new Error(`process ${pid} has no VmHWM`);
-  return Math.ceil(Number(kib) / KIB_PER_MIB);
+  return mibOf(pid, 'VmHWM');
+}
+
+/** The resident memory of a process without mapped files, such as the log, MiB. */
+export function anonymousMibOf(pid: number): number {
+  return mibOf(pid, 'RssAnon');
 }
 
 export function ownCpu(): CpuTime {
   const { user, system } = process.cpuUsage();
   return { userUs: user, systemUs: system };
+}
+
+export function totalUs(time: CpuTime): number {
+  return time.userUs + time.systemUs;
 }
 
 export function cpuSince(now: CpuTime, before: CpuTime): CpuTime {

@@ -3,8 +3,8 @@
  * queue order. One handover is a release, a commit and the grant to the next waiter.
  */
 import { CommandKind } from '../src/schema/commands.js';
-import { Fleet, type FleetHandler, type Leader, type VirtualClient } from './fleet.js';
-import { LEASE_TTL_MS, type Load, REQUEST_DEADLINE_MS } from './load.js';
+import { DEFAULT_TTL, Fleet, type FleetHandler, type Leader, type VirtualClient } from './fleet.js';
+import { type Load, REQUEST_DEADLINE_MS } from './load.js';
 import { Meter } from './meter.js';
 
 /** Longer than any queue here takes. */
@@ -73,7 +73,7 @@ export class Hot implements Load, FleetHandler {
   }
 
   private enter(virtualClient: VirtualClient): void {
-    virtualClient.lane.acquire(virtualClient, this.name, LEASE_TTL_MS, WAIT_MS, performance.now());
+    virtualClient.lane.acquire(virtualClient, this.name, performance.now(), DEFAULT_TTL, WAIT_MS);
   }
 
   private onGranted(virtualClient: VirtualClient): void {

@@ -58,6 +58,18 @@ export class Latency {
     return this.count === 0 ? 0 : this.histogram.getValueAtPercentile(percent) / US_PER_MS;
   }
 
+  /** How many latencies are at most `ms`. */
+  countUpTo(ms: number): number {
+    let low = 0;
+    let high = this.count;
+    while (low < high) {
+      const rank = Math.ceil((low + high) / 2);
+      if (this.at((100 * (rank - 0.5)) / this.count) <= ms) low = rank;
+      else high = rank - 1;
+    }
+    return low;
+  }
+
   get maxMs(): number {
     return this.histogram.maxValue / US_PER_MS;
   }

@@ -1,10 +1,12 @@
 /** The interface that every load implements, and the table of lock names that loads use. */
 import { Prng } from '../src/collections/prng.js';
+import { REQUEST_DEADLINE_DEFAULT_MS } from '../src/limits.js';
+import type { CpuTime } from './gauges.js';
 import type { Meter } from './meter.js';
 
 export const NAMES_DEFAULT = 100_000;
 export const LEASE_TTL_MS = 30_000;
-export const REQUEST_DEADLINE_MS = 10_000;
+export const REQUEST_DEADLINE_MS = REQUEST_DEADLINE_DEFAULT_MS;
 /** Sessions outlast the run that opened them by this. */
 const SESSION_MARGIN_MS = 600_000;
 const MS_PER_S = 1_000;
@@ -13,6 +15,8 @@ export interface Load {
   readonly meter: Meter;
   /** Bytes that its connections have sent and received. */
   readonly bytes: number;
+  /** CPU time so far of a load that runs in a process of its own. */
+  cpu?(): CpuTime;
   /** Connects, opens sessions, and whatever has to be there before the load begins. */
   open(): Promise<void>;
   start(): void;

@@ -21,9 +21,18 @@ export interface LogCount {
   readonly operations: Float64Array;
 }
 
+/** Receives one encoded operation, `start` … `end` of `data`, which is valid only in the call. */
+type Visit = (data: Uint8Array, start: number, end: number) => void;
+
 /** @param dataFolder of a node whose process has ended */
 export function countLog(dataFolder: string): LogCount {
   const operations = new Float64Array(COMMANDS_MAX);
+  const count: Visit = (data, start, end) => countOperation(data, start, end, operations);
+  return { ...visitLog(dataFolder, count), operations };
+}
+
+/** Visits every operation in the log of a node whose process has ended, in order. */
+export function visitLog(dataFolder: string, visit: Visit): Omit<LogCount, 'operations'> {
   const header = new RecordHeader();
   const reader = new EntryReader();
   const segments = historySegments(dataFolder);
@@ -39,14 +48,14 @@ export function countLog(dataFolder: string): LogCount {
       const data = record.subarray(RECORD_HEADER_BYTES);
       // A no-op of a new leader has no entry header.
       if (reader.open(data)) {
-        while (reader.next()) countOperation(data, reader.start, reader.end, operations);
+        while (reader.next()) visit(data, reader.start, reader.end);
       }
       entries += 1;
       lastIndex = index;
     }
     environment.close();
   }
-  return { firstIndex: [...segments.keys()][0] ?? 1, lastIndex, entries, operations };
+  return { firstIndex: [...segments.keys()][0] ?? 1, lastIndex, entries };
 }
 
 function countOperation(

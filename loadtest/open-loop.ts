@@ -7,7 +7,7 @@ import { CommandKind } from '../src/schema/commands.js';
 import { OutcomeCode } from '../src/schema/errors.js';
 import { ClientRing } from './client-ring.js';
 import { Fleet, type FleetHandler, type Leader, type VirtualClient } from './fleet.js';
-import { LEASE_TTL_MS, type Load, makeNames, REQUEST_DEADLINE_MS, RoundRobin } from './load.js';
+import { type Load, makeNames, REQUEST_DEADLINE_MS, RoundRobin } from './load.js';
 import { Meter, OVERLOAD_CODES } from './meter.js';
 import { Schedule } from './schedule.js';
 
@@ -130,7 +130,7 @@ export class OpenLoop implements Load, FleetHandler {
   }
 
   onQueued(): void {
-    this.meter.onWrong('a try was queued');
+    this.meter.onWrong('an uncontended acquire was queued');
   }
 
   private readonly pump = (): void => {
@@ -146,12 +146,13 @@ export class OpenLoop implements Load, FleetHandler {
     for (;;) {
       const dueMs = this.acquires.next(nowMs);
       if (dueMs < 0) return;
-      const virtualClient = this.idle.take();
+      // As in the client, an acquire waits while its session's window is full.
+      const virtualClient = this.idle.peek()?.session.hasCapacity ? this.idle.take() : null;
       if (virtualClient === null) {
         this.acquires.putBack();
         return;
       }
-      virtualClient.lane.acquire(virtualClient, this.churnNames.take(), LEASE_TTL_MS, 0, dueMs);
+      virtualClient.lane.acquire(virtualClient, this.churnNames.take(), dueMs);
     }
   }
 
@@ -216,7 +217,7 @@ export class OpenLoop implements Load, FleetHandler {
     const name = isHeld
       ? (this.heldNames[virtualClient.index] as Uint8Array)
       : this.churnNames.take();
-    virtualClient.lane.acquire(virtualClient, name, LEASE_TTL_MS, 0, nowMs);
+    virtualClient.lane.acquire(virtualClient, name, nowMs);
   }
 
   private onPhaseAnswer(virtualClient: VirtualClient, kind: number, code: number): void {

@@ -1,20 +1,19 @@
 /** The flags and profiles of `npm run bench`. Scripts rely on their names. */
 import { parseArgs } from 'node:util';
-
-/** Invalid flags (EX_USAGE in sysexits.h). */
-export const EXIT_USAGE = 64;
-/** The profile cannot run on this machine, or the leader changed. */
-export const EXIT_UNAVAILABLE = 69;
+import { parseSystems, SYSTEM_KEYS, type SystemChoice } from './peers/systems.js';
+import { EXIT_UNAVAILABLE, EXIT_USAGE, UsageError } from './usage-error.js';
 
 export interface ProfileDefaults {
   readonly says: string;
+  /** 0 if the profile chooses its own. */
   readonly connections: number;
-  /** Requests in flight over all connections; null in an open loop. */
+  /** Requests in flight over all connections; null if the profile takes no --inflight. */
   readonly inflight: number | null;
   /** Operations a second that a schedule asks for; null in a closed loop. */
   readonly rate: number | null;
   readonly durationS: number;
   readonly leases?: number;
+  readonly rounds?: number;
   /** Entries between snapshots, for runs that would end before the default count is reached. */
   readonly snapshotEntries?: number;
 }
@@ -32,9 +31,15 @@ export const PROFILES: Readonly<Record<string, ProfileDefaults>> = {
   headline: closed('closed loop, acquire and release, 100,000 names, 2,048 in flight', 8, 2_048),
   saturated: closed('the same with 8,192 in flight', 16, 8_192),
   'inflight-1024': closed('the same with 1,024 in flight', 8, 1_024),
+  client: closed('the shipped client with 1,024 in flight, beside raw and withLock', 8, 1_024),
   'open-loop': open('a fixed schedule of 50,000/s, latency from the moment due', 50_000, 10),
   latency: closed('one connection, one in flight', 1, 1),
   unpipelined: closed('256 connections, one in flight each', 256, 256),
+  connections: {
+    ...closed('leader CPU and memory with 1,000 to 10,000 connections, one in flight each', 0, 0),
+    inflight: null,
+  },
+  idle: { ...closed('CPU of five nodes without a client', 0, 0), inflight: null, durationS: 20 },
   interview: {
     ...open(
       '20,000 leases renewed every 10 s, 2,000 acquires/s, 2,000 releases/s, one replica down',
@@ -48,7 +53,10 @@ export const PROFILES: Readonly<Record<string, ProfileDefaults>> = {
   hot: closed('one lock, 1,000 waiters: hand-overs a second', 8, 1_000),
   expiry: closed('100,000 leases end within a second, under the headline load', 8, 2_048),
   failover: { ...closed('the leader is killed again and again', 1, 16), durationS: 60 },
-  peers: closed('etcd, ZooKeeper and Redlock over five Redis, beside Holdfast', 8, 1_024),
+  peers: {
+    ...closed('etcd, ZooKeeper and Redlock, raw and through their libraries', 8, 1_024),
+    rounds: 2,
+  },
   'watch-fanout': {
     ...open('5,000 watchers, 50 on each of 100 prefixes; 2,000 events/s to all of them', 2_000, 10),
     connections: 100,
@@ -66,15 +74,22 @@ export interface BenchOptions {
   readonly connections: number;
   readonly inflight: number | null;
   readonly rate: number | null;
+  /** The rate is half of what `headline` reaches on the same nodes just before. */
+  readonly isHalfRate: boolean;
   readonly leases: number;
   /** For nodes that the benchmark starts; null for their default. */
   readonly snapshotEntries: number | null;
   /** Null: the nodes' default, and watch-fanout uses TCP. */
   readonly httpEngine: 'node' | 'uws' | 'both' | null;
-  readonly repeats: number;
+  readonly rounds: number;
+  /** The commit to compare with, as given. */
+  readonly against: string | null;
+  /** What `peers` compares; null for everything. */
+  readonly systems: SystemChoice | null;
+  /** A file, or `-` for standard output. */
   readonly json: string | null;
   readonly hgrm: string | null;
-  readonly plot: string | null;
+  readonly html: string | null;
   readonly endpoints: string | null;
   /** The note under which the report is saved in loadtest/history.jsonl; null to not save it. */
   readonly keep: string | null;
@@ -86,18 +101,11 @@ export type BenchRequest =
   | { readonly kind: 'help' }
   | { readonly kind: 'report' };
 
-export class UsageError extends Error {
-  constructor(
-    message: string,
-    readonly status: number = EXIT_USAGE,
-  ) {
-    super(message);
-  }
-}
-
 const LEASES_DEFAULT = 100_000;
 /** Profiles that must start and stop their own nodes. */
-const OWN_NODES = ['failover', 'peers', 'snapshot'];
+const OWN_NODES = ['failover', 'peers', 'snapshot', 'idle', 'connections'];
+/** A target is judged on at least this many rounds. */
+export const ROUNDS_MIN = 5;
 
 export function helpText(): string {
   const lines = Object.entries(PROFILES).map(([name, { says }]) => {
@@ -106,24 +114,28 @@ export function helpText(): string {
   return `usage: npm run bench -- --profile NAME [options]
 
 Drives five nodes of its own in a scratch folder, or those of --endpoints, with real operations.
-The results go to the standard output as JSON, everything else to the standard error.
+The report goes to the standard output and to an HTML page, progress to the standard error.
 
 Profiles:
 ${lines.join('\n')}
 
 Options:
   --duration S      seconds that are measured, after a warm-up
-  --rate R          operations a second, in an open loop
+  --rate R          operations a second, in an open loop; for open-loop also "half", which is
+                    half of what headline reaches in the same round
   --connections C   connections to the leader
   --inflight I      requests in flight over all of them, in a closed loop
   --leases N        leases that end together (expiry: ${LEASES_DEFAULT}), or are held (snapshot)
   --snapshot-entries N  entries after which each node makes a snapshot
-  --repeats N       runs, each on nodes of its own; reported is the one in the middle
+  --rounds N        rounds, each on new nodes; reports medians and ranges (also --repeats)
+  --against COMMIT  builds that commit, alternates with it (${ROUNDS_MIN} rounds), prints ratios
+  --systems LIST    for peers: NAME[:INFLIGHT…],… or "targets", which is what the targets need;
+                    ${SYSTEM_KEYS.join(', ')}
   --http-engine E   node, uws, or both in turns with their ratio; for http, and for watch-fanout,
                     whose watchers then use WebSockets
-  --json FILE       the report, also as a file
+  --json FILE       the report as JSON; with -, on the standard output instead of the text
   --hgrm FILE       the whole latency distribution
-  --plot FILE       the same and every second of the run, as a page for a browser
+  --html FILE       where the page is written (also --plot)
   --endpoints LIST  host:port,… of a running cluster, instead of five nodes of its own
   --keep NOTE       adds the report to loadtest/history.jsonl and writes docs/BENCHMARKS.md
   --report          writes docs/BENCHMARKS.md from the history, and runs nothing
@@ -142,7 +154,11 @@ const WORDS = {
   leases: { type: 'string' },
   'snapshot-entries': { type: 'string' },
   'http-engine': { type: 'string' },
+  rounds: { type: 'string' },
   repeats: { type: 'string' },
+  against: { type: 'string' },
+  systems: { type: 'string' },
+  html: { type: 'string' },
   json: { type: 'string' },
   hgrm: { type: 'string' },
   plot: { type: 'string' },
@@ -152,50 +168,89 @@ const WORDS = {
   help: { type: 'boolean', default: false },
 } as const;
 
+type Values = ReturnType<typeof parseWords>;
+
 /** Throws UsageError. */
 export function parseBench(words: readonly string[]): BenchRequest {
   const values = parseWords(words);
   if (values.help) return { kind: 'help' };
   if (values.report) return { kind: 'report' };
-  const profile = values.profile;
-  const defaults = PROFILES[profile];
+  const { profile, against = null } = values;
+  const defaults = Object.hasOwn(PROFILES, profile) ? PROFILES[profile] : undefined;
   if (defaults === undefined) {
     throw new UsageError(`--profile ${profile}: one of ${Object.keys(PROFILES).join(', ')}`);
   }
-  const number = (name: string, text: string | undefined, otherwise: number | null) =>
-    text === undefined ? otherwise : positive(name, text);
-  if (values.rate !== undefined && defaults.rate === null) {
-    throw new UsageError(`--rate: ${profile} is a closed loop, use --inflight`);
-  }
-  if (values.inflight !== undefined && defaults.inflight === null) {
-    throw new UsageError(`--inflight: ${profile} is an open loop, use --rate`);
-  }
-  if (values.endpoints !== undefined && OWN_NODES.includes(profile)) {
-    throw new UsageError(`--endpoints: ${profile} ends nodes, it wants nodes of its own`);
-  }
-  const entries = values['snapshot-entries'];
-  if (entries !== undefined && (values.endpoints !== undefined || profile === 'peers')) {
-    throw new UsageError('--snapshot-entries: not beside --endpoints or the profile peers');
-  }
+  checkCombination(values, defaults);
+  const number = <Otherwise>(name: NumberFlag, otherwise: Otherwise): number | Otherwise => {
+    const text = values[name];
+    return text === undefined ? otherwise : positive(name, text);
+  };
+  const isHalfRate = values.rate === 'half';
+  const rounds = against === null ? (defaults.rounds ?? 1) : ROUNDS_MIN;
   return {
     kind: 'run',
     options: {
       profile,
-      durationS: number('duration', values.duration, defaults.durationS) ?? 0,
-      connections: number('connections', values.connections, defaults.connections) ?? 0,
-      inflight: number('inflight', values.inflight, defaults.inflight),
-      rate: number('rate', values.rate, defaults.rate),
-      leases: number('leases', values.leases, defaults.leases ?? LEASES_DEFAULT) ?? 0,
-      snapshotEntries: number('snapshot-entries', entries, defaults.snapshotEntries ?? null),
+      durationS: number('duration', defaults.durationS),
+      connections: number('connections', defaults.connections),
+      inflight: number('inflight', defaults.inflight),
+      rate: isHalfRate ? null : number('rate', defaults.rate),
+      isHalfRate,
+      leases: number('leases', defaults.leases ?? LEASES_DEFAULT),
+      snapshotEntries: number('snapshot-entries', defaults.snapshotEntries ?? null),
       httpEngine: parseEngine(values['http-engine'], profile, values.endpoints),
-      repeats: number('repeats', values.repeats, 1) ?? 1,
+      rounds: number('rounds', number('repeats', rounds)),
+      against,
+      systems: values.systems === undefined ? null : parseSystems(values.systems),
       json: values.json ?? null,
       hgrm: values.hgrm ?? null,
-      plot: values.plot ?? null,
+      html: values.html ?? values.plot ?? null,
       endpoints: values.endpoints ?? null,
       keep: values.keep ?? null,
     },
   };
+}
+
+type NumberFlag = keyof Omit<Values, 'help' | 'report'>;
+
+/** Rejects flags that do not apply to the profile, or to each other. */
+function checkCombination(values: Values, defaults: ProfileDefaults): void {
+  const { profile } = values;
+  const refuse = (flag: keyof Values, isWrong: boolean, why: string): void => {
+    if (values[flag] !== undefined && isWrong) throw new UsageError(`--${flag}: ${why}`);
+  };
+  const hasEndpoints = values.endpoints !== undefined;
+  const isHalfRate = values.rate === 'half';
+  const isPeers = profile === 'peers';
+  refuse('rate', defaults.rate === null, `${profile} is not an open loop`);
+  refuse('rate', isHalfRate && profile !== 'open-loop', '"half" is only for open-loop');
+  refuse('inflight', defaults.rate !== null, `${profile} is an open loop, use --rate`);
+  refuse('inflight', defaults.inflight === null, `${profile} sets the number in flight itself`);
+  refuse('connections', profile === 'idle', 'idle has no connections');
+  refuse('endpoints', OWN_NODES.includes(profile), `${profile} needs nodes of its own`);
+  refuse('snapshot-entries', hasEndpoints || isPeers, 'not with --endpoints or the profile peers');
+  refuse('systems', !isPeers, 'only for the profile peers');
+  refuse('against', hasEndpoints || isPeers, 'not with --endpoints or the profile peers');
+  refuse('against', isHalfRate, 'both builds need the same rate, so give --rate a number');
+  refuse('against', values['http-engine'] === 'both', 'not with --http-engine both');
+}
+
+/** The flags that reproduce a load, leaving out those that have the profile's default. */
+export function loadFlags(options: BenchOptions): string[] {
+  const defaults = PROFILES[options.profile] as ProfileDefaults;
+  const flag = (name: string, value: number | string | null, usual: unknown = null): string[] =>
+    value === null || value === usual ? [] : [`--${name}`, String(value)];
+  return [
+    ...flag('profile', options.profile),
+    ...flag('duration', options.durationS),
+    ...flag('connections', options.connections, defaults.connections),
+    ...flag('inflight', options.inflight, defaults.inflight),
+    ...flag('rate', options.isHalfRate ? 'half' : options.rate, defaults.rate),
+    ...flag('leases', options.leases, defaults.leases ?? LEASES_DEFAULT),
+    ...flag('snapshot-entries', options.snapshotEntries, defaults.snapshotEntries),
+    ...flag('http-engine', options.httpEngine),
+    ...flag('systems', options.systems?.text ?? null),
+  ];
 }
 
 function parseEngine(
@@ -222,6 +277,7 @@ function parseWords(words: readonly string[]) {
 function positive(name: string, text: string): number {
   const value = Number(text);
   const isWhole = Number.isInteger(value) || name === 'duration';
-  if (!(value > 0) || !isWhole) throw new UsageError(`--${name} ${text}: wanted a number above 0`);
+  if (!(value > 0) || !Number.isFinite(value) || !isWhole)
+    throw new UsageError(`--${name} ${text}: wanted a number above 0`);
   return value;
 }

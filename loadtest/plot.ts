@@ -1,10 +1,7 @@
-/**
- * Renders one run as a self-contained HTML page: latency by percentile, and a per-second series.
- */
+/** Draws one round with uPlot: latency by percentile, and a per-second series. */
 import { readFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { MEASURED, Meter, type SecondRow } from './meter.js';
-import { type Report, summary } from './report.js';
 
 const require = createRequire(import.meta.url);
 /** The curve's last point is the percentile 1 - 1 / this. */
@@ -14,10 +11,6 @@ const DECADES = 5;
 
 function libraryFile(name: string): string {
   return readFileSync(require.resolve(`uplot/dist/${name}`), 'utf8');
-}
-
-function escaped(text: string): string {
-  return text.replaceAll('&', '&amp;').replaceAll('<', '&lt;').replaceAll('>', '&gt;');
 }
 
 interface Curves {
@@ -81,26 +74,14 @@ chart('operations in each second', curves.ops, seconds('a second'));
 chart('latency in each second', curves.latency, seconds('ms'));
 `;
 
-/** The page, complete: it loads nothing. */
-export function plotPage(report: Report, meter: Meter): string {
+/** HTML with the charts and the library that draws them, so that it loads nothing. */
+export function plots(meter: Meter): string {
   const curves = { percentiles: percentileCurves(meter), ...secondCurves(meter.seconds) };
   const data = JSON.stringify(curves).replaceAll('<', '\\u003c');
-  return `<!doctype html>
-<html lang="en">
-<head>
-<meta charset="utf-8">
-<title>Holdfast: ${escaped(report.profile)}, ${report.ops_per_second} ops/s</title>
-<style>${libraryFile('uPlot.min.css')}
-body { font: 14px/1.5 system-ui, sans-serif; margin: 20px; }</style>
+  return `<style>${libraryFile('uPlot.min.css')}</style>
 <script>${libraryFile('uPlot.iife.min.js')}</script>
-</head>
-<body>
-<pre>${escaped(summary(report).join('\n'))}</pre>
 <div id="charts"></div>
 <script>
 const curves = ${data};
-${SCRIPT}</script>
-</body>
-</html>
-`;
+${SCRIPT}</script>`;
 }

@@ -55,7 +55,7 @@ export class PreloadedLeases implements FleetHandler {
   }
 
   onQueued(): void {
-    this.meter.onWrong('a try was queued');
+    this.meter.onWrong('an uncontended acquire was queued');
   }
 
   private takeNext(virtualClient: VirtualClient): void {
@@ -64,9 +64,8 @@ export class PreloadedLeases implements FleetHandler {
     virtualClient.lane.acquire(
       virtualClient,
       Buffer.from(PreloadedLeases.nameOf(this.sent)),
-      TTL_MS,
-      0,
       performance.now(),
+      TTL_MS,
     );
     this.sent += 1;
   }

@@ -25,8 +25,8 @@ import { CommandKind } from '../src/schema/commands.js';
 import { compiledFile, projectFile } from '../test/repo/paths.js';
 import { ClosedLoop } from './closed-loop.js';
 import { NAMES_DEFAULT, sessionTtlMs } from './load.js';
-import { EXIT_USAGE } from './options.js';
 import { profileTable } from './profile-table.js';
+import { EXIT_USAGE } from './usage-error.js';
 import { Progress, say, sleep } from './window.js';
 
 const CLINIC = 'clinic@13.0.0';

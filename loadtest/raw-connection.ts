@@ -21,7 +21,8 @@ import { webSocketStream } from './websocket-stream.js';
 
 /** Requests after which a frame is sent without waiting for the turn to end. */
 const FRAME_REQUESTS_MAX = 1_024;
-const READ_BYTES = 64 * 1_024;
+/** Shared by all connections, because each chunk is consumed before the next is read. */
+const READ_BUFFER = new Uint8Array(64 * 1_024);
 
 /** Correlation of the hello that every connection begins with. */
 export const HELLO = 1;
@@ -52,7 +53,7 @@ export class RawConnection {
     private readonly handlers: RawHandlers,
     transport: 'tcp' | 'websocket' = 'tcp',
   ) {
-    const buffer = new Uint8Array(READ_BYTES);
+    const buffer = READ_BUFFER;
     const callback = (length: number): boolean => {
       this.onChunk(buffer.subarray(0, length));
       return true;

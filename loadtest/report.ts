@@ -1,9 +1,9 @@
 /**
- * Builds the JSON report and the printed table of a run. Scripts rely on the field names. A
- * measurement that the machine does not provide is null.
+ * Builds the JSON report of a run. Scripts rely on the field names. A measurement that the machine
+ * does not provide is null.
  */
 import { CommandKind } from '../src/schema/commands.js';
-import type { CpuTime } from './gauges.js';
+import { type CpuTime, totalUs } from './gauges.js';
 import type { Latency, LatencySummary } from './latency.js';
 import { type Machine, nodeSettings, readCommit, readMachine } from './machine.js';
 import { MEASURED, Meter } from './meter.js';
@@ -67,7 +67,7 @@ export interface Report {
   readonly [field: string]: unknown;
 }
 
-function rounded(value: number, digits = 2): number {
+export function rounded(value: number, digits = 2): number {
   return Number(value.toFixed(digits));
 }
 
@@ -89,7 +89,7 @@ function perProcess(window: Window, us: (time: CpuTime) => number): PerProcess {
 
 export function cpuPerOp(window: Window): Report['cpu_us_per_op'] {
   return {
-    ...perProcess(window, (time) => time.userUs + time.systemUs),
+    ...perProcess(window, totalUs),
     user: perProcess(window, (time) => time.userUs),
     system: perProcess(window, (time) => time.systemUs),
   };
@@ -188,62 +188,6 @@ export function reportOf(
 /** True if the run is valid. */
 export function isSound(report: Report): boolean {
   return report.errors === 0 && report.verified.every((check) => check.isKept !== false);
-}
-
-const TABLE_PERCENTS = [50, 75, 90, 95, 99, 99.9, 99.99, 100];
-
-/** Formats the percentiles of each kind of operation. */
-export function percentileTable(meter: Meter): string[] {
-  const kinds = MEASURED.filter((kind) => meter.latencyOf(kind).count > 0);
-  const columns: [string, Latency][] = kinds.map((kind) => [
-    Meter.kindName(kind),
-    meter.latencyOf(kind),
-  ]);
-  columns.push(['all', meter.total()]);
-  const head = columns.map(([name]) => name.padStart(11)).join('');
-  const lines = [`percentile ${head}   (ms)`];
-  for (const percent of TABLE_PERCENTS) {
-    const cells = columns.map(([, latency]) => latency.at(percent).toFixed(3).padStart(11));
-    lines.push(`${String(percent).padStart(10)} ${cells.join('')}`);
-  }
-  const counts = columns.map(([, latency]) => String(latency.count).padStart(11));
-  lines.push(`     count ${counts.join('')}`);
-  return lines;
-}
-
-function processes(values: PerProcess): string {
-  const cell = (value: number | null): string => (value === null ? '-' : value.toFixed(2));
-  const nodes = `leader ${cell(values.leader)}, follower ${cell(values.follower)}`;
-  return `${nodes}, client ${cell(values.client)}, all ${cell(values.total)}`;
-}
-
-/** Formats the report as text. */
-export function summary(report: Report): string[] {
-  const { machine, cluster, load, cpu_us_per_op: cpu, bytes_per_op: bytes } = report;
-  const asked = load.rate === null ? `${load.inflight} in flight` : `${load.rate}/s asked for`;
-  const system = `Linux ${machine.kernel}, Node ${machine.node}`;
-  const lines = [
-    `${report.profile}: ${report.ops_per_second} ops/s over ${load.duration_s} s`,
-    `machine     ${machine.cpu}, ${machine.cores} cores, ${system}`,
-    `            load before ${report.machine_load}; commit ${report.commit}`,
-    `cluster     ${cluster.nodes} nodes, ${cluster.durability}`,
-    `            ${cluster.settings}`,
-    `load        ${load.connections} connections, ${asked}`,
-    `answers     ${report.ops} good, ${report.refusals} refused, ${report.errors} errors`,
-    `            ${(100 * report.served_within_1s).toFixed(4)} % served well within 1 s`,
-    `CPU µs/op   ${processes(cpu)}`,
-    `  user      ${processes(cpu.user)}`,
-    `  kernel    ${processes(cpu.system)}`,
-    `bytes/op    client ${bytes.client}, between nodes ${bytes.peer ?? 'not counted'}`,
-    `commits     ${report.commits_per_second}/s, ${report.ops_per_commit} ops each`,
-    `snapshots   ${cluster.snapshots.begun} begun, ${cluster.snapshots.made} made, by all nodes`,
-    `time        cluster time ran at ${report.cluster_time_rate} of real time`,
-  ];
-  for (const check of report.verified) {
-    const verdict = check.isKept === null ? '??' : check.isKept ? 'ok' : 'NO';
-    lines.push(`${verdict} ${check.name.padEnd(15)}${check.detail}`);
-  }
-  return lines;
 }
 
 /** The p99 of acquires alone, which the mixed workload's target is defined on. */

@@ -1,9 +1,10 @@
 /** The `http` profile: autocannon against the leader's HTTP port. */
 import { HttpLoad } from './http-load.js';
 import { NAMES_DEFAULT, sessionTtlMs } from './load.js';
-import { type BenchOptions, UsageError } from './options.js';
+import type { BenchOptions } from './options.js';
 import type { Run } from './run.js';
 import type { Target } from './target.js';
+import { UsageError } from './usage-error.js';
 import { runLoad } from './window.js';
 
 export async function runHttp(target: Target, options: BenchOptions): Promise<Run> {

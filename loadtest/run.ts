@@ -1,9 +1,19 @@
-/** The result of running one profile. */
+/** What a profile is given for one round, and what it returns. */
+import type { Latency } from './latency.js';
 import type { Meter } from './meter.js';
 import type { BenchOptions } from './options.js';
+import type { OtherBuild } from './other-build.js';
+import type { LoadShape } from './report.js';
 import type { Target } from './target.js';
 import type { Check } from './verdict.js';
 import type { Window } from './window.js';
+
+export interface Round {
+  /** From 0. */
+  readonly index: number;
+  /** The build whose nodes and client are measured; null for this one. */
+  readonly build: OtherBuild | null;
+}
 
 export interface Run {
   /** The window that the report covers. */
@@ -15,6 +25,20 @@ export interface Run {
   readonly checks: readonly Check[];
   /** Clients retried with the same request id, or abandoned a request in flight. */
   readonly isRepeating: boolean;
+  /** Where the window's load differs from the options. */
+  readonly shape?: Partial<LoadShape>;
+  /** The latencies of each load by its title, if the round compares several. */
+  readonly latencies?: ReadonlyMap<string, Latency>;
 }
 
-export type Runner = (target: Target, options: BenchOptions) => Promise<Run>;
+export type Runner = (target: Target, options: BenchOptions, round: Round) => Promise<Run>;
+
+/** The result of a round with one load and no checks of its own. */
+export function plain(window: Window, extra: Readonly<Record<string, unknown>> = {}): Run {
+  return { window, meters: [window.meter], extra, checks: [], isRepeating: false };
+}
+
+/** Reverses the order in every other round, so that a drifting machine favours no item. */
+export function inTurn<Item>(items: readonly Item[], roundIndex: number): readonly Item[] {
+  return roundIndex % 2 === 0 ? items : [...items].reverse();
+}

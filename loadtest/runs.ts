@@ -3,7 +3,6 @@
  * its cluster.
  */
 import { CommandKind } from '../src/schema/commands.js';
-import { ClosedLoop } from './closed-loop.js';
 import { Expiry } from './expiry.js';
 import { Failover } from './failover.js';
 import { Hot } from './hot.js';
@@ -12,9 +11,14 @@ import { NAMES_DEFAULT, sessionTtlMs } from './load.js';
 import { OpenLoop } from './open-loop.js';
 import type { BenchOptions } from './options.js';
 import { acquireP99 } from './report.js';
-import type { Run, Runner } from './run.js';
+import { plain, type Run, type Runner } from './run.js';
+import { runClient } from './run-client.js';
+import { closedLoop, runClosed, warmed } from './run-closed.js';
+import { runConnections } from './run-connections.js';
 import { runFanOut } from './run-fan-out.js';
 import { runHttp } from './run-http.js';
+import { runIdle } from './run-idle.js';
+import { runOpen, scheduleCheck } from './run-open.js';
 import { runSnapshot } from './run-snapshot.js';
 import type { Target } from './target.js';
 import type { Check } from './verdict.js';
@@ -22,72 +26,6 @@ import { record, runLoad, say, sleep, WARM_UP_MS, type Window, warmUp } from './
 import { ZipfLoad } from './zipf.js';
 
 const MS_PER_S = 1_000;
-
-function plain(window: Window, extra: Readonly<Record<string, unknown>> = {}): Run {
-  return { window, meters: [window.meter], extra, checks: [], isRepeating: false };
-}
-
-async function closedLoop(target: Target, options: BenchOptions, stem = 'load') {
-  return new ClosedLoop({
-    leader: await target.leader(),
-    connections: options.connections,
-    inflight: options.inflight ?? 1,
-    names: NAMES_DEFAULT,
-    sessionTtlMs: sessionTtlMs(options.durationS),
-    stem,
-  });
-}
-
-async function runClosed(target: Target, options: BenchOptions): Promise<Run> {
-  const load = await closedLoop(target, options);
-  return plain(await runLoad(target, load, options.durationS, options.profile));
-}
-
-/** The warm-up load and its duration. */
-const WARMING = { connections: 8, inflight: 1_024, durationS: 8 };
-
-/**
- * Warms the nodes up before a low-rate load. Otherwise it would measure interpreted code and JIT
- * compilation for minutes.
- */
-function warmed(runner: Runner): Runner {
-  return async (target, options) => {
-    const warming = await closedLoop(target, { ...options, ...WARMING }, 'warm');
-    await runLoad(target, warming, WARMING.durationS, 'warming', WARM_UP_MS);
-    const run = await runner(target, options);
-    return { ...run, meters: [warming.meter, ...run.meters] };
-  };
-}
-
-const OPEN_SESSIONS = 2_048;
-const OPEN_CLIENTS = 32_768;
-
-async function runOpen(target: Target, options: BenchOptions): Promise<Run> {
-  const rate = options.rate ?? 1;
-  const load = new OpenLoop({
-    leader: await target.leader(),
-    connections: options.connections,
-    sessions: OPEN_SESSIONS,
-    names: NAMES_DEFAULT,
-    sessionTtlMs: sessionTtlMs(options.durationS),
-    acquiresPerSecond: rate / 2,
-    renewalsPerSecond: 0,
-    held: 0,
-    churning: OPEN_CLIENTS,
-  });
-  const window = await runLoad(target, load, options.durationS, options.profile);
-  return { ...plain(window), checks: [scheduleCheck(window, rate)] };
-}
-
-/** Checks that an open loop kept up with its schedule. */
-function scheduleCheck(window: Window, rate: number): Check {
-  const served = window.ops / window.seconds / rate;
-  return {
-    name: 'schedule',
-    isKept: served > 0.98 || window.meter.refusals > 0,
-    detail: `${(served * 100).toFixed(1)} % of what was due in the time was answered in it`,
-  };
-}
 
 const HELD = 20_000;
 const MIXED_SESSIONS = 400;
@@ -417,10 +355,13 @@ async function failOnce(target: Target, load: Failover): Promise<number> {
 
 export const RUNNERS: Readonly<Record<string, Runner>> = {
   headline: runClosed,
+  client: runClient,
   saturated: runClosed,
   'inflight-1024': runClosed,
   latency: warmed(runClosed),
   unpipelined: warmed(runClosed),
+  connections: runConnections,
+  idle: runIdle,
   'open-loop': runOpen,
   interview: runMixed,
   burst: runBurst,

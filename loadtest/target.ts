@@ -7,7 +7,7 @@ import { parseEndpoint } from '../src/server/options.js';
 import type { Endpoint } from '../src/wire/client/transport.js';
 import { Cluster } from '../test/cluster/harness/cluster.js';
 import type { Leader } from './fleet.js';
-import { EXIT_UNAVAILABLE } from './options.js';
+import { EXIT_UNAVAILABLE } from './usage-error.js';
 
 export const DURABILITY = 'fdatasync of every entry on a majority before it is acknowledged';
 /** What compaction drops from the log stays in the history, to be counted after the run. */
@@ -47,15 +47,26 @@ export class Target {
     this.lost.catch(() => undefined); // Reported through whileLed.
   }
 
-  /** Five nodes of our own. `snapshotEntries`: between two snapshots, null for their default. */
+  /**
+   * Five nodes of our own.
+   *
+   * @param snapshotEntries between two snapshots, null for their default
+   * @param program the `holdfast` command of another build, null for this one
+   */
   static async start(
     snapshotEntries: number | null = null,
     httpEngine: string | null = null,
+    program: string | null = null,
   ): Promise<Target> {
     const often = snapshotEntries === null ? [] : ['--snapshot-entries', String(snapshotEntries)];
     const engine = httpEngine === null ? [] : ['--http-engine', httpEngine];
     const nodeArguments = () => [...WHOLE_HISTORY, ...often, ...engine];
-    const cluster = await Cluster.start({ logLevel: 'warn', nodeArguments, hasSourceMaps: false });
+    const cluster = await Cluster.start({
+      logLevel: 'warn',
+      nodeArguments,
+      hasSourceMaps: false,
+      ...(program === null ? {} : { nodeProgram: () => program }),
+    });
     return new Target(cluster, cluster.endpoints.map(endpointOf));
   }
 

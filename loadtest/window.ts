@@ -25,7 +25,7 @@ const AFTER_READING_MS = 150;
 const MS_PER_S = 1_000;
 
 /** A load runs unrecorded for as long as it will be recorded, within these bounds. */
-function warmUpMsFor(seconds: number): number {
+export function warmUpMsFor(seconds: number): number {
   return Math.min(WARM_UP_MS_MAX, Math.max(WARM_UP_MS, seconds * MS_PER_S));
 }
 
@@ -99,7 +99,7 @@ async function read(target: Target, load: Load): Promise<Reading> {
     nodes,
     peerBytes: cluster === null ? null : bytesBetween(ports),
     flushes: cluster === null ? null : flushesUnder(cluster.folder),
-    own: ownCpu(),
+    own: load.cpu?.() ?? ownCpu(),
     clientBytes: load.bytes,
     atMs: performance.now(),
   };

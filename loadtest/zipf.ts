@@ -6,8 +6,8 @@
 import { CommandKind } from '../src/schema/commands.js';
 import { OutcomeCode } from '../src/schema/errors.js';
 import { ClientRing } from './client-ring.js';
-import { Fleet, type FleetHandler, type Leader, type VirtualClient } from './fleet.js';
-import { LEASE_TTL_MS, type Load, makeNames, REQUEST_DEADLINE_MS, Zipf } from './load.js';
+import { DEFAULT_TTL, Fleet, type FleetHandler, type Leader, type VirtualClient } from './fleet.js';
+import { type Load, makeNames, REQUEST_DEADLINE_MS, Zipf } from './load.js';
 import { Meter } from './meter.js';
 
 const EXPONENT = 0.99;
@@ -95,13 +95,7 @@ export class ZipfLoad implements Load, FleetHandler {
       const virtualClient = this.idle.take();
       if (virtualClient === null) return;
       const name = this.names[this.zipf.draw()] as Uint8Array;
-      virtualClient.lane.acquire(
-        virtualClient,
-        name,
-        LEASE_TTL_MS,
-        ZIPF_WAIT_MS,
-        performance.now(),
-      );
+      virtualClient.lane.acquire(virtualClient, name, performance.now(), DEFAULT_TTL, ZIPF_WAIT_MS);
     }
   }
 }

@@ -1,300 +1,160 @@
 /**
- * Compares Holdfast with other lock services on one machine, running one system at a time at
- * several concurrency levels. An operation is one acknowledged and checked acquire or release. No
- * system runs with less than its default durability; one that is not installed is reported as
- * skipped.
+ * Turns the samples of all `peers` rounds into medians and ratios. A library is compared with
+ * Holdfast's client, and a raw-protocol generator with Holdfast's.
  */
-import { ClosedLoop } from '../closed-loop.js';
-import { NAMES_DEFAULT, sessionTtlMs } from '../load.js';
-import type { Meter } from '../meter.js';
-import type { BenchOptions } from '../options.js';
-import { DURABILITY, Target } from '../target.js';
-import { type Check, judge, type Verdict } from '../verdict.js';
-import { runLoad, say, sleep, type Window } from '../window.js';
-import { Etcd } from './etcd.js';
-import { type OwnLoader, type Peer, type PeerResult, Tally } from './peer.js';
-import { Redlock } from './redlock.js';
-import { ZooKeeper } from './zookeeper.js';
+import type { Measure, Measures } from '../measures.js';
+import { type Report, rounded } from '../report.js';
+import type { Sample } from '../sample.js';
+import { format, ratioOf, spreadOf } from '../spread.js';
+import type { OwnLoader } from './peer.js';
+import { type Slice, SYSTEM_KEYS, SYSTEMS, type System, type SystemKey } from './systems.js';
 
-const ROUNDS = 2;
-const MS_PER_S = 1_000;
-const WARM_UP_MS = 1_500;
-/** One alone, to compare latency, beside the common count and each system's own. */
-const ALONE = 1;
-const HOLDFAST = 'Holdfast';
-const HOLDFAST_INFLIGHTS = [2_048, 8_192];
-/** A run of this length gives the peers' own loaders their time. */
-const OWN_LOADER_DURATION_S = 10;
-const OWN_LOADER_S = 60;
-const SHORT_LOADER_S = 5;
-
-interface Slice {
-  readonly perSecond: number;
-  readonly p50Ms: number;
-  readonly p99Ms: number;
+export interface PeerSample extends Slice, Sample {
+  readonly version: string;
+  readonly durability: string;
+  readonly settings: string;
 }
 
-/** Slices of one system by in-flight count. */
-type Slices = Map<number, Slice[]>;
-
-function add(slices: Slices, inflight: number, slice: Slice): void {
-  slices.set(inflight, [...(slices.get(inflight) ?? []), slice]);
-}
-
-function counts(own: readonly number[], common: number): number[] {
-  return [...new Set([ALONE, common, ...own])].sort((left, right) => left - right);
-}
-
-export interface Comparison {
-  readonly window: Window;
-  readonly verdict: Verdict;
-  /** Every system at every in-flight count, Holdfast's own rows first. */
-  readonly comparison: readonly PeerResult[];
-  /** Each peer at its best in-flight count, beside Holdfast at its own best. */
-  readonly peers: readonly PeerResult[];
-  /** Sentences that say where Holdfast loses. */
-  readonly losses: readonly string[];
-}
-
-class HoldfastSide {
-  readonly slices: Slices = new Map();
-  readonly checks: Check[] = [];
-  verdict: Verdict | null = null;
-  window: Window | null = null;
-
-  async round(options: BenchOptions, common: number): Promise<void> {
-    const target = await Target.start();
-    try {
-      const meters = await target.whileLed(this.drive(target, options, common));
-      const verdict = await judge(target, meters, false);
-      this.checks.push(...verdict.checks);
-      this.verdict = { ...verdict, checks: this.checks };
-    } finally {
-      await target.close();
-    }
-  }
-
-  private async drive(target: Target, options: BenchOptions, common: number): Promise<Meter[]> {
-    const meters: Meter[] = [];
-    const leader = await target.leader();
-    for (const inflight of counts(HOLDFAST_INFLIGHTS, common)) {
-      const load = new ClosedLoop({
-        leader,
-        connections: Math.min(inflight, options.connections),
-        inflight,
-        names: NAMES_DEFAULT,
-        sessionTtlMs: sessionTtlMs(options.durationS),
-        stem: `at-${inflight}`,
-      });
-      const window = await runLoad(target, load, options.durationS, 'Holdfast', WARM_UP_MS);
-      meters.push(load.meter);
-      const latency = load.meter.total();
-      const perSecond = window.ops / window.seconds;
-      add(this.slices, inflight, { perSecond, p50Ms: latency.at(50), p99Ms: latency.at(99) });
-      sayTold(HOLDFAST, inflight, perSecond, latency.at(99));
-      if (inflight === common) this.window = window;
-    }
-    return meters;
-  }
-}
-
-function sayTold(name: string, inflight: number, perSecond: number, p99Ms: number): void {
-  const rate = Math.round(perSecond).toString().padStart(7);
-  say(`${name.padEnd(10)} ${String(inflight).padStart(5)} in flight ${rate}/s  p99 ${p99Ms} ms`);
-}
-
-class PeerSide {
-  readonly slices: Slices = new Map();
-  own: OwnLoader = { perSecond: null, note: 'not run' };
-  errors = 0;
-
-  constructor(
-    readonly peer: Peer,
-    readonly version: string,
-  ) {}
-
-  async round(options: BenchOptions, common: number, isLast: boolean): Promise<void> {
-    const { peer } = this;
-    try {
-      await peer.start();
-      for (const inflight of counts(peer.inflights, common)) {
-        await this.slice(inflight, options.durationS);
-      }
-      if (!isLast) return;
-      const isLong = options.durationS >= OWN_LOADER_DURATION_S;
-      this.own = await peer.runOwnLoader(isLong ? OWN_LOADER_S : SHORT_LOADER_S);
-      say(`${peer.name}: own loader ${this.own.perSecond ?? '-'}/s (${this.own.note})`);
-    } finally {
-      await peer.stop();
-    }
-  }
-
-  private async slice(inflight: number, seconds: number): Promise<void> {
-    const { peer } = this;
-    const tally = new Tally();
-    peer.drive(inflight, tally);
-    await sleep(WARM_UP_MS);
-    tally.isRecording = true;
-    const startedMs = performance.now();
-    await sleep(seconds * MS_PER_S);
-    tally.isRecording = false;
-    const elapsedS = (performance.now() - startedMs) / MS_PER_S;
-    await peer.stopDriving();
-    this.errors += tally.errors;
-    const perSecond = tally.ops / elapsedS;
-    const { latency } = tally;
-    add(this.slices, inflight, { perSecond, p50Ms: latency.at(50), p99Ms: latency.at(99) });
-    sayTold(peer.name, inflight, perSecond, latency.at(99));
-  }
-}
-
-function mean(values: readonly number[]): number {
-  return values.reduce((sum, value) => sum + value, 0) / Math.max(1, values.length);
-}
-
-function rateAt(slices: Slices, inflight: number): number {
-  return mean((slices.get(inflight) ?? []).map((slice) => slice.perSecond));
-}
-
-function bestOf(slices: Slices): number {
-  const all = [...slices.keys()];
-  all.sort((left, right) => rateAt(slices, right) - rateAt(slices, left));
-  return all[0] ?? 0;
-}
-
-interface Side {
+/** One system at one number in flight, with medians over the rounds. */
+export interface PeerResult {
   readonly name: string;
   readonly version: string;
   readonly durability: string;
   readonly settings: string;
-  readonly slices: Slices;
-  readonly own: OwnLoader;
+  readonly inflight: number;
+  readonly ops_per_second: number;
+  readonly min: number;
+  readonly max: number;
+  readonly p50_ms: number;
+  readonly p99_ms: number;
+  readonly client_cpu_us_per_op: number;
+  readonly is_best: boolean;
+  /** Holdfast's rate over this one: best over best, or else at the same number in flight. */
+  readonly ratio: number | null;
+  readonly own_loader: number | null;
+  readonly own_loader_note: string;
 }
 
-function rowsOf(side: Side, holdfast: Slices): PeerResult[] {
-  const best = bestOf(side.slices);
-  const holdfastBest = rateAt(holdfast, bestOf(holdfast));
-  return [...side.slices.entries()].map(([inflight, slices]) => {
-    const rates = slices.map((slice) => slice.perSecond);
-    const isBest = inflight === best;
-    const beside = isBest ? holdfastBest : rateAt(holdfast, inflight);
-    const isKnown = isBest || holdfast.has(inflight);
-    return {
-      name: side.name,
-      version: side.version,
-      durability: side.durability,
-      settings: side.settings,
-      inflight,
-      ops_per_second: Math.round(mean(rates)),
-      min: Math.round(Math.min(...rates)),
-      max: Math.round(Math.max(...rates)),
-      p50_ms: Number(mean(slices.map((slice) => slice.p50Ms)).toFixed(3)),
-      p99_ms: Number(mean(slices.map((slice) => slice.p99Ms)).toFixed(3)),
-      is_best: isBest,
-      ratio: isKnown ? Number((beside / mean(rates)).toFixed(2)) : null,
-      own_loader: isBest ? side.own.perSecond : null,
-      own_loader_note: isBest ? side.own.note : '',
-    };
+export interface Comparison {
+  /** Every system at every number in flight, Holdfast's rows first. */
+  readonly comparison: readonly PeerResult[];
+  /** Each other system at its best. */
+  readonly peers: readonly PeerResult[];
+  /** Sentences that say where Holdfast loses. */
+  readonly losses: readonly string[];
+  readonly measures: Measures;
+}
+
+type Field = 'ops_per_second' | 'p50_ms' | 'p99_ms' | 'client_cpu_us_per_op';
+/** The samples of one slice, in the order of the rounds. */
+type Series = readonly [PeerSample, ...PeerSample[]];
+
+const OPS = 'ops_per_second';
+
+function valuesOf(series: Series, field: Field): number[] {
+  return series.map((sample) => sample[field]);
+}
+
+function medianOf(series: Series, field: Field): number {
+  return spreadOf(valuesOf(series, field)).median;
+}
+
+class Samples {
+  readonly all: Series[];
+
+  constructor(samples: readonly PeerSample[]) {
+    const bySlice = new Map<string, Series>();
+    for (const sample of samples) {
+      const slice = `${sample.key} ${sample.inflight}`;
+      const before = bySlice.get(slice);
+      bySlice.set(slice, before === undefined ? [sample] : [...before, sample]);
+    }
+    const rank = ({ key }: Slice): number => SYSTEM_KEYS.indexOf(key);
+    this.all = [...bySlice.values()];
+    this.all.sort(([a], [b]) => rank(a) - rank(b) || a.inflight - b.inflight);
+  }
+
+  at(key: SystemKey, inflight: number): Series | undefined {
+    return this.all.find(([first]) => first.key === key && first.inflight === inflight);
+  }
+
+  /** The series of a system with the highest median rate. */
+  best(key: SystemKey): Series | undefined {
+    const own = this.all.filter(([first]) => first.key === key);
+    return own.sort((a, b) => medianOf(b, OPS) - medianOf(a, OPS))[0];
+  }
+}
+
+/** The way of driving Holdfast that a system is compared with. */
+function counterpartOf(key: SystemKey): SystemKey {
+  const { packages }: System = SYSTEMS[key];
+  return key === 'client' || packages !== undefined ? 'client' : 'raw';
+}
+
+function rowOf(series: Series, samples: Samples, own: Record<string, OwnLoader>): PeerResult {
+  const [{ key, inflight, version, durability, settings }] = series;
+  const { name } = SYSTEMS[key];
+  const { median, min, max } = spreadOf(valuesOf(series, OPS));
+  const isBest = samples.best(key) === series;
+  const counterpart = counterpartOf(key);
+  const beside = isBest ? samples.best(counterpart) : samples.at(counterpart, inflight);
+  const loader = isBest ? own[name] : undefined;
+  return {
+    ...{ name, version, durability, settings, inflight },
+    ops_per_second: Math.round(median),
+    min,
+    max,
+    p50_ms: rounded(medianOf(series, 'p50_ms'), 3),
+    p99_ms: rounded(medianOf(series, 'p99_ms'), 3),
+    client_cpu_us_per_op: rounded(medianOf(series, 'client_cpu_us_per_op')),
+    is_best: isBest,
+    ratio: beside === undefined ? null : rounded(medianOf(beside, OPS) / median),
+    own_loader: loader?.perSecond ?? null,
+    own_loader_note: loader?.note ?? '',
+  };
+}
+
+/** Where a system did more operations, or had a shorter median, with as many in flight. */
+function lossesOf(samples: Samples): string[] {
+  return samples.all.flatMap((series) => {
+    const [{ key, inflight }] = series;
+    const own = samples.at(counterpartOf(key), inflight);
+    if (own === undefined) return [];
+    const who = SYSTEMS[own[0].key].name;
+    const where = `${SYSTEMS[key].name} with ${format(inflight)} in flight`;
+    if (medianOf(series, OPS) > medianOf(own, OPS)) return [`${who} is slower than ${where}.`];
+    const isLater = medianOf(series, 'p50_ms') < medianOf(own, 'p50_ms');
+    return isLater ? [`${who} has a longer median latency than ${where}.`] : [];
   });
 }
 
-/** Where a peer did better: more operations or a shorter median at the same in-flight count. */
-function lossesOf(rows: readonly PeerResult[]): string[] {
-  const own = rows.filter((row) => row.name === HOLDFAST);
-  const losses: string[] = [];
-  for (const row of rows) {
-    const beside = own.find((each) => each.inflight === row.inflight);
-    if (row.name === HOLDFAST || beside === undefined) continue;
-    const at = `with ${row.inflight} in flight`;
-    if (row.ops_per_second > beside.ops_per_second) {
-      const rates = `${row.ops_per_second} against ${beside.ops_per_second} ops/s`;
-      losses.push(`Holdfast loses to ${row.name} ${at}: ${rates}.`);
-    } else if (row.p50_ms < beside.p50_ms) {
-      const medians = `${row.p50_ms} against ${beside.p50_ms} ms`;
-      losses.push(`Holdfast answers later than ${row.name} ${at}: a median of ${medians}.`);
-    }
-  }
-  return losses;
-}
-
-/** Runs the whole comparison. */
-export async function comparePeers(options: BenchOptions): Promise<Comparison> {
-  const common = options.inflight ?? 1;
-  const holdfast = new HoldfastSide();
-  const sides: PeerSide[] = [];
-  for (const peer of [new Etcd(), new ZooKeeper(), new Redlock()]) {
-    const version = peer.version();
-    if (version === null) say(`${peer.name}: SKIPPED, it is not installed here`);
-    else sides.push(new PeerSide(peer, version));
-  }
-  for (let round = 1; round <= ROUNDS; round += 1) {
-    say(`round ${round} of ${ROUNDS}`);
-    await holdfast.round(options, common);
-    for (const side of sides) {
-      // Each round has members of its own: a peer object is one life of them.
-      const fresh = new PeerSide(freshPeer(side.peer.name), side.version);
-      await fresh.round(options, common, round === ROUNDS);
-      for (const [inflight, slices] of fresh.slices) {
-        for (const slice of slices) add(side.slices, inflight, slice);
-      }
-      side.errors += fresh.errors;
-      side.own = fresh.own;
-    }
-  }
-  const { window, verdict } = holdfast;
-  if (window === null || verdict === null) throw new Error('Holdfast was not measured');
-  const self: Side = {
-    name: HOLDFAST,
-    version: 'this commit',
-    durability: `${DURABILITY}; consensus; tokens`,
-    settings: 'five nodes, as npm start runs them',
-    slices: holdfast.slices,
-    own: { perSecond: null, note: 'is this one' },
+function ratiosOf(samples: Samples): Measures {
+  const found: Record<string, Measure> = {};
+  const add = (name: string, label: string, pair: (Series | undefined)[], field: Field = OPS) => {
+    const [own, other] = pair;
+    if (own === undefined || other === undefined) return;
+    found[name] = { label, ...ratioOf(valuesOf(own, field), valuesOf(other, field)) };
   };
-  const all: Side[] = [
-    self,
-    ...sides.map(({ peer, version, slices, own }) => {
-      const { name, durability, settings } = peer;
-      return { name, version, durability, settings, slices, own };
-    }),
-  ];
-  const comparison = all.flatMap((side) => rowsOf(side, holdfast.slices));
-  const peers = comparison.filter((row) => row.is_best && row.name !== HOLDFAST);
-  const errors: Check[] = sides.map((side) => ({
-    name: side.peer.name,
-    isKept: side.errors === 0,
-    detail: `${side.errors} operations were refused or wrong`,
-  }));
-  const judged = { ...verdict, checks: [...verdict.checks, ...errors] };
-  return { window, verdict: judged, comparison, peers, losses: lossesOf(comparison) };
-}
-
-function freshPeer(name: string): Peer {
-  const all: Peer[] = [new Etcd(), new ZooKeeper(), new Redlock()];
-  const found = all.find((peer) => peer.name === name);
-  if (found === undefined) throw new Error(`no peer ${name}`);
+  for (const key of SYSTEM_KEYS) {
+    const own = counterpartOf(key);
+    if (own === key) continue;
+    const bests = [samples.best(own), samples.best(key)];
+    const name = `${own}_over_${key.replace('-', '_')}`;
+    const other = SYSTEMS[key].name;
+    add(name, `${own} ÷ ${other}, each at its best`, bests);
+    if (own !== 'client') continue;
+    add(`cpu_${name}`, `client CPU per operation ÷ ${other}’s`, bests, 'client_cpu_us_per_op');
+  }
+  const alone = [samples.at('raw', 1), samples.at('etcd', 1)];
+  add('alone_over_etcd', 'one in flight: raw ÷ etcd', alone);
   return found;
 }
 
-/** The rows as lines for a person. */
-export function peerLines(rows: readonly PeerResult[], losses: readonly string[]): string[] {
-  const lines = [
-    '',
-    'who        in flight    ops/s (least – most)      p50 ms    p99 ms  Holdfast is',
-  ];
-  for (const row of rows) {
-    const rate = `${row.ops_per_second} (${row.min} – ${row.max})`.padStart(26);
-    const p50 = row.p50_ms.toFixed(2).padStart(10);
-    const p99 = row.p99_ms.toFixed(2).padStart(10);
-    const best = row.is_best ? '  at its best' : '';
-    const ratio = row.ratio === null ? '' : `  ${row.ratio} times${best}`;
-    const inflight = String(row.inflight).padStart(10);
-    lines.push(`${row.name.padEnd(10)}${inflight}${rate}${p50}${p99}${ratio}`);
-  }
-  for (const row of rows.filter((each) => each.is_best && each.name !== HOLDFAST)) {
-    const own = row.own_loader === null ? '' : `, own loader ${row.own_loader}/s`;
-    lines.push(`${row.name}: ${row.version}; ${row.settings}; ${row.durability}${own}`);
-    if (row.own_loader_note !== '') lines.push(`  its own loader: ${row.own_loader_note}`);
-  }
-  return [...lines, '', ...(losses.length === 0 ? ['Holdfast loses nowhere here.'] : losses)];
+/** Summarises the report of each round. */
+export function comparePeers(reports: readonly Report[]): Comparison {
+  const samples = new Samples(reports.flatMap((report) => report['samples'] as PeerSample[]));
+  const own = reports.at(-1)?.['own_loaders'] as Record<string, OwnLoader>;
+  const comparison = samples.all.map((series) => rowOf(series, samples, own));
+  const peers = comparison.filter((row) => row.is_best && !row.name.startsWith('Holdfast'));
+  return { comparison, peers, losses: lossesOf(samples), measures: ratiosOf(samples) };
 }

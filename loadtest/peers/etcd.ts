@@ -1,20 +1,13 @@
 /**
  * Five etcd members as a lock service, with one lease per connection. An acquire is
  * Txn(create_revision = 0, put) and a release is DeleteRange; etcd's lock and election helpers
- * would cost more.
+ * would cost more. Plain puts are measured too, since that is the rate that etcd publishes.
  */
 import { spawn } from 'node:child_process';
 import { freePorts } from '../../src/ops/local-cluster/free-ports.js';
+import type { Meter } from '../meter.js';
 import { GrpcLane } from './grpc-lane.js';
-import {
-  firstLine,
-  LOOPBACK,
-  MEMBERS,
-  Members,
-  type OwnLoader,
-  type Peer,
-  type Tally,
-} from './peer.js';
+import { firstLine, LOOPBACK, MEMBERS, Members, type OwnLoader, type Peer } from './peer.js';
 import { PeerLoop, type PeerVirtualClient } from './virtual-clients.js';
 
 const CONNECTIONS = 8;
@@ -25,6 +18,9 @@ const MESSAGE_BYTES_MAX = 256;
 /** etcdctl check perf runs for this long regardless of its flags. */
 const OWN_LOADER_S = 60;
 const VALUE = Buffer.from('holder');
+/** A put changes the first letter of its key, so that it never occupies the name of a lock. */
+const KEY_OFFSET = 2;
+const PUT_KEY_INITIAL = 'p'.charCodeAt(0);
 const START_MS_MAX = 60_000;
 
 /** A protobuf message below 128 bytes a field, written in place. */
@@ -99,16 +95,21 @@ export class Etcd implements Peer {
   readonly name = 'etcd';
   readonly durability = 'fsync of the log on a majority; consensus; revisions can be tokens';
   readonly settings = 'five members, defaults';
-  readonly inflights = [128, 4_096];
   private members: Members | null = null;
   private clients: number[] = [];
   private lanes: GrpcLane[] = [];
   private leased: ((id: number) => void) | null = null;
   private txn: Uint8Array = new Uint8Array(0);
+  private put: Uint8Array = new Uint8Array(0);
+  private isPut = false;
   private deleteRange: Uint8Array = new Uint8Array(0);
   private readonly leases: number[] = [];
   private readonly message = new Message();
   private readonly loop = new PeerLoop((virtualClient) => this.send(virtualClient));
+
+  get endpoints(): string[] {
+    return this.clients.map((port) => `${LOOPBACK}:${port}`);
+  }
 
   version(): string | null {
     const line = firstLine('etcd', '--version');
@@ -138,12 +139,14 @@ export class Etcd implements Peer {
     }
     const first = this.lanes[0] as GrpcLane;
     this.txn = first.block('/etcdserverpb.KV/Txn');
+    this.put = first.block('/etcdserverpb.KV/Put');
     this.deleteRange = first.block('/etcdserverpb.KV/DeleteRange');
     for (const lane of this.lanes) this.leases.push(await this.grantLease(lane));
   }
 
-  drive(inflight: number, tally: Tally): void {
-    this.loop.start(inflight, tally);
+  drive(inflight: number, meter: Meter, isPut = false): void {
+    this.isPut = isPut;
+    this.loop.start(inflight, meter);
   }
 
   stopDriving(): Promise<void> {
@@ -156,8 +159,10 @@ export class Etcd implements Peer {
       const why = `SKIPPED: etcdctl check perf takes ${OWN_LOADER_S} s, wanted --duration at least`;
       return { perSecond: null, note: `${why} 10` };
     }
-    const endpoints = this.clients.map((port) => `${LOOPBACK}:${port}`).join(',');
-    const words = ['--endpoints', endpoints, 'check', 'perf', '--load', 'xl'];
+    if (firstLine('etcdctl', 'version') === null) {
+      return { perSecond: null, note: 'SKIPPED: etcdctl is not installed' };
+    }
+    const words = ['--endpoints', this.endpoints.join(','), 'check', 'perf', '--load', 'xl'];
     const child = spawn('etcdctl', words, { env: { ...process.env, ETCDCTL_API: '3' } });
     let text = '';
     child.stdout.on('data', (chunk: Buffer) => {
@@ -177,16 +182,10 @@ export class Etcd implements Peer {
   /** Client port of the member that leads, once there is one. */
   private async leader(): Promise<number> {
     const untilMs = performance.now() + START_MS_MAX;
-    const endpoints = this.clients.map((port) => `${LOOPBACK}:${port}`).join(',');
     for (;;) {
-      const text = await statusOf(endpoints);
-      const at = text.findIndex(
-        (member) => member.Status.leader === member.Status.header.member_id,
-      );
-      const member = text[at];
-      if (text.length === MEMBERS && member !== undefined) {
-        return Number(member.Endpoint.split(':')[1]);
-      }
+      const metrics = await Promise.all(this.endpoints.map(metricsOf));
+      const leader = this.clients[metrics.findIndex((text) => IS_LEADER.test(text))];
+      if (leader !== undefined && metrics.every((text) => HAS_LEADER.test(text))) return leader;
       if (performance.now() > untilMs) {
         throw new Error(`etcd has no leader: ${this.members?.tail(0)}`);
       }
@@ -212,6 +211,13 @@ export class Etcd implements Peer {
     const at = virtualClient.index % CONNECTIONS;
     const lane = this.lanes[at] as GrpcLane;
     message.clear();
+    if (this.isPut) {
+      message.data(1, virtualClient.name);
+      message.bytes[KEY_OFFSET] = PUT_KEY_INITIAL;
+      message.data(2, VALUE);
+      lane.call(this.put, message.bytes, message.length, virtualClient.index);
+      return;
+    }
     if (virtualClient.isHolding) {
       message.data(1, virtualClient.name);
       lane.call(this.deleteRange, message.bytes, message.length, virtualClient.index);
@@ -242,27 +248,21 @@ export class Etcd implements Peer {
     const virtualClient = this.loop.virtualClient(tag);
     if (virtualClient === undefined) return;
     const wanted = virtualClient.isHolding ? DELETED : SUCCEEDED;
-    this.loop.onAnswer(virtualClient, start >= 0 && numberIn(bytes, start, end, wanted) === 1);
+    const isGood = start >= 0 && (this.isPut || numberIn(bytes, start, end, wanted) === 1);
+    this.loop.onAnswer(virtualClient, isGood);
   }
 }
 
-interface MemberStatus {
-  readonly Endpoint: string;
-  readonly Status: { readonly leader: number; readonly header: { readonly member_id: number } };
-}
+const IS_LEADER = /^etcd_server_is_leader 1$/m;
+const HAS_LEADER = /^etcd_server_has_leader 1$/m;
+const METRICS_MS_MAX = 2_000;
 
-async function statusOf(endpoints: string): Promise<MemberStatus[]> {
-  const words = ['--endpoints', endpoints, 'endpoint', 'status', '-w', 'json'];
-  const child = spawn('etcdctl', words, { env: { ...process.env, ETCDCTL_API: '3' } });
-  let text = '';
-  child.stdout.on('data', (chunk: Buffer) => {
-    text += chunk.toString('utf8');
-  });
-  child.stderr.resume();
-  await new Promise((resolve) => child.once('close', resolve));
+/** A member's metrics, or '' while it does not answer. */
+async function metricsOf(endpoint: string): Promise<string> {
+  const signal = AbortSignal.timeout(METRICS_MS_MAX);
   try {
-    return JSON.parse(text) as MemberStatus[];
+    return await (await fetch(`http://${endpoint}/metrics`, { signal })).text();
   } catch {
-    return []; // nobody answers yet
+    return '';
   }
 }

@@ -1,29 +1,12 @@
 /**
- * The interface of a lock service in the comparison, its results, and management of its processes
- * and scratch directory.
+ * The interface of a lock service in the comparison, and management of its processes and scratch
+ * directory.
  */
 import { type ChildProcess, spawn, spawnSync } from 'node:child_process';
 import { closeSync, mkdirSync, mkdtempSync, openSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
-import { Latency } from '../latency.js';
-
-/** What one slice counted. */
-export class Tally {
-  isRecording = false;
-  ops = 0;
-  errors = 0;
-  readonly latency = new Latency();
-
-  /** One acquire or one release was answered. */
-  onDone(isGood: boolean, latencyMs: number): void {
-    if (!isGood) this.errors += 1;
-    else if (this.isRecording) {
-      this.ops += 1;
-      this.latency.record(latencyMs);
-    }
-  }
-}
+import type { Meter } from '../meter.js';
 
 export interface OwnLoader {
   /** Operations a second that its own public loader reaches here; null when there is none. */
@@ -37,41 +20,19 @@ export interface Peer {
   /** What an acknowledged operation is worth. */
   readonly durability: string;
   readonly settings: string;
-  /** In-flight counts to try beside the common one. */
-  readonly inflights: readonly number[];
+  /** `host:port` of each member, once they are started. */
+  readonly endpoints: readonly string[];
   /** Its version, null when it is not installed here. */
   version(): string | null;
   /** Starts five members and connects. */
   start(): Promise<void>;
-  /** Acquires and releases with so many virtual clients until `stopDriving`. */
-  drive(inflight: number, tally: Tally): void;
+  /** Acquires and releases until `stopDriving`. With `isPut`, etcd does plain puts instead. */
+  drive(inflight: number, meter: Meter, isPut?: boolean): void;
   /** Resolves when nothing is out. */
   stopDriving(): Promise<void>;
   /** Runs its own public loader for about so long, against the members that run. */
   runOwnLoader(seconds: number): Promise<OwnLoader>;
   stop(): Promise<void>;
-}
-
-/** One row of the report. */
-export interface PeerResult {
-  readonly name: string;
-  readonly version: string;
-  readonly durability: string;
-  readonly settings: string;
-  readonly inflight: number;
-  readonly ops_per_second: number;
-  readonly min: number;
-  readonly max: number;
-  readonly p50_ms: number;
-  readonly p99_ms: number;
-  readonly is_best: boolean;
-  /**
-   * Holdfast's measurement over this one: at its best when this is its best, else at the same
-   * count.
-   */
-  readonly ratio: number | null;
-  readonly own_loader: number | null;
-  readonly own_loader_note: string;
 }
 
 /** The first line that a program prints of its version, null when there is no such program. */

@@ -6,7 +6,8 @@
 import { spawn } from 'node:child_process';
 import { freePorts } from '../../src/ops/local-cluster/free-ports.js';
 import type { OutBuffer } from '../../src/wire/msgpack/out-buffer.js';
-import { firstLine, MEMBERS, Members, type OwnLoader, type Peer, type Tally } from './peer.js';
+import type { Meter } from '../meter.js';
+import { firstLine, LOOPBACK, MEMBERS, Members, type OwnLoader, type Peer } from './peer.js';
 import { Pipe } from './pipe.js';
 import { PeerLoop, type PeerVirtualClient } from './virtual-clients.js';
 
@@ -89,7 +90,6 @@ export class Redlock implements Peer {
   readonly name = 'Redlock';
   readonly durability = 'fsync on three of five; no consensus, no token';
   readonly settings = 'five Redis, appendonly yes, appendfsync always, save ""';
-  readonly inflights = [64, 4_096];
   private members: Members | null = null;
   private pipes: Pipe[] = [];
   private ports: number[] = [];
@@ -100,6 +100,10 @@ export class Redlock implements Peer {
   private rounds = new Int32Array(0);
   private goods = new Uint8Array(0);
   private bads = new Uint8Array(0);
+
+  get endpoints(): string[] {
+    return this.ports.map((port) => `${LOOPBACK}:${port}`);
+  }
 
   version(): string | null {
     const line = firstLine('redis-server', '--version');
@@ -122,12 +126,12 @@ export class Redlock implements Peer {
     this.pipes = await Promise.all(opened);
   }
 
-  drive(inflight: number, tally: Tally): void {
+  drive(inflight: number, meter: Meter): void {
     this.values = Array.from({ length: inflight }, (_, index) => Buffer.from(`client-${index}`));
     this.rounds = new Int32Array(inflight);
     this.goods = new Uint8Array(inflight);
     this.bads = new Uint8Array(inflight);
-    this.loop.start(inflight, tally);
+    this.loop.start(inflight, meter);
   }
 
   async stopDriving(): Promise<void> {
@@ -136,6 +140,9 @@ export class Redlock implements Peer {
 
   /** The server's own loader, on all five at once: what three of five could at most be told. */
   async runOwnLoader(seconds: number): Promise<OwnLoader> {
+    if (firstLine('redis-benchmark', '--version') === null) {
+      return { perSecond: null, note: 'SKIPPED: redis-benchmark is not installed' };
+    }
     const requests = String(Math.round(seconds * 12_000));
     const runs = this.ports.map((port) => benchmark(port, requests));
     const rates = await Promise.all(runs);

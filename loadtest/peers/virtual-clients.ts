@@ -2,8 +2,10 @@
  * The closed loop that drives every compared service: each virtual client acquires and releases its
  * own lock. Nothing is allocated per operation.
  */
+import { CommandKind } from '../../src/schema/commands.js';
+import { OutcomeCode } from '../../src/schema/errors.js';
 import { makeNames, RoundRobin } from '../load.js';
-import type { Tally } from './peer.js';
+import type { Meter } from '../meter.js';
 
 const NAMES = 100_000;
 const DRAIN_MS_MAX = 30_000;
@@ -17,7 +19,7 @@ export class PeerVirtualClient {
 }
 
 export class PeerLoop {
-  private tally: Tally | null = null;
+  private meter: Meter | null = null;
   private virtualClients: PeerVirtualClient[] = [];
   private out = 0;
   private isStopping = false;
@@ -34,8 +36,8 @@ export class PeerLoop {
     return this.virtualClients[index];
   }
 
-  start(inflight: number, tally: Tally): void {
-    this.tally = tally;
+  start(inflight: number, meter: Meter): void {
+    this.meter = meter;
     this.isStopping = false;
     this.virtualClients = [];
     for (let index = 0; index < inflight; index += 1)
@@ -60,7 +62,10 @@ export class PeerLoop {
   /** The operation of a virtual client was answered. */
   onAnswer(virtualClient: PeerVirtualClient, isGood: boolean): void {
     this.out -= 1;
-    this.tally?.onDone(isGood, performance.now() - virtualClient.beganMs);
+    const kind = virtualClient.isHolding ? CommandKind.Release : CommandKind.Acquire;
+    const latencyMs = performance.now() - virtualClient.beganMs;
+    if (isGood) this.meter?.onAnswer(kind, OutcomeCode.Ok, latencyMs);
+    else this.meter?.onWrong('an operation was refused');
     virtualClient.isHolding = isGood && !virtualClient.isHolding;
     if (!this.isStopping || virtualClient.isHolding) this.next(virtualClient);
     else if (this.out === 0) this.onIdle?.();

@@ -7,15 +7,8 @@ import { existsSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { freePorts } from '../../src/ops/local-cluster/free-ports.js';
 import type { OutBuffer } from '../../src/wire/msgpack/out-buffer.js';
-import {
-  firstLine,
-  LOOPBACK,
-  MEMBERS,
-  Members,
-  type OwnLoader,
-  type Peer,
-  type Tally,
-} from './peer.js';
+import type { Meter } from '../meter.js';
+import { firstLine, LOOPBACK, MEMBERS, Members, type OwnLoader, type Peer } from './peer.js';
 import { Pipe } from './pipe.js';
 import { PeerLoop, type PeerVirtualClient } from './virtual-clients.js';
 
@@ -177,12 +170,15 @@ export class ZooKeeper implements Peer {
   readonly name = 'ZooKeeper';
   readonly durability = 'fsync of the log on a majority; consensus; zxids can be tokens';
   readonly settings = `five servers, defaults, Java heap ${HEAP}`;
-  readonly inflights = [256, 8_192];
   private members: Members | null = null;
   private lanes: ZooLane[] = [];
   private timer: NodeJS.Timeout | null = null;
   private clients: number[] = [];
   private readonly loop = new PeerLoop((virtualClient) => this.send(virtualClient));
+
+  get endpoints(): string[] {
+    return this.clients.map((port) => `${LOOPBACK}:${port}`);
+  }
 
   version(): string | null {
     if (!existsSync(JAR)) return null;
@@ -214,8 +210,8 @@ export class ZooKeeper implements Peer {
     }, PING_MS);
   }
 
-  drive(inflight: number, tally: Tally): void {
-    this.loop.start(inflight, tally);
+  drive(inflight: number, meter: Meter): void {
+    this.loop.start(inflight, meter);
   }
 
   stopDriving(): Promise<void> {

@@ -1,6 +1,6 @@
 /** Lists everything that `npm run docs` writes: whole pages, and marked blocks in other pages. */
-import { benchmarksPage, GENERATED_MARK, PAGE_FILE } from '../../../loadtest/benchmarks-page.js';
-import { readHistory } from '../../../loadtest/history.js';
+import { GENERATED_MARK, PAGE_FILE } from '../../../loadtest/benchmarks-page.js';
+import { currentPage } from '../../../loadtest/history.js';
 import { faultTable } from '../../../src/storage/scrub/fault.js';
 import { readPage } from '../markdown.js';
 import { cliPage } from './cli-reference.js';
@@ -18,7 +18,7 @@ export function withBlock(page: string, name: string, text: string): string {
 
 /** The expected text of each file, by its path from the project root. */
 export async function generatedPages(): Promise<Map<string, string>> {
-  const pages = new Map([[PAGE_FILE, benchmarksPage(readHistory())]]);
+  const pages = new Map([[PAGE_FILE, currentPage()]]);
   const references = {
     cli: cliPage(),
     commands: commandsPage(),

@@ -5,6 +5,8 @@ import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import t, { type Test } from 'tap';
+import type { Summary } from '../../../loadtest/rounds.js';
+import type { Sample } from '../../../loadtest/sample.js';
 import { isFull } from '../../cluster/acceptance/size.js';
 import { runInProcess } from '../../cluster/harness/cli-in-process.js';
 import { Cluster } from '../../cluster/harness/cluster.js';
@@ -18,20 +20,21 @@ t.teardown(() => rmSync(folder, { recursive: true, force: true }));
 interface Ran {
   readonly status: number | null;
   readonly report: Record<string, unknown>;
+  /** The standard output, then the standard error. */
   readonly words: string;
 }
 
 function bench(...words: string[]): Ran {
   const json = path.join(folder, 'report.json');
   const script = compiledFile('loadtest/main.ts');
-  const ran = spawnSync(process.execPath, [script, ...words, '--json', json], {
+  const ran = spawnSync(process.execPath, [script, '--json', json, ...words], {
     encoding: 'utf8',
     timeout: 120_000,
     // A run whose leader changes is void.
     env: { ...process.env, ...steadyLeaderEnvironment(folder) },
   });
   const report = ran.status === 0 || ran.status === 1 ? readFileSync(json, 'utf8') : '{}';
-  return { status: ran.status, report: JSON.parse(report), words: ran.stderr };
+  return { status: ran.status, report: JSON.parse(report), words: ran.stdout + ran.stderr };
 }
 
 /** Every check of the report has to hold except `schedule`, which measures the machine's speed. */
@@ -69,8 +72,41 @@ t.test('a closed loop: every field, a distribution, a page, and nothing wrong', 
   t.match(ran.report, { cluster: { compaction: false, snapshots: { begun: 0, made: 0 } } });
   t.match(readFileSync(hgrm, 'utf8'), /Percentile/);
   const page = readFileSync(plot, 'utf8');
+  t.match(ran.words, `HTML report: ${plot}`);
+  t.match(ran.words, /^operations a second +[\d,]+$/m);
+  t.notMatch(ran.words, '"ops_per_second"', 'JSON is printed only on request');
   t.match(page, /new uPlot/);
   t.notMatch(page, /(src|href)=["']?http/, 'the page loads nothing');
+});
+
+t.test('the client profile has the same fields, and ratios to raw and to withLock', async (t) => {
+  const ran = bench('--profile', 'client', '--duration', '1', '--inflight', '16');
+  t.equal(ran.status, 0, ran.words);
+  const found = paths(ran.report);
+  for (const field of FIELDS) t.ok(found.includes(field), field);
+  t.match(ran.words, /ok log of node 5 +\d+ operations/, 'the logs hold what the client counted');
+  const { measures, ops_per_second: rate, raw, bytes_per_op: bytes } = ran.report as Summary;
+  t.equal(measures['client_over_raw']?.median, rate / (raw as Sample).ops_per_second);
+  t.ok(Number(measures['with_lock_over_client']?.median) > 0);
+  t.ok(bytes.client > 0, 'the sockets of the client were found');
+});
+
+t.test('connections reports CPU and memory of the leader', async (t) => {
+  const ran = bench('--profile', 'connections', '--duration', '1', '--connections', '300');
+  t.equal(ran.status, 0, ran.words);
+  const { measures } = ran.report as Summary;
+  t.ok(Number(measures['leader_cpu_us_per_op_at_300']?.median) > 0);
+  t.ok(Number(measures['leader_mib_at_300']?.median) > 0);
+});
+
+t.test('with --json -, the standard output is the JSON report alone', async (t) => {
+  const words = ['--profile', 'idle', '--duration', '1', '--json', '-'];
+  const ran = spawnSync(process.execPath, [compiledFile('loadtest/main.ts'), ...words], {
+    encoding: 'utf8',
+  });
+  t.equal(ran.status, 0, ran.stderr);
+  t.strictSame(Object.keys((JSON.parse(ran.stdout) as Summary).measures), ['idle_cpu_percent']);
+  t.match(ran.stderr, 'CPU, % of a core');
 });
 
 t.test('a running cluster of somebody else', async (t) => {
@@ -110,6 +146,9 @@ t.test('a running cluster of somebody else', async (t) => {
 
 t.test('wrong words end with a status of their own', async (t) => {
   t.equal(bench('--profile', 'none').status, 64);
+  const unwritable = bench('--html', path.join(folder, 'missing/page.html'));
+  t.equal(unwritable.status, 64);
+  t.match(unwritable.words, /^--html .*cannot write there/);
 });
 
 // Each of these starts five nodes and warms them up under load.

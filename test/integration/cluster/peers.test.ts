@@ -1,7 +1,9 @@
 /** The other lock services of the comparison, where they are installed: driven, checked, ended. */
 import t from 'tap';
+import { LibraryLoad } from '../../../loadtest/library/library-load.js';
+import { Meter } from '../../../loadtest/meter.js';
 import { Etcd } from '../../../loadtest/peers/etcd.js';
-import { type Peer, Tally } from '../../../loadtest/peers/peer.js';
+import type { Peer } from '../../../loadtest/peers/peer.js';
 import { Redlock } from '../../../loadtest/peers/redlock.js';
 import { ZooKeeper } from '../../../loadtest/peers/zookeeper.js';
 import { waitFor } from '../../cluster/harness/wait-for.js';
@@ -18,14 +20,32 @@ for (const peer of [new Etcd(), new ZooKeeper(), new Redlock()] satisfies Peer[]
     async (t) => {
       t.teardown(() => peer.stop());
       await peer.start();
-      for (const inflight of [1, 7]) {
-        const tally = new Tally();
-        tally.isRecording = true;
-        peer.drive(inflight, tally);
-        await waitFor(`${OPERATIONS} operations`, () => tally.ops >= OPERATIONS, 60_000);
+      const enough = (meter: Meter): Promise<unknown> => {
+        meter.isRecording = true;
+        const isDone = (): boolean => meter.operations >= OPERATIONS || meter.errors > 0;
+        return waitFor(`${OPERATIONS} operations`, isDone, 60_000);
+      };
+      // Puts come first, because they must leave every lock free.
+      for (const [inflight, isPut] of [
+        [3, true],
+        [1, false],
+        [7, false],
+      ] as const) {
+        const meter = new Meter();
+        peer.drive(inflight, meter, isPut);
+        await enough(meter);
         await peer.stopDriving();
-        t.equal(tally.errors, 0, `${tally.ops} operations with ${inflight} in flight`);
+        t.equal(meter.errors, 0, `${meter.operations} operations with ${inflight} in flight`);
       }
+      if (peer instanceof ZooKeeper) return;
+      const name = peer instanceof Etcd ? 'etcd3' : 'redlock';
+      const load = new LibraryLoad({ name }, peer.endpoints, 7);
+      await load.open();
+      load.start();
+      await enough(load.meter);
+      await load.stop();
+      await load.close();
+      t.equal(load.meter.errors, 0, `through ${name}: ${load.meter.firstWrong}`);
     },
   );
 }

@@ -1,31 +1,69 @@
 import t from 'tap';
-import { TARGETS } from '../../../loadtest/benchmark-targets.js';
-import { benchmarksPage } from '../../../loadtest/benchmarks-page.js';
+import { type NativeRun, TARGETS } from '../../../loadtest/benchmark-targets.js';
+import { benchmarksPage, type Kept } from '../../../loadtest/benchmarks-page.js';
 import { readHistory } from '../../../loadtest/history.js';
-import { PROFILES } from '../../../loadtest/options.js';
+import { isSound } from '../../../loadtest/report.js';
+import { type Fields, keptOf, rates } from './kept-runs.js';
 
-t.test('every kept report passed its checks', async (t) => {
-  const history = readHistory();
-  t.ok(history.length > 0, `${history.length} reports`);
-  for (const { profile, commit, errors, verified } of history) {
-    t.equal(errors, 0, `${profile} at ${commit}`);
-    const broken = verified.filter((check) => check.isKept === false);
-    t.same(broken, [], `${profile} at ${commit}`);
-  }
+const FIVE = rates(130_000, 90_000, 101_000, 100_500, 120_000);
+const HEADLINE = '--profile headline';
+
+/** The median, range and result in the target row that starts with `measure`. */
+function row(measure: string, history: Kept[], native: NativeRun[] = []): string {
+  const lines = benchmarksPage(history, native).split('\n');
+  const cells = lines.find((line) => line.startsWith(`| ${measure}`))?.split(' | ') ?? [];
+  return [cells[1], cells[2], cells[4]].join('; ');
+}
+
+t.test('every kept run passed its checks and has measures', async (t) => {
+  const unfit = readHistory().filter((run) => !isSound(run) || run.measures === undefined);
+  t.strictSame(unfit, []);
 });
 
-t.test('every profile has a target', async (t) => {
-  t.strictSame([...Object.keys(TARGETS), 'peers'].sort(), Object.keys(PROFILES).sort());
+t.test('a target is judged on the newest run with its load and five rounds', async (t) => {
+  const measure = '`headline`: operations';
+  const good = keptOf(HEADLINE, FIVE);
+  const unfit = [keptOf(HEADLINE, rates(7, 7, 7, 7)), keptOf(`${HEADLINE} --inflight 9`, FIVE)];
+  t.equal(row(measure, unfit), '; ; not measured');
+  t.equal(row(measure, [good, ...unfit]), '101,000; 90,000 to 130,000; met');
+  t.equal(row(measure, [good, keptOf(HEADLINE, rates(5, 6, 7, 8, 9))]), '7; 5 to 9; **missed**');
+  t.equal(benchmarksPage([good], []).split('101,000').length, 2, 'the figure stands once');
 });
 
-t.test('a row has the median and the spread of the runs with the newest note', async (t) => {
-  const base = readHistory().find((run) => run.profile === 'inflight-1024');
-  if (base === undefined) throw new Error('the history has no inflight-1024');
-  const run = (note: string, rate: number) => {
-    return { ...base, note, ops_per_second: rate, repeats: undefined };
+t.test('a ratio between builds counts only against the release', async (t) => {
+  const against = (commit: string): Kept[] => [
+    keptOf(`${HEADLINE} --against ${commit}`, rates(2, 4, 6, 8, 10), rates(4, 2, 3, 1, 5)),
+  ];
+  t.equal(row('raw ÷ raw at', against('37d15af')), '2; 0.5 to 8; met');
+  t.equal(row('raw ÷ raw at', against('1234567')), '; ; not measured');
+});
+
+t.test('the longest turn comes from the newest native run that has one', async (t) => {
+  const figure = (name: string, value: number) => {
+    return { name, unit: 'ms', value, least: value - 1, most: value + 1 };
   };
-  const runs = [run('old', 999_999), run('new', 130_000), run('new', 90_000), run('new', 101_000)];
-  t.match(benchmarksPage(runs), '| met | 101,000 | 90,000 to 130,000 |');
-  t.notMatch(benchmarksPage(runs), '999,999');
-  t.match(benchmarksPage([...runs, run('newer', 99_000)]), '| **missed** | 99,000 |');
+  const native = [
+    [figure('longest turn: a', 900)],
+    [figure('longest turn: a', 20), figure('longest turn: b', 60)],
+    [figure('a commit', 70)],
+  ].map((figures) => ({ rounds: 3, figures }));
+  t.equal(row('longest turn', [], native), '60; 59 to 61; **missed**');
+});
+
+t.test('the command of each target fills its row', async (t) => {
+  const sample = { ops_per_second: 5, p50_ms: 1, p99_ms: 2, client_cpu_us_per_op: 3 };
+  const keys = ['raw', 'client', 'etcd', 'etcd3', 'redlock', 'node-redlock'];
+  const { cluster } = keptOf(HEADLINE, FIVE);
+  const fields: Fields = {
+    ...{ raw: sample, with_lock: sample, hand_overs_per_second: 1, idle_cpu_percent: 1 },
+    ...{ snapshot: { peak_mib: 1 }, headline_ops_per_second: 1, own_loaders: {} },
+    samples: keys.map((key) => ({ key, inflight: 1, ...sample })),
+    cluster: { ...cluster, snapshots: { begun: 1, made: 1 } },
+  };
+  const rounds = FIVE.map(() => fields);
+  for (const { command, measure, find } of TARGETS) {
+    const flags = command.split('npm run bench -- ')[1];
+    if (flags === undefined) continue;
+    t.ok(find([keptOf(flags, rounds, flags.includes('--against') ? rounds : [])], []), measure);
+  }
 });

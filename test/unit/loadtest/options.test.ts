@@ -1,12 +1,14 @@
 /** The command line of `npm run bench`: every profile has its name, wrong words are refused. */
 import t from 'tap';
 import {
-  EXIT_USAGE,
+  type BenchOptions,
   helpText,
+  loadFlags,
   PROFILES,
   parseBench,
-  UsageError,
 } from '../../../loadtest/options.js';
+import { slicesOf } from '../../../loadtest/peers/systems.js';
+import { EXIT_USAGE, UsageError } from '../../../loadtest/usage-error.js';
 
 function refused(words: readonly string[]): number {
   try {
@@ -37,6 +39,19 @@ t.test('options of another kind of loop, and numbers that are none, are refused'
     ['--duration', 'long'],
     ['--connections', '1.5'],
     ['--unknown'],
+    ['--profile', 'constructor'],
+    ['--duration', 'Infinity'],
+    ['--rounds', '0'],
+    ['--profile', 'burst', '--rate', 'half'],
+    ['--profile', 'idle', '--inflight', '4'],
+    ['--profile', 'idle', '--endpoints', '127.0.0.1:7401'],
+    ['--profile', 'peers', '--against', 'HEAD'],
+    ['--profile', 'open-loop', '--rate', 'half', '--against', 'HEAD'],
+    ['--profile', 'http', '--http-engine', 'both', '--against', 'HEAD'],
+    ['--systems', 'raw'],
+    ...['', 'etcd', 'raw,consul', 'raw:0', 'raw:', 'raw:1e3', 'raw:99999'].map((list) => {
+      return ['--profile', 'peers', '--systems', list];
+    }),
     ['--snapshot-entries', '100', '--endpoints', '127.0.0.1:7401'],
     ['--profile', 'failover', '--endpoints', '127.0.0.1:7401'],
   ]) {
@@ -51,4 +66,29 @@ t.test('what is given wins over the default of the profile', async (t) => {
   t.equal(parsed.options.durationS, 2.5);
   t.equal(parsed.options.connections, PROFILES['open-loop']?.connections);
   t.equal(parsed.options.inflight, null);
+});
+
+function optionsOf(line: string): BenchOptions {
+  const parsed = parseBench(line.split(' '));
+  if (parsed.kind !== 'run') throw new Error(parsed.kind);
+  return parsed.options;
+}
+
+t.test('the earlier names of flags still work, and --against takes five rounds', async (t) => {
+  t.match(optionsOf('--repeats 3 --plot a.html'), { rounds: 3, html: 'a.html' });
+  t.equal(optionsOf('--against HEAD').rounds, 5);
+});
+
+t.test('another build is given the flags of the load and no others', async (t) => {
+  const load = '--profile burst --duration 2 --connections 3 --rate 900 --snapshot-entries 50';
+  const options = optionsOf(`${load} --json a --keep b --against c --rounds 2`);
+  t.equal(loadFlags(options).join(' '), load);
+});
+
+t.test('--systems chooses systems and numbers in flight', async (t) => {
+  const { systems } = optionsOf('--profile peers --systems etcd3:9:4,client');
+  t.strictSame(
+    slicesOf(systems, 500).map(({ key, inflight }) => `${key} ${inflight}`),
+    ['client 1', 'client 500', 'client 2048', 'etcd3 4', 'etcd3 9'],
+  );
 });

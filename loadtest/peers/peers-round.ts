@@ -1,0 +1,186 @@
+/**
+ * One round of `peers`: starts each service in turn and measures its systems. No service runs with
+ * less than its default durability. One that is not installed is reported and skipped.
+ */
+import { readFileSync } from 'node:fs';
+import { projectFile } from '../../test/repo/paths.js';
+import { type CpuTime, cpuSince, ownCpu, totalUs } from '../gauges.js';
+import type { Latency } from '../latency.js';
+import { LibraryLoad } from '../library/library-load.js';
+import type { Load } from '../load.js';
+import { Meter } from '../meter.js';
+import type { BenchOptions } from '../options.js';
+import { rounded } from '../report.js';
+import { inTurn, plain, type Round, type Run, type Runner } from '../run.js';
+import { closedLoop, warmNodes } from '../run-closed.js';
+import { SAMPLE_WARM_UP_MS, type Sample, sampleOf } from '../sample.js';
+import { format } from '../spread.js';
+import { DURABILITY, type Target } from '../target.js';
+import type { Check } from '../verdict.js';
+import { runLoad, say, sleep, type Window, warmUpMsFor } from '../window.js';
+import type { PeerSample } from './compare.js';
+import { Etcd } from './etcd.js';
+import type { OwnLoader, Peer } from './peer.js';
+import { Redlock } from './redlock.js';
+import { type Service, type Slice, SYSTEMS, type System, slicesOf } from './systems.js';
+import { ZooKeeper } from './zookeeper.js';
+
+const MS_PER_S = 1_000;
+/** From this duration on, the services' own load tools run for their full time. */
+const OWN_LOADER_DURATION_S = 10;
+const OWN_LOADER_S = 60;
+const SHORT_LOADER_S = 5;
+
+/** Each other service, and the Debian package that has it. */
+const PEERS = {
+  etcd: { create: (): Peer => new Etcd(), debian: 'etcd-server' },
+  Redis: { create: (): Peer => new Redlock(), debian: 'redis-server' },
+  ZooKeeper: { create: (): Peer => new ZooKeeper(), debian: 'zookeeper' },
+};
+
+type Description = Pick<PeerSample, 'version' | 'durability' | 'settings'>;
+
+const HOLDFAST: Description = {
+  version: 'this commit',
+  durability: `${DURABILITY}; consensus; tokens`,
+  settings: 'five nodes, as npm start runs them',
+};
+
+function packageVersion(name: string): string {
+  const text = readFileSync(projectFile(`node_modules/${name}/package.json`), 'utf8');
+  return `${name} ${(JSON.parse(text) as { version: string }).version}`;
+}
+
+function loadOn(peer: Peer, { key, inflight }: Slice): Load {
+  if (key === 'etcd3') return new LibraryLoad({ name: 'etcd3' }, peer.endpoints, inflight);
+  if (key === 'node-redlock') return new LibraryLoad({ name: 'redlock' }, peer.endpoints, inflight);
+  const meter = new Meter();
+  const done = (): Promise<void> => Promise.resolve();
+  const start = (): void => peer.drive(inflight, meter, key === 'etcd-put');
+  return { meter, bytes: 0, open: done, start, stop: () => peer.stopDriving(), close: done };
+}
+
+async function samplePeer(load: Load, seconds: number): Promise<Sample> {
+  const { meter } = load;
+  const cpu = (): CpuTime => load.cpu?.() ?? ownCpu();
+  await load.open();
+  load.start();
+  await sleep(SAMPLE_WARM_UP_MS);
+  const before = cpu();
+  const beganMs = performance.now();
+  meter.isRecording = true;
+  await sleep(seconds * MS_PER_S);
+  meter.isRecording = false;
+  const elapsedS = (performance.now() - beganMs) / MS_PER_S;
+  const usedUs = totalUs(cpuSince(cpu(), before));
+  await load.stop();
+  await load.close();
+  const latency = meter.total();
+  return {
+    ops_per_second: Math.round(meter.operations / elapsedS),
+    p50_ms: latency.at(50),
+    p99_ms: latency.at(99),
+    client_cpu_us_per_op: rounded(usedUs / meter.operations),
+    leader_cpu_us_per_op: null,
+  };
+}
+
+class PeersRound {
+  readonly samples: PeerSample[] = [];
+  readonly checks: Check[] = [];
+  readonly latencies = new Map<string, Latency>();
+  readonly ownLoaders: Record<string, OwnLoader> = {};
+
+  constructor(
+    private readonly options: BenchOptions,
+    private readonly round: Round,
+  ) {}
+
+  /** The report's own fields cover the slice with the common number in flight, or the last. */
+  async onHoldfast(target: Target, slices: readonly Slice[]): Promise<Run> {
+    const { options } = this;
+    const { durationS } = options;
+    const meters = [await warmNodes(target, warmUpMsFor(durationS))];
+    const windows = new Map<Slice, Window>();
+    for (const slice of inTurn(slices, this.round.index)) {
+      const { key, inflight } = slice;
+      const connections = Math.min(inflight, options.connections);
+      const load =
+        key === 'raw'
+          ? await closedLoop(target, { connections, inflight, durationS })
+          : LibraryLoad.holdfast(target, inflight, false, null);
+      const window = await runLoad(target, load, durationS, SYSTEMS[key].name, SAMPLE_WARM_UP_MS);
+      this.add(slice, HOLDFAST, sampleOf(window), load.meter);
+      meters.push(load.meter);
+      windows.set(slice, window);
+    }
+    const main = (slices.find((each) => each.inflight === options.inflight) ??
+      slices.at(-1)) as Slice;
+    const { inflight } = main;
+    const connections = main.key === 'raw' ? Math.min(inflight, options.connections) : 1;
+    return { ...plain(windows.get(main) as Window), meters, shape: { connections, inflight } };
+  }
+
+  async onPeer(service: keyof typeof PEERS, slices: readonly Slice[]): Promise<void> {
+    const peer = PEERS[service].create();
+    const version = peer.version();
+    if (version === null) {
+      const detail = `SKIPPED: it is not installed; Debian has it as ${PEERS[service].debian}`;
+      say(`${service}: ${detail}`);
+      this.checks.push({ name: service, isKept: null, detail });
+      return;
+    }
+    const { durability, settings } = peer;
+    const { durationS, systems, rounds } = this.options;
+    let errors = 0;
+    let first = '';
+    try {
+      await peer.start();
+      for (const slice of inTurn(slices, this.round.index)) {
+        const load = loadOn(peer, slice);
+        const sample = await samplePeer(load, durationS);
+        this.add(slice, { version, durability, settings }, sample, load.meter);
+        errors += load.meter.errors;
+        first ||= load.meter.firstWrong;
+      }
+      if (systems === null && this.round.index === rounds - 1) {
+        const seconds = durationS >= OWN_LOADER_DURATION_S ? OWN_LOADER_S : SHORT_LOADER_S;
+        this.ownLoaders[peer.name] = await peer.runOwnLoader(seconds);
+      }
+    } finally {
+      await peer.stop();
+    }
+    const detail = `${errors} operations were refused or wrong${first && `, the first: ${first}`}`;
+    this.checks.push({ name: peer.name, isKept: errors === 0, detail });
+  }
+
+  private add(slice: Slice, description: Description, sample: Sample, meter: Meter): void {
+    const { name, packages = [] }: System = SYSTEMS[slice.key];
+    const version = [...packages.map(packageVersion), description.version].join(' on ');
+    this.samples.push({ ...slice, ...description, version, ...sample });
+    const title = `${name}, ${format(slice.inflight)} in flight`;
+    this.latencies.set(title, meter.total());
+    say(`${title}: ${format(sample.ops_per_second)} ops/s, p99 ${format(sample.p99_ms)} ms`);
+  }
+}
+
+/** @param measure runs a profile on new Holdfast nodes, checks it and stops them */
+export async function peersRound<Judged extends { readonly run: Run }>(
+  options: BenchOptions,
+  round: Round,
+  measure: (runner: Runner) => Promise<Judged>,
+): Promise<Judged> {
+  const all = slicesOf(options.systems, options.inflight ?? 1);
+  const services: Service[] = [...new Set(all.map(({ key }) => SYSTEMS[key].service))];
+  const state = new PeersRound(options, round);
+  let judged: Judged | undefined;
+  for (const service of inTurn(services, round.index)) {
+    const slices = all.filter(({ key }) => SYSTEMS[key].service === service);
+    if (service === 'Holdfast') judged = await measure((at) => state.onHoldfast(at, slices));
+    else await state.onPeer(service, slices);
+  }
+  if (judged === undefined) throw new Error('Holdfast was not measured');
+  const { samples, ownLoaders, checks, latencies } = state;
+  const extra = { samples, own_loaders: ownLoaders };
+  return { ...judged, run: { ...judged.run, extra, checks, latencies } };
+}

@@ -1,0 +1,61 @@
+/**
+ * The `connections` profile: the leader's CPU per operation and its memory as connections are
+ * added. Each connection has a session and one request in flight.
+ */
+import { CONNECTIONS_MAX } from '../src/limits.js';
+import { anonymousMibOf } from './gauges.js';
+import type { Latency } from './latency.js';
+import type { BenchOptions } from './options.js';
+import { plain, type Run } from './run.js';
+import { closedLoop, warmNodes } from './run-closed.js';
+import { type Sample, sampleOf } from './sample.js';
+import { format } from './spread.js';
+import type { Target } from './target.js';
+import { UsageError } from './usage-error.js';
+import { record, WARM_UP_MS, type Window, warmUp, warmUpMsFor } from './window.js';
+
+/** A node's limit, less a few connections for the benchmark's status requests. */
+const COUNT_MAX = CONNECTIONS_MAX - 10;
+const COUNTS = [1_000, 3_000, COUNT_MAX];
+
+export interface ConnectionStep extends Sample {
+  readonly connections: number;
+  readonly leader_mib: number;
+}
+
+export async function runConnections(target: Target, options: BenchOptions): Promise<Run> {
+  const { cluster } = target;
+  const { durationS } = options;
+  if (cluster === null) throw new Error('connections reads the memory of nodes that it started');
+  if (options.connections > COUNT_MAX) {
+    throw new UsageError(`--connections ${options.connections}: the most is ${COUNT_MAX}`);
+  }
+  const meters = [await warmNodes(target, warmUpMsFor(durationS))];
+  const pid = cluster.pid((await target.leader()).nodeId);
+  const beforeMib = anonymousMibOf(pid);
+  const steps: ConnectionStep[] = [];
+  const latencies = new Map<string, Latency>();
+  const windows: Window[] = [];
+  // The counts always ascend, because a process rarely returns memory.
+  for (const connections of options.connections === 0 ? COUNTS : [options.connections]) {
+    const title = `${format(connections)} connections`;
+    const load = await closedLoop(target, { connections, inflight: connections, durationS });
+    await load.open();
+    load.start();
+    await warmUp(target, WARM_UP_MS);
+    const window = await record(target, load, durationS, title);
+    steps.push({ connections, ...sampleOf(window), leader_mib: anonymousMibOf(pid) });
+    await load.stop();
+    await load.close();
+    windows.push(window);
+    meters.push(load.meter);
+    latencies.set(title, load.meter.total());
+  }
+  const { connections } = steps.at(-1) as ConnectionStep;
+  return {
+    ...plain(windows.at(-1) as Window, { leader_mib_before: beforeMib, connection_steps: steps }),
+    meters,
+    latencies,
+    shape: { connections, inflight: connections },
+  };
+}
