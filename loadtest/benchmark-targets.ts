@@ -39,7 +39,7 @@ export interface Target {
 
 /** True if a run had nodes of its own and the profile's own load. */
 export function hasDefaultLoad(run: Summary): boolean {
-  const isChanged = /--(connections|inflight|leases|rate \d)/.test(run.command);
+  const isChanged = /--(connections|inflight|leases|rate \d|systems (?!targets))/.test(run.command);
   return !isChanged && run['snapshot_entries'] !== null;
 }
 

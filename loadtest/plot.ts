@@ -52,7 +52,8 @@ const colours = ['#1f77b4', '#d62728', '#2ca02c', '#9467bd'];
 const width = Math.min(1100, document.body.clientWidth - 40);
 function chart(title, curves, options) {
   const series = curves.labels.map((label, at) =>
-    ({ label, stroke: colours[at % colours.length], width: 1.5, points: { show: false } }));
+    ({ label, stroke: colours[at % colours.length], width: 1.5,
+      points: { show: curves.data[0].length === 1 } }));
   const plot = { title, width, height: 320, series: [options.x, ...series],
     scales: options.scales, axes: options.axes, legend: { live: true } };
   new uPlot(plot, curves.data, document.getElementById('charts'));

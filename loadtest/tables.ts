@@ -35,11 +35,13 @@ function measureTable(report: Summary): Table {
   return { title, head, rows, notes: engineNotes(report) };
 }
 
-function describePeer(peer: PeerResult): string {
+/** A service's settings are given only with the first of its systems. */
+function describePeer(peer: PeerResult, at: number, all: readonly PeerResult[]): string {
   const { name, version, settings, durability, own_loader: rate, own_loader_note: note } = peer;
   const reached = rate === null ? '' : ` reached ${format(rate)}/s`;
   const loader = note === '' ? '' : ` Its own load tool${reached}: ${note}.`;
-  return `${name}: ${version}; ${settings}; ${durability}.${loader}`;
+  const service = all[at - 1]?.settings === settings ? '' : `; ${settings}; ${durability}`;
+  return `${name}: ${version}${service}.${loader}`;
 }
 
 /** Every system of a `peers` run at every number in flight. */

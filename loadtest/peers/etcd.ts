@@ -113,7 +113,7 @@ export class Etcd implements Peer {
 
   version(): string | null {
     const line = firstLine('etcd', '--version');
-    return line === null ? null : line.replace('etcd Version: ', '');
+    return line === null ? null : line.replace(' Version:', '');
   }
 
   async start(): Promise<void> {

@@ -30,6 +30,12 @@ const MS_PER_S = 1_000;
 const OWN_LOADER_DURATION_S = 10;
 const OWN_LOADER_S = 60;
 const SHORT_LOADER_S = 5;
+/** A load of about a thousand operations a second needs longer to get its code compiled. */
+const SLOW_WARM_UP_MS = 4_000;
+/** Callers finish in waves, so a sample with fewer operations for each would be mostly chance. */
+const OPERATIONS_PER_CALLER_MIN = 8;
+const EXTENSION_MS_MAX = 20_000;
+const POLL_MS = 50;
 
 /** Each other service, and the Debian package that has it. */
 const PEERS = {
@@ -60,16 +66,24 @@ function loadOn(peer: Peer, { key, inflight }: Slice): Load {
   return { meter, bytes: 0, open: done, start, stop: () => peer.stopDriving(), close: done };
 }
 
-async function samplePeer(load: Load, seconds: number): Promise<Sample> {
+function warmUpMsOf({ key, inflight }: Slice): number {
+  return inflight === 1 || key === 'etcd3' ? SLOW_WARM_UP_MS : SAMPLE_WARM_UP_MS;
+}
+
+async function samplePeer(load: Load, slice: Slice, seconds: number): Promise<Sample> {
   const { meter } = load;
   const cpu = (): CpuTime => load.cpu?.() ?? ownCpu();
   await load.open();
   load.start();
-  await sleep(SAMPLE_WARM_UP_MS);
+  await sleep(warmUpMsOf(slice));
   const before = cpu();
   const beganMs = performance.now();
   meter.isRecording = true;
   await sleep(seconds * MS_PER_S);
+  for (let extraMs = 0; extraMs < EXTENSION_MS_MAX; extraMs += POLL_MS) {
+    if (meter.operations >= OPERATIONS_PER_CALLER_MIN * slice.inflight) break;
+    await sleep(POLL_MS);
+  }
   meter.isRecording = false;
   const elapsedS = (performance.now() - beganMs) / MS_PER_S;
   const usedUs = totalUs(cpuSince(cpu(), before));
@@ -109,7 +123,7 @@ class PeersRound {
         key === 'raw'
           ? await closedLoop(target, { connections, inflight, durationS })
           : LibraryLoad.holdfast(target, inflight, false, null);
-      const window = await runLoad(target, load, durationS, SYSTEMS[key].name, SAMPLE_WARM_UP_MS);
+      const window = await runLoad(target, load, durationS, SYSTEMS[key].name, warmUpMsOf(slice));
       this.add(slice, HOLDFAST, sampleOf(window), load.meter);
       meters.push(load.meter);
       windows.set(slice, window);
@@ -138,7 +152,7 @@ class PeersRound {
       await peer.start();
       for (const slice of inTurn(slices, this.round.index)) {
         const load = loadOn(peer, slice);
-        const sample = await samplePeer(load, durationS);
+        const sample = await samplePeer(load, slice, durationS);
         this.add(slice, { version, durability, settings }, sample, load.meter);
         errors += load.meter.errors;
         first ||= load.meter.firstWrong;
