@@ -54,7 +54,7 @@ export function checkOptions<Options extends object>(
     else if ('aborted' in options) problem = 'options is a signal, wanted { signal }';
     else if (unknown !== undefined) problem = `no option ${unknown}; options: ${names.join(', ')}`;
     for (const name of names) {
-      const value: unknown = Reflect.get(options, name);
+      const value = (options as Record<string, unknown>)[name];
       if (value !== undefined) copy[name] = value;
     }
   } catch {

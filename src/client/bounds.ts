@@ -75,6 +75,8 @@ export const LOOP_DELAY_HALF_LIFE_MS = 1_000;
 /** One stall takes at most this share of a lease's period off its safe deadline. */
 export const LOOP_DELAY_SHARE_MAX = 0.1;
 
+/** A deadline that is further away than this gets its own timer only after this long. */
+export const ALARM_DEFER_MS = 500;
 /** The longest single timer; longer ones are armed again, so a suspend is noticed. */
 export const TIMER_MS_MAX = 60_000;
 

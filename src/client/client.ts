@@ -93,7 +93,7 @@ export class Client implements AsyncDisposable {
    * await using lease = await client.acquire('shards/7', { ttlMs: 10_000, waitMs: 60_000 });
    */
   acquire(name: string, options: AcquireOptions = {}): Promise<Lease> {
-    return markHandled(this.#locking.acquire(name, options));
+    return this.#locking.acquire(name, options);
   }
 
   /**

@@ -3,9 +3,11 @@
  * delay, and the holds to recheck after a stall.
  */
 
+import { type Link, LinkedList } from '../collections/linked-list.js';
 import { Counters } from './counters.js';
 import type { Sample } from './lease/deadline.js';
 import { AbortWatch } from './time/abort-watch.js';
+import { Alarms } from './time/alarm.js';
 import type { Clock, Timer } from './time/clock.js';
 import { LoopDelay } from './time/loop-delay.js';
 
@@ -18,13 +20,15 @@ export interface Reviewable {
 export class ClientContext {
   readonly counters = new Counters();
   readonly aborts = new AbortWatch();
+  readonly alarms: Alarms;
   readonly loopDelay: LoopDelay;
-  readonly #holds = new Set<Reviewable>();
+  readonly #holds = new LinkedList<Reviewable>();
   readonly #timers = new Set<Timer>();
   #sample: Sample | undefined;
   #isClosed = false;
 
   constructor(readonly clock: Clock) {
+    this.alarms = new Alarms(clock);
     this.loopDelay = new LoopDelay(clock, () => this.reviewAll());
   }
 
@@ -41,13 +45,15 @@ export class ClientContext {
   }
 
   /** Rechecks `hold` after every stall of the event loop. */
-  watch(hold: Reviewable): void {
-    this.#holds.add(hold);
+  watch(hold: Reviewable): Link<Reviewable> {
     this.loopDelay.addUser();
+    return this.#holds.add(hold);
   }
 
-  unwatch(hold: Reviewable): void {
-    if (this.#holds.delete(hold)) this.loopDelay.removeUser();
+  /** Call once for each watch(). */
+  unwatch(link: Link<Reviewable>): void {
+    link.remove();
+    this.loopDelay.removeUser();
   }
 
   /** Calls `onTime` after `afterMs`, once, unless the client is closed before. */
@@ -74,6 +80,6 @@ export class ClientContext {
 
   /** Rechecks every hold now. */
   reviewAll(): void {
-    for (const hold of [...this.#holds]) hold.review();
+    for (const hold of this.#holds.toArray()) hold.review();
   }
 }

@@ -9,6 +9,7 @@ import { Lease } from './lease/lease.js';
 import { inByteOrder, LeaseSet } from './lease/lease-set.js';
 import type { OwnedLease } from './lease/owned-lease.js';
 import { Reentrancy } from './lease/reentrancy.js';
+import { Deferred, type Resolver } from './mark-handled.js';
 import {
   ACQUIRE_OPTIONS,
   type AcquireOptions,
@@ -60,12 +61,20 @@ export class Locking {
     return [...releases, ...this.#sessions.closeAll(deadlineMs)];
   }
 
-  async acquire(name: string, given: AcquireOptions): Promise<Lease> {
-    const options = this.#checkAcquire('acquire', given, ACQUIRE_OPTIONS);
-    const plan = planAcquire(name, options);
-    const entered = plan.isReentrant ? this.#reentrancy.held(name) : undefined;
-    if (entered !== undefined) return this.#enterAgain(entered, plan);
-    return this.#lease(await this.#own(plan, options.session), plan);
+  /** A rejection counts as handled. */
+  acquire(name: string, given: AcquireOptions): Promise<Lease> {
+    const result = new Deferred<Lease>();
+    try {
+      const options = this.#checkAcquire('acquire', given, ACQUIRE_OPTIONS);
+      const plan = planAcquire(name, options);
+      const resolve = (owned: OwnedLease): void => result.resolve(this.#lease(owned, plan));
+      const entered = this.#entered(plan);
+      if (entered !== undefined) resolve(entered);
+      else this.#own(plan, options.session, { resolve, reject: (error) => result.reject(error) });
+    } catch (error) {
+      result.reject(error);
+    }
+    return result.promise;
   }
 
   /** The options of an acquire, whose session must be one of this client. */
@@ -109,10 +118,8 @@ export class Locking {
     const options = this.#checkAcquire('withLock(name, options, work)', given, ACQUIRE_OPTIONS);
     checkWork('withLock(name, options, work)', work);
     const plan = planAcquire(name, options);
-    const entered = plan.isReentrant ? this.#reentrancy.held(name) : undefined;
-    const ownedLease = entered ?? (await this.#own(plan, options.session));
-    const lease =
-      entered === undefined ? this.#lease(ownedLease, plan) : this.#enterAgain(entered, plan);
+    const ownedLease = this.#entered(plan) ?? (await this.#owned(plan, options.session));
+    const lease = this.#lease(ownedLease, plan);
     let value: Result;
     try {
       value = await this.#reentrancy.run(ownedLease, () => work(lease));
@@ -135,7 +142,7 @@ export class Locking {
     try {
       for (const name of inByteOrder(names)) {
         const plan = planWithin(name, options, timeLeft.ms);
-        owned.push([await this.#own(plan, options.session), plan]);
+        owned.push([await this.#owned(plan, options.session), plan]);
       }
       return new LeaseSet(owned.map(([ownedLease, plan]) => this.#lease(ownedLease, plan)));
     } catch (error) {
@@ -162,39 +169,59 @@ export class Locking {
     if (this.#isClosed) throw clientClosed('none');
   }
 
-  /** Resolves the `session` option: undefined is the shared session, null is none. */
-  async #sessionCoreFor(
-    plan: AcquirePlan,
-    session: Session | null | undefined,
-    timeLeft: TimeLeft,
-  ): Promise<SessionCore | null> {
-    if (session === null) return null;
-    if (session !== undefined) return Session.coreOf(session);
-    return this.#sessions.shared(plan.ttlMs, timeLeft, plan.signal);
+  #owned(plan: AcquirePlan, session: Session | null | undefined): Promise<OwnedLease> {
+    const result = new Deferred<OwnedLease>();
+    this.#own(plan, session, result);
+    return result.promise;
   }
 
-  async #own(plan: AcquirePlan, session: Session | null | undefined): Promise<OwnedLease> {
+  /** `session` undefined is the shared session, null is none. Throws if the client is closed. */
+  #own(plan: AcquirePlan, session: Session | null | undefined, result: Resolver<OwnedLease>): void {
     this.#checkOpen();
     const timeLeft = new TimeLeft(this.#dependencies.context.clock, plan.deadlineMs);
-    const sessionCore = await this.#sessionCoreFor(plan, session, timeLeft);
-    this.#checkOpen();
-    const { cleanup, releases } = this.#dependencies;
-    cleanup.beginCall();
-    try {
-      const ownedLease = await acquire(this.#dependencies, plan, sessionCore, timeLeft);
-      if (!this.#isClosed) {
-        if (sessionCore === null) this.#keepAlone(ownedLease);
-        return ownedLease;
-      }
-      ownedLease.abandon(clientClosed('unknown'));
-      releases.enqueue(ownedLease);
-      throw clientClosed('unknown');
-    } catch (error) {
-      const isSession = error instanceof HoldfastError && error.number === ErrorCode.SessionExpired;
-      throw isSession && this.#isClosed ? clientClosed(error.outcome) : error;
-    } finally {
-      cleanup.endCall();
+    const sessionCore =
+      session === undefined
+        ? this.#sessions.sharedNow(plan.ttlMs)
+        : session && Session.coreOf(session);
+    if (sessionCore !== undefined) {
+      this.#ownIn(sessionCore, plan, timeLeft, result);
+      return;
     }
+    this.#sessions.shared(plan.ttlMs, timeLeft, plan.signal).then(
+      (shared) => this.#ownIn(shared, plan, timeLeft, result),
+      (error: unknown) => result.reject(error),
+    );
+  }
+
+  #ownIn(
+    sessionCore: SessionCore | null,
+    plan: AcquirePlan,
+    timeLeft: TimeLeft,
+    result: Resolver<OwnedLease>,
+  ): void {
+    if (this.#isClosed) {
+      result.reject(clientClosed('none'));
+      return;
+    }
+    const { cleanup, releases } = this.#dependencies;
+    const reject = (error: unknown): void => {
+      const isSession = error instanceof HoldfastError && error.number === ErrorCode.SessionExpired;
+      result.reject(isSession && this.#isClosed ? clientClosed(error.outcome) : error);
+      cleanup.endCall();
+    };
+    const resolve = (ownedLease: OwnedLease): void => {
+      if (this.#isClosed) {
+        ownedLease.abandon(clientClosed('unknown'));
+        releases.enqueue(ownedLease);
+        reject(clientClosed('unknown'));
+        return;
+      }
+      if (sessionCore === null) this.#keepAlone(ownedLease);
+      result.resolve(ownedLease);
+      cleanup.endCall();
+    };
+    cleanup.beginCall();
+    acquire(this.#dependencies, plan, sessionCore, timeLeft, { resolve, reject });
   }
 
   #keepAlone(ownedLease: OwnedLease): void {
@@ -206,11 +233,11 @@ export class Locking {
     return new Lease(ownedLease, this.#dependencies.context.counters, plan.deadlineMs);
   }
 
-  /** A hold that was lost is not entered again. */
-  #enterAgain(ownedLease: OwnedLease, plan: AcquirePlan): Lease {
-    const { hold } = ownedLease;
-    if (hold.isLive) return this.#lease(ownedLease, plan);
-    throw hold.error ?? new HoldfastError(ErrorCode.LeaseExpired, { outcome: 'none' });
+  /** The lease that a reentrant acquire enters again, if any. Throws if that lease was lost. */
+  #entered(plan: AcquirePlan): OwnedLease | undefined {
+    const ownedLease = plan.isReentrant ? this.#reentrancy.held(plan.name) : undefined;
+    if (ownedLease === undefined || ownedLease.hold.isLive) return ownedLease;
+    throw ownedLease.hold.error ?? new HoldfastError(ErrorCode.LeaseExpired, { outcome: 'none' });
   }
 }
 

@@ -80,12 +80,15 @@ export interface AcquirePlan {
 }
 
 const ENCODER = new TextEncoder();
+const PRINTABLE_ASCII = /^[ -~]+$/;
 const CONTROL = /\p{Cc}/u;
 
 /** The fields of an acquire that are options. The others are its name, or reserved for modes. */
 const OPTION_FIELDS: readonly FieldRow[] = Commands.Acquire.fields.filter(
   ({ name }) => !['name', 'mode', 'permits', 'capacity'].includes(name),
 );
+
+const FIELD_BY_OPTION = new Map(OPTION_FIELDS.map((field) => [field.option, field]));
 
 /** The names of AcquireOptions. */
 export const ACQUIRE_OPTIONS: readonly string[] = [
@@ -110,6 +113,7 @@ export function checkField(field: FieldRow, value: unknown): PackValue {
 /** Checks a lock name: 1 … 512 bytes of valid UTF-8 without control characters. */
 export function checkName(name: unknown): string {
   if (typeof name !== 'string') throw badRequest('name', `name is ${typeof name}, wanted a string`);
+  if (name.length <= NAME_BYTES_MAX && PRINTABLE_ASCII.test(name)) return name;
   if (LONE_SURROGATE.test(name)) throw badRequest('name', 'name has half a surrogate pair');
   const bytes = ENCODER.encode(name);
   if (bytes.length < NAME_BYTES_MIN || bytes.length > NAME_BYTES_MAX) {
@@ -199,13 +203,17 @@ function checkTrace(value: Uint8Array | undefined): Uint8Array | null {
   throw badRequest('trace', `traceId has ${value.length} bytes, wanted ${TRACE_ID_BYTES}`);
 }
 
-/** Checks an acquire. Throws BAD_REQUEST that names the option; nothing was sent. */
+/**
+ * Checks an acquire whose options checkOptions has copied. Throws BAD_REQUEST that names the
+ * option; nothing was sent.
+ */
 export function planAcquire(name: string, options: AcquireOptions): AcquirePlan {
   const requestId = checkRequestId(options.requestId);
   const given: Record<string, PackValue> = { name: checkName(name) };
-  for (const field of OPTION_FIELDS) {
-    const value: unknown = Reflect.get(options, field.option);
-    if (value !== undefined) given[field.key] = checkField(field, value);
+  for (const option in options) {
+    const field = FIELD_BY_OPTION.get(option);
+    const value = options[option as keyof AcquireOptions];
+    if (field !== undefined && value !== undefined) given[field.key] = checkField(field, value);
   }
   const { notAfterMs = null, expectedRevision = null } = options;
   if (options.session !== null && (requestId !== null || notAfterMs !== null)) {

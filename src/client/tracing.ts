@@ -4,6 +4,7 @@
  * traces every id that it receives.
  */
 
+import { AsyncResource } from 'node:async_hooks';
 import {
   type Context,
   context,
@@ -20,7 +21,7 @@ import { COMMAND_ROWS } from '../schema/commands.js';
 import { HEAD_ROWS } from '../schema/fields.js';
 import type { Reply } from '../wire/client/reply-decoder.js';
 import type { PackValue } from '../wire/msgpack/writer.js';
-import type { Call, CallSpec } from './connection/call.js';
+import type { Call, CallListener, CallSpec } from './connection/call.js';
 import { asHoldfastError, ErrorCode } from './errors.js';
 import { ignore } from './mark-handled.js';
 
@@ -75,7 +76,7 @@ export class Tracing {
   /** Begins the span of a request; undefined when the tracer throws, which fails no request. */
   begin(spec: CallSpec): RequestSpan | undefined {
     try {
-      return this.#begin(spec);
+      return this.#begin(withBoundListener(spec));
     } catch {
       return undefined;
     }
@@ -104,6 +105,19 @@ export class Tracing {
     const traced: PackValue[] = operation.with(TRACE_ELEMENT, bytesOf(own.traceId));
     return new OpenSpan(span, { ...spec, operation: traced });
   }
+}
+
+/** Requests that follow from a reply, such as the release of an unwanted grant, keep the parent. */
+function withBoundListener(spec: CallSpec): CallSpec {
+  const { listener } = spec;
+  if (listener === undefined) return spec;
+  const scope = new AsyncResource('holdfast');
+  const bound: CallListener = {
+    onResult: (reply) => scope.runInAsyncScope(() => listener.onResult(reply)),
+    onFailure: (error) => scope.runInAsyncScope(() => listener.onFailure(error)),
+    onQueued: () => listener.onQueued?.(),
+  };
+  return { ...spec, listener: bound };
 }
 
 const UNNAMED: Named = { name: 'unknown', lockElement: -1 };

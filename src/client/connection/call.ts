@@ -1,12 +1,14 @@
 /**
- * One operation across all its attempts: its promise, its deadline, and whether an attempt may have
+ * One operation across all its attempts: its result, its deadline, and whether an attempt may have
  * taken effect. A call settles once and ignores later results.
  */
 
+import type { Link, LinkedList } from '../../collections/linked-list.js';
 import type { Reply } from '../../wire/client/reply-decoder.js';
 import type { PackValue } from '../../wire/msgpack/writer.js';
 import type { ClientContext } from '../context.js';
 import { ErrorCode, HoldfastError } from '../errors.js';
+import { Deferred } from '../mark-handled.js';
 import type { Acknowledgement, Sequences } from '../session/sequences.js';
 import { Alarm } from '../time/alarm.js';
 import type { Instant } from '../time/clock.js';
@@ -30,6 +32,16 @@ export interface Binding {
   onGone(error: HoldfastError): void;
 }
 
+/** Receives a call's result without a promise. */
+export interface CallListener {
+  /** Called while the reply is delivered. */
+  onResult(reply: Reply): void;
+  /** Called in a microtask, because calls fail in the middle of other work. */
+  onFailure(error: HoldfastError): void;
+  /** Called for each QUEUED reply. */
+  onQueued?(): void;
+}
+
 export interface CallSpec {
   /** The operation as MessagePack elements; element 3 is replaced by the acknowledgement. */
   readonly operation: PackValue[];
@@ -42,9 +54,9 @@ export interface CallSpec {
   /** Added to the deadline when the operation is queued for a lock. */
   readonly waitMs?: number;
   /** The session that the connection must be attached to. */
-  readonly binding?: Binding;
+  readonly binding?: Binding | undefined;
   /** The source of the acknowledgements that each attempt carries. */
-  readonly sequences?: Sequences;
+  readonly sequences?: Sequences | undefined;
   /** A follower may answer. */
   readonly isRead?: boolean;
   /** Renewals, releases and cancels are sent first and are exempt from the retry budget. */
@@ -53,8 +65,7 @@ export interface CallSpec {
   readonly isOwnRequest?: boolean;
   /** Background work, such as a renewal. Its span starts a new trace. */
   readonly isOwnWork?: boolean;
-  /** Called for each QUEUED reply. */
-  readonly onQueued?: (reply: Reply) => void;
+  readonly listener?: CallListener;
   /** The call is not resent on another connection. */
   readonly isPinned?: boolean;
 }
@@ -63,7 +74,6 @@ export interface CallSpec {
 const ACKNOWLEDGED_ELEMENT = 3;
 
 export class Call {
-  readonly result: Promise<Reply>;
   /** When the first attempt was written. The safe deadline is counted from here. */
   firstSentAt: Instant | undefined;
   /** The connection on which a reply is awaited. */
@@ -86,22 +96,33 @@ export class Call {
   #isAttempting = false;
   /** An attempt was lost without an answer. */
   #wasLost = false;
-  #resolve: (reply: Reply) => void = unset;
-  #reject: (error: HoldfastError) => void = unset;
+  #link: Link<Call> | undefined;
+  #outcome: Reply | HoldfastError | undefined;
+  #deferred: Deferred<Reply> | undefined;
 
   constructor(
     context: ClientContext,
     readonly spec: CallSpec,
   ) {
     this.#context = context;
-    this.result = new Promise((resolve, reject) => {
-      this.#resolve = resolve;
-      this.#reject = reject;
-    });
-    this.result.catch(unset); // An abandoned call has no handler for its rejection.
-    this.#deadlineAtMs = context.clock.nowMs() + spec.deadlineMs;
-    this.#alarm = new Alarm(context.clock, () => this.#wake());
-    this.#alarm.wakeWithin(spec.deadlineMs);
+    const nowMs = context.clock.nowMs();
+    this.#deadlineAtMs = nowMs + spec.deadlineMs;
+    this.#alarm = new Alarm(context.alarms, () => this.#wake());
+    this.#alarm.wakeWithin(spec.deadlineMs, nowMs);
+  }
+
+  /** Created on first use. Its rejection counts as handled, because a call may be abandoned. */
+  get result(): Promise<Reply> {
+    if (this.#deferred === undefined) {
+      this.#deferred = new Deferred();
+      this.#settlePromise();
+    }
+    return this.#deferred.promise;
+  }
+
+  /** Keeps the call in `calls` until it settles. */
+  join(calls: LinkedList<Call>): void {
+    this.#link = calls.add(this);
   }
 
   /** True when an attempt of a logged operation was written whose outcome is not known. */
@@ -119,16 +140,16 @@ export class Call {
   }
 
   /** Time until the call fails, at least 0. */
-  remainingMs(): number {
-    return Math.max(0, this.#deadlineAtMs - this.#context.clock.nowMs());
+  remainingMs(nowMs = this.#context.clock.nowMs()): number {
+    return Math.max(0, this.#deadlineAtMs - nowMs);
   }
 
   /** Handles a QUEUED reply. The first one extends the deadline by `waitMs`. */
-  queued(reply: Reply): void {
+  queued(): void {
     if (!this.isQueued) this.#deadlineAtMs += this.spec.waitMs ?? 0;
     this.isQueued = true;
     this.#endAcknowledgement(true);
-    this.spec.onQueued?.(reply);
+    this.spec.listener?.onQueued?.();
   }
 
   /** Starts an attempt. Returns the operation with the current acknowledgements. */
@@ -163,20 +184,32 @@ export class Call {
   }
 
   settle(reply: Reply): void {
-    if (this.#finish()) this.#resolve(reply);
+    if (this.#finish(reply)) this.spec.listener?.onResult(reply);
   }
 
   fail(error: HoldfastError): void {
-    if (this.#finish()) this.#reject(error);
+    const { listener } = this.spec;
+    if (this.#finish(error) && listener)
+      void Promise.resolve().then(() => listener.onFailure(error));
   }
 
-  #finish(): boolean {
+  #finish(outcome: Reply | HoldfastError): boolean {
     if (this.isSettled) return false;
     this.isSettled = true;
     this.#alarm.cancel();
     this.#endAcknowledgement(false);
     this.connection?.forget(this);
+    this.#link?.remove();
+    this.#outcome = outcome;
+    this.#settlePromise();
     return true;
+  }
+
+  #settlePromise(): void {
+    const outcome = this.#outcome;
+    if (outcome === undefined || this.#deferred === undefined) return;
+    if (outcome instanceof HoldfastError) this.#deferred.reject(outcome);
+    else this.#deferred.resolve(outcome);
   }
 
   #endAcknowledgement(wasApplied: boolean): void {
@@ -209,8 +242,4 @@ function deadlineError(call: Call): HoldfastError {
   }
   const message = `not answered within the deadline, without effect${why}`;
   return new HoldfastError(ErrorCode.DeadlinePassed, { message, cause, retryable: true });
-}
-
-function unset(): void {
-  // A placeholder for the promise's callbacks, and a no-op rejection handler.
 }

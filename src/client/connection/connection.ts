@@ -136,7 +136,7 @@ export class Connection {
 
   /** Removes the unanswered calls and returns them in the order they were sent. */
   takeUnanswered(): Call[] {
-    const calls = [...this.#protocol.pending.values()];
+    const calls = this.#protocol.pending.values();
     for (const call of calls) {
       this.forget(call);
       call.attemptLost();
@@ -157,13 +157,13 @@ export class Connection {
     const batch = this.#batch;
     if (!protocol.isWritable || batch.length === 0) return;
     this.#batch = [];
-    const { clock } = this.#context;
+    const sentAt = this.#context.clock.read();
     const wasIdle = protocol.pending.size === batch.length && !this.#isAnswerDue;
-    if (wasIdle) this.#heardAtMs = clock.nowMs();
-    const sentAt = clock.read();
+    if (wasIdle) this.#heardAtMs = sentAt.awakeMs;
     for (const call of batch) {
       if (call.isSettled || call.connection !== this) continue;
-      protocol.append(call.correlation, clampDeadline(call.remainingMs()), call.encode(sentAt));
+      const deadlineMs = clampDeadline(call.remainingMs(sentAt.awakeMs));
+      protocol.append(call.correlation, deadlineMs, call.encode(sentAt));
       this.#isAnswerDue = true;
     }
     protocol.flush();

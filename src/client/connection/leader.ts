@@ -5,6 +5,7 @@
  * deadline. A call whose connection was lost is resent once to each new leader without using the
  * budget, because the back-off of the leader search already paces it.
  */
+import { LinkedList } from '../../collections/linked-list.js';
 import { CommandKind } from '../../schema/commands.js';
 import { ERROR_CODE_MIN } from '../../schema/errors.js';
 import type { Reply } from '../../wire/client/reply-decoder.js';
@@ -51,7 +52,7 @@ export class Leader implements ConnectionListener {
   readonly #sessions: SessionAttacher;
   readonly #watchers = new Set<LeaderWatcher>();
   /** Every unsettled call, so that close() can fail it. */
-  readonly #calls = new Set<Call>();
+  readonly #calls = new LinkedList<Call>();
   readonly #waiting = new WaitingCalls();
   #liveness: LivenessMonitor | undefined;
   #isClosed = false;
@@ -109,9 +110,7 @@ export class Leader implements ConnectionListener {
       call.fail(clientClosed('none'));
       return call;
     }
-    this.#calls.add(call);
-    const settled = (): void => void this.#calls.delete(call);
-    call.result.then(settled, settled);
+    call.join(this.#calls);
     this.#context.counters.requests += 1;
     this.#budget.deposit();
     this.#dispatch(call);
@@ -147,7 +146,7 @@ export class Leader implements ConnectionListener {
 
   /** Fails every unsettled call. */
   failAll(): void {
-    for (const call of [...this.#calls]) {
+    for (const call of this.#calls.toArray()) {
       call.fail(clientClosed(call.mayHaveEffect ? 'unknown' : 'none'));
     }
     this.#waiting.takeAll();
@@ -158,7 +157,7 @@ export class Leader implements ConnectionListener {
     const isSuccess = reply.code < ERROR_CODE_MIN;
     if (isSuccess) this.#onSuccess(connection, call, reply);
     if (reply.code === ErrorCode.Queued) {
-      call.queued(reply);
+      call.queued();
       return;
     }
     call.attemptAnswered(reply.clusterTimeMs >= 0);
@@ -359,7 +358,7 @@ export class Leader implements ConnectionListener {
     if (follower !== undefined) this.#dispatchReads();
     else if (!error.retryable) for (const call of this.#waiting.takeAll()) call.fail(error);
     // An idle client searches again at its next call.
-    if (this.#calls.size > 0 || this.#sessions.hasSessions) this.#tracker.seekLater();
+    if (!this.#calls.isEmpty || this.#sessions.hasSessions) this.#tracker.seekLater();
   }
 }
 

@@ -1,8 +1,3 @@
-/**
- * Reads typed fields from replies, and turns rejections into errors. A field of the wrong type
- * fails the call with BAD_REQUEST `reply`.
- */
-import { Commands } from '../../schema/commands.js';
 import type { CamelCase, CommandRow, FieldRow } from '../../schema/define.js';
 import { HOLDER } from '../../schema/fields.js';
 import { leaseEndName } from '../../views/event-json.js';
@@ -107,9 +102,13 @@ export function resultOf<Row extends CommandRow>(
 
 /** Reads the fields of a grant from `from` on. */
 export function grantAt(fields: readonly unknown[], from: number): Grant {
-  const grant = readFields(Commands.Acquire.replyFields, fields, from);
-  const { lease, token, revision, deadline, ttlMs } = grant;
-  return { leaseId: lease, token, revision, deadlineMs: deadline, ttlMs };
+  return {
+    leaseId: bytesAt(fields, from),
+    token: numberAt(fields, from + 1),
+    revision: numberAt(fields, from + 2),
+    deadlineMs: numberAt(fields, from + 3),
+    ttlMs: numberAt(fields, from + 4),
+  };
 }
 
 /** Reads a list of members: node id, address, role each. Throws BAD_REQUEST `reply`. */

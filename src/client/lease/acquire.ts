@@ -6,21 +6,24 @@
  * is released. A lease is returned only with a fresh sample of cluster time.
  */
 
+import type { Link } from '../../collections/linked-list.js';
 import { Commands } from '../../schema/commands.js';
 import { operationOf } from '../../wire/client/encode.js';
 import type { Reply } from '../../wire/client/reply-decoder.js';
 import type { PackValue } from '../../wire/msgpack/writer.js';
 import { ABORT_WAIT_MS } from '../bounds.js';
-import type { Call } from '../connection/call.js';
+import type { Call, CallListener } from '../connection/call.js';
 import { isOver } from '../connection/cleanup-queue.js';
 import { type Grant, grantAt, numberAt } from '../connection/reply.js';
 import type { ClientDependencies } from '../dependencies.js';
 import { ErrorCode, HoldfastError } from '../errors.js';
+import type { Resolver } from '../mark-handled.js';
 import type { AcquirePlan } from '../options.js';
 import { takeSequence } from '../session/sequence-wait.js';
 import type { SessionCore, SessionWatcher } from '../session/session-core.js';
+import type { Instant } from '../time/clock.js';
 import type { TimeLeft } from '../time/time-left.js';
-import { type Bound, boundOf, longerBound, remainingMs, type Sample } from './deadline.js';
+import { boundOf, remainingMs, type Sample } from './deadline.js';
 import { OwnedLease, renewOperation } from './owned-lease.js';
 import type { Claimant, LeaseRef } from './releases.js';
 
@@ -28,23 +31,28 @@ import type { Claimant, LeaseRef } from './releases.js';
 const FRESH_SHARE = 0.5;
 
 /**
- * Acquires one lock, in a session if one is given. Settles within `timeLeft`, plus the plan's wait
- * if the request is queued. Rejects with LOCK_BUSY, WAIT_TIMEOUT, CANCELLED, CONFLICT, LIMIT,
- * BAD_REQUEST, SESSION_EXPIRED, OVERLOADED, NO_QUORUM, UNKNOWN_OUTCOME or DEADLINE_PASSED.
+ * Acquires one lock, in a session if one is given. Settles `result` within `timeLeft`, plus the
+ * plan's wait if the request is queued. Rejects with LOCK_BUSY, WAIT_TIMEOUT, CANCELLED, CONFLICT,
+ * LIMIT, BAD_REQUEST, SESSION_EXPIRED, OVERLOADED, NO_QUORUM, UNKNOWN_OUTCOME or DEADLINE_PASSED.
  */
-export async function acquire(
+export function acquire(
   dependencies: ClientDependencies,
   plan: AcquirePlan,
   sessionCore: SessionCore | null,
   timeLeft: TimeLeft,
-): Promise<OwnedLease> {
-  if (plan.signal?.aborted === true) throw cancelled(plan, 'none');
-  if (sessionCore === null) {
-    const id = plan.requestId ?? dependencies.context.clock.randomId();
-    return new Acquisition(dependencies, plan, null, id, timeLeft).run();
+  result: Resolver<OwnedLease>,
+): void {
+  const start = (request: number | string | Uint8Array): void => {
+    new Acquisition(dependencies, plan, sessionCore, request, timeLeft, result);
+  };
+  if (plan.signal?.aborted === true) {
+    result.reject(cancelled(plan, 'none'));
+  } else if (sessionCore === null) {
+    start(plan.requestId ?? dependencies.context.clock.randomId());
+  } else {
+    const reject = (error: unknown): void => result.reject(error);
+    takeSequence(dependencies, plan, sessionCore, timeLeft, { resolve: start, reject });
   }
-  const sequence = await takeSequence(dependencies, plan, sessionCore, timeLeft);
-  return new Acquisition(dependencies, plan, sessionCore, sequence, timeLeft).run();
 }
 
 function cancelled(plan: AcquirePlan, outcome: 'none' | 'unknown'): HoldfastError {
@@ -52,13 +60,16 @@ function cancelled(plan: AcquirePlan, outcome: 'none' | 'unknown'): HoldfastErro
   return new HoldfastError(ErrorCode.Cancelled, { message, outcome, cause: plan.signal?.reason });
 }
 
-class Acquisition implements Claimant, SessionWatcher {
+class Acquisition implements CallListener, Claimant, SessionWatcher {
   readonly #dependencies: ClientDependencies;
   readonly #plan: AcquirePlan;
   readonly #sessionCore: SessionCore | null;
   readonly #request: number | string | Uint8Array;
   readonly #timeLeft: TimeLeft;
+  readonly #result: Resolver<OwnedLease>;
   readonly #call: Call;
+  readonly #stopWatching: (() => void) | undefined;
+  readonly #sessionLink: Link<SessionWatcher> | undefined;
   #isQueued = false;
   #isAborted = false;
   /** The renewal that confirms a grant. */
@@ -72,12 +83,14 @@ class Acquisition implements Claimant, SessionWatcher {
     sessionCore: SessionCore | null,
     request: number | string | Uint8Array,
     timeLeft: TimeLeft,
+    result: Resolver<OwnedLease>,
   ) {
     this.#dependencies = dependencies;
     this.#plan = plan;
     this.#sessionCore = sessionCore;
     this.#request = request;
     this.#timeLeft = timeLeft;
+    this.#result = result;
     this.#call = dependencies.leader.call({
       operation: operationOf(Commands.Acquire, plan.fields, {
         request,
@@ -88,22 +101,34 @@ class Acquisition implements Claimant, SessionWatcher {
       waitMs: plan.extensionMs,
       isLogged: true,
       isOwnRequest: plan.requestId === null,
-      onQueued: () => this.#onQueued(),
-      ...(sessionCore === null ? {} : { binding: sessionCore, sequences: sessionCore.sequences }),
+      binding: sessionCore ?? undefined,
+      sequences: sessionCore?.sequences,
+      listener: this,
     });
+    this.#sessionLink = sessionCore?.watch(this);
+    if (plan.signal === undefined) return;
+    this.#stopWatching = dependencies.context.aborts.watch(plan.signal, () => this.#abort());
+    if (plan.signal.aborted) this.#abort();
   }
 
-  async run(): Promise<OwnedLease> {
-    const { aborts } = this.#dependencies.context;
-    const stopWatching = aborts.watch(this.#plan.signal, () => this.#abort());
-    this.#sessionCore?.watch(this);
-    if (this.#plan.signal?.aborted === true) this.#abort();
+  onResult(reply: Reply): void {
+    let grant: Grant;
     try {
-      return await this.#accept(await this.#decided());
-    } finally {
-      stopWatching();
-      this.#sessionCore?.unwatch(this);
+      grant = grantAt(reply.fields, 0);
+    } catch (error) {
+      this.onFailure(error);
+      return;
     }
+    this.#settle();
+    const now = this.#dependencies.context.clock.read();
+    const sample = this.#freshSample(reply, grant, now);
+    if (sample !== undefined || this.#isAborted) this.#accept(grant, sample, now);
+    else void this.#renewAndAccept(grant);
+  }
+
+  onFailure(error: unknown): void {
+    this.#onRefused(error);
+    this.#reject(error);
   }
 
   onReleasedElsewhere(error: HoldfastError): void {
@@ -119,17 +144,14 @@ class Acquisition implements Claimant, SessionWatcher {
     );
   }
 
-  /** Resolves with the grant or throws the rejection. Either way the request needs no cleanup. */
-  async #decided(): Promise<Decided> {
-    try {
-      const reply = await this.#call.result;
-      const grant = grantAt(reply.fields, 0);
-      this.#settle();
-      return { reply, grant };
-    } catch (error) {
-      this.#onRefused(error);
-      throw error;
-    }
+  #reject(error: unknown): void {
+    this.#stop();
+    this.#result.reject(error);
+  }
+
+  #stop(): void {
+    this.#stopWatching?.();
+    this.#sessionLink?.remove();
   }
 
   /** The deadline for a follow-up renewal, cancel or release: at most that of one request. */
@@ -142,7 +164,7 @@ class Acquisition implements Claimant, SessionWatcher {
     if (typeof this.#request === 'number') this.#sessionCore?.settle(this.#request);
   }
 
-  #onQueued(): void {
+  onQueued(): void {
     if (!this.#isQueued) this.#timeLeft.extend(this.#plan.extensionMs);
     this.#isQueued = true;
     if (typeof this.#request === 'number') this.#sessionCore?.queued(this.#request);
@@ -235,42 +257,36 @@ class Acquisition implements Claimant, SessionWatcher {
   }
 
   /** Turns a grant into a lease, or releases it if the caller no longer wants it. */
-  async #accept(decided: Decided): Promise<OwnedLease> {
-    const { grant } = decided;
-    if (this.#isAborted) return this.#giveBack(grant, cancelled(this.#plan, 'none'));
-    const { releases } = this.#dependencies;
-    const lease = this.#refOf(grant);
-    let sample: Fresh;
-    releases.claim(lease, this);
-    try {
-      if (this.#released !== undefined) throw this.#released;
-      sample = await this.#freshSample(decided);
-    } finally {
-      releases.unclaim(lease, this);
+  #accept(grant: Grant, sample: Sample | undefined, now: Instant): void {
+    const keeper = this.#sessionCore;
+    if (this.#isAborted || sample === undefined) {
+      void this.#giveBack(grant, cancelled(this.#plan, 'none'));
+      return;
     }
-    if (this.#released !== undefined) throw this.#released;
-    if (this.#isAborted) return this.#giveBack(sample.grant, cancelled(this.#plan, 'none'));
-    if (this.#sessionCore?.isLive === false) {
-      return this.#giveBack(sample.grant, new HoldfastError(ErrorCode.SessionExpired));
+    keeper?.hold.review(now);
+    if (keeper?.hold.hasEnded === true) {
+      void this.#giveBack(grant, new HoldfastError(ErrorCode.SessionExpired));
+      return;
     }
-    const ownedLease = new OwnedLease(this.#dependencies, {
-      name: this.#plan.name,
-      grant: sample.grant,
-      sample: sample.sample,
-      keeper: this.#sessionCore,
-      isReplayable: this.#plan.requestId !== null,
-    });
+    const { name, requestId } = this.#plan;
+    const init = { name, grant, sample, now, keeper, isReplayable: requestId !== null };
+    const ownedLease = new OwnedLease(this.#dependencies, init);
     const { hold } = ownedLease;
-    if (!hold.isLive) {
+    hold.review(now);
+    if (hold.hasEnded) {
       // Release it, so that other clients need not wait for its TTL.
-      return this.#giveBack(sample.grant, hold.error ?? new HoldfastError(ErrorCode.LeaseExpired));
+      const isReleased = hold.error?.number === ErrorCode.StaleLease;
+      if (isReleased) this.#reject(hold.error);
+      else void this.#giveBack(grant, hold.error ?? new HoldfastError(ErrorCode.LeaseExpired));
+      return;
     }
-    this.#sessionCore?.add(ownedLease);
-    return ownedLease;
+    keeper?.add(ownedLease);
+    this.#stop();
+    this.#result.resolve(ownedLease);
   }
 
   /** Releases the grant and rejects with `reason`, which describes the grant. */
-  async #giveBack(grant: Grant, reason: HoldfastError): Promise<never> {
+  async #giveBack(grant: Grant, reason: HoldfastError): Promise<void> {
     const { token, revision } = grant;
     this.#dependencies.context.counters.grantsReturned += 1;
     const { releases } = this.#dependencies;
@@ -288,37 +304,42 @@ class Acquisition implements Claimant, SessionWatcher {
     } catch (failure) {
       error.suppressed.push(failure);
     }
-    throw error;
+    this.#reject(error);
   }
 
   /**
    * The sample that keeps the grant longest. With none that leaves half the TTL, the lease is
    * renewed first. So is a replay of the caller's request id: its lease may have been released.
    */
-  async #freshSample(decided: Decided): Promise<Fresh> {
-    const { reply, grant } = decided;
-    const { context } = this.#dependencies;
+  #freshSample(reply: Reply, grant: Grant, now: Instant): Sample | undefined {
+    if (reply.isReplay && this.#plan.requestId !== null) return undefined;
+    const { clock, loopDelay, sample: newest } = this.#dependencies.context;
     const { firstSentAt } = this.#call;
-    if (reply.isReplay && this.#plan.requestId !== null) return this.#renewed(grant);
-    const samples: Sample[] = context.sample === undefined ? [] : [context.sample];
-    if (firstSentAt !== undefined) {
-      samples.push({ sentAt: firstSentAt, clusterTimeMs: reply.clusterTimeMs });
+    const own = firstSentAt && { sentAt: firstSentAt, clusterTimeMs: reply.clusterTimeMs };
+    const leftMs = (sample: Sample | undefined, delayMs: number): number =>
+      sample === undefined
+        ? Number.NEGATIVE_INFINITY
+        : remainingMs(clock, boundOf(sample, grant.deadlineMs), now, delayMs);
+    const best = leftMs(newest, 0) >= leftMs(own, 0) ? newest : own;
+    return leftMs(best, loopDelay.ms) >= grant.ttlMs * FRESH_SHARE ? best : undefined;
+  }
+
+  async #renewAndAccept(grant: Grant): Promise<void> {
+    const { releases, context } = this.#dependencies;
+    const lease = this.#refOf(grant);
+    let fresh: Fresh;
+    releases.claim(lease, this);
+    try {
+      if (this.#released !== undefined) throw this.#released;
+      fresh = await this.#renewed(grant);
+      if (this.#released !== undefined) throw this.#released;
+    } catch (error) {
+      this.#reject(error);
+      return;
+    } finally {
+      releases.unclaim(lease, this);
     }
-    const now = context.clock.read();
-    let best: Sample | undefined;
-    let bound: Bound | undefined;
-    for (const sample of samples) {
-      const candidate = boundOf(sample, grant.deadlineMs);
-      if (bound !== undefined && longerBound(context.clock, bound, candidate, now) === bound)
-        continue;
-      best = sample;
-      bound = candidate;
-    }
-    if (best !== undefined && bound !== undefined) {
-      const leftMs = remainingMs(context.clock, bound, now, context.loopDelay.ms);
-      if (leftMs >= grant.ttlMs * FRESH_SHARE) return { grant, sample: best };
-    }
-    return this.#renewed(grant);
+    this.#accept(fresh.grant, fresh.sample, context.clock.read());
   }
 
   async #renewed(grant: Grant): Promise<Fresh> {
@@ -342,11 +363,6 @@ class Acquisition implements Claimant, SessionWatcher {
       throw error;
     }
   }
-}
-
-interface Decided {
-  readonly reply: Reply;
-  readonly grant: Grant;
 }
 
 /** A grant with a sample that gives it a safe deadline. */

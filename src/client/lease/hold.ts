@@ -4,10 +4,13 @@
  * released are final: a late reply does not revive it.
  */
 
+import { AsyncResource } from 'node:async_hooks';
+import type { Link } from '../../collections/linked-list.js';
 import type { ClientContext, Reviewable } from '../context.js';
 import { ErrorCode, HoldfastError } from '../errors.js';
 import { markHandled } from '../mark-handled.js';
 import { Alarm } from '../time/alarm.js';
+import type { Instant } from '../time/clock.js';
 import { type Bound, boundOf, longerBound, remainingMs, type Sample } from './deadline.js';
 
 /**
@@ -21,38 +24,51 @@ interface Waiter {
   reject(error: HoldfastError): void;
 }
 
+/** The lease or session that a hold belongs to. */
+export interface HoldOwner {
+  /** Names it in messages. */
+  readonly description: string;
+  /** Called once, after the signal fired. */
+  onLost(error: HoldfastError): void;
+}
+
+/**
+ * Abort listeners run in this async context. That of a shared timer or socket may belong to the
+ * work of any withLock, whose lock a listener could then enter.
+ */
+const ROOT_SCOPE = new AsyncResource('holdfast');
+
 export class Hold implements Reviewable {
   readonly #context: ClientContext;
-  readonly #what: string;
-  readonly #onLost: (error: HoldfastError) => void;
-  readonly #controller = new AbortController();
+  readonly #owner: HoldOwner;
   readonly #alarm: Alarm;
+  readonly #link: Link<Reviewable>;
+  /** Created when the signal is first read: it costs more than the rest of a lease. */
+  #controller: AbortController | undefined;
   #state: HoldState = 'held';
   #bound: Bound;
   #deadlineMs: number;
   #error: HoldfastError | undefined;
-  #waiters: Waiter[] = [];
+  #waiters: Waiter[] | undefined;
 
   /**
-   * `what` names the thing in messages; `deadlineMs` is its deadline in cluster time, `sample` an
-   * own committed request. `onLost` is called once, after the signal fired. A hold whose safe
+   * `deadlineMs` is in cluster time, and `sample` an own committed request. A hold whose safe
    * deadline has passed already is lost at the first look.
    */
   constructor(
     context: ClientContext,
-    what: string,
+    owner: HoldOwner,
     sample: Sample,
     deadlineMs: number,
-    onLost: (error: HoldfastError) => void,
+    now: Instant = context.clock.read(),
   ) {
     this.#context = context;
-    this.#what = what;
-    this.#onLost = onLost;
+    this.#owner = owner;
     this.#deadlineMs = deadlineMs;
     this.#bound = boundOf(sample, deadlineMs);
-    this.#alarm = new Alarm(context.clock, () => this.#wake());
-    this.#alarm.wakeWithin(this.#remaining());
-    context.watch(this);
+    this.#alarm = new Alarm(context.alarms, () => this.#wake());
+    this.#alarm.wakeWithin(this.#remaining(now), now.awakeMs);
+    this.#link = context.watch(this);
   }
 
   /** The state now. Reads the clock: past the safe deadline it is lost, and the signal fires. */
@@ -64,6 +80,10 @@ export class Hold implements Reviewable {
   /** Aborts when the hold is lost. Reads the clock first. */
   get signal(): AbortSignal {
     this.review();
+    if (this.#controller === undefined) {
+      this.#controller = new AbortController();
+      this.#abort();
+    }
     return this.#controller.signal;
   }
 
@@ -71,6 +91,11 @@ export class Hold implements Reviewable {
   get isLive(): boolean {
     const state = this.state;
     return state === 'held' || state === 'jeopardy';
+  }
+
+  /** True once the hold was found lost or was released. Does not read the clock. */
+  get hasEnded(): boolean {
+    return this.#state === 'lost' || this.#state === 'released';
   }
 
   /** The latest deadline that is known, in cluster time, ms. */
@@ -102,7 +127,7 @@ export class Hold implements Reviewable {
     this.#deadlineMs = Math.max(this.#deadlineMs, deadlineMs);
     const bound = boundOf(sample, this.#deadlineMs);
     this.#bound = longerBound(this.#context.clock, this.#bound, bound, now);
-    this.#alarm.wakeWithin(this.#remaining());
+    this.#alarm.wakeWithin(this.#remaining(now), now.awakeMs);
     this.#confirm();
   }
 
@@ -115,30 +140,30 @@ export class Hold implements Reviewable {
 
   /** The cluster reported the end, or the safe deadline passed. */
   lose(error: HoldfastError): void {
-    if (this.#state === 'lost' || this.#state === 'released') return;
-    this.#error = error;
-    this.#end('lost');
-    this.#controller.abort(error);
-    this.#onLost(error);
+    if (this.hasEnded) return;
+    this.#end('lost', error);
+    this.#owner.onLost(error);
   }
 
   /**
    * The caller gives it up: not a loss. With an `error` the signal fires, for work that still runs.
+   * Returns false if the hold is lost.
    */
-  release(error?: HoldfastError): void {
-    if (!this.isLive) return;
-    this.#error = error;
-    this.#end('released');
-    if (error !== undefined) this.#controller.abort(error);
+  release(error?: HoldfastError): boolean {
+    if (this.isLive) this.#end('released', error);
+    return this.#state === 'released';
   }
 
-  /** Reads the clock and loses the hold when its safe deadline has passed. */
-  review(): void {
-    if (this.#state === 'lost' || this.#state === 'released') return;
-    const remaining = this.#remaining();
-    this.#alarm.wakeWithin(remaining); // the measured delay may have moved the deadline forward
+  /** Loses the hold if its safe deadline has passed. `at` is a reading that was just taken. */
+  review(at?: Instant): void {
+    if (this.hasEnded) return;
+    const now = at ?? this.#context.clock.read();
+    const remaining = this.#remaining(now);
+    // The measured delay may have moved the deadline forward.
+    this.#alarm.wakeWithin(remaining, now.awakeMs);
     if (remaining > 0) return;
-    const message = `${this.#what} may have ended: its safe deadline passed without a renewal`;
+    const what = this.#owner.description;
+    const message = `${what} may have ended: its safe deadline passed without a renewal`;
     this.lose(new HoldfastError(ErrorCode.LeaseExpired, { message }));
   }
 
@@ -147,37 +172,44 @@ export class Hold implements Reviewable {
     return this.isLive ? this.#remaining() : Number.POSITIVE_INFINITY;
   }
 
-  #remaining(): number {
+  #remaining(now = this.#context.clock.read()): number {
     const { clock, loopDelay } = this.#context;
-    return remainingMs(clock, this.#bound, clock.read(), loopDelay.ms);
+    return remainingMs(clock, this.#bound, now, loopDelay.ms);
   }
 
   #confirm(): void {
     if (this.#state !== 'jeopardy') return;
     this.#state = 'held';
-    const waiters = this.#waiters;
-    this.#waiters = [];
-    for (const waiter of waiters) waiter.resolve();
+    this.#waiters?.forEach((waiter) => void waiter.resolve());
+    this.#waiters = undefined;
   }
 
-  #end(state: 'lost' | 'released'): void {
+  #end(state: 'lost' | 'released', error: HoldfastError | undefined): void {
     this.#state = state;
+    this.#error = error;
     this.#alarm.cancel();
-    this.#context.unwatch(this);
-    const waiters = this.#waiters;
-    this.#waiters = [];
-    for (const waiter of waiters) waiter.reject(this.#endError());
+    this.#context.unwatch(this.#link);
+    this.#waiters?.forEach((waiter) => void waiter.reject(this.#endError()));
+    this.#waiters = undefined;
+    this.#abort();
+  }
+
+  #abort(): void {
+    const controller = this.#controller;
+    if (this.#error === undefined || controller === undefined) return;
+    ROOT_SCOPE.runInAsyncScope(controller.abort, controller, this.#error);
   }
 
   #wait(): Promise<void> {
     return new Promise((resolve, reject) => {
+      this.#waiters ??= [];
       this.#waiters.push({ resolve, reject });
     });
   }
 
   #endError(): HoldfastError {
     if (this.#error !== undefined) return this.#error;
-    const message = `${this.#what} was released: it cannot become ready`;
+    const message = `${this.#owner.description} was released: it cannot become ready`;
     return new HoldfastError(ErrorCode.LeaseExpired, { message, outcome: 'none' });
   }
 }

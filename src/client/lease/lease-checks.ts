@@ -11,14 +11,13 @@ import { LEASES_CHECKED_MAX } from '../bounds.js';
 import type { ClientDependencies } from '../dependencies.js';
 import { ignore } from '../mark-handled.js';
 import type { OwnedLease } from './owned-lease.js';
+import type { SessionLeases } from './session-leases.js';
 
 export class LeaseChecks {
   readonly #dependencies: ClientDependencies;
-  readonly #leases: ReadonlyMap<string, OwnedLease>;
-  /** The position in the rotation. */
-  #walk: Iterator<OwnedLease> | undefined;
+  readonly #leases: SessionLeases;
 
-  constructor(dependencies: ClientDependencies, leases: ReadonlyMap<string, OwnedLease>) {
+  constructor(dependencies: ClientDependencies, leases: SessionLeases) {
     this.#dependencies = dependencies;
     this.#leases = leases;
   }
@@ -27,17 +26,9 @@ export class LeaseChecks {
   look(deadlineMs: number): void {
     const count = Math.min(this.#leases.size, LEASES_CHECKED_MAX);
     for (let looked = 0; looked < count; looked += 1) {
-      const ownedLease = this.#next();
+      const ownedLease = this.#leases.rotate();
       if (ownedLease !== undefined) this.#check(ownedLease, deadlineMs);
     }
-  }
-
-  #next(): OwnedLease | undefined {
-    const next = this.#walk?.next();
-    if (next !== undefined && next.done !== true) return next.value;
-    this.#walk = this.#leases.values();
-    const first = this.#walk.next();
-    return first.done === true ? undefined : first.value;
   }
 
   #check(ownedLease: OwnedLease, deadlineMs: number): void {

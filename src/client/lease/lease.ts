@@ -8,12 +8,9 @@ import { checked, markHandled } from '../mark-handled.js';
 import { checkMetadata, checkTtl } from '../options.js';
 import type { HoldState } from './hold.js';
 import type { OwnedLease, RenewOptions } from './owned-lease.js';
+import type { Released } from './releases.js';
 
-/** What the cluster answered to a release. */
-export interface Released {
-  /** Revision of the event that ended the lease; 0 for a reentrant inner release. */
-  readonly revision: number;
-}
+export type { Released };
 
 /**
  * A lease on a lock. Pass `token` to the guard of the resource with every write; watch `signal`.
@@ -120,7 +117,7 @@ export class Lease implements AsyncDisposable {
   release(deadline?: number | CallOptions): Promise<Released> {
     return checked(() => {
       const deadlineMs = checkEndDeadline('release', deadline, this.#deadlineMs);
-      this.#release ??= markHandled(this.#releaseOnce(deadlineMs));
+      this.#release ??= this.#releaseOnce(deadlineMs);
       return this.#release;
     });
   }
@@ -160,10 +157,10 @@ export class Lease implements AsyncDisposable {
     await this.#ownedLease.renewAsked(ttlMs, metadata, deadlineMs);
   }
 
-  async #releaseOnce(deadlineMs: number): Promise<Released> {
+  #releaseOnce(deadlineMs: number): Promise<Released> {
     this.#ownedLease.handles -= 1;
-    if (this.#ownedLease.handles > 0) return { revision: 0 };
-    return { revision: await this.#ownedLease.release(deadlineMs) };
+    if (this.#ownedLease.handles > 0) return Promise.resolve({ revision: 0 });
+    return this.#ownedLease.release(deadlineMs);
   }
 
   async #rejectOver(): Promise<never> {

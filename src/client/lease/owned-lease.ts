@@ -4,6 +4,7 @@
  * background release is queued, so that its session does not keep it alive.
  */
 
+import type { Link } from '../../collections/linked-list.js';
 import { Commands } from '../../schema/commands.js';
 import { operationOf } from '../../wire/client/encode.js';
 import type { Reply } from '../../wire/client/reply-decoder.js';
@@ -13,10 +14,12 @@ import { isOver } from '../connection/cleanup-queue.js';
 import { type Grant, hexOf, resultOf } from '../connection/reply.js';
 import type { ClientDependencies } from '../dependencies.js';
 import { ErrorCode, HoldfastError, isBadRequest } from '../errors.js';
+import { markHandled } from '../mark-handled.js';
+import type { Instant } from '../time/clock.js';
 import { TimeLeft } from '../time/time-left.js';
 import type { Sample } from './deadline.js';
-import { Hold } from './hold.js';
-import type { Claimant, LeaseRef } from './releases.js';
+import { Hold, type HoldOwner } from './hold.js';
+import type { Claimant, LeaseRef, Released } from './releases.js';
 import { RenewalLoop, renewalDeadlineMs } from './renewal-loop.js';
 
 const NONE: readonly number[] = [];
@@ -35,6 +38,7 @@ export interface OwnedLeaseInit {
   readonly name: string;
   readonly grant: Grant;
   readonly sample: Sample;
+  readonly now: Instant;
   /** null: the lease has no session. */
   readonly keeper: Keeper | null;
   /** True when the caller chose the request id. */
@@ -51,7 +55,7 @@ export interface RenewOptions {
   readonly deadlineMs?: number;
 }
 
-export class OwnedLease implements Claimant, LeaseRef {
+export class OwnedLease implements Claimant, HoldOwner, LeaseRef {
   readonly name: string;
   readonly leaseId: Uint8Array;
   readonly isReplayable: boolean;
@@ -61,6 +65,9 @@ export class OwnedLease implements Claimant, LeaseRef {
   /** Handles that are not released: more than 1 only for reentrant acquires. */
   handles = 0;
   ttlMs: number;
+  /** Kept by SessionLeases: the lease's place there, and the TTL under which it is counted. */
+  sessionLink: Link<OwnedLease> | undefined = undefined;
+  countedTtlMs = 0;
 
   readonly #dependencies: ClientDependencies;
   readonly #keeper: Keeper | null;
@@ -69,7 +76,7 @@ export class OwnedLease implements Claimant, LeaseRef {
   #unconfirmedTtlsMs: readonly number[] = NONE;
   /** The shortest TTL of any renewal attempt that was never answered. */
   #lostTtlMs = Number.POSITIVE_INFINITY;
-  #release: Promise<number> | undefined;
+  #release: Promise<Released> | undefined;
   #onEnd: (() => void) | undefined;
 
   constructor(dependencies: ClientDependencies, init: OwnedLeaseInit) {
@@ -82,15 +89,17 @@ export class OwnedLease implements Claimant, LeaseRef {
     this.token = grant.token;
     this.revision = grant.revision;
     this.ttlMs = grant.ttlMs;
-    const what = `lease of ${init.name}`;
-    const onLost = (): void => this.#onLost();
-    this.hold = new Hold(dependencies.context, what, init.sample, grant.deadlineMs, onLost);
+    this.hold = new Hold(dependencies.context, this, init.sample, grant.deadlineMs, init.now);
     if (keeper === null) this.#startLoop();
     dependencies.releases.claim(this, this);
   }
 
   get key(): string {
     return hexOf(this.leaseId);
+  }
+
+  get description(): string {
+    return `lease of ${this.name}`;
   }
 
   get inSession(): boolean {
@@ -175,7 +184,7 @@ export class OwnedLease implements Claimant, LeaseRef {
    * Releases the lease; every call resolves with the revision of its end. A `reason` aborts the
    * signal.
    */
-  release(deadlineMs: number, reason?: HoldfastError): Promise<number> {
+  release(deadlineMs: number, reason?: HoldfastError): Promise<Released> {
     this.#release ??= this.#releaseOnce(deadlineMs, reason);
     return this.#release;
   }
@@ -186,11 +195,14 @@ export class OwnedLease implements Claimant, LeaseRef {
     this.#stop();
   }
 
-  async #releaseOnce(deadlineMs: number, reason?: HoldfastError): Promise<number> {
-    this.hold.review();
-    if (this.hold.state === 'lost')
-      throw this.hold.error ?? new HoldfastError(ErrorCode.StaleLease);
-    this.hold.release(reason);
+  onLost(): void {
+    this.#dependencies.context.counters.leasesLost += 1;
+    this.#stop();
+    if (!isOver(this.hold.error)) this.#enqueueRelease();
+  }
+
+  #releaseOnce(deadlineMs: number, reason?: HoldfastError): Promise<Released> {
+    if (!this.hold.release(reason)) return markHandled(Promise.reject(this.hold.error));
     this.#stop();
     return this.#dependencies.releases.release(this, deadlineMs);
   }
@@ -221,15 +233,9 @@ export class OwnedLease implements Claimant, LeaseRef {
     else if (!isBadRequest(error)) this.hold.jeopardize();
   }
 
-  #onLost(): void {
-    this.#dependencies.context.counters.leasesLost += 1;
-    this.#stop();
-    if (!isOver(this.hold.error)) this.#enqueueRelease();
-  }
-
   #stop(): void {
     this.#loop?.stop();
-    this.#dependencies.leader.unwatch(this);
+    if (this.#loop !== undefined) this.#dependencies.leader.unwatch(this);
     this.#dependencies.releases.unclaim(this, this);
     this.#keeper?.onLeaseChanged(this);
     this.#onEnd?.();

@@ -8,10 +8,18 @@
 import { Commands } from '../../schema/commands.js';
 import { operationOf } from '../../wire/client/encode.js';
 import type { PackValue } from '../../wire/msgpack/writer.js';
+import type { CallListener } from '../connection/call.js';
 import { type CleanupQueue, isOver } from '../connection/cleanup-queue.js';
 import type { Leader } from '../connection/leader.js';
-import { hexOf, resultOf } from '../connection/reply.js';
+import { hexOf, numberAt } from '../connection/reply.js';
 import { ErrorCode, HoldfastError } from '../errors.js';
+import { Deferred } from '../mark-handled.js';
+
+/** What the cluster answered to a release. */
+export interface Released {
+  /** Revision of the event that ended the lease; 0 for a reentrant inner release. */
+  readonly revision: number;
+}
 
 /** A lease that can be released. */
 export interface LeaseRef {
@@ -67,23 +75,30 @@ export class Releases {
     return lease.isReplayable && this.#claims.has(hexOf(lease.leaseId));
   }
 
-  /**
-   * Resolves with the revision of the lease's end. An unanswered release goes to the cleanup queue.
-   */
-  async release(lease: LeaseRef, deadlineMs: number): Promise<number> {
+  /** An unanswered release goes to the cleanup queue. A rejection counts as handled. */
+  release(lease: LeaseRef, deadlineMs: number): Promise<Released> {
+    const result = new Deferred<Released>();
+    const listener: CallListener = {
+      onResult: (reply) => {
+        try {
+          result.resolve({ revision: numberAt(reply.fields, 0) });
+        } catch (error) {
+          listener.onFailure(error as HoldfastError);
+          return;
+        }
+        this.#endCall(lease);
+      },
+      onFailure: (error) => {
+        if (!isOver(error)) this.enqueue(lease);
+        result.reject(error);
+        this.#endCall(lease);
+      },
+    };
     this.#begin(lease);
     this.#cleanup.beginCall();
     const operation = releaseOperation(lease);
-    const call = this.#leader.call({ operation, deadlineMs, isLogged: true, isEssential: true });
-    try {
-      return resultOf(Commands.Release, await call.result).revision;
-    } catch (error) {
-      if (!isOver(error)) this.enqueue(lease);
-      throw error;
-    } finally {
-      this.#end(lease);
-      this.#cleanup.endCall();
-    }
+    this.#leader.call({ operation, deadlineMs, isLogged: true, isEssential: true, listener });
+    return result.promise;
   }
 
   /** Releases in the background. */
@@ -91,6 +106,11 @@ export class Releases {
     const end = (): void => this.#end(lease);
     this.#begin(lease);
     this.#cleanup.enqueue({ operation: releaseOperation(lease), onDone: end, onDropped: end });
+  }
+
+  #endCall(lease: LeaseRef): void {
+    this.#end(lease);
+    this.#cleanup.endCall();
   }
 
   #begin(lease: LeaseRef): void {

@@ -54,8 +54,8 @@ export class RenewalLoop {
     this.#renewable = renewable;
     this.#startedAtMs = context.clock.nowMs();
     this.#share = this.#draw();
-    this.#alarm = new Alarm(context.clock, () => this.#wake());
-    this.#lateAlarm = new Alarm(context.clock, () => this.#onLate());
+    this.#alarm = new Alarm(context.alarms, () => this.#wake());
+    this.#lateAlarm = new Alarm(context.alarms, () => this.#onLate());
   }
 
   /** Starts the loop, or makes it look at a TTL that became shorter. */

@@ -1,25 +1,30 @@
 /** Takes a session's next sequence, waiting in arrival order while its window is full. */
 
+import { AsyncResource } from 'node:async_hooks';
+import type { Link } from '../../collections/linked-list.js';
 import type { ClientDependencies } from '../dependencies.js';
 import { ErrorCode, HoldfastError } from '../errors.js';
+import type { Resolver } from '../mark-handled.js';
 import type { AcquirePlan } from '../options.js';
 import { Alarm } from '../time/alarm.js';
 import type { TimeLeft } from '../time/time-left.js';
 import type { SessionCore, WindowWaiter } from './session-core.js';
 
 /**
- * The session's next sequence. Rejects CANCELLED when the plan's signal fires, LIMIT if the window
- * stays full for `timeLeft`, and SESSION_EXPIRED; all without effect.
+ * Resolves `result` in the caller's async context as soon as the sequence is taken, so that
+ * requests are sent in the order of their sequences. Rejects CANCELLED when the plan's signal
+ * fires, LIMIT if the window stays full for `timeLeft`, and SESSION_EXPIRED; all without effect.
  */
 export function takeSequence(
   dependencies: ClientDependencies,
   plan: AcquirePlan,
   sessionCore: SessionCore,
   timeLeft: TimeLeft,
-): Promise<number> {
-  if (!sessionCore.isLive) return Promise.reject(sessionOver());
-  if (sessionCore.sequences.hasCapacity) return Promise.resolve(sessionCore.sequences.take());
-  return new SequenceWait(dependencies, plan, sessionCore, timeLeft).result;
+  result: Resolver<number>,
+): void {
+  if (!sessionCore.isLive) result.reject(sessionOver());
+  else if (sessionCore.sequences.hasCapacity) result.resolve(sessionCore.sequences.take());
+  else new SequenceWait(dependencies, plan, sessionCore, timeLeft, result);
 }
 
 function sessionOver(): HoldfastError {
@@ -28,42 +33,41 @@ function sessionOver(): HoldfastError {
 }
 
 class SequenceWait implements WindowWaiter {
-  readonly result: Promise<number>;
+  readonly #result: Resolver<number>;
+  readonly #scope = new AsyncResource('holdfast');
   readonly #sessionCore: SessionCore;
   readonly #alarm: Alarm;
-  readonly #resolve: (sequence: number) => void;
+  readonly #link: Link<WindowWaiter>;
   readonly #stopWatching: () => void;
-  readonly #reject: (error: HoldfastError) => void;
+  #isDone = false;
 
   constructor(
     dependencies: ClientDependencies,
     plan: AcquirePlan,
     sessionCore: SessionCore,
     timeLeft: TimeLeft,
+    result: Resolver<number>,
   ) {
-    const { promise, resolve, reject } = withResolvers();
-    this.result = promise;
-    this.#reject = reject;
+    this.#result = result;
     this.#sessionCore = sessionCore;
-    this.#resolve = resolve;
+    const { clock, alarms, aborts } = dependencies.context;
     const onAbort = (): void => this.#fail(ErrorCode.Cancelled, 'cancelled by its signal');
-    this.#stopWatching = dependencies.context.aborts.watch(plan.signal, onAbort);
-    const { clock } = dependencies.context;
+    this.#stopWatching = aborts.watch(plan.signal, onAbort);
     const waitMs = timeLeft.ms;
-    const untilMs = clock.nowMs() + waitMs;
-    this.#alarm = new Alarm(clock, () => this.#wake(untilMs - clock.nowMs()));
-    this.#alarm.wakeWithin(waitMs);
-    sessionCore.awaitCapacity(this);
+    const nowMs = clock.nowMs();
+    this.#alarm = new Alarm(alarms, () => this.#wake(nowMs + waitMs - clock.nowMs()));
+    this.#alarm.wakeWithin(waitMs, nowMs);
+    this.#link = sessionCore.awaitCapacity(this);
   }
 
   onCapacity(): void {
     this.#stop();
-    this.#resolve(this.#sessionCore.sequences.take());
+    const sequence = this.#sessionCore.sequences.take();
+    this.#scope.runInAsyncScope(() => this.#result.resolve(sequence));
   }
 
   onLost(): void {
-    this.#stop();
-    this.#reject(sessionOver());
+    if (this.#stop()) this.#result.reject(sessionOver());
   }
 
   #wake(leftMs: number): number {
@@ -73,33 +77,16 @@ class SequenceWait implements WindowWaiter {
   }
 
   #fail(number: number, message: string): void {
-    this.#stop();
-    this.#reject(new HoldfastError(number, { message, outcome: 'none' }));
+    if (this.#stop()) this.#result.reject(new HoldfastError(number, { message, outcome: 'none' }));
   }
 
-  #stop(): void {
+  /** Returns false if the wait had ended before. */
+  #stop(): boolean {
+    if (this.#isDone) return false;
+    this.#isDone = true;
     this.#alarm.cancel();
-    this.#sessionCore.cancelCapacityWait(this);
+    this.#link.remove();
     this.#stopWatching();
+    return true;
   }
-}
-
-interface Resolvers {
-  readonly promise: Promise<number>;
-  readonly resolve: (sequence: number) => void;
-  readonly reject: (error: HoldfastError) => void;
-}
-
-function withResolvers(): Resolvers {
-  let resolve: (sequence: number) => void = notYet;
-  let reject: (error: HoldfastError) => void = notYet;
-  const promise = new Promise<number>((onCapacity, onFailure) => {
-    resolve = onCapacity;
-    reject = onFailure;
-  });
-  return { promise, resolve, reject };
-}
-
-function notYet(): void {
-  // Replaced before withResolvers returns: a promise runs its executor at once.
 }

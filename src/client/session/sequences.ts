@@ -12,6 +12,8 @@ export interface Acknowledgement {
   readonly singles: readonly number[];
 }
 
+const NO_SINGLES: readonly number[] = [];
+
 export class Sequences {
   readonly #windowMax: number;
   #last = 0;
@@ -73,10 +75,14 @@ export class Sequences {
   settle(sequence: number): void {
     if (sequence <= this.#mark || this.#settled.has(sequence)) return;
     if (!this.#queued.delete(sequence)) this.#open -= 1;
-    this.#settled.add(sequence);
-    this.#unsent.add(sequence);
     this.#reach(sequence);
-    while (this.#settled.delete(this.#mark + 1)) {
+    if (sequence === this.#mark + 1) {
+      this.#mark = sequence;
+    } else {
+      this.#settled.add(sequence);
+      this.#unsent.add(sequence);
+    }
+    while (this.#settled.size > 0 && this.#settled.delete(this.#mark + 1)) {
       this.#mark += 1;
       this.#unsent.delete(this.#mark);
     }
@@ -84,6 +90,7 @@ export class Sequences {
 
   /** The acknowledgement for the next request. Pass it to confirm() or requeue() exactly once. */
   acknowledge(): Acknowledgement {
+    if (this.#unsent.size === 0) return { mark: this.#mark, singles: NO_SINGLES };
     const singles: number[] = [];
     for (const single of this.#unsent) {
       if (singles.length === ACKNOWLEDGED_SINGLES_MAX) break;
@@ -108,7 +115,8 @@ export class Sequences {
   }
 
   #reach(sequence: number): void {
-    if (sequence > this.#known) this.#reached.add(sequence);
-    while (this.#reached.delete(this.#known + 1)) this.#known += 1;
+    if (sequence === this.#known + 1) this.#known = sequence;
+    else if (sequence > this.#known) this.#reached.add(sequence);
+    while (this.#reached.size > 0 && this.#reached.delete(this.#known + 1)) this.#known += 1;
   }
 }

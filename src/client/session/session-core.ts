@@ -3,6 +3,7 @@
  * leader change it is attached again and renewed at once.
  */
 
+import { type Link, LinkedList } from '../../collections/linked-list.js';
 import { Commands } from '../../schema/commands.js';
 import { operationOf } from '../../wire/client/encode.js';
 import type { Reply } from '../../wire/client/reply-decoder.js';
@@ -14,11 +15,11 @@ import { hexOf, resultOf } from '../connection/reply.js';
 import type { ClientDependencies } from '../dependencies.js';
 import { ErrorCode, HoldfastError } from '../errors.js';
 import type { Sample } from '../lease/deadline.js';
-import { Hold } from '../lease/hold.js';
+import { Hold, type HoldOwner } from '../lease/hold.js';
 import { LeaseChecks } from '../lease/lease-checks.js';
 import type { Keeper, OwnedLease } from '../lease/owned-lease.js';
 import { type Renewable, RenewalLoop, renewalDeadlineMs } from '../lease/renewal-loop.js';
-import { ShortestTtl } from '../lease/shortest-ttl.js';
+import { SessionLeases } from '../lease/session-leases.js';
 import { markHandled } from '../mark-handled.js';
 import { Sequences } from './sequences.js';
 
@@ -44,13 +45,14 @@ export interface SessionWatcher {
 
 /** An acquire that waits for the window of sequences. */
 export interface WindowWaiter extends SessionWatcher {
-  /** The next sequence may be taken; the waiter takes it at once. */
+  /** The next sequence may be taken; the waiter takes it at once and leaves the list. */
   onCapacity(): void;
 }
 
-export class SessionCore implements Binding, Keeper, Renewable {
+export class SessionCore implements Binding, HoldOwner, Keeper, Renewable {
   /** The session's id: 32 hexadecimal digits. */
   readonly key: string;
+  readonly description = 'session';
   readonly sequences = new Sequences();
   readonly hold: Hold;
   /** True for the session that the client opened for itself. */
@@ -60,12 +62,11 @@ export class SessionCore implements Binding, Keeper, Renewable {
   readonly #idBytes: Uint8Array;
   readonly #secret: Uint8Array;
   readonly #loop: RenewalLoop;
-  readonly #leases = new Map<string, OwnedLease>();
+  readonly #leases = new SessionLeases();
   readonly #checks: LeaseChecks;
-  readonly #shortestTtl = new ShortestTtl();
-  readonly #watchers = new Set<SessionWatcher>();
+  readonly #watchers = new LinkedList<SessionWatcher>();
   /** Acquires that wait for the window of sequences, in the order they came. */
-  readonly #windowWaiters = new Set<WindowWaiter>();
+  readonly #windowWaiters = new LinkedList<WindowWaiter>();
   #ttlMs: number;
   #close: Promise<void> | undefined;
   #onEnd: (() => void) | undefined;
@@ -76,8 +77,7 @@ export class SessionCore implements Binding, Keeper, Renewable {
     this.#secret = init.secret;
     this.#ttlMs = init.ttlMs;
     this.key = hexOf(init.id);
-    const onLost = (error: HoldfastError): void => this.#onLost(error);
-    this.hold = new Hold(dependencies.context, 'session', init.sample, init.deadlineMs, onLost);
+    this.hold = new Hold(dependencies.context, this, init.sample, init.deadlineMs);
     this.#checks = new LeaseChecks(dependencies, this.#leases);
     this.#loop = new RenewalLoop(dependencies.context, this);
     this.#loop.schedule();
@@ -121,7 +121,7 @@ export class SessionCore implements Binding, Keeper, Renewable {
 
   /** The shortest TTL that depends on the renewals. */
   get shortestTtlMs(): number {
-    return Math.min(this.#ttlMs, this.#shortestTtl.leastMs);
+    return Math.min(this.#ttlMs, this.#leases.shortestTtlMs);
   }
 
   /** One renewal of the loop. */
@@ -189,19 +189,13 @@ export class SessionCore implements Binding, Keeper, Renewable {
 
   /** The session keeps this lease from now on. */
   add(ownedLease: OwnedLease): void {
-    this.#leases.set(ownedLease.key, ownedLease);
-    this.onLeaseChanged(ownedLease);
+    const isShorter = ownedLease.ttlMs < this.shortestTtlMs;
+    this.#leases.add(ownedLease);
+    if (isShorter) this.#loop.schedule();
   }
 
   onLeaseChanged(ownedLease: OwnedLease): void {
-    const { key, hold, ttlMs } = ownedLease;
-    if (hold.isLive) {
-      this.#shortestTtl.set(key, ttlMs);
-      this.#loop.schedule();
-    } else {
-      this.#shortestTtl.delete(key);
-      this.#leases.delete(key);
-    }
+    if (this.#leases.delete(ownedLease) && !ownedLease.hold.hasEnded) this.add(ownedLease);
   }
 
   /** A sequence is final for its caller: its result may be forgotten. */
@@ -215,21 +209,14 @@ export class SessionCore implements Binding, Keeper, Renewable {
     this.#tellRoom();
   }
 
-  watch(watcher: SessionWatcher): void {
-    this.#watchers.add(watcher);
+  /** Notifies `watcher` when the session is lost, unless the link is removed before. */
+  watch(watcher: SessionWatcher): Link<SessionWatcher> {
+    return this.#watchers.add(watcher);
   }
 
-  unwatch(watcher: SessionWatcher): void {
-    this.#watchers.delete(watcher);
-  }
-
-  /** Notifies `waiter` once, when the window has capacity or the session ends. */
-  awaitCapacity(waiter: WindowWaiter): void {
-    this.#windowWaiters.add(waiter);
-  }
-
-  cancelCapacityWait(waiter: WindowWaiter): void {
-    this.#windowWaiters.delete(waiter);
+  /** Notifies `waiter` when the window has capacity or the session ends. */
+  awaitCapacity(waiter: WindowWaiter): Link<WindowWaiter> {
+    return this.#windowWaiters.add(waiter);
   }
 
   /** Ends the session locally: the client closed before the cluster answered. */
@@ -240,10 +227,9 @@ export class SessionCore implements Binding, Keeper, Renewable {
   }
 
   #tellRoom(): void {
-    for (const waiter of this.#windowWaiters) {
-      if (!this.sequences.hasCapacity) return;
-      this.#windowWaiters.delete(waiter);
-      waiter.onCapacity();
+    const waiters = this.#windowWaiters;
+    while (waiters.first !== undefined && this.sequences.hasCapacity) {
+      waiters.first.value.onCapacity();
     }
   }
 
@@ -253,7 +239,7 @@ export class SessionCore implements Binding, Keeper, Renewable {
     this.#ttlMs = ttlMs;
     this.hold.extend(sample, deadlineMs);
     if (!this.hold.isLive) return;
-    for (const ownedLease of [...this.#leases.values()]) {
+    for (const ownedLease of this.#leases.toArray()) {
       ownedLease.onSessionRenewed(sample, deadlineMs);
     }
     this.#checks.look(renewalDeadlineMs(this.shortestTtlMs, this.hold.remainingMs()));
@@ -270,14 +256,13 @@ export class SessionCore implements Binding, Keeper, Renewable {
 
   #jeopardize(): void {
     this.hold.jeopardize();
-    for (const ownedLease of [...this.#leases.values()]) ownedLease.hold.jeopardize();
+    for (const ownedLease of this.#leases.toArray()) ownedLease.hold.jeopardize();
   }
 
-  #onLost(error: HoldfastError): void {
+  onLost(error: HoldfastError): void {
     this.#dependencies.context.counters.sessionsLost += 1;
     this.#stop();
-    for (const ownedLease of [...this.#leases.values()]) ownedLease.hold.lose(error);
-    this.#leases.clear();
+    for (const ownedLease of this.#leases.toArray()) ownedLease.hold.lose(error);
     this.#tellLost(error);
     if (error.number === ErrorCode.SessionExpired) {
       this.#dependencies.leader.unbind(this);
@@ -325,19 +310,17 @@ export class SessionCore implements Binding, Keeper, Renewable {
   #stop(): void {
     this.#loop.stop();
     this.#dependencies.leader.unwatch(this);
-    for (const waiter of [...this.#windowWaiters]) waiter.onLost(sessionClosed());
+    for (const waiter of this.#windowWaiters.toArray()) waiter.onLost(sessionClosed());
     this.#onEnd?.();
   }
 
   #tellLost(error: HoldfastError): void {
-    for (const watcher of [...this.#watchers]) watcher.onLost(error);
+    for (const watcher of this.#watchers.toArray()) watcher.onLost(error);
   }
 
   /** Ends the session's leases and aborts their signals. */
   #endLeases(error: HoldfastError): void {
-    const leases = [...this.#leases.values()];
-    this.#leases.clear();
-    for (const ownedLease of leases) ownedLease.abandon(error);
+    for (const ownedLease of this.#leases.toArray()) ownedLease.abandon(error);
   }
 }
 

@@ -55,6 +55,12 @@ export class Sessions {
     return sessionCore;
   }
 
+  /** The shared session if it is open and its TTL needs no raise. */
+  sharedNow(ttlMs: number | null): SessionCore | undefined {
+    const shared = this.#shared;
+    return shared?.isLive === true && (ttlMs ?? 0) <= shared.ttlMs ? shared : undefined;
+  }
+
   /**
    * The shared session with a TTL of at least `ttlMs`; null: the default. Rejects as open does, and
    * DEADLINE_PASSED or CANCELLED for the caller alone.

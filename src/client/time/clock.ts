@@ -1,6 +1,7 @@
 /**
  * The client's only source of time and randomness. A lease must age while the machine is suspended,
- * so elapsed time is the greater of the monotonic clock and the uptime. The wall clock is not used.
+ * so elapsed time is the greater of the monotonic clock and the uptime. The wall clock only tells
+ * when the uptime must be read again.
  */
 import { randomBytes } from 'node:crypto';
 import os from 'node:os';
@@ -78,9 +79,24 @@ const ID_BYTES = 16;
 /** The clock of this machine. Its timers keep the process alive. */
 export class SystemClock implements Clock {
   readonly uptimeQuantumMs = process.platform === 'linux' ? LINUX_QUANTUM_MS : OTHER_QUANTUM_MS;
+  /** The wall clock and the monotonic clock when the uptime was last read, and its lead then. */
+  #wallMs = Number.NaN;
+  #readAtMs = 0;
+  #leadMs = 0;
 
+  /**
+   * The uptime costs three system calls. A suspend moves the wall clock too, so the last reading is
+   * reused while that clock shows the same millisecond, and for at most 1 ms in case it is faked.
+   */
   read(): Instant {
-    return { awakeMs: this.nowMs(), uptimeMs: os.uptime() * 1_000 };
+    const awakeMs = this.nowMs();
+    const wallMs = Date.now();
+    if (wallMs !== this.#wallMs || awakeMs - this.#readAtMs >= 1) {
+      this.#wallMs = wallMs;
+      this.#readAtMs = awakeMs;
+      this.#leadMs = os.uptime() * 1_000 - awakeMs;
+    }
+    return { awakeMs, uptimeMs: awakeMs + this.#leadMs };
   }
 
   nowMs(): number {

@@ -25,10 +25,10 @@ export function withinDeadline<Value>(
   patience: Patience,
 ): Promise<Value> {
   const { what, deadlineMs, signal, codeAtDeadline } = patience;
-  const { clock, aborts } = context;
+  const { clock, alarms, aborts } = context;
   return new Promise((resolve, reject) => {
     const untilMs = clock.nowMs() + deadlineMs;
-    const alarm = new Alarm(clock, () => {
+    const alarm = new Alarm(alarms, () => {
       const leftMs = untilMs - clock.nowMs();
       if (leftMs > 0) return leftMs;
       const message = `${what} was not done within ${deadlineMs} ms`;

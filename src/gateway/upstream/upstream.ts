@@ -105,38 +105,35 @@ export abstract class Upstream implements ReplyHandler<Waiting> {
 
   /** Abandons the queued requests and reports them as lost. */
   protected loseQueued(): void {
-    for (const [correlation, { caller, place }] of this.waiting) {
-      if (place === 0) continue;
-      this.abandon(correlation, place);
-      caller.onLost(true);
+    for (const correlation of this.waiting.select(({ place }) => place !== 0)) {
+      const entry = this.waiting.get(correlation);
+      if (entry === undefined) continue;
+      this.abandon(correlation, entry.place);
+      entry.caller.onLost(true);
     }
   }
 
   protected loseAll(mayHaveTakenEffect: boolean): void {
-    const all = [...this.waiting.values()];
+    const all = this.waiting.values();
     this.waiting.clear();
     for (const { caller } of all) caller.onLost(mayHaveTakenEffect);
   }
 
   /** Reports overdue requests as lost. */
   protected loseLate(nowMs: number): void {
-    for (const [correlation, { caller, giveUpAtMs }] of this.waiting) {
-      if (giveUpAtMs > nowMs) continue;
+    if (this.waiting.size === 0) return;
+    for (const correlation of this.waiting.select(({ giveUpAtMs }) => giveUpAtMs <= nowMs)) {
+      const entry = this.waiting.get(correlation);
       this.waiting.delete(correlation);
-      caller.onLost(true);
+      entry?.caller.onLost(true);
     }
   }
 
   onReply(entry: Waiting, reply: Reply): void {
-    const { caller } = entry;
     if (reply.code === ErrorCode.Queued) {
       if (entry.place === 0) entry.giveUpAtMs += entry.waitMs;
       entry.place = Number(reply.fields[0]);
-    } else {
-      // The map's outgrown tables keep the entry until a full collection, so drop its reference to
-      // the request.
-      entry.caller = NOBODY;
     }
-    caller.onReply(reply);
+    entry.caller.onReply(reply);
   }
 }

@@ -1,10 +1,6 @@
 /** Builds the elements of an operation from named fields, by the schema. */
-import {
-  type CamelCase,
-  type CommandRow,
-  FEATURE_LEVEL_FIRST,
-  type FieldRow,
-} from '../../schema/define.js';
+import type { CamelCase, CommandRow } from '../../schema/define.js';
+import { HEAD_ROWS } from '../../schema/fields.js';
 import type { PackValue } from '../msgpack/writer.js';
 
 interface ValueByType {
@@ -40,7 +36,19 @@ export interface Head {
 
 const NO_HEAD: Head = {};
 
-/** The elements of an operation, with nil for every field that is not given. */
+/** Per command number: the position of each field among the elements, by its key. */
+const POSITIONS: ReadonlyMap<string, number>[] = [];
+
+function positionsOf({ number, isLogged, fields }: CommandRow): ReadonlyMap<string, number> {
+  const first = isLogged ? HEAD_ROWS.length : 1;
+  POSITIONS[number] ??= new Map(fields.map(({ key }, at) => [key, first + at]));
+  return POSITIONS[number];
+}
+
+/**
+ * The elements of an operation, with nil for a field that is not given. Trailing nils are left out:
+ * an older node rejects an element that it does not know, even a nil.
+ */
 export function operationOf<Row extends CommandRow>(
   command: Row,
   fields: Arguments<Row>,
@@ -48,17 +56,13 @@ export function operationOf<Row extends CommandRow>(
 ): PackValue[] {
   const { number, isLogged } = command;
   const operation: PackValue[] = isLogged ? [number, request, session, null, trace] : [number];
-  let length = operation.length;
-  for (const field of command.fields) {
-    const value = (fields as Readonly<Record<string, PackValue | undefined>>)[field.key] ?? null;
-    operation.push(value);
-    if (value !== null || isKnownToAll(field)) length = operation.length;
+  const positions = positionsOf(command);
+  for (const key in fields) {
+    const value = (fields as Readonly<Record<string, PackValue | undefined>>)[key] ?? null;
+    const position = positions.get(key);
+    if (value === null || position === undefined) continue;
+    while (operation.length < position) operation.push(null);
+    operation[position] = value;
   }
-  // An older node rejects an element that it does not know, even a nil.
-  if (length < operation.length) operation.length = length;
   return operation;
-}
-
-function isKnownToAll({ level, isReserved }: FieldRow): boolean {
-  return level === FEATURE_LEVEL_FIRST || isReserved;
 }

@@ -2,7 +2,18 @@
  * Decodes a node's frames into reply objects: [correlation, code, cluster_time|nil, replay, field,
  * ...]. The fields are listed in docs/reference/commands.md.
  */
+import { ID_BYTES, NESTING_DEPTH_MAX } from '../../limits.js';
 import { ERROR_CODE_MIN } from '../../schema/errors.js';
+import {
+  arrayAt,
+  arrayHeaderBytes,
+  booleanAt,
+  idAt,
+  integerBytes,
+  NIL,
+  skipAt,
+  unsignedAt,
+} from '../msgpack/reader.js';
 import { unpackValue } from '../msgpack/values.js';
 import { frameItemsAt } from './frame.js';
 
@@ -27,45 +38,86 @@ export interface Reply {
  * version 1 frame; the connection must then be closed.
  */
 export function decodeReplies(bytes: Uint8Array, start: number, end: number): Reply[] | null {
-  if (frameItemsAt(bytes, start, end) < 0) return null;
-  const body = unpackValue(bytes, start, end);
-  if (!Array.isArray(body)) return null;
+  const first = frameItemsAt(bytes, start, end);
+  if (first < 0) return null;
+  const reader = new ReplyReader(bytes, first, end);
   const replies: Reply[] = [];
-  for (let item = 2; item < body.length; item += 1) {
-    const reply = replyOf(body[item]);
+  for (let left = arrayAt(bytes, start, end) - 2; left > 0; left -= 1) {
+    const reply = reader.reply();
     if (reply === null) return null;
     replies.push(reply);
   }
-  return replies;
+  return reader.at === end ? replies : null;
+}
+
+const HEAD_ELEMENTS = 4;
+/** The frame and the reply take two levels of nesting. */
+const FIELD_DEPTH_MAX = NESTING_DEPTH_MAX - 2;
+
+/** Reads integers and ids in place, and leaves other values to msgpackr. */
+class ReplyReader {
+  constructor(
+    private readonly bytes: Uint8Array,
+    public at: number,
+    private readonly end: number,
+  ) {}
+
+  /** Null if the next item is no valid reply. */
+  reply(): Reply | null {
+    const count = arrayAt(this.bytes, this.at, this.end);
+    if (count < HEAD_ELEMENTS) return null;
+    this.at += arrayHeaderBytes(this.bytes[this.at]!);
+    const correlation = this.integer();
+    const code = this.integer();
+    const clusterTimeMs = this.integer();
+    const replay = booleanAt(this.bytes, this.at, this.end);
+    if (correlation < 0 || code < 0 || clusterTimeMs < NIL || replay < 0) return null;
+    this.at += 1;
+    let fields: unknown[] = new Array(count - HEAD_ELEMENTS);
+    for (let index = 0; index < fields.length; index += 1) {
+      const value = this.value();
+      if (value === undefined) return null;
+      fields[index] = value;
+    }
+    let message: unknown = '';
+    let retryAfterMs = NIL;
+    if (code >= ERROR_CODE_MIN) {
+      const delay = fields[1] ?? null;
+      if (delay !== null && !isCount(delay)) return null;
+      message = fields[0] ?? '';
+      retryAfterMs = delay ?? NIL;
+      fields = fields.slice(2);
+    }
+    if (typeof message !== 'string') return null;
+    const isReplay = replay === 1;
+    return { correlation, code, clusterTimeMs, isReplay, fields, message, retryAfterMs };
+  }
+
+  /** Returns NIL or INVALID as unsignedAt does. It does not move past an invalid value. */
+  private integer(): number {
+    const value = unsignedAt(this.bytes, this.at, this.end);
+    if (value >= NIL) this.at += integerBytes(this.bytes[this.at]!);
+    return value;
+  }
+
+  /** Undefined if the bytes are no value. */
+  private value(): unknown {
+    const { bytes, at, end } = this;
+    const integer = this.integer();
+    if (integer >= NIL) return integer === NIL ? null : integer;
+    const offset = idAt(bytes, at, end);
+    if (offset < 0) {
+      this.at = skipAt(bytes, at, end, FIELD_DEPTH_MAX);
+      return this.at < 0 ? undefined : unpackValue(bytes, at, this.at);
+    }
+    // Of the same class as msgpackr's copies. A loop is faster than set() at this size.
+    const id = bytes instanceof Buffer ? Buffer.alloc(ID_BYTES) : new Uint8Array(ID_BYTES);
+    for (let index = 0; index < ID_BYTES; index += 1) id[index] = bytes[offset + index]!;
+    this.at = offset + ID_BYTES;
+    return id;
+  }
 }
 
 function isCount(value: unknown): value is number {
   return typeof value === 'number' && Number.isSafeInteger(value) && value >= 0;
-}
-
-/** Maps nil to -1. Returns null for any other value that is not a non-negative integer. */
-function optionalOf(value: unknown): number | null {
-  if (value === null) return -1;
-  return isCount(value) ? value : null;
-}
-
-function replyOf(item: unknown): Reply | null {
-  if (!Array.isArray(item) || item.length < 4) return null;
-  const elements: readonly unknown[] = item;
-  const correlation = elements[0];
-  const code = elements[1];
-  const clusterTimeMs = optionalOf(elements[2]);
-  const isReplay = elements[3];
-  if (!isCount(correlation) || !isCount(code) || clusterTimeMs === null) return null;
-  if (typeof isReplay !== 'boolean') return null;
-  if (code < ERROR_CODE_MIN) {
-    const fields = elements.slice(4);
-    const message = '';
-    return { correlation, code, clusterTimeMs, isReplay, fields, message, retryAfterMs: -1 };
-  }
-  const message = elements[4] ?? '';
-  const retryAfterMs = optionalOf(elements[5] ?? null);
-  if (typeof message !== 'string' || retryAfterMs === null) return null;
-  const fields = elements.slice(6);
-  return { correlation, code, clusterTimeMs, isReplay, fields, message, retryAfterMs };
 }

@@ -13,13 +13,14 @@ export const CLIENT_PLANTS: readonly ClientPlant[] = [
     checker: 'one holder',
     seed: 2,
     file: 'client/lease/acquire.ts',
-    find: 'if (reply.isReplay && this.#plan.requestId !== null) return this.#renewed(grant);',
+    find: 'if (reply.isReplay && this.#plan.requestId !== null) return undefined;',
     replace: '',
     also: [
       {
         file: 'client/lease/acquire.ts',
-        find: 'if (firstSentAt !== undefined) {',
-        replace: 'if (firstSentAt !== undefined && !(reply.isReplay && this.#plan.requestId)) {',
+        find: 'const own = firstSentAt && {',
+        replace:
+          'const own = reply.isReplay && this.#plan.requestId ? undefined : firstSentAt && {',
       },
     ],
   },
@@ -59,8 +60,8 @@ export const CLIENT_PLANTS: readonly ClientPlant[] = [
     checker: 'safe deadline',
     seed: 1,
     file: 'client/lease/acquire.ts',
-    find: 'samples.push({ sentAt: firstSentAt,',
-    replace: 'samples.push({ sentAt: context.clock.read(),',
+    find: 'firstSentAt && { sentAt: firstSentAt,',
+    replace: 'firstSentAt && { sentAt: now,',
   },
   {
     name: 'a suspend is not detected',

@@ -60,7 +60,7 @@ t.test('each command is one named request with who asks and why', async (t) => {
     [CommandKind.Enable, null, '', ...words],
     [CommandKind.ExpireSession, lease, ...words],
     [CommandKind.ReportRefusal, 'a', 40, 41, 3, 'redis'],
-    [CommandKind.ReportRefusal, 'a', 40, 41, 3, null],
+    [CommandKind.ReportRefusal, 'a', 40, 41, 3],
   ]);
   for (const [, request, session, acknowledged] of asked) {
     t.ok(request === 'mine' || (request instanceof Uint8Array && request.length === 16));

@@ -1,6 +1,6 @@
 import t from 'tap';
 import { TIMER_MS_MAX } from '../../../src/client/bounds.js';
-import { Alarm } from '../../../src/client/time/alarm.js';
+import { Alarm, Alarms } from '../../../src/client/time/alarm.js';
 import type { Timer } from '../../../src/client/time/clock.js';
 import { LoopDelay } from '../../../src/client/time/loop-delay.js';
 import { fc } from '../../repo/fast-check.js';
@@ -22,7 +22,7 @@ t.test(
     const clock = new RecordingClock();
     const dueMs = clock.nowMs() + 100 * 60_000;
     const fired: number[] = [];
-    const alarm = new Alarm(clock, () => {
+    const alarm = new Alarm(new Alarms(clock), () => {
       const leftMs = dueMs - clock.nowMs();
       if (leftMs > 0) return leftMs;
       fired.push(clock.nowMs());
@@ -41,7 +41,7 @@ t.test('an earlier time wins, a later one changes nothing, cancel forgets both',
   const clock = new FakeClock();
   const woken: number[] = [];
   const start = clock.nowMs();
-  const alarm = new Alarm(clock, () => {
+  const alarm = new Alarm(new Alarms(clock), () => {
     woken.push(clock.nowMs() - start);
     return Number.POSITIVE_INFINITY;
   });
@@ -62,7 +62,7 @@ t.test('whatever is asked, a timer is between 1 ms and the greatest single timer
   fc.assert(
     fc.property(fc.double({ min: -1e9, max: 1e15, noNaN: true }), (ms) => {
       const clock = new RecordingClock();
-      new Alarm(clock, () => Number.POSITIVE_INFINITY).wakeWithin(ms);
+      new Alarm(new Alarms(clock), () => Number.POSITIVE_INFINITY).wakeWithin(ms);
       const [asked = 0] = clock.asked;
       return asked >= 1 && asked <= TIMER_MS_MAX && Number.isInteger(asked);
     }),
