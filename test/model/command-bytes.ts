@@ -120,12 +120,8 @@ const PLAIN_FIELDS: ReadonlyMap<number, readonly string[]> = new Map([
 /** As the decoder would say it, so that the model judges the fast paths too. */
 function isFast(filled: Command, command: ModelCommand): boolean {
   const allowed = PLAIN_FIELDS.get(command.kind) ?? [];
-  const { requestKind, hasSession, acknowledgedCount, sequence, ttlMs, waitMs } = filled;
   return (
-    requestKind === RequestKind.Sequence &&
-    hasSession &&
-    acknowledgedCount === 0 &&
-    Math.max(sequence, ttlMs, waitMs) < 2 ** 30 &&
+    Math.max(filled.ttlMs, filled.waitMs) < 2 ** 30 &&
     Object.entries(command).every(([name, value]) => value === undefined || allowed.includes(name))
   );
 }

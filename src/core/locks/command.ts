@@ -32,8 +32,8 @@ const ALL_FIELDS = allFields(true);
 /** The head of an operation. The slots of its fields come from the schema (schema/slots.ts). */
 class CommandRecord {
   /**
-   * True for an acquire or a release with a sequence number and no fields but the acknowledged
-   * mark, name, TTL, wait and lease, and no number above 2^30. These may take the fast paths.
+   * True for a release, and for an acquire with no fields but name, TTL and wait, and no number
+   * from 2^30 up. These may take the fast paths.
    */
   isFast = false;
   /** Keeps the decoder's DataView from one operation to the next. */

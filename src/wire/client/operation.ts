@@ -27,7 +27,7 @@ import {
   unsignedAt,
   wordAt,
 } from '../msgpack/reader.js';
-import { decodeFast } from './fast-operation.js';
+import { decodeFastFields } from './fast-operation.js';
 import { checkFields, decodeFields } from './field-decoder.js';
 
 const HEAD_FIELDS = HEAD_ROWS.length;
@@ -39,6 +39,7 @@ const FAULT_TRACE = faultOf('trace');
 /**
  * Decodes the operation at `start` … `end` into `command`, whose ranges then point into `bytes`.
  * The caller sets the principal afterwards. After a fault the command must not be used.
+ * Only tests turn `mayBeFast` off, to compare the two ways of reading the fields.
  *
  * @returns Fault.None, or a fault for faultCode and faultField
  */
@@ -47,17 +48,7 @@ export function decodeOperation(
   start: number,
   end: number,
   command: Command,
-): number {
-  if (decodeFast(bytes, start, end, command)) return Fault.None;
-  return decodeGeneral(bytes, start, end, command);
-}
-
-/** decodeOperation without the fast path. A test compares the two. */
-export function decodeGeneral(
-  bytes: Uint8Array,
-  start: number,
-  end: number,
-  command: Command,
+  mayBeFast = true,
 ): number {
   command.reset();
   command.bytes = bytes;
@@ -73,7 +64,10 @@ export function decodeGeneral(
   command.fields = layout.fields;
   command.fieldCount = fieldCount;
   at = decodeHead(bytes, at + integerBytes(bytes[at]!), end, count, command);
-  if (at >= 0) at = decodeFields(bytes, at, end, fieldCount, layout, command);
+  if (at < 0) return -at;
+  command.isFast = mayBeFast && decodeFastFields(bytes, at, end, command);
+  if (command.isFast) return checkHead(layout.row, command);
+  at = decodeFields(bytes, at, end, fieldCount, layout, command);
   if (at < 0) return -at;
   if (at !== end) return Fault.Operation;
   if (command.prefixOffset >= 0 && command.nameOffset < 0) command.isPrefix = true;

@@ -153,12 +153,6 @@ export const LOCK_PLANTS: readonly Plant[] = [
     replace: 'hash.bytes(command.bytes, command.nameOffset, 0);',
   },
   {
-    name: 'results: a successor is kept under the sequence before it',
-    file: 'core/locks/dedup/successor.ts',
-    find: 'results.renumber(slot, command.sequence,',
-    replace: 'results.renumber(slot, command.acknowledgedMark,',
-  },
-  {
     name: 'locks: a renewal with metadata leaves the old ones',
     file: 'core/locks/commands/lease.ts',
     find: 'if (command.metadataOffset !== -1) replaceMetadata(state, command, lease);',

@@ -4,7 +4,6 @@ import { OutcomeCode } from '../../../schema/errors.js';
 import { RequestKind } from '../../../schema/slots.js';
 import type { Command } from '../command.js';
 import { answerKnown, refuseField, storePending, storeResult } from '../dedup/requests.js';
-import { findPredecessor, storeSuccessor } from '../dedup/successor.js';
 import { fieldAbove } from '../feature-levels.js';
 import { enqueue, expireLockIfDue, grant, leaseDeadline } from '../grants/grant-rules.js';
 import { reserveLock } from '../grants/reserved-locks.js';
@@ -19,12 +18,10 @@ export function applyAcquire(state: MachineState, command: Command, outcome: Out
     return;
   }
   enterSession(state, command);
-  const predecessor = command.waitMs > 0 ? NONE : findPredecessor(state, command);
-  if (predecessor === NONE && answerKnown(state, command, outcome, expireLockIfDue)) return;
+  if (answerKnown(state, command, outcome, expireLockIfDue)) return;
   const wait = decide(state, command, outcome);
   if (wait !== NONE) state.waits.result[wait] = storePending(state, command, wait);
-  else if (predecessor === NONE) storeResult(state, command, outcome);
-  else storeSuccessor(state, command, outcome, predecessor);
+  else storeResult(state, command, outcome);
 }
 
 /** Carries the acquire out. Returns the wait's slot when it was queued, else NONE. */

@@ -5,7 +5,6 @@ import { OutcomeCode } from '../../../schema/errors.js';
 import { LeaseEnd } from '../../../schema/events.js';
 import type { Command } from '../command.js';
 import { answerKnown, refuseField, storeResult } from '../dedup/requests.js';
-import { findPredecessor, storeSuccessor } from '../dedup/successor.js';
 import {
   endLease,
   endOverdueLease,
@@ -66,13 +65,11 @@ function replaceMetadata(state: MachineState, command: Command, lease: number): 
 
 export function applyRelease(state: MachineState, command: Command, outcome: Outcome): void {
   enterSession(state, command);
-  const predecessor = findPredecessor(state, command);
-  if (predecessor === NONE && answerKnown(state, command, outcome, expireLockIfDue)) return;
+  if (answerKnown(state, command, outcome, expireLockIfDue)) return;
   const lease = findLive(state, command);
   if (lease !== NONE) outcome.revision = endLease(state, lease, LeaseEnd.Released);
   else answerReleased(state, command, outcome);
-  if (predecessor === NONE) storeResult(state, command, outcome);
-  else storeSuccessor(state, command, outcome, predecessor);
+  storeResult(state, command, outcome);
 }
 
 /** Releasing a released lease succeeds, whatever the request id (compare etcd#22082). */

@@ -6,7 +6,7 @@
  * acknowledgements and the request id itself do not count.
  */
 import type { RecordHash } from '../../../collections/digest.js';
-import { COMMAND_ROWS, CommandKind, commandRow } from '../../../schema/commands.js';
+import { COMMAND_ROWS, commandRow } from '../../../schema/commands.js';
 import type { CommandRow } from '../../../schema/define.js';
 import { type FieldLayout, layoutOf } from '../../../schema/layouts.js';
 import { isPresent, RequestKind } from '../../../schema/slots.js';
@@ -49,26 +49,23 @@ for (const row of COMMAND_ROWS) APPENDED[row.number] = appendedFields(row);
  */
 export function digestParameters(state: MachineState, command: Command): void {
   const { hash } = state;
-  if (!command.isFast) digestGeneral(hash, command);
-  else if (command.hasLease) digestFastRelease(hash, command);
-  else digestFastAcquire(hash, command);
+  if (command.isFast) digestFast(hash, command);
+  else digestGeneral(hash, command);
   hash.finish();
   state.parameters0 = hash.h0 | 0;
   state.parameters1 = hash.h1 | 0;
 }
 
-/* Computes the same hash as digestGeneral, skipping fields that a fast command cannot have. */
-
-function digestFastRelease(hash: RecordHash, command: Command): void {
-  hash.beginWith(TAG_PARAMETERS, CommandKind.Release | HAS_LEASE);
-  hash.id(command.lease0, command.lease1, command.lease2, command.lease3);
-}
-
-function digestFastAcquire(hash: RecordHash, command: Command): void {
-  const { ttlMs, waitMs } = command;
-  const fields = HAS_NAME | (ttlMs >= 0 ? HAS_TTL : 0) | (waitMs >= 0 ? HAS_WAIT : 0);
-  hash.beginWith(TAG_PARAMETERS, CommandKind.Acquire | fields);
-  hash.bytes(command.bytes, command.nameOffset, command.nameBytes);
+/** Computes the same hash as digestGeneral, skipping fields that a fast command cannot have. */
+function digestFast(hash: RecordHash, command: Command): void {
+  const { ttlMs, waitMs, hasLease } = command;
+  const hasSession = command.hasSession && command.requestKind !== RequestKind.Sequence;
+  const times = (ttlMs >= 0 ? HAS_TTL : 0) | (waitMs >= 0 ? HAS_WAIT : 0);
+  const fields = (hasLease ? HAS_LEASE : HAS_NAME) | (hasSession ? HAS_SESSION : 0) | times;
+  hash.beginWith(TAG_PARAMETERS, command.kind | fields);
+  if (hasSession) hash.id(command.session0, command.session1, command.session2, command.session3);
+  if (hasLease) hash.id(command.lease0, command.lease1, command.lease2, command.lease3);
+  else hash.bytes(command.bytes, command.nameOffset, command.nameBytes);
   if (ttlMs >= 0) hash.words(ttlMs, 0);
   if (waitMs >= 0) hash.words(waitMs, 0);
 }

@@ -1,7 +1,8 @@
 /**
  * One record per request id: pending while its wait is queued, then its stable result (I6). Records
- * are found by (session, sequence) or (principal, free-form id). Only sessions with many results
- * use the index.
+ * are found by (session, sequence) or (principal, free-form id). A client acknowledges its results
+ * in order, so a session's records are indexed only when another than its oldest or newest is
+ * sought.
  */
 import type { ByteStore } from '../../../collections/byte-store.js';
 import { DeadlineWheel } from '../../../collections/deadline-wheel.js';
@@ -20,6 +21,8 @@ import { CAPACITY_INITIAL, NONE, Table } from './table.js';
 const TAG_RESULT = 5;
 /** A session's results are scanned linearly up to this count, and indexed above it. */
 const WALKED_MAX = 8;
+/** Above this count they are indexed without a lookup, so that indexing is never a long job. */
+const UNINDEXED_MAX = 2_048;
 
 export const ResultState = {
   /** The request's wait is queued. */
@@ -85,7 +88,19 @@ export class ResultTable extends Table {
   findSequence(session: number, sequence: number): number {
     const { sessions } = this;
     if (sequence > (sessions.highest[session] as number)) return NONE;
-    if (sessions.isIndexed[session] === 0) return this.walk(session, sequence);
+    const newest = sessions.firstResult[session] as number;
+    if (newest === NONE || this.sequence[newest] === sequence) return newest;
+    const oldest = sessions.lastResult[session] as number;
+    if (this.sequence[oldest] === sequence) return oldest;
+    return this.search(session, sequence);
+  }
+
+  private search(session: number, sequence: number): number {
+    const { sessions } = this;
+    if (sessions.isIndexed[session] === 0) {
+      if ((sessions.results[session] as number) <= WALKED_MAX) return this.walk(session, sequence);
+      this.indexAll(session);
+    }
     let slot = this.bySequence.find(hashPair(session, sequence, this.seed0));
     while (slot !== NONE) {
       if (this.session[slot] === session && this.sequence[slot] === sequence) return slot;
@@ -122,13 +137,14 @@ export class ResultTable extends Table {
     const { sessions } = this;
     const first = sessions.firstResult[session] as number;
     this.nextInSession[slot] = first;
-    if (first !== NONE) this.previousInSession[first] = slot;
+    if (first === NONE) sessions.lastResult[session] = slot;
+    else this.previousInSession[first] = slot;
     sessions.firstResult[session] = slot;
     const count = (sessions.results[session] as number) + 1;
     sessions.results[session] = count;
     if (sequence > (sessions.highest[session] as number)) sessions.highest[session] = sequence;
     if (sessions.isIndexed[session] === 1) this.index(slot);
-    else if (count > WALKED_MAX) this.indexAll(session);
+    else if (count > UNINDEXED_MAX) this.indexAll(session);
     return slot;
   }
 
@@ -182,18 +198,6 @@ export class ResultTable extends Table {
     return slot;
   }
 
-  /**
-   * Reuses an unindexed record for a later sequence of its session. The caller writes the result.
-   */
-  renumber(slot: number, sequence: number, digest0: number, digest1: number): void {
-    this.lastOrdinal += 1;
-    this.ordinal[slot] = this.lastOrdinal;
-    this.sequence[slot] = sequence;
-    this.digest0[slot] = digest0;
-    this.digest1[slot] = digest1;
-    this.anyParameters[slot] = 0;
-  }
-
   /** Stores a result that is only a code: for a queued wait or a cancelled id. */
   writeBare(slot: number, code: number, kind: number, entryTime: number): void {
     this.digest.touch(slot);
@@ -242,7 +246,8 @@ export class ResultTable extends Table {
     const next = this.nextInSession[slot] as number;
     if (previous === NONE) sessions.firstResult[session] = next;
     else this.nextInSession[previous] = next;
-    if (next !== NONE) this.previousInSession[next] = previous;
+    if (next === NONE) sessions.lastResult[session] = previous;
+    else this.previousInSession[next] = previous;
     const count = (sessions.results[session] as number) - 1;
     sessions.results[session] = count;
     if (count === 0) sessions.isIndexed[session] = 0;

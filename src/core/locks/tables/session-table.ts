@@ -41,10 +41,12 @@ export class SessionTable extends Table {
   lastLease = new Int32Array(CAPACITY_INITIAL);
   firstWait = new Int32Array(CAPACITY_INITIAL);
   lastWait = new Int32Array(CAPACITY_INITIAL);
+  /** The newest and the oldest result. */
   firstResult = new Int32Array(CAPACITY_INITIAL);
+  lastResult = new Int32Array(CAPACITY_INITIAL);
   /** Records of this session in the result table, whatever their state. */
   results = new Uint32Array(CAPACITY_INITIAL);
-  /** 1 while those records are in the index of results, 0 while they are few: result-table.ts. */
+  /** 1 while those records are in the index of results (result-table.ts). */
   isIndexed = new Uint8Array(CAPACITY_INITIAL);
   /** Results that are final and not acknowledged. */
   finals = new Uint32Array(CAPACITY_INITIAL);
@@ -86,6 +88,7 @@ export class SessionTable extends Table {
     this.firstWait[slot] = NONE;
     this.lastWait[slot] = NONE;
     this.firstResult[slot] = NONE;
+    this.lastResult[slot] = NONE;
     this.results[slot] = 0;
     this.isIndexed[slot] = 0;
     this.finals[slot] = 0;
@@ -165,6 +168,7 @@ export class SessionTable extends Table {
     this.firstWait = growInt32(this.firstWait, capacity, 0);
     this.lastWait = growInt32(this.lastWait, capacity, 0);
     this.firstResult = growInt32(this.firstResult, capacity, 0);
+    this.lastResult = growInt32(this.lastResult, capacity, 0);
     this.results = growUint32(this.results, capacity, 0);
     this.isIndexed = growUint8(this.isIndexed, capacity, 0);
     this.finals = growUint32(this.finals, capacity, 0);

@@ -1,6 +1,6 @@
 /**
  * The fast paths of the lock machine leave what the general path leaves: two machines get
- * the same bytes, one of them through the decoder that calls nothing plain.
+ * the same bytes, one of them through the general field decoder.
  */
 import assert from 'node:assert/strict';
 import t from 'tap';
@@ -8,11 +8,10 @@ import { Prng } from '../../../../src/collections/prng.js';
 import { Command } from '../../../../src/core/locks/command.js';
 import { LockMachine } from '../../../../src/core/locks/lock-machine.js';
 import { Outcome } from '../../../../src/core/locks/outcome.js';
-import { ResultTable } from '../../../../src/core/locks/tables/result-table.js';
 import { CommandKind, FEATURE_LEVEL_MAX } from '../../../../src/schema/commands.js';
 import { OutcomeCode } from '../../../../src/schema/errors.js';
 import { defaultSettings } from '../../../../src/schema/settings.js';
-import { decodeGeneral, decodeOperation } from '../../../../src/wire/client/operation.js';
+import { decodeOperation } from '../../../../src/wire/client/operation.js';
 import type { PackValue } from '../../../../src/wire/msgpack/writer.js';
 import { sized } from '../../../repo/size.js';
 import { packOurs } from '../../wire/oracle.js';
@@ -22,20 +21,22 @@ const TTL_MS = 2_000;
 const SEEDS = sized(15, 60);
 
 class Twins {
-  private readonly ways = [decodeOperation, decodeGeneral].map((decode) => {
+  fast = 0;
+  private readonly ways = [true, false].map((mayBeFast) => {
     const machine = new LockMachine(SETTINGS, new Uint32Array(4));
     machine.raiseLevel(FEATURE_LEVEL_MAX);
-    return { decode, machine, command: new Command() };
+    return { mayBeFast, machine, command: new Command() };
   });
 
   /** One entry, `ms` after the last, with one operation. Throws where the two differ. */
   apply(ms: number, operation: PackValue[]): Outcome {
     const bytes = packOurs(operation);
-    const [short, long] = this.ways.map(({ decode, machine, command }) => {
+    const [short, long] = this.ways.map(({ mayBeFast, machine, command }) => {
       const outcome = new Outcome();
       const index = machine.appliedIndex + 1;
       machine.beginEntry(index, machine.now + ms, index, 0, 0, 0);
-      assert.equal(decode(bytes, 0, bytes.length, command), 0);
+      assert.equal(decodeOperation(bytes, 0, bytes.length, command, mayBeFast), 0);
+      if (command.isFast) this.fast += 1;
       command.principal = 1;
       machine.apply(command, outcome);
       machine.endEntry();
@@ -79,7 +80,11 @@ class Caller {
     if (isOdd()) acknowledged = [Math.max(0, sequence - 3), sequence + prng.below(2)];
     if (this.silence > 0) acknowledged = null;
     const [kind, ...fields] = this.draw(sequence);
-    const operation = [kind!, sequence, this.session, acknowledged, null, ...fields];
+    const isFree = kind !== CommandKind.Cancel && isOdd();
+    const head = isFree
+      ? [`id-${prng.below(40)}`, prng.below(2) === 0 ? null : this.session, null]
+      : [sequence, this.session, acknowledged];
+    const operation = [kind!, ...head, null, ...fields];
     const outcome = this.twins.apply(prng.below(60), operation);
     if (kind === CommandKind.Acquire && outcome.code === OutcomeCode.Ok) this.lease = idOf(outcome);
   }
@@ -96,15 +101,11 @@ class Caller {
 }
 
 t.test('outcomes and digests are the same after every operation', async (t) => {
-  const renumbered = t.capture(ResultTable.prototype, 'renumber', ResultTable.prototype.renumber);
   for (let seed = 1; seed <= SEEDS; seed += 1) {
     const [twins, prng] = [new Twins(), new Prng(seed)];
     const callers = ['a', 'b', 'c'].map((name) => new Caller(twins, prng, name));
     // Long enough for the sessions to run out.
     for (let step = 0; step < 300; step += 1) callers[prng.below(callers.length)]!.step();
+    t.ok(twins.fast > 200, `${twins.fast} of 300 took the fast path`);
   }
-  t.ok(
-    renumbered.calls.length > (SEEDS * 100) / 3,
-    `${renumbered.calls.length} took the fast path`,
-  );
 });
