@@ -45,10 +45,9 @@ function operationsBySession(dataFolder: string): unknown[][][] {
   return sessions;
 }
 
-/** The fields without random ids. A trailing nil is the same field as an omitted one. */
+/** The fields without random ids. */
 function fieldsOf(operation: unknown[]): unknown[] {
-  const given = operation.slice(0, operation.findLastIndex((field) => field !== null) + 1);
-  return given.map((field) => (field instanceof Uint8Array ? `${field.length} bytes` : field));
+  return operation.map((field) => (field instanceof Uint8Array ? `${field.length} bytes` : field));
 }
 
 t.test('the generator’s acquires and releases have the fields of the client’s', async (t) => {
