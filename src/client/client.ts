@@ -126,11 +126,9 @@ export class Client implements AsyncDisposable {
     work?: Work<Result>,
   ): Promise<Result> {
     if (typeof options === 'function' && work === undefined) {
-      return markHandled(this.#locking.withLock(name, undefined, options));
+      return this.#locking.withLock(name, undefined, options);
     }
-    return markHandled(
-      this.#locking.withLock(name, options as AcquireOptions, work as Work<Result>),
-    );
+    return this.#locking.withLock(name, options as AcquireOptions, work as Work<Result>);
   }
 
   /**

@@ -167,9 +167,13 @@ export function suppress(error: unknown, other: unknown): void {
     return;
   }
   if (!(error instanceof Error) || !Object.isExtensible(error)) return;
-  const present: unknown = Reflect.get(error, 'suppressed');
-  if (Array.isArray(present)) present.push(other);
-  else if (present === undefined) Reflect.defineProperty(error, 'suppressed', hidden([other]));
+  try {
+    const present: unknown = Reflect.get(error, 'suppressed');
+    if (Array.isArray(present)) present.push(other);
+    else if (present === undefined) Reflect.defineProperty(error, 'suppressed', hidden([other]));
+  } catch {
+    // The program's own `suppressed` is frozen or throws. Its error is passed on as it is.
+  }
 }
 
 function hidden(value: unknown[]): PropertyDescriptor {

@@ -7,6 +7,7 @@ import { badRequest, clientClosed, ErrorCode, HoldfastError, suppress } from './
 import { acquire } from './lease/acquire.js';
 import { Lease } from './lease/lease.js';
 import { inByteOrder, LeaseSet } from './lease/lease-set.js';
+import { runLocked } from './lease/locked-work.js';
 import type { OwnedLease } from './lease/owned-lease.js';
 import { Reentrancy } from './lease/reentrancy.js';
 import { Deferred, type Resolver } from './mark-handled.js';
@@ -110,29 +111,28 @@ export class Locking {
     }
   }
 
-  async withLock<Result>(
+  /** A rejection with a HoldfastError counts as handled. */
+  withLock<Result>(
     name: string,
     given: AcquireOptions | undefined,
     work: Work<Result>,
   ): Promise<Result> {
-    const options = this.#checkAcquire('withLock(name, options, work)', given, ACQUIRE_OPTIONS);
-    checkWork('withLock(name, options, work)', work);
-    const plan = planAcquire(name, options);
-    const ownedLease = this.#entered(plan) ?? (await this.#owned(plan, options.session));
-    const lease = this.#lease(ownedLease, plan);
-    let value: Result;
+    const result = new Deferred<Result>();
     try {
-      value = await this.#reentrancy.run(ownedLease, () => work(lease));
+      const options = this.#checkAcquire('withLock(name, options, work)', given, ACQUIRE_OPTIONS);
+      checkWork('withLock(name, options, work)', work);
+      const plan = planAcquire(name, options);
+      const run = (owned: OwnedLease): void => {
+        const lease = this.#lease(owned, plan);
+        runLocked(owned, lease, () => this.#reentrancy.run(owned, () => work(lease)), result);
+      };
+      const entered = this.#entered(plan);
+      if (entered !== undefined) run(entered);
+      else this.#owned(plan, options.session).then(run, (error: unknown) => result.reject(error));
     } catch (error) {
-      const failure = await lease.dispose();
-      if (failure !== undefined) suppress(error, failure);
-      throw error;
+      result.reject(error);
     }
-    // A lease that close() ended has an error too; one that the work released has none.
-    const lost = ownedLease.hold.isLive ? undefined : ownedLease.hold.error;
-    await lease.dispose();
-    if (lost !== undefined) throw lostDuring(name, lost, value);
-    return value;
+    return result.promise;
   }
 
   async acquireInOrder(names: readonly string[], given: InOrderOptions): Promise<LeaseSet> {
@@ -239,15 +239,6 @@ export class Locking {
     if (ownedLease === undefined || ownedLease.hold.isLive) return ownedLease;
     throw ownedLease.hold.error ?? new HoldfastError(ErrorCode.LeaseExpired, { outcome: 'none' });
   }
-}
-
-function lostDuring(name: string, lost: HoldfastError, value: unknown): HoldfastError {
-  return new HoldfastError(lost.number, {
-    message: `the lease of ${name} was lost before the work under it ended: ${lost.message}`,
-    outcome: 'unknown',
-    details: { ...lost.details, value },
-    cause: lost,
-  });
 }
 
 /** The most that acquireInOrder may take altogether: the longest wait that a lock allows. */

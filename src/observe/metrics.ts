@@ -112,7 +112,7 @@ export class Metrics {
   private readonly matchIndex: Gauge<'peer'>;
   private readonly cpu: Counter<'mode'>;
   private readonly requests: Histogram<'route' | 'status'>;
-  private readonly loopDelays = new LoopDelays();
+  readonly loopDelays = new LoopDelays();
 
   /** @param readValues called at each scrape */
   constructor(private readonly readValues: () => NodeMetrics) {
@@ -156,10 +156,6 @@ export class Metrics {
   async read(gateway: GatewayMetrics): Promise<{ readonly type: string; readonly text: string }> {
     this.takeMetrics(gateway);
     return { type: this.registry.contentType, text: await this.registry.metrics() };
-  }
-
-  close(): void {
-    this.loopDelays.close();
   }
 
   private takeMetrics(gateway: GatewayMetrics): void {

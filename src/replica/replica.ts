@@ -36,7 +36,7 @@ import {
   readSummary,
   type Summary,
 } from './status.js';
-import { handOver, onTick } from './timers.js';
+import { handOver, idleMs, onTick } from './timers.js';
 import { notifyMembers, onLogDurable, runTurn } from './turn.js';
 import { admitFrame } from './write/admission.js';
 import { applyRead } from './write/apply.js';
@@ -204,9 +204,18 @@ export class Replica implements LogEvents, SnapshotEvents, HistoryEvents {
 
   /** The tick timer fired; it need not be punctual. */
   onTick(): void {
-    const { state } = this;
-    onTick(state, state.options.clock.nowUs());
+    this.runTimers();
     this.turn();
+  }
+
+  /** The first half of onTick. A turn must follow. */
+  runTimers(): void {
+    onTick(this.state, this.state.options.clock.nowUs());
+  }
+
+  /** How long no tick is needed, in ms, unless there is input before; 0 unless the node is idle. */
+  idleMs(): number {
+    return idleMs(this.state, this.state.options.clock.nowUs());
   }
 
   /** Checks up to `slotsMax` more records in memory. Returns how many were corrupt. */

@@ -4,6 +4,7 @@
  */
 import { US_PER_MS } from '../collections/units.js';
 import { OPERATION_VERSION, PRINCIPAL_CLUSTER } from '../core/locks/command.js';
+import { Role } from '../core/raft/effects.js';
 import {
   HEARTBEAT_TICKS,
   KEEP_WAITS_MS,
@@ -18,7 +19,7 @@ import { writeValue } from '../wire/msgpack/writer.js';
 import type { Connection } from './connection.js';
 import { raiseWhenAnnounced } from './members/feature-level.js';
 import { isServing, type ReplicaState } from './state.js';
-import { closeIfFull, isLogBehind, refuseOverdue } from './write/batching.js';
+import { closeIfFull, isLogBehind, pulseDueUs, refuseOverdue } from './write/batching.js';
 import { checkFreeSpace, mostAdvanced } from './write/low-disk.js';
 import type { PendingBatch } from './write/pending.js';
 import { replyRefusal } from './write/replies.js';
@@ -39,6 +40,26 @@ export function onTick(state: ReplicaState, nowUs: number): void {
   keepWaits(state, nowUs);
   raiseWhenAnnounced(state);
   if (state.isShuttingDown) handOver(state);
+}
+
+/**
+ * The time until an idle node has to act, in ms; 0 if it is not idle. A leader wakes for its next
+ * heartbeat or pulse, and a follower when that heartbeat is a tick overdue.
+ */
+export function idleMs(state: ReplicaState, nowUs: number): number {
+  const { raft } = state;
+  const hasRequests = state.open.count + state.pending.count + state.reads.count > 0;
+  const isSettled = state.appliedIndex === raft.commitIndex && state.held.length === 0;
+  if (hasRequests || !isSettled || state.isShuttingDown || raft.leaderId === 0) return 0;
+  const tickUs = TICK_MS * US_PER_MS;
+  let untilUs = state.lastCommitUs + (HEARTBEAT_TICKS + 1) * tickUs;
+  if (raft.role === Role.Leader) {
+    if (!raft.isProposing || raft.progress.some(({ deferredBytes }) => deferredBytes > 0)) return 0;
+    const heartbeatUs = state.lastTickUs + raft.ticksToHeartbeat * tickUs;
+    // A timer may fire up to a millisecond early.
+    untilUs = Math.min(heartbeatUs, pulseDueUs(state)) + US_PER_MS;
+  }
+  return Math.max(0, untilUs - nowUs) / US_PER_MS;
 }
 
 /** Expires requests: UNKNOWN_OUTCOME if they were proposed, else DEADLINE_PASSED. */

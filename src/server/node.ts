@@ -12,7 +12,7 @@ import type { Message } from '../core/raft/message.js';
 import { dashboardAssets } from '../gateway/http/dashboard-assets.js';
 import type { HttpEngine } from '../gateway/http/engines/engine.js';
 import { type GatewayReplica, HttpGateway } from '../gateway/http/http-gateway.js';
-import { MEMORY_SCRUB_SLOTS_PER_TICK, TICK_MS } from '../limits.js';
+import { MEMORY_SCRUB_SLOTS_PER_TICK } from '../limits.js';
 import type { ConnectionHandlers } from '../net/client-socket.js';
 import { dialForward } from '../net/peers/forward-client.js';
 import type { PeerMember } from '../net/peers/membership.js';
@@ -41,6 +41,7 @@ import { NodeHistory } from './shard/history.js';
 import { NodeScrub } from './shard/scrub.js';
 import { firstScrubDelayMs, isNodeBehind } from './shard/scrub-policy.js';
 import { NodeSnapshots } from './shard/snapshots.js';
+import { Ticker } from './ticker.js';
 import type { SpanExport } from './tracing/span-export.js';
 import { TracedReplica, tracedLog } from './tracing/traced-replica.js';
 import { TracedRequests } from './tracing/traced-requests.js';
@@ -95,7 +96,11 @@ export class Node {
   private readonly gateway: HttpGateway | null;
   /** Null when tracing is off. */
   private readonly traced: TracedRequests | null;
-  private ticker: NodeJS.Timeout | null = null;
+  private readonly ticker = new Ticker({
+    onTicks: (ticks, lateMs) => this.onTicks(ticks, lateMs),
+    turn: () => this.runTurn(),
+    idleMs: () => this.replica.idleMs(),
+  });
   /** The newest members that are known, this node included. */
   private peers: readonly PeerMember[];
   private readonly nodeId: number;
@@ -227,18 +232,21 @@ export class Node {
 
   private onMessage(message: Message): void {
     this.contacts.onHeard(message.from);
+    this.ticker.catchUp();
     this.replica.onMessage(message);
   }
 
   private runTurn(): void {
+    this.ticker.catchUp();
     this.traced?.onTurn();
     this.replica.turn();
+    this.ticker.review();
   }
 
-  private onTick(): void {
-    this.traced?.onTurn();
-    this.replica.onTick();
-    const records = this.replica.scrubMemory(MEMORY_SCRUB_SLOTS_PER_TICK);
+  private onTicks(ticks: number, lateMs: number): void {
+    this.metrics.loopDelays.record(ticks, lateMs);
+    this.replica.runTimers();
+    const records = this.replica.scrubMemory(ticks * MEMORY_SCRUB_SLOTS_PER_TICK);
     if (records > 0) this.logger.error({ records }, 'memory is damaged: start this node again');
   }
 
@@ -323,18 +331,17 @@ export class Node {
     this.links.setFeatureLevel(this.replica.featureLevel);
     this.zones.checkOwn(this.nodeId, zone);
     this.links.start();
-    this.ticker = setInterval(() => this.onTick(), TICK_MS);
+    this.ticker.start();
     this.turn.soon();
     this.scrub.start();
   }
 
   async close(): Promise<void> {
-    if (this.ticker !== null) await this.handOver();
+    if (this.ticker.isRunning) await this.handOver();
     this.gateway?.close();
-    this.metrics.close();
     this.server.onForwarder = null;
     await this.clients.close();
-    if (this.ticker !== null) clearInterval(this.ticker);
+    this.ticker.stop();
     this.turn.close();
     this.links.close();
     this.server.snapshotSender = null;

@@ -142,10 +142,22 @@ export class Lease implements AsyncDisposable {
       return undefined;
     } catch (error) {
       if (!(error instanceof HoldfastError)) throw error;
-      if (isOver(error)) lease.#counters.staleDisposals += 1;
-      else lease.#counters.releaseFailures += 1;
-      return error;
+      return lease.#count(error);
     }
+  }
+
+  /** dispose() with a callback; for the client only. */
+  static disposeThen(lease: Lease, onDone: (failure?: HoldfastError) => void): void {
+    lease.release().then(
+      () => onDone(),
+      (error: HoldfastError) => onDone(lease.#count(error)),
+    );
+  }
+
+  #count(failure: HoldfastError): HoldfastError {
+    if (isOver(failure)) this.#counters.staleDisposals += 1;
+    else this.#counters.releaseFailures += 1;
+    return failure;
   }
 
   async #renew(given: RenewOptions): Promise<void> {

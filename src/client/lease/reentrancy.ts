@@ -14,6 +14,7 @@ interface Held {
 }
 
 const storage = new AsyncLocalStorage<readonly Held[]>();
+const NOTHING: readonly Held[] = [];
 /** Open clients that have used the storage. */
 let users = 0;
 
@@ -35,10 +36,12 @@ export class Reentrancy {
     if (this.#state === 'unused') users += 1;
     this.#state = 'used';
     // Work that schedules the next withLock would otherwise keep every earlier lease in memory.
-    const outer = (storage.getStore() ?? []).filter(
-      (held) => !this.#isOwn(held, ownedLease.name) && held.ownedLease.hold.state !== 'released',
-    );
-    return storage.run([...outer, { owner: this, ownedLease }], work);
+    const inner: Held[] = [{ owner: this, ownedLease }];
+    for (const held of storage.getStore() ?? NOTHING) {
+      const isReleased = held.ownedLease.hold.state === 'released';
+      if (!isReleased && !this.#isOwn(held, ownedLease.name)) inner.push(held);
+    }
+    return storage.run(inner, work);
   }
 
   #isOwn({ owner, ownedLease }: Held, name: string): boolean {

@@ -173,6 +173,10 @@ export class Raft {
   get termStartIndex(): number {
     return this.state.termStartIndex;
   }
+  /** Leader: the number of ticks until it sends heartbeats. */
+  get ticksToHeartbeat(): number {
+    return HEARTBEAT_TICKS - this.state.heartbeatElapsed;
+  }
   get isTransferring(): boolean {
     return this.state.transferTarget !== 0;
   }

@@ -33,7 +33,8 @@ export class UpstreamPool {
   readonly local: LocalUpstream;
   private leader: LeaderUpstream | null = null;
   private readonly retired = new Map<LeaderUpstream, number>();
-  private readonly ticker: NodeJS.Timeout;
+  /** Runs while there is a connection to another node. */
+  private ticker: NodeJS.Timeout | undefined;
 
   constructor(
     private readonly replica: LeaderAwareReplica,
@@ -42,8 +43,6 @@ export class UpstreamPool {
     private readonly forwarding: Forwarding,
   ) {
     this.local = new LocalUpstream(replica, principal);
-    this.ticker = setInterval(() => this.tick(), TICK_MS);
-    this.ticker.unref();
   }
 
   /** Unanswered requests over all upstreams. */
@@ -72,6 +71,7 @@ export class UpstreamPool {
     if (this.leader === null) {
       const address = splitAddress(this.replica.leaderAddress);
       this.leader = new LeaderUpstream(leaderId, address, this.forwarding);
+      this.ticker ??= setInterval(() => this.tick(), TICK_MS).unref();
     }
     return this.leader.isFull ? null : this.leader;
   }
@@ -107,5 +107,8 @@ export class UpstreamPool {
       upstream.end();
       this.retired.delete(upstream);
     }
+    if (this.leader !== null || this.retired.size > 0) return;
+    clearInterval(this.ticker);
+    this.ticker = undefined;
   }
 }

@@ -55,7 +55,7 @@ export function closeWhenDue(state: ReplicaState): void {
     return;
   }
   if (open.count === 0) {
-    if (isPulseDue(state)) closeBatch(state, nowUs);
+    if (nowUs >= pulseDueUs(state)) closeBatch(state, nowUs);
     return;
   }
   if (open.openedUs === 0) open.openedUs = nowUs;
@@ -95,9 +95,9 @@ export function refuseOpenBatch(state: ReplicaState): void {
 }
 
 /** An idle leader proposes empty entries to advance cluster time while deadlines exist (I8). */
-function isPulseDue(state: ReplicaState): boolean {
-  const idleUs = state.nowUs - state.lastProposedUs;
-  return state.machine.hasDeadlines && idleUs >= (PULSE_MS - PULSE_EARLY_MS) * US_PER_MS;
+export function pulseDueUs({ machine, lastProposedUs }: ReplicaState): number {
+  if (!machine.hasDeadlines) return Number.POSITIVE_INFINITY;
+  return lastProposedUs + (PULSE_MS - PULSE_EARLY_MS) * US_PER_MS;
 }
 
 /** Each entry ends a bounded number of leases: while more are overdue, entries do not wait (I8). */

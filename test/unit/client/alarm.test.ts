@@ -96,3 +96,25 @@ t.test('the event-loop delay is the lateness of a timer, and decays', async (t) 
   delay.removeUser();
   t.equal(clock.timers, 0);
 });
+
+t.test('alarms wake on time whichever of them share a timer or are cancelled', async (t) => {
+  const clock = new FakeClock();
+  const alarms = new Alarms(clock);
+  const [wanted, woken]: number[][] = [[], []];
+  for (let at = 0; at < 300; at += 1) {
+    const afterMs = 1 + Math.floor(clock.random() * 2_000);
+    const dueMs = clock.nowMs() + afterMs;
+    const alarm = new Alarm(alarms, () => {
+      woken[at] = clock.nowMs();
+      return Number.POSITIVE_INFINITY;
+    });
+    if (at % 2 === 0) alarm.wakeWithin(afterMs + 700);
+    alarm.wakeWithin(afterMs);
+    if (at % 3 === 1) alarm.cancel();
+    else wanted[at] = dueMs;
+    await clock.advance(Math.floor(clock.random() * 50));
+  }
+  await clock.advance(3_000);
+  t.strictSame(woken, wanted);
+  t.equal(clock.timers, 0);
+});

@@ -61,7 +61,6 @@ async function nodeText(): Promise<string> {
   const metrics = new Metrics(() => metricValuesOf(replica, around));
   metrics.onAnswered('get', 200, 0.01);
   const { text } = await metrics.read({ calls: 0, streams: 0, sockets: 0 });
-  metrics.close();
   return text;
 }
 

@@ -38,7 +38,8 @@ export class Follower {
   /** While true, the disk does not say that anything is durable. */
   isDiskBusy = false;
   nowUs = 0;
-  private readonly replica: Replica;
+  readonly sent: Message[] = [];
+  readonly replica: Replica;
 
   constructor(logBytes = 2 ** 30) {
     const { asked, onDisk } = this;
@@ -79,7 +80,11 @@ export class Follower {
       },
       snapshots,
       compaction: { entries: 20, logBytes, tailEntries: 1 },
-      peers: { send: () => undefined, levelOf: () => 0, flush: () => undefined },
+      peers: {
+        send: (message) => this.sent.push(message),
+        levelOf: () => 0,
+        flush: () => undefined,
+      },
       clock: { nowUs: () => (this.nowUs += 10) },
       entropy: { fill16: (target, at) => target.fill(1, at, at + 16) },
       turn: { soon: () => undefined, after: () => undefined },

@@ -26,20 +26,12 @@ t.test('log lines that a full disk refuses are dropped, and counted afterwards',
 });
 
 t.test('every scraper sees a stall for a minute, and an idle loop has no delay', async (t) => {
-  let nowMs = 0;
-  const delays = new LoopDelays(() => nowMs);
-  delays.close();
-  const tick = (ms: number, count = 1): void => {
-    for (let done = 0; done < count; done += 1) {
-      nowMs += ms;
-      delays.onTick();
-    }
-  };
-  tick(410);
-  tick(10, 500);
+  const delays = new LoopDelays();
+  delays.record(1, 400);
+  delays.record(500, 0);
   t.strictSame(delays.read(), { medianMs: 0, p99Ms: 0, maxMs: 400, maxSinceReadMs: 400 });
   t.match(delays.read(), { maxMs: 400, maxSinceReadMs: 0 });
-  tick(10, 5_500);
+  delays.record(5_500, 0);
   t.equal(delays.read().maxMs, 0);
 });
 
