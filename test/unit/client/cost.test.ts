@@ -57,8 +57,8 @@ t.test('a short lease costs no timer, no signal and one promise a call', async (
   await advanced(clock, client.acquire('opens the session'));
   const signals = t.intercept(AbortController.prototype, 'signal');
   const timersBefore = clock.timers;
-  let promises = 0;
-  const hook = createHook({ init: (_id, type) => void (promises += Number(type === 'PROMISE')) });
+  const types: string[] = [];
+  const hook = createHook({ init: (_id, type) => void types.push(type) });
   const counted = (call) => {
     hook.enable();
     const results = call();
@@ -68,7 +68,7 @@ t.test('a short lease costs no timer, no signal and one promise a call', async (
   const leases = await counted(() => NAMES.map((name) => client.acquire(name)));
   t.ok(clock.timers <= timersBefore + 1, `${clock.timers - timersBefore} more timers`);
   await counted(() => leases.map((lease) => lease.release()));
-  t.equal(promises, 2 * NAMES.length);
+  t.equal(types.filter((type) => type === 'PROMISE').length, 2 * NAMES.length);
   t.same(signals(), []);
   await advanced(clock, client.close());
   t.equal(clock.timers, 0);

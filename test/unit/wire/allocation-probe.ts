@@ -56,11 +56,15 @@ const OPERATION_VALUES: readonly PackValue[][] = [
 function decodes(): () => void {
   const command = new Command();
   const packed = OPERATION_VALUES.map(packOurs);
+  // Like the operations of a frame or an entry, they share one array.
+  const bytes = Buffer.concat(packed);
+  const starts = [0];
+  for (const { length } of packed) starts.push(starts.at(-1)! + length);
   let at = 0;
   return () => {
     at = at + 1 === packed.length ? 0 : at + 1;
-    const bytes = packed[at]!;
-    if (decodeOperation(bytes, 0, bytes.length, command) !== 0) throw new Error('refused');
+    const fault = decodeOperation(bytes, starts[at]!, starts[at + 1]!, command);
+    if (fault !== 0) throw new Error('refused');
     sink[0]! += command.session0 + command.lease3;
   };
 }
