@@ -35,7 +35,7 @@ export const SYSTEM_KEYS = Object.keys(SYSTEMS) as SystemKey[];
 
 /** What the targets need: each system around its best, and one in flight for Holdfast and etcd. */
 const TARGETS =
-  'raw:1:8192,client:1024:2048,etcd:1:1024,etcd-put:1024,etcd3:256:1024,redlock:1024:4096,' +
+  'raw:1:8192,client:1024:2048,etcd:1:1024,etcd-put:1024,etcd3:1024,redlock:1024,' +
   'node-redlock:256:1024';
 const INFLIGHT_MAX = 32_768;
 
