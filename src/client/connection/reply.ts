@@ -1,3 +1,7 @@
+/**
+ * Reads typed fields from replies, and turns rejections into errors. A field of the wrong type
+ * fails the call with BAD_REQUEST `reply`.
+ */
 import type { CamelCase, CommandRow, FieldRow } from '../../schema/define.js';
 import { HOLDER } from '../../schema/fields.js';
 import { leaseEndName } from '../../views/event-json.js';

@@ -110,11 +110,9 @@ class ReplyReader {
       this.at = skipAt(bytes, at, end, FIELD_DEPTH_MAX);
       return this.at < 0 ? undefined : unpackValue(bytes, at, this.at);
     }
-    // Of the same class as msgpackr's copies. A loop is faster than set() at this size.
-    const id = bytes instanceof Buffer ? Buffer.alloc(ID_BYTES) : new Uint8Array(ID_BYTES);
-    for (let index = 0; index < ID_BYTES; index += 1) id[index] = bytes[offset + index]!;
     this.at = offset + ID_BYTES;
-    return id;
+    // The slice() of Node's subclass does not copy.
+    return Uint8Array.prototype.slice.call(bytes, offset, this.at);
   }
 }
 

@@ -100,7 +100,8 @@ t.test('the event-loop delay is the lateness of a timer, and decays', async (t) 
 t.test('alarms wake on time whichever of them share a timer or are cancelled', async (t) => {
   const clock = new FakeClock();
   const alarms = new Alarms(clock);
-  const [wanted, woken]: number[][] = [[], []];
+  const wanted: number[] = [];
+  const woken: number[] = [];
   for (let at = 0; at < 300; at += 1) {
     const afterMs = 1 + Math.floor(clock.random() * 2_000);
     const dueMs = clock.nowMs() + afterMs;

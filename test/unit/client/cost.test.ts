@@ -1,7 +1,7 @@
 /** What the client avoids doing for each lease, counted, and what must hold in spite of that. */
 import { createHook } from 'node:async_hooks';
 import os from 'node:os';
-import t from 'tap';
+import t, { type Test } from 'tap';
 import { elapsedMs, SystemClock } from '../../../src/client/time/clock.js';
 import { settle } from './fake-clock.js';
 import { advanced, connected, rejected } from './fixture.js';
@@ -9,7 +9,7 @@ import { advanced, connected, rejected } from './fixture.js';
 const NAMES = Array.from({ length: 200 }, (_, at) => `job/${at}`);
 
 /** A system clock whose three sources are moved by hand. */
-function handClock(t) {
+function handClock(t: Test) {
   const now = { awakeMs: 100, wallMs: 1_700_000_000_000, uptimeMs: 9_000 };
   const uptimes = t.capture(os, 'uptime', () => now.uptimeMs / 1_000);
   t.capture(Date, 'now', () => Math.floor(now.wallMs));
@@ -59,7 +59,7 @@ t.test('a short lease costs no timer, no signal and one promise a call', async (
   const timersBefore = clock.timers;
   const types: string[] = [];
   const hook = createHook({ init: (_id, type) => void types.push(type) });
-  const counted = (call) => {
+  const counted = <Value>(call: () => Promise<Value>[]) => {
     hook.enable();
     const results = call();
     hook.disable();
@@ -76,10 +76,8 @@ t.test('a short lease costs no timer, no signal and one promise a call', async (
 
 t.test('a signal that is first read after the end has the right state', async (t) => {
   const { clock, client } = await connected();
-  const [lost, released] = await advanced(
-    clock,
-    Promise.all(['a', 'b'].map((name) => client.acquire(name, { ttlMs: 5_000 }))),
-  );
+  const lost = await advanced(clock, client.acquire('a', { ttlMs: 5_000 }));
+  const released = await advanced(clock, client.acquire('b', { ttlMs: 5_000 }));
   await advanced(clock, released.release());
   clock.suspend(6_000);
   t.match(lost.signal, { aborted: true, reason: { code: 'LEASE_EXPIRED' } });

@@ -1,22 +1,22 @@
 /** An idle node wakes once a heartbeat, and keeps Raft's timing. Its timers are moved by hand. */
-import t from 'tap';
+import t, { type Test } from 'tap';
 import { Entry, EntryKind, Message, MessageKind } from '../../../src/core/raft/message.js';
 import { ELECTION_TICKS_MAX, ELECTION_TICKS_MIN, TICK_MS } from '../../../src/limits.js';
 import { Ticker } from '../../../src/server/ticker.js';
 import { entries, Follower } from '../replica/follower.js';
 
 /** A replica under a Ticker, connected as a node connects them. */
-function tickedNode(t) {
+function tickedNode(t: Test) {
   const follower = new Follower();
   const { replica } = follower;
   const node = { follower, wakes: 0, ticks: 0, lateMs: 0, receive, pass };
-  let timer = { atMs: Number.POSITIVE_INFINITY, fire: () => undefined };
+  let timer = { atMs: Number.POSITIVE_INFINITY, fire: (): void => undefined };
   const nowMs = () => follower.nowUs / 1_000;
-  const startTimer = (fire, ms) => {
+  const startTimer = (fire: () => void, ms: number) => {
     timer = { atMs: nowMs() + ms, fire };
-    return undefined;
+    return {} as NodeJS.Timeout;
   };
-  const onTicks = (ticks, lateMs) => {
+  const onTicks = (ticks: number, lateMs: number) => {
     node.ticks += ticks;
     node.lateMs = Math.max(node.lateMs, lateMs);
     replica.runTimers();
@@ -28,13 +28,13 @@ function tickedNode(t) {
     follower.settle();
     ticker.review();
   }
-  function receive(kind, from, term, fields = {}) {
+  function receive(kind: MessageKind, from: number, term: number, fields = {}) {
     ticker.catchUp();
     replica.onMessage(Object.assign(new Message(kind, from, 2), { term, ...fields }));
     turn();
   }
   /** Returns early when `isDone`. */
-  function pass(ms, isDone = () => false) {
+  function pass(ms: number, isDone = () => false) {
     for (const untilMs = nowMs() + ms; nowMs() < untilMs && !isDone(); ) {
       follower.nowUs += 500;
       if (nowMs() < timer.atMs) continue;
@@ -47,7 +47,7 @@ function tickedNode(t) {
   return node;
 }
 
-function following(t) {
+function following(t: Test) {
   const node = tickedNode(t);
   for (let beat = 0; beat < 40; beat += 1) {
     node.pass(50);
@@ -56,7 +56,8 @@ function following(t) {
   return node;
 }
 
-const sentOf = (node, kind) => node.follower.sent.filter((sent) => sent.kind === kind);
+const sentOf = (node: { follower: Follower }, kind: MessageKind) =>
+  node.follower.sent.filter((sent) => sent.kind === kind);
 
 t.test('a follower that gets its heartbeats needs no timer, and counts every tick', async (t) => {
   const node = following(t);
@@ -84,7 +85,7 @@ t.test('a stall while it sleeps is measured', async (t) => {
 t.test('it ticks again while an acknowledgement waits for the disk', async (t) => {
   const node = following(t);
   node.follower.isDiskBusy = true;
-  const noOp = new Entry(1, 1, EntryKind.NoOp, entries[0].data);
+  const noOp = new Entry(1, 1, EntryKind.NoOp, entries[0]!.data);
   node.receive(MessageKind.Append, 1, 1, { index: 0, logTerm: 0, entries: [noOp] });
   node.wakes = 0;
   node.pass(45);
@@ -106,7 +107,7 @@ t.test('an idle leader wakes only for its heartbeats, every 50 ms', async (t) =>
     beatsMs.push(node.follower.nowUs / 1_000);
     node.receive(MessageKind.HeartbeatReply, 1, 2);
   }
-  const gapsMs = beatsMs.slice(2).map((atMs, at) => atMs - beatsMs[at + 1]);
+  const gapsMs = beatsMs.slice(2).map((atMs, at) => atMs - beatsMs[at + 1]!);
   t.ok(Math.min(...gapsMs) > 47 && Math.max(...gapsMs) < 53, `gaps of ${gapsMs} ms`);
   t.ok(node.wakes <= 45, `${node.wakes} wakes`);
 });

@@ -7,7 +7,8 @@ import { PendingRequests } from '../../../../src/wire/client/pending-requests.js
 
 for (const last of [1, 2 ** 31 - 500, CORRELATION_MAX - 500]) {
   t.test(`random adds and deletes, with ids from ${last} on`, async (t) => {
-    const table = Object.assign(new PendingRequests<string>(), { last });
+    const table = new PendingRequests<string>();
+    Object.assign(table, { last });
     const model = new Map<number, string>();
     const prng = new Prng(last % 1_000);
     const ids = [0];
@@ -19,7 +20,7 @@ for (const last of [1, 2 ** 31 - 500, CORRELATION_MAX - 500]) {
         ids.push(id);
       } else {
         // An unknown id, also one with the slot of a pending request, changes nothing.
-        const id = ids[prng.below(ids.length)] + (prng.below(4) === 0 ? 2 ** 20 : 0);
+        const id = ids[prng.below(ids.length)]! + (prng.below(4) === 0 ? 2 ** 20 : 0);
         assert.equal(table.get(id), model.get(id));
         table.delete(id);
         model.delete(id);
