@@ -77,8 +77,8 @@ export const LOCK_PLANTS: readonly Plant[] = [
   {
     name: 'locks: a leader that nobody needs lets cluster time stand',
     file: 'replica/write/batching.ts',
-    find: 'return state.machine.hasDeadlines && idleUs >=',
-    replace: 'return state.machine.counts.waits > 0 && idleUs >=',
+    find: 'if (!machine.hasDeadlines) return',
+    replace: 'if (machine.counts.waits === 0) return',
   },
   {
     name: 'results: a refusal is not stored',
