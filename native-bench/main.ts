@@ -23,13 +23,15 @@ const BENCHES = [
   'apply',
   'ratio',
   'leases',
+  'scaling',
   'sweep',
+  'turns',
   'log',
 ];
 const HISTORY = 'native-bench/history.jsonl';
 /** These flags prevent garbage collection while allocated bytes are counted. */
 const FLAGS = ['--expose-gc', '--min-semi-space-size=64', '--max-semi-space-size=128'];
-const BENCH_MS_MAX = 60_000;
+const BENCH_MS_MAX = 300_000;
 
 interface Row extends Measurement {
   readonly least: number;

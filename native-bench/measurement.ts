@@ -44,6 +44,18 @@ function timed(work: () => void, forMs: number): number {
   }
 }
 
+/**
+ * An upper bound on the CPU time that `work` takes on this thread: the lesser of the elapsed time
+ * and the CPU time of the process.
+ */
+export function threadCpuMsOf(work: () => void): number {
+  const [cpu, startedMs] = [process.cpuUsage(), performance.now()];
+  work();
+  const elapsedMs = performance.now() - startedMs;
+  const { user, system } = process.cpuUsage(cpu);
+  return Math.min(elapsedMs, (user + system) / US_PER_MS);
+}
+
 /** The sequential rate of a slow operation, and the process's CPU time for each. */
 export interface Paced {
   readonly perSecond: number;

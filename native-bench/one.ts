@@ -11,9 +11,11 @@ import type { Measurement } from './measurement.js';
 import { measure as memory } from './memory.js';
 import { measure as quorum } from './quorum.js';
 import { measure as ratio } from './ratio.js';
+import { measure as scaling } from './scaling.js';
 import { measure as socket } from './socket.js';
 import { measure as sweep } from './sweep.js';
 import { measure as threads } from './threads.js';
+import { measure as turns } from './turns.js';
 
 const BENCHES: Readonly<Record<string, () => Promise<Measurement[]>>> = {
   apply,
@@ -24,9 +26,11 @@ const BENCHES: Readonly<Record<string, () => Promise<Measurement[]>>> = {
   memory,
   quorum,
   ratio,
+  scaling,
   socket,
   sweep,
   threads,
+  turns,
 };
 
 const name = process.argv[2] ?? '';

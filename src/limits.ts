@@ -56,10 +56,12 @@ export const BATCH_OPERATIONS_MAX = 4_096;
 export const BATCH_BYTES_MAX = 1 << 20;
 /** Batches that a leader proposes before the oldest of them is applied. Full: stop reading. */
 export const BATCHES_IN_FLIGHT_MAX = 64;
-/** Operations that one turn applies before yielding to sockets and timers. */
+/** Operations after which a turn begins no further entry, and yields to sockets and timers. */
 export const APPLY_OPERATIONS_MAX = 16_384;
-/** Time after which a turn applies no further entry, so that heartbeats are answered. */
+/** Time after which a turn stops applying, even inside an entry, so that heartbeats are answered. */
 export const APPLY_US_MAX = 10_000;
+/** Steps of the lock machine (commands, or records in a loop) between two reads of the clock. */
+export const APPLY_SLICE_STEPS = 64;
 /** Events buffered before the replica records them; few enough to stay in the CPU cache. */
 export const APPLY_EVENTS_MAX = 32;
 /** Committed entries that a follower may leave unapplied until its acknowledgement is sent. */
@@ -91,6 +93,8 @@ export const LIST_VISIT_BYTES = 64;
 /** Bytes of read replies that one turn encodes, and the minimum cost of a reply. */
 export const READ_BYTES_PER_TURN = 512 * 1_024;
 export const READ_BYTES_LEAST = 4_096;
+/** Time after which a turn answers no further read; likewise for watches that are catching up. */
+export const READ_US_MAX = 5_000;
 /** Read rounds of one node that are not confirmed. Full: reads gather for the next one. */
 export const READ_ROUNDS_MAX = 64;
 /** Rounds that a leader tracks for all nodes. Full: a further one is aborted. */
@@ -149,7 +153,9 @@ export const PROXY_REQUESTS_MAX = 128;
 export const DIGEST_LEFT_MAX = 1 << 17;
 /** A digest flush hashes this many more records each turn, and all the rest after so many turns. */
 export const DIGEST_RECORDS_STEP = 1_024;
-export const DIGEST_TURNS_MAX = 32;
+export const DIGEST_TURNS_MAX = 128;
+/** Time after which a turn hashes no further records for it. */
+export const DIGEST_US_MAX = 15_000;
 /** Slots that the memory scrub rehashes per tick. */
 export const MEMORY_SCRUB_SLOTS_PER_TICK = 16;
 /** Default read rate of the disk scrub. */

@@ -7,7 +7,7 @@
  */
 
 import { assert } from './assert.js';
-import { growFloat64, growInt32 } from './slot-allocator.js';
+import { capacityFor, growFloat64, growInt32 } from './slot-allocator.js';
 
 const CAPACITY_MIN = 64;
 /**
@@ -176,13 +176,12 @@ export class DeadlineHeap {
   }
 
   private growPositions(slot: number): void {
-    let capacity = this.positions.length;
-    while (capacity <= slot) capacity *= 2;
-    this.positions = growInt32(this.positions, capacity);
+    this.positions = growInt32(this.positions, capacityFor(slot, this.positions.length));
   }
 
   private growEntries(): void {
-    this.keys = growFloat64(this.keys, 2 * this.keys.length);
-    this.slots = growInt32(this.slots, 2 * this.slots.length);
+    const capacity = capacityFor(this.end, this.slots.length);
+    this.keys = growFloat64(this.keys, 2 * capacity);
+    this.slots = growInt32(this.slots, capacity);
   }
 }

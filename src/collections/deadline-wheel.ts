@@ -15,10 +15,14 @@ const CAPACITY_MIN = 64;
 const BUCKET_MS = 64;
 const BUCKETS = 4_096;
 
-/** In the column of next slots: the end of a list, not in the wheel, in the heap. */
 const NONE = -1;
-const ABSENT = -2;
-const NEARLY_DUE = -3;
+/**
+ * The column of next slots holds slot + LINKED, or one of these. ABSENT is 0, so that the column
+ * needs no filling.
+ */
+const ABSENT = 0;
+const NEARLY_DUE = 1;
+const LINKED = 3;
 
 /** The bucket of a deadline. ToInt32 keeps the low bits of any whole number below 2^53. */
 function bucketOf(deadline: number): number {
@@ -28,13 +32,17 @@ function bucketOf(deadline: number): number {
 export class DeadlineWheel {
   private deadlines = new Float64Array(CAPACITY_MIN);
   private orders = new Float64Array(CAPACITY_MIN);
-  private next = new Int32Array(CAPACITY_MIN).fill(ABSENT);
+  private next = new Int32Array(CAPACITY_MIN);
   private previous = new Int32Array(CAPACITY_MIN);
   /** First slot of each bucket. Later rounds share a bucket with this one. */
   private readonly first = new Int32Array(BUCKETS).fill(NONE);
   /** Slots due before `horizon`; all others are in the wheel. */
   private readonly near = new DeadlineHeap();
   private horizon = 0;
+  /** While `advance` is unfinished: the buckets that it has yet to begin, and its next slot. */
+  private bucketAt = 0;
+  private bucketsLeft = 0;
+  private slotAt = NONE;
   private entryCount = 0;
 
   get count(): number {
@@ -88,9 +96,38 @@ export class DeadlineWheel {
    * is none. `now`: cluster time in ms, never less than before.
    */
   due(now: number): number {
-    if (now >= this.horizon) this.advance(now);
+    if (now >= this.horizon) this.advance(now, Number.POSITIVE_INFINITY);
     const { near } = this;
     return near.count > 0 && near.topDeadline() <= now ? near.top() : NONE;
+  }
+
+  /**
+   * Does the work of `due` in parts: moves what is due up to the end of now's bucket into the heap,
+   * and visits at most `visitsMax` slots. Until it returns true, call nothing else.
+   */
+  advance(now: number, visitsMax: number): boolean {
+    if (now >= this.horizon) {
+      this.bucketAt = bucketOf(this.horizon);
+      const horizon = (Math.floor(now / BUCKET_MS) + 1) * BUCKET_MS;
+      // One revolution visits every bucket, however far time has jumped.
+      this.bucketsLeft = Math.min((horizon - this.horizon) / BUCKET_MS, BUCKETS) | 0;
+      this.horizon = horizon;
+    }
+    for (let visits = 0; visits < visitsMax; visits += 1) {
+      while (this.slotAt === NONE) {
+        if (this.bucketsLeft === 0) return true;
+        this.slotAt = this.first[this.bucketAt]!;
+        this.bucketAt = (this.bucketAt + 1) & (BUCKETS - 1);
+        this.bucketsLeft -= 1;
+      }
+      const slot = this.slotAt;
+      this.slotAt = this.next[slot]! - LINKED;
+      // Slots of later revolutions stay.
+      if (this.deadlines[slot]! >= this.horizon) continue;
+      this.unlink(slot);
+      this.link(slot);
+    }
+    return false;
   }
 
   private link(slot: number): void {
@@ -102,54 +139,28 @@ export class DeadlineWheel {
     }
     const bucket = bucketOf(deadline);
     const behind = this.first[bucket]!;
-    this.next[slot] = behind;
+    this.next[slot] = behind + LINKED;
     this.previous[slot] = NONE;
     if (behind !== NONE) this.previous[behind] = slot;
     this.first[bucket] = slot;
   }
 
   private unlink(slot: number): void {
-    const behind = this.next[slot]!;
-    if (behind === NEARLY_DUE) {
+    const link = this.next[slot]!;
+    if (link === NEARLY_DUE) {
       this.near.remove(slot);
       return;
     }
+    const behind = link - LINKED;
     const before = this.previous[slot]!;
     if (before === NONE) this.first[bucketOf(this.deadlines[slot]!)] = behind;
-    else this.next[before] = behind;
+    else this.next[before] = link;
     if (behind !== NONE) this.previous[behind] = before;
   }
 
-  /** Moves what is due up to the end of now's bucket into the heap. */
-  private advance(now: number): void {
-    const from = Math.floor(this.horizon / BUCKET_MS);
-    const to = Math.floor(now / BUCKET_MS) + 1;
-    this.horizon = to * BUCKET_MS;
-    // One revolution visits every bucket, however far time has jumped.
-    const buckets = Math.min(to - from, BUCKETS);
-    for (let i = 0; i < buckets; i += 1) this.empty((from + i) & (BUCKETS - 1));
-  }
-
-  /** Moves a bucket's nearly due slots to the heap; those of later revolutions stay. */
-  private empty(bucket: number): void {
-    let slot = this.first[bucket]!;
-    while (slot !== NONE) {
-      const behind = this.next[slot]!;
-      if (this.deadlines[slot]! < this.horizon) {
-        this.unlink(slot);
-        this.link(slot);
-      }
-      slot = behind;
-    }
-  }
-
   private grow(slot: number): void {
-    let capacity = this.next.length;
-    while (capacity <= slot) capacity *= 2;
-    // This column is filled, so every row takes memory. It doubles and is never preallocated.
-    this.next = growInt32(this.next, capacity, ABSENT);
-    if (slot < this.deadlines.length) return;
-    capacity = capacityFor(slot, this.deadlines.length);
+    const capacity = capacityFor(slot, this.next.length);
+    this.next = growInt32(this.next, capacity);
     this.deadlines = growFloat64(this.deadlines, capacity);
     this.orders = growFloat64(this.orders, capacity);
     this.previous = growInt32(this.previous, capacity);

@@ -3,7 +3,8 @@
  * It stores no keys: the caller computes the hash and compares each candidate.
  *
  * Fibonacci hashing (Knuth, The Art of Computer Programming 3, 6.4) spreads similar hashes, and
- * lets a doubled table be filled in memory order.
+ * lets a doubled table be filled in memory order. The table doubles gradually: each insert copies
+ * the entries of a few home positions, and a hash's home decides which of the two tables has it.
  */
 
 import { assert } from './assert.js';
@@ -16,13 +17,30 @@ const LOAD_MAX = 0.6;
 /** 2^32 divided by the golden ratio, odd. */
 const GOLDEN = 0x9e3779b1 | 0;
 
+/** Home positions that one insert copies while the table doubles. */
+const HOMES_PER_INSERT = 64;
+
+/** The two tables of a doubling. Hashes whose old home is below `copied` belong to the new one. */
+class Doubling {
+  readonly grown: Int32Array;
+  copied = 0;
+
+  constructor(
+    readonly old: Int32Array,
+    readonly oldShift: number,
+  ) {
+    this.grown = new Int32Array(2 * old.length);
+  }
+}
+
 export class HashIndex {
-  /** Pairs of hash and slot + 1; 0 marks a free position. */
+  /** Pairs of hash and slot + 1; 0 marks a free position. While doubling: the table last used. */
   private entries: Int32Array;
   private mask: number;
   private shift: number;
   private countMax: number;
   private entryCount = 0;
+  private doubling: Doubling | null = null;
   /** The hash of the current search, and the position of its last candidate. */
   private findHash = 0;
   private findPosition = 0;
@@ -47,6 +65,7 @@ export class HashIndex {
 
   /** The first slot inserted with `hash` (32 bits, signed or not), or -1. See findNext. */
   find(hash: number): number {
+    if (this.doubling !== null) this.turnTo(this.doubling, hash);
     this.findHash = hash | 0;
     this.findPosition = Math.imul(hash, GOLDEN) >>> this.shift;
     return this.probe();
@@ -61,13 +80,16 @@ export class HashIndex {
   /** The caller must not insert a duplicate. `slot`: 0 to 2^31 - 2. */
   insert(hash: number, slot: number): void {
     assert(slot >= 0, 'index a slot of 0 or more');
-    if (this.entryCount >= this.countMax) this.grow();
+    if (this.entryCount >= this.countMax) this.beginDoubling();
+    if (this.doubling !== null) this.copySome(this.doubling);
+    if (this.doubling !== null) this.turnTo(this.doubling, hash);
     this.store(hash | 0, slot + 1);
     this.entryCount += 1;
   }
 
   /** Takes the entry of (hash, slot) out. Returns false when there is none. */
   remove(hash: number, slot: number): boolean {
+    if (this.doubling !== null) this.turnTo(this.doubling, hash);
     const entries = this.entries;
     const wanted = hash | 0;
     let at = Math.imul(wanted, GOLDEN) >>> this.shift;
@@ -125,18 +147,42 @@ export class HashIndex {
     entries[2 * gap + 1] = 0;
   }
 
-  private grow(): void {
-    const old = this.entries;
-    assert(old.length < 2 * CAPACITY_MAX, 'keep a hash index below 2^27 positions');
-    // Written before it is probed: a new page that is read first costs two page faults.
-    this.entries = new Int32Array(2 * old.length).fill(0);
-    this.mask = old.length - 1;
-    this.shift -= 1;
-    this.countMax = Math.floor(old.length * this.loadMax);
-    for (let at = 0; at < old.length; at += 2) {
-      const held = old[at + 1]!;
-      if (held !== 0) this.store(old[at]!, held);
+  private beginDoubling(): void {
+    const { entries } = this;
+    assert(entries.length < 2 * CAPACITY_MAX, 'keep a hash index below 2^27 positions');
+    assert(this.doubling === null, 'finish one doubling before the next');
+    this.doubling = new Doubling(entries, this.shift);
+    this.countMax = Math.floor(entries.length * this.loadMax);
+  }
+
+  /** Selects the table that `hash` belongs to. */
+  private turnTo({ old, grown, oldShift, copied }: Doubling, hash: number): void {
+    if (Math.imul(hash, GOLDEN) >>> oldShift < copied) this.use(grown, oldShift - 1);
+    else this.use(old, oldShift);
+  }
+
+  private use(entries: Int32Array, shift: number): void {
+    this.entries = entries;
+    this.mask = (entries.length >> 1) - 1;
+    this.shift = shift;
+  }
+
+  /** The originals stay in the old table, where no search for their hashes looks any more. */
+  private copySome(doubling: Doubling): void {
+    const { old, oldShift, copied: from } = doubling;
+    const positions = old.length >> 1;
+    const to = Math.min(from + HOMES_PER_INSERT, positions);
+    this.use(doubling.grown, oldShift - 1);
+    // An entry lies between its home and the next free position, which may be around the end.
+    for (let at = from; at < from + positions; at += 1) {
+      const pair = 2 * (at & (positions - 1));
+      const held = old[pair + 1]!;
+      if (held === 0 && at >= to) break;
+      const home = Math.imul(old[pair]!, GOLDEN) >>> oldShift;
+      if (held !== 0 && home >= from && home < to) this.store(old[pair]!, held);
     }
+    doubling.copied = to;
+    if (to === positions) this.doubling = null;
   }
 }
 

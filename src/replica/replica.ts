@@ -75,9 +75,9 @@ export class Replica implements LogEvents, SnapshotEvents, HistoryEvents {
 
   /** Hashes one turn's share of the changed records. True once status() is cheap to call. */
   tryFlushDigest(): boolean {
-    const { digestWork, machine, options } = this.state;
+    const { applying, digestWork, machine, options } = this.state;
     options.turn.soon();
-    return digestWork.tryFlush(machine);
+    return !applying.isInEntry && digestWork.tryFlush(machine);
   }
 
   /** The status without the digest, for frequent polling. */

@@ -35,6 +35,7 @@ import type {
 import { PendingReads } from './read/pending-reads.js';
 import { Compaction, type CompactionPolicy, DEFAULT_POLICY } from './snapshot/compaction-state.js';
 import { DigestWork } from './snapshot/digest-work.js';
+import { ApplyProgress } from './write/apply-progress.js';
 import { Attachments } from './write/attachments.js';
 import { FreeSpace } from './write/free-space.js';
 import { Pacer } from './write/pacer.js';
@@ -67,6 +68,8 @@ export interface ReplicaOptions {
   readonly history?: HistoryPort | null;
   /** When a snapshot is made and what of the log stays; the limits by default. */
   readonly compaction?: CompactionPolicy;
+  /** Steps after which a turn pauses an entry, whatever the clock says; no limit by default. */
+  readonly applyStepsMax?: number;
   /** The snapshot that this node starts from, null for index 0. */
   readonly start?: FetchedSnapshot | null;
   readonly peers: PeerPort;
@@ -90,7 +93,7 @@ export class ReplicaState {
   /** The state at `appliedIndex`. An install replaces it, so do not cache the reference. */
   machine: LockMachine;
   readonly compaction: Compaction;
-  readonly digestWork = new DigestWork();
+  readonly digestWork: DigestWork;
   readonly counters = new Counters();
   readonly meters = new ReplicaMetrics();
   readonly attachments = new Attachments();
@@ -126,6 +129,7 @@ export class ReplicaState {
 
   /** Highest index that apply has been through. */
   appliedIndex = 0;
+  applying = new ApplyProgress();
   /** Set while the log thread reads entries that apply needs and memory no longer holds. */
   isApplyReading = false;
   lastReadId = 0;
@@ -156,6 +160,7 @@ export class ReplicaState {
   constructor(readonly options: ReplicaOptions) {
     const { logState } = options;
     this.membershipView = new MembershipView(options);
+    this.digestWork = new DigestWork(options.clock);
     const start = options.start ?? null;
     const base = findBase(logState, start);
     this.raft = new Raft({

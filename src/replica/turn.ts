@@ -38,10 +38,12 @@ export function runTurn(state: ReplicaState): void {
   noteCommit(state);
   if (!isApplyPutOff(state)) applyCommitted(state);
   state.digestWork.onTurn();
-  compactWhenDue(state);
-  answerReads(state);
+  // Nobody sees the state inside an entry, but its events are committed and may be delivered.
+  const isBetweenEntries = !state.applying.isInEntry;
+  if (isBetweenEntries) compactWhenDue(state);
+  if (isBetweenEntries) answerReads(state);
   deliverToWatches(state);
-  answerAudits(state);
+  if (isBetweenEntries) answerAudits(state);
   raft.trimWindow(state.appliedIndex, LOG_WINDOW_ENTRIES, LOG_WINDOW_BYTES);
   flushConnections(state);
 }

@@ -31,6 +31,7 @@ const DERIVED = [
   Viewer,
   DataView,
   Map,
+  Set,
 ];
 const COLUMNS = [Uint8Array, Int32Array, Uint32Array, Float64Array] as const;
 type Column = InstanceType<(typeof COLUMNS)[number]>;

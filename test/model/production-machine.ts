@@ -65,6 +65,9 @@ export class ProductionMachine {
   private readonly outcome = new Outcome();
   private sessionsOpened = 0;
   private index = 0;
+  /** The machine pauses after so many steps; `repeats` counts the commands that this interrupted. */
+  stepsMax = Number.POSITIVE_INFINITY;
+  repeats = 0;
 
   constructor(
     settings: Settings,
@@ -150,6 +153,7 @@ export class ProductionMachine {
 
   /** The first part of an entry. Its 128 bits follow from its index, as if the leader drew them. */
   beginEntry(stamp: number, featureLevel = 1): void {
+    this.machine.allowSteps(this.stepsMax);
     if (featureLevel > this.machine.featureLevel) this.machine.raiseLevel(featureLevel);
     this.index += 1;
     const { index } = this;
@@ -158,11 +162,18 @@ export class ProductionMachine {
     this.machine.beginEntry(index, stamp, bits0, bits1, bits2, bits3);
   }
 
+  /** Finishes the paused work, and leaves the machine as few steps as it may have. */
+  private resume(): void {
+    do this.machine.allowSteps(this.stepsMax);
+    while (!this.machine.resume());
+  }
+
   /** One command of the entry. */
   applyCommand(command: ModelCommand): ModelOutcome {
     const { session, lease, targetSession } = command;
     const named = targetSession === undefined ? `lease ${lease}` : `session ${targetSession}`;
     const isNamed = lease !== undefined || targetSession !== undefined;
+    this.resume();
     this.learnLeases();
     fillCommand(
       this.command,
@@ -170,13 +181,17 @@ export class ProductionMachine {
       session === undefined ? null : this.symbols.idOf(`session ${session}`),
       isNamed ? this.symbols.idOf(named) : null,
     );
-    this.machine.apply(this.command, this.outcome);
+    while (!this.machine.apply(this.command, this.outcome)) {
+      this.repeats += 1;
+      this.resume();
+    }
     this.learnLeases();
     return this.plainOutcome(this.outcome);
   }
 
   /** Ends the entry that answered `outcomes`. */
   endEntry(outcomes: ModelOutcome[]): ModelStep {
+    this.resume();
     this.machine.endEntry();
     return { outcomes, completions: this.takeCompletions(), events: this.takeEvents() };
   }

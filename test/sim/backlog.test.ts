@@ -40,9 +40,9 @@ t.test(
 
 t.test('a status waits for its digest turn by turn, and not for ever', async (t) => {
   const { world, client, machine } = holding(t, 1);
-  let turns = 0;
+  const turns = new Set<number>();
   const flushDigest = (): boolean => {
-    turns += 1;
+    turns.add(world.nowUs);
     return false;
   };
   Object.assign(machine, { flushDigest });
@@ -50,5 +50,5 @@ t.test('a status waits for its digest turn by turn, and not for ever', async (t)
   const members = client.send([CommandKind.Members]);
   world.run(world.nowUs + 500 * MS_US);
   t.same([...client.replies.keys()].slice(-2), [members, status], 'a later read overtakes it');
-  t.equal(turns, DIGEST_TURNS_MAX);
+  t.equal(turns.size, DIGEST_TURNS_MAX);
 });

@@ -83,10 +83,13 @@ const DISKS_MAX = 31;
 /** What one node gathers while it applies an entry. */
 class Draft {
   sum = 0;
+  /** Apart from `sum`, because pauses change how completions and outcomes interleave. */
+  completionSum = 0;
   stampMs = 0;
   outcomes: SeenOutcome[] = [];
   /** Those that the replica has taken from the machine already. */
   events: SeenEvent[] = [];
+  completions: SeenCompletion[] = [];
 }
 
 const text = new TextDecoder();
@@ -226,15 +229,28 @@ export class Ledger {
     this.drafts.set(nodeId, draft);
     machine.beginEntry = (index, stampMs, ...entropy): void => {
       draft.sum = mix(stampMs, entropy[0]);
+      draft.completionSum = 0;
       draft.stampMs = stampMs;
       draft.outcomes = [];
       draft.events = [];
+      draft.completions = [];
       beginEntry.call(machine, index, stampMs, ...entropy);
     };
-    machine.apply = (command: Command, outcome: Outcome): void => {
-      apply.call(machine, command, outcome);
+    machine.apply = (command: Command, outcome: Outcome): boolean => {
+      if (!apply.call(machine, command, outcome)) return false;
       draft.sum = mixOutcome(draft.sum, outcome);
       if (machine.appliedIndex > this.entries.length) draft.outcomes.push(copyOutcome(outcome));
+      return true;
+    };
+    const { completions } = machine;
+    const dropCompletions = completions.drop.bind(completions);
+    completions.drop = (): void => {
+      for (let i = 0; i < completions.count; i += 1) {
+        const { place, outcome } = completions.at(i);
+        draft.completionSum = mixOutcome(mix(draft.completionSum, place), outcome);
+        draft.completions.push({ place, outcome: copyOutcome(outcome) });
+      }
+      dropCompletions();
     };
     const { drop } = machine.events;
     machine.events.drop = (): void => {
@@ -255,15 +271,11 @@ export class Ledger {
     entry: Entry | undefined,
   ): void {
     const index = machine.appliedIndex;
-    const { completions } = machine;
-    let { sum } = draft;
+    let sum = mix(draft.sum, draft.completionSum);
     if (entry !== undefined) sum = mix(sum, crc32(entry.data));
     for (const event of draft.events) {
       sum = mix(mix(mix(sum, event.kind), event.revision), event.cause);
       sum = mix(mix(sum, event.token), event.place);
-    }
-    for (let i = 0; i < completions.count; i += 1) {
-      sum = mixOutcome(mix(sum, completions.at(i).place), completions.at(i).outcome);
     }
     const known = this.entries[index - 1];
     const digest = machine.digest();
@@ -307,7 +319,7 @@ export class Ledger {
       madeUs: made?.atUs ?? this.nowUs(),
       makerId: made?.nodeId ?? 0,
       outcomes: draft.outcomes,
-      completions: copyCompletions(machine),
+      completions: draft.completions,
       events: draft.events,
       sum,
       digest,
@@ -340,15 +352,6 @@ export class Ledger {
       `I10: node ${nodeId} applied ${index} of term ${term}, which ${count} disks have`,
     );
   }
-}
-
-function copyCompletions(machine: LockMachine): SeenCompletion[] {
-  const copies: SeenCompletion[] = [];
-  for (let i = 0; i < machine.completions.count; i += 1) {
-    const { place, outcome } = machine.completions.at(i);
-    copies.push({ place, outcome: copyOutcome(outcome) });
-  }
-  return copies;
 }
 
 function copyEvents(machine: LockMachine, stampMs: number): SeenEvent[] {

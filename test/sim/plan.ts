@@ -22,6 +22,7 @@ export interface Plan {
   readonly segmentBytesMax: number;
   readonly compaction: CompactionPolicy;
   readonly chunkBytes: number;
+  readonly applyStepsMax: number;
   /** Faults hit nodes while they make or fetch snapshots. */
   readonly huntsSnapshots: boolean;
   readonly workers: number;
@@ -88,6 +89,8 @@ const MEMBER_TAILS_EVERY = 12;
 export const MEMBERS_EVERY = 4;
 /** Not drawn either. */
 const FULL_DISKS_EVERY = 5;
+/** Not drawn either. In these seeds a turn applies one step, so most entries pause. */
+const PAUSES_EVERY = 7;
 const SPARES = 2;
 /** Some of those in which members do not change: that needs a higher feature level. */
 const UPGRADE_EVERY = 4;
@@ -156,6 +159,7 @@ export function drawPlan(seed: number, world: World): Plan {
     fsyncUs: isSlow ? [2_000, 20_000] : [100, 500],
     ...(huntsTails ? drawShortLog(world) : drawLog(world)),
     chunkBytes: pick(world, [100, 400, 10_000]),
+    applyStepsMax: seed % PAUSES_EVERY === 3 ? 1 : Number.POSITIVE_INFINITY,
     huntsSnapshots: world.chance(0.5),
     workers: world.between(5, 10),
     chaosMs: world.between(2_000, 5_500),

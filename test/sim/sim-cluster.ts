@@ -140,6 +140,8 @@ export interface SimClusterOptions {
   readonly settings?: Partial<Settings>;
   readonly segmentBytesMax?: number;
   readonly compaction?: CompactionPolicy;
+  /** Steps after which a turn pauses an entry; simulated time stands still during a turn. */
+  readonly applyStepsMax?: number;
   /** Bytes after which a chunk of a snapshot is closed. */
   readonly chunkBytes?: number;
   /** Nodes are held at the first feature level until they start again, as in a rolling upgrade. */
@@ -402,6 +404,7 @@ export class SimCluster {
       logState,
       snapshots,
       compaction: this.options.compaction ?? DEFAULT_POLICY,
+      applyStepsMax: this.options.applyStepsMax ?? Number.POSITIVE_INFINITY,
       start,
       peers: {
         send: (message) => {

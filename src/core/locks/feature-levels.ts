@@ -41,8 +41,9 @@ function isUsed(command: Command, layout: FieldLayout): boolean {
 export function enterLevel(state: MachineState, level: number): void {
   state.featureLevel = level;
   if (level < FEATURE_LEVEL_WHOLE_DIGEST) return;
-  state.sessions.hashWhole();
-  state.results.hashWhole();
+  state.jobs.after(state.sessions.hashWhole());
+  state.jobs.after(state.results.hashWhole());
+  state.jobs.run();
 }
 
 /** Adds the level to the digest. Level 1 adds nothing, for compatibility with older versions. */

@@ -3,6 +3,9 @@
  *
  * It is deterministic: the same entries give the same digest on every node. A rejected command
  * yields an outcome code, not an exception.
+ *
+ * Every call runs to its end, unless the caller limits the steps with `allowSteps`. It must then
+ * call `resume` until that returns true, before each command and before the end of the entry.
  */
 import { assert } from '../../collections/assert.js';
 import { StateDigest } from '../../collections/digest.js';
@@ -14,7 +17,8 @@ import { recallResult } from './dedup/requests.js';
 import type { EventBatch, LockEvent } from './event.js';
 import { digestLevel, enterLevel } from './feature-levels.js';
 import type { CompletionBatch } from './grants/completion.js';
-import { forgetIdleLocks, sweep } from './grants/sweep.js';
+import { sweep } from './grants/sweep.js';
+import { OUT_OF_STEPS } from './jobs.js';
 import { MachineState, type MembersReading } from './machine-state.js';
 import type { Outcome } from './outcome.js';
 import {
@@ -46,7 +50,7 @@ import {
 } from './snapshot/restored-state.js';
 import { writeSnapshot } from './snapshot/writer.js';
 import { SessionState } from './tables/session-table.js';
-import { NONE } from './tables/table.js';
+import { NONE, type Table } from './tables/table.js';
 
 const TAG_COUNTERS = 8;
 const NO_NAME = new Uint8Array(0);
@@ -71,6 +75,9 @@ export interface SessionReading {
 }
 
 export class LockMachine {
+  /** True if the last command was abandoned, so that the next `apply` repeats it. */
+  private isInterrupted = false;
+
   /**
    * `digestKey`: four u32, the same on every node. `hashSeeds`: two u32 private to this node; they
    * affect only index layout. `state`: a state restored from a snapshot; empty by default.
@@ -164,28 +171,76 @@ export class LockMachine {
     state.events.clear();
     state.completions.clear();
     state.releasePassingNames();
-    forgetIdleLocks(state);
-    sweep(state);
+    if (!state.isDrained) {
+      state.checkedLocks.clear();
+      state.checkedSessions.clear();
+    }
+    state.jobs.after(sweep(state));
+    state.jobs.run();
   }
 
-  /** Carries one command out; `outcome` is reset and filled. */
-  apply(command: Command, outcome: Outcome): void {
+  /** Sets the number of steps after which the machine pauses: 1 or more, or Infinity. */
+  allowSteps(steps: number): void {
+    this.state.jobs.stepsLeft = steps;
+  }
+
+  /** True if the next command may be applied without a call of `resume`. */
+  get isReady(): boolean {
+    const { jobs } = this.state;
+    return jobs.stepsLeft > 0 && jobs.isIdle;
+  }
+
+  /** Continues the work that was paused. Returns true once none is left. */
+  resume(): boolean {
+    const { jobs } = this.state;
+    return this.trimDigest() && jobs.run();
+  }
+
+  /**
+   * Carries one command out; `outcome` is reset and filled. Returns false if the steps ran out
+   * before it had an outcome: the same command must then be applied again after `resume`.
+   */
+  apply(command: Command, outcome: Outcome): boolean {
     const { state } = this;
-    state.events.position += 1;
+    const { jobs } = state;
+    assert(jobs.isIdle, 'apply: the work before a command is finished');
+    if (!this.isInterrupted) state.events.position += 1;
     outcome.reset();
     outcome.kind = command.kind;
     outcome.entryTime = state.now;
-    dispatch(state, command, outcome);
+    try {
+      dispatch(state, command, outcome);
+    } catch (error) {
+      if (error !== OUT_OF_STEPS) throw error;
+      this.isInterrupted = true;
+      return false;
+    }
+    this.isInterrupted = false;
+    state.isWindowChecked = false;
+    if (!jobs.isIdle) jobs.run();
+    jobs.stepsLeft -= 1;
+    return true;
   }
 
-  /** Closes the entry. Completions, and events not dropped, stay readable until the next one. */
+  /** Closes the entry. Events and completions not dropped stay readable until the next one. */
   endEntry(): void {
-    const { locks, leases, sessions, waits, results } = this.state;
-    locks.digest.flushSome();
-    leases.digest.flushSome();
-    sessions.digest.flushSome();
-    waits.digest.flushSome();
-    results.digest.flushSome();
+    assert(this.state.jobs.isIdle && !this.isInterrupted, 'apply: an entry ends after its work');
+    this.trimDigest();
+  }
+
+  /** Hashes the changed records beyond DIGEST_LEFT_MAX a table. False if the steps ran out. */
+  private trimDigest(): boolean {
+    const { jobs, tables } = this.state;
+    for (let at = 0; at < tables.length; at += 1) {
+      const { digest } = tables[at] as Table;
+      const { excess } = digest;
+      if (excess <= 0) continue;
+      const records = Math.min(excess, Math.max(0, jobs.stepsLeft));
+      digest.flushUpTo(records);
+      jobs.stepsLeft -= records;
+      if (records < excess) return false;
+    }
+    return true;
   }
 
   /**
@@ -251,7 +306,8 @@ export class LockMachine {
 
   /** Rehashes up to `slotsMax` records between entries. Returns how many were corrupted. */
   scrubMemory(slotsMax: number): number {
-    return this.state.memoryScrub.step(slotsMax);
+    // While a job raises the feature level, stored hashes are not those of the records.
+    return this.state.jobs.isIdle ? this.state.memoryScrub.step(slotsMax) : 0;
   }
 
   /** Cluster time before which nothing is granted, 0 for no such time. */

@@ -9,6 +9,7 @@ import { sipHash128 } from '../../collections/sip-hash.js';
 import type { Settings } from '../../schema/settings.js';
 import { EventBatch } from './event.js';
 import { CompletionBatch } from './grants/completion.js';
+import { Jobs } from './jobs.js';
 import { DisabledNames } from './tables/disabled-names.js';
 import { EndedLeases } from './tables/ended-leases.js';
 import { LeaseTable } from './tables/lease-table.js';
@@ -16,7 +17,7 @@ import { LockTable } from './tables/lock-table.js';
 import { MemoryScrub } from './tables/memory-scrub.js';
 import { ResultTable } from './tables/result-table.js';
 import { SessionTable } from './tables/session-table.js';
-import { NONE } from './tables/table.js';
+import { NONE, type Table } from './tables/table.js';
 import { WaitTable } from './tables/wait-table.js';
 
 /** Domain separation for ids that are derived from the same draw number. */
@@ -44,6 +45,7 @@ export class MachineState {
   readonly sessions: SessionTable;
   readonly waits: WaitTable;
   readonly results: ResultTable;
+  readonly tables: readonly Table[];
   readonly ended: EndedLeases;
   readonly disabled: DisabledNames;
   /** Local to this node; its position affects no outcome. */
@@ -75,6 +77,10 @@ export class MachineState {
 
   readonly events = new EventBatch();
   readonly completions = new CompletionBatch();
+  readonly jobs = new Jobs();
+  /** Locks and sessions that lazy expiry has walked in this entry; nothing in them is overdue. */
+  readonly checkedLocks = new Set<number>();
+  readonly checkedSessions = new Set<number>();
 
   /** Names of events that belong to no record: released when the next entry begins. */
   private readonly passingNames: number[] = [];
@@ -90,6 +96,13 @@ export class MachineState {
   /** Digest of the parameters of the command being applied. */
   parameters0 = 0;
   parameters1 = 0;
+  /**
+   * What a command that is applied again (jobs.ts) must know of its first attempt: it passed the
+   * window check, its mark covers a pending wait, or it expelled this session.
+   */
+  isWindowChecked = false;
+  isMarkRefused = false;
+  expelledSession = NONE;
 
   constructor(
     readonly settings: Settings,
@@ -111,13 +124,8 @@ export class MachineState {
     this.results = new ResultTable(this.store, this.hash, seed0, seed1);
     this.ended = new EndedLeases(this.hash, settings.endedLeasesMax);
     this.disabled = new DisabledNames(this.store);
-    this.memoryScrub = new MemoryScrub([
-      this.locks,
-      this.leases,
-      this.sessions,
-      this.waits,
-      this.results,
-    ]);
+    this.tables = [this.locks, this.leases, this.sessions, this.waits, this.results];
+    this.memoryScrub = new MemoryScrub(this.tables);
     this.leases.locks = this.locks;
     this.leases.sessions = this.sessions;
     this.waits.locks = this.locks;

@@ -9,6 +9,7 @@ import {
   GET_WAITERS_MAX,
   LIST_ROWS_MAX,
   LIST_VISITS_MAX,
+  READ_US_MAX,
   WATCH_CATCH_UP_MAX,
   WATCH_OUT_BYTES_MAX,
   WATCH_PROGRESS_MS,
@@ -79,7 +80,7 @@ export function deliverToWatches(state: ReplicaState): void {
     return;
   }
   if (events.next !== watches.seen) sendLive(state);
-  if (watches.behind.length > 0) catchUp(state);
+  if (watches.behind.length > 0 && !state.applying.isInEntry) catchUp(state);
   if (state.nowUs - watches.progressCheckedUs >= (WATCH_PROGRESS_MS / 4) * US_PER_MS)
     sendProgress(state);
 }
@@ -165,6 +166,8 @@ function catchUp(state: ReplicaState): void {
   const { watches, events } = state;
   const round = watches.behind;
   watches.behind = [];
+  const { clock } = state.options;
+  const untilUs = clock.nowUs() + READ_US_MAX;
   let budget = WATCH_CATCH_UP_MAX;
   let isMoreDue = false;
   for (let i = 0; i < round.length; i += 1) {
@@ -183,6 +186,7 @@ function catchUp(state: ReplicaState): void {
     if (watch.isTakingSnapshot) budget -= sendSnapshotPage(state, watch);
     else budget -= sendKept(state, watch);
     if (requeue(state, watch)) isMoreDue = true;
+    if (clock.nowUs() >= untilUs) budget = 0;
   }
   if (isMoreDue) state.options.turn.soon();
 }

@@ -12,6 +12,7 @@ import {
   LIST_VISITS_MAX,
   READ_BYTES_LEAST,
   READ_BYTES_PER_TURN,
+  READ_US_MAX,
 } from '../../limits.js';
 import { CommandKind } from '../../schema/commands.js';
 import { ErrorCode, OutcomeCode } from '../../schema/errors.js';
@@ -50,11 +51,14 @@ export function beginReadRound(state: ReplicaState): void {
 export function answerReads(state: ReplicaState): void {
   const { reads, machine, options } = state;
   reads.promote(state.appliedIndex, machine.revision);
+  if (reads.readyCount === 0) return;
+  const untilUs = options.clock.nowUs() + READ_US_MAX;
   let budget = READ_BYTES_PER_TURN;
   while (budget > 0) {
     const read = reads.shiftReady();
     if (read === undefined) return;
     budget -= READ_BYTES_LEAST + answerBounded(state, read);
+    if (options.clock.nowUs() >= untilUs) break;
   }
   if (reads.readyCount > 0) options.turn.soon();
 }

@@ -3,11 +3,14 @@
  * would stall the node for tenths of a second.
  */
 import type { LockMachine } from '../../core/locks/lock-machine.js';
-import { DIGEST_RECORDS_STEP, DIGEST_TURNS_MAX } from '../../limits.js';
+import { DIGEST_RECORDS_STEP, DIGEST_TURNS_MAX, DIGEST_US_MAX } from '../../limits.js';
+import type { ClockPort } from '../ports.js';
 
 export class DigestWork {
   private turns = 0;
   private isShareDone = false;
+
+  constructor(private readonly clock: ClockPort) {}
 
   /** A turn does one share, however many callers wait. */
   onTurn(): void {
@@ -18,11 +21,19 @@ export class DigestWork {
   tryFlush(machine: LockMachine): boolean {
     if (this.isShareDone) return false;
     this.turns += 1;
-    // The share grows, so that it overtakes the thousands of changes in an overloaded turn.
-    const share = this.turns * DIGEST_RECORDS_STEP;
-    const isOver = machine.flushDigest(share) || this.turns >= DIGEST_TURNS_MAX;
+    const isOver = this.flushShare(machine) || this.turns >= DIGEST_TURNS_MAX;
     if (isOver) this.turns = 0;
     else this.isShareDone = true;
     return isOver;
+  }
+
+  /** The share grows, so that it overtakes the thousands of changes in an overloaded turn. */
+  private flushShare(machine: LockMachine): boolean {
+    const untilUs = this.clock.nowUs() + DIGEST_US_MAX;
+    for (let step = 0; step < this.turns; step += 1) {
+      if (machine.flushDigest(DIGEST_RECORDS_STEP)) return true;
+      if (this.clock.nowUs() >= untilUs) break;
+    }
+    return false;
   }
 }

@@ -11,6 +11,7 @@ import type { Connection } from '../connection.js';
 import { knownMembers, membersOfState } from '../members/members.js';
 import type { FetchedSnapshot } from '../ports.js';
 import type { ReplicaState } from '../state.js';
+import { ApplyProgress } from '../write/apply-progress.js';
 import type { PendingBatch } from '../write/pending.js';
 import { replyLostWait, replyNotLeader, replyOutcome, replyRefusal } from '../write/replies.js';
 import { Phase } from './compaction-state.js';
@@ -57,6 +58,7 @@ function install(state: ReplicaState, snapshot: FetchedSnapshot): void {
   state.events.begin(machine.revision + 1);
   state.appliedIndex = index;
   state.isApplyReading = false;
+  state.applying = new ApplyProgress();
   state.compaction.onInstalled();
   for (const { batch, entry } of skipped) answerSkipped(state, batch, entry);
   for (let batch = state.pending.takeUpTo(index); batch !== null; ) {

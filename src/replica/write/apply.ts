@@ -1,7 +1,7 @@
 /**
  * Applies committed entries in order and sends the outcomes to their callers, matched by (index,
  * term) (I5). If an entry of another term is applied at a pending index, the pending entry can
- * never commit, and its callers get NOT_LEADER.
+ * never commit, and its callers get NOT_LEADER. An entry that takes long continues next turn.
  */
 import { US_PER_MS } from '../../collections/units.js';
 import type { Entry } from '../../core/raft/message.js';
@@ -9,6 +9,7 @@ import {
   APPEND_BYTES_MAX,
   APPLY_EVENTS_MAX,
   APPLY_OPERATIONS_MAX,
+  APPLY_SLICE_STEPS,
   APPLY_US_MAX,
 } from '../../limits.js';
 import { CommandKind } from '../../schema/commands.js';
@@ -22,22 +23,36 @@ import { badRequestMessage } from './bad-request.js';
 import type { PendingBatch } from './pending.js';
 import { replyCompletion, replyNotLeader, replyOutcome } from './replies.js';
 
+/** Far more steps than fit into APPLY_US_MAX. */
+const STEPS_UNLIMITED = 1 << 29;
+
 /** Applies what is committed and in memory, bounded in operations and in time a turn. */
 export function applyCommitted(state: ReplicaState): void {
-  const { raft, options } = state;
+  const { raft, options, applying } = state;
+  if (state.appliedIndex >= raft.commitIndex) return;
+  const untilUs = options.clock.nowUs() + APPLY_US_MAX;
+  if (applying.entry !== null) {
+    // No further entry begins in this turn, so that reads and snapshots get their chance.
+    continueEntry(state, applying.entry, untilUs);
+    if (state.appliedIndex < raft.commitIndex) options.turn.soon();
+    return;
+  }
   let operations = 0;
   while (state.appliedIndex < raft.commitIndex) {
     const isLate = operations > 0 && options.clock.nowUs() - state.nowUs >= APPLY_US_MAX;
-    if (isLate || operations >= APPLY_OPERATIONS_MAX) {
+    if (isLate || operations >= APPLY_OPERATIONS_MAX || applying.isInEntry) {
       options.turn.soon();
       return;
     }
-    const entry = raft.entryAt(state.appliedIndex + 1);
+    const index = state.appliedIndex + 1;
+    const entry = applying.takeFromDisk(index) ?? raft.entryAt(index);
     if (entry === undefined) {
       readForApply(state);
       return;
     }
-    operations += 1 + applyEntry(state, entry);
+    openEntry(state, entry);
+    continueEntry(state, entry, untilUs);
+    operations += 1 + applying.position;
   }
 }
 
@@ -51,38 +66,72 @@ function readForApply(state: ReplicaState): void {
   state.options.log.read(state.lastReadId, from, state.raft.commitIndex, APPEND_BYTES_MAX);
 }
 
-/** Applies entries read from disk. Committed entries never change, so none can be stale. */
+/** Keeps entries read from disk for the next turns. Committed entries never become stale. */
 export function applyRead(state: ReplicaState, entries: readonly Entry[]): void {
   state.isApplyReading = false;
-  for (let i = 0; i < entries.length; i += 1) {
-    const entry = entries[i] as Entry;
-    if (entry.index === state.appliedIndex + 1) applyEntry(state, entry);
-  }
+  state.applying.fromDisk = entries;
 }
 
-/** Applies one committed entry. Returns how many operations it had. */
-function applyEntry(state: ReplicaState, entry: Entry): number {
-  const { machine, entryReader, counters } = state;
+function openEntry({ machine, applying }: ReplicaState, entry: Entry): void {
+  // The sweep waits for the first slice.
+  machine.allowSteps(0);
+  beginEntry(machine, applying.reader, entry.index, entry.data);
+  applying.entry = entry;
+  applying.position = 0;
+  applying.hasOperation = false;
+}
+
+/** Applies slices of the open entry until it ends or the clock reaches `untilUs`. */
+function continueEntry(state: ReplicaState, entry: Entry, untilUs: number): void {
+  const { machine, applying, options } = state;
   const callers = takeCallers(state, entry);
-  beginEntry(machine, entryReader, entry.index, entry.data);
-  let sent = sendCompletions(state, 0);
-  let position = 0;
-  while (entryReader.next()) {
-    applyOperation(state, entry, callers, position);
-    if (machine.completions.count > sent) sent = sendCompletions(state, sent);
-    if (machine.events.count >= APPLY_EVENTS_MAX) takeEvents(state);
-    position += 1;
+  let stepsLeft = options.applyStepsMax ?? STEPS_UNLIMITED;
+  do {
+    machine.allowSteps(Math.min(stepsLeft, APPLY_SLICE_STEPS));
+    stepsLeft -= APPLY_SLICE_STEPS;
+    if (applySlice(state, entry, callers)) {
+      closeEntry(state, entry, callers);
+      return;
+    }
+  } while (stepsLeft > 0 && options.clock.nowUs() < untilUs);
+  if (machine.events.count > 0) takeEvents(state);
+  // The callers that are left may reach their deadlines, or be skipped by a snapshot, meanwhile.
+  if (callers !== null) state.pending.putBack(callers, applying.position);
+}
+
+/** Uses the steps that the machine was allowed. Returns true if the entry has no work left. */
+function applySlice(state: ReplicaState, entry: Entry, callers: PendingBatch | null): boolean {
+  const { machine, applying } = state;
+  const isResumed = machine.resume();
+  passOn(state);
+  if (!isResumed) return false;
+  while (machine.isReady) {
+    if (!applying.hasOperation && !applying.reader.next()) return machine.resume();
+    applying.hasOperation = !applyOperation(state, entry, callers, applying.position);
+    if (!applying.hasOperation) applying.position += 1;
+    passOn(state);
   }
+  return false;
+}
+
+function passOn(state: ReplicaState): void {
+  const { completions, events } = state.machine;
+  if (completions.count > 0) sendCompletions(state);
+  if (events.count >= APPLY_EVENTS_MAX) takeEvents(state);
+}
+
+function closeEntry(state: ReplicaState, entry: Entry, callers: PendingBatch | null): void {
+  const { machine, applying, counters } = state;
   machine.endEntry();
   if (machine.events.count > 0) takeEvents(state);
   const tookUs = callers === null ? -US_PER_MS : Math.max(0, state.nowUs - callers.openedUs);
   state.meters.onEntry(tookUs / US_PER_MS);
   if (callers !== null) state.pending.give(callers);
+  applying.entry = null;
   state.appliedIndex = entry.index;
   state.compaction.onApplied(entry.data.length);
   counters.applied_entries += 1;
-  counters.applied_operations += position;
-  return position;
+  counters.applied_operations += applying.position;
 }
 
 function takeEvents({ machine, events, meters }: ReplicaState): void {
@@ -91,19 +140,25 @@ function takeEvents({ machine, events, meters }: ReplicaState): void {
   machine.events.drop();
 }
 
+/** Returns false if the machine paused before the operation had its outcome. */
 function applyOperation(
   state: ReplicaState,
   entry: Entry,
   callers: PendingBatch | null,
   position: number,
-): void {
-  const { machine, entryReader, command, outcome } = state;
-  decodeLogged(entryReader, entry.data, command);
-  machine.apply(command, outcome);
+): boolean {
+  const { machine, applying, command, outcome } = state;
+  decodeLogged(applying.reader, entry.data, command);
+  if (!machine.apply(command, outcome)) return false;
   state.meters.onApplied(command.kind, outcome.code);
   if (outcome.replay) state.counters.duplicates += 1;
   else if (command.kind === CommandKind.ReportRefusal) countRefusals(state);
-  if (callers === null) return;
+  if (callers !== null) answer(state, entry, callers, position);
+  return true;
+}
+
+function answer(state: ReplicaState, entry: Entry, callers: PendingBatch, position: number): void {
+  const { command, outcome } = state;
   const connection = callers.connections[position] as Connection | null;
   if (connection === null || connection.closed) return;
   const correlation = callers.correlations[position] as number;
@@ -114,7 +169,7 @@ function applyOperation(
   } else if (command.kind === CommandKind.SessionOpen && outcome.code === OutcomeCode.Ok) {
     attachOpened(state, connection);
   } else if (outcome.code === OutcomeCode.BadRequest) {
-    const { start, end } = entryReader;
+    const { start, end } = state.applying.reader;
     const message = badRequestMessage(state, decodeText(outcome.blob), entry.data, start, end);
     replyOutcome(state, connection, correlation, outcome, message);
     return;
@@ -158,10 +213,10 @@ function takeCallers(state: ReplicaState, entry: Entry): PendingBatch | null {
   return own;
 }
 
-/** Sends the results of waits that ended. Returns the number of completions handled so far. */
-function sendCompletions(state: ReplicaState, from: number): number {
+/** Sends the results of waits that ended. */
+function sendCompletions(state: ReplicaState): void {
   const { completions } = state.machine;
-  for (let i = from; i < completions.count; i += 1) {
+  for (let i = 0; i < completions.count; i += 1) {
     const completion = completions.at(i);
     const listeners = state.attachments.takeListeners(completion.place);
     if (listeners === undefined) continue;
@@ -171,5 +226,5 @@ function sendCompletions(state: ReplicaState, from: number): number {
       replyCompletion(state, listener.connection, listener.correlation, completion.outcome);
     }
   }
-  return completions.count;
+  completions.drop();
 }

@@ -88,6 +88,13 @@ export class PendingBatches {
     this.operations += batch.count;
   }
 
+  /** Takes back a batch whose entry is applied up to `position`; those callers have their answers. */
+  putBack(batch: PendingBatch, position: number): void {
+    batch.connections.fill(null, 0, position);
+    this.proposed.unshift(batch);
+    this.operations += batch.count;
+  }
+
   /** Counts the unresolved batches of `term`; those of earlier terms do not limit proposals. */
   countOfTerm(term: number): number {
     let count = 0;

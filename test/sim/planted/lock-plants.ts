@@ -5,14 +5,14 @@ export const LOCK_PLANTS: readonly Plant[] = [
   {
     name: 'locks: a dead waiter is granted',
     file: 'core/locks/grants/grant-rules.ts',
-    find: 'while (wait !== NONE && waitDeadline(state, wait) <= state.now) {',
-    replace: 'while (wait !== NONE && waitDeadline(state, wait) < 0) {',
+    find: 'if (waitDeadline(state, wait) <= state.now) state.jobs.after(',
+    replace: 'if (waitDeadline(state, wait) < 0) state.jobs.after(',
   },
   {
     name: 'locks: the last waiter is granted first',
     file: 'core/locks/grants/grant-rules.ts',
-    find: 'let wait = locks.firstWait[lock] as number;\n  while (wait !== NONE && waitDeadline',
-    replace: 'let wait = locks.lastWait[lock] as number;\n  while (wait !== NONE && waitDeadline',
+    find: 'const wait = locks.firstWait[lock] as number;',
+    replace: 'const wait = locks.lastWait[lock] as number;',
   },
   {
     name: 'locks: a renewal revives a lease that is over',
@@ -41,7 +41,7 @@ export const LOCK_PLANTS: readonly Plant[] = [
   {
     name: 'locks: who renews its session keeps what was overdue',
     file: 'core/locks/commands/sessions.ts',
-    find: 'if (!state.isDrained) endOverdueLeases(state, session);\n  sessions.digest',
+    find: 'if (!state.isDrained) expireLeasesOnce(state, session);\n  sessions.digest',
     replace: 'sessions.digest',
   },
   {

@@ -69,7 +69,7 @@ export const OPERATOR_PLANTS: readonly Plant[] = [
   {
     name: 'operators: an expelled session keeps its leases',
     file: 'core/locks/commands/sessions.ts',
-    find: 'endAll(state, session, OutcomeCode.SessionExpired, LeaseEnd.Forced);',
+    find: 'yield* endAll(state, session, OutcomeCode.SessionExpired, LeaseEnd.Forced);',
     replace: '',
   },
   {

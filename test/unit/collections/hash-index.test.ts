@@ -118,6 +118,30 @@ t.test('weak hashes spread: no search is long', async (t) => {
   }
 });
 
+t.test('no insert copies more than a few entries, and all are found meanwhile', async (t) => {
+  const index = new HashIndex();
+  const inside = index as unknown as { store(hash: number, held: number): void };
+  const store = inside.store.bind(index);
+  let [stores, most, lost] = [0, 0, 0];
+  inside.store = (hash, held) => {
+    stores += 1;
+    store(hash, held);
+  };
+  const hashOf = (slot: number): number => hashPair(1, slot);
+  for (let slot = 0; slot < 60_000; slot += 1) {
+    stores = 0;
+    index.insert(hashOf(slot), slot);
+    most = Math.max(most, stores);
+    // An old entry is taken out and looked for, and then put back.
+    const old = slot >> 1;
+    if (!index.remove(hashOf(old), old) || candidates(index, hashOf(old)).includes(old)) lost += 1;
+    index.insert(hashOf(old), old);
+    if (!candidates(index, hashOf(old >> 1)).includes(old >> 1)) lost += 1;
+  }
+  t.ok(most < 128, `${most} entries`);
+  t.equal(lost, 0);
+});
+
 t.test('room asked for at the start is room that does not grow', async (t) => {
   const index = new HashIndex(10_000);
   const sizeOf = (): number => (index as unknown as { entries: Int32Array }).entries.length;

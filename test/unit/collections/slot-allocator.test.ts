@@ -100,7 +100,7 @@ t.test('a grown column keeps its rows and fills the new ones', async (t) => {
 
 t.test('small columns double, large ones are preallocated and then double again', async (t) => {
   t.equal(capacityFor(1_024, 1_024), 2_048);
-  t.equal(capacityFor(100_000, 64), 1 << 17);
-  t.equal(capacityFor(1 << 17, 1 << 17), 1 << 22);
+  t.equal(capacityFor(30_000, 64), 1 << 15);
+  t.equal(capacityFor(1 << 15, 1 << 15), 1 << 22);
   t.equal(capacityFor(1 << 22, 1 << 22), 1 << 23);
 });

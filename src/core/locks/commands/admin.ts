@@ -117,12 +117,16 @@ function enable(state: MachineState, command: Command, outcome: Outcome): void {
 function expireSession(state: MachineState, command: Command, outcome: Outcome): void {
   const { sessions } = state;
   const session = sessions.find(command.target0, command.target1, command.target2, command.target3);
-  if (session !== NONE) expireSessionIfDue(state, session);
-  if (session === NONE || sessions.state[session] !== SessionState.Live) {
-    outcome.code = OutcomeCode.SessionExpired;
-    return;
+  if (state.expelledSession === NONE) {
+    if (session !== NONE) expireSessionIfDue(state, session);
+    if (session === NONE || sessions.state[session] !== SessionState.Live) {
+      outcome.code = OutcomeCode.SessionExpired;
+      return;
+    }
+    state.expelledSession = session;
+    state.jobs.before(expelSession(state, session));
   }
-  expelSession(state, session);
+  state.expelledSession = NONE;
   const event = namedEvent(state, command, EventKind.Expelled);
   event.cause = LeaseEnd.Forced;
   event.principal = sessions.principal[session] as number;

@@ -5,5 +5,6 @@ import type { Outcome } from '../outcome.js';
 
 /**
  * Changes `state` and fills `outcome`, which has been reset. A rejection is a code, not a throw.
+ * A loop whose length depends on the state must be a job (jobs.ts).
  */
 export type Handler = (state: MachineState, command: Command, outcome: Outcome) => void;

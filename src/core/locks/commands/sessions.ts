@@ -18,6 +18,7 @@ import {
   leaveQueue,
   waitDeadline,
 } from '../grants/grant-rules.js';
+import type { Job } from '../jobs.js';
 import { DrawPurpose, type MachineState } from '../machine-state.js';
 import type { Outcome } from '../outcome.js';
 import { SessionState } from '../tables/session-table.js';
@@ -31,7 +32,7 @@ export function enterSession(state: MachineState, command: Command): void {
   if (session === NONE) return;
   const { retentions } = state.sessions;
   if (retentions.has(session) && retentions.deadlineOf(session) <= state.now) {
-    forgetSession(state, session);
+    state.jobs.before(forgetSession(state, session));
     return;
   }
   expireSessionIfDue(state, session);
@@ -46,22 +47,11 @@ export function isSessionLive(state: MachineState): boolean {
 
 /** Ends a session that is past its deadline: its waits, then its leases, then itself. */
 export function expireSessionIfDue(state: MachineState, session: number): void {
-  const { sessions, waits, leases } = state;
+  const { sessions } = state;
   if (state.isDrained || sessions.state[session] !== SessionState.Live) return;
   if ((sessions.deadline[session] as number) > state.now) return;
-  let wait = sessions.firstWait[session] as number;
-  while (wait !== NONE) {
-    const next = waits.nextInSession[wait] as number;
-    leaveOverdue(state, wait);
-    wait = next;
-  }
-  let lease = sessions.firstLease[session] as number;
-  while (lease !== NONE) {
-    const next = leases.nextInSession[lease] as number;
-    endOverdueLease(state, lease);
-    lease = next;
-  }
-  endSession(state, session, SessionState.Expired);
+  // All its waits and leases are overdue, so they expire whatever cause is given.
+  state.jobs.before(expelSession(state, session));
 }
 
 /** Marks a session that has neither leases nor waits as ended; its results stay for a while. */
@@ -81,20 +71,15 @@ export function endSession(state: MachineState, session: number, end: SessionSta
   counts.sessions -= 1;
 }
 
-/** Deletes an ended session and its results. Returns the number of results. */
-export function forgetSession(state: MachineState, session: number): number {
-  let count = 0;
+/** Deletes an ended session and its results. */
+export function* forgetSession(state: MachineState, session: number): Job {
   const { sessions, results } = state;
   assert(sessions.state[session] !== SessionState.Live, 'I6: a live session keeps its results');
-  let result = sessions.firstResult[session] as number;
-  while (result !== NONE) {
-    const next = results.nextInSession[result] as number;
-    results.remove(result);
-    count += 1;
-    result = next;
+  while (sessions.firstResult[session] !== NONE) {
+    results.remove(sessions.firstResult[session] as number);
+    yield;
   }
   sessions.remove(session);
-  return count;
 }
 
 /** The TTL a session command asks for; -1 when it is out of range. */
@@ -178,7 +163,7 @@ export function applySessionRenew(state: MachineState, command: Command, outcome
     refuseField(outcome, OutcomeCode.BadRequest, 'ttl_ms');
     return;
   }
-  if (!state.isDrained) endOverdueLeases(state, session);
+  if (!state.isDrained) expireLeasesOnce(state, session);
   sessions.digest.touch(session);
   sessions.ttlMs[session] = ttlMs;
   sessions.renewedAt[session] = now;
@@ -190,12 +175,19 @@ export function applySessionRenew(state: MachineState, command: Command, outcome
 }
 
 /** Ends overdue leases first, so that a session renewal cannot revive them. */
-function endOverdueLeases(state: MachineState, session: number): void {
+function expireLeasesOnce(state: MachineState, session: number): void {
+  if (state.checkedSessions.has(session)) return;
+  state.checkedSessions.add(session);
+  state.jobs.before(endOverdueLeases(state, session));
+}
+
+function* endOverdueLeases(state: MachineState, session: number): Job {
   const { sessions, leases, now } = state;
   let lease = sessions.firstLease[session] as number;
   while (lease !== NONE) {
     const next = leases.nextInSession[lease] as number;
     if (leaseDeadline(state, lease) <= now) endOverdueLease(state, lease);
+    yield;
     lease = next;
   }
 }
@@ -205,7 +197,7 @@ export function applySessionClose(state: MachineState, command: Command, outcome
   if (answerKnown(state, command, outcome, expireLockIfDue)) return;
   const session = state.currentSession;
   const { sessions } = state;
-  if (isSessionLive(state)) closeSession(state, session);
+  if (isSessionLive(state)) state.jobs.after(closeSession(state, session));
   else if (session !== NONE && sessions.state[session] === SessionState.Closed) {
     outcome.replay = true;
   } else {
@@ -214,25 +206,26 @@ export function applySessionClose(state: MachineState, command: Command, outcome
   storeResult(state, command, outcome);
 }
 
-function closeSession(state: MachineState, session: number): void {
-  endAll(state, session, OutcomeCode.Cancelled, LeaseEnd.SessionClosed);
+function* closeSession(state: MachineState, session: number): Job {
+  yield* endAll(state, session, OutcomeCode.Cancelled, LeaseEnd.SessionClosed);
   endSession(state, session, SessionState.Closed);
 }
 
-/** Ends a live session on an operator's request, with its waits and leases. */
-export function expelSession(state: MachineState, session: number): void {
-  endAll(state, session, OutcomeCode.SessionExpired, LeaseEnd.Forced);
+/** Ends a live session that its owner has not closed, with its waits and leases. */
+export function* expelSession(state: MachineState, session: number): Job {
+  yield* endAll(state, session, OutcomeCode.SessionExpired, LeaseEnd.Forced);
   endSession(state, session, SessionState.Expired);
 }
 
 /** Ends a session's waits with `waitCode` and its leases with `cause`. Overdue ones expire. */
-function endAll(state: MachineState, session: number, waitCode: number, cause: number): void {
+function* endAll(state: MachineState, session: number, waitCode: number, cause: number): Job {
   const { sessions, waits, leases } = state;
   let wait = sessions.firstWait[session] as number;
   while (wait !== NONE) {
     const next = waits.nextInSession[wait] as number;
     if (waitDeadline(state, wait) <= state.now) leaveOverdue(state, wait);
     else leaveQueue(state, wait, waitCode);
+    yield;
     wait = next;
   }
   let lease = sessions.firstLease[session] as number;
@@ -240,6 +233,7 @@ function endAll(state: MachineState, session: number, waitCode: number, cause: n
     const next = leases.nextInSession[lease] as number;
     if (leaseDeadline(state, lease) <= state.now) endOverdueLease(state, lease);
     else endLease(state, lease, cause);
+    yield;
     lease = next;
   }
 }

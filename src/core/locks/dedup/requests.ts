@@ -8,12 +8,16 @@ import { OutcomeCode } from '../../../schema/errors.js';
 import { RequestKind } from '../../../schema/slots.js';
 import type { Command } from '../command.js';
 import { fieldName } from '../field-names.js';
+import type { Job } from '../jobs.js';
 import type { MachineState } from '../machine-state.js';
 import type { Outcome } from '../outcome.js';
 import { ResultState } from '../tables/result-table.js';
 import { SessionState } from '../tables/session-table.js';
 import { NONE } from '../tables/table.js';
 import { digestParameters } from './parameters.js';
+
+/** A mark that rises by more sequences than this is applied by a job. */
+const MARK_RISE_AT_ONCE_MAX = 2_048;
 
 /** Refuses with BAD_REQUEST or LIMIT, naming the field. */
 export function refuseField(outcome: Outcome, code: number, field: string): void {
@@ -98,7 +102,7 @@ export function isBeyondWindow(
 ): boolean {
   const { sessions } = state;
   const isFar = sequence > (sessions.floor[session] as number) + window;
-  return isFar || (sessions.finals[session] as number) >= window;
+  return isFar || ((sessions.finals[session] as number) >= window && !state.isWindowChecked);
 }
 
 function findFree(state: MachineState, command: Command, outcome: Outcome): number {
@@ -280,9 +284,9 @@ function applyAcknowledgements(state: MachineState, session: number, command: Co
   const { sessions } = state;
   const isNews = mark > (sessions.mark[session] as number);
   if (!isNews && singles === 0) return true;
-  if (!isAcknowledgeable(state, session, command)) return false;
+  if (!areSinglesAcknowledgeable(state, session, command)) return false;
+  if (isNews && !tryRaiseMark(state, session, mark)) return false;
   sessions.digest.touch(session);
-  if (isNews) raiseMark(state, session, mark);
   for (let i = 0; i < singles; i += 1) {
     acknowledgeSingle(state, session, command.acknowledged[i] as number, command.principal);
   }
@@ -290,45 +294,74 @@ function applyAcknowledgements(state: MachineState, session: number, command: Co
   return true;
 }
 
-function isAcknowledgeable(state: MachineState, session: number, command: Command): boolean {
-  const { sessions, waits, results, settings } = state;
-  const floor = Math.max(sessions.floor[session] as number, command.acknowledgedMark);
-  const far = floor + settings.sessionWindow;
+function areSinglesAcknowledgeable(
+  state: MachineState,
+  session: number,
+  command: Command,
+): boolean {
+  const floor = Math.max(state.sessions.floor[session] as number, command.acknowledgedMark);
+  const far = floor + state.settings.sessionWindow;
   for (let i = 0; i < command.acknowledgedCount; i += 1) {
-    if ((command.acknowledged[i] as number) > far) return false;
-  }
-  let wait = sessions.firstWait[session] as number;
-  while (wait !== NONE) {
-    const result = waits.result[wait] as number;
-    if (results.session[result] === session) {
-      const sequence = results.sequence[result] as number;
-      if (sequence <= command.acknowledgedMark) return false;
-      for (let i = 0; i < command.acknowledgedCount; i += 1) {
-        if (command.acknowledged[i] === sequence) return false;
-      }
-    }
-    wait = waits.nextInSession[wait] as number;
+    const sequence = command.acknowledged[i] as number;
+    if (sequence > far || isAnyPending(state, session, sequence, sequence)) return false;
   }
   return true;
 }
 
-function raiseMark(state: MachineState, session: number, mark: number): void {
+function isAnyPending(state: MachineState, session: number, from: number, to: number): boolean {
   const { sessions, results } = state;
-  const old = sessions.mark[session] as number;
-  if (mark - old <= 2 * (sessions.results[session] as number)) {
-    for (let sequence = old + 1; sequence <= mark; sequence += 1) {
-      const slot = results.findSequence(session, sequence);
-      if (slot !== NONE) dropRecord(state, session, slot);
-    }
-  } else {
-    // Walk the records instead of the sequences, so that a huge mark cannot cause a long loop.
-    let slot = sessions.firstResult[session] as number;
-    while (slot !== NONE) {
-      const next = results.nextInSession[slot] as number;
-      if ((results.sequence[slot] as number) <= mark) dropRecord(state, session, slot);
-      slot = next;
-    }
+  if (sessions.firstWait[session] === NONE) return false;
+  for (let sequence = from; sequence <= to; sequence += 1) {
+    const slot = results.findSequence(session, sequence);
+    if (slot !== NONE && results.state[slot] === ResultState.Pending) return true;
   }
+  return false;
+}
+
+/** Drops the records up to `mark`. False, and nothing changed, if one of them is pending. */
+function tryRaiseMark(state: MachineState, session: number, mark: number): boolean {
+  const old = state.sessions.mark[session] as number;
+  if (mark - old > MARK_RISE_AT_ONCE_MAX) {
+    if (!state.isMarkRefused) state.jobs.before(raiseMarkFar(state, session, mark));
+    const isRaised = !state.isMarkRefused;
+    state.isMarkRefused = false;
+    return isRaised;
+  }
+  if (isAnyPending(state, session, old + 1, mark)) return false;
+  for (let sequence = old + 1; sequence <= mark; sequence += 1) {
+    const slot = state.results.findSequence(session, sequence);
+    if (slot !== NONE) dropRecord(state, session, slot);
+  }
+  setMark(state, session, mark);
+  return true;
+}
+
+/** Walks the waits and records instead of the sequences, of which there may be 2^53. */
+function* raiseMarkFar(state: MachineState, session: number, mark: number): Job {
+  const { sessions, waits, results } = state;
+  let wait = sessions.firstWait[session] as number;
+  for (; wait !== NONE; wait = waits.nextInSession[wait] as number) {
+    const result = waits.result[wait] as number;
+    if (results.session[result] === session && (results.sequence[result] as number) <= mark) {
+      state.isMarkRefused = true;
+      return;
+    }
+    yield;
+  }
+  let slot = sessions.firstResult[session] as number;
+  while (slot !== NONE) {
+    const next = results.nextInSession[slot] as number;
+    if ((results.sequence[slot] as number) <= mark) dropRecord(state, session, slot);
+    yield;
+    slot = next;
+  }
+  setMark(state, session, mark);
+  // A command that is applied again finds the mark raised, and does not get this far.
+  advanceFloor(state, session);
+}
+
+function setMark({ sessions }: MachineState, session: number, mark: number): void {
+  sessions.digest.touch(session);
   sessions.mark[session] = mark;
   if (mark > (sessions.floor[session] as number)) sessions.floor[session] = mark;
 }

@@ -23,6 +23,11 @@ export class CompletionBatch {
     if (this.items.length > COMPLETIONS_KEPT) this.items.length = COMPLETIONS_KEPT;
   }
 
+  /** Discards the completions read so far, so that their records are reused. */
+  drop(): void {
+    this.count = 0;
+  }
+
   /** The next record to fill; its outcome is reset. */
   add(place: number): Completion {
     if (this.count === this.items.length) this.items.push(new Completion());

@@ -6,6 +6,7 @@ import { assert } from '../../../collections/assert.js';
 import { OutcomeCode } from '../../../schema/errors.js';
 import { EventKind, LeaseEnd } from '../../../schema/events.js';
 import { finishPending } from '../dedup/requests.js';
+import type { Job } from '../jobs.js';
 import { DrawPurpose, type MachineState } from '../machine-state.js';
 import { NONE } from '../tables/table.js';
 import { onReservedLeft } from './reserved-locks.js';
@@ -284,19 +285,30 @@ function removeWait(state: MachineState, wait: number): void {
   waits.remove(wait);
 }
 
-/** Grants a free lock to its first live waiter, removing expired waiters ahead of it (I7). */
+/**
+ * Grants a free lock to its first live waiter (I7). If expired waiters are ahead of it, a job
+ * removes them and grants the lock after the current command or step.
+ */
 export function handOver(state: MachineState, lock: number): void {
   const { locks } = state;
-  let wait = locks.firstWait[lock] as number;
-  while (wait !== NONE && waitDeadline(state, wait) <= state.now) {
-    leaveOverdue(state, wait);
-    wait = locks.firstWait[lock] as number;
-  }
+  const wait = locks.firstWait[lock] as number;
   if (wait === NONE) {
     locks.becomeIdle(lock);
     return;
   }
-  grantWaiter(state, lock, wait);
+  if (waitDeadline(state, wait) <= state.now) state.jobs.after(handOverPastExpired(state, lock));
+  else grantWaiter(state, lock, wait);
+}
+
+function* handOverPastExpired(state: MachineState, lock: number): Job {
+  const { locks } = state;
+  let wait = locks.firstWait[lock] as number;
+  while (wait !== NONE && waitDeadline(state, wait) <= state.now) {
+    leaveOverdue(state, wait);
+    yield;
+    wait = locks.firstWait[lock] as number;
+  }
+  handOver(state, lock);
 }
 
 function grantWaiter(state: MachineState, lock: number, wait: number): void {
@@ -336,9 +348,19 @@ export function releaseReserved(state: MachineState, lock: number): void {
   handOver(state, lock);
 }
 
-/** Lazy expiry: ends the lock's overdue lease and waits if the sweep has not reached them. */
+/**
+ * Lazy expiry: ends the lock's overdue lease and waits if the sweep has not reached them. Time
+ * stands still during an entry, so once for each lock is enough.
+ */
 export function expireLockIfDue(state: MachineState, lock: number): void {
-  if (state.isDrained) return;
+  if (state.isDrained || state.checkedLocks.has(lock)) return;
+  state.checkedLocks.add(lock);
+  // The waits that end here add results to their sessions, perhaps to the command's own.
+  state.isWindowChecked = true;
+  state.jobs.before(expireLock(state, lock));
+}
+
+function* expireLock(state: MachineState, lock: number): Job {
   const { locks, waits } = state;
   const holder = locks.holder[lock] as number;
   const isFreed = holder !== NONE && leaseDeadline(state, holder) <= state.now;
@@ -347,6 +369,7 @@ export function expireLockIfDue(state: MachineState, lock: number): void {
   while (wait !== NONE) {
     const next = waits.nextInQueue[wait] as number;
     if (waitDeadline(state, wait) <= state.now) leaveOverdue(state, wait);
+    yield;
     wait = next;
   }
   if (isFreed) handOver(state, lock);

@@ -1,11 +1,12 @@
 /**
- * Expiry: a bounded amount of work at the start of every entry, driven only by the entry's
+ * Expiry: a bounded number of records end at the start of every entry, driven only by the entry's
  * timestamp (I8). The timer wheels hold lower bounds of deadlines; a record that comes due early is
  * rescheduled and does not count against the bound.
  */
 
 import { assert } from '../../../collections/assert.js';
 import { endSession, forgetSession } from '../commands/sessions.js';
+import type { Job } from '../jobs.js';
 import type { MachineState } from '../machine-state.js';
 import { SessionState } from '../tables/session-table.js';
 import { NONE } from '../tables/table.js';
@@ -17,8 +18,14 @@ import {
   waitDeadline,
 } from './grant-rules.js';
 
+/** Slots that a timer wheel sorts in one step. */
+const WHEEL_VISITS = 16;
+
+/** Part of a job. Returns true if nothing of its kind is left overdue. */
+type Sweep = Generator<void, boolean, void>;
+
 /** Deletes idle locks beyond the setting, oldest first; their last revisions raise the floor F. */
-export function forgetIdleLocks(state: MachineState): void {
+function* forgetIdleLocks(state: MachineState): Job {
   const { locks, settings } = state;
   while (locks.idleCount > settings.idleLocksMax) {
     const lock = locks.oldestIdle;
@@ -26,21 +33,29 @@ export function forgetIdleLocks(state: MachineState): void {
     assert(locks.waiters[lock] === 0, 'I7: a lock with waiters is not deleted');
     state.idleFloor = Math.max(state.idleFloor, locks.lastRevision[lock] as number);
     locks.remove(lock);
+    yield;
   }
 }
 
 /** Expires up to expiriesPerEntryMax records of each kind, and sets state.isDrained. */
-export function sweep(state: MachineState): void {
-  const areLeasesDrained = sweepLeases(state);
-  const areWaitsDrained = sweepWaits(state);
-  const isGraceOver = sweepReserved(state);
-  const areSessionsDrained = sweepSessions(state);
+export function* sweep(state: MachineState): Job {
+  const { leases, waits, sessions, results, now } = state;
+  yield* forgetIdleLocks(state);
+  while (!leases.deadlines.advance(now, WHEEL_VISITS)) yield;
+  const areLeasesDrained = yield* sweepLeases(state);
+  while (!waits.deadlines.advance(now, WHEEL_VISITS)) yield;
+  const areWaitsDrained = yield* sweepWaits(state);
+  const isGraceOver = yield* sweepReserved(state);
+  while (!sessions.deadlines.advance(now, WHEEL_VISITS)) yield;
+  const areSessionsDrained = yield* sweepSessions(state);
   state.isDrained = areLeasesDrained && areWaitsDrained && isGraceOver && areSessionsDrained;
-  sweepResults(state);
-  sweepEndedSessions(state);
+  while (!results.retentions.advance(now, WHEEL_VISITS)) yield;
+  yield* sweepResults(state);
+  while (!sessions.retentions.advance(now, WHEEL_VISITS)) yield;
+  yield* sweepEndedSessions(state);
 }
 
-function sweepLeases(state: MachineState): boolean {
+function* sweepLeases(state: MachineState): Sweep {
   const { now } = state;
   const { deadlines } = state.leases;
   let freed = 0;
@@ -48,16 +63,18 @@ function sweepLeases(state: MachineState): boolean {
     const deadline = leaseDeadline(state, lease);
     if (deadline > deadlines.deadlineOf(lease)) {
       deadlines.update(lease, deadline);
+      yield;
       continue;
     }
     if (freed === state.settings.expiriesPerEntryMax) return false;
     endOverdueLease(state, lease);
+    yield;
     freed += 1;
   }
   return true;
 }
 
-function sweepWaits(state: MachineState): boolean {
+function* sweepWaits(state: MachineState): Sweep {
   const { now } = state;
   const { deadlines } = state.waits;
   let freed = 0;
@@ -65,28 +82,31 @@ function sweepWaits(state: MachineState): boolean {
     const deadline = waitDeadline(state, wait);
     if (deadline > deadlines.deadlineOf(wait)) {
       deadlines.update(wait, deadline);
+      yield;
       continue;
     }
     if (freed === state.settings.expiriesPerEntryMax) return false;
     leaveOverdue(state, wait);
+    yield;
     freed += 1;
   }
   return true;
 }
 
 /** Hands over the reserved locks once the restore grace has ended. */
-function sweepReserved(state: MachineState): boolean {
+function* sweepReserved(state: MachineState): Sweep {
   const { reserved, settings } = state;
   if (state.grantsFrom === 0 || state.now < state.grantsFrom) return true;
   for (let freed = 0; reserved.count > 0; freed += 1) {
     if (freed === settings.expiriesPerEntryMax) return false;
     releaseReserved(state, reserved.top());
+    yield;
   }
   state.grantsFrom = 0;
   return true;
 }
 
-function sweepSessions(state: MachineState): boolean {
+function* sweepSessions(state: MachineState): Sweep {
   const { sessions, now } = state;
   const { deadlines } = sessions;
   let freed = 0;
@@ -94,26 +114,30 @@ function sweepSessions(state: MachineState): boolean {
     const isEmpty = sessions.firstLease[session] === NONE && sessions.firstWait[session] === NONE;
     if (!isEmpty || freed === state.settings.expiriesPerEntryMax) return false;
     endSession(state, session, SessionState.Expired);
+    yield;
     freed += 1;
   }
   return true;
 }
 
-function sweepResults(state: MachineState): void {
+function* sweepResults(state: MachineState): Job {
   const { results, settings, now } = state;
   for (let freed = 0; freed < settings.expiriesPerEntryMax; freed += 1) {
     const result = results.retentions.due(now);
     if (result === NONE) return;
     results.remove(result);
+    yield;
   }
 }
 
-function sweepEndedSessions(state: MachineState): void {
+function* sweepEndedSessions(state: MachineState): Job {
   const { sessions, settings, now } = state;
   let freed = 0;
   while (freed < settings.expiriesPerEntryMax) {
     const session = sessions.retentions.due(now);
     if (session === NONE) return;
-    freed += 1 + forgetSession(state, session);
+    freed += 1 + (sessions.results[session] as number);
+    yield* forgetSession(state, session);
+    yield;
   }
 }

@@ -61,10 +61,9 @@ export class DigestColumn {
     this.states[slot] = ABSENT;
   }
 
-  /** Keeps the list of changed records short; called once an entry. */
-  flushSome(): void {
-    const listed = this.listed.length;
-    if (listed > DIGEST_LEFT_MAX) this.flush(listed - DIGEST_LEFT_MAX);
+  /** Changed records beyond those that may stay unhashed; 0 or less if there are none. */
+  get excess(): number {
+    return this.listed.length - DIGEST_LEFT_MAX;
   }
 
   /** Hashes up to `recordsMax` of the changed records. Returns how many are left. */

@@ -6,6 +6,7 @@
 import type { ByteStore } from '../../../collections/byte-store.js';
 import type { RecordHash } from '../../../collections/digest.js';
 import { capacityFor, SlotAllocator } from '../../../collections/slot-allocator.js';
+import type { Job } from '../jobs.js';
 import { DigestColumn, type DigestSource } from './digest-column.js';
 
 /** Slots that a table starts with. */
@@ -39,11 +40,12 @@ export abstract class Table implements DigestSource {
   abstract hashRecord(slot: number, hash: RecordHash): void;
 
   /** Makes hashes cover every field, including those of existing records. */
-  hashWhole(): void {
+  *hashWhole(): Job {
     if (this.isHashedWhole) return;
     this.isHashedWhole = true;
     for (let slot = 0; slot <= this.slots.highest; slot += 1) {
       if (this.isLive(slot)) this.digest.touch(slot);
+      yield;
     }
   }
 

@@ -1,0 +1,146 @@
+/**
+ * A follower without disk or network that is fed committed entries and reads. Its turns are the
+ * product's own, and a wrapper can measure each of them.
+ */
+import { wordsOf } from '../src/collections/bytes.js';
+import { Prng } from '../src/collections/prng.js';
+import { LockMachine } from '../src/core/locks/lock-machine.js';
+import { Outcome } from '../src/core/locks/outcome.js';
+import { Entry, EntryKind, Message, MessageKind } from '../src/core/raft/message.js';
+import { BATCH_BYTES_MAX, BATCH_OPERATIONS_MAX } from '../src/limits.js';
+import { Connection } from '../src/replica/connection.js';
+import type { Transport } from '../src/replica/ports.js';
+import { Replica } from '../src/replica/replica.js';
+import { CommandKind, FEATURE_LEVEL_MAX } from '../src/schema/commands.js';
+import { defaultSettings } from '../src/schema/settings.js';
+import { beginFrame, endFrame, FRAME_HEADER_BYTES } from '../src/wire/client/frame.js';
+import { encodeRequest } from '../src/wire/client/request.js';
+import { ENTROPY_BYTES, EntryWriter } from '../src/wire/disk/entry.js';
+import { OutBuffer } from '../src/wire/msgpack/out-buffer.js';
+import { type PackValue, writeValue } from '../src/wire/msgpack/writer.js';
+
+const CLUSTER_ID = new Uint8Array(16).fill(7);
+const [LEADER, OWN, PRINCIPAL] = [1, 2, 1];
+const READ_DEADLINE_MS = 60_000;
+
+export type OperationAt = (at: number) => PackValue[];
+
+export class FedReplica {
+  readonly machine = new LockMachine(defaultSettings(), wordsOf(CLUSTER_ID));
+  readonly replica: Replica;
+  /** The stamp and the feature level of the next entries. */
+  stampMs = 0;
+  featureLevel: number = FEATURE_LEVEL_MAX;
+  /** Runs each turn. */
+  around = (turn: () => void): void => turn();
+  private readonly writer = new EntryWriter();
+  private readonly out = new OutBuffer();
+  private readonly prng = new Prng(1);
+  private readonly appendIds: number[] = [];
+  private isTurnDue = false;
+  private index = 0;
+
+  constructor(nowUs = (): number => performance.now() * 1_000) {
+    const members = [LEADER, OWN, 3].map((nodeId) => {
+      const diskId = new Uint8Array(16).fill(nodeId);
+      return { nodeId, diskId, peer: 'p', client: 'c', zone: null, isLearner: false };
+    });
+    const soon = (): void => {
+      this.isTurnDue = true;
+    };
+    this.replica = new Replica({
+      shard: 0,
+      nodeId: OWN,
+      clusterId: CLUSTER_ID,
+      diskId: new Uint8Array(16).fill(OWN),
+      members,
+      membersIndex: 0,
+      settings: defaultSettings(),
+      featureLevel: FEATURE_LEVEL_MAX,
+      seed: 1,
+      start: { index: 0, term: 0, bytes: 0, machine: this.machine },
+      log: {
+        append: ({ appendId }) => this.appendIds.push(appendId),
+        read: () => undefined,
+        close: () => Promise.resolve(),
+      },
+      logState: {
+        hardState: { term: 1, votedFor: 0 },
+        firstIndex: 1,
+        lastIndex: 0,
+        termStarts: [],
+        memberships: [],
+        tail: [],
+        commitIndex: 0,
+      },
+      peers: { send: () => undefined, levelOf: () => 0, flush: () => undefined },
+      clock: { nowUs },
+      entropy: { fill16: (target, at) => target.fill(1, at, at + 16) },
+      turn: { soon, after: () => undefined },
+    });
+  }
+
+  /** Applies `count` operations in full entries, or one empty entry if there are none. */
+  apply(count = 0, operationAt: OperationAt = () => []): void {
+    const { writer, out } = this;
+    for (let at = 0; at < count; at += 1) {
+      out.length = 0;
+      writeValue(out, operationAt(at));
+      writer.addOperation(PRINCIPAL, 1, out.bytes, 0, out.length);
+      const isFull = writer.count === BATCH_OPERATIONS_MAX || writer.length >= BATCH_BYTES_MAX;
+      if (isFull && at + 1 < count) this.commit();
+    }
+    this.commit();
+  }
+
+  /** Opens a session and returns its id. */
+  openSession(ttlMs: number): Uint8Array {
+    const request = `open-${this.index}`;
+    this.apply(1, () => [CommandKind.SessionOpen, request, null, null, null, ttlMs]);
+    const outcome = new Outcome();
+    this.machine.lookupFree(PRINCIPAL, Buffer.from(request), outcome);
+    const id = Buffer.alloc(16);
+    for (const [at, word] of [outcome.id0, outcome.id1, outcome.id2, outcome.id3].entries()) {
+      id.writeInt32BE(word | 0, 4 * at);
+    }
+    return id;
+  }
+
+  /** Sends `count` copies of a query in one frame. Returns how many are still unanswered. */
+  query(count: number, query: PackValue[]): number {
+    const flush = (): void => {
+      connection.sealFrame();
+      connection.out.length = 0;
+    };
+    const transport = { flush, backlogBytes: 0 } as Transport;
+    const connection = new Connection(1, PRINCIPAL, transport, 'local');
+    connection.hasHandshake = true;
+    const frame = new OutBuffer();
+    const position = beginFrame(frame);
+    for (let at = 1; at <= count; at += 1) encodeRequest(frame, at, READ_DEADLINE_MS, query);
+    endFrame(frame, position, count);
+    this.replica.receive(connection, frame.bytes, FRAME_HEADER_BYTES, frame.length);
+    this.settle();
+    return connection.unanswered;
+  }
+
+  private commit(): void {
+    const entropy = Uint8Array.from({ length: ENTROPY_BYTES }, () => this.prng.below(256));
+    const data = this.writer.close(this.stampMs, this.featureLevel, entropy);
+    const { index } = this;
+    this.index += 1;
+    const entries = [new Entry(this.index, 1, EntryKind.Batch, data)];
+    const fields = { term: 1, index, logTerm: Math.min(index, 1), commit: this.index, entries };
+    this.replica.onMessage(Object.assign(new Message(MessageKind.Append, LEADER, OWN), fields));
+    this.settle();
+    if (this.replica.summary().appliedIndex !== this.index) throw new Error('an entry is stuck');
+  }
+
+  private settle(): void {
+    while (this.isTurnDue) {
+      this.isTurnDue = false;
+      this.around(() => this.replica.turn());
+      for (const appendId of this.appendIds.splice(0)) this.replica.onDurable(appendId);
+    }
+  }
+}

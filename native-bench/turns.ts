@@ -1,0 +1,38 @@
+/** The CPU time of a replica's longest turn in each worst case, at the default limits. */
+import { defaultSettings } from '../src/schema/settings.js';
+import { ImageMemory } from '../src/workers/state-image.js';
+import { FedReplica } from './fed-replica.js';
+import { cost, type Measurement, threadCpuMsOf } from './measurement.js';
+import { fill, WORST_CASES } from './worst-cases.js';
+
+const TURN_CPU_MS_MAX = 50;
+const HOUR_MS = 3_600_000;
+/** About the largest state that a snapshot still copies in one turn. */
+const COPIED_LEASES = 130_000;
+
+function copyCpuMs(): number {
+  const node = new FedReplica();
+  fill(node, node.openSession(HOUR_MS), COPIED_LEASES, HOUR_MS);
+  return threadCpuMsOf(() => {
+    if (new ImageMemory().tryTake(node.machine) === null) throw new Error('it was not copied');
+  });
+}
+
+export async function measure(): Promise<Measurement[]> {
+  const rows: Measurement[] = [];
+  for (const worstCase of WORST_CASES) {
+    const node = new FedReplica();
+    let longestMs = 0;
+    node.around = (turn) => {
+      longestMs = Math.max(longestMs, threadCpuMsOf(turn));
+    };
+    worstCase(node, defaultSettings().leasesPerPrincipalMax, (name, work) => {
+      longestMs = 0;
+      work();
+      rows.push(cost(`longest turn: ${name}`, 'ms', longestMs));
+    });
+    globalThis.gc?.();
+  }
+  rows.push(cost('longest turn: the state is copied for a snapshot', 'ms', copyCpuMs()));
+  return rows.map((row) => ({ ...row, below: TURN_CPU_MS_MAX }));
+}

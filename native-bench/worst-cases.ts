@@ -1,0 +1,164 @@
+/**
+ * The inputs within the default limits that give one entry or read the most work. Each case builds
+ * a state of `size` leases or waits, and names the phases whose turns are to be measured.
+ */
+
+import { DISABLED_NAMES_MAX } from '../src/core/locks/commands/admin.js';
+import {
+  BATCH_OPERATIONS_MAX,
+  LIST_ROWS_MAX,
+  METADATA_BYTES_MAX,
+  NAME_BYTES_MAX,
+} from '../src/limits.js';
+import { CommandKind, Commands, FEATURE_LEVEL_MAX } from '../src/schema/commands.js';
+import { defaultSettings } from '../src/schema/settings.js';
+import { operationOf } from '../src/wire/client/encode.js';
+import type { PackValue } from '../src/wire/msgpack/writer.js';
+import type { FedReplica } from './fed-replica.js';
+
+/** Runs `work` as a phase with this name. */
+export type Phase = (name: string, work: () => void) => void;
+export type WorstCase = (node: FedReplica, size: number, phase: Phase) => void;
+
+const { expiriesPerEntryMax, resultRetentionMs } = defaultSettings();
+const HOUR_MS = 3_600_000;
+const TTL_MS = 10_000;
+const FULL = BATCH_OPERATIONS_MAX;
+const READS = 256;
+/** At the full size, each of these queues has the 100,000 waiters that are allowed. */
+const QUEUES = 20;
+const WHY = { actor: 'bench', reason: 'worst case' };
+
+function demand(holds: boolean, what: string): void {
+  if (!holds) throw new Error(`the worst case is not reached: ${what}`);
+}
+
+function acquire(id: string, name: string, ttlMs: number): PackValue[] {
+  return [CommandKind.Acquire, id, null, null, null, name, ttlMs];
+}
+
+/** Takes `count` locks in a session, acknowledging each result with the next request. */
+export function fill(node: FedReplica, session: Uint8Array, count: number, ttlMs: number): void {
+  const before = node.machine.counts.leases;
+  node.apply(count, (at) => [CommandKind.Acquire, at + 1, session, at, null, `load/${at}`, ttlMs]);
+  demand(node.machine.counts.leases === before + count, 'every lock is granted');
+}
+
+/** Takes more leases than one entry expires, so that the sweep is behind after `ttlMs`. */
+function prepareBacklog(node: FedReplica, ttlMs: number): void {
+  node.apply(expiriesPerEntryMax + 1, (at) => acquire(`backlog-${at}`, `backlog/${at}`, ttlMs));
+}
+
+const largeSession: WorstCase = (node, size, phase) => {
+  const session = node.openSession(HOUR_MS);
+  const renew = (): PackValue[] => [CommandKind.SessionRenew, null, session, null, null];
+  prepareBacklog(node, TTL_MS + 1_000);
+  const count = size - node.machine.counts.leases;
+  phase('tables and indexes grow', () => fill(node, session, count, TTL_MS));
+  node.stampMs = TTL_MS / 2;
+  node.apply(1, renew);
+  node.stampMs = TTL_MS;
+  phase('the timers of a renewed session come due', () => node.apply());
+  node.stampMs = TTL_MS + 1_000;
+  phase('an entry of session renewals, sweep behind', () => node.apply(FULL, renew));
+  demand(!node.machine.isDrained, 'the sweep is behind');
+  const close = (): PackValue[] => [CommandKind.SessionClose, null, session, null, null];
+  phase('a session with all leases is closed', () => node.apply(1, close));
+  demand(node.machine.counts.leases <= 1, 'the leases have ended');
+  const list = operationOf(Commands.List, { prefix: '', limit: LIST_ROWS_MAX, stale: true });
+  phase('lists pass over idle locks', () => demand(node.query(READS, list) === 0, 'answers'));
+  phase('its idle locks are forgotten', () => node.apply());
+  const release = operationOf(Commands.Release, { lease: new Uint8Array(16) });
+  phase('the ended leases are indexed', () => node.apply(1, () => release));
+};
+
+const massExpiry: WorstCase = (node, size, phase) => {
+  const session = node.openSession(TTL_MS);
+  fill(node, session, size, TTL_MS);
+  node.stampMs = TTL_MS;
+  phase('all leases come due together', () => node.apply());
+  const expel = operationOf(Commands.ExpireSession, { target: session, ...WHY }, { request: 'x' });
+  phase('a command expires their session', () => node.apply(1, () => expel));
+  demand(node.machine.counts.leases === 0, 'the leases have ended');
+};
+
+/** Queues the waits of one session, which time out after TTL_MS. */
+function fillQueues(node: FedReplica, session: Uint8Array, size: number): number {
+  node.apply(QUEUES, (at) => acquire(`holder-${at}`, `hot/${at}`, HOUR_MS));
+  const count = size - node.machine.counts.leases - 1;
+  node.apply(count, (at) => {
+    // Sequence 1 stays free, so that later requests have something to acknowledge.
+    const name = `hot/${at % QUEUES}`;
+    return [CommandKind.Acquire, at + 2, session, 1, null, name, HOUR_MS, TTL_MS];
+  });
+  demand(node.machine.counts.waits === count, 'every acquire is queued');
+  return count + 1;
+}
+
+const longQueues: WorstCase = (node, size, phase) => {
+  const session = node.openSession(HOUR_MS);
+  prepareBacklog(node, TTL_MS / 2);
+  let last = 0;
+  phase('queues grow', () => {
+    last = fillQueues(node, session, size);
+  });
+  const retry = (mark: PackValue): PackValue[] => {
+    return [CommandKind.Acquire, last + 1, session, mark, null, 'hot/0', HOUR_MS];
+  };
+  phase('a session with all waits acknowledges', () =>
+    node.apply(FULL, () => retry([1, 1 + last])),
+  );
+  node.stampMs = TTL_MS / 2;
+  const tryAt = (at: number): PackValue[] => acquire(`try-${at}`, `hot/${at % QUEUES}`, TTL_MS);
+  phase('an entry of tries on long queues, sweep behind', () => node.apply(FULL, tryAt));
+  demand(!node.machine.isDrained, 'the sweep is behind');
+  node.stampMs = TTL_MS;
+  phase('all waits come due together', () => node.apply());
+  const get = operationOf(Commands.Get, { name: 'hot/0', stale: true });
+  phase('gets pass over expired waiters', () => demand(node.query(READS, get) === 0, 'answers'));
+  const force = (at: number): PackValue[] =>
+    operationOf(Commands.ForceRelease, { name: `hot/${at}`, ...WHY }, { request: `force-${at}` });
+  phase('locks with expired queues are force-released', () => node.apply(QUEUES, force));
+  demand(node.machine.counts.waits === 0, 'the waits have ended');
+  const half = Math.floor(last / 2);
+  phase('half of their results are acknowledged', () => node.apply(1, () => retry(half)));
+  demand(node.machine.counts.results < half + 2 * FULL, 'the results are dropped');
+  node.apply(1, () => [CommandKind.SessionClose, null, session, null, null]);
+  node.stampMs += resultRetentionMs;
+  phase('their session is forgotten with the rest', () => node.apply());
+  demand(node.machine.counts.sessions === 0, 'the session is forgotten');
+};
+
+const largeRecords: WorstCase = (node, size, phase) => {
+  const metadata = new Uint8Array(METADATA_BYTES_MAX).fill(1);
+  const nameOf = (end: string): string => end.padStart(NAME_BYTES_MAX, 'n');
+  const take = (id: string): PackValue[] =>
+    operationOf(Commands.Acquire, { name: nameOf(id), metadata }, { request: id });
+  const count = Math.floor(size / 15);
+  phase('the longest names and metadata', () => node.apply(count, (at) => take(`a${at}`)));
+  phase('a status hashes them', () => demand(node.query(1, [CommandKind.Status]) === 0, 'answer'));
+  node.apply(DISABLED_NAMES_MAX, (at) =>
+    operationOf(Commands.Disable, { name: nameOf(`d${at}`), ...WHY }, { request: `d${at}` }),
+  );
+  const past = (at: number): PackValue[] => acquire(`b${at}`, nameOf(`b${at}`), TTL_MS);
+  phase('acquires pass all disabled names', () => node.apply(FULL, past));
+  demand(node.machine.counts.leases === count + FULL, 'every lock is granted');
+};
+
+const levelRise: WorstCase = (node, size, phase) => {
+  node.featureLevel = 1;
+  node.apply(size / 2, (at) => acquire(`r${at}`, 'one', HOUR_MS));
+  demand(node.machine.counts.results === size / 2, 'every result is stored');
+  node.featureLevel = FEATURE_LEVEL_MAX;
+  phase('a new feature level rehashes all results', () => node.apply());
+  node.stampMs = resultRetentionMs;
+  phase('all results come due together', () => node.apply());
+};
+
+export const WORST_CASES: readonly WorstCase[] = [
+  largeSession,
+  massExpiry,
+  longQueues,
+  largeRecords,
+  levelRise,
+];

@@ -1,0 +1,29 @@
+/** The position in an entry that takes several turns to apply, and the entries read from disk. */
+import type { Entry } from '../../core/raft/message.js';
+import { EntryReader } from '../../wire/disk/entry.js';
+
+export class ApplyProgress {
+  /** The entry after `appliedIndex` while it is partly applied, else null. */
+  entry: Entry | null = null;
+  readonly reader = new EntryReader();
+  /** Operations of `entry` that have their outcome. */
+  position = 0;
+  /** True if the reader is at an operation that has no outcome yet. */
+  hasOperation = false;
+  /** Consecutive committed entries that were read from disk because memory no longer had them. */
+  fromDisk: readonly Entry[] = [];
+
+  /** True while the machine is inside an entry. It must not be read, digested or copied then. */
+  get isInEntry(): boolean {
+    return this.entry !== null;
+  }
+
+  /** Returns the entry at `index` if it was read from disk. The last one frees them all. */
+  takeFromDisk(index: number): Entry | undefined {
+    const { fromDisk } = this;
+    if (fromDisk.length === 0) return undefined;
+    const at = index - (fromDisk[0] as Entry).index;
+    if (at < 0 || at >= fromDisk.length - 1) this.fromDisk = [];
+    return fromDisk[at];
+  }
+}

@@ -1,0 +1,91 @@
+/** No input makes one turn visit a number of rows that grows with the state. */
+import t from 'tap';
+import { FedReplica } from '../../../native-bench/fed-replica.js';
+import { WORST_CASES } from '../../../native-bench/worst-cases.js';
+import type { MachineState } from '../../../src/core/locks/machine-state.js';
+import { APPLY_US_MAX } from '../../../src/limits.js';
+import { CommandKind } from '../../../src/schema/commands.js';
+
+const SIZE = 24_000;
+/** Room for a few slices or one read, but not for a walk of the whole state. */
+const VISITS_MAX = 8_000;
+const HOUR_MS = 3_600_000;
+
+/** A node on which each reading of the clock uses half of a turn's time. */
+function slowNode(): FedReplica {
+  let nowUs = 0;
+  return new FedReplica(() => (nowUs += APPLY_US_MAX / 2));
+}
+
+/** Counts the reads of columns of which every loop over rows reads one. Returns the undo. */
+function countVisits(state: MachineState, onVisit: () => void): () => void {
+  const { locks, leases, waits, results } = state;
+  const wheels = [leases.deadlines, waits.deadlines, results.retentions];
+  const columns: (readonly [object, string])[] = [
+    [locks, 'holder'],
+    [leases, 'session'],
+    [waits, 'session'],
+    [results, 'session'],
+    [results.slots, 'liveFlags'],
+    ...wheels.map((wheel) => [wheel, 'deadlines'] as const),
+  ];
+  const undos = columns.map(([owner, key]) => {
+    const column = Reflect.get(owner, key) as object;
+    const counted = new Proxy(column, {
+      get: (target, property) => {
+        if (property !== 'length') onVisit();
+        return Reflect.get(target, property);
+      },
+      set: (target, property, value) => Reflect.set(target, property, value),
+    });
+    Reflect.set(owner, key, counted);
+    return () => Reflect.get(owner, key) === counted && Reflect.set(owner, key, column);
+  });
+  return () => undos.map((undo) => undo());
+}
+
+/** These copy columns while they are small, or visit a page of a fixed size. */
+const NOT_COUNTED = /grow|longest names|lists|disabled names/;
+
+for (const worstCase of WORST_CASES) {
+  t.test(worstCase.name, async (t) => {
+    const node = slowNode();
+    worstCase(node, SIZE, (name, work) => {
+      if (NOT_COUNTED.test(name)) return work();
+      let [visits, most] = [0, 0];
+      const undo = countVisits(Reflect.get(node.machine, 'state'), () => (visits += 1));
+      node.around = (turn) => {
+        visits = 0;
+        turn();
+        most = Math.max(most, visits);
+      };
+      work();
+      undo();
+      t.ok(most <= VISITS_MAX, `${name}: ${most} visits`);
+    });
+  });
+}
+
+t.test('the state is not shown while an entry is partly applied', async (t) => {
+  const node = slowNode();
+  const session = node.openSession(HOUR_MS);
+  node.apply(1_000, (at) => [CommandKind.Acquire, at + 1, session, at, null, `load/${at}`]);
+  let isAsked = false;
+  node.around = (turn) => {
+    turn();
+    if (isAsked || node.machine.counts.leases === 1_000) return;
+    isAsked = true;
+    t.not(node.machine.counts.leases, 0, 'the entry has paused');
+    t.equal(node.replica.tryFlushDigest(), false, 'a status waits');
+    const answeredAt = new Set<number>();
+    node.around = (later) => {
+      later();
+      if (node.replica.summary().counters['reads'] === 1)
+        answeredAt.add(node.machine.counts.leases);
+    };
+    t.equal(node.query(1, [CommandKind.Get, 'load/999', true]), 0);
+    t.strictSame([...answeredAt], [0], 'a stale read waits for the end of the entry');
+  };
+  node.apply(1, () => [CommandKind.SessionClose, null, session, null, null]);
+  t.ok(isAsked);
+});
