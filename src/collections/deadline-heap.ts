@@ -7,7 +7,7 @@
  */
 
 import { assert } from './assert.js';
-import { capacityFor, growFloat64, growInt32 } from './slot-allocator.js';
+import { ColumnGrowth } from './column-growth.js';
 
 const CAPACITY_MIN = 64;
 /**
@@ -22,6 +22,8 @@ export class DeadlineHeap {
   private slots: Int32Array;
   /** By slot: its position, 0 if absent. */
   private positions: Int32Array;
+  private readonly byPosition: ColumnGrowth;
+  private readonly bySlot: ColumnGrowth;
   /** The position after the last entry. */
   private end = ROOT;
 
@@ -31,6 +33,8 @@ export class DeadlineHeap {
     this.keys = new Float64Array(2 * capacity);
     this.slots = new Int32Array(capacity);
     this.positions = new Int32Array(capacity);
+    this.byPosition = new ColumnGrowth(capacity);
+    this.bySlot = new ColumnGrowth(capacity);
   }
 
   get count(): number {
@@ -64,8 +68,8 @@ export class DeadlineHeap {
   push(slot: number, deadline: number, order: number): void {
     assert(slot >= 0 && !this.has(slot), 'push a slot that is not in the heap');
     assert(deadline >= 0, 'push a deadline of 0 or more');
-    if (slot >= this.positions.length) this.growPositions(slot);
-    if (this.end === this.slots.length) this.growEntries();
+    if (slot >= this.bySlot.growAt) this.bySlot.grow(slot, [[this, 'positions']]);
+    if (this.end >= this.byPosition.growAt) this.growEntries();
     const position = this.end;
     this.end += 1;
     this.keys[2 * position] = deadline;
@@ -175,13 +179,7 @@ export class DeadlineHeap {
     this.positions[slot] = to;
   }
 
-  private growPositions(slot: number): void {
-    this.positions = growInt32(this.positions, capacityFor(slot, this.positions.length));
-  }
-
   private growEntries(): void {
-    const capacity = capacityFor(this.end, this.slots.length);
-    this.keys = growFloat64(this.keys, 2 * capacity);
-    this.slots = growInt32(this.slots, capacity);
+    this.byPosition.grow(this.end, [[this, 'keys'], [this, 'slots']]);
   }
 }

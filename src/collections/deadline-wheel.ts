@@ -7,8 +7,8 @@
  */
 
 import { assert } from './assert.js';
+import { ColumnGrowth, columnsOf } from './column-growth.js';
 import { DeadlineHeap } from './deadline-heap.js';
-import { capacityFor, growFloat64, growInt32 } from './slot-allocator.js';
 
 const CAPACITY_MIN = 64;
 /** Bucket width and bucket count, both powers of two. One revolution is about four minutes. */
@@ -34,6 +34,7 @@ export class DeadlineWheel {
   private orders = new Float64Array(CAPACITY_MIN);
   private next = new Int32Array(CAPACITY_MIN);
   private previous = new Int32Array(CAPACITY_MIN);
+  private readonly growth = new ColumnGrowth(CAPACITY_MIN);
   /** First slot of each bucket. Later rounds share a bucket with this one. */
   private readonly first = new Int32Array(BUCKETS).fill(NONE);
   /** Slots due before `horizon`; all others are in the wheel. */
@@ -66,7 +67,7 @@ export class DeadlineWheel {
   push(slot: number, deadline: number, order: number): void {
     assert(slot >= 0 && !this.has(slot), 'push a slot without a deadline');
     assert(deadline >= 0, 'push a deadline of 0 or more');
-    if (slot >= this.next.length) this.grow(slot);
+    if (slot >= this.growth.growAt) this.reserve(slot);
     this.deadlines[slot] = deadline;
     this.orders[slot] = order;
     this.entryCount += 1;
@@ -158,11 +159,9 @@ export class DeadlineWheel {
     if (behind !== NONE) this.previous[behind] = before;
   }
 
-  private grow(slot: number): void {
-    const capacity = capacityFor(slot, this.next.length);
-    this.next = growInt32(this.next, capacity);
-    this.deadlines = growFloat64(this.deadlines, capacity);
-    this.orders = growFloat64(this.orders, capacity);
-    this.previous = growInt32(this.previous, capacity);
+  /** Makes room for slots up to `slot`, so that a first push of a high slot need not. */
+  reserve(slot: number): void {
+    const columns = columnsOf(this).filter(([, name]) => name !== 'first');
+    this.growth.grow(slot, columns);
   }
 }

@@ -1,7 +1,6 @@
 /** A bounded FIFO queue of numbers in a ring buffer. It doubles as it fills and never shrinks. */
 
 import { assert } from './assert.js';
-import { growFloat64 } from './slot-allocator.js';
 
 const CAPACITY_INITIAL = 16;
 const CAPACITY_MAX = 1 << 26;
@@ -48,7 +47,9 @@ export class FloatRing {
 
   private grow(): void {
     const old = this.items.length;
-    this.items = growFloat64(this.items, 2 * old);
+    const grown = new Float64Array(2 * old);
+    grown.set(this.items);
+    this.items = grown;
     // Move the part that had wrapped around into the new half.
     this.items.copyWithin(old, 0, this.head);
   }

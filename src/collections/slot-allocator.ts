@@ -10,7 +10,7 @@ const CAPACITY_INITIAL = 64;
 /** Exceeding this ends the node. The settings bound all tables well below it. */
 const CAPACITY_MAX = 1 << 26;
 /** Columns double up to the first size, then grow to the second in one step. */
-const CAPACITY_DOUBLED_MAX = 1 << 15;
+const CAPACITY_DOUBLED_MAX = 1 << 17;
 const CAPACITY_PREALLOCATED = 1 << 22;
 /** The search range has as many free slots as live ones, up to this many. */
 const SPARE_SLOTS_MAX = 1 << 16;
@@ -74,7 +74,9 @@ export class SlotAllocator {
     if (this.used <= this.liveFlags.length) return;
     const capacity = Math.min(2 * this.liveFlags.length, CAPACITY_MAX);
     assert(capacity > this.liveFlags.length, 'keep a table below 2^26 rows');
-    this.liveFlags = growUint8(this.liveFlags, capacity);
+    const grown = new Uint8Array(capacity);
+    grown.set(this.liveFlags);
+    this.liveFlags = grown;
   }
 }
 
@@ -94,58 +96,4 @@ export function capacityFor(slot: number, capacity: number): number {
 export function usedLength(length: number, rows: number): number {
   if (length < CAPACITY_PREALLOCATED) return length;
   return Math.min(length, rows * Math.ceil(length / CAPACITY_PREALLOCATED));
-}
-
-/**
- * Zeroed memory for a column. A preallocated one is shared memory, although no other thread gets
- * it: V8 counts an ArrayBuffer's untouched pages too, and starts a full collection for each 64 MiB.
- */
-function memoryFor(capacity: number, elementBytes: number): ArrayBuffer {
-  const bytes = capacity * elementBytes;
-  if (capacity < CAPACITY_PREALLOCATED) return new ArrayBuffer(bytes);
-  return new SharedArrayBuffer(bytes) as unknown as ArrayBuffer;
-}
-
-/** A column of `capacity` rows that starts with those of `column`; new rows hold `fill`. */
-export function growFloat64(
-  column: Float64Array,
-  capacity: number,
-  fill = 0,
-): Float64Array<ArrayBuffer> {
-  assert(capacity >= column.length, 'grow a column, never shrink it');
-  const grown = new Float64Array(memoryFor(capacity, column.BYTES_PER_ELEMENT));
-  grown.set(column);
-  if (fill !== 0) grown.fill(fill, column.length);
-  return grown;
-}
-
-/** Like growFloat64. */
-export function growUint32(
-  column: Uint32Array,
-  capacity: number,
-  fill = 0,
-): Uint32Array<ArrayBuffer> {
-  assert(capacity >= column.length, 'grow a column, never shrink it');
-  const grown = new Uint32Array(memoryFor(capacity, column.BYTES_PER_ELEMENT));
-  grown.set(column);
-  if (fill !== 0) grown.fill(fill, column.length);
-  return grown;
-}
-
-/** Like growFloat64. */
-export function growInt32(column: Int32Array, capacity: number, fill = 0): Int32Array<ArrayBuffer> {
-  assert(capacity >= column.length, 'grow a column, never shrink it');
-  const grown = new Int32Array(memoryFor(capacity, column.BYTES_PER_ELEMENT));
-  grown.set(column);
-  if (fill !== 0) grown.fill(fill, column.length);
-  return grown;
-}
-
-/** Like growFloat64. */
-export function growUint8(column: Uint8Array, capacity: number, fill = 0): Uint8Array<ArrayBuffer> {
-  assert(capacity >= column.length, 'grow a column, never shrink it');
-  const grown = new Uint8Array(memoryFor(capacity, column.BYTES_PER_ELEMENT));
-  grown.set(column);
-  if (fill !== 0) grown.fill(fill, column.length);
-  return grown;
 }

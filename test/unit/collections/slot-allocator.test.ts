@@ -1,12 +1,8 @@
-/** Slots are given out once, in rising order round and round; columns grow with what they hold. */
+/** Slots are given out once, in rising order round and round. */
 
 import t from 'tap';
 import {
   capacityFor,
-  growFloat64,
-  growInt32,
-  growUint8,
-  growUint32,
   SlotAllocator,
 } from '../../../src/collections/slot-allocator.js';
 import { fc } from '../../repo/fast-check.js';
@@ -86,21 +82,9 @@ t.test('a broken contract asserts', async (t) => {
   t.equal(slots.count, 0);
 });
 
-t.test('a grown column keeps its rows and fills the new ones', async (t) => {
-  t.strictSame(growFloat64(Float64Array.of(1.5, 2), 4, -1), Float64Array.of(1.5, 2, -1, -1));
-  t.strictSame(growUint32(Uint32Array.of(0xffffffff), 3), Uint32Array.of(0xffffffff, 0, 0));
-  t.strictSame(growInt32(Int32Array.of(-5), 3, -1), Int32Array.of(-5, -1, -1));
-  t.strictSame(growUint8(Uint8Array.of(255), 2, 7), Uint8Array.of(255, 7));
-  t.strictSame(growUint8(Uint8Array.of(255), 1, 7), Uint8Array.of(255), 'no new rows');
-  t.throws(() => growFloat64(new Float64Array(2), 1), { name: 'AssertionError' });
-  t.throws(() => growUint32(new Uint32Array(2), 1), { name: 'AssertionError' });
-  t.throws(() => growInt32(new Int32Array(2), 1), { name: 'AssertionError' });
-  t.throws(() => growUint8(new Uint8Array(2), 1), { name: 'AssertionError' });
-});
-
 t.test('small columns double, large ones are preallocated and then double again', async (t) => {
   t.equal(capacityFor(1_024, 1_024), 2_048);
-  t.equal(capacityFor(30_000, 64), 1 << 15);
-  t.equal(capacityFor(1 << 15, 1 << 15), 1 << 22);
+  t.equal(capacityFor(100_000, 64), 1 << 17);
+  t.equal(capacityFor(1 << 17, 1 << 17), 1 << 22);
   t.equal(capacityFor(1 << 22, 1 << 22), 1 << 23);
 });

@@ -5,7 +5,6 @@
 import { assert } from '../../../collections/assert.js';
 import { type RecordHash, StateDigest } from '../../../collections/digest.js';
 import { FloatRing } from '../../../collections/ring.js';
-import { growUint8, growUint32 } from '../../../collections/slot-allocator.js';
 import { DIGEST_LEFT_MAX } from '../../../limits.js';
 
 /** A table that can write the logical fields of its record (no slot numbers) into a hash. */
@@ -25,6 +24,7 @@ const LISTED_SLOTS_MAX = 1 << 26;
 
 export class DigestColumn {
   private readonly sum = new StateDigest();
+  /** Columns, which the table enlarges with its own. */
   private states: Uint8Array;
   private hashes: Uint32Array;
   /** Changed slots, oldest first, since those are the least likely to change again soon. */
@@ -37,11 +37,6 @@ export class DigestColumn {
   ) {
     this.states = new Uint8Array(capacity);
     this.hashes = new Uint32Array(capacity * 4);
-  }
-
-  grow(capacity: number): void {
-    this.states = growUint8(this.states, capacity, ABSENT);
-    this.hashes = growUint32(this.hashes, capacity * 4, 0);
   }
 
   /** Call before a record changes, or after it is created. */

@@ -2,7 +2,6 @@
 import { DeadlineWheel } from '../../../collections/deadline-wheel.js';
 import type { RecordHash } from '../../../collections/digest.js';
 import { HashIndex } from '../../../collections/hash-index.js';
-import { growFloat64, growInt32, growUint32 } from '../../../collections/slot-allocator.js';
 import type { LockTable } from './lock-table.js';
 import type { SessionTable } from './session-table.js';
 import { CAPACITY_INITIAL, NONE, Table } from './table.js';
@@ -87,23 +86,5 @@ export class LeaseTable extends Table {
     hash.numberAt(this.ttlMs, slot);
     hash.numberAt(this.deadlineFloor, slot);
     this.hashBytes(this.metadata[slot] as number, hash);
-  }
-
-  protected override growColumns(capacity: number): void {
-    this.id0 = growInt32(this.id0, capacity, 0);
-    this.id1 = growInt32(this.id1, capacity, 0);
-    this.id2 = growInt32(this.id2, capacity, 0);
-    this.id3 = growInt32(this.id3, capacity, 0);
-    this.lock = growInt32(this.lock, capacity, 0);
-    this.session = growInt32(this.session, capacity, 0);
-    this.principal = growUint32(this.principal, capacity, 0);
-    this.token = growFloat64(this.token, capacity, 0);
-    this.grantedAt = growFloat64(this.grantedAt, capacity, 0);
-    this.renewedAt = growFloat64(this.renewedAt, capacity, 0);
-    this.ttlMs = growFloat64(this.ttlMs, capacity, 0);
-    this.deadlineFloor = growFloat64(this.deadlineFloor, capacity, 0);
-    this.metadata = growUint32(this.metadata, capacity, 0);
-    this.previousInSession = growInt32(this.previousInSession, capacity, 0);
-    this.nextInSession = growInt32(this.nextInSession, capacity, 0);
   }
 }

@@ -6,7 +6,6 @@ import type { ByteStore } from '../../../collections/byte-store.js';
 import type { RecordHash } from '../../../collections/digest.js';
 import { HashIndex, hashBytes } from '../../../collections/hash-index.js';
 import { NameOrder } from '../../../collections/name-order.js';
-import { growFloat64, growInt32, growUint32 } from '../../../collections/slot-allocator.js';
 import { CAPACITY_INITIAL, NONE, Table } from './table.js';
 
 const TAG_LOCK = 1;
@@ -116,18 +115,5 @@ export class LockTable extends Table {
     hash.begin(TAG_LOCK);
     this.hashBytes(this.name[slot] as number, hash);
     hash.numberAt(this.lastRevision, slot);
-  }
-
-  protected override growColumns(capacity: number): void {
-    this.name = growUint32(this.name, capacity, 0);
-    this.nameHash = growInt32(this.nameHash, capacity, 0);
-    this.holder = growInt32(this.holder, capacity, 0);
-    this.firstWait = growInt32(this.firstWait, capacity, 0);
-    this.lastWait = growInt32(this.lastWait, capacity, 0);
-    this.waiters = growUint32(this.waiters, capacity, 0);
-    this.lastRevision = growFloat64(this.lastRevision, capacity, 0);
-    this.previousIdle = growInt32(this.previousIdle, capacity, 0);
-    this.nextIdle = growInt32(this.nextIdle, capacity, 0);
-    this.isIdle = growInt32(this.isIdle, capacity, 0);
   }
 }

@@ -7,12 +7,6 @@ import type { ByteStore } from '../../../collections/byte-store.js';
 import { DeadlineWheel } from '../../../collections/deadline-wheel.js';
 import type { RecordHash } from '../../../collections/digest.js';
 import { HashIndex, hashBytes, hashPair } from '../../../collections/hash-index.js';
-import {
-  growFloat64,
-  growInt32,
-  growUint8,
-  growUint32,
-} from '../../../collections/slot-allocator.js';
 import type { Outcome } from '../outcome.js';
 import type { SessionTable } from './session-table.js';
 import { CAPACITY_INITIAL, NONE, Table } from './table.js';
@@ -348,33 +342,5 @@ export class ResultTable extends Table {
     hash.numberAt(this.holderSince, slot);
     hash.wordAt(this.holderPrincipal, slot);
     this.hashBytes(this.blob[slot] as number, hash);
-  }
-
-  protected override growColumns(capacity: number): void {
-    this.state = growUint8(this.state, capacity, 0);
-    this.principal = growUint32(this.principal, capacity, 0);
-    this.session = growInt32(this.session, capacity, 0);
-    this.sequence = growFloat64(this.sequence, capacity, 0);
-    this.free = growUint32(this.free, capacity, 0);
-    this.digest0 = growInt32(this.digest0, capacity, 0);
-    this.digest1 = growInt32(this.digest1, capacity, 0);
-    this.anyParameters = growUint8(this.anyParameters, capacity, 0);
-    this.notAfter = growFloat64(this.notAfter, capacity, 0);
-    this.wait = growInt32(this.wait, capacity, 0);
-    this.ordinal = growFloat64(this.ordinal, capacity, 0);
-    this.previousInSession = growInt32(this.previousInSession, capacity, 0);
-    this.nextInSession = growInt32(this.nextInSession, capacity, 0);
-    this.code = growUint8(this.code, capacity, 0);
-    this.kind = growUint8(this.kind, capacity, 0);
-    this.cause = growUint8(this.cause, capacity, 0);
-    this.entryTime = growFloat64(this.entryTime, capacity, 0);
-    this.words = growInt32(this.words, capacity * 8, 0);
-    this.token = growFloat64(this.token, capacity, 0);
-    this.revision = growFloat64(this.revision, capacity, 0);
-    this.deadline = growFloat64(this.deadline, capacity, 0);
-    this.ttlMs = growFloat64(this.ttlMs, capacity, 0);
-    this.holderSince = growFloat64(this.holderSince, capacity, 0);
-    this.holderPrincipal = growUint32(this.holderPrincipal, capacity, 0);
-    this.blob = growUint32(this.blob, capacity, 0);
   }
 }

@@ -5,12 +5,6 @@
 import { DeadlineWheel } from '../../../collections/deadline-wheel.js';
 import type { RecordHash } from '../../../collections/digest.js';
 import { HashIndex } from '../../../collections/hash-index.js';
-import {
-  growFloat64,
-  growInt32,
-  growUint8,
-  growUint32,
-} from '../../../collections/slot-allocator.js';
 import { CAPACITY_INITIAL, NONE, Table } from './table.js';
 
 const TAG_SESSION = 3;
@@ -141,35 +135,5 @@ export class SessionTable extends Table {
     if (!this.isHashedWhole) return;
     hash.numberAt(this.mark, slot);
     hash.number(this.retentionOf(slot));
-  }
-
-  protected override growColumns(capacity: number): void {
-    this.id0 = growInt32(this.id0, capacity, 0);
-    this.id1 = growInt32(this.id1, capacity, 0);
-    this.id2 = growInt32(this.id2, capacity, 0);
-    this.id3 = growInt32(this.id3, capacity, 0);
-    this.secret0 = growInt32(this.secret0, capacity, 0);
-    this.secret1 = growInt32(this.secret1, capacity, 0);
-    this.secret2 = growInt32(this.secret2, capacity, 0);
-    this.secret3 = growInt32(this.secret3, capacity, 0);
-    this.number = growFloat64(this.number, capacity, 0);
-    this.principal = growUint32(this.principal, capacity, 0);
-    this.state = growUint8(this.state, capacity, 0);
-    this.ttlMs = growFloat64(this.ttlMs, capacity, 0);
-    this.renewedAt = growFloat64(this.renewedAt, capacity, 0);
-    this.deadline = growFloat64(this.deadline, capacity, 0);
-    this.endedAt = growFloat64(this.endedAt, capacity, 0);
-    this.metadata = growUint32(this.metadata, capacity, 0);
-    this.firstLease = growInt32(this.firstLease, capacity, 0);
-    this.lastLease = growInt32(this.lastLease, capacity, 0);
-    this.firstWait = growInt32(this.firstWait, capacity, 0);
-    this.lastWait = growInt32(this.lastWait, capacity, 0);
-    this.firstResult = growInt32(this.firstResult, capacity, 0);
-    this.results = growUint32(this.results, capacity, 0);
-    this.isIndexed = growUint8(this.isIndexed, capacity, 0);
-    this.finals = growUint32(this.finals, capacity, 0);
-    this.floor = growFloat64(this.floor, capacity, 0);
-    this.mark = growFloat64(this.mark, capacity, 0);
-    this.highest = growFloat64(this.highest, capacity, 0);
   }
 }

@@ -4,8 +4,10 @@
  * between nodes; they never identify a record.
  */
 import type { ByteStore } from '../../../collections/byte-store.js';
+import { ColumnGrowth, columnsOf } from '../../../collections/column-growth.js';
+import { DeadlineWheel } from '../../../collections/deadline-wheel.js';
 import type { RecordHash } from '../../../collections/digest.js';
-import { capacityFor, SlotAllocator } from '../../../collections/slot-allocator.js';
+import { SlotAllocator } from '../../../collections/slot-allocator.js';
 import type { Job } from '../jobs.js';
 import { DigestColumn, type DigestSource } from './digest-column.js';
 
@@ -20,7 +22,8 @@ export abstract class Table implements DigestSource {
   readonly digest: DigestColumn;
   /** False at the early feature levels, whose hashes omit some fields. */
   isHashedWhole = false;
-  private capacity = CAPACITY_INITIAL;
+  /** Every typed array of a table is a column, and grows with it. */
+  private readonly growth = new ColumnGrowth(CAPACITY_INITIAL);
 
   constructor(
     readonly store: ByteStore,
@@ -49,19 +52,19 @@ export abstract class Table implements DigestSource {
     }
   }
 
-  /** Enlarges every column to `capacity`, keeping what is there and writing no new row. */
-  protected abstract growColumns(capacity: number): void;
-
   /** A free slot whose columns hold whatever the last record left: set all of them. */
   protected take(): number {
     const slot = this.slots.allocate();
-    if (slot >= this.capacity) {
-      this.capacity = capacityFor(slot, this.capacity);
-      this.growColumns(this.capacity);
-      this.digest.grow(this.capacity);
-    }
+    if (slot >= this.growth.growAt) this.grow(slot);
     this.digest.touch(slot);
     return slot;
+  }
+
+  private grow(slot: number): void {
+    this.growth.grow(slot, [...columnsOf(this), ...columnsOf(this.digest)]);
+    for (const field of Object.values(this)) {
+      if (field instanceof DeadlineWheel) field.reserve(slot);
+    }
   }
 
   protected give(slot: number): void {

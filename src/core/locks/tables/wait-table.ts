@@ -5,7 +5,6 @@
 import { DeadlineWheel } from '../../../collections/deadline-wheel.js';
 import type { RecordHash } from '../../../collections/digest.js';
 import { HashIndex } from '../../../collections/hash-index.js';
-import { growFloat64, growInt32, growUint32 } from '../../../collections/slot-allocator.js';
 import type { LockTable } from './lock-table.js';
 import type { SessionTable } from './session-table.js';
 import { CAPACITY_INITIAL, NONE, Table } from './table.js';
@@ -77,22 +76,5 @@ export class WaitTable extends Table {
     hash.numberAt(this.keptUntil, slot);
     hash.numberAt(this.ttlMs, slot);
     this.hashBytes(this.metadata[slot] as number, hash);
-  }
-
-  protected override growColumns(capacity: number): void {
-    this.place = growFloat64(this.place, capacity, 0);
-    this.lock = growInt32(this.lock, capacity, 0);
-    this.session = growInt32(this.session, capacity, 0);
-    this.principal = growUint32(this.principal, capacity, 0);
-    this.result = growInt32(this.result, capacity, 0);
-    this.queuedAt = growFloat64(this.queuedAt, capacity, 0);
-    this.until = growFloat64(this.until, capacity, 0);
-    this.keptUntil = growFloat64(this.keptUntil, capacity, 0);
-    this.ttlMs = growFloat64(this.ttlMs, capacity, 0);
-    this.metadata = growUint32(this.metadata, capacity, 0);
-    this.previousInQueue = growInt32(this.previousInQueue, capacity, 0);
-    this.nextInQueue = growInt32(this.nextInQueue, capacity, 0);
-    this.previousInSession = growInt32(this.previousInSession, capacity, 0);
-    this.nextInSession = growInt32(this.nextInSession, capacity, 0);
   }
 }
