@@ -180,6 +180,9 @@ export class DeadlineHeap {
   }
 
   private growEntries(): void {
-    this.byPosition.grow(this.end, [[this, 'keys'], [this, 'slots']]);
+    this.byPosition.grow(this.end, [
+      [this, 'keys'],
+      [this, 'slots'],
+    ]);
   }
 }

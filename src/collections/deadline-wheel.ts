@@ -31,7 +31,6 @@ function bucketOf(deadline: number): number {
 
 export class DeadlineWheel {
   private deadlines = new Float64Array(CAPACITY_MIN);
-  private orders = new Float64Array(CAPACITY_MIN);
   private next = new Int32Array(CAPACITY_MIN);
   private previous = new Int32Array(CAPACITY_MIN);
   private readonly growth = new ColumnGrowth(CAPACITY_MIN);
@@ -45,6 +44,9 @@ export class DeadlineWheel {
   private bucketsLeft = 0;
   private slotAt = NONE;
   private entryCount = 0;
+
+  /** `orderOf`: breaks ties. It is unique among equal deadlines, and fixed while a slot has one. */
+  constructor(private readonly orderOf: (slot: number) => number) {}
 
   get count(): number {
     return this.entryCount;
@@ -60,16 +62,12 @@ export class DeadlineWheel {
     return this.deadlines[slot]!;
   }
 
-  /**
-   * Gives a deadline to a slot, 0 or more, that has none. `deadline`: cluster time in ms, 0 or
-   * more; `order`: breaks ties and is unique among equal deadlines.
-   */
-  push(slot: number, deadline: number, order: number): void {
+  /** Gives a deadline, in ms of cluster time and 0 or more, to a slot that has none. */
+  push(slot: number, deadline: number): void {
     assert(slot >= 0 && !this.has(slot), 'push a slot without a deadline');
     assert(deadline >= 0, 'push a deadline of 0 or more');
     if (slot >= this.growth.growAt) this.reserve(slot);
     this.deadlines[slot] = deadline;
-    this.orders[slot] = order;
     this.entryCount += 1;
     this.link(slot);
   }
@@ -135,7 +133,7 @@ export class DeadlineWheel {
     const deadline = this.deadlines[slot]!;
     if (deadline < this.horizon) {
       this.next[slot] = NEARLY_DUE;
-      this.near.push(slot, deadline, this.orders[slot]!);
+      this.near.push(slot, deadline, this.orderOf(slot));
       return;
     }
     const bucket = bucketOf(deadline);

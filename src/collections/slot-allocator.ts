@@ -10,8 +10,8 @@ const CAPACITY_INITIAL = 64;
 /** Exceeding this ends the node. The settings bound all tables well below it. */
 const CAPACITY_MAX = 1 << 26;
 /** Columns double up to the first size, then grow to the second in one step. */
-const CAPACITY_DOUBLED_MAX = 1 << 17;
-const CAPACITY_PREALLOCATED = 1 << 22;
+const CAPACITY_DOUBLED_MAX = 1 << 15;
+export const CAPACITY_PREALLOCATED = 1 << 22;
 /** The search range has as many free slots as live ones, up to this many. */
 const SPARE_SLOTS_MAX = 1 << 16;
 

@@ -8,6 +8,7 @@ import path from 'node:path';
 import { wordsOf } from '../collections/bytes.js';
 import { LockMachine } from '../core/locks/lock-machine.js';
 import { MachineRestorer } from '../core/locks/snapshot/restorer.js';
+import { DigestMode } from '../core/locks/tables/digest-column.js';
 import { SNAPSHOT_ROWS_AT_ONCE } from '../limits.js';
 import { Replayer } from '../replica/snapshot/replay.js';
 import type { Settings } from '../schema/settings.js';
@@ -59,11 +60,12 @@ interface Drafted extends Base {
 
 function openBase(task: CompactionTask): Base {
   const { dataFolder, baseIndex, clusterId, settings } = task;
-  if (baseIndex === 0) return { machine: new LockMachine(settings, wordsOf(clusterId)), term: 0 };
+  if (baseIndex === 0)
+    return { machine: LockMachine.forWorker(settings, wordsOf(clusterId)), term: 0 };
   const folder = snapshotPath(dataFolder, baseIndex);
   const manifest = readManifest(folder);
   if (typeof manifest === 'string') throw new Error(`snapshot ${folder}: ${manifest}`);
-  const machine = restoreNow(folder, manifest, new Uint32Array(2));
+  const machine = restoreNow(folder, manifest, new Uint32Array(2), DigestMode.OnDemand);
   if (typeof machine === 'string') throw new Error(`snapshot ${folder}: ${machine}`);
   return { machine, term: manifest.term };
 }
@@ -124,7 +126,11 @@ function copyRows(
   draft: SnapshotFiles,
   pace: Pace,
 ): LockMachine {
-  const restorer = new MachineRestorer(wordsOf(task.clusterId), new Uint32Array(2));
+  const restorer = new MachineRestorer(
+    wordsOf(task.clusterId),
+    new Uint32Array(2),
+    DigestMode.OnDemand,
+  );
   openImage(image).writeSnapshot(task.chunkBytes, (chunk) => {
     restorer.add(chunk);
     do pace.restWhenDue();

@@ -4,6 +4,7 @@
  */
 import { wordsOf } from '../collections/bytes.js';
 import { LockMachine } from '../core/locks/lock-machine.js';
+import { DigestMode } from '../core/locks/tables/digest-column.js';
 import { HISTORY_CURSORS_MAX, HISTORY_SLICE_MS } from '../limits.js';
 import { startsWith } from '../replica/events/audit-reads.js';
 import { Replayer } from '../replica/snapshot/replay.js';
@@ -190,13 +191,15 @@ export class HistoryReader {
 
   private machineAt({ index }: HistoryBase): LockMachine {
     const { clusterId, dataFolder, settings } = this.options;
-    if (index === 0) return new LockMachine(settings, wordsOf(clusterId));
+    if (index === 0) return LockMachine.forWorker(settings, wordsOf(clusterId));
     let fault = '';
     // The snapshot may move to the history while it is read, so try both paths.
     for (const folder of snapshotPaths(dataFolder, index)) {
       const manifest = readManifest(folder);
       const found =
-        typeof manifest === 'string' ? manifest : restoreNow(folder, manifest, new Uint32Array(2));
+        typeof manifest === 'string'
+          ? manifest
+          : restoreNow(folder, manifest, new Uint32Array(2), DigestMode.OnDemand);
       if (typeof found !== 'string') return found;
       fault += `snapshot ${folder}: ${found}. `;
     }

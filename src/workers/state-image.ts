@@ -53,6 +53,7 @@ class Layout {
 
   /** `rows`: slots ever used of the table that `value` belongs to. */
   imageOf(value: unknown, rows: number): unknown {
+    if (typeof value === 'function') return null;
     if (typeof value !== 'object' || value === null) return value;
     if (!this.isFitting || DERIVED.some((kind) => value instanceof kind)) return null;
     if (Array.isArray(value)) return value.map((each) => this.imageOf(each, rows));

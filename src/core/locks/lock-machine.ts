@@ -49,6 +49,7 @@ import {
   restoredState,
 } from './snapshot/restored-state.js';
 import { writeSnapshot } from './snapshot/writer.js';
+import { DigestMode } from './tables/digest-column.js';
 import { SessionState } from './tables/session-table.js';
 import { NONE, type Table } from './tables/table.js';
 
@@ -88,6 +89,13 @@ export class LockMachine {
     hashSeeds: Uint32Array = new Uint32Array(2),
     private readonly state = new MachineState({ ...settings }, digestKey, hashSeeds),
   ) {}
+
+  /** An empty machine for a worker, which takes few digests: see DigestMode.OnDemand. */
+  static forWorker(settings: Settings, digestKey: Uint32Array): LockMachine {
+    const hashSeeds = new Uint32Array(2);
+    const state = new MachineState({ ...settings }, digestKey, hashSeeds, DigestMode.OnDemand);
+    return new LockMachine(settings, digestKey, hashSeeds, state);
+  }
 
   /** Events of the entry being applied, in revision order; valid until the next beginEntry. */
   get events(): EventBatch {

@@ -10,6 +10,7 @@ import type { Settings } from '../../schema/settings.js';
 import { EventBatch } from './event.js';
 import { CompletionBatch } from './grants/completion.js';
 import { Jobs } from './jobs.js';
+import { DigestMode } from './tables/digest-column.js';
 import { DisabledNames } from './tables/disabled-names.js';
 import { EndedLeases } from './tables/ended-leases.js';
 import { LeaseTable } from './tables/lease-table.js';
@@ -108,6 +109,7 @@ export class MachineState {
     readonly settings: Settings,
     digestKey: Uint32Array,
     hashSeeds: Uint32Array,
+    digestMode: DigestMode = DigestMode.Incremental,
   ) {
     this.hash = new RecordHash(
       digestKey[0] as number,
@@ -125,6 +127,7 @@ export class MachineState {
     this.ended = new EndedLeases(this.hash, settings.endedLeasesMax);
     this.disabled = new DisabledNames(this.store);
     this.tables = [this.locks, this.leases, this.sessions, this.waits, this.results];
+    for (const { digest } of this.tables) digest.mode = digestMode;
     this.memoryScrub = new MemoryScrub(this.tables);
     this.leases.locks = this.locks;
     this.leases.sessions = this.sessions;

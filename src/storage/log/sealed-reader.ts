@@ -7,6 +7,9 @@ import { corruptLog } from './log-error.js';
 import { RECORD_HEADER_BYTES, RecordHeader } from './record.js';
 import { listSegments, segmentFolder } from './segment-files.js';
 
+/** A segment is mapped again after this many bytes, because every page read stays resident. */
+const MAPPED_BYTES_MAX = 4 << 20;
+
 /** `data` is valid only during the call. */
 export type EntryVisitor = (index: number, term: number, data: Uint8Array) => void;
 
@@ -22,22 +25,25 @@ export function readSealed(logFolder: string, from: number, to: number, visit: E
     const segmentPath = segmentFolder(logFolder, first);
     const damage = findDamage(segmentPath);
     if (damage !== null) throw corruptLog(segmentPath, damage);
-    const environment = Environment.open(segmentPath);
-    try {
-      for (; index <= to && index < next; index += 1) {
-        const record = environment.get(index);
-        if (record === null)
-          throw corruptLog(segmentPath, `the record of index ${index} is missing`);
-        const isSound = header.tryRead(record);
-        if (!isSound || (lastCrc >= 0 && header.predecessorCrc !== lastCrc)) {
-          throw corruptLog(segmentPath, `the record of index ${index} is damaged`);
+    while (index <= to && index < next) {
+      const environment = Environment.open(segmentPath);
+      try {
+        for (let bytes = 0; bytes < MAPPED_BYTES_MAX && index <= to && index < next; index += 1) {
+          const record = environment.get(index);
+          if (record === null)
+            throw corruptLog(segmentPath, `the record of index ${index} is missing`);
+          const isSound = header.tryRead(record);
+          if (!isSound || (lastCrc >= 0 && header.predecessorCrc !== lastCrc)) {
+            throw corruptLog(segmentPath, `the record of index ${index} is damaged`);
+          }
+          lastCrc = header.crc;
+          bytes += record.length;
+          visit(index, header.term, record.subarray(RECORD_HEADER_BYTES));
         }
-        lastCrc = header.crc;
-        visit(index, header.term, record.subarray(RECORD_HEADER_BYTES));
+      } finally {
+        environment.endReads();
+        environment.close();
       }
-    } finally {
-      environment.endReads();
-      environment.close();
     }
   }
   if (index <= to) throw corruptLog(logFolder, `the record of index ${index} is missing`);

@@ -2,7 +2,8 @@
 import { wordsOf } from '../../collections/bytes.js';
 import type { LockMachine } from '../../core/locks/lock-machine.js';
 import { MachineRestorer } from '../../core/locks/snapshot/restorer.js';
-import { SNAPSHOT_ROWS_AT_ONCE } from '../../limits.js';
+import type { DigestMode } from '../../core/locks/tables/digest-column.js';
+import { SNAPSHOT_CHUNK_BYTES_MAX, SNAPSHOT_ROWS_AT_ONCE } from '../../limits.js';
 import type { SnapshotManifest } from '../../wire/disk/snapshot-manifest.js';
 import { readChunk } from './snapshot-files.js';
 
@@ -14,10 +15,13 @@ export function* restoreSlices(
   folder: string,
   manifest: SnapshotManifest,
   hashSeeds: Uint32Array,
+  digestMode?: DigestMode,
 ): Generator<null, Restored> {
-  const restorer = new MachineRestorer(wordsOf(manifest.clusterId), hashSeeds);
+  const restorer = new MachineRestorer(wordsOf(manifest.clusterId), hashSeeds, digestMode);
+  // One buffer for all chunks: V8 would let 64 MiB of them pile up before it frees any.
+  const buffer = new Uint8Array(SNAPSHOT_CHUNK_BYTES_MAX);
   for (let position = 0; position < manifest.chunks.length; position += 1) {
-    const chunk = readChunk(folder, manifest, position);
+    const chunk = readChunk(folder, manifest, position, buffer);
     if (typeof chunk === 'string') return chunk;
     restorer.add(chunk);
     while (!restorer.step(SNAPSHOT_ROWS_AT_ONCE)) yield null;
@@ -44,8 +48,9 @@ export function restoreNow(
   folder: string,
   manifest: SnapshotManifest,
   hashSeeds: Uint32Array,
+  digestMode?: DigestMode,
 ): Restored {
-  const slices = restoreSlices(folder, manifest, hashSeeds);
+  const slices = restoreSlices(folder, manifest, hashSeeds, digestMode);
   for (;;) {
     const { done, value } = slices.next();
     if (done) return value;

@@ -101,15 +101,33 @@ export function chunkFault(bytes: Uint8Array, chunk: SnapshotChunk): string | nu
   return crc32(bytes) === chunk.crc ? null : 'has a wrong checksum';
 }
 
-/** The chunk at `position`, or an error message. */
+/** The bytes of a file, in `buffer` if they fit. */
+function readWhole(file: string, buffer: Uint8Array | undefined): Uint8Array {
+  const handle = fs.openSync(file, 'r');
+  try {
+    if (buffer === undefined || fs.fstatSync(handle).size > buffer.length) {
+      return fs.readFileSync(handle);
+    }
+    for (let length = 0; ; ) {
+      const read = fs.readSync(handle, buffer, length, buffer.length - length, length);
+      length += read;
+      if (read === 0 || length === buffer.length) return buffer.subarray(0, length);
+    }
+  } finally {
+    fs.closeSync(handle);
+  }
+}
+
+/** The chunk at `position`, or an error message. It may be a view of `buffer`. */
 export function readChunk(
   folder: string,
   manifest: SnapshotManifest,
   position: number,
+  buffer?: Uint8Array,
 ): Uint8Array | string {
   const file = chunkFile(folder, position);
   const name = path.basename(file);
-  const bytes = ifThere(() => fs.readFileSync(file), null);
+  const bytes = ifThere(() => readWhole(file, buffer), null);
   if (bytes === null) return `${name} is missing`;
   const fault = chunkFault(bytes, manifest.chunks[position]!);
   return fault === null ? bytes : `${name} ${fault}`;

@@ -11,8 +11,8 @@ export const LOCK_PLANTS: readonly Plant[] = [
   {
     name: 'locks: the last waiter is granted first',
     file: 'core/locks/grants/grant-rules.ts',
-    find: 'const wait = locks.firstWait[lock] as number;',
-    replace: 'const wait = locks.lastWait[lock] as number;',
+    find: 'const wait = locks.firstWait(lock);',
+    replace: 'const wait = locks.lastWait(lock);',
   },
   {
     name: 'locks: a renewal revives a lease that is over',

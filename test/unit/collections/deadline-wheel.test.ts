@@ -48,8 +48,8 @@ const step = fc.record({
 t.test('agrees with a list on random steps, however time jumps', async (t) => {
   fc.assert(
     fc.property(fc.array(step, { maxLength: 400, size: 'max' }), (steps) => {
-      const wheel = new DeadlineWheel();
       const model = new Map<number, Entry>();
+      const wheel = new DeadlineWheel((slot) => model.get(slot)!.order);
       let order = 2 ** 40;
       let now = 0;
       for (const { kind, slot, after, passed } of steps) {
@@ -59,8 +59,8 @@ t.test('agrees with a list on random steps, however time jumps', async (t) => {
         if (kind === 'pass') now += passed;
         else if (kind === 'push' && !isIn) {
           order += 1;
-          wheel.push(slot, deadline, order);
           model.set(slot, { slot, deadline, order });
+          wheel.push(slot, deadline);
         } else if (kind === 'remove' && wheel.remove(slot) !== model.delete(slot)) return false;
         else if (kind === 'update' && isIn) {
           wheel.update(slot, deadline);
@@ -90,8 +90,8 @@ t.test('the order that comes out does not depend on the order that went in', asy
   const sorted = [...entries].sort((a, b) => a.deadline - b.deadline || a.order - b.order);
   const wanted = sorted.map(({ slot }) => slot);
   for (const list of [entries, [...entries].reverse(), sorted]) {
-    const wheel = new DeadlineWheel();
-    for (const { slot, deadline, order } of list) wheel.push(slot, deadline, order);
+    const wheel = new DeadlineWheel((slot) => entries[slot]!.order);
+    for (const { slot, deadline } of list) wheel.push(slot, deadline);
     t.strictSame(drain(wheel, 29_999), []);
     const first = drain(wheel, 30_250);
     t.strictSame([...first, ...drain(wheel, 31_000)], wanted);
@@ -99,13 +99,13 @@ t.test('the order that comes out does not depend on the order that went in', asy
 });
 
 t.test('a slot that is pushed twice, or asked for without a deadline, is a fault', async (t) => {
-  const wheel = new DeadlineWheel();
-  wheel.push(1, 10, 1);
-  t.throws(() => wheel.push(1, 20, 2));
-  t.throws(() => wheel.push(2, -1, 2));
+  const wheel = new DeadlineWheel((slot) => slot);
+  wheel.push(1, 10);
+  t.throws(() => wheel.push(1, 20));
+  t.throws(() => wheel.push(2, -1));
   t.throws(() => wheel.deadlineOf(2));
   t.throws(() => wheel.update(2, 10));
   t.equal(wheel.remove(2), false);
   t.equal(wheel.due(10), 1);
-  t.throws(() => wheel.push(1, 20, 2), 'also when it is due');
+  t.throws(() => wheel.push(1, 20), 'also when it is due');
 });

@@ -1,10 +1,7 @@
 /** Slots are given out once, in rising order round and round. */
 
 import t from 'tap';
-import {
-  capacityFor,
-  SlotAllocator,
-} from '../../../src/collections/slot-allocator.js';
+import { capacityFor, SlotAllocator } from '../../../src/collections/slot-allocator.js';
 import { fc } from '../../repo/fast-check.js';
 
 t.test('gives out only free slots, and no more rows than twice the live ones', async (t) => {
@@ -84,7 +81,7 @@ t.test('a broken contract asserts', async (t) => {
 
 t.test('small columns double, large ones are preallocated and then double again', async (t) => {
   t.equal(capacityFor(1_024, 1_024), 2_048);
-  t.equal(capacityFor(100_000, 64), 1 << 17);
-  t.equal(capacityFor(1 << 17, 1 << 17), 1 << 22);
+  t.equal(capacityFor(30_000, 64), 1 << 15);
+  t.equal(capacityFor(1 << 15, 1 << 15), 1 << 22);
   t.equal(capacityFor(1 << 22, 1 << 22), 1 << 23);
 });

@@ -43,7 +43,7 @@ export function applyRenew(state: MachineState, command: Command, outcome: Outco
   }
   const before = leaseDeadline(state, lease);
   leases.digest.touch(lease);
-  leases.renewedAt[lease] = now;
+  leases.renewedAfter[lease] = now - (leases.grantedAt[lease] as number);
   if (command.ttlMs !== -1) {
     leases.ttlMs[lease] = ttlMs;
     leases.deadlineFloor[lease] = before;

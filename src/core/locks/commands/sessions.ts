@@ -67,7 +67,7 @@ export function endSession(state: MachineState, session: number, end: SessionSta
   sessions.endedAt[session] = now;
   sessions.deadlines.remove(session);
   const keepUntil = now + settings.resultRetentionMs;
-  sessions.retentions.push(session, keepUntil, sessions.number[session] as number);
+  sessions.retentions.push(session, keepUntil);
   counts.sessions -= 1;
 }
 
@@ -146,7 +146,7 @@ function createSession(state: MachineState, command: Command, ttlMs: number): nu
     command.metadataOffset,
     command.metadataBytes,
   );
-  sessions.deadlines.push(session, now + ttlMs, state.sessionNumber);
+  sessions.deadlines.push(session, now + ttlMs);
   return session;
 }
 

@@ -244,7 +244,7 @@ function becomeFinal(state: MachineState, slot: number): void {
     return;
   }
   const keepUntil = Math.max(now + settings.resultRetentionMs, results.notAfter[slot] as number);
-  results.retentions.push(slot, keepUntil, results.ordinal[slot] as number);
+  results.retentions.push(slot, keepUntil);
 }
 
 /** Records CANCELLED for a sequence that has not arrived, so that it can have no effect. */

@@ -15,7 +15,7 @@ import { onReservedLeft } from './reserved-locks.js';
 export function leaseDeadline(state: MachineState, lease: number): number {
   const leases = state.leases;
   const session = leases.session[lease] as number;
-  const renewedAt = leases.renewedAt[lease] as number;
+  const renewedAt = leases.renewedAt(lease);
   const ttlMs = leases.ttlMs[lease] as number;
   const floor = leases.deadlineFloor[lease] as number;
   if (session === NONE) return Math.max(floor, renewedAt + ttlMs);
@@ -71,12 +71,10 @@ export function grant(
   leases.principal[lease] = principal;
   leases.token[lease] = token;
   leases.grantedAt[lease] = state.now;
-  leases.renewedAt[lease] = state.now;
   leases.ttlMs[lease] = ttlMs;
-  leases.deadlineFloor[lease] = 0;
-  leases.metadata[lease] = metadata;
+  if (metadata !== 0) leases.metadata[lease] = metadata;
   if (session !== NONE) appendToSession(state, lease, session);
-  leases.deadlines.push(lease, leaseDeadline(state, lease), token);
+  leases.deadlines.push(lease, leaseDeadline(state, lease));
   locks.holder[lock] = lease;
   locks.lastRevision[lock] = token;
   locks.digest.touch(lock);
@@ -195,7 +193,7 @@ export function enqueue(
   waits.ttlMs[wait] = ttlMs;
   waits.metadata[wait] = metadata;
   linkWait(state, wait);
-  waits.deadlines.push(wait, waitDeadline(state, wait), place);
+  waits.deadlines.push(wait, waitDeadline(state, wait));
   state.countsOf(principal).waits += 1;
   waitEvent(state, wait, EventKind.Queued, place, 0);
   return wait;
@@ -206,11 +204,11 @@ export function linkWait(state: MachineState, wait: number): void {
   const { locks, waits, sessions } = state;
   const lock = waits.lock[wait] as number;
   const session = waits.session[wait] as number;
-  const last = locks.lastWait[lock] as number;
+  const last = locks.lastWait(lock);
   waits.previousInQueue[wait] = last;
-  if (last === NONE) locks.firstWait[lock] = wait;
+  if (last === NONE) locks.setFirstWait(lock, wait);
   else waits.nextInQueue[last] = wait;
-  locks.lastWait[lock] = wait;
+  locks.setLastWait(lock, wait);
   locks.waiters[lock] = (locks.waiters[lock] as number) + 1;
   if (session !== NONE) {
     const lastInSession = sessions.lastWait[session] as number;
@@ -263,11 +261,11 @@ function removeWait(state: MachineState, wait: number): void {
   const previous = waits.previousInQueue[wait] as number;
   const next = waits.nextInQueue[wait] as number;
   assert((locks.waiters[lock] as number) > 0, 'a wait is counted for its lock');
-  assert((previous === NONE) === (locks.firstWait[lock] === wait), 'a queue has one head');
-  assert((next === NONE) === (locks.lastWait[lock] === wait), 'a queue has one tail');
-  if (previous === NONE) locks.firstWait[lock] = next;
+  assert((previous === NONE) === (locks.firstWait(lock) === wait), 'a queue has one head');
+  assert((next === NONE) === (locks.lastWait(lock) === wait), 'a queue has one tail');
+  if (previous === NONE) locks.setFirstWait(lock, next);
   else waits.nextInQueue[previous] = next;
-  if (next === NONE) locks.lastWait[lock] = previous;
+  if (next === NONE) locks.setLastWait(lock, previous);
   else waits.previousInQueue[next] = previous;
   locks.waiters[lock] = (locks.waiters[lock] as number) - 1;
   const session = waits.session[wait] as number;
@@ -291,7 +289,7 @@ function removeWait(state: MachineState, wait: number): void {
  */
 export function handOver(state: MachineState, lock: number): void {
   const { locks } = state;
-  const wait = locks.firstWait[lock] as number;
+  const wait = locks.firstWait(lock);
   if (wait === NONE) {
     locks.becomeIdle(lock);
     return;
@@ -302,18 +300,18 @@ export function handOver(state: MachineState, lock: number): void {
 
 function* handOverPastExpired(state: MachineState, lock: number): Job {
   const { locks } = state;
-  let wait = locks.firstWait[lock] as number;
+  let wait = locks.firstWait(lock);
   while (wait !== NONE && waitDeadline(state, wait) <= state.now) {
     leaveOverdue(state, wait);
     yield;
-    wait = locks.firstWait[lock] as number;
+    wait = locks.firstWait(lock);
   }
   handOver(state, lock);
 }
 
 function grantWaiter(state: MachineState, lock: number, wait: number): void {
   const waits = state.waits;
-  assert(state.locks.firstWait[lock] === wait, 'I7: a lock goes to the head of its queue');
+  assert(state.locks.firstWait(lock) === wait, 'I7: a lock goes to the head of its queue');
   const place = waits.place[wait] as number;
   const metadata = waits.metadata[wait] as number;
   // The lease takes the bytes over; removing the wait must not release them.
@@ -365,7 +363,7 @@ function* expireLock(state: MachineState, lock: number): Job {
   const holder = locks.holder[lock] as number;
   const isFreed = holder !== NONE && leaseDeadline(state, holder) <= state.now;
   if (isFreed) endOnly(state, holder, overdueCause(state, holder));
-  let wait = locks.firstWait[lock] as number;
+  let wait = locks.firstWait(lock);
   while (wait !== NONE) {
     const next = waits.nextInQueue[wait] as number;
     if (waitDeadline(state, wait) <= state.now) leaveOverdue(state, wait);

@@ -8,7 +8,7 @@ import { NONE } from '../tables/table.js';
 
 /** Reserves a free lock for its first waiter. */
 export function reserveLock(state: MachineState, lock: number): void {
-  const first = state.locks.firstWait[lock] as number;
+  const first = state.locks.firstWait(lock);
   assert(first !== NONE, 'a reserved lock has a waiter');
   assert(state.locks.holder[lock] === NONE, 'a reserved lock has no holder');
   state.reserved.push(lock, state.grantsFrom, state.waits.place[first] as number);
@@ -18,6 +18,6 @@ export function reserveLock(state: MachineState, lock: number): void {
 export function onReservedLeft(state: MachineState, lock: number): void {
   if (!state.reserved.has(lock)) return;
   state.reserved.remove(lock);
-  if (state.locks.firstWait[lock] === NONE) state.locks.becomeIdle(lock);
+  if (state.locks.firstWait(lock) === NONE) state.locks.becomeIdle(lock);
   else reserveLock(state, lock);
 }

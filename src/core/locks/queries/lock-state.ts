@@ -137,7 +137,7 @@ function startsWith(state: MachineState, lock: number, prefix: Uint8Array): bool
 function readSlot(state: MachineState, lock: number, queueMax: number): LockReading {
   const { locks, waits, store, now } = state;
   const queue: WaiterReading[] = [];
-  let wait = locks.firstWait[lock] as number;
+  let wait = locks.firstWait(lock);
   while (wait !== NONE && queue.length < queueMax) {
     if (waitDeadline(state, wait) > now) queue.push(readWaiter(state, wait));
     wait = waits.nextInQueue[wait] as number;
@@ -160,7 +160,7 @@ function readHolder(state: MachineState, lease: number): HolderReading | null {
     token: leases.token[lease] as number,
     since: leases.grantedAt[lease] as number,
     deadline,
-    renewedAt: leases.renewedAt[lease] as number,
+    renewedAt: leases.renewedAt(lease),
     principal: leases.principal[lease] as number,
     hasSession: leases.session[lease] !== NONE,
     metadata: readBytes(state, leases.metadata[lease] as number),

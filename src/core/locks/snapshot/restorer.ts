@@ -3,7 +3,6 @@
  * Indexes, heaps, lists, counts and the digest are rebuilt, so slots differ from the writer's. The
  * caller has verified the chunks' checksums.
  */
-import { StateDigest } from '../../../collections/digest.js';
 import { RowReader } from '../../../collections/row-bytes.js';
 import { FEATURE_LEVEL_MAX } from '../../../schema/commands.js';
 import {
@@ -17,6 +16,7 @@ import { appendToSession, leaseDeadline, linkWait, waitDeadline } from '../grant
 import { reserveLock } from '../grants/reserved-locks.js';
 import { LockMachine } from '../lock-machine.js';
 import { MachineState } from '../machine-state.js';
+import { DigestMode } from '../tables/digest-column.js';
 import { ResultState } from '../tables/result-table.js';
 import { SessionState } from '../tables/session-table.js';
 import { NONE } from '../tables/table.js';
@@ -33,10 +33,11 @@ export class MachineRestorer {
   private isEnded = false;
   private wrong = '';
 
-  /** Both as for LockMachine; the key must be that of the cluster, or the digest differs. */
+  /** All as for MachineState; the key must be that of the cluster, or the digest differs. */
   constructor(
     private readonly digestKey: Uint32Array,
     private readonly hashSeeds: Uint32Array,
+    private readonly digestMode: DigestMode = DigestMode.Incremental,
   ) {}
 
   /** Describes the invalid row; '' if there is none. After a fault, call no other method. */
@@ -163,7 +164,7 @@ export class MachineRestorer {
     if (missing.size > 0) this.refuse(`the setting ${[...missing][0]} is missing`);
     else if (!areSettingsValid(settings)) this.refuse('settings out of their range');
     if (this.wrong !== '') return;
-    const state = new MachineState(settings, this.digestKey, this.hashSeeds);
+    const state = new MachineState(settings, this.digestKey, this.hashSeeds, this.digestMode);
     state.appliedIndex = appliedIndex;
     state.now = now;
     state.revision = revision;
@@ -182,13 +183,8 @@ function isBefore(kind: number, other: number): boolean {
 
 /** Hashes the new records now, to avoid a long pause at the end. */
 function flushDigests(state: MachineState): void {
-  const sum = new StateDigest();
-  state.sessions.digest.addTo(sum);
-  state.locks.digest.addTo(sum);
-  state.leases.digest.addTo(sum);
-  state.waits.digest.addTo(sum);
-  state.results.digest.addTo(sum);
-  state.ended.addTo(sum);
+  for (const { digest } of state.tables) digest.flushUpTo(Number.POSITIVE_INFINITY);
+  state.ended.flushUpTo(Number.POSITIVE_INFINITY);
 }
 
 /** The string just found, as a handle that its record owns; 0 when it is absent. */
@@ -236,10 +232,10 @@ function readSession(state: MachineState, input: RowReader): void {
   const retention = input.number();
   sessions.metadata[slot] = readBytes(state, input);
   if (sessions.state[slot] === SessionState.Live) {
-    sessions.deadlines.push(slot, Math.max(0, deadline), number);
+    sessions.deadlines.push(slot, Math.max(0, deadline));
     state.countsOf(principal).sessions += 1;
   } else {
-    sessions.retentions.push(slot, Math.max(0, retention), number);
+    sessions.retentions.push(slot, Math.max(0, retention));
   }
 }
 
@@ -277,18 +273,30 @@ function readLease(state: MachineState, input: RowReader): boolean {
   leases.session[slot] = session;
   leases.principal[slot] = principal;
   leases.token[slot] = token;
-  leases.grantedAt[slot] = input.number();
-  leases.renewedAt[slot] = input.number();
-  leases.ttlMs[slot] = input.number();
-  leases.deadlineFloor[slot] = input.number();
-  leases.metadata[slot] = readBytes(state, input);
+  if (!readLeaseTerms(state, slot, input)) return false;
   if (lock >= locks.count || !isPosition(sessionRow, sessions.count)) return false;
   if (locks.holder[lock] !== NONE || locks.isIdleAt(lock)) return false;
   locks.holder[lock] = slot;
   if (session !== NONE) appendToSession(state, slot, session);
-  leases.deadlines.push(slot, Math.max(0, leaseDeadline(state, slot)), token);
+  leases.deadlines.push(slot, Math.max(0, leaseDeadline(state, slot)));
   state.countsOf(principal).leases += 1;
   return true;
+}
+
+/** Writes no zeroes, which would make their pages resident. False if the TTL is out of range. */
+function readLeaseTerms(state: MachineState, slot: number, input: RowReader): boolean {
+  const { leases } = state;
+  const grantedAt = input.number();
+  const renewedAfter = input.number() - grantedAt;
+  const ttlMs = input.number();
+  const deadlineFloor = input.number();
+  const metadata = readBytes(state, input);
+  leases.grantedAt[slot] = grantedAt;
+  leases.ttlMs[slot] = ttlMs;
+  if (renewedAfter !== 0) leases.renewedAfter[slot] = renewedAfter;
+  if (deadlineFloor !== 0) leases.deadlineFloor[slot] = deadlineFloor;
+  if (metadata !== 0) leases.metadata[slot] = metadata;
+  return leases.ttlMs[slot] === ttlMs;
 }
 
 function readWait(state: MachineState, input: RowReader): boolean {
@@ -310,7 +318,7 @@ function readWait(state: MachineState, input: RowReader): boolean {
   if (lock >= locks.count || !isPosition(sessionRow, sessions.count)) return false;
   linkWait(state, slot);
   if (locks.holder[lock] === NONE && !keepReserved(state, lock)) return false;
-  waits.deadlines.push(slot, Math.max(0, waitDeadline(state, slot)), place);
+  waits.deadlines.push(slot, Math.max(0, waitDeadline(state, slot)));
   state.countsOf(principal).waits += 1;
   return true;
 }
@@ -345,7 +353,7 @@ function readResult(state: MachineState, input: RowReader): boolean {
   results.anyParameters[slot] = input.u8();
   results.notAfter[slot] = input.number();
   const retention = input.number();
-  if (retention >= 0) results.retentions.push(slot, retention, ordinal);
+  if (retention >= 0) results.retentions.push(slot, retention);
   const place = input.number();
   if (resultState !== ResultState.Acknowledged) readAnswer(state, slot, input);
   if (!isFree && resultState === ResultState.Final) {

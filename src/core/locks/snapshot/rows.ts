@@ -126,7 +126,7 @@ export function writeLease(
   out.u32(leases.principal[slot] as number);
   out.number(leases.token[slot] as number);
   out.number(leases.grantedAt[slot] as number);
-  out.number(leases.renewedAt[slot] as number);
+  out.number(leases.renewedAt(slot));
   out.number(leases.ttlMs[slot] as number);
   out.number(leases.deadlineFloor[slot] as number);
   writeBytes(state, leases.metadata[slot] as number, out);

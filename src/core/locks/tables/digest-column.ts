@@ -7,8 +7,16 @@ import { type RecordHash, StateDigest } from '../../../collections/digest.js';
 import { FloatRing } from '../../../collections/ring.js';
 import { DIGEST_LEFT_MAX } from '../../../limits.js';
 
+/**
+ * Incremental keeps each record's hash, 17 bytes a row. OnDemand keeps nothing and hashes every
+ * record for each digest, which suits a worker's copy of the state.
+ */
+export const DigestMode = { Incremental: 0, OnDemand: 1 } as const;
+export type DigestMode = (typeof DigestMode)[keyof typeof DigestMode];
+
 /** A table that can write the logical fields of its record (no slot numbers) into a hash. */
 export interface DigestSource {
+  readonly slots: { readonly highest: number };
   /** False when the slot holds no record. */
   isLive(slot: number): boolean;
   hashRecord(slot: number, hash: RecordHash): void;
@@ -23,6 +31,8 @@ const LISTED = 2;
 const LISTED_SLOTS_MAX = 1 << 26;
 
 export class DigestColumn {
+  /** Set before the table has a record. */
+  mode: DigestMode = DigestMode.Incremental;
   private readonly sum = new StateDigest();
   /** Columns, which the table enlarges with its own. */
   private states: Uint8Array;
@@ -42,7 +52,7 @@ export class DigestColumn {
   /** Call before a record changes, or after it is created. */
   touch(slot: number): void {
     const state = this.states[slot];
-    if (state === LISTED) return;
+    if (state === LISTED || this.mode === DigestMode.OnDemand) return;
     if (state === COUNTED) this.uncount(slot);
     this.states[slot] = LISTED;
     const isListed = this.listed.push(slot);
@@ -69,6 +79,7 @@ export class DigestColumn {
 
   /** Adds this table's sum to `target`. */
   addTo(target: StateDigest): void {
+    if (this.mode === DigestMode.OnDemand) this.hashAll(target);
     this.flush(this.listed.length);
     target.add(this.sum.s0, this.sum.s1, this.sum.s2, this.sum.s3);
   }
@@ -88,6 +99,16 @@ export class DigestColumn {
       flipped += 1;
     }
     return flipped;
+  }
+
+  private hashAll(target: StateDigest): void {
+    const { source, hash } = this;
+    for (let slot = 0; slot <= source.slots.highest; slot += 1) {
+      if (!source.isLive(slot)) continue;
+      source.hashRecord(slot, hash);
+      hash.finish();
+      target.add(hash.h0 | 0, hash.h1 | 0, hash.h2 | 0, hash.h3 | 0);
+    }
   }
 
   private flush(count: number): void {

@@ -25,8 +25,11 @@ export class LeaseTable extends Table {
   /** The fencing token: the revision of the grant. */
   token = new Float64Array(CAPACITY_INITIAL);
   grantedAt = new Float64Array(CAPACITY_INITIAL);
-  renewedAt = new Float64Array(CAPACITY_INITIAL);
-  ttlMs = new Float64Array(CAPACITY_INITIAL);
+  ttlMs = new Uint32Array(CAPACITY_INITIAL);
+  // The next three are 0 in a free row and stay 0 for most leases. A page of a column that is never
+  // written takes no memory, so write them only with other values.
+  /** Time from the grant to the last renewal of this lease itself, ms. */
+  renewedAfter = new Float64Array(CAPACITY_INITIAL);
   /** The deadline before the last TTL change: a renewal never shortens a lease. */
   deadlineFloor = new Float64Array(CAPACITY_INITIAL);
   metadata = new Uint32Array(CAPACITY_INITIAL);
@@ -34,7 +37,7 @@ export class LeaseTable extends Table {
   nextInSession = new Int32Array(CAPACITY_INITIAL);
 
   /** Keys are lower bounds of the deadlines: a session's renewal does not move them. */
-  readonly deadlines = new DeadlineWheel();
+  readonly deadlines = new DeadlineWheel((slot) => this.token[slot] as number);
   private readonly byId = new HashIndex(0, INDEX_LOAD_MAX);
   /** Rows name their lock and session; set once by the machine. */
   locks!: LockTable;
@@ -50,7 +53,7 @@ export class LeaseTable extends Table {
     return NONE;
   }
 
-  /** A slot with its id indexed; the caller sets every other column. */
+  /** A slot with its id indexed; the caller sets every other column that is not 0. */
   create(id0: number, id1: number, id2: number, id3: number): number {
     const slot = this.take();
     this.id0[slot] = id0;
@@ -67,8 +70,18 @@ export class LeaseTable extends Table {
     this.byId.remove(this.id0[slot] as number, slot);
     this.deadlines.remove(slot);
     const metadata = this.metadata[slot] as number;
-    if (metadata !== 0) this.store.release(metadata);
+    if (metadata !== 0) {
+      this.store.release(metadata);
+      this.metadata[slot] = 0;
+    }
+    if (this.renewedAfter[slot] !== 0) this.renewedAfter[slot] = 0;
+    if (this.deadlineFloor[slot] !== 0) this.deadlineFloor[slot] = 0;
     this.give(slot);
+  }
+
+  /** Cluster time in ms of the grant or the last renewal of this lease itself. */
+  renewedAt(slot: number): number {
+    return (this.grantedAt[slot] as number) + (this.renewedAfter[slot] as number);
   }
 
   override hashRecord(slot: number, hash: RecordHash): void {
@@ -82,8 +95,8 @@ export class LeaseTable extends Table {
     hash.wordAt(this.principal, slot);
     hash.numberAt(this.token, slot);
     hash.numberAt(this.grantedAt, slot);
-    hash.numberAt(this.renewedAt, slot);
-    hash.numberAt(this.ttlMs, slot);
+    hash.number(this.renewedAt(slot));
+    hash.words(this.ttlMs[slot] as number, 0);
     hash.numberAt(this.deadlineFloor, slot);
     this.hashBytes(this.metadata[slot] as number, hash);
   }

@@ -12,17 +12,20 @@ const TAG_LOCK = 1;
 
 export class LockTable extends Table {
   name = new Uint32Array(CAPACITY_INITIAL);
-  nameHash = new Int32Array(CAPACITY_INITIAL);
   /** Lease slot of the exclusive holder. */
   holder = new Int32Array(CAPACITY_INITIAL);
-  firstWait = new Int32Array(CAPACITY_INITIAL);
-  lastWait = new Int32Array(CAPACITY_INITIAL);
+  /**
+   * The ends of the queue as wait slots + 1, and its length. They are 0 in a free row, so that a
+   * lock without waiters never writes them: a page that is never written takes no memory.
+   */
+  private queueHead = new Int32Array(CAPACITY_INITIAL);
+  private queueTail = new Int32Array(CAPACITY_INITIAL);
   waiters = new Uint32Array(CAPACITY_INITIAL);
   /** Revision of the last grant or end. */
   lastRevision = new Float64Array(CAPACITY_INITIAL);
   private previousIdle = new Int32Array(CAPACITY_INITIAL);
   private nextIdle = new Int32Array(CAPACITY_INITIAL);
-  private isIdle = new Int32Array(CAPACITY_INITIAL);
+  private isIdle = new Uint8Array(CAPACITY_INITIAL);
 
   oldestIdle = NONE;
   private newestIdle = NONE;
@@ -59,24 +62,42 @@ export class LockTable extends Table {
     const hash = hashBytes(bytes, offset, length, this.seed0, this.seed1);
     const handle = this.store.store(bytes, offset, length);
     this.name[slot] = handle;
-    this.nameHash[slot] = hash;
     this.holder[slot] = NONE;
-    this.firstWait[slot] = NONE;
-    this.lastWait[slot] = NONE;
-    this.waiters[slot] = 0;
     this.lastRevision[slot] = 0;
-    this.isIdle[slot] = 0;
     this.byName.insert(hash, slot);
     this.order.insert(handle, slot);
     return slot;
   }
 
+  /** The lock must have no waiters. */
   remove(slot: number): void {
+    const { store, seed0, seed1 } = this;
+    const name = this.name[slot] as number;
+    const offset = store.offsetOf(name);
+    const length = store.lengthOf(name);
     this.leaveIdle(slot);
-    this.byName.remove(this.nameHash[slot] as number, slot);
-    this.order.remove(this.name[slot] as number);
-    this.store.release(this.name[slot] as number);
+    this.byName.remove(hashBytes(store.pageOf(name), offset, length, seed0, seed1), slot);
+    this.order.remove(name);
+    store.release(name);
     this.give(slot);
+  }
+
+  /** The slot of the first waiter, or NONE. */
+  firstWait(slot: number): number {
+    return (this.queueHead[slot] as number) - 1;
+  }
+
+  /** The slot of the last waiter, or NONE. */
+  lastWait(slot: number): number {
+    return (this.queueTail[slot] as number) - 1;
+  }
+
+  setFirstWait(slot: number, wait: number): void {
+    this.queueHead[slot] = wait + 1;
+  }
+
+  setLastWait(slot: number, wait: number): void {
+    this.queueTail[slot] = wait + 1;
   }
 
   /** Appends the lock to the idle list, which is therefore in lastRevision order. */

@@ -57,7 +57,7 @@ export class ResultTable extends Table {
   holderPrincipal = new Uint32Array(CAPACITY_INITIAL);
   blob = new Uint32Array(CAPACITY_INITIAL);
 
-  readonly retentions = new DeadlineWheel();
+  readonly retentions = new DeadlineWheel((slot) => this.ordinal[slot] as number);
   private readonly bySequence = new HashIndex();
   private readonly byFree = new HashIndex();
   /** The highest ordinal ever assigned. */

@@ -52,8 +52,8 @@ export class SessionTable extends Table {
    */
   highest = new Float64Array(CAPACITY_INITIAL);
 
-  readonly deadlines = new DeadlineWheel();
-  readonly retentions = new DeadlineWheel();
+  readonly deadlines = new DeadlineWheel((slot) => this.number[slot] as number);
+  readonly retentions = new DeadlineWheel((slot) => this.number[slot] as number);
   private readonly byId = new HashIndex();
 
   find(id0: number, id1: number, id2: number, id3: number): number {

@@ -32,7 +32,7 @@ export class WaitTable extends Table {
   nextInSession = new Int32Array(CAPACITY_INITIAL);
 
   /** Keys are lower bounds: a session's renewal and a keep-alive do not move them. */
-  readonly deadlines = new DeadlineWheel();
+  readonly deadlines = new DeadlineWheel((slot) => this.place[slot] as number);
   private readonly byPlace = new HashIndex();
   locks!: LockTable;
   sessions!: SessionTable;
