@@ -19,17 +19,25 @@ const GOLDEN = 0x9e3779b1 | 0;
 
 /** Home positions that one insert copies while the table doubles. */
 const HOMES_PER_INSERT = 64;
+/**
+ * A table of this many positions (4 MiB) doubles twice at once. It has outgrown the CPU cache
+ * anyway, and an outgrown table stays resident until a full collection, or even for good.
+ */
+const CAPACITY_QUADRUPLED = 1 << 19;
 
 /** The two tables of a doubling. Hashes whose old home is below `copied` belong to the new one. */
 class Doubling {
   readonly grown: Int32Array;
+  readonly grownShift: number;
   copied = 0;
 
   constructor(
     readonly old: Int32Array,
     readonly oldShift: number,
   ) {
-    this.grown = new Int32Array(2 * old.length);
+    const times = old.length === 2 * CAPACITY_QUADRUPLED ? 2 : 1;
+    this.grown = new Int32Array(old.length << times);
+    this.grownShift = oldShift - times;
   }
 }
 
@@ -152,12 +160,12 @@ export class HashIndex {
     assert(entries.length < 2 * CAPACITY_MAX, 'keep a hash index below 2^27 positions');
     assert(this.doubling === null, 'finish one doubling before the next');
     this.doubling = new Doubling(entries, this.shift);
-    this.countMax = Math.floor(entries.length * this.loadMax);
+    this.countMax = Math.floor((this.doubling.grown.length / 2) * this.loadMax);
   }
 
   /** Selects the table that `hash` belongs to. */
-  private turnTo({ old, grown, oldShift, copied }: Doubling, hash: number): void {
-    if (Math.imul(hash, GOLDEN) >>> oldShift < copied) this.use(grown, oldShift - 1);
+  private turnTo({ old, grown, oldShift, grownShift, copied }: Doubling, hash: number): void {
+    if (Math.imul(hash, GOLDEN) >>> oldShift < copied) this.use(grown, grownShift);
     else this.use(old, oldShift);
   }
 
@@ -172,7 +180,7 @@ export class HashIndex {
     const { old, oldShift, copied: from } = doubling;
     const positions = old.length >> 1;
     const to = Math.min(from + HOMES_PER_INSERT, positions);
-    this.use(doubling.grown, oldShift - 1);
+    this.use(doubling.grown, doubling.grownShift);
     // An entry lies between its home and the next free position, which may be around the end.
     for (let at = from; at < from + positions; at += 1) {
       const pair = 2 * (at & (positions - 1));

@@ -3,6 +3,7 @@
  * its heap is as large as the state.
  */
 import { setTimeout as delay } from 'node:timers/promises';
+import { setFlagsFromString } from 'node:v8';
 import { Piscina } from 'piscina';
 import type { FetchTask } from '../net/peers/snapshot-client.js';
 import type { FetchResult } from '../net/peers/snapshot-fetch.js';
@@ -20,6 +21,11 @@ const IDLE_MS = 1_000;
 const IDLE_BETWEEN_COPIES_MS = 120_000;
 /** The scheduler prefers the threads that serve. */
 const NICE = 10;
+/**
+ * Applies to threads started from now on. Their garbage is short-lived, so a large young generation
+ * only adds to the node's peak memory. `resourceLimits` would lose against the command line.
+ */
+const YOUNG_GENERATION_FLAG = '--max-semi-space-size=2';
 const CLOSE_POLL_MS = 5;
 
 /** Jobs on a snapshot that return nothing. */
@@ -79,6 +85,7 @@ export class WorkerPool {
   private async carryOut(name: string, task: unknown): Promise<unknown> {
     if (this.isClosed) throw new Error('the pool of workers is closed');
     clearTimeout(this.idleTimer);
+    if (this.pool === null) setFlagsFromString(YOUNG_GENERATION_FLAG);
     this.pool ??= new Piscina({
       filename: new URL('./jobs.js', import.meta.url).href,
       minThreads: 0,

@@ -128,7 +128,7 @@ t.test('no insert copies more than a few entries, and all are found meanwhile', 
     store(hash, held);
   };
   const hashOf = (slot: number): number => hashPair(1, slot);
-  for (let slot = 0; slot < 60_000; slot += 1) {
+  for (let slot = 0; slot < 330_000; slot += 1) {
     stores = 0;
     index.insert(hashOf(slot), slot);
     most = Math.max(most, stores);
