@@ -93,7 +93,7 @@ export class Client implements AsyncDisposable {
    * await using lease = await client.acquire('shards/7', { ttlMs: 10_000, waitMs: 60_000 });
    */
   acquire(name: string, options: AcquireOptions = {}): Promise<Lease> {
-    return markHandled(this.#locking.acquire(name, options));
+    return this.#locking.acquire(name, options);
   }
 
   /**
@@ -126,11 +126,9 @@ export class Client implements AsyncDisposable {
     work?: Work<Result>,
   ): Promise<Result> {
     if (typeof options === 'function' && work === undefined) {
-      return markHandled(this.#locking.withLock(name, undefined, options));
+      return this.#locking.withLock(name, undefined, options);
     }
-    return markHandled(
-      this.#locking.withLock(name, options as AcquireOptions, work as Work<Result>),
-    );
+    return this.#locking.withLock(name, options as AcquireOptions, work as Work<Result>);
   }
 
   /**

@@ -1,6 +1,6 @@
 import t from 'tap';
 import { TIMER_MS_MAX } from '../../../src/client/bounds.js';
-import { Alarm } from '../../../src/client/time/alarm.js';
+import { Alarm, Alarms } from '../../../src/client/time/alarm.js';
 import type { Timer } from '../../../src/client/time/clock.js';
 import { LoopDelay } from '../../../src/client/time/loop-delay.js';
 import { fc } from '../../repo/fast-check.js';
@@ -22,7 +22,7 @@ t.test(
     const clock = new RecordingClock();
     const dueMs = clock.nowMs() + 100 * 60_000;
     const fired: number[] = [];
-    const alarm = new Alarm(clock, () => {
+    const alarm = new Alarm(new Alarms(clock), () => {
       const leftMs = dueMs - clock.nowMs();
       if (leftMs > 0) return leftMs;
       fired.push(clock.nowMs());
@@ -41,7 +41,7 @@ t.test('an earlier time wins, a later one changes nothing, cancel forgets both',
   const clock = new FakeClock();
   const woken: number[] = [];
   const start = clock.nowMs();
-  const alarm = new Alarm(clock, () => {
+  const alarm = new Alarm(new Alarms(clock), () => {
     woken.push(clock.nowMs() - start);
     return Number.POSITIVE_INFINITY;
   });
@@ -62,7 +62,7 @@ t.test('whatever is asked, a timer is between 1 ms and the greatest single timer
   fc.assert(
     fc.property(fc.double({ min: -1e9, max: 1e15, noNaN: true }), (ms) => {
       const clock = new RecordingClock();
-      new Alarm(clock, () => Number.POSITIVE_INFINITY).wakeWithin(ms);
+      new Alarm(new Alarms(clock), () => Number.POSITIVE_INFINITY).wakeWithin(ms);
       const [asked = 0] = clock.asked;
       return asked >= 1 && asked <= TIMER_MS_MAX && Number.isInteger(asked);
     }),
@@ -94,5 +94,27 @@ t.test('the event-loop delay is the lateness of a timer, and decays', async (t) 
   delay.removeUser();
   t.equal(clock.timers, 1);
   delay.removeUser();
+  t.equal(clock.timers, 0);
+});
+
+t.test('alarms wake on time whichever of them share a timer or are cancelled', async (t) => {
+  const clock = new FakeClock();
+  const alarms = new Alarms(clock);
+  const [wanted, woken]: number[][] = [[], []];
+  for (let at = 0; at < 300; at += 1) {
+    const afterMs = 1 + Math.floor(clock.random() * 2_000);
+    const dueMs = clock.nowMs() + afterMs;
+    const alarm = new Alarm(alarms, () => {
+      woken[at] = clock.nowMs();
+      return Number.POSITIVE_INFINITY;
+    });
+    if (at % 2 === 0) alarm.wakeWithin(afterMs + 700);
+    alarm.wakeWithin(afterMs);
+    if (at % 3 === 1) alarm.cancel();
+    else wanted[at] = dueMs;
+    await clock.advance(Math.floor(clock.random() * 50));
+  }
+  await clock.advance(3_000);
+  t.strictSame(woken, wanted);
   t.equal(clock.timers, 0);
 });

@@ -35,10 +35,12 @@ export class SessionTable extends Table {
   lastLease = new Int32Array(CAPACITY_INITIAL);
   firstWait = new Int32Array(CAPACITY_INITIAL);
   lastWait = new Int32Array(CAPACITY_INITIAL);
+  /** The newest and the oldest result. */
   firstResult = new Int32Array(CAPACITY_INITIAL);
+  lastResult = new Int32Array(CAPACITY_INITIAL);
   /** Records of this session in the result table, whatever their state. */
   results = new Uint32Array(CAPACITY_INITIAL);
-  /** 1 while those records are in the index of results, 0 while they are few: result-table.ts. */
+  /** 1 while those records are in the index of results (result-table.ts). */
   isIndexed = new Uint8Array(CAPACITY_INITIAL);
   /** Results that are final and not acknowledged. */
   finals = new Uint32Array(CAPACITY_INITIAL);
@@ -80,6 +82,7 @@ export class SessionTable extends Table {
     this.firstWait[slot] = NONE;
     this.lastWait[slot] = NONE;
     this.firstResult[slot] = NONE;
+    this.lastResult[slot] = NONE;
     this.results[slot] = 0;
     this.isIndexed[slot] = 0;
     this.finals[slot] = 0;
