@@ -20,7 +20,7 @@ import type { FedReplica } from './fed-replica.js';
 export type Phase = (name: string, work: () => void) => void;
 export type WorstCase = (node: FedReplica, size: number, phase: Phase) => void;
 
-const { expiriesPerEntryMax, resultRetentionMs } = defaultSettings();
+const { expiriesPerEntryMax, resultRetentionMs, sessionWindow } = defaultSettings();
 const HOUR_MS = 3_600_000;
 const TTL_MS = 10_000;
 const FULL = BATCH_OPERATIONS_MAX;
@@ -129,6 +129,24 @@ const longQueues: WorstCase = (node, size, phase) => {
   demand(node.machine.counts.sessions === 0, 'the session is forgotten');
 };
 
+const manySessions: WorstCase = (node, size, phase) => {
+  const count = Math.floor(size / sessionWindow);
+  const sessions = Array.from({ length: count }, () => node.openSession(HOUR_MS));
+  const take = (session: number, sequence: number): PackValue[] => {
+    const name = `load/${session}/${sequence}`;
+    return [CommandKind.Acquire, sequence, sessions[session] as Uint8Array, null, null, name];
+  };
+  node.apply(count * sessionWindow, (at) => take(at % count, Math.floor(at / count) + 1));
+  demand(node.machine.counts.leases === count * sessionWindow, 'every lock is granted');
+  phase('retries index the results of full sessions', () => {
+    node.apply(count, (at) => take(at, sessionWindow / 2));
+  });
+  phase('one entry closes all these sessions', () => {
+    node.apply(count, (at) => [CommandKind.SessionClose, null, sessions[at] ?? null, null, null]);
+  });
+  demand(node.machine.counts.leases === 0, 'the leases have ended');
+};
+
 const largeRecords: WorstCase = (node, size, phase) => {
   const metadata = new Uint8Array(METADATA_BYTES_MAX).fill(1);
   const nameOf = (end: string): string => end.padStart(NAME_BYTES_MAX, 'n');
@@ -159,6 +177,7 @@ export const WORST_CASES: readonly WorstCase[] = [
   largeSession,
   massExpiry,
   longQueues,
+  manySessions,
   largeRecords,
   levelRise,
 ];

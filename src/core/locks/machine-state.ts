@@ -134,6 +134,7 @@ export class MachineState {
     this.waits.locks = this.locks;
     this.waits.sessions = this.sessions;
     this.results.sessions = this.sessions;
+    this.results.jobs = this.jobs;
   }
 
   nextRevision(): number {

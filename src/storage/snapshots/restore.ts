@@ -18,8 +18,9 @@ export function* restoreSlices(
   digestMode?: DigestMode,
 ): Generator<null, Restored> {
   const restorer = new MachineRestorer(wordsOf(manifest.clusterId), hashSeeds, digestMode);
+  const largest = manifest.chunks.reduce((most, { bytes }) => Math.max(most, bytes), 0);
   // One buffer for all chunks: V8 would let 64 MiB of them pile up before it frees any.
-  const buffer = new Uint8Array(SNAPSHOT_CHUNK_BYTES_MAX);
+  const buffer = new Uint8Array(Math.min(largest, SNAPSHOT_CHUNK_BYTES_MAX));
   for (let position = 0; position < manifest.chunks.length; position += 1) {
     const chunk = readChunk(folder, manifest, position, buffer);
     if (typeof chunk === 'string') return chunk;

@@ -103,11 +103,9 @@ export function chunkFault(bytes: Uint8Array, chunk: SnapshotChunk): string | nu
 
 /** The bytes of a file, in `buffer` if they fit. */
 function readWhole(file: string, buffer: Uint8Array | undefined): Uint8Array {
+  if (buffer === undefined || fs.statSync(file).size > buffer.length) return fs.readFileSync(file);
   const handle = fs.openSync(file, 'r');
   try {
-    if (buffer === undefined || fs.fstatSync(handle).size > buffer.length) {
-      return fs.readFileSync(handle);
-    }
     for (let length = 0; ; ) {
       const read = fs.readSync(handle, buffer, length, buffer.length - length, length);
       length += read;

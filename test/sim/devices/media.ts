@@ -304,11 +304,18 @@ function divertHandle(name: string, answer: (handle: Handle, words: unknown[]) =
 }
 
 function installDescriptors(): void {
-  divertHandle('readSync', (_handle, words) => {
-    const [, target, offset, length, position] = words as [number, DataView, ...number[]];
-    const from = new Uint8Array(META_PAGES.buffer, position, length);
+  divertHandle('readSync', ({ node }, words) => {
+    const [, target, offset, length, position] = words as [
+      number,
+      DataView,
+      number,
+      number,
+      number,
+    ];
+    const bytes = node instanceof SimFile ? node.bytes : new Uint8Array(META_PAGES.buffer);
+    const from = bytes.subarray(position, position + length);
     new Uint8Array(target.buffer, target.byteOffset).set(from, offset);
-    return length;
+    return from.length;
   });
   divertHandle('fstatSync', ({ node }) => {
     const missingBytes = 'missingBytes' in node ? node.missingBytes : 0;

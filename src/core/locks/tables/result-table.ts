@@ -8,6 +8,7 @@ import type { ByteStore } from '../../../collections/byte-store.js';
 import { DeadlineWheel } from '../../../collections/deadline-wheel.js';
 import type { RecordHash } from '../../../collections/digest.js';
 import { HashIndex, hashBytes, hashPair } from '../../../collections/hash-index.js';
+import type { Jobs } from '../jobs.js';
 import type { Outcome } from '../outcome.js';
 import type { SessionTable } from './session-table.js';
 import { CAPACITY_INITIAL, NONE, Table } from './table.js';
@@ -68,6 +69,7 @@ export class ResultTable extends Table {
   /** Free-form records. */
   freeCount = 0;
   sessions!: SessionTable;
+  jobs!: Jobs;
 
   /** The seeds keep a client from choosing ids that collide in the index. */
   constructor(
@@ -149,6 +151,8 @@ export class ResultTable extends Table {
   /** The session keeps its results in the index from now on, until it has none. */
   private indexAll(session: number): void {
     this.sessions.isIndexed[session] = 1;
+    // Too short to be a job, but a slice must not do many of these.
+    this.jobs.stepsLeft -= (this.sessions.results[session] as number) >> 4;
     let slot = this.sessions.firstResult[session] as number;
     while (slot !== NONE) {
       this.index(slot);
