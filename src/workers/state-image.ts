@@ -31,6 +31,7 @@ const DERIVED = [
   Viewer,
   DataView,
   Map,
+  Set,
 ];
 const COLUMNS = [Uint8Array, Int32Array, Uint32Array, Float64Array] as const;
 type Column = InstanceType<(typeof COLUMNS)[number]>;
@@ -52,6 +53,7 @@ class Layout {
 
   /** `rows`: slots ever used of the table that `value` belongs to. */
   imageOf(value: unknown, rows: number): unknown {
+    if (typeof value === 'function') return null;
     if (typeof value !== 'object' || value === null) return value;
     if (!this.isFitting || DERIVED.some((kind) => value instanceof kind)) return null;
     if (Array.isArray(value)) return value.map((each) => this.imageOf(each, rows));

@@ -6,6 +6,7 @@ import { assert } from '../../../collections/assert.js';
 import { OutcomeCode } from '../../../schema/errors.js';
 import { EventKind, LeaseEnd } from '../../../schema/events.js';
 import { finishPending } from '../dedup/requests.js';
+import type { Job } from '../jobs.js';
 import { DrawPurpose, type MachineState } from '../machine-state.js';
 import { NONE } from '../tables/table.js';
 import { onReservedLeft } from './reserved-locks.js';
@@ -14,7 +15,7 @@ import { onReservedLeft } from './reserved-locks.js';
 export function leaseDeadline(state: MachineState, lease: number): number {
   const leases = state.leases;
   const session = leases.session[lease] as number;
-  const renewedAt = leases.renewedAt[lease] as number;
+  const renewedAt = leases.renewedAt(lease);
   const ttlMs = leases.ttlMs[lease] as number;
   const floor = leases.deadlineFloor[lease] as number;
   if (session === NONE) return Math.max(floor, renewedAt + ttlMs);
@@ -70,12 +71,10 @@ export function grant(
   leases.principal[lease] = principal;
   leases.token[lease] = token;
   leases.grantedAt[lease] = state.now;
-  leases.renewedAt[lease] = state.now;
   leases.ttlMs[lease] = ttlMs;
-  leases.deadlineFloor[lease] = 0;
-  leases.metadata[lease] = metadata;
+  if (metadata !== 0) leases.metadata[lease] = metadata;
   if (session !== NONE) appendToSession(state, lease, session);
-  leases.deadlines.push(lease, leaseDeadline(state, lease), token);
+  leases.deadlines.push(lease, leaseDeadline(state, lease));
   locks.holder[lock] = lease;
   locks.lastRevision[lock] = token;
   locks.digest.touch(lock);
@@ -194,7 +193,7 @@ export function enqueue(
   waits.ttlMs[wait] = ttlMs;
   waits.metadata[wait] = metadata;
   linkWait(state, wait);
-  waits.deadlines.push(wait, waitDeadline(state, wait), place);
+  waits.deadlines.push(wait, waitDeadline(state, wait));
   state.countsOf(principal).waits += 1;
   waitEvent(state, wait, EventKind.Queued, place, 0);
   return wait;
@@ -205,11 +204,11 @@ export function linkWait(state: MachineState, wait: number): void {
   const { locks, waits, sessions } = state;
   const lock = waits.lock[wait] as number;
   const session = waits.session[wait] as number;
-  const last = locks.lastWait[lock] as number;
+  const last = locks.lastWait(lock);
   waits.previousInQueue[wait] = last;
-  if (last === NONE) locks.firstWait[lock] = wait;
+  if (last === NONE) locks.setFirstWait(lock, wait);
   else waits.nextInQueue[last] = wait;
-  locks.lastWait[lock] = wait;
+  locks.setLastWait(lock, wait);
   locks.waiters[lock] = (locks.waiters[lock] as number) + 1;
   if (session !== NONE) {
     const lastInSession = sessions.lastWait[session] as number;
@@ -262,11 +261,11 @@ function removeWait(state: MachineState, wait: number): void {
   const previous = waits.previousInQueue[wait] as number;
   const next = waits.nextInQueue[wait] as number;
   assert((locks.waiters[lock] as number) > 0, 'a wait is counted for its lock');
-  assert((previous === NONE) === (locks.firstWait[lock] === wait), 'a queue has one head');
-  assert((next === NONE) === (locks.lastWait[lock] === wait), 'a queue has one tail');
-  if (previous === NONE) locks.firstWait[lock] = next;
+  assert((previous === NONE) === (locks.firstWait(lock) === wait), 'a queue has one head');
+  assert((next === NONE) === (locks.lastWait(lock) === wait), 'a queue has one tail');
+  if (previous === NONE) locks.setFirstWait(lock, next);
   else waits.nextInQueue[previous] = next;
-  if (next === NONE) locks.lastWait[lock] = previous;
+  if (next === NONE) locks.setLastWait(lock, previous);
   else waits.previousInQueue[next] = previous;
   locks.waiters[lock] = (locks.waiters[lock] as number) - 1;
   const session = waits.session[wait] as number;
@@ -284,24 +283,35 @@ function removeWait(state: MachineState, wait: number): void {
   waits.remove(wait);
 }
 
-/** Grants a free lock to its first live waiter, removing expired waiters ahead of it (I7). */
+/**
+ * Grants a free lock to its first live waiter (I7). If expired waiters are ahead of it, a job
+ * removes them and grants the lock after the current command or step.
+ */
 export function handOver(state: MachineState, lock: number): void {
   const { locks } = state;
-  let wait = locks.firstWait[lock] as number;
-  while (wait !== NONE && waitDeadline(state, wait) <= state.now) {
-    leaveOverdue(state, wait);
-    wait = locks.firstWait[lock] as number;
-  }
+  const wait = locks.firstWait(lock);
   if (wait === NONE) {
     locks.becomeIdle(lock);
     return;
   }
-  grantWaiter(state, lock, wait);
+  if (waitDeadline(state, wait) <= state.now) state.jobs.after(handOverPastExpired(state, lock));
+  else grantWaiter(state, lock, wait);
+}
+
+function* handOverPastExpired(state: MachineState, lock: number): Job {
+  const { locks } = state;
+  let wait = locks.firstWait(lock);
+  while (wait !== NONE && waitDeadline(state, wait) <= state.now) {
+    leaveOverdue(state, wait);
+    yield;
+    wait = locks.firstWait(lock);
+  }
+  handOver(state, lock);
 }
 
 function grantWaiter(state: MachineState, lock: number, wait: number): void {
   const waits = state.waits;
-  assert(state.locks.firstWait[lock] === wait, 'I7: a lock goes to the head of its queue');
+  assert(state.locks.firstWait(lock) === wait, 'I7: a lock goes to the head of its queue');
   const place = waits.place[wait] as number;
   const metadata = waits.metadata[wait] as number;
   // The lease takes the bytes over; removing the wait must not release them.
@@ -336,17 +346,28 @@ export function releaseReserved(state: MachineState, lock: number): void {
   handOver(state, lock);
 }
 
-/** Lazy expiry: ends the lock's overdue lease and waits if the sweep has not reached them. */
+/**
+ * Lazy expiry: ends the lock's overdue lease and waits if the sweep has not reached them. Time
+ * stands still during an entry, so once for each lock is enough.
+ */
 export function expireLockIfDue(state: MachineState, lock: number): void {
-  if (state.isDrained) return;
+  if (state.isDrained || state.checkedLocks.has(lock)) return;
+  state.checkedLocks.add(lock);
+  // The waits that end here add results to their sessions, perhaps to the command's own.
+  state.isWindowChecked = true;
+  state.jobs.before(expireLock(state, lock));
+}
+
+function* expireLock(state: MachineState, lock: number): Job {
   const { locks, waits } = state;
   const holder = locks.holder[lock] as number;
   const isFreed = holder !== NONE && leaseDeadline(state, holder) <= state.now;
   if (isFreed) endOnly(state, holder, overdueCause(state, holder));
-  let wait = locks.firstWait[lock] as number;
+  let wait = locks.firstWait(lock);
   while (wait !== NONE) {
     const next = waits.nextInQueue[wait] as number;
     if (waitDeadline(state, wait) <= state.now) leaveOverdue(state, wait);
+    yield;
     wait = next;
   }
   if (isFreed) handOver(state, lock);
