@@ -4,7 +4,8 @@
  * result is checked.
  */
 
-import { encodeAcquire, encodeRelease } from '../loadtest/fast-requests.js';
+import { encodeAcquire, encodeLeaseRelease } from '../loadtest/fast-requests.js';
+import { WAIT_DEFAULT_MS } from '../src/client/bounds.js';
 import { Command } from '../src/core/locks/command.js';
 import { LockMachine } from '../src/core/locks/lock-machine.js';
 import { Outcome } from '../src/core/locks/outcome.js';
@@ -20,15 +21,24 @@ import { OutBuffer } from '../src/wire/msgpack/out-buffer.js';
 
 const PRINCIPAL = 1;
 const STAMP_STEP_MS = 5;
-const TTL_MS = 30_000;
+const DEFAULT_TTL = -1;
+/** Virtual clients that share a session, like the callers of one client. */
+const SESSION_CALLERS = 256;
 const SESSION_TTL_MS = 3_600_000;
 const DEADLINE_MS = 10_000;
 
+class Session {
+  readonly id = new Uint8Array(16);
+  sequence = 0;
+  /** Every sequence up to this one has its reply. */
+  mark = 0;
+}
+
 class VirtualClient {
-  readonly session = new Uint8Array(16);
   readonly lease = new Uint8Array(16);
   isHolding = false;
-  sequence = 0;
+
+  constructor(readonly session: Session) {}
 }
 
 function putId(target: Uint8Array, outcome: Outcome): void {
@@ -70,10 +80,13 @@ export class ApplyLoop {
     names: number,
     private readonly operations: number,
   ) {
-    for (let i = 0; i < virtualClients; i += 1) this.virtualClients.push(new VirtualClient());
-    for (let i = 0; i < names; i += 1) this.names.push(Buffer.from(`load/${i}`));
     this.writer.open();
-    for (let i = 0; i < virtualClients; i += operations) this.openSessions(i, operations);
+    while (this.virtualClients.length < virtualClients) {
+      const session = this.openSession();
+      const count = Math.min(SESSION_CALLERS, virtualClients - this.virtualClients.length);
+      for (let i = 0; i < count; i += 1) this.virtualClients.push(new VirtualClient(session));
+    }
+    for (let i = 0; i < names; i += 1) this.names.push(Buffer.from(`load/${i}`));
   }
 
   /** The client's work: encodes the requests of the next virtual clients into one frame. */
@@ -136,36 +149,27 @@ export class ApplyLoop {
   private encodeNext(virtualClient: VirtualClient, correlation: number): void {
     const { requests } = this;
     const { session, lease } = virtualClient;
-    virtualClient.sequence += 1;
-    const mark = virtualClient.sequence - 1;
     if (virtualClient.isHolding) {
-      encodeRelease(
-        requests,
-        correlation,
-        DEADLINE_MS,
-        session,
-        virtualClient.sequence,
-        mark,
-        lease,
-      );
+      encodeLeaseRelease(requests, correlation, DEADLINE_MS, lease);
       return;
     }
+    session.sequence += 1;
     const name = this.names[this.nextName] as Uint8Array;
     this.nextName = this.nextName + 1 === this.names.length ? 0 : this.nextName + 1;
     encodeAcquire(
       requests,
       correlation,
       DEADLINE_MS,
-      session,
-      virtualClient.sequence,
-      mark,
+      session.id,
+      session.sequence,
+      session.mark,
       name,
-      TTL_MS,
-      0,
+      DEFAULT_TTL,
+      WAIT_DEFAULT_MS,
     );
   }
 
-  private applyEntry(isTurn: boolean): void {
+  private applyEntry(hasCallers: boolean): void {
     const { machine, entries, command, outcome, replies } = this;
     this.index += 1;
     if (!entries.open(this.entry)) throw new Error('an entry that is none');
@@ -185,33 +189,29 @@ export class ApplyLoop {
       machine.apply(command, outcome);
       if (outcome.code !== OutcomeCode.Ok) throw new Error(`answered ${outcome.code}`);
       encodeOutcome(replies, position + 1, outcome);
+      if (!hasCallers) continue;
       const virtualClient = this.virtualClients[
         (this.nextClient + position) % this.virtualClients.length
       ] as VirtualClient;
-      if (isTurn) {
-        if (!virtualClient.isHolding) putId(virtualClient.lease, outcome);
-        virtualClient.isHolding = !virtualClient.isHolding;
-      } else {
-        putId(virtualClient.session, outcome);
-      }
+      if (!virtualClient.isHolding) putId(virtualClient.lease, outcome);
+      virtualClient.isHolding = !virtualClient.isHolding;
+      virtualClient.session.mark = virtualClient.session.sequence;
       position += 1;
     }
     machine.endEntry();
   }
 
-  private openSessions(from: number, count: number): void {
+  private openSession(): Session {
     const { requests } = this;
-    const end = Math.min(from + count, this.virtualClients.length);
     requests.length = 0;
     const position = beginFrame(requests);
-    for (let i = from; i < end; i += 1) {
-      const open = [CommandKind.SessionOpen, `open-${i}`, null, null, null, SESSION_TTL_MS];
-      encodeRequest(requests, i + 1, DEADLINE_MS, open);
-    }
-    endFrame(requests, position, end - from);
+    const open = [CommandKind.SessionOpen, `open-${this.index}`, null, null, null, SESSION_TTL_MS];
+    encodeRequest(requests, 1, DEADLINE_MS, open);
+    endFrame(requests, position, 1);
     this.admit();
-    this.nextClient = from;
     this.applyEntry(false);
-    this.nextClient = 0;
+    const session = new Session();
+    putId(session.id, this.outcome);
+    return session;
   }
 }

@@ -5,6 +5,7 @@
  *
  *     npm run native-bench                     # all, three rounds, kept in history.jsonl
  *     npm run native-bench -- --rounds 1 --no-history disk socket
+ *     npm run native-bench -- --keep turns     # a selection is kept only with --keep
  */
 import { spawnSync } from 'node:child_process';
 import { appendFileSync, existsSync, readFileSync } from 'node:fs';
@@ -119,6 +120,7 @@ function main(): void {
     options: {
       rounds: { type: 'string', default: '3' },
       'no-history': { type: 'boolean', default: false },
+      keep: { type: 'boolean', default: false },
     },
     allowPositionals: true,
   });
@@ -142,7 +144,7 @@ function main(): void {
   console.log(`commit ${commit}, load before ${load}, ${rounds} rounds\n`);
   print(rows, lastKept());
   checkBounds(rows);
-  if (values['no-history'] || positionals.length > 0) return;
+  if (values['no-history'] || (positionals.length > 0 && !values.keep)) return;
   const at = new Date().toISOString();
   const kept: Kept = { at, commit, machine, machine_load: load, rounds, figures: rows };
   appendFileSync(projectFile(HISTORY), `${JSON.stringify(kept)}\n`);

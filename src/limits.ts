@@ -58,7 +58,9 @@ export const BATCH_BYTES_MAX = 1 << 20;
 export const BATCHES_IN_FLIGHT_MAX = 64;
 /** Operations after which a turn begins no further entry, and yields to sockets and timers. */
 export const APPLY_OPERATIONS_MAX = 16_384;
-/** Time after which a turn stops applying, even inside an entry, so that heartbeats are answered. */
+/**
+ * Time after which a turn stops applying, even inside an entry, so that heartbeats are answered.
+ */
 export const APPLY_US_MAX = 10_000;
 /** Steps of the lock machine (commands, or records in a loop) between two reads of the clock. */
 export const APPLY_SLICE_STEPS = 64;

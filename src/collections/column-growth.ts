@@ -1,6 +1,7 @@
 /**
- * Enlarges the columns of a table one at a time, while its last quarter fills. Enlarging all at once
- * would block a node for 100 ms and more, because V8 collects the heap for every 64 MiB of arrays.
+ * Enlarges the columns of a table one at a time, while its last quarter fills. Enlarging all at
+ * once would block a node for 100 ms and more, because V8 collects the heap for every 64 MiB of
+ * arrays.
  */
 import { assert } from './assert.js';
 import { CAPACITY_PREALLOCATED, capacityFor } from './slot-allocator.js';

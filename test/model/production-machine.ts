@@ -65,7 +65,9 @@ export class ProductionMachine {
   private readonly outcome = new Outcome();
   private sessionsOpened = 0;
   private index = 0;
-  /** The machine pauses after so many steps; `repeats` counts the commands that this interrupted. */
+  /**
+   * The machine pauses after so many steps; `repeats` counts the commands that this interrupted.
+   */
   stepsMax = Number.POSITIVE_INFINITY;
   repeats = 0;
 

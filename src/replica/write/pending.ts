@@ -88,7 +88,9 @@ export class PendingBatches {
     this.operations += batch.count;
   }
 
-  /** Takes back a batch whose entry is applied up to `position`; those callers have their answers. */
+  /**
+   * Takes back a batch whose entry is applied up to `position`; those callers have their answers.
+   */
   putBack(batch: PendingBatch, position: number): void {
     batch.connections.fill(null, 0, position);
     this.proposed.unshift(batch);

@@ -9,11 +9,13 @@ const WARM_UP_ENTRIES = 528;
 
 const loop = new ApplyLoop(VIRTUAL_CLIENTS, NAMES, OPERATIONS);
 for (let i = 0; i < WARM_UP_ENTRIES; i += 1) loop.step();
-console.log(
-  JSON.stringify({
-    heapBytes: bytesOf(loop),
-    requestBytes: loop.requestBytes / OPERATIONS,
-    entryBytes: loop.entryBytes / OPERATIONS,
-    replyBytes: loop.replyBytes / OPERATIONS,
-  }),
-);
+const found = { heapBytes: bytesOf(loop), requestBytes: 0, entryBytes: 0, replyBytes: 0 };
+// Each virtual client acquires once and releases once.
+const CYCLE_OPERATIONS = 2 * VIRTUAL_CLIENTS;
+for (let done = 0; done < CYCLE_OPERATIONS; done += OPERATIONS) {
+  loop.step();
+  found.requestBytes += loop.requestBytes / CYCLE_OPERATIONS;
+  found.entryBytes += loop.entryBytes / CYCLE_OPERATIONS;
+  found.replyBytes += loop.replyBytes / CYCLE_OPERATIONS;
+}
+console.log(JSON.stringify(found));

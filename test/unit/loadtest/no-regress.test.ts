@@ -9,9 +9,9 @@ import { runProbe } from '../run-probe.js';
 /** Heap that an operation leaves to the collector, the entry's own bytes not counted. */
 const HEAP_BYTES_MAX = 160;
 /** Bytes an operation with names of ten bytes, half acquires and half releases. */
-const REQUEST_BYTES_MAX = 47;
-const ENTRY_BYTES_MAX = 53;
-const REPLY_BYTES_MAX = 43;
+const REQUEST_BYTES_MAX = 40;
+const ENTRY_BYTES_MAX = 46;
+const REPLY_BYTES_MAX = 29;
 
 t.test('an operation stays within its byte budgets', async (t) => {
   const found = runProbe('test/unit/loadtest/no-regress-probe.ts');
