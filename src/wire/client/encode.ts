@@ -36,13 +36,16 @@ export interface Head {
 
 const NO_HEAD: Head = {};
 
-/** Per command number: the position of each field among the elements, by its key. */
-const POSITIONS: ReadonlyMap<string, number>[] = [];
+/** Per command: the position of each field among the elements, by its key. */
+const POSITIONS = new WeakMap<CommandRow, ReadonlyMap<string, number>>();
 
-function positionsOf({ number, isLogged, fields }: CommandRow): ReadonlyMap<string, number> {
-  const first = isLogged ? HEAD_ROWS.length : 1;
-  POSITIONS[number] ??= new Map(fields.map(({ key }, at) => [key, first + at]));
-  return POSITIONS[number];
+function positionsOf(command: CommandRow): ReadonlyMap<string, number> {
+  const known = POSITIONS.get(command);
+  if (known !== undefined) return known;
+  const first = command.isLogged ? HEAD_ROWS.length : 1;
+  const positions = new Map(command.fields.map(({ key }, at) => [key, first + at]));
+  POSITIONS.set(command, positions);
+  return positions;
 }
 
 /**

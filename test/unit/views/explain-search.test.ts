@@ -47,7 +47,7 @@ function run(target: Partial<ExplainTarget>, answers: readonly (Reply | null)[])
 
 t.test('a lock that is named is asked about at once', async (t) => {
   const { asked, explanation } = run({ name: 'jobs/1' }, [explained(null, null)]);
-  t.same(asked, [[CommandKind.Explain, 'jobs/1', null, null, null]]);
+  t.same(asked, [[CommandKind.Explain, 'jobs/1']]);
   t.match(explanation, { name: 'jobs/1', cause: 'never_used' });
 });
 
