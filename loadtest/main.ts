@@ -14,6 +14,7 @@ import { buildClient } from './library/library-load.js';
 import { type BenchOptions, helpText, parseBench } from './options.js';
 import { isSound } from './report.js';
 import { type Result, runRounds } from './rounds.js';
+import { useScratchFolder } from './scratch.js';
 import { LeaderLost } from './target.js';
 import { textReport } from './text-report.js';
 import { EXIT_UNAVAILABLE, UsageError } from './usage-error.js';
@@ -54,9 +55,14 @@ async function bench(options: BenchOptions): Promise<number> {
   checkWritable('json', options.json === '-' ? null : options.json);
   checkWritable('html', options.html);
   checkWritable('hgrm', options.hgrm);
+  const files = [options.json, options.html, options.hgrm].filter((file) => file !== null);
+  if (new Set(files.map((file) => path.resolve(file))).size < files.length) {
+    throw new UsageError('--json, --html and --hgrm need different files');
+  }
   const uws = options.httpEngine === 'both' || options.httpEngine === 'uws' ? loadUws() : null;
   if (typeof uws === 'string') throw new UsageError(`--http-engine: ${uws}`, EXIT_UNAVAILABLE);
   if (options.profile === 'client' || options.profile === 'peers') await buildClient();
+  useScratchFolder();
   const result = await runRounds(options);
   publish(options, result);
   const isValid = isSound(result.report);

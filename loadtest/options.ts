@@ -229,6 +229,7 @@ function checkCombination(values: Values, defaults: ProfileDefaults): void {
   refuse('connections', profile === 'idle', 'idle has no connections');
   refuse('endpoints', OWN_NODES.includes(profile), `${profile} needs nodes of its own`);
   refuse('snapshot-entries', hasEndpoints || isPeers, 'not with --endpoints or the profile peers');
+  refuse('against', values.against === '', 'wanted a commit');
   refuse('systems', !isPeers, 'only for the profile peers');
   refuse('against', hasEndpoints || isPeers, 'not with --endpoints or the profile peers');
   refuse('against', isHalfRate, 'both builds need the same rate, so give --rate a number');
@@ -277,7 +278,7 @@ function parseWords(words: readonly string[]) {
 function positive(name: string, text: string): number {
   const value = Number(text);
   const isWhole = Number.isInteger(value) || name === 'duration';
-  if (!(value > 0) || !Number.isFinite(value) || !isWhole)
-    throw new UsageError(`--${name} ${text}: wanted a number above 0`);
-  return value;
+  if (value > 0 && Number.isFinite(value) && isWhole) return value;
+  const wanted = name === 'duration' ? 'a number' : 'a whole number';
+  throw new UsageError(`--${name} ${text}: wanted ${wanted} above 0`);
 }

@@ -128,7 +128,7 @@ function flushCheck(window: Window, load: LoadShape, latency: Latency): Check {
   return {
     name,
     isKept: flushes >= least,
-    detail: `${flushes} of the disk, at least ${least} were needed; ${perCommit} a commit`,
+    detail: `the disk counted ${flushes}, ${perCommit} a commit; durability needs ${least} or more`,
   };
 }
 

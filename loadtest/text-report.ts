@@ -36,9 +36,9 @@ function loadLines(report: Report): string[] {
   const { load, cpu_us_per_op: cpu, bytes_per_op: bytes } = report;
   const asked = load.rate === null ? `${load.inflight} in flight` : `${load.rate}/s asked for`;
   return [
-    `load        ${load.connections} connections, ${asked}`,
+    `load        ${asked}; connections: ${load.connections}`,
     `answers     ${report.ops} good, ${report.refusals} refused, ${report.errors} errors`,
-    `            ${(100 * report.served_within_1s).toFixed(4)} % served well within 1 s`,
+    `            ${(100 * report.served_within_1s).toFixed(4)} % were answered within a second of being due`,
     `CPU µs/op   ${processes(cpu)}`,
     `  user      ${processes(cpu.user)}`,
     `  kernel    ${processes(cpu.system)}`,
@@ -59,8 +59,9 @@ export function summary(report: Report): string[] {
     `            ${cluster.settings}`,
     ...(report.ops === 0 ? [] : loadLines(report)),
     `snapshots   ${cluster.snapshots.begun} begun, ${cluster.snapshots.made} made, by all nodes`,
-    `time        cluster time ran at ${report.cluster_time_rate} of real time`,
   ];
+  if (report.verified.length > 0)
+    lines.push('', 'Checks, which also cover warm-up and other loads');
   for (const check of report.verified) {
     const verdict = check.isKept === null ? '??' : check.isKept ? 'ok' : 'NO';
     lines.push(`${verdict} ${check.name.padEnd(15)}${check.detail}`);

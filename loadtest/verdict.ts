@@ -40,7 +40,7 @@ export async function judge(
     {
       name: 'digests',
       isKept: digests.length === 1 && settled.length === running,
-      detail: `${settled.length} of ${running} running nodes answered, ${digests.length} digests`,
+      detail: `${settled.length} of ${running} running nodes answered; distinct: ${digests.length}`,
     },
     answersCheck(meters),
   ];

@@ -1,7 +1,7 @@
 /** `npm run bench` in small, against real nodes: fields that scripts rely on, and its checks. */
 import { spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
-import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
+import { mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import t, { type Test } from 'tap';
@@ -192,3 +192,20 @@ if (isFull) {
     }
   });
 }
+
+t.test('an interrupted run leaves no files', async (t) => {
+  const scratch = mkdtempSync(path.join(folder, 'interrupted-'));
+  const words = [compiledFile('loadtest/main.ts'), '--profile', 'latency', '--duration', '600'];
+  const env = { ...process.env, ...steadyLeaderEnvironment(folder), TMPDIR: scratch };
+  const child = spawn(process.execPath, words, { env, stdio: ['ignore', 'ignore', 'pipe'] });
+  const exited = once(child, 'exit');
+  let progress = '';
+  child.stderr.on('data', (chunk) => {
+    progress += chunk;
+  });
+  await waitFor('the warm-up', () => /warm/.test(progress), 120_000);
+  t.not(readdirSync(scratch).length, 0);
+  child.kill('SIGINT');
+  await exited;
+  t.strictSame(readdirSync(scratch), []);
+});
