@@ -322,6 +322,8 @@ export const SWEEPS_IN_FLIGHT_MAX = 4;
 export const KEEP_WAITS_MS = 3_000;
 /** Waits that one keep-alive names: it must fit an operation. */
 export const KEEP_WAITS_PLACES_MAX = 2_000;
+/** Waits that one tick visits for keep-alives; the next tick continues. */
+export const KEEP_WAITS_VISITS_MAX = 32_768;
 
 function assertLimit(holds: boolean, relation: string): void {
   if (!holds) throw new Error(`limits contradict each other: ${relation}`);

@@ -53,18 +53,15 @@ export class HashIndex {
   private findHash = 0;
   private findPosition = 0;
 
-  /** `expected`: initial capacity in entries. `loadMax`: load factor, below 1. */
-  constructor(
-    expected = 0,
-    private readonly loadMax = LOAD_MAX,
-  ) {
+  /** `expected`: initial capacity in entries. */
+  constructor(expected = 0) {
     let capacity = CAPACITY_MIN;
-    while (capacity * loadMax < expected) capacity *= 2;
+    while (capacity * LOAD_MAX < expected) capacity *= 2;
     assert(capacity <= CAPACITY_MAX, 'keep a hash index below 2^27 positions');
     this.entries = new Int32Array(2 * capacity);
     this.mask = capacity - 1;
     this.shift = Math.clz32(capacity) + 1;
-    this.countMax = Math.floor(capacity * loadMax);
+    this.countMax = Math.floor(capacity * LOAD_MAX);
   }
 
   get count(): number {
@@ -160,7 +157,7 @@ export class HashIndex {
     assert(entries.length < 2 * CAPACITY_MAX, 'keep a hash index below 2^27 positions');
     assert(this.doubling === null, 'finish one doubling before the next');
     this.doubling = new Doubling(entries, this.shift);
-    this.countMax = Math.floor((this.doubling.grown.length / 2) * this.loadMax);
+    this.countMax = Math.floor((this.doubling.grown.length / 2) * LOAD_MAX);
   }
 
   /** Selects the table that `hash` belongs to. */

@@ -106,8 +106,10 @@ function expireReads(state: ReplicaState, nowUs: number): void {
 /** Renews the implicit sessions of the callers that this node still holds (I7). */
 function keepWaits(state: ReplicaState, nowUs: number): void {
   if (!isServing(state) || isLogBehind(state)) return;
-  if (nowUs - state.lastKeptUs < KEEP_WAITS_MS * US_PER_MS) return;
-  state.lastKeptUs = nowUs;
+  if (!state.attachments.hasMorePlaces) {
+    if (nowUs - state.lastKeptUs < KEEP_WAITS_MS * US_PER_MS) return;
+    state.lastKeptUs = nowUs;
+  }
   const places = state.attachments.implicitPlaces();
   for (let i = 0; i < places.length; i += KEEP_WAITS_PLACES_MAX) {
     const out = new OutBuffer();

@@ -18,8 +18,8 @@ import { decodeText } from '../../wire/msgpack/utf8.js';
 import type { Connection } from '../connection.js';
 import { beginEntry, decodeLogged } from '../snapshot/replay.js';
 import { APPLY_READ, type ReplicaState } from '../state.js';
-import type { Listener } from './attachments.js';
 import { badRequestMessage } from './bad-request.js';
+import type { Listener } from './listener-table.js';
 import type { PendingBatch } from './pending.js';
 import { replyCompletion, replyNotLeader, replyOutcome } from './replies.js';
 

@@ -2,21 +2,17 @@
  * Maps sessions to connections, and queue places to the callers that wait on them. Neither map is
  * replicated: after a failover a client attaches again, and the newest attachment wins.
  */
+import { KEEP_WAITS_VISITS_MAX } from '../../limits.js';
 import type { Connection } from '../connection.js';
-
-/** A caller that awaits the final result of a wait. */
-export interface Listener {
-  readonly connection: Connection;
-  readonly correlation: number;
-  /** The wait has no session but the one that this node keeps alive. */
-  readonly isImplicit: boolean;
-}
+import { type Listener, ListenerTable } from './listener-table.js';
 
 export class Attachments {
   private readonly bySlot: (Connection | undefined)[] = [];
   /** The session number by slot, which distinguishes sessions that reuse a slot. */
   private readonly numbers: number[] = [];
-  private readonly byPlace = new Map<number, Listener[]>();
+  private readonly listeners = new ListenerTable();
+  /** The row of `listeners` at which implicitPlaces continues. */
+  private walkAt = 0;
   /** Slots that were attached to each open connection; some may be another's by now. */
   private readonly slotsOf = new Map<Connection, Set<number>>();
 
@@ -35,39 +31,43 @@ export class Attachments {
 
   /** Registers a caller for the final result of the wait at `place`. */
   listen(place: number, connection: Connection, correlation: number, isImplicit: boolean): void {
-    const listener = { connection, correlation, isImplicit };
-    const listeners = this.byPlace.get(place);
-    if (listeners === undefined) this.byPlace.set(place, [listener]);
-    else listeners.push(listener);
+    this.listeners.add(place, connection, correlation, isImplicit);
   }
 
   /** Unregisters a caller. False if it was not registered. */
   unlisten(place: number, connection: Connection, correlation: number): boolean {
-    const listeners = this.byPlace.get(place);
-    if (listeners === undefined) return false;
-    const left = listeners.filter(
-      (each) => each.connection !== connection || each.correlation !== correlation,
-    );
-    if (left.length === listeners.length) return false;
-    if (left.length === 0) this.byPlace.delete(place);
-    else this.byPlace.set(place, left);
-    return true;
+    let isFound = false;
+    for (const each of this.listeners.take(place) ?? []) {
+      if (each.connection === connection && each.correlation === correlation) isFound = true;
+      else this.listeners.add(place, each.connection, each.correlation, each.isImplicit);
+    }
+    return isFound;
   }
 
   takeListeners(place: number): readonly Listener[] | undefined {
-    const listeners = this.byPlace.get(place);
-    if (listeners !== undefined) this.byPlace.delete(place);
-    return listeners;
+    return this.listeners.take(place);
   }
 
-  /** Implicit waits that an open connection listens to; the places of closed ones are dropped. */
+  /** True if implicitPlaces has returned only a part of the places so far. */
+  get hasMorePlaces(): boolean {
+    return this.walkAt > 0;
+  }
+
+  /**
+   * The next part of the implicit waits that an open connection listens to. The places of closed
+   * ones are dropped.
+   */
   implicitPlaces(): number[] {
+    const { listeners } = this;
     const places: number[] = [];
-    for (const [place, listeners] of this.byPlace) {
-      const open = listeners.find((listener) => !listener.connection.closed);
-      if (open === undefined) this.byPlace.delete(place);
-      else if (open.isImplicit) places.push(place);
+    const end = Math.min(listeners.rowsEnd, this.walkAt + KEEP_WAITS_VISITS_MAX);
+    for (let row = this.walkAt; row < end; row += 1) {
+      const place = listeners.placeAt(row);
+      if (place === 0) continue;
+      if (!listeners.isOpenAt(row)) listeners.take(place);
+      else if (listeners.isImplicitAt(row)) places.push(place);
     }
+    this.walkAt = end === listeners.rowsEnd ? 0 : end;
     return places;
   }
 
@@ -80,10 +80,9 @@ export class Attachments {
     this.numbers.length = 0;
     this.slotsOf.clear();
     const lost: Listener[] = [];
-    for (const [place, listeners] of this.byPlace) {
-      if (exists(place)) continue;
-      this.byPlace.delete(place);
-      lost.push(...listeners);
+    for (let row = 0; row < this.listeners.rowsEnd; row += 1) {
+      const place = this.listeners.placeAt(row);
+      if (place !== 0 && !exists(place)) lost.push(...(this.listeners.take(place) ?? []));
     }
     return lost;
   }

@@ -7,11 +7,6 @@ import type { SessionTable } from './session-table.js';
 import { CAPACITY_INITIAL, NONE, Table } from './table.js';
 
 const TAG_LEASE = 2;
-/**
- * Differs from the name index's, which fills at the same rate, so that one entry does not grow
- * both.
- */
-const INDEX_LOAD_MAX = 0.55;
 
 export class LeaseTable extends Table {
   id0 = new Int32Array(CAPACITY_INITIAL);
@@ -38,7 +33,7 @@ export class LeaseTable extends Table {
 
   /** Keys are lower bounds of the deadlines: a session's renewal does not move them. */
   readonly deadlines = new DeadlineWheel((slot) => this.token[slot] as number);
-  private readonly byId = new HashIndex(0, INDEX_LOAD_MAX);
+  private readonly byId = new HashIndex();
   /** Rows name their lock and session; set once by the machine. */
   locks!: LockTable;
   sessions!: SessionTable;
