@@ -100,6 +100,11 @@ export class DeadlineWheel {
     return near.count > 0 && near.topDeadline() <= now ? near.top() : NONE;
   }
 
+  /** True if nothing is due at `now`, and `advance` has nothing to do. */
+  isQuiet(now: number): boolean {
+    return now < this.horizon && (this.near.count === 0 || this.near.topDeadline() > now);
+  }
+
   /**
    * Does the work of `due` in parts: moves what is due up to the end of now's bucket into the heap,
    * and visits at most `visitsMax` slots. Until it returns true, call nothing else.

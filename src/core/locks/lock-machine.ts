@@ -17,7 +17,7 @@ import { recallResult } from './dedup/requests.js';
 import type { EventBatch, LockEvent } from './event.js';
 import { digestLevel, enterLevel } from './feature-levels.js';
 import type { CompletionBatch } from './grants/completion.js';
-import { sweep } from './grants/sweep.js';
+import { beginSweep } from './grants/sweep.js';
 import { OUT_OF_STEPS } from './jobs.js';
 import { MachineState, type MembersReading } from './machine-state.js';
 import type { Outcome } from './outcome.js';
@@ -183,7 +183,7 @@ export class LockMachine {
       state.checkedLocks.clear();
       state.checkedSessions.clear();
     }
-    state.jobs.after(sweep(state));
+    beginSweep(state);
     state.jobs.run();
   }
 

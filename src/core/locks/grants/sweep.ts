@@ -38,7 +38,26 @@ function* forgetIdleLocks(state: MachineState): Job {
 }
 
 /** Expires up to expiriesPerEntryMax records of each kind, and sets state.isDrained. */
-export function* sweep(state: MachineState): Job {
+export function beginSweep(state: MachineState): void {
+  // Most entries have nothing to sweep, and save the allocation of the job.
+  if (isQuiet(state)) state.isDrained = true;
+  else state.jobs.after(sweep(state));
+}
+
+function isQuiet(state: MachineState): boolean {
+  const { locks, leases, waits, sessions, results, now } = state;
+  return (
+    locks.idleCount <= state.settings.idleLocksMax &&
+    state.grantsFrom === 0 &&
+    leases.deadlines.isQuiet(now) &&
+    waits.deadlines.isQuiet(now) &&
+    sessions.deadlines.isQuiet(now) &&
+    sessions.retentions.isQuiet(now) &&
+    results.retentions.isQuiet(now)
+  );
+}
+
+function* sweep(state: MachineState): Job {
   const { leases, waits, sessions, results, now } = state;
   yield* forgetIdleLocks(state);
   while (!leases.deadlines.advance(now, WHEEL_VISITS)) yield;
