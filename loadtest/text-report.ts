@@ -38,7 +38,7 @@ function loadLines(report: Report): string[] {
   return [
     `load        ${asked}; connections: ${load.connections}`,
     `answers     ${report.ops} good, ${report.refusals} refused, ${report.errors} errors`,
-    `            ${(100 * report.served_within_1s).toFixed(4)} % were answered within a second of being due`,
+    `            ${(100 * report.served_within_1s).toFixed(4)} % were served within a second`,
     `CPU µs/op   ${processes(cpu)}`,
     `  user      ${processes(cpu.user)}`,
     `  kernel    ${processes(cpu.system)}`,

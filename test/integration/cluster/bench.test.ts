@@ -203,7 +203,7 @@ t.test('an interrupted run leaves no files', async (t) => {
   child.stderr.on('data', (chunk) => {
     progress += chunk;
   });
-  await waitFor('the warm-up', () => /warm/.test(progress), 120_000);
+  await waitFor('the warm-up', () => progress.includes('ops/s'), 120_000);
   t.not(readdirSync(scratch).length, 0);
   child.kill('SIGINT');
   await exited;
