@@ -27,14 +27,12 @@ export class DeadlineHeap {
   /** The position after the last entry. */
   private end = ROOT;
 
-  /** `expected`: initial capacity in slots. */
-  constructor(expected = 0) {
-    const capacity = Math.max(CAPACITY_MIN, expected + ROOT);
-    this.keys = new Float64Array(2 * capacity);
-    this.slots = new Int32Array(capacity);
-    this.positions = new Int32Array(capacity);
-    this.byPosition = new ColumnGrowth(capacity);
-    this.bySlot = new ColumnGrowth(capacity);
+  constructor() {
+    this.keys = new Float64Array(2 * CAPACITY_MIN);
+    this.slots = new Int32Array(CAPACITY_MIN);
+    this.positions = new Int32Array(CAPACITY_MIN);
+    this.byPosition = new ColumnGrowth(CAPACITY_MIN);
+    this.bySlot = new ColumnGrowth(CAPACITY_MIN);
   }
 
   get count(): number {

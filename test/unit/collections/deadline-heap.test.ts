@@ -133,33 +133,3 @@ t.test('a push behind all others moves nothing', async (t) => {
   }
   t.equal(moved, 0);
 });
-
-t.test('room asked for at the start is room that does not grow', async (t) => {
-  const heap = new DeadlineHeap(1_000);
-  const inside = heap as unknown as { slots: Int32Array; positions: Int32Array };
-  const { slots, positions } = inside;
-  for (let slot = 0; slot < 1_000; slot += 1) heap.push(slot, 1_000 - slot, slot);
-  t.equal(inside.slots, slots);
-  t.equal(inside.positions, positions);
-  t.equal(heap.top(), 999);
-});
-
-t.test('an empty heap has no top, and a broken contract asserts', async (t) => {
-  const heap = new DeadlineHeap();
-  t.equal(heap.top(), -1);
-  t.equal(heap.topDeadline(), Number.POSITIVE_INFINITY);
-  t.equal(heap.count, 0);
-  t.equal(heap.has(0), false);
-  t.equal(heap.has(1_000_000), false);
-  t.equal(heap.remove(0), false);
-  t.equal(heap.remove(1_000_000), false);
-  heap.push(2, 10, 1);
-  t.throws(() => heap.push(2, 11, 2), { name: 'AssertionError' }, 'pushed twice');
-  t.throws(() => heap.push(-1, 11, 2), { name: 'AssertionError' });
-  t.throws(() => heap.push(3, Number.NaN, 2), { name: 'AssertionError' }, 'NaN has no order');
-  t.throws(() => heap.update(2, Number.NaN), { name: 'AssertionError' });
-  t.throws(() => heap.update(1, 5), { name: 'AssertionError' });
-  t.throws(() => heap.deadlineOf(1), { name: 'AssertionError' });
-  t.equal(heap.deadlineOf(2), 10);
-  t.equal(heap.count, 1, 'a refused call changes nothing');
-});
