@@ -13,6 +13,8 @@ export const ABORT_WAIT_MS = 1_500;
 
 /** Requests unanswered on one connection. Full: the next ones wait in the client. */
 export const IN_FLIGHT_MAX = 8_192;
+/** A turn's requests are written in parts of this size, so that the cluster works meanwhile. */
+export const WRITE_REQUESTS_MAX = 512;
 /** Requests that wait in the client for a connection. Full: OVERLOADED, outcome none. */
 export const WAITING_REQUESTS_MAX = 65_536;
 /** Sequences of one session in flight or unacknowledged. Full: the next acquire waits. */

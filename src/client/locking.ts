@@ -10,7 +10,6 @@ import { inByteOrder, LeaseSet } from './lease/lease-set.js';
 import { runLocked } from './lease/locked-work.js';
 import type { OwnedLease } from './lease/owned-lease.js';
 import { Reentrancy } from './lease/reentrancy.js';
-import { Deferred, type Resolver } from './mark-handled.js';
 import {
   ACQUIRE_OPTIONS,
   type AcquireOptions,
@@ -18,6 +17,7 @@ import {
   checkValue,
   planAcquire,
 } from './options.js';
+import { Deferred, type Resolver } from './results.js';
 import { Session, type SessionOptions } from './session/session.js';
 import type { SessionCore } from './session/session-core.js';
 import { Sessions } from './session/sessions.js';
@@ -58,7 +58,7 @@ export class Locking {
   /** Releases the leases without a session, and closes all sessions. */
   endAll(deadlineMs: number): Promise<unknown>[] {
     const error = clientClosed('applied');
-    const releases = [...this.#alone].map((lease) => lease.release(deadlineMs, error));
+    const releases = [...this.#alone].map((lease) => lease.release(deadlineMs, error).promise);
     return [...releases, ...this.#sessions.closeAll(deadlineMs)];
   }
 

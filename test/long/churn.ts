@@ -30,10 +30,7 @@ const SETTINGS = {
   endedLeasesMax: 2_048,
   idleLocksMax: 2_048,
 };
-/**
- * V8's young generation is such a bound too, and doubles when it likes. This is its default, which
- * a node with a machine of its own has; a local cluster's 64 MiB may take half an hour to reach.
- */
+/** V8's young generation is such a bound too, and doubles when it likes. */
 const YOUNG_GENERATION = '--max-semi-space-size=16';
 const SAMPLES = 120;
 /** The heap is collected for one sample in so many: garbage is to be in most of them. */

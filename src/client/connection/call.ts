@@ -8,7 +8,7 @@ import type { Reply } from '../../wire/client/reply-decoder.js';
 import type { PackValue } from '../../wire/msgpack/writer.js';
 import type { ClientContext } from '../context.js';
 import { ErrorCode, HoldfastError } from '../errors.js';
-import { Deferred } from '../mark-handled.js';
+import { LazyResult } from '../results.js';
 import type { Acknowledgement, Sequences } from '../session/sequences.js';
 import { Alarm } from '../time/alarm.js';
 import type { Instant } from '../time/clock.js';
@@ -97,8 +97,7 @@ export class Call {
   /** An attempt was lost without an answer. */
   #wasLost = false;
   #link: Link<Call> | undefined;
-  #outcome: Reply | HoldfastError | undefined;
-  #deferred: Deferred<Reply> | undefined;
+  readonly #result = new LazyResult<Reply>();
 
   constructor(
     context: ClientContext,
@@ -113,11 +112,7 @@ export class Call {
 
   /** Created on first use. Its rejection counts as handled, because a call may be abandoned. */
   get result(): Promise<Reply> {
-    if (this.#deferred === undefined) {
-      this.#deferred = new Deferred();
-      this.#settlePromise();
-    }
-    return this.#deferred.promise;
+    return this.#result.promise;
   }
 
   /** Keeps the call in `calls` until it settles. */
@@ -200,16 +195,8 @@ export class Call {
     this.#endAcknowledgement(false);
     this.connection?.forget(this);
     this.#link?.remove();
-    this.#outcome = outcome;
-    this.#settlePromise();
+    this.#result.settle(outcome);
     return true;
-  }
-
-  #settlePromise(): void {
-    const outcome = this.#outcome;
-    if (outcome === undefined || this.#deferred === undefined) return;
-    if (outcome instanceof HoldfastError) this.#deferred.reject(outcome);
-    else this.#deferred.resolve(outcome);
   }
 
   #endAcknowledgement(wasApplied: boolean): void {

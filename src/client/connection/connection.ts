@@ -1,5 +1,5 @@
 /**
- * Sends calls to one node, batching those of one event loop turn into one write.
+ * Sends calls to one node, batching those of one event loop turn into few writes.
  *
  * A call is encoded only when it is written, so that its deadline and acknowledgements are current.
  * Retries are up to the listener, which receives the unanswered calls when the connection ends.
@@ -12,6 +12,7 @@ import {
   ProtocolConnection,
 } from '../../wire/client/protocol-connection.js';
 import type { Reply } from '../../wire/client/reply-decoder.js';
+import { WRITE_REQUESTS_MAX } from '../bounds.js';
 import type { ClientContext } from '../context.js';
 import { ErrorCode, HoldfastError } from '../errors.js';
 import { atEndOfTurn } from '../time/clock.js';
@@ -122,9 +123,13 @@ export class Connection {
     call.connection = this;
     call.correlation = this.#protocol.pending.add(call);
     this.#batch.push(call);
+    if (this.#batch.length >= WRITE_REQUESTS_MAX) this.#flush();
     if (this.#isFlushScheduled) return;
     this.#isFlushScheduled = true;
-    atEndOfTurn(() => this.#flush());
+    atEndOfTurn(() => {
+      this.#isFlushScheduled = false;
+      this.#flush();
+    });
   }
 
   /** Stops waiting for the reply to `call`. */
@@ -152,7 +157,6 @@ export class Connection {
   }
 
   #flush(): void {
-    this.#isFlushScheduled = false;
     const protocol = this.#protocol;
     const batch = this.#batch;
     if (!protocol.isWritable || batch.length === 0) return;

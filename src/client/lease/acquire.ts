@@ -17,8 +17,8 @@ import { isOver } from '../connection/cleanup-queue.js';
 import { type Grant, grantAt, numberAt } from '../connection/reply.js';
 import type { ClientDependencies } from '../dependencies.js';
 import { ErrorCode, HoldfastError } from '../errors.js';
-import type { Resolver } from '../mark-handled.js';
 import type { AcquirePlan } from '../options.js';
+import type { Resolver } from '../results.js';
 import { takeSequence } from '../session/sequence-wait.js';
 import type { SessionCore, SessionWatcher } from '../session/session-core.js';
 import type { Instant } from '../time/clock.js';
@@ -300,7 +300,7 @@ class Acquisition implements CallListener, Claimant, SessionWatcher {
       cause: reason.cause,
     });
     try {
-      if (!isClaimed) await releases.release(lease, this.#stepMs);
+      if (!isClaimed) await releases.release(lease, this.#stepMs).promise;
     } catch (failure) {
       error.suppressed.push(failure);
     }

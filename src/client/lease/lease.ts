@@ -6,6 +6,7 @@ import type { Counters } from '../counters.js';
 import { ErrorCode, HoldfastError } from '../errors.js';
 import { checked, markHandled } from '../mark-handled.js';
 import { checkMetadata, checkTtl } from '../options.js';
+import { LazyResult } from '../results.js';
 import type { HoldState } from './hold.js';
 import type { OwnedLease, RenewOptions } from './owned-lease.js';
 import type { Released } from './releases.js';
@@ -23,7 +24,7 @@ export class Lease implements AsyncDisposable {
   readonly #ownedLease: OwnedLease;
   readonly #counters: Counters;
   readonly #deadlineMs: number;
-  #release: Promise<Released> | undefined;
+  #release: LazyResult<Released> | undefined;
 
   /** Programs call client.acquire. `deadlineMs` bounds a release that names none. */
   constructor(
@@ -118,7 +119,7 @@ export class Lease implements AsyncDisposable {
     return checked(() => {
       const deadlineMs = checkEndDeadline('release', deadline, this.#deadlineMs);
       this.#release ??= this.#releaseOnce(deadlineMs);
-      return this.#release;
+      return this.#release.promise;
     });
   }
 
@@ -148,10 +149,8 @@ export class Lease implements AsyncDisposable {
 
   /** dispose() with a callback; for the client only. */
   static disposeThen(lease: Lease, onDone: (failure?: HoldfastError) => void): void {
-    lease.release().then(
-      () => onDone(),
-      (error: HoldfastError) => onDone(lease.#count(error)),
-    );
+    lease.#release ??= lease.#releaseOnce(lease.#deadlineMs);
+    lease.#release.whenSettled((failure) => onDone(failure && lease.#count(failure)));
   }
 
   #count(failure: HoldfastError): HoldfastError {
@@ -169,9 +168,9 @@ export class Lease implements AsyncDisposable {
     await this.#ownedLease.renewAsked(ttlMs, metadata, deadlineMs);
   }
 
-  #releaseOnce(deadlineMs: number): Promise<Released> {
+  #releaseOnce(deadlineMs: number): LazyResult<Released> {
     this.#ownedLease.handles -= 1;
-    if (this.#ownedLease.handles > 0) return Promise.resolve({ revision: 0 });
+    if (this.#ownedLease.handles > 0) return new LazyResult<Released>().settle({ revision: 0 });
     return this.#ownedLease.release(deadlineMs);
   }
 

@@ -3,7 +3,7 @@
  * Node 24 every promise is slow while an AsyncLocalStorage is enabled.
  */
 import { HoldfastError, suppress } from '../errors.js';
-import type { Resolver } from '../mark-handled.js';
+import type { Resolver } from '../results.js';
 import { Lease } from './lease.js';
 import type { OwnedLease } from './owned-lease.js';
 

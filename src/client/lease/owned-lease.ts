@@ -14,7 +14,7 @@ import { isOver } from '../connection/cleanup-queue.js';
 import { type Grant, hexOf, resultOf } from '../connection/reply.js';
 import type { ClientDependencies } from '../dependencies.js';
 import { ErrorCode, HoldfastError, isBadRequest } from '../errors.js';
-import { markHandled } from '../mark-handled.js';
+import { LazyResult } from '../results.js';
 import type { Instant } from '../time/clock.js';
 import { TimeLeft } from '../time/time-left.js';
 import type { Sample } from './deadline.js';
@@ -76,7 +76,7 @@ export class OwnedLease implements Claimant, HoldOwner, LeaseRef {
   #unconfirmedTtlsMs: readonly number[] = NONE;
   /** The shortest TTL of any renewal attempt that was never answered. */
   #lostTtlMs = Number.POSITIVE_INFINITY;
-  #release: Promise<Released> | undefined;
+  #release: LazyResult<Released> | undefined;
   #onEnd: (() => void) | undefined;
 
   constructor(dependencies: ClientDependencies, init: OwnedLeaseInit) {
@@ -184,7 +184,7 @@ export class OwnedLease implements Claimant, HoldOwner, LeaseRef {
    * Releases the lease; every call resolves with the revision of its end. A `reason` aborts the
    * signal.
    */
-  release(deadlineMs: number, reason?: HoldfastError): Promise<Released> {
+  release(deadlineMs: number, reason?: HoldfastError): LazyResult<Released> {
     this.#release ??= this.#releaseOnce(deadlineMs, reason);
     return this.#release;
   }
@@ -201,8 +201,10 @@ export class OwnedLease implements Claimant, HoldOwner, LeaseRef {
     if (!isOver(this.hold.error)) this.#enqueueRelease();
   }
 
-  #releaseOnce(deadlineMs: number, reason?: HoldfastError): Promise<Released> {
-    if (!this.hold.release(reason)) return markHandled(Promise.reject(this.hold.error));
+  #releaseOnce(deadlineMs: number, reason?: HoldfastError): LazyResult<Released> {
+    const { hold } = this;
+    if (!hold.release(reason))
+      return new LazyResult<Released>().settle(hold.error as HoldfastError);
     this.#stop();
     return this.#dependencies.releases.release(this, deadlineMs);
   }

@@ -13,7 +13,7 @@ import { type CleanupQueue, isOver } from '../connection/cleanup-queue.js';
 import type { Leader } from '../connection/leader.js';
 import { hexOf, numberAt } from '../connection/reply.js';
 import { ErrorCode, HoldfastError } from '../errors.js';
-import { Deferred } from '../mark-handled.js';
+import { LazyResult } from '../results.js';
 
 /** What the cluster answered to a release. */
 export interface Released {
@@ -75,22 +75,24 @@ export class Releases {
     return lease.isReplayable && this.#claims.has(hexOf(lease.leaseId));
   }
 
-  /** An unanswered release goes to the cleanup queue. A rejection counts as handled. */
-  release(lease: LeaseRef, deadlineMs: number): Promise<Released> {
-    const result = new Deferred<Released>();
+  /** An unanswered release goes to the cleanup queue. */
+  release(lease: LeaseRef, deadlineMs: number): LazyResult<Released> {
+    const result = new LazyResult<Released>();
     const listener: CallListener = {
       onResult: (reply) => {
+        let revision: number;
         try {
-          result.resolve({ revision: numberAt(reply.fields, 0) });
+          revision = numberAt(reply.fields, 0);
         } catch (error) {
           listener.onFailure(error as HoldfastError);
           return;
         }
+        result.settle({ revision });
         this.#endCall(lease);
       },
       onFailure: (error) => {
         if (!isOver(error)) this.enqueue(lease);
-        result.reject(error);
+        result.settle(error);
         this.#endCall(lease);
       },
     };
@@ -98,7 +100,7 @@ export class Releases {
     this.#cleanup.beginCall();
     const operation = releaseOperation(lease);
     this.#leader.call({ operation, deadlineMs, isLogged: true, isEssential: true, listener });
-    return result.promise;
+    return result;
   }
 
   /** Releases in the background. */

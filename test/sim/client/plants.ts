@@ -102,7 +102,7 @@ export const CLIENT_PLANTS: readonly ClientPlant[] = [
     checker: 'orphans',
     seed: 4,
     file: 'client/lease/acquire.ts',
-    find: 'if (!isClaimed) await releases.release(lease, this.#stepMs);',
+    find: 'if (!isClaimed) await releases.release(lease, this.#stepMs).promise;',
     replace: '',
   },
   {
