@@ -106,10 +106,14 @@ export class FedReplica {
     return id;
   }
 
-  /** Sends `count` copies of a query in one frame. Returns how many are still unanswered. */
-  query(count: number, query: PackValue[]): number {
+  /**
+   * Sends `count` copies of a query in one frame, on a new connection whose writes go to `onWrite`.
+   * Returns how many are still unanswered.
+   */
+  query(count: number, query: PackValue[], onWrite?: (bytes: Uint8Array) => void): number {
     const flush = (): void => {
       connection.sealFrame();
+      onWrite?.(connection.out.bytes.subarray(0, connection.out.length));
       connection.out.length = 0;
     };
     const transport = { flush, backlogBytes: 0 } as Transport;

@@ -9,6 +9,7 @@ import {
   LIST_ROWS_MAX,
   METADATA_BYTES_MAX,
   NAME_BYTES_MAX,
+  WATCHES_MAX,
 } from '../src/limits.js';
 import { CommandKind, Commands, FEATURE_LEVEL_MAX } from '../src/schema/commands.js';
 import { defaultSettings } from '../src/schema/settings.js';
@@ -27,6 +28,8 @@ const FULL = BATCH_OPERATIONS_MAX;
 const READS = 256;
 /** At the full size, each of these queues has the 100,000 waiters that are allowed. */
 const QUEUES = 20;
+const WATCHES_EACH = 50;
+const BURST_EVENTS = 256;
 const WHY = { actor: 'bench', reason: 'worst case' };
 
 function demand(holds: boolean, what: string): void {
@@ -173,6 +176,16 @@ const levelRise: WorstCase = (node, size, phase) => {
   phase('all results come due together', () => node.apply());
 };
 
+const manyWatches: WorstCase = (node, size, phase) => {
+  const connections = Math.min(size, WATCHES_MAX) / WATCHES_EACH;
+  const watch = [CommandKind.Watch, null, 'load/'];
+  for (let at = 0; at < connections; at += 1) node.query(WATCHES_EACH, watch);
+  const session = node.openSession(HOUR_MS);
+  phase('a burst of events goes to all watches', () => fill(node, session, BURST_EVENTS, HOUR_MS));
+  const told = node.replica.summary().counters['watch_events_told'];
+  demand(told === connections * WATCHES_EACH * BURST_EVENTS, 'each watch gets each event');
+};
+
 export const WORST_CASES: readonly WorstCase[] = [
   largeSession,
   massExpiry,
@@ -180,4 +193,5 @@ export const WORST_CASES: readonly WorstCase[] = [
   manySessions,
   largeRecords,
   levelRise,
+  manyWatches,
 ];

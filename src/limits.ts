@@ -95,8 +95,10 @@ export const LIST_VISIT_BYTES = 64;
 /** Bytes of read replies that one turn encodes, and the minimum cost of a reply. */
 export const READ_BYTES_PER_TURN = 512 * 1_024;
 export const READ_BYTES_LEAST = 4_096;
-/** Time after which a turn answers no further read; likewise for watches that are catching up. */
+/** Time after which a turn answers no further read; likewise for the events of watches. */
 export const READ_US_MAX = 5_000;
+/** Time after which a turn writes to no further connection. The next turn continues. */
+export const FLUSH_US_MAX = 10_000;
 /** Read rounds of one node that are not confirmed. Full: reads gather for the next one. */
 export const READ_ROUNDS_MAX = 64;
 /** Rounds that a leader tracks for all nodes. Full: a further one is aborted. */
@@ -120,6 +122,9 @@ export const WATCH_ROWS_MAX = 512;
 export const WATCH_CATCH_UP_MAX = 16_384;
 /** Interval of progress notifications on an idle watch. */
 export const WATCH_PROGRESS_MS = 5_000;
+/** Bytes that a turn copies to live watches, and the least for one message. The rest catch up. */
+export const WATCH_BYTES_PER_TURN = 2 << 20;
+export const WATCH_BYTES_LEAST = 128;
 /** Events that one page of the audit stream shows, when its caller names no limit, and at most. */
 export const AUDIT_ROWS_DEFAULT = 256;
 export const AUDIT_ROWS_MAX = 512;

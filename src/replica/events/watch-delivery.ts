@@ -10,6 +10,8 @@ import {
   LIST_ROWS_MAX,
   LIST_VISITS_MAX,
   READ_US_MAX,
+  WATCH_BYTES_LEAST,
+  WATCH_BYTES_PER_TURN,
   WATCH_CATCH_UP_MAX,
   WATCH_OUT_BYTES_MAX,
   WATCH_PROGRESS_MS,
@@ -32,6 +34,7 @@ import { finishReply, markDirty, onAnswered, replyRefusal } from '../write/repli
 import { isInSnapshot, isPassed, keyOf, type Topic, type Watch } from './watch-table.js';
 
 const NO_ROWS = new OutBuffer();
+const EVENTS_PER_CLOCK_READ = 32;
 
 /** Begins a watch, or refuses it. */
 export function admitWatch(
@@ -77,6 +80,7 @@ export function deliverToWatches(state: ReplicaState): void {
   const { watches, events } = state;
   if (watches.count === 0) {
     watches.seen = events.next;
+    watches.behind.length = 0;
     return;
   }
   if (events.next !== watches.seen) sendLive(state);
@@ -94,13 +98,22 @@ function sendLive(state: ReplicaState): void {
     watches.seen = events.next;
     return;
   }
+  const { clock, turn } = state.options;
+  let untilUs = Number.POSITIVE_INFINITY;
+  watches.bytesLeft = WATCH_BYTES_PER_TURN;
   for (let revision = from; revision < events.next; revision += 1) {
+    if ((revision - from + 1) % EVENTS_PER_CLOCK_READ === 0) {
+      const nowUs = clock.nowUs();
+      if (nowUs >= untilUs) break;
+      untilUs = Math.min(untilUs, nowUs + READ_US_MAX);
+    }
     const name = events.nameOf(revision);
     watches.forEachTopic(name, (topic) => addRow(state, topic, revision, name));
     watches.seen = revision + 1;
   }
   for (const topic of watches.touched) sendRows(state, topic);
   watches.touched.length = 0;
+  if (watches.seen < events.next) turn.soon();
 }
 
 function addRow(state: ReplicaState, topic: Topic, revision: number, name: Uint8Array): void {
@@ -130,7 +143,7 @@ function putRow(state: ReplicaState, out: OutBuffer, revision: number, name: Uin
   );
 }
 
-/** Copies the topic's encoded rows to each live watch, unless its connection is full. */
+/** Copies the topic's encoded rows to each live watch, or leaves the watch to catch up. */
 function sendRows(state: ReplicaState, topic: Topic): void {
   const { machine, counters, watches } = state;
   for (const watch of topic.live) {
@@ -141,6 +154,12 @@ function sendRows(state: ReplicaState, topic: Topic): void {
       watches.makeBehind(watch, topic.firstRevision);
       continue;
     }
+    if (watches.bytesLeft <= 0) {
+      watches.makeBehind(watch, topic.firstRevision);
+      state.options.turn.soon();
+      continue;
+    }
+    watches.bytesLeft -= Math.max(WATCH_BYTES_LEAST, topic.rows.length);
     const out = connection.beginItem();
     const { rows, rowCount, lastRevision } = topic;
     encodeEvents(out, watch.correlation, machine.now, rows, rowCount, lastRevision);
@@ -172,6 +191,7 @@ function catchUp(state: ReplicaState): void {
   let isMoreDue = false;
   for (let i = 0; i < round.length; i += 1) {
     const watch = round[i] as Watch;
+    if (watch.isEnded) continue;
     if (budget <= 0) {
       watches.behind.push(watch);
       isMoreDue = true;
@@ -195,7 +215,8 @@ function catchUp(state: ReplicaState): void {
 function requeue(state: ReplicaState, watch: Watch): boolean {
   const { watches, events } = state;
   if (watch.isEnded) return false;
-  if (!watch.isTakingSnapshot && watch.next === events.next) {
+  // While live watches still lack events, joining them would repeat those.
+  if (!watch.isTakingSnapshot && watch.next === events.next && watches.seen === events.next) {
     watches.makeLive(watch);
     return false;
   }
@@ -261,7 +282,6 @@ function sendSnapshotPage(state: ReplicaState, watch: Watch): number {
 function endPassed(state: ReplicaState, watch: Watch): void {
   const { connection, correlation, isBlocked } = watch;
   state.watches.remove(connection, correlation);
-  watch.isEnded = true;
   const message = isBlocked ? 'the watcher read too slowly' : null;
   sendCompacted(state, connection, correlation, message);
 }

@@ -78,9 +78,11 @@ export function keyOf(bytes: Uint8Array): string {
 export class Watches {
   /** Every revision below this has been sent to the live watches. */
   seen = 1;
+  /** What this turn may still copy to live watches. */
+  bytesLeft = 0;
   /** Topics with unsent rows. */
   readonly touched: Topic[] = [];
-  /** Watches that are not live, in the order in which they are served. */
+  /** Watches that are not live, in the order in which they are served. Ended ones are skipped. */
   behind: Watch[] = [];
   /** ClockPort µs of the last check for due progress notifications. */
   progressCheckedUs = 0;
@@ -128,7 +130,6 @@ export class Watches {
     own.delete(correlation);
     if (own.size === 0) this.byConnection.delete(connection);
     this.leave(watch);
-    if (!watch.isLive) this.behind = this.behind.filter((each) => each !== watch);
     return true;
   }
 
@@ -138,7 +139,6 @@ export class Watches {
     if (own === undefined) return;
     this.byConnection.delete(connection);
     for (const watch of own.values()) this.leave(watch);
-    this.behind = this.behind.filter((each) => each.connection !== connection);
   }
 
   /** The watch has been sent everything below `seen`. */
@@ -178,6 +178,7 @@ export class Watches {
 
   private leave(watch: Watch): void {
     const { topic } = watch;
+    watch.isEnded = true;
     topic.live.delete(watch);
     topic.count -= 1;
     this.all.delete(watch);

@@ -1,6 +1,6 @@
 /** Encodes replies into connection buffers, which are flushed once per turn. */
 import type { Outcome } from '../../core/locks/outcome.js';
-import { CONNECTION_REQUESTS_MAX } from '../../limits.js';
+import { CONNECTION_REQUESTS_MAX, FLUSH_US_MAX } from '../../limits.js';
 import { ErrorCode } from '../../schema/errors.js';
 import {
   encodeBadRequest,
@@ -11,6 +11,8 @@ import {
 } from '../../wire/client/reply.js';
 import type { Connection } from '../connection.js';
 import { leaderAddress, type ReplicaState } from '../state.js';
+
+const WRITES_PER_CLOCK_READ = 16;
 
 /** Puts the connection on the list of those to flush at the end of the turn. */
 export function markDirty(state: ReplicaState, connection: Connection): void {
@@ -127,10 +129,19 @@ export function replyRevision(
   finishReply(state, connection);
 }
 
-/** End of turn: one write for each dirty connection. */
-export function flushConnections(state: ReplicaState): void {
-  const { dirty } = state;
+/** End of turn: one write for each dirty connection, oldest first, for up to FLUSH_US_MAX. */
+export function flushConnections({ dirty, options }: ReplicaState): void {
+  let untilUs = Number.POSITIVE_INFINITY;
   for (let i = 0; i < dirty.length; i += 1) {
+    if ((i + 1) % WRITES_PER_CLOCK_READ === 0) {
+      const nowUs = options.clock.nowUs();
+      if (nowUs >= untilUs) {
+        dirty.splice(0, i);
+        options.turn.soon();
+        return;
+      }
+      untilUs = Math.min(untilUs, nowUs + FLUSH_US_MAX);
+    }
     const connection = dirty[i] as Connection;
     connection.dirty = false;
     if (!connection.closed) connection.transport.flush();

@@ -3,8 +3,10 @@ import t from 'tap';
 import { FedReplica } from '../../../native-bench/fed-replica.js';
 import { WORST_CASES } from '../../../native-bench/worst-cases.js';
 import type { MachineState } from '../../../src/core/locks/machine-state.js';
-import { APPLY_US_MAX } from '../../../src/limits.js';
+import { APPLY_US_MAX, WATCH_BYTES_PER_TURN, WATCH_CATCH_UP_MAX } from '../../../src/limits.js';
 import { CommandKind } from '../../../src/schema/commands.js';
+import { FRAME_HEADER_BYTES, frameBytesAt } from '../../../src/wire/client/frame.js';
+import { decodeReplies } from '../../../src/wire/client/reply-decoder.js';
 
 const SIZE = 24_000;
 /** Room for a few slices or one read, but not for a walk of the whole state. */
@@ -47,7 +49,8 @@ function countVisits(state: MachineState, onVisit: () => void): () => void {
 /** These copy columns while they are small, or visit a page of a fixed size. */
 const NOT_COUNTED = /grow|longest names|lists|disabled names/;
 
-for (const worstCase of WORST_CASES) {
+// Watches visit no rows. They have their own test below.
+for (const worstCase of WORST_CASES.filter(({ name }) => name !== 'manyWatches')) {
   t.test(worstCase.name, async (t) => {
     const node = slowNode();
     worstCase(node, SIZE, (name, work) => {
@@ -89,3 +92,51 @@ t.test('the state is not shown while an entry is partly applied', async (t) => {
   node.apply(1, () => [CommandKind.SessionClose, null, session, null, null]);
   t.ok(isAsked);
 });
+
+/** The revisions of the events in the frames of one write. */
+function revisionsIn(bytes: Uint8Array): number[] {
+  const revisions: number[] = [];
+  for (let at = 0; at < bytes.length; ) {
+    const end = at + frameBytesAt(bytes, at, bytes.length);
+    for (const { fields } of decodeReplies(bytes, at + FRAME_HEADER_BYTES, end)!) {
+      for (const [revision] of fields[0] as number[][]) revisions.push(revision!);
+    }
+    at = end;
+  }
+  return revisions;
+}
+
+for (const [clock, stepUs] of [
+  ['stands still', 0],
+  ['runs fast', APPLY_US_MAX / 8],
+] as const) {
+  t.test(`a burst reaches many watches in parts, when the clock ${clock}`, async (t) => {
+    let [nowUs, writes, bytes, mostWrites, mostBytes] = [0, 0, 0, 0, 0];
+    const node = new FedReplica(() => (nowUs += stepUs));
+    const seen = Array.from({ length: 400 }, (): number[] => []);
+    for (const revisions of seen) {
+      node.query(1, [CommandKind.Watch, null, 'load/'], (written) => {
+        writes += 1;
+        bytes += written.length;
+        revisions.push(...revisionsIn(written));
+      });
+    }
+    const session = node.openSession(HOUR_MS);
+    node.around = (turn) => {
+      writes = bytes = 0;
+      turn();
+      [mostWrites, mostBytes] = [Math.max(mostWrites, writes), Math.max(mostBytes, bytes)];
+    };
+    const nameOf = (at: number) => `load/${at}`.padEnd(100, 'x');
+    node.apply(600, (at) => [CommandKind.Acquire, at + 1, session, at, null, nameOf(at)]);
+    if (stepUs === 0)
+      t.ok(
+        mostBytes < WATCH_BYTES_PER_TURN + 200 * WATCH_CATCH_UP_MAX,
+        `${mostBytes} bytes in a turn`,
+      );
+    else t.ok(mostWrites < seen.length / 2, `${mostWrites} writes in a turn`);
+    const last = node.machine.revision;
+    const all = Array.from({ length: 600 }, (_, at) => last - 599 + at);
+    t.strictSame(new Set(seen.map(String)), new Set([String(all)]), 'each once, in order');
+  });
+}

@@ -1,4 +1,5 @@
 import t from 'tap';
+import { WRITE_REQUESTS_MAX } from '../../../../src/client/bounds.js';
 import { Call } from '../../../../src/client/connection/call.js';
 import {
   Connection,
@@ -175,10 +176,22 @@ t.test('a stream that is full is written again when it drains, in one write', as
   t.equal(bench.writes.length, 2);
 });
 
-t.test('more requests than a frame takes are several frames in one write', async (t) => {
+t.test('a large turn is written in parts, before it ends', async (t) => {
   const bench = new Bench();
   bench.open();
+  for (let tag = 1; tag <= 2 * WRITE_REQUESTS_MAX + 10; tag += 1) bench.send(tag);
+  t.equal(bench.writes.length, 2);
+  await settle();
+  t.same(
+    bench.frames().map((items) => items.length),
+    [WRITE_REQUESTS_MAX, WRITE_REQUESTS_MAX, 10],
+  );
+});
+
+t.test('more waiting requests than a frame takes are several frames in one write', async (t) => {
+  const bench = new Bench();
   for (let tag = 1; tag <= FRAME_OPERATIONS_MAX + 10; tag += 1) bench.send(tag);
+  bench.open();
   await settle();
   t.equal(bench.writes.length, 1);
   t.same(
