@@ -288,6 +288,9 @@ export const LOG_FREE_BYTES_LOW = 128 << 20;
 export const LOG_FREE_BYTES_RECOVERED = 160 << 20;
 /** Interval of free space checks, and the pause after a failure to create the ballast. */
 export const SPACE_POLL_MS = 250;
+/** The same interval while at least this many bytes are free. */
+export const SPACE_POLL_AMPLE_MS = 2_000;
+export const SPACE_AMPLE_BYTES = 8 * 2 ** 30;
 export const BALLAST_PAUSE_MS = 60_000;
 /** How long a voter's report of its free space is valid. */
 export const SPACE_REPORT_TICKS_MAX = 100;

@@ -10,6 +10,8 @@ import {
   LOG_FREE_BYTES_LOW,
   LOG_FREE_BYTES_RECOVERED,
   SEGMENT_BYTES_MAX,
+  SPACE_AMPLE_BYTES,
+  SPACE_POLL_AMPLE_MS,
   SPACE_POLL_MS,
 } from '../../limits.js';
 import type { Logger } from '../../observe/logger.js';
@@ -78,7 +80,7 @@ export class DiskSpace {
 
   /** Resolves after the first measurement; the ballast may still be growing. */
   async start(): Promise<void> {
-    this.ticker = setInterval(() => void this.look(), SPACE_POLL_MS);
+    this.schedule();
     const { device, hasBallast = true } = this.options;
     await this.attempt(() => {
       if (!hasBallast) device.giveBack();
@@ -88,7 +90,16 @@ export class DiskSpace {
   }
 
   close(): void {
-    if (this.ticker !== null) clearInterval(this.ticker);
+    if (this.ticker !== null) clearTimeout(this.ticker);
+  }
+
+  private schedule(): void {
+    const isAmple = this.freeBytes - this.missingBytes >= SPACE_AMPLE_BYTES;
+    const onDue = (): void => {
+      this.schedule();
+      void this.look();
+    };
+    this.ticker = setTimeout(onDue, isAmple ? SPACE_POLL_AMPLE_MS : SPACE_POLL_MS);
   }
 
   /** Measures, then creates or releases the ballast. Never rejects: the log has its own guard. */
