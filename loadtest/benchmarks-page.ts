@@ -38,7 +38,7 @@ result in \`loadtest/history.jsonl\` and rewrites this page.`;
 
 const TARGETS_TEXT = `A machine's speed drifts within minutes, so a ratio divides the medians of at
 least ${ROUNDS_MIN} interleaved rounds of one run. Its range is that of the ratios within rounds.
-The longest turn comes from the last complete \`npm run native-bench\`.`;
+The longest turn is that of the slowest worst case, in the last run with \`--keep\`.`;
 
 /** The measures that have a column in the results. */
 const COLUMNS = {

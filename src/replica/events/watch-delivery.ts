@@ -83,7 +83,12 @@ export function deliverToWatches(state: ReplicaState): void {
     watches.behind.length = 0;
     return;
   }
+  watches.bytesLeft = WATCH_BYTES_PER_TURN;
   if (events.next !== watches.seen) sendLive(state);
+  if (watches.bytesLeft <= 0) {
+    state.options.turn.soon();
+    return;
+  }
   if (watches.behind.length > 0 && !state.applying.isInEntry) catchUp(state);
   if (state.nowUs - watches.progressCheckedUs >= (WATCH_PROGRESS_MS / 4) * US_PER_MS)
     sendProgress(state);
@@ -100,7 +105,6 @@ function sendLive(state: ReplicaState): void {
   }
   const { clock, turn } = state.options;
   let untilUs = Number.POSITIVE_INFINITY;
-  watches.bytesLeft = WATCH_BYTES_PER_TURN;
   for (let revision = from; revision < events.next; revision += 1) {
     if ((revision - from + 1) % EVENTS_PER_CLOCK_READ === 0) {
       const nowUs = clock.nowUs();
@@ -156,7 +160,6 @@ function sendRows(state: ReplicaState, topic: Topic): void {
     }
     if (watches.bytesLeft <= 0) {
       watches.makeBehind(watch, topic.firstRevision);
-      state.options.turn.soon();
       continue;
     }
     watches.bytesLeft -= Math.max(WATCH_BYTES_LEAST, topic.rows.length);
