@@ -2,6 +2,7 @@
 import { FRAME_OPERATIONS_MAX } from '../limits.js';
 import { beginFrame, endFrame, isFrameFull } from '../wire/client/frame.js';
 import { OutBuffer } from '../wire/msgpack/out-buffer.js';
+import { type Origin, UNKNOWN_ORIGIN } from './access/origin.js';
 import type { Transport } from './ports.js';
 
 const NO_NAME = new Uint8Array(0);
@@ -10,6 +11,8 @@ export class Connection {
   readonly out = new OutBuffer();
   /** The principal's number; every request of the connection acts for it. */
   principal: number;
+  /** Set by the transport before the connection is opened. */
+  origin: Origin = UNKNOWN_ORIGIN;
   /** True once hello was answered; no other request is served before that. */
   hasHandshake = false;
   /** The client name from its hello; may be empty. */
