@@ -11,6 +11,7 @@ import { FRAME_HEADER_BYTES, frameBytesAt } from '../wire/client/frame.js';
 import { FrameAssembler } from '../wire/client/frame-assembler.js';
 import { encodeRefusal } from '../wire/client/reply.js';
 import { INVALID, u32At } from '../wire/msgpack/reader.js';
+import { originOf } from './socket-origin.js';
 import { writeOut } from './socket-writer.js';
 
 export interface ConnectionHandlers {
@@ -51,6 +52,7 @@ export class ClientSocket implements Transport {
     private readonly handlers: ConnectionHandlers,
   ) {
     this.connection = new Connection(id, principal, this, socket.remoteAddress ?? '');
+    this.connection.origin = originOf(socket);
     this.assembler = new FrameAssembler((bytes, start, end) => this.measure(bytes, start, end));
     socket.on('data', (chunk: Buffer) => this.onChunk(chunk));
     socket.on('drain', () => this.onDrain());

@@ -2,8 +2,9 @@
  * The request line and the headers that the gateway reads, copied out of an engine's request.
  *
  * An absent header is the empty string. Of a repeated header the first value counts.
- * Other headers, such as cookies, are not kept.
+ * Other headers are not kept.
  */
+import { type Origin, UNKNOWN_ORIGIN } from '../../replica/access/origin.js';
 import { HttpHeader } from './api/route.js';
 
 /**
@@ -31,15 +32,22 @@ export class RequestHead {
   trace = '';
   lastEventId = '';
   websocketVersion = '';
+  /** All Sec-WebSocket-Protocol headers, joined by commas. */
+  websocketProtocols = '';
+  authorization = '';
+  /** All Cookie headers, joined by semicolons. */
+  cookie = '';
 
   /**
    * @param target the request target up to the question mark
    * @param query what follows the question mark
+   * @param peer the other end of the connection; `origin` is the Origin header
    */
   constructor(
     readonly method: string,
     target: string,
     readonly query: string,
+    readonly peer: Origin = UNKNOWN_ORIGIN,
   ) {
     const absolute = target.startsWith('/') ? null : ABSOLUTE_FORM.exec(target);
     this.path = absolute === null ? target : absolute[2] || '/';
@@ -86,6 +94,15 @@ export class RequestHead {
         break;
       case 'sec-websocket-version':
         this.websocketVersion ||= value;
+        break;
+      case 'sec-websocket-protocol':
+        this.websocketProtocols += this.websocketProtocols === '' ? value : `,${value}`;
+        break;
+      case 'authorization':
+        this.authorization ||= value;
+        break;
+      case 'cookie':
+        this.cookie += this.cookie === '' ? value : `; ${value}`;
         break;
     }
   }

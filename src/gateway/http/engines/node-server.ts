@@ -15,6 +15,7 @@ import {
   HTTP_RECEIVE_MS_MAX,
   KEEPALIVE_MS,
 } from '../../../limits.js';
+import { originOf, setOrigin } from '../../../net/socket-origin.js';
 import { ErrorCode } from '../../../schema/errors.js';
 import { errorBody } from '../answer.js';
 import { type Headers, HttpCall, type ResponsePort, SSE_COMMENT } from '../http-call.js';
@@ -105,7 +106,8 @@ function callOf(request: IncomingMessage, response: ServerResponse): HttpCall {
   const { method = '', url = '', rawHeaders } = request;
   const queryAt = url.indexOf('?');
   const path = queryAt < 0 ? url : url.slice(0, queryAt);
-  const head = new RequestHead(method, path, queryAt < 0 ? '' : url.slice(queryAt + 1));
+  const query = queryAt < 0 ? '' : url.slice(queryAt + 1);
+  const head = new RequestHead(method, path, query, originOf(request.socket));
   for (let at = 0; at < rawHeaders.length; at += 2) {
     head.addHeader((rawHeaders[at] as string).toLowerCase(), rawHeaders[at + 1] as string);
   }
@@ -225,7 +227,11 @@ export class NodeServer implements HttpServer {
       return;
     }
     const escaped = pipeline.length === 0 ? EscapedConnection.replace(socket, error) : null;
-    if (escaped === null) pipeline.refuse(STATUS_BY_PARSE_ERROR[error.code ?? ''] ?? 400);
-    else pipeline.endWith(() => this.server.emit('connection', escaped));
+    if (escaped === null) {
+      pipeline.refuse(STATUS_BY_PARSE_ERROR[error.code ?? ''] ?? 400);
+      return;
+    }
+    setOrigin(escaped, originOf(socket));
+    pipeline.endWith(() => this.server.emit('connection', escaped));
   }
 }

@@ -19,6 +19,8 @@ export interface UwsRequest {
 }
 
 export interface UwsResponse {
+  /** 4 or 16 bytes. */
+  getRemoteAddress(): ArrayBuffer;
   onAborted(handler: () => void): void;
   onData(handler: (chunk: ArrayBuffer, isLast: boolean) => void): void;
   onWritable(handler: () => boolean): void;

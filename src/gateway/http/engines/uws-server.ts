@@ -19,6 +19,7 @@ import {
   WEBSOCKET_SUBPROTOCOL,
 } from './engine.js';
 import type { UwsApp, UwsLibrary, UwsRequest, UwsResponse, UwsSocket } from './uws-library.js';
+import { uwsOriginOf } from './uws-origin.js';
 
 /** uSockets: refuse a port that another process listens on, instead of sharing it. */
 const EXCLUSIVE_PORT = 1;
@@ -95,7 +96,8 @@ class UwsResponsePort implements ResponsePort {
 
 function callOf(response: UwsResponse, request: UwsRequest): HttpCall {
   const method = request.getMethod().toUpperCase();
-  const head = new RequestHead(method, request.getUrl(), request.getQuery() ?? '');
+  const query = request.getQuery() ?? '';
+  const head = new RequestHead(method, request.getUrl(), query, uwsOriginOf(response));
   request.forEach((name, value) => {
     head.addHeader(name, value);
   });

@@ -1,0 +1,25 @@
+/** Describes the other end of an accepted socket. */
+import type { Socket } from 'node:net';
+import type { Duplex } from 'node:stream';
+import { type Origin, UNKNOWN_ORIGIN } from '../replica/access/origin.js';
+
+const origins = new WeakMap<Duplex, Origin>();
+
+/** A dual-stack listener reports an IPv4 peer as `::ffff:a.b.c.d`. */
+export function addressOf(socket: Duplex): string {
+  return ((socket as Socket).remoteAddress ?? '').replace(/^::ffff:(?=\d+\.)/, '');
+}
+
+export function setOrigin(socket: Duplex, origin: Origin): void {
+  origins.set(socket, origin);
+}
+
+/** A socket for which nothing was set is plain text. */
+export function originOf(socket: Duplex): Origin {
+  let origin = origins.get(socket);
+  if (origin === undefined) {
+    origin = { ...UNKNOWN_ORIGIN, address: addressOf(socket) };
+    origins.set(socket, origin);
+  }
+  return origin;
+}
