@@ -44,6 +44,9 @@ export const INVENTORY_CURSOR_BYTES_MAX = 64;
 /** Bytes of a client name, and of a credential. */
 export const CLIENT_NAME_BYTES_MAX = 64;
 export const CREDENTIAL_BYTES_MAX = 1_024;
+/** Bytes of the name of a principal, role or tenant, and of a list of roles, verbs or settings. */
+export const ACCESS_NAME_BYTES_MAX = 64;
+export const ACCESS_LIST_BYTES_MAX = 1_024;
 /** Bytes of a `host:port`: a name of 253 bytes, or an IPv6 address in brackets. */
 export const ADDRESS_BYTES_MAX = 260;
 /** Bytes of a zone label. */
@@ -89,6 +92,22 @@ export const PENDING_REQUESTS_MAX = 65_536;
 export const PENDING_RESERVE = 16_384;
 /** Reads waiting for their read point on one node. Full: OVERLOADED. */
 export const PENDING_READS_MAX = 16_384;
+/** Requests of high priority have a bucket of this multiple of a rate, and of at least so many. */
+export const PRIORITY_RATE_FACTOR = 4;
+export const PRIORITY_RATE_LEAST = 1_000;
+/** Buckets of rate limits that a node starts within a second. Full: the older ones are refilled. */
+export const RATE_BUCKETS_MAX = 100_000;
+/** A session with fewer stored results may use the reserve above `sessionResultsMax`. */
+export const LIGHT_SESSION_RESULTS_MAX = 16;
+/** Bytes of records after which a page of principals, roles or quotas ends. */
+export const ACCESS_PAGE_BYTES = 32 * 1_024;
+/** Equal refusals, and equal privileged reads, make one audit event in this time on each node. */
+export const NOTE_REFUSAL_MS = 1_000;
+export const NOTE_READ_MS = 60_000;
+/** Different audit notes of one principal in that time. More: merged without name and address. */
+export const NOTE_NAMES_MAX = 32;
+/** Audit notes that a node keeps until the leader has logged them. Full: counted as dropped. */
+export const NOTES_WAITING_MAX = 4_096;
 /** Names or slots that one page visits, and the cost of each against the turn's byte budget. */
 export const LIST_VISITS_MAX = 10_000;
 export const LIST_VISIT_BYTES = 64;
@@ -199,6 +218,11 @@ export const HTTP_KEEP_ALIVE_MS = 620_000;
 export const HTTP_CALLS_MAX = 8_192;
 /** Extra capacity above that bound for renewals and releases. */
 export const HTTP_CALLS_RESERVE = 2_048;
+/** Credentials for which a gateway keeps upstreams. Full: idle ones are closed, else OVERLOADED. */
+export const HTTP_CALLERS_MAX = 1_024;
+export const HTTP_CALLER_IDLE_MS = 60_000;
+/** HTTP requests whose refusal waits for a linearizable read. Full: OVERLOADED. */
+export const HTTP_CONFIRMING_MAX = 1_024;
 /** Attached sessions that a gateway upstream remembers. Full: all are attached again. */
 export const HTTP_ATTACHED_MAX = 10_000;
 /** Streams of events that one node serves over HTTP. Full: OVERLOADED. */

@@ -1,12 +1,14 @@
 /** client.explain(): why a lock, request, lease or session is in its current state. */
+
 import type { Json } from '../views/event-json.js';
 import type { ExplainCause } from '../views/explain/lock.js';
+import { isUnavailable } from '../views/explain/question.js';
 import { type ExplainTarget, explainSteps } from '../views/explain/search.js';
 import type { Reply } from '../wire/client/reply-decoder.js';
 import type { PackValue } from '../wire/msgpack/writer.js';
 import { checkOptions } from './arguments.js';
 import type { CallOptions } from './call-options.js';
-import { badRequest, ErrorCode, isHoldfastError } from './errors.js';
+import { badRequest, isHoldfastError } from './errors.js';
 import { checkName } from './options.js';
 import { bytesOfId, checkRequestName, type RequestName } from './reads.js';
 
@@ -83,7 +85,7 @@ async function asked(
   try {
     return await ask(operation);
   } catch (error) {
-    if (mayBeRefused && isHoldfastError(error) && error.number === ErrorCode.Compacted) return null;
+    if (mayBeRefused && isHoldfastError(error) && isUnavailable(error.number)) return null;
     throw error;
   }
 }

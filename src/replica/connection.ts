@@ -2,8 +2,10 @@
 import { FRAME_OPERATIONS_MAX } from '../limits.js';
 import { beginFrame, endFrame, isFrameFull } from '../wire/client/frame.js';
 import { OutBuffer } from '../wire/msgpack/out-buffer.js';
+import { type Credential, type Identity, NO_CREDENTIAL, NOBODY } from './access/identity.js';
 import { type Origin, UNKNOWN_ORIGIN } from './access/origin.js';
 import type { Transport } from './ports.js';
+import type { Account } from './quotas/account.js';
 
 const NO_NAME = new Uint8Array(0);
 
@@ -13,6 +15,11 @@ export class Connection {
   principal: number;
   /** Set by the transport before the connection is opened. */
   origin: Origin = UNKNOWN_ORIGIN;
+  /** What the caller presented. A transport may set it before the connection is opened. */
+  credential: Credential = NO_CREDENTIAL;
+  identity: Identity = NOBODY;
+  /** The principal, tenant and address that its requests count against. */
+  accounts: readonly Account[] = [];
   /** True once hello was answered; no other request is served before that. */
   hasHandshake = false;
   /** The client name from its hello; may be empty. */
@@ -32,14 +39,15 @@ export class Connection {
   private frameItems = 0;
 
   constructor(
-    /** Unique in this process, never reused. */
+    /** 0 for a connection within this process. */
     readonly id: number,
-    principal: number,
+    /** The principal while authentication is off. */
+    readonly openPrincipal: number,
     readonly transport: Transport,
     /** Peer address for logs and limits. */
     readonly remoteAddress: string,
   ) {
-    this.principal = principal;
+    this.principal = openPrincipal;
   }
 
   /** Makes sure that a frame is open; the caller appends exactly one item, then calls endItem. */

@@ -36,4 +36,12 @@ export class Counters {
   /** Event rows delivered to audit readers, and pages answered with COMPACTED. */
   audit_events_told = 0;
   audits_compacted = 0;
+  /** Callers refused for their credentials, their rights, their rate and their other quotas. */
+  unauthenticated = 0;
+  forbidden = 0;
+  rate_limited = 0;
+  quota_refusals = 0;
+  /** Names shown by lists and snapshots of watches, and reads of names that have no lock. */
+  names_listed = 0;
+  names_missed = 0;
 }

@@ -11,7 +11,7 @@ import { EventKind, LeaseEnd } from '../schema/events.js';
 import type { EventRing } from './events/event-ring.js';
 
 /** Command and outcome numbers are below this. */
-const NUMBERS_MAX = 64;
+const NUMBERS_MAX = 80;
 const CAUSES_MAX = 16;
 
 export class ReplicaMetrics {

@@ -6,6 +6,8 @@ import type { LockMachine } from '../core/locks/lock-machine.js';
 import type { HardState } from '../core/raft/effects.js';
 import type { Entry, Message } from '../core/raft/message.js';
 import type { AuditRow } from '../wire/client/audit.js';
+import type { PackValue } from '../wire/msgpack/writer.js';
+import type { Origin } from './access/origin.js';
 
 /** One write to the log. Requests are carried out strictly in order. */
 export interface AppendRequest {
@@ -157,6 +159,24 @@ export interface ClockPort {
 export interface EntropyPort {
   /** Writes 16 random bytes at `offset`. */
   fill16(target: Uint8Array, offset: number): void;
+}
+
+/** What authentication and the audit of callers need from outside the replica. */
+export interface SecurityPort {
+  /** True when this node enforced authentication before it was started. */
+  readonly wasAuthEnabled: boolean;
+  /** The SHA-256 of a bearer token, in hexadecimal. */
+  hashToken(token: Uint8Array): string;
+  /** The wall clock, which only the expiry of tokens uses. */
+  unixMs(): number;
+  /** One of these, or of this node's listeners, that is outside loopback; null for none. */
+  exposedAddress(memberAddresses: readonly string[]): string | null;
+  /** The members that are not known to use TLS, this node included. */
+  plainMembers(): readonly number[];
+  /** Has the leader log an operation as the cluster's own, later than this call. */
+  submit(operation: PackValue[]): void;
+  /** `cause` is for the operator, and holds no secret. */
+  onUnauthenticated(cause: string, origin: Origin): void;
 }
 
 /** Schedules a turn. Requests made before it runs are coalesced. */

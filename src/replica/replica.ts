@@ -4,6 +4,9 @@
  */
 import { type Entry, type Message, MessageKind } from '../core/raft/message.js';
 import type { StatusReply } from '../wire/client/query-reply.js';
+import { AccessGate } from './access/gate.js';
+import { NOBODY } from './access/identity.js';
+import { bind } from './access/review.js';
 import type { Connection } from './connection.js';
 import { onHistory } from './events/audit.js';
 import { type HotSpots, readHotSpots } from './hot-spots.js';
@@ -44,9 +47,11 @@ import { isDiskBehind } from './write/batching.js';
 
 export class Replica implements LogEvents, SnapshotEvents, HistoryEvents {
   private readonly state: ReplicaState;
+  readonly access: AccessGate;
 
   constructor(options: ReplicaOptions) {
     this.state = new ReplicaState(options);
+    this.access = new AccessGate(this.state);
   }
 
   /** Node id of the leader this node knows, 0 for none. */
@@ -123,13 +128,17 @@ export class Replica implements LogEvents, SnapshotEvents, HistoryEvents {
   connectionOpened(connection: Connection): void {
     this.state.lastConnectionNumber += 1;
     connection.number = this.state.lastConnectionNumber;
+    // The gateway's connections need no handshake, and come with their credential.
+    const identity = connection.hasHandshake ? this.access.identify(connection.credential) : null;
     this.state.connections.add(connection);
+    if (identity !== null) bind(this.state, connection, identity);
   }
 
   connectionClosed(connection: Connection): void {
     this.state.connections.delete(connection);
     this.state.attachments.detach(connection);
     this.state.watches.removeAll(connection);
+    bind(this.state, connection, NOBODY);
   }
 
   /**

@@ -12,6 +12,7 @@ import type { Settings } from '../schema/settings.js';
 import { FrameReader } from '../wire/client/frame.js';
 import { ENTROPY_BYTES, EntryReader, EntryWriter } from '../wire/disk/entry.js';
 import type { MemberRecord } from '../wire/disk/membership-record.js';
+import { AccessState } from './access/access-state.js';
 import { ClusterClock } from './cluster-clock.js';
 import type { Connection } from './connection.js';
 import { Counters } from './counters.js';
@@ -29,6 +30,7 @@ import type {
   LogPort,
   LogState,
   PeerPort,
+  SecurityPort,
   SnapshotPort,
   TurnPort,
 } from './ports.js';
@@ -76,6 +78,10 @@ export interface ReplicaOptions {
   readonly clock: ClockPort;
   readonly entropy: EntropyPort;
   readonly turn: TurnPort;
+  /** Called at the start, and whenever `Replica.access` may have changed. */
+  onAccess?(): void;
+  /** Without it no token is valid. */
+  readonly security?: SecurityPort;
   /** Free space on the disk of the log in MiB, 0 when it is not known; asked at each tick. */
   freeMib?(): number;
 }
@@ -94,6 +100,7 @@ export class ReplicaState {
   machine: LockMachine;
   readonly compaction: Compaction;
   readonly digestWork: DigestWork;
+  readonly access: AccessState;
   readonly counters = new Counters();
   readonly meters = new ReplicaMetrics();
   readonly attachments = new Attachments();
@@ -184,6 +191,7 @@ export class ReplicaState {
     this.machine =
       start?.machine ?? new LockMachine(options.settings, wordsOf(options.clusterId), seeds);
     this.appliedIndex = this.machine.appliedIndex;
+    this.access = new AccessState(this.machine.access, options.nodeId, options.security);
     this.events.begin(this.machine.revision + 1);
     this.watches.seen = this.events.next;
     this.compaction = new Compaction(options.compaction ?? DEFAULT_POLICY);

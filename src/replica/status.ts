@@ -81,6 +81,8 @@ function readCounters(state: ReplicaState): { [name: string]: number } {
     durable_index: raft.durableIndex,
     connections: state.connections.size,
     watches: state.watches.count,
+    watch_fan_out: state.watches.greatestFanOut(),
+    auth_enabled: state.access.directory.isOpen ? 0 : 1,
     watches_behind: state.watches.behind.length,
     oldest_revision: state.events.oldest,
     oldest_audited_revision: oldestAudited(state),

@@ -16,6 +16,7 @@ import { CommandKind } from '../schema/commands.js';
 import { ErrorCode, OutcomeCode } from '../schema/errors.js';
 import { OutBuffer } from '../wire/msgpack/out-buffer.js';
 import { writeValue } from '../wire/msgpack/writer.js';
+import { onAccessTick } from './access/review.js';
 import type { Connection } from './connection.js';
 import { raiseWhenAnnounced } from './members/feature-level.js';
 import { isServing, type ReplicaState } from './state.js';
@@ -38,6 +39,7 @@ export function onTick(state: ReplicaState, nowUs: number): void {
   expireCallers(state, nowUs);
   expireReads(state, nowUs);
   keepWaits(state, nowUs);
+  onAccessTick(state, nowUs);
   raiseWhenAnnounced(state);
   if (state.isShuttingDown) handOver(state);
 }

@@ -13,6 +13,7 @@ import {
   LOG_WINDOW_ENTRIES,
 } from '../limits.js';
 import { levelIn, stampOf } from '../wire/disk/entry.js';
+import { followAccess } from './access/review.js';
 import { answerAudits } from './events/audit.js';
 import { deliverToWatches } from './events/watch-delivery.js';
 import { answerReads, beginReadRound } from './read/reads.js';
@@ -37,6 +38,7 @@ export function runTurn(state: ReplicaState): void {
   options.peers.flush();
   noteCommit(state);
   if (!isApplyPutOff(state)) applyCommitted(state);
+  followAccess(state);
   state.digestWork.onTurn();
   // Nobody sees the state inside an entry, but its events are committed and may be delivered.
   const isBetweenEntries = !state.applying.isInEntry;

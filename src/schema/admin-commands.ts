@@ -17,6 +17,7 @@ const ADMIN = { isAdmin: true, request: 'free', session: 'forbidden', priority: 
 export const ADMIN_COMMANDS = {
   Settings: {
     number: 41,
+    verb: 'settings',
     meaning: 'Changes the replicated settings.',
     isInternal: true,
     fields: [needed('settings', 'array', 'pairs of [setting, value]')],
@@ -25,6 +26,7 @@ export const ADMIN_COMMANDS = {
   ForceRelease: {
     ...ADMIN,
     number: 42,
+    verb: 'force',
     meaning:
       'Ends the lease on a lock, whoever owns it, and grants the next waiter in the same entry. ' +
       'CONFLICT if the lock has no holder or another one than the one named.',
@@ -48,6 +50,7 @@ export const ADMIN_COMMANDS = {
   Disable: {
     ...ADMIN,
     number: 43,
+    verb: 'disable',
     meaning:
       'Rejects new acquires of a lock, or of all locks under a prefix, with DISABLED. The holder ' +
       'and the queue stay. At most 256 names and prefixes can be disabled.',
@@ -60,6 +63,7 @@ export const ADMIN_COMMANDS = {
   Enable: {
     ...ADMIN,
     number: 44,
+    verb: 'disable',
     meaning: 'Reverts a disable of exactly this name or prefix.',
     oneOf: ['name', 'prefix'],
     fields: [...NAME_OR_PREFIX, ...ATTRIBUTION],
@@ -69,6 +73,7 @@ export const ADMIN_COMMANDS = {
   ExpireSession: {
     ...ADMIN,
     number: 45,
+    verb: 'expire',
     meaning: 'Ends a session with its waits and leases, whoever owns it.',
     fields: [needed('target', 'id', 'the session', { json: 'session_id' }), ...ATTRIBUTION],
     replyFields: [revisionField('the revision at which it ended')],
@@ -77,6 +82,7 @@ export const ADMIN_COMMANDS = {
   ReportRefusal: {
     ...ADMIN,
     number: 46,
+    verb: 'report',
     meaning: 'Reports that a guard rejected stale tokens. It shows in events, audit and metrics.',
     priority: 'normal',
     addsState: true,
@@ -95,6 +101,7 @@ export const ADMIN_COMMANDS = {
   },
   ChangeMembers: {
     number: 61,
+    verb: 'members',
     meaning: 'The entry that the leader writes for a `member` request.',
     level: 2,
     isAdmin: true,
@@ -112,6 +119,7 @@ export const ADMIN_COMMANDS = {
   },
   Restored: {
     number: 62,
+    verb: 'backup',
     meaning: 'The first entry after a restore, written by the restore itself.',
     isAdmin: true,
     isInternal: true,

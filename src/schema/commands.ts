@@ -5,6 +5,7 @@
  * pages are derived from these rows. Numbers and positions are on the wire and on disk for ever.
  */
 import { assert } from '../collections/assert.js';
+import { ACCESS_COMMANDS, ACCESS_QUERIES } from './access-commands.js';
 import { ADMIN_COMMANDS } from './admin-commands.js';
 import {
   type CommandDeclaration,
@@ -19,18 +20,25 @@ import {
 import { LOCK_COMMANDS } from './lock-commands.js';
 import { QUERY_COMMANDS } from './query-commands.js';
 
-export type QueryCommands = typeof QUERY_COMMANDS;
-export type LoggedCommands = typeof LOCK_COMMANDS & typeof ADMIN_COMMANDS;
+export type QueryCommands = typeof QUERY_COMMANDS & typeof ACCESS_QUERIES;
+export type LoggedCommands = typeof LOCK_COMMANDS & typeof ADMIN_COMMANDS & typeof ACCESS_COMMANDS;
 type Declarations = QueryCommands & LoggedCommands;
 
-const DECLARATIONS: Declarations = { ...QUERY_COMMANDS, ...LOCK_COMMANDS, ...ADMIN_COMMANDS };
+const DECLARATIONS: Declarations = {
+  ...QUERY_COMMANDS,
+  ...ACCESS_QUERIES,
+  ...LOCK_COMMANDS,
+  ...ADMIN_COMMANDS,
+  ...ACCESS_COMMANDS,
+};
 
 function complete(declared: CommandDeclaration, key: string): CommandRow {
-  const { number, meaning, fields, replyFields } = declared;
+  const { number, verb, meaning, fields, replyFields } = declared;
   const isLogged = number >= LOGGED_COMMAND_MIN;
   const defaults = {
     number,
     name: snakeCase(key),
+    verb,
     isLogged,
     meaning,
     fields,

@@ -1,5 +1,6 @@
 /** The vocabulary of the schema: what can be declared about a field and about a command. */
 import type { Settings } from './settings.js';
+import type { Verb } from './verbs.js';
 
 /**
  * The level of a new cluster's first entry. Everything is at this level unless it names another.
@@ -114,6 +115,8 @@ export interface CommandAttributes {
 /** What a table says about a command. Its key in the table is its name. */
 export interface CommandDeclaration extends Partial<CommandAttributes> {
   readonly number: number;
+  /** What the caller needs while authentication is on. There is no default. */
+  readonly verb: Verb;
   readonly meaning: string;
   /** They follow the command number, or the head of a logged command. Append only. */
   readonly fields: readonly FieldRow[];
@@ -126,6 +129,7 @@ export interface CommandRow<Declared extends CommandDeclaration = CommandDeclara
   extends CommandAttributes {
   readonly number: Declared['number'];
   readonly name: string;
+  readonly verb: Verb;
   readonly isLogged: boolean;
   readonly meaning: string;
   readonly fields: Declared['fields'];

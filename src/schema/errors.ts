@@ -126,7 +126,7 @@ const MACHINE_ERRORS = {
     'The request is malformed or out of range; the field says where.',
     FIELD,
   ),
-  Forbidden: error(24, 'final', 'none', 403, 'The principal may not do this to this name.'),
+  Forbidden: error(24, 'final', 'none', 403, 'The principal lacks the verb that this needs.'),
   StaleToken: error(25, 'final', 'none', 410, 'A guard has seen a newer fencing token.'),
 };
 

@@ -50,6 +50,9 @@ const EVENTS = {
     causes: MembersAction,
     place: needed('node_id', 'uint', 'the node that was added, promoted or removed'),
   },
+  Access: { number: 11, meaning: 'A principal, token or role, or authentication, was changed.' },
+  Settings: { number: 12, meaning: 'A setting or a quota was changed.' },
+  Read: { number: 13, meaning: 'A principal made a privileged read.' },
   Restored: { number: 16, meaning: 'The state was restored, and the revision was bumped.' },
 } as const satisfies Record<string, EventDeclaration>;
 

@@ -37,6 +37,7 @@ const GRANT = [
 export const LOCK_COMMANDS = {
   SessionOpen: {
     number: 32,
+    verb: 'lock',
     meaning: 'Opens a session. One renewal keeps all its leases alive, and they end with it.',
     request: 'free',
     session: 'forbidden',
@@ -47,6 +48,7 @@ export const LOCK_COMMANDS = {
   },
   SessionRenew: {
     number: 33,
+    verb: 'lock',
     meaning: 'Renews a session and all its leases.',
     session: 'needed',
     priority: 'high',
@@ -62,6 +64,7 @@ export const LOCK_COMMANDS = {
   },
   SessionClose: {
     number: 34,
+    verb: 'self',
     meaning: 'Ends a session, cancels its waits and releases its leases.',
     session: 'needed',
     priority: 'high',
@@ -77,6 +80,7 @@ export const LOCK_COMMANDS = {
   },
   SessionTakeOver: {
     number: 35,
+    verb: 'lock',
     meaning: 'Reserved. Every node rejects it.',
     request: 'free',
     session: 'needed',
@@ -85,6 +89,7 @@ export const LOCK_COMMANDS = {
   },
   Acquire: {
     number: 36,
+    verb: 'lock',
     meaning: 'Acquires a lock. With wait_ms it queues until it is granted or WAIT_TIMEOUT.',
     request: 'needed',
     addsState: true,
@@ -119,6 +124,7 @@ export const LOCK_COMMANDS = {
   },
   Renew: {
     number: 37,
+    verb: 'lock',
     meaning: 'Renews one lease. It needs no request id.',
     priority: 'high',
     isRepeatable: true,
@@ -133,6 +139,7 @@ export const LOCK_COMMANDS = {
   },
   Release: {
     number: 38,
+    verb: 'self',
     meaning: 'Ends a lease. A second release of the same lease also succeeds.',
     priority: 'high',
     fields: [LEASE],
@@ -147,6 +154,7 @@ export const LOCK_COMMANDS = {
   },
   Cancel: {
     number: 39,
+    verb: 'self',
     meaning: 'Cancels a wait. If the request was decided already, returns its result.',
     priority: 'high',
     fields: [needed('target', 'request', 'the request id of the wait', REQUEST_BYTES)],
@@ -158,6 +166,7 @@ export const LOCK_COMMANDS = {
   },
   KeepWaits: {
     number: 40,
+    verb: 'lock',
     meaning: 'Keeps waits without a session alive.',
     isInternal: true,
     fields: [needed('places', 'array', 'the places of the waits')],

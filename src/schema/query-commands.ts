@@ -73,6 +73,7 @@ export const RESERVED_COMMANDS: readonly number[] = [2];
 export const QUERY_COMMANDS = {
   Hello: {
     number: 1,
+    verb: 'self',
     meaning: 'The handshake: the first request on every connection.',
     fields: [
       needed('version_max', 'uint', 'the highest protocol version of the client: 1', {
@@ -82,9 +83,13 @@ export const QUERY_COMMANDS = {
       optional('client_name', 'text', `at most ${CLIENT_NAME_BYTES_MAX} bytes`, {
         max: CLIENT_NAME_BYTES_MAX,
       }),
-      optional('credential', 'bytes', `at most ${CREDENTIAL_BYTES_MAX} bytes`, {
+      optional('credential', 'bytes', `a bearer token; at most ${CREDENTIAL_BYTES_MAX} bytes`, {
         max: CREDENTIAL_BYTES_MAX,
       }),
+      optional('certificate', 'text', 'members only: the forwarded caller’s certificate name', {
+        max: CREDENTIAL_BYTES_MAX,
+      }),
+      optional('as_node', 'bool', 'members only: the requests are the node’s own'),
     ],
     replyFields: [
       needed('version', 'uint', 'the protocol version of this connection'),
@@ -99,18 +104,21 @@ export const QUERY_COMMANDS = {
   },
   Ping: {
     number: 3,
+    verb: 'self',
     meaning: 'Answers at once, with the cluster time that the node has applied.',
     fields: [],
     replyFields: [],
   },
   Members: {
     number: 4,
+    verb: 'self',
     meaning: 'Returns the members and the leader, as far as this node knows them.',
     fields: [],
     replyFields: [LEADER_ID, MEMBERS],
   },
   SessionAttach: {
     number: 5,
+    verb: 'self',
     meaning: 'Binds a session to this connection. The latest binding wins.',
     fields: [needed('session', 'id', 'the session'), needed('secret', 'id', 'its secret')],
     replyFields: [
@@ -120,6 +128,7 @@ export const QUERY_COMMANDS = {
   },
   Get: {
     number: 6,
+    verb: 'read',
     meaning: 'Returns the holder and the waiters of a lock.',
     fields: [
       NAME,
@@ -131,6 +140,7 @@ export const QUERY_COMMANDS = {
   },
   List: {
     number: 7,
+    verb: 'list',
     meaning: 'Returns a page of the locks that are held or waited for, in byte order of name.',
     fields: [PREFIX, CURSOR, LIMIT, STALE],
     replyFields: [
@@ -143,6 +153,7 @@ export const QUERY_COMMANDS = {
   },
   Lookup: {
     number: 8,
+    verb: 'self',
     meaning: 'Returns the result of an earlier request of this principal.',
     fields: [SESSION, needed('request', 'request', 'the request id', REQUEST_BYTES)],
     replyFields: [
@@ -153,6 +164,7 @@ export const QUERY_COMMANDS = {
   },
   Check: {
     number: 9,
+    verb: 'read',
     meaning: 'Checks whether a token is the holder’s. A guard at the resource is safer.',
     fields: [NAME, needed('token', 'uint', 'the fencing token to check')],
     replyFields: [
@@ -163,12 +175,14 @@ export const QUERY_COMMANDS = {
   },
   Status: {
     number: 10,
+    verb: 'status',
     meaning: 'Returns the status of this node.',
     fields: [],
     replyFields: [needed('status', 'map', 'role, term, indexes, digest, members and counters')],
   },
   Watch: {
     number: 11,
+    verb: 'watch',
     meaning:
       'Streams the events of a lock, or of all locks under a prefix, in order and once each. ' +
       'Replies with code 2 repeat under the same correlation, until unwatch or an error.',
@@ -186,12 +200,14 @@ export const QUERY_COMMANDS = {
   },
   Unwatch: {
     number: 12,
+    verb: 'self',
     meaning: 'Ends a watch of this connection.',
     fields: [CORRELATION],
     replyFields: [],
   },
   Transfer: {
     number: 13,
+    verb: 'members',
     meaning: 'Asks the leader to transfer leadership to another node.',
     needsLeader: true,
     fields: [
@@ -205,6 +221,7 @@ export const QUERY_COMMANDS = {
   },
   Abandon: {
     number: 14,
+    verb: 'self',
     meaning:
       'Stops waiting for the result of a queued acquire. Without a session its place lapses, as ' +
       'if the connection had closed. A retry with the same request id resumes it.',
@@ -216,6 +233,7 @@ export const QUERY_COMMANDS = {
   },
   Audit: {
     number: 15,
+    verb: 'audit',
     meaning: 'Returns a page of committed events, each with the operation that caused it.',
     fields: [
       PREFIX,
@@ -244,6 +262,7 @@ export const QUERY_COMMANDS = {
   },
   Explain: {
     number: 16,
+    verb: 'read',
     meaning: 'Explains why a lock is held or free, and what happened to a request or a lease.',
     fields: [
       NAME,
@@ -267,6 +286,7 @@ export const QUERY_COMMANDS = {
   },
   Member: {
     number: 17,
+    verb: 'members',
     meaning:
       'Changes the membership by one node: adds a learner, promotes a learner that has caught ' +
       'up, or removes a node. A change that is already in effect succeeds at once. CONFLICT says ' +
@@ -289,6 +309,7 @@ export const QUERY_COMMANDS = {
   },
   Inventory: {
     number: 18,
+    verb: 'inventory',
     meaning:
       'Returns a page of the cluster’s sessions or waits, or of this node’s connections or ' +
       'watches, whoever owns them. A cursor is valid only on the node that returned it.',

@@ -58,6 +58,13 @@ export const SETTING_RANGES: Readonly<Record<SettingName, SettingRange>> = {
   implicitLapseMs: { least: 1_000, greatest: HOUR_MS },
 };
 
+/**
+ * The bound on the results that all sessions have not acknowledged. Admission enforces it, so the
+ * default is not part of the replicated state.
+ */
+export const SESSION_RESULTS_DEFAULT = 1_000_000;
+export const SESSION_RESULTS_RANGE: SettingRange = { least: 1, greatest: 4_000_000 };
+
 /** The current values: milliseconds if the name says so, else counts. */
 export type Settings = { -readonly [name in SettingName]: number };
 

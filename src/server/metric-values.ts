@@ -31,6 +31,7 @@ export interface NodeReadings {
   /** ms since each peer was heard last, by node id. */
   readonly silencesMs: ReadonlyMap<number, number>;
   readonly version: string;
+  readonly notesDropped: number;
   /** One zone has more than half of the voters. */
   readonly hasZoneMajority: boolean;
 }
@@ -209,6 +210,11 @@ function nodeFamilies(replica: MeasuredReplica, readings: NodeReadings): Family[
       'holdfast_ballast_bytes',
       'Size of the ballast file; 0 if it was released, is disabled or does not fit.',
       readings.space.ballastBytes,
+    ),
+    counter(
+      'holdfast_audit_notes_dropped_total',
+      'Refusals and privileged reads that did not reach the audit stream.',
+      readings.notesDropped,
     ),
     gauge('holdfast_history_bytes', 'Disk space used by the audit history.', readings.historyBytes),
     gauge(

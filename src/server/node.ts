@@ -12,12 +12,14 @@ import type { Message } from '../core/raft/message.js';
 import { dashboardAssets } from '../gateway/http/dashboard-assets.js';
 import type { HttpEngine } from '../gateway/http/engines/engine.js';
 import { type GatewayReplica, HttpGateway } from '../gateway/http/http-gateway.js';
+import type { Forwarding } from '../gateway/upstream/leader-upstream.js';
 import { MEMORY_SCRUB_SLOTS_PER_TICK } from '../limits.js';
 import type { ConnectionHandlers } from '../net/client-socket.js';
 import { dialForward } from '../net/peers/forward-client.js';
 import type { PeerMember } from '../net/peers/membership.js';
 import { PeerLinks } from '../net/peers/peer-links.js';
 import type { PeerServer } from '../net/peers/peer-server.js';
+import { originOf, setOrigin } from '../net/socket-origin.js';
 import { TcpServer } from '../net/tcp-server.js';
 import type { Logger } from '../observe/logger.js';
 import { Metrics } from '../observe/metrics.js';
@@ -34,6 +36,7 @@ import { MonotonicClock } from './clock.js';
 import { SystemEntropy } from './entropy.js';
 import { metricValuesOf, type NodeReadings } from './metric-values.js';
 import { PeerContacts } from './peer-contacts.js';
+import { ReplicaSecurity } from './security/replica-security.js';
 import type { ServeOptions } from './serve-options.js';
 import { DiskSpace, spaceDevice } from './shard/disk-space.js';
 import { levelToAnnounce } from './shard/folder-level.js';
@@ -93,6 +96,7 @@ export class Node {
   private readonly metrics = new Metrics(() => metricValuesOf(this.replica, this.readings()));
   private readonly contacts = new PeerContacts(() => performance.now());
   private readonly zones: Zones;
+  private readonly callers: ReplicaSecurity;
   private readonly gateway: HttpGateway | null;
   /** Null when tracing is off. */
   private readonly traced: TracedRequests | null;
@@ -140,7 +144,14 @@ export class Node {
     const pool = new WorkerPool();
     this.history = this.openHistory(options, record, pool, logger);
     this.snapshots = this.openSnapshots(options, dependencies, pool);
+    this.callers = new ReplicaSecurity({
+      serve: options,
+      wasAuthEnabled: false,
+      plainMembers: () => [],
+      logger,
+    });
     this.replica = new Replica({
+      security: this.callers,
       shard: 0,
       nodeId,
       clusterId,
@@ -260,6 +271,7 @@ export class Node {
       spans: counts && { ...counts, dropped: counts.dropped + (traced?.unfollowed ?? 0) },
       silencesMs: contacts.silencesMs(),
       version,
+      notesDropped: this.callers.notesDropped,
       hasZoneMajority: zones.majority !== null,
       scrub: scrub.status,
     };
@@ -293,7 +305,7 @@ export class Node {
 
   private openGateway(
     options: ServeOptions,
-    { engine, record }: NodeDependencies,
+    { engine }: NodeDependencies,
     replica: GatewayReplica,
     handlers: ConnectionHandlers,
   ): HttpGateway | null {
@@ -301,11 +313,7 @@ export class Node {
     return new HttpGateway({
       ...options.http,
       nodeId: options.nodeId,
-      clusterId: hexOf(record.clusterId),
-      dialPeer: async (nodeId, signal) => {
-        const peer = this.peers.find((member) => member.nodeId === nodeId);
-        return peer === undefined ? null : dialForward(peer, this.links.hello, signal);
-      },
+      ...this.forwarding(),
       version: this.version,
       engine,
       names: options.httpNames,
@@ -320,11 +328,26 @@ export class Node {
     });
   }
 
+  private forwarding(): Forwarding {
+    return {
+      clusterId: hexOf(this.links.hello.clusterId),
+      dialPeer: async (nodeId, signal) => {
+        const peer = this.peers.find((member) => member.nodeId === nodeId);
+        return peer === undefined ? null : dialForward(peer, this.links.hello, signal);
+      },
+    };
+  }
+
   /** @param zone the value of --zone, '' for none */
   async open(zone: string): Promise<void> {
     await this.space.start();
+    this.callers.start(this.replica, this.forwarding());
     await this.clients.listen();
-    this.server.onForwarder = (socket) => this.clients.serve(socket);
+    this.server.onForwarder = (socket) => {
+      // The peer port has accepted it as a member, which could as well send entries.
+      setOrigin(socket, { ...originOf(socket), isMember: true });
+      this.clients.serve(socket);
+    };
     await this.gateway?.listen();
     // The links must know the members in the log before they accept connections.
     this.onMembers(this.replica.members);
@@ -339,6 +362,7 @@ export class Node {
   async close(): Promise<void> {
     if (this.ticker.isRunning) await this.handOver();
     this.gateway?.close();
+    this.callers.close();
     this.server.onForwarder = null;
     await this.clients.close();
     this.ticker.stop();

@@ -1,5 +1,5 @@
 /** The JSON of audit rows and pages. */
-import { AUDIT_SCHEMA, commandName } from '../wire/client/audit.js';
+import { AUDIT_ROW, AUDIT_SCHEMA, commandName } from '../wire/client/audit.js';
 import type { Reply } from '../wire/client/reply-decoder.js';
 import { eventOf, hexOf, type Json } from './event-json.js';
 
@@ -8,6 +8,10 @@ export function auditEventOf(row: unknown, clusterId: string): Json {
   const fields: readonly unknown[] = Array.isArray(row) ? row : [];
   const [index, actor, command, request, session, trace, askedBy, reason, refusals] =
     fields.slice(8);
+  const [detail, principalName, actorName] = fields.slice(AUDIT_ROW.detail);
+  const hasDetail = typeof detail === 'object' && detail !== null;
+  // A note stands for the operation that it names.
+  const noted = hasDetail && 'operation' in detail ? String(detail.operation) : null;
   const isSequence = typeof request === 'number';
   return {
     id: `${clusterId}-${String(fields[0])}`,
@@ -15,7 +19,7 @@ export function auditEventOf(row: unknown, clusterId: string): Json {
     ...eventOf(row),
     log_index: Number(index),
     actor: Number(actor),
-    command: commandName(command),
+    command: noted ?? commandName(command),
     request_id: typeof request === 'string' ? request : null,
     ...(request instanceof Uint8Array ? { request_id_hex: hexOf(request) } : {}),
     sequence: isSequence ? request : null,
@@ -24,6 +28,9 @@ export function auditEventOf(row: unknown, clusterId: string): Json {
     asked_by: typeof askedBy === 'string' ? askedBy : null,
     reason: typeof reason === 'string' ? reason : null,
     ...(typeof refusals === 'number' ? { refusals } : {}),
+    ...(hasDetail ? { detail } : {}),
+    ...(typeof principalName === 'string' ? { principal_name: principalName } : {}),
+    ...(typeof actorName === 'string' ? { actor_name: actorName } : {}),
   };
 }
 

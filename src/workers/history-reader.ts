@@ -6,7 +6,7 @@ import { wordsOf } from '../collections/bytes.js';
 import { LockMachine } from '../core/locks/lock-machine.js';
 import { DigestMode } from '../core/locks/tables/digest-column.js';
 import { HISTORY_CURSORS_MAX, HISTORY_SLICE_MS } from '../limits.js';
-import { startsWith } from '../replica/events/audit-reads.js';
+import { hasPrefix } from '../replica/access/rights.js';
 import { Replayer } from '../replica/snapshot/replay.js';
 import type { Settings } from '../schema/settings.js';
 import {
@@ -155,7 +155,7 @@ export class HistoryReader {
     while (rows.length < limit) {
       const event = cursor.shift();
       if (event !== undefined) {
-        if (event.revision >= from && startsWith(event.name, prefix)) rows.push(event.row);
+        if (event.revision >= from && hasPrefix(event.name, prefix)) rows.push(event.row);
         continue;
       }
       if (cursor.index >= sealedIndex) break;

@@ -250,7 +250,7 @@ export class ProductionMachine {
     const names: string[] = [];
     let cursor: Uint8Array | null = null;
     do {
-      const page: LockPage = this.machine.list(encoder.encode(prefix), cursor, limit, 2);
+      const page: LockPage = this.machine.list([encoder.encode(prefix)], cursor, limit, 2);
       names.push(...page.locks.map(({ name }) => decoder.decode(name)));
       cursor = page.cursor;
     } while (cursor !== null);

@@ -2,6 +2,7 @@
  * `holdfast explain`: prints why a lock is held or what happened to a request. The explanations
  * themselves come from src/views/explain.
  */
+
 import { isHoldfastError } from '../../client/errors.js';
 import { readClusterOptions, readId } from '../../ops/cluster/cluster-options.js';
 import { withLeader } from '../../ops/cluster/leader-call.js';
@@ -17,6 +18,7 @@ import { OptionError } from '../../server/option-error.js';
 import { parseWhole } from '../../server/options.js';
 import type { Json } from '../../views/event-json.js';
 import { capitalized } from '../../views/explain/lock.js';
+import { isUnavailable } from '../../views/explain/question.js';
 import { type ExplainTarget, explainSteps } from '../../views/explain/search.js';
 import type { Reply } from '../../wire/client/reply-decoder.js';
 import { waiterLine } from './get.js';
@@ -81,7 +83,7 @@ async function explain(call: NodeCall, target: ExplainTarget): Promise<Json> {
     try {
       reply = await call.request(operation);
     } catch (error) {
-      if (!(mayBeRefused && isHoldfastError(error, 'COMPACTED'))) throw error;
+      if (!(mayBeRefused && isHoldfastError(error) && isUnavailable(error.number))) throw error;
     }
     at = steps.next(reply);
   }

@@ -229,7 +229,7 @@ export class Leader implements ConnectionListener {
   #onFinalRefusal(connection: Connection, call: Call, error: HoldfastError): void {
     const { binding } = call.spec;
     const isDetached = error.number === ErrorCode.Forbidden && call.refusals < ATTACHES_MAX;
-    if (isWindowFull(error)) {
+    if (isWindowFull(error) || isPaced(error)) {
       this.#retry(call, error);
     } else if (error.number === ErrorCode.DeadlinePassed && this.#waitedForLeader(call)) {
       call.fail(this.#leaderless);
@@ -370,6 +370,11 @@ function refusalOf(call: Call, reply: Reply): HoldfastError {
     if (error instanceof HoldfastError) return error;
     throw error;
   }
+}
+
+/** A rate limit, or a tenant's share of the leader's queue: the node has said when to retry. */
+function isPaced({ number, details: { field } }: HoldfastError): boolean {
+  return number === ErrorCode.Limit && (field === 'rate' || field === 'operations');
 }
 
 /** The session's window is full. Nothing was stored, so the same sequence number may be resent. */

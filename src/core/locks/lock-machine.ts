@@ -8,14 +8,13 @@
  * call `resume` until that returns true, before each command and before the end of the entry.
  */
 import { assert } from '../../collections/assert.js';
-import { StateDigest } from '../../collections/digest.js';
-import { type SettingName, SettingNumber, type Settings } from '../../schema/settings.js';
+import type { Settings } from '../../schema/settings.js';
+import type { AccessTable } from './access/access-table.js';
 import type { Command } from './command.js';
 import { dispatch } from './commands/dispatch.js';
-import { digestMembers } from './commands/members.js';
 import { recallResult } from './dedup/requests.js';
 import type { EventBatch, LockEvent } from './event.js';
-import { digestLevel, enterLevel } from './feature-levels.js';
+import { enterLevel } from './feature-levels.js';
 import type { CompletionBatch } from './grants/completion.js';
 import { beginSweep } from './grants/sweep.js';
 import { OUT_OF_STEPS } from './jobs.js';
@@ -43,17 +42,19 @@ import {
   readRule,
 } from './queries/lock-state.js';
 import {
-  digestGrace,
-  greatestTtl,
-  type RestoreTerms,
-  restoredState,
-} from './snapshot/restored-state.js';
+  isSecretOf,
+  readSession,
+  type SessionGrowth,
+  type SessionReading,
+  sessionGrowth,
+} from './queries/sessions.js';
+import { greatestTtl, type RestoreTerms, restoredState } from './snapshot/restored-state.js';
 import { writeSnapshot } from './snapshot/writer.js';
+import { digestOf, flushDigest } from './state-digest.js';
 import { DigestMode } from './tables/digest-column.js';
-import { SessionState } from './tables/session-table.js';
 import { NONE, type Table } from './tables/table.js';
+import type { Usage } from './tables/usage.js';
 
-const TAG_COUNTERS = 8;
 const NO_NAME = new Uint8Array(0);
 
 /** How many records of each kind there are, for status and metrics. */
@@ -64,15 +65,6 @@ export interface MachineCounts {
   readonly sessions: number;
   readonly results: number;
   readonly disabled: number;
-}
-
-/** What a session attach needs to know. */
-export interface SessionReading {
-  /** Slot of the record: the key under which the replica keeps the attachment. */
-  readonly slot: number;
-  readonly deadline: number;
-  readonly ttlMs: number;
-  readonly isLive: boolean;
 }
 
 export class LockMachine {
@@ -269,31 +261,7 @@ export class LockMachine {
    * states are (docs/ARCHITECTURE.md).
    */
   digest(): string {
-    const { state } = this;
-    const sum = new StateDigest();
-    state.locks.digest.addTo(sum);
-    state.leases.digest.addTo(sum);
-    state.sessions.digest.addTo(sum);
-    state.waits.digest.addTo(sum);
-    state.results.digest.addTo(sum);
-    state.ended.addTo(sum);
-    const { hash, settings } = state;
-    state.disabled.addTo(sum, hash);
-    hash.begin(TAG_COUNTERS);
-    hash.number(state.revision);
-    hash.number(state.idleFloor);
-    hash.number(state.sessionNumber);
-    if (state.results.isHashedWhole) hash.number(state.results.lastOrdinal);
-    for (const name of Object.keys(SettingNumber) as SettingName[]) {
-      hash.number(SettingNumber[name]);
-      hash.number(settings[name]);
-    }
-    hash.finish();
-    sum.add(hash.h0, hash.h1, hash.h2, hash.h3);
-    digestGrace(state, sum);
-    digestMembers(state, sum);
-    digestLevel(state, sum);
-    return sum.toHex();
+    return digestOf(this.state);
   }
 
   /**
@@ -301,15 +269,7 @@ export class LockMachine {
    * left to do.
    */
   flushDigest(recordsMax: number): boolean {
-    const { locks, leases, sessions, waits, results, ended } = this.state;
-    const left =
-      locks.digest.flushUpTo(recordsMax) +
-      leases.digest.flushUpTo(recordsMax) +
-      sessions.digest.flushUpTo(recordsMax) +
-      waits.digest.flushUpTo(recordsMax) +
-      results.digest.flushUpTo(recordsMax) +
-      ended.flushUpTo(recordsMax);
-    return left < recordsMax;
+    return flushDigest(this.state, recordsMax);
   }
 
   /** Rehashes up to `slotsMax` records between entries. Returns how many were corrupted. */
@@ -353,9 +313,14 @@ export class LockMachine {
     return readRule(this.state, bytes, offset, length);
   }
 
-  /** Held or waited-for locks under a prefix, in byte order: see listLocks. */
-  list(prefix: Uint8Array, cursor: Uint8Array | null, limit: number, visitsMax: number): LockPage {
-    return listLocks(this.state, prefix, cursor, limit, visitsMax);
+  /** Held or waited-for locks under disjoint prefixes, in byte order: see listLocks. */
+  list(
+    prefixes: readonly Uint8Array[],
+    cursor: Uint8Array | null,
+    limit: number,
+    visitsMax: number,
+  ): LockPage {
+    return listLocks(this.state, prefixes, cursor, limit, visitsMax);
   }
 
   /** A page of the live sessions of all principals. */
@@ -376,18 +341,7 @@ export class LockMachine {
     id2: number,
     id3: number,
   ): SessionReading | null {
-    const { sessions, now } = this.state;
-    const slot = sessions.find(id0, id1, id2, id3);
-    if (slot === NONE || sessions.principal[slot] !== principal) return null;
-    const { retentions } = sessions;
-    if (retentions.has(slot) && retentions.deadlineOf(slot) <= now) return null;
-    const deadline = sessions.deadline[slot] as number;
-    return {
-      slot,
-      deadline,
-      ttlMs: sessions.ttlMs[slot] as number,
-      isLive: sessions.state[slot] === SessionState.Live && deadline > now,
-    };
+    return readSession(this.state, principal, this.state.sessions.find(id0, id1, id2, id3));
   }
 
   /**
@@ -395,6 +349,10 @@ export class LockMachine {
    */
   sessionSlot(id0: number, id1: number, id2: number, id3: number): number {
     return this.state.sessions.find(id0, id1, id2, id3);
+  }
+
+  mayUseSession(slot: number, principal: number): boolean {
+    return this.state.access.mayUse(this.state.sessions.principal[slot] as number, principal);
   }
 
   /** The number of the session in a slot, which detects that the slot has been reused. */
@@ -409,13 +367,7 @@ export class LockMachine {
     secret2: number,
     secret3: number,
   ): boolean {
-    const { sessions } = this.state;
-    const difference =
-      ((sessions.secret0[slot] as number) ^ secret0) |
-      ((sessions.secret1[slot] as number) ^ secret1) |
-      ((sessions.secret2[slot] as number) ^ secret2) |
-      ((sessions.secret3[slot] as number) ^ secret3);
-    return difference === 0;
+    return isSecretOf(this.state, slot, [secret0, secret1, secret2, secret3]);
   }
 
   /** Looks up a session's sequence; fills `outcome` when it is done or queued. */
@@ -446,8 +398,17 @@ export class LockMachine {
     return this.state.waits.findPlace(place) !== NONE;
   }
 
-  /** Remaining capacity for free-form results. Admission subtracts those in flight (I6). */
-  get freeResultsLeft(): number {
-    return this.state.settings.freeResultsMax - this.state.results.freeCount;
+  /** Read-only for the caller, as is `usage`. */
+  get access(): AccessTable {
+    return this.state.access;
+  }
+
+  get usage(): Usage {
+    return this.state.usage;
+  }
+
+  /** How a command changes the stored results of the session in `slot`. */
+  sessionGrowth(slot: number, command: Command): SessionGrowth {
+    return sessionGrowth(this.state, slot, command);
   }
 }

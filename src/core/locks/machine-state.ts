@@ -7,6 +7,7 @@ import { DeadlineHeap } from '../../collections/deadline-heap.js';
 import { RecordHash } from '../../collections/digest.js';
 import { sipHash128 } from '../../collections/sip-hash.js';
 import type { Settings } from '../../schema/settings.js';
+import { AccessTable } from './access/access-table.js';
 import { EventBatch } from './event.js';
 import { CompletionBatch } from './grants/completion.js';
 import { Jobs } from './jobs.js';
@@ -19,6 +20,7 @@ import { MemoryScrub } from './tables/memory-scrub.js';
 import { ResultTable } from './tables/result-table.js';
 import { SessionTable } from './tables/session-table.js';
 import { NONE, type Table } from './tables/table.js';
+import { type PrincipalCounts, Usage } from './tables/usage.js';
 import { WaitTable } from './tables/wait-table.js';
 
 /** Domain separation for ids that are derived from the same draw number. */
@@ -29,13 +31,6 @@ export type DrawPurpose = (typeof DrawPurpose)[keyof typeof DrawPurpose];
 export interface MembersReading {
   readonly record: Uint8Array;
   readonly index: number;
-}
-
-/** One principal's current usage. */
-export class PrincipalCounts {
-  leases = 0;
-  waits = 0;
-  sessions = 0;
 }
 
 export class MachineState {
@@ -49,12 +44,10 @@ export class MachineState {
   readonly tables: readonly Table[];
   readonly ended: EndedLeases;
   readonly disabled: DisabledNames;
+  readonly access: AccessTable;
   /** Local to this node; its position affects no outcome. */
   readonly memoryScrub: MemoryScrub;
-  private readonly principals = new Map<number, PrincipalCounts>();
-  /** Caches the last principal, since consecutive requests usually share one. */
-  private lastPrincipal = -1;
-  private lastCounts = new PrincipalCounts();
+  readonly usage = new Usage();
 
   /** The last revision handed out. */
   revision = 0;
@@ -126,6 +119,7 @@ export class MachineState {
     this.results = new ResultTable(this.store, this.hash, seed0, seed1);
     this.ended = new EndedLeases(this.hash, settings.endedLeasesMax);
     this.disabled = new DisabledNames(this.store);
+    this.access = new AccessTable(this.hash);
     this.tables = [this.locks, this.leases, this.sessions, this.waits, this.results];
     for (const { digest } of this.tables) digest.mode = digestMode;
     this.memoryScrub = new MemoryScrub(this.tables);
@@ -135,6 +129,7 @@ export class MachineState {
     this.waits.sessions = this.sessions;
     this.results.sessions = this.sessions;
     this.results.jobs = this.jobs;
+    this.results.usage = this.usage;
   }
 
   nextRevision(): number {
@@ -143,15 +138,7 @@ export class MachineState {
   }
 
   countsOf(principal: number): PrincipalCounts {
-    if (principal === this.lastPrincipal) return this.lastCounts;
-    let counts = this.principals.get(principal);
-    if (counts === undefined) {
-      counts = new PrincipalCounts();
-      this.principals.set(principal, counts);
-    }
-    this.lastPrincipal = principal;
-    this.lastCounts = counts;
-    return counts;
+    return this.usage.of(principal);
   }
 
   setEntropy(word0: number, word1: number, word2: number, word3: number): void {

@@ -46,6 +46,8 @@ export class Outcome {
   holderPrincipal = 0;
   /** LockBusy: the holder's metadata. BadRequest, Limit: the name of the offending field. */
   blob: Uint8Array = NO_BYTES;
+  /** Explains a refused change of the access state. It is not stored, so a replay has none. */
+  message = '';
 
   reset(): void {
     this.code = 0;
@@ -69,5 +71,6 @@ export class Outcome {
     this.holderSince = 0;
     this.holderPrincipal = 0;
     this.blob = NO_BYTES;
+    this.message = '';
   }
 }

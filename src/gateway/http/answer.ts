@@ -65,11 +65,12 @@ export function answerError(
   code: number,
   message = '',
   detail: Json = {},
+  challenge = 'Bearer realm="holdfast"',
 ): number {
   const { status } = errorRow(code);
   const headers: [string, string][] = [];
   // RFC 9110 §15.5.2 requires a challenge.
-  if (status === UNAUTHORIZED) headers.push(['www-authenticate', 'Holdfast-Session-Secret']);
+  if (status === UNAUTHORIZED) headers.push(['www-authenticate', challenge]);
   if (status === TOO_MANY || status === UNAVAILABLE) {
     const after = typeof detail['retry_after_ms'] === 'number' ? detail['retry_after_ms'] : 0;
     headers.push(['retry-after', String(Math.max(1, Math.ceil(after / MS_PER_S)))]);

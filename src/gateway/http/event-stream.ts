@@ -4,6 +4,8 @@
  */
 
 import { REQUEST_DEADLINE_MAX_MS, WATCH_OUT_BYTES_MAX } from '../../limits.js';
+import type { Credential } from '../../replica/access/identity.js';
+import type { Origin } from '../../replica/access/origin.js';
 import { Commands } from '../../schema/commands.js';
 import { ErrorCode } from '../../schema/errors.js';
 import { eventOf, type Json } from '../../views/event-json.js';
@@ -50,7 +52,7 @@ export class EventStream {
 
   constructor(
     replica: LocalReplica,
-    principal: number,
+    caller: { readonly credential: Credential; readonly origin: Origin },
     private readonly plan: StreamPlan,
     private readonly sink: EventSink,
     private readonly onOver: () => void,
@@ -63,7 +65,7 @@ export class EventStream {
         sink.fail(error);
       }
     };
-    this.inner = new InnerConnection(replica, principal, onFrame, backlog);
+    this.inner = new InnerConnection(replica, caller, onFrame, backlog);
     const { name, prefix, revision, snapshot } = plan;
     this.sendQuery(WATCH, operationOf(Commands.Watch, { name, prefix, revision, snapshot }));
   }
@@ -72,7 +74,7 @@ export class EventStream {
   close(): void {
     if (this.isOver) return;
     this.isOver = true;
-    this.inner.close();
+    this.inner.end();
     this.onOver();
   }
 
@@ -81,8 +83,10 @@ export class EventStream {
   }
 
   private onReply(reply: Reply): void {
-    if (this.isOver || reply.correlation === 0) return;
-    if (reply.correlation !== WATCH) {
+    const isRevoked = reply.code === ErrorCode.Unauthenticated;
+    if (this.isOver || (reply.correlation === 0 && !isRevoked)) return;
+    // An observer whose read is refused must not be told that there is no leader.
+    if (reply.correlation !== WATCH && reply.code === ErrorCode.Ok) {
       this.onLeaderRead(reply);
       return;
     }

@@ -4,7 +4,11 @@
  */
 import { FORWARD_SLACK_MS } from '../../limits.js';
 import { ERROR_CODE_MIN, ErrorCode } from '../../schema/errors.js';
-import type { ExplainStep, ExplainSteps } from '../../views/explain/question.js';
+import {
+  type ExplainStep,
+  type ExplainSteps,
+  isUnavailable,
+} from '../../views/explain/question.js';
 import type { Reply } from '../../wire/client/reply-decoder.js';
 import { type Caller, guarded, type Upstream } from '../upstream/upstream.js';
 import { answerError, answerJson, answerRefusal, type NodeInfo } from './answer.js';
@@ -34,8 +38,7 @@ export class ExplainExchange implements Caller {
     const isRefused = reply.code >= ERROR_CODE_MIN;
     if (this.call.isOver) this.onDone(0);
     else if (!isRefused) this.advance(reply);
-    else if (this.step?.mayBeRefused === true && reply.code === ErrorCode.Compacted)
-      this.advance(null);
+    else if (this.step?.mayBeRefused === true && isUnavailable(reply.code)) this.advance(null);
     else this.onDone(answerRefusal(this.call, this.nodeInfo(), reply, {}));
   }
 

@@ -3,8 +3,11 @@
  * WebSocket cannot pause its peer, so a client that sends too much gets OVERLOADED and is closed.
  */
 
+import { PRINCIPAL_BUILT_IN } from '../../core/locks/command.js';
 import type { ConnectionHandlers } from '../../net/client-socket.js';
 import { appendNotice } from '../../net/client-socket.js';
+import type { Credential } from '../../replica/access/identity.js';
+import type { Origin } from '../../replica/access/origin.js';
 import { Connection } from '../../replica/connection.js';
 import type { Transport } from '../../replica/ports.js';
 import { ErrorCode } from '../../schema/errors.js';
@@ -18,7 +21,7 @@ export class FrameSocket implements SocketListener, Transport {
 
   constructor(
     private readonly id: number,
-    private readonly principal: number,
+    private readonly caller: { readonly credential: Credential; readonly origin: Origin },
     private readonly handlers: ConnectionHandlers,
   ) {}
 
@@ -28,7 +31,9 @@ export class FrameSocket implements SocketListener, Transport {
 
   onOpen(socket: SocketHandle): void {
     this.socket = socket;
-    this.connection = new Connection(this.id, this.principal, this, 'websocket');
+    this.connection = new Connection(this.id, PRINCIPAL_BUILT_IN, this, 'websocket');
+    this.connection.credential = this.caller.credential;
+    this.connection.origin = this.caller.origin;
     this.handlers.onOpen(this.connection);
   }
 

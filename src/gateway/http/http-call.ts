@@ -41,7 +41,10 @@ export class HttpCall {
   onError: (error: unknown) => void = (error) => {
     throw error;
   };
+  /** False once the answer can no longer wait for a check of the caller's credentials. */
+  mayWait = true;
   private isStreaming = false;
+  private heldBody: Promise<Buffer | null> | null = null;
 
   constructor(
     readonly head: RequestHead,
@@ -57,10 +60,21 @@ export class HttpCall {
     }
   }
 
+  /** Reads the body now, for a readBody after this callback of the engine has returned. */
+  holdBody(): void {
+    this.heldBody = new Promise((resolve) =>
+      this.readBody((body) => resolve(body && Buffer.from(body))),
+    );
+  }
+
   /**
    * Calls `then` with the body, or with null above HTTP_BODY_BYTES_MAX. It must respond to null.
    */
   readBody(then: (body: Buffer | null) => void): void {
+    if (this.heldBody !== null) {
+      void this.heldBody.then((body) => this.isOver || this.guard(() => then(body)));
+      return;
+    }
     if (this.head.contentLength > HTTP_BODY_BYTES_MAX) {
       then(null);
       return;

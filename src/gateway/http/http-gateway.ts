@@ -1,11 +1,11 @@
 /**
- * A node's HTTP gateway: checks a request's Host and Origin, finds its route and reads its body.
+ * A node's HTTP gateway: checks a request's Host, Origin and credentials,
+ * finds its route and reads its body.
  *
  * The route's kind selects operation-routes.ts, stream-routes.ts or node-routes.ts. Every path is
  * served both with and without the configured prefix.
  */
 import { isUtf8 } from 'node:buffer';
-import { PRINCIPAL_BUILT_IN } from '../../core/locks/command.js';
 import { CONNECTIONS_MAX } from '../../limits.js';
 import type { ConnectionHandlers } from '../../net/client-socket.js';
 import type { Logger } from '../../observe/logger.js';
@@ -20,6 +20,7 @@ import {
 } from './answer.js';
 import { BadParameter, readBody, type Values } from './api/requests.js';
 import { pathParameter, type Route, WEBSOCKET_PATH } from './api/route.js';
+import { Authentication, type GatedReplica, type HttpCaller, tokenOf } from './authentication.js';
 import type { HttpServer, SocketListener } from './engines/engine.js';
 import { FrameSocket } from './frame-socket.js';
 import type { Headers, HttpCall } from './http-call.js';
@@ -40,7 +41,7 @@ import { matchRoute } from './route-match.js';
 import { isStreamed, StreamRoutes } from './stream-routes.js';
 
 /** What the gateway uses of the replica. */
-export interface GatewayReplica extends LeaderAwareReplica, InspectedReplica {}
+export interface GatewayReplica extends LeaderAwareReplica, InspectedReplica, GatedReplica {}
 
 export interface GatewayMeter extends OperationMeter {
   read(gauges: GatewayGauges): Promise<MetricsText>;
@@ -82,6 +83,7 @@ const WEBSOCKET_ADVICE = 'ask for a WebSocket; a proxy must pass Upgrade and Con
 export class HttpGateway {
   private readonly server: HttpServer;
   private readonly origins: OriginPolicy;
+  private readonly authentication: Authentication;
   private readonly operations: OperationRoutes;
   private readonly streams: StreamRoutes;
   private readonly own: NodeRoutes;
@@ -91,7 +93,10 @@ export class HttpGateway {
     const nodeInfo = (): NodeInfo => this.nodeInfo();
     this.origins = new OriginPolicy(options.host, options.names);
     this.operations = new OperationRoutes(options, nodeInfo);
-    this.streams = new StreamRoutes(options.replica, nodeInfo);
+    this.authentication = new Authentication(options.replica, nodeInfo, (call) =>
+      this.onCall(call),
+    );
+    this.streams = new StreamRoutes(options.replica, nodeInfo, this.authentication);
     this.own = new NodeRoutes(options, nodeInfo, () => options.meter.read(this.gauges()));
     this.server = options.engine.createServer({
       onCall: (call) => this.guard(call, () => this.onCall(call)),
@@ -114,6 +119,7 @@ export class HttpGateway {
   close(): void {
     this.operations.close();
     this.streams.close();
+    this.authentication.close();
     this.server.close();
   }
 
@@ -156,12 +162,27 @@ export class HttpGateway {
       return;
     }
     const { route, subject, allowed, isBroken } = matchRoute(method, path);
+    if (route?.verb === null) {
+      this.answerOwn(call, route, NO_VALUES);
+      return;
+    }
+    const caller = this.authentication.authenticate(call);
+    if (caller === null) return;
     if (path === WEBSOCKET_PATH) answerBad(call, this.nodeInfo(), 'upgrade', WEBSOCKET_ADVICE);
     else if (route === null) answerNoRoute(call, this.nodeInfo(), path, allowed);
     else if (isBroken) answerBad(call, this.nodeInfo(), pathParameter(route.path), 'is not UTF-8');
-    else if (isStreamed(call, route)) this.streams.openSse(call, route, subject);
-    else if (route.method === 'POST') this.onPost(call, route, subject);
-    else this.dispatch(call, route, subject, NO_VALUES);
+    else if (isStreamed(call, route)) this.streams.openSse(call, caller, route, subject);
+    else if (!this.isAdmitted(call, caller, route)) return;
+    else if (route.method === 'POST') this.onPost(call, caller, route, subject);
+    else this.dispatch(call, caller, route, subject, NO_VALUES);
+  }
+
+  /** The checks that no replica makes. Returns false if the call was refused or will be retried. */
+  private isAdmitted(call: HttpCall, caller: HttpCaller, route: Route): boolean {
+    const { kind, verb, id: subject, command } = route;
+    const isOwn = kind === 'own' && verb !== null;
+    if (isOwn && !this.authentication.authorize(call, caller, { verb, subject })) return false;
+    return this.authentication.isWithinRate(call, isOwn || command?.priority === 'high');
   }
 
   /** Returns false after it has refused the call. */
@@ -175,7 +196,7 @@ export class HttpGateway {
     return refusal === '';
   }
 
-  private onPost(call: HttpCall, route: Route, subject: string): void {
+  private onPost(call: HttpCall, caller: HttpCaller, route: Route, subject: string): void {
     const type = call.head.contentType.split(';')[0]?.trim().toLowerCase();
     if (type !== 'application/json') {
       answerBad(call, this.nodeInfo(), 'content-type', 'send application/json');
@@ -190,15 +211,27 @@ export class HttpGateway {
       const values = json instanceof BadParameter ? json : readBody(json, route.body);
       if (values instanceof BadParameter)
         answerBad(call, this.nodeInfo(), values.field, values.message);
-      else this.dispatch(call, route, subject, values);
+      else this.dispatch(call, caller, route, subject, values);
     });
   }
 
-  private dispatch(call: HttpCall, route: Route, subject: string, body: Values): void {
-    if (route.kind !== 'own') {
-      this.operations.start(call, route, subject, body);
+  private dispatch(
+    call: HttpCall,
+    given: HttpCaller,
+    route: Route,
+    subject: string,
+    body: Values,
+  ): void {
+    if (route.kind === 'own') {
+      this.answerOwn(call, route, body);
       return;
     }
+    // The credential may have been revoked while the body arrived.
+    const caller = this.authentication.recheck(call, given);
+    if (caller !== null) this.operations.start(call, caller, route, subject, body);
+  }
+
+  private answerOwn(call: HttpCall, route: Route, body: Values): void {
     const prefix = this.pathOf(call) === call.head.path ? '' : this.options.prefix;
     this.own.answer(call, route, body, prefix);
   }
@@ -206,6 +239,13 @@ export class HttpGateway {
   private onUpgrade(call: HttpCall): SocketListener | null {
     const path = this.pathOf(call);
     if (!this.isAllowed(call, path)) return null;
+    // An engine needs the answer to an upgrade at once.
+    call.mayWait = false;
+    // The binary protocol has its own place for a token, in Hello.
+    const isInHello = path === WEBSOCKET_PATH && tokenOf(call.head) === null;
+    const { authentication } = this;
+    const caller = isInHello ? authentication.callerOf(call) : authentication.authenticate(call);
+    if (caller === null) return null;
     const { route, subject, allowed, isBroken } = matchRoute('GET', path);
     if (call.head.websocketVersion !== WEBSOCKET_VERSION) {
       const field = 'sec-websocket-version';
@@ -213,7 +253,7 @@ export class HttpGateway {
         [field, WEBSOCKET_VERSION],
       ]);
     } else if (path === WEBSOCKET_PATH) {
-      return this.openFrameSocket(call);
+      return this.openFrameSocket(call, caller);
     } else if (route === null) {
       answerNoRoute(call, this.nodeInfo(), path, allowed);
     } else if (route.kind !== 'stream' && route.id !== 'get') {
@@ -226,18 +266,22 @@ export class HttpGateway {
     } else if (isBroken) {
       answerBad(call, this.nodeInfo(), pathParameter(route.path), 'is not UTF-8');
     } else {
-      return this.streams.openSocket(call, route, subject);
+      return this.streams.openSocket(call, caller, route, subject);
     }
     return null;
   }
 
-  private openFrameSocket(call: HttpCall): SocketListener | null {
+  private openFrameSocket(call: HttpCall, { credential }: HttpCaller): SocketListener | null {
     if (this.server.socketCount >= CONNECTIONS_MAX) {
       answerOverloaded(call, this.nodeInfo());
       return null;
     }
     this.lastSocketId += 1;
-    return new FrameSocket(this.lastSocketId, PRINCIPAL_BUILT_IN, this.options.handlers);
+    return new FrameSocket(
+      this.lastSocketId,
+      { credential, origin: call.head.peer },
+      this.options.handlers,
+    );
   }
 }
 

@@ -7,18 +7,20 @@
 
 import { randomUUID } from 'node:crypto';
 import { MS_PER_S } from '../../collections/units.js';
-import { PRINCIPAL_BUILT_IN } from '../../core/locks/command.js';
 import {
   REQUEST_DEADLINE_DEFAULT_MS,
   REQUEST_DEADLINE_MAX_MS,
   REQUEST_ID_BYTES_MAX,
 } from '../../limits.js';
+import { newToken } from '../../net/bearer-token.js';
+import { Commands } from '../../schema/commands.js';
 import { ErrorCode } from '../../schema/errors.js';
 import type { ExplainSteps } from '../../views/explain/question.js';
 import { explainSteps } from '../../views/explain/search.js';
 import type { PackValue } from '../../wire/msgpack/writer.js';
+import { CallerPools } from '../upstream/caller-pools.js';
 import type { Forwarding } from '../upstream/leader-upstream.js';
-import { type LeaderAwareReplica, UpstreamPool } from '../upstream/upstream-pool.js';
+import type { LeaderAwareReplica } from '../upstream/upstream-pool.js';
 import { answerBad, answerError, answerOverloaded, type NodeInfo } from './answer.js';
 import {
   BadParameter,
@@ -30,6 +32,7 @@ import {
 } from './api/requests.js';
 import { bytesOfHex } from './api/responses.js';
 import { HttpHeader, pathParameter, type Route } from './api/route.js';
+import type { HttpCaller } from './authentication.js';
 import type { HttpEngine } from './engines/engine.js';
 import { Exchange } from './exchange.js';
 import { ExplainExchange } from './explain-exchange.js';
@@ -59,13 +62,13 @@ function explainStepsOf({ id }: Route, { subject }: Names): ExplainSteps | null 
 }
 
 export class OperationRoutes {
-  private readonly upstreams: UpstreamPool;
+  private readonly upstreams: CallerPools;
 
   constructor(
     private readonly options: OperationRoutesOptions,
     private readonly nodeInfo: () => NodeInfo,
   ) {
-    this.upstreams = new UpstreamPool(options.replica, options.nodeId, PRINCIPAL_BUILT_IN, options);
+    this.upstreams = new CallerPools(options.replica, options.nodeId, options);
   }
 
   /** Operations that were sent and not answered, waits included. */
@@ -78,7 +81,7 @@ export class OperationRoutes {
     this.upstreams.close();
   }
 
-  start(call: HttpCall, route: Route, subject: string, body: Values): void {
+  start(call: HttpCall, caller: HttpCaller, route: Route, subject: string, body: Values): void {
     const query = readQuery(new URLSearchParams(call.head.query), route.query);
     if (query instanceof BadParameter) {
       answerBad(call, this.nodeInfo(), query.field, query.message);
@@ -98,8 +101,9 @@ export class OperationRoutes {
       answerBad(call, this.nodeInfo(), 'holdfast-deadline-ms', message);
       return;
     }
-    const upstream = route.kind === 'read' ? this.upstreams.local : this.upstreams.toLeader();
-    if (upstream === null || this.upstreams.isFull(route.command?.priority === 'high')) {
+    const pool = this.upstreams.take(caller, caller.identity, route.command?.priority === 'high');
+    const upstream = route.kind === 'read' ? pool?.local : pool?.toLeader();
+    if (upstream === undefined || upstream === null) {
       answerOverloaded(call, this.nodeInfo());
       return;
     }
@@ -114,14 +118,17 @@ export class OperationRoutes {
       new ExplainExchange(call, upstream, steps, deadlineMs, nodeInfo, done).start();
       return;
     }
+    // The node draws a new token, and only its hash goes into the log.
+    const drawn = route.command === Commands.TokenAdd ? newToken() : null;
     const forwarded = {
       route,
-      operation: routeOperation(route, values, named.names),
+      operation: routeOperation(route, values, named.names, drawn ? { tokenHash: drawn.hash } : {}),
       asked: {
         subject,
         leaseId: hexAt(values, 'lease_id'),
         nodeId: Number(values.get('node_id') ?? 0),
         key: named.names.key ?? '',
+        ...(drawn && { more: { token: drawn.token, token_id: drawn.id } }),
       },
       deadlineMs,
       waitMs: Number(values.get('wait_ms') ?? 0),
@@ -187,7 +194,14 @@ export class OperationRoutes {
     const secret = bytesOfHex(call.head.secret);
     if (secret !== null) return { id, secret };
     const message = 'send the secret of the session in Holdfast-Session-Secret, 32 digits';
-    answerError(call, this.nodeInfo(), ErrorCode.Unauthenticated, message);
+    answerError(
+      call,
+      this.nodeInfo(),
+      ErrorCode.Unauthenticated,
+      message,
+      {},
+      'Holdfast-Session-Secret',
+    );
     return undefined;
   }
 }

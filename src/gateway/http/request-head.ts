@@ -2,7 +2,7 @@
  * The request line and the headers that the gateway reads, copied out of an engine's request.
  *
  * An absent header is the empty string. Of a repeated header the first value counts.
- * Other headers are not kept.
+ * Other headers, such as cookies, are not kept.
  */
 import { type Origin, UNKNOWN_ORIGIN } from '../../replica/access/origin.js';
 import { HttpHeader } from './api/route.js';
@@ -35,8 +35,6 @@ export class RequestHead {
   /** All Sec-WebSocket-Protocol headers, joined by commas. */
   websocketProtocols = '';
   authorization = '';
-  /** All Cookie headers, joined by semicolons. */
-  cookie = '';
 
   /**
    * @param target the request target up to the question mark
@@ -100,9 +98,6 @@ export class RequestHead {
         break;
       case 'authorization':
         this.authorization ||= value;
-        break;
-      case 'cookie':
-        this.cookie += this.cookie === '' ? value : `; ${value}`;
         break;
     }
   }

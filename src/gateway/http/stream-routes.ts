@@ -4,13 +4,16 @@
  * It checks the request, bounds the number of streams, and ties each to its connection.
  * event-stream.ts produces the events.
  */
-import { PRINCIPAL_BUILT_IN } from '../../core/locks/command.js';
+
 import { HTTP_STREAMS_MAX, NAME_BYTES_MAX } from '../../limits.js';
+import { isBeyondShare } from '../../replica/quotas/share.js';
 import { isPrintable } from '../../wire/msgpack/utf8.js';
+import { tenantKeyOf } from '../upstream/caller-pools.js';
 import type { LocalReplica } from '../upstream/local-upstream.js';
 import { answerBad, answerOverloaded, type NodeInfo, nodeHeaders } from './answer.js';
 import { BadParameter, readQuery } from './api/requests.js';
 import type { Route } from './api/route.js';
+import type { Authentication, HttpCaller } from './authentication.js';
 import type { SocketListener } from './engines/engine.js';
 import { type EventSink, EventStream, type StreamPlan } from './event-stream.js';
 import type { HttpCall } from './http-call.js';
@@ -39,10 +42,12 @@ function faultOf({ name, prefix, revision }: StreamPlan): BadParameter | null {
 
 export class StreamRoutes {
   private readonly streams = new Set<EventStream>();
+  private readonly countByTenant = new Map<string, number>();
 
   constructor(
     private readonly replica: LocalReplica,
     private readonly nodeInfo: () => NodeInfo,
+    private readonly authentication: Authentication,
   ) {}
 
   get count(): number {
@@ -53,7 +58,7 @@ export class StreamRoutes {
     for (const stream of [...this.streams]) stream.close();
   }
 
-  openSse(call: HttpCall, route: Route, subject: string): void {
+  openSse(call: HttpCall, caller: HttpCaller, route: Route, subject: string): void {
     if (!ACCEPTS_EVENTS.test(call.head.accept)) {
       answerBad(
         call,
@@ -63,7 +68,7 @@ export class StreamRoutes {
       );
       return;
     }
-    const plan = this.planOf(call, route, subject);
+    const plan = this.planOf(call, caller, route, subject);
     if (plan === null) return;
     const fault = faultOf(plan);
     if (fault !== null) {
@@ -85,20 +90,25 @@ export class StreamRoutes {
     call.beginStream(headers, () => {
       sink.isBlocked = false;
     });
-    const stream = this.open(plan, sink);
+    const stream = this.open(call, caller, plan, sink);
     call.onGone = () => stream.close();
   }
 
   /** Returns null after it has refused the call. Messages from the reader are ignored. */
-  openSocket(call: HttpCall, route: Route, subject: string): SocketListener | null {
-    const plan = this.planOf(call, route, subject);
+  openSocket(
+    call: HttpCall,
+    caller: HttpCaller,
+    route: Route,
+    subject: string,
+  ): SocketListener | null {
+    const plan = this.planOf(call, caller, route, subject);
     if (plan === null) return null;
     let stream: EventStream | null = null;
     return {
       onOpen: (socket) => {
         const sink = new SocketSink(socket, call.onError);
         try {
-          stream = this.open(plan, sink);
+          stream = this.open(call, caller, plan, sink);
         } catch (error) {
           sink.fail(error);
         }
@@ -108,16 +118,35 @@ export class StreamRoutes {
     };
   }
 
-  private open(plan: StreamPlan, sink: EventSink): EventStream {
-    const over = (): void => void this.streams.delete(stream);
-    const stream: EventStream = new EventStream(this.replica, PRINCIPAL_BUILT_IN, plan, sink, over);
+  private open(call: HttpCall, caller: HttpCaller, plan: StreamPlan, sink: EventSink): EventStream {
+    const tenant = tenantKeyOf(caller.identity);
+    const count = (more: number): void => {
+      const streams = (this.countByTenant.get(tenant) ?? 0) + more;
+      if (streams === 0) this.countByTenant.delete(tenant);
+      else this.countByTenant.set(tenant, streams);
+    };
+    const over = (): void => {
+      this.streams.delete(stream);
+      count(-1);
+    };
+    const reader = { credential: caller.credential, origin: call.head.peer };
+    const stream: EventStream = new EventStream(this.replica, reader, plan, sink, over);
+    count(1);
     this.streams.add(stream);
     return stream;
   }
 
   /** Returns null after it has refused the call. */
-  private planOf(call: HttpCall, route: Route, subject: string): StreamPlan | null {
-    if (this.streams.size >= HTTP_STREAMS_MAX) {
+  private planOf(
+    call: HttpCall,
+    caller: HttpCaller,
+    route: Route,
+    subject: string,
+  ): StreamPlan | null {
+    const { size } = this.streams;
+    const { identity } = caller;
+    const own = identity.kind === 'open' ? 0 : (this.countByTenant.get(tenantKeyOf(identity)) ?? 0);
+    if (size >= HTTP_STREAMS_MAX || isBeyondShare(own, size, HTTP_STREAMS_MAX)) {
       answerOverloaded(call, this.nodeInfo());
       return null;
     }
@@ -135,9 +164,12 @@ export class StreamRoutes {
     const isPrefix = route.id === 'watch-prefix';
     const asked = values.get('revision');
     const revision = last ?? (typeof asked === 'number' ? asked : null);
+    const name = isPrefix ? String(values.get('prefix') ?? '') : subject;
+    const need = { verb: 'watch', subject: route.id, name, isPrefix } as const;
+    if (!this.authentication.authorize(call, caller, need)) return null;
     return {
-      name: isPrefix ? null : subject,
-      prefix: isPrefix ? String(values.get('prefix') ?? '') : null,
+      name: isPrefix ? null : name,
+      prefix: isPrefix ? name : null,
       revision,
       snapshot: values.get('snapshot') === true && revision === null,
       isElection: route.id === 'observe',

@@ -11,6 +11,7 @@ import type { Reply } from '../../wire/client/reply-decoder.js';
 import type { Dial, Endpoint, Transport } from '../../wire/client/transport.js';
 import type { PackValue } from '../../wire/msgpack/writer.js';
 import { Upstream, type Waiting } from './upstream.js';
+import { forwardHello, type UpstreamCaller } from './upstream-caller.js';
 
 const HANDSHAKE_MS_MAX = 2_000;
 
@@ -62,10 +63,17 @@ export class LeaderUpstream extends Upstream implements ConnectionOwner<Waiting>
     readonly nodeId: number,
     endpoint: Endpoint,
     private readonly forwarding: Forwarding,
+    caller: UpstreamCaller,
   ) {
     super();
     const dial = dialMember(nodeId, forwarding);
-    const options = { dial, endpoint, clientName: 'http-forward', handshakeMs: HANDSHAKE_MS_MAX };
+    const options = {
+      dial,
+      endpoint,
+      clientName: '',
+      hello: forwardHello(caller),
+      handshakeMs: HANDSHAKE_MS_MAX,
+    };
     this.connection = new ProtocolConnection(options, this, this.waiting);
   }
 

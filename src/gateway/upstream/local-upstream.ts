@@ -3,6 +3,9 @@
  * replica flushes the connection at the end of its turn.
  */
 import { assert } from '../../collections/assert.js';
+import { PRINCIPAL_BUILT_IN } from '../../core/locks/command.js';
+import type { Credential } from '../../replica/access/identity.js';
+import { type Origin, UNKNOWN_ORIGIN } from '../../replica/access/origin.js';
 import { Connection } from '../../replica/connection.js';
 import type { Transport } from '../../replica/ports.js';
 import { ErrorCode } from '../../schema/errors.js';
@@ -13,6 +16,7 @@ import { OutBuffer } from '../../wire/msgpack/out-buffer.js';
 import type { PackValue } from '../../wire/msgpack/writer.js';
 import { inReplica } from '../http/request-errors.js';
 import { Upstream } from './upstream.js';
+import type { UpstreamCaller } from './upstream-caller.js';
 
 /** The part of the replica that the gateway uses. */
 export interface LocalReplica {
@@ -30,12 +34,16 @@ export class InnerConnection implements Transport {
 
   constructor(
     private readonly replica: LocalReplica,
-    principal: number,
+    {
+      credential,
+      origin = UNKNOWN_ORIGIN,
+    }: { readonly credential: Credential; readonly origin?: Origin },
     private readonly onFrame: (bytes: Uint8Array, start: number, end: number) => void,
     private readonly backlog: () => number = () => 0,
   ) {
-    // The id can be 0, because connections are never looked up by id.
-    this.connection = new Connection(0, principal, this, 'http');
+    this.connection = new Connection(0, PRINCIPAL_BUILT_IN, this, 'http');
+    this.connection.credential = credential;
+    this.connection.origin = origin;
     this.connection.hasHandshake = true;
     inReplica(() => replica.connectionOpened(this.connection));
   }
@@ -69,7 +77,13 @@ export class InnerConnection implements Transport {
     }
   }
 
+  /** The replica ends the connection. Its last replies are delivered once the replica returns. */
   close(): void {
+    this.end();
+    queueMicrotask(() => this.flush());
+  }
+
+  end(): void {
     if (this.connection.closed) return;
     this.connection.closed = true;
     inReplica(() => this.replica.connectionClosed(this.connection));
@@ -87,15 +101,19 @@ export class InnerConnection implements Transport {
 export class LocalUpstream extends Upstream {
   private readonly inner: InnerConnection;
 
-  constructor(replica: LocalReplica, principal: number) {
+  constructor(replica: LocalReplica, caller: UpstreamCaller) {
     super();
-    this.inner = new InnerConnection(replica, principal, (bytes, start, end) => {
+    this.inner = new InnerConnection(replica, caller, (bytes, start, end) => {
       for (const reply of decodeReplies(bytes, start, end) ?? []) this.waiting.route(reply, this);
     });
   }
 
+  get isClosed(): boolean {
+    return this.inner.connection.closed;
+  }
+
   close(): void {
-    this.inner.close();
+    this.inner.end();
     this.loseAll(true);
   }
 
@@ -104,11 +122,13 @@ export class LocalUpstream extends Upstream {
     deadlineMs: number,
     operation: readonly PackValue[],
   ): void {
-    this.inner.send(correlation, deadlineMs, operation);
+    if (this.isClosed) queueMicrotask(() => this.loseAll(false));
+    else this.inner.send(correlation, deadlineMs, operation);
   }
 
   /** A node that has stepped down keeps no waits alive, so queued callers must retry elsewhere. */
   override onNotice(reply: Reply): void {
     if (reply.code === ErrorCode.NotLeader) this.loseQueued();
+    else if (reply.code === ErrorCode.Unauthenticated) this.loseAll(true);
   }
 }

@@ -1,18 +1,14 @@
 /**
- * Chooses the upstream for each HTTP request: this node's own replica, or the connection to the
+ * Chooses the upstream for each request of one caller: this node's own replica, or the connection to the
  * leader. Connections to former leaders stay open for a while to receive their last replies.
  */
 
-import {
-  FORWARD_LINGER_MS,
-  FORWARD_SILENCE_MS,
-  HTTP_CALLS_MAX,
-  HTTP_CALLS_RESERVE,
-} from '../../limits.js';
+import { FORWARD_LINGER_MS, FORWARD_SILENCE_MS } from '../../limits.js';
 import type { Endpoint } from '../../wire/client/transport.js';
 import { type Forwarding, LeaderUpstream } from './leader-upstream.js';
 import { type LocalReplica, LocalUpstream } from './local-upstream.js';
 import type { Upstream } from './upstream.js';
+import type { UpstreamCaller } from './upstream-caller.js';
 
 const TICK_MS = 100;
 
@@ -39,10 +35,10 @@ export class UpstreamPool {
   constructor(
     private readonly replica: LeaderAwareReplica,
     private readonly nodeId: number,
-    principal: number,
+    private readonly caller: UpstreamCaller,
     private readonly forwarding: Forwarding,
   ) {
-    this.local = new LocalUpstream(replica, principal);
+    this.local = new LocalUpstream(replica, caller);
   }
 
   /** Unanswered requests over all upstreams. */
@@ -50,12 +46,6 @@ export class UpstreamPool {
     let count = this.local.unanswered + (this.leader?.unanswered ?? 0);
     for (const upstream of this.retired.keys()) count += upstream.unanswered;
     return count;
-  }
-
-  /** Commands of high priority have a reserve, so they are rejected last. */
-  isFull(hasReserve: boolean): boolean {
-    const reserve = hasReserve ? HTTP_CALLS_RESERVE : 0;
-    return this.unanswered >= HTTP_CALLS_MAX + reserve;
   }
 
   /**
@@ -70,7 +60,7 @@ export class UpstreamPool {
     }
     if (this.leader === null) {
       const address = splitAddress(this.replica.leaderAddress);
-      this.leader = new LeaderUpstream(leaderId, address, this.forwarding);
+      this.leader = new LeaderUpstream(leaderId, address, this.forwarding, this.caller);
       this.ticker ??= setInterval(() => this.tick(), TICK_MS).unref();
     }
     return this.leader.isFull ? null : this.leader;

@@ -32,9 +32,3 @@ export class AuditReads {
     return this.waiting.length + this.reading.size;
   }
 }
-
-export function startsWith(name: Uint8Array, prefix: Uint8Array): boolean {
-  if (name.length < prefix.length) return false;
-  for (let at = 0; at < prefix.length; at += 1) if (name[at] !== prefix[at]) return false;
-  return true;
-}

@@ -10,11 +10,15 @@ import type { AuditRow } from '../../wire/client/audit.js';
 import type { Query } from '../../wire/client/query.js';
 import { encodeAuditPage } from '../../wire/client/query-reply.js';
 import { encodeCompacted } from '../../wire/client/watch.js';
+import { rightsOf } from '../access/authorize.js';
+import { followAccess } from '../access/review.js';
+import { hasPrefix } from '../access/rights.js';
 import type { Connection } from '../connection.js';
 import type { HistoryPage } from '../ports.js';
 import type { ReplicaState } from '../state.js';
 import { finishReply, replyRefusal } from '../write/replies.js';
-import { AuditRead, startsWith } from './audit-reads.js';
+import { AuditRead } from './audit-reads.js';
+import { shownRows } from './audit-view.js';
 
 const RETRY_MS = 50;
 
@@ -90,7 +94,7 @@ function serve(state: ReplicaState, read: AuditRead): number {
   const from = read.next;
   while (read.next < events.next && rows.length < read.limit) {
     if (read.next - from >= AUDIT_VISITS_MAX || !isInMemory(state, read.next)) break;
-    const row = rowAt(state, read.next, read.prefix);
+    const row = rowAt(state, read);
     read.next += 1;
     if (row !== null) rows.push(row);
   }
@@ -105,8 +109,10 @@ function isInMemory(state: ReplicaState, revision: number): boolean {
   return revision >= events.oldest && raft.entryAt(events.indexOf(revision)) !== undefined;
 }
 
-function rowAt(state: ReplicaState, revision: number, prefix: Uint8Array): AuditRow | null {
-  return startsWith(state.events.nameOf(revision), prefix) ? rowOf(state, revision) : null;
+function rowAt(state: ReplicaState, { next, prefix, connection }: AuditRead): AuditRow | null {
+  const name = state.events.nameOf(next);
+  const isShown = hasPrefix(name, prefix) && rightsOf(state, connection).allows('audit', name);
+  return isShown ? rowOf(state, next) : null;
 }
 
 /** The row of one event, null when it or its entry has left memory. */
@@ -157,6 +163,7 @@ export function onHistory(state: ReplicaState, readId: number, page: HistoryPage
   const read = audits.reading.get(readId);
   audits.reading.delete(readId);
   if (read === undefined || read.connection.closed) return;
+  followAccess(state);
   if (page === null) {
     refuse(state, read);
     return;
@@ -171,13 +178,14 @@ function give(state: ReplicaState, read: AuditRead, rows: readonly AuditRow[]): 
   const { connection, correlation } = read;
   const { machine, options, counters } = state;
   const oldest = oldestAudited(state);
-  const page = { rows, next: read.next, oldest, revision: machine.revision };
+  const { shown, next } = shownRows(machine.access, rightsOf(state, connection), rows, read.next);
+  const page = { rows: shown, next, oldest, revision: machine.revision };
   // With an attribution in each row a page can exceed half a frame, so it starts a new one.
   connection.sealFrame();
   const out = connection.beginItem();
   encodeAuditPage(out, correlation, machine.now, page, options.clusterId);
   finishReply(state, connection);
-  counters.audit_events_told += rows.length;
+  counters.audit_events_told += shown.length;
 }
 
 /** Replies COMPACTED. */

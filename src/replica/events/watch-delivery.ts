@@ -5,7 +5,6 @@
  */
 import { US_PER_MS } from '../../collections/units.js';
 import {
-  CONNECTION_WATCHES_MAX,
   GET_WAITERS_MAX,
   LIST_ROWS_MAX,
   LIST_VISITS_MAX,
@@ -16,11 +15,7 @@ import {
   WATCH_OUT_BYTES_MAX,
   WATCH_PROGRESS_MS,
   WATCH_ROWS_MAX,
-  WATCHES_MAX,
 } from '../../limits.js';
-import { OutcomeCode } from '../../schema/errors.js';
-import type { Query } from '../../wire/client/query.js';
-import { encodePong } from '../../wire/client/query-reply.js';
 import {
   encodeCompacted,
   encodeEvents,
@@ -30,50 +25,11 @@ import {
 import { OutBuffer } from '../../wire/msgpack/out-buffer.js';
 import type { Connection } from '../connection.js';
 import type { ReplicaState } from '../state.js';
-import { finishReply, markDirty, onAnswered, replyRefusal } from '../write/replies.js';
+import { markDirty } from '../write/replies.js';
 import { isInSnapshot, isPassed, keyOf, type Topic, type Watch } from './watch-table.js';
 
 const NO_ROWS = new OutBuffer();
 const EVENTS_PER_CLOCK_READ = 32;
-
-/** Begins a watch, or refuses it. */
-export function admitWatch(
-  state: ReplicaState,
-  connection: Connection,
-  correlation: number,
-  query: Query,
-): void {
-  const { watches, events, machine } = state;
-  const isFull = watches.countOf(connection) >= CONNECTION_WATCHES_MAX;
-  if (isFull || watches.count >= WATCHES_MAX) {
-    replyRefusal(state, connection, correlation, OutcomeCode.Limit, null, -1, 'watches');
-    return;
-  }
-  const from = query.revision < 0 ? events.next : query.revision;
-  if (from < events.oldest) {
-    sendCompacted(state, connection, correlation, null);
-    onAnswered(state, connection);
-    return;
-  }
-  const watch = watches.add(connection, correlation, query.name, query.isPrefix, from);
-  watch.isTakingSnapshot = query.snapshot;
-  watch.sentUs = state.nowUs;
-  encodeEvents(connection.beginItem(), correlation, machine.now, NO_ROWS, 0, from - 1);
-  finishReply(state, connection);
-  state.options.turn.soon();
-}
-
-/** Ends a watch; ending one that is not there is fine. */
-export function admitUnwatch(
-  state: ReplicaState,
-  connection: Connection,
-  correlation: number,
-  watchCorrelation: number,
-): void {
-  state.watches.remove(connection, watchCorrelation);
-  encodePong(connection.beginItem(), correlation, state.machine.now);
-  finishReply(state, connection);
-}
 
 /** Delivers the newly applied events at the end of a turn. */
 export function deliverToWatches(state: ReplicaState): void {
@@ -272,7 +228,8 @@ function sendSnapshotPage(state: ReplicaState, watch: Watch): number {
     watch.isTakingSnapshot = false;
     return 1;
   }
-  const page = machine.list(topic.name, watch.cursor, LIST_ROWS_MAX, LIST_VISITS_MAX);
+  const page = machine.list(topic.names, watch.cursor, LIST_ROWS_MAX, LIST_VISITS_MAX);
+  state.counters.names_listed += page.locks.length;
   encodeSnapshotPart(connection.beginItem(), correlation, machine.now, page.locks, begun);
   finishMessage(state, watch);
   watch.cursor = page.cursor;
@@ -289,7 +246,7 @@ function endPassed(state: ReplicaState, watch: Watch): void {
   sendCompacted(state, connection, correlation, message);
 }
 
-function sendCompacted(
+export function sendCompacted(
   state: ReplicaState,
   connection: Connection,
   correlation: number,

@@ -5,6 +5,7 @@
  */
 
 import { OutBuffer } from '../../wire/msgpack/out-buffer.js';
+import { hasPrefix } from '../access/rights.js';
 import type { Connection } from '../connection.js';
 import type { EventRing } from './event-ring.js';
 
@@ -56,17 +57,21 @@ export class Topic {
   firstRevision = 0;
   lastRevision = 0;
 
+  /** The name, or the first prefix. */
+  readonly name: Uint8Array;
+
   constructor(
-    readonly name: Uint8Array,
+    /** One name, or disjoint prefixes in byte order: the part of a prefix that may be watched. */
+    readonly names: readonly Uint8Array[],
     readonly isPrefix: boolean,
     readonly key: string,
-  ) {}
+  ) {
+    this.name = names[0] as Uint8Array;
+  }
 
   matches(name: Uint8Array): boolean {
-    const own = this.name;
-    if (this.isPrefix ? name.length < own.length : name.length !== own.length) return false;
-    for (let at = 0; at < own.length; at += 1) if (name[at] !== own[at]) return false;
-    return true;
+    if (!this.isPrefix && name.length !== this.name.length) return false;
+    return this.names.some((prefix) => hasPrefix(name, prefix));
   }
 }
 
@@ -88,6 +93,8 @@ export class Watches {
   progressCheckedUs = 0;
   private readonly exact = new Map<string, Topic>();
   private readonly prefixes = new Map<number, Map<string, Topic>>();
+  /** Topics of several prefixes. */
+  private readonly composites = new Map<string, Topic>();
   private readonly byConnection = new Map<Connection, Map<number, Watch>>();
   /** In the order of their numbers. */
   readonly all = new Set<Watch>();
@@ -95,6 +102,10 @@ export class Watches {
 
   get count(): number {
     return this.all.size;
+  }
+
+  of(connection: Connection): Watch[] {
+    return [...(this.byConnection.get(connection)?.values() ?? [])];
   }
 
   countOf(connection: Connection): number {
@@ -105,15 +116,16 @@ export class Watches {
   add(
     connection: Connection,
     correlation: number,
-    name: Uint8Array,
+    names: readonly Uint8Array[],
     isPrefix: boolean,
     next: number,
   ): Watch {
     this.remove(connection, correlation);
-    const topic = this.topicOf(name, isPrefix);
+    const topic = this.topicOf(names, isPrefix);
     this.lastNumber += 1;
     const watch = new Watch(this.lastNumber, connection, correlation, topic, next);
     topic.count += 1;
+    for (const account of connection.accounts) account.watches += 1;
     this.all.add(watch);
     this.behind.push(watch);
     const own = this.byConnection.get(connection);
@@ -167,12 +179,23 @@ export class Watches {
       const topic = topics.get(key.slice(0, length));
       if (topic !== undefined) visit(topic);
     }
+    for (const topic of this.composites.values()) if (topic.matches(name)) visit(topic);
   }
 
   forEachLive(visit: (watch: Watch) => void): void {
-    for (const topic of this.exact.values()) topic.live.forEach(visit);
-    for (const topics of this.prefixes.values()) {
-      for (const topic of topics.values()) topic.live.forEach(visit);
+    for (const topic of this.topics()) topic.live.forEach(visit);
+  }
+
+  /** The most watches that one topic has. */
+  greatestFanOut(): number {
+    let greatest = 0;
+    for (const { count } of this.topics()) greatest = Math.max(greatest, count);
+    return greatest;
+  }
+
+  private *topics(): Generator<Topic> {
+    for (const topics of [this.exact, ...this.prefixes.values(), this.composites]) {
+      yield* topics.values();
     }
   }
 
@@ -181,10 +204,11 @@ export class Watches {
     watch.isEnded = true;
     topic.live.delete(watch);
     topic.count -= 1;
+    for (const account of watch.connection.accounts) account.watches -= 1;
     this.all.delete(watch);
     if (topic.count > 0) return;
-    if (!topic.isPrefix) {
-      this.exact.delete(topic.key);
+    if (!topic.isPrefix || topic.names.length > 1) {
+      (topic.isPrefix ? this.composites : this.exact).delete(topic.key);
       return;
     }
     const topics = this.prefixes.get(topic.name.length);
@@ -192,16 +216,17 @@ export class Watches {
     if (topics?.size === 0) this.prefixes.delete(topic.name.length);
   }
 
-  private topicOf(name: Uint8Array, isPrefix: boolean): Topic {
-    let topics = this.exact;
-    if (isPrefix) {
-      topics = this.prefixes.get(name.length) ?? new Map<string, Topic>();
-      this.prefixes.set(name.length, topics);
+  private topicOf(names: readonly Uint8Array[], isPrefix: boolean): Topic {
+    // No name has a control character.
+    const key = names.map(keyOf).join('\n');
+    let topics = names.length > 1 ? this.composites : this.exact;
+    if (isPrefix && names.length === 1) {
+      topics = this.prefixes.get(key.length) ?? new Map<string, Topic>();
+      this.prefixes.set(key.length, topics);
     }
-    const key = keyOf(name);
     const known = topics.get(key);
     if (known !== undefined) return known;
-    const topic = new Topic(name, isPrefix, key);
+    const topic = new Topic(names, isPrefix, key);
     topics.set(key, topic);
     return topic;
   }

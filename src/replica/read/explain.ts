@@ -15,9 +15,11 @@ import { encodeExplanation, type RequestReading } from '../../wire/client/explai
 import { isSameBytes } from '../../wire/disk/membership-record.js';
 import { decodeText } from '../../wire/msgpack/utf8.js';
 import type { PackValue } from '../../wire/msgpack/writer.js';
+import { rightsOf } from '../access/authorize.js';
 import { auditedRow } from '../events/audit.js';
 import type { ReplicaState } from '../state.js';
 import { finishReply } from '../write/replies.js';
+import { readableSession } from './own-session.js';
 import type { PendingRead } from './pending-reads.js';
 
 export function answerExplain(state: ReplicaState, read: PendingRead): void {
@@ -34,16 +36,18 @@ export function answerExplain(state: ReplicaState, read: PendingRead): void {
     const { id0, id1, id2, id3 } = outcome;
     lease = machine.readLease(connection.principal, id0, id1, id2, id3);
   }
-  const revisions = newestEvents(state, name);
+  // Only a placeholder, sent to ask about a request or a lease, can be unreadable here.
+  const isReadable = rightsOf(state, connection).allows('read', name);
+  const revisions = isReadable ? newestEvents(state, name) : [];
   encodeExplanation(connection.beginItem(), correlation, {
     clusterTime: machine.now,
-    lock: machine.get(name, 0, name.length, GET_WAITERS_MAX),
+    lock: isReadable ? machine.get(name, 0, name.length, GET_WAITERS_MAX) : null,
     events: revisions.map((revision) => eventRow(state, revision)),
     request,
     lease,
     revision: machine.revision,
     appliedIndex,
-    rule: machine.readRule(name, 0, name.length),
+    rule: isReadable ? machine.readRule(name, 0, name.length) : null,
     attributions: attributionsOf(state, revisions, lease),
     grantsFrom: machine.grantsFrom,
   });
@@ -61,8 +65,7 @@ function readRequest(state: ReplicaState, read: PendingRead): RequestReading | n
   if (query.requestKind === RequestKind.Free) {
     found = machine.lookupFree(principal, query.request, outcome);
   } else {
-    const { session0, session1, session2, session3 } = query;
-    const session = machine.findSession(principal, session0, session1, session2, session3);
+    const session = readableSession(state, read);
     if (session === null) found = 'session_gone';
     else found = machine.lookupSequence(session.slot, query.requestSequence, outcome);
   }

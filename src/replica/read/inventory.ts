@@ -1,6 +1,7 @@
 /**
  * Answers one page of the inventory: the cluster's sessions and waits, or this node's connections
- * and watches. No state is kept between pages.
+ * and watches. Rows with a name that the caller may not read are left out. No state is kept
+ * between pages.
  */
 
 import type { Page } from '../../core/locks/queries/inventory.js';
@@ -18,6 +19,8 @@ import {
 } from '../../wire/client/inventory.js';
 import { encodeFields } from '../../wire/client/reply.js';
 import type { PackValue } from '../../wire/msgpack/writer.js';
+import { rightsOf } from '../access/authorize.js';
+import type { Rights } from '../access/rights.js';
 import type { ReplicaState } from '../state.js';
 import { finishReply, replyRefusal } from '../write/replies.js';
 import type { PendingRead } from './pending-reads.js';
@@ -36,7 +39,7 @@ export function answerInventory(
     return 0;
   }
   const { machine, options, appliedIndex } = state;
-  const { rows, next, visits } = readPage(state, query);
+  const { rows, next, visits } = readPage(state, query, rightsOf(state, connection));
   const cursor = next === null ? null : cursorText({ scope, position: next });
   const fields = [rows, cursor, options.nodeId, machine.revision, appliedIndex];
   const before = connection.out.length;
@@ -54,7 +57,11 @@ function scopeOf({ options, counters }: ReplicaState, kind: InventoryKind): stri
   return `${INVENTORY_KINDS[kind]}-${nodeId}-${seed}-${counters.snapshots_installed}`;
 }
 
-function readPage(state: ReplicaState, { kind, cursor, limit }: InventoryQuery): Page<PackValue> {
+function readPage(
+  state: ReplicaState,
+  { kind, cursor, limit }: InventoryQuery,
+  rights: Rights,
+): Page<PackValue> {
   const { machine, watches } = state;
   const from = cursor?.position ?? 0;
   const bounds = { from, limit, visitsMax: LIST_VISITS_MAX };
@@ -65,7 +72,10 @@ function readPage(state: ReplicaState, { kind, cursor, limit }: InventoryQuery):
     }
     case 'waits': {
       const page = machine.listWaits(bounds);
-      return { ...page, rows: page.rows.map(waitRow) };
+      return {
+        ...page,
+        rows: page.rows.filter(({ name }) => rights.allows('read', name)).map(waitRow),
+      };
     }
     case 'connections':
       return pageOf(state.connections, from, limit, (each) => {
@@ -74,6 +84,7 @@ function readPage(state: ReplicaState, { kind, cursor, limit }: InventoryQuery):
       });
     case 'watches':
       return pageOf(watches.all, from, limit, (each) => {
+        if (!each.topic.names.every((name) => rights.allows('read', name))) return null;
         const next = each.isLive ? watches.seen : each.next;
         return watchRow(each.connection, each.topic, next, each.isBlocked);
       });
@@ -95,7 +106,8 @@ function pageOf<Item extends { readonly number: number }>(
   for (const item of all) {
     if (rows.length === limit) return { rows, next: item.number, visits };
     visits += 1;
-    if (item.number >= from) rows.push(rowOf(item));
+    const row = item.number >= from ? rowOf(item) : null;
+    if (row !== null) rows.push(row);
   }
   return { rows, next: null, visits };
 }

@@ -12,6 +12,8 @@ export interface PendingRead {
   readonly query: Query;
   /** ClockPort µs. */
   readonly deadlineUs: number;
+  /** True for a request that was refused, and is decided again at its read point. */
+  readonly isConfirming?: boolean;
 }
 
 interface ReadBatch {
@@ -86,6 +88,9 @@ export class PendingReads {
     this.ready.push(read);
   }
 
+  /** True once a linearizable read has reached its read point. */
+  wasEverCurrent = false;
+
   /** Makes ready what waited for an index or a revision that is there now. */
   promote(appliedIndex: number, revision: number): void {
     if (this.confirmed.length > 0) {
@@ -94,6 +99,7 @@ export class PendingReads {
         if (batch.index <= appliedIndex) this.ready.push(...batch.reads);
         else later.push(batch);
       }
+      this.wasEverCurrent ||= later.length < this.confirmed.length;
       this.confirmed = later;
     }
     if (this.early.length === 0) return;

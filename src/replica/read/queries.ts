@@ -3,22 +3,26 @@
  * that need a read point.
  */
 import { assert } from '../../collections/assert.js';
-import { FRAME_BYTES_MAX, PENDING_READS_MAX } from '../../limits.js';
+import { PENDING_READS_MAX } from '../../limits.js';
 import type { QueryCommands } from '../../schema/commands.js';
-import { CommandKind } from '../../schema/commands.js';
+import { CommandKind, commandRow } from '../../schema/commands.js';
+import type { CommandRow } from '../../schema/define.js';
 import { ErrorCode, OutcomeCode } from '../../schema/errors.js';
-import { FRAME_VERSION } from '../../wire/client/frame.js';
+import { VERB_ROWS } from '../../schema/verbs.js';
 import { isReplicated } from '../../wire/client/inventory.js';
 import { decodeQuery, Query } from '../../wire/client/query.js';
-import { encodeHello, encodePong } from '../../wire/client/query-reply.js';
+import { encodePong } from '../../wire/client/query-reply.js';
+import { attemptOf, mayRunQuery, note, replyDenied, rightsOf } from '../access/authorize.js';
+import { handleHello } from '../access/hello.js';
 import type { Connection } from '../connection.js';
 import { admitAudit } from '../events/audit.js';
-import { admitUnwatch, admitWatch } from '../events/watch-delivery.js';
+import { admitUnwatch, admitWatch } from '../events/watch-admission.js';
 import { changeMembers } from '../members/change-members.js';
+import { refuseOverRate } from '../quotas/limits.js';
 import type { ReplicaState } from '../state.js';
-import { memberRows } from '../status.js';
 import { replyFault } from '../write/bad-request.js';
 import { finishReply, replyNotLeader, replyRefusal } from '../write/replies.js';
+import { tryConfirm } from './confirm.js';
 import type { PendingRead } from './pending-reads.js';
 
 const RETRY_OVERLOADED_MS = 50;
@@ -38,7 +42,25 @@ export function admitQuery(
     replyFault(state, connection, bytes, fault);
     return;
   }
-  HANDLERS[query.command]?.(state, { connection, correlation, query, deadlineUs });
+  const row = commandRow(query.command) as CommandRow;
+  const isHigh = row.verb === 'self' || row.verb === 'members' || row.verb === 'auth';
+  const nowUs = state.options.clock.nowUs();
+  if (refuseOverRate(state, connection, correlation, isHigh, nowUs)) return;
+  runQuery(state, { connection, correlation, query, deadlineUs });
+}
+
+/** Authorizes a query and passes it to its handler. */
+export function runQuery(state: ReplicaState, read: PendingRead): void {
+  const { connection, correlation, query } = read;
+  const row = commandRow(query.command) as CommandRow;
+  if (!mayRunQuery(state, connection, row, query)) {
+    if (!tryConfirm(state, read)) replyDenied(state, connection, correlation, row, query.name);
+    return;
+  }
+  // A membership change has an event of its own.
+  const isAudited = VERB_ROWS[row.verb].isPrivileged === true && row.number !== CommandKind.Member;
+  if (isAudited) note(state, attemptOf(connection, row, query.name), OutcomeCode.Ok);
+  HANDLERS[query.command]?.(state, read);
 }
 
 type Handler = (state: ReplicaState, read: PendingRead) => void;
@@ -49,9 +71,8 @@ const HANDLERS_BY_NAME: Record<keyof QueryCommands, Handler> = {
   Ping: replyOk,
   Transfer: transfer,
   Abandon: abandon,
-  Watch: (state, read) => admitWatch(state, read.connection, read.correlation, read.query),
-  Unwatch: (state, { connection, correlation, query }) =>
-    admitUnwatch(state, connection, correlation, query.correlation),
+  Watch: (state, read) => admitWatch(state, read, rightsOf(state, read.connection)),
+  Unwatch: admitUnwatch,
   Audit: (state, { connection, correlation, query, deadlineUs }) =>
     admitAudit(state, connection, correlation, query, deadlineUs),
   Member: (state, { query, ...caller }) => {
@@ -67,6 +88,12 @@ const HANDLERS_BY_NAME: Record<keyof QueryCommands, Handler> = {
   Status: enqueueRead,
   Explain: enqueueRead,
   Inventory: enqueueRead,
+  WhoAmI: enqueueRead,
+  AuthStatus: enqueueRead,
+  Principals: enqueueRead,
+  Roles: enqueueRead,
+  Quotas: enqueueRead,
+  SettingsGet: enqueueRead,
 };
 
 const HANDLERS: (Handler | undefined)[] = [];
@@ -82,6 +109,8 @@ function replyOk(state: ReplicaState, { connection, correlation }: PendingRead):
 /** True for queries that can be answered from any local state. */
 function needsNoReadPoint(query: Query): boolean {
   const { command: kind, inventory } = query;
+  // A dashboard asks for it first, also when there is no quorum.
+  if (kind === CommandKind.WhoAmI) return true;
   if (inventory !== null) return !isReplicated(inventory.kind);
   return query.stale || kind === CommandKind.Status || kind === CommandKind.Members;
 }
@@ -93,29 +122,9 @@ function enqueueRead(state: ReplicaState, read: PendingRead): void {
     replyRefusal(state, connection, correlation, ErrorCode.Overloaded, null, RETRY_OVERLOADED_MS);
     return;
   }
-  if (needsNoReadPoint(query)) reads.addReady(read);
+  if (read.isConfirming === true) reads.addReady({ ...read, isConfirming: false });
+  else if (needsNoReadPoint(query)) reads.addReady(read);
   else reads.gathered.push(read);
-}
-
-function handleHello(state: ReplicaState, { connection, correlation, query }: PendingRead): void {
-  const { options, raft } = state;
-  if (query.versionMax < FRAME_VERSION) {
-    replyRefusal(state, connection, correlation, ErrorCode.UnsupportedVersion);
-    return;
-  }
-  connection.hasHandshake = true;
-  connection.clientName = query.clientName;
-  encodeHello(connection.beginItem(), correlation, {
-    version: FRAME_VERSION,
-    featureLevel: state.machine.featureLevel,
-    nodeId: options.nodeId,
-    leaderId: raft.leaderId,
-    shardCount: 1,
-    clusterId: options.clusterId,
-    frameBytesMax: FRAME_BYTES_MAX,
-    members: memberRows(state),
-  });
-  finishReply(state, connection);
 }
 
 function transfer(state: ReplicaState, read: PendingRead): void {

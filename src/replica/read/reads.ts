@@ -3,7 +3,6 @@
  * serves all reads of a turn.
  */
 import { US_PER_MS } from '../../collections/units.js';
-import type { SessionReading } from '../../core/locks/lock-machine.js';
 import type { LookupState } from '../../core/locks/queries/lock-state.js';
 import {
   CONNECTION_OUT_BYTES_MAX,
@@ -14,7 +13,8 @@ import {
   READ_BYTES_PER_TURN,
   READ_US_MAX,
 } from '../../limits.js';
-import { CommandKind } from '../../schema/commands.js';
+import { CommandKind, commandRow } from '../../schema/commands.js';
+import type { CommandRow } from '../../schema/define.js';
 import { ErrorCode, OutcomeCode } from '../../schema/errors.js';
 import { RequestKind } from '../../schema/slots.js';
 import {
@@ -27,12 +27,17 @@ import {
   type ReadPoint,
 } from '../../wire/client/query-reply.js';
 import { encodeLookup } from '../../wire/client/reply.js';
+import { mayRunQuery, replyDenied, rightsOf } from '../access/authorize.js';
+import { followAccess } from '../access/review.js';
 import type { ReplicaState } from '../state.js';
 import { memberRows, readStatus } from '../status.js';
 import { finishReply, replyRefusal } from '../write/replies.js';
+import { answerAccessRead } from './access-reads.js';
 import { answerExplain } from './explain.js';
 import { answerInventory } from './inventory.js';
+import { findSession, readableSession } from './own-session.js';
 import type { PendingRead } from './pending-reads.js';
+import { runQuery } from './queries.js';
 
 const RETRY_MS = 1_000;
 
@@ -52,6 +57,7 @@ export function answerReads(state: ReplicaState): void {
   const { reads, machine, options } = state;
   reads.promote(state.appliedIndex, machine.revision);
   if (reads.readyCount === 0) return;
+  followAccess(state);
   const untilUs = options.clock.nowUs() + READ_US_MAX;
   let budget = READ_BYTES_PER_TURN;
   while (budget > 0) {
@@ -67,6 +73,16 @@ export function answerReads(state: ReplicaState): void {
 function answerBounded(state: ReplicaState, read: PendingRead): number {
   const { connection, correlation } = read;
   if (connection.closed) return 0;
+  if (read.isConfirming === true) {
+    runQuery(state, read);
+    return 0;
+  }
+  // The caller's rights may have changed while the read waited.
+  const row = commandRow(read.query.command) as CommandRow;
+  if (!mayRunQuery(state, connection, row, read.query)) {
+    replyDenied(state, connection, correlation, row, read.query.name);
+    return 0;
+  }
   const before = connection.out.length;
   if (before + connection.transport.backlogBytes > CONNECTION_OUT_BYTES_MAX) {
     const message = 'too many unread replies on this connection: read them, then retry';
@@ -81,7 +97,7 @@ function answerBounded(state: ReplicaState, read: PendingRead): number {
   state.counters.reads += 1;
   if (read.query.command === CommandKind.List) return answerList(state, read);
   if (read.query.inventory !== null) return answerInventory(state, read, read.query.inventory);
-  answerRead(state, read);
+  if (!answerAccessRead(state, read)) answerRead(state, read);
   return connection.out.length - before;
 }
 
@@ -143,6 +159,7 @@ function answerGet(state: ReplicaState, read: PendingRead): void {
   const { name } = query;
   const lock = state.machine.get(name, 0, name.length, GET_WAITERS_MAX);
   const rule = state.machine.readRule(name, 0, name.length);
+  if (lock === null) state.counters.names_missed += 1;
   encodeLock(connection.beginItem(), correlation, lock, readPoint(state, query.stale), rule);
   finishReply(state, connection);
 }
@@ -151,7 +168,9 @@ function answerGet(state: ReplicaState, read: PendingRead): void {
 function answerList(state: ReplicaState, read: PendingRead): number {
   const { connection, correlation, query } = read;
   const cursor = query.cursorOffset < 0 ? null : query.cursor;
-  const page = state.machine.list(query.name, cursor, query.limit, LIST_VISITS_MAX);
+  const prefixes = rightsOf(state, connection).within('list', query.name);
+  const page = state.machine.list(prefixes, cursor, query.limit, LIST_VISITS_MAX);
+  state.counters.names_listed += page.locks.length;
   const point = readPoint(state, query.stale);
   encodeLockPage(connection.beginItem(), correlation, page.locks, page.cursor, point);
   finishReply(state, connection);
@@ -165,7 +184,7 @@ function answerLookup(state: ReplicaState, read: PendingRead): void {
   if (query.requestKind === RequestKind.Free) {
     found = machine.lookupFree(connection.principal, query.request, outcome);
   } else {
-    const reading = findSession(state, read);
+    const reading = readableSession(state, read);
     if (reading === null) {
       replyRefusal(state, connection, correlation, OutcomeCode.SessionExpired);
       return;
@@ -178,21 +197,11 @@ function answerLookup(state: ReplicaState, read: PendingRead): void {
   finishReply(state, connection);
 }
 
-function findSession(state: ReplicaState, read: PendingRead): SessionReading | null {
-  const { query, connection } = read;
-  return state.machine.findSession(
-    connection.principal,
-    query.session0,
-    query.session1,
-    query.session2,
-    query.session3,
-  );
-}
-
 function answerCheck(state: ReplicaState, read: PendingRead): void {
   const { machine } = state;
   const { connection, correlation, query } = read;
   const lock = machine.get(query.name, 0, query.name.length, 0);
+  if (lock === null) state.counters.names_missed += 1;
   const current = lock === null || lock.holder === null ? 0 : lock.holder.token;
   const isCurrent = current !== 0 && query.token === current;
   encodeCheck(connection.beginItem(), correlation, machine.now, isCurrent, current);

@@ -18,10 +18,14 @@ import { CommandKind, commandRow } from '../../schema/commands.js';
 import type { CommandRow } from '../../schema/define.js';
 import { LOGGED_COMMAND_MIN } from '../../schema/define.js';
 import { ErrorCode, OutcomeCode } from '../../schema/errors.js';
-import { RequestKind } from '../../schema/slots.js';
 import { decodeOperation } from '../../wire/client/operation.js';
+import { mayRunCommand, replyDenied } from '../access/authorize.js';
+import { followAccess } from '../access/review.js';
+import { unsafeChange } from '../access/safe-changes.js';
 import type { Connection } from '../connection.js';
 import { describeLevel, refuseCommand } from '../members/feature-level.js';
+import { RETRY_LIMIT_MS, refuseOverRate } from '../quotas/limits.js';
+import { tryCharge } from '../quotas/operation-quotas.js';
 import { admitQuery } from '../read/queries.js';
 import { isServing, type ReplicaState } from '../state.js';
 import { replyFault } from './bad-request.js';
@@ -50,6 +54,7 @@ export function admitFrame(
 ): boolean {
   const { frame } = state;
   const nowUs = state.options.clock.nowUs();
+  followAccess(state);
   if (frame.open(bytes, start, end) === 0) {
     while (frame.next()) {
       connection.unanswered += 1;
@@ -111,7 +116,10 @@ function admitOperation(
   if (!isAllowed(state, connection, correlation, row)) return;
   if (!command.isFast && refuseAboveLevel(state, connection, correlation, row)) return;
   const { writer, open } = state;
-  if (isOverloaded(state, row.priority === 'high')) {
+  const isHigh = row.priority === 'high';
+  const hasAccounts = connection.accounts.length > 0;
+  if (hasAccounts && refuseOverRate(state, connection, correlation, isHigh, nowUs)) return;
+  if (isOverloaded(state, isHigh)) {
     replyRefusal(state, connection, correlation, ErrorCode.Overloaded, null, RETRY_OVERLOADED_MS);
     return;
   }
@@ -119,6 +127,7 @@ function admitOperation(
     replyRefusal(state, connection, correlation, ErrorCode.NoSpace, null, RETRY_NO_SPACE_MS);
     return;
   }
+  if (!tryCharge(state, connection, correlation, row)) return;
   writer.addOperation(
     connection.principal,
     OPERATION_VERSION,
@@ -180,8 +189,14 @@ function isAllowed(
   row: CommandRow,
 ): boolean {
   const { command, machine, outcome } = state;
-  if (row.isInternal) {
-    replyRefusal(state, connection, correlation, OutcomeCode.Forbidden);
+  if (!mayRunCommand(state, connection, row, command)) {
+    const { bytes, nameOffset: at, nameBytes } = command;
+    replyDenied(state, connection, correlation, row, bytes.subarray(at, at + nameBytes));
+    return false;
+  }
+  const unsafe = row.isAdmin && !isDecided(state, command) ? unsafeChange(state, command) : null;
+  if (unsafe !== null) {
+    replyRefusal(state, connection, correlation, OutcomeCode.BadRequest, unsafe[1], -1, unsafe[0]);
     return false;
   }
   if (command.kind === CommandKind.SessionTakeOver) {
@@ -189,20 +204,8 @@ function isAllowed(
     return false;
   }
   if (command.waitMs > 0 && connection.waiting >= CONNECTION_WAITS_MAX) {
-    replyRefusal(state, connection, correlation, OutcomeCode.Limit, null, -1, 'waits');
+    replyRefusal(state, connection, correlation, OutcomeCode.Limit, null, RETRY_LIMIT_MS, 'waits');
     return false;
-  }
-  const inFlight = state.pending.operations + state.open.count;
-  const isNamed = !row.isRepeatable && command.requestKind === RequestKind.Free;
-  if (isNamed && machine.freeResultsLeft <= inFlight) {
-    const id = command.bytes.subarray(
-      command.requestOffset,
-      command.requestOffset + command.requestBytes,
-    );
-    if (machine.lookupFree(command.principal, id, outcome) === 'unknown') {
-      replyRefusal(state, connection, correlation, OutcomeCode.Limit, null, -1, 'request');
-      return false;
-    }
   }
   if (!command.hasSession) return true;
   const slot = machine.sessionSlot(
@@ -211,9 +214,9 @@ function isAllowed(
     command.session2,
     command.session3,
   );
-  if (slot < 0) {
-    // The session has ended or never existed: every entry of earlier terms is applied, and a client
-    // learns a session id only from an applied entry.
+  if (slot < 0 || !machine.mayUseSession(slot, command.principal)) {
+    // The session has ended, never existed or is another's: every entry of earlier terms is applied,
+    // and a client learns a session id only from an applied entry.
     outcome.reset();
     outcome.kind = command.kind;
     outcome.code = OutcomeCode.SessionExpired;

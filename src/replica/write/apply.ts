@@ -4,6 +4,8 @@
  * never commit, and its callers get NOT_LEADER. An entry that takes long continues next turn.
  */
 import { US_PER_MS } from '../../collections/units.js';
+import { textBytes } from '../../core/locks/access/records.js';
+import type { Outcome } from '../../core/locks/outcome.js';
 import type { Entry } from '../../core/raft/message.js';
 import {
   APPEND_BYTES_MAX,
@@ -16,6 +18,7 @@ import { CommandKind } from '../../schema/commands.js';
 import { OutcomeCode } from '../../schema/errors.js';
 import { decodeText } from '../../wire/msgpack/utf8.js';
 import type { Connection } from '../connection.js';
+import { RETRY_LIMIT_MS } from '../quotas/limits.js';
 import { beginEntry, decodeLogged } from '../snapshot/replay.js';
 import { APPLY_READ, type ReplicaState } from '../state.js';
 import { badRequestMessage } from './bad-request.js';
@@ -170,11 +173,20 @@ function answer(state: ReplicaState, entry: Entry, callers: PendingBatch, positi
     attachOpened(state, connection);
   } else if (outcome.code === OutcomeCode.BadRequest) {
     const { start, end } = state.applying.reader;
-    const message = badRequestMessage(state, decodeText(outcome.blob), entry.data, start, end);
+    const field = decodeText(outcome.blob);
+    const message = messageOf(outcome) ?? badRequestMessage(state, field, entry.data, start, end);
     replyOutcome(state, connection, correlation, outcome, message);
+    return;
+  } else if (outcome.code === OutcomeCode.Limit && decodeText(outcome.blob) !== 'sequence') {
+    // A full session window opens with the next acknowledgement, so that needs no pause.
+    replyOutcome(state, connection, correlation, outcome, messageOf(outcome), RETRY_LIMIT_MS);
     return;
   }
   replyOutcome(state, connection, correlation, outcome);
+}
+
+function messageOf({ message }: Outcome): string | null {
+  return message === '' ? null : decodeText(textBytes(message));
 }
 
 /** Counts a guard's refusal report; retries of it do not get here. */

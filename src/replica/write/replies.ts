@@ -3,7 +3,7 @@ import type { Outcome } from '../../core/locks/outcome.js';
 import { CONNECTION_REQUESTS_MAX, FLUSH_US_MAX } from '../../limits.js';
 import { ErrorCode } from '../../schema/errors.js';
 import {
-  encodeBadRequest,
+  encodeFieldRefusal,
   encodeFields,
   encodeNotLeader,
   encodeOutcome,
@@ -37,11 +37,13 @@ export function replyOutcome(
   connection: Connection,
   correlation: number,
   outcome: Outcome,
-  badRequestMessage: string | null = null,
+  message: string | null = null,
+  retryAfterMs = -1,
 ): void {
   if (connection.closed) return;
-  if (badRequestMessage === null) encodeOutcome(connection.beginItem(), correlation, outcome);
-  else encodeBadRequest(connection.beginItem(), correlation, outcome, badRequestMessage);
+  const out = connection.beginItem();
+  if (message === null && retryAfterMs < 0) encodeOutcome(out, correlation, outcome);
+  else encodeFieldRefusal(out, correlation, outcome, message, retryAfterMs);
   connection.endItem();
   markDirty(state, connection);
   onAnswered(state, connection);

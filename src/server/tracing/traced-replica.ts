@@ -1,5 +1,6 @@
 /** Wrappers that let TracedRequests observe a replica and its log. Used only when tracing is on. */
 import type { GatewayReplica } from '../../gateway/http/http-gateway.js';
+import type { AccessGate } from '../../replica/access/gate.js';
 import type { Connection } from '../../replica/connection.js';
 import type { LogPort } from '../../replica/ports.js';
 import type { Replica } from '../../replica/replica.js';
@@ -12,6 +13,10 @@ export class TracedReplica implements GatewayReplica {
     private readonly replica: Replica,
     private readonly requests: TracedRequests,
   ) {}
+
+  get access(): AccessGate {
+    return this.replica.access;
+  }
 
   get leaderId(): number {
     return this.replica.leaderId;

@@ -3,15 +3,24 @@
  * passes its reply back.
  */
 
+import { ErrorCode } from '../../schema/errors.js';
 import type { Reply } from '../../wire/client/reply-decoder.js';
 import type { PackValue } from '../../wire/msgpack/writer.js';
 import type { Json } from '../event-json.js';
+
+/** A placeholder until a lock's name is known. The request and lease parts of a reply ignore it. */
+export const UNNAMED_LOCK = '?';
 
 /** One query. */
 export interface ExplainStep {
   readonly operation: PackValue[];
   /** If true, the caller passes back null for a rejection instead of failing. */
   readonly mayBeRefused: boolean;
+}
+
+/** The refusals that such a step allows: the event is gone, or the caller may not read it. */
+export function isUnavailable(code: number): boolean {
+  return code === ErrorCode.Compacted || code === ErrorCode.Forbidden;
 }
 
 /** Yields queries, receives their replies and returns a result. */

@@ -11,7 +11,7 @@ import type { PackValue } from '../../wire/msgpack/writer.js';
 import { auditPageOf } from '../audit-json.js';
 import type { Json } from '../event-json.js';
 import { explanationOf } from './lock.js';
-import { answered, type ExplainSteps, type Steps } from './question.js';
+import { answered, type ExplainSteps, type Steps, UNNAMED_LOCK } from './question.js';
 import { sessionSteps } from './session.js';
 
 /** The subject of an explanation. */
@@ -24,16 +24,11 @@ export interface ExplainTarget {
   readonly lease: Uint8Array | null;
 }
 
-/**
- * A placeholder until the name is known. The request and lease parts of a reply ignore the name.
- */
-const UNKNOWN = '?';
-
 export function* explainSteps(target: ExplainTarget): ExplainSteps {
   const { name, session, request } = target;
   if (session !== null && request === null) return yield* sessionSteps(session);
   if (name !== null) return yield* explained(target, name);
-  const first = yield* answered(explainOperation(target, UNKNOWN));
+  const first = yield* answered(explainOperation(target, UNNAMED_LOCK));
   const known = nameIn(first);
   if (known !== null) return yield* explained(target, known);
   const event = yield* eventAt(revisionIn(first));
@@ -95,6 +90,6 @@ function revisionIn(reply: Reply): number {
 function withoutLock(reply: Reply, rule: PackValue[] | null): Json {
   const [, , request, lease, revision, index, , attributions] = reply.fields;
   const fields = [null, [], request, lease, revision, index, rule, attributions];
-  const explanation = explanationOf({ ...reply, fields }, UNKNOWN);
+  const explanation = explanationOf({ ...reply, fields }, UNNAMED_LOCK);
   return { ...explanation, name: null, frees: null };
 }

@@ -19,10 +19,9 @@ import {
   type ExplainCause,
   explanationOf,
 } from './lock.js';
-import { answered, type ExplainSteps } from './question.js';
+import { answered, type ExplainSteps, UNNAMED_LOCK } from './question.js';
 
-/** Placeholders: any name and sequence reveal whether the session is known. */
-const ANY_NAME = '?';
+/** A placeholder: any sequence reveals whether the session is known. */
 const ANY_SEQUENCE = 1;
 /** How long to wait for events that the queried node has not applied yet. */
 const WAIT_MS = 1_000;
@@ -133,7 +132,11 @@ function endSentence({ endEvent }: SessionHistory, now: number): string {
 
 /** Reads a session's recent events, then the locks that they name. */
 export function* sessionSteps(session: Uint8Array): ExplainSteps {
-  const asked = operationOf(Commands.Explain, { name: ANY_NAME, session, request: ANY_SEQUENCE });
+  const asked = operationOf(Commands.Explain, {
+    name: UNNAMED_LOCK,
+    session,
+    request: ANY_SEQUENCE,
+  });
   const first = yield* answered(asked);
   const [state] = listAt(first.fields, 2);
   const last = countAt(first.fields, 4);
@@ -186,6 +189,6 @@ function sessionExplanation(
   const attributions = rows.map(attributionIn).filter((attribution) => attribution !== null);
   const fields = [null, rows, null, null, first.fields[4], first.fields[5], null, attributions];
   const sentences = [`${EXPLAIN_CAUSES[cause]}.`, ...says].map(capitalized);
-  const explanation = explanationOf({ ...first, fields }, ANY_NAME);
+  const explanation = explanationOf({ ...first, fields }, UNNAMED_LOCK);
   return { ...explanation, name: null, frees: null, cause, says: sentences };
 }

@@ -1,8 +1,12 @@
 /** Builds audit rows: each event with the operation that caused it, decoded from its entry. */
+
+import { hexOf } from '../../collections/bytes.js';
+import { TOKEN_ID_DIGITS } from '../../core/locks/access/records.js';
 import { Command, PRINCIPAL_CLUSTER } from '../../core/locks/command.js';
 import { TRACE_ID_BYTES } from '../../limits.js';
-import { CommandKind } from '../../schema/commands.js';
-import { RequestKind } from '../../schema/slots.js';
+import { FEATURE_LEVEL_ACCESS } from '../../schema/access-commands.js';
+import { CommandKind, commandRow } from '../../schema/commands.js';
+import { isPresent, RequestKind } from '../../schema/slots.js';
 import { EntryReader } from '../disk/entry.js';
 import { copyOf } from '../msgpack/copy.js';
 import { decodeText } from '../msgpack/utf8.js';
@@ -10,6 +14,16 @@ import type { PackValue } from '../msgpack/writer.js';
 import { type AuditedEvent, type AuditRow, idOf } from './audit.js';
 import { decodeOperation } from './operation.js';
 
+/** The row has these elsewhere, except `administrators`, which can be too long for one. */
+const NOT_IN_DETAIL = new Set([
+  'actor',
+  'reason',
+  'caller',
+  'code',
+  'name',
+  'refusals',
+  'administrators',
+]);
 const STRICT = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true });
 
 /** Decodes valid UTF-8, and returns other bytes unchanged. */
@@ -63,8 +77,9 @@ export class AuditRows {
       throw new Error(`audit: operation ${position} of entry ${this.index} does not decode`);
     }
     const { kind } = command;
-    const cause = [reader.principal, kind, requestOf(command), sessionOf(command), this.trace()];
-    return [...cause, ...attributionOf(command)];
+    const actor = kind === CommandKind.Note ? command.caller : reader.principal;
+    const cause = [actor, kind, requestOf(command), sessionOf(command), this.trace()];
+    return [...cause, ...attributionOf(command), ...detailOf(command)];
   }
 
   private trace(): PackValue {
@@ -82,6 +97,21 @@ function attributionOf(command: Command): PackValue[] {
     textAt(bytes, command.reasonOffset, command.reasonBytes),
     refusals < 0 ? null : refusals,
   ];
+}
+
+/** For a change of the access state or a note: its fields, by their names in HTTP. */
+function detailOf(command: Command): PackValue[] {
+  if (commandRow(command.kind)?.level !== FEATURE_LEVEL_ACCESS) return [];
+  const detail: Record<string, PackValue> = {};
+  for (const layout of command.fields) {
+    const { name, json, type } = layout.field;
+    if (json === null || NOT_IN_DETAIL.has(name) || !isPresent(command, layout)) continue;
+    const [first = 0, second = 0] = layout.names.map((slot) => Number(Reflect.get(command, slot)));
+    detail[json] = type === 'text' ? textAt(command.bytes, first, second) : first;
+  }
+  const { bytes, tokenHashOffset: at } = command;
+  if (at >= 0) detail['token_id'] = hexOf(bytes.subarray(at, at + TOKEN_ID_DIGITS / 2));
+  return [detail];
 }
 
 /** The text of an already validated range; null if the field is absent. */

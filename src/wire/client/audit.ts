@@ -2,8 +2,9 @@
  * Audit rows: an event together with the operation that caused it.
  *
  * A row is [revision, kind, name, token, place, cause, principal, cluster_time, log_index, actor,
- * command|nil, request|nil, session|nil, trace|nil, asked_by|nil, reason|nil, refusals|nil]. It has
- * no lease id or secret, so reading it does not permit a release.
+ * command|nil, request|nil, session|nil, trace|nil, asked_by|nil, reason|nil, refusals|nil], and
+ * where there are any [detail|nil, principal_name|nil, actor_name|nil] after these. It has no lease
+ * id, secret or token hash, so reading it permits nothing.
  */
 import { ID_BYTES } from '../../limits.js';
 import { commandRow } from '../../schema/commands.js';
@@ -25,10 +26,11 @@ export type AuditRow = readonly PackValue[];
 
 /** The row's version, for consumers that store it. */
 export const AUDIT_SCHEMA = 1;
-const ROW_REVISION = 0;
+/** Positions in a row. */
+export const AUDIT_ROW = { revision: 0, name: 2, principal: 6, actor: 9, detail: 17 } as const;
 
 export function revisionOf(row: AuditRow): number {
-  return Number(row[ROW_REVISION]);
+  return Number(row[AUDIT_ROW.revision]);
 }
 
 /** The 16 bytes of an id that is kept as four big-endian words. */

@@ -21,6 +21,8 @@ export interface ConnectionOptions {
   readonly dial: Dial;
   readonly endpoint: Endpoint;
   readonly clientName: string;
+  /** Replaces the Hello that is built from the name. */
+  readonly hello?: readonly PackValue[];
   /** The deadline of Hello. The owner enforces it. */
   readonly handshakeMs: number;
 }
@@ -127,12 +129,17 @@ export class ProtocolConnection<Request> {
   }
 
   /** Hello has its own buffer, because `out` may already hold requests. */
-  private sendHello({ clientName, handshakeMs }: ConnectionOptions): void {
+  private sendHello({ clientName, handshakeMs, hello }: ConnectionOptions): void {
     if (this.isClosed) return;
     this.wasOpen = true;
     const out = new OutBuffer();
     const position = beginFrame(out);
-    encodeRequest(out, HELLO_CORRELATION, clampDeadline(handshakeMs), helloOperation(clientName));
+    encodeRequest(
+      out,
+      HELLO_CORRELATION,
+      clampDeadline(handshakeMs),
+      hello ?? helloOperation(clientName),
+    );
     endFrame(out, position, 1);
     this.isBlocked = !this.transport.write(out.take());
   }

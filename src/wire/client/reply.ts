@@ -53,15 +53,17 @@ export function encodeOutcome(out: OutBuffer, correlation: number, outcome: Outc
   out.length = putOutcome(bytes, at, outcome, writers);
 }
 
-/** Appends a BAD_REQUEST outcome with a message. */
-export function encodeBadRequest(
+/** Appends a BAD_REQUEST or LIMIT outcome with a message or a retry time; -1 for none. */
+export function encodeFieldRefusal(
   out: OutBuffer,
   correlation: number,
   outcome: Outcome,
-  message: string,
+  message: string | null,
+  retryAfterMs: number,
 ): void {
   const { code, entryTime, replay, blob } = outcome;
-  writeValue(out, [correlation, code, entryTime, replay, message, null, decodeText(blob)]);
+  const retry = retryAfterMs < 0 ? null : retryAfterMs;
+  writeValue(out, [correlation, code, entryTime, replay, message, retry, decodeText(blob)]);
 }
 
 type Writer = (bytes: Uint8Array, at: number, outcome: Outcome) => number;

@@ -2,6 +2,7 @@
 
 import net from 'node:net';
 import t from 'tap';
+import { ANONYMOUS_CALLER } from '../../../src/gateway/upstream/upstream-caller.js';
 import { UpstreamPool } from '../../../src/gateway/upstream/upstream-pool.js';
 import { FORWARD_SILENCE_MS } from '../../../src/limits.js';
 import { CommandKind } from '../../../src/schema/commands.js';
@@ -30,7 +31,10 @@ async function forward(test: { teardown(end: () => void): unknown }, clusterId: 
     connectionClosed: () => undefined,
     receive: () => true,
   };
-  const pool = new UpstreamPool(replica, 1, 1, { clusterId, dialPeer: async () => null });
+  const pool = new UpstreamPool(replica, 1, ANONYMOUS_CALLER, {
+    clusterId,
+    dialPeer: async () => null,
+  });
   test.teardown(() => {
     pool.close();
     server.close();

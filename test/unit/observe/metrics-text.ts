@@ -56,6 +56,7 @@ async function nodeText(): Promise<string> {
     silencesMs: new Map([[2, 250]]),
     version: '1.2.3',
     hasZoneMajority: true,
+    notesDropped: 0,
     scrub,
   };
   const metrics = new Metrics(() => metricValuesOf(replica, around));

@@ -1,6 +1,8 @@
 /** The inventory of a node: what is shown, pages and their cursors, and the work that one costs. */
+
 import t, { type Test } from 'tap';
 import { InnerConnection } from '../../../src/gateway/upstream/local-upstream.js';
+import { ANONYMOUS_CALLER } from '../../../src/gateway/upstream/upstream-caller.js';
 import { LIST_ROWS_MAX, WATCH_OUT_BYTES_MAX } from '../../../src/limits.js';
 import { DEFAULT_POLICY } from '../../../src/replica/snapshot/compaction-state.js';
 import { CommandKind } from '../../../src/schema/commands.js';
@@ -139,7 +141,7 @@ t.test('connections and watches are the node’s own, told without a majority to
   const { cluster, follower, actor, operator, pass, call, page } = fixture(t);
   const slow = new InnerConnection(
     follower.replica!,
-    1,
+    ANONYMOUS_CALLER,
     () => undefined,
     () => backlogBytes,
   );

@@ -1,7 +1,9 @@
 /** Very many replies, very large pages, very many watches, and a waiter over two terms. */
+
 import t, { type Test } from 'tap';
 import { InnerConnection, LocalUpstream } from '../../../src/gateway/upstream/local-upstream.js';
 import { type Caller, NOBODY } from '../../../src/gateway/upstream/upstream.js';
+import { ANONYMOUS_CALLER } from '../../../src/gateway/upstream/upstream-caller.js';
 import {
   AUDIT_ROWS_MAX,
   FRAME_BYTES_MAX,
@@ -25,7 +27,7 @@ function fixture(t: Test) {
   world.run(5_000 * US_PER_MS, () => cluster.serving() !== undefined);
   const leader = cluster.serving() as SimNode;
   const replica = leader.replica!;
-  const line = new LocalUpstream(replica, 1);
+  const line = new LocalUpstream(replica, ANONYMOUS_CALLER);
   const send = (operation: PackValue[], caller: Caller = NOBODY) =>
     line.send(operation, DEADLINE_MS, 0, 0, caller);
   const pass = (ms: number) => world.run(world.nowUs + ms * US_PER_MS);
@@ -47,7 +49,7 @@ t.test('the largest page of the audit stream has a frame of its own', async (t) 
     send([CommandKind.ForceRelease, `id-${at}`, null, null, null, name, null, 1, ...said]);
   }
   pass(200);
-  const reader = new InnerConnection(replica, 1, () => undefined);
+  const reader = new InnerConnection(replica, ANONYMOUS_CALLER, () => undefined);
   reader.flush = () => reader.connection.sealFrame();
   reader.send(1, DEADLINE_MS, [CommandKind.Audit, '', 1, AUDIT_ROWS_MAX / 2]);
   reader.send(2, DEADLINE_MS, [CommandKind.Audit, '', 1, AUDIT_ROWS_MAX]);
@@ -62,7 +64,7 @@ t.test('the largest page of the audit stream has a frame of its own', async (t) 
 t.test('watches that wait for a revision to come keep no other from its events', async (t) => {
   const { replica, send, pass } = fixture(t);
   for (let watches = 0; watches < WATCH_CATCH_UP_MAX; watches += 512) {
-    const inner = new InnerConnection(replica, 1, () => undefined);
+    const inner = new InnerConnection(replica, ANONYMOUS_CALLER, () => undefined);
     for (let at = 1; at <= 512; at += 1)
       inner.send(at, DEADLINE_MS, [CommandKind.Watch, 'later', null, 2 ** 50]);
   }

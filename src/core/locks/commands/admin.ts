@@ -22,7 +22,7 @@ import { expelSession, expireSessionIfDue } from './sessions.js';
 export const DISABLED_NAMES_MAX = 256;
 
 /** Wraps a rule, so that it runs once for a request id and leaves an event when it is rejected. */
-function once(rule: Handler): Handler {
+export function once(rule: Handler): Handler {
   return (state, command, outcome) => {
     if (command.requestKind !== RequestKind.Free) {
       refuseField(outcome, OutcomeCode.BadRequest, 'request');
@@ -143,7 +143,7 @@ function reportRefusal(state: MachineState, command: Command, outcome: Outcome):
 }
 
 /** Emits an event with the command's name, which may be empty and need not belong to a lock. */
-function namedEvent(state: MachineState, command: Command, kind: EventKind): LockEvent {
+export function namedEvent(state: MachineState, command: Command, kind: EventKind): LockEvent {
   const { bytes, nameOffset, nameBytes } = command;
   const name = state.keep(bytes, nameOffset, nameBytes);
   return adminEvent(state, command, kind, name === 0 ? 0 : state.letPass(name));

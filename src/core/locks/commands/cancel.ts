@@ -16,6 +16,7 @@ import {
   refuseField,
   storeResult,
 } from '../dedup/requests.js';
+import { freeResultsBound } from '../dedup/reserve.js';
 import { expireLockIfDue, leaveQueue } from '../grants/grant-rules.js';
 import type { MachineState } from '../machine-state.js';
 import type { Outcome } from '../outcome.js';
@@ -87,7 +88,7 @@ function findFreeTarget(state: MachineState, command: Command, outcome: Outcome)
     command.targetBytes,
   );
   if (slot !== NONE) return slot;
-  if (state.results.freeCount >= state.settings.freeResultsMax) {
+  if (state.results.freeCount >= freeResultsBound(state, command.kind)) {
     refuseField(outcome, OutcomeCode.Limit, 'request');
   } else {
     cancelUnheardFree(state, command);

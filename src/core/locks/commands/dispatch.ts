@@ -6,6 +6,7 @@ import { refuseField } from '../dedup/requests.js';
 import type { MachineState } from '../machine-state.js';
 import type { Outcome } from '../outcome.js';
 import { applyRestored } from '../snapshot/restored-state.js';
+import { ACCESS_HANDLERS } from './access.js';
 import { applyAcquire } from './acquire.js';
 import { ADMIN_HANDLERS } from './admin.js';
 import { applyCancel } from './cancel.js';
@@ -33,6 +34,7 @@ const HANDLERS: Record<keyof LoggedCommands, Handler> = {
   ChangeMembers: applyMembers,
   Restored: applyRestored,
   ...ADMIN_HANDLERS,
+  ...ACCESS_HANDLERS,
 };
 
 const BY_NUMBER: (Handler | undefined)[] = [];

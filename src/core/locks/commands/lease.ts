@@ -20,7 +20,8 @@ import { enterSession } from './sessions.js';
 function findLive(state: MachineState, command: Command): number {
   const { leases } = state;
   const lease = leases.find(command.lease0, command.lease1, command.lease2, command.lease3);
-  if (lease === NONE || leases.principal[lease] !== command.principal) return NONE;
+  if (lease === NONE) return NONE;
+  if (!state.access.mayUse(leases.principal[lease] as number, command.principal)) return NONE;
   if (leaseDeadline(state, lease) > state.now) return lease;
   endOverdueLease(state, lease);
   return NONE;
@@ -84,15 +85,9 @@ function answerReleased(state: MachineState, command: Command, outcome: Outcome)
 /** Answers STALE_LEASE, with the cause of the lease's end if that is still recorded. */
 function answerEnded(state: MachineState, command: Command, outcome: Outcome): void {
   const { ended } = state;
-  const slot = ended.find(
-    command.lease0,
-    command.lease1,
-    command.lease2,
-    command.lease3,
-    command.principal,
-  );
+  const slot = ended.find(command.lease0, command.lease1, command.lease2, command.lease3);
   outcome.code = OutcomeCode.StaleLease;
-  if (slot === NONE) return;
+  if (slot === NONE || !state.access.mayUse(ended.principalOf(slot), command.principal)) return;
   outcome.cause = ended.causeOf(slot);
   outcome.revision = ended.revisionOf(slot);
 }

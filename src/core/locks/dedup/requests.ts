@@ -6,8 +6,8 @@
 import { assert } from '../../../collections/assert.js';
 import { OutcomeCode } from '../../../schema/errors.js';
 import { RequestKind } from '../../../schema/slots.js';
+import { textBytes } from '../access/records.js';
 import type { Command } from '../command.js';
-import { fieldName } from '../field-names.js';
 import type { Job } from '../jobs.js';
 import type { MachineState } from '../machine-state.js';
 import type { Outcome } from '../outcome.js';
@@ -15,6 +15,7 @@ import { ResultState } from '../tables/result-table.js';
 import { SessionState } from '../tables/session-table.js';
 import { NONE } from '../tables/table.js';
 import { digestParameters } from './parameters.js';
+import { freeResultsBound } from './reserve.js';
 
 /** A mark that rises by more sequences than this is applied by a job. */
 const MARK_RISE_AT_ONCE_MAX = 2_048;
@@ -22,7 +23,7 @@ const MARK_RISE_AT_ONCE_MAX = 2_048;
 /** Refuses with BAD_REQUEST or LIMIT, naming the field. */
 export function refuseField(outcome: Outcome, code: number, field: string): void {
   outcome.code = code;
-  outcome.blob = fieldName(field);
+  outcome.blob = textBytes(field);
 }
 
 /** Slot of the session that the command names, live or ended, if its principal owns it. */
@@ -34,7 +35,9 @@ export function sessionOf(state: MachineState, command: Command): number {
     command.session3,
   );
   if (slot === NONE) return NONE;
-  return state.sessions.principal[slot] === command.principal ? slot : NONE;
+  return state.access.mayUse(state.sessions.principal[slot] as number, command.principal)
+    ? slot
+    : NONE;
 }
 
 /**
@@ -119,7 +122,7 @@ function findFree(state: MachineState, command: Command, outcome: Outcome): numb
     refuseField(outcome, OutcomeCode.BadRequest, 'not_after');
   } else if (command.notAfter >= 0 && now >= command.notAfter) {
     outcome.code = OutcomeCode.DeadlinePassed;
-  } else if (state.results.freeCount >= settings.freeResultsMax) {
+  } else if (state.results.freeCount >= freeResultsBound(state, command.kind)) {
     refuseField(outcome, OutcomeCode.Limit, 'request');
   }
   return NONE;

@@ -60,34 +60,42 @@ export function readLock(
 }
 
 /**
- * Locks whose name starts with `prefix`, after the name `cursor` (null: from the first), in byte
- * order, at most `limit`. Idle locks are passed over, at most `visitsMax` of them a page.
+ * Locks whose name starts with one of `prefixes`, which are disjoint and in byte order, after the
+ * name `cursor` (null: from the first), at most `limit`. Idle locks are passed over, at most
+ * `visitsMax` of them a page. The page's cursor is always under one of the prefixes.
  */
 export function listLocks(
   state: MachineState,
-  prefix: Uint8Array,
+  prefixes: readonly Uint8Array[],
   cursor: Uint8Array | null,
   limit: number,
   visitsMax: number,
 ): LockPage {
   const { order, name } = state.locks;
-  if (cursor === null) order.seek(prefix, 0, prefix.length, false);
-  else order.seek(cursor, 0, cursor.length, true);
   const found: LockReading[] = [];
   let visits = 0;
   let last = NONE;
-  let lock = order.nextSlot();
-  while (lock !== NONE && startsWith(state, lock, prefix)) {
-    const isFull = found.length === limit && isShown(state, lock);
-    if (isFull || visits === visitsMax) {
-      return { locks: found, cursor: state.store.copyOf(name[last] as number), visits };
+  for (const prefix of prefixes) {
+    if (cursor === null || isBefore(cursor, prefix)) order.seek(prefix, 0, prefix.length, false);
+    else order.seek(cursor, 0, cursor.length, true);
+    let lock = order.nextSlot();
+    while (lock !== NONE && startsWith(state, lock, prefix)) {
+      const isFull = found.length === limit && isShown(state, lock);
+      if (isFull || visits === visitsMax) {
+        return { locks: found, cursor: state.store.copyOf(name[last] as number), visits };
+      }
+      if (isShown(state, lock)) found.push(readSlot(state, lock, 0));
+      visits += 1;
+      last = lock;
+      lock = order.nextSlot();
     }
-    if (isShown(state, lock)) found.push(readSlot(state, lock, 0));
-    visits += 1;
-    last = lock;
-    lock = order.nextSlot();
   }
   return { locks: found, cursor: null, visits };
+}
+
+function isBefore(left: Uint8Array, right: Uint8Array): boolean {
+  const at = left.findIndex((byte, position) => byte !== right[position]);
+  return at < 0 ? left.length < right.length : (left[at] as number) < (right[at] ?? -1);
 }
 
 /** The rule that disables a lock. */
@@ -225,6 +233,8 @@ export interface LeaseReading {
   readonly state: 'held' | 'overdue' | 'ended' | 'unknown';
   /** The lock; null where only the end is remembered. */
   readonly name: Uint8Array | null;
+  /** Its principal while it is live; else 0. */
+  readonly owner: number;
   readonly token: number;
   readonly deadline: number;
   /** Ended: how (LeaseEnd), and the revision of that event. */
@@ -235,6 +245,7 @@ export interface LeaseReading {
 const UNKNOWN_LEASE: LeaseReading = {
   state: 'unknown',
   name: null,
+  owner: 0,
   token: 0,
   deadline: 0,
   cause: 0,
@@ -252,18 +263,20 @@ export function readLease(
 ): LeaseReading {
   const { leases, locks, store, ended, now } = state;
   const lease = leases.find(id0, id1, id2, id3);
-  if (lease !== NONE && leases.principal[lease] === principal) {
+  if (lease !== NONE && state.access.mayUse(leases.principal[lease] as number, principal)) {
     const deadline = leaseDeadline(state, lease);
     return {
       ...UNKNOWN_LEASE,
       state: deadline > now ? 'held' : 'overdue',
       name: store.copyOf(locks.name[leases.lock[lease] as number] as number),
+      owner: leases.principal[lease] as number,
       token: leases.token[lease] as number,
       deadline,
     };
   }
-  const slot = ended.find(id0, id1, id2, id3, principal);
-  if (slot === NONE) return UNKNOWN_LEASE;
+  const slot = ended.find(id0, id1, id2, id3);
+  if (slot === NONE || !state.access.mayUse(ended.principalOf(slot), principal))
+    return UNKNOWN_LEASE;
   const [cause, revision] = [ended.causeOf(slot), ended.revisionOf(slot)];
   return { ...UNKNOWN_LEASE, state: 'ended', cause, revision };
 }

@@ -1,6 +1,6 @@
 /**
- * Derives a new cluster's initial state from a backup (I2). Settings, disabled names and ended
- * leases are kept; sessions, leases, waits, results and locks are dropped.
+ * Derives a new cluster's initial state from a backup (I2). Settings, the access state, disabled
+ * names and ended leases are kept; sessions, leases, waits, results and locks are dropped.
  *
  * The old cluster may have made grants after the backup. The revision bump exceeds their tokens,
  * and the grace outlasts their leases.
@@ -76,6 +76,7 @@ export function restoredState(
   enterLevel(state, source.featureLevel);
   copyEnded(source, state);
   copyDisabled(source, state);
+  for (const [key, text] of Object.entries(source.access.texts)) state.access.load(key, text);
   return state;
 }
 

@@ -11,6 +11,7 @@ import {
   type SettingName,
   settingNameOf,
 } from '../../../schema/settings.js';
+import { byteText, RECORD_BYTES_MAX } from '../access/records.js';
 import { enterLevel } from '../feature-levels.js';
 import { appendToSession, leaseDeadline, linkWait, waitDeadline } from '../grants/grant-rules.js';
 import { reserveLock } from '../grants/reserved-locks.js';
@@ -124,6 +125,9 @@ export class MachineRestorer {
         return;
       case RowKind.Disabled:
         if (!readDisabled(state, this.input)) this.refuse('a disabled name that is no name');
+        return;
+      case RowKind.Access:
+        if (!readAccess(state, this.input)) this.refuse('an access record twice, or malformed');
         return;
       case RowKind.End:
         this.isEnded = true;
@@ -380,7 +384,8 @@ function readAnswer(state: MachineState, slot: number, input: RowReader): void {
   results.ttlMs[slot] = input.number();
   results.holderSince[slot] = input.number();
   results.holderPrincipal[slot] = input.u32();
-  results.blob[slot] = readBytes(state, input);
+  const blob = readBytes(state, input);
+  if (blob !== 0) results.setBlob(slot, blob);
 }
 
 function readEnded(state: MachineState, input: RowReader): void {
@@ -404,4 +409,10 @@ function readDisabled(state: MachineState, input: RowReader): boolean {
   if (name === 0) return false;
   state.disabled.add({ name, isPrefix, revision, since, principal, actor, reason });
   return true;
+}
+
+function readAccess(state: MachineState, input: RowReader): boolean {
+  const [key, text] = [input.block(), input.block()];
+  if (Math.max(key.length, text.length) > RECORD_BYTES_MAX) return false;
+  return state.access.load(byteText(key, 0, key.length), byteText(text, 0, text.length));
 }

@@ -5,6 +5,7 @@
  */
 import type { RowWriter } from '../../../collections/row-bytes.js';
 import { type SettingName, SettingNumber } from '../../../schema/settings.js';
+import { textBytes } from '../access/records.js';
 import type { MachineState, MembersReading } from '../machine-state.js';
 import type { DisabledRule } from '../tables/disabled-names.js';
 import { ResultState } from '../tables/result-table.js';
@@ -28,6 +29,8 @@ export const RowKind = {
   Ended: 7,
   /** A name or prefix that is disabled. */
   Disabled: 9,
+  /** A principal, role or quota, or the switches; from feature level 4. */
+  Access: 13,
   /** The last row: how many came before it. */
   End: 8,
 } as const;
@@ -209,6 +212,12 @@ export function writeDisabled(state: MachineState, rule: DisabledRule, out: RowW
   writeBytes(state, rule.name, out);
   writeBytes(state, rule.actor, out);
   writeBytes(state, rule.reason, out);
+}
+
+export function writeAccess(key: string, text: string, out: RowWriter): void {
+  out.u8(RowKind.Access);
+  out.block(textBytes(key));
+  out.block(textBytes(text));
 }
 
 export function writeEnd(rows: number, out: RowWriter): void {

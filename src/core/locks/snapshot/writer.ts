@@ -9,6 +9,7 @@ import type { MachineState } from '../machine-state.js';
 import { NONE, type Table } from '../tables/table.js';
 import {
   type RowPositions,
+  writeAccess,
   writeDisabled,
   writeEnd,
   writeEnded,
@@ -93,6 +94,11 @@ export function writeSnapshot(
   }
   for (let position = 0; position < disabled.count; position += 1) {
     writeDisabled(state, disabled.at(position), out);
+    chunks.endRow();
+  }
+  const { texts } = state.access;
+  for (const key of Object.keys(texts).sort()) {
+    writeAccess(key, texts[key] as string, out);
     chunks.endRow();
   }
   writeEnd(chunks.rows, out);

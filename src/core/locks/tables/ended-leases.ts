@@ -80,8 +80,8 @@ export class EndedLeases {
     if (this.capacity > UNCHAINED_MAX && unchained > UNCHAINED_MAX) this.chain(1);
   }
 
-  /** Slot of the remembered end of this principal's lease, or NONE. */
-  find(id0: number, id1: number, id2: number, id3: number, principal: number): number {
+  /** Slot of the remembered end of a lease, or NONE. */
+  find(id0: number, id1: number, id2: number, id3: number): number {
     this.chain(this.capacity);
     const { words } = this;
     const forgotten = this.written - this.capacity;
@@ -94,7 +94,7 @@ export class EndedLeases {
         words[at + 1] === id1 &&
         words[at + 2] === id2 &&
         words[at + 3] === id3;
-      if (isSame) return this.principalOf(slot) === principal ? slot : NONE;
+      if (isSame) return slot;
       number = this.before[slot] as number;
     }
     return NONE;

@@ -12,6 +12,7 @@ import type { Jobs } from '../jobs.js';
 import type { Outcome } from '../outcome.js';
 import type { SessionTable } from './session-table.js';
 import { CAPACITY_INITIAL, NONE, Table } from './table.js';
+import { RESULT_UNIT_SHIFT, type Usage } from './usage.js';
 
 const TAG_RESULT = 5;
 /** A session's results are scanned linearly up to this count, and indexed above it. */
@@ -70,6 +71,7 @@ export class ResultTable extends Table {
   freeCount = 0;
   sessions!: SessionTable;
   jobs!: Jobs;
+  usage!: Usage;
 
   /** The seeds keep a client from choosing ids that collide in the index. */
   constructor(
@@ -130,6 +132,7 @@ export class ResultTable extends Table {
     this.session[slot] = session;
     this.sequence[slot] = sequence;
     this.free[slot] = 0;
+    this.usage.addResults(principal, false, 1);
     const { sessions } = this;
     const first = sessions.firstResult[session] as number;
     this.nextInSession[slot] = first;
@@ -171,6 +174,7 @@ export class ResultTable extends Table {
     this.free[slot] = this.store.store(bytes, offset, length);
     this.byFree.insert(this.freeHash(principal, bytes, offset, length), slot);
     this.freeCount += 1;
+    this.usage.addResults(principal, true, 1);
     return slot;
   }
 
@@ -235,6 +239,7 @@ export class ResultTable extends Table {
       this.unlink(slot, session);
     }
     this.releaseBlob(slot);
+    this.addUnits(slot, -1);
     this.give(slot);
   }
 
@@ -260,8 +265,20 @@ export class ResultTable extends Table {
 
   private releaseBlob(slot: number): void {
     const blob = this.blob[slot] as number;
-    if (blob !== 0) this.store.release(blob);
+    if (blob === 0) return;
+    this.addUnits(slot, -(this.store.lengthOf(blob) >> RESULT_UNIT_SHIFT));
+    this.store.release(blob);
     this.blob[slot] = 0;
+  }
+
+  /** The record takes over the byte handle `blob`, which is not 0. */
+  setBlob(slot: number, blob: number): void {
+    this.blob[slot] = blob;
+    this.addUnits(slot, this.store.lengthOf(blob) >> RESULT_UNIT_SHIFT);
+  }
+
+  private addUnits(slot: number, units: number): void {
+    this.usage.addResults(this.principal[slot] as number, this.session[slot] === NONE, units);
   }
 
   /** Stores `outcome` as this request's result. */
@@ -288,7 +305,7 @@ export class ResultTable extends Table {
     this.holderPrincipal[slot] = outcome.holderPrincipal;
     this.releaseBlob(slot);
     const blob = outcome.blob;
-    if (blob.length > 0) this.blob[slot] = this.store.store(blob, 0, blob.length);
+    if (blob.length > 0) this.setBlob(slot, this.store.store(blob, 0, blob.length));
   }
 
   /** Fills `outcome` with the stored result; `replay` stays the caller's. */

@@ -1,6 +1,7 @@
 /** The JSON Schemas of all responses. A test validates every response of a node against them. */
 import { Commands } from '../../../schema/commands.js';
 import { ERROR_ROWS, ErrorCode, errorRow } from '../../../schema/errors.js';
+import { ACCESS_SCHEMAS, NEW_TOKEN } from './access-schemas.js';
 import {
   inventoryPage,
   LISTED_CONNECTION,
@@ -130,6 +131,7 @@ const STRUCTURED: Properties = {
   WaitPage: inventoryPage('waits', LISTED_WAIT),
   ConnectionPage: inventoryPage('connections', LISTED_CONNECTION),
   WatchPage: inventoryPage('watches', LISTED_WATCH),
+  ...ACCESS_SCHEMAS,
   Transfer: object({ node_id: COUNT, asked: { const: true } }),
   Status: STATUS,
   Scrub: SCRUB,
@@ -147,6 +149,7 @@ const STRUCTURED: Properties = {
 
 /** Members of flat responses that the schema of the command does not describe. */
 const REFINEMENTS: Readonly<Record<string, Properties>> = {
+  NewToken: NEW_TOKEN,
   Check: { verdict: { enum: ['current', 'stale'] } },
   Grant: {
     held: {

@@ -94,8 +94,18 @@ export const AUDIT_EVENT = object(
     asked_by: { type: ['string', 'null'] },
     reason: { type: ['string', 'null'] },
     refusals: COUNT,
+    detail: { type: 'object', description: 'the fields of a change of access or settings' },
+    principal_name: TEXT,
+    actor_name: TEXT,
   },
-  ['request_id_hex', 'refusals', ...Object.keys(EVENT_DETAILS)],
+  [
+    'request_id_hex',
+    'refusals',
+    'detail',
+    'principal_name',
+    'actor_name',
+    ...Object.keys(EVENT_DETAILS),
+  ],
 );
 
 export const EXPLANATION = object({

@@ -12,6 +12,11 @@ const SCHEMA_OF: { readonly [type in Parameter['type']]: Schema } = {
   id: { type: 'string', pattern: '^[0-9a-f]{32}$' },
 };
 
+const SECURITY_SCHEMES = {
+  bearer: { type: 'http', scheme: 'bearer' },
+  certificate: { type: 'mutualTLS' },
+};
+
 /** The statuses of error responses. */
 const ERROR_STATUSES: readonly number[] = [
   ...new Set([
@@ -81,8 +86,9 @@ function answersOf(route: Route): Schema {
       : json(ref(route.answer));
   const answers: { [status: string]: Schema } = { 200: { description: route.meaning, ...good } };
   if (route.id === 'readyz') answers['503'] = { description: 'not ready', ...json(ref('Ready')) };
-  if (route.kind === 'own' && route.method === 'GET') return answers;
-  for (const status of ERROR_STATUSES) {
+  if (route.verb === null) return answers;
+  const isNodeRead = route.kind === 'own' && route.method === 'GET';
+  for (const status of isNodeRead ? [401, 403, 429, 503] : ERROR_STATUSES) {
     answers[status] = { description: 'refused', ...json(ref('Error')) };
   }
   return answers;
@@ -97,6 +103,7 @@ export function openApiOf(version: string): Schema {
     methods[route.method.toLowerCase()] = {
       operationId: route.id,
       summary: route.meaning,
+      ...(route.verb === null ? { security: [] } : { 'x-holdfast-verb': route.verb }),
       parameters: parametersOf(route),
       ...(route.method === 'POST' ? { requestBody: { required: true, ...bodyOf(route) } } : {}),
       responses: answersOf(route),
@@ -112,6 +119,8 @@ export function openApiOf(version: string): Schema {
     },
     servers: [{ url: '/' }],
     paths,
-    components: { schemas: HTTP_SCHEMAS },
+    // Credentials are needed only while authentication is on.
+    security: [{}, { bearer: [] }, { certificate: [] }],
+    components: { schemas: HTTP_SCHEMAS, securitySchemes: SECURITY_SCHEMES },
   };
 }

@@ -128,11 +128,15 @@ export interface Names {
 
 const UTF8 = new TextEncoder();
 
-/** The operation of a route that runs one command. */
-export function routeOperation(route: Route, values: Values, names: Names): PackValue[] {
+/** The operation of a route that runs one command. `fields` holds those that the gateway gives. */
+export function routeOperation(
+  route: Route,
+  values: Values,
+  names: Names,
+  fields: Record<string, PackValue> = {},
+): PackValue[] {
   const { command, id } = route;
   if (command === undefined) throw new Error(`http: no operation for route ${id}`);
-  const fields: Record<string, PackValue> = {};
   const subject = command.fields.find(({ json }) => json === names.subjectName);
   if (subject !== undefined) fields[subject.key] = names.subject;
   for (const { name, field } of route.method === 'GET' ? route.query : route.body) {

@@ -30,6 +30,8 @@ export interface Asked {
   /** Node id of a transfer, 0 for none. */
   readonly nodeId: number;
   readonly key: string;
+  /** Members of a flat response that come from the gateway. */
+  readonly more?: Json;
 }
 
 /** Decodes 32 hexadecimal digits. Returns null for any other text. */
@@ -71,7 +73,7 @@ function flatAnswer(route: Route, command: CommandRow, reply: Reply, asked: Aske
   if (echoed !== '')
     json[echoed] = asked.leaseId !== '' && echoed === 'lease_id' ? asked.leaseId : asked.subject;
   if (route.confirms !== undefined) json[route.confirms] = true;
-  Object.assign(json, flatJson(command.replyFields, reply));
+  Object.assign(json, flatJson(command.replyFields, reply), asked.more);
   json['cluster_time'] = reply.clusterTimeMs;
   if (mayBeReplay(command)) json['replay'] = reply.isReplay;
   if (route.isNamed) json['request_id'] = asked.key;
@@ -185,6 +187,7 @@ export function answerOf(route: Route, reply: Reply, asked: Asked): Json {
   const structured = STRUCTURED[id];
   if (structured !== undefined) return structured(reply, asked);
   if (command === undefined) throw new Error(`http: no answer for route ${id}`);
+  if (command.replyFields[0]?.type === 'map') return reply.fields[0] as Json;
   return flatAnswer(route, command, reply, asked);
 }
 

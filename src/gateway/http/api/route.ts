@@ -1,5 +1,6 @@
 /** What an HTTP route is, and how the route of a command is derived from the schema. */
 import type { CommandRow, FieldRow, HttpBinding } from '../../../schema/define.js';
+import type { Verb } from '../../../schema/verbs.js';
 
 /** In a body a parameter has its JSON type. In a query or a path it is text. */
 export type ParameterType = 'text' | 'count' | 'flag' | 'id';
@@ -19,6 +20,8 @@ export interface Route extends Omit<HttpBinding, 'answer'> {
   /** What serves it: the leader, the local replica, an event stream, or the gateway itself. */
   readonly kind: 'leader' | 'read' | 'stream' | 'own';
   readonly meaning: string;
+  /** What the caller needs while authentication is on; null for a probe. */
+  readonly verb: Verb | null;
   /** The command that a request becomes, if it becomes exactly one. */
   readonly command?: CommandRow;
   /** True when the operation has a request id: Idempotency-Key, request_id, or a random one. */
@@ -95,6 +98,7 @@ export function commandRoute(
     id: command.name.replaceAll('_', '-'),
     kind: command.needsLeader ? 'leader' : 'read',
     meaning: command.meaning,
+    verb: command.verb,
     command,
     isNamed,
     session: command.session === 'needed' ? 'path' : takesSession ? 'optional' : 'none',

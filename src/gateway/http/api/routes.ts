@@ -37,7 +37,7 @@ function route(
   id: string,
   path: string,
   meaning: string,
-  more: Partial<Route>,
+  more: Partial<Route> & Pick<Route, 'verb'>,
 ): Route {
   const plain = { method: 'GET', isNamed: false, session: 'none', query: [], body: [] } as const;
   return { ...plain, kind, id, path, meaning, answer: '', ...more };
@@ -51,7 +51,7 @@ const SNAPSHOT = optionalParameter(
 
 function stream(id: string, path: string, meaning: string, ...more: Parameter[]): Route {
   const query = [...more, ...pick(Commands.Watch, 'revision'), SNAPSHOT];
-  return route('stream', id, path, meaning, { query, media: 'text/event-stream' });
+  return route('stream', id, path, meaning, { verb: 'watch', query, media: 'text/event-stream' });
 }
 
 const STREAMS = [
@@ -72,7 +72,7 @@ const EXPLANATIONS = ['session', 'request', 'lease'].map((subject) =>
     `explain-${subject}`,
     `/v1/${subject}s/{${subject}_id}/explain`,
     `Explains what happened to a ${subject} and to its locks.`,
-    { answer: 'Explanation' },
+    { verb: subject === 'session' ? 'audit' : 'read', answer: 'Explanation' },
   ),
 );
 
@@ -96,6 +96,7 @@ const ELECTIONS = [
   election('proclaim', Commands.Renew, 'Changes the leader’s value and renews its lease.'),
   election('resign', Commands.Release, 'Steps down, so that the next candidate leads.'),
   route('read', 'election', '/v1/elections/{name}', 'Returns the leader, if there is one.', {
+    verb: Commands.Get.verb,
     command: Commands.Get,
     query: pick(Commands.Get, 'stale'),
     answer: 'Election',
@@ -112,6 +113,7 @@ const INVENTORY = (
   ] as const
 ).map(([id, answer, what]) =>
   route('read', id, `/v1/admin/${id}`, `Returns a page of ${what}.`, {
+    verb: Commands.Inventory.verb,
     command: Commands.Inventory,
     query: pick(Commands.Inventory, 'cursor', 'limit'),
     answer,
@@ -121,8 +123,12 @@ const INVENTORY = (
 const SCRUB_PATH = '/v1/cluster/scrub';
 
 const NODE = [
-  route('own', 'status', '/v1/cluster/status', Commands.Status.meaning, { answer: 'Status' }),
+  route('own', 'status', '/v1/cluster/status', Commands.Status.meaning, {
+    verb: 'status',
+    answer: 'Status',
+  }),
   route('own', 'scrub', SCRUB_PATH, 'Returns the progress and findings of the disk scrub.', {
+    verb: 'status',
     answer: 'Scrub',
   }),
   route(
@@ -131,6 +137,7 @@ const NODE = [
     SCRUB_PATH,
     'Starts a pass. It is done when `passes` is `asked_pass`.',
     {
+      verb: 'scrub',
       method: 'POST',
       answer: 'Scrub',
     },
@@ -140,16 +147,22 @@ const NODE = [
     'repair',
     '/v1/cluster/repair',
     'Removes the history that the last pass found damaged, and starts a pass.',
-    { method: 'POST', body: ATTRIBUTION.map(parameterOf), answer: 'Scrub' },
+    { verb: 'scrub', method: 'POST', body: ATTRIBUTION.map(parameterOf), answer: 'Scrub' },
   ),
-  route('own', 'livez', '/livez', 'Returns 200 while the process runs.', { answer: 'Live' }),
+  route('own', 'livez', '/livez', 'Returns 200 while the process runs.', {
+    verb: null,
+    answer: 'Live',
+  }),
   route('own', 'readyz', '/readyz', 'Returns 200 when requests can succeed here, else 503.', {
+    verb: null,
     answer: 'Ready',
   }),
   route('own', 'metrics', '/metrics', 'Returns the metrics in the Prometheus text format.', {
+    verb: 'metrics',
     media: 'text/plain',
   }),
   route('own', 'openapi', '/openapi.json', 'Returns this API as OpenAPI 3.1.', {
+    verb: 'self',
     media: 'application/json',
   }),
 ];

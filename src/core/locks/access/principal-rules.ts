@@ -1,0 +1,122 @@
+/** The rules for principals and their tokens, and for turning authentication on and off. */
+import { hexOf } from '../../../collections/bytes.js';
+import { ADMIN_ROLE, ANONYMOUS } from '../../../schema/verbs.js';
+import type { Command } from '../command.js';
+import type { AccessTable } from './access-table.js';
+import {
+  administratorsOf,
+  type Change,
+  invalid,
+  listOf,
+  type Refusal,
+  refuseName,
+  subjectOf,
+  tooMany,
+} from './change.js';
+import {
+  byteText,
+  FORMER_NAMES_MAX,
+  ROLES_PER_PRINCIPAL_MAX,
+  TOKEN_ID_DIGITS,
+  TOKENS_PER_PRINCIPAL_MAX,
+} from './records.js';
+
+const RESERVED_NAMES: readonly string[] = [ANONYMOUS, 'cluster'];
+
+function refuseRoles(access: AccessTable, field: string, roles: readonly string[]): Refusal | null {
+  const unknown = roles.find((role) => role !== ADMIN_ROLE && !access.all('role').has(role));
+  if (unknown === undefined) return null;
+  return invalid(field, `there is no role "${unknown}"; granting it a verb creates it`);
+}
+
+function noPrincipal(name: string): Refusal {
+  return invalid('principal', `there is no principal "${name}"`);
+}
+
+export function setPrincipal(change: Change, command: Command): Refusal | null {
+  const { access } = change;
+  const { bytes, rolesOffset, rolesBytes, tenantOffset, tenantBytes } = command;
+  const name = subjectOf(command);
+  if (RESERVED_NAMES.includes(name)) return invalid('principal', `the name "${name}" is reserved`);
+  const known = access.get('principal', name);
+  const roles = rolesOffset < 0 ? (known?.roles ?? []) : listOf(command, rolesOffset, rolesBytes);
+  const tenant =
+    tenantOffset < 0 ? (known?.tenant ?? '') : byteText(bytes, tenantOffset, tenantBytes);
+  if (roles.length > ROLES_PER_PRINCIPAL_MAX) {
+    return tooMany('roles', `a principal can have ${ROLES_PER_PRINCIPAL_MAX} roles`);
+  }
+  const refusal =
+    refuseName('principal', name) ??
+    (tenant === '' ? null : refuseName('tenant', tenant)) ??
+    refuseRoles(access, 'roles', roles);
+  if (refusal !== null) return refusal;
+  if (known === undefined) change.putCluster({ lastPrincipal: access.cluster.lastPrincipal + 1 });
+  const number = known?.number ?? access.cluster.lastPrincipal;
+  change.put('principal', name, { number, tenant, roles, tokens: known?.tokens ?? [] });
+  return null;
+}
+
+export function removePrincipal(change: Change, command: Command): Refusal | null {
+  const { access } = change;
+  const name = subjectOf(command);
+  const known = access.get('principal', name);
+  if (known === undefined) return noPrincipal(name);
+  change.put('principal', name);
+  change.put('former', String(known.number), { name });
+  const former = access.all('former');
+  if (former.size > FORMER_NAMES_MAX) {
+    change.put('former', String(Math.min(...[...former.keys()].map(Number))));
+  }
+  return null;
+}
+
+export function addToken(change: Change, command: Command): Refusal | null {
+  const { access } = change;
+  const { bytes, tokenHashOffset, tokenHashBytes, expiresAt } = command;
+  const name = subjectOf(command);
+  const known = access.get('principal', name);
+  if (known === undefined) return noPrincipal(name);
+  const hash = hexOf(bytes.subarray(tokenHashOffset, tokenHashOffset + tokenHashBytes));
+  if (known.tokens.some((token) => token.hash === hash)) return null;
+  if (access.ownerOfToken(hash.slice(0, TOKEN_ID_DIGITS)) !== undefined) {
+    return invalid('token_hash', 'another token has the same id; make a new token');
+  }
+  if (known.tokens.length >= TOKENS_PER_PRINCIPAL_MAX) {
+    const limit = `a principal can have ${TOKENS_PER_PRINCIPAL_MAX} tokens, expired ones included`;
+    return tooMany('tokens', `${limit}; revoke one first`);
+  }
+  const tokens = [...known.tokens, { hash, expiresAt: Math.max(0, expiresAt) }];
+  change.put('principal', name, { ...known, tokens });
+  return null;
+}
+
+export function revokeToken(change: Change, command: Command): Refusal | null {
+  const id = subjectOf(command);
+  const name = change.access.ownerOfToken(id) ?? '';
+  const known = change.access.get('principal', name);
+  if (known === undefined) return invalid('token_id', 'no token has this id');
+  const tokens = known.tokens.filter(({ hash }) => !hash.startsWith(id));
+  change.put('principal', name, { ...known, tokens });
+  return null;
+}
+
+export function enableAuth(change: Change, command: Command): Refusal | null {
+  const { access } = change;
+  const { bytes, rolesOffset, rolesBytes, administratorsOffset, administratorsBytes } = command;
+  const anonymousRole = byteText(bytes, rolesOffset, rolesBytes);
+  const refusal = refuseRoles(access, 'anonymous_role', anonymousRole ? [anonymousRole] : []);
+  if (refusal !== null) return refusal;
+  if (administratorsOffset >= 0) {
+    const actual = administratorsOf(access).join(', ');
+    if (actual !== listOf(command, administratorsOffset, administratorsBytes).join(', ')) {
+      return invalid('administrators', 'these are not the administrators; list them again');
+    }
+  }
+  change.putCluster({ isAuthEnabled: true, anonymousRole });
+  return null;
+}
+
+export function disableAuth(change: Change): null {
+  change.putCluster({ isAuthEnabled: false, anonymousRole: '' });
+  return null;
+}

@@ -1,0 +1,96 @@
+/**
+ * The records of the access state, and their bounds. A record is stored as JSON text whose
+ * characters are bytes, so member names and their order are on disk and must never change.
+ */
+import type { Verb } from '../../../schema/verbs.js';
+
+/** Replicated behaviour: changing one of these needs a new feature level (I11). */
+export const ACCESS_RECORDS_MAX = 16_384;
+export const ACCESS_BYTES_MAX = 4 << 20;
+export const RECORD_BYTES_MAX = 12_288;
+export const TOKENS_PER_PRINCIPAL_MAX = 16;
+export const ROLES_PER_PRINCIPAL_MAX = 16;
+/** Names of removed principals that are kept for the audit stream. */
+export const FORMER_NAMES_MAX = 1_024;
+/** Hexadecimal digits of a token's hash that are its public id. */
+export const TOKEN_ID_DIGITS = 16;
+
+export interface TokenRecord {
+  /** SHA-256, in hexadecimal. */
+  readonly hash: string;
+  /** Wall clock in ms since 1970; 0 for never. */
+  readonly expiresAt: number;
+}
+
+export interface PrincipalRecord {
+  /** From 2 up, never reused, so a new principal of the same name owns nothing. */
+  readonly number: number;
+  /** '' for none. */
+  readonly tenant: string;
+  readonly roles: readonly string[];
+  readonly tokens: readonly TokenRecord[];
+}
+
+export interface Rule {
+  /** One character for each byte. */
+  readonly prefix: string;
+  readonly verbs: readonly Verb[];
+}
+
+export interface RoleRecord {
+  readonly rules: readonly Rule[];
+}
+
+export const QUOTA_LIMITS = [
+  'rate',
+  'leases',
+  'waits',
+  'sessions',
+  'watches',
+  'results',
+  'connections',
+] as const;
+export type QuotaLimit = (typeof QUOTA_LIMITS)[number];
+/** Its name is `scope:subject`. */
+export type QuotaRecord = { readonly [Limit in QuotaLimit]?: number };
+
+/** The limits that each scope can have. */
+export const QUOTA_SCOPES = {
+  principal: QUOTA_LIMITS,
+  tenant: QUOTA_LIMITS,
+  address: ['rate', 'watches', 'connections'],
+  lock: ['rate', 'waits'],
+} as const satisfies Record<string, readonly QuotaLimit[]>;
+export type QuotaScope = keyof typeof QUOTA_SCOPES;
+
+/** The switches and counters. There is one record, whose name is ''. */
+export interface ClusterRecord {
+  readonly isAuthEnabled: boolean;
+  /** '' for none. */
+  readonly anonymousRole: string;
+  readonly isTlsRequired: boolean;
+  /** 0 for the default. */
+  readonly sessionResultsMax: number;
+  readonly lastPrincipal: number;
+}
+
+export interface AccessRecords {
+  readonly cluster: ClusterRecord;
+  readonly principal: PrincipalRecord;
+  /** A removed principal, by its number. */
+  readonly former: { readonly name: string };
+  readonly role: RoleRecord;
+  readonly quota: QuotaRecord;
+}
+export type RecordKind = keyof AccessRecords;
+
+/** A string with one character for each byte; '' for an absent range. */
+export function byteText(bytes: Uint8Array, offset: number, length: number): string {
+  return offset < 0 ? '' : String.fromCharCode(...bytes.subarray(offset, offset + length));
+}
+
+export function textBytes(text: string): Uint8Array {
+  const bytes = new Uint8Array(text.length);
+  for (let at = 0; at < text.length; at += 1) bytes[at] = text.charCodeAt(at);
+  return bytes;
+}

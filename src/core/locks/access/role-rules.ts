@@ -1,0 +1,83 @@
+/** The rules for roles. A role has at most one rule for each prefix. */
+import { ADMIN_ROLE, GRANTABLE_VERBS, VERB_ROWS, type Verb } from '../../../schema/verbs.js';
+import type { Command } from '../command.js';
+import { type Change, invalid, listOf, type Refusal, refuseName, subjectOf } from './change.js';
+import { byteText, type Rule } from './records.js';
+
+function refuseRole(name: string): Refusal | null {
+  if (name === ADMIN_ROLE) return invalid('role', `the role ${ADMIN_ROLE} is built in`);
+  return refuseName('role', name);
+}
+
+function noRole(name: string): Refusal {
+  return invalid('role', `there is no role "${name}"`);
+}
+
+/** The command's prefix and verbs. */
+function ruleOf(command: Command): Rule | Refusal {
+  const prefix = byteText(command.bytes, command.rulePrefixOffset, command.rulePrefixBytes);
+  const words = listOf(command, command.verbsOffset, command.verbsBytes);
+  const verbs = GRANTABLE_VERBS.filter((verb) => words.includes(verb)).sort();
+  if (verbs.length < words.length || (words.length === 0 && command.verbsOffset >= 0)) {
+    const unknown = words.find((word) => !verbs.includes(word as Verb)) ?? '';
+    return invalid('verbs', `"${unknown}" is not a verb; they are ${GRANTABLE_VERBS.join(', ')}`);
+  }
+  const wide = verbs.find((verb) => VERB_ROWS[verb].scope === 'cluster');
+  if (wide === undefined || prefix === '') return { prefix, verbs };
+  return invalid('prefix', `the verb ${wide} concerns the whole cluster; give no prefix with it`);
+}
+
+/** Replaces the role's rule for a prefix. A rule without verbs is dropped. */
+function putRule(change: Change, name: string, prefix: string, verbs: readonly Verb[]): void {
+  const others = change.access.get('role', name)?.rules.filter((rule) => rule.prefix !== prefix);
+  const rules = [...(others ?? []), ...(verbs.length === 0 ? [] : [{ prefix, verbs }])];
+  rules.sort((left, right) => (left.prefix < right.prefix ? -1 : 1));
+  change.put('role', name, { rules });
+}
+
+function verbsAt(change: Change, name: string, prefix: string): readonly Verb[] {
+  return change.access.get('role', name)?.rules.find((rule) => rule.prefix === prefix)?.verbs ?? [];
+}
+
+export function grantToRole(change: Change, command: Command): Refusal | null {
+  const name = subjectOf(command);
+  const rule = refuseRole(name) ?? ruleOf(command);
+  if ('code' in rule) return rule;
+  const verbs = new Set([...verbsAt(change, name, rule.prefix), ...rule.verbs]);
+  putRule(change, name, rule.prefix, [...verbs].sort());
+  return null;
+}
+
+/** Refuses a verb that is not in the rule, because the operator may believe that it is gone. */
+export function revokeFromRole(change: Change, command: Command): Refusal | null {
+  const name = subjectOf(command);
+  const rule = refuseRole(name) ?? ruleOf(command);
+  if ('code' in rule) return rule;
+  if (change.access.get('role', name) === undefined) return noRole(name);
+  const { prefix, verbs } = rule;
+  const granted = verbsAt(change, name, prefix);
+  if (granted.length === 0) {
+    return invalid('prefix', `the role ${name} has no rule for exactly the prefix "${prefix}"`);
+  }
+  const absent = verbs.find((verb) => !granted.includes(verb));
+  if (absent !== undefined) {
+    return invalid('verbs', `the rule has ${granted.join(', ')}, but not ${absent}`);
+  }
+  const kept = verbs.length === 0 ? [] : granted.filter((verb) => !verbs.includes(verb));
+  putRule(change, name, prefix, kept);
+  return null;
+}
+
+export function removeRole(change: Change, command: Command): Refusal | null {
+  const { access } = change;
+  const name = subjectOf(command);
+  const refusal = refuseRole(name) ?? (access.all('role').has(name) ? null : noRole(name));
+  if (refusal !== null) return refusal;
+  const holders = [...access.all('principal')].filter(([, { roles }]) => roles.includes(name));
+  const [holder] = holders.map(([principal]) => principal).sort();
+  if (holder !== undefined || access.cluster.anonymousRole === name) {
+    return invalid('role', `${holder ?? 'every anonymous caller'} still has the role ${name}`);
+  }
+  change.put('role', name);
+  return null;
+}

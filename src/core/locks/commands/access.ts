@@ -1,0 +1,84 @@
+/**
+ * The commands that change the access state and the settings, and the notes of the audit stream.
+ * Their events have no lock name, so only a reader of every lock sees them.
+ */
+import { OutcomeCode } from '../../../schema/errors.js';
+import { EventKind } from '../../../schema/events.js';
+import { type AccessRule, Change, type Refusal } from '../access/change.js';
+import {
+  addToken,
+  disableAuth,
+  enableAuth,
+  removePrincipal,
+  revokeToken,
+  setPrincipal,
+} from '../access/principal-rules.js';
+import { grantToRole, removeRole, revokeFromRole } from '../access/role-rules.js';
+import { setQuota, setSettings } from '../access/setting-rules.js';
+import { type Command, PRINCIPAL_CLUSTER } from '../command.js';
+import { refuseField } from '../dedup/requests.js';
+import type { MachineState } from '../machine-state.js';
+import type { Outcome } from '../outcome.js';
+import { namedEvent, once } from './admin.js';
+import type { Handler } from './handler.js';
+
+/** Runs `rule` and keeps its writes. Returns the change, or null after it has refused. */
+function tryChange(
+  state: MachineState,
+  command: Command,
+  outcome: Outcome,
+  rule: AccessRule,
+): Change | null {
+  const change = new Change(state.access);
+  const refusal: Refusal | null = change.finish(rule(change, command));
+  // A change may visit every record: too short for a job, but a slice must not do many of them.
+  state.jobs.stepsLeft -= state.access.count >> 4;
+  if (refusal === null) return change;
+  refuseField(outcome, refusal.code, refusal.field);
+  outcome.message = refusal.message;
+  return null;
+}
+
+function changeBy(rule: AccessRule, kind: EventKind = EventKind.Access): Handler {
+  return once((state, command, outcome) => {
+    const change = tryChange(state, command, outcome, rule);
+    if (change?.isEmpty === false) outcome.revision = namedEvent(state, command, kind).revision;
+  });
+}
+
+function applySettingsSet(state: MachineState, command: Command, outcome: Outcome): void {
+  const settings = { ...state.settings };
+  const change = tryChange(state, command, outcome, (each) => setSettings(each, command, settings));
+  if (change === null) return;
+  if (change.isEmpty && JSON.stringify(settings) === JSON.stringify(state.settings)) return;
+  Object.assign(state.settings, settings);
+  state.ended.resize(settings.endedLeasesMax);
+  outcome.revision = namedEvent(state, command, EventKind.Settings).revision;
+}
+
+/** Changes no state; only emits an event. */
+function applyNote(state: MachineState, command: Command, outcome: Outcome): void {
+  if (command.principal !== PRINCIPAL_CLUSTER) {
+    outcome.code = OutcomeCode.Forbidden;
+    return;
+  }
+  const isRefusal = command.code !== OutcomeCode.Ok;
+  const event = namedEvent(state, command, isRefusal ? EventKind.Refused : EventKind.Read);
+  event.cause = command.code;
+  event.principal = command.caller;
+}
+
+export const ACCESS_HANDLERS = {
+  PrincipalSet: changeBy(setPrincipal),
+  PrincipalRemove: changeBy(removePrincipal),
+  TokenAdd: changeBy(addToken),
+  TokenRevoke: changeBy(revokeToken),
+  RoleGrant: changeBy(grantToRole),
+  RoleRevoke: changeBy(revokeFromRole),
+  RoleRemove: changeBy(removeRole),
+  AuthEnable: changeBy(enableAuth),
+  AuthDisable: changeBy(disableAuth),
+  QuotaSet: changeBy(setQuota, EventKind.Settings),
+  SettingsSet: once(applySettingsSet),
+  Note: applyNote,
+};

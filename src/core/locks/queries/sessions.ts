@@ -1,0 +1,65 @@
+/** Read-only queries of one session. */
+import type { Command } from '../command.js';
+import type { MachineState } from '../machine-state.js';
+import { ResultState } from '../tables/result-table.js';
+import { SessionState } from '../tables/session-table.js';
+import { NONE } from '../tables/table.js';
+import type { IdWords } from './inventory.js';
+
+/** What a session attach needs to know. */
+export interface SessionReading {
+  /** Slot of the record: the key under which the replica keeps the attachment. */
+  readonly slot: number;
+  readonly owner: number;
+  readonly deadline: number;
+  readonly ttlMs: number;
+  readonly isLive: boolean;
+}
+
+/** The session in `slot`, unless it is forgotten or `principal` may not use it. */
+export function readSession(
+  { sessions, access, now }: MachineState,
+  principal: number,
+  slot: number,
+): SessionReading | null {
+  if (slot === NONE) return null;
+  const owner = sessions.principal[slot] as number;
+  if (!access.mayUse(owner, principal)) return null;
+  const { retentions } = sessions;
+  if (retentions.has(slot) && retentions.deadlineOf(slot) <= now) return null;
+  const deadline = sessions.deadline[slot] as number;
+  const isLive = sessions.state[slot] === SessionState.Live && deadline > now;
+  return { slot, owner, deadline, ttlMs: sessions.ttlMs[slot] as number, isLive };
+}
+
+/** Takes the same time whichever bits differ. */
+export function isSecretOf({ sessions }: MachineState, slot: number, secret: IdWords): boolean {
+  const difference =
+    ((sessions.secret0[slot] as number) ^ secret[0]) |
+    ((sessions.secret1[slot] as number) ^ secret[1]) |
+    ((sessions.secret2[slot] as number) ^ secret[2]) |
+    ((sessions.secret3[slot] as number) ^ secret[3]);
+  return difference === 0;
+}
+
+export interface SessionGrowth {
+  /** The results that the session has now. */
+  readonly stored: number;
+  /** True when the command acknowledges at least one of them, and so makes room for its own. */
+  readonly isFreeing: boolean;
+}
+
+export function sessionGrowth(
+  { sessions, results }: MachineState,
+  slot: number,
+  command: Command,
+): SessionGrowth {
+  const isFinal = (result: number): boolean =>
+    result !== NONE && results.state[result] === ResultState.Final;
+  const oldest = sessions.lastResult[slot] as number;
+  const singles = command.acknowledged.subarray(0, command.acknowledgedCount);
+  const isFreeing =
+    (isFinal(oldest) && (results.sequence[oldest] as number) <= command.acknowledgedMark) ||
+    singles.some((sequence) => isFinal(results.findSequence(slot, sequence)));
+  return { stored: sessions.results[slot] as number, isFreeing };
+}

@@ -1,0 +1,47 @@
+/** What each principal has in the tables. It is derived from them, and is in no snapshot. */
+
+/** A stored result counts once, and once more for every 256 bytes of metadata that it holds. */
+export const RESULT_UNIT_SHIFT = 8;
+
+export class PrincipalCounts {
+  leases = 0;
+  waits = 0;
+  sessions = 0;
+  /** Stored results, in the units above: of free-form ids, and of sessions' sequences. */
+  freeResults = 0;
+  sessionResults = 0;
+}
+
+export class Usage {
+  /** The stored results of all principals. */
+  freeResults = 0;
+  sessionResults = 0;
+  private readonly principals = new Map<number, PrincipalCounts>();
+  /** Caches the last principal, since consecutive requests usually share one. */
+  private lastPrincipal = -1;
+  private lastCounts = new PrincipalCounts();
+
+  of(principal: number): PrincipalCounts {
+    if (principal === this.lastPrincipal) return this.lastCounts;
+    let counts = this.principals.get(principal);
+    if (counts === undefined) {
+      counts = new PrincipalCounts();
+      this.principals.set(principal, counts);
+    }
+    this.lastPrincipal = principal;
+    this.lastCounts = counts;
+    return counts;
+  }
+
+  /** `units` is negative for results that are removed. */
+  addResults(principal: number, isFree: boolean, units: number): void {
+    const counts = this.of(principal);
+    if (isFree) {
+      counts.freeResults += units;
+      this.freeResults += units;
+    } else {
+      counts.sessionResults += units;
+      this.sessionResults += units;
+    }
+  }
+}

@@ -1,0 +1,63 @@
+/** The JSON Schemas of the responses about principals, roles, quotas and settings. */
+import { QUOTA_LIMITS, QUOTA_SCOPES } from '../../../core/locks/access/records.js';
+import { SettingNumber } from '../../../schema/settings.js';
+import { GRANTABLE_VERBS } from '../../../schema/verbs.js';
+import {
+  COUNT,
+  FLAG,
+  nullable,
+  object,
+  type Properties,
+  type Schema,
+  TEXT,
+} from './json-schema.js';
+
+function list(items: Schema): Schema {
+  return { type: 'array', items };
+}
+
+function each(names: readonly string[], schema: Schema): Properties {
+  return Object.fromEntries(names.map((name) => [name, schema]));
+}
+
+function page(name: string, row: Properties): Schema {
+  return object({ [name]: list(object(row)), next_cursor: nullable(TEXT) });
+}
+
+const TLS = { enum: ['optional', 'required'] };
+const RULES = list(object({ prefix: TEXT, verbs: list({ enum: GRANTABLE_VERBS }) }));
+const EXPIRY = { ...nullable(COUNT), description: 'wall clock, ms since 1970' };
+const TOKENS = list(object({ token_id: TEXT, expires_at: EXPIRY }));
+const PRINCIPAL = { principal: TEXT, number: COUNT, tenant: nullable(TEXT), roles: list(TEXT) };
+
+export const NEW_TOKEN: Properties = {
+  token: { ...TEXT, description: 'the secret; it cannot be shown again' },
+  token_id: TEXT,
+};
+
+export const ACCESS_SCHEMAS: Properties = {
+  WhoAmI: object({ auth_enabled: FLAG, ...PRINCIPAL, rules: RULES, token_id: nullable(TEXT) }),
+  AuthStatus: object({
+    auth_enabled: FLAG,
+    anonymous_role: nullable(TEXT),
+    tls: TLS,
+    administrators: list(object({ principal: TEXT, tokens: TOKENS })),
+  }),
+  PrincipalPage: page('principals', {
+    ...PRINCIPAL,
+    tokens: TOKENS,
+    usage: object(each(['leases', 'waits', 'sessions', 'results'], COUNT)),
+  }),
+  RolePage: page('roles', { role: TEXT, rules: RULES }),
+  QuotaPage: page('quotas', {
+    scope: { enum: Object.keys(QUOTA_SCOPES) },
+    subject: TEXT,
+    ...each(QUOTA_LIMITS, nullable(COUNT)),
+  }),
+  Settings: object({
+    settings: object({
+      tls: TLS,
+      ...each([...Object.keys(SettingNumber), 'sessionResultsMax'], COUNT),
+    }),
+  }),
+};

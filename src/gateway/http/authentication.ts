@@ -1,0 +1,166 @@
+/**
+ * Authenticates HTTP requests, and authorizes those that the gateway answers itself. A request that
+ * becomes a command is authorized by the replica that runs it.
+ */
+import {
+  CREDENTIAL_BYTES_MAX,
+  FORWARD_SLACK_MS,
+  HTTP_CONFIRMING_MAX,
+  READ_ROUND_MS_MAX,
+} from '../../limits.js';
+import { hasVerb } from '../../replica/access/authorize.js';
+import type { AccessGate } from '../../replica/access/gate.js';
+import { type Identity, NOBODY } from '../../replica/access/identity.js';
+import { Commands } from '../../schema/commands.js';
+import { ErrorCode } from '../../schema/errors.js';
+import type { Verb } from '../../schema/verbs.js';
+import { operationOf } from '../../wire/client/encode.js';
+import { type LocalReplica, LocalUpstream } from '../upstream/local-upstream.js';
+import { NODE_CALLER, type UpstreamCaller } from '../upstream/upstream-caller.js';
+import { answerError, answerOverloaded, type NodeInfo } from './answer.js';
+import type { HttpCall } from './http-call.js';
+import type { RequestHead } from './request-head.js';
+
+const BEARER = /^bearer +(\S+) *$/i;
+/** Browsers cannot set a header on a WebSocket, so the token may be offered as a subprotocol. */
+const BEARER_PROTOCOL = /(?:^|,) *bearer\.([^ ,]+)/;
+const CONFIRM_MS = 8 * READ_ROUND_MS_MAX;
+
+export interface HttpCaller extends UpstreamCaller {
+  readonly identity: Identity;
+}
+
+/** What a request needs beyond being authenticated. */
+export interface Need {
+  readonly verb: Verb;
+  /** The id of the route. */
+  readonly subject: string;
+  /** A lock, or a prefix of which the caller needs some part; absent for the whole cluster. */
+  readonly name?: string;
+  readonly isPrefix?: boolean;
+}
+
+export interface GatedReplica extends LocalReplica {
+  readonly access: AccessGate;
+}
+
+/** Other schemes of Authorization are meant for a proxy, and are ignored. */
+export function tokenOf({ authorization, websocketProtocols }: RequestHead): Uint8Array | null {
+  if (authorization === '' && websocketProtocols === '') return null;
+  const text = BEARER.exec(authorization)?.[1] ?? BEARER_PROTOCOL.exec(websocketProtocols)?.[1];
+  return text === undefined ? null : Buffer.from(text.slice(0, CREDENTIAL_BYTES_MAX), 'latin1');
+}
+
+function meets(identity: Identity, { verb, name, isPrefix }: Need): boolean {
+  if (name === undefined) return hasVerb(identity, verb);
+  const { rights } = identity;
+  const bytes = Buffer.from(name);
+  return isPrefix === true ? rights.within(verb, bytes).length > 0 : rights.allows(verb, bytes);
+}
+
+export class Authentication {
+  private upstream: LocalUpstream | null = null;
+  /** Calls that wait for the next linearizable read. */
+  private waiting: HttpCall[] = [];
+  private isConfirming = false;
+
+  constructor(
+    private readonly replica: GatedReplica,
+    private readonly nodeInfo: () => NodeInfo,
+    /** Handles a call again from its beginning. */
+    private readonly retry: (call: HttpCall) => void,
+  ) {}
+
+  /** Returns null if the call was refused, or will be retried. */
+  authenticate(call: HttpCall): HttpCaller | null {
+    const caller = this.callerOf(call);
+    if (caller.identity !== NOBODY) return caller;
+    this.refuse(call, caller, { verb: 'self', subject: '' });
+    return null;
+  }
+
+  /** As authenticate, for a call that has waited since. It is not retried. */
+  recheck(call: HttpCall, given: HttpCaller): HttpCaller | null {
+    const identity = this.replica.access.identify(given.credential);
+    if (identity !== NOBODY) return identity === given.identity ? given : { ...given, identity };
+    call.mayWait = false;
+    return this.authenticate(call);
+  }
+
+  callerOf({ head }: HttpCall): HttpCaller {
+    const { access } = this.replica;
+    const token = tokenOf(head);
+    const credential = access.credentialOf(head.peer, token);
+    return { token, credential, identity: access.identify(credential) };
+  }
+
+  /** Returns false if the call was refused, or will be retried. */
+  authorize(call: HttpCall, caller: HttpCaller, need: Need): boolean {
+    const { identity } = caller;
+    if (!meets(identity, need)) {
+      this.refuse(call, caller, need);
+      return false;
+    }
+    this.replica.access.noteAllowed({
+      name: '',
+      ...need,
+      identity,
+      address: call.head.peer.address,
+    });
+    return true;
+  }
+
+  /** Returns false after it has refused a call that exceeds the rate of its source address. */
+  isWithinRate(call: HttpCall, isHighPriority: boolean): boolean {
+    const { address } = call.head.peer;
+    const retryMs = this.replica.access.addressRetryMs(address, isHighPriority);
+    if (retryMs === 0) return true;
+    const message = `the address ${address} has reached its limit of requests a second`;
+    const detail = { field: 'rate', retry_after_ms: retryMs };
+    answerError(call, this.nodeInfo(), ErrorCode.Limit, message, detail);
+    return false;
+  }
+
+  close(): void {
+    this.upstream?.close();
+  }
+
+  private refuse(call: HttpCall, { identity, credential }: HttpCaller, need: Need): void {
+    const { access } = this.replica;
+    const { peer, method } = call.head;
+    if (!call.mayWait || !access.mayBeBehind) {
+      const attempt = { name: '', ...need, identity, address: peer.address };
+      const { code, message } = access.deny(attempt, credential, peer);
+      answerError(call, this.nodeInfo(), code, message);
+    } else if (this.waiting.length >= HTTP_CONFIRMING_MAX) {
+      answerOverloaded(call, this.nodeInfo());
+    } else {
+      call.mayWait = false;
+      if (method === 'POST') call.holdBody();
+      this.waiting.push(call);
+      this.confirm();
+    }
+  }
+
+  /** This node may not yet have applied the token or the grant that the caller was just given. */
+  private confirm(): void {
+    if (this.isConfirming || this.waiting.length === 0) return;
+    const round = this.waiting;
+    this.waiting = [];
+    this.isConfirming = true;
+    const finish = (isConfirmed: boolean): void => {
+      this.isConfirming = false;
+      const fail = (call: HttpCall): number =>
+        answerError(call, this.nodeInfo(), ErrorCode.NoQuorum, 'credentials cannot be checked now');
+      for (const call of round) {
+        if (!call.isOver) call.guard(() => (isConfirmed ? this.retry(call) : fail(call)));
+      }
+      this.confirm();
+    };
+    this.upstream ??= new LocalUpstream(this.replica, NODE_CALLER);
+    this.upstream.send(operationOf(Commands.SettingsGet, {}), CONFIRM_MS, 0, FORWARD_SLACK_MS, {
+      onReply: ({ code }) => finish(code === ErrorCode.Ok),
+      onLost: () => finish(false),
+    });
+  }
+}

@@ -1,0 +1,110 @@
+/**
+ * The upstreams of the HTTP gateway, one pool for each credential. A connection to a replica acts
+ * for one principal, so requests of different callers never share one.
+ */
+import {
+  HTTP_CALLER_IDLE_MS,
+  HTTP_CALLERS_MAX,
+  HTTP_CALLS_MAX,
+  HTTP_CALLS_RESERVE,
+} from '../../limits.js';
+import type { Identity } from '../../replica/access/identity.js';
+import { isBeyondShare } from '../../replica/quotas/share.js';
+import type { Forwarding } from './leader-upstream.js';
+import { ANONYMOUS_CALLER, type UpstreamCaller } from './upstream-caller.js';
+import { type LeaderAwareReplica, UpstreamPool } from './upstream-pool.js';
+
+interface Entry {
+  readonly pool: UpstreamPool;
+  tenant: string;
+  usedAtMs: number;
+}
+
+/** A principal in no tenant is a tenant by itself. */
+export function tenantKeyOf({ tenant, name }: Identity): string {
+  return tenant === '' ? `principal:${name}` : `tenant:${tenant}`;
+}
+
+export class CallerPools {
+  private readonly entries = new Map<string, Entry>();
+  /** Unanswered requests: as last counted, plus those that were started since. */
+  private readonly byTenant = new Map<string, number>();
+  private total = 0;
+  private readonly sweeper = setInterval(
+    () => this.closeIdle(HTTP_CALLER_IDLE_MS),
+    HTTP_CALLER_IDLE_MS,
+  ).unref();
+
+  constructor(
+    private readonly replica: LeaderAwareReplica,
+    private readonly nodeId: number,
+    private readonly forwarding: Forwarding,
+  ) {}
+
+  get unanswered(): number {
+    this.recount();
+    return this.total;
+  }
+
+  /** The pool for one more request. Null if the gateway, or the caller's share of it, is full. */
+  take(caller: UpstreamCaller, identity: Identity, hasReserve: boolean): UpstreamPool | null {
+    const tenant = tenantKeyOf(identity);
+    const capacity = HTTP_CALLS_MAX + (hasReserve ? HTTP_CALLS_RESERVE : 0);
+    const isFull = (): boolean =>
+      identity.kind === 'open'
+        ? this.total >= capacity
+        : this.total >= capacity ||
+          isBeyondShare(this.byTenant.get(tenant) ?? 0, this.total, capacity);
+    if (isFull()) {
+      this.recount();
+      if (isFull()) return null;
+    }
+    const entry = this.entryOf(identity.kind === 'named' ? caller : ANONYMOUS_CALLER);
+    if (entry === null) return null;
+    entry.tenant = tenant;
+    entry.usedAtMs = performance.now();
+    this.total += 1;
+    this.byTenant.set(tenant, (this.byTenant.get(tenant) ?? 0) + 1);
+    return entry.pool;
+  }
+
+  /** Answers pending requests with UNKNOWN_OUTCOME. */
+  close(): void {
+    clearInterval(this.sweeper);
+    for (const { pool } of this.entries.values()) pool.close();
+  }
+
+  private recount(): void {
+    this.total = 0;
+    this.byTenant.clear();
+    for (const { pool, tenant } of this.entries.values()) {
+      this.total += pool.unanswered;
+      this.byTenant.set(tenant, (this.byTenant.get(tenant) ?? 0) + pool.unanswered);
+    }
+  }
+
+  private entryOf(caller: UpstreamCaller): Entry | null {
+    const { tokenHash, certificateName } = caller.credential;
+    const key = tokenHash ?? (certificateName === null ? '' : `certificate:${certificateName}`);
+    const known = this.entries.get(key);
+    if (known !== undefined && !known.pool.local.isClosed) return known;
+    // The replica closed it when its credential was not valid.
+    known?.pool.close();
+    this.entries.delete(key);
+    if (this.entries.size >= HTTP_CALLERS_MAX) this.closeIdle(0);
+    if (this.entries.size >= HTTP_CALLERS_MAX) return null;
+    const pool = new UpstreamPool(this.replica, this.nodeId, caller, this.forwarding);
+    const entry = { pool, tenant: '', usedAtMs: 0 };
+    this.entries.set(key, entry);
+    return entry;
+  }
+
+  private closeIdle(idleMs: number): void {
+    const nowMs = performance.now();
+    for (const [key, { pool, usedAtMs }] of this.entries) {
+      if (key === '' || pool.unanswered > 0 || nowMs - usedAtMs < idleMs) continue;
+      pool.close();
+      this.entries.delete(key);
+    }
+  }
+}

@@ -1,0 +1,29 @@
+/** On whose behalf an upstream sends its requests. */
+import { type Credential, NO_CREDENTIAL } from '../../replica/access/identity.js';
+import { Commands } from '../../schema/commands.js';
+import { operationOf } from '../../wire/client/encode.js';
+import { FRAME_VERSION } from '../../wire/client/frame.js';
+import type { PackValue } from '../../wire/msgpack/writer.js';
+
+export interface UpstreamCaller {
+  readonly credential: Credential;
+  /** The bearer token itself, which the leader checks again; null for none. */
+  readonly token: Uint8Array | null;
+}
+
+export const ANONYMOUS_CALLER: UpstreamCaller = { credential: NO_CREDENTIAL, token: null };
+export const NODE_CALLER: UpstreamCaller = {
+  credential: { ...NO_CREDENTIAL, isNode: true },
+  token: null,
+};
+
+/** The Hello of a forwarding connection. Without credentials it is one that every version knows. */
+export function forwardHello({ credential, token }: UpstreamCaller): PackValue[] {
+  return operationOf(Commands.Hello, {
+    versionMax: FRAME_VERSION,
+    clientName: credential.isNode ? 'node' : 'http-forward',
+    credential: token,
+    certificate: token === null ? credential.certificateName : null,
+    asNode: credential.isNode || null,
+  });
+}

@@ -1,0 +1,27 @@
+/**
+ * Makes and hashes bearer tokens. A token has 256 random bits, so a plain SHA-256 cannot be
+ * inverted and needs no salt.
+ */
+import { createHash, randomBytes } from 'node:crypto';
+
+const TOKEN_RANDOM_BYTES = 32;
+const TOKEN_ID_BYTES = 8;
+
+export interface NewToken {
+  /** The secret. It is shown once and stored nowhere. */
+  readonly token: string;
+  readonly hash: Uint8Array;
+  /** 16 hexadecimal digits, which name the token in lists and revocations. */
+  readonly id: string;
+}
+
+export function hashToken(token: Uint8Array | string): Buffer {
+  return createHash('sha256').update(token).digest();
+}
+
+/** The prefix lets secret scanners recognise a token. */
+export function newToken(): NewToken {
+  const token = `hf_${randomBytes(TOKEN_RANDOM_BYTES).toString('base64url')}`;
+  const hash = hashToken(token);
+  return { token, hash, id: hash.toString('hex', 0, TOKEN_ID_BYTES) };
+}

@@ -1,0 +1,38 @@
+/** A replica's own, unreplicated state for authentication, quotas and audit notes. */
+import type { AccessTable } from '../../core/locks/access/access-table.js';
+import type { SecurityPort } from '../ports.js';
+import { Accounts } from '../quotas/accounts.js';
+import { Directory } from './directory.js';
+import { Notes } from './notes.js';
+
+/** For a replica that runs without a server: no token is valid, and nothing is reported. */
+const NO_SECURITY: SecurityPort = {
+  wasAuthEnabled: false,
+  hashToken: () => '',
+  unixMs: () => 0,
+  exposedAddress: () => null,
+  plainMembers: () => [],
+  submit: () => undefined,
+  onUnauthenticated: () => undefined,
+};
+
+export class AccessState {
+  directory: Directory;
+  readonly accounts = new Accounts();
+  readonly notes: Notes;
+  /** True once this node has applied everything that it had before it started, or is current. */
+  isCaughtUp = false;
+  /** Wall clock ms at which the first token of an open connection expires. */
+  nextExpiryMs = Number.POSITIVE_INFINITY;
+  /** Set when the connections must be checked again before anything is served. */
+  isReviewDue = true;
+
+  constructor(
+    table: AccessTable,
+    nodeId: number,
+    readonly port: SecurityPort = NO_SECURITY,
+  ) {
+    this.directory = new Directory(table, port.wasAuthEnabled, false);
+    this.notes = new Notes(nodeId, (operation) => port.submit(operation));
+  }
+}

@@ -1,0 +1,160 @@
+/**
+ * Decides whether a caller may run a command, by the command's verb in the schema. The decision
+ * depends only on the request and the caller's rights, so a refusal says nothing about any lock.
+ */
+import { type Command, PRINCIPAL_BUILT_IN } from '../../core/locks/command.js';
+import { CommandKind } from '../../schema/commands.js';
+import type { CommandRow } from '../../schema/define.js';
+import { ErrorCode } from '../../schema/errors.js';
+import { RequestKind } from '../../schema/slots.js';
+import { VERB_ROWS, type Verb } from '../../schema/verbs.js';
+import { UNNAMED_LOCK } from '../../views/explain/question.js';
+import type { Query } from '../../wire/client/query.js';
+import { decodeText } from '../../wire/msgpack/utf8.js';
+import type { Connection } from '../connection.js';
+import type { ReplicaState } from '../state.js';
+import { replyRefusal } from '../write/replies.js';
+import type { Identity } from './identity.js';
+import { UNAUTHENTICATED_MESSAGE } from './review.js';
+import { ALL_RIGHTS, type Rights } from './rights.js';
+
+/** What a caller needs in order to keep or end a lease whose id or session secret it has. */
+const HOLDER_COMMANDS: ReadonlySet<number> = new Set([
+  CommandKind.Ping,
+  CommandKind.Members,
+  CommandKind.Abandon,
+  CommandKind.SessionAttach,
+  CommandKind.SessionRenew,
+  CommandKind.SessionClose,
+  CommandKind.Renew,
+  CommandKind.Release,
+]);
+
+export function rightsOf({ access }: ReplicaState, { identity }: Connection): Rights {
+  return access.directory.isOpen ? ALL_RIGHTS : identity.rights;
+}
+
+/** For a request without a lock name. */
+export function hasVerb({ kind, rights }: Identity, verb: Verb): boolean {
+  return verb === 'self' ? kind !== 'holder' && kind !== 'nobody' : rights.has(verb);
+}
+
+export function mayRunCommand(
+  state: ReplicaState,
+  { identity }: Connection,
+  row: CommandRow,
+  command: Command,
+): boolean {
+  if (row.isInternal) return identity.kind === 'node' && row.number === CommandKind.Note;
+  if (state.access.directory.isOpen) return true;
+  const { bytes, nameOffset, nameBytes, kind } = command;
+  if (nameOffset >= 0) return identity.rights.allows(row.verb, bytes, nameOffset, nameBytes);
+  if (identity.kind === 'holder') {
+    return HOLDER_COMMANDS.has(kind) || (kind === CommandKind.Cancel && command.hasSession);
+  }
+  if (kind === CommandKind.Renew || kind === CommandKind.SessionRenew) {
+    return identity.kind !== 'nobody' && mayRenew(state, identity, command);
+  }
+  return hasVerb(identity, row.verb);
+}
+
+/** What was granted before authentication was turned on can be renewed without a verb. */
+function mayRenew(
+  { machine }: ReplicaState,
+  { principal, rights }: Identity,
+  command: Command,
+): boolean {
+  if (command.kind === CommandKind.SessionRenew) {
+    if (rights.has('lock')) return true;
+    const { session0, session1, session2, session3 } = command;
+    return (
+      machine.findSession(principal, session0, session1, session2, session3)?.owner ===
+      PRINCIPAL_BUILT_IN
+    );
+  }
+  const { lease0, lease1, lease2, lease3 } = command;
+  const { name, owner } = machine.readLease(principal, lease0, lease1, lease2, lease3);
+  if (name === null) return rights.has('lock');
+  return owner === PRINCIPAL_BUILT_IN || rights.allows('lock', name);
+}
+
+export function mayRunQuery(
+  state: ReplicaState,
+  { identity }: Connection,
+  row: CommandRow,
+  query: Query,
+): boolean {
+  if (state.access.directory.isOpen || row.number === CommandKind.Hello) return true;
+  if (identity.kind === 'holder') return HOLDER_COMMANDS.has(row.number);
+  const { verb } = row;
+  if (VERB_ROWS[verb].scope !== 'name') return hasVerb(identity, verb);
+  // A list, a watch or an audit page is narrowed to the names that the caller may see.
+  const isRange = query.isPrefix || row.number === CommandKind.List;
+  if (isRange) return identity.rights.within(verb, query.name).length > 0;
+  if (identity.rights.allows(verb, query.name)) return true;
+  return isUnnamedExplain(query) && identity.rights.has(verb);
+}
+
+/** It asks only about the caller's own request or lease. */
+function isUnnamedExplain({ command, name, hasLease, requestKind }: Query): boolean {
+  const hasSubject = hasLease || requestKind !== RequestKind.None;
+  return command === CommandKind.Explain && hasSubject && decodeText(name) === UNNAMED_LOCK;
+}
+
+/** An attempt to do something, for its refusal and its audit note. */
+export interface Attempt {
+  readonly identity: Identity;
+  readonly verb: Verb;
+  /** The name of the command or route. */
+  readonly subject: string;
+  /** The lock or prefix; '' for none. */
+  readonly name: string;
+  readonly address: string;
+}
+
+/** Counts and audits a refusal. Returns what the caller is told. */
+export function onDenied(state: ReplicaState, attempt: Attempt): { code: number; message: string } {
+  const { identity, verb } = attempt;
+  const isNamed = identity.kind === 'named';
+  const code = isNamed ? ErrorCode.Forbidden : ErrorCode.Unauthenticated;
+  state.counters[isNamed ? 'forbidden' : 'unauthenticated'] += 1;
+  // A caller without any role must not be able to write to the log.
+  if (hasVerb(identity, 'self')) note(state, attempt, code);
+  if (!isNamed) return { code, message: UNAUTHENTICATED_MESSAGE };
+  const where = VERB_ROWS[verb].scope === 'name' ? ' on this name' : '';
+  return { code, message: `the principal ${identity.name} lacks the verb ${verb}${where}` };
+}
+
+/** Writes an audit note if the verb is privileged. Code 0 is a read that was allowed. */
+export function note(state: ReplicaState, attempt: Attempt, code: number): void {
+  const { access, options } = state;
+  const { identity, verb, subject, name, address } = attempt;
+  if (access.directory.isOpen || VERB_ROWS[verb].isPrivileged !== true) return;
+  access.notes.add(
+    { caller: identity.principal, subject, code, name, address },
+    options.clock.nowUs(),
+  );
+}
+
+export function attemptOf(connection: Connection, row: CommandRow, name: Uint8Array): Attempt {
+  const { identity, origin } = connection;
+  const address = origin.isMember ? '' : origin.address;
+  return { identity, verb: row.verb, subject: row.name, name: decodeText(name), address };
+}
+
+export function replyDenied(
+  state: ReplicaState,
+  connection: Connection,
+  correlation: number,
+  row: CommandRow,
+  name: Uint8Array,
+): void {
+  const attempt = attemptOf(connection, row, name);
+  if (row.isInternal) {
+    if (connection.identity.kind === 'named') note(state, attempt, ErrorCode.Forbidden);
+    replyRefusal(state, connection, correlation, ErrorCode.Forbidden, 'only nodes write this');
+    return;
+  }
+  const { code, message } = onDenied(state, attempt);
+  replyRefusal(state, connection, correlation, code, message);
+}

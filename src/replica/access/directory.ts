@@ -1,0 +1,103 @@
+/** Resolves credentials to identities, by the access state that this node has applied. */
+import type { AccessTable } from '../../core/locks/access/access-table.js';
+import { type Rule, TOKEN_ID_DIGITS, type TokenRecord } from '../../core/locks/access/records.js';
+import { ADMIN_ROLE } from '../../schema/verbs.js';
+import { type Credential, HOLDER, type Identity, NOBODY, NODE, OPEN } from './identity.js';
+import { ADMIN_RULES, Rights } from './rights.js';
+
+/** Takes the same time wherever two hashes differ. */
+function isSameHash(left: string, right: string): boolean {
+  let difference = left.length ^ right.length;
+  for (let at = 0; at < left.length; at += 1) {
+    difference |= left.charCodeAt(at) ^ right.charCodeAt(at);
+  }
+  return difference === 0;
+}
+
+/** It is valid for one version of the table. */
+export class Directory {
+  readonly version: number;
+  /** True when every caller may do everything. */
+  readonly isOpen: boolean;
+  private readonly identities = new Map<string, Identity>();
+  private readonly rights = new Map<string, Rights>();
+
+  constructor(
+    readonly table: AccessTable,
+    /** True while a restarted node has not applied what it knew before: it admits nobody. */
+    readonly isUnsure: boolean,
+    /** True while the built-in principal has leases, waits or sessions. */
+    readonly hasHolders: boolean,
+  ) {
+    this.version = table.version;
+    this.isOpen = !table.cluster.isAuthEnabled && !isUnsure;
+  }
+
+  /** NOBODY for a credential that is not valid at `unixMs`. */
+  identify(credential: Credential, unixMs: number): Identity {
+    const { tokenHash, certificateName, isNode } = credential;
+    if (isNode) return NODE;
+    if (this.isOpen) return OPEN;
+    if (this.isUnsure) return NOBODY;
+    if (tokenHash !== null) {
+      const isValid = this.tokenOf(tokenHash) !== undefined && unixMs < this.expiryOf(credential);
+      return isValid ? this.named(this.ownerOf(tokenHash)) : NOBODY;
+    }
+    const certified = certificateName === null ? NOBODY : this.named(certificateName);
+    return certified === NOBODY ? this.anonymous() : certified;
+  }
+
+  /** The wall clock time in ms at which the credential expires; Infinity if it does not. */
+  expiryOf({ tokenHash }: Credential): number {
+    const token = tokenHash === null || this.isOpen ? undefined : this.tokenOf(tokenHash);
+    return token?.expiresAt || Number.POSITIVE_INFINITY;
+  }
+
+  /** Why a credential is not valid. It is for the operator's log, and holds no secret. */
+  causeOf({ tokenHash, certificateName }: Credential): string {
+    if (tokenHash === null) {
+      if (certificateName === null) return 'no token and no client certificate';
+      return `the client certificate names ${JSON.stringify(certificateName)}, which is no principal`;
+    }
+    if (this.tokenOf(tokenHash) === undefined) return 'the token is unknown or was revoked';
+    const id = tokenHash.slice(0, TOKEN_ID_DIGITS);
+    return `the token ${id} of the principal ${this.ownerOf(tokenHash)} has expired`;
+  }
+
+  private ownerOf(hash: string): string {
+    return this.table.ownerOfToken(hash.slice(0, TOKEN_ID_DIGITS)) ?? '';
+  }
+
+  private tokenOf(hash: string): TokenRecord | undefined {
+    const tokens = this.table.get('principal', this.ownerOf(hash))?.tokens;
+    return tokens?.find((token) => isSameHash(token.hash, hash));
+  }
+
+  private named(name: string): Identity {
+    const known = this.identities.get(name);
+    if (known !== undefined) return known;
+    const record = this.table.get('principal', name);
+    if (record === undefined) return NOBODY;
+    const { number: principal, tenant, roles } = record;
+    const rights = this.rightsOf(roles);
+    const identity: Identity = { kind: 'named', principal, name, tenant, roles, rights };
+    this.identities.set(name, identity);
+    return identity;
+  }
+
+  private anonymous(): Identity {
+    const { anonymousRole } = this.table.cluster;
+    if (anonymousRole === '') return this.hasHolders ? HOLDER : NOBODY;
+    const roles = [anonymousRole];
+    return { ...HOLDER, kind: 'anonymous', roles, rights: this.rightsOf(roles) };
+  }
+
+  private rightsOf(roles: readonly string[]): Rights {
+    const key = roles.join();
+    const rulesOf = (role: string): readonly Rule[] =>
+      role === ADMIN_ROLE ? ADMIN_RULES : (this.table.get('role', role)?.rules ?? []);
+    const rights = this.rights.get(key) ?? new Rights(roles.flatMap(rulesOf));
+    this.rights.set(key, rights);
+    return rights;
+  }
+}

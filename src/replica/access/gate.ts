@@ -1,0 +1,71 @@
+/** Authentication and authorization for what does not arrive as a command: routes and backups. */
+import type { Verb } from '../../schema/verbs.js';
+import { addressRetryMs } from '../quotas/limits.js';
+import { needsConfirmation } from '../read/confirm.js';
+import type { ReplicaState } from '../state.js';
+import { type Attempt, hasVerb, note, onDenied } from './authorize.js';
+import { type Credential, type Identity, NOBODY } from './identity.js';
+import type { Origin } from './origin.js';
+import type { AccessPolicy } from './policy.js';
+import { followAccess } from './review.js';
+
+export class AccessGate implements AccessPolicy {
+  constructor(private readonly state: ReplicaState) {}
+
+  get isTlsRequired(): boolean {
+    return this.state.machine.access.cluster.isTlsRequired;
+  }
+
+  get isAuthEnabled(): boolean {
+    const { access, machine } = this.state;
+    return machine.access.cluster.isAuthEnabled || access.directory.isUnsure;
+  }
+
+  /** True when this node may be behind, so that a refusal should wait for a linearizable read. */
+  get mayBeBehind(): boolean {
+    return needsConfirmation(this.state);
+  }
+
+  credentialOf({ certificateName }: Origin, token: Uint8Array | null): Credential {
+    const tokenHash = token === null ? null : this.state.access.port.hashToken(token);
+    return { tokenHash, certificateName, isNode: false };
+  }
+
+  identify(credential: Credential): Identity {
+    const { access } = this.state;
+    followAccess(this.state);
+    return access.directory.identify(credential, access.port.unixMs());
+  }
+
+  /** Counts, logs and audits a refusal. Returns what the caller is told. */
+  deny(
+    attempt: Attempt,
+    credential: Credential,
+    origin: Origin,
+  ): { code: number; message: string } {
+    const { directory, port } = this.state.access;
+    if (attempt.identity === NOBODY) port.onUnauthenticated(directory.causeOf(credential), origin);
+    return onDenied(this.state, attempt);
+  }
+
+  /** Audits a privileged request that was allowed and is not itself written to the log. */
+  noteAllowed(attempt: Attempt): void {
+    note(this.state, attempt, 0);
+  }
+
+  /** Counts a request against its address's rate. Returns 0, or the ms until it may be sent. */
+  addressRetryMs(address: string, isHighPriority: boolean): number {
+    return addressRetryMs(this.state, address, isHighPriority);
+  }
+
+  mayBackUp(origin: Origin, token: Uint8Array | null): boolean {
+    const credential = this.credentialOf(origin, token);
+    const identity = this.identify(credential);
+    const verb: Verb = 'backup';
+    const attempt = { identity, verb, subject: verb, name: '', address: origin.address };
+    const isAllowed = hasVerb(identity, verb);
+    if (isAllowed) this.noteAllowed(attempt);
+    else this.deny(attempt, credential, origin);
+    return isAllowed;
+  }
+}

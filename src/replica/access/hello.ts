@@ -1,0 +1,64 @@
+/** The handshake of a client connection, which authenticates it. */
+import { FRAME_BYTES_MAX } from '../../limits.js';
+import { ErrorCode } from '../../schema/errors.js';
+import { FRAME_VERSION } from '../../wire/client/frame.js';
+import { encodeHello } from '../../wire/client/query-reply.js';
+import { decodeText } from '../../wire/msgpack/utf8.js';
+import { refuseConnection } from '../quotas/limits.js';
+import { tryConfirm } from '../read/confirm.js';
+import type { PendingRead } from '../read/pending-reads.js';
+import type { ReplicaState } from '../state.js';
+import { memberRows } from '../status.js';
+import { finishReply, replyRefusal } from '../write/replies.js';
+import { type Credential, NOBODY } from './identity.js';
+import { bind, disconnect } from './review.js';
+
+/** Only a member is believed when it names a certificate or speaks for itself. */
+function credentialOf({ access }: ReplicaState, { connection, query }: PendingRead): Credential {
+  const { isMember, certificateName } = connection.origin;
+  const isForwarded = isMember && query.certificateOffset >= 0;
+  const hasToken = query.credential.length > 0;
+  return {
+    // A WebSocket may have brought its token in a header.
+    tokenHash: hasToken ? access.port.hashToken(query.credential) : connection.credential.tokenHash,
+    certificateName: isForwarded ? decodeText(query.certificate) : certificateName,
+    isNode: isMember && query.asNode,
+  };
+}
+
+export function handleHello(state: ReplicaState, read: PendingRead): void {
+  const { options, raft, access } = state;
+  const { connection, correlation, query } = read;
+  if (query.versionMax < FRAME_VERSION) {
+    replyRefusal(state, connection, correlation, ErrorCode.UnsupportedVersion);
+    return;
+  }
+  const credential = credentialOf(state, read);
+  const identity = access.directory.identify(credential, access.port.unixMs());
+  if (identity === NOBODY && tryConfirm(state, read)) return;
+  connection.credential = credential;
+  if (identity === NOBODY) {
+    disconnect(state, connection, correlation);
+    return;
+  }
+  state.watches.removeAll(connection);
+  bind(state, connection, identity);
+  connection.hasHandshake = !refuseConnection(state, connection, correlation);
+  if (!connection.hasHandshake) {
+    bind(state, connection, NOBODY);
+    connection.transport.close();
+    return;
+  }
+  connection.clientName = query.clientName;
+  encodeHello(connection.beginItem(), correlation, {
+    version: FRAME_VERSION,
+    featureLevel: state.machine.featureLevel,
+    nodeId: options.nodeId,
+    leaderId: raft.leaderId,
+    shardCount: 1,
+    clusterId: options.clusterId,
+    frameBytesMax: FRAME_BYTES_MAX,
+    members: memberRows(state),
+  });
+  finishReply(state, connection);
+}

@@ -1,0 +1,94 @@
+/**
+ * Keeps every connection's identity in step with the access state. A connection whose credential
+ * is no longer valid is closed, and a watch that is no longer allowed is ended, before the events
+ * of later entries are delivered.
+ */
+import { PRINCIPAL_BUILT_IN } from '../../core/locks/command.js';
+import { ErrorCode } from '../../schema/errors.js';
+import type { Connection } from '../connection.js';
+import { endForbiddenWatches } from '../events/watch-admission.js';
+import { isServing, type ReplicaState } from '../state.js';
+import { replyRefusal } from '../write/replies.js';
+import { Directory } from './directory.js';
+import { type Identity, NOBODY } from './identity.js';
+
+/** The same for every cause, so that a caller learns nothing about tokens or principals. */
+export const UNAUTHENTICATED_MESSAGE =
+  'no valid credentials: give a bearer token or a client certificate; the node’s log has the cause';
+
+function hasHolders({ machine }: ReplicaState): boolean {
+  if (!machine.access.cluster.isAuthEnabled) return false;
+  const { leases, waits, sessions } = machine.usage.of(PRINCIPAL_BUILT_IN);
+  return leases + waits + sessions > 0;
+}
+
+/** A node that enforced authentication before a restart must not be open while it replays. */
+function isUnsure(state: ReplicaState): boolean {
+  const { access, appliedIndex, machine, options } = state;
+  if (access.isCaughtUp || !access.port.wasAuthEnabled) return false;
+  return !machine.access.cluster.isAuthEnabled || appliedIndex < options.logState.commitIndex;
+}
+
+/** Call it before serving anything, whenever entries may have been applied. */
+export function followAccess(state: ReplicaState): void {
+  const { access, machine } = state;
+  const { directory } = access;
+  if (!access.isCaughtUp) {
+    const { lastIndex } = state.options.logState;
+    access.isCaughtUp =
+      state.appliedIndex >= lastIndex || isServing(state) || state.reads.wasEverCurrent;
+    access.isReviewDue ||= directory.isUnsure !== isUnsure(state);
+  }
+  const isSame = directory.table === machine.access && directory.version === machine.access.version;
+  if (!isSame || access.isReviewDue || directory.hasHolders !== hasHolders(state)) review(state);
+}
+
+export function onAccessTick(state: ReplicaState, nowUs: number): void {
+  const { access } = state;
+  access.notes.onTick(nowUs);
+  access.accounts.onTick(state, nowUs);
+  const mayExpire = access.nextExpiryMs !== Number.POSITIVE_INFINITY;
+  if (mayExpire && access.port.unixMs() >= access.nextExpiryMs) access.isReviewDue = true;
+}
+
+function review(state: ReplicaState): void {
+  const { access, machine } = state;
+  access.directory = new Directory(machine.access, isUnsure(state), hasHolders(state));
+  access.isReviewDue = false;
+  access.nextExpiryMs = Number.POSITIVE_INFINITY;
+  access.accounts.configure(machine.access);
+  const unixMs = access.port.unixMs();
+  for (const connection of state.connections) {
+    if (!connection.hasHandshake) continue;
+    const identity = access.directory.identify(connection.credential, unixMs);
+    if (identity === NOBODY) {
+      disconnect(state, connection, 0);
+      continue;
+    }
+    bind(state, connection, identity);
+    endForbiddenWatches(state, connection);
+  }
+  state.options.onAccess?.();
+}
+
+/** From now on the connection acts as `identity`. */
+export function bind(state: ReplicaState, connection: Connection, identity: Identity): void {
+  const { access, watches } = state;
+  connection.identity = identity;
+  connection.principal = identity.kind === 'open' ? connection.openPrincipal : identity.principal;
+  access.accounts.assign(connection, watches.countOf(connection));
+  const expiryMs = access.directory.expiryOf(connection.credential);
+  if (identity !== NOBODY) access.nextExpiryMs = Math.min(access.nextExpiryMs, expiryMs);
+}
+
+/** Answers UNAUTHENTICATED and closes the connection. Correlation 0 makes the answer a notice. */
+export function disconnect(state: ReplicaState, connection: Connection, correlation: number): void {
+  const { access, watches, counters } = state;
+  watches.removeAll(connection);
+  bind(state, connection, NOBODY);
+  connection.hasHandshake = false;
+  counters.unauthenticated += 1;
+  access.port.onUnauthenticated(access.directory.causeOf(connection.credential), connection.origin);
+  replyRefusal(state, connection, correlation, ErrorCode.Unauthenticated, UNAUTHENTICATED_MESSAGE);
+  connection.transport.close();
+}

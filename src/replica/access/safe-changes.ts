@@ -1,0 +1,31 @@
+/**
+ * Refuses changes that would expose tokens or cut off a member. They depend on addresses and
+ * links, which the lock machine does not know, so the leader checks them before it logs them.
+ */
+import { changesOf } from '../../core/locks/access/setting-rules.js';
+import type { Command } from '../../core/locks/command.js';
+import { CommandKind } from '../../schema/commands.js';
+import { newestMembers, type ReplicaState } from '../state.js';
+
+/** The field to blame and the reason, or null if the command may be logged. */
+export function unsafeChange(state: ReplicaState, command: Command): [string, string] | null {
+  const { isAuthEnabled, isTlsRequired } = state.machine.access.cluster;
+  const needsTls = (field: string): [string, string] | null => {
+    const addresses = newestMembers(state).records.flatMap(({ peer, client }) => [peer, client]);
+    const address = state.access.port.exposedAddress(addresses);
+    if (address === null) return null;
+    return [field, `${address} is not a loopback address, so authentication needs tls=required`];
+  };
+  if (command.kind === CommandKind.AuthEnable) return isTlsRequired ? null : needsTls('tls');
+  if (command.kind === CommandKind.TokenAdd) {
+    const isPast = command.expiresAt >= 0 && command.expiresAt <= state.access.port.unixMs();
+    return isPast ? ['expires_at', 'expires_at is in the past; give ms since 1970'] : null;
+  }
+  if (command.kind !== CommandKind.SettingsSet) return null;
+  const tls = changesOf(command).find(([name]) => name === 'tls')?.[1];
+  if (tls === 'optional' && isAuthEnabled) return needsTls('changes');
+  const plain = tls === 'required' && !isTlsRequired ? state.access.port.plainMembers() : [];
+  if (plain.length === 0) return null;
+  const advice = 'start every member with --tls-cert, --tls-key and --tls-ca first';
+  return ['changes', `node ${plain.join(', ')} is not connected by TLS; ${advice}`];
+}

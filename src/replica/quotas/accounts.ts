@@ -1,0 +1,137 @@
+/**
+ * What each principal, tenant and source address uses of this node, and which quota applies to it.
+ * Without authentication and without quotas there are no accounts.
+ */
+import type { AccessTable } from '../../core/locks/access/access-table.js';
+import { byteText, type QuotaRecord, type QuotaScope } from '../../core/locks/access/records.js';
+import type { Connection } from '../connection.js';
+import type { ReplicaState } from '../state.js';
+import { Account, NO_QUOTA } from './account.js';
+import { InFlight } from './in-flight.js';
+import { RateBuckets } from './rate-buckets.js';
+
+/** The index up to which no admitted operation is in flight. */
+export function settledIndex({ pending, open, appliedIndex }: ReplicaState): number {
+  // Operations that were refused after their admission are in no entry.
+  return pending.operations + open.count === 0 ? Number.POSITIVE_INFINITY : appliedIndex;
+}
+
+export class Accounts {
+  /** The operations of all callers. */
+  readonly inFlight = new InFlight();
+  /** Acquires by lock name, counted only where a quota bounds waits. */
+  readonly acquires = new Map<string, InFlight>();
+  /** By session slot: the entry of a request that was admitted because it frees a result. */
+  readonly freeing = new Map<number, number>();
+  readonly buckets = new RateBuckets();
+  /** Sockets with an account, which excludes the gateway's connections within this process. */
+  sockets = 0;
+  private readonly byKey = new Map<string, Account>();
+  private quotas: ReadonlyMap<string, QuotaRecord> = new Map();
+  private isAuthEnabled = false;
+  private tenants = new Map<string, number[]>();
+  /** The lengths of the prefixes that have a quota, the longest first. */
+  private lockLengths: readonly number[] = [];
+
+  get hasLockQuotas(): boolean {
+    return this.lockLengths.length > 0;
+  }
+
+  /** Takes a new access state. Each connection must then be assigned again. */
+  configure(table: AccessTable): void {
+    this.quotas = table.all('quota');
+    this.isAuthEnabled = table.cluster.isAuthEnabled;
+    this.tenants = new Map();
+    for (const { tenant, number } of table.all('principal').values()) {
+      const members = this.tenants.get(tenant) ?? [];
+      this.tenants.set(tenant, members);
+      members.push(number);
+    }
+    const locks = [...this.quotas.keys()].filter((key) => key.startsWith('lock:'));
+    const lengths = new Set(locks.map((key) => key.length - 'lock:'.length));
+    this.lockLengths = [...lengths].sort((left, right) => right - left);
+  }
+
+  /** The subject's own quota, else that of `*`. */
+  quotaOf(scope: QuotaScope, subject: string): QuotaRecord {
+    if (this.quotas.size === 0) return NO_QUOTA;
+    return this.quotas.get(`${scope}:${subject}`) ?? this.quotas.get(`${scope}:*`) ?? NO_QUOTA;
+  }
+
+  /** The quota of the longest prefix of this name. */
+  lockQuotaOf(bytes: Uint8Array, offset: number, length: number): QuotaRecord {
+    for (const prefixBytes of this.lockLengths) {
+      if (prefixBytes > length) continue;
+      const quota = this.quotas.get(`lock:${byteText(bytes, offset, prefixBytes)}`);
+      if (quota !== undefined) return quota;
+    }
+    return NO_QUOTA;
+  }
+
+  /** Moves a connection and its watches to the accounts of its present identity. */
+  assign(connection: Connection, watches: number): void {
+    this.count(connection, -1, watches);
+    connection.accounts = connection.closed ? [] : this.accountsOf(connection);
+    this.count(connection, 1, watches);
+  }
+
+  onTick(state: ReplicaState, nowUs: number): void {
+    this.buckets.onTick(nowUs);
+    const index = settledIndex(state);
+    this.inFlight.settle(index);
+    for (const [name, inFlight] of this.acquires) {
+      inFlight.settle(index);
+      if (inFlight.isEmpty) this.acquires.delete(name);
+    }
+    for (const [slot, at] of this.freeing) if (at <= index) this.freeing.delete(slot);
+    for (const account of this.unused) {
+      account.inFlight.settle(index);
+      if (account.users === 0 && !account.inFlight.isEmpty) continue;
+      this.unused.delete(account);
+      if (account.users === 0) this.byKey.delete(account.key);
+    }
+  }
+
+  /** Accounts that lost their last connection. They are dropped once nothing is in flight. */
+  private readonly unused = new Set<Account>();
+
+  private count(connection: Connection, sign: 1 | -1, watches: number): void {
+    const isSocket = connection.id !== 0 && !connection.origin.isMember;
+    if (isSocket && connection.accounts.length > 0) this.sockets += sign;
+    for (const account of connection.accounts) {
+      account.users += sign;
+      account.watches += sign * watches;
+      if (isSocket) account.sockets += sign;
+      if (account.users === 0) this.unused.add(account);
+    }
+  }
+
+  private accountsOf({ identity, origin, principal }: Connection): Account[] {
+    const { kind, name, tenant } = identity;
+    if (kind === 'node' || kind === 'nobody') return [];
+    const accounts = [this.open('principal', name, [principal], tenant === '')];
+    if (tenant !== '')
+      accounts.push(this.open('tenant', tenant, this.tenants.get(tenant) ?? [], true));
+    if (origin.address !== '' && !origin.isMember) {
+      accounts.push(this.open('address', origin.address, [], false));
+    }
+    return accounts.filter((account) => account !== null);
+  }
+
+  /** `isTenant`: the account stands for a whole tenant, or for a principal that is in none. */
+  private open(
+    scope: QuotaScope,
+    subject: string,
+    principals: readonly number[],
+    isTenant: boolean,
+  ): Account | null {
+    const quota = this.quotaOf(scope, subject);
+    const hasShare = isTenant && this.isAuthEnabled;
+    if (quota === NO_QUOTA && !hasShare) return null;
+    const key = `${scope}:${subject}`;
+    const account = this.byKey.get(key) ?? new Account(key);
+    this.byKey.set(key, account);
+    account.configure(quota, principals, hasShare);
+    return account;
+  }
+}

@@ -1,0 +1,59 @@
+/** Counts the operations that were admitted and are not applied yet, by what they may add. */
+
+export const Tally = {
+  Operations: 0,
+  Acquires: 1,
+  Waits: 2,
+  Sessions: 3,
+  FreeResults: 4,
+  SessionResults: 5,
+} as const;
+export type Tally = (typeof Tally)[keyof typeof Tally];
+
+const TALLIES = 6;
+
+interface EntryTallies {
+  readonly index: number;
+  readonly counts: number[];
+}
+
+export class InFlight {
+  private readonly totals = new Array<number>(TALLIES).fill(0);
+  /** In the order in which they were opened. */
+  private readonly entries: EntryTallies[] = [];
+
+  get isEmpty(): boolean {
+    return this.entries.length === 0;
+  }
+
+  count(tally: Tally): number {
+    return this.totals[tally] as number;
+  }
+
+  /** Counts an operation of the entry at `index`. Bit t of `tallies` stands for Tally t. */
+  add(index: number, tallies: number): void {
+    const { entries, totals } = this;
+    let last = entries.length === 0 ? undefined : entries[entries.length - 1];
+    if (last === undefined || last.index !== index) {
+      last = { index, counts: new Array<number>(TALLIES).fill(0) };
+      entries.push(last);
+    }
+    const { counts } = last;
+    for (let left = tallies; left !== 0; left &= left - 1) {
+      const tally = 31 - Math.clz32(left & -left);
+      counts[tally] = (counts[tally] as number) + 1;
+      totals[tally] = (totals[tally] as number) + 1;
+    }
+  }
+
+  /** Forgets the entries up to `index`. */
+  settle(index: number): void {
+    const { entries, totals } = this;
+    while (entries.length > 0 && (entries[0] as EntryTallies).index <= index) {
+      const { counts } = entries.shift() as EntryTallies;
+      for (let tally = 0; tally < TALLIES; tally += 1) {
+        totals[tally] = (totals[tally] as number) - (counts[tally] as number);
+      }
+    }
+  }
+}

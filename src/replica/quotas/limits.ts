@@ -1,0 +1,109 @@
+/**
+ * Rate limits, and the quotas on connections and watches. They hold for each node by itself. Only
+ * the leader takes operations, so for those they hold for the cluster.
+ */
+import {
+  CONNECTIONS_MAX,
+  PRIORITY_RATE_FACTOR,
+  PRIORITY_RATE_LEAST,
+  WATCHES_MAX,
+} from '../../limits.js';
+import { OutcomeCode } from '../../schema/errors.js';
+import type { Connection } from '../connection.js';
+import type { ReplicaState } from '../state.js';
+import { replyRefusal } from '../write/replies.js';
+import { isBeyondShare } from './share.js';
+
+/** Room under a quota is made by the caller itself, at a time that the node cannot know. */
+export const RETRY_LIMIT_MS = 1_000;
+
+/** Sends LIMIT. `key` is the `scope:subject` that has reached it; '' for the cluster. */
+export function replyLimit(
+  state: ReplicaState,
+  connection: Connection,
+  correlation: number,
+  field: string,
+  key: string,
+  retryAfterMs = RETRY_LIMIT_MS,
+): void {
+  // A lock's key has one character for each byte of its name.
+  const who = key.startsWith('lock:') ? 'the lock' : `the ${key.replace(':', ' ') || 'cluster'}`;
+  const what = field === 'request' ? 'stored results of request ids' : field;
+  state.counters[field === 'rate' ? 'rate_limited' : 'quota_refusals'] += 1;
+  const message = `${who} has reached its limit of ${field === 'rate' ? 'requests a second' : what}`;
+  replyRefusal(state, connection, correlation, OutcomeCode.Limit, message, retryAfterMs, field);
+}
+
+/** Renewals, releases and operators' commands have a larger bucket of their own. */
+function rateFor(rate: number, isHighPriority: boolean): number {
+  return isHighPriority ? Math.max(PRIORITY_RATE_FACTOR * rate, PRIORITY_RATE_LEAST) : rate;
+}
+
+/** Takes a token from each of the connection's buckets, or replies and returns true. */
+export function refuseOverRate(
+  state: ReplicaState,
+  connection: Connection,
+  correlation: number,
+  isHighPriority: boolean,
+  nowUs: number,
+): boolean {
+  const { buckets } = state.access.accounts;
+  const { accounts } = connection;
+  // All buckets are asked before any is charged, so that a refused request costs nothing.
+  for (let pass = 0; pass < 2; pass += 1) {
+    for (const { quota, key, priorityKey } of accounts) {
+      if (quota.rate === undefined) continue;
+      const bucket = buckets.of(isHighPriority ? priorityKey : key, nowUs);
+      const waitMs = bucket.waitMs(rateFor(quota.rate, isHighPriority), nowUs);
+      if (waitMs > 0) {
+        replyLimit(state, connection, correlation, 'rate', key, waitMs);
+        return true;
+      }
+      bucket.tokens -= pass;
+    }
+  }
+  return false;
+}
+
+/** Takes a token from the bucket of `key`. Returns 0, or the ms until there is one. */
+export function takeToken({ access, options }: ReplicaState, key: string, rate: number): number {
+  const nowUs = options.clock.nowUs();
+  const bucket = access.accounts.buckets.of(key, nowUs);
+  const waitMs = bucket.waitMs(rate, nowUs);
+  if (waitMs === 0) bucket.tokens -= 1;
+  return waitMs;
+}
+
+/** For HTTP requests, which share their connection to the replica with other addresses. */
+export function addressRetryMs(state: ReplicaState, address: string, isHigh: boolean): number {
+  const { rate } = state.access.accounts.quotaOf('address', address);
+  if (rate === undefined) return 0;
+  const waitMs = takeToken(state, `${isHigh ? '!' : ''}address:${address}`, rateFor(rate, isHigh));
+  if (waitMs > 0) state.counters.rate_limited += 1;
+  return waitMs;
+}
+
+/** Replies and returns true if the connection, which is counted already, is one too many. */
+export function refuseConnection(
+  state: ReplicaState,
+  connection: Connection,
+  correlation: number,
+): boolean {
+  if (connection.id === 0 || connection.origin.isMember) return false;
+  const others = state.access.accounts.sockets - 1;
+  const full = connection.accounts.find(({ quota, hasShare, sockets }) => {
+    if (quota.connections !== undefined) return sockets > quota.connections;
+    return hasShare && isBeyondShare(sockets - 1, others, CONNECTIONS_MAX);
+  });
+  if (full !== undefined) replyLimit(state, connection, correlation, 'connections', full.key);
+  return full !== undefined;
+}
+
+/** The key of an account that may not have another watch; null if there is none. */
+export function fullOfWatches(state: ReplicaState, { accounts }: Connection): string | null {
+  const full = accounts.find(({ quota, hasShare, watches }) => {
+    if (quota.watches !== undefined) return watches >= quota.watches;
+    return hasShare && isBeyondShare(watches, state.watches.count, WATCHES_MAX);
+  });
+  return full?.key ?? null;
+}

@@ -1,0 +1,239 @@
+/**
+ * The quotas and cluster-wide bounds on what an operation may add: leases, waits, sessions and
+ * stored results. The leader compares the applied state plus what is in flight, before it logs the
+ * operation, so a refusal has no effect and stores nothing.
+ */
+import { byteText } from '../../core/locks/access/records.js';
+import type { Command } from '../../core/locks/command.js';
+import { freeResultsBound, reservesOf, withReserves } from '../../core/locks/dedup/reserve.js';
+import type { SessionGrowth } from '../../core/locks/queries/sessions.js';
+import { LIGHT_SESSION_RESULTS_MAX, PENDING_REQUESTS_MAX } from '../../limits.js';
+import { CommandKind } from '../../schema/commands.js';
+import type { CommandRow } from '../../schema/define.js';
+import { SESSION_RESULTS_DEFAULT } from '../../schema/settings.js';
+import { RequestKind } from '../../schema/slots.js';
+import type { Connection } from '../connection.js';
+import type { ReplicaState } from '../state.js';
+import { isDecided } from '../write/low-disk.js';
+import { type Account, NO_QUOTA } from './account.js';
+import { settledIndex } from './accounts.js';
+import { InFlight, Tally } from './in-flight.js';
+import { replyLimit, takeToken } from './limits.js';
+import { isBeyondShare } from './share.js';
+
+const ACQUIRES = 1 << Tally.Acquires;
+const WAITS = 1 << Tally.Waits;
+const SESSIONS = 1 << Tally.Sessions;
+const FREE_RESULTS = 1 << Tally.FreeResults;
+const SESSION_RESULTS = 1 << Tally.SessionResults;
+const RETRY_IN_FLIGHT_MS = 50;
+
+/** The limit that an operation would exceed, and whose it is: an account's key, or ''. */
+interface Excess {
+  readonly field: string;
+  readonly key: string;
+  readonly retryAfterMs?: number;
+}
+
+/** Counts the operation as in flight and returns true, or replies with LIMIT and returns false. */
+export function tryCharge(
+  state: ReplicaState,
+  connection: Connection,
+  correlation: number,
+  row: CommandRow,
+): boolean {
+  const { command, access, raft } = state;
+  const { accounts } = connection;
+  let tallies = talliesOf(command, row);
+  const countsWaits = command.kind === CommandKind.Acquire && boundsWaits(state, connection);
+  const waiters = countsWaits ? waitersAhead(state, command) : -1;
+  if (waiters >= 0 && command.waitMs > 0) tallies |= WAITS;
+  const excess = findExcess(state, connection, tallies, waiters);
+  if (excess !== null && !isExempt(state, excess)) {
+    replyLimit(state, connection, correlation, excess.field, excess.key, excess.retryAfterMs);
+    return false;
+  }
+  const index = raft.lastIndex + 1;
+  access.accounts.inFlight.add(index, tallies & (FREE_RESULTS | SESSION_RESULTS));
+  for (let at = 0; at < accounts.length; at += 1) {
+    (accounts[at] as Account).inFlight.add(index, tallies);
+  }
+  if (countsWaits) {
+    const name = nameOf(command);
+    const acquires = access.accounts.acquires.get(name) ?? new InFlight();
+    access.accounts.acquires.set(name, acquires);
+    acquires.add(index, ACQUIRES);
+  }
+  return true;
+}
+
+function resultTally(requestKind: RequestKind): number {
+  if (requestKind === RequestKind.None) return 0;
+  return requestKind === RequestKind.Free ? FREE_RESULTS : SESSION_RESULTS;
+}
+
+function talliesOf(command: Command, { isRepeatable }: CommandRow): number {
+  const { kind } = command;
+  const tallies = (1 << Tally.Operations) | (isRepeatable ? 0 : resultTally(command.requestKind));
+  if (kind === CommandKind.Acquire) return tallies | ACQUIRES;
+  if (kind === CommandKind.SessionOpen) return tallies | SESSIONS;
+  // A cancel stores a result for a target that has not arrived.
+  return kind === CommandKind.Cancel ? tallies | resultTally(command.targetKind) : tallies;
+}
+
+function nameOf({ bytes, nameOffset, nameBytes }: Command): string {
+  return byteText(bytes, nameOffset, nameBytes);
+}
+
+function boundsWaits({ access }: ReplicaState, { accounts }: Connection): boolean {
+  if (access.accounts.hasLockQuotas) return true;
+  for (let at = 0; at < accounts.length; at += 1) {
+    if ((accounts[at] as Account).quota.waits !== undefined) return true;
+  }
+  return false;
+}
+
+/** The waiters that an acquire would find in the queue; -1 if it would be granted. */
+function waitersAhead(state: ReplicaState, command: Command): number {
+  const lock = state.machine.get(command.bytes, command.nameOffset, command.nameBytes, 0);
+  const acquires = state.access.accounts.acquires.get(nameOf(command));
+  acquires?.settle(settledIndex(state));
+  const present = lock === null ? 0 : lock.waiters + (lock.holder === null ? 0 : 1);
+  return present + (acquires?.count(Tally.Acquires) ?? 0) - 1;
+}
+
+function findExcess(
+  state: ReplicaState,
+  { accounts }: Connection,
+  tallies: number,
+  waiters: number,
+): Excess | null {
+  const settled = settledIndex(state);
+  state.access.accounts.inFlight.settle(settled);
+  for (let at = 0; at < accounts.length; at += 1) {
+    const account = accounts[at] as Account;
+    account.inFlight.settle(settled);
+    const excess =
+      (account.quota === NO_QUOTA ? null : overQuota(state, account, tallies)) ??
+      (account.hasShare ? overShare(state, account, tallies) : null);
+    if (excess !== null) return excess;
+  }
+  const excess = overClusterBound(state, tallies);
+  const hasLockQuota = (tallies & ACQUIRES) !== 0 && state.access.accounts.hasLockQuotas;
+  return excess ?? (hasLockQuota ? overLockQuota(state, tallies, waiters) : null);
+}
+
+function overQuota(state: ReplicaState, account: Account, tallies: number): Excess | null {
+  const { quota, inFlight, key } = account;
+  const used = account.counts(state.machine.usage, state.appliedIndex);
+  const reaches = (tally: Tally, count: number, bound: number | undefined): boolean =>
+    bound !== undefined && (tallies & (1 << tally)) !== 0 && count + inFlight.count(tally) >= bound;
+  if (reaches(Tally.Acquires, used.leases + used.waits, quota.leases))
+    return { field: 'leases', key };
+  if (reaches(Tally.Waits, used.waits, quota.waits)) return { field: 'waits', key };
+  if (reaches(Tally.Sessions, used.sessions, quota.sessions)) return { field: 'sessions', key };
+  if (quota.results === undefined || (tallies & (FREE_RESULTS | SESSION_RESULTS)) === 0)
+    return null;
+  const coming = inFlight.count(Tally.FreeResults) + inFlight.count(Tally.SessionResults);
+  const bound = withReserves(quota.results, reservesOf(state.command.kind));
+  return used.freeResults + used.sessionResults + coming >= bound
+    ? { field: 'results', key }
+    : null;
+}
+
+function freeResults({ machine, access }: ReplicaState): number {
+  return machine.usage.freeResults + access.accounts.inFlight.count(Tally.FreeResults);
+}
+
+function sessionResults({ machine, access }: ReplicaState): number {
+  return machine.usage.sessionResults + access.accounts.inFlight.count(Tally.SessionResults);
+}
+
+function sessionResultsMax({ machine }: ReplicaState): number {
+  return machine.access.cluster.sessionResultsMax || SESSION_RESULTS_DEFAULT;
+}
+
+/**
+ * A tenant's quota of results takes the place of its share. With half of each reserve its share
+ * stays below the bound itself, so it never causes a refusal for another tenant.
+ */
+function overShare(state: ReplicaState, account: Account, tallies: number): Excess | null {
+  const { machine, pending, open } = state;
+  const { quota, inFlight, key } = account;
+  const reserves = reservesOf(state.command.kind);
+  const capacity = withReserves(PENDING_REQUESTS_MAX, reserves);
+  if (isBeyondShare(inFlight.count(Tally.Operations), pending.operations + open.count, capacity)) {
+    return { field: 'operations', key, retryAfterMs: RETRY_IN_FLIGHT_MS };
+  }
+  if (quota.results !== undefined) return null;
+  const used = account.counts(machine.usage, state.appliedIndex);
+  if ((tallies & FREE_RESULTS) !== 0) {
+    const own = used.freeResults + inFlight.count(Tally.FreeResults);
+    const bound = withReserves(machine.settings.freeResultsMax, reserves / 2);
+    if (isBeyondShare(own, freeResults(state), bound)) return { field: 'results', key };
+  }
+  if ((tallies & SESSION_RESULTS) === 0) return null;
+  const own = used.sessionResults + inFlight.count(Tally.SessionResults);
+  const bound = withReserves(sessionResultsMax(state), reserves / 2);
+  return isBeyondShare(own, sessionResults(state), bound) ? { field: 'results', key } : null;
+}
+
+function overClusterBound(state: ReplicaState, tallies: number): Excess | null {
+  const { machine, command } = state;
+  const isFreeFull =
+    (tallies & FREE_RESULTS) !== 0 && freeResults(state) >= freeResultsBound(machine, command.kind);
+  if (isFreeFull) return { field: 'request', key: '' };
+  if ((tallies & SESSION_RESULTS) === 0 || sessionResults(state) < sessionResultsMax(state)) {
+    return null;
+  }
+  // Sessions that do acknowledge their results go on in the reserve.
+  const isLight = growthOf(state).stored < LIGHT_SESSION_RESULTS_MAX;
+  const reserves = isLight ? 2 : reservesOf(command.kind);
+  const isFull = sessionResults(state) >= withReserves(sessionResultsMax(state), reserves);
+  return isFull ? { field: 'results', key: '' } : null;
+}
+
+function overLockQuota(state: ReplicaState, tallies: number, waiters: number): Excess | null {
+  const { command } = state;
+  const { bytes, nameOffset, nameBytes } = command;
+  const { rate, waits } = state.access.accounts.lockQuotaOf(bytes, nameOffset, nameBytes);
+  if (waits !== undefined && (tallies & WAITS) !== 0 && waiters >= waits) {
+    return { field: 'waiters', key: 'lock:' };
+  }
+  const retryAfterMs = rate === undefined ? 0 : takeToken(state, `lock:${nameOf(command)}`, rate);
+  return retryAfterMs === 0 ? null : { field: 'rate', key: 'lock:', retryAfterMs };
+}
+
+function growthOf({ machine, command }: ReplicaState): SessionGrowth & { readonly slot: number } {
+  const { session0, session1, session2, session3 } = command;
+  const slot = machine.sessionSlot(session0, session1, session2, session3);
+  return { slot, ...machine.sessionGrowth(slot, command) };
+}
+
+/**
+ * A retry adds nothing, and its caller may hold a lease whose reply was lost. Acknowledgements
+ * travel with requests, so a session at a bound may have one in flight that frees a result.
+ */
+function isExempt(state: ReplicaState, { field }: Excess): boolean {
+  const { command, raft } = state;
+  if (isDecided(state, command) || cancelsKnown(state)) return true;
+  if (field !== 'results' || command.requestKind !== RequestKind.Sequence) return false;
+  const { freeing } = state.access.accounts;
+  const { slot, isFreeing } = growthOf(state);
+  if (!isFreeing || (freeing.get(slot) ?? 0) > settledIndex(state)) return false;
+  freeing.set(slot, raft.lastIndex + 1);
+  return true;
+}
+
+/** True for a cancel without a request id of its own, whose target has a result already. */
+function cancelsKnown({ command, machine, outcome }: ReplicaState): boolean {
+  const { kind, requestKind, targetKind, targetOffset: at, principal } = command;
+  if (kind !== CommandKind.Cancel || requestKind !== RequestKind.None) return false;
+  if (targetKind === RequestKind.Free) {
+    const id = command.bytes.subarray(at, at + command.targetBytes);
+    return machine.lookupFree(principal, id, outcome) !== 'unknown';
+  }
+  const { session0, session1, session2, session3 } = command;
+  const slot = machine.sessionSlot(session0, session1, session2, session3);
+  return machine.lookupSequence(slot, command.targetSequence, outcome) !== 'unknown';
+}

@@ -1,0 +1,147 @@
+/** Answers the queries about principals, roles, quotas and settings. No answer has a token's hash. */
+import type { AccessTable } from '../../core/locks/access/access-table.js';
+import { administratorsOf } from '../../core/locks/access/change.js';
+import {
+  type AccessRecords,
+  byteText,
+  QUOTA_LIMITS,
+  type Rule,
+  TOKEN_ID_DIGITS,
+  type TokenRecord,
+  textBytes,
+} from '../../core/locks/access/records.js';
+import { ACCESS_PAGE_BYTES } from '../../limits.js';
+import { CommandKind } from '../../schema/commands.js';
+import { OutcomeCode } from '../../schema/errors.js';
+import { SESSION_RESULTS_DEFAULT } from '../../schema/settings.js';
+import { ADMIN_ROLE } from '../../schema/verbs.js';
+import { encodeFields } from '../../wire/client/reply.js';
+import { decodeText } from '../../wire/msgpack/utf8.js';
+import type { PackValue } from '../../wire/msgpack/writer.js';
+import { ADMIN_RULES } from '../access/rights.js';
+import type { ReplicaState } from '../state.js';
+import { finishReply } from '../write/replies.js';
+import type { PendingRead } from './pending-reads.js';
+
+type Answer = { readonly [name: string]: PackValue };
+
+function shown(byteString: string): string {
+  return decodeText(textBytes(byteString));
+}
+
+function rulesJson(rules: readonly Rule[]): PackValue {
+  return rules.map(({ prefix, verbs }) => ({ prefix: shown(prefix), verbs }));
+}
+
+function tokensJson(tokens: readonly TokenRecord[] = []): PackValue {
+  return tokens.map(({ hash, expiresAt }) => {
+    return { token_id: hash.slice(0, TOKEN_ID_DIGITS), expires_at: expiresAt || null };
+  });
+}
+
+/** The records after the cursor, in the order of their names, up to ACCESS_PAGE_BYTES. */
+function page<Kind extends 'principal' | 'role' | 'quota'>(
+  access: AccessTable,
+  { query }: PendingRead,
+  kind: Kind,
+  rowOf: (name: string, record: AccessRecords[Kind]) => PackValue,
+): { rows: PackValue[]; next: string | null } {
+  const cursor = byteText(query.cursor, 0, query.cursor.length);
+  const names = [...access.all(kind).keys()].filter((name) => name > cursor).sort();
+  const rows: PackValue[] = [];
+  let bytes = 0;
+  for (const name of names) {
+    rows.push(rowOf(name, access.get(kind, name) as AccessRecords[Kind]));
+    bytes += name.length + (access.texts[`${kind}/${name}`]?.length ?? 0);
+    if (bytes >= ACCESS_PAGE_BYTES && rows.length < names.length)
+      return { rows, next: shown(name) };
+  }
+  return { rows, next: null };
+}
+
+function whoAmI({ access }: ReplicaState, { connection }: PendingRead): Answer {
+  const { kind, name, tenant, roles, rights } = connection.identity;
+  const { tokenHash } = connection.credential;
+  // The rules of 16 large roles are below 200 KiB, and so fit a frame.
+  return {
+    auth_enabled: !access.directory.isOpen,
+    principal: name,
+    number: connection.principal,
+    tenant: tenant || null,
+    roles,
+    rules: rulesJson(rights.rules),
+    token_id: kind === 'named' ? (tokenHash?.slice(0, TOKEN_ID_DIGITS) ?? null) : null,
+  };
+}
+
+function tlsOf(access: AccessTable): string {
+  return access.cluster.isTlsRequired ? 'required' : 'optional';
+}
+
+function authStatus({ machine: { access } }: ReplicaState): Answer {
+  const administrators = administratorsOf(access).slice(0, ADMINISTRATORS_SHOWN_MAX);
+  return {
+    auth_enabled: access.cluster.isAuthEnabled,
+    anonymous_role: access.cluster.anonymousRole || null,
+    tls: tlsOf(access),
+    administrators: administrators.map((principal) => {
+      return { principal, tokens: tokensJson(access.get('principal', principal)?.tokens) };
+    }),
+  };
+}
+
+function principals({ machine }: ReplicaState, read: PendingRead): Answer {
+  const { rows, next } = page(machine.access, read, 'principal', (principal, record) => {
+    const { number, tenant, roles, tokens } = record;
+    const { leases, waits, sessions, freeResults, sessionResults } = machine.usage.of(number);
+    const usage = { leases, waits, sessions, results: freeResults + sessionResults };
+    return { principal, number, tenant: tenant || null, roles, tokens: tokensJson(tokens), usage };
+  });
+  return { principals: rows, next_cursor: next };
+}
+
+function roles({ machine }: ReplicaState, read: PendingRead): Answer {
+  const rowOf = (role: string, { rules }: AccessRecords['role']): PackValue => {
+    return { role, rules: rulesJson(rules) };
+  };
+  const { rows, next } = page(machine.access, read, 'role', rowOf);
+  if (read.query.cursor.length === 0) rows.unshift(rowOf(ADMIN_ROLE, { rules: ADMIN_RULES }));
+  return { roles: rows, next_cursor: next };
+}
+
+function quotas({ machine }: ReplicaState, read: PendingRead): Answer {
+  const { rows, next } = page(machine.access, read, 'quota', (name, quota) => {
+    const at = name.indexOf(':');
+    const limits = Object.fromEntries(QUOTA_LIMITS.map((limit) => [limit, quota[limit] ?? null]));
+    return { scope: name.slice(0, at), subject: shown(name.slice(at + 1)), ...limits };
+  });
+  return { quotas: rows, next_cursor: next };
+}
+
+function settings({ machine }: ReplicaState): Answer {
+  const { access } = machine;
+  const sessionResultsMax = access.cluster.sessionResultsMax || SESSION_RESULTS_DEFAULT;
+  return { settings: { tls: tlsOf(access), ...machine.settings, sessionResultsMax } };
+}
+
+/** With their tokens they fit half a frame. */
+const ADMINISTRATORS_SHOWN_MAX = 500;
+
+const READERS = new Map<number, (state: ReplicaState, read: PendingRead) => Answer>([
+  [CommandKind.WhoAmI, whoAmI],
+  [CommandKind.AuthStatus, authStatus],
+  [CommandKind.Principals, principals],
+  [CommandKind.Roles, roles],
+  [CommandKind.Quotas, quotas],
+  [CommandKind.SettingsGet, settings],
+]);
+
+/** Returns false if the query is of another kind. */
+export function answerAccessRead(state: ReplicaState, read: PendingRead): boolean {
+  const { connection, correlation, query } = read;
+  const answer = READERS.get(query.command)?.(state, read);
+  if (answer === undefined) return false;
+  encodeFields(connection.beginItem(), correlation, OutcomeCode.Ok, state.machine.now, [answer]);
+  finishReply(state, connection);
+  return true;
+}

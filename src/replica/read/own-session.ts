@@ -1,0 +1,26 @@
+/** Finds the session that a query names, if it is the caller's. */
+import { PRINCIPAL_BUILT_IN } from '../../core/locks/command.js';
+import type { SessionReading } from '../../core/locks/queries/sessions.js';
+import type { ReplicaState } from '../state.js';
+import type { PendingRead } from './pending-reads.js';
+
+export function findSession({ machine }: ReplicaState, read: PendingRead): SessionReading | null {
+  const { session0, session1, session2, session3 } = read.query;
+  return machine.findSession(read.connection.principal, session0, session1, session2, session3);
+}
+
+/**
+ * A session's results hold lease ids. With authentication on, the id of a session from before
+ * proves nothing, so the caller must have presented its secret on this connection.
+ */
+export function readableSession(state: ReplicaState, read: PendingRead): SessionReading | null {
+  const { access, attachments, machine } = state;
+  const session = findSession(state, read);
+  if (session === null || access.directory.isOpen || session.owner !== PRINCIPAL_BUILT_IN) {
+    return session;
+  }
+  const { slot } = session;
+  return attachments.isAttached(slot, machine.sessionNumberAt(slot), read.connection)
+    ? session
+    : null;
+}
