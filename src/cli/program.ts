@@ -39,6 +39,7 @@ const GROUP_SUMMARIES: Readonly<Record<string, string>> = {
   member: 'list and change the members of the cluster',
   session: 'manage sessions, which let many leases share one keep-alive',
   admin: 'operator commands: list, force-release, disable, enable, expire a session',
+  key: 'create and identify master keys for encryption at rest',
   guard: 'manage guards, which check fencing tokens at a resource',
 };
 

@@ -1,9 +1,11 @@
 /**
- * The node's logger: one JSON object per line, written through pino. Secrets, lease ids and
- * metadata are redacted by field name, in case a caller passes them by mistake.
+ * The node's logger: one JSON object per line, written through pino. Tokens, secrets, lease ids and
+ * metadata are redacted by field name, in case a caller passes them by mistake. A lock name belongs
+ * in one of NAME_FIELDS and never in the message, so that it can be redacted on request.
  */
 import { pino, stdTimeFunctions } from 'pino';
 import { LogOutput } from './log-output.js';
+import type { NameRedaction } from './name-redaction.js';
 
 export const LOG_LEVELS = ['debug', 'info', 'warn', 'error', 'fatal', 'silent'] as const;
 export type LogLevel = (typeof LOG_LEVELS)[number];
@@ -27,7 +29,24 @@ export interface LogSink {
   write(line: string): unknown;
 }
 
-const REDACTED_FIELDS = ['secret', 'leaseId', 'metadata', '*.secret', '*.leaseId', '*.metadata'];
+const SECRET_FIELDS = [
+  'secret',
+  'leaseId',
+  'lease_id',
+  'metadata',
+  'token',
+  'authToken',
+  'authorization',
+];
+const NAME_FIELDS = ['name', 'names', 'lock', 'prefix'];
+
+/** Redacts the fields at the top of a line and one level below. */
+function redactionOf(names: NameRedaction | null) {
+  const fields = names === null ? SECRET_FIELDS : [...SECRET_FIELDS, ...NAME_FIELDS];
+  const censor = (value: unknown, path: string[]): unknown =>
+    names !== null && NAME_FIELDS.includes(path.at(-1) ?? '') ? names.redact(value) : '[redacted]';
+  return { paths: fields.flatMap((field) => [field, `*.${field}`]), censor };
+}
 
 type Base = ReturnType<typeof pino>;
 
@@ -68,15 +87,21 @@ class PinoLogger implements Logger {
  *
  * @param fields added to every line, such as { node: 3 }.
  * @param sink defaults to synchronous standard output, so the last line before a crash is kept.
+ * @param names replaces lock names; null leaves them as they are.
  */
-export function createLogger(level: LogLevel, fields: LogFields, sink?: LogSink): Logger {
+export function createLogger(
+  level: LogLevel,
+  fields: LogFields,
+  sink?: LogSink,
+  names: NameRedaction | null = null,
+): Logger {
   const options = {
     level,
     base: fields,
     messageKey: 'message',
     timestamp: stdTimeFunctions.isoTime,
     formatters: { level: (label: string) => ({ level: label }) },
-    redact: { paths: REDACTED_FIELDS, censor: '[redacted]' },
+    redact: redactionOf(names),
   };
   const stream = sink ?? new LogOutput();
   return new PinoLogger(pino(options, stream as { write(line: string): void }));

@@ -9,6 +9,7 @@ import { setFlagsFromString } from 'node:v8';
 import { hexOf } from '../collections/bytes.js';
 import { EngineUnavailable } from '../gateway/http/engines/choose-engine.js';
 import { createLogger, type Logger } from '../observe/logger.js';
+import { NameRedaction } from '../observe/name-redaction.js';
 import { LogError } from '../storage/log/log-error.js';
 import { formatEndpoint } from '../wire/client/transport.js';
 import { BootstrapRefused } from './bootstrap/bootstrap.js';
@@ -39,7 +40,7 @@ const STOP_SIGNALS = ['SIGTERM', 'SIGINT', 'SIGHUP'] as const;
 /** Errors of listen() that an operator can fix. */
 const ADDRESS_ERRORS = new Set(['EADDRINUSE', 'EADDRNOTAVAIL', 'EACCES', 'ENOTFOUND']);
 /** Errors of openLog that say the disk's contents are damaged. */
-const DISK_ERRORS = new Set(['STATE_CORRUPT', 'LOG_CORRUPT']);
+const DISK_ERRORS = new Set(['STATE_CORRUPT', 'LOG_CORRUPT', 'KEYS_DAMAGED']);
 
 /** Records the first reason to stop: a signal, the end of standard input, or a removal. */
 class StopRequest {
@@ -81,20 +82,22 @@ class StopRequest {
 export async function serve(options: ServeOptions): Promise<ServeEnd> {
   setFlagsFromString(HEAP_GROWTH_FLAG);
   setFlagsFromString(INLINING_FLAG);
-  const logger = createLogger(options.logLevel, logFields(options));
+  const names = options.redactsNames ? new NameRedaction() : null;
+  const logger = createLogger(options.logLevel, logFields(options), undefined, names);
   process.on('uncaughtException', (error) => endByFault(logger, error));
   process.on('unhandledRejection', (error) => endByFault(logger, error));
   for (const warning of optionWarnings(options)) logger.warn({}, warning);
   const stopRequest = new StopRequest(options.untilStdinEnds);
   let node: RunningNode;
   let wasRemoved = false;
+  const onRemoved = (): void => {
+    wasRemoved = true;
+    stopRequest.stop(
+      'the other members have removed this node: it can be deleted, with its folder',
+    );
+  };
   try {
-    node = await startNode(options, logger, stopRequest.signal, () => {
-      wasRemoved = true;
-      stopRequest.stop(
-        'the other members have removed this node: it can be deleted, with its folder',
-      );
-    });
+    node = await startNode(options, logger, stopRequest.signal, onRemoved, names);
   } catch (error) {
     stopRequest.close();
     return explainStart(error, logger, stopRequest);

@@ -14,6 +14,7 @@ import { COMMAND_ROWS } from '../schema/commands.js';
 import { LeaseEnd } from '../schema/events.js';
 import type { ScrubStatus } from '../storage/scrub/scrub-status.js';
 import { codeName, leaseEndName } from '../views/event-json.js';
+import { type EncryptionStatus, encryptionFamilies } from './shard/encryption.js';
 import type { SpanCounts } from './tracing/span-export.js';
 
 const US_PER_S = 1e6;
@@ -24,6 +25,8 @@ export interface NodeReadings {
   readonly space: { readonly freeBytes: number; readonly ballastBytes: number };
   readonly historyBytes: number;
   readonly scrub: ScrubStatus;
+  /** Null for a node that does not encrypt. */
+  readonly encryption: EncryptionStatus | null;
   /** The history was unreadable and now begins at the newest snapshot. */
   readonly isHistoryGivenUp: boolean;
   /** Null when tracing is off. */
@@ -282,6 +285,7 @@ export function metricValuesOf(replica: MeasuredReplica, readings: NodeReadings)
       ...hotFamilies(replica.hotSpots()),
       ...nodeFamilies(replica, readings),
       ...scrubFamilies(readings.scrub),
+      ...encryptionFamilies(readings.encryption),
       ...outsideFamilies(status, readings),
     ],
   };

@@ -25,6 +25,7 @@ import type { NewestMembers } from '../replica/members/membership-view.js';
 import type { FetchedSnapshot } from '../replica/ports.js';
 import { Replica } from '../replica/replica.js';
 import { staggeredPolicy } from '../replica/snapshot/compaction-state.js';
+import type { OptionalKeys } from '../storage/encryption/cipher.js';
 import type { OpenedLogPort } from '../storage/log/log.js';
 import { SnapshotSender } from '../storage/snapshots/snapshot-sender.js';
 import type { BootstrapRecord } from '../wire/disk/bootstrap-record.js';
@@ -36,6 +37,7 @@ import { metricValuesOf, type NodeReadings } from './metric-values.js';
 import { PeerContacts } from './peer-contacts.js';
 import type { ServeOptions } from './serve-options.js';
 import { DiskSpace, spaceDevice } from './shard/disk-space.js';
+import { type EncryptionStatus, reportEncryption } from './shard/encryption.js';
 import { levelToAnnounce } from './shard/folder-level.js';
 import { NodeHistory } from './shard/history.js';
 import { NodeScrub } from './shard/scrub.js';
@@ -109,6 +111,7 @@ export class Node {
   private readonly server: PeerServer;
   private readonly spans: SpanExport | null;
   private readonly logger: Logger;
+  private readonly encryption: EncryptionStatus | null;
 
   constructor(options: ServeOptions, dependencies: NodeDependencies) {
     const { nodeId } = options;
@@ -118,6 +121,7 @@ export class Node {
     this.server = server;
     this.spans = spans;
     this.logger = logger;
+    this.encryption = reportEncryption(options.dataFolder, opened.encryption, logger);
     const nowMs = (): number => performance.now();
     const traced = spans === null ? null : new TracedRequests({ sink: spans, nowMs });
     this.traced = traced;
@@ -128,7 +132,12 @@ export class Node {
     const wanted = options.featureLevelMax;
     const featureLevel = levelToAnnounce(wanted, opened.state, start, logger);
     this.links = this.openLinks(dependencies, featureLevel);
-    server.snapshotSender = new SnapshotSender(options.dataFolder, start?.index ?? 0);
+    server.snapshotSender = new SnapshotSender(
+      options.dataFolder,
+      start?.index ?? 0,
+      nowMs,
+      this.keys,
+    );
     server.onSnapshotWanted = (leastIndex) => this.replica.wantSnapshot(leastIndex);
     this.space = new DiskSpace({
       device: spaceDevice(options.dataFolder),
@@ -172,6 +181,10 @@ export class Node {
     this.gateway = this.openGateway(options, dependencies, asked, handlers);
   }
 
+  private get keys(): OptionalKeys {
+    return this.opened.encryption?.keys;
+  }
+
   private openLinks(dependencies: NodeDependencies, featureLevel: number): PeerLinks {
     const { opened, record, server, logger, onRemoved } = dependencies;
     return new PeerLinks({
@@ -199,6 +212,7 @@ export class Node {
     return new NodeSnapshots(
       {
         dataFolder,
+        keys: this.keys,
         clusterId,
         settings,
         hashSeeds: drawSeeds(),
@@ -262,12 +276,14 @@ export class Node {
       version,
       hasZoneMajority: zones.majority !== null,
       scrub: scrub.status,
+      encryption: this.encryption,
     };
   }
 
   private openScrub({ dataFolder, scrub, nodeId }: ServeOptions, logger: Logger): NodeScrub {
     return new NodeScrub({
       dataFolder,
+      keys: this.keys,
       ...scrub,
       startMs: firstScrubDelayMs(nodeId),
       seal: () => this.opened.log.seal(),
@@ -286,7 +302,17 @@ export class Node {
     const { log } = this.opened;
     const freeBytesMin = (): number => this.space.wantedBytes;
     return new NodeHistory(
-      { dataFolder, clusterId, settings, log, pool, bytesMax, freeBytesMin, logger },
+      {
+        dataFolder,
+        keys: this.keys,
+        clusterId,
+        settings,
+        log,
+        pool,
+        bytesMax,
+        freeBytesMin,
+        logger,
+      },
       { onHistory: (readId, page) => this.replica.onHistory(readId, page) },
     );
   }

@@ -15,6 +15,7 @@ import type { CompactionPolicy } from '../replica/snapshot/compaction-state.js';
 import { FEATURE_LEVEL_MAX } from '../schema/commands.js';
 import { FEATURE_LEVEL_FIRST } from '../schema/define.js';
 import type { Settings } from '../schema/settings.js';
+import type { KeySources } from '../storage/encryption/key-source.js';
 import { type Endpoint, formatEndpoint } from '../wire/client/transport.js';
 import { type HttpFlags, type HttpOptions, parseHttpOptions } from './http-options.js';
 import { OptionError } from './option-error.js';
@@ -58,6 +59,10 @@ export interface ServeOptions extends HttpOptions {
   readonly historyBytesMax: number;
   /** The disk scrub's read rate (0 disables it), and the pause between passes. */
   readonly scrub: { readonly bytesPerSecond: number; readonly pauseMs: number };
+  /** Where the master keys come from; null for a node that does not encrypt. */
+  readonly keySources: KeySources | null;
+  /** True if lock names in the log are replaced by a keyed hash. */
+  readonly redactsNames: boolean;
   /** False when no disk space is reserved against a full disk. */
   readonly hasBallast: boolean;
   /** The full OTLP/HTTP URL for spans; null disables tracing. */
@@ -92,6 +97,8 @@ export interface ServeArguments extends HttpFlags {
   readonly historyMib?: string | undefined;
   readonly scrubMib?: string | undefined;
   readonly scrubPauseS?: string | undefined;
+  readonly keySources?: KeySources | null;
+  readonly redactNames?: boolean | undefined;
   readonly noBallast?: boolean | undefined;
   readonly untilStdinEnds?: boolean | undefined;
 }
@@ -269,6 +276,8 @@ export function parseServeOptions(flags: ServeArguments): ServeOptions {
     compaction: parseCompaction(flags),
     historyBytesMax: parseHistory(flags.historyMib),
     scrub: parseScrub(flags),
+    keySources: flags.keySources ?? null,
+    redactsNames: flags.redactNames ?? false,
     hasBallast: flags.noBallast !== true,
     ...readSpans(flags),
     untilStdinEnds: flags.untilStdinEnds ?? false,

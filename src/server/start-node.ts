@@ -4,6 +4,8 @@
  */
 import { hexOf } from '../collections/bytes.js';
 import type { Logger } from '../observe/logger.js';
+import type { NameRedaction } from '../observe/name-redaction.js';
+import { readMasterKeys } from '../storage/encryption/key-source.js';
 import { type OpenedLogPort, openLog } from '../storage/log/log.js';
 import type { BootstrapRecord } from '../wire/disk/bootstrap-record.js';
 import { warnOfSettings } from './bootstrap/bootstrap.js';
@@ -13,6 +15,7 @@ import { openHttpEngine } from './http-engine.js';
 import { drawSeeds, Node } from './node.js';
 import type { ServeOptions } from './serve-options.js';
 import { refuseNewerFolder } from './shard/folder-level.js';
+import { openRedactionKey } from './shard/redaction-key.js';
 import { restoreStart } from './shard/start-state.js';
 import type { SpanExport } from './tracing/span-export.js';
 import { readVersion } from './version.js';
@@ -33,6 +36,7 @@ export async function startNode(
   logger: Logger,
   stop: AbortSignal,
   onRemoved: () => void,
+  names: NameRedaction | null,
 ): Promise<RunningNode> {
   const cleanup = new CleanupStack();
   try {
@@ -40,6 +44,7 @@ export async function startNode(
     const opened = await openNodeLog(options, logger);
     cleanup.add(() => opened.log.close());
     refuseNewerFolder(options.dataFolder, opened.state);
+    if (names !== null) names.key = await openRedactionKey(options.dataFolder);
     const current: CurrentMembers = { read: null };
     const { bootstrap, server } = await openPeerPort(options, opened, current, logger, stop);
     cleanup.add(() => server.close());
@@ -49,7 +54,7 @@ export async function startNode(
     const { dataFolder } = options;
     const { firstIndex } = opened.state;
     const from = { dataFolder, snapshot: opened.snapshot, firstIndex, hashSeeds: drawSeeds() };
-    const start = restoreStart(from, logger);
+    const start = restoreStart({ ...from, keys: opened.encryption?.keys }, logger);
     const spans = await openSpans(options, record, logger);
     if (spans !== null) cleanup.add(() => spans.close());
     const made = { opened, record, server, start, spans, engine, logger, onRemoved };
@@ -64,12 +69,15 @@ export async function startNode(
   }
 }
 
-function openNodeLog(options: ServeOptions, logger: Logger): Promise<OpenedLogPort> {
+async function openNodeLog(options: ServeOptions, logger: Logger): Promise<OpenedLogPort> {
+  const masterKeys = await readMasterKeys(options.keySources);
+  for (const problem of masterKeys?.problems ?? []) logger.warn({}, problem);
   // This is the last log line if a damaged file makes LMDB abort the process.
   logger.info({ data: options.dataFolder }, 'opening the log');
   return openLog({
     folder: options.dataFolder,
     nodeId: options.nodeId,
+    masterKeys,
     onFatal: (reason) => logger.fatal({ reason }, 'the log has failed; this node ends'),
     onWarning: (text) => logger.warn({}, text),
     onNote: (text) => logger.info({}, text),

@@ -12,6 +12,7 @@ import { DigestMode } from '../core/locks/tables/digest-column.js';
 import { SNAPSHOT_ROWS_AT_ONCE } from '../limits.js';
 import { Replayer } from '../replica/snapshot/replay.js';
 import type { Settings } from '../schema/settings.js';
+import type { OptionalKeys } from '../storage/encryption/cipher.js';
 import { FailedWrite } from '../storage/failed-write.js';
 import { type EntryVisitor, readSealed } from '../storage/log/sealed-reader.js';
 import { restoreNow } from '../storage/snapshots/restore.js';
@@ -24,6 +25,7 @@ import { threadGuard } from './termination.js';
 
 export interface CompactionTask {
   readonly dataFolder: string;
+  readonly keys?: OptionalKeys;
   /** The index of the draft; the log is sealed after it. */
   readonly index: number;
   /** Index of the snapshot to start from, 0 for the initial state. */
@@ -65,48 +67,47 @@ function openBase(task: CompactionTask): Base {
   const folder = snapshotPath(dataFolder, baseIndex);
   const manifest = readManifest(folder);
   if (typeof manifest === 'string') throw new Error(`snapshot ${folder}: ${manifest}`);
-  const machine = restoreNow(folder, manifest, new Uint32Array(2), DigestMode.OnDemand);
+  const machine = restoreNow(folder, manifest, new Uint32Array(2), task.keys, DigestMode.OnDemand);
   if (typeof machine === 'string') throw new Error(`snapshot ${folder}: ${machine}`);
   return { machine, term: manifest.term };
 }
 
 /** Reads through LMDB, so the pool must not terminate the thread meanwhile. */
-function readEntries(logFolder: string, from: number, to: number, visit: EntryVisitor): void {
-  threadGuard.protect(() => {
-    readSealed(logFolder, from, to, (index, term, data) => {
-      threadGuard.throwIfClosing();
-      visit(index, term, data);
-    });
-  });
+function readEntries(task: CompactionTask, from: number, visit: EntryVisitor): void {
+  const logFolder = path.join(task.dataFolder, 'log');
+  const visitUnlessClosing: EntryVisitor = (index, term, data) => {
+    threadGuard.throwIfClosing();
+    visit(index, term, data);
+  };
+  threadGuard.protect(() => readSealed(logFolder, from, task.index, visitUnlessClosing, task.keys));
 }
 
-function replay(task: CompactionTask, logFolder: string, nowMs: () => number): Drafted {
+function newDraft({ dataFolder, index, keys }: CompactionTask): SnapshotFiles {
+  return new SnapshotFiles(draftPath(dataFolder, index), { index, keys });
+}
+
+function replay(task: CompactionTask, nowMs: () => number): Drafted {
   const base = openBase(task);
   const { machine } = base;
   let { term } = base;
   const replayer = new Replayer(machine);
-  readEntries(logFolder, task.baseIndex + 1, task.index, (index, entryTerm, data) => {
+  readEntries(task, task.baseIndex + 1, (index, entryTerm, data) => {
     replayer.apply(index, data);
     term = entryTerm;
   });
   const builtMs = nowMs();
-  const draft = new SnapshotFiles(draftPath(task.dataFolder, task.index));
+  const draft = newDraft(task);
   machine.writeSnapshot(task.chunkBytes, (chunk) => draft.add(chunk));
   return { machine, term, draft, builtMs };
 }
 
 /** Writes a draft from an image, and removes it if the image is corrupt. */
-function copy(
-  task: CompactionTask,
-  logFolder: string,
-  image: StateImage,
-  nowMs: () => number,
-): Drafted {
+function copy(task: CompactionTask, image: StateImage, nowMs: () => number): Drafted {
   let term = 0;
-  readEntries(logFolder, task.index, task.index, (_index, found) => {
+  readEntries(task, task.index, (_index, found) => {
     term = found;
   });
-  const draft = new SnapshotFiles(draftPath(task.dataFolder, task.index));
+  const draft = newDraft(task);
   try {
     const machine = copyRows(task, image, draft, new Pace(nowMs));
     return { machine, term, draft, builtMs: nowMs() };
@@ -152,10 +153,9 @@ export function compactLog(
   nowMs: () => number = () => performance.now(),
 ): CompactionResult {
   const startedMs = nowMs();
-  const logFolder = path.join(task.dataFolder, 'log');
   const { machine, term, draft, builtMs } = task.image
-    ? copy(task, logFolder, task.image, nowMs)
-    : replay(task, logFolder, nowMs);
+    ? copy(task, task.image, nowMs)
+    : replay(task, nowMs);
   const manifest = draft.finish({
     clusterId: task.clusterId,
     index: task.index,

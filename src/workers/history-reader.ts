@@ -9,6 +9,7 @@ import { HISTORY_CURSORS_MAX, HISTORY_SLICE_MS } from '../limits.js';
 import { startsWith } from '../replica/events/audit-reads.js';
 import { Replayer } from '../replica/snapshot/replay.js';
 import type { Settings } from '../schema/settings.js';
+import type { OptionalKeys } from '../storage/encryption/cipher.js';
 import {
   type HistoryBase,
   historyBases,
@@ -25,6 +26,7 @@ const ENTRIES_PER_CLOCK_CHECK = 16;
 
 export interface HistoryReaderOptions {
   readonly dataFolder: string;
+  readonly keys?: OptionalKeys;
   /** ID_BYTES of the cluster. */
   readonly clusterId: Uint8Array;
   /** Settings of the bootstrap record. */
@@ -70,10 +72,10 @@ class Cursor {
 
   constructor(
     private readonly machine: LockMachine,
-    dataFolder: string,
+    { dataFolder, keys }: HistoryReaderOptions,
   ) {
     this.replayer = new Replayer(machine);
-    this.walk = new SealedWalk(dataFolder, machine.appliedIndex);
+    this.walk = new SealedWalk(dataFolder, machine.appliedIndex, keys);
   }
 
   /** Revision of the next event it gives. */
@@ -181,7 +183,7 @@ export class HistoryReader {
     let cursor = known;
     if (cursor === null || (base !== undefined && base.index > cursor.index)) {
       if (base === undefined) return null;
-      cursor = new Cursor(this.machineAt(base), this.options.dataFolder);
+      cursor = new Cursor(this.machineAt(base), this.options);
     }
     const others = this.cursors.filter((each) => each !== cursor);
     for (const gone of others.splice(0, others.length - HISTORY_CURSORS_MAX + 1)) gone.close();
@@ -190,7 +192,7 @@ export class HistoryReader {
   }
 
   private machineAt({ index }: HistoryBase): LockMachine {
-    const { clusterId, dataFolder, settings } = this.options;
+    const { clusterId, dataFolder, settings, keys } = this.options;
     if (index === 0) return LockMachine.forWorker(settings, wordsOf(clusterId));
     let fault = '';
     // The snapshot may move to the history while it is read, so try both paths.
@@ -199,7 +201,7 @@ export class HistoryReader {
       const found =
         typeof manifest === 'string'
           ? manifest
-          : restoreNow(folder, manifest, new Uint32Array(2), DigestMode.OnDemand);
+          : restoreNow(folder, manifest, new Uint32Array(2), keys, DigestMode.OnDemand);
       if (typeof found !== 'string') return found;
       fault += `snapshot ${folder}: ${found}. `;
     }

@@ -2,6 +2,7 @@
 
 import { type FetchTask, fetchSnapshot } from '../net/peers/snapshot-client.js';
 import type { FetchResult } from '../net/peers/snapshot-fetch.js';
+import type { OptionalKeys } from '../storage/encryption/cipher.js';
 import { type Written, written } from '../storage/failed-write.js';
 import {
   type HistoryShape,
@@ -21,6 +22,7 @@ import { threadGuard } from './termination.js';
 
 export interface SnapshotName {
   readonly dataFolder: string;
+  readonly keys?: OptionalKeys;
   readonly index: number;
 }
 
@@ -34,13 +36,13 @@ export function fetch(task: FetchTask): Promise<Written<FetchResult>> {
   return threadGuard.terminable(() => written(() => fetchSnapshot(task)));
 }
 
-export function publishDraft({ dataFolder, index }: SnapshotName): void {
-  publishSnapshot(dataFolder, draftPath(dataFolder, index), index);
+export function publishDraft({ dataFolder, index, keys }: SnapshotName): void {
+  publishSnapshot(dataFolder, draftPath(dataFolder, index), index, keys);
 }
 
 /** Publishes a fetched snapshot and deletes all older ones. */
-export function publishFetched({ dataFolder, index }: SnapshotName): void {
-  publishSnapshot(dataFolder, incomingPath(dataFolder, index), index);
+export function publishFetched({ dataFolder, index, keys }: SnapshotName): void {
+  publishSnapshot(dataFolder, incomingPath(dataFolder, index), index, keys);
   removeOlder(dataFolder, index);
 }
 

@@ -3,12 +3,14 @@
 import { setTimeout as delay } from 'node:timers/promises';
 import { parentPort, workerData } from 'node:worker_threads';
 import { MS_PER_S } from '../collections/units.js';
+import type { OptionalKeys } from '../storage/encryption/cipher.js';
 import type { ScrubFault } from '../storage/scrub/fault.js';
 import { SCRUB_REST, type ScrubResult, scrubPass } from '../storage/scrub/scrub-pass.js';
 import { lowerThreadPriority } from './thread-priority.js';
 
 export interface ScrubTask {
   readonly dataFolder: string;
+  readonly keys?: OptionalKeys;
   readonly bytesPerSecond: number;
   /** Delay before suspected damage is read again. */
   readonly restMs: number;
@@ -42,7 +44,7 @@ async function keepPace(bytes: number, sinceMs: number): Promise<void> {
 }
 
 async function run(): Promise<void> {
-  const pass = scrubPass(task.dataFolder, (fault) => post({ kind: 'fault', fault }));
+  const pass = scrubPass(task.dataFolder, (fault) => post({ kind: 'fault', fault }), task.keys);
   let slice = 0;
   let sinceMs = performance.now();
   for (let step = pass.next(); ; step = pass.next()) {

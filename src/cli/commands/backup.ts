@@ -14,6 +14,7 @@ import { ExitCode } from '../../ops/terminal/exit-codes.js';
 import { recordJson, recordLines } from '../../ops/verify/backup-report.js';
 import { OptionError } from '../../server/option-error.js';
 import { formatEndpoint } from '../../wire/client/transport.js';
+import { KEY_FLAGS, readKeyFlags } from '../encryption-flags.js';
 
 const WAIT_DEFAULT = '10m';
 
@@ -23,17 +24,20 @@ async function run(input: CommandInput): Promise<number> {
   const waitMs = parseDuration('--wait', input.text('wait') ?? WAIT_DEFAULT);
   const { demandEmpty } = await import('../../ops/recovery/new-cluster.js');
   demandEmpty('--to', to);
+  const masterKeys = await readKeyFlags(input);
   const startedMs = performance.now();
   const sources = await readSnapshotSources(input);
   const reachMs = input.text('wait') === undefined ? sources.timeoutMs : waitMs;
   const { takeBackup } = await import('../../ops/recovery/backup.js');
   const onNote = (text: string): void => input.output.note(text);
-  const record = await takeBackup({ ...sources, to, waitMs, reachMs, onNote });
+  const record = await takeBackup({ ...sources, to, waitMs, reachMs, onNote, masterKeys });
   const tookMs = Math.round(performance.now() - startedMs);
   input.output.result({ backup: to, ...recordJson(record), took_ms: tookMs }, [
     ...recordLines(record),
     `backup     ${to}: whole, on disk, verified; ${tookMs} ms`,
-    'It contains lease ids and session secrets: store it securely.',
+    masterKeys === null
+      ? 'It contains lease ids and session secrets: store it securely.'
+      : 'It can be restored only with that key: keep the key as long as the backup.',
   ]);
   return ExitCode.Ok;
 }
@@ -46,7 +50,8 @@ export const backupCommand: CommandSpec = {
     'and sends it over its peer port. Each chunk is verified and on disk before the next is ' +
     'requested. The state is then rebuilt from the chunks and compared with the live digest. The ' +
     'directory gets its final name last, so a backup that exists is complete. The cluster keeps ' +
-    'serving throughout. A peer from another cluster than that of --endpoints is never backed up.',
+    'serving throughout. A peer from another cluster than that of --endpoints is never backed up. ' +
+    'With a key the backup is encrypted, and a node that encrypts gives none without one.',
   arguments: [],
   options: [
     {
@@ -69,6 +74,7 @@ export const backupCommand: CommandSpec = {
       summary: 'how long to wait for the node’s snapshot',
       defaultText: WAIT_DEFAULT,
     },
+    ...KEY_FLAGS,
     ...CLUSTER_OPTIONS,
   ],
   examples: [

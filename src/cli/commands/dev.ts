@@ -8,6 +8,7 @@ import { createServer } from 'node:net';
 import path from 'node:path';
 import { findLeader } from '../../ops/cluster/node-status.js';
 import { DevChildren } from '../../ops/local-cluster/dev-children.js';
+import { devKeyFlags } from '../../ops/local-cluster/dev-key.js';
 import {
   type DevPlan,
   endBootstrap,
@@ -139,6 +140,7 @@ async function run(input: CommandInput): Promise<number> {
   const nodes = readNodes(input, folder);
   const flags = nodeFlags(input);
   const { isBootstrapping, started, wiped } = await prepare(input, folder, nodes);
+  flags.push(...devKeyFlags(folder, nodes, input.flag('encrypt')));
   const children = new DevChildren(path.join(folder, 'logs'), input.output);
   for (const { nodeId, dataFolder } of wiped) {
     const text = 'and a wiped node returns only by `holdfast member replace`';
@@ -201,6 +203,12 @@ export const devCommand: CommandSpec = {
       kind: 'list',
       value: 'NAME=VALUE',
       summary: 'a replicated setting for bootstrap (docs/reference/constants.md); may be repeated',
+    },
+    {
+      name: 'encrypt',
+      kind: 'flag',
+      value: '',
+      summary: 'encrypt the nodes’ data from now on, with a key that is created as DIR/master.key',
     },
     ...HTTP_FLAGS,
   ],

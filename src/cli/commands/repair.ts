@@ -7,7 +7,7 @@ import { ClusterPin } from '../../client/connection/cluster-pin.js';
 import { isSameId } from '../../net/peers/membership.js';
 import { readClusterOptions } from '../../ops/cluster/cluster-options.js';
 import { readLeaderBound } from '../../ops/recovery/leader-bound.js';
-import type { RepairTask } from '../../ops/recovery/repair.js';
+import type { RepairKeys, RepairTask } from '../../ops/recovery/repair.js';
 import {
   CLUSTER_OPTIONS,
   type CommandInput,
@@ -24,6 +24,7 @@ import { hexOf } from '../../views/event-json.js';
 import type { Endpoint } from '../../wire/client/transport.js';
 import type { BootstrapRecord } from '../../wire/disk/bootstrap-record.js';
 import type { SnapshotManifest } from '../../wire/disk/snapshot-manifest.js';
+import { ENCRYPTION_FLAGS, readKeyFlags } from '../encryption-flags.js';
 
 const WAIT_DEFAULT = '10m';
 const ROUND_MS = 500;
@@ -99,6 +100,7 @@ async function fromSnapshot(
   input: CommandInput,
   folder: string,
   report: FolderReport,
+  { keys, replacement }: RepairKeys,
 ): Promise<number> {
   const { state, bootstrapRecord } = report.identity;
   if (state === null || bootstrapRecord === null)
@@ -107,10 +109,10 @@ async function fromSnapshot(
   const cluster = new ClusterPin(hexOf(bootstrapRecord.clusterId));
   const bound = await readLeaderBound({ ...readClusterOptions(input), cluster });
   const leastIndex = Math.max(bound, report.log.last);
-  const task = { dataFolder: folder, state, bootstrapRecord, leastIndex };
+  const task = { dataFolder: folder, state, bootstrapRecord, leastIndex, keys };
   const { nodeId, manifest } = await fetchAny(input, task);
   const { adoptSnapshot } = await import('../../ops/recovery/repair.js');
-  const aside = adoptSnapshot(folder, manifest);
+  const aside = adoptSnapshot(folder, manifest, replacement);
   const { index } = manifest;
   input.output.result({ folder, repaired: 'snapshot', from_node: nodeId, index, aside }, [
     `the folder has the snapshot of index ${index}, from node ${nodeId}: start the node`,
@@ -127,17 +129,22 @@ function beyondRepair(folder: string, found: string): CliError {
   return new CliError('BEYOND_REPAIR', message, { folder });
 }
 
-async function repairLocked(input: CommandInput, folder: string): Promise<number> {
+async function repairLocked(
+  input: CommandInput,
+  folder: string,
+  keys: RepairKeys,
+): Promise<number> {
   const { checkFolder } = await import('../../storage/scrub/folder-check.js');
-  const report = checkFolder(folder);
+  const report = checkFolder(folder, { keys: keys.keys });
   const kinds = new Set(report.faults.map(({ kind }) => kind));
   const identity = report.faults.find(({ kind }) => kind === 'identity');
   if (identity !== undefined) throw beyondRepair(folder, identity.found);
+  if (keys.replacement !== null) return fromSnapshot(input, folder, report, keys);
   if (kinds.size === 0) {
     input.output.result({ folder, repaired: null }, ['nothing to repair: no fault']);
     return ExitCode.Ok;
   }
-  if (kinds.size > 1 || !kinds.has('history')) return fromSnapshot(input, folder, report);
+  if (kinds.size > 1 || !kinds.has('history')) return fromSnapshot(input, folder, report, keys);
   const { setHistoryAside } = await import('../../ops/recovery/repair.js');
   const aside = setHistoryAside(folder);
   input.output.result({ folder, repaired: 'history', aside }, [
@@ -151,10 +158,14 @@ async function run(input: CommandInput): Promise<number> {
   const folder = input.text('folder');
   if (folder === undefined || folder === '') throw new OptionError('--folder', 'is required');
   await demandClosed(folder);
+  const { readRepairKeys } = await import('../../ops/recovery/repair.js');
+  const masterKeys = await readKeyFlags(input);
+  // Even taking the lock writes, and a wrong key must change nothing.
+  readRepairKeys(folder, masterKeys);
   const { FolderLock } = await import('../../storage/log/folder-lock.js');
   const lock = await FolderLock.take(folder);
   try {
-    return await repairLocked(input, folder);
+    return await repairLocked(input, folder, readRepairKeys(folder, masterKeys));
   } finally {
     await lock.release();
   }
@@ -169,7 +180,7 @@ export const repairCommand: CommandSpec = {
     'acknowledged, with an empty log; the node then catches up. If only the history is ' +
     'damaged, it moves the history aside. The term, vote and disk id are kept, and a ' +
     'directory in which they are damaged is refused. Nothing is deleted: the old files are ' +
-    'moved to `damaged-1` inside the directory.',
+    'moved to `damaged-1` inside the directory. An encrypted directory needs its key.',
   arguments: [],
   options: [
     { name: 'folder', kind: 'text', value: 'DIR', summary: 'the data directory' },
@@ -186,6 +197,7 @@ export const repairCommand: CommandSpec = {
       value: 'ID=HOST:PORT,…',
       summary: 'peer addresses of members, if those in the data directory do not answer',
     },
+    ...ENCRYPTION_FLAGS,
     ...CLUSTER_OPTIONS,
   ],
   examples: [

@@ -4,6 +4,7 @@ import type { CommandInput, CommandSpec } from '../../ops/terminal/command.js';
 import { ExitCode } from '../../ops/terminal/exit-codes.js';
 import { recordJson, recordLines } from '../../ops/verify/backup-report.js';
 import { OptionError } from '../../server/option-error.js';
+import { ENCRYPTION_FLAGS, readKeyFlags } from '../encryption-flags.js';
 import {
   NEW_CLUSTER_OPTIONS,
   newClusterJson,
@@ -16,7 +17,8 @@ async function run(input: CommandInput): Promise<number> {
   if (from === undefined || from === '') throw new OptionError('--from', 'is required');
   const options = readNewCluster(input);
   const { restoreBackup } = await import('../../ops/recovery/restore.js');
-  const { record, cluster } = await restoreBackup({ from, ...options });
+  const masterKeys = await readKeyFlags(input);
+  const { record, cluster } = await restoreBackup({ from, ...options, masterKeys });
   input.output.result({ from: recordJson(record), ...newClusterJson(cluster) }, [
     ...recordLines(record).map((line) => `from: ${line}`),
     ...newClusterLines(cluster),
@@ -34,11 +36,12 @@ export const restoreCommand: CommandSpec = {
     'cluster or of another restore. Its tokens are larger than all earlier ones. All leases, ' +
     'sessions and request ids are dropped, and no lock is granted during a grace period ' +
     '(docs/reference/semantics.md, After a restore). The audit stream starts with an event that ' +
-    'records what was restored, by whom and why.',
+    'records what was restored, by whom and why. With a key, the new directories are encrypted.',
   arguments: [],
   options: [
     { name: 'from', kind: 'text', value: 'DIR', summary: 'the backup' },
     ...NEW_CLUSTER_OPTIONS,
+    ...ENCRYPTION_FLAGS,
     {
       name: 'reason',
       kind: 'text',

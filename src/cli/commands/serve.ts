@@ -14,6 +14,7 @@ import { LOG_LEVELS } from '../../observe/logger.js';
 import type { CommandInput, CommandSpec, OptionSpec } from '../../ops/terminal/command.js';
 import { ExitCode } from '../../ops/terminal/exit-codes.js';
 import { parseServeOptions } from '../../server/serve-options.js';
+import { ENCRYPTION_FLAGS, readKeySources } from '../encryption-flags.js';
 import { HTTP_FLAGS, readHttpFlags } from '../http-flags.js';
 
 const OPTIONS: readonly OptionSpec[] = [
@@ -116,6 +117,13 @@ const OPTIONS: readonly OptionSpec[] = [
     summary: 'seconds between two scrub passes',
     defaultText: String(SCRUB_PAUSE_MS / 1_000),
   },
+  ...ENCRYPTION_FLAGS,
+  {
+    name: 'redact-names',
+    kind: 'flag',
+    value: '',
+    summary: 'replace lock names in the log by a keyed hash; spans never hold a name',
+  },
   {
     name: 'no-ballast',
     kind: 'flag',
@@ -167,6 +175,8 @@ async function run(input: CommandInput): Promise<number> {
     historyMib: input.text('history-mib'),
     scrubMib: input.text('scrub-mib'),
     scrubPauseS: input.text('scrub-pause-s'),
+    keySources: readKeySources(input),
+    redactNames: input.flag('redact-names'),
     noBallast: input.flag('no-ballast'),
     otlpEndpoint: input.text('otlp-endpoint'),
     environment: process.env,

@@ -11,6 +11,7 @@ import { explainCommand } from './explain.js';
 import { getCommand, listCommand } from './get.js';
 import { guardCommands } from './guard.js';
 import { guardProxyCommands } from './guard-proxy.js';
+import { keyCommands } from './key.js';
 import { lockCommand } from './lock.js';
 import { memberCommands } from './member.js';
 import { repairCommand } from './repair.js';
@@ -40,6 +41,7 @@ export const COMMANDS: readonly CommandSpec[] = [
   backupCommand,
   restoreCommand,
   unsafeRecoverCommand,
+  ...keyCommands,
   transferCommand,
   ...memberCommands,
   ...sessionCommands,

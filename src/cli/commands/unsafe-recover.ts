@@ -8,6 +8,7 @@ import type { CommandInput, CommandSpec } from '../../ops/terminal/command.js';
 import { ExitCode } from '../../ops/terminal/exit-codes.js';
 import { demandClosed } from '../../ops/verify/closed-folder.js';
 import { OptionError } from '../../server/option-error.js';
+import { ENCRYPTION_FLAGS, readKeyFlags } from '../encryption-flags.js';
 import {
   NEW_CLUSTER_OPTIONS,
   newClusterJson,
@@ -55,7 +56,8 @@ async function run(input: CommandInput): Promise<number> {
     for (const line of surveyLines(survey)) input.output.note(line);
     if (!input.flag(CONSENT)) throw new OptionError(`--${CONSENT}`, 'is required: read the above');
   };
-  const { survey, cluster } = await recoverUnsafely({ folders, ...options, onSurvey });
+  const masterKeys = await readKeyFlags(input);
+  const { survey, cluster } = await recoverUnsafely({ folders, ...options, onSurvey, masterKeys });
   input.output.result(
     { ...surveyJson(survey), ...newClusterJson(cluster) },
     newClusterLines(cluster),
@@ -83,6 +85,7 @@ export const unsafeRecoverCommand: CommandSpec = {
       summary: 'the data directory of a stopped survivor; repeat for each',
     },
     ...NEW_CLUSTER_OPTIONS,
+    ...ENCRYPTION_FLAGS,
     {
       name: 'reason',
       kind: 'text',

@@ -18,6 +18,7 @@ import { demandClosed } from '../../ops/verify/closed-folder.js';
 import { OptionError } from '../../server/option-error.js';
 import { parseWhole } from '../../server/options.js';
 import { readAttribution } from '../attribution.js';
+import { ENCRYPTION_FLAGS, readKeyFlags } from '../encryption-flags.js';
 import { withLocalDefaults } from '../local-defaults.js';
 
 const MIB = 1 << 20;
@@ -30,13 +31,21 @@ async function verifyFolder(input: CommandInput, folder: string): Promise<number
   await demandClosed(folder);
   const { checkFolder } = await import('../../storage/scrub/folder-check.js');
   const { folderJson, folderLines, isSound } = await import('../../ops/verify/folder-report.js');
+  const { unlockFolder } = await import('../../storage/encryption/folder-keys.js');
+  const { findPlainFiles } = await import('../../storage/encryption/plain-files.js');
+  const unlocked = unlockFolder(folder, await readKeyFlags(input));
   const report = checkFolder(folder, {
     ...options,
+    keys: unlocked?.keys,
     onProgress: (bytes) => input.output.note(`read ${Math.round(bytes / MIB)} MiB`),
   });
+  const encryption = unlocked && {
+    fingerprint: unlocked.fingerprint,
+    plainFiles: findPlainFiles(folder),
+  };
   // If a node opened the directory meanwhile, its writes may have looked like damage.
   await demandClosed(folder);
-  input.output.result(folderJson(folder, report), folderLines(report));
+  input.output.result(folderJson(folder, report, encryption), folderLines(report, encryption));
   return isSound(report) ? ExitCode.Ok : ExitCode.Disk;
 }
 
@@ -80,7 +89,7 @@ async function verifyBackup(input: CommandInput, folder: string): Promise<number
   const { checkBackup, isBackup } = await import('../../storage/backup/backup-folder.js');
   const { backupJson, backupLines } = await import('../../ops/verify/backup-report.js');
   if (!isBackup(folder)) throw new OptionError('--backup', `${folder} is not a backup`);
-  const report = checkBackup(folder);
+  const report = checkBackup(folder, await readKeyFlags(input));
   input.output.result(backupJson(folder, report), backupLines(folder, report));
   if (report.newerFormat > 0) return ExitCode.Configuration;
   return report.faults.length === 0 ? ExitCode.Ok : ExitCode.Disk;
@@ -109,7 +118,8 @@ export const verifyCommand: CommandSpec = {
     'the resulting state. Nothing is written. Exits with 0 without a fault and 74 with one.\n\n' +
     'For a backup, it checks every file, loads the state as a restore would, and compares it ' +
     'with the digest that the live cluster had. Exits with 0 without a fault, 74 with one, and ' +
-    '78 if a newer release made the backup.',
+    '78 if a newer release made the backup.\n\n' +
+    'An encrypted directory or backup needs its key; without it the exit code is 78.',
   arguments: [],
   options: [
     {
@@ -166,6 +176,7 @@ export const verifyCommand: CommandSpec = {
       summary: 'with --repair: the operator’s name',
       defaultText: 'user@host',
     },
+    ...ENCRYPTION_FLAGS,
     ...CLUSTER_OPTIONS,
   ],
   examples: [

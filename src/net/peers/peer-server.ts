@@ -9,6 +9,7 @@ import net from 'node:net';
 import type { Message } from '../../core/raft/message.js';
 import { KEEPALIVE_MS, PEER_CONNECTIONS_MAX, PEER_HANDSHAKE_MS_MAX } from '../../limits.js';
 import type { SnapshotSender } from '../../storage/snapshots/snapshot-sender.js';
+import { BACKUP_NEEDS_KEY, mayStorePlainText } from '../../wire/peer/backup-hello.js';
 import {
   type BootstrapResponse,
   type BootstrapStored,
@@ -279,6 +280,15 @@ export class PeerServer {
       }
       encodePeerHelloReply(peer.link.out, reply, checksum);
       peer.link.finish(reply.text);
+      return true;
+    }
+    if (
+      hello.nodeId === BACKUP_NODE_ID &&
+      this.snapshotSender?.isEncrypted &&
+      mayStorePlainText(hello)
+    ) {
+      encodePeerHelloReply(peer.link.out, BACKUP_NEEDS_KEY, checksum);
+      peer.link.finish(BACKUP_NEEDS_KEY.text);
       return true;
     }
     peer.hello = hello;

@@ -4,6 +4,7 @@
  */
 
 import { SNAPSHOT_ANSWER_MS_MAX } from '../../limits.js';
+import type { OptionalKeys } from '../../storage/encryption/cipher.js';
 import type { Endpoint } from '../../wire/client/transport.js';
 import type { SnapshotManifest } from '../../wire/disk/snapshot-manifest.js';
 import {
@@ -19,6 +20,7 @@ import { askManifest, type Fetch, type FetchResult, fetchSteps } from './snapsho
 
 export interface FetchTask {
   readonly dataFolder: string;
+  readonly keys?: OptionalKeys;
   /** The peer address of the member to fetch from. */
   readonly address: Endpoint;
   /** The identity of the fetching side. */
@@ -29,6 +31,9 @@ export interface FetchTask {
   /** Timeout for one reply. Default SNAPSHOT_ANSWER_MS_MAX. */
   readonly answerMsMax?: number;
 }
+
+/** The node encrypts its data, and the backup would be stored in plain text. */
+export class BackupNeedsKey extends Error {}
 
 type ManifestTask = Omit<FetchTask, 'dataFolder'>;
 
@@ -96,6 +101,7 @@ async function shakeHands(
     ({ out }) => encodePeerHello(out, hello, checksum, kind),
     decodePeerHelloReply,
   );
+  if (reply.verdict === PeerVerdict.BackupNeedsKey) throw new BackupNeedsKey(reply.text);
   if (reply.verdict !== PeerVerdict.Welcome) throw new Error(`it refuses this node: ${reply.text}`);
 }
 
@@ -104,8 +110,8 @@ async function shakeHands(
  * the fetched chunks stay for the next attempt.
  */
 export function fetchSnapshot(task: FetchTask): Promise<FetchResult> {
-  const { dataFolder, hello, leastIndex } = task;
-  return runSteps(task, fetchSteps({ dataFolder, clusterId: hello.clusterId, leastIndex }));
+  const { dataFolder, hello, leastIndex, keys } = task;
+  return runSteps(task, fetchSteps({ dataFolder, clusterId: hello.clusterId, leastIndex, keys }));
 }
 
 /** Fetches only the manifest. Rejects with NoSnapshotYet if there is none that is new enough. */

@@ -7,12 +7,13 @@
  */
 import fs from 'node:fs';
 import path from 'node:path';
+import type { OptionalKeys } from '../../storage/encryption/cipher.js';
 import { writing } from '../../storage/failed-write.js';
 import {
   chunkFault,
   chunkFile,
   readChunk,
-  writeDurably,
+  writeChunk,
   writeManifest,
 } from '../../storage/snapshots/snapshot-files.js';
 import { incomingPath, removeOtherIncoming } from '../../storage/snapshots/snapshot-folder.js';
@@ -30,6 +31,8 @@ import { checksum } from './peer-socket.js';
 
 export interface FetchGoal {
   readonly dataFolder: string;
+  /** Encrypts the chunks as they are written. */
+  readonly keys?: OptionalKeys;
   /** ID_BYTES long. A snapshot of another cluster is rejected. */
   readonly clusterId: Uint8Array;
   readonly leastIndex: number;
@@ -70,7 +73,7 @@ export function* fetchSteps(goal: FetchGoal): Fetch<FetchResult> {
   let resumed = 0;
   let bytes = 0;
   for (let position = 0; position < manifest.chunks.length; position += 1) {
-    if (yield* fetchChunk(folder, manifest, position)) resumed += 1;
+    if (yield* fetchChunk(folder, manifest, position, goal.keys)) resumed += 1;
     bytes += manifest.chunks[position]!.bytes;
   }
   writeManifest(folder, manifest);
@@ -92,16 +95,20 @@ export function* askManifest(clusterId: Uint8Array, leastIndex: number): Fetch<S
 }
 
 /** Makes one chunk durable. Returns true if it did not have to be fetched. */
-function* fetchChunk(folder: string, manifest: SnapshotManifest, position: number): Fetch<boolean> {
-  const file = chunkFile(folder, position);
-  const kept = readChunk(folder, manifest, position);
+function* fetchChunk(
+  folder: string,
+  manifest: SnapshotManifest,
+  position: number,
+  keys: OptionalKeys,
+): Fetch<boolean> {
+  const name = { index: manifest.index, position };
+  const kept = readChunk(folder, manifest, position, keys);
   if (typeof kept !== 'string') {
     // The earlier attempt may have crashed before its fsync, or the fsync may have failed. A
     // readable chunk is therefore not necessarily durable, and nothing checks it again later.
-    writeDurably(file, kept);
+    writeChunk(folder, name, kept, keys);
     return true;
   }
-  const name = { index: manifest.index, position };
   const chunk = yield {
     encode: (out) => encodeChunkRequest(out, name, checksum),
     decode: (body, start, end) => decodeChunkResponse(body, start, end, name),
@@ -109,7 +116,7 @@ function* fetchChunk(folder: string, manifest: SnapshotManifest, position: numbe
   // `chunk` points into the socket's buffer, so it must be written before the next read.
   if (chunk.length === 0) throw new Error(`its snapshot of index ${manifest.index} is gone`);
   const fault = chunkFault(chunk, manifest.chunks[position]!);
-  if (fault !== null) throw new Error(`its ${path.basename(file)} ${fault}`);
-  writeDurably(file, chunk);
+  if (fault !== null) throw new Error(`its ${path.basename(chunkFile(folder, position))} ${fault}`);
+  writeChunk(folder, name, chunk, keys);
   return false;
 }

@@ -10,7 +10,7 @@ import { hexOf } from '../../collections/bytes.js';
 import { MS_PER_S } from '../../collections/units.js';
 import { BACKUP_ROUND_MS, ID_BYTES } from '../../limits.js';
 import { askIdentity } from '../../net/peers/bootstrap-client.js';
-import { fetchSnapshot } from '../../net/peers/snapshot-client.js';
+import { BackupNeedsKey, fetchSnapshot } from '../../net/peers/snapshot-client.js';
 import { type FetchResult, NoSnapshotYet } from '../../net/peers/snapshot-fetch.js';
 import { FEATURE_LEVEL_MAX } from '../../schema/commands.js';
 import { readRecord } from '../../server/bootstrap/bootstrap-peers.js';
@@ -21,9 +21,14 @@ import {
   writeBackupRecord,
 } from '../../storage/backup/backup-folder.js';
 import type { BackupRecord } from '../../storage/backup/backup-record.js';
+import type { DataKeys } from '../../storage/encryption/cipher.js';
+import { withNewDataKey, wrapKeys, writeKeysFile } from '../../storage/encryption/keys-file.js';
+import type { MasterKeys } from '../../storage/encryption/master-key.js';
+import { LogError, LogErrorCode } from '../../storage/log/log-error.js';
 import { incomingPath } from '../../storage/snapshots/snapshot-folder.js';
 import { type Endpoint, formatEndpoint } from '../../wire/client/transport.js';
 import type { BootstrapRecord } from '../../wire/disk/bootstrap-record.js';
+import { storingNoPlainText } from '../../wire/peer/backup-hello.js';
 import { PEER_VERSION } from '../../wire/peer/messages.js';
 import { demandEmpty, writeWhole } from './new-cluster.js';
 import { RestoreRefused } from './restore-refused.js';
@@ -43,6 +48,8 @@ export interface BackupPlan {
   readonly waitMs: number;
   /** A shorter timeout that applies until some node of the cluster has answered. */
   readonly reachMs?: number;
+  /** With these the backup is encrypted. A node that encrypts gives none without them. */
+  readonly masterKeys?: MasterKeys | null;
   /** Called once if the backup has to wait. */
   readonly onNote: (text: string) => void;
 }
@@ -82,8 +89,15 @@ export async function identifyPeer(address: Endpoint, clusterId?: string) {
 
 const PEERS_ADVICE = 'Name peer addresses that can be reached from here with --peers';
 
+function keyNeededBy(address: string): LogError {
+  const text =
+    `The node at ${address} encrypts its data, so its backup must be encrypted too. Give a key ` +
+    'with --encryption-key-file or --encryption-key-command; it need not be the node’s.';
+  return new LogError(LogErrorCode.KeyMissing, text);
+}
+
 /** Polls the peers in turn. Chunks that were already fetched are kept for the next attempt. */
-async function fetchAny(draft: string, plan: BackupPlan): Promise<Given> {
+async function fetchAny(draft: string, plan: BackupPlan, keys: DataKeys | null): Promise<Given> {
   const { peers, leastIndex, waitMs, reachMs = waitMs } = plan;
   const startedMs = performance.now();
   let isReached = false;
@@ -96,8 +110,10 @@ async function fetchAny(draft: string, plan: BackupPlan): Promise<Given> {
         const { nodeId, bootstrapRecord, hello } = await identifyPeer(address, plan.clusterId);
         isReached = true;
         const task = { dataFolder: draft, address, hello, leastIndex, isBackup: true };
-        return { nodeId, bootstrapRecord, fetched: await fetchSnapshot(task) };
+        const encrypted = keys && { keys, hello: storingNoPlainText(hello) };
+        return { nodeId, bootstrapRecord, fetched: await fetchSnapshot({ ...task, ...encrypted }) };
       } catch (error) {
+        if (error instanceof BackupNeedsKey) throw keyNeededBy(name);
         if (error instanceof RestoreRefused && plan.arePeersNamed === true) throw error;
         const text = error instanceof Error ? error.message : String(error);
         reasons.push(text.startsWith(name) ? text : `${name}: ${text}`);
@@ -118,24 +134,29 @@ async function fetchAny(draft: string, plan: BackupPlan): Promise<Given> {
 
 /**
  * Writes a backup to `to`, and resolves when it is complete, durable and verified. Rejects with
- * RestoreRefused FOLDER_NOT_EMPTY, NO_SNAPSHOT or BACKUP_DAMAGED, leaving nothing behind.
+ * RestoreRefused FOLDER_NOT_EMPTY, NO_SNAPSHOT or BACKUP_DAMAGED, or with LogError KEY_MISSING,
+ * leaving nothing behind.
  */
 export async function takeBackup(plan: BackupPlan): Promise<BackupRecord> {
   demandEmpty('--to', plan.to);
   const takenAt = Math.floor(Date.now() / MS_PER_S);
+  const { masterKeys = null } = plan;
+  const keys = masterKeys && withNewDataKey();
   let taken: BackupRecord | null = null;
   await writeWhole(plan.to, async (draft) => {
     fs.mkdirSync(path.join(draft, 'snapshots'));
-    const { nodeId, bootstrapRecord, fetched } = await fetchAny(draft, plan);
+    const { nodeId, bootstrapRecord, fetched } = await fetchAny(draft, plan, keys);
     const folder = incomingPath(draft, fetched.manifest.index);
     fs.chmodSync(folder, OWNER_ONLY);
     const members = bootstrapRecord.members.map(({ nodeId: id, peer, client }) => {
       return { nodeId: id, peer, client };
     });
     const state = stateOfManifest(fetched.manifest);
-    const record = { ...state, nodeId, members, version: readVersion(), takenAt };
+    const encrypted = masterKeys && { keyFingerprint: masterKeys.current.fingerprint };
+    const record = { ...state, nodeId, members, version: readVersion(), takenAt, ...encrypted };
+    if (masterKeys && keys) writeKeysFile(folder, wrapKeys(keys, masterKeys.current));
     writeBackupRecord(folder, record);
-    const { faults } = checkBackup(folder);
+    const { faults } = checkBackup(folder, masterKeys);
     const [fault] = faults;
     if (fault !== undefined) {
       const cluster = hexOf(bootstrapRecord.clusterId);

@@ -21,6 +21,10 @@ import { Commands } from '../../schema/commands.js';
 import { FEATURE_LEVEL_FIRST } from '../../schema/define.js';
 import { OptionError } from '../../server/option-error.js';
 import type { MemberAddress } from '../../server/options.js';
+import type { OptionalKeys } from '../../storage/encryption/cipher.js';
+import { unlockFolder } from '../../storage/encryption/folder-keys.js';
+import { createKeysFile } from '../../storage/encryption/keys-file.js';
+import type { MasterKeys } from '../../storage/encryption/master-key.js';
 import { writeFirstRecord } from '../../storage/log/first-record.js';
 import { makeFolders, UNFINISHED_MARK } from '../../storage/log/folders.js';
 import { StateStore } from '../../storage/log/state-store.js';
@@ -55,6 +59,8 @@ export interface NewClusterPlan {
   readonly graceMs: number | null;
   /** Recorded in the audit stream: what was restored, by whom and why. */
   readonly reason: string;
+  /** With these, each member's directory is encrypted with a data key of its own. */
+  readonly masterKeys?: MasterKeys | null | undefined;
 }
 
 export interface NewCluster {
@@ -157,8 +163,10 @@ function writeSnapshot(
   dataFolder: string,
   machine: LockMachine,
   state: Omit<SnapshotManifest, 'chunks'>,
+  keys: OptionalKeys,
 ): void {
-  const files = new SnapshotFiles(snapshotPath(dataFolder, state.index));
+  const { index } = state;
+  const files = new SnapshotFiles(snapshotPath(dataFolder, index), { index, keys });
   machine.writeSnapshot(CHUNK_BYTES, (chunk) => files.add(chunk));
   files.finish(state);
   syncFolder(path.dirname(files.folder));
@@ -171,28 +179,36 @@ function writeMember(
   record: BootstrapRecord,
   machine: LockMachine,
   entry: Entry,
+  keys: OptionalKeys,
 ): void {
   const { clusterId, members } = record;
   const { term } = entry;
   fs.mkdirSync(logFolder(dataFolder), { recursive: true });
-  writeFirstRecord(logFolder(dataFolder), entry, machine.appliedIndex);
-  writeSnapshot(dataFolder, machine, {
+  writeFirstRecord(logFolder(dataFolder), entry, machine.appliedIndex, keys);
+  const state = {
     clusterId,
     index: machine.appliedIndex,
     term,
     stampMs: machine.now,
     revision: machine.revision,
     digest: machine.digest(),
-  });
+  };
+  writeSnapshot(dataFolder, machine, state, keys);
   const { diskId } = members.find((member) => member.nodeId === nodeId)!;
   const bootstrapRecord = encodeBootstrap(record);
-  StateStore.write(dataFolder, { term, votedFor: 0, nodeId, diskId, bootstrapRecord });
+  const isEncrypted = Boolean(keys);
+  StateStore.write(dataFolder, { term, votedFor: 0, nodeId, diskId, bootstrapRecord, isEncrypted });
   syncFolder(dataFolder);
 }
 
 /** Reads a whole data directory back, and throws unless it replays to the intended state. */
-function demandSound(dataFolder: string, machine: LockMachine): void {
-  const { faults, replay } = checkFolder(dataFolder);
+function demandSound(
+  dataFolder: string,
+  machine: LockMachine,
+  masterKeys: MasterKeys | null,
+): void {
+  const keys = unlockFolder(dataFolder, masterKeys)?.keys;
+  const { faults, replay } = checkFolder(dataFolder, { keys });
   const [fault] = faults;
   const found = fault === undefined ? '' : `${fault.file}: ${fault.found}`;
   const end = replay?.end;
@@ -206,7 +222,7 @@ function demandSound(dataFolder: string, machine: LockMachine): void {
  * OptionError before anything is written. No error leaves files behind.
  */
 export async function writeNewCluster(plan: NewClusterPlan): Promise<NewCluster> {
-  const { folder, members, term, reason } = plan;
+  const { folder, members, term, reason, masterKeys = null } = plan;
   demandEmpty('--to', folder);
   const terms = termsOf(plan);
   const record = newBootstrapRecord(plan);
@@ -217,8 +233,9 @@ export async function writeNewCluster(plan: NewClusterPlan): Promise<NewCluster>
     for (const nodeId of nodeIds) {
       const dataFolder = memberFolder(draft, nodeId);
       fs.mkdirSync(dataFolder);
-      writeMember(dataFolder, nodeId, record, machine, entry);
-      demandSound(dataFolder, machine);
+      const keys = createKeysFile(dataFolder, masterKeys);
+      writeMember(dataFolder, nodeId, record, machine, entry, keys);
+      demandSound(dataFolder, machine, masterKeys);
     }
     syncFolder(draft);
     // The revision bump depends on the current second. Wait it out, so that any later restore gets

@@ -11,7 +11,17 @@ import path from 'node:path';
 import { SEGMENT_BYTES_MAX } from '../../limits.js';
 import { fetchSnapshot } from '../../net/peers/snapshot-client.js';
 import { FEATURE_LEVEL_MAX } from '../../schema/commands.js';
+import type { DataKeys, OptionalKeys } from '../../storage/encryption/cipher.js';
+import { unlockFolder } from '../../storage/encryption/folder-keys.js';
+import {
+  KEYS_FILE,
+  withNewDataKey,
+  wrapKeys,
+  writeKeysFile,
+} from '../../storage/encryption/keys-file.js';
+import type { MasterKeys } from '../../storage/encryption/master-key.js';
 import { historyFolder } from '../../storage/history/history-folder.js';
+import { LogError, LogErrorCode } from '../../storage/log/log-error.js';
 import { createSegment } from '../../storage/log/segmented-log.js';
 import type { StateRecord } from '../../storage/log/state-record.js';
 import { logFolder } from '../../storage/scrub/paths.js';
@@ -36,9 +46,29 @@ export interface RepairTask {
   readonly bootstrapRecord: BootstrapRecord;
   /** The snapshot must be of this index or later. */
   readonly leastIndex: number;
+  readonly keys?: OptionalKeys;
+}
+
+export interface RepairKeys {
+  /** Null for a plain directory. */
+  readonly keys: DataKeys | null;
+  /** The contents for KEYS if that is lost. The new data key reads none of the old files. */
+  readonly replacement: string | null;
 }
 
 const ASIDE = 'damaged';
+
+/** The keys to repair with. It only reads. Throws LogError KEY_MISSING or KEY_WRONG. */
+export function readRepairKeys(dataFolder: string, given: MasterKeys | null): RepairKeys {
+  try {
+    return { keys: unlockFolder(dataFolder, given)?.keys ?? null, replacement: null };
+  } catch (error) {
+    const isLost = error instanceof LogError && error.code === LogErrorCode.KeysDamaged;
+    if (!isLost || given === null) throw error;
+    const keys = withNewDataKey();
+    return { keys, replacement: wrapKeys(keys, given.current) };
+  }
+}
 
 /** Creates the first unused directory of damaged-1, damaged-2, …. */
 function makeAside(dataFolder: string): string {
@@ -69,7 +99,7 @@ export function setHistoryAside(dataFolder: string): string {
  * older than `leastIndex`. Chunks that were already fetched are kept for the next attempt.
  */
 export async function fetchFrom(task: RepairTask, address: Endpoint): Promise<SnapshotManifest> {
-  const { dataFolder, state, bootstrapRecord, leastIndex } = task;
+  const { dataFolder, state, bootstrapRecord, leastIndex, keys } = task;
   const { nodeId, diskId } = state;
   const { clusterId } = bootstrapRecord;
   const hello = {
@@ -80,17 +110,25 @@ export async function fetchFrom(task: RepairTask, address: Endpoint): Promise<Sn
     diskId,
   };
   fs.mkdirSync(path.join(dataFolder, 'snapshots'), { recursive: true });
-  const { manifest } = await fetchSnapshot({ dataFolder, address, hello, leastIndex });
+  const { manifest } = await fetchSnapshot({ dataFolder, address, hello, leastIndex, keys });
   const location = incomingPath(dataFolder, manifest.index);
-  const machine = restoreNow(location, manifest, new Uint32Array(2));
+  const machine = restoreNow(location, manifest, new Uint32Array(2), keys);
   if (typeof machine !== 'string') return manifest;
   removeSnapshot(location);
   throw new Error(`its snapshot ${machine}`);
 }
 
 /** Installs the fetched snapshot with an empty log. Returns the location of the old files. */
-export function adoptSnapshot(dataFolder: string, { index }: SnapshotManifest): string {
+export function adoptSnapshot(
+  dataFolder: string,
+  { index }: SnapshotManifest,
+  newKeysFile: string | null = null,
+): string {
   const aside = makeAside(dataFolder);
+  if (newKeysFile !== null) {
+    moveInto(aside, path.join(dataFolder, KEYS_FILE));
+    writeKeysFile(dataFolder, newKeysFile);
+  }
   for (const old of listSnapshots(dataFolder)) moveInto(aside, snapshotPath(dataFolder, old));
   publishSnapshot(dataFolder, incomingPath(dataFolder, index), index);
   moveInto(aside, historyFolder(dataFolder));

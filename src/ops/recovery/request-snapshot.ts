@@ -4,6 +4,7 @@ import { BACKUP_ROUND_MS } from '../../limits.js';
 import { fetchManifest } from '../../net/peers/snapshot-client.js';
 import { NoSnapshotYet } from '../../net/peers/snapshot-fetch.js';
 import { type Endpoint, formatEndpoint } from '../../wire/client/transport.js';
+import { storingNoPlainText } from '../../wire/peer/backup-hello.js';
 import { identifyPeer } from './backup.js';
 
 export interface CurrentSnapshot {
@@ -26,7 +27,8 @@ export async function demandSnapshot(
   for (;;) {
     try {
       const { nodeId, hello } = await identifyPeer(address, clusterId);
-      const { index, chunks } = await fetchManifest({ address, hello, leastIndex, isBackup: true });
+      const task = { address, hello: storingNoPlainText(hello), leastIndex, isBackup: true };
+      const { index, chunks } = await fetchManifest(task);
       return { nodeId, index, bytes: chunks.reduce((sum, chunk) => sum + chunk.bytes, 0) };
     } catch (error) {
       if (!(error instanceof NoSnapshotYet) || performance.now() >= untilMs) {

@@ -6,6 +6,7 @@ import { OptionError } from '../../server/option-error.js';
 import type { MemberAddress } from '../../server/options.js';
 import { checkBackup, isBackup } from '../../storage/backup/backup-folder.js';
 import { BACKUP_FORMAT, type BackupRecord } from '../../storage/backup/backup-record.js';
+import type { MasterKeys } from '../../storage/encryption/master-key.js';
 import { demandEmpty, type NewCluster, writeNewCluster } from './new-cluster.js';
 import { RestoreRefused } from './restore-refused.js';
 
@@ -20,6 +21,8 @@ export interface RestorePlan {
   readonly graceMs: number | null;
   /** The operator's reason; '' for none. */
   readonly reason: string;
+  /** Any of these opens the backup, and the current one encrypts the new directories. */
+  readonly masterKeys?: MasterKeys | null;
 }
 
 /** `user@host` of this process, for the audit stream. */
@@ -38,16 +41,17 @@ export function reasonOf(what: string, reason: string): string {
 
 /**
  * Resolves when the data directories are complete and verified. Rejects with OptionError, or with
- * RestoreRefused FOLDER_NOT_EMPTY, BACKUP_DAMAGED or BACKUP_NEWER.
+ * RestoreRefused FOLDER_NOT_EMPTY, BACKUP_DAMAGED or BACKUP_NEWER, or with LogError KEY_MISSING or
+ * KEY_WRONG.
  */
 export async function restoreBackup(
   plan: RestorePlan,
 ): Promise<{ readonly record: BackupRecord; readonly cluster: NewCluster }> {
-  const { from, to, members, revisionFloor, graceMs } = plan;
+  const { from, to, members, revisionFloor, graceMs, masterKeys } = plan;
   if (!isBackup(from))
     throw new OptionError('--from', `${from} is not a backup: BACKUP.json is missing`);
   demandEmpty('--to', to);
-  const { record, machine, faults, newerFormat } = checkBackup(from);
+  const { record, machine, faults, newerFormat } = checkBackup(from, masterKeys);
   if (newerFormat > 0) {
     const message =
       `Restore ${from} with the release that made it, or a newer one: it has format ` +
@@ -65,6 +69,6 @@ export async function restoreBackup(
   const ageSeconds = Math.max(0, Math.floor(Date.now() / MS_PER_S) - takenAt);
   const what = `from a backup of cluster ${clusterId} at index ${index}, revision ${revision}`;
   const reason = reasonOf(what, plan.reason);
-  const rest = { machine, term, ageSeconds, revisionFloor, graceMs, reason };
+  const rest = { machine, term, ageSeconds, revisionFloor, graceMs, reason, masterKeys };
   return { record, cluster: await writeNewCluster({ folder: to, members, ...rest }) };
 }

@@ -11,6 +11,8 @@ import type { LockMachine } from '../../core/locks/lock-machine.js';
 import type { MembersReading } from '../../core/locks/machine-state.js';
 import { OptionError } from '../../server/option-error.js';
 import type { MemberAddress } from '../../server/options.js';
+import { unlockFolder } from '../../storage/encryption/folder-keys.js';
+import type { MasterKeys } from '../../storage/encryption/master-key.js';
 import { FolderLock } from '../../storage/log/folder-lock.js';
 import { FaultKind } from '../../storage/scrub/fault.js';
 import { checkFolder, type FolderReport } from '../../storage/scrub/folder-check.js';
@@ -28,6 +30,8 @@ export interface RecoverPlan {
   readonly revisionFloor: number;
   readonly graceMs: number | null;
   readonly reason: string;
+  /** Any of these opens a survivor, and the current one encrypts the new directories. */
+  readonly masterKeys?: MasterKeys | null;
   /** Called before anything is written. It can throw to cancel the recovery. */
   readonly onSurvey: (survey: Survey) => void;
 }
@@ -133,13 +137,15 @@ function checkTogether(looked: readonly Looked[], taken: Looked): readonly numbe
 
 /**
  * Resolves when the new cluster's data directories are complete and verified. Rejects with LogError
- * FOLDER_LOCKED, OptionError, or RestoreRefused FOLDER_NOT_EMPTY, FOLDER_DAMAGED or
- * MAJORITY_SURVIVES.
+ * FOLDER_LOCKED or those of unlockFolder, OptionError, or RestoreRefused FOLDER_NOT_EMPTY,
+ * FOLDER_DAMAGED or MAJORITY_SURVIVES.
  */
 export async function recoverUnsafely(
   plan: RecoverPlan,
 ): Promise<{ readonly survey: Survey; readonly cluster: NewCluster }> {
   demandEmpty('--to', plan.to);
+  // Even taking a lock writes, and a wrong key must change nothing.
+  for (const folder of plan.folders) unlockFolder(folder, plan.masterKeys ?? null);
   const locks: FolderLock[] = [];
   try {
     for (const folder of plan.folders) locks.push(await FolderLock.take(folder));
@@ -150,11 +156,12 @@ export async function recoverUnsafely(
 }
 
 async function recoverLocked(plan: RecoverPlan) {
-  const { folders, to, members, revisionFloor, graceMs } = plan;
+  const { folders, to, members, revisionFloor, graceMs, masterKeys = null } = plan;
   let taken: Looked | null = null;
   const looked: Looked[] = [];
   for (const folder of folders) {
-    const one = lookAt(fs.realpathSync(folder), checkFolder(folder));
+    const keys = unlockFolder(folder, masterKeys)?.keys;
+    const one = lookAt(fs.realpathSync(folder), checkFolder(folder, { keys }));
     looked.push(one);
     if (taken === null || isAhead(one, taken)) taken = one;
   }
@@ -170,7 +177,7 @@ async function recoverLocked(plan: RecoverPlan) {
     `unsafely from node ${nodeId} of cluster ${clusterId} at index ${index}, revision ` +
     `${revision}; nodes ${missing.join(', ')} are lost`;
   const reason = reasonOf(what, plan.reason);
-  const rest = { machine, term, ageSeconds: 0, revisionFloor, graceMs, reason };
+  const rest = { machine, term, ageSeconds: 0, revisionFloor, graceMs, reason, masterKeys };
   return { survey, cluster: await writeNewCluster({ folder: to, members, ...rest }) };
 }
 

@@ -110,6 +110,26 @@ export const CLI_CODES = {
     status: ExitCode.Configuration,
     meaning: '`restore`, `verify`: the backup was made by a newer release.',
   },
+  KEY_MISSING: {
+    status: ExitCode.Configuration,
+    meaning: 'The data is encrypted, and no key was given. Nothing was changed.',
+  },
+  KEY_WRONG: {
+    status: ExitCode.Configuration,
+    meaning: 'The data is encrypted with another key. Nothing was changed.',
+  },
+  KEY_UNUSABLE: {
+    status: ExitCode.Configuration,
+    meaning: 'The key cannot be read, or is malformed or weak. Nothing was changed.',
+  },
+  KEYS_DAMAGED: {
+    status: ExitCode.Disk,
+    meaning: 'The file KEYS of an encrypted data directory is damaged or missing.',
+  },
+  KEY_EXISTS: {
+    status: ExitCode.Configuration,
+    meaning: '`key generate`: the file exists.',
+  },
   MAJORITY_SURVIVES: {
     status: ExitCode.Refused,
     meaning: '`unsafe-recover`: a majority survives, so start those nodes instead.',

@@ -19,16 +19,19 @@ export function recordJson(record: BackupRecord): Record<string, unknown> {
     node_id: record.nodeId,
     version: record.version,
     taken_at: record.takenAt,
+    key_fingerprint: record.keyFingerprint ?? null,
   };
 }
 
 export function recordLines(record: BackupRecord): string[] {
   const { clusterId, index, term, revision, digest, bytes, chunks, nodeId, takenAt } = record;
+  const { keyFingerprint } = record;
   const taken = new Date(takenAt * MS_PER_S).toISOString();
   return [
     `cluster    ${clusterId}, by node ${nodeId}, ${taken}, holdfast ${record.version}`,
     `state      index ${index}, term ${term}, revision ${revision}, digest ${digest}`,
     `size       ${(bytes / MIB).toFixed(1)} MiB in ${chunks} chunks`,
+    ...(keyFingerprint === undefined ? [] : [`encrypted  with the key ${keyFingerprint}`]),
   ];
 }
 

@@ -6,6 +6,21 @@ import type { StatePoint } from '../../storage/scrub/replay-check.js';
 
 const MIB = 1 << 20;
 
+export interface FolderEncryption {
+  /** The fingerprint of the master key. */
+  readonly fingerprint: string;
+  readonly plainFiles: readonly string[];
+}
+
+function encryptionLines(encryption: FolderEncryption | null): string[] {
+  if (encryption === null) return ['encrypted  no'];
+  const { fingerprint, plainFiles } = encryption;
+  const lines = [`encrypted  with the key ${fingerprint}; ${plainFiles.length} plain files remain`];
+  if (plainFiles.length === 0) return lines;
+  const advice = '  do: start the node, which encrypts its own files; delete those in damaged-N';
+  return [...lines, ...plainFiles.map((file) => `plain: ${file}`), advice];
+}
+
 /** True if the check found no faults. */
 export function isSound({ faults, faultsLeftOut }: FolderReport): boolean {
   return faults.length + faultsLeftOut === 0;
@@ -41,7 +56,10 @@ function stateLines({ replay, committedIndex, log }: FolderReport): string[] {
   return lines;
 }
 
-export function folderLines(report: FolderReport): string[] {
+export function folderLines(
+  report: FolderReport,
+  encryption: FolderEncryption | null = null,
+): string[] {
   const { identity, log, history, snapshots, bytes, faults, faultsLeftOut, remarks } = report;
   const { state, bootstrapRecord } = identity;
   const lines: string[] = [];
@@ -52,7 +70,7 @@ export function folderLines(report: FolderReport): string[] {
   if (bootstrapRecord !== null) lines.push(`cluster    ${hexOf(bootstrapRecord.clusterId)}`);
   lines.push(`log        ${describeSegments(log)}`, `history    ${describeSegments(history)}`);
   lines.push(`snapshots  ${snapshots.length === 0 ? 'none' : snapshots.join(', ')}`);
-  lines.push(...stateLines(report));
+  lines.push(...stateLines(report), ...encryptionLines(encryption));
   lines.push(`read       ${(bytes / MIB).toFixed(1)} MiB`);
   for (const remark of remarks) lines.push(`remark: ${remark}`);
   for (const fault of faults) lines.push(...faultLines(fault));
@@ -67,7 +85,11 @@ function pointJson(point: StatePoint | null): unknown {
   return { index, term, revision, cluster_time: clusterTimeMs, digest };
 }
 
-export function folderJson(folder: string, report: FolderReport): Record<string, unknown> {
+export function folderJson(
+  folder: string,
+  report: FolderReport,
+  encryption: FolderEncryption | null = null,
+): Record<string, unknown> {
   const { identity, log, history, snapshots, replay } = report;
   const { state, bootstrapRecord } = identity;
   return {
@@ -88,6 +110,8 @@ export function folderJson(folder: string, report: FolderReport): Record<string,
     cut: replay?.isCut ?? null,
     compared_snapshots: replay?.compared ?? [],
     bytes: report.bytes,
+    key_fingerprint: encryption?.fingerprint ?? null,
+    unencrypted_files: encryption?.plainFiles ?? null,
     faults: report.faults.map((fault) => ({ ...fault, ...FAULT_ROWS[fault.kind] })),
     faults_left_out: report.faultsLeftOut,
     remarks: report.remarks,

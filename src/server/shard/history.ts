@@ -8,6 +8,7 @@ import { HISTORY_IDLE_MS } from '../../limits.js';
 import type { Logger } from '../../observe/logger.js';
 import type { HistoryEvents, HistoryPort, HistoryRequest } from '../../replica/ports.js';
 import type { Settings } from '../../schema/settings.js';
+import type { OptionalKeys } from '../../storage/encryption/cipher.js';
 import {
   cutHistory,
   type HistoryShape,
@@ -21,6 +22,7 @@ import type { WorkerPool } from '../../workers/pool.js';
 
 export interface NodeHistoryOptions {
   readonly dataFolder: string;
+  readonly keys?: OptionalKeys;
   readonly clusterId: Uint8Array;
   /** Settings of the bootstrap record. */
   readonly settings: Settings;
@@ -171,8 +173,8 @@ export class NodeHistory implements HistoryPort {
     if (this.idle !== null) clearTimeout(this.idle);
     this.idle = null;
     if (this.worker !== null) return this.worker;
-    const { dataFolder, clusterId, settings } = this.options;
-    const workerData: HistoryReaderOptions = { dataFolder, clusterId, settings };
+    const { dataFolder, clusterId, settings, keys } = this.options;
+    const workerData: HistoryReaderOptions = { dataFolder, clusterId, settings, keys };
     const worker = new Worker(new URL('../../workers/history-thread.js', import.meta.url), {
       workerData,
     });

@@ -13,6 +13,7 @@ import {
   SCRUB_START_MS,
 } from '../../limits.js';
 import type { Logger } from '../../observe/logger.js';
+import type { OptionalKeys } from '../../storage/encryption/cipher.js';
 import { condemnedBy } from '../../storage/history/history-folder.js';
 import { FAULT_ROWS, FaultKind, type ScrubFault } from '../../storage/scrub/fault.js';
 import type { ScrubResult } from '../../storage/scrub/scrub-pass.js';
@@ -21,6 +22,7 @@ import type { ScrubControl, ScrubReport, ScrubTask } from '../../workers/scrub-t
 
 export interface NodeScrubOptions {
   readonly dataFolder: string;
+  readonly keys?: OptionalKeys;
   /** Bytes that a pass reads in a second; 0: there are no passes. */
   readonly bytesPerSecond: number;
   /** From the end of a pass to the next. */
@@ -132,7 +134,7 @@ export class NodeScrub implements ScrubService {
   }
 
   private async run(): Promise<void> {
-    const { dataFolder, bytesPerSecond, restMs = SCRUB_REST_MS, seal } = this.options;
+    const { dataFolder, bytesPerSecond, restMs = SCRUB_REST_MS, seal, keys } = this.options;
     this.isRunning = true;
     const { repairRequest } = this;
     this.repairRequest = null;
@@ -143,7 +145,7 @@ export class NodeScrub implements ScrubService {
     await seal();
     if (repairRequest !== null) await this.carryOut(repairRequest);
     if (this.isClosed) return;
-    const workerData: ScrubTask = { dataFolder, bytesPerSecond, restMs };
+    const workerData: ScrubTask = { dataFolder, bytesPerSecond, restMs, keys };
     const file = new URL('../../workers/scrub-thread.js', import.meta.url);
     const worker = new Worker(file, { workerData });
     this.worker = worker;

@@ -7,6 +7,7 @@
 import type { FetchResult } from '../../net/peers/snapshot-fetch.js';
 import type { Logger } from '../../observe/logger.js';
 import type { SnapshotEvents } from '../../replica/ports.js';
+import type { OptionalKeys } from '../../storage/encryption/cipher.js';
 import { FailedWrite } from '../../storage/failed-write.js';
 import { restoreSlices } from '../../storage/snapshots/restore.js';
 import { incomingPath } from '../../storage/snapshots/snapshot-folder.js';
@@ -35,6 +36,7 @@ export type Job = Generator<Step, void, unknown>;
 
 export interface JobOptions {
   readonly dataFolder: string;
+  readonly keys?: OptionalKeys;
   /** Two u32 that only this node knows. */
   readonly hashSeeds: Uint32Array;
   readonly snapshotSender: SnapshotSender;
@@ -112,7 +114,7 @@ export function* fetchNewest(options: JobOptions, nodeId: number, leastIndex: nu
 function* restoreFetched(options: JobOptions, { manifest, resumed, bytes }: FetchResult): Job {
   const { dataFolder, snapshotSender, hashSeeds, logger, events, onInstalled } = options;
   const { index, term } = manifest;
-  const slices = restoreSlices(incomingPath(dataFolder, index), manifest, hashSeeds);
+  const slices = restoreSlices(incomingPath(dataFolder, index), manifest, hashSeeds, options.keys);
   let slice = slices.next();
   for (; slice.done !== true; slice = slices.next()) yield { kind: 'rest' };
   const machine = slice.value;

@@ -107,17 +107,17 @@ export class NodeSnapshots implements SnapshotPort {
   }
 
   private async carryOut(step: Step): Promise<unknown> {
-    const { dataFolder, clusterId, settings, log, pool, history } = this.options;
+    const { dataFolder, clusterId, settings, log, pool, history, keys } = this.options;
     switch (step.kind) {
       case 'seal':
         return log.seal();
       case 'compact': {
         const chunkBytes = SNAPSHOT_CHUNK_BYTES;
-        return pool.compact({ ...step, dataFolder, clusterId, settings, chunkBytes });
+        return pool.compact({ ...step, dataFolder, clusterId, settings, chunkBytes, keys });
       }
       case 'folder':
         if (step.job === 'publishFetched') await history.beforeInstall();
-        return pool.run(step.job, { dataFolder, index: step.index });
+        return pool.run(step.job, { dataFolder, index: step.index, keys });
       case 'drop':
         await history.beforeDrop(step.before);
         return log.dropBefore(step.before);
@@ -131,10 +131,10 @@ export class NodeSnapshots implements SnapshotPort {
   }
 
   private async download(nodeId: number, leastIndex: number): Promise<FetchResult> {
-    const { dataFolder, hello, pool, addressOf, logger } = this.options;
+    const { dataFolder, hello, pool, addressOf, logger, keys } = this.options;
     const address = addressOf(nodeId);
     if (address === null) throw new Error(`node ${nodeId} is not a member`);
     logger.info({ from: nodeId, leastIndex }, 'fetching a snapshot');
-    return pool.fetch({ dataFolder, address, hello, leastIndex });
+    return pool.fetch({ dataFolder, address, hello, leastIndex, keys });
   }
 }

@@ -4,6 +4,7 @@
 
 import type { Logger } from '../../observe/logger.js';
 import type { FetchedSnapshot } from '../../replica/ports.js';
+import type { OptionalKeys } from '../../storage/encryption/cipher.js';
 import { corruptLog } from '../../storage/log/log-error.js';
 import { restoreNow } from '../../storage/snapshots/restore.js';
 import { snapshotPath } from '../../storage/snapshots/snapshot-folder.js';
@@ -11,6 +12,7 @@ import type { SnapshotManifest } from '../../wire/disk/snapshot-manifest.js';
 
 export interface StartOptions {
   readonly dataFolder: string;
+  readonly keys?: OptionalKeys;
   /** The newest intact snapshot, null for none. */
   readonly snapshot: SnapshotManifest | null;
   /** First index that the log holds. */
@@ -25,7 +27,7 @@ export interface StartOptions {
  * @param nowMs monotonic time, used only for logging
  */
 export function restoreStart(
-  { dataFolder, snapshot, firstIndex, hashSeeds }: StartOptions,
+  { dataFolder, snapshot, firstIndex, hashSeeds, keys }: StartOptions,
   logger: Pick<Logger, 'info'>,
   nowMs: () => number = () => performance.now(),
 ): FetchedSnapshot | null {
@@ -36,7 +38,7 @@ export function restoreStart(
   }
   if (snapshot === null) return null;
   const startedMs = nowMs();
-  const machine = restoreNow(snapshotPath(dataFolder, index), snapshot, hashSeeds);
+  const machine = restoreNow(snapshotPath(dataFolder, index), snapshot, hashSeeds, keys);
   if (typeof machine === 'string') throw corruptLog(dataFolder, `snapshot ${index} ${machine}`);
   const ms = Math.round(nowMs() - startedMs);
   logger.info({ index, ms, ...machine.counts }, 'restored a snapshot');

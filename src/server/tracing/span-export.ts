@@ -206,7 +206,10 @@ export class SpanExport implements TraceSink {
     else this.failed += count;
     if (isTaken === !this.isFailing) return;
     this.isFailing = !isTaken;
-    const { logger, url } = this.options;
+    const { logger } = this.options;
+    // The user information and the query of the URL may hold credentials.
+    const { origin, pathname } = new URL(this.options.url);
+    const url = origin + pathname;
     if (isTaken) logger.info({ url }, 'the collector takes spans again');
     else logger.warn({ url, reason: error?.message ?? '' }, 'the collector does not take spans');
   }

@@ -1,6 +1,7 @@
 /**
- * A backup directory: BACKUP.json plus a snapshot's MANIFEST and chunks. A backup is verified by
- * restoring it as a starting node would, and comparing the digest.
+ * A backup directory: BACKUP.json plus a snapshot's MANIFEST and chunks, and KEYS if they are
+ * encrypted. A backup is verified by restoring it as a starting node would, and comparing the
+ * digest.
  */
 
 import fs from 'node:fs';
@@ -8,6 +9,9 @@ import path from 'node:path';
 import { hexOf } from '../../collections/bytes.js';
 import type { LockMachine } from '../../core/locks/lock-machine.js';
 import type { SnapshotManifest } from '../../wire/disk/snapshot-manifest.js';
+import type { OptionalKeys } from '../encryption/cipher.js';
+import { KEYS_FILE, readKeysFile } from '../encryption/keys-file.js';
+import type { MasterKeys } from '../encryption/master-key.js';
 import { restoreNow } from '../snapshots/restore.js';
 import {
   chunkFile,
@@ -61,8 +65,10 @@ export function stateOfManifest(manifest: SnapshotManifest) {
   };
 }
 
-/** Reads and restores the whole backup. Throws only system errors. */
-export function checkBackup(folder: string): BackupReport {
+/**
+ * Reads and restores the whole backup. Throws system errors, and LogError KEY_MISSING or KEY_WRONG.
+ */
+export function checkBackup(folder: string, masterKeys: MasterKeys | null = null): BackupReport {
   const faults: BackupFault[] = [];
   const fault = (file: string, found: string): void => {
     faults.push({ file: path.join(folder, file), found });
@@ -74,13 +80,20 @@ export function checkBackup(folder: string): BackupReport {
   }
   const record = 'found' in text ? null : text;
   if ('found' in text) fault(BACKUP_FILE, text.found);
+  const isPlain = record !== null && record.keyFingerprint === undefined;
+  const found = isPlain ? null : readKeysFile(folder, masterKeys);
+  if (typeof found === 'string' || (found === null && record?.keyFingerprint !== undefined)) {
+    fault(KEYS_FILE, found ?? 'is missing');
+    return { record, machine: null, faults, newerFormat: 0 };
+  }
+  const keys = found?.keys;
   const manifest = readManifest(folder);
   if (typeof manifest === 'string') fault(MANIFEST_FILE, manifest.replace('the manifest ', ''));
-  else checkChunks(folder, manifest, fault);
+  else checkChunks(folder, manifest, keys, fault);
   let machine: LockMachine | null = null;
   if (faults.length === 0 && record !== null && typeof manifest !== 'string') {
     checkAgreement(record, manifest, fault);
-    const restored = restoreNow(folder, manifest, new Uint32Array(2));
+    const restored = restoreNow(folder, manifest, new Uint32Array(2), keys);
     if (typeof restored === 'string') fault('', `the state ${restored}`);
     else machine = restored;
   }
@@ -90,12 +103,17 @@ export function checkBackup(folder: string): BackupReport {
 
 type ReportFault = (file: string, found: string) => void;
 
-function checkChunks(folder: string, manifest: SnapshotManifest, fault: ReportFault): void {
-  const own = new Set([BACKUP_FILE, MANIFEST_FILE]);
+function checkChunks(
+  folder: string,
+  manifest: SnapshotManifest,
+  keys: OptionalKeys,
+  fault: ReportFault,
+): void {
+  const own = new Set([BACKUP_FILE, MANIFEST_FILE, ...(keys ? [KEYS_FILE] : [])]);
   for (let position = 0; position < manifest.chunks.length; position += 1) {
     const name = path.basename(chunkFile(folder, position));
     own.add(name);
-    const chunk = readChunk(folder, manifest, position);
+    const chunk = readChunk(folder, manifest, position, keys);
     if (typeof chunk === 'string') fault(name, chunk.replace(`${name} `, ''));
   }
   for (const name of fs.readdirSync(folder)) {

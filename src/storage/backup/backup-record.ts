@@ -5,7 +5,9 @@
 import { crc32 } from 'node:zlib';
 
 export const BACKUP_FILE = 'BACKUP.json';
-export const BACKUP_FORMAT = 1;
+/** The newest format. It adds encryption, and a plain backup keeps format 1. */
+export const BACKUP_FORMAT = 2;
+const FORMAT_PLAIN = 1;
 
 export interface BackupMember {
   readonly nodeId: number;
@@ -30,14 +32,17 @@ export interface BackupRecord {
   /** The product version, and the Unix time in s at which the backup began. */
   readonly version: string;
   readonly takenAt: number;
+  /** The fingerprint of the master key; absent in a plain backup. */
+  readonly keyFingerprint?: string;
 }
 
 /** Why decoding failed: a newer format, or a description of the damage. */
 export type BackupTextFault = { readonly newer: number } | { readonly found: string };
 
 function fieldsOf(record: BackupRecord): Record<string, unknown> {
+  const { keyFingerprint } = record;
   return {
-    format: BACKUP_FORMAT,
+    format: keyFingerprint === undefined ? FORMAT_PLAIN : BACKUP_FORMAT,
     cluster_id: record.clusterId,
     index: record.index,
     term: record.term,
@@ -52,6 +57,7 @@ function fieldsOf(record: BackupRecord): Record<string, unknown> {
     }),
     version: record.version,
     taken_at: record.takenAt,
+    ...(keyFingerprint === undefined ? {} : { key_fingerprint: keyFingerprint }),
   };
 }
 
@@ -102,6 +108,7 @@ function recordOf(fields: Readonly<Record<string, unknown>>): BackupRecord | nul
   if (!TEXTS.every((name) => typeof fields[name] === 'string')) return null;
   const members = membersOf(fields['members']);
   if (members === null) return null;
+  const { key_fingerprint: keyFingerprint } = fields;
   const numberAt = (name: (typeof NUMBERS)[number]) => Number(fields[name]);
   const textAt = (name: (typeof TEXTS)[number]) => String(fields[name]);
   return {
@@ -117,6 +124,7 @@ function recordOf(fields: Readonly<Record<string, unknown>>): BackupRecord | nul
     members,
     version: textAt('version'),
     takenAt: numberAt('taken_at'),
+    ...(typeof keyFingerprint === 'string' ? { keyFingerprint } : {}),
   };
 }
 

@@ -3,6 +3,8 @@
  * reads the files directly, because LMDB would share an environment with the log thread. The caller
  * must have sealed the log after the last index that it wants.
  */
+
+import type { OptionalKeys } from '../encryption/cipher.js';
 import { corruptLog } from '../log/log-error.js';
 import { RECORD_HEADER_BYTES, RecordHeader } from '../log/record.js';
 import { PageDamage, PageFile, type PageItem } from '../scrub/page-file.js';
@@ -26,6 +28,7 @@ export class SealedWalk {
   constructor(
     private readonly dataFolder: string,
     public index: number,
+    private readonly keys?: OptionalKeys,
   ) {}
 
   /** The data of the next entry, valid until the next call. Throws LogError without one. */
@@ -57,8 +60,9 @@ export class SealedWalk {
     if (item.kind === 'damage') return `the record of index ${index} cannot be read: ${item.found}`;
     if (item.key !== index) return `the record of index ${index} is missing`;
     const { header, lastCrc } = this;
-    const isSound = header.tryRead(item.value);
-    if (isSound && (lastCrc < 0 || header.follows(lastCrc, index === first))) return item.value;
+    const record = header.open(this.keys, index, item.value);
+    const isSound = typeof record !== 'string';
+    if (isSound && (lastCrc < 0 || header.follows(lastCrc, index === first))) return record;
     return `the record of index ${index} is damaged`;
   }
 

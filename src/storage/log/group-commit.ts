@@ -6,6 +6,7 @@
 import { assert } from '../../collections/assert.js';
 import type { Entry } from '../../core/raft/message.js';
 import { LOG_GROUP_BYTES_MAX, LOG_WINDOW_BYTES, LOG_WINDOW_ENTRIES } from '../../limits.js';
+import type { OptionalKeys } from '../encryption/cipher.js';
 import { corruptLog } from './log-error.js';
 import { type LogRequest, type PackedRecords, packRecords, RequestReader } from './protocol.js';
 import { listSegments } from './segment-files.js';
@@ -153,18 +154,19 @@ export interface FolderOptions {
   readonly segmentBytesMax: number;
   /** The newest intact snapshot, null for none. */
   readonly snapshot: LogBase | null;
+  readonly keys?: OptionalKeys;
 }
 
 /** Verifies and opens a data directory. Throws LogError if it is damaged. */
 export function openFolder(options: FolderOptions, events: VerifyEvents): OpenedFolder {
-  const { folder, nodeId, segmentBytesMax, snapshot } = options;
+  const { folder, nodeId, segmentBytesMax, snapshot, keys } = options;
   const logFolder = `${folder}/log`;
   const hasLog = listSegments(logFolder).length > 0;
   const state = StateStore.open(folder, nodeId, hasLog || snapshot !== null);
   // A bootstrapped node always has a segment. Without its log it must not vote.
   if (!hasLog && state.current.bootstrapRecord !== null)
     throw corruptLog(logFolder, 'no segment is there');
-  const verified = openSegmentedLog(logFolder, segmentBytesMax, snapshot, events);
+  const verified = openSegmentedLog(logFolder, segmentBytesMax, snapshot, events, keys);
   const { log, termStarts, commitIndex, memberships } = verified;
   return { state, log, termStarts, commitIndex, memberships, tail: readTail(log) };
 }

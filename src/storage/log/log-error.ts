@@ -15,6 +15,14 @@ export const LogErrorCode = {
   FolderUnusable: 'FOLDER_UNUSABLE',
   /** The thread that owns the log ended before it had opened it. */
   ThreadFailed: 'THREAD_FAILED',
+  /** The data is encrypted, and no master key was given. */
+  KeyMissing: 'KEY_MISSING',
+  /** The data is encrypted with another master key. */
+  KeyWrong: 'KEY_WRONG',
+  /** A master key cannot be read, or is malformed or weak. */
+  KeyUnusable: 'KEY_UNUSABLE',
+  /** The file with the wrapped data keys is damaged or missing. */
+  KeysDamaged: 'KEYS_DAMAGED',
 } as const;
 export type LogErrorCode = (typeof LogErrorCode)[keyof typeof LogErrorCode];
 

@@ -6,6 +6,8 @@ import fs from 'node:fs';
 import path from 'node:path';
 import { setImmediate } from 'node:timers/promises';
 import { parentPort, receiveMessageOnPort, workerData } from 'node:worker_threads';
+import { type EncryptEvents, encryptFiles } from '../encryption/encrypt-files.js';
+import { writeKeysFile } from '../encryption/keys-file.js';
 import { syncFolder } from '../sync-folder.js';
 import { giveBallastBack } from './ballast.js';
 import {
@@ -83,7 +85,7 @@ class RingSource implements RequestSource {
 }
 
 /** Reports results to the main thread. */
-class PortEvents implements GroupEvents {
+class PortEvents implements GroupEvents, EncryptEvents {
   private readonly space: SpaceGuard;
 
   constructor(folder: string) {
@@ -93,6 +95,10 @@ class PortEvents implements GroupEvents {
 
   beforeWrite(bytes: number): void {
     this.space.expect(bytes);
+  }
+
+  onNote(text: string): void {
+    post({ kind: 'note', text });
   }
 
   onDurable(appendId: number): void {
@@ -118,13 +124,35 @@ function describe(error: unknown): string {
   return error instanceof Error ? error.message : String(error);
 }
 
+/**
+ * Verifies and opens the data directory. Only a sound one is encrypted or gets a new master key.
+ * KEYS is durable before any file needs it, and older versions are locked out before one changes.
+ */
+function openUnderKeys(options: ThreadOptions, events: PortEvents): OpenedFolder {
+  const { folder, keyPlan } = options;
+  const onProgress = (index: number): void => post({ kind: 'progress', index });
+  const opened = openFolder({ ...options, keys: keyPlan?.keys }, { onProgress });
+  if (!keyPlan?.change) return opened;
+  const { keys, change } = keyPlan;
+  if (change.during === null) {
+    writeKeysFile(folder, change.after);
+    return opened;
+  }
+  writeKeysFile(folder, change.during);
+  opened.state.markEncrypted();
+  opened.state.close();
+  opened.log.close();
+  encryptFiles(folder, keys, events);
+  writeKeysFile(folder, change.after);
+  return openFolder({ ...options, keys: { ...keys, acceptsPlain: false } }, { onProgress });
+}
+
 /** Opens the data directory and reports its contents to the main thread. */
 function open(options: ThreadOptions, source: RequestSource): GroupCommit {
   prepareFolders(options.folder);
   // Created before LMDB writes, because on a full disk it must release the ballast first.
   const events = new PortEvents(options.folder);
-  const onProgress = (index: number): void => post({ kind: 'progress', index });
-  const { state, log, memberships, tail, ...rest } = openFolder(options, { onProgress });
+  const { state, log, memberships, tail, ...rest } = openUnderKeys(options, events);
   const { term, votedFor, diskId, bootstrapRecord } = state.current;
   const { firstIndex, lastIndex } = log;
   const found = { term, votedFor, diskId, bootstrapRecord, firstIndex, lastIndex };

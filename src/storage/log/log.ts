@@ -14,6 +14,9 @@ import {
 } from '../../limits.js';
 import type { AppendRequest, LogEvents, LogPort, LogState } from '../../replica/ports.js';
 import type { SnapshotManifest } from '../../wire/disk/snapshot-manifest.js';
+import type { DataKeys } from '../encryption/cipher.js';
+import { planKeys, unlockFolder } from '../encryption/folder-keys.js';
+import type { MasterKeys } from '../encryption/master-key.js';
 import { openSnapshots } from '../snapshots/snapshot-folder.js';
 import { FolderLock } from './folder-lock.js';
 import { isUnfinished, makeFolders } from './folders.js';
@@ -45,6 +48,15 @@ export interface LogOptions {
   readonly segmentBytesMax?: number;
   /** Ms after which a silent disk ends the process, LOG_SILENCE_MS_MAX by default. */
   readonly silenceMsMax?: number;
+  /** With these, the directory is encrypted and put under the current key before it opens. */
+  readonly masterKeys?: MasterKeys | null;
+}
+
+export interface LogEncryption {
+  readonly keys: DataKeys;
+  /** The fingerprints of the master key, and of one that this start has replaced. */
+  readonly fingerprint: string;
+  readonly retired: string | null;
 }
 
 export interface NodeIdentity {
@@ -61,6 +73,8 @@ export interface OpenedLogPort {
   readonly identity: NodeIdentity;
   /** The newest intact snapshot, null for none. */
   readonly snapshot: SnapshotManifest | null;
+  /** Null for a plain directory. */
+  readonly encryption: LogEncryption | null;
 }
 
 const NO_EVENTS: LogEvents = {
@@ -231,6 +245,7 @@ function awaitOpened(worker: Worker, options: LogOptions): Promise<OpenedLog> {
     const onMessage = (reply: LogReply) => {
       if (typeof reply === 'number') return;
       if (reply.kind === 'progress') options.onNote?.(`verified the log up to ${reply.index}`);
+      if (reply.kind === 'note') options.onNote?.(reply.text);
       if (reply.kind !== 'opened' && reply.kind !== 'refused') return;
       worker.off('error', onError).off('exit', onExit).off('message', onMessage);
       if (reply.kind === 'opened') return resolve(reply);
@@ -259,18 +274,38 @@ function makeDataFolder(folder: string): void {
 /**
  * Opens the log in `options.folder`: locks the folder, starts the log thread, verifies everything.
  * Rejects with LogError FOLDER_UNUSABLE, FOLDER_LOCKED, FOLDER_FOREIGN, STATE_CORRUPT, LOG_CORRUPT,
- * THREAD_FAILED.
+ * THREAD_FAILED, or those of unlockFolder.
  */
 export async function openLog(options: LogOptions): Promise<OpenedLogPort> {
-  makeDataFolder(options.folder);
-  const lock = await FolderLock.take(options.folder);
+  const { folder, masterKeys = null } = options;
+  makeDataFolder(folder);
+  // Even taking the lock writes, and a wrong key must change nothing.
+  unlockFolder(folder, masterKeys);
+  const lock = await FolderLock.take(folder);
   if (lock.weakness !== '') options.onWarning?.(lock.weakness);
+  try {
+    return await openLocked(options, lock);
+  } catch (error) {
+    await lock.release();
+    throw error;
+  }
+}
+
+async function openLocked(options: LogOptions, lock: FolderLock): Promise<OpenedLogPort> {
   const segmentBytesMax = options.segmentBytesMax ?? SEGMENT_BYTES_MAX;
-  const { folder, nodeId } = options;
+  const { folder, nodeId, masterKeys = null } = options;
+  const keyPlan = planKeys(folder, masterKeys);
   const ring = makeRing();
-  const snapshot = openSnapshots(folder, (text) => options.onNote?.(text));
+  const snapshot = openSnapshots(folder, (text) => options.onNote?.(text), keyPlan?.keys);
   const base = snapshot && { index: snapshot.index, term: snapshot.term };
-  const threadOptions: ThreadOptions = { folder, nodeId, segmentBytesMax, snapshot: base, ring };
+  const threadOptions: ThreadOptions = {
+    folder,
+    nodeId,
+    segmentBytesMax,
+    snapshot: base,
+    keyPlan,
+    ring,
+  };
   const worker = new Worker(new URL('./log-thread.js', import.meta.url), {
     workerData: threadOptions,
     // The tail of the log and a read answer are all that lives on the thread's heap.
@@ -280,10 +315,16 @@ export async function openLog(options: LogOptions): Promise<OpenedLogPort> {
     const opened = await awaitOpened(worker, options);
     const log = new LmdbLog(worker, new RingWriter(ring), lock, options);
     const { diskId, bootstrapRecord } = opened;
-    return { log, state: stateOf(opened), identity: { nodeId, diskId, bootstrapRecord }, snapshot };
+    const identity = { nodeId, diskId, bootstrapRecord };
+    const encryption = masterKeys &&
+      keyPlan && {
+        keys: { ...keyPlan.keys, acceptsPlain: false },
+        fingerprint: masterKeys.current.fingerprint,
+        retired: keyPlan.retired,
+      };
+    return { log, state: stateOf(opened), identity, snapshot, encryption };
   } catch (error) {
     await worker.terminate();
-    await lock.release();
     throw error;
   }
 }

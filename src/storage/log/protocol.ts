@@ -5,6 +5,7 @@
 import type { EntryKind } from '../../core/raft/message.js';
 import { Entry } from '../../core/raft/message.js';
 import type { AppendRequest } from '../../replica/ports.js';
+import type { KeyPlan } from '../encryption/folder-keys.js';
 import { RECORD_HEADER_BYTES, viewOf, writeHeader } from './record.js';
 import { copyShared } from './request-ring.js';
 import { getU64, setU64 } from './u64.js';
@@ -48,6 +49,7 @@ export interface PackedRecords {
 export type LogReply =
   | number
   | { readonly kind: 'progress'; readonly index: number }
+  | { readonly kind: 'note'; readonly text: string }
   | ({ readonly kind: 'opened' } & OpenedLog)
   | { readonly kind: 'refused'; readonly code: string; readonly text: string }
   | { readonly kind: 'failed'; readonly text: string }
@@ -76,6 +78,8 @@ export interface ThreadOptions {
   readonly segmentBytesMax: number;
   /** The newest intact snapshot, null for none. */
   readonly snapshot: LogBase | null;
+  /** Null without encryption. */
+  readonly keyPlan: KeyPlan | null;
   /** The ring that carries append requests (request-ring.ts). */
   readonly ring: SharedArrayBuffer;
 }

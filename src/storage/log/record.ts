@@ -1,11 +1,12 @@
 /**
  * The disk format of a log entry, which must never change. Big-endian: u32 CRC of the rest, u32 CRC
  * of the previous record (the chain), u64 term, u64 commit hint, u8 kind, data. The key is the
- * index as u64.
+ * index as u64. With encryption, the whole record is stored as one encrypted value.
  */
 
 import { crc32 } from 'node:zlib';
 import { u32At, u64At } from '../../wire/msgpack/reader.js';
+import { decrypt, encrypt, type OptionalKeys, Purpose } from '../encryption/cipher.js';
 import { getU64, setU64 } from './u64.js';
 
 const CHAIN = 4;
@@ -61,6 +62,11 @@ export function predecessorCrcOf(record: Uint8Array): number {
   return u32At(record, CHAIN);
 }
 
+/** The value to store for a sealed record. */
+export function encryptRecord(keys: OptionalKeys, index: number, record: Uint8Array): Uint8Array {
+  return encrypt(keys, record, Purpose.Record, index);
+}
+
 /** The decoded header of a stored record. */
 export class RecordHeader {
   crc = 0;
@@ -68,6 +74,12 @@ export class RecordHeader {
   term = 0;
   commitIndex = 0;
   kind = 0;
+
+  /** Decrypts, reads and checks a stored value. Returns the record, or describes the damage. */
+  open(keys: OptionalKeys, index: number, stored: Uint8Array): Uint8Array | string {
+    const record = decrypt(keys, stored, Purpose.Record, index);
+    return typeof record === 'string' || this.tryRead(record) ? record : 'has a wrong checksum';
+  }
 
   /** Reads and checks `record`. False: too short, or its checksum is wrong. */
   tryRead(record: Uint8Array): boolean {

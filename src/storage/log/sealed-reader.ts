@@ -2,6 +2,8 @@
  * Reads sealed segments from a worker thread, verifying checksums and their chain. The caller must
  * have sealed the log after the last index that it wants.
  */
+
+import type { OptionalKeys } from '../encryption/cipher.js';
 import { Environment, findDamage } from './environment.js';
 import { corruptLog } from './log-error.js';
 import { RECORD_HEADER_BYTES, RecordHeader } from './record.js';
@@ -14,7 +16,13 @@ const MAPPED_BYTES_MAX = 4 << 20;
 export type EntryVisitor = (index: number, term: number, data: Uint8Array) => void;
 
 /** Visits the entries `from` … `to`. Throws LogError LOG_CORRUPT if one is missing or damaged. */
-export function readSealed(logFolder: string, from: number, to: number, visit: EntryVisitor): void {
+export function readSealed(
+  logFolder: string,
+  from: number,
+  to: number,
+  visit: EntryVisitor,
+  keys?: OptionalKeys,
+): void {
   const header = new RecordHeader();
   const firsts = listSegments(logFolder);
   let index = from;
@@ -29,11 +37,11 @@ export function readSealed(logFolder: string, from: number, to: number, visit: E
       const environment = Environment.open(segmentPath);
       try {
         for (let bytes = 0; bytes < MAPPED_BYTES_MAX && index <= to && index < next; index += 1) {
-          const record = environment.get(index);
-          if (record === null)
+          const stored = environment.get(index);
+          if (stored === null)
             throw corruptLog(segmentPath, `the record of index ${index} is missing`);
-          const isSound = header.tryRead(record);
-          if (!isSound || (lastCrc >= 0 && header.predecessorCrc !== lastCrc)) {
+          const record = header.open(keys, index, stored);
+          if (typeof record === 'string' || (lastCrc >= 0 && header.predecessorCrc !== lastCrc)) {
             throw corruptLog(segmentPath, `the record of index ${index} is damaged`);
           }
           lastCrc = header.crc;

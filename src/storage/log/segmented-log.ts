@@ -3,11 +3,13 @@
  * thrown here ends the node (I10).
  */
 import { assert } from '../../collections/assert.js';
+import { ENVELOPE_BYTES, type OptionalKeys } from '../encryption/cipher.js';
 import { Environment } from './environment.js';
 import { corruptLog } from './log-error.js';
 import {
   CHAIN_START,
   crcOfRecord,
+  encryptRecord,
   predecessorCrcOf,
   RecordHeader,
   sealRecord,
@@ -62,6 +64,7 @@ export class SegmentedLog {
     private lastCrc: number,
     private lastTerm: number,
     private readonly segmentBytesMax: number,
+    private readonly keys?: OptionalKeys,
   ) {
     this.active = Environment.open(segmentFolder(folder, this.newest.first));
   }
@@ -87,7 +90,7 @@ export class SegmentedLog {
     this.lastTerm = term;
     this.pending.push({ index, record });
     this.newest.last = index;
-    this.newest.bytes += storedBytes(record.length);
+    this.newest.bytes += storedBytes(record.length + (this.keys ? ENVELOPE_BYTES : 0));
   }
 
   /** Makes everything appended durable, in one transaction. */
@@ -95,7 +98,9 @@ export class SegmentedLog {
     if (this.pending.length === 0) return;
     this.assertPendingChain();
     this.active.commit(() => {
-      for (const { index, record } of this.pending) this.active.put(index, record);
+      for (const { index, record } of this.pending) {
+        this.active.put(index, encryptRecord(this.keys, index, record));
+      }
     });
     this.pending.length = 0;
   }
@@ -157,10 +162,10 @@ export class SegmentedLog {
     assert(this.pending.length === 0, 'log: only committed records are read');
     const last = Math.min(to, this.lastIndex);
     for (let index = from; index <= last && index >= this.firstIndex; index++) {
-      const record = this.environmentOf(index).get(index);
-      if (record === null || !this.header.tryRead(record)) {
-        const found = record === null ? 'is missing' : 'has a wrong checksum';
-        throw corruptLog(this.folder, `the record of index ${index} ${found}`);
+      const stored = this.environmentOf(index).get(index);
+      const record = stored === null ? 'is missing' : this.header.open(this.keys, index, stored);
+      if (typeof record === 'string') {
+        throw corruptLog(this.folder, `the record of index ${index} ${record}`);
       }
       if (!visit(index, record)) break;
     }

@@ -8,6 +8,8 @@ import { viewOf } from './record.js';
 import { getU64, setU64 } from './u64.js';
 
 const FORMAT = 1;
+/** The same layout in an encrypted directory, which versions without encryption thus refuse. */
+const FORMAT_ENCRYPTED = 2;
 const HEADER_BYTES = 41;
 const DISK_ID = 21;
 const NO_BOOTSTRAP_RECORD = 0xffff_ffff;
@@ -23,6 +25,8 @@ export interface StateRecord {
   readonly diskId: Uint8Array;
   /** Null before bootstrap. */
   readonly bootstrapRecord: Uint8Array | null;
+  /** True if the directory's log and snapshots are encrypted. This record never is. */
+  readonly isEncrypted?: boolean;
 }
 
 /** The bytes of `state`, checksum included. */
@@ -30,7 +34,7 @@ export function encodeState(state: StateRecord): Uint8Array {
   const bootstrapRecord = state.bootstrapRecord ?? new Uint8Array(0);
   const bytes = new Uint8Array(HEADER_BYTES + bootstrapRecord.length);
   const view = viewOf(bytes);
-  view.setUint8(4, FORMAT);
+  view.setUint8(4, state.isEncrypted === true ? FORMAT_ENCRYPTED : FORMAT);
   setU64(view, 5, state.term);
   view.setUint32(13, state.votedFor);
   view.setUint32(17, state.nodeId);
@@ -47,7 +51,9 @@ export function decodeState(bytes: Uint8Array): StateRecord | string {
   const view = viewOf(bytes);
   if (crc32(bytes.subarray(4)) !== view.getUint32(0)) return 'has a wrong checksum';
   const format = view.getUint8(4);
-  if (format !== FORMAT) return `has format ${format}, wanted ${FORMAT}`;
+  const isEncrypted = format === FORMAT_ENCRYPTED;
+  if (format !== FORMAT && !isEncrypted)
+    return `has format ${format}, wanted ${FORMAT} or ${FORMAT_ENCRYPTED}`;
   const length = view.getUint32(37);
   const wanted = length === NO_BOOTSTRAP_RECORD ? 0 : length;
   if (bytes.length !== HEADER_BYTES + wanted) return 'has a bootstrap record of the wrong length';
@@ -57,5 +63,6 @@ export function decodeState(bytes: Uint8Array): StateRecord | string {
     nodeId: view.getUint32(17),
     diskId: bytes.slice(DISK_ID, DISK_ID + DISK_ID_BYTES),
     bootstrapRecord: length === NO_BOOTSTRAP_RECORD ? null : bytes.slice(HEADER_BYTES),
+    ...(isEncrypted ? { isEncrypted } : {}),
   };
 }

@@ -92,6 +92,10 @@ export class StateStore {
     this.save({ ...this.state, bootstrapRecord });
   }
 
+  markEncrypted(): void {
+    this.save({ ...this.state, isEncrypted: true });
+  }
+
   close(): void {
     this.environment.close();
   }

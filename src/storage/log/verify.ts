@@ -5,6 +5,7 @@
  */
 import fs from 'node:fs';
 import { Entry, EntryKind } from '../../core/raft/message.js';
+import type { OptionalKeys } from '../encryption/cipher.js';
 import { Environment, findDamage } from './environment.js';
 import { corruptLog } from './log-error.js';
 import { CHAIN_START, RECORD_HEADER_BYTES, RecordHeader } from './record.js';
@@ -52,19 +53,23 @@ class Verifier {
   /** The chain of the first record is anchored only when nothing was dropped before it. */
   private anchored: boolean;
 
-  constructor(first: number) {
+  constructor(
+    first: number,
+    private readonly keys: OptionalKeys,
+  ) {
     this.last = first - 1;
     this.anchored = first === 1;
   }
 
-  /** Null when `record` may follow what was seen so far, else what is wrong with it. */
-  check(record: Uint8Array): string | null {
-    if (!this.header.tryRead(record)) return 'has a wrong checksum';
+  /** The record in `stored` if it may follow what was seen so far, else what is wrong with it. */
+  check(stored: Uint8Array): Uint8Array | string {
+    const record = this.header.open(this.keys, this.last + 1, stored);
+    if (typeof record === 'string') return record;
     if (this.anchored && this.header.predecessorCrc !== this.lastCrc) {
       return 'does not follow the record before it';
     }
     if (this.header.term < this.term) return `has term ${this.header.term} after ${this.term}`;
-    return null;
+    return record;
   }
 
   accept(record: Uint8Array): void {
@@ -106,12 +111,14 @@ function verifySegment(
   for (const index of keys) {
     if (index !== verifier.last + 1)
       throw corruptLog(segmentPath, `index ${verifier.last + 1} is missing`);
-    const record = environment.get(index)!;
-    const fault = verifier.check(record);
-    if (fault !== null) throw corruptLog(segmentPath, `the record of index ${index} ${fault}`);
+    const stored = environment.get(index)!;
+    const record = verifier.check(stored);
+    if (typeof record === 'string') {
+      throw corruptLog(segmentPath, `the record of index ${index} ${record}`);
+    }
     verifier.accept(record);
     segment.last = index;
-    segment.bytes += storedBytes(record.length);
+    segment.bytes += storedBytes(stored.length);
     if (index % PROGRESS_RECORDS === 0) events.onProgress(index);
   }
   environment.close();
@@ -133,14 +140,15 @@ function verifyAll(
   firsts: readonly number[],
   baseIndex: number,
   events: VerifyEvents,
+  keys: OptionalKeys,
 ): Verified {
-  let verifier = new Verifier(firsts[0]!);
+  let verifier = new Verifier(firsts[0]!, keys);
   const segments: Segment[] = [];
   for (const [position, first] of firsts.entries()) {
     if (first !== verifier.last + 1 && first <= baseIndex + 1) {
       for (const { first: old } of segments) Environment.delete(segmentFolder(folder, old));
       segments.length = 0;
-      verifier = new Verifier(first);
+      verifier = new Verifier(first, keys);
     }
     const next = firsts[position + 1];
     const mayBeEmpty = next === undefined || next <= baseIndex + 1;
@@ -167,6 +175,7 @@ export function openSegmentedLog(
   segmentBytesMax: number,
   base: LogBase | null,
   events: VerifyEvents,
+  keys?: OptionalKeys,
 ): VerifiedLog {
   fs.rmSync(`${folder}/draft`, { recursive: true, force: true });
   const baseIndex = base === null ? 0 : base.index;
@@ -175,9 +184,9 @@ export function openSegmentedLog(
     createSegment(folder, baseIndex + 1, segmentBytesMax).close();
     firsts = [baseIndex + 1];
   }
-  const { segments, verifier } = verifyAll(folder, firsts, baseIndex, events);
-  const log = new SegmentedLog(folder, segments, verifier.lastCrc, verifier.term, segmentBytesMax);
-  const { termStarts, commitIndex, memberships } = verifier;
+  const { segments, verifier } = verifyAll(folder, firsts, baseIndex, events, keys);
+  const { lastCrc, term, termStarts, commitIndex, memberships } = verifier;
+  const log = new SegmentedLog(folder, segments, lastCrc, term, segmentBytesMax, keys);
   const isBehind = base === null || log.firstIndex > baseIndex;
   if (isBehind || termIn(verifier, log.firstIndex, baseIndex) === base.term) {
     return { log, termStarts, commitIndex, memberships };

@@ -5,6 +5,7 @@
 
 import fs from 'node:fs';
 import { hexOf } from '../../collections/bytes.js';
+import type { OptionalKeys } from '../encryption/cipher.js';
 import { FaultKind, type ScrubFault } from './fault.js';
 import {
   listHistory,
@@ -31,6 +32,8 @@ export const FAULTS_REPORTED_MAX = 64;
 export interface FolderCheckOptions {
   /** Replays up to this index; absent: to the end of the log. */
   readonly at?: number;
+  /** The keys of an encrypted directory, which without them looks damaged. */
+  readonly keys?: OptionalKeys;
   /** Called periodically with the bytes read so far. */
   onProgress?(bytes: number): void;
 }
@@ -97,7 +100,7 @@ class FolderCheck {
     for (const snapshot of listStates(dataFolder)) {
       const { kind, folder, index } = snapshot;
       const onFault = (file: string, found: string) => this.fault(kind, file, index, found);
-      const manifest = this.run(checkSnapshot(folder, index, { onFault }));
+      const manifest = this.run(checkSnapshot(folder, index, { onFault }, this.options.keys));
       if (manifest === null) continue;
       const cluster = hexOf(manifest.clusterId);
       if (clusterId !== '' && cluster !== clusterId) {
@@ -134,7 +137,9 @@ class FolderCheck {
       }
       const onFault = (index: number, found: string) => this.fault(kind, folder, index, found);
       const isOldest = at === 0 || kind === FaultKind.History;
-      const reading = this.run(checkSegment(folder, point, { onFault }, isOldest));
+      const reading = this.run(
+        checkSegment(folder, point, { onFault }, isOldest, this.options.keys),
+      );
       const { end, records, commitIndex, isEndHidden } = reading;
       this.committedIndex = Math.max(this.committedIndex, commitIndex);
       const isLast = at === segmentPaths.length - 1;
@@ -230,7 +235,7 @@ export function checkFolder(dataFolder: string, options: FolderCheckOptions = {}
   const { snapshots, committedIndex, faults, remarks, bytes } = check;
   const lastIndex = log.segments === 0 ? 0 : log.end.index;
   const at = options.at ?? Number.POSITIVE_INFINITY;
-  const task = { dataFolder, snapshots, committedIndex, lastIndex };
+  const task = { dataFolder, keys: options.keys, snapshots, committedIndex, lastIndex };
   const replay =
     bootstrapRecord === null ? null : replayFolder({ ...task, bootstrapRecord }, check, { at });
   return {

@@ -8,6 +8,7 @@ import { LockMachine } from '../../core/locks/lock-machine.js';
 import { Replayer } from '../../replica/snapshot/replay.js';
 import type { BootstrapRecord } from '../../wire/disk/bootstrap-record.js';
 import type { SnapshotManifest } from '../../wire/disk/snapshot-manifest.js';
+import type { OptionalKeys } from '../encryption/cipher.js';
 import { RECORD_HEADER_BYTES, RecordHeader } from '../log/record.js';
 import { restoreNow } from '../snapshots/restore.js';
 import { readManifest } from '../snapshots/snapshot-files.js';
@@ -39,6 +40,7 @@ export interface ReplayReport {
 
 export interface ReplayTask {
   readonly dataFolder: string;
+  readonly keys: OptionalKeys;
   readonly bootstrapRecord: BootstrapRecord;
   /** The intact snapshots, ascending. */
   readonly snapshots: readonly SnapshotPath[];
@@ -58,7 +60,7 @@ interface StoredEntry {
 }
 
 /** The consecutive entries after `from`, up to the first damage. */
-function* entriesAfter(dataFolder: string, from: number): Generator<StoredEntry> {
+function* entriesAfter({ dataFolder, keys }: ReplayTask, from: number): Generator<StoredEntry> {
   const segmentPaths = [...listHistory(dataFolder), ...listLog(dataFolder)];
   const header = new RecordHeader();
   let last = from;
@@ -66,9 +68,10 @@ function* entriesAfter(dataFolder: string, from: number): Generator<StoredEntry>
     const next = segmentPaths[at + 1]?.first ?? Number.POSITIVE_INFINITY;
     if (next <= last + 1) continue;
     if (segment.first > last + 1) return;
-    for (const [index, record] of recordsOf(segment)) {
+    for (const [index, stored] of recordsOf(segment)) {
       if (index <= last) continue;
-      if (index !== last + 1 || !header.tryRead(record)) return;
+      const record = header.open(keys, index, stored);
+      if (index !== last + 1 || typeof record === 'string') return;
       last = index;
       yield { index, term: header.term, data: record.subarray(RECORD_HEADER_BYTES) };
     }
@@ -137,7 +140,7 @@ class Replay {
 
   /** Continues from a snapshot, or reports a fault and returns false. */
   continueFrom({ folder, index }: SnapshotPath, manifest: SnapshotManifest): boolean {
-    const machine = restoreNow(folder, manifest, new Uint32Array(2));
+    const machine = restoreNow(folder, manifest, new Uint32Array(2), this.task.keys);
     if (typeof machine === 'string') {
       this.events.fault(FaultKind.State, folder, index, `the snapshot ${machine}`);
       return false;
@@ -191,9 +194,9 @@ export function replayFolder(
 }
 
 /** Applies entries up to `to`, as far as they can be read. */
-function advance(replay: Replay, { dataFolder }: ReplayTask, to: number): void {
+function advance(replay: Replay, task: ReplayTask, to: number): void {
   if (replay.index >= to || replay.isBroken) return;
-  for (const entry of entriesAfter(dataFolder, replay.index)) {
+  for (const entry of entriesAfter(task, replay.index)) {
     if (entry.index > to || !replay.apply(entry) || entry.index === to) return;
   }
 }

@@ -4,6 +4,7 @@
  * file that still exists.
  */
 import fs from 'node:fs';
+import type { OptionalKeys } from '../encryption/cipher.js';
 import { FaultKind, isSameFault, type ScrubFault } from './fault.js';
 import { listHistory, listLog, listStates, type SegmentPath, type SnapshotPath } from './paths.js';
 import {
@@ -33,6 +34,12 @@ interface Inspection {
   readonly counts: boolean;
 }
 
+/** The directory that a pass reads. */
+interface Target {
+  readonly dataFolder: string;
+  readonly keys: OptionalKeys;
+}
+
 function sealedSegments(dataFolder: string): SegmentPath[] {
   return [...listHistory(dataFolder), ...listLog(dataFolder).slice(0, -1)];
 }
@@ -50,7 +57,7 @@ function isUnchanged(dataFolder: string, segment: SegmentPath): boolean {
 
 /** Checks one segment, which follows `before` (null if unknown). */
 function* inspectSegment(
-  dataFolder: string,
+  { dataFolder, keys }: Target,
   segment: SegmentPath,
   before: ChainPoint | null,
 ): Generator<number, Inspection> {
@@ -64,7 +71,7 @@ function* inspectSegment(
   const isNext = before !== null && first === before.index + 1;
   const point = isNext ? before : startPoint(first);
   const isOldest = kind === FaultKind.History || listLog(dataFolder)[0]?.first === first;
-  const reading = yield* checkSegment(folder, point, { onFault: report }, isOldest);
+  const reading = yield* checkSegment(folder, point, { onFault: report }, isOldest, keys);
   const { records, hasChanged, isEndHidden } = reading;
   if (records === 0 && faults.length === 0) report(first, 'the segment is empty');
   const end = isEndHidden ? null : reading.end;
@@ -73,20 +80,20 @@ function* inspectSegment(
 
 /** Checks a suspect segment again, together with the one before it. */
 function* inspectAgain(
-  dataFolder: string,
+  target: Target,
   segment: SegmentPath,
   previous: SegmentPath | null,
 ): Generator<number, Inspection> {
   let before: ChainPoint | null = null;
   if (previous !== null) {
-    const inspection = yield* inspectSegment(dataFolder, previous, null);
+    const inspection = yield* inspectSegment(target, previous, null);
     if (inspection.counts) before = inspection.end;
   }
-  return yield* inspectSegment(dataFolder, segment, before);
+  return yield* inspectSegment(target, segment, before);
 }
 
 function* passSegments(
-  dataFolder: string,
+  target: Target,
   report: (fault: ScrubFault) => void,
 ): Generator<number, number> {
   let previous: SegmentPath | null = null;
@@ -94,14 +101,14 @@ function* passSegments(
   let count = 0;
   for (;;) {
     const after: number = previous?.first ?? 0;
-    const segment = sealedSegments(dataFolder).find(({ first }) => first > after);
+    const segment = sealedSegments(target.dataFolder).find(({ first }) => first > after);
     if (segment === undefined) return count;
-    const inspection: Inspection = yield* inspectSegment(dataFolder, segment, before);
+    const inspection: Inspection = yield* inspectSegment(target, segment, before);
     before = inspection.end;
     count += 1;
     if (inspection.faults.length > 0) {
       yield SCRUB_REST;
-      const again: Inspection = yield* inspectAgain(dataFolder, segment, previous);
+      const again: Inspection = yield* inspectAgain(target, segment, previous);
       const isConfirmed = (fault: ScrubFault) =>
         inspection.faults.some((each) => isSameFault(each, fault));
       if (again.counts) again.faults.filter(isConfirmed).forEach(report);
@@ -112,25 +119,27 @@ function* passSegments(
   }
 }
 
-function* inspectSnapshot(snapshot: SnapshotPath): Generator<number, ScrubFault[]> {
+function* inspectSnapshot(
+  snapshot: SnapshotPath,
+  keys: OptionalKeys,
+): Generator<number, ScrubFault[]> {
   const faults: ScrubFault[] = [];
   const { kind, index, folder } = snapshot;
-  yield* checkSnapshot(folder, index, {
-    onFault: (file, found) => faults.push({ kind, file, index, found }),
-  });
+  const onFault = (file: string, found: string) => faults.push({ kind, file, index, found });
+  yield* checkSnapshot(folder, index, { onFault }, keys);
   return faults;
 }
 
 function* passSnapshots(
-  dataFolder: string,
+  { dataFolder, keys }: Target,
   report: (fault: ScrubFault) => void,
 ): Generator<number, number> {
   const snapshots = listStates(dataFolder);
   for (const snapshot of snapshots) {
-    const first = yield* inspectSnapshot(snapshot);
+    const first = yield* inspectSnapshot(snapshot, keys);
     if (first.length === 0) continue;
     yield SCRUB_REST;
-    const again = yield* inspectSnapshot(snapshot);
+    const again = yield* inspectSnapshot(snapshot, keys);
     // A snapshot that is being deleted loses its manifest before its directory.
     if (!fs.existsSync(snapshot.folder)) continue;
     for (const fault of again) if (first.some((each) => isSameFault(each, fault))) report(fault);
@@ -145,13 +154,14 @@ function* passSnapshots(
 export function* scrubPass(
   dataFolder: string,
   onFault: (fault: ScrubFault) => void,
+  keys?: OptionalKeys,
 ): Generator<number, ScrubResult> {
   const faults: ScrubFault[] = [];
   const report = (fault: ScrubFault): void => {
     faults.push(fault);
     onFault(fault);
   };
-  const snapshots = yield* passSnapshots(dataFolder, report);
-  const segments = yield* passSegments(dataFolder, report);
+  const snapshots = yield* passSnapshots({ dataFolder, keys }, report);
+  const segments = yield* passSegments({ dataFolder, keys }, report);
   return { segments, snapshots, faults };
 }

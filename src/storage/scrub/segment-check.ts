@@ -2,6 +2,8 @@
  * Checks one log segment by the rules of log/verify.ts, but continues after a fault and reports all
  * of them.
  */
+
+import type { OptionalKeys } from '../encryption/cipher.js';
 import { CHAIN_START, RECORD_HEADER_BYTES, RecordHeader } from '../log/record.js';
 import { PageDamage, PageFile } from './page-file.js';
 
@@ -49,9 +51,10 @@ class Row {
     public point: ChainPoint,
     private readonly events: SegmentEvents,
     private readonly isOldest: boolean,
+    private readonly keys: OptionalKeys,
   ) {}
 
-  take(index: number, record: Uint8Array): void {
+  take(index: number, stored: Uint8Array): void {
     const { header, events, point } = this;
     this.records += 1;
     const wanted = point.index + 1;
@@ -62,8 +65,9 @@ class Row {
       events.onFault(index, `the record is out of place, wanted ${wanted}`);
     }
     this.isGapExplained = false;
-    if (!header.tryRead(record)) {
-      events.onFault(index, 'the record has a wrong checksum');
+    const record = header.open(this.keys, index, stored);
+    if (typeof record === 'string') {
+      events.onFault(index, `the record ${record}`);
       this.point = { index, term: point.term, crc: CRC_UNKNOWN };
       return;
     }
@@ -93,8 +97,9 @@ export function* checkSegment(
   before: ChainPoint,
   events: SegmentEvents,
   isOldest: boolean,
+  keys?: OptionalKeys,
 ): Generator<number, SegmentReading> {
-  const row = new Row(before, events, isOldest);
+  const row = new Row(before, events, isOldest, keys);
   const reading = (hasChanged: boolean): SegmentReading => {
     const { point: end, records, commitIndex, isGapExplained: isEndHidden } = row;
     return { end, records, commitIndex, isEndHidden, hasChanged };

@@ -1,6 +1,7 @@
 /** Checks a snapshot's manifest, and every chunk against it. */
 
 import type { SnapshotManifest } from '../../wire/disk/snapshot-manifest.js';
+import type { OptionalKeys } from '../encryption/cipher.js';
 import { chunkFile, readChunk, readManifest } from '../snapshots/snapshot-files.js';
 
 export interface SnapshotEvents {
@@ -23,6 +24,7 @@ export function* checkSnapshot(
   folder: string,
   index: number,
   events: SnapshotEvents,
+  keys?: OptionalKeys,
 ): Generator<number, SnapshotManifest | null> {
   const manifest = readable(() => readManifest(folder));
   if (typeof manifest === 'string') {
@@ -35,7 +37,7 @@ export function* checkSnapshot(
     isSound = false;
   }
   for (const [position, { bytes }] of manifest.chunks.entries()) {
-    const chunk = readable(() => readChunk(folder, manifest, position));
+    const chunk = readable(() => readChunk(folder, manifest, position, keys));
     if (typeof chunk === 'string') {
       events.onFault(chunkFile(folder, position), chunk);
       isSound = false;

@@ -5,6 +5,7 @@ import { MachineRestorer } from '../../core/locks/snapshot/restorer.js';
 import type { DigestMode } from '../../core/locks/tables/digest-column.js';
 import { SNAPSHOT_CHUNK_BYTES_MAX, SNAPSHOT_ROWS_AT_ONCE } from '../../limits.js';
 import type { SnapshotManifest } from '../../wire/disk/snapshot-manifest.js';
+import { ENVELOPE_BYTES, type OptionalKeys } from '../encryption/cipher.js';
 import { readChunk } from './snapshot-files.js';
 
 /** The machine, or an error message. */
@@ -15,14 +16,15 @@ export function* restoreSlices(
   folder: string,
   manifest: SnapshotManifest,
   hashSeeds: Uint32Array,
+  keys?: OptionalKeys,
   digestMode?: DigestMode,
 ): Generator<null, Restored> {
   const restorer = new MachineRestorer(wordsOf(manifest.clusterId), hashSeeds, digestMode);
   const largest = manifest.chunks.reduce((most, { bytes }) => Math.max(most, bytes), 0);
   // One buffer for all chunks: V8 would let 64 MiB of them pile up before it frees any.
-  const buffer = new Uint8Array(Math.min(largest, SNAPSHOT_CHUNK_BYTES_MAX));
+  const buffer = new Uint8Array(Math.min(largest, SNAPSHOT_CHUNK_BYTES_MAX) + ENVELOPE_BYTES);
   for (let position = 0; position < manifest.chunks.length; position += 1) {
-    const chunk = readChunk(folder, manifest, position, buffer);
+    const chunk = readChunk(folder, manifest, position, keys, buffer);
     if (typeof chunk === 'string') return chunk;
     restorer.add(chunk);
     while (!restorer.step(SNAPSHOT_ROWS_AT_ONCE)) yield null;
@@ -49,9 +51,10 @@ export function restoreNow(
   folder: string,
   manifest: SnapshotManifest,
   hashSeeds: Uint32Array,
+  keys?: OptionalKeys,
   digestMode?: DigestMode,
 ): Restored {
-  const slices = restoreSlices(folder, manifest, hashSeeds, digestMode);
+  const slices = restoreSlices(folder, manifest, hashSeeds, keys, digestMode);
   for (;;) {
     const { done, value } = slices.next();
     if (done) return value;

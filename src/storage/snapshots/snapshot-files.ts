@@ -1,6 +1,7 @@
 /**
  * The files of one snapshot: MANIFEST and one file per chunk. Chunks are synced first, then the
- * manifest, then the directory. A directory without a valid manifest is not a snapshot.
+ * manifest, then the directory. A directory without a valid manifest is not a snapshot. Chunks may
+ * be encrypted; the manifest is the same either way, and describes the plain chunks.
  */
 import fs from 'node:fs';
 import path from 'node:path';
@@ -12,6 +13,8 @@ import {
   type SnapshotChunk,
   type SnapshotManifest,
 } from '../../wire/disk/snapshot-manifest.js';
+import type { ChunkName } from '../../wire/peer/snapshot-transfer.js';
+import { decrypt, encrypt, type OptionalKeys, Purpose } from '../encryption/cipher.js';
 import { writing } from '../failed-write.js';
 import { ifThere } from '../if-exists.js';
 import { syncFolder } from '../sync-folder.js';
@@ -37,14 +40,27 @@ export function writeDurably(file: string, bytes: Uint8Array): void {
   });
 }
 
+/** Writes and syncs a chunk of the snapshot at `index`. Throws FailedWrite. */
+export function writeChunk(
+  folder: string,
+  { index, position }: ChunkName,
+  chunk: Uint8Array,
+  keys: OptionalKeys,
+): void {
+  writeDurably(chunkFile(folder, position), encrypt(keys, chunk, Purpose.Chunk, index, position));
+}
+
 /** Adds chunks to `folder`, which is empty, and at the end its manifest. */
 export class SnapshotFiles {
   readonly chunks: SnapshotChunk[] = [];
   /** Bytes of the chunks so far. */
   bytes = 0;
 
-  /** Empties and makes `folder`. */
-  constructor(readonly folder: string) {
+  /** Empties and makes `folder`. Encrypted chunks are bound to the snapshot's index. */
+  constructor(
+    readonly folder: string,
+    private readonly encryption: { index: number; keys: OptionalKeys } = { index: 0, keys: null },
+  ) {
     writing(() => {
       fs.rmSync(folder, { recursive: true, force: true });
       fs.mkdirSync(folder, { recursive: true });
@@ -53,7 +69,8 @@ export class SnapshotFiles {
 
   /** Returns when the chunk's bytes are on disk. */
   add(chunk: Uint8Array): void {
-    writeDurably(chunkFile(this.folder, this.chunks.length), chunk);
+    const { index, keys } = this.encryption;
+    writeChunk(this.folder, { index, position: this.chunks.length }, chunk, keys);
     this.chunks.push({ bytes: chunk.length, crc: crc32(chunk) });
     this.bytes += chunk.length;
   }
@@ -121,20 +138,27 @@ export function readChunk(
   folder: string,
   manifest: SnapshotManifest,
   position: number,
+  keys?: OptionalKeys,
   buffer?: Uint8Array,
 ): Uint8Array | string {
   const file = chunkFile(folder, position);
   const name = path.basename(file);
-  const bytes = ifThere(() => readWhole(file, buffer), null);
-  if (bytes === null) return `${name} is missing`;
+  const stored = ifThere(() => readWhole(file, buffer), null);
+  if (stored === null) return `${name} is missing`;
+  const bytes = decrypt(keys, stored, Purpose.Chunk, manifest.index, position);
+  if (typeof bytes === 'string') return `${name} ${bytes}`;
   const fault = chunkFault(bytes, manifest.chunks[position]!);
   return fault === null ? bytes : `${name} ${fault}`;
 }
 
 /** Describes the first damaged chunk; null if all are intact. */
-export function findChunkDamage(folder: string, manifest: SnapshotManifest): string | null {
+export function findChunkDamage(
+  folder: string,
+  manifest: SnapshotManifest,
+  keys?: OptionalKeys,
+): string | null {
   for (let position = 0; position < manifest.chunks.length; position += 1) {
-    const chunk = readChunk(folder, manifest, position);
+    const chunk = readChunk(folder, manifest, position, keys);
     if (typeof chunk === 'string') return chunk;
   }
   return null;

@@ -6,6 +6,7 @@
 import fs from 'node:fs';
 import path from 'node:path';
 import type { SnapshotManifest } from '../../wire/disk/snapshot-manifest.js';
+import type { OptionalKeys } from '../encryption/cipher.js';
 import { writing } from '../failed-write.js';
 import { ifThere } from '../if-exists.js';
 import { syncFolder } from '../sync-folder.js';
@@ -45,19 +46,24 @@ export function listSnapshots(dataFolder: string): number[] {
 }
 
 /** Describes the damage to the snapshot in `folder`; null if it is intact. */
-function faultOf(folder: string): string | null {
+function faultOf(folder: string, keys: OptionalKeys): string | null {
   const manifest = readManifest(folder);
-  return typeof manifest === 'string' ? manifest : findChunkDamage(folder, manifest);
+  return typeof manifest === 'string' ? manifest : findChunkDamage(folder, manifest, keys);
 }
 
 /**
  * Durably publishes the complete directory `from` as the snapshot at `index`. An intact snapshot of
  * that index is kept instead: it has the same state, and cannot be replaced atomically.
  */
-export function publishSnapshot(dataFolder: string, from: string, index: number): void {
+export function publishSnapshot(
+  dataFolder: string,
+  from: string,
+  index: number,
+  keys?: OptionalKeys,
+): void {
   const to = snapshotPath(dataFolder, index);
   if (fs.existsSync(to)) {
-    if (faultOf(to) === null) {
+    if (faultOf(to, keys) === null) {
       removeSnapshot(from);
       return;
     }
@@ -102,6 +108,7 @@ export function removeOtherIncoming(dataFolder: string, index: number): void {
 export function openSnapshots(
   dataFolder: string,
   note: (text: string) => void,
+  keys?: OptionalKeys,
 ): SnapshotManifest | null {
   const parent = path.join(dataFolder, PARENT);
   fs.mkdirSync(parent, { recursive: true });
@@ -118,7 +125,7 @@ export function openSnapshots(
       removeSnapshot(folder);
       continue;
     }
-    const damage = faultOf(folder);
+    const damage = faultOf(folder, keys);
     if (damage === null) return readManifest(folder) as SnapshotManifest;
     note(`damaged snapshot ${folder}: ${damage}`);
   }

@@ -1,10 +1,12 @@
 /**
  * Serves this node's newest snapshot to other members, chunk by chunk and asynchronously. Recent
- * requests pin the snapshot, which postpones the next one. A missing chunk is sent as empty.
+ * requests pin the snapshot, which postpones the next one. Chunks are sent decrypted, because
+ * each node has its own keys; a missing or damaged one is sent as empty.
  */
 import fs from 'node:fs/promises';
 import { SNAPSHOT_PINNED_MS } from '../../limits.js';
 import type { ChunkName } from '../../wire/peer/snapshot-transfer.js';
+import { decrypt, type OptionalKeys, Purpose } from '../encryption/cipher.js';
 import { chunkFile, manifestBody } from './snapshot-files.js';
 import { snapshotPath } from './snapshot-folder.js';
 
@@ -20,7 +22,12 @@ export class SnapshotSender {
     protected readonly dataFolder: string,
     public index: number,
     private readonly nowMs: () => number = () => performance.now(),
+    private readonly keys?: OptionalKeys,
   ) {}
+
+  get isEncrypted(): boolean {
+    return Boolean(this.keys);
+  }
 
   get isPinned(): boolean {
     return this.nowMs() - this.pinnedAtMs < SNAPSHOT_PINNED_MS;
@@ -55,7 +62,10 @@ export class SnapshotSender {
   /** The chunk's bytes, empty when it is gone. The receiver checks them against the manifest. */
   async chunk(name: ChunkName): Promise<Uint8Array> {
     const file = this.serveChunk(name);
-    return file === '' ? NOTHING : this.read(() => fs.readFile(file));
+    if (file === '') return NOTHING;
+    const stored = await this.read(() => fs.readFile(file));
+    const chunk = decrypt(this.keys, stored, Purpose.Chunk, name.index, name.position);
+    return typeof chunk === 'string' ? NOTHING : chunk;
   }
 
   private async read(work: () => Promise<Uint8Array>): Promise<Uint8Array> {

@@ -182,6 +182,8 @@ export const PeerVerdict = {
   FeatureLevel: 5,
   /** The answering node has no bootstrap record yet. */
   NotBootstrapped: 6,
+  /** The answering node encrypts its data, and the backup client would not. */
+  BackupNeedsKey: 16,
 } as const;
 export type PeerVerdict = (typeof PeerVerdict)[keyof typeof PeerVerdict];
 

@@ -69,8 +69,8 @@ t.test('each refusal says what to do, and leaves nothing', async (t) => {
   });
   const record = path.join(from, 'BACKUP.json');
   const text = fs.readFileSync(record, 'utf8');
-  fs.writeFileSync(record, text.replace('"format": 1', '"format": 2'));
-  await refused(/with the release that made it.*format 2, this build knows 1/, 'BACKUP_NEWER');
+  fs.writeFileSync(record, text.replace('"format": 1', '"format": 3'));
+  await refused(/with the release that made it.*format 3, this build knows 2/, 'BACKUP_NEWER');
   fs.writeFileSync(record, text);
   flipAt(path.join(from, 'chunk-000002'), 100);
   await refused(/Take another backup: .*chunk-000002 has a wrong checksum/, 'BACKUP_DAMAGED');

@@ -105,7 +105,7 @@ export const STORAGE_PLANTS: readonly Plant[] = [
   {
     name: 'snapshots: a chunk that an earlier try has left is not synced',
     file: 'net/peers/snapshot-fetch.ts',
-    find: 'writeDurably(file, kept);',
+    find: 'writeChunk(folder, name, kept, keys);',
     replace: '',
   },
   {

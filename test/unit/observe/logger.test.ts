@@ -1,5 +1,6 @@
 import t from 'tap';
 import { createLogger, isLogLevel, LOG_LEVELS } from '../../../src/observe/logger.js';
+import { NameRedaction } from '../../../src/observe/name-redaction.js';
 
 function collect(): { lines: string[]; write(line: string): void } {
   const lines: string[] = [];
@@ -45,6 +46,37 @@ t.test('secrets, lease ids and metadata are never printed, nor one level deeper'
   logger.info({ ...fields, session: fields, revision: 7 }, 'granted');
   t.notMatch(sink.lines[0], /s3cret/);
   t.match(JSON.parse(sink.lines[0] ?? ''), { secret: '[redacted]', revision: 7 });
+});
+
+t.test('bearer tokens are never printed', async (t) => {
+  const sink = collect();
+  const fields = { token: 's3cret', authToken: 's3cret', headers: { authorization: 's3cret' } };
+  createLogger('info', {}, sink).info(fields, 'refused');
+  t.notMatch(sink.lines[0], /s3cret/);
+});
+
+t.test('on request, a lock name is replaced by a hash that depends on name and key', async (t) => {
+  const logged = (names: NameRedaction | null, fields: Record<string, unknown>) => {
+    const sink = collect();
+    createLogger('info', {}, sink, names).info(fields, 'refused');
+    return JSON.parse(sink.lines[0] ?? '');
+  };
+  const names = new NameRedaction();
+  t.equal(logged(null, { name: 'jobs/a' }).name, 'jobs/a');
+  t.equal(logged(names, { name: 'jobs/a' }).name, '[redacted]', 'before the key is read');
+  names.key = Uint8Array.of(1);
+  const { name: hash } = logged(names, { name: 'jobs/a' });
+  t.match(hash, /^hmac:[0-9a-f]{16}$/);
+  const line = logged(names, {
+    lock: Buffer.from('jobs/a'),
+    names: ['jobs/a', 'jobs/b'],
+    rule: { prefix: 'jobs/a', secret: 's3cret' },
+  });
+  t.strictSame([line.lock, line.names[0]], [hash, hash]);
+  t.strictSame(line.rule, { prefix: hash, secret: '[redacted]' });
+  t.not(line.names[1], hash);
+  names.key = Uint8Array.of(2);
+  t.not(logged(names, { name: 'jobs/a' }).name, hash);
 });
 
 t.test('a child carries its fields beside those of its parent', async (t) => {

@@ -55,6 +55,7 @@ async function nodeText(): Promise<string> {
     spans: { sent: 7, failed: 8, dropped: 9, isFailing: true },
     silencesMs: new Map([[2, 250]]),
     version: '1.2.3',
+    encryption: null,
     hasZoneMajority: true,
     scrub,
   };

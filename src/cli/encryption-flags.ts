@@ -1,0 +1,76 @@
+/** The flags and environment variables that name master keys, for `serve` and offline commands. */
+
+import type { CommandInput, OptionSpec } from '../ops/terminal/command.js';
+import { OptionError } from '../server/option-error.js';
+import {
+  type KeySource,
+  type KeySources,
+  readMasterKeys,
+} from '../storage/encryption/key-source.js';
+import type { MasterKeys } from '../storage/encryption/master-key.js';
+
+const CURRENT = 'encryption-key';
+const PREVIOUS = 'previous-encryption-key';
+const KINDS = ['file', 'command'] as const;
+
+function variableOf(flag: string): string {
+  return `HOLDFAST_${flag.toUpperCase().replaceAll('-', '_')}`;
+}
+
+function option(name: string, kind: 'text' | 'list', value: string, summary: string): OptionSpec {
+  return { name, kind, value, summary: `${summary} (or ${variableOf(name)})` };
+}
+
+export const KEY_FLAGS: readonly OptionSpec[] = [
+  option(`${CURRENT}-file`, 'text', 'FILE', 'the master key for data at rest'),
+  option(`${CURRENT}-command`, 'text', 'CMD', 'a shell command that prints that key'),
+];
+
+export const ENCRYPTION_FLAGS: readonly OptionSpec[] = [
+  ...KEY_FLAGS,
+  option(
+    `${PREVIOUS}-file`,
+    'list',
+    'FILE',
+    'an earlier master key, to read with; may be repeated',
+  ),
+  option(`${PREVIOUS}-command`, 'list', 'CMD', 'a shell command that prints an earlier key'),
+];
+
+/** The sources that the flags of `stem` name, or without any, those of its variables. */
+function sourcesOf(stem: string, valuesOf: (flag: string) => readonly string[]): KeySource[] {
+  const flagged = KINDS.flatMap((kind) => {
+    const origin = `--${stem}-${kind}`;
+    const values = valuesOf(`${stem}-${kind}`);
+    // An unset shell variable must not turn encryption off.
+    if (values.includes('')) throw new OptionError(origin, 'is empty');
+    return values.map((value) => ({ kind, value, origin }));
+  });
+  if (flagged.length > 0) return flagged;
+  return KINDS.flatMap((kind) => {
+    const origin = variableOf(`${stem}-${kind}`);
+    const value = process.env[origin] ?? '';
+    return value === '' ? [] : [{ kind, value, origin }];
+  });
+}
+
+/** Null if no key is named. Throws OptionError. */
+export function readKeySources(input: CommandInput): KeySources | null {
+  const [current, other] = sourcesOf(CURRENT, (flag) => {
+    const value = input.text(flag);
+    return value === undefined ? [] : [value];
+  });
+  const previous = sourcesOf(PREVIOUS, (flag) => input.list(flag));
+  if (current === undefined) {
+    if (previous[0] === undefined) return null;
+    const advice = `give the current key too, with --${CURRENT}-file or --${CURRENT}-command`;
+    throw new OptionError(previous[0].origin, advice);
+  }
+  if (other !== undefined) throw new OptionError(other.origin, `conflicts with ${current.origin}`);
+  return { current, previous };
+}
+
+/** Null if no key is named. Rejects with OptionError, or with LogError KEY_UNUSABLE. */
+export async function readKeyFlags(input: CommandInput): Promise<MasterKeys | null> {
+  return readMasterKeys(readKeySources(input));
+}

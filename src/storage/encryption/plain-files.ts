@@ -1,0 +1,56 @@
+/** Finds the segments and snapshots in a data directory that are not encrypted. It needs no key. */
+import fs from 'node:fs';
+import path from 'node:path';
+import { PageDamage, PageFile } from '../scrub/page-file.js';
+import { ENVELOPE_HEADER_BYTES, looksEncrypted } from './cipher.js';
+
+/** Null if the segment has no readable record. A segment is encrypted as a whole or not at all. */
+function isPlainSegment(folder: string): boolean | null {
+  let file: PageFile | null = null;
+  try {
+    file = PageFile.open(folder);
+    let isPlain: boolean | null = null;
+    // The header of one record may be damaged, so a second one confirms it.
+    for (const item of file.walk()) {
+      if (item.kind !== 'record') continue;
+      if (looksEncrypted(item.value)) return false;
+      if (isPlain) break;
+      isPlain = true;
+    }
+    return isPlain ?? (file.transaction === 0 ? false : null);
+  } catch (error) {
+    if (error instanceof PageDamage) return null;
+    throw error;
+  } finally {
+    file?.close();
+  }
+}
+
+function isPlainChunk(file: string): boolean {
+  const head = new Uint8Array(ENVELOPE_HEADER_BYTES);
+  const handle = fs.openSync(file, 'r');
+  try {
+    return fs.readSync(handle, head) > 0 && !looksEncrypted(head);
+  } finally {
+    fs.closeSync(handle);
+  }
+}
+
+/** `isAside`: repair put the directory aside, so it may predate the encryption. */
+function findBelow(folder: string, isAside: boolean): string[] {
+  const entries = fs.readdirSync(folder, { withFileTypes: true });
+  return entries.flatMap((entry) => {
+    const { name } = entry;
+    const location = path.join(folder, name);
+    if (name.startsWith('chunk-')) return isPlainChunk(location) ? [location] : [];
+    if (name.startsWith('segment-')) return (isPlainSegment(location) ?? isAside) ? [location] : [];
+    const isOurs = /^(log|history|snapshots|(damaged|snapshot|incoming|draft)-\d+)$/.test(name);
+    if (!isOurs || entry.isFile()) return [];
+    return findBelow(location, isAside || name.startsWith('damaged-'));
+  });
+}
+
+/** The paths of the segments and chunks that may hold plain text, sorted. */
+export function findPlainFiles(dataFolder: string): string[] {
+  return findBelow(dataFolder, false).sort();
+}

@@ -1,0 +1,259 @@
+/** Encrypts, rotates, damages and verifies data directories, without a running node. */
+import fs from 'node:fs';
+import path from 'node:path';
+import t, { type Test } from 'tap';
+import { encryptFiles } from '../../../../src/storage/encryption/encrypt-files.js';
+import { planKeys, unlockFolder } from '../../../../src/storage/encryption/folder-keys.js';
+import { writeKeysFile } from '../../../../src/storage/encryption/keys-file.js';
+import { generateKeyFile, type MasterKeys } from '../../../../src/storage/encryption/master-key.js';
+import { findPlainFiles } from '../../../../src/storage/encryption/plain-files.js';
+import { openLog } from '../../../../src/storage/log/log.js';
+import { checkFolder } from '../../../../src/storage/scrub/folder-check.js';
+import { scrubPass } from '../../../../src/storage/scrub/scrub-pass.js';
+import { chunkFile } from '../../../../src/storage/snapshots/snapshot-files.js';
+import { incomingPath, snapshotPath } from '../../../../src/storage/snapshots/snapshot-folder.js';
+import { runInProcess } from '../../../cluster/harness/cli-in-process.js';
+import { LogDriver, plain } from '../../../conformance/log-driver.js';
+import { damageEntry, flipAt, makeFixture, SEGMENT_BYTES } from '../scrub/scrub-fixture.js';
+import { lockEntry } from '../snapshots/snapshot-maker.js';
+import {
+  damageLastRecord,
+  filesContaining,
+  hashesOf,
+  nonceOf,
+  segmentsIn,
+  storedIn,
+} from './disk-contents.js';
+
+const LAST = 400;
+const root = t.testdir({});
+const keyFile = (name: string): string => path.join(root, `${name}.key`);
+const [A, B] = [generateKeyFile(keyFile('a')), generateKeyFile(keyFile('b'))];
+const WITH_A: MasterKeys = { current: A, previous: [], problems: [] };
+const WITH_B: MasterKeys = { current: B, previous: [], problems: [] };
+const flagOf = (name: string): string[] => ['--encryption-key-file', keyFile(name)];
+
+const PLAIN = await makeFixture(t, {
+  folder: path.join(root, 'plain'),
+  snapshots: [150, 300],
+  last: LAST,
+});
+const DIGEST = checkFolder(PLAIN).replay?.end.digest;
+
+function copyOf(folder: string): string {
+  const copy = fs.mkdtempSync(path.join(root, 'copy-'));
+  fs.cpSync(folder, copy, { recursive: true });
+  return copy;
+}
+
+/** Opens the directory as a starting node does, runs `work` and closes it. */
+async function start(
+  folder: string,
+  masterKeys: MasterKeys | null,
+  work?: (driver: LogDriver) => Promise<unknown>,
+  nodeId = 1,
+) {
+  const onFatal = (reason: string): void => void t.fail(reason);
+  const opened = await openLog({
+    folder,
+    nodeId,
+    masterKeys,
+    segmentBytesMax: SEGMENT_BYTES,
+    onFatal,
+  });
+  const { log, state } = opened;
+  await work?.(new LogDriver({ log, state, setEvents: log.setEvents.bind(log) }));
+  await log.close();
+  return opened;
+}
+
+function check(folder: string, masterKeys = WITH_A) {
+  return checkFolder(folder, { keys: unlockFolder(folder, masterKeys)?.keys });
+}
+
+function assertEncrypted(t: Test, folder: string, masterKeys = WITH_A): void {
+  const { faults, replay } = check(folder, masterKeys);
+  t.strictSame(faults, []);
+  t.strictSame([replay?.end.digest, replay?.compared], [DIGEST, [150, 300]]);
+  t.strictSame(filesContaining(folder, 'name-'), []);
+  t.strictSame(findPlainFiles(folder), []);
+}
+
+const ENCRYPTED = copyOf(PLAIN);
+await start(ENCRYPTED, WITH_A);
+
+t.test('the first start with a key leaves no plain text, in freed pages neither', async (t) => {
+  const folder = copyOf(PLAIN);
+  await start(folder, null, async (driver) => {
+    await driver.append({
+      entries: Array.from({ length: 150 }, (_, at) => lockEntry(LAST + 1 + at)),
+    });
+    await driver.append({ truncateFrom: LAST + 1 });
+  });
+  fs.cpSync(snapshotPath(folder, 300), incomingPath(folder, 900), { recursive: true });
+  t.notOk(fs.existsSync(path.join(folder, 'KEYS')));
+  t.ok(filesContaining(folder, `name-${LAST + 1}`).length > 0, 'a freed page has a cut entry');
+  const { state } = await start(folder, WITH_A, async (driver) => {
+    await driver.append({ truncateFrom: 350, entries: [lockEntry(350)] });
+    await driver.append({
+      entries: Array.from({ length: LAST - 350 }, (_, at) => lockEntry(351 + at)),
+    });
+    t.strictSame(plain(await driver.read(349, 350)), plain([lockEntry(349), lockEntry(350)]));
+  });
+  t.strictSame(plain(state.tail.slice(-1)), plain([lockEntry(LAST)]));
+  assertEncrypted(t, folder);
+});
+
+t.test('an interrupted encryption is verified, reported and completed', async (t) => {
+  const folder = copyOf(PLAIN);
+  const { keys, change } = planKeys(folder, WITH_A)!;
+  writeKeysFile(folder, change!.during!);
+  let remaining = findPlainFiles(folder).length;
+  for (const crashIn of ['segment 3', 'snapshot 2']) {
+    let step = '';
+    const beforeWrite = (): void => {
+      if (step.includes(crashIn)) throw new Error('crash');
+    };
+    const onNote = (text: string): void => {
+      step = text;
+    };
+    t.throws(() => encryptFiles(folder, keys, { beforeWrite, onNote }), /crash/);
+    const report = await runInProcess(['verify', '--folder', folder, '--json', ...flagOf('a')]);
+    const { sound, state, unencrypted_files: files } = JSON.parse(report.out);
+    t.strictSame([sound, state.digest], [true, DIGEST]);
+    t.ok(files.length > 0 && files.length < remaining, `${files.length} plain files remain`);
+    remaining = files.length;
+  }
+  await start(folder, { ...WITH_B, previous: [A] });
+  assertEncrypted(t, folder, WITH_B);
+});
+
+t.test('a wrong or missing key is named, and changes nothing', async (t) => {
+  const folder = copyOf(ENCRYPTED);
+  fs.writeFileSync(path.join(folder, 'LOCK'), 'left by a crash');
+  fs.mkdirSync(path.join(folder, 'snapshots', 'draft-1'));
+  fs.writeFileSync(path.join(folder, 'snapshots', 'draft-1', 'MANIFEST'), '');
+  const before = hashesOf(folder);
+  await t.rejects(start(folder, null), { code: 'KEY_MISSING', message: A.fingerprint });
+  await t.rejects(start(folder, WITH_B), { code: 'KEY_WRONG', message: B.fingerprint });
+  const recover = ['unsafe-recover', '--to', path.join(folder, 'new'), '--reason', 'test'];
+  for (const words of [['verify'], ['repair'], recover]) {
+    const run = (...flags: string[]) => runInProcess([...words, '--folder', folder, ...flags]);
+    t.match(await run(), { status: 78, err: /KEY_MISSING/ });
+    t.match(await run(...flagOf('b')), { status: 78, err: /KEY_WRONG/ });
+    t.match(await run(...flagOf('absent')), { status: 78, err: /KEY_UNUSABLE/ });
+  }
+  t.strictSame(hashesOf(folder), before);
+});
+
+t.test('a directory that is refused for another reason is not encrypted', async (t) => {
+  const folder = copyOf(PLAIN);
+  await t.rejects(start(folder, WITH_A, undefined, 2), { code: 'FOLDER_FOREIGN' });
+  damageEntry(folder, LAST);
+  await t.rejects(start(folder, WITH_A), { code: 'LOG_CORRUPT' });
+  t.equal(unlockFolder(folder, null), null);
+});
+
+t.test(
+  'after a rotation the old key opens nothing, nor later data with the old KEYS',
+  async (t) => {
+    const folder = copyOf(ENCRYPTED);
+    const oldKeys = unlockFolder(folder, WITH_A)?.keys;
+    fs.writeFileSync(path.join(folder, 'KEYS.new'), 'left by a crash in a rotation');
+    const both = { ...WITH_B, previous: [A] };
+    const { encryption } = await start(folder, both, (driver) =>
+      driver.append({ truncateFrom: LAST, entries: [lockEntry(LAST)] }),
+    );
+    t.match(encryption, { fingerprint: B.fingerprint, retired: A.fingerprint });
+    t.equal((await start(folder, both)).encryption?.retired, null, 'it happens once');
+    assertEncrypted(t, folder, WITH_B);
+    t.throws(() => unlockFolder(folder, WITH_A), { code: 'KEY_WRONG' });
+    t.strictSame(filesContaining(folder, A.fingerprint, 'left by a crash'), []);
+    t.match(checkFolder(folder, { keys: oldKeys }).faults, [{ index: LAST, found: /data key/ }]);
+  },
+);
+
+t.test('no nonce repeats across truncations, restarts and copies of a directory', async (t) => {
+  const lastStored = (folder: string) =>
+    segmentsIn(path.join(folder, 'log')).flatMap(storedIn).at(-1)!;
+  const nonces = ['log', 'history'].flatMap((part) =>
+    segmentsIn(path.join(ENCRYPTED, part)).flatMap(storedIn).map(nonceOf),
+  );
+  const [first, second] = [copyOf(ENCRYPTED), copyOf(ENCRYPTED)];
+  for (const folder of [first, first, second]) {
+    await start(folder, WITH_A, async (driver) => {
+      for (let round = 0; round < 3; round += 1) {
+        await driver.append({ truncateFrom: LAST, entries: [lockEntry(LAST)] });
+        nonces.push(nonceOf(lastStored(folder)));
+      }
+    });
+  }
+  t.equal(new Set(nonces).size, LAST + 9);
+});
+
+t.test('damage is reported as damage by start-up, scrub and verify', async (t) => {
+  const folder = copyOf(ENCRYPTED);
+  damageLastRecord(path.join(folder, 'history'));
+  flipAt(chunkFile(snapshotPath(path.join(folder, 'history'), 150), 0), 100);
+  const found: string[] = [];
+  const keys = unlockFolder(folder, WITH_A)?.keys;
+  Array.from(scrubPass(folder, (fault) => found.push(`${fault.kind}: ${fault.found}`), keys));
+  t.strictSame(found, [
+    'history: chunk-000000 has a wrong authentication tag',
+    'history: the record has a wrong authentication tag',
+  ]);
+  damageLastRecord(path.join(folder, 'log'));
+  await t.rejects(start(folder, WITH_A), {
+    code: 'LOG_CORRUPT',
+    message: `index ${LAST} has a wrong`,
+  });
+  const verified = await runInProcess(['verify', '--folder', folder, ...flagOf('a')]);
+  t.match(verified, { status: 74, out: /\n3 faults\n$/ });
+});
+
+t.test('chunks that changed places are damage', async (t) => {
+  const folder = copyOf(ENCRYPTED);
+  const snapshot = snapshotPath(folder, 300);
+  fs.copyFileSync(chunkFile(snapshot, 1), chunkFile(snapshot, 0));
+  t.match(check(folder).faults[0], { kind: 'snapshot', found: /wrong authentication tag/ });
+});
+
+t.test(
+  'damage to KEYS is not taken for a wrong key, and a lost one is not made anew',
+  async (t) => {
+    const folder = copyOf(ENCRYPTED);
+    const file = path.join(folder, 'KEYS');
+    const codes = new Set<unknown>();
+    for (let at = 0; at < fs.statSync(file).size; at += 1) {
+      flipAt(file, at);
+      try {
+        codes.add(unlockFolder(folder, WITH_A)?.fingerprint);
+      } catch (error) {
+        codes.add((error as { code: string }).code);
+      }
+      flipAt(file, at);
+    }
+    t.strictSame([...codes], ['KEYS_DAMAGED']);
+    fs.rmSync(file);
+    const before = hashesOf(folder);
+    await t.rejects(start(folder, WITH_A), { code: 'KEYS_DAMAGED' });
+    await t.rejects(start(folder, null), { code: 'KEYS_DAMAGED' });
+    t.strictSame(hashesOf(folder), before);
+  },
+);
+
+t.test('damaged history is encrypted as damage, and what repair left is listed', async (t) => {
+  const folder = copyOf(PLAIN);
+  fs.cpSync(path.join(folder, 'log'), path.join(folder, 'damaged-1', 'log'), { recursive: true });
+  const [oldest] = segmentsIn(path.join(folder, 'history'));
+  damageLastRecord(path.join(folder, 'history'));
+  flipAt(path.join(oldest!, 'data.mdb'), 24);
+  await start(folder, WITH_A);
+  t.strictSame([...new Set(check(folder).faults.map(({ kind }) => kind))], ['history']);
+  const left = filesContaining(folder, 'name-').map((name) =>
+    path.dirname(path.join(folder, name)),
+  );
+  t.strictSame(findPlainFiles(folder), left);
+  fs.rmSync(path.join(folder, 'damaged-1'), { recursive: true });
+  t.strictSame(filesContaining(folder, 'name-'), []);
+});
