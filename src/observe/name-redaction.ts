@@ -12,6 +12,7 @@ export class NameRedaction {
     if (Array.isArray(name)) return name.map((each) => this.redact(each));
     const isName = typeof name === 'string' || name instanceof Uint8Array;
     if (this.key === null || !isName) return '[redacted]';
-    return `hmac:${createHmac('sha256', this.key).update(name).digest('hex').slice(0, HASH_DIGITS)}`;
+    const hash = createHmac('sha256', this.key).update(name).digest('hex');
+    return `hmac:${hash.slice(0, HASH_DIGITS)}`;
   }
 }

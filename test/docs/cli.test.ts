@@ -9,6 +9,7 @@ import {
   exitCodeOf,
 } from '../../src/ops/terminal/exit-codes.js';
 import { ERROR_ROWS } from '../../src/schema/errors.js';
+import { LogErrorCode } from '../../src/storage/log/log-error.js';
 import { projectFile } from '../repo/paths.js';
 
 t.test('every command has an example, and no option twice', async (t) => {
@@ -41,6 +42,8 @@ t.test('every CLI error code is both listed and used', async (t) => {
   const pattern =
     /(?:new (?:CliError|RestoreRefused)\(|\.failure\(|run\.fail\(|exitCodeOf\()\s*'([A-Z_]+)'/g;
   const used = new Set<string>(['USAGE']);
+  // The storage layer raises these for every command that takes a key.
+  for (const code of Object.values(LogErrorCode)) if (code.startsWith('KEY')) used.add(code);
   for (const text of sources()) {
     for (const [, code = ''] of text.matchAll(pattern)) used.add(code);
   }

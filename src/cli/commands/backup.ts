@@ -50,8 +50,8 @@ export const backupCommand: CommandSpec = {
     'and sends it over its peer port. Each chunk is verified and on disk before the next is ' +
     'requested. The state is then rebuilt from the chunks and compared with the live digest. The ' +
     'directory gets its final name last, so a backup that exists is complete. The cluster keeps ' +
-    'serving throughout. A peer from another cluster than that of --endpoints is never backed up. ' +
-    'With a key the backup is encrypted, and a node that encrypts gives none without one.',
+    'serving throughout. A peer from another cluster than that of --endpoints is never backed ' +
+    'up. With a key the backup is encrypted, and a node that encrypts gives none without one.',
   arguments: [],
   options: [
     {

@@ -8,7 +8,6 @@ import fs from 'node:fs';
 import path from 'node:path';
 import { crc32 } from 'node:zlib';
 import { u32At } from '../../wire/msgpack/reader.js';
-import { ifThere } from '../if-exists.js';
 import { LogError, LogErrorCode } from '../log/log-error.js';
 import { syncFolder } from '../sync-folder.js';
 import { type DataKey, type DataKeys, decrypt, encrypt, KEY_BYTES, Purpose } from './cipher.js';
@@ -88,6 +87,18 @@ export function createKeysFile(
   return keys;
 }
 
+/** Null if the file is missing, and '' if the disk cannot read it. */
+function readText(file: string): string | null {
+  try {
+    return fs.readFileSync(file, 'utf8');
+  } catch (error) {
+    const { code = '' } = error as NodeJS.ErrnoException;
+    if (code === 'ENOENT') return null;
+    if (code === 'EIO') return '';
+    throw new LogError(LogErrorCode.FolderUnusable, `${file} cannot be read (${code}).`);
+  }
+}
+
 /** Null unless `text` is JSON with the right checksum. */
 function parse(text: string): Fields | null {
   try {
@@ -116,14 +127,14 @@ function masterKeyFor(folder: string, fingerprint: string, given: MasterKeys | n
 
 /**
  * The data keys in `folder`, null if it has no KEYS, or a description of the damage. It only reads.
- * Throws LogError KEY_MISSING, KEY_WRONG or FORMAT_UNKNOWN.
+ * Throws LogError KEY_MISSING, KEY_WRONG, FORMAT_UNKNOWN or FOLDER_UNUSABLE.
  */
 export function readKeysFile(
   folder: string,
   given: MasterKeys | null,
 ): UnwrappedKeys | null | string {
   const file = path.join(folder, KEYS_FILE);
-  const text = ifThere(() => fs.readFileSync(file, 'utf8'), null);
+  const text = readText(file);
   if (text === null) return null;
   const fields = parse(text);
   if (fields === null) return 'has a wrong checksum';

@@ -4,6 +4,8 @@ import path from 'node:path';
 import { PageDamage, PageFile } from '../scrub/page-file.js';
 import { ENVELOPE_HEADER_BYTES, looksEncrypted } from './cipher.js';
 
+const DIRECTORIES = /^(log|history|snapshots|(damaged|snapshot|incoming|draft)-\d+)$/;
+
 /** Null if the segment has no readable record. A segment is encrypted as a whole or not at all. */
 function isPlainSegment(folder: string): boolean | null {
   let file: PageFile | null = null;
@@ -36,21 +38,26 @@ function isPlainChunk(file: string): boolean {
   }
 }
 
-/** `isAside`: repair put the directory aside, so it may predate the encryption. */
-function findBelow(folder: string, isAside: boolean): string[] {
-  const entries = fs.readdirSync(folder, { withFileTypes: true });
-  return entries.flatMap((entry) => {
-    const { name } = entry;
-    const location = path.join(folder, name);
+function findIn(folder: string, isAside: boolean): string[] {
+  return fs.readdirSync(folder).flatMap((name) => findAt(path.join(folder, name), isAside));
+}
+
+/** `isAside`: repair put it aside, so what cannot be read there may predate the encryption. */
+function findAt(location: string, isAside: boolean): string[] {
+  const name = path.basename(location);
+  const mayBePlain = isAside || name.startsWith('damaged-');
+  try {
     if (name.startsWith('chunk-')) return isPlainChunk(location) ? [location] : [];
     if (name.startsWith('segment-')) return (isPlainSegment(location) ?? isAside) ? [location] : [];
-    const isOurs = /^(log|history|snapshots|(damaged|snapshot|incoming|draft)-\d+)$/.test(name);
-    if (!isOurs || entry.isFile()) return [];
-    return findBelow(location, isAside || name.startsWith('damaged-'));
-  });
+    return DIRECTORIES.test(name) ? findIn(location, mayBePlain) : [];
+  } catch (error) {
+    // A stray file or another user's directory must not keep a node from starting.
+    if (!(error instanceof Error && 'syscall' in error)) throw error;
+    return mayBePlain ? [location] : [];
+  }
 }
 
 /** The paths of the segments and chunks that may hold plain text, sorted. */
 export function findPlainFiles(dataFolder: string): string[] {
-  return findBelow(dataFolder, false).sort();
+  return findIn(dataFolder, false).sort();
 }

@@ -36,7 +36,8 @@ export function hashesOf(folder: string): string[] {
   return filesIn(folder).map((name) => {
     const file = path.join(folder, name);
     const { size, mtimeMs } = fs.statSync(file);
-    return `${name} ${size} ${mtimeMs} ${createHash('sha1').update(writtenPart(file)).digest('hex')}`;
+    const hash = createHash('sha1').update(writtenPart(file)).digest('hex');
+    return `${name} ${size} ${mtimeMs} ${hash}`;
   });
 }
 

@@ -253,6 +253,7 @@ t.test('damaged history is encrypted as damage, and what repair left is listed',
   const left = filesContaining(folder, 'name-').map((name) =>
     path.dirname(path.join(folder, name)),
   );
+  fs.writeFileSync(path.join(folder, 'log', 'segment-notes.txt'), 'a stray file');
   t.strictSame(findPlainFiles(folder), left);
   fs.rmSync(path.join(folder, 'damaged-1'), { recursive: true });
   t.strictSame(filesContaining(folder, 'name-'), []);
