@@ -109,6 +109,13 @@ function parse(text: string): Fields | null {
   }
 }
 
+/** Describes the damage to KEYS that shows without a master key; null if there is none. */
+export function findKeysDamage(folder: string): string | null {
+  const text = readText(path.join(folder, KEYS_FILE));
+  if (text === null) return 'is missing';
+  return parse(text) === null ? 'has a wrong checksum' : null;
+}
+
 /** The master key of this fingerprint. Throws LogError KEY_MISSING or KEY_WRONG. */
 function masterKeyFor(folder: string, fingerprint: string, given: MasterKeys | null): MasterKey {
   const found = `${folder} is encrypted with the key of fingerprint ${fingerprint}`;

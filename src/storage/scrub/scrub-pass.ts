@@ -4,7 +4,9 @@
  * file that still exists.
  */
 import fs from 'node:fs';
+import path from 'node:path';
 import type { OptionalKeys } from '../encryption/cipher.js';
+import { findKeysDamage, KEYS_FILE } from '../encryption/keys-file.js';
 import { FaultKind, isSameFault, type ScrubFault } from './fault.js';
 import { listHistory, listLog, listStates, type SegmentPath, type SnapshotPath } from './paths.js';
 import {
@@ -161,6 +163,11 @@ export function* scrubPass(
     faults.push(fault);
     onFault(fault);
   };
+  const damage = keys ? findKeysDamage(dataFolder) : null;
+  if (damage !== null) {
+    const file = path.join(dataFolder, KEYS_FILE);
+    report({ kind: FaultKind.Log, file, index: 0, found: `the file ${damage}` });
+  }
   const snapshots = yield* passSnapshots({ dataFolder, keys }, report);
   const segments = yield* passSegments({ dataFolder, keys }, report);
   return { segments, snapshots, faults };

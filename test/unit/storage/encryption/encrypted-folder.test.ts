@@ -2,20 +2,24 @@
 import fs from 'node:fs';
 import path from 'node:path';
 import t, { type Test } from 'tap';
+import { type FetchResult, fetchSteps } from '../../../../src/net/peers/snapshot-fetch.js';
 import { encryptFiles } from '../../../../src/storage/encryption/encrypt-files.js';
 import { planKeys, unlockFolder } from '../../../../src/storage/encryption/folder-keys.js';
-import { writeKeysFile } from '../../../../src/storage/encryption/keys-file.js';
+import { withNewDataKey, writeKeysFile } from '../../../../src/storage/encryption/keys-file.js';
 import { generateKeyFile, type MasterKeys } from '../../../../src/storage/encryption/master-key.js';
 import { findPlainFiles } from '../../../../src/storage/encryption/plain-files.js';
 import { openLog } from '../../../../src/storage/log/log.js';
 import { checkFolder } from '../../../../src/storage/scrub/folder-check.js';
 import { scrubPass } from '../../../../src/storage/scrub/scrub-pass.js';
+import { restoreNow } from '../../../../src/storage/snapshots/restore.js';
 import { chunkFile } from '../../../../src/storage/snapshots/snapshot-files.js';
 import { incomingPath, snapshotPath } from '../../../../src/storage/snapshots/snapshot-folder.js';
+import { SnapshotSender } from '../../../../src/storage/snapshots/snapshot-sender.js';
 import { runInProcess } from '../../../cluster/harness/cli-in-process.js';
-import { LogDriver, plain } from '../../../conformance/log-driver.js';
+import { json, memberArguments } from '../../../cluster/harness/restored-cluster.js';
+import { LogDriver, makeEntries, plain } from '../../../conformance/log-driver.js';
 import { damageEntry, flipAt, makeFixture, SEGMENT_BYTES } from '../scrub/scrub-fixture.js';
-import { lockEntry } from '../snapshots/snapshot-maker.js';
+import { CLUSTER_ID, lockEntry } from '../snapshots/snapshot-maker.js';
 import {
   damageLastRecord,
   filesContaining,
@@ -102,6 +106,71 @@ t.test('the first start with a key leaves no plain text, in freed pages neither'
   });
   t.strictSame(plain(state.tail.slice(-1)), plain([lockEntry(LAST)]));
   assertEncrypted(t, folder);
+});
+
+t.test('a segment of large entries is encrypted in several transactions', async (t) => {
+  const folder = path.join(root, 'large');
+  const entries = makeEntries(1, 24, 1, 400_000);
+  const { log, state } = await openLog({ folder, nodeId: 1, onFatal: (reason) => t.fail(reason) });
+  await new LogDriver({ log, state, setEvents: log.setEvents.bind(log) }).append({ entries });
+  await log.close();
+  await start(folder, WITH_A, async (driver) => {
+    t.strictSame(plain(await driver.read(1, 24)), plain(entries));
+  });
+  t.strictSame(filesContaining(folder, new Uint8Array(32).fill(9)), []);
+});
+
+t.test(
+  'a snapshot of many chunks is sent under other keys, and its download resumes',
+  async (t) => {
+    const sender = new SnapshotSender(
+      ENCRYPTED,
+      300,
+      undefined,
+      unlockFolder(ENCRYPTED, WITH_A)?.keys,
+    );
+    const [dataFolder, keys] = [path.join(root, 'receiver'), withNewDataKey()];
+    fs.mkdirSync(path.join(dataFolder, 'snapshots'), { recursive: true });
+    const goal = { dataFolder, clusterId: CLUSTER_ID, leastIndex: 300, keys };
+    const fetch = async (from: number, to: number) => {
+      const steps = fetchSteps(goal);
+      steps.next();
+      let step = steps.next(await sender.manifest(300));
+      for (let position = from; position < to && step.done !== true; position += 1) {
+        step = steps.next(await sender.chunk({ index: 300, position }));
+      }
+      return step.value;
+    };
+    await fetch(0, 2);
+    t.strictSame(filesContaining(dataFolder, 'name-'), []);
+    const { manifest, resumed } = (await fetch(2, Number.POSITIVE_INFINITY)) as FetchResult;
+    t.ok(resumed === 2 && manifest.chunks.length > 2);
+    const machine = restoreNow(incomingPath(dataFolder, 300), manifest, new Uint32Array(2), keys);
+    t.equal(typeof machine === 'string' ? machine : machine.digest(), manifest.digest);
+    t.strictSame(filesContaining(dataFolder, 'name-'), []);
+  },
+);
+
+t.test('each recovered directory has a data key of its own', async (t) => {
+  const to = path.join(root, 'recovered');
+  await json(
+    'unsafe-recover',
+    '--folder',
+    copyOf(ENCRYPTED),
+    '--to',
+    to,
+    '--reason',
+    'test',
+    ...memberArguments(2),
+    ...flagOf('a'),
+    '--i-know-that-acknowledged-operations-may-be-lost',
+  );
+  const secrets = [ENCRYPTED, path.join(to, 'node-1'), path.join(to, 'node-2')].flatMap(
+    (folder) => {
+      return unlockFolder(folder, WITH_A)!.keys.list.map(({ secret }) => secret.join());
+    },
+  );
+  t.equal(new Set(secrets).size, 3);
 });
 
 t.test('an interrupted encryption is verified, reported and completed', async (t) => {
@@ -234,7 +303,11 @@ t.test(
       flipAt(file, at);
     }
     t.strictSame([...codes], ['KEYS_DAMAGED']);
+    const keys = unlockFolder(folder, WITH_A)?.keys;
     fs.rmSync(file);
+    const scrubbed: string[] = [];
+    Array.from(scrubPass(folder, (fault) => scrubbed.push(`${fault.file}: ${fault.found}`), keys));
+    t.strictSame(scrubbed, [`${file}: the file is missing`]);
     const before = hashesOf(folder);
     await t.rejects(start(folder, WITH_A), { code: 'KEYS_DAMAGED' });
     await t.rejects(start(folder, null), { code: 'KEYS_DAMAGED' });
