@@ -196,7 +196,7 @@ export const ACCESS_COMMANDS = {
       needed('subject', 'text', 'the command or route', { ...NAME, min: 1, json: 'operation' }),
       needed('code', 'uint', 'the error; 0 for a read that was allowed', { max: 63 }),
       optional('name', 'text', 'the lock or prefix', { max: NAME_BYTES_MAX }),
-      needed('refusals', 'uint', 'how many attempts this stands for', { min: 1 }),
+      optional('refusals', 'uint', 'how many refused attempts this stands for', { min: 1 }),
       optional('address', 'text', 'the caller’s IP address', NAME),
       needed('node_id', 'uint', 'the node that was asked'),
     ],

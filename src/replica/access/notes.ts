@@ -48,7 +48,7 @@ export class Notes {
     }
     const forMs = note.code === 0 ? NOTE_READ_MS : NOTE_REFUSAL_MS;
     own.set(keyOf(note), { note, untilUs: nowUs + forMs * US_PER_MS, repeats: 0 });
-    this.send(note, 1);
+    this.send(note, note.code === 0 ? null : 1);
   }
 
   /** Reports the merged refusals whose interval is over. Repeated reads are not reported. */
@@ -63,7 +63,7 @@ export class Notes {
     }
   }
 
-  private send({ name, address, ...rest }: Note, refusals: number): void {
+  private send({ name, address, ...rest }: Note, refusals: number | null): void {
     const fields = { ...rest, name: name || null, address: address || null, refusals };
     this.submit(operationOf(Commands.Note, { ...fields, nodeId: this.nodeId }));
   }

@@ -87,8 +87,12 @@ export function disconnect(state: ReplicaState, connection: Connection, correlat
   watches.removeAll(connection);
   bind(state, connection, NOBODY);
   connection.hasHandshake = false;
-  counters.unauthenticated += 1;
-  access.port.onUnauthenticated(access.directory.causeOf(connection.credential), connection.origin);
+  const { credential, origin } = connection;
+  // The gateway's shared connections stand for no caller.
+  if (connection.id !== 0 || origin.address !== '') {
+    counters.unauthenticated += 1;
+    access.port.onUnauthenticated(access.directory.causeOf(credential), origin);
+  }
   replyRefusal(state, connection, correlation, ErrorCode.Unauthenticated, UNAUTHENTICATED_MESSAGE);
   connection.transport.close();
 }
