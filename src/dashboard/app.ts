@@ -3,13 +3,15 @@
  * only the node that serves it, and is read-only except for the form in force.ts.
  */
 
-import { render } from 'preact';
+import { render, type VNode } from 'preact';
 import { useEffect, useRef, useState } from 'preact/hooks';
 import { browser, type Element } from './browser.js';
 import { ForceRelease } from './force.js';
 import { type LiveEvent, LiveEvents } from './live-events.js';
+import { Gate, type Login, Who } from './login.js';
 import { html } from './markup.js';
 import {
+  type Caller,
   type Lock,
   type LockRow,
   type Rule,
@@ -20,10 +22,12 @@ import {
   type Status,
 } from './node.js';
 import { Plot } from './plot.js';
+import { pollRepeatedly } from './poll.js';
+import { allows, allowsSome, Narrowed, Needs } from './rights.js';
 import { type Sample, sampleBetween } from './samples.js';
 
-const REFRESH_MS = 2_000;
 const LOCKS_SHOWN = 50;
+const NO_LOCKS = { locks: [], next_cursor: null };
 const EVENTS_SHOWN = 40;
 const HOT_SHOWN = 8;
 /** Hot locks are ranked by their share of this many recent events. */
@@ -33,7 +37,7 @@ const MS_PER_S = 1_000;
 /** Event types and causes that are highlighted. */
 const SERIOUS: ReadonlySet<string> = new Set([
   ...['expired', 'session_expired', 'forced'],
-  ...['disabled', 'refused', 'fenced', 'expelled', 'members'],
+  ...['disabled', 'refused', 'fenced', 'expelled', 'members', 'access', 'settings'],
 ]);
 const container = browser.document.getElementById('app');
 const IS_ADMIN = container?.getAttribute('data-admin') === 'yes';
@@ -42,21 +46,28 @@ function secondsOf(ms: number): string {
   return `${(ms / MS_PER_S).toFixed(1)} s`;
 }
 
-function Header(shown: { status: Status | null; isOpen: boolean; isSilent: boolean }) {
-  const { status, isOpen, isSilent } = shown;
+function Header(shown: {
+  login: Login;
+  status: Status | null;
+  isOpen: boolean;
+  isSilent: boolean;
+}) {
+  const { login, status, isOpen, isSilent } = shown;
   const leader = status?.leader ?? null;
   const isLive = isOpen && !isSilent;
   const trouble = isOpen ? 'no answer: what is shown is old' : 'reconnecting';
   const label = isLive ? 'live' : trouble;
+  const cluster = html`<span class=${leader ? 'pill good' : 'pill bad'} id="leader">
+      ${leader ? `node ${leader.node_id} leads` : 'no leader'}
+    </span>
+    <span class="pill">served by node ${status?.node ?? '…'}</span>`;
   return html`<header>
     <h1>Holdfast</h1>
     <p>
       <span class=${isLive ? 'pill good' : 'pill bad'} id="live">${label}</span>
-      <span class=${leader ? 'pill good' : 'pill bad'} id="leader">
-        ${leader ? `node ${leader.node_id} leads` : 'no leader'}
-      </span>
-      <span class="pill">served by node ${status?.node ?? '…'}</span>
+      ${allowsSome(login.caller, 'status') ? cluster : ''}
     </p>
+    <${Who} login=${login} />
   </header>`;
 }
 
@@ -115,7 +126,7 @@ function Disabled({ rule }: { rule: Rule }) {
   </p>`;
 }
 
-function Queue({ lock, onClose }: { lock: Lock; onClose: () => void }) {
+function Queue({ lock, caller, onClose }: { lock: Lock; caller: Caller; onClose: () => void }) {
   const { holder, queue, disabled, cluster_time: now } = lock;
   return html`<aside id="queue">
     <h3>${lock.name} <button class="link" onClick=${onClose}>close</button></h3>
@@ -128,7 +139,8 @@ function Queue({ lock, onClose }: { lock: Lock; onClose: () => void }) {
       }
     </p>
     ${disabled === null ? '' : html`<${Disabled} rule=${disabled} />`}
-    <${ForceRelease} key=${lock.name} lock=${lock} isAdmin=${IS_ADMIN} />
+    <${ForceRelease} key=${lock.name} lock=${lock} isAdmin=${IS_ADMIN}
+      mayForce=${allows(caller, 'force', lock.name)} />
     <ol>
       ${queue.map(
         (waiter) => html`<li>
@@ -141,15 +153,16 @@ function Queue({ lock, onClose }: { lock: Lock; onClose: () => void }) {
   </aside>`;
 }
 
-function Locks() {
+function Locks({ caller }: { caller: Caller }) {
   const [prefix, setPrefix] = useState('');
   const [rows, setRows] = useState<readonly LockRow[]>([]);
   const [hasMore, setHasMore] = useState(false);
   const [open, setOpen] = useState('');
   const [lock, setLock] = useState<Lock | null>(null);
+  const mayList = allowsSome(caller, 'list', prefix);
   useEffect(() => {
     const poll = async (isWanted: () => boolean): Promise<void> => {
-      const page = await readLocks(prefix, LOCKS_SHOWN);
+      const page = mayList ? await readLocks(prefix, LOCKS_SHOWN) : NO_LOCKS;
       const opened = open === '' ? null : await readLock(open);
       if (!isWanted()) return;
       setRows(page.locks);
@@ -173,9 +186,11 @@ function Locks() {
         )}
       </table>
     </div>
-    ${rows.length === 0 ? html`<p class="quiet">No lock is held or waited for.</p>` : ''}
+    ${mayList ? '' : html`<${Needs} what="Listing this prefix" verb="list" />`}
+    ${mayList && rows.length === 0 ? html`<p class="quiet">No lock is held or waited for.</p>` : ''}
+    <${Narrowed} caller=${caller} verb="list" />
     ${hasMore ? html`<p class="quiet">There are more: give a longer prefix.</p>` : ''}
-    ${lock ? html`<${Queue} lock=${lock} onClose=${() => setOpen('')} />` : ''}
+    ${lock ? html`<${Queue} lock=${lock} caller=${caller} onClose=${() => setOpen('')} />` : ''}
   </section>`;
 }
 
@@ -205,9 +220,10 @@ function HotLocks({ events }: { events: readonly LiveEvent[] }) {
   </section>`;
 }
 
-function Events({ events }: { events: readonly LiveEvent[] }) {
+function Events({ events, caller }: { events: readonly LiveEvent[]; caller: Caller }) {
   return html`<section>
     <h2>Live events</h2>
+    <${Narrowed} caller=${caller} verb="watch" />
     <ul id="events">
       ${events.slice(0, EVENTS_SHOWN).map(
         (event) => html`<li key=${event.revision}>
@@ -249,47 +265,40 @@ function Plots({ samples }: { samples: readonly Sample[] }) {
   </section>`;
 }
 
-/**
- * Calls `poll` now and then periodically, also after failures. Returns a function that stops it.
- * `isWanted` is false after the stop, so that a late response to an old query is not shown.
- */
-function pollRepeatedly(poll: (isWanted: () => boolean) => Promise<void>): () => void {
-  let isOver = false;
-  const go = async (): Promise<void> => {
-    try {
-      await poll(() => !isOver);
-    } catch {
-      // The node is down or has no leader. The header shows that, and the next poll may succeed.
-    }
-    if (!isOver) setTimeout(() => void go(), REFRESH_MS);
-  };
-  void go();
-  return () => {
-    isOver = true;
-  };
-}
-
-function App() {
+/** The node's status, and whether the last request for it failed. */
+function useStatus(isAllowed: boolean): [Status | null, boolean] {
   const [status, setStatus] = useState<Status | null>(null);
-  const [isOpen, setIsOpen] = useState(false);
   const [isSilent, setIsSilent] = useState(false);
-  const [events, setEvents] = useState<readonly LiveEvent[]>([]);
-  const [samples, setSamples] = useState<readonly Sample[]>([]);
   useEffect(() => {
+    if (!isAllowed) return undefined;
     return pollRepeatedly(async () => {
       const latest = await readStatus().catch(() => null);
       setIsSilent(latest === null);
       if (latest !== null) setStatus(latest);
     });
-  }, []);
+  }, [isAllowed]);
+  return [status, isSilent];
+}
+
+/** The newest events, and whether their stream is open. */
+function useEvents(isAllowed: boolean): [readonly LiveEvent[], boolean] {
+  const [events, setEvents] = useState<readonly LiveEvent[]>([]);
+  const [isOpen, setIsOpen] = useState(false);
   useEffect(() => {
+    if (!isAllowed) return undefined;
     const onEvent = (event: LiveEvent): void => {
       setEvents((known) => [event, ...known].slice(0, HOT_EVENTS));
     };
     const live = new LiveEvents(onEvent, setIsOpen);
     return () => live.close();
-  }, []);
+  }, [isAllowed]);
+  return [events, isOpen];
+}
+
+function useSamples(isAllowed: boolean): readonly Sample[] {
+  const [samples, setSamples] = useState<readonly Sample[]>([]);
   useEffect(() => {
+    if (!isAllowed) return undefined;
     let before: Map<string, number> | null = null;
     let beforeMs = 0;
     return pollRepeatedly(async () => {
@@ -303,17 +312,32 @@ function App() {
       before = after;
       beforeMs = nowMs;
     });
-  }, []);
-  return html`<${Header} status=${status} isOpen=${isOpen} isSilent=${isSilent} />
+  }, [isAllowed]);
+  return samples;
+}
+
+function Page({ login }: { login: Login }) {
+  const { caller } = login;
+  const may = (verb: string): boolean => allowsSome(caller, verb);
+  const [status, isSilent] = useStatus(may('status'));
+  const [events, isOpen] = useEvents(may('watch'));
+  const samples = useSamples(may('metrics'));
+  const withVerb = (verb: string, what: string, shown: VNode): VNode =>
+    may(verb)
+      ? shown
+      : html`<section class="wide"><${Needs} what=${what} verb=${verb} /></section>`;
+  const hot = html`<${HotLocks} events=${events} /><${Events} events=${events} caller=${caller} />`;
+  return html`<${Header} login=${login} status=${status} isOpen=${isOpen || !may('watch')}
+      isSilent=${isSilent || login.isSilent} />
     <main>
-      <${Cards} status=${status} />
-      <${Locks} />
-      <${Members} status=${status} />
-      <${HotLocks} events=${events} />
-      <${Events} events=${events} />
-      <${Plots} samples=${samples} />
+      ${withVerb('status', 'Showing nodes and counts', html`<${Cards} status=${status} />`)}
+      ${withVerb('list', 'Listing locks', html`<${Locks} caller=${caller} />`)}
+      ${may('status') ? html`<${Members} status=${status} />` : ''}
+      ${withVerb('watch', 'Showing live events and hot locks', hot)}
+      ${withVerb('metrics', 'Plotting latency and rate', html`<${Plots} samples=${samples} />`)}
     </main>`;
 }
 
-if (container !== null)
-  render(html`<${App} />`, container as unknown as Parameters<typeof render>[1]);
+if (container !== null) {
+  render(html`<${Gate} page=${Page} />`, container as unknown as Parameters<typeof render>[1]);
+}

@@ -10,6 +10,20 @@ export interface Element {
   getAttribute(name: string): string | null;
 }
 
+export interface Typed {
+  readonly currentTarget: { readonly value: string };
+}
+
+export interface Submitted {
+  preventDefault(): void;
+}
+
+interface Storage {
+  getItem(key: string): string | null;
+  setItem(key: string, value: string): void;
+  removeItem(key: string): void;
+}
+
 export interface Socket {
   onopen: (() => void) | null;
   onmessage: ((message: { readonly data: string }) => void) | null;
@@ -25,7 +39,10 @@ interface Media {
 interface BrowserScope {
   readonly document: { getElementById(id: string): Element | null };
   readonly location: { readonly href: string };
-  readonly WebSocket: new (url: string) => Socket;
+  readonly WebSocket: new (url: string, protocols: readonly string[]) => Socket;
+  readonly sessionStorage: Storage;
+  /** True with TLS, and on loopback. */
+  readonly isSecureContext: boolean;
   matchMedia(query: string): Media;
   addEventListener(event: 'resize', call: () => void): void;
 }

@@ -6,16 +6,10 @@
  */
 import { useState } from 'preact/hooks';
 import { holdfastCommand, PLACEHOLDER } from '../views/shell-quote.js';
+import type { Submitted, Typed } from './browser.js';
 import { html } from './markup.js';
 import { type Forced, forceRelease, type Lock, newKey } from './node.js';
-
-interface Typed {
-  readonly currentTarget: { readonly value: string };
-}
-
-interface Submitted {
-  preventDefault(): void;
-}
+import { Needs } from './rights.js';
 
 /** The token and the idempotency key, fixed when the form opens. */
 interface Target {
@@ -84,6 +78,8 @@ function Form({ lock }: { lock: Lock }) {
 }
 
 /** `isAdmin`: the node was started with --dashboard-admin. */
-export function ForceRelease({ lock, isAdmin }: { lock: Lock; isAdmin: boolean }) {
+export function ForceRelease(shown: { lock: Lock; isAdmin: boolean; mayForce: boolean }) {
+  const { lock, isAdmin, mayForce } = shown;
+  if (!mayForce) return html`<${Needs} what="Releasing it by force" verb="force" />`;
   return isAdmin ? html`<${Form} lock=${lock} />` : html`<${Hint} lock=${lock} />`;
 }

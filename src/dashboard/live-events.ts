@@ -5,6 +5,7 @@
  * When none opens, as behind nginx with its default settings, it tries server-sent events.
  */
 import { browser } from './browser.js';
+import { tokenHeaders, tokenProtocols } from './token.js';
 
 export interface LiveEvent {
   readonly type: string;
@@ -49,7 +50,7 @@ export class LiveEvents {
   /** Resolves when the socket has closed, with whether it had opened. */
   private readSocket(url: string): Promise<boolean> {
     const { signal } = this.closing;
-    const socket = new browser.WebSocket(url);
+    const socket = new browser.WebSocket(url, tokenProtocols());
     const close = (): void => socket.close();
     signal.addEventListener('abort', close);
     let hasOpened = false;
@@ -70,7 +71,7 @@ export class LiveEvents {
   }
 
   private async readStream(url: string): Promise<void> {
-    const headers = { accept: 'text/event-stream' };
+    const headers = { accept: 'text/event-stream', ...tokenHeaders() };
     const { ok, body } = await fetch(url, { headers, signal: this.closing.signal });
     if (!ok || body === null) return;
     this.onLive(true);
@@ -87,7 +88,7 @@ export class LiveEvents {
   }
 
   private take(event: string, data: LiveEvent): void {
-    // An error means that the revision was compacted, so the next watch starts from now.
+    // An error means that the revision was compacted or the caller was refused, so the next watch starts from now.
     this.revision = event === 'error' ? 0 : data.revision;
     if (event !== 'error' && event !== 'progress') this.onEvent(data);
   }

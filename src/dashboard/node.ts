@@ -1,9 +1,19 @@
 /**
- * The dashboard's requests to the node that serves it: status, locks and metrics.
+ * The dashboard's requests to the node that serves it: the caller, status, locks and metrics.
  *
  * Paths are relative, so that the page works below a proxy's path prefix. The only write is a
  * forced release.
  */
+import { tokenHeaders } from './token.js';
+
+/** The answer of /v1/auth/whoami. */
+export interface Caller {
+  readonly auth_enabled: boolean;
+  readonly principal: string;
+  readonly rules: readonly { readonly prefix: string; readonly verbs: readonly string[] }[];
+  /** Null for a client certificate, and for no credentials. */
+  readonly token_id: string | null;
+}
 
 export interface Member {
   readonly node_id: number;
@@ -85,11 +95,22 @@ export interface LockPage {
 const STATUS_MS_MAX = 5_000;
 
 async function read<Value>(path: string, init: RequestInit = {}): Promise<Value> {
-  const response = await fetch(path, init);
+  const headers = { ...tokenHeaders(), ...(init.headers as Record<string, string> | undefined) };
+  return bodyOf(await fetch(path, { ...init, headers }));
+}
+
+async function bodyOf<Value>(response: Response): Promise<Value> {
   const body: unknown = await response.json();
   if (response.ok) return body as Value;
   const { error } = body as { error: { code: string; message: string } };
   throw new Error(`${error.code}: ${error.message}`);
+}
+
+/** Who the caller is with `token`, or with '' without one. Null if the node refuses it. */
+export async function readCaller(token: string): Promise<Caller | null> {
+  const signal = AbortSignal.timeout(STATUS_MS_MAX);
+  const response = await fetch('v1/auth/whoami', { headers: tokenHeaders(token), signal });
+  return response.status === 401 ? null : bodyOf<Caller>(response);
 }
 
 export function readStatus(): Promise<Status> {
@@ -125,7 +146,9 @@ export function forceRelease(name: string, request: ForceReleaseRequest): Promis
 
 /** The `holdfast_` samples of /metrics, keyed by name and labels. */
 export async function readMetrics(): Promise<Map<string, number>> {
-  const text = await (await fetch('metrics')).text();
+  const response = await fetch('metrics', { headers: tokenHeaders() });
+  if (!response.ok) throw new Error(`metrics: status ${response.status}`);
+  const text = await response.text();
   const samples = new Map<string, number>();
   for (const line of text.split('\n')) {
     const at = line.lastIndexOf(' ');

@@ -14,9 +14,13 @@ const MODULES = [
   'samples',
   'force',
   'live-events',
+  'login',
   'markup',
   'node',
   'plot',
+  'poll',
+  'rights',
+  'token',
 ] as const;
 const SCRIPT = 'text/javascript; charset=utf-8';
 const STYLE = 'text/css; charset=utf-8';

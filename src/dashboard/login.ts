@@ -1,0 +1,111 @@
+/**
+ * Decides between the token form and the page. It keeps asking the node who the caller is, so the
+ * page follows changed rules, and gives way to the form when a token is revoked or expires.
+ */
+import type { VNode } from 'preact';
+import { useEffect, useState } from 'preact/hooks';
+import { browser, type Submitted, type Typed } from './browser.js';
+import { html } from './markup.js';
+import { type Caller, readCaller } from './node.js';
+import { pollRepeatedly } from './poll.js';
+import { currentToken, keepToken } from './token.js';
+
+/** What the page is told about its caller. */
+export interface Login {
+  readonly caller: Caller;
+  /** True while the node does not answer. */
+  readonly isSilent: boolean;
+  /** Forgets the token and shows the form. */
+  onLeave(): void;
+}
+
+const ANONYMOUS = 'anonymous';
+/** Any other character would be invalid in a header or a subprotocol. */
+const TOKEN_CHARACTERS = /^[\w.~+-]+$/;
+const NOT_VALID = 'This token is not valid. It may be mistyped, revoked or expired.';
+const ENDED = 'Your token was revoked or has expired.';
+const NO_ANSWER = 'The node cannot check credentials now. Try again.';
+
+function TokenForm({ notice, onDone }: { notice: string; onDone: () => void }) {
+  const [text, setText] = useState('');
+  const [problem, setProblem] = useState(notice);
+  const logIn = async (token: string, refusal: string): Promise<void> => {
+    setProblem('');
+    const caller = await readCaller(token).catch(() => undefined);
+    if (!caller) return setProblem(caller === null ? refusal : NO_ANSWER);
+    keepToken(token);
+    onDone();
+  };
+  const onSubmit = (event: Submitted): void => {
+    event.preventDefault();
+    if (TOKEN_CHARACTERS.test(text.trim())) void logIn(text.trim(), NOT_VALID);
+    else setProblem(NOT_VALID);
+  };
+  const onSkip = (): Promise<void> => logIn('', 'This cluster needs a token or a certificate.');
+  // The input has no name, so that not even a submission by the browser puts it in a URL.
+  return html`<header><h1>Holdfast</h1></header>
+    <main class="login"><section>
+      <h2>Log in</h2>
+      <form id="login" onSubmit=${onSubmit}>
+        <label>Bearer token
+          <input id="token" type="password" autocomplete="off" autofocus value=${text}
+            onInput=${(event: Typed) => setText(event.currentTarget.value)} />
+        </label>
+        <button class="action" disabled=${text.trim() === ''}>Log in</button>${' '}
+        <button class="link" type="button" onClick=${onSkip}>continue without a token</button>
+      </form>
+      ${problem === '' ? '' : html`<p class="bad" id="problem" role="alert">${problem}</p>`}
+      ${
+        browser.isSecureContext
+          ? ''
+          : html`<p class="bad">This page is not served over TLS: others could read the token.</p>`
+      }
+      <p class="quiet">
+        An administrator makes one with <code>holdfast auth token create PRINCIPAL</code>. It is
+        kept until you log out or close this tab.
+      </p>
+    </section></main>`;
+}
+
+/** Who is logged in, for the header. Nothing while authentication is off. */
+export function Who({ login: { caller, onLeave } }: { login: Login }) {
+  if (!caller.auth_enabled) return html``;
+  const hasToken = caller.token_id !== null;
+  const how = hasToken || caller.principal === ANONYMOUS ? '' : ' (client certificate)';
+  return html`<p class="who">
+    <span class="pill" id="who">${caller.principal}${how}</span>
+    <button class="link" onClick=${onLeave}>${hasToken ? 'log out' : 'log in with a token'}</button>
+  </p>`;
+}
+
+/** Shows `page` to a caller whom the node accepts, and otherwise the form. */
+export function Gate({ page }: { page: (props: { login: Login }) => VNode }) {
+  const [caller, setCaller] = useState<Caller | null>(null);
+  const [isSilent, setIsSilent] = useState(false);
+  /** What the form says when it opens; null while it is closed. */
+  const [notice, setNotice] = useState<string | null>(null);
+  const leave = (why: string): void => {
+    keepToken('');
+    setCaller(null);
+    setNotice(why);
+  };
+  useEffect(() => {
+    if (notice !== null) return undefined;
+    return pollRepeatedly(async (isWanted) => {
+      const latest = await readCaller(currentToken()).catch(() => undefined);
+      if (!isWanted()) return;
+      setIsSilent(latest === undefined);
+      if (latest === null) leave(currentToken() === '' ? '' : ENDED);
+      else if (latest !== undefined) setCaller(latest);
+    });
+  }, [notice]);
+  if (notice !== null)
+    return html`<${TokenForm} notice=${notice} onDone=${() => setNotice(null)} />`;
+  if (caller === null) {
+    const state = isSilent ? html`<p><span class="pill bad" id="live">no answer</span></p>` : '';
+    return html`<header><h1>Holdfast</h1>${state}</header>`;
+  }
+  // The key discards what was shown under other rules.
+  const key = JSON.stringify([caller.principal, caller.rules]);
+  return html`<${page} key=${key} login=${{ caller, isSilent, onLeave: () => leave('') }} />`;
+}
