@@ -210,3 +210,93 @@ groups:
         annotations:
           summary: "Spans are dropped, or the collector rejects them."
           runbook: docs/operations/runbooks.md#spans-are-lost
+      - alert: HoldfastNamesListed
+        expr: >-
+          sum(rate(holdfast_names_listed_total[5m])) > 500 unless sum(rate(holdfast_names_listed_total[5m])) <= 5 * sum(rate(holdfast_names_listed_total[1d] offset 1h))
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: "Far more lock names are listed than usual."
+          runbook: docs/operations/runbooks.md#names-are-being-enumerated
+      - alert: HoldfastNamesGuessed
+        expr: >-
+          sum(rate(holdfast_names_missed_total[5m])) > 50 unless sum(rate(holdfast_names_missed_total[5m])) <= 5 * sum(rate(holdfast_names_missed_total[1d] offset 1h))
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: "Far more reads than usual ask for names that have no lock."
+          runbook: docs/operations/runbooks.md#names-are-being-enumerated
+      - alert: HoldfastForbidden
+        expr: >-
+          sum(rate(holdfast_forbidden_total[5m])) > 0.5
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: "A principal keeps asking for names or commands that it is not granted."
+          runbook: docs/operations/runbooks.md#names-are-being-enumerated
+      - alert: HoldfastWatchFanOut
+        expr: >-
+          max(holdfast_watch_fan_out) > 500 unless max(holdfast_watch_fan_out) <= 3 * max(avg_over_time(holdfast_watch_fan_out[1d] offset 1h))
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: "One name or prefix has far more watches than usual."
+          runbook: docs/operations/runbooks.md#watch-fan-out-is-unusual
+      - alert: HoldfastAuthenticationFails
+        expr: >-
+          sum(rate(holdfast_unauthenticated_total[5m])) > 0.1
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: "Callers keep presenting no valid credentials."
+          runbook: docs/operations/runbooks.md#authentication-fails
+      - alert: HoldfastQuotaRefusals
+        expr: >-
+          sum(rate(holdfast_quota_refusals_total[5m])) > 1 or sum(rate(holdfast_rate_limited_total[5m])) > 1
+        for: 15m
+        labels:
+          severity: warning
+        annotations:
+          summary: "Callers keep getting LIMIT from a quota or a rate limit."
+          runbook: docs/operations/runbooks.md#a-quota-is-used-up
+      - alert: HoldfastAuditNotesDropped
+        expr: >-
+          increase(holdfast_audit_notes_dropped_total[15m]) > 0
+        for: 0m
+        labels:
+          severity: warning
+        annotations:
+          summary: "Refused attempts or privileged reads are missing from the audit stream."
+          runbook: docs/operations/runbooks.md#audit-notes-were-dropped
+      - alert: HoldfastCertificateExpiresSoon
+        expr: >-
+          holdfast_tls_expiry_time_seconds - time() < 14 * 86400
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: "The certificate of a node or its CA expires within 14 days."
+          runbook: docs/operations/runbooks.md#a-certificate-expires
+      - alert: HoldfastCertificateExpires
+        expr: >-
+          holdfast_tls_expiry_time_seconds - time() < 2 * 86400
+        for: 10m
+        labels:
+          severity: critical
+        annotations:
+          summary: "The certificate of a node or its CA expires within 2 days."
+          runbook: docs/operations/runbooks.md#a-certificate-expires
+      - alert: HoldfastCertificateReloadFails
+        expr: >-
+          increase(holdfast_tls_reloads_total{outcome="failed"}[15m]) > 0
+        for: 0m
+        labels:
+          severity: warning
+        annotations:
+          summary: "A node could not load its changed certificate files."
+          runbook: docs/operations/runbooks.md#a-certificate-expires

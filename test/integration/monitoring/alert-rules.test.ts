@@ -7,6 +7,7 @@ import { projectFile } from '../../repo/paths.js';
 
 const RULES = projectFile('docs/monitoring/alerts.yml');
 const MINUTES = 30;
+const DAY_S = 86_400;
 
 /** A series, and its start + what each minute adds: while all is well, and in trouble. */
 type Series = readonly [string, string, string];
@@ -52,17 +53,40 @@ const CASES: Readonly<Record<string, readonly Series[]>> = {
   HoldfastStaleWritesRefused: rises('holdfast_fencing_refusals_total'),
   HoldfastForcedRelease: rises('holdfast_leases_ended_total{cause="forced"}'),
   HoldfastSpansLost: rises('holdfast_spans_total{state="dropped"}'),
+  HoldfastNamesListed: [['holdfast_names_listed_total', '0+6000', '0+60000']],
+  HoldfastNamesGuessed: [['holdfast_names_missed_total', '0+600', '0+6000']],
+  HoldfastForbidden: [['holdfast_forbidden_total', '0+1', '0+100']],
+  HoldfastWatchFanOut: stands('holdfast_watch_fan_out', 100, 2_000),
+  HoldfastAuthenticationFails: [['holdfast_unauthenticated_total', '0+1', '0+100']],
+  HoldfastQuotaRefusals: [
+    ...rises('holdfast_quota_refusals_total'),
+    ...rises('holdfast_rate_limited_total'),
+  ],
+  HoldfastAuditNotesDropped: rises('holdfast_audit_notes_dropped_total'),
+  // The clock of promtool starts at 0.
+  HoldfastCertificateExpiresSoon: stands(
+    'holdfast_tls_expiry_time_seconds',
+    15 * DAY_S,
+    13 * DAY_S,
+  ),
+  HoldfastCertificateExpires: stands('holdfast_tls_expiry_time_seconds', 3 * DAY_S, DAY_S),
+  HoldfastCertificateReloadFails: rises('holdfast_tls_reloads_total{outcome="failed"}'),
 };
 
-function ruleTest(alert: string, all: readonly Series[], isIll: boolean): object {
+/** Rules that compare with the past day. A level that has lasted this long is the usual one. */
+const RELATIVE = ['HoldfastNamesListed', 'HoldfastNamesGuessed', 'HoldfastWatchFanOut'];
+const USUAL_MINUTES = 26 * 60;
+
+function ruleTest(alert: string, all: readonly Series[], isIll: boolean, isUsual = false): object {
+  const minutes = isUsual ? USUAL_MINUTES : MINUTES;
   const expr = `count(ALERTS{alertname="${alert}",alertstate="firing"}) or vector(0)`;
-  const samples = [{ labels: '{}', value: Number(isIll) }];
+  const samples = [{ labels: '{}', value: Number(isIll && !isUsual) }];
   return {
     interval: '1m',
     input_series: all.map(([series, well, ill]) => {
-      return { series, values: `${isIll ? ill : well}x${MINUTES}` };
+      return { series, values: `${isIll ? ill : well}x${minutes}` };
     }),
-    promql_expr_test: [{ expr, eval_time: `${MINUTES}m`, exp_samples: samples }],
+    promql_expr_test: [{ expr, eval_time: `${minutes}m`, exp_samples: samples }],
   };
 }
 
@@ -70,7 +94,8 @@ t.test('every alert rings in its trouble, and not while all is well', async (t) 
   const alerts = readFileSync(RULES, 'utf8').match(/(?<=- alert: )\w+/g) ?? [];
   t.same(Object.keys(CASES).sort(), alerts.sort(), 'each rule has its case');
   const tests = Object.entries(CASES).flatMap(([alert, all]) => {
-    return [ruleTest(alert, all, false), ruleTest(alert, all, true)];
+    const usual = RELATIVE.includes(alert) ? [ruleTest(alert, all, true, true)] : [];
+    return [ruleTest(alert, all, false), ruleTest(alert, all, true), ...usual];
   });
   const folder = t.testdir({ 'test.yml': JSON.stringify({ rule_files: [RULES], tests }) });
   const words = ['test', 'rules', path.join(folder, 'test.yml')];
