@@ -17,6 +17,10 @@ const ALIASES: Readonly<Record<string, string>> = {
   list: 'ls',
   'member ls': 'member list',
   'admin list': 'admin ls',
+  'auth principal ls': 'auth principal list',
+  'auth role ls': 'auth role list',
+  'auth token ls': 'auth token list',
+  'quota ls': 'quota list',
 };
 
 /** The number of arguments that the option at `at` spans; 0 if it is not in `options`. */

@@ -14,6 +14,7 @@ import {
   type OptionSpec,
   type Output,
 } from '../ops/terminal/command.js';
+import { isLastingLimit, messageWithHint } from '../ops/terminal/error-hints.js';
 import { CliError, ExitCode, exitCodeOf } from '../ops/terminal/exit-codes.js';
 import { ProcessOutput, type TextSink } from '../ops/terminal/output.js';
 import { OptionError } from '../server/option-error.js';
@@ -36,6 +37,12 @@ const UNLOCK_ADVICE =
   'holds, use holdfast admin force-release NAME --token N --reason TEXT';
 
 const GROUP_SUMMARIES: Readonly<Record<string, string>> = {
+  auth: 'manage authentication: principals, their tokens and their roles',
+  'auth principal': 'manage principals, the identities of callers',
+  'auth role': 'manage roles, which grant verbs on prefixes of lock names',
+  'auth token': 'manage bearer tokens',
+  quota: 'manage rate limits and quotas',
+  settings: 'read and change the replicated settings',
   member: 'list and change the members of the cluster',
   session: 'manage sessions, which let many leases share one keep-alive',
   admin: 'operator commands: list, force-release, disable, enable, expire a session',
@@ -50,6 +57,7 @@ interface CodedError {
   readonly details?: unknown;
   readonly outcome?: unknown;
   readonly retryable?: unknown;
+  readonly retryAfterMs?: number;
 }
 
 function optionFlags(option: OptionSpec): string {
@@ -84,7 +92,8 @@ function exampleLines(examples: readonly ExampleSpec[]): string {
 /** The usage line after `holdfast`. */
 export function usageOf(spec: CommandSpec): string {
   const args = spec.arguments.map((argument) => {
-    const arg = argument.isVariadic === true ? `-- ${argument.name}…` : argument.name;
+    const word = argument.isList === true ? `${argument.name}…` : argument.name;
+    const arg = argument.isVariadic === true ? `-- ${word}…` : word;
     return argument.isRequired ? arg : `[${arg}]`;
   });
   return [...spec.path, '[options]', ...args].join(' ');
@@ -192,7 +201,8 @@ export class Program {
     const details = spec.details === undefined ? '' : `\n\n${spec.details}`;
     command.description(`${capitalized(spec.summary)}.${details}`);
     for (const argument of spec.arguments) {
-      const arg = argument.isVariadic === true ? `${argument.name}...` : argument.name;
+      const isMany = argument.isVariadic === true || argument.isList === true;
+      const arg = isMany ? `${argument.name}...` : argument.name;
       command.argument(argument.isRequired ? `<${arg}>` : `[${arg}]`, argument.summary);
     }
     for (const option of spec.options) command.addOption(toOption(option));
@@ -202,19 +212,22 @@ export class Program {
       const isText = (arg: unknown): arg is string => typeof arg === 'string';
       await this.runCommand(spec, args.filter(isText), command.optsWithGlobals());
     });
-    this.parentOf(spec).addCommand(command);
+    this.groupAt(spec.path.slice(0, -1)).addCommand(command);
   }
 
-  /** The parent of a subcommand such as `session open`, created on first use. */
-  private parentOf(spec: CommandSpec): Command {
-    const group = spec.path.length > 1 ? spec.path[0] : undefined;
-    if (group === undefined) return this.root;
-    const known = this.root.commands.find((command) => command.name() === group);
+  /** The command at `path`, such as `auth token`. A group is created on first use. */
+  private groupAt(path: readonly string[]): Command {
+    const name = path.at(-1);
+    if (name === undefined) return this.root;
+    const parent = this.groupAt(path.slice(0, -1));
+    const known = parent.commands.find((command) => command.name() === name);
     if (known !== undefined) return known;
-    const made = this.newCommand(group).description(GROUP_SUMMARIES[group] ?? group);
-    const inGroup = this.commands.filter((each) => each.path[0] === group);
+    const made = this.newCommand(name).description(GROUP_SUMMARIES[path.join(' ')] ?? name);
+    const inGroup = this.commands.filter((each) =>
+      path.every((word, at) => each.path[at] === word),
+    );
     made.addHelpText('after', exampleLines(inGroup.flatMap((each) => each.examples)));
-    this.root.addCommand(made);
+    parent.addCommand(made);
     return made;
   }
 
@@ -305,8 +318,10 @@ export function reportFailure(error: unknown, output: Output): number {
     const details = detailsJson(error.details);
     if (error.outcome !== undefined) details['outcome'] = error.outcome;
     if (error.retryable !== undefined) details['retryable'] = error.retryable;
-    output.failure(error.code, error.message, details);
-    return exitCodeOf(error.code);
+    const { retryAfterMs = -1 } = error;
+    if (error.code === 'LIMIT' && retryAfterMs >= 0) details['retry_after_ms'] = retryAfterMs;
+    output.failure(error.code, messageWithHint(error), details);
+    return isLastingLimit(error) ? ExitCode.Refused : exitCodeOf(error.code);
   }
   const text = error instanceof Error ? (error.stack ?? error.message) : String(error);
   output.failure('FAULT', text, {});

@@ -204,7 +204,12 @@ export class Admin {
   ): Promise<ForcedRelease> {
     const fields = { ...attributionOf('forceRelease', options), ...meantBy(target) };
     const { ForceRelease } = Commands;
-    const reply = await this.#send(ForceRelease, { ...fields, name: checkName(name) }, options);
+    const reply = await sendAdmin(
+      this.#dependencies,
+      ForceRelease,
+      { ...fields, name: checkName(name) },
+      options,
+    );
     const { revision, token, since, deadline, principal, metadata } = resultOf(ForceRelease, reply);
     return {
       barrierToken: revision,
@@ -229,12 +234,14 @@ export class Admin {
       throw badRequest('name', `${call}: give a name or a prefix, and not both`);
     }
     const ruled = name === undefined ? { prefix: checkPrefix(prefix) } : { name: checkName(name) };
-    return changeOf(await this.#send(command, { ...ruled, ...attribution }, options));
+    return changeOf(
+      await sendAdmin(this.#dependencies, command, { ...ruled, ...attribution }, options),
+    );
   }
 
   async #expireSession(id: string, options: AdminOptions): Promise<AdminChange> {
     const fields = { ...attributionOf('expireSession', options), target: bytesOfId('session', id) };
-    return changeOf(await this.#send(Commands.ExpireSession, fields, options));
+    return changeOf(await sendAdmin(this.#dependencies, Commands.ExpireSession, fields, options));
   }
 
   async #reportRefusal(
@@ -252,27 +259,31 @@ export class Admin {
       refusals: checkInteger('refusals', refusals, 1),
       guard: checkLine('guard', guard, GUARD_KIND_BYTES_MAX),
     };
-    return changeOf(await this.#send(Commands.ReportRefusal, fields, options));
-  }
-
-  #send<Row extends CommandRow>(
-    command: Row,
-    fields: Arguments<Row>,
-    options: AdminCallOptions | undefined,
-  ): Promise<Reply> {
-    const { context, leader } = this.#dependencies;
-    const request = checkRequestId(options?.requestId) ?? context.clock.randomId();
-    return leader.call({
-      operation: operationOf(command, fields, { request }),
-      deadlineMs: checkDeadline(options?.deadlineMs),
-      isLogged: true,
-      isOwnRequest: options?.requestId === undefined,
-    }).result;
+    return changeOf(await sendAdmin(this.#dependencies, Commands.ReportRefusal, fields, options));
   }
 }
 
+/** Sends an operator's command under its request id. */
+export function sendAdmin<Row extends CommandRow>(
+  { context, leader }: ClientDependencies,
+  command: Row,
+  fields: Arguments<Row>,
+  options: AdminCallOptions | undefined,
+): Promise<Reply> {
+  const request = checkRequestId(options?.requestId) ?? context.clock.randomId();
+  return leader.call({
+    operation: operationOf(command, fields, { request }),
+    deadlineMs: checkDeadline(options?.deadlineMs),
+    isLogged: true,
+    isOwnRequest: options?.requestId === undefined,
+  }).result;
+}
+
 /** The actor and the reason. Throws BAD_REQUEST `actor` or `reason`. */
-function attributionOf(call: string, options: AdminOptions): { actor: string; reason: string } {
+export function attributionOf(
+  call: string,
+  options: AdminOptions,
+): { actor: string; reason: string } {
   const { actor, reason } = checkOptions(call, options, OPTIONS);
   const who = checkLine('actor', actor, OWNER_BYTES_MAX);
   if (who === null) throw badRequest('actor', `${call}: say who asks: actor is missing`);

@@ -3,6 +3,10 @@
  * event loop turn share a frame.
  */
 import type { Member } from '../wire/client/handshake.js';
+import { Auth } from './access/auth.js';
+import { Quotas } from './access/quotas.js';
+import { AccessRequests } from './access/requests.js';
+import { ClusterSettings } from './access/settings.js';
 import { Admin } from './admin.js';
 import { checkOptions, checkSignal } from './arguments.js';
 import { CLOSE_DEADLINE_DEFAULT_MS } from './bounds.js';
@@ -53,6 +57,12 @@ export interface CloseOptions {
 export class Client implements AsyncDisposable {
   /** Operator commands: forced release, disable and enable, session expiry. */
   readonly admin: Admin;
+  /** Authentication: who this client is; principals, tokens and roles. */
+  readonly auth: Auth;
+  /** Rate limits and quotas. */
+  readonly quotas: Quotas;
+  /** The cluster's replicated settings. */
+  readonly settings: ClusterSettings;
   readonly #dependencies: ClientDependencies;
   readonly #locking: Locking;
   readonly #reads: Reads;
@@ -64,6 +74,10 @@ export class Client implements AsyncDisposable {
   constructor(dependencies: ClientDependencies) {
     this.#dependencies = dependencies;
     this.admin = new Admin(dependencies);
+    const access = new AccessRequests(dependencies);
+    this.auth = new Auth(access);
+    this.quotas = new Quotas(access);
+    this.settings = new ClusterSettings(access);
     this.#locking = new Locking(dependencies);
     this.#reads = new Reads(dependencies.leader);
     const { leader, context } = dependencies;

@@ -3,6 +3,26 @@
 
 export type { Member } from '../wire/client/handshake.js';
 export type {
+  Auth,
+  AuthEnabling,
+  CreatedToken,
+  PrincipalChange,
+  RuleChange,
+  TokenTerms,
+} from './access/auth.js';
+export type {
+  Administrator,
+  AuthStatus,
+  Caller,
+  ListedPrincipal,
+  ListedRole,
+  ListedToken,
+  Rule,
+  Verb,
+} from './access/auth-views.js';
+export type { ListedQuota, QuotaLimits, Quotas, QuotaTarget } from './access/quotas.js';
+export type { ClusterSettings, SettingValues } from './access/settings.js';
+export type {
   Admin,
   AdminCallOptions,
   AdminChange,

@@ -39,6 +39,8 @@ export class RefusalBatches implements GuardObserver {
   reports = 0;
   /** Reports that failed. They are not retried. */
   reporterErrors = 0;
+  /** Why the last failed report failed, such as FORBIDDEN; undefined if none has. */
+  lastReporterError: unknown;
   /** Refusals that were not reported, because a batch already had REFUSED_LOCKS_MAX locks. */
   dropped = 0;
   readonly #reporter: RefusalReporter;
@@ -98,8 +100,9 @@ export class RefusalBatches implements GuardObserver {
 
   #report(refusal: Refusal): void {
     this.reports += 1;
-    const onError = (): void => {
+    const onError = (error: unknown): void => {
       this.reporterErrors += 1;
+      this.lastReporterError = error;
     };
     try {
       // The type says void, but the reporter may be async. Count its rejection too.
@@ -109,8 +112,8 @@ export class RefusalBatches implements GuardObserver {
         .then(() => undefined, onError)
         .finally(() => this.#underWay.delete(done));
       this.#underWay.add(done);
-    } catch {
-      onError(); // the write was already refused, so there is no caller to throw to
+    } catch (error) {
+      onError(error); // the write was already refused, so there is no caller to throw to
     }
   }
 }

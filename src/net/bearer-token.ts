@@ -19,9 +19,13 @@ export function hashToken(token: Uint8Array | string): Buffer {
   return createHash('sha256').update(token).digest();
 }
 
+/** The id by which lists and revocations name `token`. */
+export function tokenIdOf(token: string): string {
+  return hashToken(token).toString('hex', 0, TOKEN_ID_BYTES);
+}
+
 /** The prefix lets secret scanners recognise a token. */
 export function newToken(): NewToken {
   const token = `hf_${randomBytes(TOKEN_RANDOM_BYTES).toString('base64url')}`;
-  const hash = hashToken(token);
-  return { token, hash, id: hash.toString('hex', 0, TOKEN_ID_BYTES) };
+  return { token, hash: hashToken(token), id: tokenIdOf(token) };
 }

@@ -1,6 +1,8 @@
 /** `holdfast guard proxy` runs the write proxy, and `holdfast guard lift` ends a quarantine. */
 import { once } from 'node:events';
 import { setTimeout as delay } from 'node:timers/promises';
+import type { Client } from '../../client/client.js';
+import { type HoldfastError, isHoldfastError } from '../../client/errors.js';
 import type { Deadline } from '../../guards/deadline.js';
 import { openDatabase } from '../../guards/open-guard.js';
 import type { RefusalBatches } from '../../guards/refusals.js';
@@ -13,6 +15,7 @@ import {
   type OptionSpec,
 } from '../../ops/terminal/command.js';
 import { parseDuration } from '../../ops/terminal/duration.js';
+import { messageWithHint } from '../../ops/terminal/error-hints.js';
 import { CliError, ExitCode } from '../../ops/terminal/exit-codes.js';
 import { untilStopped } from '../../ops/terminal/shutdown.js';
 import { OptionError } from '../../server/option-error.js';
@@ -70,8 +73,26 @@ async function openReporting(input: CommandInput): Promise<Reporting | null> {
   const { RefusalBatches: Batches } = await import('../../guards/refusals.js');
   const options = readClusterOptions(input);
   const holder = new ClientHolder(options);
-  const client = await holder.connect();
-  const refusals = new Batches(new ClusterReporter(client.admin));
+  let connecting: Promise<Client> | undefined;
+  const connect = (): Promise<Client> => {
+    connecting ??= holder.connect().finally(() => {
+      connecting = undefined;
+    });
+    return connecting;
+  };
+  const note = (what: string, error: HoldfastError): void =>
+    input.output.note(`${what}: ${error.code}: ${messageWithHint(error)}`);
+  // An expired token must not keep the guard from protecting its resource.
+  await connect().catch((error: unknown) => {
+    if (!isHoldfastError(error, 'UNAUTHENTICATED')) throw error;
+    note('refused writes cannot be reported for now', error);
+  });
+  const refusals = new Batches({
+    report: (refusal) =>
+      connect()
+        .then(({ admin }) => new ClusterReporter(admin).report(refusal))
+        .catch((error) => note(`a refusal under ${refusal.lock} was not reported`, error)),
+  });
   const close = async (): Promise<void> => {
     // Closing the client cancels pending reports, so flush them first, for at most --timeout.
     await Promise.race([refusals.flush(), delay(options.timeoutMs, undefined, { ref: false })]);

@@ -3,6 +3,7 @@ import type { CommandSpec } from '../../ops/terminal/command.js';
 import { adminCommands } from './admin.js';
 import { adminListCommand } from './admin-ls.js';
 import { auditCommands } from './audit.js';
+import { authCommands } from './auth.js';
 import { backupCommand } from './backup.js';
 import { devCommand } from './dev.js';
 import { drillCommand } from './drill.js';
@@ -14,10 +15,12 @@ import { guardProxyCommands } from './guard-proxy.js';
 import { keyCommands } from './key.js';
 import { lockCommand } from './lock.js';
 import { memberCommands } from './member.js';
+import { quotaCommands } from './quota.js';
 import { repairCommand } from './repair.js';
 import { restoreCommand } from './restore.js';
 import { serveCommand } from './serve.js';
 import { sessionCommands } from './session.js';
+import { settingsCommands } from './settings.js';
 import { snapshotCommand } from './snapshot.js';
 import { statusCommand } from './status.js';
 import { transferCommand } from './transfer.js';
@@ -47,6 +50,9 @@ export const COMMANDS: readonly CommandSpec[] = [
   ...sessionCommands,
   adminListCommand,
   ...adminCommands,
+  ...authCommands,
+  ...quotaCommands,
+  ...settingsCommands,
   ...guardCommands,
   ...guardProxyCommands,
   drillCommand,

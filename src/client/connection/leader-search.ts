@@ -14,9 +14,9 @@ import {
   formatEndpoint,
   parseEndpoint,
 } from '../../wire/client/transport.js';
-import { BALANCER_ASKS_MAX, SEEK_STAGGER_MS } from '../bounds.js';
+import { BALANCER_ASKS_MAX, RETRY_BACKOFF_MS, SEEK_STAGGER_MS } from '../bounds.js';
 import type { ClientContext } from '../context.js';
-import { asHoldfastError, ErrorCode, HoldfastError } from '../errors.js';
+import { asHoldfastError, ErrorCode, HoldfastError, isHoldfastError } from '../errors.js';
 import type { Timer } from '../time/clock.js';
 import { Call } from './call.js';
 import type { ClusterAddresses } from './cluster-addresses.js';
@@ -201,14 +201,19 @@ export class LeaderSearch implements ConnectionListener {
     connection.send(status);
     status.result.then(
       (reply) => this.#onStatus(connection, reply),
-      (error: unknown) => this.#onSilence(connection, error, true),
+      (error: unknown) => {
+        // A caller without the verb status has to trust the handshake. The pause prevents a tight
+        // loop while the leader does not serve yet.
+        if (!isDenied(error)) this.#onSilence(connection, error, true);
+        else this.#context.after(RETRY_BACKOFF_MS, () => this.#onStatus(connection, null));
+      },
     );
   }
 
-  #onStatus(connection: Connection, reply: Reply): void {
+  #onStatus(connection: Connection, reply: Reply | null): void {
     if (this.#isOver) return;
     this.#unanswered -= 1;
-    if (!connection.isClosed && isServing(reply)) {
+    if (!connection.isClosed && (reply === null || isServing(reply))) {
       this.#find(connection);
       return;
     }
@@ -313,6 +318,10 @@ const SILENCE: ReadonlySet<number> = new Set([
 function silenceReason(connection: Connection, hadHandshake: boolean): string {
   if (connection.endReason === '') return connection.wasOpen ? NO_HANDSHAKE_REPLY : NO_ANSWER;
   return connection.wasOpen && !hadHandshake ? WRONG_PROTOCOL : connection.endReason;
+}
+
+function isDenied(error: unknown): boolean {
+  return isHoldfastError(error, 'FORBIDDEN') || isHoldfastError(error, 'UNAUTHENTICATED');
 }
 
 /** A node whose status lacks the `serving` counter is assumed to be serving. */

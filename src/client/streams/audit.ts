@@ -52,8 +52,16 @@ export interface AuditEvent {
   /** The operator's self-reported name, and the reason. For report_refusal, the kind of guard. */
   readonly askedBy: string | null;
   readonly reason: string | null;
-  /** report_refusal: how many stale tokens the guard refused. */
+  /** report_refusal: how many stale tokens the guard refused. refused: how many attempts. */
   readonly refusals: number | null;
+  /**
+   * A change of access or settings: the command's fields, by their names in HTTP. A privileged read
+   * or an attempt without the verb: `operation`, `node_id` and `address`. It never has a secret.
+   */
+  readonly detail: Readonly<Record<string, string | number>> | null;
+  /** The names of `principal` and `actor`; null for the cluster and for anonymous callers. */
+  readonly principalName: string | null;
+  readonly actorName: string | null;
 }
 
 /** A consumer's position in the stream. Store it as JSON. */
@@ -251,5 +259,8 @@ function eventOf(event: Json): AuditEvent {
     askedBy: textOf(event['asked_by']),
     reason: textOf(event['reason']),
     refusals: typeof refusals === 'number' ? refusals : null,
+    detail: (event['detail'] ?? null) as AuditEvent['detail'],
+    principalName: textOf(event['principal_name']),
+    actorName: textOf(event['actor_name']),
   };
 }

@@ -33,7 +33,7 @@ export type EventType =
   /** New acquires of `name` are rejected. `name` is a prefix when `place` is 1. */
   | 'disabled'
   | 'enabled'
-  /** An operator's command was refused. `cause` is the error code. */
+  /** An operator's command or a privileged read was refused. `cause` is the error code. */
   | 'refused'
   /** A guard rejected `token`, because its resource had seen the token `place`. */
   | 'fenced'
@@ -41,6 +41,12 @@ export type EventType =
   | 'expelled'
   /** A membership change. `place` is the node id, and `cause` is added, promoted or removed. */
   | 'members'
+  /** A principal, token or role, or authentication, was changed. `name` is empty. */
+  | 'access'
+  /** A setting or a quota was changed. `name` is empty. */
+  | 'settings'
+  /** `principal` made a privileged read. `name` is the prefix that it asked for, or empty. */
+  | 'read'
   /** The cluster was restored from a backup, which ends every lease. `name` is empty. */
   | 'restored';
 

@@ -2,19 +2,32 @@
 import type { Json } from '../../views/event-json.js';
 import { formatEvent, shownEventOf } from '../terminal/event-text.js';
 
-/** Formats the self-declared actor and the reason, or a guard's number of refusals. */
+/** Formats the self-declared actor and the reason, or the number of refusals. */
 function attributionIn(event: Json): string {
   const { asked_by: who, reason, refusals } = event;
+  const isNote = event['type'] === 'refused' && typeof refusals === 'number';
+  if (isNote) return refusals === 1 ? '' : ` (${refusals} times)`;
   if (typeof refusals === 'number') return ` (${who ?? 'a guard'}, ${refusals} times)`;
   return typeof reason === 'string' ? ` (${who}: ${reason})` : '';
 }
 
+/** ` [role=jobs prefix=jobs/]`. A value is quoted if it could be mistaken for several. */
+function detailIn({ detail }: Json): string {
+  const pairs = Object.entries(detail ?? {})
+    .filter(([name]) => name !== 'operation')
+    .map(([name, value]) => {
+      return `${name}=${/^[^\s"[\]]+$/.test(String(value)) ? value : JSON.stringify(value)}`;
+    });
+  return pairs.length === 0 ? '' : ` [${pairs.join(' ')}]`;
+}
+
 function byWhom(event: Json): string {
-  const { command, actor } = event;
+  const { command, actor, actor_name: name } = event;
   if (command === null) return 'by time';
   const request = event['request_id'] ?? event['sequence'];
   const named = request === null ? '' : ` ${request}`;
-  return `by ${command}${named} of principal ${actor}${attributionIn(event)}`;
+  const who = name === undefined ? `principal ${actor}` : `${name}, principal ${actor}`;
+  return `by ${command}${named} of ${who}${detailIn(event)}${attributionIn(event)}`;
 }
 
 /**

@@ -3,12 +3,15 @@
  * from them.
  */
 
-/** A positional argument. A variadic one must be last, and takes all remaining arguments. */
+/** A positional argument. A variadic one or a list must be last, and takes all remaining arguments. */
 export interface ArgumentSpec {
   readonly name: string;
   readonly summary: string;
   readonly isRequired: boolean;
+  /** A command to run, whose own flags are not parsed. */
   readonly isVariadic?: boolean;
+  /** Any number of words, between which flags may stand. */
+  readonly isList?: boolean;
 }
 
 /** A flag has no value, a text option has one, and a list option may be repeated. */

@@ -8,7 +8,7 @@ import {
   NO_HANDSHAKE_REPLY,
   type SilentNode,
 } from '../../client/connection/unreachable.js';
-import { HoldfastError } from '../../client/errors.js';
+import { HoldfastError, isHoldfastError } from '../../client/errors.js';
 import type { SettingName } from '../../schema/settings.js';
 import { defaultSettingMs } from '../../server/options.js';
 import { formatDuration } from './duration.js';
@@ -74,4 +74,38 @@ export function explainField(
   const value = values[error.details.field ?? ''];
   if (value === undefined) return error;
   return reworded(error, `${value.option}: ${value.text} ${describeRange(value.range)}`);
+}
+
+/** The fields of a LIMIT that a quota or a setting lifts. */
+const QUOTA_FIELDS = /^(rate|leases|waits|waiters|sessions|watches|results|connections)$/;
+/** The fields of a LIMIT on principals and roles, which waiting does not lift. */
+const ACCESS_FIELDS = /^(tokens|roles|rules|records)$/;
+
+export function isLastingLimit(error: unknown): boolean {
+  return isHoldfastError(error, 'LIMIT') && ACCESS_FIELDS.test(error.details.field ?? '');
+}
+
+function hintFor({ code, message, details, retryAfterMs }: HoldfastError): string {
+  if (code === 'UNAUTHENTICATED') {
+    return (
+      'Set HOLDFAST_AUTH_TOKEN to a token that is neither revoked nor expired, or give ' +
+      '--auth-token-file, or --tls-cert and --tls-key'
+    );
+  }
+  // FORBIDDEN is also the answer to a wrong session secret.
+  if (code === 'FORBIDDEN' && message.includes('lacks the verb')) {
+    return 'See its rules with holdfast auth whoami; holdfast auth role grant adds one';
+  }
+  if (code === 'LIMIT' && QUOTA_FIELDS.test(details.field ?? '')) {
+    const when = retryAfterMs > 0 ? `in ${formatDuration(retryAfterMs)}` : 'later';
+    return `Try again ${when}; holdfast quota list and holdfast settings get show the limits`;
+  }
+  if (!message.includes('needs feature level')) return '';
+  return 'The level rises when every member is up and runs this version; see holdfast member list';
+}
+
+/** The error's message, with the next step if credentials, rights, a quota or a version refused. */
+export function messageWithHint(error: { readonly message: string }): string {
+  const hint = error instanceof HoldfastError ? hintFor(error) : '';
+  return hint === '' ? error.message : `${error.message.replace(/\.$/, '')}. ${hint}`;
 }

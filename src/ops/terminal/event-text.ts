@@ -55,6 +55,12 @@ function whatOf({ type, token, place, cause }: ShownEvent): string {
       return 'a session was ended by an operator';
     case 'members':
       return `node ${place} is ${cause}`;
+    case 'access':
+      return 'principals, tokens, roles or authentication changed';
+    case 'settings':
+      return 'a setting or a quota changed';
+    case 'read':
+      return 'a privileged read';
     case 'restored':
       return 'the cluster was restored: every lease is gone';
     default:

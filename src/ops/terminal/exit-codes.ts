@@ -32,9 +32,11 @@ export const EXIT_MEANINGS: Readonly<Record<ExitCode, string>> = {
     'afterwards that the lease had ended.',
   [ExitCode.Fault]: 'A bug in holdfast, or its watchdog was killed. Please report it.',
   [ExitCode.Disk]: 'The node’s data directory is damaged. The message says what to do.',
-  [ExitCode.Busy]: 'The lock is held or disabled, or the wait timed out. Try again later.',
+  [ExitCode.Busy]:
+    'The lock is held or disabled, the wait timed out, or a quota is used up. Try again later.',
   [ExitCode.Unknown]: 'The request may have taken effect. Check before trying again.',
-  [ExitCode.Forbidden]: 'Not allowed.',
+  [ExitCode.Forbidden]:
+    'The credentials are missing or not valid, or the principal lacks the verb.',
   [ExitCode.Configuration]:
     'The node cannot start: its data directory or members are wrong, or its port is taken.',
   [ExitCode.NotExecutable]: '`lock`: the command was found and could not be started.',
@@ -133,6 +135,18 @@ export const CLI_CODES = {
   MAJORITY_SURVIVES: {
     status: ExitCode.Refused,
     meaning: '`unsafe-recover`: a majority survives, so start those nodes instead.',
+  },
+  PRINCIPAL_EXISTS: {
+    status: ExitCode.Refused,
+    meaning: '`auth principal add`: a principal has this name.',
+  },
+  NO_ADMINISTRATOR: {
+    status: ExitCode.Refused,
+    meaning: '`auth enable`: no administrator could log in.',
+  },
+  NOT_CONFIRMED: {
+    status: ExitCode.Refused,
+    meaning: '`auth enable`: the question was not answered with yes.',
   },
   GUARD_FAILED: {
     status: ExitCode.Unavailable,

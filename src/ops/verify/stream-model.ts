@@ -31,7 +31,10 @@ export interface StreamFaults {
 }
 
 /** Event types that change no lock's state. */
-const INFORMATIONAL: ReadonlySet<unknown> = new Set(['refused', 'fenced', 'expelled', 'members']);
+const INFORMATIONAL: ReadonlySet<unknown> = new Set([
+  ...['refused', 'fenced', 'expelled', 'members'],
+  ...['access', 'settings', 'read'],
+]);
 
 /** A lock's live state, as read from a node. */
 export interface ShownLock {
@@ -291,7 +294,9 @@ export class StreamModel {
       this.blockCrc = 0;
       this.isBlockWhole = true;
     }
-    this.blockCrc = crc32(JSON.stringify(event), this.blockCrc);
+    // A node adds the names when it is asked, and forgets those of long-removed principals.
+    const logged = { ...event, principal_name: undefined, actor_name: undefined };
+    this.blockCrc = crc32(JSON.stringify(logged), this.blockCrc);
     if (at !== BLOCK_REVISIONS - 1 || !this.isBlockWhole) return;
     this.blocks.set((revision - at) / BLOCK_REVISIONS, this.blockCrc);
   }

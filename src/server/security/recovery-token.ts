@@ -19,11 +19,31 @@ export const RECOVERY_TOKEN_MS = 3_600_000;
 const FILE_NAME = 'recovery-token';
 const CONTENT = /^([0-9a-f]{64}) (\d{1,15})\n$/;
 
-/** Returns the token, which is valid for RECOVERY_TOKEN_MS from now. Only its hash is written. */
-export function writeRecoveryToken(dataFolder: string): string {
+/** The node's user must be able to read the file, whoever writes it and with whatever umask. */
+function writeForNode(dataFolder: string, line: string): void {
+  const file = path.join(dataFolder, FILE_NAME);
+  fs.rmSync(file, { force: true });
+  // With `wx`, root follows no link that the node's user may have put there.
+  const handle = fs.openSync(file, 'wx');
+  try {
+    fs.fchmodSync(handle, 0o644);
+    const { uid, gid } = fs.statSync(dataFolder);
+    if (process.getuid?.() === 0) fs.fchownSync(handle, uid, gid);
+    fs.writeFileSync(handle, line);
+    fs.fsyncSync(handle);
+  } finally {
+    fs.closeSync(handle);
+  }
+}
+
+/**
+ * Returns the token, which is valid for RECOVERY_TOKEN_MS from now. Only its hash is written. Of
+ * several nodes, the first to reach the leader has it added.
+ */
+export function writeRecoveryToken(...dataFolders: readonly string[]): string {
   const { token, hash } = newToken();
   const line = `${Buffer.from(hash).toString('hex')} ${Date.now() + RECOVERY_TOKEN_MS}\n`;
-  fs.writeFileSync(path.join(dataFolder, FILE_NAME), line, { flush: true });
+  for (const dataFolder of dataFolders) writeForNode(dataFolder, line);
   return token;
 }
 
@@ -55,6 +75,8 @@ export async function submitRecoveryToken(
   );
   if (reply === null) return;
   fs.rmSync(file);
+  // The request ids come from the token, so a mismatch means that another node was first.
+  if (reply.code === ErrorCode.RequestMismatch) return;
   if (reply.code === ErrorCode.Ok) logger.warn({}, 'the recovery token is valid now');
   else logger.error({}, `the recovery token was refused: ${reply.message || codeName(reply.code)}`);
 }

@@ -33,7 +33,7 @@ export function* explainSteps(target: ExplainTarget): ExplainSteps {
   if (known !== null) return yield* explained(target, known);
   const event = yield* eventAt(revisionIn(first));
   const rule = event !== null && isRuleOfMany(event) ? ruleRowOf(event) : null;
-  if (event === null || rule !== null) return withoutLock(first, rule);
+  if (event === null || rule !== null || event['name'] === '') return withoutLock(first, rule);
   return yield* explained(target, String(event['name']));
 }
 

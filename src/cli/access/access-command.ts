@@ -1,0 +1,81 @@
+/** What the commands for authentication, quotas and settings share: flags, connecting and output. */
+import type { AdminChange, AdminOptions, Client } from '../../client/index.js';
+import { readClusterOptions } from '../../ops/cluster/cluster-options.js';
+import { CLUSTER_OPTIONS, type CommandInput, type OptionSpec } from '../../ops/terminal/command.js';
+import { ExitCode } from '../../ops/terminal/exit-codes.js';
+import { formatTable } from '../../ops/terminal/output.js';
+import { ATTRIBUTION_OPTIONS, readAttribution } from '../attribution.js';
+
+const REASON_DEFAULT = 'no reason given';
+
+/** The flags of every command that changes something. */
+export const CHANGE_OPTIONS: readonly OptionSpec[] = [
+  ...ATTRIBUTION_OPTIONS.map((option) =>
+    option.name === 'reason' ? { ...option, defaultText: REASON_DEFAULT } : option,
+  ),
+  ...CLUSTER_OPTIONS,
+];
+
+/** The deadline of each of a command's requests. */
+export interface Deadline {
+  readonly deadlineMs: number;
+}
+
+/** Runs `work` with a client of any node. */
+export async function reading<T>(
+  input: CommandInput,
+  work: (client: Client, deadline: Deadline) => Promise<T>,
+  needs: 'leader' | 'node' = 'node',
+): Promise<T> {
+  const options = readClusterOptions(input);
+  const { withClient } = await import('../../ops/cluster/client-holder.js');
+  return withClient(options, needs, (client) => work(client, { deadlineMs: options.timeoutMs }));
+}
+
+/** Runs `work` with a client of the leader. */
+export function changing<T>(
+  input: CommandInput,
+  work: (client: Client, why: AdminOptions, deadline: Deadline) => Promise<T>,
+): Promise<T> {
+  const text = (name: string): string | undefined =>
+    name === 'reason' ? input.text(name) || REASON_DEFAULT : input.text(name);
+  const attribution = readAttribution({ ...input, text });
+  const attributed = (client: Client, deadline: Deadline): Promise<T> =>
+    work(client, { ...attribution, ...deadline }, deadline);
+  return reading(input, attributed, 'leader');
+}
+
+export async function collect<Item>(items: AsyncIterable<Item>): Promise<Item[]> {
+  const all: Item[] = [];
+  for await (const item of items) all.push(item);
+  return all;
+}
+
+/** The names in arguments or repeated flags, each of which may have several with commas between. */
+export function splitNames(given: readonly string[]): string[] {
+  return given.flatMap((text) => text.split(',').map((name) => name.trim())).filter(Boolean);
+}
+
+/** Prints `json` with the revision, or what was done and whether it changed anything. */
+export function printChange(
+  input: CommandInput,
+  { revision }: AdminChange,
+  json: object,
+  done: string,
+): number {
+  const when = revision === 0 ? 'nothing changed' : `revision ${revision}`;
+  input.output.result({ ...json, revision }, [`${done} (${when})`]);
+  return ExitCode.Ok;
+}
+
+/** Prints `{ [what]: json }`, or a table whose first row is its heading. */
+export function printList(
+  input: CommandInput,
+  what: string,
+  json: readonly object[],
+  rows: readonly (readonly string[])[],
+): number {
+  input.output.result({ [what]: json }, json.length === 0 ? [] : formatTable(rows));
+  if (json.length === 0 && !input.output.isJson) input.output.note(`there are no ${what}`);
+  return ExitCode.Ok;
+}

@@ -1,0 +1,133 @@
+/** `holdfast auth principal …`: creates, changes, removes and lists principals. */
+import { checkAccessName } from '../../client/access/requests.js';
+import type { ListedPrincipal } from '../../client/index.js';
+import {
+  CLUSTER_OPTIONS,
+  type CommandInput,
+  type CommandSpec,
+  type OptionSpec,
+} from '../../ops/terminal/command.js';
+import { CliError } from '../../ops/terminal/exit-codes.js';
+import { holdfastCommand } from '../../views/shell-quote.js';
+import {
+  CHANGE_OPTIONS,
+  changing,
+  collect,
+  printChange,
+  printList,
+  reading,
+  splitNames,
+} from './access-command.js';
+import { tokenJson } from './token-commands.js';
+
+async function put(input: CommandInput, mustBeNew: boolean): Promise<number> {
+  const name = checkAccessName('principal', input.args[0] ?? '');
+  const givenRoles = input.list('role');
+  const givenTenant = input.text('tenant');
+  const change = {
+    roles: givenRoles.length === 0 ? undefined : [...new Set(splitNames(givenRoles))].sort(),
+    tenant: givenTenant === '' ? null : givenTenant,
+  };
+  return changing(input, async (client, why, deadline) => {
+    const all = await collect(client.auth.principals(deadline));
+    const known = all.find((principal) => principal.name === name);
+    if (mustBeNew && known !== undefined) {
+      const command = holdfastCommand('auth principal set', name);
+      throw new CliError('PRINCIPAL_EXISTS', `${name} exists; change it with ${command}`);
+    }
+    const made = await client.auth.setPrincipal(name, change, why);
+    const { roles = known?.roles ?? [], tenant = known?.tenant ?? null } = change;
+    const has = `roles: ${roles.join(', ') || 'none'}; tenant: ${tenant ?? 'none'}`;
+    const json = { principal: name, created: known === undefined, roles, tenant };
+    return printChange(
+      input,
+      made,
+      json,
+      `principal ${name} is ${known ? 'set' : 'added'}; ${has}`,
+    );
+  });
+}
+
+async function remove(input: CommandInput): Promise<number> {
+  const [principal = ''] = input.args;
+  const change = await changing(input, (client, why) =>
+    client.auth.removePrincipal(principal, why),
+  );
+  return printChange(input, change, { principal }, `principal ${principal} is removed`);
+}
+
+function rowOf({ name, number, tenant, roles, tokens, usage }: ListedPrincipal): string[] {
+  const counts = [tokens.length, usage.leases, usage.waits, usage.sessions, usage.results];
+  return [name, String(number), tenant ?? '-', roles.join() || '-', ...counts.map(String)];
+}
+
+async function list(input: CommandInput): Promise<number> {
+  const all = await reading(input, (client, deadline) => collect(client.auth.principals(deadline)));
+  const json = all.map(({ name, number, tenant, roles, tokens, usage }) => {
+    return { principal: name, number, tenant, roles, tokens: tokens.map(tokenJson), usage };
+  });
+  const heading = 'principal number tenant roles tokens leases waits sessions results'.split(' ');
+  return printList(input, 'principals', json, [heading, ...all.map(rowOf)]);
+}
+
+const NAME = { name: 'NAME', summary: 'up to 64 letters, digits and . _ @ -', isRequired: true };
+const OPTIONS: readonly OptionSpec[] = [
+  {
+    name: 'role',
+    kind: 'list',
+    value: 'ROLE,…',
+    summary: 'all its roles; may be repeated; empty for none',
+  },
+  {
+    name: 'tenant',
+    kind: 'text',
+    value: 'TENANT',
+    summary: 'the group whose quota it shares; empty for none',
+  },
+  ...CHANGE_OPTIONS,
+];
+
+export const principalCommands: readonly CommandSpec[] = [
+  {
+    path: ['auth', 'principal', 'add'],
+    summary: 'create a principal',
+    details:
+      'It logs in with a token from `auth token create`, or with a client certificate whose ' +
+      'common name is NAME. The role admin is built in; `auth role grant` creates others. Exits ' +
+      'with 1 if the principal exists.',
+    arguments: [NAME],
+    options: OPTIONS,
+    examples: [
+      { args: 'auth principal add root --role admin', description: 'an administrator' },
+      { args: 'auth principal add worker --role jobs --tenant shop', description: 'a service' },
+    ],
+    run: (input) => put(input, true),
+  },
+  {
+    path: ['auth', 'principal', 'set'],
+    summary: 'change a principal’s roles or tenant, and create it if it does not exist',
+    details: '--role replaces all its roles. What is not named stays as it is.',
+    arguments: [NAME],
+    options: OPTIONS,
+    examples: [{ args: 'auth principal set worker --role jobs,reader', description: 'two roles' }],
+    run: (input) => put(input, false),
+  },
+  {
+    path: ['auth', 'principal', 'remove'],
+    summary: 'remove a principal with its tokens, and end its connections',
+    details: 'Its leases last until they expire. The last administrator cannot be removed.',
+    arguments: [NAME],
+    options: CHANGE_OPTIONS,
+    examples: [{ args: 'auth principal remove worker', description: 'a retired service' }],
+    run: remove,
+  },
+  {
+    path: ['auth', 'principal', 'list'],
+    summary: 'list the principals with their roles and what they use',
+    details: 'Holders, waiters and events name a principal by its number.',
+    arguments: [],
+    options: CLUSTER_OPTIONS,
+    examples: [{ args: 'auth principal list', description: 'all principals' }],
+    run: list,
+  },
+];

@@ -1,0 +1,141 @@
+/** `holdfast auth role …` and `auth verbs`: what roles grant, and what can be granted. */
+import type { Rule, Verb } from '../../client/index.js';
+import {
+  CLUSTER_OPTIONS,
+  type CommandInput,
+  type CommandSpec,
+  type OptionSpec,
+} from '../../ops/terminal/command.js';
+import { GRANTABLE_VERBS, VERB_ROWS } from '../../schema/verbs.js';
+import { OptionError } from '../../server/option-error.js';
+import {
+  CHANGE_OPTIONS,
+  changing,
+  collect,
+  printChange,
+  printList,
+  reading,
+  splitNames,
+} from './access-command.js';
+
+/** The locks of a rule, as `jobs/*`, and its verbs. */
+export function ruleCells({ prefix, verbs }: Rule): string[] {
+  return [`${prefix}*`, verbs.join()];
+}
+
+/** `verbs` is undefined if none are given. */
+function readRule(input: CommandInput): { role: string; verbs?: Verb[]; prefix: string } {
+  const [role = '', ...words] = input.args;
+  const prefix = input.text('prefix') ?? '';
+  return { role, prefix, ...(words.length > 0 && { verbs: splitNames(words) as Verb[] }) };
+}
+
+function describeRule(verbs: readonly string[] | undefined, prefix: string): string {
+  const where = prefix === '' ? 'everywhere' : `on names that start with ${prefix}`;
+  return `${verbs?.join(', ') ?? 'the verbs granted'} ${where}`;
+}
+
+async function grant(input: CommandInput): Promise<number> {
+  const { role, verbs = [], prefix } = readRule(input);
+  if (verbs.length === 0) throw new OptionError('VERB', 'is required; see holdfast auth verbs');
+  const change = await changing(input, (client, why) =>
+    client.auth.grant(role, { verbs, prefix }, why),
+  );
+  if (prefix.endsWith('*'))
+    input.output.note('a prefix is not a pattern: its * is part of the name');
+  const done = `role ${role} has ${describeRule(verbs, prefix)}`;
+  return printChange(input, change, { role, verbs, prefix }, done);
+}
+
+async function revoke(input: CommandInput): Promise<number> {
+  const { role, ...rule } = readRule(input);
+  const change = await changing(input, (client, why) => client.auth.revoke(role, rule, why));
+  const done = `role ${role} has lost ${describeRule(rule.verbs, rule.prefix)}`;
+  return printChange(input, change, { role, verbs: null, ...rule }, done);
+}
+
+async function remove(input: CommandInput): Promise<number> {
+  const [role = ''] = input.args;
+  const change = await changing(input, (client, why) => client.auth.removeRole(role, why));
+  return printChange(input, change, { role }, `role ${role} is removed`);
+}
+
+async function list(input: CommandInput): Promise<number> {
+  const roles = await reading(input, (client, deadline) => collect(client.auth.roles(deadline)));
+  const rows = roles.flatMap(({ name, rules }) =>
+    rules.length === 0 ? [[name, '-', '-']] : rules.map((rule) => [name, ...ruleCells(rule)]),
+  );
+  const json = roles.map(({ name, rules }) => ({ role: name, rules }));
+  return printList(input, 'roles', json, [['role', 'names', 'verbs'], ...rows]);
+}
+
+async function listVerbs(input: CommandInput): Promise<number> {
+  const json = GRANTABLE_VERBS.map((verb) => {
+    const { scope, meaning, includesRead = false } = VERB_ROWS[verb];
+    return { verb, scope, includes_read: includesRead, meaning };
+  });
+  const rows = json.map(({ verb, scope, includes_read: includesRead, meaning }) => [
+    verb,
+    scope === 'name' ? 'a prefix' : 'the cluster',
+    includesRead ? `${meaning}; includes read` : meaning,
+  ]);
+  return printList(input, 'verbs', json, [['verb', 'granted on', 'allows'], ...rows]);
+}
+
+const ROLE = { name: 'ROLE', summary: 'the role', isRequired: true };
+const VERBS = { name: 'VERB', summary: 'see `auth verbs`; commas separate too', isList: true };
+const PREFIX: OptionSpec = {
+  name: 'prefix',
+  kind: 'text',
+  value: 'PREFIX',
+  summary: 'the locks whose names start with it',
+  defaultText: 'every lock',
+};
+
+export const roleCommands: readonly CommandSpec[] = [
+  {
+    path: ['auth', 'role', 'grant'],
+    summary: 'add verbs under a prefix to a role, which is created if it does not exist',
+    details: 'A verb that concerns the whole cluster, such as status, takes no prefix.',
+    arguments: [ROLE, { ...VERBS, isRequired: true }],
+    options: [PREFIX, ...CHANGE_OPTIONS],
+    examples: [
+      { args: 'auth role grant jobs lock list watch --prefix jobs/', description: 'a service' },
+      { args: 'auth role grant monitor status metrics', description: 'a role for Prometheus' },
+    ],
+    run: grant,
+  },
+  {
+    path: ['auth', 'role', 'revoke'],
+    summary: 'take back verbs that a role was granted under exactly this prefix',
+    details: 'Without VERB it takes back all of them. Watches that are no longer allowed end.',
+    arguments: [ROLE, { ...VERBS, isRequired: false }],
+    options: [PREFIX, ...CHANGE_OPTIONS],
+    examples: [{ args: 'auth role revoke jobs list --prefix jobs/', description: 'one verb' }],
+    run: revoke,
+  },
+  {
+    path: ['auth', 'role', 'remove'],
+    summary: 'remove a role that nobody has',
+    arguments: [ROLE],
+    options: CHANGE_OPTIONS,
+    examples: [{ args: 'auth role remove jobs', description: 'with all its rules' }],
+    run: remove,
+  },
+  {
+    path: ['auth', 'role', 'list'],
+    summary: 'list the roles with their rules',
+    arguments: [],
+    options: CLUSTER_OPTIONS,
+    examples: [{ args: 'auth role list', description: 'a line for each rule' }],
+    run: list,
+  },
+  {
+    path: ['auth', 'verbs'],
+    summary: 'list the verbs that a role can grant',
+    arguments: [],
+    options: [],
+    examples: [{ args: 'auth verbs', description: 'needs no cluster' }],
+    run: listVerbs,
+  },
+];

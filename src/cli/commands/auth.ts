@@ -1,0 +1,205 @@
+/**
+ * `holdfast auth …`: shows and switches authentication, and recovers from a lost token. The commands
+ * for principals, roles and tokens are in ../access.
+ */
+import path from 'node:path';
+import { createInterface } from 'node:readline';
+import type { Administrator, AuthStatus } from '../../client/index.js';
+import {
+  CLUSTER_OPTIONS,
+  type CommandInput,
+  type CommandSpec,
+} from '../../ops/terminal/command.js';
+import { CliError, ExitCode } from '../../ops/terminal/exit-codes.js';
+import { formatTable } from '../../ops/terminal/output.js';
+import { OptionError } from '../../server/option-error.js';
+import { CHANGE_OPTIONS, changing, printChange, reading } from '../access/access-command.js';
+import { principalCommands } from '../access/principal-commands.js';
+import { roleCommands, ruleCells } from '../access/role-commands.js';
+import { describeExpiry, isExpired, tokenCommands, tokenJson } from '../access/token-commands.js';
+
+function describeAdministrator({ name, tokens }: Administrator): string {
+  const each = tokens.map((token) => `token ${token.id} ${describeExpiry(token)}`);
+  return `${name}: ${each.join(', ') || 'no token, so it needs a client certificate'}`;
+}
+
+async function status(input: CommandInput): Promise<number> {
+  const found = await reading(input, (client, deadline) => client.auth.status(deadline));
+  const { isAuthEnabled, anonymousRole, tls } = found;
+  const administrators = found.administrators.map(({ name, tokens }) => {
+    return { principal: name, tokens: tokens.map(tokenJson) };
+  });
+  const anonymous = anonymousRole === null ? 'are refused' : `have the role ${anonymousRole}`;
+  const described = found.administrators.map(describeAdministrator);
+  input.output.result(
+    { auth_enabled: isAuthEnabled, anonymous_role: anonymousRole, tls, administrators },
+    formatTable([
+      ['authentication', isAuthEnabled ? 'on' : 'off'],
+      ['anonymous callers', isAuthEnabled ? anonymous : 'may do everything'],
+      ['tls', tls],
+      ['administrators', described[0] ?? 'none'],
+      ...described.slice(1).map((text) => ['', text]),
+    ]),
+  );
+  return ExitCode.Ok;
+}
+
+async function whoAmI(input: CommandInput): Promise<number> {
+  const caller = await reading(input, (client, deadline) => client.auth.whoAmI(deadline));
+  const { isAuthEnabled, tokenId, ...rest } = caller;
+  const { principal, number, tenant, roles, rules } = rest;
+  const lines = formatTable([
+    ['principal', `${principal} (number ${number})`],
+    ...(isAuthEnabled ? [] : [['authentication', 'off: every caller may do everything']]),
+    ...(tokenId === null ? [] : [['token', tokenId]]),
+    ...(tenant === null ? [] : [['tenant', tenant]]),
+    ...(isAuthEnabled ? [['roles', roles.join(', ') || 'none']] : []),
+    ...(isAuthEnabled ? rules.map((rule) => ['rule', ruleCells(rule).join('  ')]) : []),
+  ]);
+  input.output.result({ auth_enabled: isAuthEnabled, ...rest, token_id: tokenId }, lines);
+  return ExitCode.Ok;
+}
+
+/** Only under tls=required is it certain that a client certificate can be presented. */
+function demandAdministrator({ administrators, tls }: AuthStatus): void {
+  const [first] = administrators;
+  if (first === undefined) {
+    const steps = 'holdfast auth principal add root --role admin; holdfast auth token create root';
+    throw new CliError('NO_ADMINISTRATOR', `there is no administrator. Create one: ${steps}`);
+  }
+  const hasToken = administrators.some(({ tokens }) => !tokens.every(isExpired));
+  if (hasToken || tls === 'required') return;
+  const step = `holdfast auth token create ${first.name}`;
+  throw new CliError('NO_ADMINISTRATOR', `no administrator has a valid token. Create one: ${step}`);
+}
+
+/** Resolves with '' at the end of input and on Ctrl-C. */
+function ask(question: string): Promise<string> {
+  const terminal = createInterface({ input: process.stdin, output: process.stderr });
+  return new Promise<string>((resolve) => {
+    terminal.once('close', () => resolve(''));
+    terminal.question(question, resolve);
+  }).finally(() => terminal.close());
+}
+
+async function confirm(input: CommandInput): Promise<void> {
+  if (input.flag('yes')) return;
+  if (input.output.isJson || !process.stdin.isTTY || !process.stderr.isTTY) {
+    throw new OptionError('--yes', 'is required to confirm these administrators without a prompt');
+  }
+  const answer = await ask('Can one of them log in? Turn authentication on? [y/N] ');
+  if (!/^y(es)?$/i.test(answer.trim())) throw new CliError('NOT_CONFIRMED', 'nothing was changed');
+}
+
+async function enable(input: CommandInput): Promise<number> {
+  const anonymousRole = input.text('anonymous-role') || undefined;
+  const anonymous = anonymousRole === undefined ? 'are refused' : `have the role ${anonymousRole}`;
+  return changing(input, async (client, why, deadline) => {
+    const found = await client.auth.status(deadline);
+    demandAdministrator(found);
+    for (const each of found.administrators) {
+      input.output.note(`administrator ${describeAdministrator(each)}`);
+    }
+    if (found.anonymousRole !== null && found.anonymousRole !== anonymousRole) {
+      input.output.note(`anonymous callers will lose the role ${found.anonymousRole}`);
+    }
+    await confirm(input);
+    const administrators = found.administrators.map(({ name }) => name);
+    const change = await client.auth.enable({ anonymousRole, administrators }, why);
+    const json = { auth_enabled: true, anonymous_role: anonymousRole ?? null, administrators };
+    return printChange(input, change, json, `authentication is on; anonymous callers ${anonymous}`);
+  });
+}
+
+async function disable(input: CommandInput): Promise<number> {
+  const change = await changing(input, (client, why) => client.auth.disable(why));
+  const done = 'authentication is off; every caller may do everything';
+  return printChange(input, change, { auth_enabled: false }, done);
+}
+
+async function recover(input: CommandInput): Promise<number> {
+  const given = input.text('data');
+  if (!given) throw new OptionError('--data', 'is required: the data directory of one member');
+  const folder = path.resolve(given);
+  const { recoverAccess } = await import('../../ops/recovery/lost-token.js');
+  const { token, principal, nodeId, expiresAtMs } = recoverAccess(folder);
+  const json = { token, principal, node_id: nodeId, expires_at: expiresAtMs, data: folder };
+  input.output.result(json, [token]);
+  input.output.note(
+    `restart node ${nodeId}; the token is then valid for the administrator ${principal}, until ` +
+      'an hour from now. Use it to create a lasting token, then run: ' +
+      `holdfast auth principal remove ${principal}`,
+  );
+  return ExitCode.Ok;
+}
+
+export const authCommands: readonly CommandSpec[] = [
+  {
+    path: ['auth', 'status'],
+    summary: 'show whether authentication is on, and who the administrators are',
+    arguments: [],
+    options: CLUSTER_OPTIONS,
+    examples: [{ args: 'auth status', description: 'needs the verb auth' }],
+    run: status,
+  },
+  {
+    path: ['auth', 'whoami'],
+    summary: 'show the principal of these credentials, and what it may do',
+    arguments: [],
+    options: CLUSTER_OPTIONS,
+    examples: [{ args: 'auth whoami', description: 'check the token in HOLDFAST_AUTH_TOKEN' }],
+    run: whoAmI,
+  },
+  {
+    path: ['auth', 'enable'],
+    summary: 'turn authentication on, or change the role of anonymous callers',
+    details:
+      'It lists the administrators with their tokens and asks for confirmation. It refuses if ' +
+      'none could log in, if the list changes meanwhile, and outside loopback without the ' +
+      'setting tls=required. Existing leases and sessions stay usable until they end.',
+    arguments: [],
+    options: [
+      {
+        name: 'anonymous-role',
+        kind: 'text',
+        value: 'ROLE',
+        summary: 'the role of callers without credentials',
+        defaultText: 'they are refused',
+      },
+      { name: 'yes', kind: 'flag', value: '', summary: 'do not ask; required without a terminal' },
+      ...CHANGE_OPTIONS,
+    ],
+    examples: [
+      { args: 'auth enable', description: 'refuse callers without credentials' },
+      {
+        args: 'auth enable --anonymous-role legacy --yes',
+        description: 'keep serving programs that have no token yet',
+      },
+    ],
+    run: enable,
+  },
+  {
+    path: ['auth', 'disable'],
+    summary: 'turn authentication off, so that every caller may do everything',
+    details: 'Principals, tokens and roles are kept.',
+    arguments: [],
+    options: CHANGE_OPTIONS,
+    examples: [{ args: 'auth disable --reason "rollback"', description: 'undo `auth enable`' }],
+    run: disable,
+  },
+  ...principalCommands,
+  ...roleCommands,
+  ...tokenCommands,
+  {
+    path: ['auth', 'recover'],
+    summary: 'get an administrator’s token when all are lost',
+    details:
+      'Run it on a member’s machine, as the node’s user or as root; it contacts no node. It ' +
+      'prints a token and leaves its hash in DIR. When that node is restarted, the cluster gives ' +
+      'the token to the administrator `recovery`. The token expires an hour after this command.',
+    arguments: [],
+    options: [{ name: 'data', kind: 'text', value: 'DIR', summary: 'the member’s data directory' }],
+    examples: [{ args: 'auth recover --data /var/lib/holdfast', description: 'then restart it' }],
+    run: recover,
+  },
+];

@@ -1,0 +1,122 @@
+/** The results of the queries of client.auth, and their decoding. None contains a secret. */
+import type { Verb as AnyVerb } from '../../schema/verbs.js';
+import type { Json } from '../../views/event-json.js';
+import { rowsOf, textOrNull } from './requests.js';
+
+/** What a role can grant. `holdfast auth verbs` describes each. */
+export type Verb = Exclude<AnyVerb, 'self'>;
+
+/** Verbs on the locks whose names start with a prefix. */
+export interface Rule {
+  /** '' for every lock, and for the verbs that concern the whole cluster. */
+  readonly prefix: string;
+  readonly verbs: readonly Verb[];
+}
+
+/** The caller, as the answering node sees it. */
+export interface Caller {
+  /** While it is false, every caller is `anonymous` and may do everything. */
+  readonly isAuthEnabled: boolean;
+  readonly principal: string;
+  /** The number by which holders, waiters and events name the principal. */
+  readonly number: number;
+  readonly tenant: string | null;
+  readonly roles: readonly string[];
+  /** The rules of all its roles. */
+  readonly rules: readonly Rule[];
+  /** The id of the token that it presented; null for a certificate or no credentials. */
+  readonly tokenId: string | null;
+}
+
+export interface ListedToken {
+  /** 16 hexadecimal digits. */
+  readonly id: string;
+  readonly principal: string;
+  /** Wall clock in ms since 1970; null for never. An expired token is listed until revoked. */
+  readonly expiresAtMs: number | null;
+}
+
+/** A principal with the verb `auth`. */
+export interface Administrator {
+  readonly name: string;
+  readonly tokens: readonly ListedToken[];
+}
+
+export interface AuthStatus {
+  readonly isAuthEnabled: boolean;
+  /** The role of callers without credentials; null if they are refused. */
+  readonly anonymousRole: string | null;
+  /** The setting `tls`. */
+  readonly tls: 'optional' | 'required';
+  /** The first 500, by name. */
+  readonly administrators: readonly Administrator[];
+}
+
+export interface ListedPrincipal {
+  readonly name: string;
+  /** The number by which holders, waiters and events name it. It is never reused. */
+  readonly number: number;
+  readonly tenant: string | null;
+  readonly roles: readonly string[];
+  readonly tokens: readonly ListedToken[];
+  /** How much it has now of what quotas limit. */
+  readonly usage: Readonly<Record<'leases' | 'waits' | 'sessions' | 'results', number>>;
+}
+
+export interface ListedRole {
+  readonly name: string;
+  readonly rules: readonly Rule[];
+}
+
+function namesOf(value: unknown): string[] {
+  return rowsOf(value).map(String);
+}
+
+function rulesOf(value: unknown): Rule[] {
+  return rowsOf(value).map(({ prefix, verbs }) => {
+    return { prefix: String(prefix), verbs: namesOf(verbs) as Verb[] };
+  });
+}
+
+function administratorOf({ principal, tokens }: Json): Administrator {
+  const name = String(principal);
+  const tokenOf = ({ token_id: id, expires_at: at }: Json): ListedToken => {
+    return { id: String(id), principal: name, expiresAtMs: typeof at === 'number' ? at : null };
+  };
+  return { name, tokens: rowsOf(tokens).map(tokenOf) };
+}
+
+export function callerOf(answer: Json): Caller {
+  return {
+    isAuthEnabled: answer['auth_enabled'] === true,
+    principal: String(answer['principal']),
+    number: Number(answer['number']),
+    tenant: textOrNull(answer['tenant']),
+    roles: namesOf(answer['roles']),
+    rules: rulesOf(answer['rules']),
+    tokenId: textOrNull(answer['token_id']),
+  };
+}
+
+export function authStatusOf(answer: Json): AuthStatus {
+  return {
+    isAuthEnabled: answer['auth_enabled'] === true,
+    anonymousRole: textOrNull(answer['anonymous_role']),
+    tls: answer['tls'] === 'required' ? 'required' : 'optional',
+    administrators: rowsOf(answer['administrators']).map(administratorOf),
+  };
+}
+
+export function principalOf(row: Json): ListedPrincipal {
+  return {
+    ...administratorOf(row),
+    number: Number(row['number']),
+    tenant: textOrNull(row['tenant']),
+    roles: namesOf(row['roles']),
+    usage: { ...(row['usage'] as ListedPrincipal['usage']) },
+  };
+}
+
+export function roleOf({ role, rules }: Json): ListedRole {
+  return { name: String(role), rules: rulesOf(rules) };
+}

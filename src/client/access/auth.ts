@@ -1,0 +1,220 @@
+/**
+ * The API for authentication: principals, their tokens and roles. A token is drawn in this process,
+ * and only its hash is sent.
+ */
+import { newToken, tokenIdOf } from '../../net/bearer-token.js';
+import { Commands } from '../../schema/commands.js';
+import type { AdminChange, AdminOptions } from '../admin.js';
+import { checkInteger, checkOptions } from '../arguments.js';
+import type { CallOptions } from '../call-options.js';
+import { badRequest } from '../errors.js';
+import { markHandled } from '../mark-handled.js';
+import { checkPrefix } from '../options.js';
+import {
+  type AuthStatus,
+  authStatusOf,
+  type Caller,
+  callerOf,
+  type ListedPrincipal,
+  type ListedRole,
+  type ListedToken,
+  principalOf,
+  roleOf,
+  type Verb,
+} from './auth-views.js';
+import { type AccessRequests, BEARER_TOKEN, checkAccessName, checkNames } from './requests.js';
+
+export interface AuthEnabling {
+  /** The role of callers without credentials. Default: they are refused. */
+  readonly anonymousRole?: string | undefined;
+  /** Reject with BAD_REQUEST unless exactly these are the administrators. */
+  readonly administrators?: readonly string[] | undefined;
+}
+
+/** What is absent stays as it is. */
+export interface PrincipalChange {
+  /** All its roles, at most 16. Each must exist. */
+  readonly roles?: readonly string[] | undefined;
+  /** The group whose quota it shares; null for none. */
+  readonly tenant?: string | null | undefined;
+}
+
+export interface RuleChange {
+  readonly verbs: readonly Verb[];
+  /** Default: every lock. A verb that concerns the whole cluster takes no prefix. */
+  readonly prefix?: string | undefined;
+}
+
+export interface TokenTerms {
+  /** Wall clock in ms since 1970. Default: never. */
+  readonly expiresAtMs?: number | undefined;
+}
+
+export interface CreatedToken extends ListedToken, AdminChange {
+  /** The secret. It is stored nowhere and cannot be shown again. */
+  readonly token: string;
+}
+
+/** The id of a token that is given by its id or as itself. The error never quotes the value. */
+export function checkTokenId(value: string): string {
+  const text = typeof value === 'string' ? value.trim() : '';
+  if (/^[0-9a-f]{16}$/i.test(text)) return text.toLowerCase();
+  if (BEARER_TOKEN.test(text)) return tokenIdOf(text);
+  throw badRequest('token_id', 'give the id of a token, 16 hexadecimal digits, or the token');
+}
+
+function ruleFields(call: string, role: string, rule: Partial<RuleChange>) {
+  const { verbs, prefix = '' } = checkOptions(call, rule, ['verbs', 'prefix']);
+  const subject = checkAccessName('role', role);
+  return { subject, verbs: checkNames('verbs', verbs), rulePrefix: checkPrefix(prefix) };
+}
+
+/**
+ * Every call but whoAmI needs the verb `auth`. A change resolves with revision 0 if nothing
+ * changed. Calls reject with UNAUTHENTICATED, FORBIDDEN, BAD_REQUEST (also for a change that would
+ * leave no administrator), LIMIT, UNSUPPORTED_VERSION (a member runs an earlier version),
+ * OVERLOADED, NO_QUORUM, UNKNOWN_OUTCOME or DEADLINE_PASSED.
+ *
+ * @example
+ * const why = { actor: 'ops@bastion', reason: 'ticket 812' };
+ * await client.auth.grant('jobs', { verbs: ['lock', 'watch'], prefix: 'jobs/' }, why);
+ * await client.auth.setPrincipal('worker', { roles: ['jobs'] }, why);
+ * const { token } = await client.auth.createToken('worker', {}, why);
+ */
+export class Auth {
+  readonly #requests: AccessRequests;
+
+  /** Programs have client.auth. */
+  constructor(requests: AccessRequests) {
+    this.#requests = requests;
+  }
+
+  /** Who this client is, and what it may do. It is answered without a majority too. */
+  whoAmI(options: CallOptions = {}): Promise<Caller> {
+    return markHandled(this.#requests.read('whoAmI', Commands.WhoAmI, options).then(callerOf));
+  }
+
+  /** Whether authentication is on, and who the administrators are. */
+  status(options: CallOptions = {}): Promise<AuthStatus> {
+    const answer = this.#requests.read('status', Commands.AuthStatus, options);
+    return markHandled(answer.then(authStatusOf));
+  }
+
+  /**
+   * Turns authentication on, or replaces the anonymous role. It needs an administrator, and outside
+   * loopback the setting `tls: 'required'`. From then on this client needs credentials too.
+   */
+  enable(enabling: AuthEnabling, options: AdminOptions): Promise<AdminChange> {
+    const fields = () => {
+      const given = checkOptions('enable', enabling, ['anonymousRole', 'administrators']);
+      const { anonymousRole: role, administrators } = given;
+      return {
+        roles: role === undefined ? null : checkAccessName('anonymous_role', role),
+        administrators: checkNames('administrators', administrators),
+      };
+    };
+    return markHandled(this.#requests.change('enable', Commands.AuthEnable, fields, options));
+  }
+
+  /** Lets every caller do everything. Principals, tokens and roles are kept. */
+  disable(options: AdminOptions): Promise<AdminChange> {
+    return markHandled(this.#requests.change('disable', Commands.AuthDisable, () => ({}), options));
+  }
+
+  /** The principals, by name. Each page is linearizable by itself, and has `deadlineMs`. */
+  principals(options: CallOptions = {}): AsyncIterable<ListedPrincipal> {
+    return this.#requests.pages('principals', Commands.Principals, principalOf, options);
+  }
+
+  /** Creates a principal, or changes it. A name has up to 64 letters, digits and `. _ @ -`. */
+  setPrincipal(name: string, change: PrincipalChange, options: AdminOptions): Promise<AdminChange> {
+    const call = 'setPrincipal';
+    const fields = () => {
+      const { roles, tenant } = checkOptions(call, change, ['roles', 'tenant']);
+      return {
+        subject: checkAccessName('principal', name),
+        roles: checkNames('roles', roles),
+        tenant:
+          tenant === undefined ? null : tenant === null ? '' : checkAccessName('tenant', tenant),
+      };
+    };
+    return markHandled(this.#requests.change(call, Commands.PrincipalSet, fields, options));
+  }
+
+  /** Removes a principal with its tokens, and ends its connections. Its leases run out. */
+  removePrincipal(name: string, options: AdminOptions): Promise<AdminChange> {
+    const fields = () => ({ subject: checkAccessName('principal', name) });
+    const { PrincipalRemove } = Commands;
+    return markHandled(this.#requests.change('removePrincipal', PrincipalRemove, fields, options));
+  }
+
+  /** The built-in role `admin`, then the others by name; as principals. */
+  roles(options: CallOptions = {}): AsyncIterable<ListedRole> {
+    return this.#requests.pages('roles', Commands.Roles, roleOf, options);
+  }
+
+  /** Adds verbs under a prefix to a role, which is created if it does not exist. */
+  grant(role: string, rule: RuleChange, options: AdminOptions): Promise<AdminChange> {
+    const fields = () => {
+      const { verbs, ...rest } = ruleFields('grant', role, rule);
+      if (!verbs) throw badRequest('verbs', 'grant: give at least one verb');
+      return { ...rest, verbs };
+    };
+    return markHandled(this.#requests.change('grant', Commands.RoleGrant, fields, options));
+  }
+
+  /**
+   * Takes back verbs that were granted under exactly this prefix; without `verbs`, all of them.
+   * Rejects BAD_REQUEST if one was not granted there.
+   */
+  revoke(role: string, rule: Partial<RuleChange>, options: AdminOptions): Promise<AdminChange> {
+    const fields = () => {
+      const all = ruleFields('revoke', role, rule);
+      if (all.verbs === '') throw badRequest('verbs', 'revoke: verbs is empty; omit it for all');
+      return all;
+    };
+    return markHandled(this.#requests.change('revoke', Commands.RoleRevoke, fields, options));
+  }
+
+  /** Removes a role. Rejects BAD_REQUEST while somebody has it. */
+  removeRole(role: string, options: AdminOptions): Promise<AdminChange> {
+    const fields = () => ({ subject: checkAccessName('role', role) });
+    return markHandled(this.#requests.change('removeRole', Commands.RoleRemove, fields, options));
+  }
+
+  /** The tokens of all principals, without their secrets; as principals. */
+  async *tokens(options: CallOptions = {}): AsyncIterable<ListedToken> {
+    for await (const { tokens } of this.principals(options)) yield* tokens;
+  }
+
+  /**
+   * Gives a principal one more token, up to 16. Each call draws a new one, so repeating a
+   * `requestId` rejects REQUEST_MISMATCH. After UNKNOWN_OUTCOME a token that nobody knows may be
+   * listed.
+   */
+  createToken(principal: string, terms: TokenTerms, options: AdminOptions): Promise<CreatedToken> {
+    return markHandled(this.#createToken(principal, terms, options));
+  }
+
+  /** Revokes a token and ends its connections. Given the token itself, it sends only the id. */
+  revokeToken(idOrToken: string, options: AdminOptions): Promise<AdminChange> {
+    const fields = () => ({ subject: checkTokenId(idOrToken) });
+    return markHandled(this.#requests.change('revokeToken', Commands.TokenRevoke, fields, options));
+  }
+
+  async #createToken(
+    name: string,
+    terms: TokenTerms,
+    options: AdminOptions,
+  ): Promise<CreatedToken> {
+    const call = 'createToken';
+    const principal = checkAccessName('principal', name);
+    const { expiresAtMs: at } = checkOptions(call, terms, ['expiresAtMs']);
+    const expiresAt =
+      at === undefined ? null : checkInteger('expires_at', at, 1, undefined, 'expiresAtMs');
+    const { token, hash, id } = newToken();
+    const fields = () => ({ subject: principal, tokenHash: hash, expiresAt });
+    const { revision } = await this.#requests.change(call, Commands.TokenAdd, fields, options);
+    return { token, id, principal, expiresAtMs: expiresAt, revision };
+  }
+}

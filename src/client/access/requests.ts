@@ -1,0 +1,100 @@
+/** Sends the commands and queries about principals, roles, quotas and settings, and checks lists. */
+import { ACCESS_NAME_BYTES_MAX } from '../../limits.js';
+import type { CommandRow } from '../../schema/define.js';
+import type { Json } from '../../views/event-json.js';
+import { type Arguments, operationOf } from '../../wire/client/encode.js';
+import { type AdminChange, type AdminOptions, attributionOf, sendAdmin } from '../admin.js';
+import { arrayOf, checkOptions, shown } from '../arguments.js';
+import { CALL_OPTIONS, type CallOptions, checkDeadline } from '../call-options.js';
+import { numberAt } from '../connection/reply.js';
+import type { ClientDependencies } from '../dependencies.js';
+import { badRequest, ErrorCode, HoldfastError, isBadRequest } from '../errors.js';
+import { checkLine } from '../options.js';
+
+/** The form of the tokens that createToken makes. */
+export const BEARER_TOKEN = /^hf_[\w-]{43}$/;
+
+/** A name of a principal, role or tenant. Throws BAD_REQUEST `field`. */
+export function checkAccessName(field: string, value: string): string {
+  // A name is stored and audited in clear, so a token in its place must not leave the process.
+  if (typeof value === 'string' && BEARER_TOKEN.test(value.trim())) {
+    throw badRequest(field, `${field} is a bearer token, wanted a name`);
+  }
+  const name = checkLine(field, value, ACCESS_NAME_BYTES_MAX);
+  if (name === null) throw badRequest(field, `${field} is missing`);
+  if (name.includes(',')) throw badRequest(field, `${field} is ${shown(name)}, wanted one name`);
+  return name;
+}
+
+/** Names as the protocol has them, separated by commas; null if absent. Throws BAD_REQUEST. */
+export function checkNames(field: string, value: readonly string[] | undefined): string | null {
+  if (value === undefined) return null;
+  const names = arrayOf(value);
+  if (names === undefined) throw badRequest(field, `${field} is ${typeof value}, wanted an array`);
+  return names.map((name) => checkAccessName(field, name as string)).join();
+}
+
+/** The rows of a list in an answer. Throws BAD_REQUEST `reply`. */
+export function rowsOf(value: unknown): Json[] {
+  if (Array.isArray(value)) return value;
+  throw badRequest('reply', `read a reply: a list is ${typeof value}, wanted an array`);
+}
+
+export function textOrNull(value: unknown): string | null {
+  return typeof value === 'string' ? value : null;
+}
+
+/** A node of an earlier version takes an operation that it does not know for a malformed one. */
+function explainUnknown(error: unknown, { name }: CommandRow): never {
+  if (!isBadRequest(error) || error.details.field !== 'command') throw error;
+  const message = `${name} needs feature level 4; the node runs a version that does not know it`;
+  throw new HoldfastError(ErrorCode.UnsupportedVersion, { message });
+}
+
+export class AccessRequests {
+  readonly #dependencies: ClientDependencies;
+
+  constructor(dependencies: ClientDependencies) {
+    this.#dependencies = dependencies;
+  }
+
+  /** Sends a change. `fields` may throw, and the result then rejects. */
+  async change<Row extends CommandRow>(
+    call: string,
+    command: Row,
+    fields: () => Omit<Arguments<Row>, 'actor' | 'reason'>,
+    options: AdminOptions,
+  ): Promise<AdminChange> {
+    const all = { ...fields(), ...attributionOf(call, options) } as unknown as Arguments<Row>;
+    const reply = await sendAdmin(this.#dependencies, command, all, options).catch((error) =>
+      explainUnknown(error, command),
+    );
+    return { revision: numberAt(reply.fields, 0) };
+  }
+
+  /** The answer to a query, with the names that it has in HTTP. */
+  async read(call: string, query: CommandRow, given: CallOptions, cursor?: string): Promise<Json> {
+    const deadlineMs = checkDeadline(checkOptions(call, given, CALL_OPTIONS).deadlineMs);
+    const operation = operationOf(query, { cursor } as Arguments<CommandRow>);
+    const spec = { operation, deadlineMs, isLogged: false, isRead: true };
+    const { result } = this.#dependencies.leader.call(spec);
+    const [answer] = (await result.catch((error) => explainUnknown(error, query))).fields;
+    if (typeof answer === 'object' && answer !== null) return answer as Json;
+    throw badRequest('reply', `read a reply: the answer is ${typeof answer}, wanted a map`);
+  }
+
+  /** The items of every page. `list` names the member of the answer that has them. */
+  async *pages<Item>(
+    list: string,
+    query: CommandRow,
+    itemOf: (row: Json) => Item,
+    options: CallOptions,
+  ): AsyncGenerator<Item, void, undefined> {
+    let cursor: string | undefined;
+    do {
+      const page = await this.read(list, query, options, cursor);
+      yield* rowsOf(page[list]).map(itemOf);
+      cursor = textOrNull(page['next_cursor']) ?? undefined;
+    } while (cursor !== undefined);
+  }
+}
