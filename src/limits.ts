@@ -213,6 +213,18 @@ export const FORWARD_SLACK_MS = 1_000;
 export const READY_AGE_MS_MAX = 1_500;
 /** A frame must be complete this long after its first byte, or the connection is closed. */
 export const FRAME_TIMEOUT_MS = 30_000;
+/** A client that leaves its replies unread this long, past the bound on them, is disconnected. */
+export const UNREAD_MS_MAX = 120_000;
+/** Connections that may each hold a large incomplete frame before their hello was accepted. */
+export const EARLY_FRAMES_MAX = 32;
+/** From this size on, such a frame counts as large. A hello is smaller. */
+export const EARLY_FRAME_BYTES = 4_096;
+/** The time from accepting a connection to the end of its TLS handshake. */
+export const TLS_HANDSHAKE_MS_MAX = 10_000;
+/** Unfinished TLS handshakes on one port. Full: an older one is closed. */
+export const TLS_HANDSHAKES_MAX = 512;
+/** TLS handshakes that one port starts between two turns, since each takes about 1 ms of CPU. */
+export const TLS_HANDSHAKES_PER_TURN = 4;
 /** A connection closed by the node is read to its end this long, so that a last reply arrives. */
 export const CLOSE_LINGER_MS = 2_000;
 /** An idle connection is probed by TCP after this long: half-open ones go away. */

@@ -25,9 +25,9 @@ export async function withLocalDefaults(
   basePort = BASE_PORT_DEFAULT,
 ): Promise<CommandInput> {
   if (!isLocalCluster(input)) return input;
-  const { timeoutMs } = readClusterOptions(input);
+  const { timeoutMs, credentials } = readClusterOptions(input);
   const all = localNodes('', basePort);
-  const asked = all.map(({ client }) => readStatus(client, timeoutMs));
+  const asked = all.map(({ client }) => readStatus(client, timeoutMs, undefined, credentials));
   const members = (await Promise.any(asked).catch(() => null))?.members ?? [];
   const nodes = all.filter(({ client }) =>
     members.some(({ endpoint }) => formatEndpoint(endpoint) === formatEndpoint(client)),

@@ -9,10 +9,11 @@ import { checkDeadline } from './call-options.js';
 import { Client } from './client.js';
 import { CleanupQueue } from './connection/cleanup-queue.js';
 import { ClusterAddresses } from './connection/cluster-addresses.js';
+import type { Credentials } from './connection/credential-options.js';
 import { checkOneCluster } from './connection/endpoint-check.js';
 import { checkEndpoints } from './connection/endpoints.js';
 import { Leader } from './connection/leader.js';
-import { dialTcp } from './connection/tcp.js';
+import { dialWith } from './connection/tcp.js';
 import { ClientContext } from './context.js';
 import { badRequest } from './errors.js';
 import { Claims, Releases } from './lease/releases.js';
@@ -24,7 +25,7 @@ import { TimeLeft } from './time/time-left.js';
 import type { TracerProvider, Tracing } from './tracing.js';
 
 /** Options of connect(). */
-export interface ConnectOptions {
+export interface ConnectOptions extends Credentials {
   /**
    * Client addresses of some or all nodes, as `host:port`. The other nodes are discovered from
    * them. One string may hold several, separated by commas or white space.
@@ -51,7 +52,8 @@ export interface ConnectOptions {
 /** The clock and the network of a client. */
 export interface ClientEnvironment {
   readonly clock: Clock;
-  readonly dial: Dial;
+  /** Default: TCP, with the credentials of the options. */
+  readonly dial?: Dial;
   /** Shared by the clients of one process. Default: the client has its own. */
   readonly claims?: Claims;
 }
@@ -68,6 +70,9 @@ const CONNECT_OPTIONS: readonly (keyof ConnectOptions)[] = [
   'deadlineMs',
   'needs',
   'tracerProvider',
+  'tls',
+  'authToken',
+  'allowPlainTextToken',
 ];
 
 /** Empty is allowed. Throws BAD_REQUEST `client_name`. */
@@ -116,16 +121,15 @@ async function tracingOf(provider: TracerProvider | undefined): Promise<Tracing 
 
 /**
  * Connects to a cluster and resolves when its leader was found, or any node (see `needs`). Rejects
- * with BAD_REQUEST `endpoints`, with NO_QUORUM if there was no leader within the deadline, and with
- * UNAUTHENTICATED or UNSUPPORTED_VERSION if every node rejected the client.
+ * with BAD_REQUEST `endpoints`, with NO_QUORUM if there was no leader within the deadline or TLS
+ * failed with every node, and with UNAUTHENTICATED or UNSUPPORTED_VERSION if the nodes rejected the
+ * client.
  *
  * @example
  * const client = await connect({ endpoints: ['127.0.0.1:7401', '127.0.0.1:7402'] });
  */
 export function connect(options: ConnectOptions): Promise<Client> {
-  return markHandled(
-    connectWith(options, { clock: new SystemClock(), dial: dialTcp, claims: PROCESS_CLAIMS }),
-  );
+  return markHandled(connectWith(options, { clock: new SystemClock(), claims: PROCESS_CLAIMS }));
 }
 
 /** connect() with a given clock and network, for tests and drills. */
@@ -140,10 +144,12 @@ export async function connectWith(
   const clientName = clientNameOf(options.clientName);
   const needs = needsOf(options.needs);
   const deadlineMs = checkDeadline(options.deadlineMs);
+  const authToken = options.authToken ?? (process.env['HOLDFAST_AUTH_TOKEN'] || undefined);
+  const dial = environment.dial ?? dialWith({ ...options, authToken });
   const tracing = await tracingOf(options.tracerProvider);
   const context = new ClientContext(environment.clock);
   const addresses = new ClusterAddresses(environment.clock, { endpoints, clusterId });
-  const leader = new Leader(context, { dial: environment.dial, addresses, clientName, tracing });
+  const leader = new Leader(context, { dial, addresses, clientName, tracing });
   const cleanup = new CleanupQueue(context, leader);
   const client = new Client({
     context,

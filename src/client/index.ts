@@ -15,6 +15,7 @@ export type {
 export type { CallOptions } from './call-options.js';
 export { Client, type CloseOptions } from './client.js';
 export { type ConnectOptions, connect } from './connect.js';
+export type { TlsOptions } from './connection/credential-options.js';
 export type { SilentNode } from './connection/unreachable.js';
 export type { Counters } from './counters.js';
 export {

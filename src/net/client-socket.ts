@@ -39,11 +39,14 @@ export class ClientSocket implements Transport {
   frameSinceMs = 0;
   /** When the node closed its side, or 0. */
   closedSinceMs = 0;
+  /** Since when reading is paused because the client leaves its replies unread, or 0. */
+  unreadSinceMs = 0;
+  /** Called when the connection is closed for what the client sent. */
+  onViolation: () => void = () => undefined;
   readonly openedAtMs = performance.now();
   private readonly assembler: FrameAssembler;
   private isLengthZero = false;
   private pausedByReplica = false;
-  private pausedByOutput = false;
 
   constructor(
     id: number,
@@ -67,7 +70,12 @@ export class ClientSocket implements Transport {
 
   /** True while reading is paused, for either reason. */
   get isPaused(): boolean {
-    return this.pausedByReplica || this.pausedByOutput;
+    return this.pausedByReplica || this.unreadSinceMs !== 0;
+  }
+
+  /** The size so far of the incomplete frame. */
+  get pendingBytes(): number {
+    return this.assembler.pendingBytes;
   }
 
   flush(): void {
@@ -81,8 +89,8 @@ export class ClientSocket implements Transport {
     writeOut(this.socket, this.connection.out);
     const unsent = this.socket.writableLength;
     if (unsent > 2 * CONNECTION_OUT_BYTES_MAX) this.socket.destroy();
-    else if (unsent > CONNECTION_OUT_BYTES_MAX && !this.pausedByOutput) {
-      this.pausedByOutput = true;
+    else if (unsent > CONNECTION_OUT_BYTES_MAX && this.unreadSinceMs === 0) {
+      this.unreadSinceMs = performance.now();
       this.socket.pause();
     }
   }
@@ -95,6 +103,13 @@ export class ClientSocket implements Transport {
     // Keep reading and discarding. Closing with unread bytes causes a reset, which discards the
     // last replies.
     this.socket.resume();
+  }
+
+  /** Sends an error for the whole connection, and closes it. */
+  closeWith(code: number, message: string | null): void {
+    encodeRefusal(this.connection.beginItem(), 0, code, message);
+    this.connection.endItem();
+    this.close();
   }
 
   pauseReading(): void {
@@ -113,7 +128,7 @@ export class ClientSocket implements Transport {
   }
 
   private onDrain(): void {
-    this.pausedByOutput = false;
+    this.unreadSinceMs = 0;
     this.resumeIfAllowed();
   }
 
@@ -135,6 +150,7 @@ export class ClientSocket implements Transport {
       frames += 1;
       const start = assembler.frameStart + FRAME_HEADER_BYTES;
       if (!handlers.onFrame(connection, assembler.bytes, start, assembler.frameEnd)) {
+        this.onViolation();
         this.close();
       }
       if (this.closedSinceMs !== 0 || connection.closed) return;
@@ -151,6 +167,7 @@ export class ClientSocket implements Transport {
   }
 
   private refuseLength(): void {
+    this.onViolation();
     if (this.isLengthZero) appendNotice(this.connection, ErrorCode.BadRequest, 'frame');
     else appendNotice(this.connection, ErrorCode.TooLarge, null);
     this.close();

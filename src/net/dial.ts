@@ -4,6 +4,7 @@
  * The client package includes this file, so it imports nothing else from the server.
  */
 import net from 'node:net';
+import tls from 'node:tls';
 import type { Endpoint, Transport, TransportEvents } from '../wire/client/transport.js';
 
 export interface DialOptions {
@@ -12,6 +13,45 @@ export interface DialOptions {
   readonly lookup?: net.LookupFunction;
   /** Destroys the socket, also after it has connected. */
   readonly signal?: AbortSignal;
+  /** Absent: plain text. */
+  readonly tls?: DialTls | undefined;
+}
+
+export interface DialTls {
+  readonly secureContext: tls.SecureContext;
+  /** The name that the certificate must have. Default: the host that is dialled. */
+  readonly servername?: string | undefined;
+  /** Replaces the check of the name. The certificate's chain has been verified by then. */
+  readonly checkIdentity?: (certificate: tls.PeerCertificate) => Error | undefined;
+}
+
+export const TLS_VERSION_MIN = 'TLSv1.2';
+
+/** True for `localhost`, 127.0.0.0/8 and ::1. */
+export function isLoopback(host: string): boolean {
+  if (net.isIP(host) === 0) return host.toLowerCase() === 'localhost';
+  return /^(::ffff:)?127\./i.test(host) || /^[0:]+:0*1$/.test(host);
+}
+
+/** The common name is ignored, because in a client certificate it names a principal. */
+export function checkHostName(host: string, certificate: tls.PeerCertificate): Error | undefined {
+  const subject = { ...certificate.subject, CN: '' };
+  return tls.checkServerIdentity(host, { ...certificate, subject });
+}
+
+/** The options of tls.connect. NODE_TLS_REJECT_UNAUTHORIZED does not switch the checks off. */
+export function connectOptionsOf(host: string, dialTls: DialTls): tls.ConnectionOptions {
+  const { secureContext, servername = host, checkIdentity } = dialTls;
+  return {
+    secureContext,
+    rejectUnauthorized: true,
+    // RFC 6066 §3 allows no address as a server name.
+    servername: net.isIP(servername) === 0 ? servername : '',
+    checkServerIdentity: (_host, certificate) =>
+      checkIdentity === undefined
+        ? checkHostName(servername, certificate)
+        : checkIdentity(certificate),
+  };
 }
 
 /**
@@ -21,10 +61,16 @@ export interface DialOptions {
 export function dialSocket(
   { host, port }: Endpoint,
   onOpen: () => void,
-  { keepAliveMs, ...options }: DialOptions = {},
+  { keepAliveMs, tls: dialTls, ...options }: DialOptions = {},
 ): net.Socket {
   const keepAlive = { keepAlive: keepAliveMs !== undefined, keepAliveInitialDelay: keepAliveMs };
-  return net.connect({ host, port, noDelay: true, ...keepAlive, ...options }, onOpen);
+  const tcp = { host, port, noDelay: true, ...keepAlive, ...options };
+  if (dialTls === undefined) return net.connect(tcp, onOpen);
+  const socket = tls.connect({ ...tcp, ...connectOptionsOf(host, dialTls) }, onOpen);
+  // tls.connect ignores these two options.
+  return socket.once('connect', () => {
+    socket.setNoDelay(true).setKeepAlive(keepAlive.keepAlive, keepAliveMs);
+  });
 }
 
 /** Adapts a socket to Transport. It reports every event except onOpen. */
@@ -38,6 +84,8 @@ export class SocketTransport implements Transport {
     socket.on('drain', () => events.onDrain());
     socket.on('error', (error) => {
       failure = error;
+      // A TLS socket only reports a bad record, and would stay open.
+      socket.destroy();
     });
     socket.on('close', () => events.onClose(failure));
   }

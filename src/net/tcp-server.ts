@@ -1,18 +1,41 @@
 /**
  * The listener of the client port. It rejects connections beyond CONNECTIONS_MAX with OVERLOADED,
- * and one sweep timer enforces all timeouts: for the handshake, an incomplete frame and a close.
+ * and one sweep timer enforces all timeouts: for the handshake, an incomplete frame, unread replies
+ * and a close.
  */
 import net from 'node:net';
 import { setTimeout as delay } from 'node:timers/promises';
-import { CLOSE_LINGER_MS, CONNECTIONS_MAX, FRAME_TIMEOUT_MS, KEEPALIVE_MS } from '../limits.js';
+import {
+  CLOSE_LINGER_MS,
+  CONNECTIONS_MAX,
+  EARLY_FRAME_BYTES,
+  EARLY_FRAMES_MAX,
+  FRAME_TIMEOUT_MS,
+  KEEPALIVE_MS,
+  UNREAD_MS_MAX,
+} from '../limits.js';
 import { ErrorCode } from '../schema/errors.js';
 import { beginFrame, endFrame } from '../wire/client/frame.js';
 import { encodeRefusal } from '../wire/client/reply.js';
 import { OutBuffer } from '../wire/msgpack/out-buffer.js';
+import { Acceptor, type ToldRefusal } from './acceptor.js';
 import { ClientSocket, type ConnectionHandlers } from './client-socket.js';
+import { OPEN_POLICY, type PortPolicy } from './port-policy.js';
 
 const BACKLOG = 1_024;
 const SWEEPS_A_TIMEOUT = 8;
+const NOTICES: Readonly<Record<ToldRefusal, readonly [number, string | null]>> = {
+  full: [ErrorCode.Overloaded, null],
+  address_limit: [ErrorCode.Overloaded, 'this address has too many connections to the node'],
+  plain_text: [
+    ErrorCode.Unauthenticated,
+    'this node accepts only TLS: connect with the option tls, or with --tls-ca',
+  ],
+  certificate: [
+    ErrorCode.Unauthenticated,
+    'the client certificate was not accepted; the log of the node says why',
+  ],
+};
 
 export interface TcpServerOptions {
   readonly host: string;
@@ -25,21 +48,33 @@ export interface TcpServerOptions {
   readonly frameTimeoutMs?: number;
   /** Default CONNECTIONS_MAX. */
   readonly connectionsMax?: number;
+  /** Default UNREAD_MS_MAX. */
+  readonly unreadMsMax?: number;
+  readonly policy?: PortPolicy;
 }
 
 export class TcpServer {
   private readonly server: net.Server;
-  private readonly sockets = new Set<ClientSocket>();
+  private readonly acceptor: Acceptor;
+  private readonly sockets = new Map<net.Socket, ClientSocket>();
+  /** Those that hold a large incomplete frame before their handshake, oldest first. */
+  private readonly earlyFrames = new Set<net.Socket>();
   private readonly frameTimeoutMs: number;
-  private readonly connectionsMax: number;
   private sweepTimer: NodeJS.Timeout | null = null;
   private lastId = 0;
 
   constructor(private readonly options: TcpServerOptions) {
     this.frameTimeoutMs = options.frameTimeoutMs ?? FRAME_TIMEOUT_MS;
-    this.connectionsMax = options.connectionsMax ?? CONNECTIONS_MAX;
+    this.acceptor = new Acceptor({
+      port: 'client',
+      policy: options.policy ?? OPEN_POLICY,
+      connectionsMax: options.connectionsMax ?? CONNECTIONS_MAX,
+      serve: (socket) => this.open(socket),
+      farewell: noticeFrame,
+      onPlainTextEnded: (socket) => this.sockets.get(socket)?.closeWith(...NOTICES.plain_text),
+    });
     const settings = { noDelay: true, keepAlive: true, keepAliveInitialDelay: KEEPALIVE_MS };
-    this.server = net.createServer(settings, (socket) => this.serve(socket));
+    this.server = net.createServer(settings, (socket) => this.acceptor.accept(socket));
   }
 
   get connectionCount(): number {
@@ -65,7 +100,8 @@ export class TcpServer {
   /** Stops accepting, flushes and closes every connection, and resolves when all are closed. */
   async close(): Promise<void> {
     const isClosed = new Promise<void>((resolve) => this.server.close(() => resolve()));
-    for (const socket of this.sockets) socket.close();
+    this.acceptor.close();
+    for (const client of this.sockets.values()) client.close();
     const linger = setTimeout(() => this.destroyAll(), CLOSE_LINGER_MS);
     await isClosed;
     // net.Server does not count sockets from the peer port, and releases its own a tick early.
@@ -78,47 +114,70 @@ export class TcpServer {
     return Math.max(1, Math.min(this.frameTimeoutMs, CLOSE_LINGER_MS) / SWEEPS_A_TIMEOUT);
   }
 
-  /** Serves a connection that this port accepted, or that the peer port has handed over. */
+  /** Serves a connection that the peer port has handed over. */
   serve(socket: net.Socket): void {
-    if (this.sockets.size >= this.connectionsMax) {
-      refuse(socket);
-      return;
-    }
+    this.acceptor.adopt(socket);
+  }
+
+  private open(socket: net.Socket): void {
     this.lastId += 1;
     const { handlers, principal } = this.options;
     const client = new ClientSocket(this.lastId, principal, socket, handlers);
-    this.sockets.add(client);
-    socket.once('close', () => this.sockets.delete(client));
-    handlers.onOpen(client.connection);
+    const { connection } = client;
+    const watchHandshake = (): void => {
+      if (connection.hasHandshake) {
+        socket.off('data', watchHandshake);
+        this.earlyFrames.delete(socket);
+        this.acceptor.prove(socket);
+      } else if (client.pendingBytes > EARLY_FRAME_BYTES) this.addEarlyFrame(socket);
+    };
+    this.sockets.set(socket, client);
+    socket.on('data', watchHandshake).once('close', () => {
+      this.sockets.delete(socket);
+      this.earlyFrames.delete(socket);
+    });
+    client.onViolation = () => this.acceptor.count(socket, 'malformed');
+    handlers.onOpen(connection);
+  }
+
+  private addEarlyFrame(socket: net.Socket): void {
+    this.earlyFrames.add(socket);
+    for (const oldest of this.earlyFrames) {
+      if (this.earlyFrames.size <= EARLY_FRAMES_MAX) break;
+      this.earlyFrames.delete(oldest);
+      this.acceptor.drop(oldest, 'evicted');
+    }
   }
 
   private destroyAll(): void {
-    for (const socket of this.sockets) socket.destroy();
+    for (const client of this.sockets.values()) client.destroy();
   }
 
   private sweep(): void {
     const now = performance.now();
-    for (const socket of this.sockets) {
-      if (this.isOverdue(socket, now)) socket.destroy();
+    for (const [socket, client] of this.sockets) {
+      if (client.closedSinceMs !== 0) {
+        if (now - client.closedSinceMs > CLOSE_LINGER_MS) client.destroy();
+      } else if (this.isOverdue(client, now)) this.acceptor.drop(socket, 'timeout');
+      // The replica may accept a hello in a later turn than the one that received it.
+      else if (client.connection.hasHandshake) this.acceptor.prove(socket);
     }
   }
 
-  private isOverdue(socket: ClientSocket, now: number): boolean {
-    if (socket.closedSinceMs !== 0) return now - socket.closedSinceMs > CLOSE_LINGER_MS;
-    if (socket.isPaused) return false;
-    const { hasHandshake } = socket.connection;
-    if (!hasHandshake && now - socket.openedAtMs > this.frameTimeoutMs) return true;
-    return socket.frameSinceMs !== 0 && now - socket.frameSinceMs > this.frameTimeoutMs;
+  private isOverdue(client: ClientSocket, now: number): boolean {
+    const { unreadMsMax = UNREAD_MS_MAX } = this.options;
+    if (client.unreadSinceMs !== 0) return now - client.unreadSinceMs > unreadMsMax;
+    if (client.isPaused) return false;
+    const { hasHandshake } = client.connection;
+    if (!hasHandshake && now - client.openedAtMs > this.frameTimeoutMs) return true;
+    return client.frameSinceMs !== 0 && now - client.frameSinceMs > this.frameTimeoutMs;
   }
 }
 
-/** Sends OVERLOADED and closes the connection. */
-function refuse(socket: net.Socket): void {
+function noticeFrame(refusal: ToldRefusal): Uint8Array {
   const out = new OutBuffer();
   const position = beginFrame(out);
-  encodeRefusal(out, 0, ErrorCode.Overloaded);
+  encodeRefusal(out, 0, ...NOTICES[refusal]);
   endFrame(out, position, 1);
-  socket.on('error', () => undefined); // The client may have closed it first.
-  socket.write(out.take());
-  socket.destroySoon();
+  return out.take();
 }

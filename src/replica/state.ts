@@ -10,6 +10,7 @@ import type { Message } from '../core/raft/message.js';
 import { Raft } from '../core/raft/raft.js';
 import type { Settings } from '../schema/settings.js';
 import { FrameReader } from '../wire/client/frame.js';
+import type { TransportStatus } from '../wire/client/query-reply.js';
 import { ENTROPY_BYTES, EntryReader, EntryWriter } from '../wire/disk/entry.js';
 import type { MemberRecord } from '../wire/disk/membership-record.js';
 import { ClusterClock } from './cluster-clock.js';
@@ -78,6 +79,8 @@ export interface ReplicaOptions {
   readonly turn: TurnPort;
   /** Free space on the disk of the log in MiB, 0 when it is not known; asked at each tick. */
   freeMib?(): number;
+  /** The state of the node's ports, for its status. */
+  transportStatus?(): TransportStatus;
 }
 
 /** Messages that leave once the append with this id is durable. */

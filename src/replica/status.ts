@@ -18,7 +18,8 @@ export function memberRows(state: ReplicaState): MemberRow[] {
 
 /** The status of one replica; the digest is that of the state at `appliedIndex`. */
 export function readStatus(state: ReplicaState): StatusReply {
-  return { ...readSummary(state), digest: state.machine.digest() };
+  const transport = state.options.transportStatus?.();
+  return { ...readSummary(state), digest: state.machine.digest(), transport };
 }
 
 /** A status without the digest, which takes tens of ms to flush under load. */

@@ -7,6 +7,8 @@
 
 import { chooseEngine } from '../gateway/http/engines/choose-engine.js';
 import type { HttpEngine } from '../gateway/http/engines/engine.js';
+import { withPolicy } from '../gateway/http/engines/refusals.js';
+import type { PortPolicy } from '../net/port-policy.js';
 import type { Logger } from '../observe/logger.js';
 import type { ServeOptions } from './serve-options.js';
 
@@ -14,17 +16,32 @@ const KEY_WARNING =
   '. Two Idempotency-Key values that differ only in non-ASCII characters at their ends are taken ' +
   'for one request and get one lease. Use --http-engine node unless all keys are ASCII';
 
+/** What these options need and uWebSockets.js cannot do; '' if there is nothing. */
+function lackOfUws({ tlsFiles, connectionsPerAddress }: ServeOptions): string {
+  if (tlsFiles !== undefined) {
+    return 'uWebSockets.js cannot read client certificates or share a port between TLS and plain text';
+  }
+  return connectionsPerAddress === undefined ? '' : 'uWebSockets.js cannot count connections';
+}
+
 /** Null for a node without an HTTP port. Rejects with EngineUnavailable. */
 export async function openHttpEngine(
   options: ServeOptions,
+  policy: PortPolicy,
   logger: Logger,
 ): Promise<HttpEngine | null> {
   if (options.http === null) return null;
-  const { engine, uwsProblem } = await chooseEngine(options.httpEngine);
+  const lack = options.httpEngine === 'node' ? '' : lackOfUws(options);
+  if (lack !== '' && options.httpEngine === 'uws') {
+    logger.warn({}, `--http-engine uws is ignored, and Node's engine serves: ${lack}`);
+  }
+  const choice = await chooseEngine(lack === '' ? options.httpEngine : 'node');
+  const { engine } = choice;
+  const uwsProblem = lack || choice.uwsProblem;
   const reason = uwsProblem === '' ? {} : { reason: uwsProblem };
   logger.info({ engine: engine.name, ...reason }, 'HTTP engine chosen');
   if (engine.name === 'uws' && uwsProblem !== '') {
     logger.warn({}, `${uwsProblem}${engine.cutsHeaderValues ? KEY_WARNING : ''}`);
   }
-  return engine;
+  return withPolicy(engine, policy, options.httpPrefix);
 }

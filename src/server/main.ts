@@ -8,10 +8,12 @@ import { writeSync } from 'node:fs';
 import { setFlagsFromString } from 'node:v8';
 import { hexOf } from '../collections/bytes.js';
 import { EngineUnavailable } from '../gateway/http/engines/choose-engine.js';
+import { BadCertificate } from '../net/tls/pem.js';
 import { createLogger, type Logger } from '../observe/logger.js';
 import { LogError } from '../storage/log/log-error.js';
 import { formatEndpoint } from '../wire/client/transport.js';
 import { BootstrapRefused } from './bootstrap/bootstrap.js';
+import { SecurityRefused } from './security/security-record.js';
 import { optionWarnings, type ServeOptions } from './serve-options.js';
 import { type RunningNode, startNode } from './start-node.js';
 
@@ -36,6 +38,8 @@ const OWN_THREAD_FLAG = '--no-concurrent-recompilation';
 
 const STOP_SIGNALS = ['SIGTERM', 'SIGINT', 'SIGHUP'] as const;
 
+/** Errors whose message says what an operator must do. */
+const REFUSALS = [BootstrapRefused, EngineUnavailable, BadCertificate, SecurityRefused];
 /** Errors of listen() that an operator can fix. */
 const ADDRESS_ERRORS = new Set(['EADDRINUSE', 'EADDRNOTAVAIL', 'EACCES', 'ENOTFOUND']);
 /** Errors of openLog that say the disk's contents are damaged. */
@@ -138,8 +142,8 @@ function explainStart(error: unknown, logger: Logger, stopRequest: StopRequest):
     logger.info({ reason: stopRequest.reason }, 'stopped before serving');
     return 'stopped';
   }
-  if (error instanceof BootstrapRefused || error instanceof EngineUnavailable) {
-    logger.fatal({}, error.message);
+  if (REFUSALS.some((kind) => error instanceof kind)) {
+    logger.fatal({}, (error as Error).message);
     return 'refused';
   }
   if (error instanceof LogError) {

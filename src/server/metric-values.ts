@@ -14,6 +14,7 @@ import { COMMAND_ROWS } from '../schema/commands.js';
 import { LeaseEnd } from '../schema/events.js';
 import type { ScrubStatus } from '../storage/scrub/scrub-status.js';
 import { codeName, leaseEndName } from '../views/event-json.js';
+import { type TransportReadings, transportFamilies } from './security/transport-metrics.js';
 import type { SpanCounts } from './tracing/span-export.js';
 
 const US_PER_S = 1e6;
@@ -33,6 +34,7 @@ export interface NodeReadings {
   readonly version: string;
   /** One zone has more than half of the voters. */
   readonly hasZoneMajority: boolean;
+  readonly transport: TransportReadings;
 }
 
 export interface MeasuredReplica {
@@ -282,6 +284,7 @@ export function metricValuesOf(replica: MeasuredReplica, readings: NodeReadings)
       ...hotFamilies(replica.hotSpots()),
       ...nodeFamilies(replica, readings),
       ...scrubFamilies(readings.scrub),
+      ...transportFamilies(readings.transport),
       ...outsideFamilies(status, readings),
     ],
   };

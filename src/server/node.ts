@@ -34,6 +34,7 @@ import { MonotonicClock } from './clock.js';
 import { SystemEntropy } from './entropy.js';
 import { metricValuesOf, type NodeReadings } from './metric-values.js';
 import { PeerContacts } from './peer-contacts.js';
+import type { TransportSecurity } from './security/transport-security.js';
 import type { ServeOptions } from './serve-options.js';
 import { DiskSpace, spaceDevice } from './shard/disk-space.js';
 import { levelToAnnounce } from './shard/folder-level.js';
@@ -67,6 +68,7 @@ export interface NodeDependencies {
   readonly spans: SpanExport | null;
   /** Null for a node without an HTTP port. */
   readonly engine: HttpEngine | null;
+  readonly security: TransportSecurity;
   readonly logger: Logger;
   /** Called when this node learns that it was removed from the cluster. */
   readonly onRemoved: () => void;
@@ -108,15 +110,17 @@ export class Node {
   private readonly opened: OpenedLogPort;
   private readonly server: PeerServer;
   private readonly spans: SpanExport | null;
+  private readonly security: TransportSecurity;
   private readonly logger: Logger;
 
   constructor(options: ServeOptions, dependencies: NodeDependencies) {
     const { nodeId } = options;
-    const { opened, record, server, start, spans, logger } = dependencies;
+    const { opened, record, server, start, spans, security, logger } = dependencies;
     this.nodeId = nodeId;
     this.opened = opened;
     this.server = server;
     this.spans = spans;
+    this.security = security;
     this.logger = logger;
     const nowMs = (): number => performance.now();
     const traced = spans === null ? null : new TracedRequests({ sink: spans, nowMs });
@@ -163,11 +167,13 @@ export class Node {
       entropy: new SystemEntropy(),
       turn: this.turn,
       freeMib: () => this.space.freeMib,
+      transportStatus: () => security.status(),
     });
     opened.log.setEvents(this.replica);
     const asked = traced === null ? this.replica : new TracedReplica(this.replica, traced);
     const handlers = handlersOf(asked, traced);
-    this.clients = new TcpServer({ ...options.client, principal: PRINCIPAL_BUILT_IN, handlers });
+    const port = { ...options.client, principal: PRINCIPAL_BUILT_IN, policy: security };
+    this.clients = new TcpServer({ ...port, handlers });
     this.scrub = this.openScrub(options, logger);
     this.gateway = this.openGateway(options, dependencies, asked, handlers);
   }
@@ -181,6 +187,7 @@ export class Node {
       featureLevel,
       members: this.peers,
       server,
+      credentials: () => this.security.credentials(),
       onMessage: (message) => this.onMessage(message),
       onNewerMembers: (reported) => this.replica.learnMembers(reported),
       onRemoved,
@@ -207,6 +214,7 @@ export class Node {
         snapshotSender,
         history: this.history,
         hello: this.links.hello,
+        credentials: () => this.security.credentials(),
         addressOf: (peer) => this.peers.find(({ nodeId }) => nodeId === peer) ?? null,
         logger,
       },
@@ -228,6 +236,7 @@ export class Node {
     this.peers = peersOf(records);
     this.zones.onMembers(records);
     this.links.setMembers(this.peers, membersResponse(committed));
+    this.security.reviewSoon();
   }
 
   private onMessage(message: Message): void {
@@ -262,6 +271,7 @@ export class Node {
       version,
       hasZoneMajority: zones.majority !== null,
       scrub: scrub.status,
+      transport: this.security.readings(),
     };
   }
 
@@ -304,8 +314,10 @@ export class Node {
       clusterId: hexOf(record.clusterId),
       dialPeer: async (nodeId, signal) => {
         const peer = this.peers.find((member) => member.nodeId === nodeId);
-        return peer === undefined ? null : dialForward(peer, this.links.hello, signal);
+        if (peer === undefined) return null;
+        return dialForward(peer, this.links.hello, this.security.credentials(), signal);
       },
+      credentials: () => this.security.credentials(),
       version: this.version,
       engine,
       names: options.httpNames,
@@ -322,6 +334,15 @@ export class Node {
 
   /** @param zone the value of --zone, '' for none */
   async open(zone: string): Promise<void> {
+    this.security.attach({
+      access: () => ({ isTlsRequired: false, isAuthEnabled: false, mayBackUp: () => true }),
+      appliedIndex: () => this.replica.summary().appliedIndex,
+      isMember: (nodeId) => this.peers.some((member) => member.nodeId === nodeId),
+      review: () => {
+        this.links.reviewTls();
+        this.server.revalidateBackups();
+      },
+    });
     await this.space.start();
     await this.clients.listen();
     this.server.onForwarder = (socket) => this.clients.serve(socket);

@@ -26,8 +26,9 @@ import {
   parseWhole,
   parseZone,
 } from './options.js';
+import { parseTlsOptions, type TlsFlags, type TlsOptions } from './security/tls-options.js';
 
-export interface ServeOptions extends HttpOptions {
+export interface ServeOptions extends HttpOptions, TlsOptions {
   /** 1 … NODE_ID_MAX, and among `members`. */
   readonly nodeId: number;
   /** The data directory; created if missing. */
@@ -69,7 +70,7 @@ export interface ServeOptions extends HttpOptions {
 }
 
 /** The raw flag values; absent if not given. */
-export interface ServeArguments extends HttpFlags {
+export interface ServeArguments extends HttpFlags, TlsFlags {
   readonly nodeId?: string | undefined;
   readonly data?: string | undefined;
   readonly client?: string | undefined;
@@ -258,6 +259,7 @@ export function parseServeOptions(flags: ServeArguments): ServeOptions {
     peer,
     http,
     ...parseHttpOptions(flags),
+    ...parseTlsOptions(flags),
     dashboardAdmin: parseDashboardAdmin(flags),
     members,
     bootstrap: flags.bootstrap ?? false,

@@ -11,6 +11,7 @@ import { type CurrentMembers, openPeerPort } from './bootstrap/peer-port.js';
 import { CleanupStack } from './cleanup-stack.js';
 import { openHttpEngine } from './http-engine.js';
 import { drawSeeds, Node } from './node.js';
+import { TransportSecurity } from './security/transport-security.js';
 import type { ServeOptions } from './serve-options.js';
 import { refuseNewerFolder } from './shard/folder-level.js';
 import { restoreStart } from './shard/start-state.js';
@@ -26,7 +27,8 @@ export interface RunningNode {
 
 /**
  * Starts a node and resolves when it serves clients. Rejects with LogError, BootstrapRefused,
- * EngineUnavailable, a listen error or the reason of `stop`, after closing what it had opened.
+ * BadCertificate, SecurityRefused, EngineUnavailable, a listen error or the reason of `stop`,
+ * after closing what it had opened.
  */
 export async function startNode(
   options: ServeOptions,
@@ -36,12 +38,15 @@ export async function startNode(
 ): Promise<RunningNode> {
   const cleanup = new CleanupStack();
   try {
-    const engine = await openHttpEngine(options, logger);
+    const security = await TransportSecurity.open(options, logger);
+    cleanup.add(() => security.close());
+    const engine = await openHttpEngine(options, security, logger);
     const opened = await openNodeLog(options, logger);
     cleanup.add(() => opened.log.close());
     refuseNewerFolder(options.dataFolder, opened.state);
     const current: CurrentMembers = { read: null };
-    const { bootstrap, server } = await openPeerPort(options, opened, current, logger, stop);
+    const port = { opened, current, security, logger, stop };
+    const { bootstrap, server } = await openPeerPort(options, port);
     cleanup.add(() => server.close());
     const record = await bootstrap.run();
     stop.throwIfAborted();
@@ -52,7 +57,7 @@ export async function startNode(
     const start = restoreStart(from, logger);
     const spans = await openSpans(options, record, logger);
     if (spans !== null) cleanup.add(() => spans.close());
-    const made = { opened, record, server, start, spans, engine, logger, onRemoved };
+    const made = { opened, record, server, start, spans, engine, security, logger, onRemoved };
     const node = new Node(options, made);
     current.read = () => node.currentRecord(record);
     cleanup.add(() => node.close());

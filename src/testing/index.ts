@@ -11,11 +11,15 @@ import { NodeProcess } from './node-process.js';
 export interface StartClusterOptions {
   /** Cluster settings by name, such as `{ leaseTtlMsLeast: 100 }` for leases shorter than 1 s. */
   readonly settings?: Readonly<Record<string, number>>;
+  /** True: the node accepts only TLS, with a certificate from a CA of its own. */
+  readonly tls?: boolean;
 }
 
 export interface TestCluster extends AsyncDisposable {
   /** For `connect({ endpoints })`; joined by commas, for HOLDFAST_ENDPOINTS. */
   readonly endpoints: string[];
+  /** For `connect({ tls })`: the CA in PEM, or false. Its file is `certs/ca.crt` in `directory`. */
+  readonly tls: { readonly ca: string } | false;
   /** Such as `http://127.0.0.1:20311`. */
   readonly httpUrl: string;
   /** The temporary directory with the node's data and its log, `node.log`. */
@@ -34,11 +38,12 @@ function isRecord(value: unknown): value is object {
 /** The node itself checks names and ranges. */
 function settingFlags(options: StartClusterOptions): string[] {
   if (!isRecord(options)) throw new TypeError('startCluster: options must be an object');
-  const { settings = {}, ...others } = options;
+  const { settings = {}, tls = false, ...others } = options;
   const [unknown] = Object.keys(others);
   if (unknown !== undefined) {
-    throw new TypeError(`startCluster: there is no option ${unknown}; the only one is settings`);
+    throw new TypeError(`startCluster: there is no option ${unknown}; there are settings and tls`);
   }
+  if (typeof tls !== 'boolean') throw new TypeError('startCluster: tls must be true or false');
   if (!isRecord(settings)) throw new TypeError('startCluster: settings must be an object');
   return Object.entries(settings).map(([name, value]) => `--setting=${name}=${value}`);
 }
@@ -55,7 +60,7 @@ export async function startCluster(options: StartClusterOptions = {}): Promise<T
   const flags = settingFlags(options);
   for (let attempt = 1; ; attempt += 1) {
     const [client = '', http = '', peer = ''] = (await freePorts(3)).map((n) => `127.0.0.1:${n}`);
-    const node = new NodeProcess({ client, http, peer }, flags);
+    const node = new NodeProcess({ client, http, peer }, flags, options.tls === true);
     const stop = (): Promise<void> => node.stop();
     try {
       await node.ready();
@@ -64,8 +69,8 @@ export async function startCluster(options: StartClusterOptions = {}): Promise<T
       if (attempt < PORT_ATTEMPTS_MAX && String(error).includes('EADDRINUSE')) continue;
       throw error;
     }
-    const { directory } = node;
-    const httpUrl = `http://${http}`;
-    return { endpoints: [client], httpUrl, directory, stop, [Symbol.asyncDispose]: stop };
+    const { directory, tls } = node;
+    const httpUrl = `${tls ? 'https' : 'http'}://${http}`;
+    return { endpoints: [client], tls, httpUrl, directory, stop, [Symbol.asyncDispose]: stop };
   }
 }

@@ -4,7 +4,7 @@
  * A running node does not keep its parent alive, and ends when its standard input does. It uses no
  * global timer and no global fetch, which test frameworks replace.
  */
-import { type ChildProcess, spawn } from 'node:child_process';
+import { type ChildProcess, execFileSync, spawn } from 'node:child_process';
 import { closeSync, mkdtempSync, openSync, readFileSync, rmSync } from 'node:fs';
 import { get } from 'node:http';
 import type { Socket } from 'node:net';
@@ -33,6 +33,7 @@ function discardAll(): void {
 
 export class NodeProcess {
   readonly directory = mkdtempSync(path.join(tmpdir(), 'holdfast-'));
+  readonly tls: { readonly ca: string } | false = false;
   private readonly logFile = path.join(this.directory, 'node.log');
   private readonly child: ChildProcess;
   private readonly ended: Promise<void>;
@@ -42,14 +43,30 @@ export class NodeProcess {
   constructor(
     private readonly addresses: NodeAddresses,
     flags: readonly string[],
+    hasTls: boolean,
   ) {
     const { client, http, peer } = addresses;
+    const program = fileURLToPath(new URL('../cli/main.js', import.meta.url));
     const argv = [
-      fileURLToPath(new URL('../cli/main.js', import.meta.url)),
+      program,
       ...['serve', '--node-id=1', `--data=${path.join(this.directory, 'data')}`, '--bootstrap'],
       ...[`--client=${client}`, `--clients=1=${client}`, `--peer=${peer}`, `--peers=1=${peer}`],
       ...[`--http=${http}`, '--no-ballast', '--until-stdin-ends', ...flags],
     ];
+    if (hasTls) {
+      // A process of its own keeps the X.509 library and its globals out of the application.
+      const certs = path.join(this.directory, 'certs');
+      const init = ['certs', 'init', `--dir=${certs}`, '--node=1=127.0.0.1,localhost'];
+      execFileSync(process.execPath, [program, ...init], { stdio: 'pipe' });
+      const [ca, node] = [path.join(certs, 'ca.crt'), path.join(certs, 'node-1')];
+      argv.push(
+        `--tls-ca=${ca}`,
+        `--tls-cert=${node}.crt`,
+        `--tls-key=${node}.key`,
+        '--tls-required',
+      );
+      this.tls = { ca: readFileSync(ca, 'utf8') };
+    }
     const log = openSync(this.logFile, 'a');
     // The application's tracing variables are not meant for this node.
     const env = { ...process.env, OTEL_SDK_DISABLED: 'true' };

@@ -4,8 +4,10 @@
  * It checks flags, directories and ports before it starts a node, and prints one line when a leader
  * serves. A node that ends is reported, not restarted.
  */
+
 import { createServer } from 'node:net';
 import path from 'node:path';
+import type { CommandCredentials } from '../../ops/cluster/credentials.js';
 import { findLeader } from '../../ops/cluster/node-status.js';
 import { DevChildren } from '../../ops/local-cluster/dev-children.js';
 import {
@@ -17,6 +19,7 @@ import {
   nodeCountOf,
   planDev,
 } from '../../ops/local-cluster/dev-plan.js';
+import { prepareDevTls } from '../../ops/local-cluster/dev-tls.js';
 import {
   BASE_PORT_DEFAULT,
   clientAddresses,
@@ -32,6 +35,7 @@ import { OptionError } from '../../server/option-error.js';
 import { parseSettings, parseWhole } from '../../server/options.js';
 import { findFolderHolder } from '../../storage/log/folder-lock.js';
 import { makeFolders } from '../../storage/log/folders.js';
+import { shellWord } from '../../views/shell-quote.js';
 import { type Endpoint, formatEndpoint } from '../../wire/client/transport.js';
 import { HTTP_FLAGS, readHttpFlags } from '../http-flags.js';
 
@@ -82,10 +86,14 @@ async function findTakenPort(nodes: readonly LocalNode[]): Promise<string> {
 /** Resolves with the leader's id once it serves, or with null if `isOver` returns true first. */
 async function waitForLeader(
   nodes: readonly LocalNode[],
+  credentials: CommandCredentials | undefined,
   isOver: () => boolean,
 ): Promise<number | null> {
   while (!isOver()) {
-    const leader = await findLeader(nodes.map((node) => node.client));
+    const leader = await findLeader(
+      nodes.map((node) => node.client),
+      credentials,
+    );
     if (leader !== null) return leader;
     await new Promise((resolve) => setTimeout(resolve, POLL_MS));
   }
@@ -134,27 +142,44 @@ async function prepare(
   return plan;
 }
 
+function tlsLines(caFile: string, urls: string): string[] {
+  const quoted = shellWord(caFile);
+  return [
+    `holdfast: TLS CA ${caFile}`,
+    `  for holdfast:  export HOLDFAST_TLS_CA=${quoted}`,
+    `  for curl:      curl --cacert ${quoted} ${urls.split(',')[0]}/readyz`,
+  ];
+}
+
 async function run(input: CommandInput): Promise<number> {
   const folder = path.resolve(input.text('data') ?? DATA_DEFAULT);
   const nodes = readNodes(input, folder);
   const flags = nodeFlags(input);
   const { isBootstrapping, started, wiped } = await prepare(input, folder, nodes);
+  const tls = input.flag('tls')
+    ? await prepareDevTls(folder, nodes, input.list('http-name'))
+    : null;
   const children = new DevChildren(path.join(folder, 'logs'), input.output);
   for (const { nodeId, dataFolder } of wiped) {
     const text = 'and a wiped node returns only by `holdfast member replace`';
     children.skip(nodeId, `${dataFolder} is empty, ${text}`);
   }
-  children.start(nodes, started, isBootstrapping, flags);
+  children.start(nodes, started, isBootstrapping, (id) => [...flags, ...(tls?.flagsOf(id) ?? [])]);
   const needed = isBootstrapping ? nodes.length : majorityOf(nodes);
   const cannotServe = (): boolean => children.runningCount < needed;
-  const leader = await waitForLeader(nodes, () => children.isEnding || cannotServe());
+  const leader = await waitForLeader(
+    nodes,
+    tls?.credentials,
+    () => children.isEnding || cannotServe(),
+  );
   if (leader !== null && !children.isEnding) {
     endBootstrap(folder);
     const addresses = clientAddresses(nodes);
-    const http = httpAddresses(nodes);
+    const http = httpAddresses(nodes, tls === null ? 'http' : 'https');
     const ready = { ready: true, leader, clients: addresses.split(','), http: http.split(',') };
     const ports = `clients ${addresses}  http ${http}`;
-    input.output.result({ ...ready, data: folder }, [
+    input.output.result({ ...ready, data: folder, ...(tls && { tls_ca: tls.caFile }) }, [
+      ...(tls === null ? [] : tlsLines(tls.caFile, http)),
       `holdfast: cluster ready  leader ${leader}  ${ports}  data ${folder}`,
     ]);
   } else if (leader === null && !children.isEnding) {
@@ -201,6 +226,12 @@ export const devCommand: CommandSpec = {
       kind: 'list',
       value: 'NAME=VALUE',
       summary: 'a replicated setting for bootstrap (docs/reference/constants.md); may be repeated',
+    },
+    {
+      name: 'tls',
+      kind: 'flag',
+      value: '',
+      summary: 'accept only TLS, with a CA and certificates that are created in DIR/certs',
     },
     ...HTTP_FLAGS,
   ],

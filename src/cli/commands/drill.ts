@@ -24,7 +24,10 @@ const ALL = 'all';
 const EVERY_DEFAULT = '1m';
 const STOP_SIGNALS = ['SIGINT', 'SIGTERM', 'SIGHUP'] as const;
 /** Options that require --canary. */
-const CANARY_ONLY = ['every', 'endpoints', 'timeout'];
+const CANARY_ONLY = [
+  'every',
+  ...CLUSTER_OPTIONS.flatMap(({ name, kind }) => (kind === 'text' ? name : [])),
+];
 
 function isDrillName(name: string): name is DrillName {
   return (DRILL_NAMES as readonly string[]).includes(name);

@@ -2,10 +2,14 @@
  * `holdfast repair`: repairs a damaged data directory, from another node's snapshot if needed. It
  * refuses a damaged identity, because a node that has forgotten its vote must not rejoin.
  */
+
 import { setTimeout as delay } from 'node:timers/promises';
 import { ClusterPin } from '../../client/connection/cluster-pin.js';
+import { ErrorCode, HoldfastError } from '../../client/errors.js';
 import { isSameId } from '../../net/peers/membership.js';
+import { CredentialsRefused, NO_CREDENTIALS } from '../../net/peers/node-socket.js';
 import { readClusterOptions } from '../../ops/cluster/cluster-options.js';
+import { peerCredentialsOf } from '../../ops/cluster/credentials.js';
 import { readLeaderBound } from '../../ops/recovery/leader-bound.js';
 import type { RepairTask } from '../../ops/recovery/repair.js';
 import {
@@ -51,7 +55,8 @@ async function refreshMembers(input: CommandInput, task: RepairTask): Promise<Re
   const { state, dataFolder } = task;
   const { nodeId, diskId } = state;
   const peers = peersOf(input, state, task.bootstrapRecord);
-  const bootstrapRecord = await newestRecord(task.bootstrapRecord, peers, new PeerBootstrap());
+  const asker = new PeerBootstrap(() => task.credentials ?? NO_CREDENTIALS);
+  const bootstrapRecord = await newestRecord(task.bootstrapRecord, peers, asker);
   if (bootstrapRecord === task.bootstrapRecord) return task;
   const isMember = bootstrapRecord.members.some((member) => {
     return member.nodeId === nodeId && isSameId(member.diskId, diskId);
@@ -74,14 +79,18 @@ async function fetchAny(input: CommandInput, asked: RepairTask): Promise<Fetched
   for (let task = asked; ; ) {
     task = await refreshMembers(input, task);
     const reasons: string[] = [];
+    let refusals = 0;
     for (const [nodeId, address] of peersOf(input, task.state, task.bootstrapRecord)) {
       try {
-        return { nodeId, manifest: await fetchFrom(task, address) };
+        return { nodeId, manifest: await fetchFrom(task, { ...address, nodeId }) };
       } catch (error) {
+        if (error instanceof CredentialsRefused) refusals += 1;
         reasons.push(`node ${nodeId}: ${error instanceof Error ? error.message : String(error)}`);
       }
     }
     const text = reasons.join('; ');
+    if (refusals > 0 && refusals === reasons.length)
+      throw new HoldfastError(ErrorCode.Forbidden, { message: text });
     if (performance.now() >= untilMs) {
       const waited = `within ${formatDuration(waitMs)} no member gave a snapshot`;
       const way = 'Nodes take one every --snapshot-entries entries: lower that on one, or wait.';
@@ -105,9 +114,11 @@ async function fromSnapshot(
     throw beyondRepair(folder, 'it has no bootstrap record');
   // The directory is locked by now, so this node cannot acknowledge anything above this bound.
   const cluster = new ClusterPin(hexOf(bootstrapRecord.clusterId));
-  const bound = await readLeaderBound({ ...readClusterOptions(input), cluster });
+  const options = readClusterOptions(input);
+  const bound = await readLeaderBound({ ...options, cluster });
   const leastIndex = Math.max(bound, report.log.last);
-  const task = { dataFolder: folder, state, bootstrapRecord, leastIndex };
+  const credentials = peerCredentialsOf(options.credentials);
+  const task = { dataFolder: folder, state, bootstrapRecord, leastIndex, credentials };
   const { nodeId, manifest } = await fetchAny(input, task);
   const { adoptSnapshot } = await import('../../ops/recovery/repair.js');
   const aside = adoptSnapshot(folder, manifest);

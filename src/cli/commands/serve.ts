@@ -15,6 +15,7 @@ import type { CommandInput, CommandSpec, OptionSpec } from '../../ops/terminal/c
 import { ExitCode } from '../../ops/terminal/exit-codes.js';
 import { parseServeOptions } from '../../server/serve-options.js';
 import { HTTP_FLAGS, readHttpFlags } from '../http-flags.js';
+import { readTlsFlags, TLS_FLAGS } from '../tls-flags.js';
 
 const OPTIONS: readonly OptionSpec[] = [
   { name: 'node-id', kind: 'text', value: 'N', summary: 'this node’s id, 1 to 65535' },
@@ -58,6 +59,7 @@ const OPTIONS: readonly OptionSpec[] = [
     value: '',
     summary: 'wait until `holdfast member add` makes this node a member of the cluster in --peers',
   },
+  ...TLS_FLAGS,
   { name: 'zone', kind: 'text', value: 'ZONE', summary: 'label of the failure domain' },
   {
     name: 'setting',
@@ -153,6 +155,7 @@ async function run(input: CommandInput): Promise<number> {
     peer: input.text('peer'),
     http: input.text('http'),
     ...readHttpFlags(input),
+    ...readTlsFlags(input),
     dashboardAdmin: input.flag('dashboard-admin'),
     peers: input.text('peers'),
     clients: input.text('clients'),

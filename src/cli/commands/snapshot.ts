@@ -3,6 +3,8 @@
  * acknowledged before the command started.
  */
 
+import { ErrorCode, HoldfastError } from '../../client/errors.js';
+import { CredentialsRefused } from '../../net/peers/node-socket.js';
 import { readSnapshotSources } from '../../ops/recovery/snapshot-sources.js';
 import {
   CLUSTER_OPTIONS,
@@ -16,14 +18,16 @@ const WAIT_DEFAULT = '10m';
 
 async function run(input: CommandInput): Promise<number> {
   const waitMs = parseDuration('--wait', input.text('wait') ?? WAIT_DEFAULT);
-  const { peers, leastIndex, clusterId } = await readSnapshotSources(input);
+  const { peers, leastIndex, clusterId, credentials } = await readSnapshotSources(input);
   const { demandSnapshot } = await import('../../ops/recovery/request-snapshot.js');
   const snapshots: object[] = [];
   const lines: string[] = [];
   for (const address of peers) {
-    const made = demandSnapshot(address, leastIndex, waitMs, clusterId);
-    const { nodeId, index, bytes } = await made.catch((error: Error) => {
-      throw new CliError('NO_SNAPSHOT', error.message);
+    const made = demandSnapshot(address, leastIndex, waitMs, clusterId, credentials);
+    const { nodeId, index, bytes } = await made.catch(({ message, cause }: Error) => {
+      if (cause instanceof CredentialsRefused)
+        throw new HoldfastError(ErrorCode.Forbidden, { message });
+      throw new CliError('NO_SNAPSHOT', message);
     });
     snapshots.push({ node_id: nodeId, index, bytes });
     lines.push(`node ${nodeId} has a snapshot of index ${index}, ${bytes} bytes`);

@@ -3,6 +3,7 @@
  * succeeds only if a leader is serving.
  */
 
+import { tlsAdvice } from '../../client/connection/unreachable.js';
 import { HoldfastError } from '../../client/errors.js';
 import { type ClusterOptions, readClusterOptions } from '../../ops/cluster/cluster-options.js';
 import { NodeCall } from '../../ops/cluster/node-call.js';
@@ -19,7 +20,7 @@ import {
   type CommandSpec,
 } from '../../ops/terminal/command.js';
 import { formatDuration } from '../../ops/terminal/duration.js';
-import { ExitCode } from '../../ops/terminal/exit-codes.js';
+import { ExitCode, exitCodeOf } from '../../ops/terminal/exit-codes.js';
 import { formatTable } from '../../ops/terminal/output.js';
 import { Commands } from '../../schema/commands.js';
 import { operationOf } from '../../wire/client/encode.js';
@@ -34,6 +35,8 @@ interface Row {
   /** Why it did not answer; '' when it did. */
   readonly reason: string;
   readonly error: string;
+  /** Set if the node refused the caller's credentials. */
+  readonly refusal?: HoldfastError;
 }
 
 const HEADINGS = [
@@ -67,7 +70,16 @@ async function ask(
     const details = error instanceof HoldfastError ? error.details : {};
     const text = error instanceof Error ? error.message : String(error);
     const reason = details.silent?.[0]?.reason ?? text;
-    return { endpoint, nodeId, status: null, reason, error: text };
+    const isRefused =
+      error instanceof HoldfastError && exitCodeOf(error.code) === ExitCode.Forbidden;
+    return {
+      endpoint,
+      nodeId,
+      status: null,
+      reason,
+      error: text,
+      ...(isRefused && { refusal: error }),
+    };
   }
 }
 
@@ -191,6 +203,29 @@ export function explainDisks(statuses: readonly NodeStatus[]): string[] {
   return lines;
 }
 
+/** The table. It has a column for TLS only if some node has certificates. */
+function tableOf(rows: readonly Row[]): string[] {
+  const tlsOf = (status: NodeStatus): string => String(status.fields['tls'] ?? 'off');
+  if (rows.every(({ status }) => status === null || tlsOf(status) === 'off')) {
+    return formatTable([HEADINGS, ...rows.map(cells)]);
+  }
+  const withTls = (row: Row): string[] => [
+    ...cells(row),
+    ...(row.status ? [tlsOf(row.status)] : []),
+  ];
+  return formatTable([[...HEADINGS, 'tls'], ...rows.map(withTls)]);
+}
+
+function warningLines({ nodeId, fields }: NodeStatus): string[] {
+  const { tls, plain_text_connections: plain = 0, warnings } = fields;
+  const lines = (Array.isArray(warnings) ? warnings : []).map((text) => {
+    return `warning: node ${nodeId}: ${text}`;
+  });
+  if (tls === 'optional' && plain !== 0)
+    lines.push(`node ${nodeId}: plain-text connections: ${plain}`);
+  return lines;
+}
+
 /** Timeout for a linearizable read, which takes one round of heartbeats. */
 const CONFIRM_MS_MAX = 2_000;
 
@@ -220,15 +255,17 @@ async function run(input: CommandInput): Promise<number> {
   const options = readClusterOptions(await withLocalDefaults(input));
   const rows = await askEveryone(options);
   const statuses = rows.flatMap((row) => (row.status === null ? [] : [row.status]));
+  const refusal = rows.find((row) => row.refusal !== undefined)?.refusal;
+  if (statuses.length === 0 && refusal !== undefined) throw refusal;
   const serving = statuses.find((status) => status.isServing);
   const leader = serving?.nodeId ?? (await confirmLeader(rows, options));
   const disagreeing = findDisagreement(statuses).map((status) => status.nodeId);
-  const lines = formatTable([HEADINGS, ...rows.map(cells)]);
+  const lines = tableOf(rows);
   if (serving !== undefined)
     lines.push(...[explainLevel(serving)].filter((sentence) => sentence !== ''));
   else if (leader === 0) lines.push(explainLeaderless(statuses));
   else lines.push(`node ${leader} leads and serves, as a read at a follower confirms`);
-  lines.push(...explainDisks(statuses));
+  lines.push(...tlsAdvice(rows), ...explainDisks(statuses), ...statuses.flatMap(warningLines));
   if (disagreeing.length > 0) {
     lines.push(`nodes ${disagreeing.join(' and ')} applied the same entries and disagree`);
   }

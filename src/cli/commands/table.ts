@@ -4,6 +4,7 @@ import { adminCommands } from './admin.js';
 import { adminListCommand } from './admin-ls.js';
 import { auditCommands } from './audit.js';
 import { backupCommand } from './backup.js';
+import { certsCommands } from './certs.js';
 import { devCommand } from './dev.js';
 import { drillCommand } from './drill.js';
 import { electCommand } from './elect.js';
@@ -48,5 +49,6 @@ export const COMMANDS: readonly CommandSpec[] = [
   ...guardCommands,
   ...guardProxyCommands,
   drillCommand,
+  ...certsCommands,
   serveCommand,
 ];

@@ -53,12 +53,13 @@ async function verifyCluster(given: CommandInput): Promise<number> {
   const { checkCluster, clusterJson, clusterLines } = await import(
     '../../ops/verify/cluster-check.js'
   );
-  const { endpoints, cluster, timeoutMs } = readClusterOptions(input);
+  const { endpoints, cluster, timeoutMs, credentials } = readClusterOptions(input);
   const isEveryNode = input.flag('every-node') || repair !== null;
   const report = await checkCluster({
     endpoints,
     cluster,
     timeoutMs,
+    credentials,
     http,
     isPassWanted,
     isEveryNode,

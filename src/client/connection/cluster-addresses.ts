@@ -62,6 +62,11 @@ export class ClusterAddresses {
     );
   }
 
+  /** True once a node of the cluster has answered. */
+  get wasReached(): boolean {
+    return this.#reached.size > 0;
+  }
+
   /** The handshake timeout. It adapts to a slow network. */
   get helloMs(): number {
     return this.#helloMs;

@@ -8,6 +8,7 @@
 import { CommandKind } from '../../schema/commands.js';
 import { type Handshake, isAdvertised, isLeader, leaderOf } from '../../wire/client/handshake.js';
 import type { Reply } from '../../wire/client/reply-decoder.js';
+import { adviceFor } from '../../wire/client/tls-faults.js';
 import {
   type Dial,
   type Endpoint,
@@ -73,6 +74,9 @@ export class LeaderSearch implements ConnectionListener {
   /** True once any node has replied, even with an error. */
   #isHeard = false;
   #hasTimedOut = false;
+  /** A node's refusal of the credentials, and whether any node has answered otherwise. */
+  #unauthenticated: HoldfastError | undefined;
+  #hasOtherAnswer = false;
 
   constructor(context: ClientContext, plan: SearchPlan, end: SearchEnd) {
     this.#context = context;
@@ -98,6 +102,7 @@ export class LeaderSearch implements ConnectionListener {
 
   onNotice(connection: Connection, reply: Reply): void {
     this.#isHeard = true;
+    this.#hasOtherAnswer = true;
     this.#note(errorOf(reply, false));
     connection.close('it refused the connection');
   }
@@ -146,6 +151,7 @@ export class LeaderSearch implements ConnectionListener {
 
   #onHandshake(connection: Connection, handshake: Handshake | null, tookMs: number): void {
     this.#isHeard = true;
+    this.#hasOtherAnswer = true;
     if (this.#isOver) {
       connection.close('the search was over');
       return;
@@ -252,6 +258,8 @@ export class LeaderSearch implements ConnectionListener {
 
   /** Silence is reported as NO_QUORUM. A node's own error is reported as it is. */
   #noteSilence(connection: Connection, error: HoldfastError, hadHandshake: boolean): void {
+    if (error.number === ErrorCode.Unauthenticated) this.#unauthenticated = error;
+    else this.#hasOtherAnswer ||= connection.hasReplied;
     if (!SILENCE.has(error.number)) {
       this.#note(error);
       return;
@@ -280,13 +288,19 @@ export class LeaderSearch implements ConnectionListener {
     this.#end.onFailed(this.#failure(), follower);
   }
 
-  /** If no node replied, the error lists all silent nodes. */
+  /**
+   * UNAUTHENTICATED if all nodes that replied say so. If none replied, the error lists the silent
+   * nodes. TLS faults are final only before the first contact, when the options must be wrong.
+   */
   #failure(): HoldfastError {
+    if (this.#unauthenticated !== undefined && !this.#hasOtherAnswer) return this.#unauthenticated;
     if (this.#isHeard || this.#silent.length === 0) return this.#lastError;
     const silent = this.#silent;
+    const isTlsFault = silent.every(({ reason }) => adviceFor(reason) !== undefined);
     return new HoldfastError(ErrorCode.NoQuorum, {
       message: describeSilentNodes(silent),
       details: { silent },
+      retryable: !isTlsFault || this.#plan.addresses.wasReached,
     });
   }
 

@@ -356,10 +356,17 @@ export class Leader implements ConnectionListener {
     if (follower !== undefined) this.#tracker.keepFollower(follower);
     this.#waiting.explain(error);
     if (follower !== undefined) this.#dispatchReads();
-    else if (!error.retryable) for (const call of this.#waiting.takeAll()) call.fail(error);
+    else if (!error.retryable) for (const call of this.#waiting.takeAll()) failWith(call, error);
     // An idle client searches again at its next call.
     if (!this.#calls.isEmpty || this.#sessions.hasSessions) this.#tracker.seekLater();
   }
+}
+
+/** An earlier attempt of the call may have had an effect, whatever `error` says of itself. */
+function failWith(call: Call, error: HoldfastError): void {
+  const { number, message, details, retryable } = error;
+  const init = { message, details, retryable, outcome: 'unknown' } as const;
+  call.fail(call.mayHaveEffect ? new HoldfastError(number, init) : error);
 }
 
 /** Converts an error reply. A malformed one becomes BAD_REQUEST `reply`. */

@@ -1,4 +1,5 @@
 /** Short descriptions of why a node could not be reached. */
+import { adviceFor, tlsFaultOf } from '../../wire/client/tls-faults.js';
 
 /** An address at which no node answered. */
 export interface SilentNode {
@@ -33,11 +34,16 @@ const REASONS: Readonly<Record<string, string>> = {
 export function reasonOf(error: Error | undefined): string {
   if (error === undefined) return 'the node closed it';
   const { code } = error as NodeJS.ErrnoException;
-  return REASONS[code ?? ''] ?? (error.message || (code ?? 'failed'));
+  return tlsFaultOf(error) ?? REASONS[code ?? ''] ?? (error.message || (code ?? 'failed'));
 }
 
 /** `no node answers at A (refused), B (no answer)`. */
 export function describeSilentNodes(nodes: readonly SilentNode[]): string {
   const descriptions = nodes.map(({ address, reason }) => `${address} (${reason})`);
-  return `no node answers at ${descriptions.join(', ')}`;
+  return [`no node answers at ${descriptions.join(', ')}`, ...tlsAdvice(nodes)].join('. ');
+}
+
+/** What to do about the nodes that failed because of TLS, each sentence once. */
+export function tlsAdvice(nodes: readonly Pick<SilentNode, 'reason'>[]): string[] {
+  return [...new Set(nodes.flatMap(({ reason }) => adviceFor(reason) ?? []))];
 }

@@ -278,6 +278,11 @@ export class WatchStream {
       this.#next = undefined;
       this.#wantsSnapshot = true;
       this.#reconnect();
+    } else if (error.number === ErrorCode.Unauthenticated) {
+      // An open connection is closed when its token is revoked, and the next may have a new one.
+      const isEverywhere = this.#failures + 1 >= this.#nodes.addresses.all.length;
+      if (isEverywhere && !this.#isHandshakeDone) this.#end(error);
+      else this.#onSilence();
     } else if (reply.correlation === 0 || error.retryable) {
       this.#reconnect();
     } else {

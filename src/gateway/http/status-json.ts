@@ -31,6 +31,7 @@ export function statusJson(status: StatusReply, zones: ZoneSource, clusterId: st
     feature_level: status.featureLevel,
     members,
     zone_majority: zones.majority,
+    ...status.transport,
     counters: status.counters,
   };
 }

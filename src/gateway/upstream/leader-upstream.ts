@@ -3,8 +3,13 @@
  * turn. It never resends: callers learn whether a lost request may have taken effect.
  */
 import type { Socket } from 'node:net';
-import { CONNECTION_OUT_BYTES_MAX, KEEPALIVE_MS } from '../../limits.js';
-import { dialSocket, SocketTransport } from '../../net/dial.js';
+import { CONNECTION_OUT_BYTES_MAX } from '../../limits.js';
+import { SocketTransport } from '../../net/dial.js';
+import {
+  NO_CREDENTIALS,
+  openNodeSocket,
+  type PeerCredentials,
+} from '../../net/peers/node-socket.js';
 import type { Handshake } from '../../wire/client/handshake.js';
 import { type ConnectionOwner, ProtocolConnection } from '../../wire/client/protocol-connection.js';
 import type { Reply } from '../../wire/client/reply-decoder.js';
@@ -20,6 +25,8 @@ export interface Forwarding {
   readonly clusterId: string;
   /** Connects through a member's peer port. Resolves with null if that fails. */
   dialPeer(nodeId: number, signal: AbortSignal): Promise<Socket | null>;
+  /** What this node presents at a member's client address. Default: plain text. */
+  credentials?(): PeerCredentials;
 }
 
 /** Tries the member's peer port first, and falls back to the client address that is dialled. */
@@ -27,17 +34,20 @@ function dialMember(nodeId: number, forwarding: Forwarding): Dial {
   return (clientAddress, events) => {
     const dialling = new AbortController();
     let transport: Transport | undefined;
-    void forwarding.dialPeer(nodeId, dialling.signal).then((peerSocket) => {
-      if (dialling.signal.aborted) {
-        peerSocket?.destroy();
-        events.onClose(undefined);
-        return;
-      }
-      const options = { keepAliveMs: KEEPALIVE_MS };
-      const socket = peerSocket ?? dialSocket(clientAddress, () => events.onOpen(), options);
-      transport = new SocketTransport(socket, events);
-      if (peerSocket !== null) events.onOpen();
-    });
+    const { signal } = dialling;
+    const open = async (): Promise<Socket> => {
+      const peerSocket = await forwarding.dialPeer(nodeId, signal);
+      const credentials = forwarding.credentials?.() ?? NO_CREDENTIALS;
+      return peerSocket ?? openNodeSocket({ ...clientAddress, nodeId }, credentials, signal);
+    };
+    open().then(
+      (socket) => {
+        transport = new SocketTransport(socket, events);
+        if (signal.aborted) transport.close();
+        else events.onOpen();
+      },
+      (error: Error) => events.onClose(error),
+    );
     return {
       get unsentBytes() {
         return transport?.unsentBytes ?? 0;

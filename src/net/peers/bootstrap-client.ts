@@ -4,7 +4,6 @@
  */
 
 import { PEER_HANDSHAKE_MS_MAX } from '../../limits.js';
-import type { Endpoint } from '../../wire/client/transport.js';
 import { copyOf } from '../../wire/msgpack/copy.js';
 import type { OutBuffer } from '../../wire/msgpack/out-buffer.js';
 import {
@@ -14,47 +13,31 @@ import {
   encodeBootstrapRecord,
   encodeBootstrapRequest,
 } from '../../wire/peer/bootstrap.js';
-import { dialSocket } from '../dial.js';
-import { checksum, PeerSocket } from './peer-socket.js';
-
-type Decode<T> = (bytes: Uint8Array, start: number, end: number) => T | null;
+import { NO_CREDENTIALS, type NodeEndpoint, type PeerCredentials } from './node-socket.js';
+import { type Decode, PeerCall } from './peer-call.js';
+import { checksum } from './peer-socket.js';
 
 /** Sends one frame, and resolves with the decoded first frame of the response. */
-function exchange<T>(
-  { host, port }: Endpoint,
-  timeoutMs: number,
+async function exchange<T>(
+  address: NodeEndpoint,
+  answerMsMax: number,
+  credentials: PeerCredentials,
   encode: (out: OutBuffer) => void,
   decode: Decode<T>,
 ): Promise<T> {
-  return new Promise((resolve, reject) => {
-    const socket = dialSocket({ host, port }, () => {
-      encode(link.out);
-      link.flush();
-    });
-    let answer: T | null = null;
-    const link: PeerSocket = new PeerSocket(socket, {
-      onBody: (bytes, start, end) => {
-        answer = decode(bytes, start, end);
-        if (answer !== null) link.destroy('answered');
-        return answer !== null;
-      },
-      onEnd: (reason) => {
-        clearTimeout(timer);
-        if (answer === null) reject(new Error(`${host}:${port} did not answer: ${reason}`));
-        else resolve(answer);
-      },
-    });
-    const timer = setTimeout(() => link.destroy(`no answer within ${timeoutMs} ms`), timeoutMs);
-  });
+  const errorPrefix = `${address.host}:${address.port} did not answer: `;
+  const call = await PeerCall.open(address, { credentials, answerMsMax, errorPrefix });
+  return call.ask(encode, decode).finally(() => call.close());
 }
 
 /** Rejects if the node does not answer within `timeoutMs`. */
 export async function askIdentity(
-  address: Endpoint,
+  address: NodeEndpoint,
   timeoutMs = PEER_HANDSHAKE_MS_MAX,
+  credentials = NO_CREDENTIALS,
 ): Promise<BootstrapResponse> {
   const encode = (out: OutBuffer) => encodeBootstrapRequest(out, checksum);
-  const response = await exchange(address, timeoutMs, encode, decodeBootstrapResponse);
+  const response = await exchange(address, timeoutMs, credentials, encode, decodeBootstrapResponse);
   const { nodeId, diskId, record, zone } = response;
   // The decoded fields point into the socket's buffer, so they are copied.
   const kept = record === null ? null : copyOf(record, 0, record.length);
@@ -66,12 +49,13 @@ export async function askIdentity(
  * refuses. After a timeout the outcome is unknown, and the same record may be offered again.
  */
 export async function offerBootstrapRecord(
-  address: Endpoint,
+  address: NodeEndpoint,
   record: Uint8Array,
   timeoutMs = PEER_HANDSHAKE_MS_MAX,
+  credentials = NO_CREDENTIALS,
 ): Promise<void> {
   const encode = (out: OutBuffer) => encodeBootstrapRecord(out, record, checksum);
-  const stored = await exchange(address, timeoutMs, encode, decodeBootstrapStored);
+  const stored = await exchange(address, timeoutMs, credentials, encode, decodeBootstrapStored);
   if (stored.isStored) return;
   throw new Error(`${address.host}:${address.port} refused the bootstrap record: ${stored.reason}`);
 }

@@ -6,8 +6,7 @@
  */
 
 import type net from 'node:net';
-import { KEEPALIVE_MS, PEER_HANDSHAKE_MS_MAX } from '../../limits.js';
-import type { Endpoint } from '../../wire/client/transport.js';
+import { PEER_HANDSHAKE_MS_MAX } from '../../limits.js';
 import {
   decodePeerHelloReply,
   encodePeerHello,
@@ -15,36 +14,44 @@ import {
   PeerKind,
   PeerVerdict,
 } from '../../wire/peer/messages.js';
-import { dialSocket } from '../dial.js';
+import { type NodeEndpoint, openNodeSocket, type PeerCredentials } from './node-socket.js';
 import { checksum, PeerSocket } from './peer-socket.js';
 
 /**
  * Resolves with null if the member is unreachable, refuses, or is too old to know this handshake.
  * `signal` aborts the attempt.
  */
-export function dialForward(
-  address: Endpoint,
+export async function dialForward(
+  address: NodeEndpoint,
   hello: PeerHello,
+  credentials: PeerCredentials,
   signal: AbortSignal,
 ): Promise<net.Socket | null> {
+  const dialling = new AbortController();
+  const giveUp = (): void => dialling.abort(new Error('no answer'));
+  const timer = setTimeout(giveUp, PEER_HANDSHAKE_MS_MAX);
+  signal.addEventListener('abort', giveUp);
+  try {
+    return await shakeHands(await openNodeSocket(address, credentials, dialling.signal), hello);
+  } catch {
+    return null;
+  } finally {
+    clearTimeout(timer);
+    signal.removeEventListener('abort', giveUp);
+  }
+}
+
+function shakeHands(socket: net.Socket, hello: PeerHello): Promise<net.Socket | null> {
   return new Promise((resolve) => {
-    const sendHello = (): void => {
-      encodePeerHello(link.out, hello, checksum, PeerKind.ForwardHello);
-      link.flush();
-    };
-    const socket = dialSocket(address, sendHello, { keepAliveMs: KEEPALIVE_MS, signal });
-    const timer = setTimeout(() => link.destroy('no answer'), PEER_HANDSHAKE_MS_MAX);
     const link: PeerSocket = new PeerSocket(socket, {
       onBody: (bytes, start, end) => {
         if (decodePeerHelloReply(bytes, start, end)?.verdict !== PeerVerdict.Welcome) return false;
-        clearTimeout(timer);
         resolve(link.detach());
         return true;
       },
-      onEnd: () => {
-        clearTimeout(timer);
-        resolve(null);
-      },
+      onEnd: () => resolve(null),
     });
+    encodePeerHello(link.out, hello, checksum, PeerKind.ForwardHello);
+    link.flush();
   });
 }

@@ -5,9 +5,9 @@
  * since Raft retransmits. Raft messages from the peer arrive on the connection that the peer dials.
  */
 
+import { TLSSocket } from 'node:tls';
 import type { Message } from '../../core/raft/message.js';
 import {
-  KEEPALIVE_MS,
   PEER_BACKOFF_MS_MAX,
   PEER_BACKOFF_MS_MIN,
   PEER_HANDSHAKE_MS_MAX,
@@ -24,8 +24,8 @@ import {
   PeerKind,
   PeerVerdict,
 } from '../../wire/peer/messages.js';
-import { dialSocket } from '../dial.js';
 import { judgeHello, type Membership, type PeerMember } from './membership.js';
+import { openNodeSocket, type PeerCredentials } from './node-socket.js';
 import { checksum, PeerSocket, type PeerSocketOwner } from './peer-socket.js';
 
 export interface PeerDialerEvents {
@@ -43,6 +43,8 @@ export class PeerDialer implements PeerSocketOwner {
   /** Messages dropped since the start. */
   droppedMessages = 0;
   private link: PeerSocket | null = null;
+  private dialling = new AbortController();
+  private isTls = false;
   private isUp = false;
   /** True once the peer's hello on this connection has been validated. */
   private isKnown = false;
@@ -60,18 +62,36 @@ export class PeerDialer implements PeerSocketOwner {
     private readonly hello: () => PeerHello,
     private readonly membership: Membership,
     private readonly events: PeerDialerEvents,
+    private readonly credentials: () => PeerCredentials,
   ) {}
 
   dial(): void {
-    const options = { keepAliveMs: KEEPALIVE_MS };
-    const socket = dialSocket(this.member, () => this.shakeHands(link), options);
-    const link: PeerSocket = new PeerSocket(socket, this);
-    this.link = link;
+    const dialling = new AbortController();
+    this.dialling = dialling;
     this.isKnown = false;
     this.handshakeTimer = setTimeout(
-      () => link.destroy(`no handshake within ${PEER_HANDSHAKE_MS_MAX} ms`),
+      () => dialling.abort(new Error(`no handshake within ${PEER_HANDSHAKE_MS_MAX} ms`)),
       PEER_HANDSHAKE_MS_MAX,
     );
+    openNodeSocket(this.member, this.credentials(), dialling.signal).then(
+      (socket) => {
+        this.isTls = socket instanceof TLSSocket;
+        this.link = new PeerSocket(socket, this);
+        this.shakeHands(this.link);
+        this.reviewTls();
+      },
+      (error: Error) => this.onEnd(error.message),
+    );
+  }
+
+  /** True while the link is up and uses TLS. */
+  get isSecure(): boolean {
+    return this.isUp && this.isTls;
+  }
+
+  /** Closes a plain-text link if TLS is required. */
+  reviewTls(): void {
+    if (!this.isTls && this.credentials().isTlsRequired) this.link?.destroy('TLS is required');
   }
 
   send(message: Message): void {
@@ -111,7 +131,7 @@ export class PeerDialer implements PeerSocketOwner {
   close(): void {
     this.isClosed = true;
     if (this.redialTimer !== null) clearTimeout(this.redialTimer);
-    this.link?.destroy('this node is shutting down');
+    this.dialling.abort(new Error('this node is shutting down'));
   }
 
   onBody(bytes: Uint8Array, start: number, end: number): boolean {
@@ -177,7 +197,7 @@ export class PeerDialer implements PeerSocketOwner {
     if (this.handshakeTimer !== null) clearTimeout(this.handshakeTimer);
     this.isUp = true;
     this.backoffMs = PEER_BACKOFF_MS_MIN;
-    this.note(`${this.name} is connected`);
+    this.note(`${this.name} is connected${this.isTls ? ' with TLS' : ''}`);
     this.events.onLink(this.member.nodeId, true);
   }
 

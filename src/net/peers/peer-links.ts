@@ -26,6 +26,7 @@ import {
   type PeerMember,
   type ReportedMembers,
 } from './membership.js';
+import { NO_CREDENTIALS, type PeerCredentials } from './node-socket.js';
 import { PeerDialer, type PeerDialerEvents } from './peer-dialer.js';
 import type { HandshakeValidator, PeerServer } from './peer-server.js';
 
@@ -39,6 +40,8 @@ export interface PeerLinksOptions {
   readonly members: readonly PeerMember[];
   /** The listening peer port of this node. */
   readonly server: PeerServer;
+  /** Asked at every dial. Default: plain text. */
+  credentials?(): PeerCredentials;
   /** A message from a member. The callee may keep it. */
   onMessage(message: Message): void;
   /** The link on which this node sends to `nodeId` came up or went down. */
@@ -119,6 +122,16 @@ export class PeerLinks implements PeerPort, HandshakeValidator {
     this.options.server.revalidate();
   }
 
+  /** Closes the plain-text links if TLS is required. */
+  reviewTls(): void {
+    for (const dialer of this.dialers) dialer.reviewTls();
+  }
+
+  /** The other members that this node has no TLS link to. */
+  get membersWithoutTls(): number[] {
+    return this.dialers.filter(({ isSecure }) => !isSecure).map(({ member }) => member.nodeId);
+  }
+
   levelOf(nodeId: number): number {
     return this.dialerOf.get(nodeId)?.featureLevel ?? 0;
   }
@@ -128,7 +141,14 @@ export class PeerLinks implements PeerPort, HandshakeValidator {
   }
 
   private addDialer(member: PeerMember): PeerDialer {
-    const dialer = new PeerDialer(member, () => this.hello, this.membership, this.events);
+    const credentials = (): PeerCredentials => this.options.credentials?.() ?? NO_CREDENTIALS;
+    const dialer = new PeerDialer(
+      member,
+      () => this.hello,
+      this.membership,
+      this.events,
+      credentials,
+    );
     this.dialers.push(dialer);
     this.dialerOf.set(member.nodeId, dialer);
     return dialer;

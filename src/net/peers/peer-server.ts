@@ -7,8 +7,15 @@
  */
 import net from 'node:net';
 import type { Message } from '../../core/raft/message.js';
-import { KEEPALIVE_MS, PEER_CONNECTIONS_MAX, PEER_HANDSHAKE_MS_MAX } from '../../limits.js';
+import {
+  KEEPALIVE_MS,
+  PEER_CONNECTIONS_MAX,
+  PEER_HANDSHAKE_BYTES_MAX,
+  PEER_HANDSHAKE_MS_MAX,
+  PEER_OUT_BYTES_MAX,
+} from '../../limits.js';
 import type { SnapshotSender } from '../../storage/snapshots/snapshot-sender.js';
+import { OutBuffer } from '../../wire/msgpack/out-buffer.js';
 import {
   type BootstrapResponse,
   type BootstrapStored,
@@ -18,6 +25,7 @@ import {
   isBootstrapRequest,
 } from '../../wire/peer/bootstrap.js';
 import {
+  decodeCredential,
   decodeMessage,
   decodePeerHello,
   encodePeerHello,
@@ -34,6 +42,10 @@ import {
   encodeChunkResponse,
   encodeSnapshotResponse,
 } from '../../wire/peer/snapshot-transfer.js';
+import { Acceptor, type ToldRefusal } from '../acceptor.js';
+import { OPEN_POLICY, type PortPolicy } from '../port-policy.js';
+import { originOf, setOrigin } from '../socket-origin.js';
+import { PeerAccess } from './peer-access.js';
 import { checksum, PeerSocket, type PeerSocketOwner } from './peer-socket.js';
 import { RateLimitedLog } from './rate-limited-log.js';
 
@@ -52,6 +64,8 @@ export interface BootstrapHandlers {
   identity(): BootstrapIdentity;
   /** Resolves when the record is durable. Rejects with the reason if it is not acceptable. */
   accept(record: Uint8Array): Promise<void>;
+  /** Whether the holder of this node's certificate may offer a record. Default: nobody may. */
+  mayOffer?(nodeId: number): boolean;
 }
 
 export interface BootstrapIdentity {
@@ -69,6 +83,7 @@ export interface PeerServerOptions {
   readonly port: number;
   readonly nodeId: number;
   readonly bootstrapRecord: BootstrapHandlers;
+  readonly policy?: PortPolicy;
   /** A message for the operator's log. The same text comes at most once a minute. */
   onNote(text: string): void;
 }
@@ -77,6 +92,20 @@ const NOT_BOOTSTRAPPED: PeerHelloReply = {
   verdict: PeerVerdict.NotBootstrapped,
   text: 'it has no bootstrap record yet',
 };
+
+const WELCOME: PeerHelloReply = { verdict: PeerVerdict.Welcome, text: '' };
+
+function farewell(refusal: ToldRefusal): Uint8Array {
+  const out = new OutBuffer();
+  const verdict = PeerVerdict.Unauthenticated;
+  if (refusal === 'plain_text') {
+    encodePeerHelloReply(out, { verdict, text: 'this node accepts only TLS' }, checksum);
+  } else if (refusal === 'certificate') {
+    const text = 'the certificate was not accepted; the log of the refusing node says why';
+    encodePeerHelloReply(out, { verdict, text }, checksum);
+  }
+  return out.take();
+}
 
 /** The node id of a backup connection. Sharing one id allows only one backup at a time. */
 const BACKUP_NODE_ID = -1;
@@ -96,13 +125,17 @@ class InboundPeer implements PeerSocketOwner {
   private isReading = false;
 
   constructor(
-    socket: net.Socket,
+    readonly socket: net.Socket,
+    readonly access: PeerAccess,
     private readonly server: PeerServer,
   ) {
     this.link = new PeerSocket(socket, this);
   }
 
   onBody(bytes: Uint8Array, start: number, end: number): boolean {
+    // Every request has a reply, so a caller that does not read could fill the memory.
+    const unreadMax = this.nodeId === 0 ? PEER_HANDSHAKE_BYTES_MAX : PEER_OUT_BYTES_MAX;
+    if (bytes[start] !== PeerKind.Message && this.link.unsentBytes > unreadMax) return false;
     switch (bytes[start]) {
       case PeerKind.Message:
         return this.onMessage(bytes, start, end);
@@ -121,6 +154,8 @@ class InboundPeer implements PeerSocketOwner {
           this,
           decodePeerHello(bytes, start, end, PeerKind.ForwardHello),
         );
+      case PeerKind.Credential:
+        return this.onCredential(decodeCredential(bytes, start, end));
       case PeerKind.SnapshotRequest:
         return this.onSnapshotRequest(decodeSnapshotRequest(bytes, start, end));
       case PeerKind.ChunkRequest:
@@ -128,6 +163,22 @@ class InboundPeer implements PeerSocketOwner {
       default:
         return this.onBootstrap(bytes, start, end);
     }
+  }
+
+  /** If there is a refusal, sends it, closes the connection and returns true. */
+  isRefused(refusal: PeerHelloReply | null): boolean {
+    if (refusal === null) return false;
+    encodePeerHelloReply(this.link.out, refusal, checksum);
+    this.link.finish(refusal.text);
+    return true;
+  }
+
+  /** The token is checked when a request needs it. */
+  private onCredential(token: Uint8Array | null): boolean {
+    if (token === null || this.nodeId !== 0 || !this.access.setToken(token)) return false;
+    encodePeerHelloReply(this.link.out, WELCOME, checksum);
+    this.link.flush();
+    return true;
   }
 
   private onSnapshotRequest(leastIndex: number): boolean {
@@ -161,12 +212,14 @@ class InboundPeer implements PeerSocketOwner {
   /** Bootstrap requests need no handshake. */
   private onBootstrap(bytes: Uint8Array, start: number, end: number): boolean {
     if (isBootstrapRequest(bytes, start, end)) {
+      if (this.isRefused(this.access.checkIdentity())) return true;
       encodeBootstrapResponse(this.link.out, this.server.identity(), checksum);
       this.link.flush();
       return true;
     }
     const record = decodeBootstrapRecord(bytes, start, end);
     if (record === null || this.isStoring) return false;
+    if (this.isRefused(this.access.checkOffer((id) => this.server.mayOffer(id)))) return true;
     this.isStoring = true;
     void this.server.accept(record).then((stored) => {
       this.isStoring = false;
@@ -180,6 +233,10 @@ class InboundPeer implements PeerSocketOwner {
     this.server.onPeerClosed(this);
   }
 
+  onViolation(): void {
+    this.server.acceptor.count(this.socket, 'malformed');
+  }
+
   private onMessage(bytes: Uint8Array, start: number, end: number): boolean {
     const message = this.nodeId === 0 || this.isFetcher ? null : decodeMessage(bytes, start, end);
     if (message === null || message.from !== this.nodeId) return false;
@@ -188,6 +245,7 @@ class InboundPeer implements PeerSocketOwner {
 }
 
 export class PeerServer {
+  readonly acceptor: Acceptor;
   private readonly server: net.Server;
   private readonly peers = new Set<InboundPeer>();
   private validator: HandshakeValidator | null = null;
@@ -198,7 +256,18 @@ export class PeerServer {
   constructor(private readonly options: PeerServerOptions) {
     this.log = new RateLimitedLog((text) => options.onNote(text));
     const settings = { noDelay: true, keepAlive: true, keepAliveInitialDelay: KEEPALIVE_MS };
-    this.server = net.createServer(settings, (socket) => this.onSocket(socket));
+    const { policy = OPEN_POLICY } = options;
+    this.acceptor = new Acceptor({
+      port: 'peer',
+      policy,
+      connectionsMax: PEER_CONNECTIONS_MAX,
+      handshakeMs: PEER_HANDSHAKE_MS_MAX,
+      serve: (socket) => {
+        this.peers.add(new InboundPeer(socket, new PeerAccess(originOf(socket), policy), this));
+      },
+      farewell,
+    });
+    this.server = net.createServer(settings, (socket) => this.acceptor.accept(socket));
   }
 
   /** Resolves with the port; rejects with the system's error (EADDRINUSE, EACCES, …). */
@@ -246,11 +315,19 @@ export class PeerServer {
     }
   }
 
+  /** Closes the connection of a backup client that has lost its permission. */
+  revalidateBackups(): void {
+    for (const peer of this.peers) {
+      if (peer.nodeId === BACKUP_NODE_ID) peer.isRefused(peer.access.recheckBackup());
+    }
+  }
+
   /** Resolves when the port is free and every connection is closed. */
   close(): Promise<void> {
     if (this.sweepTimer !== null) clearInterval(this.sweepTimer);
     return new Promise((resolve) => {
       this.server.close(() => resolve());
+      this.acceptor.close();
       for (const peer of this.peers) peer.link.destroy('this node is shutting down');
     });
   }
@@ -264,11 +341,17 @@ export class PeerServer {
     if (hello === null) return false;
     if (peer.nodeId !== 0 && peer.isFetcher !== isFetcher) return false;
     const { validator } = this;
-    if (this.isRejectingAll) return false;
-    const reply =
-      validator === null
-        ? NOT_BOOTSTRAPPED
-        : validator.judge(hello, hello.nodeId === BACKUP_NODE_ID);
+    if (this.isRejectingAll) {
+      peer.link.destroy('this node is shutting down');
+      return true;
+    }
+    if (peer.nodeId !== 0 && peer.nodeId !== hello.nodeId) return false;
+    const isBackup = hello.nodeId === BACKUP_NODE_ID;
+    // This comes first, because the validator learns the membership from a hello.
+    const { access } = peer;
+    if (peer.isRefused(isBackup ? access.checkBackup() : access.checkNode(hello.nodeId)))
+      return true;
+    const reply = validator === null ? NOT_BOOTSTRAPPED : validator.judge(hello, isBackup);
     if (reply.verdict !== PeerVerdict.Welcome || validator === null) {
       if (validator !== null) this.log.note(`refused a peer: ${reply.text}`);
       // A removed node learns the current membership from this node's hello.
@@ -294,11 +377,15 @@ export class PeerServer {
     const { validator, onForwarder } = this;
     if (hello === null || validator === null || onForwarder === null || peer.nodeId !== 0)
       return false;
+    if (peer.isRefused(peer.access.checkNode(hello.nodeId))) return true;
     const reply = validator.judge(hello, false);
     if (reply.verdict !== PeerVerdict.Welcome) return false;
     encodePeerHelloReply(peer.link.out, reply, checksum);
     peer.link.flush();
     this.peers.delete(peer);
+    this.acceptor.release(peer.socket);
+    const { origin } = peer.access;
+    setOrigin(peer.socket, { ...origin, isMember: origin.isTls });
     onForwarder(peer.link.detach());
     return true;
   }
@@ -311,6 +398,10 @@ export class PeerServer {
       record: bootstrapRecord,
       zone: bootstrapRecord === null ? zone : null,
     };
+  }
+
+  mayOffer(nodeId: number): boolean {
+    return this.options.bootstrapRecord.mayOffer?.(nodeId) === true;
   }
 
   /** Stores a bootstrap record. The bootstrapping node logs the reason for a rejection. */
@@ -346,27 +437,8 @@ export class PeerServer {
         other.link.destroy('replaced by a newer connection');
     }
     peer.nodeId = nodeId;
-    peer.link.isHandshakeDone = true;
-  }
-
-  private onSocket(socket: net.Socket): void {
-    if (this.peers.size >= PEER_CONNECTIONS_MAX && !this.evictUnidentified()) {
-      this.log.note(`refused a peer connection: there are ${this.peers.size}`);
-      socket.destroy();
-      return;
-    }
-    this.peers.add(new InboundPeer(socket, this));
-  }
-
-  /** Closes the oldest connection without a handshake, so that idle ones cannot block a member. */
-  private evictUnidentified(): boolean {
-    for (const peer of this.peers) {
-      if (peer.nodeId !== 0) continue;
-      this.peers.delete(peer);
-      peer.link.destroy('evicted for a new connection');
-      return true;
-    }
-    return false;
+    peer.link.isHandshakeDone = !isFetcher;
+    this.acceptor.prove(peer.socket);
   }
 
   /** Closes the connections whose handshake is overdue. */
@@ -374,7 +446,7 @@ export class PeerServer {
     const now = performance.now();
     for (const peer of this.peers) {
       const isLate = peer.nodeId === 0 && now - peer.sinceMs > PEER_HANDSHAKE_MS_MAX;
-      if (isLate) peer.link.destroy('no handshake');
+      if (isLate) this.acceptor.drop(peer.socket, 'timeout');
     }
   }
 }

@@ -25,6 +25,8 @@ export interface PeerSocketOwner {
   onBody(bytes: Uint8Array, start: number, end: number): boolean;
   /** Called once when the connection ends. `reason` is for the log. */
   onEnd(reason: string): void;
+  /** Called before the connection is closed for what the other end sent. */
+  onViolation?(): void;
 }
 
 export class PeerSocket {
@@ -34,6 +36,7 @@ export class PeerSocket {
   private reason = 'the other end closed';
   private isEnded = false;
   private isDetached = false;
+  private isFinished = false;
   private readonly onData = (chunk: Buffer): void => this.onChunk(chunk);
   private readonly assembler: FrameAssembler;
 
@@ -69,6 +72,7 @@ export class PeerSocket {
   /** Flushes, then closes, so that a rejected peer receives the reason. */
   finish(reason: string): void {
     this.reason = reason;
+    this.isFinished = true;
     this.flush();
     this.socket.destroySoon();
   }
@@ -87,6 +91,11 @@ export class PeerSocket {
     this.socket.destroy();
   }
 
+  private refuse(reason: string): void {
+    this.owner.onViolation?.();
+    this.destroy(reason);
+  }
+
   private measure(bytes: Uint8Array, start: number, end: number): number {
     const size = peerFrameBytesAt(bytes, start, end);
     const bodyMax = this.isHandshakeDone ? PEER_FRAME_BYTES_MAX : PEER_HANDSHAKE_BYTES_MAX;
@@ -95,20 +104,20 @@ export class PeerSocket {
 
   private onChunk(chunk: Uint8Array): void {
     const { assembler } = this;
-    if (this.socket.destroyed) return;
+    if (this.socket.destroyed || this.isFinished) return;
     assembler.push(chunk);
     while (assembler.next()) {
       const { bytes, frameStart, frameEnd } = assembler;
       if (!isPeerFrameIntact(bytes, frameStart, frameEnd, checksum)) {
-        this.destroy('a frame has a wrong checksum');
+        this.refuse('a frame has a wrong checksum');
         return;
       }
       if (!this.owner.onBody(bytes, frameStart + PEER_HEADER_BYTES, frameEnd)) {
-        this.destroy('a frame is invalid');
+        this.refuse('a frame is invalid');
         return;
       }
-      if (this.socket.destroyed || this.isDetached) return;
+      if (this.socket.destroyed || this.isDetached || this.isFinished) return;
     }
-    if (assembler.broken) this.destroy('a frame is empty or too long');
+    if (assembler.broken) this.refuse('a frame is empty or too long');
   }
 }

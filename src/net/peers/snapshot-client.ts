@@ -4,7 +4,6 @@
  */
 
 import { SNAPSHOT_ANSWER_MS_MAX } from '../../limits.js';
-import type { Endpoint } from '../../wire/client/transport.js';
 import type { SnapshotManifest } from '../../wire/disk/snapshot-manifest.js';
 import {
   decodePeerHelloReply,
@@ -13,14 +12,17 @@ import {
   PeerKind,
   PeerVerdict,
 } from '../../wire/peer/messages.js';
-import { dialSocket } from '../dial.js';
-import { checksum, PeerSocket } from './peer-socket.js';
+import { NO_CREDENTIALS, type NodeEndpoint, type PeerCredentials } from './node-socket.js';
+import { PeerCall } from './peer-call.js';
+import { checksum } from './peer-socket.js';
 import { askManifest, type Fetch, type FetchResult, fetchSteps } from './snapshot-fetch.js';
 
 export interface FetchTask {
   readonly dataFolder: string;
   /** The peer address of the member to fetch from. */
-  readonly address: Endpoint;
+  readonly address: NodeEndpoint;
+  /** Default: none, in plain text. */
+  readonly credentials?: PeerCredentials | undefined;
   /** The identity of the fetching side. */
   readonly hello: PeerHello;
   readonly leastIndex: number;
@@ -32,68 +34,13 @@ export interface FetchTask {
 
 type ManifestTask = Omit<FetchTask, 'dataFolder'>;
 
-type Decode<T> = (bytes: Uint8Array, start: number, end: number) => T | null;
-
-/** A connection with one request in flight at a time. */
-class FetchConnection {
-  private readonly link: PeerSocket;
-  private waiting: { onBody: Decode<true>; reject: (reason: Error) => void } | null = null;
-  private ended: Error | null = null;
-
-  constructor(
-    { host, port }: Endpoint,
-    private readonly answerMsMax: number,
-  ) {
-    const socket = dialSocket({ host, port }, () => this.link.flush());
-    this.link = new PeerSocket(socket, {
-      onBody: (bytes, start, end) => this.waiting?.onBody(bytes, start, end) === true,
-      onEnd: (reason) => {
-        this.ended = new Error(`${host}:${port}: ${reason}`);
-        this.waiting?.reject(this.ended);
-      },
-    });
-    this.link.isHandshakeDone = true;
-  }
-
-  /** Sends one request, and resolves with the decoded next frame. */
-  ask<T>(encode: (link: PeerSocket) => void, decode: Decode<T>): Promise<T> {
-    if (this.ended !== null) return Promise.reject(this.ended);
-    return new Promise<T>((resolve, reject) => {
-      const timer = setTimeout(
-        () => this.link.destroy(`no answer within ${this.answerMsMax} ms`),
-        this.answerMsMax,
-      );
-      const settle = (then: () => void): void => {
-        clearTimeout(timer);
-        this.waiting = null;
-        then();
-      };
-      this.waiting = {
-        onBody: (bytes, start, end) => {
-          const answer = decode(bytes, start, end);
-          if (answer === null) return null;
-          settle(() => resolve(answer));
-          return true;
-        },
-        reject: (reason) => settle(() => reject(reason)),
-      };
-      encode(this.link);
-      this.link.flush();
-    });
-  }
-
-  close(): void {
-    this.link.destroy('done');
-  }
-}
-
 async function shakeHands(
-  connection: FetchConnection,
+  connection: PeerCall,
   { hello, isBackup = false }: ManifestTask,
 ): Promise<void> {
   const kind = isBackup ? PeerKind.BackupHello : PeerKind.FetchHello;
   const reply = await connection.ask(
-    ({ out }) => encodePeerHello(out, hello, checksum, kind),
+    (out) => encodePeerHello(out, hello, checksum, kind),
     decodePeerHelloReply,
   );
   if (reply.verdict !== PeerVerdict.Welcome) throw new Error(`it refuses this node: ${reply.text}`);
@@ -114,13 +61,15 @@ export function fetchManifest(task: ManifestTask): Promise<SnapshotManifest> {
 }
 
 async function runSteps<T>(task: ManifestTask, steps: Fetch<T>): Promise<T> {
-  const connection = new FetchConnection(task.address, task.answerMsMax ?? SNAPSHOT_ANSWER_MS_MAX);
+  const { address, credentials = NO_CREDENTIALS, answerMsMax = SNAPSHOT_ANSWER_MS_MAX } = task;
+  const errorPrefix = `${address.host}:${address.port}: `;
+  const connection = await PeerCall.open(address, { credentials, answerMsMax, errorPrefix });
   try {
     await shakeHands(connection, task);
     let step = steps.next();
     while (step.done !== true) {
       const request = step.value;
-      const answer = await connection.ask(({ out }) => request.encode(out), request.decode);
+      const answer = await connection.ask((out) => request.encode(out), request.decode);
       step = steps.next(answer);
     }
     return step.value;

@@ -1,7 +1,7 @@
 /** Opens the audit stream with a command's endpoints, timeout and stop signal. */
 import { setTimeout as delay } from 'node:timers/promises';
 import { ClusterAddresses } from '../../client/connection/cluster-addresses.js';
-import { dialTcp } from '../../client/connection/tcp.js';
+import { dialWith } from '../../client/connection/tcp.js';
 import { ClientContext } from '../../client/context.js';
 import { AuditPages } from '../../client/streams/audit-pages.js';
 import { SystemClock } from '../../client/time/clock.js';
@@ -19,7 +19,7 @@ export function openClusterPages(options: ClusterOptions, signal: AbortSignal): 
 
 function open(
   learnsMembers: boolean,
-  { endpoints, cluster, timeoutMs: deadlineMs }: ClusterOptions,
+  { endpoints, cluster, credentials, timeoutMs: deadlineMs }: ClusterOptions,
   signal: AbortSignal,
 ): AuditPages {
   const clock = new SystemClock();
@@ -28,7 +28,7 @@ function open(
     clusterId: cluster.id,
     learnsMembers,
   });
-  const plan = { addresses, dial: dialTcp, deadlineMs };
+  const plan = { addresses, dial: dialWith(credentials), deadlineMs };
   const pages = new AuditPages(new ClientContext(clock), plan);
   signal.addEventListener('abort', () => pages.close(), { once: true });
   if (signal.aborted) pages.close();

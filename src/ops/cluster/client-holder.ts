@@ -4,7 +4,7 @@
  */
 
 import type { Client } from '../../client/client.js';
-import { ErrorCode, HoldfastError } from '../../client/errors.js';
+import { ErrorCode, HoldfastError, isHoldfastError } from '../../client/errors.js';
 import { connect } from '../../client/index.js';
 import { formatEndpoint } from '../../wire/client/transport.js';
 import { HOPELESS_MS, isHopeless, withAdvice } from '../terminal/error-hints.js';
@@ -46,7 +46,8 @@ export class ClientHolder {
     try {
       return await this.tryFor(firstMs);
     } catch (error) {
-      if (firstMs === timeoutMs || isHopeless(error)) throw withAdvice(error);
+      if (firstMs === timeoutMs || isHopeless(error) || isHoldfastError(error, 'UNAUTHENTICATED'))
+        throw withAdvice(error);
     }
     try {
       return await this.tryFor(timeoutMs - firstMs);
@@ -57,7 +58,7 @@ export class ClientHolder {
 
   private tryFor(deadlineMs: number): Promise<Client> {
     const endpoints = this.options.endpoints.map(formatEndpoint);
-    return connect({ endpoints, deadlineMs, needs: this.needs });
+    return connect({ ...this.options.credentials, endpoints, deadlineMs, needs: this.needs });
   }
 }
 

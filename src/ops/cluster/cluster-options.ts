@@ -11,6 +11,7 @@ import type { Endpoint } from '../../wire/client/transport.js';
 import { BASE_PORT_DEFAULT, LOCAL_NODES, localNodes } from '../local-cluster/layout.js';
 import type { CommandInput, OptionSpec } from '../terminal/command.js';
 import { parseDuration } from '../terminal/duration.js';
+import { type CommandCredentials, readCredentials } from './credentials.js';
 
 const TIMEOUT_DEFAULT = '10s';
 const TIMEOUT_MS_MAX = 60_000;
@@ -23,6 +24,8 @@ export interface ClusterOptions {
   readonly timeoutMs: number;
   /** False for the default timeout. A command may then give up early if connections are refused. */
   readonly isTimeoutGiven: boolean;
+  /** Absent: plain text, without a token. */
+  readonly credentials?: CommandCredentials | undefined;
 }
 
 function localEndpoints(): string {
@@ -44,7 +47,7 @@ export function isLocalCluster(input: CommandInput): boolean {
   return (input.text('endpoints') ?? process.env['HOLDFAST_ENDPOINTS']) === undefined;
 }
 
-/** Reads --endpoints and --timeout. Throws OptionError. */
+/** Reads --endpoints, --timeout and the credentials. Throws OptionError. */
 export function readClusterOptions(
   input: CommandInput,
   environment: NodeJS.ProcessEnv = process.env,
@@ -61,7 +64,8 @@ export function readClusterOptions(
     throw new OptionError('--timeout', `give 1ms to 60s, not '${input.text('timeout')}'`);
   }
   const isTimeoutGiven = input.text('timeout') !== undefined;
-  return { endpoints, cluster: new ClusterPin(), timeoutMs, isTimeoutGiven };
+  const credentials = readCredentials(input, environment);
+  return { endpoints, cluster: new ClusterPin(), timeoutMs, isTimeoutGiven, credentials };
 }
 
 /** The --http flag. Each command adds its own summary. */

@@ -8,8 +8,9 @@
 import { requireOneCluster } from '../../client/connection/cluster-pin.js';
 import { type Endpoint, formatEndpoint } from '../../wire/client/transport.js';
 import type { ClusterOptions } from './cluster-options.js';
+import { requestJson } from './http-request.js';
 
-export type HttpStatusOptions = Pick<ClusterOptions, 'cluster' | 'timeoutMs'>;
+export type HttpStatusOptions = Pick<ClusterOptions, 'cluster' | 'timeoutMs' | 'credentials'>;
 
 /** The fields that commands use. Older versions lack the optional ones. */
 export interface HttpStatus {
@@ -22,14 +23,11 @@ export interface HttpStatus {
 /** Rejects with OtherCluster, or with the reason why the node did not answer. */
 export async function readHttpStatus(
   endpoint: Endpoint,
-  { cluster, timeoutMs }: HttpStatusOptions,
+  options: HttpStatusOptions,
 ): Promise<HttpStatus> {
   const address = formatEndpoint(endpoint);
-  const signal = AbortSignal.timeout(timeoutMs);
-  const response = await fetch(`http://${address}/v1/cluster/status`, { signal });
-  if (!response.ok) throw new Error(`it answers ${response.status}`);
-  const status = (await response.json()) as HttpStatus;
-  if (status.cluster_id !== undefined) cluster.check(address, status.cluster_id);
+  const status = await requestJson<HttpStatus>(endpoint, '/v1/cluster/status', null, options);
+  if (status.cluster_id !== undefined) options.cluster.check(address, status.cluster_id);
   return status;
 }
 

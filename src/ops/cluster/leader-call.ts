@@ -118,13 +118,15 @@ async function tryEndpoints<T>(task: Task<T>): Promise<Round<T>> {
  */
 async function checkEndpoints(
   call: NodeCall,
-  { endpoints, cluster }: ClusterOptions,
+  { endpoints, cluster, credentials }: ClusterOptions,
 ): Promise<void> {
   if (cluster.areEndpointsChecked) return;
   cluster.areEndpointsChecked = true;
   const probes = endpoints
     .filter((at) => endpoints.length > 1 && !isAdvertised(call.handshake, formatEndpoint(at)))
-    .map(async (at) => (await NodeCall.open(at, CHECK_TIMEOUT_MS, { cluster })).close());
+    .map(async (at) =>
+      (await NodeCall.open(at, CHECK_TIMEOUT_MS, { cluster, credentials })).close(),
+    );
   await requireOneCluster(probes);
 }
 

@@ -32,10 +32,10 @@ async function leading(asked: Promise<HttpStatus>): Promise<HttpStatus> {
 /** Asks every node. Resolves with null if none reports zones. */
 export async function readZones(
   endpoints: readonly Endpoint[],
-  { cluster, timeoutMs }: HttpStatusOptions,
+  options: HttpStatusOptions,
 ): Promise<MemberZones | null> {
-  const atMostMs = Math.min(timeoutMs, TIMEOUT_MS_MAX);
-  const asked = endpoints.map((endpoint) => ask(endpoint, { cluster, timeoutMs: atMostMs }));
+  const atMostMs = Math.min(options.timeoutMs, TIMEOUT_MS_MAX);
+  const asked = endpoints.map((endpoint) => ask(endpoint, { ...options, timeoutMs: atMostMs }));
   try {
     const leader = Promise.any(asked.map(leading));
     const { members, zone_majority: majority } = await leader.catch(() => Promise.any(asked));

@@ -3,9 +3,10 @@
  * status, leadership transfers, and sessions that outlive the process. It neither retries nor
  * tracks safe deadlines, so it must not be used to hold a lease.
  */
+
 import type { ClusterPin } from '../../client/connection/cluster-pin.js';
 import { errorOf } from '../../client/connection/reply.js';
-import { dialTcp } from '../../client/connection/tcp.js';
+import { dialWith } from '../../client/connection/tcp.js';
 import {
   NO_ANSWER,
   NO_HANDSHAKE_REPLY,
@@ -18,6 +19,7 @@ import { clampDeadline, ProtocolConnection } from '../../wire/client/protocol-co
 import type { Reply } from '../../wire/client/reply-decoder.js';
 import type { Endpoint } from '../../wire/client/transport.js';
 import type { PackValue } from '../../wire/msgpack/writer.js';
+import type { CommandCredentials } from './credentials.js';
 
 /** A healthy node completes the handshake within this time. */
 const SILENCE_MS_MIN = 500;
@@ -31,6 +33,7 @@ interface Waiting {
 export interface OpenOptions {
   /** Rejects a node of another cluster. */
   readonly cluster?: ClusterPin | undefined;
+  readonly credentials?: CommandCredentials | undefined;
   /** Aborts the handshake. It has no effect afterwards. */
   readonly signal?: AbortSignal;
 }
@@ -47,15 +50,19 @@ export class NodeCall {
     readonly endpoint: Endpoint,
     private readonly timeoutMs: number,
     private readonly hello: Waiting,
+    credentials: CommandCredentials | undefined,
   ) {
-    const options = { dial: dialTcp, endpoint, clientName: CLIENT_NAME, handshakeMs: timeoutMs };
+    const dial = dialWith(credentials);
+    const options = { dial, endpoint, clientName: CLIENT_NAME, handshakeMs: timeoutMs };
     this.connection = new ProtocolConnection<Waiting>(options, {
       onHandshake: (reply, handshake) => {
         this.handshake = handshake;
         settle(hello, reply);
       },
       onReply: settle,
-      onNotice: () => undefined,
+      onNotice: (reply) => {
+        if (reply.code === ErrorCode.Unauthenticated) this.endWith(errorOf(reply, false));
+      },
       onClose: (error) => this.end(this.isInHandshake ? WRONG_PROTOCOL : reasonOf(error)),
     });
     this.timer = setTimeout(() => {
@@ -70,11 +77,11 @@ export class NodeCall {
   static async open(
     endpoint: Endpoint,
     timeoutMs: number,
-    { cluster, signal }: OpenOptions = {},
+    { cluster, credentials, signal }: OpenOptions = {},
   ): Promise<NodeCall> {
     let call!: NodeCall;
     const hello = new Promise<Reply>((resolve, reject) => {
-      call = new NodeCall(endpoint, timeoutMs, { resolve, reject });
+      call = new NodeCall(endpoint, timeoutMs, { resolve, reject }, credentials);
     });
     const close = (): void => call?.close();
     signal?.addEventListener('abort', close);
@@ -112,11 +119,16 @@ export class NodeCall {
   }
 
   private end(reason: string): void {
-    if (this.ended !== null) return;
-    const { address, pending } = this.connection;
+    const { address } = this.connection;
     const details = this.handshake === null ? { silent: [{ address, reason }] } : {};
     const message = `${address}: ${reason}`;
-    this.ended = new HoldfastError(ErrorCode.NoQuorum, { message, details });
+    this.endWith(new HoldfastError(ErrorCode.NoQuorum, { message, details }));
+  }
+
+  private endWith(error: HoldfastError): void {
+    if (this.ended !== null) return;
+    const { pending } = this.connection;
+    this.ended = error;
     clearTimeout(this.timer);
     this.connection.close();
     for (const waiting of [this.hello, ...pending.values()]) waiting.reject(this.ended);

@@ -21,7 +21,7 @@ export interface MemberAddress {
   readonly endpoint: Endpoint;
 }
 
-type Options = Pick<ClusterOptions, 'endpoints' | 'cluster' | 'timeoutMs'>;
+type Options = Pick<ClusterOptions, 'endpoints' | 'cluster' | 'timeoutMs' | 'credentials'>;
 
 /**
  * Connects to `member`, with `options.timeoutMs` as in NodeCall.open. Rejects with NO_QUORUM and
@@ -48,10 +48,10 @@ export async function openMember(member: MemberAddress, options: Options): Promi
 
 async function openAt(
   { nodeId, endpoint }: MemberAddress,
-  { cluster, timeoutMs }: Options,
+  { cluster, timeoutMs, credentials }: Options,
   signal: AbortSignal,
 ): Promise<NodeCall> {
-  const call = await NodeCall.open(endpoint, timeoutMs, { signal });
+  const call = await NodeCall.open(endpoint, timeoutMs, { credentials, signal });
   const { clusterId, nodeId: found } = call.handshake ?? {};
   if (clusterId === cluster.id && found === nodeId) return call;
   call.close();
@@ -64,7 +64,7 @@ async function openAt(
 async function openThrough(
   endpoint: Endpoint,
   nodeId: number,
-  { cluster, timeoutMs }: Options,
+  { cluster, timeoutMs, credentials }: Options,
   signal: AbortSignal,
 ): Promise<NodeCall> {
   const address = formatEndpoint(endpoint);
@@ -72,7 +72,7 @@ async function openThrough(
   const seen = new Set<number | undefined>();
   for (let asks = 1; ; asks += 1) {
     const leftMs = Math.max(1, untilMs - performance.now());
-    const call = await NodeCall.open(endpoint, leftMs, { cluster, signal });
+    const call = await NodeCall.open(endpoint, leftMs, { cluster, credentials, signal });
     const { handshake } = call;
     if (handshake?.nodeId === nodeId) return call;
     call.close();

@@ -5,6 +5,7 @@ import { ErrorCode, HoldfastError } from '../../client/errors.js';
 import { CommandKind } from '../../schema/commands.js';
 import { parseEndpoint } from '../../server/options.js';
 import type { Endpoint } from '../../wire/client/transport.js';
+import type { CommandCredentials } from './credentials.js';
 import { NodeCall } from './node-call.js';
 
 export type NodeRole = 'follower' | 'pre-candidate' | 'candidate' | 'leader';
@@ -46,8 +47,9 @@ export async function readStatus(
   endpoint: Endpoint,
   timeoutMs: number,
   cluster?: ClusterPin,
+  credentials?: CommandCredentials,
 ): Promise<NodeStatus> {
-  return takeStatus(await NodeCall.open(endpoint, timeoutMs, { cluster }));
+  return takeStatus(await NodeCall.open(endpoint, timeoutMs, { cluster, credentials }));
 }
 
 /** Requests the status, then closes `call`. */
@@ -115,8 +117,13 @@ function unreadable(name: string): HoldfastError {
 }
 
 /** The id of a serving leader, or null if none of the nodes is one. */
-export async function findLeader(endpoints: readonly Endpoint[]): Promise<number | null> {
-  const asked = endpoints.map((endpoint) => readStatus(endpoint, LEADER_TIMEOUT_MS));
+export async function findLeader(
+  endpoints: readonly Endpoint[],
+  credentials?: CommandCredentials,
+): Promise<number | null> {
+  const asked = endpoints.map((endpoint) =>
+    readStatus(endpoint, LEADER_TIMEOUT_MS, undefined, credentials),
+  );
   for (const answer of await Promise.allSettled(asked)) {
     if (answer.status === 'fulfilled' && answer.value.isServing) return answer.value.nodeId;
   }

@@ -6,7 +6,10 @@
  * check.
  */
 
+import { once } from 'node:events';
 import { connectWith } from '../../client/connect.js';
+import type { Credentials } from '../../client/connection/credential-options.js';
+import { dialWith } from '../../client/connection/tcp.js';
 import { HoldfastError, type Lease } from '../../client/index.js';
 import { SystemClock } from '../../client/time/clock.js';
 import { fenceOf, isStaleToken } from '../../guards/index.js';
@@ -75,7 +78,8 @@ async function carryOut(
 const plan = JSON.parse(process.argv[2] ?? '') as ActorPlan;
 process.on('disconnect', () => process.exit(0));
 try {
-  const dialer = new FaultyDialer(plan.onlyNode);
+  const [credentials] = (await once(process, 'message')) as [Credentials];
+  const dialer = new FaultyDialer(plan.onlyNode, dialWith(credentials));
   const environment = { clock: new SystemClock(), dial: dialer.dial };
   const client = await connectWith({ endpoints: plan.endpoints, clientName: 'drill' }, environment);
   const resource = await Resource.open(plan.file, plan.isGuarded);

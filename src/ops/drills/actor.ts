@@ -1,9 +1,11 @@
 /**
  * Starts and controls a lock-holding child process (actor-process.ts) and collects its messages.
  */
+
 import { type ChildProcess, fork } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
+import type { CommandCredentials } from '../cluster/credentials.js';
 import { CliError } from '../terminal/exit-codes.js';
 import { Hopeless, until } from './until.js';
 
@@ -83,8 +85,13 @@ export class Actor {
   private readonly child: ChildProcess;
   private readonly inbox: ActorMessage[] = [];
 
-  private constructor(readonly plan: ActorPlan) {
+  private constructor(
+    readonly plan: ActorPlan,
+    credentials: CommandCredentials,
+  ) {
     this.child = fork(SCRIPT, [JSON.stringify(plan)], { stdio: ['ignore', 'ignore', 2, 'ipc'] });
+    // The first message carries the credentials, because arguments are visible to other users.
+    this.child.send({ ...credentials, authToken: credentials.authToken?.() });
     this.child.on('message', (message: ActorMessage) => {
       if (message.type === 'lost') this.loss = message;
       else this.inbox.push(message);
@@ -92,8 +99,12 @@ export class Actor {
   }
 
   /** Resolves when it holds the lock. Throws CliError DRILL_FAILED when it does not get it. */
-  static async start(plan: ActorPlan, onStarted: (actor: Actor) => void): Promise<Actor> {
-    const actor = new Actor(plan);
+  static async start(
+    plan: ActorPlan,
+    onStarted: (actor: Actor) => void,
+    credentials: CommandCredentials = {},
+  ): Promise<Actor> {
+    const actor = new Actor(plan, credentials);
     onStarted(actor);
     const message = await actor.next(START_MS_MAX);
     if (message.type !== 'holds') {

@@ -32,7 +32,7 @@ export async function runCanary(
   const drill = { ...pausedOwner, name: NAME };
   const scenarioRun = { drill, endpoints, folder, isKept: false, isOwn: false, test, cleanup: own };
   try {
-    return await runScenario(scenarioRun, playPausedOwner);
+    return await runScenario({ ...scenarioRun, credentials: options.credentials }, playPausedOwner);
   } finally {
     own.runAll();
   }

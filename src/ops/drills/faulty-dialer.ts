@@ -4,6 +4,7 @@
  */
 import { dialTcp } from '../../client/connection/tcp.js';
 import {
+  type Dial,
   type Endpoint,
   formatEndpoint,
   type Transport,
@@ -21,7 +22,10 @@ export class FaultyDialer {
   private waiter: SendWaiter | null = null;
 
   /** @param only the only reachable node's address, or null for all nodes. */
-  constructor(private readonly only: string | null) {}
+  constructor(
+    private readonly only: string | null,
+    private readonly dialNode: Dial = dialTcp,
+  ) {}
 
   /** Drops all traffic from now on. */
   cut(): void {
@@ -43,8 +47,8 @@ export class FaultyDialer {
     const isBarred = this.only !== null && formatEndpoint(endpoint) !== this.only;
     if (this.isCut || isBarred) return nowhere(events);
     let isClosedHere = false;
-    const transport = dialTcp(endpoint, {
-      onOpen: () => this.pass(() => events.onOpen()),
+    const transport = this.dialNode(endpoint, {
+      onOpen: (credential) => this.pass(() => events.onOpen(credential)),
       onBytes: (bytes) => this.pass(() => events.onBytes(bytes)),
       onDrain: () => this.pass(() => events.onDrain()),
       onClose: (error) => {

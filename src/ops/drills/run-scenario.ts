@@ -14,6 +14,7 @@ import { explanationOf } from '../../views/explain/lock.js';
 import { operationOf } from '../../wire/client/encode.js';
 import { type Endpoint, formatEndpoint } from '../../wire/client/transport.js';
 import { openPages } from '../audit-export/source.js';
+import type { CommandCredentials } from '../cluster/credentials.js';
 import { withLeader } from '../cluster/leader-call.js';
 import { CliError } from '../terminal/exit-codes.js';
 import { Actor, type ActorPlan } from './actor.js';
@@ -35,6 +36,7 @@ export interface ScenarioRun {
   readonly drill: Pick<Drill, 'title' | 'protection'> & { readonly name: string };
   /** Client address of every node. */
   readonly endpoints: readonly Endpoint[];
+  readonly credentials?: CommandCredentials | undefined;
   /** The directory for the guarded resource. */
   readonly folder: string;
   /** True if `folder` is kept afterwards. */
@@ -57,12 +59,13 @@ const CONNECT_MS = 30_000;
 const FINAL_READ_MS = 5_000;
 
 /** The first revision that can belong to this drill. */
-async function nextRevision(endpoints: readonly Endpoint[]): Promise<number> {
+async function nextRevision({ endpoints, credentials }: ScenarioRun): Promise<number> {
   const options = {
     endpoints,
     timeoutMs: CONNECT_MS,
     isTimeoutGiven: true,
     cluster: new ClusterPin(),
+    credentials,
   };
   const pages = openPages(options, new AbortController().signal);
   try {
@@ -112,7 +115,7 @@ async function playTo(stage: Stage, play: (stage: Stage) => Promise<void>): Prom
 /** Reads the lock's final state and its explanation; null if the cluster does not answer. */
 async function readFinalState(
   client: Client,
-  endpoints: readonly Endpoint[],
+  { endpoints, credentials }: ScenarioRun,
   lock: string,
 ): Promise<{ readonly view: LockView | null; readonly explanation: Json | null }> {
   const options = {
@@ -120,6 +123,7 @@ async function readFinalState(
     timeoutMs: FINAL_READ_MS,
     isTimeoutGiven: true,
     cluster: new ClusterPin(),
+    credentials,
   };
   try {
     const view = await client.get(lock, { deadlineMs: FINAL_READ_MS });
@@ -139,6 +143,7 @@ class Actors {
   constructor(
     private readonly stage: Omit<Stage, 'startActor'>,
     private readonly cleanup: CleanupStack,
+    private readonly credentials: CommandCredentials | undefined,
   ) {}
 
   async startActor(plan: Pick<ActorPlan, 'ttlMs'> & Partial<ActorPlan>): Promise<Actor> {
@@ -152,10 +157,14 @@ class Actors {
       onlyNode: null,
       ...plan,
     };
-    const actor = await Actor.start(whole, (started) => {
-      this.actors.push(started);
-      this.cleanup.add(() => started.end());
-    });
+    const actor = await Actor.start(
+      whole,
+      (started) => {
+        this.actors.push(started);
+        this.cleanup.add(() => started.end());
+      },
+      this.credentials,
+    );
     const { token, revision } = actor;
     ledger.granted({ name: whole.lock, token, revision }, whole.requestId);
     return actor;
@@ -171,26 +180,30 @@ export async function runScenario(
   scenarioRun: ScenarioRun,
   play: (stage: Stage) => Promise<void>,
 ): Promise<RecoveryRecord> {
-  const { drill, endpoints, folder, isOwn, test, cleanup } = scenarioRun;
+  const { drill, endpoints, folder, isOwn, test, cleanup, credentials } = scenarioRun;
   const id = randomBytes(4).toString('hex');
   const prefix = `${RESERVED_PREFIX}${drill.name}/${id}/`;
   const isProtected = test !== 'unprotected';
   const startedAt = new Date();
   const timeline = new Timeline();
   const addresses = endpoints.map(formatEndpoint);
-  await using client = await connect({ endpoints: addresses, deadlineMs: CONNECT_MS });
+  await using client = await connect({
+    ...credentials,
+    endpoints: addresses,
+    deadlineMs: CONNECT_MS,
+  });
   const resource = await Resource.open(path.join(folder, 'resource.sqlite'), isProtected);
-  const load = await SteadyLoad.start(endpoints, `${RESERVED_PREFIX}load/${id}/`);
+  const load = await SteadyLoad.start(endpoints, `${RESERVED_PREFIX}load/${id}/`, credentials);
   const [lock, operationId, ledger] = [`${prefix}lock`, `drill/${drill.name}/${id}`, new Ledger()];
   const reporter = isOwn ? new ClusterReporter(client.admin) : null;
   const named = { lock, prefix, operationId };
   const recorders = { timeline, ledger, reporter };
   const bare = { endpoints, client, resource, load, isProtected, ...named, ...recorders };
-  const actors = new Actors(bare, cleanup);
+  const actors = new Actors(bare, cleanup, credentials);
   const stage: Stage = { ...bare, startActor: (plan) => actors.startActor(plan) };
   const patienceMs = test === '' ? PATIENCE_MS : PATIENCE_TEST_MS;
   try {
-    const from = isOwn ? 1 : await nextRevision(endpoints);
+    const from = isOwn ? 1 : await nextRevision(scenarioRun);
     const before = await measureBefore(load, test === '' ? WINDOWS_BEFORE : WINDOWS_BEFORE_TEST);
     timeline.record(`${endpoints.length} nodes serve, and the baseline is measured`);
     const playedMs = performance.now();
@@ -199,7 +212,7 @@ export async function runScenario(
     const service = await measureAfter(load, before, playedMs, patienceMs);
     await load.close();
     const evidence = { endpoints, client, ledger, resource, lock, prefix, from, isOwn, patienceMs };
-    const findings = await verify({ ...evidence, hidesEvent: test === 'gap' });
+    const findings = await verify({ ...evidence, credentials, hidesEvent: test === 'gap' });
     return recordOf({
       drill: drill.name,
       title: drill.title,
@@ -210,7 +223,7 @@ export async function runScenario(
       operationId,
       lock,
       findings,
-      ...(await readFinalState(client, endpoints, lock)),
+      ...(await readFinalState(client, scenarioRun, lock)),
       service,
       repeated: load.repeated,
       folder: scenarioRun.isKept ? folder : '',

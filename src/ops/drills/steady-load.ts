@@ -8,6 +8,7 @@ import { ClusterPin } from '../../client/connection/cluster-pin.js';
 import { type Client, connect, HoldfastError } from '../../client/index.js';
 import { type Endpoint, formatEndpoint } from '../../wire/client/transport.js';
 import { openPages } from '../audit-export/source.js';
+import type { CommandCredentials } from '../cluster/credentials.js';
 import { type Operation, type Service, serviceOf } from './service.js';
 import { until } from './until.js';
 
@@ -43,13 +44,22 @@ export class SteadyLoad {
   private constructor(
     private readonly client: Client,
     private readonly prefix: string,
+    private readonly credentials: CommandCredentials | undefined,
   ) {}
 
   /** Starts the load on locks under `prefix`, and resolves after its first success. */
-  static async start(endpoints: readonly Endpoint[], prefix: string): Promise<SteadyLoad> {
+  static async start(
+    endpoints: readonly Endpoint[],
+    prefix: string,
+    credentials?: CommandCredentials,
+  ): Promise<SteadyLoad> {
     const addresses = endpoints.map(formatEndpoint);
-    const client = await connect({ endpoints: addresses, clientName: 'drill-load' });
-    const load = new SteadyLoad(client, prefix);
+    const client = await connect({
+      ...credentials,
+      endpoints: addresses,
+      clientName: 'drill-load',
+    });
+    const load = new SteadyLoad(client, prefix, credentials);
     for (const endpoint of endpoints) load.loops.push(load.read(endpoint));
     load.loops.push(load.work());
     try {
@@ -152,6 +162,7 @@ export class SteadyLoad {
       timeoutMs: ANSWER_MS_MAX,
       isTimeoutGiven: true,
       cluster: new ClusterPin(),
+      credentials: this.credentials,
     };
     const pages = openPages(options, signal);
     const deliveries = new Map<number, number>();

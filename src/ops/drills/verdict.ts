@@ -9,6 +9,7 @@ import { AUDIT_ROWS_MAX } from '../../limits.js';
 import type { Json } from '../../views/event-json.js';
 import type { Endpoint } from '../../wire/client/transport.js';
 import { openPages } from '../audit-export/source.js';
+import type { CommandCredentials } from '../cluster/credentials.js';
 import { findDisagreement, type NodeStatus, readStatus } from '../cluster/node-status.js';
 import type { StreamModel } from '../verify/stream-model.js';
 import { type Check, checkOf } from './check.js';
@@ -21,6 +22,7 @@ import { until } from './until.js';
 export interface Evidence {
   /** Client address of every node. */
   readonly endpoints: readonly Endpoint[];
+  readonly credentials?: CommandCredentials | undefined;
   readonly client: Client;
   readonly ledger: Ledger;
   readonly resource: Resource;
@@ -67,8 +69,10 @@ const AGREE_BUSY_MS_MAX = 2_000;
 const LIST_ATTEMPTS = 20;
 
 /** The status of every node. In a shared cluster, nodes that do not answer are skipped. */
-async function statusesOf({ endpoints, isOwn }: Evidence): Promise<NodeStatus[]> {
-  const asked = endpoints.map((endpoint) => readStatus(endpoint, STATUS_MS));
+async function statusesOf({ endpoints, isOwn, credentials }: Evidence): Promise<NodeStatus[]> {
+  const asked = endpoints.map((endpoint) =>
+    readStatus(endpoint, STATUS_MS, undefined, credentials),
+  );
   if (isOwn) return Promise.all(asked);
   const answers = await Promise.allSettled(asked);
   return answers.flatMap((answer) => (answer.status === 'fulfilled' ? [answer.value] : []));
@@ -110,9 +114,15 @@ async function readStream(
   endpoints: readonly Endpoint[],
   prefix: string,
   from: number,
-  timeoutMs: number,
+  { patienceMs: timeoutMs, credentials }: Evidence,
 ): Promise<Stream> {
-  const options = { endpoints, timeoutMs, isTimeoutGiven: true, cluster: new ClusterPin() };
+  const options = {
+    endpoints,
+    timeoutMs,
+    isTimeoutGiven: true,
+    cluster: new ClusterPin(),
+    credentials,
+  };
   const pages = openPages(options, new AbortController().signal);
   const rows: Json[] = [];
   try {
@@ -153,7 +163,7 @@ function sameFaults(streams: readonly Stream[]): string[] {
 
 /** Compares the holders derived from the stream with the listed holders, at the same revision. */
 async function checkHolders(evidence: Evidence, model: StreamModel, last: number): Promise<Check> {
-  const { client, prefix, endpoints, patienceMs } = evidence;
+  const { client, prefix, endpoints } = evidence;
   const what = 'the stream and the list show the same holders';
   let next = last + 1;
   for (let attempt = 1; attempt <= LIST_ATTEMPTS; attempt += 1) {
@@ -161,7 +171,7 @@ async function checkHolders(evidence: Evidence, model: StreamModel, last: number
     for await (const { name, holder } of client.list(prefix)) {
       if (holder !== null) listed.set(name, holder.token);
     }
-    const news = await readStream(endpoints, prefix, next, patienceMs);
+    const news = await readStream(endpoints, prefix, next, evidence);
     next = news.next;
     for (const row of news.rows) model.take(row);
     // The list matches the model's revision only if no event arrived since the last read.
@@ -202,12 +212,12 @@ async function checkResource({ resource, lock, ledger }: Evidence): Promise<Chec
 
 /** Reads the streams and checks them; null when one cannot be read. */
 async function readStreams(evidence: Evidence, checks: Check[]): Promise<Stream | null> {
-  const { endpoints, isOwn, prefix, from, ledger, lock, patienceMs } = evidence;
+  const { endpoints, isOwn, prefix, from, ledger, lock } = evidence;
   try {
     const groups = isOwn ? endpoints.map((endpoint) => [endpoint]) : [endpoints];
     const wanted = isOwn ? '' : prefix;
     const streams = await Promise.all(
-      groups.map((group) => readStream(group, wanted, from, patienceMs)),
+      groups.map((group) => readStream(group, wanted, from, evidence)),
     );
     const [first] = streams;
     if (first === undefined) throw new Error('there is no node to read it from');

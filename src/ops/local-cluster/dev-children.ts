@@ -92,20 +92,21 @@ export class DevChildren {
   /**
    * Starts the nodes in `started`, as members of the cluster `nodes`.
    *
-   * @param flags further flags of `serve`, for every node
+   * @param flagsOf further flags of `serve` for a node
    */
   start(
     nodes: readonly LocalNode[],
     started: readonly LocalNode[],
     isBootstrapping: boolean,
-    flags: readonly string[],
+    flagsOf: (nodeId: number) => readonly string[],
   ): void {
     mkdirSync(this.logFolder, { recursive: true });
     const script = fileURLToPath(new URL('../../cli/main.js', import.meta.url));
     for (const node of started) {
       const args = serveArguments(nodes, node, isBootstrapping && node.nodeId === 1);
+      args.push(...flagsOf(node.nodeId));
       const log = this.openLog(node.nodeId);
-      const child = spawn(process.execPath, [...NODE_FLAGS, script, ...args, ...flags], {
+      const child = spawn(process.execPath, [...NODE_FLAGS, script, ...args], {
         stdio: ['pipe', log.handle, log.handle],
         env: { ...process.env, ...NODE_ENVIRONMENT },
       });

@@ -49,8 +49,8 @@ export function clientAddresses(nodes: readonly LocalNode[]): string {
 }
 
 /** `http://host:port` of every HTTP port, separated by commas. */
-export function httpAddresses(nodes: readonly LocalNode[]): string {
-  return nodes.map((node) => `http://${formatEndpoint(node.http)}`).join(',');
+export function httpAddresses(nodes: readonly LocalNode[], scheme = 'http'): string {
+  return nodes.map((node) => `${scheme}://${formatEndpoint(node.http)}`).join(',');
 }
 
 /** Arguments of `holdfast serve` for one of `nodes`, which exits when its stdin closes. */

@@ -6,10 +6,12 @@
 import fs from 'node:fs';
 import path from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
+import { ErrorCode, HoldfastError } from '../../client/errors.js';
 import { hexOf } from '../../collections/bytes.js';
 import { MS_PER_S } from '../../collections/units.js';
 import { BACKUP_ROUND_MS, ID_BYTES } from '../../limits.js';
 import { askIdentity } from '../../net/peers/bootstrap-client.js';
+import { CredentialsRefused, type PeerCredentials } from '../../net/peers/node-socket.js';
 import { fetchSnapshot } from '../../net/peers/snapshot-client.js';
 import { type FetchResult, NoSnapshotYet } from '../../net/peers/snapshot-fetch.js';
 import { FEATURE_LEVEL_MAX } from '../../schema/commands.js';
@@ -33,6 +35,7 @@ export interface BackupPlan {
   readonly to: string;
   /** Peer addresses, tried in order until one supplies a snapshot. */
   readonly peers: readonly Endpoint[];
+  readonly credentials?: PeerCredentials;
   /** The backup must cover the log up to this index. */
   readonly leastIndex: number;
   /** The cluster to back up, as 32 hexadecimal digits. If absent, any cluster is accepted. */
@@ -61,8 +64,12 @@ interface Given {
 /**
  * Identifies the node at a peer port, and builds the handshake that it accepts from a non-member.
  */
-export async function identifyPeer(address: Endpoint, clusterId?: string) {
-  const { nodeId, record } = await askIdentity(address);
+export async function identifyPeer(
+  address: Endpoint,
+  clusterId?: string,
+  credentials?: PeerCredentials,
+) {
+  const { nodeId, record } = await askIdentity(address, undefined, credentials);
   if (record === null) throw new Error('it is not bootstrapped');
   const bootstrapRecord = readRecord(record);
   const found = hexOf(bootstrapRecord.clusterId);
@@ -84,27 +91,35 @@ const PEERS_ADVICE = 'Name peer addresses that can be reached from here with --p
 
 /** Polls the peers in turn. Chunks that were already fetched are kept for the next attempt. */
 async function fetchAny(draft: string, plan: BackupPlan): Promise<Given> {
-  const { peers, leastIndex, waitMs, reachMs = waitMs } = plan;
+  const { peers, leastIndex, waitMs, reachMs = waitMs, clusterId, credentials } = plan;
   const startedMs = performance.now();
   let isReached = false;
   for (let round = 0; ; round += 1) {
     const reasons: string[] = [];
+    let refusals = 0;
     const turned = Math.floor(round / ROUNDS_EACH) % peers.length;
     for (const address of [...peers.slice(turned), ...peers.slice(0, turned)]) {
       const name = formatEndpoint(address);
       try {
-        const { nodeId, bootstrapRecord, hello } = await identifyPeer(address, plan.clusterId);
+        const { nodeId, bootstrapRecord, hello } = await identifyPeer(
+          address,
+          clusterId,
+          credentials,
+        );
         isReached = true;
-        const task = { dataFolder: draft, address, hello, leastIndex, isBackup: true };
+        const task = { dataFolder: draft, address, credentials, hello, leastIndex, isBackup: true };
         return { nodeId, bootstrapRecord, fetched: await fetchSnapshot(task) };
       } catch (error) {
         if (error instanceof RestoreRefused && plan.arePeersNamed === true) throw error;
         const text = error instanceof Error ? error.message : String(error);
         reasons.push(text.startsWith(name) ? text : `${name}: ${text}`);
+        if (error instanceof CredentialsRefused) refusals += 1;
         // This node is now taking a snapshot, so do not make another node take one too.
         if (error instanceof NoSnapshotYet) break;
       }
     }
+    if (refusals === peers.length)
+      throw new HoldfastError(ErrorCode.Forbidden, { message: reasons.join('; ') });
     if (performance.now() - startedMs >= (isReached ? waitMs : reachMs)) {
       const what = `no node gave a snapshot of index ${leastIndex} or later in time`;
       const advice = isReached ? '' : `. ${PEERS_ADVICE}`;

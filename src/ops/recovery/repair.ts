@@ -6,10 +6,14 @@
  * aside, not deleted. After a crash at any step, the node refuses to start and the repair can be
  * run again.
  */
+
+import { X509Certificate } from 'node:crypto';
 import fs from 'node:fs';
 import path from 'node:path';
 import { SEGMENT_BYTES_MAX } from '../../limits.js';
+import type { NodeEndpoint, PeerCredentials } from '../../net/peers/node-socket.js';
 import { fetchSnapshot } from '../../net/peers/snapshot-client.js';
+import { nodeIdIn } from '../../net/tls/node-identity.js';
 import { FEATURE_LEVEL_MAX } from '../../schema/commands.js';
 import { historyFolder } from '../../storage/history/history-folder.js';
 import { createSegment } from '../../storage/log/segmented-log.js';
@@ -24,7 +28,6 @@ import {
   snapshotPath,
 } from '../../storage/snapshots/snapshot-folder.js';
 import { syncFolder } from '../../storage/sync-folder.js';
-import type { Endpoint } from '../../wire/client/transport.js';
 import type { BootstrapRecord } from '../../wire/disk/bootstrap-record.js';
 import type { SnapshotManifest } from '../../wire/disk/snapshot-manifest.js';
 import { PEER_VERSION } from '../../wire/peer/messages.js';
@@ -36,6 +39,7 @@ export interface RepairTask {
   readonly bootstrapRecord: BootstrapRecord;
   /** The snapshot must be of this index or later. */
   readonly leastIndex: number;
+  readonly credentials?: PeerCredentials;
 }
 
 const ASIDE = 'damaged';
@@ -64,12 +68,22 @@ export function setHistoryAside(dataFolder: string): string {
   return aside;
 }
 
+/** With TLS, only the node's own certificate can. Other callers fetch as a backup does. */
+function canActAs(nodeId: number, credentials: PeerCredentials | undefined): boolean {
+  if (!credentials?.tls) return true;
+  const { cert } = credentials.tls;
+  return cert !== undefined && nodeIdIn(new X509Certificate(cert).subjectAltName) === nodeId;
+}
+
 /**
  * Fetches one member's newest snapshot durably. Rejects with the reason, for example that it is
  * older than `leastIndex`. Chunks that were already fetched are kept for the next attempt.
  */
-export async function fetchFrom(task: RepairTask, address: Endpoint): Promise<SnapshotManifest> {
-  const { dataFolder, state, bootstrapRecord, leastIndex } = task;
+export async function fetchFrom(
+  task: RepairTask,
+  address: NodeEndpoint,
+): Promise<SnapshotManifest> {
+  const { dataFolder, state, bootstrapRecord, leastIndex, credentials } = task;
   const { nodeId, diskId } = state;
   const { clusterId } = bootstrapRecord;
   const hello = {
@@ -80,7 +94,9 @@ export async function fetchFrom(task: RepairTask, address: Endpoint): Promise<Sn
     diskId,
   };
   fs.mkdirSync(path.join(dataFolder, 'snapshots'), { recursive: true });
-  const { manifest } = await fetchSnapshot({ dataFolder, address, hello, leastIndex });
+  const isBackup = !canActAs(nodeId, credentials);
+  const fetch = { dataFolder, address, credentials, hello, leastIndex, isBackup };
+  const { manifest } = await fetchSnapshot(fetch);
   const location = incomingPath(dataFolder, manifest.index);
   const machine = restoreNow(location, manifest, new Uint32Array(2));
   if (typeof machine !== 'string') return manifest;

@@ -1,6 +1,8 @@
 /** Asks a running node to take a snapshot, and polls until it has one that is new enough. */
+
 import { setTimeout as delay } from 'node:timers/promises';
 import { BACKUP_ROUND_MS } from '../../limits.js';
+import type { PeerCredentials } from '../../net/peers/node-socket.js';
 import { fetchManifest } from '../../net/peers/snapshot-client.js';
 import { NoSnapshotYet } from '../../net/peers/snapshot-fetch.js';
 import { type Endpoint, formatEndpoint } from '../../wire/client/transport.js';
@@ -21,12 +23,14 @@ export async function demandSnapshot(
   leastIndex: number,
   waitMs: number,
   clusterId?: string,
+  credentials?: PeerCredentials,
 ): Promise<CurrentSnapshot> {
   const untilMs = performance.now() + waitMs;
   for (;;) {
     try {
-      const { nodeId, hello } = await identifyPeer(address, clusterId);
-      const { index, chunks } = await fetchManifest({ address, hello, leastIndex, isBackup: true });
+      const { nodeId, hello } = await identifyPeer(address, clusterId, credentials);
+      const task = { address, credentials, hello, leastIndex, isBackup: true };
+      const { index, chunks } = await fetchManifest(task);
       return { nodeId, index, bytes: chunks.reduce((sum, chunk) => sum + chunk.bytes, 0) };
     } catch (error) {
       if (!(error instanceof NoSnapshotYet) || performance.now() >= untilMs) {

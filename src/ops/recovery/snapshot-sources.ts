@@ -6,6 +6,7 @@
  */
 
 import { numberAt } from '../../client/connection/reply.js';
+import type { PeerCredentials } from '../../net/peers/node-socket.js';
 import { Commands } from '../../schema/commands.js';
 import { OptionError } from '../../server/option-error.js';
 import { parseEndpoint } from '../../server/options.js';
@@ -16,6 +17,7 @@ import {
   parseEndpointList,
   readClusterOptions,
 } from '../cluster/cluster-options.js';
+import { peerCredentialsOf } from '../cluster/credentials.js';
 import { withLeader } from '../cluster/leader-call.js';
 import type { NodeCall } from '../cluster/node-call.js';
 import { askStatus } from '../cluster/node-status.js';
@@ -31,6 +33,7 @@ export interface SnapshotSources {
   readonly arePeersNamed: boolean;
   /** --timeout, ms. */
   readonly timeoutMs: number;
+  readonly credentials: PeerCredentials;
 }
 
 /** A name for a read whose answer does not matter. */
@@ -62,6 +65,7 @@ export async function readSnapshotSources(input: CommandInput): Promise<Snapshot
     peers: named ?? (learnt.length > 0 ? learnt : peersOfOldVersion(input)),
     arePeersNamed: named !== undefined,
     timeoutMs: options.timeoutMs,
+    credentials: peerCredentialsOf(options.credentials),
   };
 }
 

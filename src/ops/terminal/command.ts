@@ -71,6 +71,41 @@ export interface Output {
   failure(code: string, message: string, details: Readonly<Record<string, unknown>>): void;
 }
 
+/** How a command secures its connections to a cluster and proves who calls. */
+export const CREDENTIAL_OPTIONS: readonly OptionSpec[] = [
+  {
+    name: 'tls-ca',
+    kind: 'text',
+    value: 'FILE',
+    summary: 'use TLS, and trust the CAs in this file (or HOLDFAST_TLS_CA)',
+  },
+  {
+    name: 'tls-cert',
+    kind: 'text',
+    value: 'FILE',
+    summary: 'a client certificate (or HOLDFAST_TLS_CERT)',
+  },
+  { name: 'tls-key', kind: 'text', value: 'FILE', summary: 'its key (or HOLDFAST_TLS_KEY)' },
+  {
+    name: 'tls-server-name',
+    kind: 'text',
+    value: 'NAME',
+    summary: 'the name in the nodes’ certificates, if not the host that is dialled',
+  },
+  {
+    name: 'auth-token-file',
+    kind: 'text',
+    value: 'FILE',
+    summary: 'a file with the bearer token (or the token in HOLDFAST_AUTH_TOKEN)',
+  },
+  {
+    name: 'allow-plain-text-token',
+    kind: 'flag',
+    value: '',
+    summary: 'send the token without TLS beyond loopback too',
+  },
+];
+
 /** Options of every command that connects to a cluster. */
 export const CLUSTER_OPTIONS: readonly OptionSpec[] = [
   {
@@ -87,6 +122,7 @@ export const CLUSTER_OPTIONS: readonly OptionSpec[] = [
     summary: 'how long to try to reach the cluster, not counting the wait for a lock',
     defaultText: '10s',
   },
+  ...CREDENTIAL_OPTIONS,
 ];
 
 export const JSON_OPTION: OptionSpec = {

@@ -7,6 +7,7 @@ import {
   NO_ANSWER,
   NO_HANDSHAKE_REPLY,
   type SilentNode,
+  tlsAdvice,
 } from '../../client/connection/unreachable.js';
 import { HoldfastError } from '../../client/errors.js';
 import type { SettingName } from '../../schema/settings.js';
@@ -48,6 +49,8 @@ export function reworded(error: HoldfastError, message: string): HoldfastError {
 export function withAdvice(error: unknown): unknown {
   const silent = silentIn(error);
   if (!(error instanceof HoldfastError) || silent.length === 0) return error;
+  const missing = tlsAdvice(silent).filter((sentence) => !error.message.includes(sentence));
+  if (tlsAdvice(silent).length > 0) return reworded(error, [error.message, ...missing].join('. '));
   const isDown = silent.every(({ reason }) => reason === 'refused');
   const advice = isDown
     ? 'Is the cluster running? Start one with npm start, or give --endpoints'

@@ -7,6 +7,7 @@ import type { ClusterPin } from '../../client/connection/cluster-pin.js';
 import { HoldfastError } from '../../client/errors.js';
 import type { RepairRequest } from '../../storage/scrub/scrub-status.js';
 import type { Endpoint } from '../../wire/client/transport.js';
+import type { CommandCredentials } from '../cluster/credentials.js';
 import { checkHttpPorts } from '../cluster/http-status.js';
 import { openMember } from '../cluster/node-finder.js';
 import {
@@ -32,6 +33,7 @@ export interface ClusterCheckOptions {
   readonly endpoints: readonly Endpoint[];
   readonly cluster: ClusterPin;
   readonly timeoutMs: number;
+  readonly credentials?: CommandCredentials | undefined;
   /** HTTP addresses of the nodes; null skips the scrub results. */
   readonly http: readonly Endpoint[] | null;
   /** Makes every node scrub its disk now, and waits for the result. */
@@ -69,7 +71,7 @@ const COMPACTED = 'COMPACTED';
  */
 async function findMembers(options: ClusterCheckOptions): Promise<readonly StatusMember[]> {
   const asked = options.endpoints.map((endpoint) =>
-    readStatus(endpoint, options.timeoutMs, options.cluster),
+    readStatus(endpoint, options.timeoutMs, options.cluster, options.credentials),
   );
   try {
     const { members, leaderId } = await Promise.any(asked);
@@ -116,7 +118,12 @@ async function readStreams(
   const streams: NodeStream[] = [];
   let first: StreamModel | null = null;
   for (const { nodeId, endpoint } of members) {
-    const node = new RemoteStreamNode(endpoint, options.timeoutMs, options.cluster);
+    const node = new RemoteStreamNode(
+      endpoint,
+      options.timeoutMs,
+      options.cluster,
+      options.credentials,
+    );
     try {
       const stream = await readStream(nodeId, node, findings);
       streams.push(stream);
@@ -183,11 +190,11 @@ export async function checkCluster(options: ClusterCheckOptions): Promise<Cluste
   };
   const nodeIds = [...endpointOf.keys()].sort((left, right) => left - right);
   const digests = await compareDigests(nodeIds, read, options.timeoutMs, findings);
-  const { http, isPassWanted, timeoutMs, repair } = options;
+  const { http, isPassWanted, repair } = options;
   await checkHttpPorts(http ?? [], options);
   // Scrub before reading the streams: a node that hits damage during a read drops its history.
   const scrubs =
-    http === null ? null : await readScrubs(http, isPassWanted, timeoutMs, findings, repair);
+    http === null ? null : await readScrubs(http, isPassWanted, options, findings, repair);
   const answering = members
     .filter(({ nodeId }) => !digests.silent.includes(nodeId))
     .map(({ nodeId }) => ({ nodeId, endpoint: reachedAt.get(nodeId)! }));

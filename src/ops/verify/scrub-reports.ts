@@ -2,10 +2,12 @@
  * Requests a disk scrub from each node over HTTP and collects the results. Nodes that do not answer
  * or do not scrub are reported as such.
  */
+
 import { setTimeout as delay } from 'node:timers/promises';
 import { FaultKind } from '../../storage/scrub/fault.js';
 import type { RepairRequest } from '../../storage/scrub/scrub-status.js';
 import { type Endpoint, formatEndpoint } from '../../wire/client/transport.js';
+import { type HttpOptions, requestJson } from '../cluster/http-request.js';
 import { Check, type Findings } from './finding.js';
 
 /** The answer of /v1/cluster/scrub. */
@@ -41,43 +43,34 @@ export interface ScrubReport {
 
 const POLL_MS = 100;
 
-function urlOf(address: string, route: 'scrub' | 'repair'): string {
-  return `http://${address}/v1/cluster/${route}`;
-}
-
 /** GET, or POST where there is a body. */
-async function ask(url: string, body: object | null, timeoutMs: number): Promise<ScrubAnswer> {
-  const headers = { 'content-type': 'application/json' };
-  const response = await fetch(url, {
-    ...(body !== null && { method: 'POST', body: JSON.stringify(body), headers }),
-    signal: AbortSignal.timeout(timeoutMs),
-  });
-  if (!response.ok) throw new Error(`it answers ${response.status}`);
-  return (await response.json()) as ScrubAnswer;
+function ask(
+  endpoint: Endpoint,
+  route: 'scrub' | 'repair',
+  body: object | null,
+  options: HttpOptions,
+): Promise<ScrubAnswer> {
+  return requestJson(endpoint, `/v1/cluster/${route}`, body, options);
 }
 
 /** Starts a scrub pass and waits for its end. It times out only if the pass makes no progress. */
 async function passNow(
-  address: string,
-  timeoutMs: number,
+  endpoint: Endpoint,
+  options: HttpOptions,
   repair: RepairRequest | null,
 ): Promise<ScrubAnswer> {
-  let answer = await ask(
-    urlOf(address, repair === null ? 'scrub' : 'repair'),
-    repair ?? {},
-    timeoutMs,
-  );
+  let answer = await ask(endpoint, repair === null ? 'scrub' : 'repair', repair ?? {}, options);
   const wanted = answer.asked_pass ?? 0;
   let { bytes } = answer;
   let movedAtMs = performance.now();
   while (answer.passes < wanted) {
     await delay(POLL_MS);
-    const polled = await ask(urlOf(address, 'scrub'), null, timeoutMs);
+    const polled = await ask(endpoint, 'scrub', null, options);
     // Behind a load balancer another node may answer; its passes do not count.
     if (polled.node === answer.node) answer = polled;
     if (answer.bytes !== bytes) movedAtMs = performance.now();
     bytes = answer.bytes;
-    if (performance.now() - movedAtMs <= timeoutMs) continue;
+    if (performance.now() - movedAtMs <= options.timeoutMs) continue;
     throw new Error(
       answer.paused ? 'its scrub is paused: the node is behind' : 'its scrub makes no progress',
     );
@@ -86,8 +79,8 @@ async function passNow(
 }
 
 function reasonOf(error: unknown): string {
-  const { cause } = error as { cause?: NodeJS.ErrnoException };
-  return cause?.code ?? cause?.message ?? (error as Error).message;
+  const { code, message } = error as NodeJS.ErrnoException;
+  return code ?? message;
 }
 
 function damagedHistory({ faults }: ScrubAnswer): string[] {
@@ -98,17 +91,17 @@ function damagedHistory({ faults }: ScrubAnswer): string[] {
 async function reportOf(
   endpoint: Endpoint,
   isPassWanted: boolean,
-  timeoutMs: number,
+  options: HttpOptions,
   repair: RepairRequest | null,
 ): Promise<ScrubReport> {
   const address = formatEndpoint(endpoint);
   try {
     const found = isPassWanted
-      ? await passNow(address, timeoutMs, null)
-      : await ask(urlOf(address, 'scrub'), null, timeoutMs);
+      ? await passNow(endpoint, options, null)
+      : await ask(endpoint, 'scrub', null, options);
     const damaged = damagedHistory(found);
     const isRepairDue = repair !== null && damaged.length > 0;
-    const answer = isRepairDue ? await passNow(address, timeoutMs, repair) : found;
+    const answer = isRepairDue ? await passNow(endpoint, options, repair) : found;
     const repaired = damaged.filter((file) => !damagedHistory(answer).includes(file));
     return { address, answer, reason: answer.failure ?? '', repaired };
   } catch (error) {
@@ -120,11 +113,11 @@ async function reportOf(
 export async function readScrubs(
   endpoints: readonly Endpoint[],
   isPassWanted: boolean,
-  timeoutMs: number,
+  options: HttpOptions,
   findings: Findings,
   repair: RepairRequest | null = null,
 ): Promise<ScrubReport[]> {
-  const asked = endpoints.map((endpoint) => reportOf(endpoint, isPassWanted, timeoutMs, repair));
+  const asked = endpoints.map((endpoint) => reportOf(endpoint, isPassWanted, options, repair));
   const reports = await Promise.all(asked);
   for (const { answer } of reports) {
     for (const { file, index, found } of answer?.faults ?? []) {

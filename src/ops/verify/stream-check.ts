@@ -15,6 +15,7 @@ import type { Reply } from '../../wire/client/reply-decoder.js';
 import type { Endpoint } from '../../wire/client/transport.js';
 import type { PackValue } from '../../wire/msgpack/writer.js';
 import { openPages } from '../audit-export/source.js';
+import type { CommandCredentials } from '../cluster/credentials.js';
 import { NodeCall } from '../cluster/node-call.js';
 import { Check, type Findings } from './finding.js';
 import { type ShownLock, type StreamFaults, StreamModel } from './stream-model.js';
@@ -176,8 +177,15 @@ export class RemoteStreamNode implements StreamNode {
     private readonly endpoint: Endpoint,
     private readonly timeoutMs: number,
     private readonly cluster = new ClusterPin(),
+    private readonly credentials?: CommandCredentials,
   ) {
-    const options = { endpoints: [endpoint], cluster, timeoutMs, isTimeoutGiven: true };
+    const options = {
+      endpoints: [endpoint],
+      cluster,
+      timeoutMs,
+      isTimeoutGiven: true,
+      credentials,
+    };
     this.pages = openPages(options, this.stop.signal);
   }
 
@@ -207,7 +215,8 @@ export class RemoteStreamNode implements StreamNode {
   }
 
   private async ask(operation: readonly PackValue[]): Promise<Reply> {
-    const call = await NodeCall.open(this.endpoint, this.timeoutMs, { cluster: this.cluster });
+    const { cluster, credentials } = this;
+    const call = await NodeCall.open(this.endpoint, this.timeoutMs, { cluster, credentials });
     try {
       return await call.request(operation);
     } finally {

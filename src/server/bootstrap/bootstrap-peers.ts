@@ -1,5 +1,11 @@
 /** Carries the bootstrap's identity requests and record offers over the peer port. */
+
 import { askIdentity, offerBootstrapRecord } from '../../net/peers/bootstrap-client.js';
+import {
+  CredentialsRefused,
+  NO_CREDENTIALS,
+  type PeerCredentials,
+} from '../../net/peers/node-socket.js';
 import {
   type BootstrapRecord,
   decodeBootstrap,
@@ -21,12 +27,24 @@ export function readRecord(bytes: Uint8Array): BootstrapRecord {
 }
 
 export class PeerBootstrap implements BootstrapPeers {
-  async ask(member: MemberAddress): Promise<PeerIdentity> {
-    const response = await askIdentity(member.peer, ASK_MS_MAX);
-    return { ...response, record: response.record === null ? null : readRecord(response.record) };
+  /** @param onRefused gets the reason when one end does not accept the other's credentials */
+  constructor(
+    private readonly credentials: () => PeerCredentials = () => NO_CREDENTIALS,
+    private readonly onRefused: (text: string) => void = () => undefined,
+  ) {}
+
+  async ask({ nodeId, peer }: MemberAddress): Promise<PeerIdentity> {
+    try {
+      const response = await askIdentity({ ...peer, nodeId }, ASK_MS_MAX, this.credentials());
+      return { ...response, record: response.record === null ? null : readRecord(response.record) };
+    } catch (error) {
+      if (error instanceof CredentialsRefused) this.onRefused(`node ${nodeId} at ${error.message}`);
+      throw error;
+    }
   }
 
-  async offer(member: MemberAddress, record: BootstrapRecord): Promise<void> {
-    await offerBootstrapRecord(member.peer, encodeBootstrap(record), OFFER_MS_MAX);
+  async offer({ nodeId, peer }: MemberAddress, record: BootstrapRecord): Promise<void> {
+    const bytes = encodeBootstrap(record);
+    await offerBootstrapRecord({ ...peer, nodeId }, bytes, OFFER_MS_MAX, this.credentials());
   }
 }

@@ -4,6 +4,7 @@ import { randomBytes } from 'node:crypto';
 import { setTimeout as delay } from 'node:timers/promises';
 import type { PeerMember } from '../../net/peers/membership.js';
 import { PeerServer } from '../../net/peers/peer-server.js';
+import { RateLimitedLog } from '../../net/peers/rate-limited-log.js';
 import type { Logger } from '../../observe/logger.js';
 import type { CommittedMembers } from '../../replica/members/members.js';
 import type { OpenedLogPort } from '../../storage/log/log.js';
@@ -12,6 +13,7 @@ import { type BootstrapRecord, encodeBootstrap } from '../../wire/disk/bootstrap
 import { encodeMembers, type MemberRecord } from '../../wire/disk/membership-record.js';
 import type { MembersResponse } from '../../wire/peer/messages.js';
 import { parseEndpoint } from '../options.js';
+import type { TransportSecurity } from '../security/transport-security.js';
 import type { ServeOptions } from '../serve-options.js';
 import { Bootstrap, type BootstrapStore } from './bootstrap.js';
 import { PeerBootstrap, readRecord } from './bootstrap-peers.js';
@@ -21,12 +23,17 @@ export interface CurrentMembers {
   read: (() => BootstrapRecord) | null;
 }
 
+export interface PeerPortDependencies {
+  readonly opened: OpenedLogPort;
+  readonly current: CurrentMembers;
+  readonly security: TransportSecurity;
+  readonly logger: Logger;
+  readonly stop: AbortSignal;
+}
+
 export async function openPeerPort(
   options: ServeOptions,
-  opened: OpenedLogPort,
-  current: CurrentMembers,
-  logger: Logger,
-  stop: AbortSignal,
+  { opened, current, security, logger, stop }: PeerPortDependencies,
 ): Promise<{ bootstrap: Bootstrap; server: PeerServer }> {
   const { log, identity } = opened;
   const zone = options.zone === '' ? null : options.zone;
@@ -36,7 +43,12 @@ export async function openPeerPort(
     record: identity.bootstrapRecord === null ? null : readRecord(identity.bootstrapRecord),
     store: (record) => log.storeBootstrapRecord(encodeBootstrap(record)),
   };
-  const bootstrap = new Bootstrap(store, new PeerBootstrap(), {
+  const refusals = new RateLimitedLog((text) => logger.warn({}, text));
+  const peers = new PeerBootstrap(
+    () => security.credentials(),
+    (text) => refusals.note(text),
+  );
+  const bootstrap = new Bootstrap(store, peers, {
     members: options.members,
     bootstrap: options.bootstrap,
     joins: options.joins,
@@ -57,7 +69,9 @@ export async function openPeerPort(
         return { nodeId, diskId, bootstrapRecord: record && encodeBootstrap(record), zone };
       },
       accept: (bytes) => bootstrap.accept(readRecord(bytes)),
+      mayOffer: (nodeId) => options.members.some((member) => member.nodeId === nodeId),
     },
+    policy: security,
     onNote: (text) => logger.warn({}, text),
   });
   await server.listen();

@@ -2,9 +2,11 @@
  * The node's SnapshotPort: runs the steps of snapshot jobs on the log and the worker pool. A failed
  * write, or any failure after the rename, ends the node.
  */
+
 import { setImmediate as rest } from 'node:timers/promises';
 import type { LockMachine } from '../../core/locks/lock-machine.js';
 import { SNAPSHOT_CHUNK_BYTES } from '../../limits.js';
+import type { PeerCredentials } from '../../net/peers/node-socket.js';
 import type { FetchResult } from '../../net/peers/snapshot-fetch.js';
 import type { SnapshotEvents, SnapshotPort } from '../../replica/ports.js';
 import type { Settings } from '../../schema/settings.js';
@@ -33,6 +35,8 @@ export interface NodeSnapshotsOptions extends Omit<JobOptions, 'events' | 'onIns
   /** Takes over the segments and snapshots that are dropped. */
   readonly history: Pick<NodeHistory, 'beforeDrop' | 'afterDrop' | 'beforeInstall' | 'onInstalled'>;
   readonly hello: PeerHello;
+  /** Asked at every fetch. Default: plain text. */
+  readonly credentials?: () => PeerCredentials;
   /** Null for a node that is not a member. */
   readonly addressOf: (nodeId: number) => Endpoint | null;
 }
@@ -135,6 +139,13 @@ export class NodeSnapshots implements SnapshotPort {
     const address = addressOf(nodeId);
     if (address === null) throw new Error(`node ${nodeId} is not a member`);
     logger.info({ from: nodeId, leastIndex }, 'fetching a snapshot');
-    return pool.fetch({ dataFolder, address, hello, leastIndex });
+    const credentials = this.options.credentials?.();
+    return pool.fetch({
+      dataFolder,
+      address: { ...address, nodeId },
+      credentials,
+      hello,
+      leastIndex,
+    });
   }
 }

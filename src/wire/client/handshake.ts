@@ -26,9 +26,8 @@ export interface Handshake {
   readonly members: readonly Member[];
 }
 
-/** The last element is the credential. */
-export function helloOperation(clientName: string): PackValue[] {
-  return [CommandKind.Hello, FRAME_VERSION, clientName, null];
+export function helloOperation(clientName: string, credential?: Uint8Array): PackValue[] {
+  return [CommandKind.Hello, FRAME_VERSION, clientName, credential ?? null];
 }
 
 /** Decodes a successful reply to Hello. Returns null when a field has the wrong type. */

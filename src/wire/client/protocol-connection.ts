@@ -72,7 +72,7 @@ export class ProtocolConnection<Request> {
   ) {
     this.address = formatEndpoint(options.endpoint);
     this.transport = options.dial(options.endpoint, {
-      onOpen: () => this.sendHello(options),
+      onOpen: (credential) => this.sendHello(options, credential),
       onBytes: (bytes) => this.onBytes(bytes),
       onDrain: () => {
         this.isBlocked = false;
@@ -127,12 +127,13 @@ export class ProtocolConnection<Request> {
   }
 
   /** Hello has its own buffer, because `out` may already hold requests. */
-  private sendHello({ clientName, handshakeMs }: ConnectionOptions): void {
+  private sendHello({ clientName, handshakeMs }: ConnectionOptions, credential?: Uint8Array): void {
     if (this.isClosed) return;
     this.wasOpen = true;
     const out = new OutBuffer();
     const position = beginFrame(out);
-    encodeRequest(out, HELLO_CORRELATION, clampDeadline(handshakeMs), helloOperation(clientName));
+    const hello = helloOperation(clientName, credential);
+    encodeRequest(out, HELLO_CORRELATION, clampDeadline(handshakeMs), hello);
     endFrame(out, position, 1);
     this.isBlocked = !this.transport.write(out.take());
   }
@@ -170,7 +171,10 @@ export class ProtocolConnection<Request> {
   }
 
   private deliver(reply: Reply): void {
-    if (this.hello !== 'pending' || reply.correlation !== HELLO_CORRELATION) {
+    // A node refuses plain text and bad certificates with a notice, before it reads Hello.
+    const answersHello =
+      reply.correlation === HELLO_CORRELATION || reply.code === ErrorCode.Unauthenticated;
+    if (this.hello !== 'pending' || !answersHello) {
       this.pending.route(reply, this.owner);
       return;
     }

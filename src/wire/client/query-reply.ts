@@ -195,6 +195,18 @@ export interface StatusReply {
   readonly peers: readonly (readonly [number, string])[];
   /** Counters and gauges by name. */
   readonly counters: { readonly [name: string]: number };
+  readonly transport?: TransportStatus | undefined;
+}
+
+/** The state of a node's ports. Its fields are part of the status under these names. */
+export interface TransportStatus {
+  /** `off` without certificates, and `optional` while plain text is accepted too. */
+  readonly tls: 'off' | 'optional' | 'required';
+  /** ISO 8601; null without certificates. */
+  readonly certificate_expires: string | null;
+  readonly plain_text_connections: number;
+  /** Sentences for the operator. */
+  readonly warnings: readonly string[];
 }
 
 /** The reply's only field is a map. */
@@ -213,6 +225,7 @@ export function encodeStatus(out: OutBuffer, correlation: number, status: Status
     members: memberRows(status.members),
     counters: status.counters,
     peers: status.peers,
+    ...status.transport,
   };
   encodeFields(out, correlation, OutcomeCode.Ok, status.clusterTime, [map]);
 }

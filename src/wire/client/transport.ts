@@ -10,7 +10,8 @@ export interface Endpoint {
 
 /** A transport never calls these from inside dial, write or close. */
 export interface TransportEvents {
-  onOpen(): void;
+  /** @param credential the bearer token to send in Hello on this connection */
+  onOpen(credential?: Uint8Array): void;
   /** The callee may keep `bytes`. */
   onBytes(bytes: Uint8Array): void;
   /** The transport accepts writes again, after write returned false. */

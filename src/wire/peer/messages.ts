@@ -5,6 +5,7 @@
 import { Entry, EntryKind, Message, MessageKind } from '../../core/raft/message.js';
 import {
   APPEND_ENTRIES_MAX,
+  CREDENTIAL_BYTES_MAX,
   ID_BYTES,
   MEMBERS_BYTES_MAX,
   PEER_FRAME_BYTES_MAX,
@@ -37,6 +38,8 @@ export const PeerKind = {
   BackupHello: 13,
   /** A hello of a member; after its Welcome the connection speaks the client protocol. */
   ForwardHello: 14,
+  /** The bearer token of a backup client, as the first frame. A HelloReply answers it. */
+  Credential: 15,
 } as const;
 export type PeerKind = (typeof PeerKind)[keyof typeof PeerKind];
 
@@ -169,6 +172,22 @@ function optionalMembers(
   return index > 0 ? { members: { index, record: copyOf(bytes, start + 8, end) } } : null;
 }
 
+/** Layout: kind, then the token to the end. */
+export function encodeCredential(out: OutBuffer, token: Uint8Array, checksum: Checksum): void {
+  const position = beginPeerFrame(out, PeerKind.Credential);
+  out.reserve(token.length);
+  out.bytes.set(token, out.length);
+  out.length += token.length;
+  endPeerFrame(out, position, checksum);
+}
+
+/** A copy of the token in the body `start` … `end`, or null when it is none. */
+export function decodeCredential(bytes: Uint8Array, start: number, end: number): Uint8Array | null {
+  const length = end - start - 1;
+  const isSound = bytes[start] === PeerKind.Credential && length > 0;
+  return isSound && length <= CREDENTIAL_BYTES_MAX ? copyOf(bytes, start + 1, end) : null;
+}
+
 /** The result of a handshake. */
 export const PeerVerdict = {
   Welcome: 0,
@@ -182,6 +201,8 @@ export const PeerVerdict = {
   FeatureLevel: 5,
   /** The answering node has no bootstrap record yet. */
   NotBootstrapped: 6,
+  /** The caller's certificate, its token or its use of plain text is not acceptable. */
+  Unauthenticated: 7,
 } as const;
 export type PeerVerdict = (typeof PeerVerdict)[keyof typeof PeerVerdict];
 

@@ -8,6 +8,7 @@
  *     await cluster.kill(leader);
  *     await cluster.restart(leader);
  */
+
 import { type ChildProcess, spawn } from 'node:child_process';
 import {
   closeSync,
@@ -20,6 +21,8 @@ import {
 } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
+import { issueInto, tlsArguments } from '../../../src/ops/certificates/certificate-folder.js';
+import type { CommandCredentials } from '../../../src/ops/cluster/credentials.js';
 import { type NodeStatus, readStatus } from '../../../src/ops/cluster/node-status.js';
 import {
   clientAddresses,
@@ -79,6 +82,8 @@ export interface ClusterOptions {
   readonly hasBallast?: boolean;
   /** False: the nodes open no HTTP port. */
   readonly hasHttp?: boolean;
+  /** Gives the nodes certificates from `certsFolder`. `required` adds --tls-required. */
+  readonly tls?: 'optional' | 'required';
 }
 
 /** A node that waits to be added, with the values that `holdfast member add` needs. */
@@ -111,6 +116,7 @@ class HarnessNode {
   constructor(
     readonly place: LocalNode,
     readonly outputFile: string,
+    private readonly credentials: () => CommandCredentials,
   ) {}
 
   get isRunning(): boolean {
@@ -121,14 +127,16 @@ class HarnessNode {
     return this.child?.pid !== undefined && stateOf(this.child.pid) === 'T';
   }
 
-  poll(): Promise<NodeStatus> {
-    return readStatus(this.place.client, POLL_TIMEOUT_MS);
+  poll(timeoutMs = POLL_TIMEOUT_MS): Promise<NodeStatus> {
+    return readStatus(this.place.client, timeoutMs, undefined, this.credentials());
   }
 }
 
 export class Cluster {
   /** The cluster's folder: node-1 … and their output. */
   readonly folder: string;
+  /** For connect(). The harness asks for statuses with them, so a test may add a token. */
+  credentials: CommandCredentials = {};
   private nodes: HarnessNode[] = [];
   private isClosed = false;
 
@@ -175,11 +183,28 @@ export class Cluster {
 
   /** `http://host:port` of a node's HTTP port. */
   httpUrl(nodeId: number): string {
-    return `http://${formatEndpoint(this.node(nodeId).place.http)}`;
+    const scheme = this.options.tls === undefined ? 'http' : 'https';
+    return `${scheme}://${formatEndpoint(this.node(nodeId).place.http)}`;
   }
 
   peerEndpoint(nodeId: number): string {
     return formatEndpoint(this.node(nodeId).place.peer);
+  }
+
+  /** Has ca.crt, node-1.crt, node-1.key and so on, after issueCertificates. */
+  get certsFolder(): string {
+    return path.join(this.folder, 'certs');
+  }
+
+  /** Creates or renews the certificates of these nodes, and the CA if there is none. */
+  async issueCertificates(nodeIds: readonly number[] = this.nodeIds): Promise<{ ca: string }> {
+    const folder = this.certsFolder;
+    const subjects = nodeIds.map((nodeId) => ({
+      nodeId,
+      hosts: [this.node(nodeId).place.client.host],
+    }));
+    await issueInto({ folder, subjects, isNewAuthority: !existsSync(folder), replaces: true });
+    return { ca: readFileSync(path.join(folder, 'ca.crt'), 'utf8') };
   }
 
   dataFolder(nodeId: number): string {
@@ -206,8 +231,8 @@ export class Cluster {
 
   /** A node's status. Rejects if the node is down, stopped or hung. */
   status(nodeId: number): Promise<NodeStatus> {
-    const { place, isStopped } = this.node(nodeId);
-    return readStatus(place.client, isStopped ? POLL_TIMEOUT_MS : STATUS_TIMEOUT_MS);
+    const node = this.node(nodeId);
+    return node.poll(node.isStopped ? POLL_TIMEOUT_MS : STATUS_TIMEOUT_MS);
   }
 
   /** Waits until a running node serves and a majority follows it; resolves with its id. */
@@ -299,6 +324,7 @@ export class Cluster {
     if (known === undefined) {
       const [client, http, peer] = await reservePorts(3);
       this.nodes.push(this.newNode(nodeId, [client ?? 0, http ?? 0, peer ?? 0]));
+      if (this.options.tls !== undefined) await this.issueCertificates([nodeId]);
     }
     const node = this.node(nodeId);
     const before = this.output(nodeId).length;
@@ -343,6 +369,7 @@ export class Cluster {
 
   private async startAll(): Promise<void> {
     await this.place();
+    if (this.options.tls !== undefined) this.credentials = { tls: await this.issueCertificates() };
     for (const node of this.nodes) this.launch(node, node.place.nodeId === 1);
     if (this.options.waitsForLeader === false) return;
     await waitFor(
@@ -383,7 +410,7 @@ export class Cluster {
       http: { host, port: ports[1] ?? 0 },
       peer: { host, port: ports[2] ?? 0 },
     };
-    return new HarnessNode(place, path.join(folder, 'output.log'));
+    return new HarnessNode(place, path.join(folder, 'output.log'), () => this.credentials);
   }
 
   private launch(node: HarnessNode, isBootstrap: boolean, more: readonly string[] = []): void {
@@ -404,6 +431,8 @@ export class Cluster {
       words.push('--setting', `${name}=${value}`);
     }
     if (this.options.hasHttp === false) words.splice(words.indexOf('--http'), 2);
+    if (this.options.tls !== undefined) words.push(...tlsArguments(this.certsFolder, nodeId));
+    if (this.options.tls === 'required') words.push('--tls-required');
     if (!hasBallast) words.push('--no-ballast');
     words.push('--log-level', this.options.logLevel ?? 'info');
     // Naming the engine saves each start the probe. The tests of `dev` and of packages use `auto`.

@@ -56,6 +56,13 @@ async function nodeText(): Promise<string> {
     silencesMs: new Map([[2, 250]]),
     version: '1.2.3',
     hasZoneMajority: true,
+    transport: {
+      isTlsRequired: true,
+      plainTextCount: 1,
+      refused: new Map([['client timeout', 2]]),
+      expiryMs: { node: 3_000, ca: 4_000 },
+      reloads: { loaded: 1, failed: 1 },
+    },
     scrub,
   };
   const metrics = new Metrics(() => metricValuesOf(replica, around));

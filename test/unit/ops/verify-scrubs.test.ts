@@ -47,7 +47,7 @@ async function nodeThat(
 
 async function read(endpoints: Endpoint[], isPassWanted = false, timeoutMs = 30_000) {
   const findings = new Findings();
-  const reports = await readScrubs(endpoints, isPassWanted, timeoutMs, findings);
+  const reports = await readScrubs(endpoints, isPassWanted, { timeoutMs }, findings);
   return { reports, findings: findings.items };
 }
 

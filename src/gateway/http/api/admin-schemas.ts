@@ -35,6 +35,10 @@ export const STATUS = object({
   feature_level: COUNT,
   members: { type: 'array', items: MEMBER },
   zone_majority: nullable(TEXT),
+  tls: { enum: ['off', 'optional', 'required'] },
+  certificate_expires: nullable(TEXT),
+  plain_text_connections: COUNT,
+  warnings: { type: 'array', items: TEXT },
   counters: { type: 'object', additionalProperties: { type: 'integer' } },
 });
 

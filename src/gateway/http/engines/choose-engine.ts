@@ -24,7 +24,7 @@ export interface EngineChoice {
 const NODE_ENGINE: HttpEngine = {
   name: 'node',
   cutsHeaderValues: false,
-  createServer: (handlers) => new NodeServer(handlers),
+  createServer: (handlers, policy) => new NodeServer(handlers, policy),
 };
 
 /** Rejects with EngineUnavailable. */

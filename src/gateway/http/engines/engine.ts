@@ -4,6 +4,7 @@
  * An engine parses HTTP and WebSocket and knows no routes. It hands over the requests of one
  * connection one at a time, in order. node-server.ts and uws-server.ts implement it.
  */
+import type { PortPolicy } from '../../../net/port-policy.js';
 import type { HttpCall } from '../http-call.js';
 
 /** A WebSocket that sends nothing for this long, not even a pong, is closed. */
@@ -56,5 +57,6 @@ export interface HttpEngine {
   readonly name: 'node' | 'uws';
   /** True when the parser removes non-ASCII bytes from the ends of header values. */
   readonly cutsHeaderValues: boolean;
-  createServer(handlers: HttpHandlers): HttpServer;
+  /** Only Node's engine applies a policy. */
+  createServer(handlers: HttpHandlers, policy?: PortPolicy): HttpServer;
 }

@@ -14,7 +14,10 @@ import {
   HTTP_PIPELINED_MAX,
   HTTP_RECEIVE_MS_MAX,
   KEEPALIVE_MS,
+  UNREAD_MS_MAX,
 } from '../../../limits.js';
+import { Acceptor } from '../../../net/acceptor.js';
+import { OPEN_POLICY } from '../../../net/port-policy.js';
 import { originOf, setOrigin } from '../../../net/socket-origin.js';
 import { ErrorCode } from '../../../schema/errors.js';
 import { errorBody } from '../answer.js';
@@ -24,10 +27,16 @@ import type { HttpHandlers, HttpServer } from './engine.js';
 import { Pipeline } from './node-pipeline.js';
 import { NodeWebSockets } from './node-websockets.js';
 import { EscapedConnection, type ParseError } from './raw-target.js';
+import { refusalResponse } from './refusals.js';
 
 /** The backlog at which an event stream applies back-pressure. */
 const STREAM_BACKLOG_BYTES = 64 * 1_024;
+const SMALL_RESPONSE_BYTES = 2_048;
 const NO_CONTENT = 204;
+/** Statuses that a caller without credentials can get from the API. */
+const ANONYMOUS_STATUSES: ReadonlySet<number> = new Set([
+  400, 401, 403, 404, 405, 408, 413, 429, 431, 503,
+]);
 const NO_BYTES = Buffer.alloc(0);
 const STATUS_BY_PARSE_ERROR: Readonly<Record<string, number>> = {
   HPE_HEADER_OVERFLOW: 431,
@@ -56,6 +65,7 @@ class NodeResponsePort implements ResponsePort {
   constructor(
     private readonly request: IncomingMessage,
     private readonly response: ServerResponse,
+    private readonly acceptor: Acceptor,
   ) {}
 
   read(onChunk: (chunk: Buffer, isLast: boolean) => void): void {
@@ -66,7 +76,15 @@ class NodeResponsePort implements ResponsePort {
   respond(status: number, headers: Headers, body: string | Uint8Array): void {
     const fields = fieldsOf(headers);
     if (status !== NO_CONTENT) fields.push('content-length', String(Buffer.byteLength(body)));
-    this.response.writeHead(status, fields).end(body);
+    const { request, response, acceptor } = this;
+    const { socket, url = '' } = request;
+    // Probes and the dashboard's files are public, so they prove nothing about the caller.
+    if (!ANONYMOUS_STATUSES.has(status) && url.includes('/v1/')) acceptor.prove(socket);
+    response.writeHead(status, fields).end(body);
+    // A TLS socket always completes a write later, so a small backlog says nothing.
+    if (socket.writableLength <= (originOf(socket).isTls ? SMALL_RESPONSE_BYTES : 0)) return;
+    const timer = setTimeout(() => acceptor.drop(socket, 'timeout'), UNREAD_MS_MAX).unref();
+    response.once('close', () => clearTimeout(timer));
   }
 
   beginStream(headers: Headers, onWritable: () => void): void {
@@ -77,6 +95,7 @@ class NodeResponsePort implements ResponsePort {
   closeOnHangUp(): void {
     const { response } = this;
     const { socket } = this.request;
+    this.acceptor.prove(socket);
     const close = (): void => void socket.destroy();
     if (socket.readableEnded) close();
     socket.once('end', close);
@@ -102,7 +121,7 @@ function fieldsOf(headers: Headers): string[] {
   return fields;
 }
 
-function callOf(request: IncomingMessage, response: ServerResponse): HttpCall {
+function callOf(request: IncomingMessage, response: ServerResponse, acceptor: Acceptor): HttpCall {
   const { method = '', url = '', rawHeaders } = request;
   const queryAt = url.indexOf('?');
   const path = queryAt < 0 ? url : url.slice(0, queryAt);
@@ -111,7 +130,7 @@ function callOf(request: IncomingMessage, response: ServerResponse): HttpCall {
   for (let at = 0; at < rawHeaders.length; at += 2) {
     head.addHeader((rawHeaders[at] as string).toLowerCase(), rawHeaders[at + 1] as string);
   }
-  return new HttpCall(head, new NodeResponsePort(request, response));
+  return new HttpCall(head, new NodeResponsePort(request, response, acceptor));
 }
 
 export class NodeServer implements HttpServer {
@@ -129,14 +148,34 @@ export class NodeServer implements HttpServer {
   });
   private readonly webSockets = new NodeWebSockets();
   private readonly pipelines = new WeakMap<Duplex, Pipeline>();
+  private readonly acceptor: Acceptor;
+  /** Gives a connection to the HTTP parser. */
+  private readonly parse: (socket: Duplex) => void;
 
-  constructor(private readonly handlers: HttpHandlers) {
+  constructor(
+    private readonly handlers: HttpHandlers,
+    policy = OPEN_POLICY,
+  ) {
     const { server } = this;
+    // The server still listens itself, because only then does it enforce its timeouts.
+    const listeners = server.listeners('connection');
+    this.parse = (socket) => {
+      for (const listener of listeners) listener.call(server, socket);
+    };
+    this.acceptor = new Acceptor({
+      port: 'http',
+      policy,
+      connectionsMax: HTTP_CONNECTIONS_MAX,
+      screensPlainText: true,
+      serve: this.parse,
+      farewell: refusalResponse,
+    });
+    server.removeAllListeners('connection');
+    server.on('connection', (socket) => this.acceptor.accept(socket));
     // Limit headers by size only. With a count limit, Node silently drops the excess.
     server.maxHeadersCount = 0;
     // Without this, Node drops the responses to a client that has only finished sending.
     Object.assign(server, { httpAllowHalfOpen: true });
-    server.maxConnections = HTTP_CONNECTIONS_MAX;
     server.on('request', (request, response) => this.onRequest(request, response));
     server.on('upgrade', (request, socket, rest) => this.onUpgrade(request, socket, rest));
     server.on('clientError', (error, socket) => this.onClientError(error, socket));
@@ -160,6 +199,7 @@ export class NodeServer implements HttpServer {
   close(): void {
     this.webSockets.close();
     this.server.close();
+    this.acceptor.close();
     this.server.closeAllConnections();
   }
 
@@ -176,7 +216,7 @@ export class NodeServer implements HttpServer {
     const { socket } = request;
     const pipeline = this.pipelineOf(socket);
     if (pipeline.isEnded) return; // the rest of a request that was refused for coming too slowly
-    const call = callOf(request, response);
+    const call = callOf(request, response, this.acceptor);
     if (socket instanceof EscapedConnection) response.shouldKeepAlive = false;
     pipeline.add({ request, response, call });
     if (pipeline.length > HTTP_PIPELINED_MAX) {
@@ -210,10 +250,11 @@ export class NodeServer implements HttpServer {
     response.shouldKeepAlive = false;
     response.assignSocket(socket as Socket);
     response.on('finish', () => socket.end(() => socket.destroy()));
-    const call = callOf(request, response);
+    const call = callOf(request, response, this.acceptor);
     const listener = this.handlers.onUpgrade(call);
     if (listener === null || call.isOver) return;
     call.isOver = true;
+    this.acceptor.prove(socket);
     response.detachSocket(socket as Socket);
     this.webSockets.accept(request, socket, rest, listener);
   }
@@ -228,10 +269,14 @@ export class NodeServer implements HttpServer {
     }
     const escaped = pipeline.length === 0 ? EscapedConnection.replace(socket, error) : null;
     if (escaped === null) {
+      this.acceptor.count(
+        socket,
+        error.code === 'ERR_HTTP_REQUEST_TIMEOUT' ? 'timeout' : 'malformed',
+      );
       pipeline.refuse(STATUS_BY_PARSE_ERROR[error.code ?? ''] ?? 400);
       return;
     }
     setOrigin(escaped, originOf(socket));
-    pipeline.endWith(() => this.server.emit('connection', escaped));
+    pipeline.endWith(() => this.parse(escaped));
   }
 }

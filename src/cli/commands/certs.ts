@@ -1,0 +1,147 @@
+/** `holdfast certs`: creates a CA, and the certificates of nodes and clients. */
+import { isIP } from 'node:net';
+import { NODE_ID_MAX } from '../../limits.js';
+import { issueInto, LEAF_DAYS } from '../../ops/certificates/certificate-folder.js';
+import type { Subject } from '../../ops/certificates/issue.js';
+import type { CommandInput, CommandSpec, OptionSpec } from '../../ops/terminal/command.js';
+import { ExitCode } from '../../ops/terminal/exit-codes.js';
+import { OptionError } from '../../server/option-error.js';
+import { parseWhole } from '../../server/options.js';
+
+const FOLDER_DEFAULT = 'certs';
+const DAYS_MAX = 7_300;
+const HOST_NAME = /^(\*\.)?[\w-]{1,63}(\.[\w-]{1,63})*$/;
+/** RFC 5280 allows a common name 64 characters. */
+const PRINCIPAL = /^[!-~]{1,64}$/;
+
+function parseHost(option: string, text: string): string {
+  const host = text.trim().replace(/^\[(.*)\]$/, '$1');
+  // The X.509 library writes only the hexadecimal form of an IPv6 address correctly.
+  if (isIP(host) === 6 && !host.includes('%'))
+    return new URL(`x://[${host}]`).hostname.slice(1, -1);
+  if (isIP(host) === 4 || (HOST_NAME.test(host) && !/^[\d.]+$/.test(host))) return host;
+  throw new OptionError(option, `give a host name or IP address without a port, not '${text}'`);
+}
+
+function nodeOf(options: readonly [string, string], id: string, hosts: readonly string[]): Subject {
+  const [idOption, hostOption] = options;
+  const nodeId = parseWhole(idOption, id, 1, NODE_ID_MAX);
+  if (hosts.length === 0) throw new OptionError(hostOption, 'name the hosts that clients dial');
+  const all = hosts.flatMap((list) => list.split(','));
+  return { nodeId, hosts: all.map((host) => parseHost(hostOption, host)) };
+}
+
+function clientOf(option: string, principal: string): Subject {
+  if (PRINCIPAL.test(principal)) return { principal };
+  throw new OptionError(option, `give the name of a principal, not '${principal}'`);
+}
+
+function initSubjects(input: CommandInput): Subject[] {
+  const nodes = input.list('node').map((text) => {
+    const [, id, hosts] = /^([^=]*)=(.*)$/.exec(text) ?? [];
+    if (id !== undefined && hosts !== undefined) return nodeOf(['--node', '--node'], id, [hosts]);
+    throw new OptionError('--node', `give ID=HOST,…, not '${text}'`);
+  });
+  const ids = nodes.map((node) => ('nodeId' in node ? node.nodeId : 0));
+  const twice = ids.find((id, at) => ids.indexOf(id) !== at);
+  if (twice !== undefined) throw new OptionError('--node', `node ${twice} is named twice`);
+  return [
+    ...nodes,
+    ...[...new Set(input.list('client'))].map((name) => clientOf('--client', name)),
+  ];
+}
+
+async function create(
+  input: CommandInput,
+  subjects: readonly Subject[],
+  isNewAuthority: boolean,
+): Promise<number> {
+  const folder = input.text('dir') ?? FOLDER_DEFAULT;
+  const days = parseWhole('--days', input.text('days') ?? String(LEAF_DAYS), 1, DAYS_MAX);
+  const replaces = !isNewAuthority && input.flag('force');
+  const files = await issueInto({ folder, subjects, isNewAuthority, replaces, days });
+  const lines = files.map(({ cert, key }) => `wrote ${cert} and ${key}`);
+  if (isNewAuthority)
+    lines.push('Keep ca.key off the nodes: whoever has it can act as any of them.');
+  input.output.result({ files }, lines);
+  return ExitCode.Ok;
+}
+
+const COMMON: readonly OptionSpec[] = [
+  {
+    name: 'dir',
+    kind: 'text',
+    value: 'DIR',
+    summary: 'the directory of the CA and of the new files',
+    defaultText: FOLDER_DEFAULT,
+  },
+  {
+    name: 'days',
+    kind: 'text',
+    value: 'N',
+    summary: 'how long a node or client certificate is valid',
+    defaultText: String(LEAF_DAYS),
+  },
+];
+const FORCE: OptionSpec = {
+  name: 'force',
+  kind: 'flag',
+  value: '',
+  summary: 'replace the certificate and its key, to renew them',
+};
+
+export const certsCommands: readonly CommandSpec[] = [
+  {
+    path: ['certs', 'init'],
+    summary: 'create a CA, and certificates for the nodes and clients of a cluster',
+    details:
+      'Writes ca, node-ID and client-NAME, each as a .crt and a .key file. Only the owner can ' +
+      'read the keys, and no file is replaced. The CA is valid for ten years.',
+    arguments: [],
+    options: [
+      {
+        name: 'node',
+        kind: 'list',
+        value: 'ID=HOST,…',
+        summary: 'a node, with the host names and addresses that clients dial; may be repeated',
+      },
+      { name: 'client', kind: 'list', value: 'NAME', summary: 'a principal; may be repeated' },
+      ...COMMON,
+    ],
+    examples: [
+      {
+        args: 'certs init --node 1=10.0.0.1 --node 2=10.0.0.2 --node 3=10.0.0.3 --client admin',
+        description: 'everything for a cluster of three',
+      },
+    ],
+    run: async (input) => create(input, initSubjects(input), true),
+  },
+  {
+    path: ['certs', 'node'],
+    summary: 'create or renew the certificate of a node',
+    arguments: [{ name: 'ID', summary: 'the node’s id', isRequired: true }],
+    options: [
+      {
+        name: 'host',
+        kind: 'list',
+        value: 'HOST',
+        summary: 'a host name or address that clients dial; may be repeated',
+      },
+      FORCE,
+      ...COMMON,
+    ],
+    examples: [{ args: 'certs node 4 --host db-4 --host 10.0.0.4', description: 'a new member' }],
+    run: async (input) => {
+      const node = nodeOf(['ID', '--host'], input.args[0] ?? '', input.list('host'));
+      return create(input, [node], false);
+    },
+  },
+  {
+    path: ['certs', 'client'],
+    summary: 'create or renew the certificate of a principal',
+    arguments: [{ name: 'NAME', summary: 'the principal’s name', isRequired: true }],
+    options: [FORCE, ...COMMON],
+    examples: [{ args: 'certs client billing --days 90', description: 'for three months' }],
+    run: async (input) => create(input, [clientOf('NAME', input.args[0] ?? '')], false),
+  },
+];

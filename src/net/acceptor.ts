@@ -1,0 +1,237 @@
+/**
+ * Admits the connections of one port: bounds their number, tells TLS from plain text by the first
+ * byte, and hands each over with its origin.
+ *
+ * A connection is unproven until its protocol calls `prove`. When the port is full an unproven one
+ * makes room, so callers without credentials cannot crowd out those that have some.
+ */
+import type { Socket } from 'node:net';
+import type { Duplex } from 'node:stream';
+import { CLOSE_LINGER_MS, TLS_HANDSHAKE_MS_MAX } from '../limits.js';
+import type { OpenPort, PortName, PortPolicy, Refusal } from './port-policy.js';
+import { addressOf, originOf, type SocketOrigin, setOrigin } from './socket-origin.js';
+import { TlsHandshakes } from './tls/tls-handshakes.js';
+
+/** The first byte of a TLS handshake record. No frame and no HTTP request begins with it. */
+const TLS_FIRST_BYTE = 0x16;
+/** An address with this many unproven connections makes room itself, instead of the others. */
+const UNPROVEN_OWN_MIN = 8;
+/** A connection that is no longer allowed has this long to receive the replies under way. */
+const DISMISS_MS = 250;
+
+/** The refusals that a caller is told about. */
+export type ToldRefusal = Extract<Refusal, 'full' | 'address_limit' | 'plain_text' | 'certificate'>;
+
+export interface AcceptorOptions {
+  readonly port: PortName;
+  readonly policy: PortPolicy;
+  readonly connectionsMax: number;
+  /** Default TLS_HANDSHAKE_MS_MAX. */
+  readonly handshakeMs?: number;
+  /** True if the protocol gets plain text even while TLS is required, and refuses it itself. */
+  readonly screensPlainText?: boolean;
+  serve(socket: Socket): void;
+  /** The last bytes for a refused caller, in the port's protocol. */
+  farewell(refusal: ToldRefusal): Uint8Array | string;
+  /** A served connection will be closed shortly, because TLS has become required. */
+  onPlainTextEnded?(socket: Socket): void;
+}
+
+/** The connections of one source address. */
+interface Source {
+  readonly address: string;
+  count: number;
+  readonly unproven: Set<Accepted>;
+}
+
+interface Accepted {
+  /** The TCP socket, and after a handshake the TLS socket. */
+  socket: Socket;
+  readonly source: Source;
+  isServed: boolean;
+  timer: NodeJS.Timeout | undefined;
+}
+
+function first<Item>(items: ReadonlySet<Item>): Item | undefined {
+  return items.values().next().value;
+}
+
+export class Acceptor implements OpenPort {
+  private readonly accepted = new Map<Duplex, Accepted>();
+  /** Oldest first. */
+  private readonly unproven = new Set<Accepted>();
+  private readonly sources = new Map<string, Source>();
+  private readonly handshakes: TlsHandshakes;
+
+  constructor(private readonly options: AcceptorOptions) {
+    const { policy, port } = options;
+    this.handshakes = new TlsHandshakes(policy, {
+      onSecure: (raw, socket, origin, fault) => this.onSecure(raw, socket, origin, fault),
+      onCrowded: (oldest) => this.drop(oldest, 'evicted'),
+      onFailed: (address, reason) => policy.onRefused(port, 'tls_handshake', address, reason),
+    });
+    policy.addPort(this);
+  }
+
+  get plainTextCount(): number {
+    let count = 0;
+    for (const { socket, isServed } of this.accepted.values()) {
+      if (isServed && !originOf(socket).isTls) count += 1;
+    }
+    return count;
+  }
+
+  /** Takes a socket that the listener has just accepted. */
+  accept(socket: Socket): void {
+    // 'close' follows every error.
+    socket.on('error', () => undefined);
+    const entry = this.admit(socket, this.options.port !== 'peer');
+    if (entry === null) return;
+    if (this.options.policy.certificate === null) {
+      this.onPlainText(entry);
+      return;
+    }
+    const { handshakeMs = TLS_HANDSHAKE_MS_MAX } = this.options;
+    entry.timer = setTimeout(() => this.drop(entry.socket, 'timeout'), handshakeMs);
+    socket.once('readable', () => {
+      const bytes: Buffer | null = socket.read();
+      if (bytes === null) {
+        socket.destroy();
+        return;
+      }
+      socket.unshift(bytes);
+      if (bytes[0] === TLS_FIRST_BYTE) this.handshakes.add(socket);
+      // The stream leaves its 'readable' mode only on the next tick.
+      else process.nextTick(() => this.onPlainText(entry));
+    });
+  }
+
+  /** Serves a connection that another port has accepted and released. */
+  adopt(socket: Socket): void {
+    const entry = this.admit(socket, false);
+    if (entry !== null) this.serve(entry);
+  }
+
+  /** Stops tracking a connection. */
+  release(socket: Duplex): void {
+    const entry = this.accepted.get(socket);
+    if (entry === undefined) return;
+    const { source } = entry;
+    this.prove(socket);
+    this.accepted.delete(socket);
+    clearTimeout(entry.timer);
+    source.count -= 1;
+    if (source.count === 0) this.sources.delete(source.address);
+  }
+
+  /** The caller has shown that it may use the port, so its connection keeps its place. */
+  prove(socket: Duplex): void {
+    const entry = this.accepted.get(socket);
+    if (entry !== undefined && this.unproven.delete(entry)) entry.source.unproven.delete(entry);
+  }
+
+  /** Closes a connection at once, and counts it as refused. */
+  drop(socket: Duplex, refusal: Refusal): void {
+    this.count(socket, refusal);
+    this.release(socket);
+    socket.destroy();
+  }
+
+  /** Counts and logs a refusal that the protocol carries out itself. */
+  count(socket: Duplex, refusal: Refusal, detail?: string): void {
+    const address = this.accepted.get(socket)?.source.address ?? addressOf(socket);
+    this.options.policy.onRefused(this.options.port, refusal, address, detail);
+  }
+
+  review(): void {
+    const { policy, port } = this.options;
+    for (const entry of this.accepted.values()) {
+      if (!entry.isServed || entry.timer !== undefined) continue;
+      const { socket } = entry;
+      const { isTls, isMember, nodeId } = originOf(socket);
+      const isPlainRefused = !isTls && policy.isTlsRequired;
+      // The peer port tells a removed member about its removal, and then closes by itself.
+      const isRemoved = isMember && port !== 'peer' && !policy.isMember(nodeId);
+      if (!isPlainRefused && !isRemoved) continue;
+      const refusal = isRemoved ? 'certificate' : 'plain_text';
+      this.count(socket, refusal, isRemoved ? `node ${nodeId} is no longer a member` : undefined);
+      entry.timer = setTimeout(() => socket.destroy(), DISMISS_MS);
+      if (isPlainRefused) this.options.onPlainTextEnded?.(socket);
+    }
+  }
+
+  /** Closes the connections that were not handed over. */
+  close(): void {
+    for (const { socket, isServed } of this.accepted.values()) if (!isServed) socket.destroy();
+  }
+
+  /** Null after it has refused the connection. */
+  private admit(socket: Socket, isAddressBounded: boolean): Accepted | null {
+    const { policy, connectionsMax } = this.options;
+    const address = addressOf(socket);
+    const known = this.sources.get(address);
+    if (isAddressBounded && (known?.count ?? 0) >= policy.connectionsPerAddress) {
+      return this.turnAway(socket, 'address_limit');
+    }
+    if (this.accepted.size >= connectionsMax) {
+      const hasMany = known !== undefined && known.unproven.size >= UNPROVEN_OWN_MIN;
+      const victim = first(hasMany ? known.unproven : this.unproven);
+      if (victim === undefined) return this.turnAway(socket, 'full');
+      this.drop(victim.socket, 'evicted');
+    }
+    const source = known ?? { address, count: 0, unproven: new Set<Accepted>() };
+    const entry: Accepted = { socket, source, isServed: false, timer: undefined };
+    source.count += 1;
+    source.unproven.add(entry);
+    this.sources.set(address, source);
+    this.unproven.add(entry);
+    this.accepted.set(socket, entry);
+    socket.once('close', () => this.release(entry.socket));
+    return entry;
+  }
+
+  /** A node with TLS says nothing, because the caller might take plain text for a lack of TLS. */
+  private turnAway(socket: Socket, refusal: ToldRefusal): null {
+    this.count(socket, refusal);
+    if (this.options.policy.certificate === null) socket.write(this.options.farewell(refusal));
+    socket.destroySoon();
+    return null;
+  }
+
+  private onPlainText(entry: Accepted): void {
+    const { policy, screensPlainText = false } = this.options;
+    if (entry.socket.destroyed) return;
+    if (policy.isTlsRequired && !screensPlainText) this.refuse(entry, 'plain_text');
+    else this.serve(entry);
+  }
+
+  private onSecure(raw: Socket, socket: Socket, origin: SocketOrigin, fault: string): void {
+    const entry = this.accepted.get(raw);
+    if (entry === undefined) {
+      socket.destroy();
+      return;
+    }
+    this.accepted.delete(raw);
+    this.accepted.set(socket, entry);
+    entry.socket = socket;
+    setOrigin(socket, origin);
+    if (fault === '') this.serve(entry);
+    else this.refuse(entry, 'certificate', fault);
+  }
+
+  private serve(entry: Accepted): void {
+    clearTimeout(entry.timer);
+    entry.timer = undefined;
+    entry.isServed = true;
+    this.options.serve(entry.socket);
+  }
+
+  /** Keeps reading for a while, because closing with unread bytes would discard the reply. */
+  private refuse(entry: Accepted, refusal: ToldRefusal, detail?: string): void {
+    const { socket } = entry;
+    this.count(socket, refusal, detail);
+    clearTimeout(entry.timer);
+    entry.timer = setTimeout(() => socket.destroy(), CLOSE_LINGER_MS);
+    socket.end(this.options.farewell(refusal)).resume();
+  }
+}

@@ -1,0 +1,99 @@
+/**
+ * Opens a socket to another node. With TLS, the other end must have the certificate of the node
+ * that is wanted; its host name does not matter, because members are known by their ids.
+ */
+import type { Socket } from 'node:net';
+import tls from 'node:tls';
+import { KEEPALIVE_MS } from '../../limits.js';
+import { TlsFault, tlsFaultOf } from '../../wire/client/tls-faults.js';
+import type { Endpoint } from '../../wire/client/transport.js';
+import { type DialTls, dialSocket, TLS_VERSION_MIN } from '../dial.js';
+import { nodeIdIn } from '../tls/node-identity.js';
+
+/** How a caller identifies itself to nodes. It is plain data, so a worker thread can have it. */
+export interface PeerCredentials {
+  /** PEM texts. Null: plain text only. */
+  readonly tls: Readonly<Partial<Record<'ca' | 'cert' | 'key', string>>> | null;
+  /** False: a node that has no TLS is reached in plain text. */
+  readonly isTlsRequired: boolean;
+  /** The bearer token of a backup client. */
+  readonly token?: Uint8Array | undefined;
+  /** True: the token may go in plain text to other addresses than loopback. */
+  readonly allowsPlainTextToken?: boolean | undefined;
+}
+
+export const NO_CREDENTIALS: PeerCredentials = { tls: null, isTlsRequired: false };
+
+/** A node's address. Without `nodeId`, the certificate of any node will do. */
+export interface NodeEndpoint extends Endpoint {
+  readonly nodeId?: number;
+}
+
+/** One end does not accept the other's credentials, so trying again will not help. */
+export class CredentialsRefused extends Error {
+  override readonly name = 'CredentialsRefused';
+}
+
+/** A node without TLS just closes. So may one with TLS that is busy or stopping, but not twice. */
+const TLS_ATTEMPTS = 2;
+const CLOSED_CODES: ReadonlySet<unknown> = new Set(['ECONNRESET', 'EPIPE']);
+
+const contexts = new WeakMap<object, tls.SecureContext>();
+
+function dialTlsOf(pem: NonNullable<PeerCredentials['tls']>, wanted: number | undefined): DialTls {
+  const secureContext =
+    contexts.get(pem) ?? tls.createSecureContext({ ...pem, minVersion: TLS_VERSION_MIN });
+  contexts.set(pem, secureContext);
+  const checkIdentity = ({ subjectaltname }: tls.PeerCertificate): Error | undefined => {
+    const found = nodeIdIn(subjectaltname);
+    if (found === 0) return new CredentialsRefused('its certificate is not a node certificate');
+    if (found === (wanted ?? found)) return undefined;
+    return new CredentialsRefused(`its certificate is that of node ${found}, not ${wanted}`);
+  };
+  return { secureContext, checkIdentity };
+}
+
+function open(
+  address: Endpoint,
+  dialTls: DialTls | undefined,
+  signal: AbortSignal,
+): Promise<Socket> {
+  return new Promise((resolve, reject) => {
+    signal.throwIfAborted();
+    const options = { keepAliveMs: KEEPALIVE_MS, tls: dialTls };
+    const socket = dialSocket(address, () => resolve(socket), options);
+    const abort = (): void => void socket.destroy(signal.reason);
+    signal.addEventListener('abort', abort);
+    socket.on('error', (error) => {
+      reject(error);
+      socket.destroy();
+    });
+    socket.on('close', () => {
+      signal.removeEventListener('abort', abort);
+      reject(new Error('the other end closed'));
+    });
+  });
+}
+
+/**
+ * Rejects with CredentialsRefused or the socket's error. `signal` destroys the socket with its
+ * reason, also after it has connected.
+ */
+export async function openNodeSocket(
+  address: NodeEndpoint,
+  { tls: pem, isTlsRequired }: PeerCredentials,
+  signal: AbortSignal,
+): Promise<Socket> {
+  for (let attempt = 0; pem !== null && attempt < TLS_ATTEMPTS; attempt += 1) {
+    try {
+      return await open(address, dialTlsOf(pem, address.nodeId), signal);
+    } catch (error) {
+      const fault = tlsFaultOf(error as Error);
+      if (fault === TlsFault.NoTls) break;
+      if (fault !== undefined) throw new CredentialsRefused(fault);
+      if (!CLOSED_CODES.has((error as NodeJS.ErrnoException).code)) throw error;
+    }
+  }
+  if (!isTlsRequired) return open(address, undefined, signal);
+  throw new CredentialsRefused(`TLS is required, and ${pem ? 'it' : 'this node'} has none`);
+}

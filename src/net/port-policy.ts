@@ -1,0 +1,51 @@
+/** What a node's listeners ask of the node: its certificate, and who may connect. */
+import type { Origin } from '../replica/access/origin.js';
+import type { NodeCertificate } from './tls/node-certificate.js';
+
+export type PortName = 'client' | 'http' | 'peer';
+
+/** Why connections are refused or closed, by the label of their metric. */
+export const REFUSALS = {
+  full: 'the port has no room for another connection',
+  address_limit: 'the address has as many connections as --connections-per-address allows',
+  evicted: 'it had not completed its handshake, and its place was needed',
+  timeout: 'it stalled',
+  malformed: 'it sent malformed or oversized input',
+  plain_text: 'it uses plain text, and TLS is required',
+  tls_handshake: 'the TLS handshake failed',
+  certificate: 'its certificate was not accepted',
+  credentials: 'it may not take a backup',
+} as const;
+export type Refusal = keyof typeof REFUSALS;
+
+/** The open connections of one port. */
+export interface OpenPort {
+  readonly plainTextCount: number;
+  /** Closes the connections that the policy no longer allows. */
+  review(): void;
+}
+
+export interface PortPolicy {
+  /** Null for a node without TLS. A reload replaces the object. */
+  readonly certificate: NodeCertificate | null;
+  readonly isTlsRequired: boolean;
+  /** The bound for one source address on the client port and on the HTTP port. */
+  readonly connectionsPerAddress: number;
+  isMember(nodeId: number): boolean;
+  /** Always true while authentication is off. Null while the node cannot tell yet. */
+  mayBackUp(origin: Origin, token: Uint8Array | null): boolean | null;
+  /** Counts and logs a refusal. `detail` is for the operator only. */
+  onRefused(port: PortName, refusal: Refusal, address: string, detail?: string): void;
+  addPort(port: OpenPort): void;
+}
+
+/** Plain text, and no restriction. */
+export const OPEN_POLICY: PortPolicy = {
+  certificate: null,
+  isTlsRequired: false,
+  connectionsPerAddress: Number.POSITIVE_INFINITY,
+  isMember: () => false,
+  mayBackUp: () => true,
+  onRefused: () => undefined,
+  addPort: () => undefined,
+};

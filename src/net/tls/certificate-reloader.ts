@@ -1,0 +1,96 @@
+/**
+ * Keeps a node's certificate current. It compares the contents of the files, so it notices every
+ * way of replacing them, including a swapped symbolic link. Unusable files never replace good ones.
+ */
+import type { X509Certificate } from 'node:crypto';
+import type { Logger } from '../../observe/logger.js';
+import {
+  checkNodeCertificate,
+  type NodeCertificate,
+  readTlsFiles,
+  type TlsParts,
+} from './node-certificate.js';
+import { BadCertificate } from './pem.js';
+
+const EXPIRY_WARNING_MS = 30 * 86_400_000;
+/** A short-lived certificate is reported only in this last part of its life. */
+const EXPIRY_WARNING_SHARE = 0.2;
+
+export function expiryMsOf(certificate: X509Certificate): number {
+  return Date.parse(certificate.validTo);
+}
+
+function expiryWarning(what: string, certificate: X509Certificate): string[] {
+  const endMs = expiryMsOf(certificate);
+  const lifeMs = endMs - Date.parse(certificate.validFrom);
+  const leftMs = endMs - Date.now();
+  if (leftMs > Math.min(EXPIRY_WARNING_MS, lifeMs * EXPIRY_WARNING_SHARE)) return [];
+  return [`${what} ${leftMs < 0 ? 'expired' : 'expires'} at ${new Date(endMs).toISOString()}`];
+}
+
+export class CertificateReloader {
+  readonly reloads = { loaded: 0, failed: 0 };
+  /** Why the last check failed; '' if it did not. */
+  private fault = '';
+  private isFaultReported = false;
+  private isChecking = false;
+
+  private constructor(
+    public current: NodeCertificate,
+    private readonly paths: TlsParts<string>,
+    private readonly nodeId: number,
+    private readonly logger: Pick<Logger, 'info'>,
+  ) {}
+
+  /** Rejects with BadCertificate. */
+  static async open(
+    paths: TlsParts<string>,
+    nodeId: number,
+    logger: Pick<Logger, 'info'>,
+  ): Promise<CertificateReloader> {
+    const first = await checkNodeCertificate(await readTlsFiles(paths), nodeId);
+    return new CertificateReloader(first, paths, nodeId, logger);
+  }
+
+  /** Sentences for the operator, about expiry and about files that were not loaded. */
+  get warnings(): string[] {
+    return [
+      ...expiryWarning('the node certificate', this.current.leaf),
+      ...expiryWarning('the CA certificate', this.current.issuer),
+      ...(this.isFaultReported ? [`the previous certificates stay in use: ${this.fault}`] : []),
+    ];
+  }
+
+  /** Loads the files if they have changed. */
+  async check(): Promise<void> {
+    if (this.isChecking) return;
+    this.isChecking = true;
+    try {
+      await this.reload();
+      this.setFault('');
+    } catch (error) {
+      if (!(error instanceof BadCertificate)) throw error;
+      this.setFault(error.message);
+    } finally {
+      this.isChecking = false;
+    }
+  }
+
+  private async reload(): Promise<void> {
+    const files = await readTlsFiles(this.paths);
+    const { cert, key, ca } = this.current.pem;
+    if (files.cert.text === cert && files.key.text === key && files.ca.text === ca) return;
+    this.current = await checkNodeCertificate(files, this.nodeId);
+    this.reloads.loaded += 1;
+    const { serialNumber: serial, validTo: expires } = this.current.leaf;
+    this.logger.info({ serial, expires }, 'certificates reloaded');
+  }
+
+  /** A fault counts when it is seen twice, because the files are replaced one after the other. */
+  private setFault(fault: string): void {
+    const isRepeated = fault !== '' && fault === this.fault;
+    if (isRepeated && !this.isFaultReported) this.reloads.failed += 1;
+    this.isFaultReported = isRepeated;
+    this.fault = fault;
+  }
+}

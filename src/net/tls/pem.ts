@@ -1,0 +1,61 @@
+/** Reads certificates and keys from PEM files. Each error names the file and the cause. */
+import { createPrivateKey, type KeyObject, X509Certificate } from 'node:crypto';
+
+/** A certificate, key or CA that cannot be used. */
+export class BadCertificate extends Error {
+  override readonly name = 'BadCertificate';
+}
+
+/** The contents of a PEM file. */
+export interface PemFile {
+  /** How messages name it, such as `--tls-cert node-1.crt`. */
+  readonly label: string;
+  readonly text: string;
+}
+
+const BLOCK = /-----BEGIN CERTIFICATE-----[^-]*(-----END CERTIFICATE-----)?/g;
+
+export function unreadable(label: string, error: unknown): BadCertificate {
+  return new BadCertificate(`${label} cannot be read (${(error as NodeJS.ErrnoException).code})`);
+}
+
+/** Every certificate in the file, at least one. Throws BadCertificate. */
+export function certificatesIn({ label, text }: PemFile): [X509Certificate, ...X509Certificate[]] {
+  const [first, ...others] = (text.match(BLOCK) ?? []).map((block, at) => {
+    try {
+      return new X509Certificate(block);
+    } catch {
+      throw new BadCertificate(`${label}: certificate ${at + 1} is damaged or incomplete`);
+    }
+  });
+  if (first === undefined) throw new BadCertificate(`${label} contains no PEM certificate`);
+  return [first, ...others];
+}
+
+/** Throws BadCertificate. */
+export function privateKeyIn({ label, text }: PemFile): KeyObject {
+  if (text.includes('ENCRYPTED')) {
+    throw new BadCertificate(`${label} is protected by a passphrase; give an unencrypted key`);
+  }
+  try {
+    return createPrivateKey(text);
+  } catch {
+    throw new BadCertificate(`${label} contains no PEM private key`);
+  }
+}
+
+/** The first certificate of `cert`. Throws BadCertificate unless it is current and has this key. */
+export function checkKeyPair(cert: PemFile, key: PemFile): X509Certificate {
+  const [leaf] = certificatesIn(cert);
+  if (!leaf.checkPrivateKey(privateKeyIn(key))) {
+    throw new BadCertificate(`${key.label} does not match the certificate in ${cert.label}`);
+  }
+  const [from, to] = [new Date(leaf.validFrom), new Date(leaf.validTo)];
+  if (to.getTime() < Date.now()) {
+    throw new BadCertificate(`${cert.label} expired at ${to.toISOString()}`);
+  }
+  if (from.getTime() > Date.now()) {
+    throw new BadCertificate(`${cert.label} is not valid before ${from.toISOString()}`);
+  }
+  return leaf;
+}

@@ -1,0 +1,106 @@
+/**
+ * A directory of certificates: `ca`, `node-ID` and `client-NAME`, each as a .crt and a .key file.
+ * Only the owner can read a key, and a CA is never replaced. The X.509 library is loaded on use.
+ */
+import fs from 'node:fs';
+import path from 'node:path';
+import {
+  BadCertificate,
+  certificatesIn,
+  checkKeyPair,
+  type PemFile,
+  privateKeyIn,
+  unreadable,
+} from '../../net/tls/pem.js';
+import { OptionError } from '../../server/option-error.js';
+import type { KeyPair, Subject } from './issue.js';
+
+export const LEAF_DAYS = 365;
+const AUTHORITY_DAYS = 3_650;
+const MODES = { key: 0o600, cert: 0o644 } as const;
+
+export interface IssuePlan {
+  readonly folder: string;
+  readonly subjects: readonly Subject[];
+  /** True: create the CA. False: use the one in `folder`. */
+  readonly isNewAuthority: boolean;
+  /** True: the subjects' files may exist, and are replaced. */
+  readonly replaces?: boolean;
+  /** Default LEAF_DAYS. */
+  readonly days?: number;
+}
+
+/** The paths of a subject's files, or of the CA's. */
+export function filesOf(folder: string, subject: Subject | 'ca'): KeyPair {
+  let name = 'ca';
+  if (subject !== 'ca' && 'nodeId' in subject) name = `node-${subject.nodeId}`;
+  else if (subject !== 'ca') name = `client-${encodeURIComponent(subject.principal)}`;
+  return { cert: path.join(folder, `${name}.crt`), key: path.join(folder, `${name}.key`) };
+}
+
+/** The flags of `serve` for the node's files in `folder`. */
+export function tlsArguments(folder: string, nodeId: number): string[] {
+  const { cert, key } = filesOf(folder, { nodeId, hosts: [] });
+  return [`--tls-cert=${cert}`, `--tls-key=${key}`, `--tls-ca=${filesOf(folder, 'ca').cert}`];
+}
+
+function readFile(label: string): PemFile {
+  try {
+    return { label, text: fs.readFileSync(label, 'utf8') };
+  } catch (error) {
+    throw unreadable(label, error);
+  }
+}
+
+/** During a rotation ca.crt may be a bundle, so the certificate is chosen by the key. */
+function readAuthority(folder: string): KeyPair {
+  const files = filesOf(folder, 'ca');
+  if (!fs.existsSync(files.key)) {
+    throw new OptionError('--dir', `there is no ${files.key}; holdfast certs init creates a CA`);
+  }
+  try {
+    const [bundle, key] = [readFile(files.cert), readFile(files.key)];
+    const privateKey = privateKeyIn(key);
+    if (privateKey.asymmetricKeyDetails?.namedCurve !== 'prime256v1') {
+      throw new BadCertificate(`${key.label} is not a P-256 key; issue with that CA's own tools`);
+    }
+    const all = certificatesIn(bundle);
+    const text = (all.find((each) => each.checkPrivateKey(privateKey)) ?? all[0]).toString();
+    checkKeyPair({ ...bundle, text }, key);
+    return { cert: text, key: key.text };
+  } catch (error) {
+    throw error instanceof BadCertificate ? new OptionError('--dir', error.message) : error;
+  }
+}
+
+/** Each file appears whole, because a running node may read it at any time. */
+function write(files: KeyPair, pair: KeyPair, replaces: boolean): void {
+  for (const part of ['key', 'cert'] as const) {
+    const draft = replaces ? `${files[part]}.${process.pid}.new` : files[part];
+    fs.writeFileSync(draft, pair[part], { mode: MODES[part], flag: 'wx', flush: true });
+    if (replaces) fs.renameSync(draft, files[part]);
+  }
+}
+
+function demandAbsent(files: KeyPair, advice: string): void {
+  const taken = [files.cert, files.key].find((file) => fs.existsSync(file));
+  if (taken !== undefined) throw new OptionError('--dir', `${taken} exists; ${advice}`);
+}
+
+/** Resolves with the paths that it wrote. Throws OptionError before it writes anything. */
+export async function issueInto(plan: IssuePlan): Promise<KeyPair[]> {
+  const { folder, subjects, isNewAuthority, replaces = false, days = LEAF_DAYS } = plan;
+  const caFiles = filesOf(folder, 'ca');
+  const known = isNewAuthority ? null : readAuthority(folder);
+  if (isNewAuthority) demandAbsent(caFiles, 'a CA is never replaced, so give another directory');
+  const advice = isNewAuthority ? 'give another directory' : '--force replaces it';
+  for (const subject of replaces ? [] : subjects) demandAbsent(filesOf(folder, subject), advice);
+  const { createAuthority, issue, validFor } = await import('./issue.js');
+  const authority = known ?? (await createAuthority(validFor(Math.max(days, AUTHORITY_DAYS))));
+  const pairs = await Promise.all(subjects.map((each) => issue(authority, each, validFor(days))));
+  fs.mkdirSync(folder, { recursive: true });
+  if (isNewAuthority) write(caFiles, authority, false);
+  const written = subjects.map((subject) => filesOf(folder, subject));
+  for (const [at, files] of written.entries()) write(files, pairs[at] as KeyPair, replaces);
+  return isNewAuthority ? [caFiles, ...written] : written;
+}

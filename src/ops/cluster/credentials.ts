@@ -1,0 +1,116 @@
+/**
+ * Reads the TLS files and the token of a command from its flags and the environment. A token is
+ * never a flag's value, because other users of the machine can read a process's arguments.
+ */
+import { readFileSync, statSync } from 'node:fs';
+import { tokenBytes, tokenFault } from '../../client/connection/credentials.js';
+import type { PeerCredentials } from '../../net/peers/node-socket.js';
+import { BadCertificate, certificatesIn, checkKeyPair, type PemFile } from '../../net/tls/pem.js';
+import { OptionError } from '../../server/option-error.js';
+import type { CommandInput } from '../terminal/command.js';
+
+/** Options of connect(), in the forms that a command has them. */
+export interface CommandCredentials {
+  /** PEM texts, and the server name. */
+  readonly tls?: Readonly<Partial<Record<'ca' | 'cert' | 'key' | 'servername', string>>>;
+  readonly authToken?: () => string;
+  readonly allowPlainTextToken?: boolean;
+}
+
+type Flags = Pick<CommandInput, 'text' | 'flag'>;
+
+interface GivenFile extends PemFile {
+  /** The flag or variable that named it. */
+  readonly option: string;
+}
+
+/** What was read from pipes, such as that of `<(command)`, which can be read only once. */
+const piped = new Map<string, Buffer>();
+
+/** A value that is not a path may be a secret that was given by mistake, so it is not shown. */
+function readText(option: string, file: string, isPathShown: boolean): string {
+  try {
+    const bytes = piped.get(file) ?? readFileSync(file);
+    if (!statSync(file).isFile()) piped.set(file, bytes);
+    // Windows PowerShell redirects output as UTF-16.
+    return bytes.toString(bytes[0] === 0xff && bytes[1] === 0xfe ? 'utf16le' : 'utf8');
+  } catch (error) {
+    const { code } = error as NodeJS.ErrnoException;
+    throw new OptionError(option, `cannot read ${isPathShown ? file : 'the file'} (${code})`);
+  }
+}
+
+function readPem(input: Flags, environment: NodeJS.ProcessEnv, part: string): GivenFile | null {
+  const flag = input.text(`tls-${part}`);
+  const option = flag === undefined ? `HOLDFAST_TLS_${part.toUpperCase()}` : `--tls-${part}`;
+  const file = flag ?? (environment[option] || undefined);
+  if (file === undefined) return null;
+  if (file.includes('-----BEGIN')) throw new OptionError(option, 'give a path, not the contents');
+  return { option, label: file, text: readText(option, file, true) };
+}
+
+function check({ option }: GivenFile, work: () => unknown): void {
+  try {
+    work();
+  } catch (error) {
+    throw error instanceof BadCertificate ? new OptionError(option, error.message) : error;
+  }
+}
+
+function readTls(input: Flags, environment: NodeJS.ProcessEnv): Pick<CommandCredentials, 'tls'> {
+  const ca = readPem(input, environment, 'ca');
+  const cert = readPem(input, environment, 'cert');
+  const key = readPem(input, environment, 'key');
+  const servername = input.text('tls-server-name') || undefined;
+  if ((ca ?? cert ?? key ?? servername) === undefined) return {};
+  if (cert !== null && key === null) throw new OptionError(cert.option, 'give --tls-key too');
+  if (cert === null && key !== null) throw new OptionError(key.option, 'give --tls-cert too');
+  if (ca !== null) check(ca, () => certificatesIn(ca));
+  if (cert !== null && key !== null) check(cert, () => checkKeyPair(cert, key));
+  const pair = cert !== null && key !== null && { cert: cert.text, key: key.text };
+  return { tls: { ...(ca && { ca: ca.text }), ...pair, ...(servername && { servername }) } };
+}
+
+function checkToken(option: string, text: string): string {
+  const fault = tokenFault(text);
+  if (fault !== '') throw new OptionError(option, `the token ${fault}`);
+  return text.trim();
+}
+
+/** A file is read again for each connection, so a long-running command follows a rotation. */
+function readToken(input: Flags, environment: NodeJS.ProcessEnv): (() => string) | undefined {
+  const option = '--auth-token-file';
+  const file = input.text('auth-token-file');
+  if (file === undefined) {
+    const variable = environment['HOLDFAST_AUTH_TOKEN'] || undefined;
+    const token = variable && checkToken('HOLDFAST_AUTH_TOKEN', variable);
+    return token === undefined ? undefined : () => token;
+  }
+  const read = (): string => checkToken(option, readText(option, file, false));
+  let token = read();
+  return () => {
+    try {
+      token = read();
+    } catch {
+      // The file is being replaced, so the previous token is the best there is.
+    }
+    return token;
+  };
+}
+
+/** Throws OptionError. */
+export function readCredentials(input: Flags, environment = process.env): CommandCredentials {
+  const authToken = readToken(input, environment);
+  return {
+    ...readTls(input, environment),
+    ...(authToken && { authToken }),
+    ...(input.flag('allow-plain-text-token') && { allowPlainTextToken: true }),
+  };
+}
+
+/** The same credentials for a peer port. With TLS they never fall back to plain text. */
+export function peerCredentialsOf(credentials: CommandCredentials = {}): PeerCredentials {
+  const { tls = null, authToken, allowPlainTextToken: allowsPlainTextToken } = credentials;
+  const token = authToken && tokenBytes(authToken());
+  return { tls, isTlsRequired: tls !== null, token, allowsPlainTextToken };
+}

@@ -1,0 +1,69 @@
+/** Sends one JSON request to a node's HTTP port, with a command's credentials. */
+import { once } from 'node:events';
+import type { IncomingMessage } from 'node:http';
+import type { Socket } from 'node:net';
+import { json } from 'node:stream/consumers';
+import { checkCredentials } from '../../client/connection/credentials.js';
+import { dialSocket, isLoopback } from '../../net/dial.js';
+import { adviceFor, TlsFault, tlsFaultOf } from '../../wire/client/tls-faults.js';
+import { type Endpoint, formatEndpoint } from '../../wire/client/transport.js';
+import type { CommandCredentials } from './credentials.js';
+
+export interface HttpOptions {
+  readonly timeoutMs: number;
+  readonly credentials?: CommandCredentials | undefined;
+}
+
+function connect(endpoint: Endpoint, options: Parameters<typeof dialSocket>[2]): Promise<Socket> {
+  return new Promise((resolve, reject) => {
+    const socket = dialSocket(endpoint, () => resolve(socket), options);
+    socket.on('error', (error) => {
+      const fault = tlsFaultOf(error);
+      reject(fault === undefined ? error : new Error(`${fault}. ${adviceFor(fault)}`));
+    });
+  });
+}
+
+async function refusalOf(response: IncomingMessage): Promise<Error> {
+  const body = (await json(response).catch(() => null)) as { error?: { message?: unknown } } | null;
+  const message = body?.error?.message;
+  const why = typeof message === 'string' ? `: ${message}` : '';
+  return new Error(`it answers ${response.statusCode}${why}`);
+}
+
+/** GET, or POST if there is a body. Rejects with the reason unless the status is 200. */
+export async function requestJson<Answer>(
+  endpoint: Endpoint,
+  path: string,
+  body: object | null,
+  { timeoutMs, credentials = {} }: HttpOptions,
+): Promise<Answer> {
+  // Most commands never use HTTP, and loading it would slow their start.
+  const { request } = await import('node:http');
+  const { tls, allowsPlainTextToken } = checkCredentials(credentials);
+  const signal = AbortSignal.timeout(timeoutMs);
+  let socket: Socket | undefined;
+  try {
+    const opened = await connect(endpoint, { tls, signal });
+    socket = opened;
+    const token = credentials.authToken?.();
+    const isSafe =
+      tls !== undefined || allowsPlainTextToken || isLoopback(opened.remoteAddress ?? '');
+    if (token !== undefined && !isSafe) throw new Error(TlsFault.PlainTextToken);
+    const headers = {
+      host: formatEndpoint(endpoint),
+      ...(body !== null && { 'content-type': 'application/json' }),
+      ...(token !== undefined && { authorization: `Bearer ${token}` }),
+    };
+    const method = body === null ? 'GET' : 'POST';
+    const sent = request({ method, path, headers, createConnection: () => opened });
+    sent.on('error', () => undefined).end(body === null ? undefined : JSON.stringify(body));
+    const [response] = (await once(sent, 'response')) as [IncomingMessage];
+    if (response.statusCode !== 200) throw await refusalOf(response);
+    return (await json(response)) as Answer;
+  } catch (error) {
+    throw signal.aborted ? new Error(`no answer within ${timeoutMs} ms`) : error;
+  } finally {
+    socket?.destroy();
+  }
+}

@@ -1,0 +1,54 @@
+/**
+ * The security settings that a node saw last, in its data directory. They protect its ports after a
+ * restart, before it has replayed the log. A cluster that never used them has no such file.
+ */
+import fs from 'node:fs';
+import path from 'node:path';
+import { syncFolder } from '../../storage/sync-folder.js';
+
+export interface SecurityRecord {
+  readonly isTlsRequired: boolean;
+  readonly isAuthEnabled: boolean;
+  /** The applied index at which they were seen. A state up to this index may be older. */
+  readonly index: number;
+}
+
+/** A refusal to start that needs an operator's action, which the message names. */
+export class SecurityRefused extends Error {
+  override readonly name = 'SecurityRefused';
+}
+
+const FILE_NAME = 'security.json';
+const NEVER_SECURED: SecurityRecord = { isTlsRequired: false, isAuthEnabled: false, index: -1 };
+
+/** Throws SecurityRefused if the file is damaged. */
+export function readSecurityRecord(dataFolder: string): SecurityRecord {
+  const file = path.join(dataFolder, FILE_NAME);
+  if (!fs.existsSync(file)) return NEVER_SECURED;
+  try {
+    const {
+      tls_required: tls,
+      auth_enabled: auth,
+      index,
+    } = JSON.parse(fs.readFileSync(file, 'utf8'));
+    if (typeof tls === 'boolean' && typeof auth === 'boolean' && Number.isSafeInteger(index)) {
+      return { isTlsRequired: tls, isAuthEnabled: auth, index };
+    }
+  } catch {
+    // The message below covers this case too.
+  }
+  throw new SecurityRefused(
+    `${file} is damaged or unreadable. Delete it, and if the cluster requires TLS, start the ` +
+      'node with --tls-required. The node then writes the file again.',
+  );
+}
+
+/** Replaces the file atomically and durably. */
+export function writeSecurityRecord(dataFolder: string, record: SecurityRecord): void {
+  const file = path.join(dataFolder, FILE_NAME);
+  const { isTlsRequired, isAuthEnabled, index } = record;
+  const json = { tls_required: isTlsRequired, auth_enabled: isAuthEnabled, index };
+  fs.writeFileSync(`${file}.new`, `${JSON.stringify(json)}\n`, { flush: true });
+  fs.renameSync(`${file}.new`, file);
+  syncFolder(dataFolder);
+}

@@ -1,0 +1,45 @@
+/** The flags of `holdfast serve` for TLS and for the bound on connections. No file is read here. */
+import { HTTP_CONNECTIONS_MAX } from '../../limits.js';
+import type { TlsParts } from '../../net/tls/node-certificate.js';
+import { OptionError } from '../option-error.js';
+import { parseWhole } from '../options.js';
+
+export interface TlsOptions {
+  /** Absent for a node without TLS. */
+  readonly tlsFiles?: TlsParts<string>;
+  /** True if this node never speaks plain text, whatever the cluster's setting is. */
+  readonly isTlsForced?: boolean;
+  /** Absent: no bound for one source address. */
+  readonly connectionsPerAddress?: number;
+}
+
+/** The raw flag values. */
+export interface TlsFlags {
+  readonly tlsCert?: string | undefined;
+  readonly tlsKey?: string | undefined;
+  readonly tlsCa?: string | undefined;
+  readonly tlsRequired?: boolean | undefined;
+  readonly connectionsPerAddress?: string | undefined;
+}
+
+function parseFiles({ tlsCert, tlsKey, tlsCa, tlsRequired = false }: TlsFlags): TlsOptions {
+  if ((tlsCert ?? tlsKey ?? tlsCa) === undefined && !tlsRequired) return {};
+  const needed = (option: string, path: string | undefined): string => {
+    if (path !== undefined && path !== '') return path;
+    throw new OptionError(option, 'is required: TLS needs --tls-cert, --tls-key and --tls-ca');
+  };
+  const tlsFiles = {
+    cert: needed('--tls-cert', tlsCert),
+    key: needed('--tls-key', tlsKey),
+    ca: needed('--tls-ca', tlsCa),
+  };
+  return { tlsFiles, isTlsForced: tlsRequired };
+}
+
+/** Throws OptionError. */
+export function parseTlsOptions(flags: TlsFlags): TlsOptions {
+  const text = flags.connectionsPerAddress;
+  if (text === undefined) return parseFiles(flags);
+  const bound = parseWhole('--connections-per-address', text, 1, HTTP_CONNECTIONS_MAX);
+  return { ...parseFiles(flags), connectionsPerAddress: bound };
+}

@@ -1,0 +1,235 @@
+/**
+ * The policy of a node's ports. It combines the flags, the certificate files, the remembered
+ * settings and the replicated ones, and reports the result in the log, the status and the metrics.
+ */
+import { isIP } from 'node:net';
+import { isLoopback } from '../../net/dial.js';
+import type { PeerCredentials } from '../../net/peers/node-socket.js';
+import { RateLimitedLog } from '../../net/peers/rate-limited-log.js';
+import {
+  type OpenPort,
+  type PortName,
+  type PortPolicy,
+  REFUSALS,
+  type Refusal,
+} from '../../net/port-policy.js';
+import { CertificateReloader, expiryMsOf } from '../../net/tls/certificate-reloader.js';
+import type { NodeCertificate } from '../../net/tls/node-certificate.js';
+import type { Logger } from '../../observe/logger.js';
+import type { Origin } from '../../replica/access/origin.js';
+import type { AccessPolicy } from '../../replica/access/policy.js';
+import type { TransportStatus } from '../../wire/client/query-reply.js';
+import { formatEndpoint } from '../../wire/client/transport.js';
+import type { ServeOptions } from '../serve-options.js';
+import {
+  readSecurityRecord,
+  type SecurityRecord,
+  SecurityRefused,
+  writeSecurityRecord,
+} from './security-record.js';
+import type { TransportReadings } from './transport-metrics.js';
+
+const CHECK_MS = 1_000;
+const NO_CERTIFICATES =
+  'the cluster requires TLS, and this node has no certificates. Start it with --tls-cert, ' +
+  '--tls-key and --tls-ca';
+
+/** The running node, as far as the policy needs it. */
+export interface SecuredNode {
+  access(): AccessPolicy;
+  appliedIndex(): number;
+  isMember(nodeId: number): boolean;
+  /** Closes the node's own connections that the policy no longer allows. */
+  review(): void;
+}
+
+export class TransportSecurity implements PortPolicy {
+  readonly connectionsPerAddress: number;
+  private node: SecuredNode | null = null;
+  private readonly ports: OpenPort[] = [];
+  private readonly refused = new Map<`${PortName} ${Refusal}`, number>();
+  /** One for each kind of refusal, so that a flood of one kind hides no other. */
+  private readonly logs = new Map<Refusal, RateLimitedLog>();
+  private readonly timer = setInterval(() => this.check(), CHECK_MS).unref();
+  private logged: readonly string[] = [];
+  /** Why the record is not on disk; '' if it is. */
+  private writeFault = '';
+  private isReviewDue = false;
+
+  private constructor(
+    private readonly options: ServeOptions,
+    private readonly reloader: CertificateReloader | null,
+    private record: SecurityRecord,
+    private readonly logger: Logger,
+  ) {
+    this.connectionsPerAddress = options.connectionsPerAddress ?? Number.POSITIVE_INFINITY;
+  }
+
+  /** Changes nothing on disk. Rejects with BadCertificate or SecurityRefused. */
+  static async open(options: ServeOptions, logger: Logger): Promise<TransportSecurity> {
+    const { tlsFiles, nodeId, dataFolder } = options;
+    const record = readSecurityRecord(dataFolder);
+    if (record.isTlsRequired && tlsFiles === undefined) throw new SecurityRefused(NO_CERTIFICATES);
+    const reloader = tlsFiles ? await CertificateReloader.open(tlsFiles, nodeId, logger) : null;
+    const security = new TransportSecurity(options, reloader, record, logger);
+    security.logWarnings();
+    return security;
+  }
+
+  get certificate(): NodeCertificate | null {
+    return this.reloader?.current ?? null;
+  }
+
+  get isTlsRequired(): boolean {
+    return this.record.isTlsRequired || this.options.isTlsForced === true;
+  }
+
+  /** What this node presents to other nodes now. */
+  credentials(): PeerCredentials {
+    return { tls: this.certificate?.pem ?? null, isTlsRequired: this.isTlsRequired };
+  }
+
+  /** Follows the replicated state from now on. Throws SecurityRefused. */
+  attach(node: SecuredNode): void {
+    this.node = node;
+    this.review();
+    if (this.isTlsRequired && this.reloader === null) throw new SecurityRefused(NO_CERTIFICATES);
+  }
+
+  /** The replicated state or the membership has changed. The turn that changed it ends first. */
+  reviewSoon(): void {
+    if (this.isReviewDue) return;
+    this.isReviewDue = true;
+    setImmediate(() => {
+      this.isReviewDue = false;
+      this.review();
+    });
+  }
+
+  close(): void {
+    clearInterval(this.timer);
+    this.node = null;
+  }
+
+  isMember(nodeId: number): boolean {
+    return this.node?.isMember(nodeId) === true;
+  }
+
+  mayBackUp(origin: Origin, token: Uint8Array | null): boolean | null {
+    const access = this.node?.access();
+    if (access === undefined) return null;
+    if (access.isAuthEnabled) return access.mayBackUp(origin, token);
+    // The replay has not yet reached the entry that enabled authentication.
+    return this.record.isAuthEnabled ? null : true;
+  }
+
+  onRefused(port: PortName, refusal: Refusal, address: string, detail?: string): void {
+    const key = `${port} ${refusal}` as const;
+    this.refused.set(key, (this.refused.get(key) ?? 0) + 1);
+    const log = this.logs.get(refusal) ?? new RateLimitedLog((text) => this.logger.warn({}, text));
+    this.logs.set(refusal, log);
+    const from = address === '' ? '' : ` from ${address}`;
+    const why = REFUSALS[refusal] + (detail === undefined ? '' : ` (${detail})`);
+    log.note(`the ${port} port refused a connection${from}: ${why}`);
+  }
+
+  addPort(port: OpenPort): void {
+    this.ports.push(port);
+  }
+
+  status(): TransportStatus {
+    const { certificate } = this;
+    const mode = this.isTlsRequired ? 'required' : 'optional';
+    return {
+      tls: certificate === null ? 'off' : mode,
+      certificate_expires: certificate && new Date(expiryMsOf(certificate.leaf)).toISOString(),
+      plain_text_connections: this.plainTextCount,
+      warnings: this.warnings,
+    };
+  }
+
+  readings(): TransportReadings {
+    const { certificate, reloader, isTlsRequired, plainTextCount, refused } = this;
+    const expiryMs = certificate && {
+      node: expiryMsOf(certificate.leaf),
+      ca: expiryMsOf(certificate.issuer),
+    };
+    return { isTlsRequired, plainTextCount, refused, expiryMs, reloads: reloader?.reloads ?? null };
+  }
+
+  private get plainTextCount(): number {
+    return this.ports.reduce((sum, port) => sum + port.plainTextCount, 0);
+  }
+
+  private get warnings(): string[] {
+    const isCutOff = this.isTlsRequired && this.reloader === null;
+    return [
+      isCutOff ? NO_CERTIFICATES : this.plainTextWarning(),
+      this.hostWarning(),
+      this.writeFault,
+      ...(this.reloader?.warnings ?? []),
+    ].filter((warning) => warning !== '');
+  }
+
+  private plainTextWarning(): string {
+    const { client, http, peer } = this.options;
+    const exposed = [client, http, peer].flatMap((at) => (at && !isLoopback(at.host) ? [at] : []));
+    if (this.isTlsRequired || exposed.length === 0) return '';
+    const remedy = this.reloader === null ? 'see docs/operations/tls.md' : 'set tls=required';
+    const addresses = exposed.map(formatEndpoint).join(', ');
+    return `plain text is accepted beyond loopback, on ${addresses}; ${remedy}`;
+  }
+
+  private hostWarning(): string {
+    const { members, nodeId } = this.options;
+    const host = members.find((member) => member.nodeId === nodeId)?.client.host;
+    const leaf = this.certificate?.leaf;
+    if (leaf === undefined || host === undefined) return '';
+    const isNamed = isIP(host) ? leaf.checkIP(host) : leaf.checkHost(host, { subject: 'never' });
+    return isNamed ? '' : `the certificate does not name ${host}, which clients are sent to`;
+  }
+
+  private check(): void {
+    if (this.isRecordStale || this.writeFault !== '') this.review();
+    void this.reloader?.check().then(() => this.logWarnings());
+  }
+
+  private get isRecordStale(): boolean {
+    const { record } = this;
+    const { isTlsRequired, isAuthEnabled } = this.node?.access() ?? record;
+    return isTlsRequired !== record.isTlsRequired || isAuthEnabled !== record.isAuthEnabled;
+  }
+
+  private review(): void {
+    const { node } = this;
+    if (node === null) return;
+    if (this.isRecordStale && node.appliedIndex() > this.record.index) {
+      const { isTlsRequired, isAuthEnabled } = node.access();
+      if (isTlsRequired !== this.record.isTlsRequired) {
+        this.logger.info({}, `the setting tls is ${isTlsRequired ? 'required' : 'optional'}`);
+      }
+      this.record = { isTlsRequired, isAuthEnabled, index: node.appliedIndex() };
+      this.store();
+    } else if (this.writeFault !== '') this.store();
+    for (const port of this.ports) port.review();
+    node.review();
+    this.logWarnings();
+  }
+
+  private store(): void {
+    try {
+      writeSecurityRecord(this.options.dataFolder, this.record);
+      this.writeFault = '';
+    } catch (error) {
+      const { code } = error as NodeJS.ErrnoException;
+      this.writeFault = `the security settings cannot be written to the data directory (${code})`;
+    }
+  }
+
+  /** Logs each warning when it appears. */
+  private logWarnings(): void {
+    const { warnings, logged } = this;
+    for (const warning of warnings) if (!logged.includes(warning)) this.logger.warn({}, warning);
+    this.logged = warnings;
+  }
+}
