@@ -38,6 +38,7 @@ import { SystemEntropy } from './entropy.js';
 import { metricValuesOf, type NodeReadings } from './metric-values.js';
 import { PeerContacts } from './peer-contacts.js';
 import { ReplicaSecurity } from './security/replica-security.js';
+import type { TransportSecurity } from './security/transport-security.js';
 import type { ServeOptions } from './serve-options.js';
 import { DiskSpace, spaceDevice } from './shard/disk-space.js';
 import { type EncryptionStatus, reportEncryption } from './shard/encryption.js';
@@ -72,6 +73,7 @@ export interface NodeDependencies {
   readonly spans: SpanExport | null;
   /** Null for a node without an HTTP port. */
   readonly engine: HttpEngine | null;
+  readonly security: TransportSecurity;
   readonly logger: Logger;
   /** Called when this node learns that it was removed from the cluster. */
   readonly onRemoved: () => void;
@@ -114,16 +116,18 @@ export class Node {
   private readonly opened: OpenedLogPort;
   private readonly server: PeerServer;
   private readonly spans: SpanExport | null;
+  private readonly security: TransportSecurity;
   private readonly logger: Logger;
   private readonly encryption: EncryptionStatus | null;
 
   constructor(options: ServeOptions, dependencies: NodeDependencies) {
     const { nodeId } = options;
-    const { opened, record, server, start, spans, logger } = dependencies;
+    const { opened, record, server, start, spans, security, logger } = dependencies;
     this.nodeId = nodeId;
     this.opened = opened;
     this.server = server;
     this.spans = spans;
+    this.security = security;
     this.logger = logger;
     this.encryption = reportEncryption(options.dataFolder, opened.encryption, logger);
     const nowMs = (): number => performance.now();
@@ -153,14 +157,10 @@ export class Node {
     const pool = new WorkerPool();
     this.history = this.openHistory(options, record, pool, logger);
     this.snapshots = this.openSnapshots(options, dependencies, pool);
-    this.callers = new ReplicaSecurity({
-      serve: options,
-      wasAuthEnabled: false,
-      plainMembers: () => [],
-      logger,
-    });
+    this.callers = new ReplicaSecurity(options, security, this.links, logger);
     this.replica = new Replica({
       security: this.callers,
+      onAccess: () => security.reviewSoon(),
       shard: 0,
       nodeId,
       clusterId,
@@ -183,11 +183,13 @@ export class Node {
       entropy: new SystemEntropy(),
       turn: this.turn,
       freeMib: () => this.space.freeMib,
+      transportStatus: () => security.status(),
     });
     opened.log.setEvents(this.replica);
     const asked = traced === null ? this.replica : new TracedReplica(this.replica, traced);
     const handlers = handlersOf(asked, traced);
-    this.clients = new TcpServer({ ...options.client, principal: PRINCIPAL_BUILT_IN, handlers });
+    const port = { ...options.client, principal: PRINCIPAL_BUILT_IN, policy: security };
+    this.clients = new TcpServer({ ...port, handlers });
     this.scrub = this.openScrub(options, logger);
     this.gateway = this.openGateway(options, dependencies, asked, handlers);
   }
@@ -205,6 +207,7 @@ export class Node {
       featureLevel,
       members: this.peers,
       server,
+      credentials: () => this.security.credentials(),
       onMessage: (message) => this.onMessage(message),
       onNewerMembers: (reported) => this.replica.learnMembers(reported),
       onRemoved,
@@ -232,6 +235,7 @@ export class Node {
         snapshotSender,
         history: this.history,
         hello: this.links.hello,
+        credentials: () => this.security.credentials(),
         addressOf: (peer) => this.peers.find(({ nodeId }) => nodeId === peer) ?? null,
         logger,
       },
@@ -253,6 +257,7 @@ export class Node {
     this.peers = peersOf(records);
     this.zones.onMembers(records);
     this.links.setMembers(this.peers, membersResponse(committed));
+    this.security.reviewSoon();
   }
 
   private onMessage(message: Message): void {
@@ -289,6 +294,7 @@ export class Node {
       hasZoneMajority: zones.majority !== null,
       scrub: scrub.status,
       encryption: this.encryption,
+      transport: this.security.readings(),
     };
   }
 
@@ -359,13 +365,24 @@ export class Node {
       clusterId: hexOf(this.links.hello.clusterId),
       dialPeer: async (nodeId, signal) => {
         const peer = this.peers.find((member) => member.nodeId === nodeId);
-        return peer === undefined ? null : dialForward(peer, this.links.hello, signal);
+        if (peer === undefined) return null;
+        return dialForward(peer, this.links.hello, this.security.credentials(), signal);
       },
+      credentials: () => this.security.credentials(),
     };
   }
 
   /** @param zone the value of --zone, '' for none */
   async open(zone: string): Promise<void> {
+    this.security.attach({
+      access: () => this.replica.access,
+      appliedIndex: () => this.replica.summary().appliedIndex,
+      isMember: (nodeId) => this.peers.some((member) => member.nodeId === nodeId),
+      review: () => {
+        this.links.reviewTls();
+        this.server.revalidateBackups();
+      },
+    });
     await this.space.start();
     this.callers.start(this.replica, this.forwarding());
     await this.clients.listen();

@@ -5,6 +5,7 @@ import { adminListCommand } from './admin-ls.js';
 import { auditCommands } from './audit.js';
 import { authCommands } from './auth.js';
 import { backupCommand } from './backup.js';
+import { certsCommands } from './certs.js';
 import { devCommand } from './dev.js';
 import { drillCommand } from './drill.js';
 import { electCommand } from './elect.js';
@@ -56,5 +57,6 @@ export const COMMANDS: readonly CommandSpec[] = [
   ...guardCommands,
   ...guardProxyCommands,
   drillCommand,
+  ...certsCommands,
   serveCommand,
 ];

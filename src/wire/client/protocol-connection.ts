@@ -74,7 +74,7 @@ export class ProtocolConnection<Request> {
   ) {
     this.address = formatEndpoint(options.endpoint);
     this.transport = options.dial(options.endpoint, {
-      onOpen: () => this.sendHello(options),
+      onOpen: (credential) => this.sendHello(options, credential),
       onBytes: (bytes) => this.onBytes(bytes),
       onDrain: () => {
         this.isBlocked = false;
@@ -129,17 +129,13 @@ export class ProtocolConnection<Request> {
   }
 
   /** Hello has its own buffer, because `out` may already hold requests. */
-  private sendHello({ clientName, handshakeMs, hello }: ConnectionOptions): void {
+  private sendHello(options: ConnectionOptions, credential?: Uint8Array): void {
     if (this.isClosed) return;
     this.wasOpen = true;
     const out = new OutBuffer();
     const position = beginFrame(out);
-    encodeRequest(
-      out,
-      HELLO_CORRELATION,
-      clampDeadline(handshakeMs),
-      hello ?? helloOperation(clientName),
-    );
+    const hello = options.hello ?? helloOperation(options.clientName, credential);
+    encodeRequest(out, HELLO_CORRELATION, clampDeadline(options.handshakeMs), hello);
     endFrame(out, position, 1);
     this.isBlocked = !this.transport.write(out.take());
   }
@@ -177,7 +173,10 @@ export class ProtocolConnection<Request> {
   }
 
   private deliver(reply: Reply): void {
-    if (this.hello !== 'pending' || reply.correlation !== HELLO_CORRELATION) {
+    // A node refuses plain text and bad certificates with a notice, before it reads Hello.
+    const answersHello =
+      reply.correlation === HELLO_CORRELATION || reply.code === ErrorCode.Unauthenticated;
+    if (this.hello !== 'pending' || !answersHello) {
       this.pending.route(reply, this.owner);
       return;
     }
