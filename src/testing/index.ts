@@ -6,6 +6,7 @@
  */
 /// <reference lib="esnext.disposable" preserve="true" />
 import { freePorts } from '../ops/local-cluster/free-ports.js';
+import { setUpAdministrator } from '../ops/local-cluster/local-administrator.js';
 import { NodeProcess } from './node-process.js';
 
 export interface StartClusterOptions {
@@ -13,6 +14,8 @@ export interface StartClusterOptions {
   readonly settings?: Readonly<Record<string, number>>;
   /** True: the node accepts only TLS, with a certificate from a CA of its own. */
   readonly tls?: boolean;
+  /** True: the node requires credentials, and has the administrator `admin`. */
+  readonly auth?: boolean;
 }
 
 export interface TestCluster extends AsyncDisposable {
@@ -20,6 +23,8 @@ export interface TestCluster extends AsyncDisposable {
   readonly endpoints: string[];
   /** For `connect({ tls })`: the CA in PEM, or false. Its file is `certs/ca.crt` in `directory`. */
   readonly tls: { readonly ca: string } | false;
+  /** For `connect({ authToken })`: the administrator's token; undefined without `auth`. */
+  readonly authToken: string | undefined;
   /** Such as `http://127.0.0.1:20311`. */
   readonly httpUrl: string;
   /** The temporary directory with the node's data and its log, `node.log`. */
@@ -38,12 +43,15 @@ function isRecord(value: unknown): value is object {
 /** The node itself checks names and ranges. */
 function settingFlags(options: StartClusterOptions): string[] {
   if (!isRecord(options)) throw new TypeError('startCluster: options must be an object');
-  const { settings = {}, tls = false, ...others } = options;
+  const { settings = {}, tls = false, auth = false, ...others } = options;
   const [unknown] = Object.keys(others);
   if (unknown !== undefined) {
-    throw new TypeError(`startCluster: there is no option ${unknown}; there are settings and tls`);
+    throw new TypeError(
+      `startCluster: there is no option ${unknown}; there are settings, tls and auth`,
+    );
   }
   if (typeof tls !== 'boolean') throw new TypeError('startCluster: tls must be true or false');
+  if (typeof auth !== 'boolean') throw new TypeError('startCluster: auth must be true or false');
   if (!isRecord(settings)) throw new TypeError('startCluster: settings must be an object');
   return Object.entries(settings).map(([name, value]) => `--setting=${name}=${value}`);
 }
@@ -62,15 +70,19 @@ export async function startCluster(options: StartClusterOptions = {}): Promise<T
     const [client = '', http = '', peer = ''] = (await freePorts(3)).map((n) => `127.0.0.1:${n}`);
     const node = new NodeProcess({ client, http, peer }, flags, options.tls === true);
     const stop = (): Promise<void> => node.stop();
+    const { directory, tls } = node;
+    const endpoints = [client];
+    let authToken: string | undefined;
     try {
       await node.ready();
+      const plan = { endpoints, tls, actor: 'startCluster' };
+      if (options.auth === true) authToken = (await setUpAdministrator(plan)) ?? undefined;
     } catch (error) {
       await stop();
       if (attempt < PORT_ATTEMPTS_MAX && String(error).includes('EADDRINUSE')) continue;
       throw error;
     }
-    const { directory, tls } = node;
     const httpUrl = `${tls ? 'https' : 'http'}://${http}`;
-    return { endpoints: [client], tls, httpUrl, directory, stop, [Symbol.asyncDispose]: stop };
+    return { endpoints, tls, authToken, httpUrl, directory, stop, [Symbol.asyncDispose]: stop };
   }
 }

@@ -9,6 +9,7 @@ import { createServer } from 'node:net';
 import path from 'node:path';
 import type { CommandCredentials } from '../../ops/cluster/credentials.js';
 import { findLeader } from '../../ops/cluster/node-status.js';
+import { DevAuth } from '../../ops/local-cluster/dev-auth.js';
 import { DevChildren } from '../../ops/local-cluster/dev-children.js';
 import { devKeyFlags } from '../../ops/local-cluster/dev-key.js';
 import {
@@ -152,6 +153,27 @@ function tlsLines(caFile: string, urls: string): string[] {
   ];
 }
 
+function tokenLines(token: string, file: string): string[] {
+  return [
+    `holdfast: admin token ${token}`,
+    `  for holdfast:  export HOLDFAST_AUTH_TOKEN=$(cat ${shellWord(file)})`,
+  ];
+}
+
+/** Null without authentication, or if the nodes end first. A failure stops them. */
+async function adminTokenOf(auth: DevAuth, children: DevChildren): Promise<string | null> {
+  if (children.isEnding) return null;
+  const enforced = auth.enforce((nodeId) => children.isRunning(nodeId));
+  try {
+    return await Promise.race([enforced, children.allEnded.then(() => null)]);
+  } catch (error) {
+    if (children.isEnding) return null;
+    children.end('the administrator could not be set up');
+    await children.allEnded;
+    throw error;
+  }
+}
+
 async function run(input: CommandInput): Promise<number> {
   const folder = path.resolve(input.text('data') ?? DATA_DEFAULT);
   const nodes = readNodes(input, folder);
@@ -161,6 +183,7 @@ async function run(input: CommandInput): Promise<number> {
   const tls = input.flag('tls')
     ? await prepareDevTls(folder, nodes, input.list('http-name'))
     : null;
+  const auth = new DevAuth(folder, started, input.flag('auth'), tls?.credentials);
   const children = new DevChildren(path.join(folder, 'logs'), input.output);
   for (const { nodeId, dataFolder } of wiped) {
     const text = 'and a wiped node returns only by `holdfast member replace`';
@@ -171,17 +194,23 @@ async function run(input: CommandInput): Promise<number> {
   const cannotServe = (): boolean => children.runningCount < needed;
   const leader = await waitForLeader(
     nodes,
-    tls?.credentials,
+    auth.credentials,
     () => children.isEnding || cannotServe(),
   );
-  if (leader !== null && !children.isEnding) {
-    endBootstrap(folder);
+  if (leader !== null && !children.isEnding) endBootstrap(folder);
+  const token = leader === null ? null : await adminTokenOf(auth, children);
+  if (leader !== null && !children.isEnding && children.runningCount > 0) {
     const addresses = clientAddresses(nodes);
     const http = httpAddresses(nodes, tls === null ? 'http' : 'https');
     const ready = { ready: true, leader, clients: addresses.split(','), http: http.split(',') };
     const ports = `clients ${addresses}  http ${http}`;
-    input.output.result({ ...ready, data: folder, ...(tls && { tls_ca: tls.caFile }) }, [
+    const secured = {
+      ...(tls && { tls_ca: tls.caFile }),
+      ...(token && { admin_token: token, admin_token_file: auth.tokenFile }),
+    };
+    input.output.result({ ...ready, data: folder, ...secured }, [
       ...(tls === null ? [] : tlsLines(tls.caFile, http)),
+      ...(token === null ? [] : tokenLines(token, auth.tokenFile)),
       `holdfast: cluster ready  leader ${leader}  ${ports}  data ${folder}`,
     ]);
   } else if (leader === null && !children.isEnding) {
@@ -241,10 +270,17 @@ export const devCommand: CommandSpec = {
       value: '',
       summary: 'accept only TLS, with a CA and certificates that are created in DIR/certs',
     },
+    {
+      name: 'auth',
+      kind: 'flag',
+      value: '',
+      summary: 'require credentials from now on, and print the token in DIR/admin.token',
+    },
     ...HTTP_FLAGS,
   ],
   examples: [
     { args: 'dev', description: 'five nodes, clients at 127.0.0.1:7401 to 7405' },
+    { args: 'dev --tls --auth', description: 'with TLS, and a token for the principal admin' },
     { args: 'dev --nodes 1', description: 'one node, clients at 127.0.0.1:7401' },
     {
       args: 'dev --data /tmp/trial --base-port 17400',

@@ -31,9 +31,9 @@ function readLimits(input: CommandInput): QuotaLimits {
     const flags = LIMITS.map((limit) => `--${limit}`).join(', ');
     throw new OptionError('--rate', `give at least one of ${flags}`);
   }
-  const valueOf = (limit: string, text = ''): number | undefined =>
+  const limitOf = (limit: string, text = ''): number | undefined =>
     text === 'none' ? undefined : parseWhole(`--${limit}`, text, 0, Number.MAX_SAFE_INTEGER);
-  return Object.fromEntries(named.map((limit) => [limit, valueOf(limit, input.text(limit))]));
+  return Object.fromEntries(named.map((limit) => [limit, limitOf(limit, input.text(limit))]));
 }
 
 function quotaJson({ scope, subject, limits }: ListedQuota): object {

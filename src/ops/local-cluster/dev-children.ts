@@ -84,6 +84,10 @@ export class DevChildren {
     return this.children.size;
   }
 
+  isRunning(nodeId: number): boolean {
+    return this.children.has(nodeId);
+  }
+
   /** Reports a node that is not started as failed. */
   skip(nodeId: number, reason: string): void {
     this.fail(nodeId, `node ${nodeId} is not started: ${reason}`);
