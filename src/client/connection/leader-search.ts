@@ -15,7 +15,7 @@ import {
   formatEndpoint,
   parseEndpoint,
 } from '../../wire/client/transport.js';
-import { BALANCER_ASKS_MAX, RETRY_BACKOFF_MS, SEEK_STAGGER_MS } from '../bounds.js';
+import { BALANCER_ASKS_MAX, SEEK_STAGGER_MS } from '../bounds.js';
 import type { ClientContext } from '../context.js';
 import { asHoldfastError, ErrorCode, HoldfastError, isHoldfastError } from '../errors.js';
 import type { Timer } from '../time/clock.js';
@@ -33,6 +33,9 @@ import {
 
 /** After this many answers from the same follower, an address is not treated as a load balancer. */
 const SAME_NODE_ANSWERS_MAX = 3;
+
+/** The wait before a leader whose status may not be read is taken to be serving. */
+const DENIED_PAUSE_MS = 200;
 
 export interface SearchTarget {
   readonly dial: Dial;
@@ -211,7 +214,7 @@ export class LeaderSearch implements ConnectionListener {
         // A caller without the verb status has to trust the handshake. The pause prevents a tight
         // loop while the leader does not serve yet.
         if (!isDenied(error)) this.#onSilence(connection, error, true);
-        else this.#context.after(RETRY_BACKOFF_MS, () => this.#onStatus(connection, null));
+        else this.#context.after(DENIED_PAUSE_MS, () => this.#onStatus(connection, null));
       },
     );
   }

@@ -7,7 +7,10 @@ import { existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import { Commands } from '../../schema/commands.js';
-import { RECOVERY_PRINCIPAL, writeRecoveryToken } from '../../server/security/recovery-token.js';
+import {
+  DEV_RECOVERY_PRINCIPAL,
+  writeRecoveryToken,
+} from '../../server/security/recovery-token.js';
 import { readSecurityRecord, SecurityRefused } from '../../server/security/security-record.js';
 import type { Json } from '../../views/event-json.js';
 import { operationOf } from '../../wire/client/encode.js';
@@ -59,7 +62,8 @@ export class DevAuth {
     const isKept = existsSync(this.tokenFile);
     this.earlierToken = (isKept && readFileSync(this.tokenFile, 'utf8').trim()) || undefined;
     const secured = nodes.filter(sawAuthEnabled).map(({ dataFolder }) => dataFolder);
-    const token = secured.length === 0 ? undefined : writeRecoveryToken(...secured);
+    const token =
+      secured.length === 0 ? undefined : writeRecoveryToken(secured, DEV_RECOVERY_PRINCIPAL);
     this.recoveryToken = token;
     this.credentials = { ...tls, ...(token && { authToken: () => token }) };
   }
@@ -76,7 +80,7 @@ export class DevAuth {
       tls: tls.tls,
       actor: 'holdfast dev',
       temporary: recoveryToken
-        ? { principal: RECOVERY_PRINCIPAL, token: recoveryToken }
+        ? { principal: DEV_RECOVERY_PRINCIPAL, token: recoveryToken }
         : undefined,
       earlierToken,
       isOptional: !this.isWanted,

@@ -14,20 +14,24 @@ import { operationOf } from '../../wire/client/encode.js';
 import type { NodeRequests } from './node-requests.js';
 
 export const RECOVERY_PRINCIPAL = 'recovery';
+/** `holdfast dev` recovers at each start, and must not end an operator's recovery by that. */
+export const DEV_RECOVERY_PRINCIPAL = 'dev-recovery';
 export const RECOVERY_TOKEN_MS = 3_600_000;
 
-const FILE_NAME = 'recovery-token';
 const CONTENT = /^([0-9a-f]{64}) (\d{1,15})\n$/;
 
+function fileOf(dataFolder: string, principal: string): string {
+  return path.join(dataFolder, `${principal}-token`);
+}
+
 /** The node's user must be able to read the file, whoever writes it and with whatever umask. */
-function writeForNode(dataFolder: string, line: string): void {
-  const file = path.join(dataFolder, FILE_NAME);
+function writeForNode(file: string, line: string): void {
   fs.rmSync(file, { force: true });
   // With `wx`, root follows no link that the node's user may have put there.
   const handle = fs.openSync(file, 'wx');
   try {
     fs.fchmodSync(handle, 0o644);
-    const { uid, gid } = fs.statSync(dataFolder);
+    const { uid, gid } = fs.statSync(path.dirname(file));
     if (process.getuid?.() === 0) fs.fchownSync(handle, uid, gid);
     fs.writeFileSync(handle, line);
     fs.fsyncSync(handle);
@@ -40,21 +44,35 @@ function writeForNode(dataFolder: string, line: string): void {
  * Returns the token, which is valid for RECOVERY_TOKEN_MS from now. Only its hash is written. Of
  * several nodes, the first to reach the leader has it added.
  */
-export function writeRecoveryToken(...dataFolders: readonly string[]): string {
+export function writeRecoveryToken(
+  dataFolders: string | readonly string[],
+  principal = RECOVERY_PRINCIPAL,
+): string {
   const { token, hash } = newToken();
   const line = `${Buffer.from(hash).toString('hex')} ${Date.now() + RECOVERY_TOKEN_MS}\n`;
-  for (const dataFolder of dataFolders) writeForNode(dataFolder, line);
+  for (const folder of [dataFolders].flat()) writeForNode(fileOf(folder, principal), line);
   return token;
 }
 
-/** Has the token that waits in the data directory added, if there is one. */
+/** Has the tokens that wait in the data directory added, if there are any. */
 export async function submitRecoveryToken(
   dataFolder: string,
   nodeId: number,
   requests: NodeRequests,
   logger: Logger,
 ): Promise<void> {
-  const file = path.join(dataFolder, FILE_NAME);
+  for (const principal of [RECOVERY_PRINCIPAL, DEV_RECOVERY_PRINCIPAL]) {
+    await submitFile(fileOf(dataFolder, principal), principal, nodeId, requests, logger);
+  }
+}
+
+async function submitFile(
+  file: string,
+  subject: string,
+  nodeId: number,
+  requests: NodeRequests,
+  logger: Logger,
+): Promise<void> {
   if (!fs.existsSync(file)) return;
   const [, hash, expiresAt] = CONTENT.exec(fs.readFileSync(file, 'latin1')) ?? [];
   if (hash === undefined || Number(expiresAt) <= Date.now()) {
@@ -62,7 +80,7 @@ export async function submitRecoveryToken(
     fs.rmSync(file);
     return;
   }
-  const fields = { subject: RECOVERY_PRINCIPAL, actor: `node ${nodeId}`, reason: 'auth recover' };
+  const fields = { subject, actor: `node ${nodeId}`, reason: 'auth recover' };
   const head = (step: number): { request: string } => ({ request: `${hash.slice(0, 32)}-${step}` });
   const token = { tokenHash: Buffer.from(hash, 'hex'), expiresAt: Number(expiresAt) };
   // This ends the tokens of an earlier recovery. It is refused if there was none.
@@ -77,6 +95,6 @@ export async function submitRecoveryToken(
   fs.rmSync(file);
   // The request ids come from the token, so a mismatch means that another node was first.
   if (reply.code === ErrorCode.RequestMismatch) return;
-  if (reply.code === ErrorCode.Ok) logger.warn({}, 'the recovery token is valid now');
+  if (reply.code === ErrorCode.Ok) logger.warn({}, `the ${subject} token is valid now`);
   else logger.error({}, `the recovery token was refused: ${reply.message || codeName(reply.code)}`);
 }

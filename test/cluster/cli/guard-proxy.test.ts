@@ -2,10 +2,12 @@
  * `holdfast guard proxy` as a process before a small service: what it refuses is told to the
  * cluster, and what becomes of a write that is under way when the process is killed or ended.
  */
+import { writeFileSync } from 'node:fs';
 import path from 'node:path';
 import t, { type Test } from 'tap';
 import { connect } from '../../../src/client/index.js';
 import { LOCK_HEADER, TOKEN_HEADER } from '../../../src/guards/proxy/write-proxy.js';
+import { startCluster } from '../../../src/testing/index.js';
 import { HoldingRelay } from '../../guards/holding-relay.js';
 import { PlainService } from '../../guards/resources/proxy-resource.js';
 import { Cli, runCli } from '../harness/cli.js';
@@ -137,4 +139,35 @@ t.test('ended during a write, it ends at once, and the lock is in quarantine', a
   t.same(second.quarantined, ['slow']);
   const error = { code: 'QUARANTINED', token: 41 };
   t.match(await second.put('slow', 42, 'by B'), { status: 503, error });
+});
+
+t.test('it reports with the verb report alone, and guards when it may not report', async (t) => {
+  await using cluster = await startCluster({ auth: true });
+  const { endpoints, authToken } = cluster;
+  await using root = await connect({ endpoints, authToken });
+  const why = { actor: 'test', reason: 'test' };
+  await root.auth.grant('guards', { verbs: ['report'], prefix: 'jobs/' }, why);
+  await root.auth.setPrincipal('guard', { roles: ['guards'] }, why);
+  const tokenFile = path.join(cluster.directory, 'token');
+  writeFileSync(tokenFile, 'hf_revoked');
+  const words = ['--report', '--endpoints', endpoints.join(), '--auth-token-file', tokenFile];
+  const { cli, put } = await startProxy(t, await startService(t), words);
+  const refuse = async (lock: string): Promise<void> => {
+    t.match(await put(lock, 9, 'new'), { status: 200 });
+    t.match(await put(lock, 8, 'stale'), { status: 410 });
+  };
+  await refuse('jobs/1');
+  await waitFor('the failure', () => cli.err.includes('jobs/1 was not reported: UNAUTHENTICATED'));
+  writeFileSync(tokenFile, (await root.auth.createToken('guard', {}, why)).token);
+  await refuse('other');
+  await refuse('jobs/2');
+  cli.signal('SIGTERM');
+  t.match(await cli.ended, { status: 0, err: /other was not reported: FORBIDDEN.*verb report/ });
+  const fenced: unknown[] = [];
+  for await (const { events } of root.audit({ from: 'oldest', follows: false })) {
+    for (const { type, name, actorName } of events) {
+      if (type === 'fenced') fenced.push([name, actorName]);
+    }
+  }
+  t.strictSame(fenced, [['jobs/2', 'guard']]);
 });

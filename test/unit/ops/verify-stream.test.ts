@@ -74,6 +74,18 @@ function said(revision: number, type: 'refused' | 'fenced' | 'expelled', name = 
   return { type, revision, name, fencing_token: 3, place: 4 };
 }
 
+t.test('events of access and settings change no lock, and names are not compared', async (t) => {
+  const types = ['access', 'settings', 'read', 'refused'];
+  const streamWith = (names: Json): Json[] =>
+    Array.from({ length: 2 * BLOCK_REVISIONS }, (_, at) => {
+      return { ...granted(at + 1, '', 0, 0), type: types[at % types.length], ...names };
+    });
+  const named = modelOf(streamWith({ principal_name: 'root', actor_name: 'root' }));
+  t.strictSame(named.faults, []);
+  t.equal(named.model.blocks.size, 1);
+  t.strictSame(differingBlocks(named.model, modelOf(streamWith({})).model), []);
+});
+
 t.test('a stream that could have happened has no fault', async (t) => {
   const { model, faults } = modelOf(TIMELINE);
   t.strictSame(faults, []);

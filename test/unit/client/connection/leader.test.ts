@@ -234,6 +234,22 @@ t.test('a leader without a majority is asked whether it serves before work is se
   await advanced(clock, client.close());
 });
 
+for (const code of [ErrorCode.Forbidden, ErrorCode.Unauthenticated]) {
+  t.test(`a client that may not read the status (${code}) outlasts a lost majority`, async (t) => {
+    const { clock, cluster, client } = await connected();
+    cluster.interfere = ({ command }) =>
+      command === CommandKind.Status ? { reply: refusal(code, []) } : undefined;
+    cluster.isServing = false;
+    const acquiring = client.acquire('a', { session: null });
+    await clock.advance(3_000);
+    const sent = cluster.seen(CommandKind.Acquire).length;
+    t.ok(sent <= 20, `${sent} attempts while it did not serve`);
+    cluster.isServing = true;
+    t.equal((await advanced(clock, acquiring)).state, 'held');
+    await advanced(clock, client.close());
+  });
+}
+
 t.test(
   'without a majority every call ends by its deadline, NO_QUORUM, without effect',
   async (t) => {

@@ -1,0 +1,127 @@
+/** The dashboard of a cluster with authentication, in headless Chromium. */
+import path from 'node:path';
+import type { Page } from 'playwright-core';
+import t from 'tap';
+import { connect, type Verb } from '../../../src/client/index.js';
+import { filesOf, issueInto } from '../../../src/ops/certificates/certificate-folder.js';
+import { startCluster } from '../../../src/testing/index.js';
+import { Cluster } from '../../cluster/harness/cluster.js';
+import { colourProblems, launchBrowser, open, SIZES } from './browser.js';
+
+const WHY = { actor: 'ops', reason: 'a test' };
+
+const browser = await launchBrowser(t);
+const cluster = await Cluster.start({
+  test: t,
+  nodes: 1,
+  nodeArguments: () => ['--dashboard-admin'],
+});
+const base = cluster.httpUrl(1);
+let rootToken = 'none-yet';
+const root = await connect({ endpoints: cluster.endpoints, authToken: () => rootToken });
+t.teardown(() => root.close());
+await root.auth.setPrincipal('root', { roles: ['admin'] }, WHY);
+rootToken = (await root.auth.createToken('root', {}, WHY)).token;
+await root.auth.enable({}, WHY);
+for (const name of ['jobs/nightly', 'secret/plan']) await root.acquire(name, { ttlMs: 600_000 });
+
+async function tokenWith(name: string, verbs: readonly Verb[]): Promise<string> {
+  await root.auth.grant(name, { verbs, prefix: 'jobs/' }, WHY);
+  await root.auth.setPrincipal(name, { roles: [name] }, WHY);
+  return (await root.auth.createToken(name, {}, WHY)).token;
+}
+
+async function logIn(page: Page, token: string): Promise<void> {
+  await page.locator('#token').fill(token);
+  await page.keyboard.press('Enter');
+}
+
+t.test('a token opens the page, survives a reload, and is in no URL or cookie', async (t) => {
+  const { page } = await open(browser, base, { viewport: SIZES[0] });
+  const urls: string[] = [];
+  page.on('request', (request) => urls.push(request.url()));
+  page.on('websocket', (socket) => urls.push(socket.url()));
+  await logIn(page, 'hf_wrong');
+  await page.locator('#problem').getByText('not valid').waitFor();
+  await logIn(page, ` ${rootToken} `);
+  await page.locator('#who').getByText('root').waitFor();
+  await page.reload();
+  await page.waitForSelector('#live.good');
+  await page.waitForSelector('#latency canvas');
+  await page.locator('#locks').getByText('secret/plan').click();
+  await page.locator('#force').click();
+  await page.locator('input[name=actor]').fill('me');
+  await page.locator('input[name=reason]').fill('stuck');
+  await page.getByRole('button', { name: /^Release token/ }).click();
+  await page.locator('#events').getByText('ended (forced)').waitFor();
+  t.ok(urls.some((url) => url.startsWith('ws:')));
+  t.notMatch([...urls, page.url()].join(), 'hf_');
+  t.strictSame(await page.context().cookies(), []);
+  t.strictSame(await page.evaluate('[sessionStorage.length, localStorage.length]'), [1, 0]);
+  await page.getByText('log out').click();
+  await page.locator('#login').waitFor();
+  t.equal(await page.evaluate('sessionStorage.length'), 0);
+  await page.close();
+});
+
+t.test('a principal with few verbs sees its part, and is never refused', async (t) => {
+  const token = await tokenWith('viewer', ['list', 'watch']);
+  const { page } = await open(browser, base, { viewport: SIZES[0] });
+  // Without WebSockets the page streams with fetch.
+  await page.evaluate(`window.WebSocket = class {
+    constructor() { setTimeout(() => this.onclose()); }
+    close() {}
+  }`);
+  await logIn(page, token);
+  await page.waitForSelector('#live.good');
+  for (const name of ['secret/new', 'jobs/new']) await root.acquire(name, { ttlMs: 600_000 });
+  await page.locator('#events').getByText('jobs/new').waitFor();
+  await page.locator('#locks').getByText('jobs/new').click();
+  await page.locator('#queue').waitFor();
+  t.notMatch(await page.locator('main').textContent(), 'secret');
+  await page.locator('#prefix').fill('secret/');
+  await page.getByText('Listing this prefix needs').waitFor();
+  await page.waitForResponse('**/v1/auth/whoami');
+  const needed = await page.locator('.needs code').allTextContents();
+  t.strictSame(needed, ['status', 'list', 'force', 'metrics']);
+  t.match(await root.status(), { counters: { forbidden: 0 } });
+
+  await root.auth.grant('viewer', { verbs: ['status'] }, WHY);
+  await page.getByText('node 1 leads').waitFor();
+  await root.auth.revokeToken(token, WHY);
+  await page.locator('#problem').getByText('revoked or has expired').waitFor();
+  t.equal(await page.evaluate('sessionStorage.length'), 0);
+  await page.close();
+});
+
+t.test('an anonymous role needs no login, and can be left for a token', async (t) => {
+  await root.auth.enable({ anonymousRole: 'viewer' }, WHY);
+  const { page } = await open(browser, base, { viewport: SIZES[1] });
+  await page.locator('#who').getByText('anonymous').waitFor();
+  await page.getByText('log in with a token').click();
+  await page.getByText('continue without a token').click();
+  await page.locator('#locks').getByText('jobs/nightly').waitFor();
+  t.strictSame(await colourProblems(page, ['#who', '.needs', '.narrowed']), []);
+  await root.auth.enable({}, WHY);
+  await logIn(page, 'not a token');
+  for (const colorScheme of ['light', 'dark'] as const) {
+    await page.emulateMedia({ colorScheme });
+    t.strictSame(await colourProblems(page, ['h2', '.action', '#problem', '.quiet']), []);
+  }
+  await page.close();
+});
+
+t.test('a client certificate needs no login', async (t) => {
+  await using secured = await startCluster({ tls: true, auth: true });
+  const folder = path.join(secured.directory, 'certs');
+  const subject = { principal: 'admin' };
+  await issueInto({ folder, subjects: [subject], isNewAuthority: false });
+  const { cert: certPath, key: keyPath } = filesOf(folder, subject);
+  const clientCertificates = [{ origin: secured.httpUrl, certPath, keyPath }];
+  const options = { clientCertificates, ignoreHTTPSErrors: true };
+  const { page, problems } = await open(browser, secured.httpUrl, options);
+  await page.locator('#who').getByText('admin (client certificate)').waitFor();
+  await page.waitForSelector('#live.good');
+  t.strictSame(problems, []);
+  await page.close();
+});
