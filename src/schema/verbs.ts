@@ -11,12 +11,15 @@ interface VerbRow {
   readonly meaning: string;
   /** True when the replies show a lock's holder, so that the verb includes `read`. */
   readonly includesRead?: boolean;
+  /** True when its commands need the status of the nodes, so that the verb includes `status`. */
+  readonly includesStatus?: boolean;
   /** True when refused attempts and successful reads are audit events. */
   readonly isPrivileged?: boolean;
 }
 
 const INCLUDES_READ = { scope: 'name', includesRead: true } as const;
 const PRIVILEGED = { scope: 'cluster', isPrivileged: true } as const;
+const OPERATES = { ...PRIVILEGED, includesStatus: true } as const;
 
 const ROWS = {
   self: { scope: 'self', meaning: 'release, cancel and look up what the caller owns' },
@@ -32,10 +35,14 @@ const ROWS = {
   metrics: { scope: 'cluster', meaning: 'scrape /metrics' },
   inventory: { ...PRIVILEGED, meaning: 'list sessions, waits, connections and watches' },
   expire: { ...PRIVILEGED, meaning: 'end any session' },
-  members: { ...PRIVILEGED, meaning: 'change the membership; transfer leadership' },
-  scrub: { ...PRIVILEGED, meaning: 'start a scrub; repair the history' },
-  backup: { ...PRIVILEGED, meaning: 'fetch snapshots, which hold every lease id and secret' },
-  settings: { ...PRIVILEGED, meaning: 'change settings and quotas' },
+  members: { ...OPERATES, meaning: 'change the membership; transfer leadership' },
+  scrub: { ...OPERATES, meaning: 'start a scrub; repair the history' },
+  backup: {
+    ...OPERATES,
+    includesRead: true,
+    meaning: 'fetch snapshots, which hold every lease id and secret',
+  },
+  settings: { ...OPERATES, meaning: 'change settings and quotas' },
   auth: { ...PRIVILEGED, meaning: 'manage principals, tokens and roles, and so gain any verb' },
 } as const satisfies Record<string, VerbRow>;
 

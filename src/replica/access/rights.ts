@@ -31,7 +31,9 @@ export class Rights {
   constructor(readonly rules: readonly Rule[]) {
     for (const verb of GRANTABLE_VERBS) {
       const grants = (each: Verb): boolean =>
-        each === verb || (verb === 'read' && VERB_ROWS[each].includesRead === true);
+        each === verb ||
+        (verb === 'read' && VERB_ROWS[each].includesRead === true) ||
+        (verb === 'status' && VERB_ROWS[each].includesStatus === true);
       const granting = rules.filter(({ verbs }) => verbs.some(grants));
       this.prefixes.set(verb, minimal(granting.map(({ prefix }) => prefix)));
     }

@@ -1,0 +1,100 @@
+/** Authentication across nodes, restarts, backups and a lost token, through the shipped client. */
+import path from 'node:path';
+import t from 'tap';
+import { connect } from '../../../src/client/index.js';
+import { writeRecoveryToken } from '../../../src/server/security/recovery-token.js';
+import { Cli } from '../harness/cli.js';
+import { Cluster } from '../harness/cluster.js';
+import { waitFor } from '../harness/wait-for.js';
+import { bearer, Operator } from './operator.js';
+
+const cluster = await Cluster.start({ test: t, nodes: 3 });
+const operator = await Operator.of(t, cluster);
+await operator.grant('app', 'lock', 'app/');
+await operator.enable();
+
+async function audited(what: string, isWanted: (event: Record<string, unknown>) => boolean) {
+  return waitFor(what, async () => {
+    const { json } = await operator.get('/v1/audit?revision=1&limit=512');
+    return json.events.find(isWanted);
+  });
+}
+
+t.test('a follower accepts a token and a grant as soon as they are acknowledged', async (t) => {
+  const url = cluster.httpUrl(await cluster.follower());
+  for (let round = 0; round < 10; round += 1) {
+    const name = `fresh-${round}`;
+    await operator.grant(name, 'lock');
+    const headers = bearer(await operator.principal(name, name));
+    t.equal((await operator.http.post(`${url}/v1/locks/${name}/acquire`, {}, headers)).status, 200);
+    await operator.grant(name, 'metrics');
+    t.equal((await operator.http.get(`${url}/metrics`, { headers })).status, 200);
+  }
+});
+
+t.test('a refusal on a follower is audited with the principal, not its own words', async (t) => {
+  const follower = await cluster.follower();
+  const headers = bearer(await operator.principal('mallory', 'app'));
+  await operator.http.get(`${cluster.httpUrl(follower)}/v1/admin/sessions`, { headers });
+  const event = await audited('the refusal', ({ command }) => command === 'inventory');
+  t.match(event, { type: 'refused', cause: 'FORBIDDEN', actor_name: 'mallory' });
+  t.equal(event.detail.node_id, follower);
+  const change = await audited('the change', ({ command }) => command === 'role_grant');
+  t.strictSame(change.detail, { role: 'app', verbs: 'lock', prefix: 'app/' });
+});
+
+t.test('the client retries at the pace of a rate limit', async (t) => {
+  const authToken = await operator.principal('paced', 'app');
+  await operator.change('/v1/quotas', { scope: 'principal', subject: 'paced', rate: 2 });
+  const client = await connect({ endpoints: cluster.endpoints, authToken });
+  t.teardown(() => client.close());
+  const leases = await Promise.all([1, 2, 3].map((at) => client.acquire(`app/paced/${at}`)));
+  t.equal(new Set(leases.map(({ token }) => token)).size, 3);
+});
+
+t.test('a backup needs its verb, and is audited', async (t) => {
+  await operator.grant('backup', 'backup');
+  const backUp = async (name: string, roles: string) => {
+    const environment = {
+      HOLDFAST_ENDPOINTS: cluster.endpointList,
+      HOLDFAST_AUTH_TOKEN: await operator.principal(name, roles),
+    };
+    return new Cli(t, ['backup', '--to', path.join(cluster.folder, name)], environment).ended;
+  };
+  await operator.grant('reader', 'status,read');
+  t.not((await backUp('reader', 'reader')).status, 0);
+  t.match(await backUp('saver', 'backup'), { status: 0 });
+  const event = await audited(
+    'the backup',
+    ({ type, command }) => type === 'read' && command === 'backup',
+  );
+  t.equal(event.actor_name, 'saver');
+});
+
+t.test('a node that restarts without a quorum stays closed', async (t) => {
+  await operator.applied();
+  for (const nodeId of cluster.nodeIds) await cluster.kill(nodeId);
+  cluster.launchOnly(1);
+  const url = cluster.httpUrl(1);
+  await waitFor('the HTTP port', () => operator.http.get(`${url}/livez`));
+  const { status } = await operator.http.get(`${url}/v1/locks?stale=true`);
+  t.ok(status === 401 || status === 503, `status ${status}`);
+  for (const nodeId of [2, 3]) cluster.launchOnly(nodeId);
+  await cluster.leader();
+});
+
+t.test('a lost administrator token is replaced through a data directory', async (t) => {
+  const follower = await cluster.follower();
+  await cluster.terminate(follower);
+  const token = writeRecoveryToken(cluster.dataFolder(follower));
+  await cluster.restart(follower);
+  await waitFor('the recovery', () => cluster.output(follower).includes('recovery token is valid'));
+  operator.token = token;
+  const { json } = await operator.get('/v1/auth/whoami', follower);
+  t.match(json, { principal: 'recovery', roles: ['admin'] });
+  const event = await audited(
+    'the recovery',
+    ({ reason, type }) => reason === 'auth recover' && type === 'access',
+  );
+  t.equal(event.asked_by, `node ${follower}`);
+});

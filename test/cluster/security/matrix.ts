@@ -1,0 +1,199 @@
+/**
+ * Sends every command and route of the schema as every caller over every transport, and compares
+ * who is refused with expected-verbs.ts.
+ */
+import { WebSocket } from 'ws';
+import { pathParameter, type Route } from '../../../src/gateway/http/api/route.js';
+import { ROUTES } from '../../../src/gateway/http/api/routes.js';
+import { COMMAND_ROWS, Commands } from '../../../src/schema/commands.js';
+import type { CommandRow, FieldRow } from '../../../src/schema/define.js';
+import { ErrorCode } from '../../../src/schema/errors.js';
+import { operationOf } from '../../../src/wire/client/encode.js';
+import type { Reply } from '../../../src/wire/client/reply-decoder.js';
+import type { PackValue } from '../../../src/wire/msgpack/writer.js';
+import type { Cluster } from '../harness/cluster.js';
+import type { HttpClient } from '../harness/http-client.js';
+import { expectedVerb } from './expected-verbs.js';
+import {
+  expectedVerdict,
+  type MatrixCaller,
+  PLACES,
+  type Place,
+  UNKNOWN_ID,
+  USED_ID,
+  type Verdict,
+} from './matrix-callers.js';
+import { bearer } from './operator.js';
+import { upgradeStatus, Wire } from './wire.js';
+
+/** No such node, so a transfer or a promotion is refused after its authorization. */
+const NO_NODE = 99;
+const hex = (bytes: Uint8Array): string => Buffer.from(bytes).toString('hex');
+
+/** The ways in which a command can name a lock; '' if it names none. */
+function namingFields(command: CommandRow | undefined): string[] {
+  if (command === Commands.Renew) return ['lease'];
+  const fields = command?.fields.filter(({ name }) => name === 'name' || name === 'prefix') ?? [];
+  return fields.length === 0 ? [''] : fields.map(({ name }) => name);
+}
+
+function sample({ name, type, min }: FieldRow): PackValue {
+  if (name === 'node_id') return NO_NODE;
+  if (name === 'action') return 2;
+  if (type === 'uint') return Math.max(1, min);
+  if (type === 'id') return UNKNOWN_ID;
+  if (type === 'array') return name === 'settings' ? [[1, 1]] : [1];
+  return 'x'.repeat(Math.max(1, min));
+}
+
+function operationFor(command: CommandRow, caller: MatrixCaller, field: string, place: Place) {
+  const needed = command.fields.filter(({ isNeeded }) => isNeeded);
+  const fields = Object.fromEntries(needed.map((each) => [each.key, sample(each)]));
+  if (field !== '') fields[field] = field === 'lease' ? caller.leases[place] : `${place}x`;
+  if (command === Commands.Hello) fields['credential'] = caller.token;
+  const session = command.session === 'needed' ? caller.session : null;
+  return operationOf(command, fields as never, { request: USED_ID, session });
+}
+
+function verdictOf({ code, fields }: Reply, command: CommandRow): Verdict | string {
+  if (code === ErrorCode.Forbidden) return 'forbidden';
+  if (code === ErrorCode.Unauthenticated) return 'unauthenticated';
+  // A request that is malformed, or not served at all, would show nothing about authorization.
+  const isLate = command === Commands.Transfer || command === Commands.SessionTakeOver;
+  const isUnserved = code < 0 || code > ErrorCode.Unauthenticated;
+  return (code === ErrorCode.BadRequest && !isLate) || isUnserved ? `${code} ${fields}` : 'allowed';
+}
+
+export class Matrix {
+  readonly holes: string[] = [];
+  /** The number of requests, by transport. */
+  readonly cells = new Map<string, number>();
+
+  constructor(
+    private readonly cluster: Cluster,
+    private readonly http: HttpClient,
+  ) {}
+
+  async run(callers: readonly MatrixCaller[]): Promise<void> {
+    const leader = await this.cluster.leader();
+    const runAs = async (caller: MatrixCaller): Promise<void> => {
+      for (const nodeId of this.cluster.nodeIds) {
+        const where = nodeId === leader ? 'the leader' : `follower ${nodeId}`;
+        await this.runBinary(caller, nodeId, where, nodeId === leader);
+        await this.runRoutes(caller, this.cluster.httpUrl(nodeId), where);
+      }
+    };
+    await Promise.all(callers.map(runAs));
+  }
+
+  private note(
+    transport: string,
+    what: string,
+    caller: MatrixCaller,
+    found: string,
+    wanted: Verdict,
+  ) {
+    this.cells.set(transport, (this.cells.get(transport) ?? 0) + 1);
+    if (found === wanted) return;
+    this.holes.push(`${what} as ${caller.name}, ${transport}: ${found}, not ${wanted}`);
+  }
+
+  private async runBinary(caller: MatrixCaller, nodeId: number, where: string, isLeader: boolean) {
+    const url = this.cluster.httpUrl(nodeId);
+    const transports = [
+      ['TCP', Wire.tcp(this.cluster.endpoint(nodeId)), caller.token],
+      ['WebSocket', await Wire.webSocket(url), caller.token],
+      ['WebSocket with a header', await Wire.webSocket(url, bearer(caller.token)), null],
+    ] as const;
+    for (const [name, wire, token] of transports) {
+      const transport = `${name} to ${where}`;
+      if (typeof wire === 'number') {
+        const found = wire === 401 ? 'unauthenticated' : String(wire);
+        this.note(transport, 'upgrade', caller, found, expectedVerdict(caller, 'self', null));
+        continue;
+      }
+      await wire.hello(token);
+      await wire.call(operationOf(Commands.SessionAttach, caller));
+      const commands = COMMAND_ROWS.filter(({ needsLeader }) => isLeader || !needsLeader);
+      await Promise.all(commands.map((each) => this.runCommand(transport, wire, caller, each)));
+      wire.close();
+    }
+  }
+
+  private async runCommand(
+    transport: string,
+    wire: Wire,
+    caller: MatrixCaller,
+    command: CommandRow,
+  ) {
+    for (const field of namingFields(command)) {
+      for (const place of field === '' ? [null] : PLACES) {
+        const reply = await wire.call(operationFor(command, caller, field, place ?? 'in/'));
+        const wanted = expectedVerdict(caller, expectedVerb(command.name), place);
+        const what = `${command.name} ${field} ${place ?? ''}`;
+        this.note(transport, what, caller, verdictOf(reply, command), wanted);
+      }
+    }
+  }
+
+  private async runRoutes(caller: MatrixCaller, url: string, where: string) {
+    const cases = ROUTES.flatMap((route) => {
+      const fields =
+        route.kind === 'stream'
+          ? [route.id === 'watch-prefix' ? 'prefix' : 'name']
+          : namingFields(route.command);
+      return fields.flatMap((field) =>
+        (field === '' ? [null] : PLACES).map((place) => ({ route, field, place })),
+      );
+    });
+    const run = async ({ route, field, place }: (typeof cases)[number]): Promise<void> => {
+      const { path, body, headers } = requestFor(route, caller, field, place ?? 'in/');
+      const wanted = expectedVerdict(caller, expectedVerb(route.id), place);
+      const what = `${route.id} ${field} ${place ?? ''}`;
+      const { status, text } = await this.http.ask(route.method, url + path, { body, headers });
+      const transport = `${route.kind === 'stream' ? 'SSE' : 'HTTP'} to ${where}`;
+      this.note(transport, what, caller, statusVerdict(route, status, text), wanted);
+      if (route.kind !== 'stream') return;
+      const socket = new WebSocket(url.replace('http', 'ws') + path, { headers });
+      const found = statusVerdict(route, await upgradeStatus(socket), '');
+      socket.terminate();
+      this.note(`WebSocket stream to ${where}`, what, caller, found, wanted);
+    };
+    await Promise.all(cases.map(run));
+  }
+}
+
+function statusVerdict(route: Route, status: number, text: string): Verdict | string {
+  if (status === 401) return 'unauthenticated';
+  if (status === 403) return 'forbidden';
+  const isServed = [101, 200, 409, 410].includes(status) || route.id === 'readyz';
+  return isServed || (status === 400 && route.id === 'transfer') ? 'allowed' : `${status} ${text}`;
+}
+
+function requestFor(route: Route, caller: MatrixCaller, field: string, place: Place) {
+  const isRenewal = route.command === Commands.Renew || route.command === Commands.SessionRenew;
+  const known: Record<string, unknown> = {
+    name: `${place}x`,
+    prefix: `${place}x`,
+    lease_id: hex(isRenewal ? caller.leases[place] : UNKNOWN_ID),
+    session_id: hex(isRenewal ? caller.session : UNKNOWN_ID),
+    node_id: NO_NODE,
+  };
+  const subject = pathParameter(route.path);
+  const path = route.path.replace(/\{.*\}/, encodeURIComponent(String(known[subject] ?? 'x')));
+  const parameters = [...route.query, ...route.body].filter(
+    ({ name, isNeeded }) => isNeeded || name === field,
+  );
+  const values = Object.fromEntries(
+    parameters.map(({ name, type }) => [name, known[name] ?? (type === 'count' ? 1 : 'x')]),
+  );
+  if (route.id === 'force-release') values['any'] = true;
+  const headers = {
+    ...bearer(caller.token),
+    'idempotency-key': USED_ID,
+    'holdfast-session-secret': hex(caller.secret),
+    'holdfast-deadline-ms': '60000',
+  };
+  if (route.method === 'POST') return { path, body: values, headers };
+  return { path: `${path}?${new URLSearchParams(values as never)}`, body: undefined, headers };
+}

@@ -1,0 +1,175 @@
+/** Rate limits, quotas, shares and the bounds on stored results. */
+import t from 'tap';
+import { Commands } from '../../../../src/schema/commands.js';
+import { operationOf } from '../../../../src/wire/client/encode.js';
+import type { PackValue } from '../../../../src/wire/msgpack/writer.js';
+import { type Caller, LoneLeader, outcomeOf, tally, times } from './lone-leader.js';
+
+/** `a1` and `a2` are of the tenant `a`, which has this quota. `b` has none. */
+function tenants(quota: object, settings = {}) {
+  const node = new LoneLeader(settings).enable();
+  const token = node.principal('a1', 'app', 'a');
+  const [a1, a2] = [node.connect(token), node.connect(node.principal('a2', 'app', 'a'))];
+  const b = node.connect(node.principal('b'));
+  node.change(Commands.QuotaSet, { scope: 'tenant', subject: 'a', ...quota });
+  return { node, a1, a2, b, token };
+}
+
+function sequenced(session: Uint8Array, request: number, name: string, mark: number | null = null) {
+  const operation = operationOf(Commands.Acquire, { name }, { request, session });
+  operation[3] = mark;
+  return operation;
+}
+
+function release(lease: unknown, request: string | null = null): PackValue[] {
+  return operationOf(Commands.Release, { lease: lease as Uint8Array }, { request });
+}
+
+/** Opens a session that asks for a busy lock `count` times, and acknowledges nothing. */
+function hoard(caller: Caller, count: number) {
+  const { session } = caller.openSession();
+  return {
+    session,
+    replies: caller.burst(times(count, (at) => sequenced(session, at + 1, 'busy'))),
+  };
+}
+
+t.test('a quota of leases holds within one burst, over all principals of the tenant', async (t) => {
+  const { node, a1, a2, b } = tenants({ leasesMax: 5 });
+  const first = a1.burst(times(3, (at) => node.acquire(`a/${at}`)));
+  const second = a2.burst(times(10, (at) => node.acquire(`b/${at}`)));
+  t.strictSame(tally(second), { OK: 2, 'LIMIT leases': 8 });
+  t.match(second.at(-1), { retryAfterMs: 1_000, message: /the tenant a has reached/ });
+  t.strictSame(tally(b.burst(times(10, (at) => node.acquire(`c/${at}`)))), { OK: 10 });
+  t.equal(outcomeOf(a1.call(release(first[0]!.fields[0]))), 'OK');
+  t.equal(outcomeOf(a2.call(node.acquire('again'))), 'OK', 'a release makes room');
+});
+
+t.test('a retry of a granted request is answered although the quota is full', async (t) => {
+  const { node, a1 } = tenants({ leasesMax: 1 });
+  const acquire = node.acquire('a');
+  const { fields } = a1.call(acquire);
+  t.strictSame(a1.call(acquire).fields, fields);
+});
+
+t.test('only acquires that would queue count as waits', async (t) => {
+  const { node, a1 } = tenants({ waitsMax: 2 });
+  const waiting = (name: string) => node.acquire(name, { waitMs: 60_000 });
+  t.strictSame(tally(a1.burst(times(20, (at) => waiting(`free/${at}`)))), { OK: 20 });
+  const replies = a1.burst(times(20, () => waiting('one')));
+  t.strictSame(tally(replies), { OK: 1, QUEUED: 2, 'LIMIT waits': 17 });
+  t.equal(outcomeOf(a1.call(node.acquire('one'))), 'LOCK_BUSY');
+});
+
+t.test('sessions, watches and connections have quotas', async (t) => {
+  const { node, a1, a2, b, token } = tenants({ sessionsMax: 2, watchesMax: 3, connectionsMax: 3 });
+  const opens = () => times(4, () => operationOf(Commands.SessionOpen, {}, { request: node.id() }));
+  t.strictSame(tally(a1.burst(opens())), { OK: 2, 'LIMIT sessions': 2 });
+  t.strictSame(tally(b.burst(opens())), { OK: 4 });
+  const watches = times(2, () => operationOf(Commands.Watch, { prefix: '' }));
+  const refused = (caller: Caller) => tally(caller.burst(watches))['LIMIT watches'] ?? 0;
+  t.strictSame([a1, a2, b].map(refused), [0, 1, 0]);
+  const hellos = times(2, () => outcomeOf(node.connect(token).hello));
+  t.strictSame(hellos, ['OK', 'LIMIT connections']);
+  a1.close();
+  t.equal(refused(node.connect(token)), 0, 'a closed connection frees its place and its watches');
+});
+
+t.test('a rate limit says when to retry, and spares releases and other tenants', async (t) => {
+  const { node, a1, b } = tenants({ rateMax: 10 });
+  const replies = a1.burst(times(100, (at) => node.acquire(`a/${at}`)));
+  t.strictSame(tally(replies), { OK: 10, 'LIMIT rate': 90 });
+  t.equal(replies.at(-1)!.retryAfterMs, 100);
+  t.equal(outcomeOf(a1.call(operationOf(Commands.Get, { name: 'a' }))), 'LIMIT rate', 'reads too');
+  const releases = replies.slice(0, 10).map(({ fields }) => release(fields[0]));
+  t.strictSame(tally(a1.burst(releases)), { OK: 10 });
+  t.strictSame(tally(b.burst(times(100, (at) => node.acquire(`b/${at}`)))), { OK: 100 });
+  node.pass(100);
+  t.equal(outcomeOf(a1.call(node.acquire('later'))), 'OK');
+  node.pass(5_000);
+  const again = a1.burst(times(100, (at) => node.acquire(`c/${at}`)));
+  t.equal(tally(again)['OK'], 10, 'a pause saves up one second at most');
+});
+
+t.test('addresses and locks have quotas without authentication', async (t) => {
+  const node = new LoneLeader();
+  node.change(Commands.QuotaSet, { scope: 'address', subject: '*', rateMax: 5 });
+  node.change(Commands.QuotaSet, { scope: 'address', subject: '127.0.0.1', rateMax: 1_000 });
+  node.change(Commands.QuotaSet, { scope: 'lock', subject: 'é/', rateMax: 3 });
+  node.change(Commands.QuotaSet, { scope: 'lock', subject: 'é/q/', waitsMax: 1 });
+  const gets = times(4, () => operationOf(Commands.Get, { name: 'a' }));
+  const served = (address: string) => tally(node.connect(null, { address }).burst(gets))['OK'];
+  t.strictSame(['10.0.0.1', '10.0.0.1', '10.0.0.2'].map(served), [4, 1, 4]);
+  const tries = (name: string) =>
+    tally(node.root.burst(times(5, () => node.acquire(name, { waitMs: 60_000 }))));
+  t.strictSame(tries('é/1'), { OK: 1, QUEUED: 2, 'LIMIT rate': 2 });
+  t.strictSame(tries('é/2'), { OK: 1, QUEUED: 2, 'LIMIT rate': 2 }, 'each lock has its own rate');
+  t.strictSame(tries('é/q/1'), { OK: 1, QUEUED: 1, 'LIMIT waiters': 3 }, 'the longest prefix');
+  t.strictSame(tries('other'), { OK: 1, QUEUED: 4 });
+  node.change(Commands.QuotaSet, { scope: 'lock', subject: 'é/' });
+  t.strictSame(tries('é/3'), { OK: 1, QUEUED: 4 }, 'a quota without limits is removed');
+});
+
+t.test('a full table of request ids locks out neither operators nor new sessions', async (t) => {
+  const node = new LoneLeader({ freeResultsMax: 80 });
+  const poller = node.connect();
+  const [lease, token] = poller.call(node.acquire('stuck')).fields;
+  t.strictSame(tally(poller.burst(times(200, () => node.acquire('stuck')))), {
+    LOCK_BUSY: 79,
+    'LIMIT request': 121,
+  });
+  const releases = poller.burst(times(200, () => release(new Uint8Array(16), node.id())));
+  t.strictSame(tally(releases), { STALE_LEASE: 10, 'LIMIT request': 190 });
+  const other = node.connect();
+  const { session } = other.openSession();
+  t.equal(outcomeOf(other.call(sequenced(session, 1, 'free'))), 'OK');
+  const opens = times(200, () => operationOf(Commands.SessionOpen, {}, { request: node.id() }));
+  t.strictSame(tally(poller.burst(opens)), { OK: 9, 'LIMIT request': 191 });
+  t.equal(outcomeOf(node.ask(Commands.Disable, { name: 'stuck' })), 'OK');
+  t.equal(outcomeOf(node.ask(Commands.ForceRelease, { name: 'stuck', lease, token })), 'OK');
+  t.equal(outcomeOf(node.ask(Commands.SettingsSet, { changes: 'freeResultsMax=1000' })), 'OK');
+  t.equal(outcomeOf(poller.call(node.acquire('stuck'))), 'DISABLED');
+});
+
+t.test('results that nobody acknowledges are bounded, by their size too', async (t) => {
+  const node = new LoneLeader();
+  node.change(Commands.SettingsSet, { changes: 'sessionResultsMax=400' });
+  node.root.call(node.acquire('busy', { metadata: 'x'.repeat(1_024) }));
+  const hoarder = node.connect();
+  const { session } = hoard(hoarder, 80);
+  t.equal(outcomeOf(hoarder.call(sequenced(session, 81, 'busy'))), 'LIMIT results');
+  const polite = node.connect();
+  const own = polite.openSession().session;
+  const replies = times(100, (at) => polite.call(sequenced(own, at + 1, `free/${at}`, at)));
+  t.strictSame(tally(replies), { OK: 100 }, 'a session that acknowledges goes on');
+  const draining = hoarder.burst(times(3, (at) => sequenced(session, 81 + at, 'busy', 1)));
+  t.strictSame(draining.map(outcomeOf), ['LOCK_BUSY', 'LIMIT results', 'LIMIT results']);
+  t.equal(outcomeOf(hoarder.call(sequenced(session, 82, 'busy', 81))), 'LOCK_BUSY');
+  t.equal(
+    outcomeOf(hoarder.call(sequenced(session, 83, 'busy', 81))),
+    'LOCK_BUSY',
+    'it has drained',
+  );
+});
+
+t.test('a tenant without a quota cannot take all stored results', async (t) => {
+  const { node, a1, a2, b } = tenants({}, { freeResultsMax: 400 });
+  node.change(Commands.SettingsSet, { changes: 'sessionResultsMax=400' });
+  b.call(node.acquire('busy'));
+  t.equal(tally(hoard(a1, 1_000).replies)['LOCK_BUSY'], 300);
+  t.strictSame(tally(hoard(a2, 10).replies), { 'LIMIT results': 10 });
+  t.strictSame(tally(hoard(b, 70).replies), { LOCK_BUSY: 70 });
+  a1.burst(times(1_000, () => node.acquire('busy')));
+  a1.burst(times(1_000, () => release(new Uint8Array(16), node.id())));
+  a1.burst(times(1_000, () => operationOf(Commands.SessionOpen, {}, { request: node.id() })));
+  t.strictSame(tally(b.burst(times(30, () => node.acquire('busy')))), { LOCK_BUSY: 30 });
+});
+
+t.test('cancels of requests that never came count against the quota of results', async (t) => {
+  const { node, a1 } = tenants({ resultsMax: 8 });
+  a1.call(node.acquire('held'));
+  a1.call(operationOf(Commands.Acquire, { name: 'held', waitMs: 60_000 }, { request: 'wait' }));
+  const cancel = (target: string) => operationOf(Commands.Cancel, { target });
+  t.strictSame(tally(a1.burst(times(20, () => cancel(node.id())))), { OK: 7, 'LIMIT results': 13 });
+  t.equal(outcomeOf(a1.call(cancel('wait'))), 'OK', 'a real wait can still be cancelled');
+});
