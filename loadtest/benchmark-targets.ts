@@ -136,4 +136,9 @@ export const TARGETS: readonly Target[] = [
     `CPU of an idle cluster ÷ that of \`${RELEASE}\``,
     kept('idle', `--duration 10 ${AGAINST}`, 'idle_cpu_percent'),
   ),
+  atLeast(
+    0.85,
+    '`headline`: TLS and authentication on ÷ off',
+    kept('security', `--duration 5 ${ROUNDS}`, 'secured_over_plain'),
+  ),
 ];

@@ -13,6 +13,7 @@ import { encodeAcquire, encodeLeaseRelease, encodeRenew } from './fast-requests.
 import type { Meter } from './meter.js';
 import { HELLO, RawConnection } from './raw-connection.js';
 import type { ReplyReader } from './reply-reader.js';
+import type { LoadCredentials } from './secured.js';
 
 const ID_BYTES = 16;
 /** A packed id: bin8 header, then its bytes. */
@@ -34,6 +35,8 @@ const RENEW_FIELDS = 3;
 export interface Leader {
   readonly host: string;
   readonly port: number;
+  /** For a cluster with TLS and authentication. */
+  readonly credentials?: LoadCredentials | undefined;
   /** Called with the reason when the node loses leadership, which invalidates the run. */
   onLost(why: string): void;
 }
@@ -219,11 +222,16 @@ export class Lane {
     this.hasHandshake = new Promise((resolve) => {
       this.onHandshakeDone = resolve;
     });
-    const { host, port } = fleet.options.leader;
-    this.connection = new RawConnection(host, port, {
-      onReply: (reader, bytes) => this.onReply(reader, bytes),
-      onClose: () => this.onClose(),
-    });
+    const { host, port, credentials } = fleet.options.leader;
+    this.connection = new RawConnection(
+      host,
+      port,
+      {
+        onReply: (reader, bytes) => this.onReply(reader, bytes),
+        onClose: () => this.onClose(),
+      },
+      credentials,
+    );
   }
 
   get bytes(): number {

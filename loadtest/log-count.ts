@@ -4,13 +4,14 @@
  */
 import { CommandKind } from '../src/schema/commands.js';
 import { LOGGED_COMMAND_MIN } from '../src/schema/define.js';
+import type { OptionalKeys } from '../src/storage/encryption/cipher.js';
 import { historySegments } from '../src/storage/history/history-folder.js';
 import { Environment } from '../src/storage/log/environment.js';
 import { RECORD_HEADER_BYTES, RecordHeader } from '../src/storage/log/record.js';
 import { EntryReader } from '../src/wire/disk/entry.js';
 import { arrayHeaderBytes, unsignedAt } from '../src/wire/msgpack/reader.js';
 
-const COMMANDS_MAX = 64;
+const COMMANDS_MAX = 256;
 
 export interface LogCount {
   /** Index of the first entry that is there; above 1 when the history lacks older ones. */
@@ -25,14 +26,18 @@ export interface LogCount {
 type Visit = (data: Uint8Array, start: number, end: number) => void;
 
 /** @param dataFolder of a node whose process has ended */
-export function countLog(dataFolder: string): LogCount {
+export function countLog(dataFolder: string, keys?: OptionalKeys): LogCount {
   const operations = new Float64Array(COMMANDS_MAX);
   const count: Visit = (data, start, end) => countOperation(data, start, end, operations);
-  return { ...visitLog(dataFolder, count), operations };
+  return { ...visitLog(dataFolder, count, keys), operations };
 }
 
 /** Visits every operation in the log of a node whose process has ended, in order. */
-export function visitLog(dataFolder: string, visit: Visit): Omit<LogCount, 'operations'> {
+export function visitLog(
+  dataFolder: string,
+  visit: Visit,
+  keys?: OptionalKeys,
+): Omit<LogCount, 'operations'> {
   const header = new RecordHeader();
   const reader = new EntryReader();
   const segments = historySegments(dataFolder);
@@ -41,8 +46,9 @@ export function visitLog(dataFolder: string, visit: Visit): Omit<LogCount, 'oper
   for (const folder of segments.values()) {
     const environment = Environment.open(folder);
     for (const index of environment.keys()) {
-      const record = environment.get(index);
-      if (record === null || !header.tryRead(record)) {
+      const stored = environment.get(index);
+      const record = stored === null ? '' : header.open(keys, index, stored);
+      if (typeof record === 'string') {
         throw new Error(`the record of index ${index} is damaged`);
       }
       const data = record.subarray(RECORD_HEADER_BYTES);

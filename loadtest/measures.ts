@@ -34,6 +34,13 @@ const BY_PROFILE: Readonly<Record<string, Definitions>> = {
     client_over_raw: ['client ÷ raw', OPS, `raw.${OPS}`],
     with_lock_over_client: ['withLock ÷ acquire and release', `with_lock.${OPS}`, OPS],
   },
+  security: {
+    plain_ops_per_second: ['plain, ops/s', `plain.${OPS}`],
+    encrypted_ops_per_second: ['with encryption too, ops/s', `encrypted.${OPS}`],
+    secured_over_plain: ['TLS and authentication on ÷ off', OPS, `plain.${OPS}`],
+    encrypted_over_secured: ['encryption on ÷ off', `encrypted.${OPS}`, OPS],
+    encrypted_over_plain: ['all three on ÷ off', `encrypted.${OPS}`, `plain.${OPS}`],
+  },
   'open-loop': {
     headline_ops_per_second: ['headline, ops/s', 'headline_ops_per_second'],
     snapshots: ['snapshots made', 'cluster.snapshots.made'],

@@ -32,6 +32,7 @@ export const PROFILES: Readonly<Record<string, ProfileDefaults>> = {
   saturated: closed('the same with 8,192 in flight', 16, 8_192),
   'inflight-1024': closed('the same with 1,024 in flight', 8, 1_024),
   client: closed('the shipped client with 1,024 in flight, beside raw and withLock', 8, 1_024),
+  security: closed('headline with TLS and authentication, beside plain and encrypted', 8, 2_048),
   'open-loop': open('a fixed schedule of 50,000/s, latency from the moment due', 50_000, 10),
   latency: closed('one connection, one in flight', 1, 1),
   unpipelined: closed('256 connections, one in flight each', 256, 256),
@@ -103,7 +104,7 @@ export type BenchRequest =
 
 const LEASES_DEFAULT = 100_000;
 /** Profiles that must start and stop their own nodes. */
-const OWN_NODES = ['failover', 'peers', 'snapshot', 'idle', 'connections'];
+const OWN_NODES = ['failover', 'peers', 'snapshot', 'idle', 'connections', 'security'];
 /** A target is judged on at least this many rounds. */
 export const ROUNDS_MIN = 5;
 
@@ -232,6 +233,7 @@ function checkCombination(values: Values, defaults: ProfileDefaults): void {
   refuse('against', values.against === '', 'wanted a commit');
   refuse('systems', !isPeers, 'only for the profile peers');
   refuse('against', hasEndpoints || isPeers, 'not with --endpoints or the profile peers');
+  refuse('against', values.profile === 'security', 'not with the profile security');
   refuse('against', isHalfRate, 'both builds need the same rate, so give --rate a number');
   refuse('against', values['http-engine'] === 'both', 'not with --http-engine both');
 }

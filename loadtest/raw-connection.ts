@@ -4,6 +4,7 @@
  */
 import net from 'node:net';
 import type { Duplex } from 'node:stream';
+import tls from 'node:tls';
 import { writeOut } from '../src/net/socket-writer.js';
 import { CommandKind } from '../src/schema/commands.js';
 import {
@@ -17,6 +18,7 @@ import { encodeRequest } from '../src/wire/client/request.js';
 import { OutBuffer } from '../src/wire/msgpack/out-buffer.js';
 import type { PackValue } from '../src/wire/msgpack/writer.js';
 import { ReplyReader } from './reply-reader.js';
+import type { LoadCredentials } from './secured.js';
 import { webSocketStream } from './websocket-stream.js';
 
 /** Requests after which a frame is sent without waiting for the turn to end. */
@@ -51,22 +53,24 @@ export class RawConnection {
     host: string,
     port: number,
     private readonly handlers: RawHandlers,
-    transport: 'tcp' | 'websocket' = 'tcp',
+    transport: 'tcp' | 'websocket' | LoadCredentials = 'tcp',
   ) {
     const buffer = READ_BUFFER;
     const callback = (length: number): boolean => {
       this.onChunk(buffer.subarray(0, length));
       return true;
     };
-    this.socket =
-      transport === 'tcp'
-        ? net.connect({ host, port, noDelay: true, onread: { buffer, callback } })
-        : webSocketStream(host, port).on('data', (chunk: Buffer) => this.onChunk(chunk));
+    const options = { host, port, noDelay: true, onread: { buffer, callback } };
+    if (transport === 'websocket') {
+      this.socket = webSocketStream(host, port).on('data', (chunk: Buffer) => this.onChunk(chunk));
+    } else if (transport === 'tcp') this.socket = net.connect(options);
+    else this.socket = tls.connect({ ...options, ca: transport.ca }).setNoDelay();
+    const token = typeof transport === 'string' ? [] : [transport.token];
     // The owner is notified by the 'close' event that follows.
     this.socket.on('error', () => undefined);
     this.socket.on('close', () => handlers.onClose());
     this.begin();
-    this.send(HELLO, -1, [CommandKind.Hello, 1, 'loadtest']);
+    this.send(HELLO, -1, [CommandKind.Hello, 1, 'loadtest', ...token]);
     this.end();
   }
 

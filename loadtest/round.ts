@@ -7,10 +7,12 @@ import type { Meter } from './meter.js';
 import type { BenchOptions } from './options.js';
 import { peersRound } from './peers/peers-round.js';
 import { type Report, reportOf, rounded } from './report.js';
-import type { Round, Run, Runner } from './run.js';
+import type { Judged, Round, Runner } from './run.js';
+import { securityRound } from './run-security.js';
 import { RUNNERS } from './runs.js';
+import { NO_SECURITY, type Security } from './secured.js';
 import { Target } from './target.js';
-import { judge, type Verdict } from './verdict.js';
+import { judge } from './verdict.js';
 
 export interface Finished {
   readonly report: Report;
@@ -19,17 +21,16 @@ export interface Finished {
   readonly latencies: ReadonlyMap<string, Latency>;
 }
 
-interface Judged {
-  readonly run: Run;
-  readonly verdict: Verdict;
-  readonly nodes: number;
-}
-
-async function onCluster(runner: Runner, options: BenchOptions, round: Round): Promise<Judged> {
+async function onCluster(
+  runner: Runner,
+  options: BenchOptions,
+  round: Round,
+  security: Security,
+): Promise<Judged> {
   const { endpoints, snapshotEntries, httpEngine } = options;
   const target =
     endpoints === null
-      ? await Target.start(snapshotEntries, httpEngine, round.build?.command ?? null)
+      ? await Target.start(snapshotEntries, httpEngine, round.build?.command ?? null, security)
       : Target.at(endpoints);
   try {
     const run = await target.whileLed(runner(target, options, round));
@@ -43,10 +44,12 @@ export async function runRound(options: BenchOptions, round: Round): Promise<Fin
   const { profile, endpoints, snapshotEntries, httpEngine } = options;
   const baseline = measureBaseline();
   const machineLoad = readLoad();
-  const measure = (runner: Runner): Promise<Judged> => onCluster(runner, options, round);
+  const measure = (runner: Runner, security = NO_SECURITY): Promise<Judged> =>
+    onCluster(runner, options, round, security);
+  const ownRound = { peers: peersRound, security: securityRound }[profile];
   const { run, verdict, nodes } =
-    profile === 'peers'
-      ? await peersRound(options, round, measure)
+    ownRound !== undefined
+      ? await ownRound(options, round, measure)
       : await measure(RUNNERS[profile] as Runner);
   const { window } = run;
   const shape = {

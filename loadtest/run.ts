@@ -5,7 +5,7 @@ import type { BenchOptions } from './options.js';
 import type { OtherBuild } from './other-build.js';
 import type { LoadShape } from './report.js';
 import type { Target } from './target.js';
-import type { Check } from './verdict.js';
+import type { Check, Verdict } from './verdict.js';
 import type { Window } from './window.js';
 
 export interface Round {
@@ -29,6 +29,12 @@ export interface Run {
   readonly shape?: Partial<LoadShape>;
   /** The latencies of each load by its title, if the round compares several. */
   readonly latencies?: ReadonlyMap<string, Latency>;
+}
+
+export interface Judged {
+  readonly run: Run;
+  readonly verdict: Verdict;
+  readonly nodes: number;
 }
 
 export type Runner = (target: Target, options: BenchOptions, round: Round) => Promise<Run>;

@@ -7,6 +7,7 @@ import { parseEndpoint } from '../src/server/options.js';
 import type { Endpoint } from '../src/wire/client/transport.js';
 import { Cluster } from '../test/cluster/harness/cluster.js';
 import type { Leader } from './fleet.js';
+import { NO_SECURITY, Secured, type Security } from './secured.js';
 import { EXIT_UNAVAILABLE } from './usage-error.js';
 
 export const DURABILITY = 'fdatasync of every entry on a majority before it is acknowledged';
@@ -43,6 +44,7 @@ export class Target {
     /** Null for a cluster that somebody else runs. */
     readonly cluster: Cluster | null,
     readonly endpoints: readonly Endpoint[],
+    readonly secured = new Secured(NO_SECURITY),
   ) {
     this.lost.catch(() => undefined); // Reported through whileLed.
   }
@@ -57,17 +59,24 @@ export class Target {
     snapshotEntries: number | null = null,
     httpEngine: string | null = null,
     program: string | null = null,
+    security: Security = NO_SECURITY,
   ): Promise<Target> {
     const often = snapshotEntries === null ? [] : ['--snapshot-entries', String(snapshotEntries)];
     const engine = httpEngine === null ? [] : ['--http-engine', httpEngine];
-    const nodeArguments = () => [...WHOLE_HISTORY, ...often, ...engine];
+    const secured = new Secured(security);
+    const nodeArguments = () => [...WHOLE_HISTORY, ...often, ...engine, ...secured.nodeArguments];
     const cluster = await Cluster.start({
+      ...secured.clusterOptions,
       logLevel: 'warn',
       nodeArguments,
       hasSourceMaps: false,
       ...(program === null ? {} : { nodeProgram: () => program }),
     });
-    return new Target(cluster, cluster.endpoints.map(endpointOf));
+    await secured.enableAuth(cluster).catch(async (error: unknown) => {
+      await cluster.close();
+      throw error;
+    });
+    return new Target(cluster, cluster.endpoints.map(endpointOf), secured);
   }
 
   /** @param list host:port,… of the client ports */
@@ -88,7 +97,7 @@ export class Target {
   /** Asks every node; those that do not answer are left out. */
   async statuses(): Promise<HeardStatus[]> {
     const asked = this.endpoints.map(async (endpoint) => {
-      const status = await readStatus(endpoint, STATUS_MS_MAX);
+      const status = await this.statusOf(endpoint);
       return { ...status, heardAtMs: performance.now() };
     });
     const found: HeardStatus[] = [];
@@ -107,7 +116,7 @@ export class Target {
   async leader(): Promise<LeaderPlace> {
     const untilMs = performance.now() + SETTLE_MS_MAX;
     for (;;) {
-      const nodeId = await findLeader(this.endpoints);
+      const nodeId = await findLeader(this.endpoints, this.cluster?.credentials);
       if (nodeId !== null) return this.placeOf(nodeId);
       if (performance.now() > untilMs) throw new Error('no node leads');
       await new Promise((resolve) => setTimeout(resolve, 50));
@@ -130,15 +139,19 @@ export class Target {
     await this.cluster?.close();
   }
 
+  private statusOf(endpoint: Endpoint): Promise<NodeStatus> {
+    return readStatus(endpoint, STATUS_MS_MAX, undefined, this.cluster?.credentials);
+  }
+
   private async placeOf(nodeId: number): Promise<LeaderPlace> {
     for (const endpoint of this.endpoints) {
-      const status = await readStatus(endpoint, STATUS_MS_MAX).catch(() => null);
+      const status = await this.statusOf(endpoint).catch(() => null);
       if (status?.nodeId !== nodeId) continue;
       const onLost = (why: string): void => {
         const words = `node ${nodeId} led and was lost under load: ${why}`;
         this.onLost(new LeaderLost(`${words}. No result; run it again`));
       };
-      return { nodeId, ...endpoint, onLost };
+      return { nodeId, ...endpoint, credentials: this.secured.credentials, onLost };
     }
     throw new Error(`node ${nodeId} led and is not reached`);
   }

@@ -52,7 +52,9 @@ export async function judge(
   }
   const nodes = cluster.runningIds;
   await Promise.all(nodes.map((nodeId) => cluster.kill(nodeId)));
-  const counts = nodes.map((nodeId) => countLog(cluster.dataFolder(nodeId)));
+  const counts = nodes
+    .map((nodeId) => cluster.dataFolder(nodeId))
+    .map((folder) => countLog(folder, target.secured.keysOf(folder)));
   for (const [at, count] of counts.entries()) {
     checks.push(logCheck(nodes[at] as number, count, meters, isRepeating));
   }
