@@ -138,6 +138,7 @@ export class TcpServer {
     });
     client.onViolation = () => this.acceptor.count(socket, 'malformed');
     handlers.onOpen(connection);
+    watchHandshake();
   }
 
   private addEarlyFrame(socket: net.Socket): void {

@@ -19,6 +19,8 @@ t.test('only net/dial.ts opens a socket for the client and peer protocols', asyn
   t.strictSame(filesWith(dials), [
     'gateway/http/engines/parser-probe.ts', // HTTP, to a server in the same process
     'net/dial.ts',
+    'net/tls/node-certificate.ts', // a handshake in memory
+    'ops/cluster/http-request.ts', // hands a socket of net/dial.ts to node:http
   ]);
 });
 

@@ -1,0 +1,110 @@
+/** How the client sends its token and checks nodes, against servers that only answer Hello. */
+import { once } from 'node:events';
+import net from 'node:net';
+import tls from 'node:tls';
+import { inspect } from 'node:util';
+import t, { type Test } from 'tap';
+import { connect } from '../../../../src/client/index.js';
+import { readCredentials } from '../../../../src/ops/cluster/credentials.js';
+import { ErrorCode } from '../../../../src/schema/errors.js';
+import { beginFrame, endFrame } from '../../../../src/wire/client/frame.js';
+import { encodeRefusal } from '../../../../src/wire/client/reply.js';
+import { OutBuffer } from '../../../../src/wire/msgpack/out-buffer.js';
+import { reservePorts } from '../../../cluster/harness/ports.js';
+import { type Pem, TestCa } from '../../../cluster/harness/tls.js';
+
+const TOKEN = 'the-secret-token';
+
+/** Answers every Hello with UNAUTHENTICATED. */
+async function refuser(t: Test, pem?: Pem) {
+  const hellos: string[] = [];
+  const serve = (socket: net.Socket): void => {
+    socket
+      .on('error', () => undefined)
+      .once('data', (bytes) => {
+        hellos.push(bytes.toString('latin1'));
+        const out = new OutBuffer();
+        const position = beginFrame(out);
+        encodeRefusal(out, 1, ErrorCode.Unauthenticated);
+        endFrame(out, position, 1);
+        socket.end(out.take());
+      });
+  };
+  const server = pem === undefined ? net.createServer(serve) : tls.createServer(pem, serve);
+  await once(server.listen(0, '127.0.0.1'), 'listening');
+  t.teardown(() => void server.close());
+  return { hellos, address: `127.0.0.1:${(server.address() as net.AddressInfo).port}` };
+}
+
+t.test('UNAUTHENTICATED is final after one round, although a node is down', async (t) => {
+  const { hellos, address } = await refuser(t);
+  const endpoints = [address, `127.0.0.1:${(await reservePorts(1))[0]}`];
+  const error = await connect({ endpoints, authToken: `${TOKEN}\n`, deadlineMs: 60_000 }).catch(
+    (e) => e,
+  );
+  t.match(error, { code: 'UNAUTHENTICATED', retryable: false });
+  t.strictSame(
+    hellos.map((hello) => hello.endsWith(TOKEN)),
+    [true],
+  );
+  t.notMatch(inspect(error, { depth: null, showHidden: true }), TOKEN);
+});
+
+t.test('a token comes from a function, or else from the environment', async (t) => {
+  const { hellos, address: endpoints } = await refuser(t);
+  process.env['HOLDFAST_AUTH_TOKEN'] = 'from-environment';
+  t.teardown(() => void delete process.env['HOLDFAST_AUTH_TOKEN']);
+  await t.rejects(connect({ endpoints }));
+  await t.rejects(connect({ endpoints, authToken: async () => 'from-function' }));
+  t.match(hellos, [/from-environment$/, /from-function$/]);
+});
+
+t.test('a token is not sent in plain text beyond loopback', async (t) => {
+  // The wildcard address is not loopback by name, and leads to this test's server.
+  const { hellos, address } = await refuser(t);
+  const endpoints = address.replace('127.0.0.1', '0.0.0.0');
+  await t.rejects(connect({ endpoints, authToken: TOKEN }), /plain text.*allowPlainTextToken/);
+  t.equal(hellos.length, 0);
+  await t.rejects(connect({ endpoints, authToken: TOKEN, allowPlainTextToken: true }));
+  t.equal(hellos.length, 1);
+});
+
+t.test('a server without TLS, or with a client certificate, gets no token', async (t) => {
+  const ca = await TestCa.create();
+  const options = { tls: { ca: ca.pair.cert, servername: 'db' }, authToken: TOKEN };
+  const [plain, client] = [await refuser(t), await refuser(t, await ca.client('db'))];
+  await t.rejects(connect({ ...options, endpoints: plain.address }), /does not speak TLS/);
+  await t.rejects(connect({ ...options, endpoints: client.address }), { retryable: false });
+  t.notMatch([...plain.hellos, ...client.hellos].join(), TOKEN);
+});
+
+t.test('bad options are refused without quoting them', async (t) => {
+  const ca = await TestCa.create();
+  const [one, other] = [await ca.client('a'), await ca.client('a')];
+  const cases = [
+    [{ authToken: `Bearer ${TOKEN}` }, /^authToken has spaces or characters that no token has$/],
+    [{ tls: { ca: 'ca.crt' } }, /give the contents of the file/],
+    [{ tls: { cert: one.cert } }, /must be given together/],
+    [{ tls: { ...one, key: other.key } }, /the key does not match/],
+  ] as const;
+  const { address: endpoints } = await refuser(t);
+  for (const [options, message] of cases) {
+    await t.rejects(connect({ endpoints, ...options }), { code: 'BAD_REQUEST', message });
+  }
+});
+
+t.test('a token file may come from any editor, and a wrong path is not shown', async (t) => {
+  const text = `\ufeff${TOKEN}\r\n`;
+  const folder = t.testdir({ utf8: text, utf16: Buffer.from(text, 'utf16le'), empty: '\n' });
+  const read = (name: string) => {
+    const flags = {
+      text: (flag: string) => (flag === 'auth-token-file' ? `${folder}/${name}` : undefined),
+      flag: () => false,
+    };
+    return readCredentials(flags, { HOLDFAST_AUTH_TOKEN: 'other' });
+  };
+  for (const name of ['utf8', 'utf16']) t.equal(read(name).authToken?.(), TOKEN);
+  t.notMatch(inspect(read('utf8')), TOKEN);
+  t.throws(() => read('empty'), /the token is empty/);
+  t.throws(() => read(TOKEN), { message: /^--auth-token-file: cannot read the file \(ENOENT\)$/ });
+});
