@@ -151,7 +151,7 @@ export class Acceptor implements OpenPort {
       const { isTls, isMember, nodeId } = originOf(socket);
       const isPlainRefused = !isTls && policy.isTlsRequired;
       // The peer port tells a removed member about its removal, and then closes by itself.
-      const isRemoved = isMember && port !== 'peer' && !policy.isMember(nodeId);
+      const isRemoved = isMember && isTls && port !== 'peer' && !policy.isMember(nodeId);
       if (!isPlainRefused && !isRemoved) continue;
       const refusal = isRemoved ? 'certificate' : 'plain_text';
       this.count(socket, refusal, isRemoved ? `node ${nodeId} is no longer a member` : undefined);

@@ -15,6 +15,7 @@ import { LeaseEnd } from '../schema/events.js';
 import type { ScrubStatus } from '../storage/scrub/scrub-status.js';
 import { codeName, leaseEndName } from '../views/event-json.js';
 import { type TransportReadings, transportFamilies } from './security/transport-metrics.js';
+import { type EncryptionStatus, encryptionFamilies } from './shard/encryption.js';
 import type { SpanCounts } from './tracing/span-export.js';
 
 const US_PER_S = 1e6;
@@ -25,6 +26,8 @@ export interface NodeReadings {
   readonly space: { readonly freeBytes: number; readonly ballastBytes: number };
   readonly historyBytes: number;
   readonly scrub: ScrubStatus;
+  /** Null for a node that does not encrypt. */
+  readonly encryption: EncryptionStatus | null;
   /** The history was unreadable and now begins at the newest snapshot. */
   readonly isHistoryGivenUp: boolean;
   /** Null when tracing is off. */
@@ -32,6 +35,7 @@ export interface NodeReadings {
   /** ms since each peer was heard last, by node id. */
   readonly silencesMs: ReadonlyMap<number, number>;
   readonly version: string;
+  readonly notesDropped: number;
   /** One zone has more than half of the voters. */
   readonly hasZoneMajority: boolean;
   readonly transport: TransportReadings;
@@ -212,6 +216,11 @@ function nodeFamilies(replica: MeasuredReplica, readings: NodeReadings): Family[
       'Size of the ballast file; 0 if it was released, is disabled or does not fit.',
       readings.space.ballastBytes,
     ),
+    counter(
+      'holdfast_audit_notes_dropped_total',
+      'Refusals and privileged reads that did not reach the audit stream.',
+      readings.notesDropped,
+    ),
     gauge('holdfast_history_bytes', 'Disk space used by the audit history.', readings.historyBytes),
     gauge(
       'holdfast_zone_majority',
@@ -284,6 +293,7 @@ export function metricValuesOf(replica: MeasuredReplica, readings: NodeReadings)
       ...hotFamilies(replica.hotSpots()),
       ...nodeFamilies(replica, readings),
       ...scrubFamilies(readings.scrub),
+      ...encryptionFamilies(readings.encryption),
       ...transportFamilies(readings.transport),
       ...outsideFamilies(status, readings),
     ],

@@ -12,12 +12,14 @@ import type { Message } from '../core/raft/message.js';
 import { dashboardAssets } from '../gateway/http/dashboard-assets.js';
 import type { HttpEngine } from '../gateway/http/engines/engine.js';
 import { type GatewayReplica, HttpGateway } from '../gateway/http/http-gateway.js';
+import type { Forwarding } from '../gateway/upstream/leader-upstream.js';
 import { MEMORY_SCRUB_SLOTS_PER_TICK } from '../limits.js';
 import type { ConnectionHandlers } from '../net/client-socket.js';
 import { dialForward } from '../net/peers/forward-client.js';
 import type { PeerMember } from '../net/peers/membership.js';
 import { PeerLinks } from '../net/peers/peer-links.js';
 import type { PeerServer } from '../net/peers/peer-server.js';
+import { originOf, setOrigin } from '../net/socket-origin.js';
 import { TcpServer } from '../net/tcp-server.js';
 import type { Logger } from '../observe/logger.js';
 import { Metrics } from '../observe/metrics.js';
@@ -25,6 +27,7 @@ import type { NewestMembers } from '../replica/members/membership-view.js';
 import type { FetchedSnapshot } from '../replica/ports.js';
 import { Replica } from '../replica/replica.js';
 import { staggeredPolicy } from '../replica/snapshot/compaction-state.js';
+import type { OptionalKeys } from '../storage/encryption/cipher.js';
 import type { OpenedLogPort } from '../storage/log/log.js';
 import { SnapshotSender } from '../storage/snapshots/snapshot-sender.js';
 import type { BootstrapRecord } from '../wire/disk/bootstrap-record.js';
@@ -34,9 +37,11 @@ import { MonotonicClock } from './clock.js';
 import { SystemEntropy } from './entropy.js';
 import { metricValuesOf, type NodeReadings } from './metric-values.js';
 import { PeerContacts } from './peer-contacts.js';
+import { ReplicaSecurity } from './security/replica-security.js';
 import type { TransportSecurity } from './security/transport-security.js';
 import type { ServeOptions } from './serve-options.js';
 import { DiskSpace, spaceDevice } from './shard/disk-space.js';
+import { type EncryptionStatus, reportEncryption } from './shard/encryption.js';
 import { levelToAnnounce } from './shard/folder-level.js';
 import { NodeHistory } from './shard/history.js';
 import { NodeScrub } from './shard/scrub.js';
@@ -95,6 +100,7 @@ export class Node {
   private readonly metrics = new Metrics(() => metricValuesOf(this.replica, this.readings()));
   private readonly contacts = new PeerContacts(() => performance.now());
   private readonly zones: Zones;
+  private readonly callers: ReplicaSecurity;
   private readonly gateway: HttpGateway | null;
   /** Null when tracing is off. */
   private readonly traced: TracedRequests | null;
@@ -112,6 +118,7 @@ export class Node {
   private readonly spans: SpanExport | null;
   private readonly security: TransportSecurity;
   private readonly logger: Logger;
+  private readonly encryption: EncryptionStatus | null;
 
   constructor(options: ServeOptions, dependencies: NodeDependencies) {
     const { nodeId } = options;
@@ -122,6 +129,7 @@ export class Node {
     this.spans = spans;
     this.security = security;
     this.logger = logger;
+    this.encryption = reportEncryption(options.dataFolder, opened.encryption, logger);
     const nowMs = (): number => performance.now();
     const traced = spans === null ? null : new TracedRequests({ sink: spans, nowMs });
     this.traced = traced;
@@ -132,7 +140,12 @@ export class Node {
     const wanted = options.featureLevelMax;
     const featureLevel = levelToAnnounce(wanted, opened.state, start, logger);
     this.links = this.openLinks(dependencies, featureLevel);
-    server.snapshotSender = new SnapshotSender(options.dataFolder, start?.index ?? 0);
+    server.snapshotSender = new SnapshotSender(
+      options.dataFolder,
+      start?.index ?? 0,
+      nowMs,
+      this.keys,
+    );
     server.onSnapshotWanted = (leastIndex) => this.replica.wantSnapshot(leastIndex);
     this.space = new DiskSpace({
       device: spaceDevice(options.dataFolder),
@@ -144,7 +157,10 @@ export class Node {
     const pool = new WorkerPool();
     this.history = this.openHistory(options, record, pool, logger);
     this.snapshots = this.openSnapshots(options, dependencies, pool);
+    this.callers = new ReplicaSecurity(options, security, this.links, logger);
     this.replica = new Replica({
+      security: this.callers,
+      onAccess: () => security.reviewSoon(),
       shard: 0,
       nodeId,
       clusterId,
@@ -178,6 +194,10 @@ export class Node {
     this.gateway = this.openGateway(options, dependencies, asked, handlers);
   }
 
+  private get keys(): OptionalKeys {
+    return this.opened.encryption?.keys;
+  }
+
   private openLinks(dependencies: NodeDependencies, featureLevel: number): PeerLinks {
     const { opened, record, server, logger, onRemoved } = dependencies;
     return new PeerLinks({
@@ -206,6 +226,7 @@ export class Node {
     return new NodeSnapshots(
       {
         dataFolder,
+        keys: this.keys,
         clusterId,
         settings,
         hashSeeds: drawSeeds(),
@@ -269,8 +290,10 @@ export class Node {
       spans: counts && { ...counts, dropped: counts.dropped + (traced?.unfollowed ?? 0) },
       silencesMs: contacts.silencesMs(),
       version,
+      notesDropped: this.callers.notesDropped,
       hasZoneMajority: zones.majority !== null,
       scrub: scrub.status,
+      encryption: this.encryption,
       transport: this.security.readings(),
     };
   }
@@ -278,6 +301,7 @@ export class Node {
   private openScrub({ dataFolder, scrub, nodeId }: ServeOptions, logger: Logger): NodeScrub {
     return new NodeScrub({
       dataFolder,
+      keys: this.keys,
       ...scrub,
       startMs: firstScrubDelayMs(nodeId),
       seal: () => this.opened.log.seal(),
@@ -296,14 +320,24 @@ export class Node {
     const { log } = this.opened;
     const freeBytesMin = (): number => this.space.wantedBytes;
     return new NodeHistory(
-      { dataFolder, clusterId, settings, log, pool, bytesMax, freeBytesMin, logger },
+      {
+        dataFolder,
+        keys: this.keys,
+        clusterId,
+        settings,
+        log,
+        pool,
+        bytesMax,
+        freeBytesMin,
+        logger,
+      },
       { onHistory: (readId, page) => this.replica.onHistory(readId, page) },
     );
   }
 
   private openGateway(
     options: ServeOptions,
-    { engine, record }: NodeDependencies,
+    { engine }: NodeDependencies,
     replica: GatewayReplica,
     handlers: ConnectionHandlers,
   ): HttpGateway | null {
@@ -311,13 +345,7 @@ export class Node {
     return new HttpGateway({
       ...options.http,
       nodeId: options.nodeId,
-      clusterId: hexOf(record.clusterId),
-      dialPeer: async (nodeId, signal) => {
-        const peer = this.peers.find((member) => member.nodeId === nodeId);
-        if (peer === undefined) return null;
-        return dialForward(peer, this.links.hello, this.security.credentials(), signal);
-      },
-      credentials: () => this.security.credentials(),
+      ...this.forwarding(),
       version: this.version,
       engine,
       names: options.httpNames,
@@ -332,10 +360,22 @@ export class Node {
     });
   }
 
+  private forwarding(): Forwarding {
+    return {
+      clusterId: hexOf(this.links.hello.clusterId),
+      dialPeer: async (nodeId, signal) => {
+        const peer = this.peers.find((member) => member.nodeId === nodeId);
+        if (peer === undefined) return null;
+        return dialForward(peer, this.links.hello, this.security.credentials(), signal);
+      },
+      credentials: () => this.security.credentials(),
+    };
+  }
+
   /** @param zone the value of --zone, '' for none */
   async open(zone: string): Promise<void> {
     this.security.attach({
-      access: () => ({ isTlsRequired: false, isAuthEnabled: false, mayBackUp: () => true }),
+      access: () => this.replica.access,
       appliedIndex: () => this.replica.summary().appliedIndex,
       isMember: (nodeId) => this.peers.some((member) => member.nodeId === nodeId),
       review: () => {
@@ -344,8 +384,13 @@ export class Node {
       },
     });
     await this.space.start();
+    this.callers.start(this.replica, this.forwarding());
     await this.clients.listen();
-    this.server.onForwarder = (socket) => this.clients.serve(socket);
+    this.server.onForwarder = (socket) => {
+      // The peer port has accepted it as a member, which could as well send entries.
+      setOrigin(socket, { ...originOf(socket), isMember: true });
+      this.clients.serve(socket);
+    };
     await this.gateway?.listen();
     // The links must know the members in the log before they accept connections.
     this.onMembers(this.replica.members);
@@ -360,6 +405,7 @@ export class Node {
   async close(): Promise<void> {
     if (this.ticker.isRunning) await this.handOver();
     this.gateway?.close();
+    this.callers.close();
     this.server.onForwarder = null;
     await this.clients.close();
     this.ticker.stop();

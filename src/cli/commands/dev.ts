@@ -10,6 +10,7 @@ import path from 'node:path';
 import type { CommandCredentials } from '../../ops/cluster/credentials.js';
 import { findLeader } from '../../ops/cluster/node-status.js';
 import { DevChildren } from '../../ops/local-cluster/dev-children.js';
+import { devKeyFlags } from '../../ops/local-cluster/dev-key.js';
 import {
   type DevPlan,
   endBootstrap,
@@ -156,6 +157,7 @@ async function run(input: CommandInput): Promise<number> {
   const nodes = readNodes(input, folder);
   const flags = nodeFlags(input);
   const { isBootstrapping, started, wiped } = await prepare(input, folder, nodes);
+  flags.push(...devKeyFlags(folder, nodes, input.flag('encrypt')));
   const tls = input.flag('tls')
     ? await prepareDevTls(folder, nodes, input.list('http-name'))
     : null;
@@ -226,6 +228,12 @@ export const devCommand: CommandSpec = {
       kind: 'list',
       value: 'NAME=VALUE',
       summary: 'a replicated setting for bootstrap (docs/reference/constants.md); may be repeated',
+    },
+    {
+      name: 'encrypt',
+      kind: 'flag',
+      value: '',
+      summary: 'encrypt the nodes’ data from now on, with a key that is created as DIR/master.key',
     },
     {
       name: 'tls',

@@ -136,6 +136,12 @@ export class PeerLinks implements PeerPort, HandshakeValidator {
     return this.dialerOf.get(nodeId)?.featureLevel ?? 0;
   }
 
+  /** The other members whose link is down or in plain text. */
+  get insecureMembers(): number[] {
+    const ids = this.others.map(({ nodeId }) => nodeId);
+    return ids.filter((nodeId) => this.dialerOf.get(nodeId)?.isSecure !== true);
+  }
+
   private get others(): PeerMember[] {
     return this.membership.members.filter(({ nodeId }) => nodeId !== this.options.nodeId);
   }

@@ -16,6 +16,7 @@ import {
 } from '../../limits.js';
 import type { SnapshotSender } from '../../storage/snapshots/snapshot-sender.js';
 import { OutBuffer } from '../../wire/msgpack/out-buffer.js';
+import { BACKUP_NEEDS_KEY, mayStorePlainText } from '../../wire/peer/backup-hello.js';
 import {
   type BootstrapResponse,
   type BootstrapStored,
@@ -362,6 +363,15 @@ export class PeerServer {
       }
       encodePeerHelloReply(peer.link.out, reply, checksum);
       peer.link.finish(reply.text);
+      return true;
+    }
+    if (
+      hello.nodeId === BACKUP_NODE_ID &&
+      this.snapshotSender?.isEncrypted &&
+      mayStorePlainText(hello)
+    ) {
+      encodePeerHelloReply(peer.link.out, BACKUP_NEEDS_KEY, checksum);
+      peer.link.finish(BACKUP_NEEDS_KEY.text);
       return true;
     }
     peer.hello = hello;

@@ -4,6 +4,7 @@
  */
 
 import { SNAPSHOT_ANSWER_MS_MAX } from '../../limits.js';
+import type { OptionalKeys } from '../../storage/encryption/cipher.js';
 import type { SnapshotManifest } from '../../wire/disk/snapshot-manifest.js';
 import {
   decodePeerHelloReply,
@@ -19,6 +20,7 @@ import { askManifest, type Fetch, type FetchResult, fetchSteps } from './snapsho
 
 export interface FetchTask {
   readonly dataFolder: string;
+  readonly keys?: OptionalKeys;
   /** The peer address of the member to fetch from. */
   readonly address: NodeEndpoint;
   /** Default: none, in plain text. */
@@ -32,6 +34,9 @@ export interface FetchTask {
   readonly answerMsMax?: number;
 }
 
+/** The node encrypts its data, and the backup would be stored in plain text. */
+export class BackupNeedsKey extends Error {}
+
 type ManifestTask = Omit<FetchTask, 'dataFolder'>;
 
 async function shakeHands(
@@ -43,6 +48,7 @@ async function shakeHands(
     (out) => encodePeerHello(out, hello, checksum, kind),
     decodePeerHelloReply,
   );
+  if (reply.verdict === PeerVerdict.BackupNeedsKey) throw new BackupNeedsKey(reply.text);
   if (reply.verdict !== PeerVerdict.Welcome) throw new Error(`it refuses this node: ${reply.text}`);
 }
 
@@ -51,8 +57,8 @@ async function shakeHands(
  * the fetched chunks stay for the next attempt.
  */
 export function fetchSnapshot(task: FetchTask): Promise<FetchResult> {
-  const { dataFolder, hello, leastIndex } = task;
-  return runSteps(task, fetchSteps({ dataFolder, clusterId: hello.clusterId, leastIndex }));
+  const { dataFolder, hello, leastIndex, keys } = task;
+  return runSteps(task, fetchSteps({ dataFolder, clusterId: hello.clusterId, leastIndex, keys }));
 }
 
 /** Fetches only the manifest. Rejects with NoSnapshotYet if there is none that is new enough. */

@@ -6,6 +6,7 @@ import type { PeerCredentials } from '../../net/peers/node-socket.js';
 import { fetchManifest } from '../../net/peers/snapshot-client.js';
 import { NoSnapshotYet } from '../../net/peers/snapshot-fetch.js';
 import { type Endpoint, formatEndpoint } from '../../wire/client/transport.js';
+import { storingNoPlainText } from '../../wire/peer/backup-hello.js';
 import { identifyPeer } from './backup.js';
 
 export interface CurrentSnapshot {
@@ -29,7 +30,13 @@ export async function demandSnapshot(
   for (;;) {
     try {
       const { nodeId, hello } = await identifyPeer(address, clusterId, credentials);
-      const task = { address, credentials, hello, leastIndex, isBackup: true };
+      const task = {
+        address,
+        credentials,
+        hello: storingNoPlainText(hello),
+        leastIndex,
+        isBackup: true,
+      };
       const { index, chunks } = await fetchManifest(task);
       return { nodeId, index, bytes: chunks.reduce((sum, chunk) => sum + chunk.bytes, 0) };
     } catch (error) {

@@ -84,6 +84,11 @@ export class TransportSecurity implements PortPolicy {
     return this.record.isTlsRequired || this.options.isTlsForced === true;
   }
 
+  /** As the data directory remembers it. */
+  get wasAuthEnabled(): boolean {
+    return this.record.isAuthEnabled;
+  }
+
   /** What this node presents to other nodes now. */
   credentials(): PeerCredentials {
     return { tls: this.certificate?.pem ?? null, isTlsRequired: this.isTlsRequired };

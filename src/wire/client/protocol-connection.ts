@@ -21,6 +21,8 @@ export interface ConnectionOptions {
   readonly dial: Dial;
   readonly endpoint: Endpoint;
   readonly clientName: string;
+  /** Replaces the Hello that is built from the name. */
+  readonly hello?: readonly PackValue[];
   /** The deadline of Hello. The owner enforces it. */
   readonly handshakeMs: number;
 }
@@ -127,13 +129,13 @@ export class ProtocolConnection<Request> {
   }
 
   /** Hello has its own buffer, because `out` may already hold requests. */
-  private sendHello({ clientName, handshakeMs }: ConnectionOptions, credential?: Uint8Array): void {
+  private sendHello(options: ConnectionOptions, credential?: Uint8Array): void {
     if (this.isClosed) return;
     this.wasOpen = true;
     const out = new OutBuffer();
     const position = beginFrame(out);
-    const hello = helloOperation(clientName, credential);
-    encodeRequest(out, HELLO_CORRELATION, clampDeadline(handshakeMs), hello);
+    const hello = options.hello ?? helloOperation(options.clientName, credential);
+    encodeRequest(out, HELLO_CORRELATION, clampDeadline(options.handshakeMs), hello);
     endFrame(out, position, 1);
     this.isBlocked = !this.transport.write(out.take());
   }

@@ -203,6 +203,8 @@ export const PeerVerdict = {
   NotBootstrapped: 6,
   /** The caller's certificate, its token or its use of plain text is not acceptable. */
   Unauthenticated: 7,
+  /** The answering node encrypts its data, and the backup client would not. */
+  BackupNeedsKey: 16,
 } as const;
 export type PeerVerdict = (typeof PeerVerdict)[keyof typeof PeerVerdict];
 

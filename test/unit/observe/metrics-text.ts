@@ -55,7 +55,9 @@ async function nodeText(): Promise<string> {
     spans: { sent: 7, failed: 8, dropped: 9, isFailing: true },
     silencesMs: new Map([[2, 250]]),
     version: '1.2.3',
+    encryption: null,
     hasZoneMajority: true,
+    notesDropped: 0,
     transport: {
       isTlsRequired: true,
       plainTextCount: 1,
