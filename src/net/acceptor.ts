@@ -68,7 +68,10 @@ export class Acceptor implements OpenPort {
     this.handshakes = new TlsHandshakes(policy, {
       onSecure: (raw, socket, origin, fault) => this.onSecure(raw, socket, origin, fault),
       onCrowded: (oldest) => this.drop(oldest, 'evicted'),
-      onFailed: (address, reason) => policy.onRefused(port, 'tls_handshake', address, reason),
+      onFailed: (address, code) => {
+        const refusal = code === 'ECONNRESET' ? 'tls_abandoned' : 'tls_handshake';
+        policy.onRefused(port, refusal, address, code);
+      },
     });
     policy.addPort(this);
   }

@@ -13,6 +13,7 @@ export const REFUSALS = {
   malformed: 'it sent malformed or oversized input',
   plain_text: 'it uses plain text, and TLS is required',
   tls_handshake: 'the TLS handshake failed',
+  tls_abandoned: 'the caller closed during the TLS handshake',
   certificate: 'its certificate was not accepted',
   credentials: 'it may not take a backup',
 } as const;

@@ -29,6 +29,10 @@ export class FrameSocket implements SocketListener, Transport {
     return this.socket?.backlogBytes ?? 0;
   }
 
+  get isAwaitingHello(): boolean {
+    return this.connection?.closed === false && !this.connection.hasHandshake;
+  }
+
   onOpen(socket: SocketHandle): void {
     this.socket = socket;
     this.connection = new Connection(this.id, PRINCIPAL_BUILT_IN, this, 'websocket');

@@ -23,6 +23,7 @@ import { pathParameter, type Route, WEBSOCKET_PATH } from './api/route.js';
 import { Authentication, type GatedReplica, type HttpCaller, tokenOf } from './authentication.js';
 import type { HttpServer, SocketListener } from './engines/engine.js';
 import { FrameSocket } from './frame-socket.js';
+import { HelloTimeouts } from './hello-timeouts.js';
 import type { Headers, HttpCall } from './http-call.js';
 import {
   type InspectedReplica,
@@ -87,6 +88,7 @@ export class HttpGateway {
   private readonly operations: OperationRoutes;
   private readonly streams: StreamRoutes;
   private readonly own: NodeRoutes;
+  private readonly hellos = new HelloTimeouts();
   private lastSocketId = 0;
 
   constructor(private readonly options: HttpGatewayOptions) {
@@ -277,11 +279,13 @@ export class HttpGateway {
       return null;
     }
     this.lastSocketId += 1;
-    return new FrameSocket(
+    const socket = new FrameSocket(
       this.lastSocketId,
       { credential, origin: call.head.peer },
       this.options.handlers,
     );
+    this.hellos.add(socket);
+    return socket;
   }
 }
 

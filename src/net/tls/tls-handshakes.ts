@@ -13,9 +13,9 @@ import { nodeIdIn } from './node-identity.js';
 export interface HandshakeEvents {
   /** `fault` says why the peer's certificate is unacceptable; '' if it is good or absent. */
   onSecure(raw: Socket, socket: tls.TLSSocket, origin: SocketOrigin, fault: string): void;
-  /** Too many handshakes are unfinished. The callee closes `oldest` or another one. */
+  /** Too many handshakes are unfinished. The callee closes `oldest`. */
   onCrowded(oldest: Socket): void;
-  onFailed(address: string, reason: string): void;
+  onFailed(address: string, code: string): void;
 }
 
 /** A TLS socket has no public link to the socket under it, but it has the same addresses. */

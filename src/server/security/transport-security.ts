@@ -131,6 +131,8 @@ export class TransportSecurity implements PortPolicy {
   onRefused(port: PortName, refusal: Refusal, address: string, detail?: string): void {
     const key = `${port} ${refusal}` as const;
     this.refused.set(key, (this.refused.get(key) ?? 0) + 1);
+    // A client that has found the leader abandons its other connections.
+    if (refusal === 'tls_abandoned') return;
     const log = this.logs.get(refusal) ?? new RateLimitedLog((text) => this.logger.warn({}, text));
     this.logs.set(refusal, log);
     const from = address === '' ? '' : ` from ${address}`;

@@ -66,6 +66,7 @@ class NodeResponsePort implements ResponsePort {
     private readonly request: IncomingMessage,
     private readonly response: ServerResponse,
     private readonly acceptor: Acceptor,
+    private readonly path: string,
   ) {}
 
   read(onChunk: (chunk: Buffer, isLast: boolean) => void): void {
@@ -77,9 +78,9 @@ class NodeResponsePort implements ResponsePort {
     const fields = fieldsOf(headers);
     if (status !== NO_CONTENT) fields.push('content-length', String(Buffer.byteLength(body)));
     const { request, response, acceptor } = this;
-    const { socket, url = '' } = request;
+    const { socket } = request;
     // Probes and the dashboard's files are public, so they prove nothing about the caller.
-    if (!ANONYMOUS_STATUSES.has(status) && url.includes('/v1/')) acceptor.prove(socket);
+    if (!ANONYMOUS_STATUSES.has(status) && this.path.includes('/v1/')) acceptor.prove(socket);
     response.writeHead(status, fields).end(body);
     // A TLS socket always completes a write later, so a small backlog says nothing.
     if (socket.writableLength <= (originOf(socket).isTls ? SMALL_RESPONSE_BYTES : 0)) return;
@@ -130,7 +131,7 @@ function callOf(request: IncomingMessage, response: ServerResponse, acceptor: Ac
   for (let at = 0; at < rawHeaders.length; at += 2) {
     head.addHeader((rawHeaders[at] as string).toLowerCase(), rawHeaders[at + 1] as string);
   }
-  return new HttpCall(head, new NodeResponsePort(request, response, acceptor));
+  return new HttpCall(head, new NodeResponsePort(request, response, acceptor, head.path));
 }
 
 export class NodeServer implements HttpServer {

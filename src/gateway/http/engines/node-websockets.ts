@@ -7,7 +7,7 @@
 import type { IncomingMessage } from 'node:http';
 import type { Duplex } from 'node:stream';
 import { type WebSocket, WebSocketServer } from 'ws';
-import { CONNECTION_OUT_BYTES_MAX, FRAME_BYTES_MAX } from '../../../limits.js';
+import { CLOSE_LINGER_MS, CONNECTION_OUT_BYTES_MAX, FRAME_BYTES_MAX } from '../../../limits.js';
 import {
   CloseCode,
   type SocketHandle,
@@ -18,6 +18,8 @@ import {
 
 /** A peer is closed at the second check in a row that finds it silent. */
 const CHECK_MS = (WEBSOCKET_IDLE_S * 1_000) / 2;
+/** Beyond this backlog pings get no answer, or a peer that never reads could fill the memory. */
+const PONG_BACKLOG_BYTES = 4_096;
 
 class NodeSocketHandle implements SocketHandle {
   private isOpen = true;
@@ -33,6 +35,9 @@ class NodeSocketHandle implements SocketHandle {
     });
     webSocket.on('message', (bytes, isBinary) => {
       if (this.isOpen) listener.onMessage(bytes as Buffer, isBinary);
+    });
+    webSocket.on('ping', (bytes) => {
+      if (webSocket.bufferedAmount < PONG_BACKLOG_BYTES) webSocket.pong(bytes);
     });
     webSocket.on('error', () => this.closed()).on('close', () => this.closed());
   }
@@ -58,8 +63,9 @@ class NodeSocketHandle implements SocketHandle {
   end(code: number, reason: string): void {
     if (!this.isOpen) return;
     this.webSocket.close(code, reason);
-    // RFC 6455 §7.1.1: the server closes TCP first. `ws` destroys a socket that stays open.
-    this.socket.end();
+    // RFC 6455 §7.1.1: the server closes TCP first.
+    const { socket } = this;
+    socket.end(() => setTimeout(() => socket.destroy(), CLOSE_LINGER_MS).unref());
     this.closed();
   }
 
@@ -87,6 +93,7 @@ export class NodeWebSockets {
     noServer: true,
     clientTracking: false,
     perMessageDeflate: false,
+    autoPong: false,
     maxPayload: FRAME_BYTES_MAX + 4,
     handleProtocols: (offered) => offered.has(WEBSOCKET_SUBPROTOCOL) && WEBSOCKET_SUBPROTOCOL,
   });
