@@ -46,11 +46,15 @@ t.test('each example touches at most four files, and compiles', async (t) => {
   }
   const withoutRule = check.faultsOf([command[0]!, checkDispatch]);
   t.match(withoutRule.join(), /'ClearQueue' is missing/, 'a command without a rule does not');
+  const withoutVerb = command.map((patch) => {
+    return { ...patch, replace: patch.replace.replace(/verb: '\w+',/, '') };
+  });
+  t.match(check.faultsOf(withoutVerb).join(), /'verb' is missing/, 'nor one without a verb');
 });
 
 t.test('the field and the command work', async (t) => {
   const program = buildNodeImage(t, 'contributing', [...field, ...command]);
-  let flags = ['--feature-level-max', '3'];
+  let flags = ['--feature-level-max', '4'];
   const cluster = await Cluster.start({
     test: t,
     nodes: 1,
@@ -69,7 +73,7 @@ t.test('the field and the command work', async (t) => {
   await t.rejects(client.admin.clearQueue('jobs', why), unsupported);
   flags = [];
   await cluster.restart(1);
-  await waitFor('the new level', async () => (await cluster.status(1)).featureLevel === 4);
+  await waitFor('the new level', async () => (await cluster.status(1)).featureLevel === 5);
 
   const http = new HttpClient();
   t.teardown(() => http.close());

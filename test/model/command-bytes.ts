@@ -26,9 +26,9 @@ class Ranges {
   }
 
   /** Appends `text` and returns its range; an absent one has offset -1. */
-  add(text: string | undefined): { offset: number; bytes: number } {
+  add(text: string | Uint8Array | undefined): { offset: number; bytes: number } {
     if (text === undefined) return { offset: -1, bytes: 0 };
-    const part = encoder.encode(text);
+    const part = typeof text === 'string' ? encoder.encode(text) : text;
     const offset = this.length;
     this.parts.push(part);
     this.length += part.length;
@@ -94,6 +94,16 @@ function fillRanges(target: Command, command: ModelCommand, ranges: Ranges): voi
   target[`${metadataKey}Bytes`] = metadata.bytes;
 }
 
+function fillAccess(target: Command, { access = {} }: ModelCommand, ranges: Ranges): void {
+  for (const [key, value] of Object.entries(access)) {
+    if (typeof value === 'number') Reflect.set(target, key, value);
+    if (typeof value !== 'string') continue;
+    const { offset, bytes } = ranges.add(key === 'tokenHash' ? Buffer.from(value, 'hex') : value);
+    Reflect.set(target, `${key}Offset`, offset);
+    Reflect.set(target, `${key}Bytes`, bytes);
+  }
+}
+
 function fillNumbers(target: Command, command: ModelCommand): void {
   target.ttlMs = command.ttlMs ?? -1;
   target.waitMs = command.waitMs ?? -1;
@@ -148,6 +158,7 @@ export function fillCommand(
   fillTarget(target, command, ranges);
   fillRanges(target, command, ranges);
   fillNumbers(target, command);
+  fillAccess(target, command, ranges);
   if (session !== null) {
     target.hasSession = true;
     [target.session0, target.session1, target.session2, target.session3] = session;

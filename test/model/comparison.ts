@@ -52,8 +52,11 @@ function demandSame(got: unknown, wanted: unknown, place: string, about?: ModelC
   throw new Error(lines.join('\n'));
 }
 
-/** Entries of the first feature level in each log; those behind them are of the newest. */
-const RAISED_BEHIND = 12;
+/** A log begins at the first feature level, stays at level 3 for a while, and ends at the newest. */
+function levelAt(entry: number): number {
+  if (entry < 12) return 1;
+  return entry < 60 ? 3 : FEATURE_LEVEL_MAX;
+}
 
 /** Runs both machines through one log. */
 export class Comparison {
@@ -81,7 +84,7 @@ export class Comparison {
   applyEntry(draft: DraftEntry, coverage: Coverage): void {
     this.now += roundUp(draft.advanceMs, this.history.gridMs);
     const commands: ModelCommand[] = [];
-    const featureLevel = this.entries.length < RAISED_BEHIND ? 1 : FEATURE_LEVEL_MAX;
+    const featureLevel = levelAt(this.entries.length);
     this.entries.push({ stamp: this.now, featureLevel, commands });
     try {
       const step = this.compareEntry(draft, commands, featureLevel);

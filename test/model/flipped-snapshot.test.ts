@@ -19,7 +19,7 @@ import {
 import { CommandKind, FEATURE_LEVEL_MAX } from '../../src/schema/commands.js';
 import { differenceFrom } from '../../src/storage/snapshots/restore.js';
 import { sized } from '../repo/size.js';
-import { machineWithRules } from './full-machine.js';
+import { ACCESS_CHANGES, machineWithRules } from './full-machine.js';
 import type { ModelCommand } from './model-types.js';
 
 t.setTimeout(0);
@@ -37,7 +37,7 @@ function bytesOf(machine: LockMachine): Buffer {
   return Buffer.concat(chunks);
 }
 
-/** Adds a session that holds, waits and acknowledges, and one that has ended. */
+/** Adds a session that holds, waits and acknowledges, one that has ended, and access records. */
 function rowsOfEveryShape(): Uint8Array[] {
   const machine = machineWithRules();
   const acquire = (sequence: number, name: string, mark = 0): ModelCommand => {
@@ -49,6 +49,7 @@ function rowsOfEveryShape(): Uint8Array[] {
     acquire(2, 'a', 1),
     { kind: CommandKind.SessionOpen, principal: 3, request: { kind: 'free', id: 'brief' } },
     { kind: CommandKind.SessionClose, principal: 3, session: 2, request: { kind: 'none' } },
+    ...ACCESS_CHANGES,
   ];
   machine.apply(13, commands, FEATURE_LEVEL_MAX);
   t.match(machine.counts, { sessions: 2, leases: 2, waits: 2 });

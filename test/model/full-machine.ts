@@ -5,7 +5,7 @@
 
 import { CommandKind } from '../../src/schema/commands.js';
 import { smallSettings } from './drafts.js';
-import type { ModelCommand } from './model-types.js';
+import type { AccessFields, ModelCommand } from './model-types.js';
 import { ProductionMachine } from './production-machine.js';
 
 /** A machine with a record of every kind but a rule of Disable. Its last revision is 4. */
@@ -42,6 +42,26 @@ export function disable(name: string, isPrefix: boolean, id: string): ModelComma
 export function enable(name: string, isPrefix: boolean, id: string): ModelCommand {
   return { ...disable(name, isPrefix, id), kind: CommandKind.Enable };
 }
+
+/** A command of feature level 4. */
+export function change(kind: number, id: string, access: AccessFields = {}): ModelCommand {
+  const request = { kind: 'free', id } as const;
+  return { kind, principal: 1, request, owner: 'ops', metadata: 'why', access };
+}
+
+/** These leave an access record of every kind, and authentication on. They must never change. */
+export const ACCESS_CHANGES: readonly ModelCommand[] = (
+  [
+    [CommandKind.RoleGrant, { subject: 'jobs', verbs: 'lock,watch', rulePrefix: 'ä/' }],
+    [CommandKind.PrincipalSet, { subject: 'gone' }],
+    [CommandKind.PrincipalRemove, { subject: 'gone' }],
+    [CommandKind.PrincipalSet, { subject: 'root', roles: 'jobs,admin', tenant: 'ops' }],
+    [CommandKind.TokenAdd, { subject: 'root', tokenHash: 'a7'.repeat(32), expiresAt: 2 ** 41 }],
+    [CommandKind.QuotaSet, { scope: 'tenant', subject: 'ops', rateMax: 5, leasesMax: 0 }],
+    [CommandKind.SettingsSet, { changes: 'tls=required,sessionResultsMax=77' }],
+    [CommandKind.AuthEnable, { roles: 'jobs' }],
+  ] as const
+).map(([kind, access], at) => change(kind, `access ${at}`, access));
 
 /** What the three rules of machineWithRules answer. */
 export const RULE_REVISIONS = [5, 6, 7] as const;

@@ -19,6 +19,32 @@ export type ModelTarget =
   | { readonly kind: 'free'; readonly id: string }
   | { readonly kind: 'sequence'; readonly sequence: number };
 
+/** The fields of a command of feature level 4, by the names of the decoder's slots. */
+export interface AccessFields {
+  /** The principal, role, token id, subject of a quota, or operation of a note. */
+  readonly subject?: string | undefined;
+  /** AuthEnable: the role of anonymous callers. */
+  readonly roles?: string | undefined;
+  readonly tenant?: string | undefined;
+  /** Hexadecimal. */
+  readonly tokenHash?: string | undefined;
+  readonly expiresAt?: number | undefined;
+  readonly verbs?: string | undefined;
+  readonly rulePrefix?: string | undefined;
+  readonly administrators?: string | undefined;
+  readonly scope?: string | undefined;
+  readonly rateMax?: number | undefined;
+  readonly leasesMax?: number | undefined;
+  readonly waitsMax?: number | undefined;
+  readonly sessionsMax?: number | undefined;
+  readonly watchesMax?: number | undefined;
+  readonly resultsMax?: number | undefined;
+  readonly connectionsMax?: number | undefined;
+  readonly changes?: string | undefined;
+  readonly caller?: number | undefined;
+  readonly code?: number | undefined;
+}
+
 /** One operation. What is absent is undefined. */
 export interface ModelCommand {
   /** CommandKind. */
@@ -55,6 +81,7 @@ export interface ModelCommand {
   readonly action?: number | undefined;
   /** KeepWaits: places. Settings: pairs of number and value. */
   readonly numbers?: readonly number[] | undefined;
+  readonly access?: AccessFields | undefined;
 }
 
 /** The answer to a command or to a wait; what does not apply is 0, false or empty. */

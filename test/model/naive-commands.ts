@@ -28,6 +28,7 @@ import {
   findSession,
   freeResultDeadAt,
   isBeyondWindow,
+  isFreeFull,
   keyOfFree,
   settleRequest,
   storeSequence,
@@ -313,9 +314,7 @@ function cancel(machine: NaiveMachine, command: ModelCommand): Fields {
   if (target.kind === 'free') {
     const record = findFree(machine, principal, target.id);
     if (record !== undefined) return cancelKnown(machine, record);
-    if (machine.free.size >= machine.settings.freeResultsMax) {
-      return { code: OutcomeCode.Limit, blob: 'request' };
-    }
+    if (isFreeFull(machine, command.kind)) return { code: OutcomeCode.Limit, blob: 'request' };
     machine.free.set(keyOfFree(principal, target.id), cancelledAhead(machine));
     return { cause: OutcomeCode.Cancelled };
   }

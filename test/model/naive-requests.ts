@@ -21,7 +21,7 @@ function parametersOf(command: ModelCommand): string {
   const first = [kind, session, name, ttlMs, waitMs, mode, permits, capacity, expectedRevision];
   const last = [owner, metadata, notAfter, lockDelayMs, holdMsMax, lease, target];
   const { isPrefix = false, token, mark, refusals, targetSession } = command;
-  const admin = [isPrefix, token, mark, refusals, targetSession];
+  const admin = [isPrefix, token, mark, refusals, targetSession, command.access];
   return JSON.stringify(
     [...first, ...last, ...admin].map((value) => (value === undefined ? null : [value])),
   );
@@ -74,6 +74,37 @@ export function findFree(
   machine.note('result is dead before the sweep');
   machine.free.delete(key);
   return undefined;
+}
+
+const RESERVES_LEVEL = 4;
+
+/** Ending something comes before opening a session, and that before what an operator does. */
+function reservesOf(kind: number): number {
+  switch (kind) {
+    case CommandKind.Acquire:
+    case CommandKind.ReportRefusal:
+      return 0;
+    case CommandKind.Release:
+    case CommandKind.Cancel:
+    case CommandKind.SessionClose:
+      return 1;
+    case CommandKind.SessionOpen:
+      return 2;
+    default:
+      return 3;
+  }
+}
+
+/** True when a command of this kind may store no further free-form result. */
+export function isFreeFull(machine: NaiveMachine, kind: number): boolean {
+  const { freeResultsMax } = machine.settings;
+  const over = machine.free.size - freeResultsMax;
+  if (over < 0) return false;
+  if (machine.featureLevel < RESERVES_LEVEL) return true;
+  const reserve = 1 + Math.floor(over / Math.ceil(freeResultsMax / 8));
+  const isFull = reserve > reservesOf(kind);
+  machine.note(isFull ? `full for ${reservesOf(kind)} reserves` : `stored in reserve ${reserve}`);
+  return isFull;
 }
 
 /** The floor passes every sequence that the table knows. */
@@ -250,9 +281,7 @@ function answerFree(machine: NaiveMachine, command: ModelCommand, execute: Execu
     }
     if (machine.now >= notAfter) return refuse(OutcomeCode.DeadlinePassed);
   }
-  if (machine.free.size >= machine.settings.freeResultsMax) {
-    return refuse(OutcomeCode.Limit, 'request');
-  }
+  if (isFreeFull(machine, kind)) return refuse(OutcomeCode.Limit, 'request');
   const { outcome, record } = executeNew(machine, command, execute);
   if (record !== null) machine.free.set(keyOfFree(principal, request.id), record);
   return outcome;

@@ -91,7 +91,7 @@ export const OPERATOR_PLANTS: readonly Plant[] = [
     replace: 'let position = 1; position < disabled.count;',
     also: [
       {
-        file: 'core/locks/lock-machine.ts',
+        file: 'core/locks/state-digest.ts',
         find: 'state.disabled.addTo(sum, hash);',
         replace: '',
       },

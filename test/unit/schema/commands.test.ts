@@ -23,7 +23,7 @@ function sample({ type, min, name }: FieldRow, variant: number): PackValue {
   if (type === 'bool') return variant === 1;
   if (type === 'id') return new Uint8Array(16).fill(variant + 1);
   if (type === 'array') return name === 'settings' ? [[1, variant]] : [variant + 1];
-  return `text ${variant}`;
+  return `text ${variant}`.padEnd(min, '.');
 }
 
 function smallest(row: CommandRow, more: Record<string, PackValue> = {}): PackValue[] {

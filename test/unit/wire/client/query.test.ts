@@ -165,7 +165,7 @@ t.test('what is wrong with a query is named', async (t) => {
     ['client_name', [CommandKind.Hello, 1, 5]],
     ['credential', [CommandKind.Hello, 1, 'x', 'y'.repeat(1_025)]],
     ['credential', [CommandKind.Hello, 1, 'x', true]],
-    ['fields', [CommandKind.Hello, 1, 'x', 'y', null]],
+    ['fields', [CommandKind.Hello, 1, 'x', 'y', null, null, null]],
     ['fields', [CommandKind.Ping, null]],
     ['session', [CommandKind.SessionAttach]],
     ['session', [CommandKind.SessionAttach, 'abc', ID]],

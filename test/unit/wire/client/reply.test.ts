@@ -98,6 +98,17 @@ function wantedFields({ outcome, id, secret }: Case): PackValue[] {
     case CommandKind.ExpireSession:
     case CommandKind.ReportRefusal:
     case CommandKind.ChangeMembers:
+    case CommandKind.PrincipalSet:
+    case CommandKind.PrincipalRemove:
+    case CommandKind.TokenAdd:
+    case CommandKind.TokenRevoke:
+    case CommandKind.RoleGrant:
+    case CommandKind.RoleRevoke:
+    case CommandKind.RoleRemove:
+    case CommandKind.AuthEnable:
+    case CommandKind.AuthDisable:
+    case CommandKind.QuotaSet:
+    case CommandKind.SettingsSet:
       return [revision];
     default:
       return [];
