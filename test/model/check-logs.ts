@@ -4,7 +4,7 @@
  */
 
 import { fc } from '../repo/fast-check.js';
-import { type DraftLog, logArbitrary } from './drafts.js';
+import { type DraftLog, type LogKind, logArbitrary } from './drafts.js';
 import { shrinkLog } from './shrink.js';
 
 /** The slice of a tap test that is needed here. */
@@ -44,8 +44,14 @@ function shortestFailure(examine: Examine, log: DraftLog): string {
  * Examines `runs` random logs of up to `entriesMax` entries; fails `t` at the first that throws,
  * with seed, path and the shortened log.
  */
-export function checkLogs(t: Reporter, runs: number, entriesMax: number, examine: Examine): void {
-  const property = fc.property(logArbitrary(entriesMax), examine);
+export function checkLogs(
+  t: Reporter,
+  runs: number,
+  entriesMax: number,
+  kind: LogKind | 'both',
+  examine: Examine,
+): void {
+  const property = fc.property(logArbitrary(entriesMax, kind), examine);
   const result = fc.check(property, { numRuns: runs, endOnFailure: true });
   if (!result.failed) {
     t.equal(result.numRuns, runs, 'every log was examined');

@@ -6,12 +6,14 @@
 import { FEATURE_LEVEL_MAX } from '../../src/schema/commands.js';
 import { EventKind } from '../../src/schema/events.js';
 import type { Coverage } from './coverage.js';
-import { type DraftEntry, type DraftLog, NAMES } from './drafts.js';
+import { type DraftEntry, type DraftLog, type LogKind, NAMES } from './drafts.js';
 import { InvariantChecker } from './invariants.js';
 import type { ModelCommand, ModelOutcome, ModelStep } from './model-types.js';
 import { NaiveMachine } from './naive-machine.js';
+import { accessText } from './naive-records.js';
 import { lookUp } from './naive-snapshot.js';
 import { ProductionMachine } from './production-machine.js';
+import { accessTextOf, checkUsage } from './production-views.js';
 import { LogHistory, resolveDraft, roundUp } from './resolve-draft.js';
 
 /** One entry as it was applied. */
@@ -52,8 +54,9 @@ function demandSame(got: unknown, wanted: unknown, place: string, about?: ModelC
   throw new Error(lines.join('\n'));
 }
 
-/** A log begins at the first feature level, stays at level 3 for a while, and ends at the newest. */
-function levelAt(entry: number): number {
+/** A log without access commands passes through levels 1 and 3 on its way to the newest. */
+function levelAt(entry: number, kind: LogKind): number {
+  if (kind === 'access') return FEATURE_LEVEL_MAX;
   if (entry < 12) return 1;
   return entry < 60 ? 3 : FEATURE_LEVEL_MAX;
 }
@@ -66,9 +69,11 @@ export class Comparison {
   readonly entries: PlainEntry[] = [];
   private readonly history: LogHistory;
   private readonly invariants = new InvariantChecker();
+  private readonly kind: LogKind;
   private now: number;
 
-  constructor({ settings, gridMs, startMs }: Omit<DraftLog, 'entries'>) {
+  constructor({ kind, settings, gridMs, startMs }: Omit<DraftLog, 'entries'>) {
+    this.kind = kind;
     this.history = new LogHistory(gridMs);
     this.now = startMs;
     this.naive = new NaiveMachine(settings);
@@ -84,7 +89,7 @@ export class Comparison {
   applyEntry(draft: DraftEntry, coverage: Coverage): void {
     this.now += roundUp(draft.advanceMs, this.history.gridMs);
     const commands: ModelCommand[] = [];
-    const featureLevel = levelAt(this.entries.length);
+    const featureLevel = levelAt(this.entries.length, this.kind);
     this.entries.push({ stamp: this.now, featureLevel, commands });
     try {
       const step = this.compareEntry(draft, commands, featureLevel);
@@ -135,6 +140,12 @@ export class Comparison {
       demandSame(this.production.lookup(command), lookUp(this.naive, command), 'lookup', command);
     }
     this.compareLists();
+    if (this.kind === 'access') {
+      const { machine } = this.production;
+      demandSame(accessTextOf(machine.access), accessText(this.naive.access), 'access');
+      demandSame(machine.settings, this.naive.settings, 'settings');
+      checkUsage(machine);
+    }
     this.invariants.check(step);
     for (const { kind, token } of step.events) {
       if (kind === EventKind.Granted) this.history.tokens.push(token);

@@ -73,8 +73,8 @@ export class Coverage {
   }
 
   /** What has to happen and did not. */
-  missing(): string[] {
-    return REQUIRED.filter((label) => (this.counts.get(label) ?? 0) === 0);
+  missing(required = REQUIRED): string[] {
+    return required.filter((label) => (this.counts.get(label) ?? 0) === 0);
   }
 
   /** One line for each count, rarest first. */

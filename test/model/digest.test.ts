@@ -12,7 +12,7 @@ import { checkLogs, runsOr } from './check-logs.js';
 import { Comparison } from './comparison.js';
 import { Coverage } from './coverage.js';
 import { smallSettings } from './drafts.js';
-import { disable, enable, fullMachine, machineWithRules } from './full-machine.js';
+import { ACCESS_CHANGES, disable, enable, fullMachine, machineWithRules } from './full-machine.js';
 import type { ModelCommand } from './model-types.js';
 import { snapshotOf } from './naive-snapshot.js';
 import { ProductionMachine } from './production-machine.js';
@@ -33,7 +33,7 @@ t.test('the digest changes exactly when the state does', async (t) => {
   const runs = runsOr(RUNS_SMOKE);
   let changes = 0;
   let stays = 0;
-  checkLogs(t, runs, ENTRIES_MAX, (log) => {
+  checkLogs(t, runs, ENTRIES_MAX, 'both', (log) => {
     const comparison = new Comparison(log);
     let snapshot = snapshotOf(comparison.naive);
     let digest = comparison.production.digest();
@@ -57,7 +57,7 @@ t.test('the digest changes exactly when the state does', async (t) => {
 });
 
 t.test('the same log gives the same digest, asked for at every entry or at the end', async (t) => {
-  checkLogs(t, runsOr(RUNS_SMOKE), ENTRIES_MAX, (log) => {
+  checkLogs(t, runsOr(RUNS_SMOKE), ENTRIES_MAX, 'both', (log) => {
     const comparison = new Comparison(log);
     for (const entry of log.entries) comparison.applyEntry(entry, new Coverage());
     const often = new ProductionMachine(log.settings);
@@ -121,6 +121,13 @@ t.test('each level keeps its digest, whichever way the state came there', async 
     machine.apply(13, [], 3);
     t.equal(machine.digest(), '54c854eafb46be8b4e85880d543af883');
   }
+});
+
+t.test('the access records keep their digest, which is on disks', async (t) => {
+  const machine = machineWithRules();
+  const { outcomes } = machine.apply(13, ACCESS_CHANGES, 4);
+  t.ok(outcomes.every(({ code, revision }) => code === 0 && revision > 0));
+  t.equal(machine.digest(), '6797ee20d6eae5e5a11c59c930044708');
 });
 
 /** Advances the revision by one and leaves nothing behind but its result. */

@@ -80,6 +80,8 @@ export interface Draft {
   readonly notAfterAhead: number | undefined;
   readonly oddField: number;
   readonly historyBack: number;
+  /** Makes it an access command, whose choices follow from this number. */
+  readonly access?: number | undefined;
 }
 
 /** One entry: how far the stamp advances, and its commands. */
@@ -146,6 +148,24 @@ const draftArbitrary: fc.Arbitrary<Draft> = fc.record({
   historyBack: weighted([5, integer(0, 4)], [2, integer(0, 40)]),
 });
 
+/** Principals 2 and 3 are the first that a log creates. Long metadata makes results count more. */
+const accessDraftArbitrary: fc.Arbitrary<Draft> = fc
+  .record({
+    draft: draftArbitrary,
+    principal: fc.constantFrom(1, 1, 1, 2, 2, 3, OTHER_PRINCIPAL),
+    metadata: weighted([3, absent], [1, fc.constantFrom(...[255, 256, 700].map(filler))]),
+    access: weighted([3, absent], [2, fc.noBias(fc.nat())]),
+  })
+  .map(({ draft, metadata, ...own }) => ({
+    ...draft,
+    ...own,
+    metadata: metadata ?? draft.metadata,
+  }));
+
+function filler(bytes: number): string {
+  return 'm'.repeat(bytes);
+}
+
 const advanceArbitrary = weighted(
   [8, fc.constant(0)],
   [6, fc.constantFrom(50, 100)],
@@ -155,8 +175,12 @@ const advanceArbitrary = weighted(
   [1, integer(250, 2_500)],
 );
 
+/** `locks`: only commands of the first feature level. `access`: also those of level 4. */
+export type LogKind = 'locks' | 'access';
+
 /** A whole random log and the settings it begins with. */
 export interface DraftLog {
+  readonly kind: LogKind;
   readonly settings: Settings;
   /** Stamps and durations are multiples of this, so that deadlines fall together; 1 for none. */
   readonly gridMs: number;
@@ -181,13 +205,21 @@ const settingsArbitrary: fc.Arbitrary<Settings> = fc
   .map((chosen) => ({ ...smallSettings(), ...chosen }));
 
 /** A random log of up to `entriesMax` entries. */
-export function logArbitrary(entriesMax: number): fc.Arbitrary<DraftLog> {
+export function logArbitrary(entriesMax: number, kind: LogKind | 'both'): fc.Arbitrary<DraftLog> {
+  if (kind === 'both') {
+    return weighted(
+      [2, logArbitrary(entriesMax, 'locks')],
+      [1, logArbitrary(entriesMax, 'access')],
+    );
+  }
+  const draft = kind === 'locks' ? draftArbitrary : accessDraftArbitrary;
   const entry: fc.Arbitrary<DraftEntry> = fc.record({
     advanceMs: advanceArbitrary,
-    drafts: fc.array(draftArbitrary, { maxLength: 6, size: 'max' }),
+    drafts: fc.array(draft, { maxLength: 6, size: 'max' }),
   });
   const entries = fc.array(entry, { minLength: 1, maxLength: entriesMax, size: 'max' });
   return fc.record({
+    kind: fc.constant(kind),
     settings: settingsArbitrary,
     gridMs: gridArbitrary,
     startMs: startArbitrary,

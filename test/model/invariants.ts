@@ -81,6 +81,14 @@ export class InvariantChecker {
       case EventKind.Fenced:
         demand(event.cause === OutcomeCode.StaleToken, 'a guard refuses stale tokens', event);
         break;
+      case EventKind.Access:
+      case EventKind.Settings:
+        // Only a reader of every lock may see them.
+        demand(name === '' && event.cause === 0, 'a change of access has no name', event);
+        break;
+      case EventKind.Read:
+        demand(event.cause === 0, 'a read was not refused', event);
+        break;
       case EventKind.Expelled:
         demand(
           event.name === '' && event.cause === LeaseEnd.Forced,

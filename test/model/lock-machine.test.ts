@@ -22,7 +22,7 @@ t.setTimeout(0);
 t.test('the machine does what the rules say, and keeps its invariants', async (t) => {
   const coverage = new Coverage();
   const runs = runsOr(RUNS_SMOKE);
-  checkLogs(t, runs, ENTRIES_MAX, (log) => {
+  checkLogs(t, runs, ENTRIES_MAX, 'locks', (log) => {
     const comparison = new Comparison(log);
     for (const entry of log.entries) comparison.applyEntry(entry, coverage);
     coverage.addPaths(comparison.naive.paths);

@@ -6,6 +6,7 @@ import { CommandKind } from '../../src/schema/commands.js';
 import { OutcomeCode } from '../../src/schema/errors.js';
 import { EventKind, LeaseEnd } from '../../src/schema/events.js';
 import type { ModelCommand, ModelOutcome } from './model-types.js';
+import { changeAccess } from './naive-access.js';
 import type { NaiveMachine } from './naive-machine.js';
 import { type DisabledRule, type LeaseRecord, leaseDeadline } from './naive-records.js';
 
@@ -14,7 +15,7 @@ type Fields = Partial<ModelOutcome>;
 /** The most rules that stand at once. */
 const RULES_MAX = 256;
 
-/** Carries out one of the five; what is not Ok leaves a refused event. */
+/** Carries out an operator's or a guard's command; what is not Ok leaves a refused event. */
 export function answerAdmin(machine: NaiveMachine, command: ModelCommand): Fields {
   const { name = '', principal } = command;
   const fields = execute(machine, command);
@@ -45,7 +46,7 @@ function execute(machine: NaiveMachine, command: ModelCommand): Fields {
     case CommandKind.ReportRefusal:
       return reportRefusal(machine, command);
     default:
-      throw new Error(`the model has no command ${command.kind}`);
+      return changeAccess(machine, command);
   }
 }
 

@@ -14,6 +14,7 @@ import {
   type ModelTarget,
   outcomeOf,
 } from './model-types.js';
+import { addNote, mayUse } from './naive-access.js';
 import { answerAdmin, changeMembers } from './naive-admin.js';
 import type { NaiveMachine } from './naive-machine.js';
 import {
@@ -68,6 +69,8 @@ function answer(machine: NaiveMachine, command: ModelCommand, request: RequestRe
       return changeSettings(machine, command);
     case CommandKind.ChangeMembers:
       return changeMembers(machine, command);
+    case CommandKind.Note:
+      return addNote(machine, command);
     default:
       return answerAdmin(machine, command);
   }
@@ -217,22 +220,22 @@ function busy(machine: NaiveMachine, name: string): Fields {
   };
 }
 
-/** STALE_LEASE with how the lease ended; another principal's lease is unknown. */
+/** STALE_LEASE with how the lease ended; a lease that the caller may not use is unknown. */
 function stale(machine: NaiveMachine, command: ModelCommand): Fields {
-  const ended = machine.ended.find(
-    ({ token, principal }) => token === command.lease && principal === command.principal,
-  );
+  const ended = machine.ended.find(({ token, principal }) => {
+    return token === command.lease && mayUse(machine, principal, command.principal);
+  });
   const code = OutcomeCode.StaleLease;
   if (ended === undefined) return { code };
   return { code, cause: ended.how, revision: ended.revision };
 }
 
-/** The live lease that the command names, of its own principal; an overdue one is ended first. */
+/** The live lease that the command names, if it may use it; an overdue one is ended first. */
 function findLease(machine: NaiveMachine, command: ModelCommand): LeaseRecord | undefined {
   const find = (): LeaseRecord | undefined =>
-    machine.leases.find(
-      ({ token, principal }) => token === command.lease && principal === command.principal,
-    );
+    machine.leases.find(({ token, principal }) => {
+      return token === command.lease && mayUse(machine, principal, command.principal);
+    });
   const found = find();
   if (found !== undefined) machine.settleLease(found.token);
   return find();

@@ -18,8 +18,10 @@ import {
 } from './model-types.js';
 import { executeCommand } from './naive-commands.js';
 import {
+  type AccessState,
   type DisabledRule,
   type EndedLease,
+  emptyAccess,
   isTimedOut,
   type LeaseRecord,
   type LockRecord,
@@ -57,6 +59,7 @@ export class NaiveMachine {
   ended: EndedLease[] = [];
   /** What is disabled, oldest first. */
   rules: DisabledRule[] = [];
+  access: AccessState = emptyAccess();
   /** How often each path of the rules was taken, by a name for it. */
   readonly paths = new Map<string, number>();
   private events: ModelEvent[] = [];

@@ -99,3 +99,40 @@ export function waitDeadline(wait: WaitRecord): number {
 export function isTimedOut(wait: WaitRecord): boolean {
   return wait.queued + wait.waitMs <= waitCarriedUntil(wait);
 }
+
+export interface Principal {
+  readonly number: number;
+  tenant: string;
+  roles: string[];
+  tokens: { readonly hash: string; readonly expiresAt: number }[];
+}
+
+export interface AccessState {
+  isEnabled: boolean;
+  anonymousRole: string;
+  isTlsRequired: boolean;
+  /** 0 for the default. */
+  sessionResultsMax: number;
+  /** The number of the newest principal; 1 is the built-in one. */
+  lastNumber: number;
+  readonly principals: Map<string, Principal>;
+  /** The names of removed principals, by their numbers. */
+  readonly former: Map<string, string>;
+  /** By role, the verbs of each prefix. */
+  readonly roles: Map<string, Map<string, string[]>>;
+  /** By `scope:subject`. */
+  readonly quotas: Map<string, Record<string, number>>;
+}
+
+export function emptyAccess(): AccessState {
+  const switches = { isEnabled: false, anonymousRole: '', isTlsRequired: false };
+  const maps = { principals: new Map(), former: new Map(), roles: new Map(), quotas: new Map() };
+  return { ...switches, sessionResultsMax: 0, lastNumber: 1, ...maps };
+}
+
+/** Equal texts are equal states, in whichever order their maps were filled. */
+export function accessText(access: AccessState): string {
+  return JSON.stringify(access, (_, value: unknown) => {
+    return value instanceof Map ? [...value].sort(([a], [b]) => (a < b ? -1 : 1)) : value;
+  });
+}

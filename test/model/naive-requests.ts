@@ -6,6 +6,7 @@
 import { CommandKind } from '../../src/schema/commands.js';
 import { OutcomeCode } from '../../src/schema/errors.js';
 import { type ModelCommand, type ModelOutcome, outcomeOf } from './model-types.js';
+import { mayUse } from './naive-access.js';
 import type { NaiveMachine } from './naive-machine.js';
 import type { RequestRecord, SessionRecord } from './naive-records.js';
 
@@ -43,13 +44,14 @@ export function freeResultDeadAt(machine: NaiveMachine, request: RequestRecord):
   return Math.max(machine.now + machine.settings.resultRetentionMs, request.notAfter);
 }
 
-/** The session that `command` names, of its own principal and not forgotten. */
+/** The session that `command` names, if it may use it and it is not forgotten. */
 export function findSession(
   machine: NaiveMachine,
   command: ModelCommand,
 ): SessionRecord | undefined {
   const session = machine.sessions.find(({ number }) => number === command.session);
-  if (session === undefined || session.principal !== command.principal) return undefined;
+  if (session === undefined) return undefined;
+  if (!mayUse(machine, session.principal, command.principal)) return undefined;
   machine.expireSessionIfDue(session);
   const isForgotten = session.state !== 'live' && machine.now >= session.deadAt;
   if (!isForgotten) return session;
@@ -208,6 +210,7 @@ const UNNAMED_KINDS = new Set<number>([
   CommandKind.Renew,
   CommandKind.SessionRenew,
   CommandKind.KeepWaits,
+  CommandKind.Note,
 ]);
 const NOT_STORED_CODES = new Set<number>([
   OutcomeCode.RequestForgotten,

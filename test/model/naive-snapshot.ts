@@ -4,8 +4,9 @@
  */
 
 import { type ModelCommand, type ModelLookup, outcomeOf } from './model-types.js';
+import { mayUse } from './naive-access.js';
 import type { NaiveMachine } from './naive-machine.js';
-import type { RequestRecord, SessionRecord } from './naive-records.js';
+import { accessText, type RequestRecord, type SessionRecord } from './naive-records.js';
 import { keyOfFree } from './naive-requests.js';
 
 /** Below this feature level no digest tells of a session's mark. */
@@ -32,7 +33,8 @@ export function snapshotOf(machine: NaiveMachine): string {
   const free = [...machine.free].sort(([a], [b]) => (a < b ? -1 : 1));
   const rules = [...machine.rules].sort((a, b) => a.revision - b.revision);
   const counters = { settings, revision, sharedFloor, sessionsOpened, featureLevel };
-  return JSON.stringify([counters, byName, leases, waits, sessions, free, ended, rules]);
+  const access = accessText(machine.access);
+  return JSON.stringify([counters, byName, leases, waits, sessions, free, ended, rules, access]);
 }
 
 function lookUpRecord(record: RequestRecord): ModelLookup {
@@ -51,7 +53,7 @@ export function lookUp(machine: NaiveMachine, command: ModelCommand): ModelLooku
     return record === undefined || machine.now >= record.deadAt ? unknown : lookUpRecord(record);
   }
   const session = machine.sessions.find(({ number }) => number === command.session);
-  if (session === undefined || session.principal !== principal) return unknown;
+  if (session === undefined || !mayUse(machine, session.principal, principal)) return unknown;
   if (session.state !== 'live' && machine.now >= session.deadAt) return unknown;
   const record = session.table.get(request.sequence);
   if (record !== undefined) return lookUpRecord(record);

@@ -25,7 +25,7 @@ async function compareBuilds(t: Test): Promise<void> {
   const OldMachine = Reflect.get(older as object, 'ProductionMachine') as typeof ProductionMachine;
   t.not(OldMachine, ProductionMachine, 'two builds');
   let rows = 0;
-  checkLogs(t, runsOr(RUNS_SMOKE), ENTRIES_MAX, (log) => {
+  checkLogs(t, runsOr(RUNS_SMOKE), ENTRIES_MAX, 'locks', (log) => {
     const comparison = new Comparison(log);
     for (const entry of log.entries) comparison.applyEntry(entry, new Coverage());
     const now = new ProductionMachine(log.settings);

@@ -22,6 +22,7 @@ import type {
   ModelOutcome,
   ModelStep,
 } from './model-types.js';
+import { checkUsage } from './production-views.js';
 
 const decoder = new TextDecoder('utf-8', { fatal: true });
 const encoder = new TextEncoder();
@@ -59,7 +60,7 @@ class Symbols {
 
 /** One production machine that applies one log. */
 export class ProductionMachine {
-  private machine: LockMachine;
+  machine: LockMachine;
   private readonly symbols = new Symbols();
   private readonly command = new Command();
   private readonly outcome = new Outcome();
@@ -80,7 +81,7 @@ export class ProductionMachine {
 
   /**
    * Goes on with a machine that was restored from this one's snapshot, with other hash seeds.
-   * Returns the chunks. Throws when the rows are refused or the digest differs.
+   * Returns the chunks. Throws when the rows are refused, or the digest or the usage differs.
    */
   restart(chunkBytes: number, rowsAtOnce: number): Uint8Array[] {
     const chunks = this.snapshot(chunkBytes);
@@ -96,6 +97,7 @@ export class ProductionMachine {
     if (JSON.stringify(this.machine.counts) !== JSON.stringify(restored.counts)) {
       throw new Error(`counts ${JSON.stringify(restored.counts)}`);
     }
+    checkUsage(restored);
     this.machine = restored;
     return chunks;
   }

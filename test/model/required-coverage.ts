@@ -246,3 +246,45 @@ const PATHS: readonly string[] = [
 
 /** All of them. */
 export const REQUIRED: readonly string[] = [...ANSWERS, ...EVENTS, ...PATHS];
+
+/** Each command of feature level 4 that stores a result, with the fields that it is refused for. */
+const ACCESS_REFUSALS: Readonly<Record<string, readonly string[]>> = {
+  PrincipalSet: ['principal', 'tenant', 'roles', 'administrators'],
+  PrincipalRemove: ['principal', 'administrators'],
+  TokenAdd: ['principal', 'token_hash'],
+  TokenRevoke: ['token_id', 'administrators'],
+  RoleGrant: ['role', 'verbs', 'prefix'],
+  RoleRevoke: ['role', 'verbs', 'prefix', 'administrators'],
+  RoleRemove: ['role'],
+  AuthEnable: ['anonymous_role', 'administrators'],
+  AuthDisable: [],
+  QuotaSet: [
+    'scope',
+    'subject',
+    'leases',
+    'waits',
+    'sessions',
+    'watches',
+    'results',
+    'connections',
+  ],
+  SettingsSet: ['changes', 'administrators'],
+};
+
+/** What the logs with access commands must reach. */
+export const REQUIRED_FOR_ACCESS: readonly string[] = [
+  ...Object.entries(ACCESS_REFUSALS).flatMap(([command, fields]) => [
+    ...['Ok', 'Ok replay', 'RequestMismatch', 'Limit request'].map((end) => `${command} ${end}`),
+    ...fields.map((field) => `${command} BadRequest ${field}`),
+  ]),
+  'PrincipalSet Limit roles',
+  'Note Ok',
+  'Note Forbidden',
+  ...['Access', 'Settings', 'Read'].map((kind) => `event ${kind}`),
+  ...['BadRequest', 'Limit', 'Forbidden'].map((code) => `event Refused ${code}`),
+  'an access command changed nothing',
+  'an administrator without a token is enough',
+  ...['on', 'off'].flatMap((is) => [`another's used, auth ${is}`, `another's refused, auth ${is}`]),
+  ...[1, 2, 3].map((reserve) => `stored in reserve ${reserve}`),
+  ...[0, 1, 2, 3].map((reserves) => `full for ${reserves} reserves`),
+];

@@ -11,6 +11,7 @@ import { type Draft, HUGE, NAMES, OTHER_PRINCIPAL } from './drafts.js';
 import type { ModelCommand, ModelOutcome, ModelRequest, ModelTarget } from './model-types.js';
 import type { NaiveMachine } from './naive-machine.js';
 import { leaseDeadline, waitDeadline } from './naive-records.js';
+import { accessCommandOf } from './resolve-access.js';
 import {
   alterAdmin,
   disableOf,
@@ -218,6 +219,9 @@ function settingsOf(draft: Draft): ModelCommand {
 }
 
 function alter(command: ModelCommand, draft: Draft): ModelCommand {
+  if (command.access?.subject !== undefined) {
+    return { ...command, access: { ...command.access, subject: 'other' } };
+  }
   if (command.kind >= CommandKind.ForceRelease) return alterAdmin(command, draft);
   switch (draft.freeId % 6) {
     case 0:
@@ -332,6 +336,7 @@ export function resolveDraft(
   const named = pickRequest(machine, history, draft);
   const session = pickSession(machine, draft);
   const id = draft.style === 'none' ? `r${draft.freeId}` : history.freshId();
+  if (draft.access !== undefined) return accessCommandOf(machine.access, draft, id);
   // Sessions outlive most of their leases and waits, so that those are met overdue in a live one.
   const isShort = ttlMs === undefined || draft.name === 1;
   const longer = isShort ? ttlMs : ttlMs * 3;

@@ -1,0 +1,74 @@
+/** Reads the production machine's access state in the model's terms, and recounts its usage. */
+
+import type { AccessTable } from '../../src/core/locks/access/access-table.js';
+import type { LockMachine } from '../../src/core/locks/lock-machine.js';
+import type { MachineState } from '../../src/core/locks/machine-state.js';
+import { SessionState } from '../../src/core/locks/tables/session-table.js';
+import { NONE, type Table } from '../../src/core/locks/tables/table.js';
+import { PrincipalCounts } from '../../src/core/locks/tables/usage.js';
+import { accessText, emptyAccess } from './naive-records.js';
+
+function utf8(byteText: string): string {
+  return Buffer.from(byteText, 'latin1').toString();
+}
+
+/** Comparable with the model's accessText. Throws if an index disagrees with the records. */
+export function accessTextOf(table: AccessTable): string {
+  const { isAuthEnabled: isEnabled, lastPrincipal: lastNumber, ...same } = table.cluster;
+  const access = { ...emptyAccess(), isEnabled, lastNumber, ...same };
+  for (const [name, { number, tenant, roles, tokens }] of table.all('principal')) {
+    access.principals.set(name, { number, tenant, roles: [...roles], tokens: [...tokens] });
+    const owners = tokens.map(({ hash }) => table.ownerOfToken(hash.slice(0, 16)));
+    if ([table.nameOf(number), ...owners].some((found) => found !== name)) {
+      throw new Error(`the principal ${name} is not found by its number or a token`);
+    }
+  }
+  for (const [number] of table.all('former')) {
+    access.former.set(number, table.nameOf(Number(number)) ?? '');
+  }
+  for (const [name, { rules }] of table.all('role')) {
+    access.roles.set(name, new Map(rules.map(({ prefix, verbs }) => [utf8(prefix), [...verbs]])));
+  }
+  for (const [key, quota] of table.all('quota')) access.quotas.set(utf8(key), { ...quota });
+  const texts = Object.entries(table.texts).map(([key, text]) => key + text);
+  if (table.count !== texts.length || table.bytes !== texts.join('').length) {
+    throw new Error(`the access table counts ${table.count} records of ${table.bytes} bytes`);
+  }
+  return accessText(access);
+}
+
+function liveSlots(table: Table): number[] {
+  const slots = Array.from({ length: table.slots.highest + 1 }, (_, slot) => slot);
+  return slots.filter((slot) => table.isLive(slot));
+}
+
+/** Throws unless the machine's usage equals a recount of its tables. */
+export function checkUsage(machine: LockMachine): void {
+  const { leases, waits, sessions, results, store, usage } = Reflect.get(
+    machine,
+    'state',
+  ) as MachineState;
+  const known = Reflect.get(usage, 'principals') as Map<number, PrincipalCounts>;
+  const counted = new Map([...known.keys()].map((principal) => [principal, new PrincipalCounts()]));
+  const totals = { freeResults: 0, sessionResults: 0 };
+  const of = (principal = -1): PrincipalCounts => {
+    const counts = counted.get(principal);
+    if (counts === undefined) throw new Error(`no usage of the principal ${principal}`);
+    return counts;
+  };
+  for (const slot of liveSlots(leases)) of(leases.principal[slot]).leases += 1;
+  for (const slot of liveSlots(waits)) of(waits.principal[slot]).waits += 1;
+  for (const slot of liveSlots(sessions)) {
+    if (sessions.state[slot] === SessionState.Live) of(sessions.principal[slot]).sessions += 1;
+  }
+  for (const slot of liveSlots(results)) {
+    const blob = results.blob[slot] as number;
+    const units = 1 + Math.floor((blob === 0 ? 0 : store.lengthOf(blob)) / 256);
+    const kind = results.session[slot] === NONE ? 'freeResults' : 'sessionResults';
+    of(results.principal[slot])[kind] += units;
+    totals[kind] += units;
+  }
+  const got = JSON.stringify([usage.freeResults, usage.sessionResults, ...known]);
+  const wanted = JSON.stringify([totals.freeResults, totals.sessionResults, ...counted]);
+  if (got !== wanted) throw new Error(`the usage is ${got}, a recount gives ${wanted}`);
+}
