@@ -14,6 +14,7 @@ import { COMMAND_ROWS } from '../schema/commands.js';
 import { LeaseEnd } from '../schema/events.js';
 import type { ScrubStatus } from '../storage/scrub/scrub-status.js';
 import { codeName, leaseEndName } from '../views/event-json.js';
+import { type TransportReadings, transportFamilies } from './security/transport-metrics.js';
 import { type EncryptionStatus, encryptionFamilies } from './shard/encryption.js';
 import type { SpanCounts } from './tracing/span-export.js';
 
@@ -37,6 +38,7 @@ export interface NodeReadings {
   readonly notesDropped: number;
   /** One zone has more than half of the voters. */
   readonly hasZoneMajority: boolean;
+  readonly transport: TransportReadings;
 }
 
 export interface MeasuredReplica {
@@ -292,6 +294,7 @@ export function metricValuesOf(replica: MeasuredReplica, readings: NodeReadings)
       ...nodeFamilies(replica, readings),
       ...scrubFamilies(readings.scrub),
       ...encryptionFamilies(readings.encryption),
+      ...transportFamilies(readings.transport),
       ...outsideFamilies(status, readings),
     ],
   };

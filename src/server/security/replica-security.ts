@@ -1,8 +1,10 @@
 /** Gives the replica's authentication its hashes, clock and log, and its way to the leader. */
-import { isIP } from 'node:net';
+
 import type { Forwarding } from '../../gateway/upstream/leader-upstream.js';
 import type { LeaderAwareReplica } from '../../gateway/upstream/upstream-pool.js';
 import { hashToken } from '../../net/bearer-token.js';
+import { isLoopback } from '../../net/dial.js';
+import type { PeerLinks } from '../../net/peers/peer-links.js';
 import { RateLimitedLog } from '../../net/peers/rate-limited-log.js';
 import type { Logger } from '../../observe/logger.js';
 import type { Origin } from '../../replica/access/origin.js';
@@ -13,35 +15,28 @@ import type { PackValue } from '../../wire/msgpack/writer.js';
 import type { ServeOptions } from '../serve-options.js';
 import { NodeRequests } from './node-requests.js';
 import { submitRecoveryToken } from './recovery-token.js';
-
-function isLoopback(host: string): boolean {
-  return isIP(host) === 0 ? host === 'localhost' : host.startsWith('127.') || host === '::1';
-}
-
-export interface ReplicaSecurityOptions {
-  readonly serve: ServeOptions;
-  readonly wasAuthEnabled: boolean;
-  readonly plainMembers: () => readonly number[];
-  readonly logger: Logger;
-}
+import type { TransportSecurity } from './transport-security.js';
 
 export class ReplicaSecurity implements SecurityPort {
   readonly wasAuthEnabled: boolean;
-  readonly plainMembers: () => readonly number[];
   /** Audit notes that were not logged. */
   notesDropped = 0;
   private requests: NodeRequests | null = null;
   private readonly log: RateLimitedLog;
 
-  constructor(private readonly options: ReplicaSecurityOptions) {
-    this.wasAuthEnabled = options.wasAuthEnabled;
-    this.plainMembers = options.plainMembers;
-    this.log = new RateLimitedLog((text) => options.logger.warn({}, text));
+  constructor(
+    private readonly serve: ServeOptions,
+    private readonly transport: TransportSecurity,
+    private readonly links: PeerLinks,
+    private readonly logger: Logger,
+  ) {
+    this.wasAuthEnabled = transport.wasAuthEnabled;
+    this.log = new RateLimitedLog((text) => logger.warn({}, text));
   }
 
   /** Call it before the client ports open. */
   start(replica: LeaderAwareReplica, forwarding: Forwarding): void {
-    const { serve, logger } = this.options;
+    const { serve, logger } = this;
     this.requests = new NodeRequests(replica, serve.nodeId, forwarding);
     submitRecoveryToken(serve.dataFolder, serve.nodeId, this.requests, logger).catch(
       (error: Error) => logger.error({}, `the recovery token cannot be used: ${error.message}`),
@@ -61,10 +56,15 @@ export class ReplicaSecurity implements SecurityPort {
   }
 
   exposedAddress(memberAddresses: readonly string[]): string | null {
-    const { client, http, peer } = this.options.serve;
+    const { client, http, peer } = this.serve;
     const endpoints = [...memberAddresses.map(parseEndpoint), client, http, peer];
     const exposed = endpoints.find((endpoint) => endpoint !== null && !isLoopback(endpoint.host));
     return exposed ? formatEndpoint(exposed) : null;
+  }
+
+  plainMembers(): readonly number[] {
+    const own = this.transport.certificate === null ? [this.serve.nodeId] : [];
+    return [...own, ...this.links.insecureMembers].sort((left, right) => left - right);
   }
 
   submit(operation: PackValue[]): void {
