@@ -7,9 +7,12 @@ import type { Verdict } from './checkers/verdict.js';
 import { Faults } from './faults.js';
 import { History } from './history.js';
 import { drawPlan, type Plan } from './plan.js';
+import { SimAccessOperator } from './sim-access-operator.js';
 import { SimCluster } from './sim-cluster.js';
 import { SimMemberOperator } from './sim-member-operator.js';
 import { SimOperator } from './sim-operator.js';
+import { AccessHistory } from './sim-security.js';
+import { Keyring, SimTenant } from './sim-tenant.js';
 import { SimWorker } from './sim-worker.js';
 import { type TraceNote, traceOf } from './trace.js';
 import { withoutWallClock } from './wall-clock.js';
@@ -22,6 +25,7 @@ const ANSWERS_US_MAX = 20 * SECOND_US;
 /** Far more events than a seed needs; reaching this means a livelock. */
 const EVENTS_MAX = 2_000_000;
 const AGREES_US_MAX = 5 * SECOND_US;
+const TENANT_CALLERS = 4;
 
 export interface ChaosResult {
   readonly seed: number;
@@ -56,7 +60,8 @@ class ChaosRun {
   private readonly cluster: SimCluster;
   private readonly history = new History();
   private readonly faults: Faults;
-  private readonly workers: (SimWorker | SimOperator | SimMemberOperator)[] = [];
+  private readonly workers: Pick<SimWorker, 'start' | 'stop' | 'isIdle'>[] = [];
+  private readonly access: AccessHistory | undefined;
   private readonly members: SimMemberOperator;
   private readonly notes: TraceNote[] = [];
   private readonly problems: string[] = [];
@@ -73,6 +78,7 @@ class ChaosRun {
     this.addOperator(this.plan.workers + 1);
     this.members = new SimMemberOperator(this.cluster, this.plan.workers + 2, this.plan);
     if (this.plan.spares > 0) this.workers.push(this.members);
+    if (this.plan.hasAccess) this.access = this.addTenants(this.plan.workers + 3);
   }
 
   run(): ChaosResult {
@@ -139,7 +145,15 @@ class ChaosRun {
     const areClocksSound = !plan.areClocksWild;
     const { settings } = plan;
     const { stalls } = faults;
-    const run = { ledger, history, settings, stalls, healedUs, areClocksSound };
+    const run = {
+      ledger,
+      history,
+      access: this.access,
+      settings,
+      stalls,
+      healedUs,
+      areClocksSound,
+    };
     const verdicts: Verdict[] = checkRun(run);
     for (const verdict of verdicts) problems.push(...verdict.problems);
     const { entries } = ledger;
@@ -186,6 +200,16 @@ class ChaosRun {
   private addOperator(id: number): void {
     const { plan, cluster, history } = this;
     if (plan.hasOperator) this.workers.push(new SimOperator(cluster, history, id, plan));
+  }
+
+  private addTenants(firstId: number): AccessHistory {
+    const { plan, cluster, workers } = this;
+    const [access, keyring] = [new AccessHistory(), new Keyring()];
+    for (let at = 0; at < TENANT_CALLERS; at += 1) {
+      workers.push(new SimTenant(cluster, access, keyring, firstId + at, plan));
+    }
+    workers.push(new SimAccessOperator(cluster, access, keyring, firstId + TENANT_CALLERS, plan));
+    return access;
   }
 
   private drawRate(): number {

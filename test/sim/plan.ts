@@ -46,6 +46,8 @@ export interface Plan {
   readonly notAfter: NotAfterPlan;
   /** An operator forces, disables and expels, and a guard reports. */
   readonly hasOperator: boolean;
+  /** An administrator turns authentication on and changes it, and tenants present tokens. */
+  readonly hasAccess: boolean;
   /** An operator adds, promotes and removes members; so many nodes wait to be added. */
   readonly spares: number;
   /** Nodes start at an older feature level, and upgrade at their next restart. */
@@ -91,8 +93,12 @@ export const MEMBERS_EVERY = 4;
 const FULL_DISKS_EVERY = 5;
 /** Not drawn either. In these seeds a turn applies one step, so most entries pause. */
 const PAUSES_EVERY = 7;
+/** Not drawn either. A prime, so that these seeds meet every other kind. */
+export const ACCESS_EVERY = 11;
+/** Time for an administrator to set up principals, on top of the drawn length of a run. */
+const ACCESS_SETUP_MS = 2_000;
 const SPARES = 2;
-/** Some of those in which members do not change: that needs a higher feature level. */
+/** Some of those in which neither members nor access change: that needs a higher feature level. */
 const UPGRADE_EVERY = 4;
 
 function pick<T>(world: World, of: readonly T[]): T {
@@ -143,6 +149,7 @@ function drawShortLog(world: World): LogPlan {
 export function drawPlan(seed: number, world: World): Plan {
   const huntsTails = seed % TAILS_EVERY === TAILS_EVERY - 1 || seed % MEMBER_TAILS_EVERY === 0;
   const areClocksWild = seed % WILD_EVERY === WILD_EVERY - 1;
+  const hasAccess = seed % ACCESS_EVERY === 0;
   const isFar = world.chance(0.15);
   const isSlow = world.chance(0.2);
   const hasShortTtl = world.chance(0.25);
@@ -162,7 +169,7 @@ export function drawPlan(seed: number, world: World): Plan {
     applyStepsMax: seed % PAUSES_EVERY === 3 ? 1 : Number.POSITIVE_INFINITY,
     huntsSnapshots: world.chance(0.5),
     workers: world.between(5, 10),
-    chaosMs: world.between(2_000, 5_500),
+    chaosMs: world.between(2_000, 5_500) + (hasAccess ? ACCESS_SETUP_MS : 0),
     faultGapUs: [50_000, world.between(300_000, 2_500_000)],
     huntsLeaders: seed % HUNT_EVERY === HUNT_EVERY - 2,
     huntsTails,
@@ -171,11 +178,12 @@ export function drawPlan(seed: number, world: World): Plan {
     waitMsMax: pick(world, [100, 2_000]),
     paceUs: [2_000, world.between(6_000, 30_000)],
     sessionTenths: world.prng.below(isNotAfterFar ? 5 : 11),
-    principals: world.chance(0.5) ? 2 : 1,
+    principals: world.chance(0.5) && !hasAccess ? 2 : 1,
     notAfter: isNotAfterFar ? FAR_NOT_AFTER : NEAR_NOT_AFTER,
     hasOperator: seed % OPERATOR_EVERY === 0,
+    hasAccess,
     spares: seed % MEMBERS_EVERY === 0 ? SPARES : 0,
-    upgrades: seed % UPGRADE_EVERY === 1,
+    upgrades: seed % UPGRADE_EVERY === 1 && !hasAccess,
     hasManyLocks: world.chance(0.25),
   };
 }

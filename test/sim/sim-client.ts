@@ -7,7 +7,7 @@ import { pooledCopy } from './sim-network.js';
 const packr = new Packr({ useRecords: false, variableMapSize: true });
 const unpackr = new Unpackr({ useRecords: false, int64AsType: 'number' });
 const DELAY_US = 60;
-const HELLO = [1, 1, 'sim', null] as const;
+const HELLO = [1, 1, 'sim'] as const;
 
 /** One decoded reply: [correlation, code, cluster time, replay, ...fields]. */
 export type Reply = readonly [number, number, number | null, boolean, ...unknown[]];
@@ -19,6 +19,12 @@ export class SimClient {
   private lastCorrelation = 0;
   /** One-way delay between client and node, µs, least and most. */
   delayUs: readonly [number, number] = [DELAY_US, DELAY_US];
+  /** The bearer token of its next connection. */
+  token: string | null = null;
+  /** It speaks as a member of the cluster. */
+  isNode = false;
+  /** The node has closed the connection. The client may go on sending, as a hostile one would. */
+  onClose: (node: SimNode) => void = () => undefined;
   /** Hears every reply but notices; without it they are kept in `replies`. */
   onReply: ((reply: Reply) => void) | null = null;
   /** Final and queued replies by correlation, in order of arrival. */
@@ -42,8 +48,8 @@ export class SimClient {
     return this.node?.nodeId ?? 0;
   }
 
-  /** Opens a connection to `node` and sends hello. */
-  connect(node: SimNode): void {
+  /** Opens a connection to `node` and sends hello. Returns the correlation of that. */
+  connect(node: SimNode): number {
     this.disconnect();
     const { world } = this.cluster;
     this.node = node;
@@ -56,14 +62,17 @@ export class SimClient {
         connection.out.clear();
         world.after(this.delay(), () => this.receive(connection, bytes));
       },
-      close: (): void => undefined,
+      close: (): void => {
+        if (connection === this.connection) this.onClose(node);
+      },
       pauseReading: (): void => undefined,
       resumeReading: (): void => undefined,
     };
     const connection: Connection = new Connection(this.id, this.principal, transport, 'sim');
+    connection.origin = { ...connection.origin, isMember: this.isNode };
     this.connection = connection;
     this.cluster.whenAwake(node, () => node.replica?.connectionOpened(connection));
-    this.send(HELLO);
+    return this.send([...HELLO, this.token, ...(this.isNode ? [null, true] : [])]);
   }
 
   /** The connection breaks: replies on their way are lost. */

@@ -16,6 +16,7 @@ import {
   type CompactionPolicy,
   DEFAULT_POLICY,
 } from '../../src/replica/snapshot/compaction-state.js';
+import type { ReplicaOptions } from '../../src/replica/state.js';
 import { FEATURE_LEVEL_MAX } from '../../src/schema/commands.js';
 import { FEATURE_LEVEL_FIRST } from '../../src/schema/define.js';
 import { defaultSettings, type Settings } from '../../src/schema/settings.js';
@@ -30,6 +31,7 @@ import { SimDisk } from './sim-disk.js';
 import { type OpenedSimLog, openSimLog, type SimLog } from './sim-log.js';
 import { type Acquaintance, acquaintanceOf, memberRecord, SimMembers } from './sim-members.js';
 import { SimNetwork } from './sim-network.js';
+import { simSecurity } from './sim-security.js';
 import { SimSnapshotSender } from './sim-snapshot-sender.js';
 import { SimSnapshots } from './sim-snapshots.js';
 import type { World } from './world.js';
@@ -90,6 +92,8 @@ export class SimNode {
   isRotten = false;
   /** What it says of its disk, MiB; 0: nothing. */
   freeMib = 0;
+  /** What its disk says: it enforced authentication when it last ran. */
+  wasAuthEnabled = false;
   /** Why it did not start, '' when it did. */
   refusal = '';
 
@@ -164,6 +168,8 @@ export class SimCluster {
   private readonly diskIds = new Map<string, Uint8Array>();
   /** Told of what happens to nodes, for traces. */
   onNote: (text: string) => void = () => undefined;
+  /** A node wants the leader to log an audit note. */
+  onSubmit: (operation: readonly unknown[]) => void = () => undefined;
   /** A node begins a step of a snapshot's job. */
   onSnapshotStep: (node: SimNode, kind: string) => void = () => undefined;
 
@@ -221,6 +227,7 @@ export class SimCluster {
     node.disk.media.clearFaults();
     node.isWiped = false;
     node.isDamaged = false;
+    node.wasAuthEnabled = false;
     node.standing = null;
     node.waiting = this.open(node);
     node.diskId = node.waiting?.diskId ?? new Uint8Array(0);
@@ -406,18 +413,7 @@ export class SimCluster {
       compaction: this.options.compaction ?? DEFAULT_POLICY,
       applyStepsMax: this.options.applyStepsMax ?? Number.POSITIVE_INFINITY,
       start,
-      peers: {
-        send: (message) => {
-          this.checkVote(node, message);
-          this.checkAcknowledgement(node, message);
-          this.network.send(message);
-        },
-        levelOf: (nodeId) => this.announcedBy(this.node(nodeId)),
-        flush: () => undefined,
-      },
-      clock: { nowUs: () => world.nowUs * node.clockRate },
-      entropy: { fill16: (target, offset) => this.fillRandom(target, offset) },
-      freeMib: () => node.freeMib,
+      ...this.portsOf(node),
       turn: { soon, after: (us) => world.after(us, () => isAlive() && soon()) },
     });
     const parts = node.adopt(replica);
@@ -439,6 +435,28 @@ export class SimCluster {
     if (start !== null) this.ledger.checkSnapshot(node.nodeId, start.machine);
     this.attach(node, parts, parts.machine);
     this.tick(node, isAlive);
+  }
+
+  private portsOf(node: SimNode) {
+    const { world } = this;
+    return {
+      peers: {
+        send: (message) => {
+          this.checkVote(node, message);
+          this.checkAcknowledgement(node, message);
+          this.network.send(message);
+        },
+        levelOf: (nodeId) => this.announcedBy(this.node(nodeId)),
+        flush: () => undefined,
+      },
+      clock: { nowUs: () => world.nowUs * node.clockRate },
+      entropy: { fill16: (target, offset) => this.fillRandom(target, offset) },
+      freeMib: () => node.freeMib,
+      security: simSecurity(world, node.wasAuthEnabled, (operation) => this.onSubmit(operation)),
+      onAccess: () => {
+        node.wasAuthEnabled = node.replica?.access.isAuthEnabled ?? node.wasAuthEnabled;
+      },
+    } satisfies Partial<ReplicaOptions>;
   }
 
   private attach(node: SimNode, { raft }: ReplicaParts, machine: LockMachine): void {

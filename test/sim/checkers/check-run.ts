@@ -5,6 +5,8 @@
 import type { Settings } from '../../../src/schema/settings.js';
 import type { History, Operation } from '../history.js';
 import type { Ledger } from '../ledger.js';
+import type { AccessHistory } from '../sim-security.js';
+import { checkAccess } from './access.js';
 import { checkAnswers } from './answers.js';
 import { checkDurability } from './durability.js';
 import { checkEventStream } from './event-stream.js';
@@ -32,6 +34,8 @@ const SOUND_RATE_MAX = 1.03;
 export interface FinishedRun {
   readonly ledger: Ledger;
   readonly history: History;
+  /** Only in a run with authentication. */
+  readonly access?: AccessHistory | undefined;
   readonly settings: Settings;
   readonly stalls: readonly Stall[];
   /** When the cluster was healed, µs. */
@@ -50,6 +54,7 @@ export function checkRun(run: FinishedRun): Verdict[] {
   const livesOf = ({ id }: Operation): number => lives.get(id) ?? 1;
   const events = entries.flatMap((entry) => entry.events);
   const verdicts = [
+    ...(run.access === undefined ? [] : [checkAccess(entries, run.access, settings)]),
     checkExclusion(events),
     checkTokens(history),
     checkTrespass(history),

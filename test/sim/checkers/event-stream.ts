@@ -8,6 +8,8 @@ import { Verdict } from './verdict.js';
 /** granted, ended, queued, left; disabled, enabled, refused, fenced, expelled. */
 const KIND_MAX = 9;
 const MEMBERS = 10;
+/** access, settings, read. */
+const [ACCESS, READ] = [11, 13];
 const LEFT = 4;
 const FENCED = 8;
 
@@ -16,6 +18,9 @@ function isWellFormed({ kind, token, place, cause, lock }: SeenEvent): boolean {
   if (kind <= 2) return token > 0 && lock !== '' && (kind === 2) === cause > 0;
   if (kind <= LEFT) return token === 0 && place > 0 && (kind === LEFT) === cause > 0;
   if (kind === MEMBERS) return lock === '' && token === 0 && place > 0 && cause > 0 && cause <= 3;
+  if (kind >= ACCESS && kind <= READ) {
+    return token + place + cause === 0 && (kind === READ || lock === '');
+  }
   if (kind === FENCED) return lock !== '' && cause > 0;
   if (token !== 0 || kind > KIND_MAX) return false;
   const isRule = kind <= 6;

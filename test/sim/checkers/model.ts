@@ -4,6 +4,7 @@
  */
 import type { Settings } from '../../../src/schema/settings.js';
 import {
+  type AccessFields,
   type ModelCommand,
   type ModelOutcome,
   type ModelRequest,
@@ -31,6 +32,32 @@ const CHANGE_MEMBERS = 61;
 const CHANGE_LEVEL = 2;
 const ADMIN = { forceRelease: 42, disable: 43, enable: 44, expireSession: 45, report: 46 } as const;
 const OK = 0;
+const NOTE = 75;
+const ACCESS_LEVEL = 4;
+const QUOTAS = [
+  'rate',
+  'leases',
+  'waits',
+  'sessions',
+  'watches',
+  'results',
+  'connections',
+] as const;
+/** The fields of each command of that level, in their order behind the head. */
+const ACCESS_FIELDS: Readonly<Record<number, readonly (keyof AccessFields)[]>> = {
+  64: ['subject', 'roles', 'tenant'],
+  65: ['subject'],
+  66: ['subject', 'tokenHash', 'expiresAt'],
+  67: ['subject'],
+  68: ['subject', 'verbs', 'rulePrefix'],
+  69: ['subject', 'verbs', 'rulePrefix'],
+  70: ['subject'],
+  71: ['roles', 'administrators'],
+  72: [],
+  73: ['scope', 'subject', ...QUOTAS.map((limit) => `${limit}Max` as const)],
+  74: ['changes'],
+  [NOTE]: ['caller', 'subject', 'code'],
+};
 
 function numberOf(value: unknown): number | undefined {
   return typeof value === 'number' ? value : undefined;
@@ -72,6 +99,7 @@ export class Reader {
       request: requestOf(request, acknowledged),
       session: session == null ? undefined : this.sessions.numberOf(hexOf(session)),
     };
+    if (head.kind in ACCESS_FIELDS) return { ...head, ...accessFields(fields) };
     switch (kind) {
       case KIND.acquire:
         return { ...head, ...acquireFields(fields) };
@@ -123,6 +151,18 @@ export class Reader {
 /** Who asks, and why. */
 function saidBy(actor: unknown, reason: unknown): Partial<ModelCommand> {
   return { owner: textOf(actor), metadata: textOf(reason) };
+}
+
+function accessFields(fields: readonly unknown[]): Partial<ModelCommand> {
+  const [kind, , , , , ...values] = fields;
+  const keys = ACCESS_FIELDS[kind as number] ?? [];
+  const pairs = keys.map((key, at) => {
+    const value = values[at];
+    return [key, key === 'tokenHash' ? hexOf(value) : (numberOf(value) ?? textOf(value))];
+  });
+  const [first, second] = values.slice(keys.length);
+  const rest = kind === NOTE ? { name: textOf(first) } : saidBy(first, second);
+  return { ...rest, access: Object.fromEntries(pairs) };
 }
 
 function reportFields(fields: readonly unknown[]): Partial<ModelCommand> {
@@ -198,7 +238,9 @@ function compareEntry(
   const wanted: ModelOutcome[] = [];
   for (const [at, operation] of operations.entries()) {
     const command = reader.commandOf(operation);
-    const isEarly = command.kind === CHANGE_MEMBERS && machine.featureLevel < CHANGE_LEVEL;
+    const isEarly =
+      (command.kind === CHANGE_MEMBERS && machine.featureLevel < CHANGE_LEVEL) ||
+      (command.access !== undefined && machine.featureLevel < ACCESS_LEVEL);
     if (!same(isEarly, false, 'logged above the feature level')) return false;
     const model = machine.applyCommand(command);
     wanted.push(model);

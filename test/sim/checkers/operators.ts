@@ -18,6 +18,8 @@ const DISABLE = 43;
 const ENABLE = 44;
 const EXPEL = 45;
 const REPORT = 46;
+/** The commands of feature level 4 begin here, and end with the audit note. */
+const [ACCESS, NOTE] = [64, 75];
 const FORCED = 5;
 const GRANTED = 1;
 const ENDED = 2;
@@ -67,6 +69,15 @@ function saidOf(fields: readonly unknown[], outcome: SeenOutcome): Attribution {
   return { kind, name, isPrefix, session, outcome };
 }
 
+/** A refused change of the access state, or a note of a refusal: each leaves a refused event. */
+function refusalOf(fields: readonly unknown[], outcome: SeenOutcome): Attribution[] {
+  const kind = fields[0] as number;
+  const code = kind === NOTE ? (fields[7] as number) : outcome.code;
+  const name = (kind === NOTE && textOf(fields[8])) || '';
+  const refusal = { kind, name, isPrefix: false, session: '', outcome: { ...outcome, code } };
+  return code === OK ? [] : [refusal];
+}
+
 function isDecidedById({ code, blob }: SeenOutcome): boolean {
   return BY_ID.has(code) || textOf(blob) === 'request' || textOf(blob) === 'not_after';
 }
@@ -93,6 +104,7 @@ class Follower {
       if (outcome === undefined || outcome.replay) continue;
       const kind = fields[0] as number;
       if (kind === ACQUIRE) this.onAcquire(fields, outcome);
+      if (kind >= ACCESS && !isDecidedById(outcome)) said.push(...refusalOf(fields, outcome));
       if (kind < FORCE || kind > REPORT || isDecidedById(outcome)) continue;
       const one = saidOf(fields, outcome);
       said.push(one);
@@ -161,7 +173,7 @@ class Follower {
       if (cause === FORCED) this.onForced(event, events[at + 1], queue, said);
     } else if (kind === EVENT.queued) queue.push(place);
     else if (kind === EVENT.left) remove(queue, place);
-    else if (kind !== MEMBERS) this.demandCommand(event, said); // those are in members.ts
+    else if (kind < MEMBERS) this.demandCommand(event, said); // see members.ts and model.ts
   }
 
   /** A lease ended by force: somebody asked for exactly that, and the first waiter has the lock. */

@@ -2,6 +2,7 @@
  * All bugs to plant in the product, one at a time. If one is not caught, fix the simulator and keep
  * the bug.
  */
+import { ACCESS_PLANTS } from './access-plants.js';
 import type { Patch } from './image.js';
 import { LOCK_PLANTS } from './lock-plants.js';
 import { MEMBER_PLANTS } from './member-plants.js';
@@ -28,4 +29,5 @@ export const PLANTS: readonly Plant[] = [
   ...LOCK_PLANTS,
   ...OPERATOR_PLANTS,
   ...MEMBER_PLANTS,
+  ...ACCESS_PLANTS,
 ];

@@ -1,0 +1,40 @@
+/** Bugs to plant in authentication and authorization. */
+import { ACCESS_EVERY } from '../plan.js';
+import type { Plant } from './plants.js';
+
+const BUGS: readonly Plant[] = [
+  {
+    name: 'access: a connection outlives the revocation of its token',
+    file: 'replica/access/review.ts',
+    find: '      disconnect(state, connection, 0);\n',
+    replace: '',
+  },
+  {
+    name: 'access: a connection keeps the verbs that it had at its hello',
+    file: 'replica/access/review.ts',
+    find: '    bind(state, connection, identity);\n    endForbiddenWatches',
+    replace:
+      '    if (identity.name !== connection.identity.name) bind(state, connection, identity);\n' +
+      '    endForbiddenWatches',
+  },
+  {
+    name: 'access: a follower refuses a token that it has not applied yet',
+    file: 'replica/access/hello.ts',
+    find: 'if (identity === NOBODY && tryConfirm(state, read)) return;',
+    replace: 'if (access.directory.isUnsure && tryConfirm(state, read)) return;',
+  },
+  {
+    name: 'access: a read is not authorized again at its read point',
+    file: 'replica/read/reads.ts',
+    find: 'if (!mayRunQuery(state, connection, row, read.query)) {',
+    replace: 'if (row.isLogged && !mayRunQuery(state, connection, row, read.query)) {',
+  },
+  {
+    name: 'access: every principal may use the leases and sessions of an older one',
+    file: 'core/locks/access/access-table.ts',
+    find: 'if (isAuthEnabled) return owner === PRINCIPAL_BUILT_IN;',
+    replace: 'if (isAuthEnabled) return owner < principal;',
+  },
+];
+
+export const ACCESS_PLANTS = BUGS.map((plant): Plant => ({ ...plant, every: ACCESS_EVERY }));

@@ -1,0 +1,50 @@
+/** The security port of a simulated node, and what a run's callers and their checker share. */
+import { createHash } from 'node:crypto';
+import type { SecurityPort } from '../../src/replica/ports.js';
+import type { World } from './world.js';
+
+export function hashOf(token: Uint8Array | string): string {
+  return createHash('sha256').update(token).digest('hex');
+}
+
+/** Every node has the same wall clock, which is 1 ms past 1970 when a run begins. */
+export function unixMsAt(trueUs: number): number {
+  return 1 + Math.floor(trueUs / 1_000);
+}
+
+/** All addresses count as loopback, and all members as connected by TLS. */
+export function simSecurity(
+  world: World,
+  wasAuthEnabled: boolean,
+  submit: SecurityPort['submit'],
+): SecurityPort {
+  return {
+    wasAuthEnabled,
+    hashToken: hashOf,
+    unixMs: () => unixMsAt(world.nowUs),
+    exposedAddress: () => null,
+    plainMembers: () => [],
+    submit,
+    onUnauthenticated: () => undefined,
+  };
+}
+
+/** One request of a caller with credentials. It is sent once. */
+export interface Attempt {
+  readonly kind: number;
+  /** Its request id, which no other attempt has; '' for a query. */
+  readonly id: string;
+  /** The lock of an acquire, a force-release or a get; else ''. */
+  readonly name: string;
+  /** The hash of the token that its connection presented; null for none. */
+  readonly tokenHash: string | null;
+  readonly sentUs: number;
+  /** `wasInTouch`: the node that refused a hello knew the current leader. */
+  reply?: { readonly code: number; readonly atUs: number; readonly wasInTouch: boolean };
+}
+
+export class AccessHistory {
+  readonly attempts: Attempt[] = [];
+  /** The changes that the operator was told of, in that order. */
+  readonly acknowledged: { readonly revision: number; readonly atUs: number }[] = [];
+}
