@@ -128,6 +128,17 @@ export class FedReplica {
     return connection.unanswered;
   }
 
+  /** Opens a connection that has presented the token with this hash, and sends nothing. */
+  connect(tokenHash: string): Connection {
+    const nothing = (): void => undefined;
+    const transport = { flush: nothing, close: nothing, backlogBytes: 0 } as Transport;
+    const connection = new Connection(1, PRINCIPAL, transport, 'local');
+    connection.credential = { ...connection.credential, tokenHash };
+    connection.hasHandshake = true;
+    this.replica.connectionOpened(connection);
+    return connection;
+  }
+
   private commit(): void {
     const entropy = Uint8Array.from({ length: ENTROPY_BYTES }, () => this.prng.below(256));
     const data = this.writer.close(this.stampMs, this.featureLevel, entropy);

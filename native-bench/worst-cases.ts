@@ -3,6 +3,7 @@
  * a state of `size` leases or waits, and names the phases whose turns are to be measured.
  */
 
+import { ACCESS_RECORDS_MAX } from '../src/core/locks/access/records.js';
 import { DISABLED_NAMES_MAX } from '../src/core/locks/commands/admin.js';
 import {
   BATCH_OPERATIONS_MAX,
@@ -12,6 +13,7 @@ import {
   WATCHES_MAX,
 } from '../src/limits.js';
 import { CommandKind, Commands, FEATURE_LEVEL_MAX } from '../src/schema/commands.js';
+import type { CommandRow } from '../src/schema/define.js';
 import { defaultSettings } from '../src/schema/settings.js';
 import { operationOf } from '../src/wire/client/encode.js';
 import type { PackValue } from '../src/wire/msgpack/writer.js';
@@ -30,6 +32,8 @@ const READS = 256;
 const QUEUES = 20;
 const WATCHES_EACH = 50;
 const BURST_EVENTS = 256;
+const CONNECTIONS = 10_000;
+const ACCESS_CHANGES = 16;
 const WHY = { actor: 'bench', reason: 'worst case' };
 
 function demand(holds: boolean, what: string): void {
@@ -186,6 +190,49 @@ const manyWatches: WorstCase = (node, size, phase) => {
   demand(told === connections * WATCHES_EACH * BURST_EVENTS, 'each watch gets each event');
 };
 
+/** Every principal has a role of its own, so no two share their rights. */
+const fullAccessTable: WorstCase = (node, size, phase) => {
+  const { access } = node.machine;
+  const principals = Math.min(size / 24, ACCESS_RECORDS_MAX / 2 - 1);
+  const hashOf = (at: number): string => at.toString(16).padStart(16, '0').repeat(4);
+  let requests = 0;
+  const change = (row: CommandRow, count: number, fieldsAt: (at: number) => object): void =>
+    node.apply(count, (at) => {
+      requests += 1;
+      return operationOf(row, { ...fieldsAt(at), ...WHY } as never, { request: `c${requests}` });
+    });
+  phase('the access table fills', () => {
+    const rule = { verbs: 'lock,watch,list' };
+    change(Commands.RoleGrant, principals, (at) => {
+      return { subject: `r${at}`, ...rule, rulePrefix: `tenant-${at}/` };
+    });
+    change(Commands.PrincipalSet, principals, (at) => {
+      return { subject: `p${at}`, roles: at === principals - 1 ? 'admin' : `r${at}` };
+    });
+    change(Commands.TokenAdd, principals, (at) => {
+      return { subject: `p${at}`, tokenHash: Buffer.from(hashOf(at), 'hex') };
+    });
+  });
+  const connections = Array.from({ length: Math.min(size / 24, CONNECTIONS) }, (_, at) =>
+    node.connect(hashOf(at % principals)),
+  );
+  phase('authentication is turned on, 10,000 connections', () => {
+    change(Commands.AuthEnable, 1, () => ({}));
+  });
+  const named = (): number =>
+    connections.filter(({ identity }) => identity.kind === 'named').length;
+  demand(access.count === 2 * principals + 1, 'the table is full');
+  demand(named() === connections.length, 'every connection is authenticated');
+  phase('tokens are revoked in a full table, 10,000 connections', () => {
+    change(Commands.TokenRevoke, ACCESS_CHANGES, (at) => ({ subject: hashOf(at).slice(0, 16) }));
+  });
+  demand(named() <= connections.length - ACCESS_CHANGES, 'their connections are closed');
+  phase('a role changes in a full table, 10,000 connections', () => {
+    change(Commands.RoleRevoke, 1, () => ({ subject: 'r20', rulePrefix: 'tenant-20/' }));
+  });
+  demand(connections[20]?.identity.rights.has('lock') === false, 'its connection loses the verb');
+};
+
 export const WORST_CASES: readonly WorstCase[] = [
   largeSession,
   massExpiry,
@@ -194,4 +241,5 @@ export const WORST_CASES: readonly WorstCase[] = [
   largeRecords,
   levelRise,
   manyWatches,
+  fullAccessTable,
 ];

@@ -12,6 +12,7 @@ import { HEAD_ROWS, QUEUED_FIELDS } from '../../src/schema/fields.js';
 import { codeName, eventOf, leaseEndName } from '../../src/views/event-json.js';
 import { SimClient } from '../sim/sim-client.js';
 import { SimCluster, type SimNode } from '../sim/sim-cluster.js';
+import { hashOf } from '../sim/sim-security.js';
 import { World } from '../sim/world.js';
 import type { Interpreter } from './script.js';
 
@@ -39,7 +40,7 @@ export class LockScript implements Interpreter {
     const [first = '', second = '', ...rest] = line.split(' ');
     if (first === 'wait') this.advance(Number(second));
     else if (first === 'crash-leader') this.crashLeader();
-    else if (second === 'connect') this.connect(first, rest[0] === 'follower');
+    else if (second === 'connect') this.connect(first, rest);
     else if (second === 'disconnect') this.caller(first).client.disconnect();
     else this.send(first, second, rest);
     this.advance(STEP_MS);
@@ -64,10 +65,10 @@ export class LockScript implements Interpreter {
   }
 
   private caller(name: string): Caller {
-    return this.callers.get(name) ?? this.connect(name, false);
+    return this.callers.get(name) ?? this.connect(name, []);
   }
 
-  private connect(name: string, isToFollower: boolean): Caller {
+  private connect(name: string, words: readonly string[]): Caller {
     const leader = this.leader();
     const follower = this.cluster.nodes.find((node) => node !== leader && node.replica !== null);
     this.callers.get(name)?.client.disconnect();
@@ -77,7 +78,11 @@ export class LockScript implements Interpreter {
       for (const text of command ? this.describe(command, reply) : [])
         this.output.push([name, text]);
     };
-    caller.client.connect(isToFollower ? follower! : leader);
+    caller.client.token = words.find((word) => word.startsWith('token='))?.slice(6) ?? null;
+    caller.client.onClose = () => {
+      if (this.callers.get(name) === caller) this.output.push([name, 'closed by the node']);
+    };
+    caller.client.connect(words.includes('follower') ? follower! : leader);
     this.callers.set(name, caller);
     this.advance(STEP_MS);
     return caller;
@@ -88,8 +93,8 @@ export class LockScript implements Interpreter {
     if (command === undefined) throw new Error(`no such command: ${commandName}`);
     const fields = [...HEAD_ROWS.slice(0, command.isLogged ? undefined : 1), ...command.fields];
     const operation: unknown[] = fields.map((_, at) => (at === 0 ? command.number : null));
-    for (const [key = '', text = ''] of pairs.map((pair) => pair.split('='))) {
-      const at = fields.findIndex((field) => field.name === key);
+    for (const [key = '', text = ''] of pairs.map((pair) => pair.split(/=(.*)/))) {
+      const at = fields.findIndex((field) => field.name === key || field.json === key);
       if (at < 0) throw new Error(`${commandName} has no field ${key}`);
       operation[at] = this.parse(text);
     }
@@ -99,6 +104,9 @@ export class LockScript implements Interpreter {
 
   private parse(text: string): unknown {
     if (text.startsWith('#')) return this.ids[Number(text.slice(1)) - 1];
+    const [, part, token = ''] = /^(hash|id)\((.*)\)$/.exec(text) ?? [];
+    if (part === 'hash') return Buffer.from(hashOf(token), 'hex');
+    if (part === 'id') return hashOf(token).slice(0, 16);
     return /^(\d+|true|false)$/.test(text) ? JSON.parse(text) : text;
   }
 
