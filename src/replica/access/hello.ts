@@ -29,6 +29,8 @@ function credentialOf({ access }: ReplicaState, { connection, query }: PendingRe
 export function handleHello(state: ReplicaState, read: PendingRead): void {
   const { options, raft, access } = state;
   const { connection, correlation, query } = read;
+  // An earlier hello of this frame may have closed it, and a closed connection has no quotas.
+  if (connection.closed) return;
   if (query.versionMax < FRAME_VERSION) {
     replyRefusal(state, connection, correlation, ErrorCode.UnsupportedVersion);
     return;
