@@ -26,7 +26,7 @@ export class Directory {
     readonly table: AccessTable,
     /** True while a restarted node has not applied what it knew before: it admits nobody. */
     readonly isUnsure: boolean,
-    /** True while the built-in principal has leases, waits or sessions. */
+    /** True while the built-in principal has no role, but leases, waits or sessions. */
     readonly hasHolders: boolean,
   ) {
     this.version = table.version;

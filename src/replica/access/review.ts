@@ -16,8 +16,10 @@ import { type Identity, NOBODY } from './identity.js';
 export const UNAUTHENTICATED_MESSAGE =
   'no valid credentials: give a bearer token or a client certificate; the node’s log has the cause';
 
+/** False while anonymous callers have a role, or each of their leases could cause a review. */
 function hasHolders({ machine }: ReplicaState): boolean {
-  if (!machine.access.cluster.isAuthEnabled) return false;
+  const { isAuthEnabled, anonymousRole } = machine.access.cluster;
+  if (!isAuthEnabled || anonymousRole !== '') return false;
   const { leases, waits, sessions } = machine.usage.of(PRINCIPAL_BUILT_IN);
   return leases + waits + sessions > 0;
 }
@@ -39,6 +41,8 @@ export function followAccess(state: ReplicaState): void {
       state.appliedIndex >= lastIndex || isServing(state) || state.reads.wasEverCurrent;
     access.isReviewDue ||= directory.isUnsure !== isUnsure(state);
   }
+  const mayExpire = access.nextExpiryMs !== Number.POSITIVE_INFINITY;
+  if (mayExpire && access.port.unixMs() >= access.nextExpiryMs) access.isReviewDue = true;
   const isSame = directory.table === machine.access && directory.version === machine.access.version;
   if (!isSame || access.isReviewDue || directory.hasHolders !== hasHolders(state)) review(state);
 }
@@ -47,8 +51,6 @@ export function onAccessTick(state: ReplicaState, nowUs: number): void {
   const { access } = state;
   access.notes.onTick(nowUs);
   access.accounts.onTick(state, nowUs);
-  const mayExpire = access.nextExpiryMs !== Number.POSITIVE_INFINITY;
-  if (mayExpire && access.port.unixMs() >= access.nextExpiryMs) access.isReviewDue = true;
 }
 
 function review(state: ReplicaState): void {
