@@ -10,11 +10,13 @@ import type { SessionGrowth } from '../../core/locks/queries/sessions.js';
 import { LIGHT_SESSION_RESULTS_MAX, PENDING_REQUESTS_MAX } from '../../limits.js';
 import { CommandKind } from '../../schema/commands.js';
 import type { CommandRow } from '../../schema/define.js';
+import { ErrorCode } from '../../schema/errors.js';
 import { SESSION_RESULTS_DEFAULT } from '../../schema/settings.js';
 import { RequestKind } from '../../schema/slots.js';
 import type { Connection } from '../connection.js';
 import type { ReplicaState } from '../state.js';
 import { isDecided } from '../write/low-disk.js';
+import { replyRefusal } from '../write/replies.js';
 import { type Account, NO_QUOTA } from './account.js';
 import { settledIndex } from './accounts.js';
 import { InFlight, Tally } from './in-flight.js';
@@ -51,6 +53,13 @@ export function tryCharge(
   const excess = findExcess(state, connection, tallies, waiters);
   if (excess !== null && !isExempt(state, excess)) {
     replyLimit(state, connection, correlation, excess.field, excess.key, excess.retryAfterMs);
+    return false;
+  }
+  const isInSession = command.requestKind === RequestKind.Sequence;
+  if (excess !== null && isInSession && growthOf(state).addsAcknowledged) {
+    // Not LIMIT: this retry was decided, and its caller must not conclude that it had no effect.
+    const message = 'send or acknowledge the earlier sequences of the session first';
+    replyRefusal(state, connection, correlation, ErrorCode.Overloaded, message, RETRY_IN_FLIGHT_MS);
     return false;
   }
   const index = raft.lastIndex + 1;
@@ -219,8 +228,9 @@ function isExempt(state: ReplicaState, { field }: Excess): boolean {
   if (isDecided(state, command) || cancelsKnown(state)) return true;
   if (field !== 'results' || command.requestKind !== RequestKind.Sequence) return false;
   const { freeing } = state.access.accounts;
-  const { slot, isFreeing } = growthOf(state);
-  if (!isFreeing || (freeing.get(slot) ?? 0) > settledIndex(state)) return false;
+  const { slot, isFreeing, addsAcknowledged } = growthOf(state);
+  if (!isFreeing || addsAcknowledged || (freeing.get(slot) ?? 0) > settledIndex(state))
+    return false;
   freeing.set(slot, raft.lastIndex + 1);
   return true;
 }

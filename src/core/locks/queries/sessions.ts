@@ -47,13 +47,28 @@ export interface SessionGrowth {
   readonly stored: number;
   /** True when the command acknowledges at least one of them, and so makes room for its own. */
   readonly isFreeing: boolean;
+  /** True when it acknowledges unknown sequences behind a gap, each of which takes a record. */
+  readonly addsAcknowledged: boolean;
 }
 
-export function sessionGrowth(
+function addsAcknowledged(
   { sessions, results }: MachineState,
   slot: number,
   command: Command,
-): SessionGrowth {
+  singles: Float64Array,
+): boolean {
+  const isUnknown = (sequence: number): boolean => results.findSequence(slot, sequence) === NONE;
+  const floor = Math.max(sessions.floor[slot] as number, command.acknowledgedMark);
+  const last = Math.max(floor, ...singles.filter(isUnknown));
+  for (let sequence = floor + 1; sequence < last; sequence += 1) {
+    const isNamed = sequence === command.sequence || singles.includes(sequence);
+    if (!isNamed && isUnknown(sequence)) return true;
+  }
+  return false;
+}
+
+export function sessionGrowth(state: MachineState, slot: number, command: Command): SessionGrowth {
+  const { sessions, results } = state;
   const isFinal = (result: number): boolean =>
     result !== NONE && results.state[result] === ResultState.Final;
   const oldest = sessions.lastResult[slot] as number;
@@ -61,5 +76,6 @@ export function sessionGrowth(
   const isFreeing =
     (isFinal(oldest) && (results.sequence[oldest] as number) <= command.acknowledgedMark) ||
     singles.some((sequence) => isFinal(results.findSequence(slot, sequence)));
-  return { stored: sessions.results[slot] as number, isFreeing };
+  const stored = sessions.results[slot] as number;
+  return { stored, isFreeing, addsAcknowledged: addsAcknowledged(state, slot, command, singles) };
 }
