@@ -73,11 +73,11 @@ function demandAdministrator({ administrators, tls }: AuthStatus): void {
   throw new CliError('NO_ADMINISTRATOR', `no administrator has a valid token. Create one: ${step}`);
 }
 
-/** Resolves with '' at the end of input and on Ctrl-C. */
-function ask(question: string): Promise<string> {
+/** Resolves with null at the end of input and on Ctrl-C. */
+function ask(question: string): Promise<string | null> {
   const terminal = createInterface({ input: process.stdin, output: process.stderr });
-  return new Promise<string>((resolve) => {
-    terminal.once('close', () => resolve(''));
+  return new Promise<string | null>((resolve) => {
+    terminal.once('close', () => resolve(null));
     terminal.question(question, resolve);
   }).finally(() => terminal.close());
 }
@@ -88,7 +88,9 @@ async function confirm(input: CommandInput): Promise<void> {
     throw new OptionError('--yes', 'is required to confirm these administrators without a prompt');
   }
   const answer = await ask('Can one of them log in? Turn authentication on? [y/N] ');
-  if (!/^y(es)?$/i.test(answer.trim())) throw new CliError('NOT_CONFIRMED', 'nothing was changed');
+  if (answer === null) process.stderr.write('\n');
+  if (!/^y(es)?$/i.test(answer?.trim() ?? ''))
+    throw new CliError('NOT_CONFIRMED', 'nothing was changed');
 }
 
 async function enable(input: CommandInput): Promise<number> {

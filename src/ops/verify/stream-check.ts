@@ -5,7 +5,9 @@
  */
 
 import { setTimeout as delay } from 'node:timers/promises';
+import { callerOf } from '../../client/access/auth-views.js';
 import { ClusterPin } from '../../client/connection/cluster-pin.js';
+import { ErrorCode, HoldfastError, isBadRequest } from '../../client/errors.js';
 import type { AuditPages } from '../../client/streams/audit-pages.js';
 import { AUDIT_ROWS_MAX, LIST_ROWS_MAX } from '../../limits.js';
 import { Commands } from '../../schema/commands.js';
@@ -190,6 +192,7 @@ export class RemoteStreamNode implements StreamNode {
   }
 
   async page(from: number | null, waitMs: number): Promise<StreamPage> {
+    if (from === null) await this.demandEveryName();
     const limit = from === null ? 1 : AUDIT_ROWS_MAX;
     const page = await this.pages.page({ prefix: '', from, limit, waitMs });
     if (page === undefined) throw new Error('the stream was closed');
@@ -212,6 +215,20 @@ export class RemoteStreamNode implements StreamNode {
 
   close(): void {
     this.stop.abort();
+  }
+
+  /** A stream that is narrowed to some names has gaps, which would be reported as damage. */
+  private async demandEveryName(): Promise<void> {
+    // A node of an earlier version does not know the query, and narrows nothing.
+    const reply = await this.ask(operationOf(Commands.WhoAmI, {})).catch((error: unknown) => {
+      if (!isBadRequest(error)) throw error;
+    });
+    const caller = reply && callerOf(reply.fields[0] as Json);
+    if (!caller?.isAuthEnabled) return;
+    const wide = caller.rules.flatMap(({ prefix, verbs }) => (prefix === '' ? verbs : []));
+    if (wide.includes('audit') && wide.includes('list')) return;
+    const message = `the principal ${caller.principal} needs the verbs audit and list on every name`;
+    throw new HoldfastError(ErrorCode.Forbidden, { message });
   }
 
   private async ask(operation: readonly PackValue[]): Promise<Reply> {

@@ -144,6 +144,14 @@ t.test('audit and watch show changes, reads and refusals with their principals',
   t.equal((await json('explain --request mine')).name, null, 'such a request has no lock');
 });
 
+t.test('verify accepts these events, and does not take hidden ones for damage', async (t) => {
+  t.match((await run('verify')).out, /^events +node 1: revisions 1 to .*no fault/ms);
+  await output('auth role grant jobs audit --prefix jobs/');
+  await output('auth role grant jobs status');
+  const { out } = await run('verify', await output('auth token create worker'));
+  t.match(out, /needs the verbs audit and list on every name.*no fault/s);
+});
+
 t.test('auth recover gives a token that works after a restart', async (t) => {
   const recover = (data: string) => runInProcess(['auth', 'recover', '--data', data]);
   t.match(await recover(folder), { status: ExitCode.Usage, out: /^$/ });
