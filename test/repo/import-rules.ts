@@ -42,7 +42,9 @@ export const reach: Record<string, readonly string[]> = {
 };
 
 /** Single files that a part may import beyond its reach. The client package must stay small. */
-const singleFiles: Record<string, readonly string[]> = { client: ['^src/net/(dial|bearer-token)\\.ts$'] };
+const singleFiles: Record<string, readonly string[]> = {
+  client: ['^src/net/(dial|bearer-token)\\.ts$'],
+};
 
 /** Parts that see only their arguments: no Node module, whatever its name. */
 const withoutNode = ['limits', 'collections', 'schema', 'core', 'wire', 'views', 'dashboard'];

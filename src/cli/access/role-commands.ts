@@ -71,14 +71,15 @@ async function list(input: CommandInput): Promise<number> {
 
 async function listVerbs(input: CommandInput): Promise<number> {
   const json = GRANTABLE_VERBS.map((verb) => {
-    const { scope, meaning, includesRead = false } = VERB_ROWS[verb];
-    return { verb, scope, includes_read: includesRead, meaning };
+    const { scope, meaning, includesRead = false, includesStatus = false } = VERB_ROWS[verb];
+    return { verb, scope, includes_read: includesRead, includes_status: includesStatus, meaning };
   });
-  const rows = json.map(({ verb, scope, includes_read: includesRead, meaning }) => [
-    verb,
-    scope === 'name' ? 'a prefix' : 'the cluster',
-    includesRead ? `${meaning}; includes read` : meaning,
-  ]);
+  const rows = json.map(({ verb, scope, includes_read, includes_status, meaning }) => {
+    const included = [includes_read && 'read', includes_status && 'status'].filter(Boolean);
+    const allows =
+      included.length === 0 ? meaning : `${meaning}; includes ${included.join(' and ')}`;
+    return [verb, scope === 'name' ? 'a prefix' : 'the cluster', allows];
+  });
   return printList(input, 'verbs', json, [['verb', 'granted on', 'allows'], ...rows]);
 }
 

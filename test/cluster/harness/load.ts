@@ -20,8 +20,10 @@ export class Load {
     private readonly client: Client,
     private readonly deadlineMs: number,
     callers = CALLERS,
+    stem = 'load',
   ) {
-    for (let caller = 0; caller < callers; caller += 1) this.done.push(this.run(`load/${caller}`));
+    for (let caller = 0; caller < callers; caller += 1)
+      this.done.push(this.run(`${stem}/${caller}`));
   }
 
   /** Rejects with the first failure of a caller. */

@@ -1,5 +1,5 @@
 /** The permission matrix and the search for leaks notice a node in which one check is broken. */
-import t from 'tap';
+import t, { type Test } from 'tap';
 import type { Patch } from '../../sim/planted/image.js';
 import { Cluster } from '../harness/cluster.js';
 import { buildNodeImage } from '../harness/node-image.js';
@@ -118,8 +118,6 @@ const FORWARDED_AS_NODE: Plant = [
   'asNode: true',
   /^acquire name out\/ as only-lock, HTTP to follower.*: allowed/,
 ];
-
-type Test = typeof t;
 
 async function start(test: Test, name: string, plants: readonly Plant[], nodes: number) {
   const patches: Patch[] = plants.map(([, file, find, replace]) => ({ file, find, replace }));

@@ -1,5 +1,6 @@
 /** A client of the binary protocol, over TCP or WebSocket, that sends any operation as it is. */
 import net from 'node:net';
+import tls from 'node:tls';
 import { WebSocket } from 'ws';
 import { Commands } from '../../../src/schema/commands.js';
 import { ErrorCode } from '../../../src/schema/errors.js';
@@ -26,8 +27,11 @@ export class Wire {
     readonly close: () => void,
   ) {}
 
-  static tcp(endpoint: string): Wire {
-    const socket = net.connect({ ...parseEndpoint(endpoint)!, noDelay: true });
+  /** With `ca`, over TLS. */
+  static tcp(endpoint: string, ca?: string): Wire {
+    const address = { ...parseEndpoint(endpoint)!, noDelay: true };
+    const socket: net.Socket =
+      ca === undefined ? net.connect(address) : tls.connect({ ...address, ca });
     const wire = new Wire(
       (bytes) => socket.write(bytes),
       () => socket.destroy(),

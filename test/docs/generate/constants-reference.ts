@@ -157,8 +157,10 @@ export function constantsPage(): string[] {
   return [
     '# Settings, limits and constants',
     '## Settings',
-    'Settings are replicated, and are set at bootstrap with `--setting NAME=VALUE`. ' +
-      '[Semantics](semantics.md) describes their effects.',
+    'Settings are replicated. Set them at bootstrap with `--setting NAME=VALUE`, or later with ' +
+      '`holdfast settings set`. [Semantics](semantics.md) describes their effects. Two more can ' +
+      'be set only later: [`tls`](../operations/tls.md) and ' +
+      '[`sessionResultsMax`](../operations/quotas.md#without-quotas).',
     settingsTable(),
     '## Limits',
     'These are the limits in `src/limits.ts`. They are fixed in each version.',

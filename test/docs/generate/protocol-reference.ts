@@ -7,6 +7,7 @@ import type { CommandRow, FieldRow } from '../../../src/schema/define.js';
 import { ERROR_ROWS, type ErrorRow } from '../../../src/schema/errors.js';
 import { HEAD_ROWS } from '../../../src/schema/fields.js';
 import { RESERVED_COMMANDS } from '../../../src/schema/query-commands.js';
+import { VERB_ROWS } from '../../../src/schema/verbs.js';
 import { unpackOracle } from '../../unit/wire/oracle.js';
 import { table } from './markdown-table.js';
 import { EXAMPLES, type Example } from './protocol-examples.js';
@@ -27,6 +28,7 @@ function fieldTable(rows: readonly FieldRow[], first: number): string {
 function commandSection(row: CommandRow): string {
   const first = row.isLogged ? HEAD_ROWS.length : 1;
   const parts = [`### ${row.number} ${row.name}`, row.meaning];
+  parts.push(row.isInternal ? 'Only nodes write it.' : `Verb: \`${row.verb}\`.`);
   if (row.isLogged) parts.push('Request: the head, then');
   if (row.fields.length > 0) parts.push(fieldTable(row.fields, first));
   else parts.push(row.isLogged ? 'nothing more.' : 'The request has no fields.');
@@ -119,6 +121,7 @@ function answerLine(route: Route): string {
 
 function routeSection(route: Route): string {
   const parts = [`## ${route.method} ${route.path}`, route.meaning];
+  parts.push(route.verb === null ? 'Needs no credentials.' : `Verb: \`${route.verb}\`.`);
   const rows = [...parameterRows('query', route.query), ...parameterRows('body', route.body)];
   if (rows.length > 0) parts.push(table(['parameter', 'in', 'type', 'required', 'meaning'], rows));
   if (route.isNamed)
@@ -132,11 +135,24 @@ function routeSections(): string {
   return ROUTES.map(routeSection).join('\n\n');
 }
 
+const GRANTED_ON = { name: 'a prefix', cluster: 'the cluster', self: 'every principal has it' };
+
+function verbTable(): string {
+  const rows = Object.entries(VERB_ROWS).map(([verb, row]) => {
+    const included = [row.includesRead && '`read`', row.includesStatus && '`status`'];
+    return [`\`${verb}\``, GRANTED_ON[row.scope], row.meaning, included.filter(Boolean).join(', ')];
+  });
+  return table(['verb', 'granted on', 'allows', 'includes'], rows);
+}
+
 export function commandsPage(): string[] {
   return [
     '# Protocol commands',
     'Frames, types and rows are described in [the protocol](protocol.md), and effects in ' +
       '[Semantics](semantics.md). A field that is not required may be nil.',
+    '## Verbs',
+    'While [authentication](../operations/security.md) is on, each command needs its verb.',
+    verbTable(),
     '## Commands that any node answers',
     commandSections(false),
     '## Logged commands',

@@ -1,0 +1,130 @@
+/**
+ * One tenant sends ten times its rate, and two never acknowledge their results, while a fourth stays
+ * in its quota. The full size runs for two minutes, with the default bounds.
+ */
+import { setTimeout as delay } from 'node:timers/promises';
+import t from 'tap';
+import { anonymousMibOf } from '../../../loadtest/gauges.js';
+import { connect } from '../../../src/client/index.js';
+import { Commands } from '../../../src/schema/commands.js';
+import { ErrorCode } from '../../../src/schema/errors.js';
+import { operationOf } from '../../../src/wire/client/encode.js';
+import type { Reply } from '../../../src/wire/client/reply-decoder.js';
+import { sized } from '../../repo/size.js';
+import { Cluster } from '../harness/cluster.js';
+import { Operator } from './operator.js';
+import { Wire } from './wire.js';
+
+const RUN_MS = sized(2_000, 120_000);
+const RATE = sized(100, 2_000);
+const TICK_MS = 20;
+const RESULTS_QUOTA = sized(1_000, 50_000);
+const SESSION_RESULTS_MAX = sized(10_000, 1_000_000);
+/** Each stored refusal holds this much of the holder's metadata, and so counts five times. */
+const METADATA = 'x'.repeat(1_024);
+
+const settings = sized({ leaseTtlMsDefault: 600_000, sessionTtlMsDefault: 600_000 }, {});
+const cluster = await Cluster.start({ test: t, nodes: 3, settings, hasSteadyLeader: true });
+const operator = await Operator.of(t, cluster);
+const leader = await cluster.leader();
+await operator.grant('app', 'lock');
+await operator.enable();
+await operator.change('/v1/settings', { changes: `sessionResultsMax=${SESSION_RESULTS_MAX}` });
+
+async function tenant(subject: string, quota: object): Promise<string> {
+  await operator.change('/v1/quotas', { scope: 'tenant', subject, ...quota });
+  return operator.principal(subject, 'app', subject);
+}
+
+/** A connection that counts its replies, and keeps none. */
+class Abuser {
+  served = 0;
+  limited = 0;
+  readonly wire = Wire.tcp(cluster.endpoint(leader));
+
+  async count(replies: Promise<Reply>[]): Promise<void> {
+    for (const { code } of await Promise.all(replies)) {
+      if (code === ErrorCode.Limit) this.limited += 1;
+      else this.served += 1;
+    }
+    this.wire.replies.length = 0;
+  }
+}
+
+let isOver = false;
+
+async function flood(abuser: Abuser): Promise<void> {
+  await abuser.wire.hello(await tenant('flood', { rate: RATE }));
+  const startedMs = performance.now();
+  for (let sent = 0; !isOver; await delay(TICK_MS)) {
+    const due = Math.min(10 * RATE, (10 * RATE * (performance.now() - startedMs)) / 1_000 - sent);
+    const requests = Array.from({ length: due }, () => `flood-${++sent}`);
+    const acquire = (request: string) =>
+      operationOf(Commands.Acquire, { name: 'busy' }, { request });
+    await abuser.count(requests.map((request) => abuser.wire.call(acquire(request))));
+  }
+}
+
+/** Fills the window of one session after another, and keeps all of them alive. */
+async function hoard(abuser: Abuser, name: string, quota: object): Promise<void> {
+  const { wire } = abuser;
+  await wire.hello(await tenant(name, quota));
+  for (let round = 0; !isOver; round += 1, await delay(5 * TICK_MS)) {
+    const open = operationOf(Commands.SessionOpen, { ttlMs: 600_000 }, { request: `s-${round}` });
+    const session = (await wire.call(open)).fields[0];
+    const head = (request: number) =>
+      session instanceof Uint8Array ? { request, session } : { request: `${round}-${request}` };
+    const acquire = (at: number) => operationOf(Commands.Acquire, { name: 'busy' }, head(at + 1));
+    await abuser.count(Array.from({ length: 500 }, (_, at) => wire.call(acquire(at))));
+  }
+}
+
+t.test('a tenant in its quota gets no refusal and loses no lease', async (t) => {
+  const authToken = await tenant('polite', { rate: 1_000, leases: 200, results: 1_000 });
+  await using client = await connect({ endpoints: cluster.endpoints, authToken });
+  const held = [await client.acquire('busy', { metadata: METADATA })];
+  for (let at = 0; at < 100; at += 1)
+    held.push(await client.acquire(`held/${at}`, sized({}, { ttlMs: 5_000 })));
+  const abusers = [new Abuser(), new Abuser(), new Abuser()] as const;
+  const running = Promise.all([
+    flood(abusers[0]),
+    hoard(abusers[1], 'with-quota', { results: RESULTS_QUOTA }),
+    hoard(abusers[2], 'without-quota', {}),
+  ]);
+  const memoryMib: number[] = [];
+  let rounds = 0;
+  const startedMs = performance.now();
+  const isDone = () =>
+    performance.now() - startedMs > RUN_MS && abusers.every(({ limited }) => limited > 0);
+  for (; !isDone(); rounds += 1, await delay(5)) {
+    await client.withLock('work', () => undefined);
+    memoryMib[Math.floor((performance.now() - startedMs) / (RUN_MS / 8))] = anonymousMibOf(
+      cluster.pid(leader),
+    );
+  }
+  isOver = true;
+  await running;
+  for (const { wire } of abusers) wire.close();
+
+  t.equal(client.counters.retries, 0, `no refusal in ${rounds} rounds`);
+  t.equal(held.filter(({ signal }) => signal.aborted).length, 0);
+  await Promise.all(held.map((lease) => lease.renew()));
+  const { principals } = (await operator.get('/v1/auth/principals', leader)).json;
+  const results = (name: string) =>
+    principals.find((each: { principal: string }) => each.principal === name).usage.results;
+  // A result is counted in full only when it is stored, so each one in flight may count five times.
+  const slack = 5 * 500;
+  t.ok(
+    results('with-quota') <= 1.25 * RESULTS_QUOTA + slack,
+    `${results('with-quota')} with a quota`,
+  );
+  t.ok(
+    results('without-quota') <= 0.8 * SESSION_RESULTS_MAX + slack,
+    `${results('without-quota')} without`,
+  );
+  t.comment(
+    `served and refused: ${abusers.map(({ served, limited }) => `${served} ${limited}`).join(', ')}`,
+  );
+  t.comment(`the leader's memory by eighths of the run, MiB: ${memoryMib.join(' ')}`);
+  if (sized(false, true)) t.ok(memoryMib[7]! < 1.15 * memoryMib[5]!, 'memory has stopped growing');
+});
