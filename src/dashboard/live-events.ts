@@ -88,7 +88,8 @@ export class LiveEvents {
   }
 
   private take(event: string, data: LiveEvent): void {
-    // An error means that the revision was compacted or the caller was refused, so the next watch starts from now.
+    // An error means that the revision was compacted or the caller was refused, so the next watch
+    // starts from now.
     this.revision = event === 'error' ? 0 : data.revision;
     if (event !== 'error' && event !== 'progress') this.onEvent(data);
   }

@@ -1,4 +1,6 @@
-/** What the commands for authentication, quotas and settings share: flags, connecting and output. */
+/**
+ * What the commands for authentication, quotas and settings share: flags, connecting and output.
+ */
 import type { AdminChange, AdminOptions, Client } from '../../client/index.js';
 import { readClusterOptions } from '../../ops/cluster/cluster-options.js';
 import { CLUSTER_OPTIONS, type CommandInput, type OptionSpec } from '../../ops/terminal/command.js';

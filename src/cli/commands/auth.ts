@@ -1,6 +1,6 @@
 /**
- * `holdfast auth …`: shows and switches authentication, and recovers from a lost token. The commands
- * for principals, roles and tokens are in ../access.
+ * `holdfast auth …`: shows and switches authentication, and recovers from a lost token. The
+ * commands for principals, roles and tokens are in ../access.
  */
 import path from 'node:path';
 import { createInterface } from 'node:readline';

@@ -71,7 +71,7 @@ function quotaOf(row: Json): ListedQuota {
  *
  * @example
  * const why = { actor: 'ops@bastion', reason: 'ticket 812' };
- * await client.quotas.set({ scope: 'tenant', subject: 'shop' }, { rate: 500, leases: 10_000 }, why);
+ * await client.quotas.set({ scope: 'tenant', subject: 'shop' }, { rate: 500 }, why);
  */
 export class Quotas {
   readonly #requests: AccessRequests;

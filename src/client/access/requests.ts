@@ -1,4 +1,6 @@
-/** Sends the commands and queries about principals, roles, quotas and settings, and checks lists. */
+/**
+ * Sends the commands and queries about principals, roles, quotas and settings, and checks lists.
+ */
 import { ACCESS_NAME_BYTES_MAX } from '../../limits.js';
 import type { CommandRow } from '../../schema/define.js';
 import type { Json } from '../../views/event-json.js';

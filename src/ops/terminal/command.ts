@@ -3,7 +3,9 @@
  * from them.
  */
 
-/** A positional argument. A variadic one or a list must be last, and takes all remaining arguments. */
+/**
+ * A positional argument. A variadic one or a list must be last, and takes all remaining arguments.
+ */
 export interface ArgumentSpec {
   readonly name: string;
   readonly summary: string;

@@ -227,7 +227,7 @@ export class RemoteStreamNode implements StreamNode {
     if (!caller?.isAuthEnabled) return;
     const wide = caller.rules.flatMap(({ prefix, verbs }) => (prefix === '' ? verbs : []));
     if (wide.includes('audit') && wide.includes('list')) return;
-    const message = `the principal ${caller.principal} needs the verbs audit and list on every name`;
+    const message = `${caller.principal} needs the verbs audit and list on every name`;
     throw new HoldfastError(ErrorCode.Forbidden, { message });
   }
 

@@ -37,8 +37,10 @@ t.test('auth enable needs an administrator who can log in, and confirmation', as
   t.match(await run('auth enable --yes'), refused);
   await output('auth principal add root --role admin');
   t.match(await run('auth enable --yes'), refused);
-  await output('auth token create root --expires-in 1s');
-  await waitFor('the expiry', async () => (await output('auth token list')).includes('expired'));
+  await output('auth token create root --expires-in 1h');
+  const { now } = Date;
+  t.capture(Date, 'now', () => now() + 2 * 3_600_000);
+  t.match(await output('auth token list'), /root +expired/);
   t.match(await run('auth enable --yes'), refused);
   const created = await run('auth token create root');
   t.match(created.out, /^hf_[\w-]{43}\n$/);
@@ -114,7 +116,7 @@ t.test('lock works with few verbs, and ends its job when the token is revoked', 
   const watch = new Cli(t, ['watch', '--prefix', 'jobs/', '--from', '1'], environment);
   const pid = await waitFor('the job', () => Number(lock.out) || null);
   await waitFor('the election', () => watch.out.includes('jobs/primary  granted'));
-  t.match(await output('get jobs/a', token), /held/);
+  t.match(await output('get jobs/a', token), /jobs\/a/);
   const hint = /FORBIDDEN: .*lacks the verb read.*auth whoami/;
   t.match(await run('get other', token), { status: ExitCode.Forbidden, err: hint });
   t.match(await run('auth status', token), { status: ExitCode.Forbidden });
