@@ -48,8 +48,6 @@ export interface TcpServerOptions {
   readonly frameTimeoutMs?: number;
   /** Default CONNECTIONS_MAX. */
   readonly connectionsMax?: number;
-  /** Default UNREAD_MS_MAX. */
-  readonly unreadMsMax?: number;
   readonly policy?: PortPolicy;
 }
 
@@ -166,8 +164,7 @@ export class TcpServer {
   }
 
   private isOverdue(client: ClientSocket, now: number): boolean {
-    const { unreadMsMax = UNREAD_MS_MAX } = this.options;
-    if (client.unreadSinceMs !== 0) return now - client.unreadSinceMs > unreadMsMax;
+    if (client.unreadSinceMs !== 0) return now - client.unreadSinceMs > UNREAD_MS_MAX;
     if (client.isPaused) return false;
     const { hasHandshake } = client.connection;
     if (!hasHandshake && now - client.openedAtMs > this.frameTimeoutMs) return true;

@@ -19,7 +19,7 @@ const KEY_WARNING =
 /** What these options need and uWebSockets.js cannot do; '' if there is nothing. */
 function lackOfUws({ tlsFiles, connectionsPerAddress }: ServeOptions): string {
   if (tlsFiles !== undefined) {
-    return 'uWebSockets.js cannot read client certificates or share a port between TLS and plain text';
+    return 'uWebSockets.js cannot read client certificates or serve TLS beside plain text';
   }
   return connectionsPerAddress === undefined ? '' : 'uWebSockets.js cannot count connections';
 }

@@ -39,7 +39,8 @@ const OPERATIONS: readonly PackValue[][] = [
   operationOf(Commands.Acquire, { name: 'noise/a', ttlMs: 1_000, waitMs: 0 }),
 ];
 const HOST = 'host: 127.0.0.1\r\n';
-const POST = `POST /v1/locks/noise%2Fa/acquire HTTP/1.1\r\n${HOST}content-type: application/json\r\n`;
+const JSON_TYPE = 'content-type: application/json\r\n';
+const POST = `POST /v1/locks/noise%2Fa/acquire HTTP/1.1\r\n${HOST}${JSON_TYPE}`;
 const BODY = '{"ttl_ms":1000,"wait_ms":0}';
 const UPGRADE =
   `GET /v1/ws HTTP/1.1\r\n${HOST}connection: upgrade\r\nupgrade: websocket\r\n` +

@@ -1,4 +1,4 @@
-/** A running node reloads its certificates, also behind a swapped link as Kubernetes mounts them. */
+/** A running node reloads its certificates, also behind a link that is swapped. */
 import { X509Certificate } from 'node:crypto';
 import { renameSync, symlinkSync } from 'node:fs';
 import path from 'node:path';

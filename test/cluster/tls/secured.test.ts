@@ -35,8 +35,19 @@ const tls = { ca: ca.pair.cert };
 const caFile = path.join(cluster.certsFolder, 'ca.crt');
 const endpoints = cluster.endpoints;
 
+const root = await ca.client('root');
+/** Gets a token once authentication is on. */
+const flags = ['--tls-ca', caFile, '--timeout', '60s'];
+
+async function post(route: string, body: object = {}): Promise<Record<string, string>> {
+  const url = `${cluster.httpUrl(await cluster.leader())}/v1/auth/${route}`;
+  const answer = await ask(url, root, { ...body, actor: 'test', reason: 'test' });
+  if (answer.status !== 200) throw new Error(answer.body);
+  return JSON.parse(answer.body);
+}
+
 function holdfast(...words: string[]): ReturnType<typeof runInProcess> {
-  return runInProcess([...words, '--tls-ca', caFile, '--timeout', '60s'], cluster.endpointList);
+  return runInProcess([...words, ...flags], cluster.endpointList);
 }
 
 t.test('a client finds the leader through a follower, locks and watches', async (t) => {
@@ -144,9 +155,44 @@ t.test('commands reach the client, HTTP and peer ports', async (t) => {
   t.match(await runCli(t, lock, environment), { status: 0, out: 'ran' });
 });
 
+t.test('a revoked token ends calls and watches, and a function supplies the next', async (t) => {
+  await post('principals/root', { roles: 'admin' });
+  const [first, second] = [
+    await post('principals/root/tokens'),
+    await post('principals/root/tokens'),
+  ];
+  cluster.credentials = { tls: root };
+  await post('enable');
+  await cluster.settled();
+  const refusal = { code: 'UNAUTHENTICATED' };
+  await t.rejects(connect({ endpoints, tls, authToken: 'wrong' }), refusal);
+  let authToken = first['token'] ?? '';
+  await using fixed = await connect({ endpoints, tls, authToken });
+  await using rotating = await connect({ endpoints, tls, authToken: () => authToken });
+  const lease = await rotating.acquire('rotating');
+  const watch = fixed.watch('rotating', { snapshot: true })[Symbol.asyncIterator]();
+  await watch.next();
+  authToken = second['token'] ?? '';
+  await post(`tokens/${first['token_id']}/revoke`);
+  await cluster.settled();
+  await t.rejects(fixed.acquire('other', { deadlineMs: 60_000 }), refusal);
+  await t.rejects(async () => {
+    while (!(await watch.next()).done);
+  }, refusal);
+  await t.resolves(lease.renew());
+  await t.rejects(
+    askIdentity(endpointOf(cluster.peerEndpoint(1)), undefined, { tls, isTlsRequired: true }),
+    /may take backups/,
+  );
+  t.match(await holdfast('snapshot'), { status: 77 });
+  writeFileSync(path.join(cluster.folder, 'token'), authToken);
+  flags.push('--auth-token-file', path.join(cluster.folder, 'token'));
+  t.notMatch(cluster.nodeIds.map((nodeId) => cluster.output(nodeId)).join(), 'hf_');
+});
+
 t.test('a new member joins and fetches a snapshot', async (t) => {
   await waitFor('the logs to be cut', async () => {
-    await ask(`${cluster.httpUrl(1)}/v1/locks/filler/acquire`, tls, { wait_ms: 0 });
+    await ask(`${cluster.httpUrl(1)}/v1/locks/filler/acquire`, root, { wait_ms: 0 });
     await holdfast('snapshot');
     const statuses = await cluster.settled();
     return statuses.every(({ counters }) => (counters['log_base_index'] ?? 0) > 0);
@@ -163,7 +209,7 @@ t.test('a new member joins and fetches a snapshot', async (t) => {
 
 t.test('repair fetches a snapshot without the certificate of the node', async (t) => {
   const nodeId = await cluster.follower();
-  await ask(`${cluster.httpUrl(nodeId)}/v1/locks/to-be-damaged/acquire`, tls, {});
+  await ask(`${cluster.httpUrl(nodeId)}/v1/locks/to-be-damaged/acquire`, root, {});
   await cluster.settled();
   // A scrub seals the log's segment.
   await holdfast('verify', '--scrub', '--http', cluster.httpUrl(nodeId).replace('https://', ''));

@@ -8,6 +8,7 @@ import {
   CONNECTION_OUT_BYTES_MAX,
   FRAME_BYTES_MAX,
   FRAME_TIMEOUT_MS,
+  UNREAD_MS_MAX,
 } from '../../../src/limits.js';
 import { ClientSocket, type ConnectionHandlers } from '../../../src/net/client-socket.js';
 import { TcpServer, type TcpServerOptions } from '../../../src/net/tcp-server.js';
@@ -229,6 +230,20 @@ t.test('a client that does not read is paused, and loses no replies', async (t) 
   );
   const bytes = await client.bytes(wanted.length);
   t.ok(bytes.equals(wanted), 'every byte, in order');
+});
+
+t.test('a client that never reads its replies is disconnected in the end', async (t) => {
+  const { echo, port, time } = await serve(t);
+  new RawClient(t, port).socket.pause();
+  const { out, transport } = await waitFor('the connection', () => echo.open[0]);
+  while (transport.backlogBytes <= CONNECTION_OUT_BYTES_MAX) {
+    out.reserve(1 << 20);
+    out.length += 1 << 20;
+    transport.flush();
+  }
+  time.advance(UNREAD_MS_MAX + 1_000);
+  await waitFor('the close', () => echo.closed.length === 1);
+  t.ok(echo.closed[0]?.closed);
 });
 
 t.test('a client that is behind by twice the bound is disconnected', async (t) => {
