@@ -43,7 +43,10 @@ t.test('three nodes: commands that ask every node default to those three', async
   t.equal(childrenOf(dev.child.pid ?? 0).length, 3);
   delete process.env['HOLDFAST_ENDPOINTS'];
   const inputOf = (given: Record<string, string>) =>
-    withLocalDefaults({ text: (name: string) => given[name] } as CommandInput, port);
+    withLocalDefaults(
+      { text: (name: string) => given[name], flag: (_name: string) => false } as CommandInput,
+      port,
+    );
   const listAt = (base: number): string => [1, 2, 3].map((n) => `127.0.0.1:${base + n}`).join();
   const input = await inputOf({ http: 'given:1' });
   const texts = ['endpoints', 'http'].map((name) => input.text(name));

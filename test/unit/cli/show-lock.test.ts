@@ -149,7 +149,10 @@ t.test('transfer names the voters when the node is none', async (t) => {
 });
 
 function endpointsOf(option: string | undefined, variable: string | undefined): unknown {
-  const input = { text: (name: string) => (name === 'endpoints' ? option : undefined) };
+  const input = {
+    flag: () => false,
+    text: (name: string) => (name === 'endpoints' ? option : undefined),
+  };
   const environment = variable === undefined ? {} : { HOLDFAST_ENDPOINTS: variable };
   return readClusterOptions(input as unknown as CommandInput, environment).endpoints.length;
 }

@@ -74,7 +74,9 @@ t.test('a server without TLS, or with a client certificate, gets no token', asyn
   const options = { tls: { ca: ca.pair.cert, servername: 'db' }, authToken: TOKEN };
   const [plain, client] = [await refuser(t), await refuser(t, await ca.client('db'))];
   await t.rejects(connect({ ...options, endpoints: plain.address }), /does not speak TLS/);
-  await t.rejects(connect({ ...options, endpoints: client.address }), { retryable: false });
+  await t.rejects(connect({ ...options, endpoints: client.address }), {
+    message: /not a server certificate|other host names/,
+  });
   t.notMatch([...plain.hellos, ...client.hellos].join(), TOKEN);
 });
 
