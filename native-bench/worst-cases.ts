@@ -231,6 +231,10 @@ const fullAccessTable: WorstCase = (node, size, phase) => {
     change(Commands.RoleRevoke, 1, () => ({ subject: 'r20', rulePrefix: 'tenant-20/' }));
   });
   demand(connections[20]?.identity.rights.has('lock') === false, 'its connection loses the verb');
+  phase('a quota changes for 10,000 connections', () => {
+    change(Commands.QuotaSet, 1, () => ({ scope: 'principal', subject: '*', rateMax: 7 }));
+  });
+  demand(connections[20]?.accounts[0]?.quota.rate === 7, 'the quota applies');
 };
 
 export const WORST_CASES: readonly WorstCase[] = [

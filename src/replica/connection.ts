@@ -18,6 +18,8 @@ export class Connection {
   /** What the caller presented. A transport may set it before the connection is opened. */
   credential: Credential = NO_CREDENTIAL;
   identity: Identity = NOBODY;
+  /** Wall clock ms at which the credential expires. */
+  expiryMs = Number.POSITIVE_INFINITY;
   /** The principal, tenant and address that its requests count against. */
   accounts: readonly Account[] = [];
   /** True once hello was answered; no other request is served before that. */

@@ -40,11 +40,23 @@ export class Directory {
     if (this.isOpen) return OPEN;
     if (this.isUnsure) return NOBODY;
     if (tokenHash !== null) {
-      const isValid = this.tokenOf(tokenHash) !== undefined && unixMs < this.expiryOf(credential);
+      const expiresAt = this.tokenOf(tokenHash)?.expiresAt;
+      const isValid = expiresAt !== undefined && (expiresAt === 0 || unixMs < expiresAt);
       return isValid ? this.named(this.ownerOf(tokenHash)) : NOBODY;
     }
     const certified = certificateName === null ? NOBODY : this.named(certificateName);
     return certified === NOBODY ? this.anonymous() : certified;
+  }
+
+  /**
+   * True if nothing that made this named identity has changed, so that its credential is valid
+   * until it expires. The table replaces a record that changes.
+   */
+  isCurrent({ name, roles, records }: Identity): boolean {
+    const { table } = this;
+    if (records === undefined || this.isOpen || this.isUnsure) return false;
+    if (records[0] !== table.get('principal', name)) return false;
+    return roles.every((role, at) => records[at + 1] === table.get('role', role));
   }
 
   /** The wall clock time in ms at which the credential expires; Infinity if it does not. */
@@ -80,7 +92,8 @@ export class Directory {
     if (record === undefined) return NOBODY;
     const { number: principal, tenant, roles } = record;
     const rights = this.rightsOf(roles);
-    const identity: Identity = { kind: 'named', principal, name, tenant, roles, rights };
+    const records = [record, ...roles.map((role) => this.table.get('role', role))];
+    const identity: Identity = { kind: 'named', principal, name, tenant, roles, rights, records };
     this.identities.set(name, identity);
     return identity;
   }

@@ -26,6 +26,8 @@ export interface Identity {
   readonly tenant: string;
   readonly roles: readonly string[];
   readonly rights: Rights;
+  /** For a named principal: its record, then that of each of its roles. */
+  readonly records?: readonly unknown[];
 }
 
 const BUILT_IN = { principal: PRINCIPAL_BUILT_IN, name: ANONYMOUS, tenant: '', roles: [] };

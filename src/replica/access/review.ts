@@ -58,10 +58,15 @@ function review(state: ReplicaState): void {
   access.directory = new Directory(machine.access, isUnsure(state), hasHolders(state));
   access.isReviewDue = false;
   access.nextExpiryMs = Number.POSITIVE_INFINITY;
-  access.accounts.configure(machine.access);
+  const areAccountsNew = access.accounts.configure(machine.access);
   const unixMs = access.port.unixMs();
   for (const connection of state.connections) {
     if (!connection.hasHandshake) continue;
+    if (unixMs < connection.expiryMs && access.directory.isCurrent(connection.identity)) {
+      access.nextExpiryMs = Math.min(access.nextExpiryMs, connection.expiryMs);
+      if (areAccountsNew) access.accounts.assign(connection, state.watches.countOf(connection));
+      continue;
+    }
     const identity = access.directory.identify(connection.credential, unixMs);
     if (identity === NOBODY) {
       disconnect(state, connection, 0);
@@ -80,6 +85,7 @@ export function bind(state: ReplicaState, connection: Connection, identity: Iden
   connection.principal = identity.kind === 'open' ? connection.openPrincipal : identity.principal;
   access.accounts.assign(connection, watches.countOf(connection));
   const expiryMs = access.directory.expiryOf(connection.credential);
+  connection.expiryMs = expiryMs;
   if (identity !== NOBODY) access.nextExpiryMs = Math.min(access.nextExpiryMs, expiryMs);
 }
 

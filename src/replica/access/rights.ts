@@ -2,8 +2,6 @@
 import { type Rule, textBytes } from '../../core/locks/access/records.js';
 import { GRANTABLE_VERBS, VERB_ROWS, type Verb } from '../../schema/verbs.js';
 
-const NO_PREFIXES: readonly Uint8Array[] = [];
-
 export function hasPrefix(
   bytes: Uint8Array,
   prefix: Uint8Array,
@@ -28,25 +26,16 @@ function minimal(prefixes: readonly string[]): Uint8Array[] {
 export class Rights {
   private readonly prefixes = new Map<Verb, readonly Uint8Array[]>();
 
-  constructor(readonly rules: readonly Rule[]) {
-    for (const verb of GRANTABLE_VERBS) {
-      const grants = (each: Verb): boolean =>
-        each === verb ||
-        (verb === 'read' && VERB_ROWS[each].includesRead === true) ||
-        (verb === 'status' && VERB_ROWS[each].includesStatus === true);
-      const granting = rules.filter(({ verbs }) => verbs.some(grants));
-      this.prefixes.set(verb, minimal(granting.map(({ prefix }) => prefix)));
-    }
-  }
+  constructor(readonly rules: readonly Rule[]) {}
 
   /** True when the verb is granted on any name at all. */
   has(verb: Verb): boolean {
-    return (this.prefixes.get(verb) ?? NO_PREFIXES).length > 0;
+    return this.prefixesOf(verb).length > 0;
   }
 
   /** True when the verb is granted on this name, and so on every name that begins with it. */
   allows(verb: Verb, bytes: Uint8Array, offset = 0, length = bytes.length): boolean {
-    const prefixes = this.prefixes.get(verb) ?? NO_PREFIXES;
+    const prefixes = this.prefixesOf(verb);
     for (let at = 0; at < prefixes.length; at += 1) {
       if (hasPrefix(bytes, prefixes[at] as Uint8Array, offset, length)) return true;
     }
@@ -56,7 +45,23 @@ export class Rights {
   /** The part of `prefix` that the verb is granted on, as disjoint prefixes in byte order. */
   within(verb: Verb, prefix: Uint8Array): readonly Uint8Array[] {
     if (this.allows(verb, prefix)) return [prefix];
-    return (this.prefixes.get(verb) ?? NO_PREFIXES).filter((each) => hasPrefix(each, prefix));
+    return this.prefixesOf(verb).filter((each) => hasPrefix(each, prefix));
+  }
+
+  private prefixesOf(verb: Verb): readonly Uint8Array[] {
+    return this.prefixes.get(verb) ?? this.collect(verb);
+  }
+
+  /** Runs at a verb's first use, because one turn may make the rights of every connection. */
+  private collect(verb: Verb): readonly Uint8Array[] {
+    const grants = (each: Verb): boolean =>
+      each === verb ||
+      (verb === 'read' && VERB_ROWS[each].includesRead === true) ||
+      (verb === 'status' && VERB_ROWS[each].includesStatus === true);
+    const granting = this.rules.filter(({ verbs }) => verbs.some(grants));
+    const prefixes = minimal(granting.map(({ prefix }) => prefix));
+    this.prefixes.set(verb, prefixes);
+    return prefixes;
   }
 }
 

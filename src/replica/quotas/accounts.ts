@@ -30,6 +30,8 @@ export class Accounts {
   private quotas: ReadonlyMap<string, QuotaRecord> = new Map();
   private isAuthEnabled = false;
   private tenants = new Map<string, number[]>();
+  /** All that the accounts were configured from. The table replaces a quota that changes. */
+  private inputs: readonly unknown[] = [];
   /** The lengths of the prefixes that have a quota, the longest first. */
   private lockLengths: readonly number[] = [];
 
@@ -37,12 +39,15 @@ export class Accounts {
     return this.lockLengths.length > 0;
   }
 
-  /** Takes a new access state. Each connection must then be assigned again. */
-  configure(table: AccessTable): void {
+  /** Takes a new access state. Returns true if each connection must be assigned again. */
+  configure(table: AccessTable): boolean {
     this.quotas = table.all('quota');
     this.isAuthEnabled = table.cluster.isAuthEnabled;
     this.tenants = new Map();
+    const inputs: unknown[] = [this.isAuthEnabled, ...this.quotas.values()];
     for (const { tenant, number } of table.all('principal').values()) {
+      if (tenant === '') continue;
+      inputs.push(tenant, number);
       const members = this.tenants.get(tenant) ?? [];
       this.tenants.set(tenant, members);
       members.push(number);
@@ -50,6 +55,9 @@ export class Accounts {
     const locks = [...this.quotas.keys()].filter((key) => key.startsWith('lock:'));
     const lengths = new Set(locks.map((key) => key.length - 'lock:'.length));
     this.lockLengths = [...lengths].sort((left, right) => right - left);
+    const before = this.inputs;
+    this.inputs = inputs;
+    return inputs.length !== before.length || inputs.some((input, at) => input !== before[at]);
   }
 
   /** The subject's own quota, else that of `*`. */

@@ -122,6 +122,17 @@ t.test('anonymous callers with a role do not make a node review its connections'
   t.ok(scene.state.access.directory === directory, 'the identities were not resolved again');
 });
 
+t.test('a change leaves the connections alone that it does not concern', async (t) => {
+  const scene = new Scene();
+  scene.connect('alice');
+  scene.advance();
+  const [root, alice] = [...scene.state.connections] as [Connection, Connection];
+  const [rootBefore, aliceBefore] = [{ ...root }, { ...alice }];
+  scene.change(Commands.RoleGrant, { subject: 'a', verbs: 'watch' });
+  t.ok(root.identity === rootBefore.identity && root.accounts === rootBefore.accounts);
+  t.ok(alice.identity !== aliceBefore.identity && alice.identity.rights.has('watch'));
+});
+
 t.test('a token that expires while the node stalls is refused afterwards', async (t) => {
   const scene = new Scene();
   const { world, cluster, leader } = scene;
