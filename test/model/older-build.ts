@@ -30,6 +30,9 @@ export const OLD_COMMIT = '1effd87e83d24b1ca5871f5a6a362b2780c3d957';
 /** The released version: feature levels 2 and 3. */
 export const RELEASED_COMMIT = '37d15af9ef5a14175ce05637d5fdb9c2a647f92e';
 
+/** The last commit without feature level 4. */
+export const LEVEL_3_COMMIT = '92a3421732463a542c7c08f0be2d86fbd3a0c672';
+
 /** The slice of a tap test that is needed here. */
 interface Declarer {
   test(name: string, extra: object, run: (t: Test) => Promise<void>): unknown;

@@ -63,6 +63,8 @@ export class SimAccessOperator {
     this.queue.push(tokenAdd('root', ROOT_TOKEN));
     for (const name of TENANTS) this.queue.push(this.grant(name, 'lock'), ...this.create(name));
     this.queue.splice(cluster.world.between(2, this.queue.length), 0, ENABLE);
+    // It stores more results than a real administrator, so its share would not be enough.
+    this.queue.push([Commands.QuotaSet, { scope: 'principal', subject: 'root', resultsMax: 1e6 }]);
   }
 
   start(): void {
@@ -93,6 +95,12 @@ export class SimAccessOperator {
     return switches?.isAuthEnabled === true && switches.anonymousRole === '';
   }
 
+  /** True while the reserve of stored results is free for the command that ends a lockout. */
+  private get hasRoom(): boolean {
+    const machine = this.cluster.serving()?.parts?.machine;
+    return machine !== undefined && machine.usage.freeResults < machine.settings.freeResultsMax;
+  }
+
   private pick<T>(of: readonly T[]): T {
     return of[this.cluster.world.prng.below(of.length)] as T;
   }
@@ -101,7 +109,7 @@ export class SimAccessOperator {
     const { world } = this.cluster;
     const subject = this.pick(TENANTS);
     const roll = world.prng.below(100);
-    if (roll < 30) return this.rotate(subject);
+    if (roll < 30 || this.isLockingOut) return this.rotate(subject);
     if (roll < 45) return [this.grant(subject, this.pick(['lock', 'lock', 'force', 'read']))];
     if (roll < 57) {
       const revoke: Change = [Commands.RoleRevoke, { subject, rulePrefix: `${subject}/` }];
@@ -111,7 +119,7 @@ export class SimAccessOperator {
     if (roll < 68) return [[Commands.PrincipalSet, { subject, roles: TENANTS.join() }]];
     if (roll < 80) return [this.quota(subject)];
     if (roll < 88) return [[Commands.SettingsSet, { changes: this.pick(SETTINGS) }]];
-    if (roll < 93) return [[Commands.AuthEnable, {}]];
+    if (roll < 93 && this.hasRoom) return [[Commands.AuthEnable, {}]];
     if (roll < 96) return [[Commands.AuthDisable, {}], ...this.draw(), ENABLE];
     return [[Commands.RoleRemove, { subject }]];
   }

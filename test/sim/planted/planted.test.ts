@@ -17,6 +17,7 @@ const HUNTED = sized(
     CAUGHT_BY_SEED_1,
     'storage: the checksum of a record is not looked at',
     'locks: the last waiter is granted first',
+    'access: a connection outlives the revocation of its token',
   ],
 );
 
