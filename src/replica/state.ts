@@ -246,3 +246,9 @@ export function isServing(state: ReplicaState): boolean {
     state.appliedIndex >= raft.termStartIndex
   );
 }
+
+/** The index up to which no admitted operation is in flight. */
+export function settledIndex({ pending, open, appliedIndex }: ReplicaState): number {
+  // Operations that were refused after their admission are in no entry.
+  return pending.operations + open.count === 0 ? Number.POSITIVE_INFINITY : appliedIndex;
+}

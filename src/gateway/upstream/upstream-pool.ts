@@ -1,5 +1,5 @@
 /**
- * Chooses the upstream for each request of one caller: this node's own replica, or the connection to the
+ * Chooses the upstream for a caller's request: this node's own replica, or the connection to the
  * leader. Connections to former leaders stay open for a while to receive their last replies.
  */
 

@@ -69,7 +69,7 @@ export class Directory {
   causeOf({ tokenHash, certificateName }: Credential): string {
     if (tokenHash === null) {
       if (certificateName === null) return 'no token and no client certificate';
-      return `the client certificate names ${JSON.stringify(certificateName)}, which is no principal`;
+      return `the client certificate’s name ${JSON.stringify(certificateName)} is no principal`;
     }
     if (this.tokenOf(tokenHash) === undefined) return 'the token is unknown or was revoked';
     const id = tokenHash.slice(0, TOKEN_ID_DIGITS);

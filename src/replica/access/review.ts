@@ -7,7 +7,7 @@ import { PRINCIPAL_BUILT_IN } from '../../core/locks/command.js';
 import { ErrorCode } from '../../schema/errors.js';
 import type { Connection } from '../connection.js';
 import { endForbiddenWatches } from '../events/watch-admission.js';
-import { isServing, type ReplicaState } from '../state.js';
+import { isServing, type ReplicaState, settledIndex } from '../state.js';
 import { replyRefusal } from '../write/replies.js';
 import { Directory } from './directory.js';
 import { type Identity, NOBODY } from './identity.js';
@@ -50,7 +50,7 @@ export function followAccess(state: ReplicaState): void {
 export function onAccessTick(state: ReplicaState, nowUs: number): void {
   const { access } = state;
   access.notes.onTick(nowUs);
-  access.accounts.onTick(state, nowUs);
+  access.accounts.onTick(settledIndex(state), nowUs);
 }
 
 function review(state: ReplicaState): void {

@@ -5,16 +5,32 @@
 import { changesOf } from '../../core/locks/access/setting-rules.js';
 import type { Command } from '../../core/locks/command.js';
 import { CommandKind } from '../../schema/commands.js';
+import { MembersAction } from '../../schema/events.js';
+import type { MemberQuery } from '../../wire/client/member-query.js';
 import { newestMembers, type ReplicaState } from '../state.js';
+
+function exposure({ access }: ReplicaState, addresses: readonly string[]): string | null {
+  const address = access.port.exposedAddress(addresses);
+  return address && `${address} is not a loopback address, so authentication needs tls=required`;
+}
+
+/** Why a node with these addresses may not be added; null if it may. */
+export function unsafeMember(
+  state: ReplicaState,
+  { action, peer, client }: MemberQuery,
+): string | null {
+  const { isAuthEnabled, isTlsRequired } = state.machine.access.cluster;
+  const isAtRisk = action === MembersAction.Added && isAuthEnabled && !isTlsRequired;
+  return isAtRisk ? exposure(state, [peer, client]) : null;
+}
 
 /** The field to blame and the reason, or null if the command may be logged. */
 export function unsafeChange(state: ReplicaState, command: Command): [string, string] | null {
   const { isAuthEnabled, isTlsRequired } = state.machine.access.cluster;
   const needsTls = (field: string): [string, string] | null => {
     const addresses = newestMembers(state).records.flatMap(({ peer, client }) => [peer, client]);
-    const address = state.access.port.exposedAddress(addresses);
-    if (address === null) return null;
-    return [field, `${address} is not a loopback address, so authentication needs tls=required`];
+    const reason = exposure(state, addresses);
+    return reason === null ? null : [field, reason];
   };
   if (command.kind === CommandKind.AuthEnable) return isTlsRequired ? null : needsTls('tls');
   if (command.kind === CommandKind.TokenAdd) {

@@ -1,7 +1,10 @@
 /** Pending requests for audit pages, which wait either for an event or for a history read. */
+
+import { AUDIT_READS_MAX } from '../../limits.js';
 import { AuditRows } from '../../wire/client/audit-rows.js';
 import type { Query } from '../../wire/client/query.js';
 import type { Connection } from '../connection.js';
+import { ReadShares } from '../quotas/read-shares.js';
 
 export class AuditRead {
   readonly prefix: Uint8Array;
@@ -27,6 +30,10 @@ export class AuditReads {
   readonly reading = new Map<number, AuditRead>();
   lastReadId = 0;
   readonly rows = new AuditRows();
+  readonly shares = new ReadShares(AUDIT_READS_MAX, () => [
+    ...this.waiting,
+    ...this.reading.values(),
+  ]);
 
   get count(): number {
     return this.waiting.length + this.reading.size;

@@ -15,6 +15,7 @@ import { followAccess } from '../access/review.js';
 import { hasPrefix } from '../access/rights.js';
 import type { Connection } from '../connection.js';
 import type { HistoryPage } from '../ports.js';
+import { replyLimit } from '../quotas/limits.js';
 import type { ReplicaState } from '../state.js';
 import { finishReply, replyRefusal } from '../write/replies.js';
 import { AuditRead } from './audit-reads.js';
@@ -33,6 +34,11 @@ export function admitAudit(
   const { audits, events, options } = state;
   if (audits.count >= AUDIT_READS_MAX) {
     replyRefusal(state, connection, correlation, ErrorCode.Overloaded, null, RETRY_MS);
+    return;
+  }
+  const full = audits.shares.tryTake(connection, audits.count, state.nowUs);
+  if (full !== null) {
+    replyLimit(state, connection, correlation, 'reads', full.key);
     return;
   }
   const from = query.revision < 0 ? events.next : query.revision;

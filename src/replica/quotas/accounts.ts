@@ -5,16 +5,9 @@
 import type { AccessTable } from '../../core/locks/access/access-table.js';
 import { byteText, type QuotaRecord, type QuotaScope } from '../../core/locks/access/records.js';
 import type { Connection } from '../connection.js';
-import type { ReplicaState } from '../state.js';
 import { Account, NO_QUOTA } from './account.js';
 import { InFlight } from './in-flight.js';
 import { RateBuckets } from './rate-buckets.js';
-
-/** The index up to which no admitted operation is in flight. */
-export function settledIndex({ pending, open, appliedIndex }: ReplicaState): number {
-  // Operations that were refused after their admission are in no entry.
-  return pending.operations + open.count === 0 ? Number.POSITIVE_INFINITY : appliedIndex;
-}
 
 export class Accounts {
   /** The operations of all callers. */
@@ -83,9 +76,9 @@ export class Accounts {
     this.count(connection, 1, watches);
   }
 
-  onTick(state: ReplicaState, nowUs: number): void {
+  /** @param index the index up to which no operation is in flight */
+  onTick(index: number, nowUs: number): void {
     this.buckets.onTick(nowUs);
-    const index = settledIndex(state);
     this.inFlight.settle(index);
     for (const [name, inFlight] of this.acquires) {
       inFlight.settle(index);

@@ -17,6 +17,11 @@ import { isBeyondShare } from './share.js';
 /** Room under a quota is made by the caller itself, at a time that the node cannot know. */
 export const RETRY_LIMIT_MS = 1_000;
 
+const LIMIT_NAMES: Readonly<Record<string, string>> = {
+  rate: 'requests a second',
+  request: 'stored results of request ids',
+};
+
 /** Sends LIMIT. `key` is the `scope:subject` that has reached it; '' for the cluster. */
 export function replyLimit(
   state: ReplicaState,
@@ -28,9 +33,9 @@ export function replyLimit(
 ): void {
   // A lock's key has one character for each byte of its name.
   const who = key.startsWith('lock:') ? 'the lock' : `the ${key.replace(':', ' ') || 'cluster'}`;
-  const what = field === 'request' ? 'stored results of request ids' : field;
+  const what = LIMIT_NAMES[field] ?? field;
   state.counters[field === 'rate' ? 'rate_limited' : 'quota_refusals'] += 1;
-  const message = `${who} has reached its limit of ${field === 'rate' ? 'requests a second' : what}`;
+  const message = `${who} has reached its limit of ${what}`;
   replyRefusal(state, connection, correlation, OutcomeCode.Limit, message, retryAfterMs, field);
 }
 

@@ -1,4 +1,4 @@
-/** Answers the queries about principals, roles, quotas and settings. No answer has a token's hash. */
+/** Answers the queries about principals, roles, quotas and settings. None shows a token's hash. */
 import type { AccessTable } from '../../core/locks/access/access-table.js';
 import { administratorsOf } from '../../core/locks/access/change.js';
 import {

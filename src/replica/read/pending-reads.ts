@@ -2,9 +2,10 @@
  * Linearizable reads in progress: gathered, in a ReadIndex round, or waiting for an index to be
  * applied. All reads that arrive in one turn share a round.
  */
-import { READ_ROUNDS_MAX } from '../../limits.js';
+import { PENDING_READS_MAX, READ_ROUNDS_MAX } from '../../limits.js';
 import type { Query } from '../../wire/client/query.js';
 import type { Connection } from '../connection.js';
+import { ReadShares } from '../quotas/read-shares.js';
 
 export interface PendingRead {
   readonly connection: Connection;
@@ -35,12 +36,18 @@ export class PendingReads {
   private ready: PendingRead[] = [];
   private readyHead = 0;
   private lastContext = 0;
+  readonly shares = new ReadShares(PENDING_READS_MAX, () => this.all());
 
   get count(): number {
     let count = this.gathered.length + this.early.length + this.readyCount;
     for (const batch of this.rounds.values()) count += batch.reads.length;
     for (const batch of this.confirmed) count += batch.reads.length;
     return count;
+  }
+
+  private all(): PendingRead[] {
+    const batches = [...this.rounds.values(), ...this.confirmed].map(({ reads }) => reads);
+    return this.gathered.concat(this.early, this.ready.slice(this.readyHead), ...batches);
   }
 
   /** True at READ_ROUNDS_MAX rounds in flight; further reads keep gathering. */

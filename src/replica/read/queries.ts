@@ -14,11 +14,12 @@ import { decodeQuery, Query } from '../../wire/client/query.js';
 import { encodePong } from '../../wire/client/query-reply.js';
 import { attemptOf, mayRunQuery, note, replyDenied, rightsOf } from '../access/authorize.js';
 import { handleHello } from '../access/hello.js';
+import { unsafeMember } from '../access/safe-changes.js';
 import type { Connection } from '../connection.js';
 import { admitAudit } from '../events/audit.js';
 import { admitUnwatch, admitWatch } from '../events/watch-admission.js';
 import { changeMembers } from '../members/change-members.js';
-import { refuseOverRate } from '../quotas/limits.js';
+import { refuseOverRate, replyLimit } from '../quotas/limits.js';
 import type { ReplicaState } from '../state.js';
 import { replyFault } from '../write/bad-request.js';
 import { finishReply, replyNotLeader, replyRefusal } from '../write/replies.js';
@@ -77,7 +78,10 @@ const HANDLERS_BY_NAME: Record<keyof QueryCommands, Handler> = {
     admitAudit(state, connection, correlation, query, deadlineUs),
   Member: (state, { query, ...caller }) => {
     assert(query.member !== null, 'queries: a member query is decoded whole');
-    changeMembers(state, caller, query.member);
+    const unsafe = unsafeMember(state, query.member);
+    const { connection, correlation } = caller;
+    if (unsafe === null) changeMembers(state, caller, query.member);
+    else replyRefusal(state, connection, correlation, OutcomeCode.BadRequest, unsafe, -1, 'peer');
   },
   Members: enqueueRead,
   SessionAttach: enqueueRead,
@@ -122,7 +126,9 @@ function enqueueRead(state: ReplicaState, read: PendingRead): void {
     replyRefusal(state, connection, correlation, ErrorCode.Overloaded, null, RETRY_OVERLOADED_MS);
     return;
   }
-  if (read.isConfirming === true) reads.addReady({ ...read, isConfirming: false });
+  const full = reads.shares.tryTake(connection, reads.count, state.nowUs);
+  if (full !== null) replyLimit(state, connection, correlation, 'reads', full.key);
+  else if (read.isConfirming === true) reads.addReady({ ...read, isConfirming: false });
   else if (needsNoReadPoint(query)) reads.addReady(read);
   else reads.gathered.push(read);
 }

@@ -215,8 +215,8 @@ function isAllowed(
     command.session3,
   );
   if (slot < 0 || !machine.mayUseSession(slot, command.principal)) {
-    // The session has ended, never existed or is another's: every entry of earlier terms is applied,
-    // and a client learns a session id only from an applied entry.
+    // The session has ended, never existed or is another's: every entry of earlier terms is
+    // applied, and a client learns a session id only from an applied entry.
     outcome.reset();
     outcome.kind = command.kind;
     outcome.code = OutcomeCode.SessionExpired;

@@ -1,6 +1,6 @@
 /**
- * Sends a node's own operations to the leader, and repeats them until they are decided. After a lost
- * reply an audit note can therefore appear twice.
+ * Sends a node's own operations to the leader, and repeats them until they are decided. After a
+ * lost reply an audit note can therefore appear twice.
  */
 import { setTimeout as delay } from 'node:timers/promises';
 import type { Forwarding } from '../../gateway/upstream/leader-upstream.js';

@@ -1,4 +1,4 @@
-/** The callers of the permission matrix: one for each verb, and those with all, none or no rights. */
+/** The callers of the matrix: one for each verb, and those with all, none or no rights. */
 import { Commands } from '../../../src/schema/commands.js';
 import { GRANTABLE_VERBS } from '../../../src/schema/verbs.js';
 import { operationOf } from '../../../src/wire/client/encode.js';

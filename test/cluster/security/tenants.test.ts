@@ -1,6 +1,6 @@
 /**
- * One tenant sends ten times its rate, and two never acknowledge their results, while a fourth stays
- * in its quota. The full size runs for two minutes, with the default bounds.
+ * One tenant sends ten times its rate, and two never acknowledge their results, while a fourth
+ * stays in its quota. The full size runs for two minutes, with the default bounds.
  */
 import { setTimeout as delay } from 'node:timers/promises';
 import t from 'tap';
@@ -122,9 +122,7 @@ t.test('a tenant in its quota gets no refusal and loses no lease', async (t) => 
     results('without-quota') <= 0.8 * SESSION_RESULTS_MAX + slack,
     `${results('without-quota')} without`,
   );
-  t.comment(
-    `served and refused: ${abusers.map(({ served, limited }) => `${served} ${limited}`).join(', ')}`,
-  );
+  for (const { served, limited } of abusers) t.comment(`${served} served, ${limited} refused`);
   t.comment(`the leader's memory by eighths of the run, MiB: ${memoryMib.join(' ')}`);
   if (sized(false, true)) t.ok(memoryMib[7]! < 1.15 * memoryMib[5]!, 'memory has stopped growing');
 });

@@ -29,8 +29,8 @@ export const LOCK_PLANTS: readonly Plant[] = [
   {
     name: 'locks: the lease of another principal is renewed and released',
     file: 'core/locks/commands/lease.ts',
-    find: 'if (!state.access.mayUse(leases.principal[lease] as number, command.principal)) return NONE;',
-    replace: '',
+    find: '!state.access.mayUse(leases.principal[lease] as number, command.principal)',
+    replace: 'false',
   },
   {
     name: 'locks: a renewal with a shorter TTL moves the deadline back',

@@ -123,6 +123,17 @@ t.test('tokens are not exposed, and no member is cut off', async (t) => {
   t.ok(node.replica.access.isTlsRequired);
 });
 
+t.test(
+  'a cluster with authentication and without TLS takes no member outside loopback',
+  async (t) => {
+    const node = new LoneLeader().enable();
+    node.exposed = '10.0.0.2:7602';
+    const member = { action: 1, nodeId: 2, diskId: new Uint8Array(16).fill(2), peer: node.exposed };
+    const reply = node.ask(Commands.Member, { ...member, client: '10.0.0.2:7402' });
+    t.match([outcomeOf(reply), reply.message], ['BAD_REQUEST peer', /needs tls=required/]);
+  },
+);
+
 t.test('a restarted node is not open before it has replayed its log', async (t) => {
   const node = new LoneLeader().enable();
   node.start(true);

@@ -73,14 +73,20 @@ export class Caller {
     this.node.replica.connectionClosed(this.connection);
   }
 
-  /** Sends the operations in one frame, so that all are admitted before any is applied. */
-  burst(operations: readonly (readonly PackValue[])[]): Reply[] {
+  /** Sends the operations in one frame. Returns the correlation of the first. */
+  send(operations: readonly (readonly PackValue[])[]): number {
     const out = new OutBuffer();
     const position = beginFrame(out);
     const first = this.last + 1;
     for (const operation of operations) encodeRequest(out, ++this.last, 60_000, operation);
     endFrame(out, position, operations.length);
     this.node.replica.receive(this.connection, out.bytes, 4, out.length);
+    return first;
+  }
+
+  /** All operations are admitted before any is applied. */
+  burst(operations: readonly (readonly PackValue[])[]): Reply[] {
+    const first = this.send(operations);
     this.node.settle(() => operations.every((_, at) => this.replies.has(first + at)));
     return operations.map((_, at) => this.replies.get(first + at)!);
   }

@@ -1,5 +1,6 @@
 /** Rate limits, quotas, shares and the bounds on stored results. */
 import t from 'tap';
+import { AUDIT_READS_MAX, PENDING_READS_MAX } from '../../../../src/limits.js';
 import { Commands } from '../../../../src/schema/commands.js';
 import { operationOf } from '../../../../src/wire/client/encode.js';
 import type { PackValue } from '../../../../src/wire/msgpack/writer.js';
@@ -172,4 +173,19 @@ t.test('cancels of requests that never came count against the quota of results',
   const cancel = (target: string) => operationOf(Commands.Cancel, { target });
   t.strictSame(tally(a1.burst(times(20, () => cancel(node.id())))), { OK: 7, 'LIMIT results': 13 });
   t.equal(outcomeOf(a1.call(cancel('wait'))), 'OK', 'a real wait can still be cancelled');
+});
+
+t.test('a tenant cannot occupy every place for waiting reads', async (t) => {
+  const { node, a1, a2, b } = tenants({});
+  node.change(Commands.RoleGrant, { subject: 'app', verbs: 'audit' });
+  const cases = [
+    [operationOf(Commands.Get, { name: 'a', atLeastRevision: 2 ** 40 }), PENDING_READS_MAX],
+    [operationOf(Commands.Audit, { revision: 2 ** 40, waitMs: 30_000 }), AUDIT_READS_MAX],
+  ] as const;
+  for (const [operation, places] of cases) {
+    for (const caller of [a1, a2]) caller.send(times(places / 2, () => operation));
+  }
+  t.equal(outcomeOf(a1.call(operationOf(Commands.Get, { name: 'a' }))), 'LIMIT reads');
+  const own = b.burst([operationOf(Commands.Get, { name: 'a' }), operationOf(Commands.Audit, {})]);
+  t.strictSame(own.map(outcomeOf), ['OK', 'OK']);
 });
