@@ -5,16 +5,9 @@
 import type { AccessTable } from '../../core/locks/access/access-table.js';
 import { byteText, type QuotaRecord, type QuotaScope } from '../../core/locks/access/records.js';
 import type { Connection } from '../connection.js';
-import type { ReplicaState } from '../state.js';
 import { Account, NO_QUOTA } from './account.js';
 import { InFlight } from './in-flight.js';
 import { RateBuckets } from './rate-buckets.js';
-
-/** The index up to which no admitted operation is in flight. */
-export function settledIndex({ pending, open, appliedIndex }: ReplicaState): number {
-  // Operations that were refused after their admission are in no entry.
-  return pending.operations + open.count === 0 ? Number.POSITIVE_INFINITY : appliedIndex;
-}
 
 export class Accounts {
   /** The operations of all callers. */
@@ -30,6 +23,8 @@ export class Accounts {
   private quotas: ReadonlyMap<string, QuotaRecord> = new Map();
   private isAuthEnabled = false;
   private tenants = new Map<string, number[]>();
+  /** All that the accounts were configured from. The table replaces a quota that changes. */
+  private inputs: readonly unknown[] = [];
   /** The lengths of the prefixes that have a quota, the longest first. */
   private lockLengths: readonly number[] = [];
 
@@ -37,12 +32,15 @@ export class Accounts {
     return this.lockLengths.length > 0;
   }
 
-  /** Takes a new access state. Each connection must then be assigned again. */
-  configure(table: AccessTable): void {
+  /** Takes a new access state. Returns true if each connection must be assigned again. */
+  configure(table: AccessTable): boolean {
     this.quotas = table.all('quota');
     this.isAuthEnabled = table.cluster.isAuthEnabled;
     this.tenants = new Map();
+    const inputs: unknown[] = [this.isAuthEnabled, ...this.quotas.values()];
     for (const { tenant, number } of table.all('principal').values()) {
+      if (tenant === '') continue;
+      inputs.push(tenant, number);
       const members = this.tenants.get(tenant) ?? [];
       this.tenants.set(tenant, members);
       members.push(number);
@@ -50,6 +48,9 @@ export class Accounts {
     const locks = [...this.quotas.keys()].filter((key) => key.startsWith('lock:'));
     const lengths = new Set(locks.map((key) => key.length - 'lock:'.length));
     this.lockLengths = [...lengths].sort((left, right) => right - left);
+    const before = this.inputs;
+    this.inputs = inputs;
+    return inputs.length !== before.length || inputs.some((input, at) => input !== before[at]);
   }
 
   /** The subject's own quota, else that of `*`. */
@@ -75,9 +76,9 @@ export class Accounts {
     this.count(connection, 1, watches);
   }
 
-  onTick(state: ReplicaState, nowUs: number): void {
+  /** @param index the index up to which no operation is in flight */
+  onTick(index: number, nowUs: number): void {
     this.buckets.onTick(nowUs);
-    const index = settledIndex(state);
     this.inFlight.settle(index);
     for (const [name, inFlight] of this.acquires) {
       inFlight.settle(index);
