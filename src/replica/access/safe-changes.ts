@@ -2,6 +2,7 @@
  * Refuses changes that would expose tokens or cut off a member. They depend on addresses and
  * links, which the lock machine does not know, so the leader checks them before it logs them.
  */
+import { administratorsOf } from '../../core/locks/access/change.js';
 import { changesOf } from '../../core/locks/access/setting-rules.js';
 import type { Command } from '../../core/locks/command.js';
 import { CommandKind } from '../../schema/commands.js';
@@ -24,6 +25,16 @@ export function unsafeMember(
   return isAtRisk ? exposure(state, [peer, client]) : null;
 }
 
+/** The lock machine checks that an administrator has a token, but it has no wall clock. */
+function hasOnlyExpiredTokens({ machine, access }: ReplicaState): boolean {
+  const table = machine.access;
+  const tokens = administratorsOf(table).flatMap(
+    (name) => table.get('principal', name)?.tokens ?? [],
+  );
+  const unixMs = access.port.unixMs();
+  return tokens.length > 0 && tokens.every(({ expiresAt }) => expiresAt > 0 && expiresAt <= unixMs);
+}
+
 /** The field to blame and the reason, or null if the command may be logged. */
 export function unsafeChange(state: ReplicaState, command: Command): [string, string] | null {
   const { isAuthEnabled, isTlsRequired } = state.machine.access.cluster;
@@ -32,7 +43,10 @@ export function unsafeChange(state: ReplicaState, command: Command): [string, st
     const reason = exposure(state, addresses);
     return reason === null ? null : [field, reason];
   };
-  if (command.kind === CommandKind.AuthEnable) return isTlsRequired ? null : needsTls('tls');
+  if (command.kind === CommandKind.AuthEnable && !isTlsRequired) {
+    if (!hasOnlyExpiredTokens(state)) return needsTls('tls');
+    return ['administrators', 'every token of the administrators has expired; create one first'];
+  }
   if (command.kind === CommandKind.TokenAdd) {
     const isPast = command.expiresAt >= 0 && command.expiresAt <= state.access.port.unixMs();
     return isPast ? ['expires_at', 'expires_at is in the past; give ms since 1970'] : null;

@@ -16,8 +16,8 @@ export class ReadShares {
   ) {}
 
   /**
-   * Counts one more read of `connection`, beside the `total` that wait. Returns null, or the account
-   * that has its share already. `turnUs` identifies the last turn.
+   * Counts one more read of `connection`, beside the `total` that wait. Returns null, or the
+   * account that has its share already. `turnUs` identifies the last turn.
    */
   tryTake(connection: Connection, total: number, turnUs: number): Account | null {
     if (!isBeyondShare(total, total, this.capacity)) return null;

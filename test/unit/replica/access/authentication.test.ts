@@ -134,6 +134,13 @@ t.test(
   },
 );
 
+t.test('an administrator whose tokens have expired does not count', async (t) => {
+  const node = new LoneLeader();
+  node.principal('root', 'admin', '', node.unixMs + 1_000);
+  node.pass(1_100);
+  t.equal(outcomeOf(node.ask(Commands.AuthEnable)), 'BAD_REQUEST administrators');
+});
+
 t.test('a restarted node is not open before it has replayed its log', async (t) => {
   const node = new LoneLeader().enable();
   node.start(true);
