@@ -40,7 +40,10 @@ export class Secured {
   }
 
   keysOf(dataFolder: string) {
-    return this.key && unlockFolder(dataFolder, { current: this.key.current, previous: [] })?.keys;
+    return (
+      this.key &&
+      unlockFolder(dataFolder, { current: this.key.current, previous: [], problems: [] })?.keys
+    );
   }
 
   /** The load gets a role for one prefix, and a tenant with a quota that it does not reach. */

@@ -49,7 +49,7 @@ const ROWS = {
 export type Verb = keyof typeof ROWS;
 export const VERB_ROWS: Readonly<Record<Verb, VerbRow>> = ROWS;
 
-/** The verbs that a rule can name. Their names are in the log and in snapshots for ever. */
+/** The verbs that a rule can name. A new one must be refused below its feature level (I11). */
 export const GRANTABLE_VERBS: readonly Verb[] = (Object.keys(ROWS) as Verb[]).filter(
   (verb) => verb !== 'self',
 );

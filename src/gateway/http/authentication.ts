@@ -28,6 +28,7 @@ const CONFIRM_MS = 8 * READ_ROUND_MS_MAX;
 
 export interface HttpCaller extends UpstreamCaller {
   readonly identity: Identity;
+  readonly isPrincipal: boolean;
 }
 
 /** What a request needs beyond being authenticated. */
@@ -82,7 +83,7 @@ export class Authentication {
   /** As authenticate, for a call that has waited since. It is not retried. */
   recheck(call: HttpCall, given: HttpCaller): HttpCaller | null {
     const identity = this.replica.access.identify(given.credential);
-    if (identity !== NOBODY) return identity === given.identity ? given : { ...given, identity };
+    if (identity === given.identity) return given;
     call.mayWait = false;
     return this.authenticate(call);
   }
@@ -91,7 +92,9 @@ export class Authentication {
     const { access } = this.replica;
     const token = tokenOf(head);
     const credential = access.credentialOf(head.peer, token);
-    return { token, credential, identity: access.identify(credential) };
+    const identity = access.identify(credential);
+    // The leader may have turned authentication on already, so a principal's token is passed on.
+    return { token, credential, identity, isPrincipal: access.knows(credential) };
   }
 
   /** Returns false if the call was refused, or will be retried. */

@@ -224,13 +224,12 @@ export class HttpGateway {
     subject: string,
     body: Values,
   ): void {
-    if (route.kind === 'own') {
-      this.answerOwn(call, route, body);
-      return;
-    }
     // The credential may have been revoked while the body arrived.
-    const caller = this.authentication.recheck(call, given);
-    if (caller !== null) this.operations.start(call, caller, route, subject, body);
+    const caller = route.method === 'POST' ? this.authentication.recheck(call, given) : given;
+    if (caller === null) return;
+    if (route.kind !== 'own') this.operations.start(call, caller, route, subject, body);
+    else if (caller === given || this.isAdmitted(call, caller, route))
+      this.answerOwn(call, route, body);
   }
 
   private answerOwn(call: HttpCall, route: Route, body: Values): void {

@@ -20,6 +20,7 @@ import { explainSteps } from '../../views/explain/search.js';
 import type { PackValue } from '../../wire/msgpack/writer.js';
 import { CallerPools } from '../upstream/caller-pools.js';
 import type { Forwarding } from '../upstream/leader-upstream.js';
+import { ANONYMOUS_CALLER } from '../upstream/upstream-caller.js';
 import type { LeaderAwareReplica } from '../upstream/upstream-pool.js';
 import { answerBad, answerError, answerOverloaded, type NodeInfo } from './answer.js';
 import {
@@ -101,7 +102,8 @@ export class OperationRoutes {
       answerBad(call, this.nodeInfo(), 'holdfast-deadline-ms', message);
       return;
     }
-    const pool = this.upstreams.take(caller, caller.identity, route.command?.priority === 'high');
+    const sender = caller.isPrincipal ? caller : ANONYMOUS_CALLER;
+    const pool = this.upstreams.take(sender, caller.identity, route.command?.priority === 'high');
     const upstream = route.kind === 'read' ? pool?.local : pool?.toLeader();
     if (upstream === undefined || upstream === null) {
       answerOverloaded(call, this.nodeInfo());

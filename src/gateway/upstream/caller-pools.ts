@@ -11,7 +11,7 @@ import {
 import type { Identity } from '../../replica/access/identity.js';
 import { isBeyondShare } from '../../replica/quotas/share.js';
 import type { Forwarding } from './leader-upstream.js';
-import { ANONYMOUS_CALLER, type UpstreamCaller } from './upstream-caller.js';
+import type { UpstreamCaller } from './upstream-caller.js';
 import { type LeaderAwareReplica, UpstreamPool } from './upstream-pool.js';
 
 interface Entry {
@@ -59,7 +59,7 @@ export class CallerPools {
       this.recount();
       if (isFull()) return null;
     }
-    const entry = this.entryOf(identity.kind === 'named' ? caller : ANONYMOUS_CALLER);
+    const entry = this.entryOf(caller);
     if (entry === null) return null;
     entry.tenant = tenant;
     entry.usedAtMs = performance.now();

@@ -59,6 +59,12 @@ export class Directory {
     return roles.every((role, at) => records[at + 1] === table.get('role', role));
   }
 
+  /** True when the credential is that of a principal, whether or not authentication is on. */
+  knows({ tokenHash, certificateName }: Credential): boolean {
+    if (tokenHash !== null) return this.tokenOf(tokenHash) !== undefined;
+    return certificateName !== null && this.table.get('principal', certificateName) !== undefined;
+  }
+
   /** The wall clock time in ms at which the credential expires; Infinity if it does not. */
   expiryOf({ tokenHash }: Credential): number {
     const token = tokenHash === null || this.isOpen ? undefined : this.tokenOf(tokenHash);

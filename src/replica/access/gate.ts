@@ -37,6 +37,10 @@ export class AccessGate implements AccessPolicy {
     return access.directory.identify(credential, access.port.unixMs());
   }
 
+  knows(credential: Credential): boolean {
+    return this.state.access.directory.knows(credential);
+  }
+
   /** Counts, logs and audits a refusal. Returns what the caller is told. */
   deny(
     attempt: Attempt,

@@ -1,6 +1,6 @@
 /**
- * Refuses changes that would expose tokens or cut off a member. They depend on addresses and
- * links, which the lock machine does not know, so the leader checks them before it logs them.
+ * Refuses changes that would expose tokens, or cut off a member or the operators. They depend on
+ * addresses, links and the wall clock, which the lock machine does not know.
  */
 import { administratorsOf } from '../../core/locks/access/change.js';
 import { changesOf } from '../../core/locks/access/setting-rules.js';
@@ -52,7 +52,12 @@ export function unsafeChange(state: ReplicaState, command: Command): [string, st
     return isPast ? ['expires_at', 'expires_at is in the past; give ms since 1970'] : null;
   }
   if (command.kind !== CommandKind.SettingsSet) return null;
-  const tls = changesOf(command).find(([name]) => name === 'tls')?.[1];
+  const { tls, freeResultsMax } = Object.fromEntries(changesOf(command));
+  const { freeResults } = state.machine.usage;
+  // Beyond the reserves, the command that would raise the bound again would be refused too.
+  if (Number(freeResultsMax) < Math.min(freeResults, state.machine.settings.freeResultsMax)) {
+    return ['changes', `freeResultsMax is ${freeResultsMax}, but ${freeResults} are stored now`];
+  }
   if (tls === 'optional' && isAuthEnabled) return needsTls('changes');
   const plain = tls === 'required' && !isTlsRequired ? state.access.port.plainMembers() : [];
   if (plain.length === 0) return null;

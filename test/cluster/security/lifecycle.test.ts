@@ -1,4 +1,6 @@
 /** Authentication across nodes, restarts, backups and a lost token, through the shipped client. */
+import { once } from 'node:events';
+import http from 'node:http';
 import path from 'node:path';
 import t from 'tap';
 import { connect } from '../../../src/client/index.js';
@@ -11,7 +13,39 @@ import { bearer, Operator } from './operator.js';
 const cluster = await Cluster.start({ test: t, nodes: 3 });
 const operator = await Operator.of(t, cluster);
 await operator.grant('app', 'lock', 'app/');
-await operator.enable();
+
+t.test('a follower forwards a token before it has heard that authentication is on', async (t) => {
+  const url = cluster.httpUrl(await cluster.follower());
+  const headers = bearer(await operator.principal('early', 'app'));
+  await operator.applied();
+  await operator.http.post(`${url}/v1/locks/app%2Fearly/acquire`, { ttl_ms: 600_000 }, headers);
+  const body = { wait_ms: 600_000 };
+  const waiting = operator.http.post(`${url}/v1/locks/app%2Fearly/acquire`, body, headers);
+  await waitFor(
+    'the wait',
+    async () => (await operator.get('/v1/locks/app%2Fearly')).json.waiters > 0,
+  );
+  await operator.enable();
+  const { json } = await operator.get('/v1/admin/connections', await cluster.leader());
+  const forwarding = json.connections.filter((each: { waits: number }) => each.waits === 1);
+  t.equal(forwarding[0].principal, 3, 'the open connection now acts for its caller');
+  await operator.change('/v1/admin/locks/app%2Fearly/force-release', { any: true });
+  const granted = await waiting;
+  const released = await operator.http.delete(`${url}/v1/leases/${granted.json.lease_id}`, headers);
+  t.equal(released.status, 200);
+});
+
+t.test('a route of the node checks the token again when the body has arrived', async (t) => {
+  const headers = { ...bearer(await operator.principal('slow', 'admin')) };
+  const url = `${cluster.httpUrl(await cluster.leader())}/v1/cluster/scrub`;
+  const type = { 'content-type': 'application/json' };
+  const request = http.request(url, { method: 'POST', headers: { ...headers, ...type } });
+  request.flushHeaders();
+  await audited('the request', ({ command }) => command === 'scrub-now');
+  await operator.change('/v1/auth/principals/slow/remove');
+  const [response] = await once(request.end('{}'), 'response');
+  t.equal(response.resume().statusCode, 401);
+});
 
 async function audited(what: string, isWanted: (event: Record<string, unknown>) => boolean) {
   return waitFor(what, async () => {

@@ -189,3 +189,15 @@ t.test('a tenant cannot occupy every place for waiting reads', async (t) => {
   const own = b.burst([operationOf(Commands.Get, { name: 'a' }), operationOf(Commands.Audit, {})]);
   t.strictSame(own.map(outcomeOf), ['OK', 'OK']);
 });
+
+t.test(
+  'the bound on request ids cannot be lowered so far that it locks out operators',
+  async (t) => {
+    const node = new LoneLeader();
+    node.root.burst(times(100, () => node.acquire('a')));
+    const refused = node.ask(Commands.SettingsSet, { changes: 'freeResultsMax=10' });
+    t.match([outcomeOf(refused), refused.message], ['BAD_REQUEST changes', /100 are stored now/]);
+    node.change(Commands.SettingsSet, { changes: 'freeResultsMax=100' });
+    t.equal(outcomeOf(node.ask(Commands.SettingsSet, { changes: 'freeResultsMax=1000' })), 'OK');
+  },
+);
