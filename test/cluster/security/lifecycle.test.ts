@@ -70,8 +70,8 @@ t.test('a refusal on a follower is audited with the principal, not its own words
   const follower = await cluster.follower();
   const headers = bearer(await operator.principal('mallory', 'app'));
   await operator.http.get(`${cluster.httpUrl(follower)}/v1/admin/sessions`, { headers });
-  const event = await audited('the refusal', ({ command }) => command === 'inventory');
-  t.match(event, { type: 'refused', cause: 'FORBIDDEN', actor_name: 'mallory' });
+  const event = await audited('the refusal', ({ type }) => type === 'refused');
+  t.match(event, { command: 'inventory', cause: 'FORBIDDEN', actor_name: 'mallory' });
   t.equal(event.detail.node_id, follower);
   const change = await audited('the change', ({ command }) => command === 'role_grant');
   t.strictSame(change.detail, { role: 'app', verbs: 'lock', prefix: 'app/' });
