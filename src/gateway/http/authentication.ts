@@ -6,7 +6,7 @@ import {
   CREDENTIAL_BYTES_MAX,
   FORWARD_SLACK_MS,
   HTTP_CONFIRMING_MAX,
-  READ_ROUND_MS_MAX,
+  REQUEST_DEADLINE_DEFAULT_MS,
 } from '../../limits.js';
 import { hasVerb } from '../../replica/access/authorize.js';
 import type { AccessGate } from '../../replica/access/gate.js';
@@ -19,12 +19,11 @@ import { type LocalReplica, LocalUpstream } from '../upstream/local-upstream.js'
 import { NODE_CALLER, type UpstreamCaller } from '../upstream/upstream-caller.js';
 import { answerError, answerOverloaded, type NodeInfo } from './answer.js';
 import type { HttpCall } from './http-call.js';
-import type { RequestHead } from './request-head.js';
+import { deadlineOf, type RequestHead } from './request-head.js';
 
 const BEARER = /^bearer +(\S+) *$/i;
 /** Browsers cannot set a header on a WebSocket, so the token may be offered as a subprotocol. */
 const BEARER_PROTOCOL = /(?:^|,) *bearer\.([^ ,]+)/;
-const CONFIRM_MS = 8 * READ_ROUND_MS_MAX;
 
 export interface HttpCaller extends UpstreamCaller {
   readonly identity: Identity;
@@ -61,9 +60,8 @@ function meets(identity: Identity, { verb, name, isPrefix }: Need): boolean {
 
 export class Authentication {
   private upstream: LocalUpstream | null = null;
-  /** Calls that wait for the next linearizable read. */
-  private waiting: HttpCall[] = [];
-  private isConfirming = false;
+  /** The number of calls that wait for a linearizable read. */
+  private confirming = 0;
 
   constructor(
     private readonly replica: GatedReplica,
@@ -135,33 +133,27 @@ export class Authentication {
       const attempt = { name: '', ...need, identity, address: peer.address };
       const { code, message } = access.deny(attempt, credential, peer);
       answerError(call, this.nodeInfo(), code, message);
-    } else if (this.waiting.length >= HTTP_CONFIRMING_MAX) {
+    } else if (this.confirming >= HTTP_CONFIRMING_MAX) {
       answerOverloaded(call, this.nodeInfo());
     } else {
       call.mayWait = false;
       if (method === 'POST') call.holdBody();
-      this.waiting.push(call);
-      this.confirm();
+      this.confirm(call);
     }
   }
 
   /** This node may not yet have applied the token or the grant that the caller was just given. */
-  private confirm(): void {
-    if (this.isConfirming || this.waiting.length === 0) return;
-    const round = this.waiting;
-    this.waiting = [];
-    this.isConfirming = true;
+  private confirm(call: HttpCall): void {
+    this.confirming += 1;
     const finish = (isConfirmed: boolean): void => {
-      this.isConfirming = false;
-      const fail = (call: HttpCall): number =>
+      this.confirming -= 1;
+      const fail = (): number =>
         answerError(call, this.nodeInfo(), ErrorCode.NoQuorum, 'credentials cannot be checked now');
-      for (const call of round) {
-        if (!call.isOver) call.guard(() => (isConfirmed ? this.retry(call) : fail(call)));
-      }
-      this.confirm();
+      if (!call.isOver) call.guard(() => (isConfirmed ? this.retry(call) : fail()));
     };
+    const deadlineMs = deadlineOf(call.head) || REQUEST_DEADLINE_DEFAULT_MS;
     this.upstream ??= new LocalUpstream(this.replica, NODE_CALLER);
-    this.upstream.send(operationOf(Commands.SettingsGet, {}), CONFIRM_MS, 0, FORWARD_SLACK_MS, {
+    this.upstream.send(operationOf(Commands.SettingsGet, {}), deadlineMs, 0, FORWARD_SLACK_MS, {
       onReply: ({ code }) => finish(code === ErrorCode.Ok),
       onLost: () => finish(false),
     });

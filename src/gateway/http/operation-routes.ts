@@ -7,11 +7,7 @@
 
 import { randomUUID } from 'node:crypto';
 import { MS_PER_S } from '../../collections/units.js';
-import {
-  REQUEST_DEADLINE_DEFAULT_MS,
-  REQUEST_DEADLINE_MAX_MS,
-  REQUEST_ID_BYTES_MAX,
-} from '../../limits.js';
+import { REQUEST_DEADLINE_MAX_MS, REQUEST_ID_BYTES_MAX } from '../../limits.js';
 import { newToken } from '../../net/bearer-token.js';
 import { Commands } from '../../schema/commands.js';
 import { ErrorCode } from '../../schema/errors.js';
@@ -39,6 +35,7 @@ import { Exchange } from './exchange.js';
 import { ExplainExchange } from './explain-exchange.js';
 import type { HttpCall } from './http-call.js';
 import { keyFault } from './idempotency-key.js';
+import { deadlineOf } from './request-head.js';
 import { sampledTraceId } from './traceparent.js';
 
 export interface OperationRoutesOptions extends Forwarding {
@@ -96,7 +93,7 @@ export class OperationRoutes {
     }
     const named = this.namesOf(call, route, subject, values);
     if (named === null) return;
-    const deadlineMs = deadlineOf(call.head.deadline);
+    const deadlineMs = deadlineOf(call.head);
     if (deadlineMs === 0) {
       const message = `give 1 to ${REQUEST_DEADLINE_MAX_MS} ms, not '${call.head.deadline}'`;
       answerBad(call, this.nodeInfo(), 'holdfast-deadline-ms', message);
@@ -206,13 +203,6 @@ export class OperationRoutes {
     );
     return undefined;
   }
-}
-
-/** The deadline in ms, or 0 if the header is invalid. */
-function deadlineOf(header: string): number {
-  if (header === '') return REQUEST_DEADLINE_DEFAULT_MS;
-  const value = /^\d{1,6}$/.test(header) ? Number(header) : 0;
-  return value <= REQUEST_DEADLINE_MAX_MS ? value : 0;
 }
 
 function hexAt(values: ReadonlyMap<string, PackValue>, name: string): string {

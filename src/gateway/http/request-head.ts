@@ -4,6 +4,7 @@
  * An absent header is the empty string. Of a repeated header the first value counts.
  * Other headers, such as cookies, are not kept.
  */
+import { REQUEST_DEADLINE_DEFAULT_MS, REQUEST_DEADLINE_MAX_MS } from '../../limits.js';
 import { type Origin, UNKNOWN_ORIGIN } from '../../replica/access/origin.js';
 import { HttpHeader } from './api/route.js';
 
@@ -106,4 +107,11 @@ export class RequestHead {
     this.firstLength ||= length;
     this.hasTwoLengths ||= length !== this.firstLength;
   }
+}
+
+/** The deadline in ms, or 0 if the header is invalid. */
+export function deadlineOf({ deadline }: RequestHead): number {
+  if (deadline === '') return REQUEST_DEADLINE_DEFAULT_MS;
+  const value = /^\d{1,6}$/.test(deadline) ? Number(deadline) : 0;
+  return value <= REQUEST_DEADLINE_MAX_MS ? value : 0;
 }

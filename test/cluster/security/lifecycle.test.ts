@@ -2,6 +2,7 @@
 import { once } from 'node:events';
 import http from 'node:http';
 import path from 'node:path';
+import { setTimeout as delay } from 'node:timers/promises';
 import t from 'tap';
 import { connect } from '../../../src/client/index.js';
 import { writeRecoveryToken } from '../../../src/server/security/recovery-token.js';
@@ -64,6 +65,18 @@ t.test('a follower accepts a token and a grant as soon as they are acknowledged'
     await operator.grant(name, 'metrics');
     t.equal((await operator.http.get(`${url}/metrics`, { headers })).status, 200);
   }
+});
+
+t.test('a follower confirms a refusal for as long as the deadline of the request', async (t) => {
+  const follower = await cluster.follower();
+  const others = cluster.nodeIds.filter((nodeId) => nodeId !== follower);
+  const headers = { ...bearer('unknown'), 'holdfast-deadline-ms': '60000' };
+  await Promise.all(others.map((nodeId) => cluster.stop(nodeId)));
+  const answer = operator.http.get(`${cluster.httpUrl(follower)}/v1/locks/app`, { headers });
+  await delay(3_000);
+  await Promise.all(others.map((nodeId) => cluster.cont(nodeId)));
+  t.equal((await answer).status, 401);
+  await cluster.leader();
 });
 
 t.test('a refusal on a follower is audited with the principal, not its own words', async (t) => {

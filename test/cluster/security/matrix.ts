@@ -13,6 +13,7 @@ import type { Reply } from '../../../src/wire/client/reply-decoder.js';
 import type { PackValue } from '../../../src/wire/msgpack/writer.js';
 import type { Cluster } from '../harness/cluster.js';
 import type { HttpClient } from '../harness/http-client.js';
+import { waitFor } from '../harness/wait-for.js';
 import { expectedVerb } from './expected-verbs.js';
 import {
   expectedVerdict,
@@ -150,7 +151,11 @@ export class Matrix {
       const { path, body, headers } = requestFor(route, caller, field, place ?? 'in/');
       const wanted = expectedVerdict(caller, expectedVerb(route.id), place);
       const what = `${route.id} ${field} ${place ?? ''}`;
-      const { status, text } = await this.http.ask(route.method, url + path, { body, headers });
+      // A follower that has not reached the leader yet has given no verdict.
+      const { status, text } = await waitFor(what, async () => {
+        const answer = await this.http.ask(route.method, url + path, { body, headers });
+        return answer.json?.error?.code === 'NOT_LEADER' ? null : answer;
+      });
       const transport = `${route.kind === 'stream' ? 'SSE' : 'HTTP'} to ${where}`;
       this.note(transport, what, caller, statusVerdict(route, status, text), wanted);
       if (route.kind !== 'stream') return;
