@@ -229,7 +229,7 @@ export class Leader implements ConnectionListener {
   #onFinalRefusal(connection: Connection, call: Call, error: HoldfastError): void {
     const { binding } = call.spec;
     const isDetached = error.number === ErrorCode.Forbidden && call.refusals < ATTACHES_MAX;
-    if (isWindowFull(error) || isPaced(error)) {
+    if (isWindowFull(error) || isOverRate(error) || isOverShare(error)) {
       this.#retry(call, error);
     } else if (error.number === ErrorCode.DeadlinePassed && this.#waitedForLeader(call)) {
       call.fail(this.#leaderless);
@@ -265,7 +265,8 @@ export class Leader implements ConnectionListener {
   #retry(call: Call, error: HoldfastError): void {
     const { clock, counters } = this.#context;
     // The session window already bounds its retries, and essential calls must not be throttled.
-    const isExempt = call.spec.isEssential === true || isWindowFull(error);
+    // A rate limit is no sign of overload.
+    const isExempt = call.spec.isEssential === true || isWindowFull(error) || isOverRate(error);
     const jitter = fullJitterMs(clock, call.refusals, RETRY_BACKOFF_MS, RETRY_BACKOFF_MS_MAX);
     const delayMs = Math.max(0, error.retryAfterMs) + jitter;
     call.refusals += 1;
@@ -379,9 +380,13 @@ function refusalOf(call: Call, reply: Reply): HoldfastError {
   }
 }
 
-/** A rate limit, or a tenant's share of the leader's queue: the node has said when to retry. */
-function isPaced({ number, details: { field } }: HoldfastError): boolean {
-  return number === ErrorCode.Limit && (field === 'rate' || field === 'operations');
+function isOverRate(error: HoldfastError): boolean {
+  return error.number === ErrorCode.Limit && error.details.field === 'rate';
+}
+
+/** The tenant has its share of the leader's queue. */
+function isOverShare(error: HoldfastError): boolean {
+  return error.number === ErrorCode.Limit && error.details.field === 'operations';
 }
 
 /** The session's window is full. Nothing was stored, so the same sequence number may be resent. */

@@ -141,6 +141,7 @@ export class WatchStream {
   #address: string | undefined;
   #isHandshakeDone = false;
   #failures = 0;
+  #hasBegun = false;
   #isOver = false;
   #error: HoldfastError | undefined;
   #wake: (() => void) | undefined;
@@ -252,6 +253,7 @@ export class WatchStream {
       return;
     }
     this.#failures = 0;
+    this.#hasBegun = true;
     this.#take(reply);
     this.#wake?.();
   }
@@ -279,6 +281,8 @@ export class WatchStream {
   #onRefused(reply: Reply): void {
     if (reply.code < ErrorCode.LockBusy) return;
     const error = errorOf(reply, false);
+    const isEverywhere = this.#failures + 1 >= this.#nodes.addresses.all.length;
+    const isFull = error.number === ErrorCode.Limit && error.details.field !== 'rate';
     if (error.number === ErrorCode.Compacted && this.#recovers) {
       this.#context.counters.watchesCompacted += 1;
       this.#next = undefined;
@@ -286,9 +290,11 @@ export class WatchStream {
       this.#reconnect();
     } else if (error.number === ErrorCode.Unauthenticated) {
       // An open connection is closed when its token is revoked, and the next may have a new one.
-      const isEverywhere = this.#failures + 1 >= this.#nodes.addresses.all.length;
       if (isEverywhere && !this.#isHandshakeDone) this.#end(error);
       else this.#onSilence();
+    } else if (isFull && isEverywhere && !this.#hasBegun) {
+      // A watch that has begun keeps trying, because a node may still count its old connection.
+      this.#end(error);
     } else if (reply.correlation === 0 || error.retryable) {
       this.#reconnect();
     } else {

@@ -31,7 +31,7 @@ export function withinDeadline<Value>(
     const alarm = new Alarm(alarms, () => {
       const leftMs = untilMs - clock.nowMs();
       if (leftMs > 0) return leftMs;
-      const message = `${what} was not done within ${deadlineMs} ms`;
+      const message = `${what} was not done within ${Math.round(deadlineMs)} ms`;
       stop();
       reject(new HoldfastError(codeAtDeadline(), { message, outcome: 'none', retryable: true }));
       return Number.POSITIVE_INFINITY;

@@ -108,6 +108,9 @@ t.test('what is kept is told in pages, each with the place behind it', async (t)
     sessionId: null,
     traceId: '09'.repeat(16),
     askedBy: null,
+    detail: null,
+    principalName: null,
+    actorName: null,
     reason: null,
     refusals: null,
   });

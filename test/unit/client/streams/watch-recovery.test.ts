@@ -97,3 +97,22 @@ t.test('I9: no progress notification skips compacted events', async (t) => {
   streams.deliver((out) => encodeFields(out, WATCH, ErrorCode.Watching, 100, [[], 12, []]));
   t.match(await stream.next(), { type: 'snapshot', isFirst: true });
 });
+
+t.test('a watch that no node has room for fails, unless it had begun', async (t) => {
+  const full = (out: OutBuffer) =>
+    encodeRefusal(out, WATCH, ErrorCode.Limit, null, 1_000, ['watches']);
+  const [first, second] = [new Streams(), new Streams()];
+  const [refused, begun] = [open(first), open(second)];
+  t.teardown(() => void [refused.close(), begun.close()]);
+  first.shakeHands();
+  first.deliver(full);
+  second.shakeHands();
+  second.deliver((out) => encodeEvents(out, WATCH, 100, new OutBuffer(), 0, 7));
+  second.deliver(full);
+  await second.clock.until(() => second.events.length === 2, 5_000);
+  const pending = new Promise((resolve) => setImmediate(resolve));
+  await t.rejects(Promise.race([refused.next(), pending]), {
+    code: 'LIMIT',
+    details: { field: 'watches' },
+  });
+});
