@@ -29,3 +29,8 @@ export function newToken(): NewToken {
   const token = `hf_${randomBytes(TOKEN_RANDOM_BYTES).toString('base64url')}`;
   return { token, hash: hashToken(token), id: tokenIdOf(token) };
 }
+
+/** Hides the tokens in a message that quotes what a user typed. */
+export function withoutTokens(text: string): string {
+  return text.replace(/hf_[\w-]{43}/g, 'hf_…');
+}

@@ -89,7 +89,7 @@ export function isLastingLimit(error: unknown): boolean {
 }
 
 function hintFor({ code, message, details, retryAfterMs }: HoldfastError): string {
-  if (code === 'UNAUTHENTICATED') {
+  if (code === 'UNAUTHENTICATED' && !message.includes('accepts only TLS')) {
     return (
       'Set HOLDFAST_AUTH_TOKEN to a token that is neither revoked nor expired, or give ' +
       '--auth-token-file, or --tls-cert and --tls-key'

@@ -1,4 +1,5 @@
 /** CLI output, as text or JSON. Only results go to standard output, so that it can be piped. */
+import { withoutTokens } from '../../net/bearer-token.js';
 import { printable, printableJson } from '../../views/shell-quote.js';
 import type { Output } from './command.js';
 
@@ -23,7 +24,8 @@ export class ProcessOutput implements Output {
     this.standardError.write(`${line}\n`);
   }
 
-  failure(code: string, message: string, details: Readonly<Record<string, unknown>>): void {
+  failure(code: string, given: string, details: Readonly<Record<string, unknown>>): void {
+    const message = withoutTokens(given);
     // Only a stack trace may span several lines.
     const lines = code === 'FAULT' ? message.split(/\n(?= +at )/) : [message];
     const text = this.isJson

@@ -241,3 +241,20 @@ t.test('what the operating system refuses is no fault of the program', async (t)
   t.equal(shown.status, ExitCode.Refused);
   t.equal(shown.err, 'holdfast: SYSTEM: EMFILE: too many open files, open\n');
 });
+
+t.test('an error does not repeat a token that was given in the wrong place', async (t) => {
+  const token = `hf_${'aB3-_'.repeat(8)}xyz`;
+  const lines = [['thing', 'a', `--auth-token=${token}`], [token], ['session', token, '--json']];
+  for (const args of lines) {
+    const { status, err } = await show(args);
+    t.equal(status, ExitCode.Usage);
+    t.match(err, 'hf_…');
+    t.notMatch(err, token.slice(3, 13));
+  }
+});
+
+t.test('a node that wants TLS is not answered with advice on tokens', async (t) => {
+  const message = 'this node accepts only TLS: connect with the option tls, or with --tls-ca';
+  const refuse = () => Promise.reject(new HoldfastError(ErrorCode.Unauthenticated, { message }));
+  t.match((await show(['thing', 'a'], refuse)).err, /--tls-ca\n$/);
+});
