@@ -211,7 +211,7 @@ export class Node {
       onMessage: (message) => this.onMessage(message),
       onNewerMembers: (reported) => this.replica.learnMembers(reported),
       onRemoved,
-      onNote: (text) => logger.info({}, text),
+      onNote: (text, needsOperator) => logger[needsOperator ? 'warn' : 'info']({}, text),
     });
   }
 

@@ -36,7 +36,7 @@ export interface PeerDialerEvents {
   /** The peer's verdict on this node's hello. */
   onVerdict(nodeId: number, verdict: PeerVerdict): void;
   /** A message for the operator's log. Consecutive repeats are suppressed. */
-  onNote(text: string): void;
+  onNote(text: string, needsOperator: boolean): void;
 }
 
 export class PeerDialer implements PeerSocketOwner {
@@ -149,7 +149,7 @@ export class PeerDialer implements PeerSocketOwner {
       this.events.onLink(this.member.nodeId, false);
     }
     if (this.isClosed) return;
-    this.note(`${this.name} is unreachable: ${reason}`);
+    this.note(`${this.name} is unreachable: ${reason}`, reason.includes('certificate'));
     // Jitter keeps the other nodes from redialling a lost peer at the same moment.
     const pauseMs = PEER_BACKOFF_MS_MIN + Math.random() * (this.backoffMs - PEER_BACKOFF_MS_MIN);
     this.backoffMs = Math.min(PEER_BACKOFF_MS_MAX, this.backoffMs * 2);
@@ -201,9 +201,9 @@ export class PeerDialer implements PeerSocketOwner {
     this.events.onLink(this.member.nodeId, true);
   }
 
-  private note(text: string): void {
+  private note(text: string, needsOperator = false): void {
     if (text === this.lastNote) return;
     this.lastNote = text;
-    this.events.onNote(text);
+    this.events.onNote(text, needsOperator);
   }
 }

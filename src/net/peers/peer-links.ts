@@ -51,7 +51,7 @@ export interface PeerLinksOptions {
   /** A newer membership excludes this node, or a majority of the members rejects it as unknown. */
   onRemoved?(): void;
   /** A message for the operator's log. */
-  onNote?(text: string): void;
+  onNote?(text: string, needsOperator?: boolean): void;
 }
 
 function isSameMember(left: PeerMember, right: PeerMember): boolean {
@@ -84,7 +84,7 @@ export class PeerLinks implements PeerPort, HandshakeValidator {
       onLink: (peer, isUp) => options.onPeerState?.(peer, isUp),
       onVerdict: (peer, verdict) => this.onVerdict(peer, verdict),
       onHello: (hello) => this.learnFrom(hello),
-      onNote: (text) => options.onNote?.(text),
+      onNote: (text, needsOperator) => options.onNote?.(text, needsOperator),
     };
     for (const member of this.others) this.addDialer(member);
   }

@@ -88,6 +88,23 @@ t.test(
   },
 );
 
+t.test('a member that restarts with another CA is a warning on both sides', async (t) => {
+  const folder = t.testdir();
+  const [ca, foreign] = [await TestCa.create(), await TestCa.create()];
+  const write = async (from: TestCa, id: number) =>
+    writePem(`${folder}/${id}`, await from.node(id));
+  const files = [await write(ca, 1), await write(ca, 2)];
+  const nodeArguments = (nodeId: number): string[] => tlsFlags(files[nodeId - 1]!);
+  const cluster = await Cluster.start({ test: t, nodes: 2, nodeArguments });
+  await cluster.kill(2);
+  await write(foreign, 2);
+  cluster.launchOnly(2);
+  for (const nodeId of [1, 2]) {
+    const line = () => /^.*is unreachable: .*not signed.*$/m.exec(cluster.output(nodeId))?.[0];
+    t.match(await waitFor('the log line', line), '"level":"warn"');
+  }
+});
+
 t.test('dev --tls needs no preparation, and says where its CA is', async (t) => {
   const port = await reserveBasePort();
   const dev = await startDev(t, t.testdir(), port, ['--tls', '--nodes', '1']);
