@@ -6,6 +6,7 @@ import { runCli } from '../harness/cli.js';
 import { Cluster } from '../harness/cluster.js';
 import { HttpClient, SseClient } from '../harness/http-client.js';
 import { waitFor } from '../harness/wait-for.js';
+import { driveAccessRoutes } from './access-routes.js';
 
 const cluster = await Cluster.start({ test: t, nodes: 3, settings: { leaseTtlMsLeast: 100 } });
 const client = new HttpClient();
@@ -552,6 +553,7 @@ t.test('a node says what it knows of its disk, and checks it when it is asked', 
 });
 
 t.test('transfer through a follower; the document says nothing that was not driven', async (t) => {
+  await driveAccessRoutes(client, leader);
   const before = await cluster.leader();
   const target = cluster.nodeIds.find((nodeId) => nodeId !== before) ?? 0;
   const asked = await client.post(`${follower}/v1/cluster/transfer`, { node_id: target });

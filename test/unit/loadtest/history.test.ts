@@ -57,6 +57,7 @@ t.test('the command of each target fills its row', async (t) => {
   const fields: Fields = {
     ...{ raw: sample, with_lock: sample, hand_overs_per_second: 1, idle_cpu_percent: 1 },
     ...{ snapshot: { peak_mib: 1 }, headline_ops_per_second: 1, own_loaders: {} },
+    ...{ plain: sample, encrypted: sample },
     samples: keys.map((key) => ({ key, inflight: 1, ...sample })),
     cluster: { ...cluster, snapshots: { begun: 1, made: 1 } },
   };

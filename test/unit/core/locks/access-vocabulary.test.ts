@@ -1,6 +1,7 @@
 /**
- * Apply accepts or refuses a change by these words and bounds, so an old log replays alike only while
- * they stay as they are (I11). A new one must be refused below the feature level that adds it.
+ * Apply accepts or refuses a change by these words and bounds, so an old log replays alike only
+ * while they stay as they are (I11). A new one must be refused below the feature level that adds
+ * it.
  */
 import t from 'tap';
 import { QUOTA_SCOPES } from '../../../../src/core/locks/access/records.js';
