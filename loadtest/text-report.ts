@@ -64,7 +64,7 @@ export function summary(report: Report): string[] {
     lines.push('', 'Checks, which also cover warm-up and other loads');
   for (const check of report.verified) {
     const verdict = check.isKept === null ? '??' : check.isKept ? 'ok' : 'NO';
-    lines.push(`${verdict} ${check.name.padEnd(15)}${check.detail}`);
+    lines.push(`${verdict} ${check.name.padEnd(14)} ${check.detail}`);
   }
   return lines;
 }
