@@ -1,6 +1,7 @@
 /**
  * One tenant sends ten times its rate, and two never acknowledge their results, while a fourth
- * stays in its quota. The full size runs for two minutes, with the default bounds.
+ * stays in its quota. The full size goes on for two minutes after all three were refused, with
+ * the default bounds.
  */
 import { setTimeout as delay } from 'node:timers/promises';
 import t from 'tap';
@@ -93,14 +94,14 @@ t.test('a tenant in its quota gets no refusal and loses no lease', async (t) => 
   ]);
   const memoryMib: number[] = [];
   let rounds = 0;
-  const startedMs = performance.now();
-  const isDone = () =>
-    performance.now() - startedMs > RUN_MS && abusers.every(({ limited }) => limited > 0);
-  for (; !isDone(); rounds += 1, await delay(5)) {
-    await client.withLock('work', () => undefined);
-    memoryMib[Math.floor((performance.now() - startedMs) / (RUN_MS / 8))] = anonymousMibOf(
-      cluster.pid(leader),
-    );
+  const workUntil = async (isDone: () => boolean): Promise<void> => {
+    for (; !isDone(); rounds += 1, await delay(5)) await client.withLock('work', () => undefined);
+    memoryMib.push(anonymousMibOf(cluster.pid(leader)));
+  };
+  await workUntil(() => abusers.every(({ limited }) => limited > 0));
+  for (let quarter = 0; quarter < 4; quarter += 1) {
+    const endMs = performance.now() + RUN_MS / 4;
+    await workUntil(() => performance.now() > endMs);
   }
   isOver = true;
   await running;
@@ -123,6 +124,6 @@ t.test('a tenant in its quota gets no refusal and loses no lease', async (t) => 
     `${results('without-quota')} without`,
   );
   for (const { served, limited } of abusers) t.comment(`${served} served, ${limited} refused`);
-  t.comment(`the leader's memory by eighths of the run, MiB: ${memoryMib.join(' ')}`);
-  if (sized(false, true)) t.ok(memoryMib[7]! < 1.15 * memoryMib[5]!, 'memory has stopped growing');
+  t.comment(`the leader's memory at each quarter of the run, MiB: ${memoryMib.join(' ')}`);
+  if (sized(false, true)) t.ok(memoryMib[4]! < 1.1 * memoryMib[2]!, 'memory has stopped growing');
 });
