@@ -20,14 +20,8 @@ import { beginSweep } from './grants/sweep.js';
 import { OUT_OF_STEPS } from './jobs.js';
 import { MachineState, type MembersReading } from './machine-state.js';
 import type { Outcome } from './outcome.js';
-import {
-  type ListedSession,
-  type ListedWait,
-  listSessions,
-  listWaits,
-  type Page,
-  type PageBounds,
-} from './queries/inventory.js';
+import { listSessions, listWaits, type Page, type PageBounds } from './queries/inventory.js';
+import type { ListedSession, ListedWait } from './queries/inventory-rows.js';
 import {
   type LeaseReading,
   type LockPage,

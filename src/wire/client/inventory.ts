@@ -3,7 +3,7 @@
  * never change. Rows contain no secrets or lease ids.
  */
 
-import type { ListedSession, ListedWait } from '../../core/locks/queries/inventory.js';
+import type { ListedSession, ListedWait } from '../../core/locks/queries/inventory-rows.js';
 import { INVENTORY_CURSOR_BYTES_MAX, LIST_ROWS_DEFAULT } from '../../limits.js';
 import type { QuerySlots } from '../../schema/layouts.js';
 import { decodeText } from '../msgpack/utf8.js';

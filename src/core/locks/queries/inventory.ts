@@ -9,33 +9,7 @@ import { waitDeadline } from '../grants/grant-rules.js';
 import type { MachineState } from '../machine-state.js';
 import { SessionState } from '../tables/session-table.js';
 import { NONE, type Table } from '../tables/table.js';
-
-/** A session's id as four big-endian words, signed. */
-export type IdWords = readonly [number, number, number, number];
-
-/** Times are cluster time in ms. */
-export interface ListedSession {
-  readonly id: IdWords;
-  readonly ttlMs: number;
-  readonly renewedAt: number;
-  readonly deadline: number;
-  /** Not a count, which would require walking all of the session's leases. */
-  readonly hasLeases: boolean;
-  readonly principal: number;
-  readonly metadata: Uint8Array | null;
-}
-
-/** Times are cluster time in ms. */
-export interface ListedWait {
-  readonly name: Uint8Array;
-  readonly place: number;
-  readonly since: number;
-  readonly until: number;
-  /** Null for a wait without a session. */
-  readonly session: IdWords | null;
-  readonly principal: number;
-  readonly metadata: Uint8Array | null;
-}
+import type { IdWords, ListedSession, ListedWait } from './inventory-rows.js';
 
 /** A page starts at a position and has at most `limit` rows from at most `visitsMax` slots. */
 export interface PageBounds {

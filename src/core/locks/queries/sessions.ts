@@ -4,7 +4,7 @@ import type { MachineState } from '../machine-state.js';
 import { ResultState } from '../tables/result-table.js';
 import { SessionState } from '../tables/session-table.js';
 import { NONE } from '../tables/table.js';
-import type { IdWords } from './inventory.js';
+import type { IdWords } from './inventory-rows.js';
 
 /** What a session attach needs to know. */
 export interface SessionReading {

@@ -1,0 +1,28 @@
+/** The rows of the inventory. It has no imports, because the client's declarations include it. */
+
+/** A session's id as four big-endian words, signed. */
+export type IdWords = readonly [number, number, number, number];
+
+/** Times are cluster time in ms. */
+export interface ListedSession {
+  readonly id: IdWords;
+  readonly ttlMs: number;
+  readonly renewedAt: number;
+  readonly deadline: number;
+  /** Not a count, which would require walking all of the session's leases. */
+  readonly hasLeases: boolean;
+  readonly principal: number;
+  readonly metadata: Uint8Array | null;
+}
+
+/** Times are cluster time in ms. */
+export interface ListedWait {
+  readonly name: Uint8Array;
+  readonly place: number;
+  readonly since: number;
+  readonly until: number;
+  /** Null for a wait without a session. */
+  readonly session: IdWords | null;
+  readonly principal: number;
+  readonly metadata: Uint8Array | null;
+}
