@@ -111,6 +111,12 @@ export const NOTES_WAITING_MAX = 4_096;
 /** Names or slots that one page visits, and the cost of each against the turn's byte budget. */
 export const LIST_VISITS_MAX = 10_000;
 export const LIST_VISIT_BYTES = 64;
+/** Rows of a search, and sessions whose clients one request asks for. */
+export const SEARCH_ROWS_DEFAULT = 50;
+export const SEARCH_ROWS_MAX = 100;
+/** Work that a search does in one turn, and the cost of a unit against the turn's byte budget. */
+export const SEARCH_WORK_MAX = 32_768;
+export const SEARCH_WORK_BYTES = 8;
 /** Bytes of read replies that one turn encodes, and the minimum cost of a reply. */
 export const READ_BYTES_PER_TURN = 512 * 1_024;
 export const READ_BYTES_LEAST = 4_096;
@@ -235,6 +241,12 @@ export const FORWARD_SILENCE_MS = 300;
 export const FORWARD_SLACK_MS = 1_000;
 /** /readyz requires contact with a leader within this time. */
 export const READY_AGE_MS_MAX = 1_500;
+/** Cluster health: a member's time to answer, and how long a result and a connection are kept. */
+export const MEMBER_POLL_MS_MAX = 2_000;
+export const MEMBER_POLL_REUSE_MS = 500;
+export const MEMBER_POLL_IDLE_MS = 30_000;
+/** A member with more committed entries to apply is shown as behind. */
+export const MEMBER_LAG_ENTRIES_MAX = 5_000;
 /** A frame must be complete this long after its first byte, or the connection is closed. */
 export const FRAME_TIMEOUT_MS = 30_000;
 /** A client that leaves its replies unread this long, past the bound on them, is disconnected. */

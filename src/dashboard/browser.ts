@@ -6,8 +6,10 @@
 /** The members of a DOM element that the dashboard uses. */
 export interface Element {
   readonly clientWidth: number;
-  textContent: string | null;
+  readonly tagName: string;
   getAttribute(name: string): string | null;
+  closest(selector: string): Element | null;
+  focus(options?: { readonly preventScroll: boolean }): void;
 }
 
 export interface Typed {
@@ -16,6 +18,11 @@ export interface Typed {
 
 export interface Submitted {
   preventDefault(): void;
+}
+
+export interface Pressed extends Submitted {
+  readonly key: string;
+  readonly target: Element;
 }
 
 interface Storage {
@@ -31,20 +38,31 @@ export interface Socket {
   close(): void;
 }
 
-interface Media {
-  readonly matches: boolean;
-  addEventListener(event: 'change', call: () => void): void;
+export interface Observer {
+  observe(element: Element): void;
+  disconnect(): void;
 }
 
 interface BrowserScope {
-  readonly document: { getElementById(id: string): Element | null };
-  readonly location: { readonly href: string };
+  readonly document: {
+    title: string;
+    readonly hidden: boolean;
+    readonly activeElement: Element | null;
+    getElementById(id: string): Element | null;
+  };
+  readonly location: { readonly href: string; hash: string; replace(url: string): void };
   readonly WebSocket: new (url: string, protocols: readonly string[]) => Socket;
+  readonly ResizeObserver: new (call: () => void) => Observer;
   readonly sessionStorage: Storage;
   /** True with TLS, and on loopback. */
   readonly isSecureContext: boolean;
-  matchMedia(query: string): Media;
-  addEventListener(event: 'resize', call: () => void): void;
+  getComputedStyle(element: Element): { getPropertyValue(name: string): string };
+  getSelection(): { readonly isCollapsed: boolean } | null;
+  matchMedia(query: string): { readonly matches: boolean };
+  readonly scrollY: number;
+  scrollTo(x: number, y: number): void;
+  addEventListener(event: 'hashchange' | 'keydown', call: (event: Pressed) => void): void;
+  removeEventListener(event: 'hashchange' | 'keydown', call: (event: Pressed) => void): void;
 }
 
 /** The page's global object. */

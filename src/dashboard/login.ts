@@ -15,6 +15,8 @@ export interface Login {
   readonly caller: Caller;
   /** True while the node does not answer. */
   readonly isSilent: boolean;
+  /** When it last did, by Date.now(). */
+  readonly heardAtMs: number;
   /** Forgets the token and shows the form. */
   onLeave(): void;
 }
@@ -24,7 +26,16 @@ const ANONYMOUS = 'anonymous';
 const TOKEN_CHARACTERS = /^[\w.~+-]+$/;
 const NOT_VALID = 'This token is not valid. It may be mistyped, revoked or expired.';
 const ENDED = 'Your token was revoked or has expired.';
+const NO_TLS = 'This page is not served over TLS: others could read the token.';
 const NO_ANSWER = 'The node cannot check credentials now. Try again.';
+
+export function Brand() {
+  return html`<h1>
+    <svg viewBox="0 0 24 24" aria-hidden="true">
+      <path d="M8 11V7a4 4 0 0 1 8 0v4" /><rect x="5" y="11" width="14" height="10" rx="2" />
+    </svg>Holdfast
+  </h1>`;
+}
 
 function TokenForm({ notice, onDone }: { notice: string; onDone: () => void }) {
   const [text, setText] = useState('');
@@ -43,23 +54,19 @@ function TokenForm({ notice, onDone }: { notice: string; onDone: () => void }) {
   };
   const onSkip = (): Promise<void> => logIn('', 'This cluster needs a token or a certificate.');
   // The input has no name, so that not even a submission by the browser puts it in a URL.
-  return html`<header><h1>Holdfast</h1></header>
-    <main class="login"><section>
+  return html`<header><${Brand} /></header>
+    <main class="login"><section class="card">
       <h2>Log in</h2>
       <form id="login" onSubmit=${onSubmit}>
         <label>Bearer token
           <input id="token" type="password" autocomplete="off" autofocus value=${text}
             onInput=${(event: Typed) => setText(event.currentTarget.value)} />
         </label>
-        <button class="action" disabled=${text.trim() === ''}>Log in</button>${' '}
+        <button class="button action" disabled=${text.trim() === ''}>Log in</button>${' '}
         <button class="link" type="button" onClick=${onSkip}>continue without a token</button>
       </form>
-      ${problem === '' ? '' : html`<p class="bad" id="problem" role="alert">${problem}</p>`}
-      ${
-        browser.isSecureContext
-          ? ''
-          : html`<p class="bad">This page is not served over TLS: others could read the token.</p>`
-      }
+      ${problem && html`<p class="notice critical" id="problem" role="alert">${problem}</p>`}
+      ${browser.isSecureContext ? '' : html`<p class="notice warning">${NO_TLS}</p>`}
       <p class="quiet">
         An administrator makes one with <code>holdfast auth token create PRINCIPAL</code>. It is
         kept until you log out or close this tab.
@@ -82,6 +89,7 @@ export function Who({ login: { caller, onLeave } }: { login: Login }) {
 export function Gate({ page }: { page: (props: { login: Login }) => VNode }) {
   const [caller, setCaller] = useState<Caller | null>(null);
   const [isSilent, setIsSilent] = useState(false);
+  const [heardAtMs, setHeardAtMs] = useState(0);
   /** What the form says when it opens; null while it is closed. */
   const [notice, setNotice] = useState<string | null>(null);
   const leave = (why: string): void => {
@@ -95,6 +103,7 @@ export function Gate({ page }: { page: (props: { login: Login }) => VNode }) {
       const latest = await readCaller(currentToken()).catch(() => undefined);
       if (!isWanted()) return;
       setIsSilent(latest === undefined);
+      if (latest !== undefined) setHeardAtMs(Date.now());
       if (latest === null) leave(currentToken() === '' ? '' : ENDED);
       else if (latest !== undefined) setCaller(latest);
     });
@@ -102,10 +111,11 @@ export function Gate({ page }: { page: (props: { login: Login }) => VNode }) {
   if (notice !== null)
     return html`<${TokenForm} notice=${notice} onDone=${() => setNotice(null)} />`;
   if (caller === null) {
-    const state = isSilent ? html`<p><span class="pill bad" id="live">no answer</span></p>` : '';
-    return html`<header><h1>Holdfast</h1>${state}</header>`;
+    const state = isSilent ? html`<span class="live dot critical" id="live">no answer</span>` : '';
+    return html`<header><${Brand} />${state}</header>`;
   }
   // The key discards what was shown under other rules.
   const key = JSON.stringify([caller.principal, caller.rules]);
-  return html`<${page} key=${key} login=${{ caller, isSilent, onLeave: () => leave('') }} />`;
+  const login = { caller, isSilent, heardAtMs, onLeave: () => leave('') };
+  return html`<${page} key=${key} login=${login} />`;
 }

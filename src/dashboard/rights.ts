@@ -2,13 +2,19 @@
  * What the caller may see, by the rules that the node has sent. The page asks for nothing else,
  * because refusals are counted and audited.
  */
+import { printable } from '../views/shell-quote.js';
 import { html } from './markup.js';
 import type { Caller } from './node.js';
 
+/** The verbs that include another, as in the schema. */
+export const INCLUDED_IN: Readonly<Record<string, readonly string[]>> = {
+  read: ['lock', 'list', 'watch', 'audit', 'force', 'backup'],
+  status: ['members', 'scrub', 'backup', 'settings'],
+};
+
 function prefixesOf({ auth_enabled: isOn, rules }: Caller, verb: string): string[] {
-  return isOn
-    ? rules.filter(({ verbs }) => verbs.includes(verb)).map(({ prefix }) => prefix)
-    : [''];
+  const grants = (each: string): boolean => each === verb || !!INCLUDED_IN[verb]?.includes(each);
+  return isOn ? rules.filter(({ verbs }) => verbs.some(grants)).map(({ prefix }) => prefix) : [''];
 }
 
 /** True if the verb is granted on this lock. */
@@ -16,11 +22,9 @@ export function allows(caller: Caller, verb: string, name: string): boolean {
   return prefixesOf(caller, verb).some((prefix) => name.startsWith(prefix));
 }
 
-/** True if the verb is granted on any name under `wanted`; the node leaves out the others. */
-export function allowsSome(caller: Caller, verb: string, wanted = ''): boolean {
-  const overlaps = (prefix: string): boolean =>
-    wanted.startsWith(prefix) || prefix.startsWith(wanted);
-  return prefixesOf(caller, verb).some(overlaps);
+/** True if the verb is granted on any name; the node leaves out the others. */
+export function allowsSome(caller: Caller, verb: string): boolean {
+  return prefixesOf(caller, verb).length > 0;
 }
 
 /** Stands in for what the caller may not see. */
@@ -32,5 +36,6 @@ export function Needs({ what, verb }: { what: string; verb: string }) {
 export function Narrowed({ caller, verb }: { caller: Caller; verb: string }) {
   const prefixes = [...new Set(prefixesOf(caller, verb))];
   if (prefixes.length === 0 || prefixes.includes('')) return html``;
-  return html`<p class="quiet narrowed">Only names under ${prefixes.join(', ')} are shown.</p>`;
+  const list = printable(prefixes.join(', '));
+  return html`<p class="quiet narrowed">Only names under ${list} are shown.</p>`;
 }

@@ -13,6 +13,11 @@ export class ClusterClock {
   private lastStampMs = 0;
   private lastRunUs = 0;
 
+  /** Cluster time at the last advance, in whole ms. */
+  get nowMs(): number {
+    return Math.floor(this.runningMs);
+  }
+
   /** Starts to lead: `stampMs` is the stamp of the last entry in this node's log, 0 for none. */
   start(stampMs: number, nowUs: number): void {
     this.runningMs = stampMs;

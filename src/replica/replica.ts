@@ -21,6 +21,7 @@ import type {
   SnapshotDraft,
   SnapshotEvents,
 } from './ports.js';
+import { type NodeReport, readReport } from './read/node-report.js';
 import { onDiscarded, onDraft, onKept } from './snapshot/compaction.js';
 import { onFetched } from './snapshot/install.js';
 import {
@@ -88,6 +89,10 @@ export class Replica implements LogEvents, SnapshotEvents, HistoryEvents {
   /** The status without the digest, for frequent polling. */
   summary(): Summary {
     return readSummary(this.state);
+  }
+
+  report(): NodeReport {
+    return readReport(this.state);
   }
 
   /** The newest members that this node knows of. */

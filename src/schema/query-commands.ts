@@ -11,6 +11,8 @@ import {
   LIST_ROWS_MAX,
   NAME_BYTES_MAX,
   NODE_ID_MAX,
+  SEARCH_ROWS_DEFAULT,
+  SEARCH_ROWS_MAX,
   ZONE_BYTES_MAX,
 } from '../limits.js';
 import { type CommandDeclaration, needed, optional } from './define.js';
@@ -51,6 +53,8 @@ const CORRELATION = needed('correlation', 'uint', 'the correlation of the reques
   max: CORRELATION_MAX,
 });
 const ADDRESS = { min: 1, max: ADDRESS_BYTES_MAX };
+/** A search cursor is a number, a colon and a name. */
+const SEARCH_CURSOR = { max: NAME_BYTES_MAX + 18 };
 
 const READ_POINT = [
   revisionField('the last revision that the answer includes'),
@@ -324,5 +328,62 @@ export const QUERY_COMMANDS = {
       needed('node_id', 'uint', 'the node that answers'),
       ...READ_POINT,
     ],
+  },
+  NodeReport: {
+    number: 25,
+    verb: 'status',
+    meaning: 'Returns this node’s part of the cluster’s health, without the cost of a digest.',
+    fields: [],
+    replyFields: [needed('report', 'map', 'role, indexes, counters, version, disk and latencies')],
+  },
+  Search: {
+    number: 26,
+    verb: 'list',
+    meaning: 'Returns a sorted page of all matching locks, by a scan of this node’s state.',
+    fields: [
+      PREFIX,
+      optional('contains', 'text', 'a part of the name; ASCII case is ignored', {
+        max: NAME_BYTES_MAX,
+      }),
+      optional('held_by', 'id', 'only locks that this session holds'),
+      optional('sort', 'text', 'name (default), waiters, age or expiry', { max: 16 }),
+      optional('descending', 'bool', 'true: the greatest first'),
+      optional('after', 'text', 'a next_cursor', SEARCH_CURSOR),
+      optional('before', 'text', 'a previous_cursor', SEARCH_CURSOR),
+      optional('limit', 'uint', `rows, 1 to ${SEARCH_ROWS_MAX}; default: ${SEARCH_ROWS_DEFAULT}`, {
+        min: 1,
+        max: SEARCH_ROWS_MAX,
+        option: 'pageSize',
+      }),
+      optional('name', 'text', 'instead of a scan: this lock, with its queue and rule', {
+        min: 1,
+        max: NAME_BYTES_MAX,
+      }),
+    ],
+    replyFields: [
+      needed('locks', 'array', 'lock rows; their queues are empty unless a name was given'),
+      needed('owners', 'array', 'per lock, [session, principal_name] of holder and waiters'),
+      needed('total', 'uint', 'the matching locks'),
+      needed('offset', 'uint', 'those before this page'),
+      optional('previous_cursor', 'text', 'nil on the first page'),
+      NEXT_CURSOR,
+      ...READ_POINT,
+      AGE,
+      DISABLED,
+    ],
+    http: { method: 'GET', path: '/v1/search/locks', answer: 'SearchPage' },
+  },
+  Clients: {
+    number: 27,
+    verb: 'inventory',
+    meaning: 'Returns the name and address of the client that each session is attached to.',
+    needsLeader: true,
+    fields: [
+      optional('session_ids', 'text', `up to ${SEARCH_ROWS_MAX}, separated by commas`, {
+        max: SEARCH_ROWS_MAX * 33,
+      }),
+    ],
+    replyFields: [needed('clients', 'map', 'the attached sessions among them')],
+    http: { method: 'GET', path: '/v1/admin/clients', answer: 'Clients' },
   },
 } as const satisfies Record<string, CommandDeclaration>;

@@ -9,6 +9,7 @@ import { assert } from '../collections/assert.js';
 import { hexOf } from '../collections/bytes.js';
 import { PRINCIPAL_BUILT_IN } from '../core/locks/command.js';
 import type { Message } from '../core/raft/message.js';
+import { MemberPoll } from '../gateway/health/member-poll.js';
 import { dashboardAssets } from '../gateway/http/dashboard-assets.js';
 import type { HttpEngine } from '../gateway/http/engines/engine.js';
 import { type GatewayReplica, HttpGateway } from '../gateway/http/http-gateway.js';
@@ -183,6 +184,7 @@ export class Node {
       entropy: new SystemEntropy(),
       turn: this.turn,
       freeMib: () => this.space.freeMib,
+      version: this.version,
       transportStatus: () => security.status(),
     });
     opened.log.setEvents(this.replica);
@@ -356,6 +358,7 @@ export class Node {
       meter: this.metrics,
       scrub: this.scrub,
       zones: this.zones,
+      memberPoll: new MemberPoll(this.replica, this.forwarding()),
       assets: dashboardAssets(options.dashboardAdmin),
     });
   }

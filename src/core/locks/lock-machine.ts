@@ -21,7 +21,8 @@ import { OUT_OF_STEPS } from './jobs.js';
 import { MachineState, type MembersReading } from './machine-state.js';
 import type { Outcome } from './outcome.js';
 import { listSessions, listWaits, type Page, type PageBounds } from './queries/inventory.js';
-import type { ListedSession, ListedWait } from './queries/inventory-rows.js';
+import type { IdWords, ListedSession, ListedWait } from './queries/inventory-rows.js';
+import { LockSearch, type SearchTerms, sessionsOf } from './queries/lock-search.js';
 import {
   type LeaseReading,
   type LockPage,
@@ -315,6 +316,16 @@ export class LockMachine {
     visitsMax: number,
   ): LockPage {
     return listLocks(this.state, prefixes, cursor, limit, visitsMax);
+  }
+
+  /** A scan for one sorted page of locks. It may be continued after further entries. */
+  search(terms: SearchTerms): LockSearch {
+    return new LockSearch(this.state, terms);
+  }
+
+  /** The sessions of the holder and the waiters of a lock that was just read. */
+  sessionsOf(lock: LockReading): (IdWords | null)[] {
+    return sessionsOf(this.state, lock);
   }
 
   /** A page of the live sessions of all principals. */

@@ -1,29 +1,18 @@
 /**
- * The dashboard's files, read once at startup. Only the files listed here are served, under a
- * content security policy that allows no other origin.
+ * The dashboard's files, read once at startup. They are served from memory, under a content
+ * security policy that allows no other origin.
  */
 import { createHash } from 'node:crypto';
-import { readFileSync } from 'node:fs';
+import { readdirSync, readFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import path from 'node:path';
+import { fileURLToPath } from 'node:url';
 import type { Asset } from './http-gateway.js';
 
-const MODULES = [
-  'app',
-  'browser',
-  'samples',
-  'force',
-  'live-events',
-  'login',
-  'markup',
-  'node',
-  'plot',
-  'poll',
-  'rights',
-  'token',
-] as const;
+const FOLDER = fileURLToPath(new URL('../../dashboard/', import.meta.url));
 const SCRIPT = 'text/javascript; charset=utf-8';
 const STYLE = 'text/css; charset=utf-8';
+const TYPES: Readonly<Record<string, string>> = { '.js': SCRIPT, '.css': STYLE };
 
 const resolver = createRequire(import.meta.url);
 
@@ -49,7 +38,7 @@ function policyFor(page: string): string {
   return [
     "default-src 'none'",
     `script-src 'self' 'sha256-${digest}'`,
-    "style-src 'self' 'unsafe-inline'",
+    "style-src 'self'",
     "connect-src 'self'",
     'img-src data:',
     "base-uri 'none'",
@@ -63,17 +52,17 @@ const READ_ONLY = 'data-admin="no"';
 
 /** The files by URL path. Throws if the build lacks one. */
 export function dashboardAssets(isAdmin: boolean): ReadonlyMap<string, Asset> {
-  const own = (file: string): Buffer => {
-    return readFileSync(new URL(`../../dashboard/${file}`, import.meta.url));
-  };
+  const own = (file: string): Buffer => readFileSync(path.join(FOLDER, file));
   const text = own('index.html').toString('utf8');
   if (!text.includes(READ_ONLY)) throw new Error('dashboard: index.html does not say data-admin');
   const page = isAdmin ? text.replace(READ_ONLY, 'data-admin="yes"') : text;
   const assets = new Map<string, Asset>();
   assets.set('/', asset('text/html; charset=utf-8', Buffer.from(page), policyFor(page)));
-  for (const name of MODULES) assets.set(`/ui/${name}.js`, asset(SCRIPT, own(`${name}.js`)));
+  for (const file of readdirSync(FOLDER, { recursive: true, encoding: 'utf8' })) {
+    const type = TYPES[path.extname(file)];
+    if (type) assets.set(`/ui/${file.replaceAll(path.sep, '/')}`, asset(type, own(file)));
+  }
   assets.set('/views/shell-quote.js', asset(SCRIPT, own('../views/shell-quote.js')));
-  assets.set('/ui/app.css', asset(STYLE, own('app.css')));
   assets.set('/ui/preact.js', asset(SCRIPT, packageFile('preact', 'preact.mjs')));
   assets.set('/ui/hooks.js', asset(SCRIPT, packageFile('preact/hooks', 'hooks.mjs')));
   assets.set('/ui/htm.js', asset(SCRIPT, packageFile('htm', 'htm.module.js')));

@@ -121,6 +121,7 @@ export class HttpGateway {
   close(): void {
     this.operations.close();
     this.streams.close();
+    this.options.memberPoll.close();
     this.authentication.close();
     this.server.close();
   }

@@ -1,5 +1,5 @@
 /**
- * The routes that a node answers about itself: probes, metrics, status, scrub and OpenAPI.
+ * The routes that a node answers itself: probes, metrics, status, health, scrub and OpenAPI.
  *
  * None of them goes through the log or to the leader, so they are answered without a quorum
  * and under overload.
@@ -8,6 +8,8 @@ import { METADATA_BYTES_MAX, OWNER_BYTES_MAX, READY_AGE_MS_MAX } from '../../lim
 import type { Health } from '../../replica/status.js';
 import { type ScrubService, scrubJson } from '../../storage/scrub/scrub-status.js';
 import type { StatusReply } from '../../wire/client/query-reply.js';
+import { healthJson, trafficJson } from '../health/health-json.js';
+import type { MemberPoll } from '../health/member-poll.js';
 import { answerBad, answerJson, type NodeInfo } from './answer.js';
 import { openApiOf } from './api/openapi.js';
 import type { Values } from './api/requests.js';
@@ -31,6 +33,7 @@ export interface NodeRoutesOptions {
   readonly replica: InspectedReplica;
   readonly scrub: ScrubService;
   readonly zones: ZoneSource;
+  readonly memberPoll: MemberPoll;
 }
 
 /** The body of /metrics and its media type. */
@@ -61,6 +64,10 @@ export class NodeRoutes {
           .then(({ type, text }) => call.answer(200, [['content-type', type]], text))
           .catch(call.onError);
         return;
+      case 'health':
+      case 'traffic':
+        this.answerMembers(call, route);
+        return;
       case 'openapi': {
         const servers = [{ url: prefix || '/' }];
         answerJson(call, this.nodeInfo(), 200, { ...openApiOf(version), servers });
@@ -80,6 +87,18 @@ export class NodeRoutes {
       default:
         this.answerStatus(call);
     }
+  }
+
+  private answerMembers(call: HttpCall, { id }: Route): void {
+    const { memberPoll, clusterId, zones } = this.options;
+    memberPoll
+      .read()
+      .then((round) => {
+        const isHealth = id === 'health';
+        const body = isHealth ? healthJson(round, clusterId, zones.majority) : trafficJson(round);
+        answerJson(call, this.nodeInfo(), 200, body);
+      })
+      .catch(call.onError);
   }
 
   private answerStatus(call: HttpCall): void {

@@ -19,7 +19,7 @@ export interface LeaderAwareReplica extends LocalReplica {
 }
 
 /** Splits `host:port`, and removes the brackets of an IPv6 address. */
-function splitAddress(address: string): Endpoint {
+export function splitAddress(address: string): Endpoint {
   const at = address.lastIndexOf(':');
   const host = address.slice(0, at).replace(/^\[|\]$/g, '');
   return { host, port: Number(address.slice(at + 1)) };

@@ -88,8 +88,8 @@ export function mayRunQuery(
   if (identity.kind === 'holder') return HOLDER_COMMANDS.has(row.number);
   const { verb } = row;
   if (VERB_ROWS[verb].scope !== 'name') return hasVerb(identity, verb);
-  // A list, a watch or an audit page is narrowed to the names that the caller may see.
-  const isRange = query.isPrefix || row.number === CommandKind.List;
+  // A list, a search, a watch or an audit page is narrowed to the names that the caller may see.
+  const isRange = query.isPrefix || (verb === 'list' && query.nameOffset < 0);
   if (isRange) return identity.rights.within(verb, query.name).length > 0;
   if (identity.rights.allows(verb, query.name)) return true;
   return isUnnamedExplain(query) && identity.rights.has(verb);

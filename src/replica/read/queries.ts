@@ -24,7 +24,9 @@ import type { ReplicaState } from '../state.js';
 import { replyFault } from '../write/bad-request.js';
 import { finishReply, replyNotLeader, replyRefusal } from '../write/replies.js';
 import { tryConfirm } from './confirm.js';
+import { answerReport } from './node-report.js';
 import type { PendingRead } from './pending-reads.js';
+import { answerClients } from './session-clients.js';
 
 const RETRY_OVERLOADED_MS = 50;
 
@@ -83,6 +85,9 @@ const HANDLERS_BY_NAME: Record<keyof QueryCommands, Handler> = {
     if (unsafe === null) changeMembers(state, caller, query.member);
     else replyRefusal(state, connection, correlation, OutcomeCode.BadRequest, unsafe, -1, 'peer');
   },
+  NodeReport: answerReport,
+  Clients: answerClients,
+  Search: enqueueRead,
   Members: enqueueRead,
   SessionAttach: enqueueRead,
   Get: enqueueRead,
@@ -113,8 +118,8 @@ function replyOk(state: ReplicaState, { connection, correlation }: PendingRead):
 /** True for queries that can be answered from any local state. */
 function needsNoReadPoint(query: Query): boolean {
   const { command: kind, inventory } = query;
-  // A dashboard asks for it first, also when there is no quorum.
-  if (kind === CommandKind.WhoAmI) return true;
+  // A dashboard needs these also when there is no quorum.
+  if (kind === CommandKind.WhoAmI || kind === CommandKind.Search) return true;
   if (inventory !== null) return !isReplicated(inventory.kind);
   return query.stale || kind === CommandKind.Status || kind === CommandKind.Members;
 }

@@ -38,6 +38,7 @@ import { answerInventory } from './inventory.js';
 import { findSession, readableSession } from './own-session.js';
 import type { PendingRead } from './pending-reads.js';
 import { runQuery } from './queries.js';
+import { answerSearch } from './search.js';
 
 const RETRY_MS = 1_000;
 
@@ -94,6 +95,7 @@ function answerBounded(state: ReplicaState, read: PendingRead): number {
     state.options.turn.soon();
     return 0;
   }
+  if (read.query.command === CommandKind.Search) return answerSearch(state, read);
   state.counters.reads += 1;
   if (read.query.command === CommandKind.List) return answerList(state, read);
   if (read.query.inventory !== null) return answerInventory(state, read, read.query.inventory);

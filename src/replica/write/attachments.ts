@@ -29,6 +29,11 @@ export class Attachments {
     return this.bySlot[slot] === connection && this.numbers[slot] === number;
   }
 
+  /** The connection that a session is bound to, or null. */
+  connectionOf(slot: number, number: number): Connection | null {
+    return this.numbers[slot] === number ? (this.bySlot[slot] ?? null) : null;
+  }
+
   /** Registers a caller for the final result of the wait at `place`. */
   listen(place: number, connection: Connection, correlation: number, isImplicit: boolean): void {
     this.listeners.add(place, connection, correlation, isImplicit);

@@ -341,6 +341,12 @@ t.test('the inventory is the same by HTTP, client and command line, without secr
   const sessions = await ask(follower, 'sessions');
   t.match(sessions.text, new RegExp(`${other.session_id}[^}]*"metadata":"w-1"`));
   t.notMatch(sessions.text, new RegExp(`${other.secret}|${held.json.lease_id}`));
+  const found = await client.get(`${follower}/v1/search/locks?name=listed`);
+  t.match(found.json, { total: 1, locks: [{ queue: [{ session_id: session.id }] }] });
+  const sorted = await client.get(`${follower}/v1/search/locks?contains=LIST&sort=waiters`);
+  t.match(sorted.json.locks.at(-1), { name: 'listed', waiters: 1 });
+  const { clients } = (await ask(follower, `clients?session_ids=${session.id}`)).json;
+  t.match(clients, [{ session_id: session.id, client_name: 'lister' }], 'the leader is asked');
   const { next_cursor: cursor } = (await ask(follower, 'sessions?limit=1')).json;
   t.equal((await ask(follower, `sessions?cursor=${cursor}`)).status, 200);
   const foreign = await ask(leader, `sessions?cursor=${cursor}`);
@@ -550,6 +556,23 @@ t.test('a node says what it knows of its disk, and checks it when it is asked', 
   const repair = `${follower}/v1/cluster/repair`;
   t.equal((await client.post(repair, { actor: 'ops', reason: '' })).status, 400);
   t.equal((await client.post(repair, { actor: 'ops', reason: 'a test' })).status, 200);
+});
+
+t.test('a follower gives the health and the traffic of every member', async (t) => {
+  const health = await waitFor('all members to be up', async () => {
+    const { json } = await client.get(`${follower}/v1/cluster/health`);
+    return json.members_up === 3 && json.warnings.length === 0 ? json : null;
+  });
+  t.equal(health.leader_id, await cluster.leader());
+  for (const member of health.members) {
+    t.match(member, { state: 'up', version: document.info.version, disk_free_bytes: Number });
+  }
+  const { members } = await waitFor('the traffic of all members', async () => {
+    const { json } = await client.get(`${follower}/v1/cluster/traffic`);
+    return json.members.length === 3 ? json : null;
+  });
+  const { writes, latencies } = members[cluster.nodeIds.indexOf(health.leader_id)];
+  t.ok(writes > 0 && Math.max(...latencies.writes) > 0, 'the leader has counted the writes');
 });
 
 t.test('transfer through a follower; the document says nothing that was not driven', async (t) => {

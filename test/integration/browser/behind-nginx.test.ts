@@ -21,12 +21,11 @@ t.test('the dashboard loads, shows a lock and is live', async (t) => {
   t.teardown(() => client.close());
   const body = { ttl_ms: 600_000, metadata: 'worker-7', request_id: 'a' };
   await client.post(`${base}/v1/locks/jobs%2Fnightly/acquire`, body);
-  await page
-    .locator('#events')
-    .getByText(/granted jobs\/nightly$/)
-    .waitFor();
-  await page.locator('#locks').getByText('jobs/nightly').click();
-  await page.locator('#queue').waitFor();
+  await page.locator('#up').getByText('3 of 3 up').waitFor();
+  await page.locator('#events').getByText('jobs/nightly').click();
+  await page.reload();
+  await page.locator('#holder').getByText('worker-7').waitFor();
+  await page.locator('#explain').getByText('Somebody holds it').waitFor();
   const others = problems.filter((problem) => !problem.includes('WebSocket'));
   t.strictSame(others, []);
 });

@@ -12,7 +12,7 @@ const CONTRAST_LEAST = 4.5;
 
 export const SIZES = [
   { width: 1_280, height: 900 },
-  { width: 400, height: 800 },
+  { width: 390, height: 800 },
 ];
 
 export interface Opened {
@@ -23,12 +23,17 @@ export interface Opened {
   readonly hosts: Set<string>;
 }
 
-/** Ends with the test. */
-export async function launchBrowser(t: Test): Promise<Browser> {
+/** Playwright's default flags turn Chromium's background networking off. */
+export function startBrowser(): Promise<Browser> {
   const executablePath = findProgram('chromium', 'chromium');
   // Chromium refuses to run its sandbox as root. Without it, Playwright adds --no-sandbox.
   const chromiumSandbox = process.getuid?.() !== 0;
-  const browser = await chromium.launch({ executablePath, chromiumSandbox, args: FLAGS });
+  return chromium.launch({ executablePath, chromiumSandbox, args: FLAGS });
+}
+
+/** Ends with the test. */
+export async function launchBrowser(t: Test): Promise<Browser> {
+  const browser = await startBrowser();
   t.teardown(() => browser.close());
   return browser;
 }

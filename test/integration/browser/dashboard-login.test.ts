@@ -31,6 +31,10 @@ async function tokenWith(name: string, verbs: readonly Verb[]): Promise<string> 
   return (await root.auth.createToken(name, {}, WHY)).token;
 }
 
+function view(page: Page, name: string): Promise<void> {
+  return page.locator('header nav').getByText(name).click();
+}
+
 async function logIn(page: Page, token: string): Promise<void> {
   await page.locator('#token').fill(token);
   await page.keyboard.press('Enter');
@@ -48,12 +52,15 @@ t.test('a token opens the page, survives a reload, and is in no URL or cookie', 
   await page.reload();
   await page.waitForSelector('#live.good');
   await page.waitForSelector('#latency canvas');
+  await view(page, 'Locks');
   await page.locator('#locks').getByText('secret/plan').click();
   await page.locator('#force').click();
   await page.locator('input[name=actor]').fill('me');
   await page.locator('input[name=reason]').fill('stuck');
   await page.getByRole('button', { name: /^Release token/ }).click();
-  await page.locator('#events').getByText('ended (forced)').waitFor();
+  await page.locator('#forced').waitFor();
+  await view(page, 'Audit');
+  await page.locator('#audit').getByText('me (root)').waitFor();
   t.ok(urls.some((url) => url.startsWith('ws:')));
   t.notMatch([...urls, page.url()].join(), 'hf_');
   t.strictSame(await page.context().cookies(), []);
@@ -76,18 +83,25 @@ t.test('a principal with few verbs sees its part, and is never refused', async (
   await page.waitForSelector('#live.good');
   for (const name of ['secret/new', 'jobs/new']) await root.acquire(name, { ttlMs: 600_000 });
   await page.locator('#events').getByText('jobs/new').waitFor();
+  const needed = [];
+  for (const name of ['Overview', 'Sessions', 'Audit', 'Locks']) {
+    await view(page, name);
+    await page.locator('[aria-current=page]').getByText(name).waitFor();
+    needed.push(...(await page.locator('.needs code').allTextContents()));
+  }
+  t.strictSame(needed, ['status', 'metrics', 'inventory', 'audit', 'inventory']);
   await page.locator('#locks').getByText('jobs/new').click();
-  await page.locator('#queue').waitFor();
+  await page.locator('#explain').getByText('Somebody holds it').waitFor();
+  t.equal(await page.locator('#lock .needs code').textContent(), 'force');
+  t.equal(await page.locator('.range').textContent(), '1–2 of 2');
   t.notMatch(await page.locator('main').textContent(), 'secret');
-  await page.locator('#prefix').fill('secret/');
-  await page.getByText('Listing this prefix needs').waitFor();
+  await page.goto(`${base}/#/locks?lock=secret/new`);
+  await page.getByText('Showing this lock needs').waitFor();
   await page.waitForResponse('**/v1/auth/whoami');
-  const needed = await page.locator('.needs code').allTextContents();
-  t.strictSame(needed, ['status', 'list', 'force', 'metrics']);
   t.match(await root.status(), { counters: { forbidden: 0 } });
 
   await root.auth.grant('viewer', { verbs: ['status'] }, WHY);
-  await page.getByText('node 1 leads').waitFor();
+  await page.locator('#leader').getByText('node 1 leads').waitFor();
   await root.auth.revokeToken(token, WHY);
   await page.locator('#problem').getByText('revoked or has expired').waitFor();
   t.equal(await page.evaluate('sessionStorage.length'), 0);
@@ -100,6 +114,7 @@ t.test('an anonymous role needs no login, and can be left for a token', async (t
   await page.locator('#who').getByText('anonymous').waitFor();
   await page.getByText('log in with a token').click();
   await page.getByText('continue without a token').click();
+  await view(page, 'Locks');
   await page.locator('#locks').getByText('jobs/nightly').waitFor();
   t.strictSame(await colourProblems(page, ['#who', '.needs', '.narrowed']), []);
   await root.auth.enable({}, WHY);

@@ -1,206 +1,246 @@
-import { execFileSync } from 'node:child_process';
+/** The dashboard of one node with 10,000 locks, in headless Chromium. */
 import t from 'tap';
+import { connect } from '../../../src/client/index.js';
+import { printable } from '../../../src/views/shell-quote.js';
 import { Cluster } from '../../cluster/harness/cluster.js';
-import { HttpClient } from '../../cluster/harness/http-client.js';
 import { waitFor } from '../../cluster/harness/wait-for.js';
 import { colourProblems, launchBrowser, open, SIZES } from './browser.js';
 
-t.test('the dashboard in headless Chromium', async (t) => {
-  const readOnly = 3;
-  const nodeArguments = (nodeId: number) => (nodeId === readOnly ? [] : ['--dashboard-admin']);
-  const cluster = await Cluster.start({ test: t, nodes: 3, nodeArguments });
-  const client = new HttpClient();
-  t.teardown(() => client.close());
-  const browser = await launchBrowser(t);
-  let base = '';
-  /** Resolves with the leader. */
-  const aimAtFollower = async (): Promise<number> => {
-    const leader = await cluster.leader();
-    base = cluster.httpUrl(cluster.nodeIds.find((nodeId) => nodeId !== leader) ?? 0);
-    return leader;
+const HOUR = { ttlMs: 3_600_000 };
+const WHY = { actor: 'ops@bastion', reason: 'maintenance' };
+const ODD_NAMES = [
+  'odd/a b#c?d=%2F&e+f',
+  'odd/<script>alert(1)</script><img src=x>',
+  'odd/\u202eexe.txt\u200b',
+  `odd/${'é'.repeat(254)}`,
+  '..',
+];
+
+const nodeArguments = () => ['--dashboard-admin'];
+const cluster = await Cluster.start({ test: t, nodes: 1, nodeArguments });
+const base = cluster.httpUrl(1);
+const browser = await launchBrowser(t);
+const { endpoints } = cluster;
+const worker = await connect({ endpoints, clientName: 'worker-7' });
+const other = await connect({ endpoints, clientName: '<i>worker-8</i>' });
+t.teardown(() => Promise.all([worker.close(), other.close()]));
+
+const bulkName = (at: number): string => `bulk/${String(at).padStart(4, '0')}`;
+await worker.acquire('zone/oldest', HOUR);
+for (let from = 0; from < 10_000; from += 1_000) {
+  const names = Array.from({ length: 1_000 }, (_, at) => bulkName(from + at));
+  await Promise.all(names.map((name) => worker.acquire(name, HOUR)));
+}
+for (const name of ODD_NAMES) await other.acquire(name, HOUR);
+await worker.acquire('zone/soonest', { ttlMs: 900_000 });
+const nightly = await worker.acquire('jobs/nightly-report', { ...HOUR, metadata: 'run 4711' });
+void other.acquire('jobs/nightly-report', { ...HOUR, waitMs: 600_000 }).catch(() => undefined);
+await waitFor('the waiter', async () => (await worker.get('jobs/nightly-report')).waiters === 1);
+
+const { page, problems, hosts } = await open(browser, base, { viewport: SIZES[0] });
+const go = (fragment: string) => page.goto(`${base}/#/${fragment}`);
+const link = (name: string) => page.getByRole('link', { name, exact: true }).first();
+const panel = page.locator('#lock');
+
+/** Waits until the list begins with this lock and shows this range. */
+async function listed(first: string, range: string): Promise<void> {
+  await page.locator('#locks tbody tr:first-child').getByText(first, { exact: true }).waitFor();
+  await page.locator('.range').first().getByText(range, { exact: true }).waitFor();
+}
+
+t.afterEach((t) => t.strictSame(problems.splice(0), [], 'no error in the console'));
+
+t.test('the overview shows health, events with their time, and current figures', async (t) => {
+  await page.locator('#up.good').getByText('1 of 1 up').waitFor();
+  await page.waitForSelector('#live.good');
+  const row = await page.locator('#nodes tbody tr').innerText();
+  t.match(row, /up\s+leader\s+\d+ entr\w+\s+[\d.]+ [MGT]iB.*\d+\.\d+\.\d+.*127\.0\.0\.1:\d+/s);
+  await page.locator('.totals').getByText('10,008').waitFor();
+  await waitFor('a latency of the binary protocol', async () => {
+    await worker.withLock('live/one', () => undefined);
+    return /p50 [\d.]+ m?s.*p99 [\d.]+ m?s/s.test(
+      await page.locator('#latency .legend').innerText(),
+    );
+  });
+  await page.locator('#hot').getByText('live/one').waitFor();
+  t.match(await page.locator('#events li').first().innerText(), /\d\d:\d\d:\d\d\s+live\/one/);
+  t.strictSame([...hosts], [new URL(base).host], 'nothing from elsewhere');
+  const policy = (await fetch(base)).headers.get('content-security-policy');
+  t.match(policy, /^default-src 'none'/);
+  t.notMatch(policy, 'unsafe');
+});
+
+t.test('pages, sorting and search cover all locks, and the address keeps them', async (t) => {
+  await link('Locks').click();
+  await listed('..', '1–50 of 10,008');
+  await link('Next').click();
+  await listed(bulkName(49), '51–100 of 10,008');
+  await link('Next').click();
+  await page.reload();
+  await listed(bulkName(99), '101–150 of 10,008');
+  await link('Previous').click();
+  await listed(bulkName(49), '51–100 of 10,008');
+  const firsts = {
+    Waiters: 'jobs/nightly-report',
+    'Held for': 'zone/oldest',
+    'Expires in': 'zone/soonest',
   };
-  await aimAtFollower();
-  const acquire = (name: string, body: object, key: string) =>
-    client.post(`${base}/v1/locks/${encodeURIComponent(name)}/acquire`, body, {
-      'idempotency-key': key,
-    });
-  const held = await acquire('jobs/nightly', { ttl_ms: 600_000, metadata: 'worker-7' }, 'a');
-  void acquire('jobs/nightly', { ttl_ms: 600_000, wait_ms: 600_000, metadata: 'worker-8' }, 'b');
+  for (const [heading, first] of Object.entries(firsts)) {
+    await link(heading).click();
+    await listed(first, '1–50 of 10,008');
+  }
+  await page.keyboard.press('/');
+  await page.keyboard.type('K/987');
+  await page.locator('.range').getByText('1–10 of 10', { exact: true }).waitFor();
+  await page.goBack();
+  await listed('zone/soonest', '1–50 of 10,008');
+  t.equal(await page.locator('#search').inputValue(), '');
+  t.match(await page.locator('#locks tbody tr').nth(1).innerText(), /\b(\d\dm( \d+s)?|1h)\b/);
+});
 
-  await t.test('shows cluster, locks, queue, live events and plots', async (t) => {
-    const { page, problems, hosts } = await open(browser, base, { viewport: SIZES[0] });
-    await page.waitForSelector('#live.good');
-    await waitFor('the leader to be shown', async () => {
-      const shown = await page.locator('#leader').textContent();
-      return shown?.trim() === `node ${await cluster.leader()} leads`;
-    });
-    await page.locator('#locks').getByText('worker-7').waitFor();
-    await page.locator('#locks').getByText('jobs/nightly').click();
-    await page.locator('#queue').getByText('worker-8').waitFor();
-    await acquire('live/one', { ttl_ms: 600_000 }, 'c');
-    await page
-      .locator('#events')
-      .getByText(/^\d+ granted live\/one$/)
-      .waitFor();
-    await page
-      .locator('#queue')
-      .getByText(/waits for \d/)
-      .waitFor();
-    await page.locator('#hot').getByText('live/one').waitFor();
-    await page.waitForSelector('#latency canvas');
-    await page.locator('#prefix').fill('live/');
-    await page.locator('#locks').getByText('worker-7').waitFor({ state: 'detached' });
-    t.same(problems, [], 'no error in the console');
-    t.same([...hosts], [new URL(base).host], 'nothing from elsewhere');
-    await page.close();
+t.test('a lock opens beside the list, with its client, queue and explanation', async (t) => {
+  await go('locks?sort=waiters&order=desc');
+  await page.locator('#locks tbody tr:first-child').getByText('worker-7').waitFor();
+  await link('jobs/nightly-report').press('Enter');
+  await page.locator('#holder').getByText('worker-7').waitFor();
+  await page.locator('#queue').getByText('<i>worker-8</i>').waitFor();
+  await page.locator('#explain').getByText('Somebody holds it in a session.').waitFor();
+  t.equal(await page.evaluate('document.activeElement.id'), 'lock-name');
+  await page.keyboard.press('Escape');
+  await panel.waitFor({ state: 'detached' });
+  t.equal(await page.evaluate('document.activeElement.textContent'), 'jobs/nightly-report');
+  for (const viewport of [...SIZES].reverse()) {
+    await page.setViewportSize(viewport);
+    await page.locator('#locks tbody tr:last-child a').click();
+    await page.locator('#holder').waitFor();
+    const { y = -1 } = (await page.locator('#lock-name').boundingBox()) ?? {};
+    t.ok(y > 0 && y < 200, `the last row’s panel is in view at width ${viewport.width}: ${y}`);
+    await link('Close').click();
+    await panel.waitFor({ state: 'detached' });
+    t.ok(Number(await page.evaluate('scrollY')) > 500, 'the list is where it was');
+  }
+});
+
+t.test('any name stays text, and has an address that survives a reload', async (t) => {
+  for (const name of ODD_NAMES) {
+    await go(`locks?${new URLSearchParams({ q: name })}`);
+    await page.locator('#locks').getByTitle(printable(name)).click();
+    await page.reload();
+    await page.locator('#holder').getByText('<i>worker-8</i>').waitFor();
+    t.equal(await page.locator('#lock-name').textContent(), printable(name));
+    if (name !== '..') await page.locator('#explain').getByText('Somebody holds it').waitFor();
+    t.equal(await page.locator('main :is(script, img, i)').count(), 0);
+  }
+});
+
+t.test('a late answer to an earlier query is not shown', async (t) => {
+  const isSlow = ({ searchParams }: URL): boolean => searchParams.get('contains') === 'bulk';
+  const held = new Promise<() => Promise<void>>((resolve) => {
+    void page.route(isSlow, (route) => resolve(() => route.continue()));
   });
+  await go('locks?q=zone');
+  await listed('zone/oldest', '1–2 of 2');
+  await go('locks?q=bulk');
+  const letGo = await held;
+  await go('locks?q=jobs');
+  await listed('jobs/nightly-report', '1–1 of 1');
+  await page.evaluate(`window.rowsMax = 0; new MutationObserver(() => {
+    window.rowsMax = Math.max(window.rowsMax, document.querySelectorAll('#locks tbody tr').length);
+  }).observe(document.body, { childList: true, subtree: true })`);
+  await Promise.all([letGo(), page.waitForResponse(/contains=jobs/)]);
+  t.ok(Number(await page.evaluate('window.rowsMax')) <= 1);
+  await page.unrouteAll();
+});
 
-  await t.test('an operator frees a lock: the token that is meant, and its barrier', async (t) => {
-    const admin = (path: string, body: object, key: string) => {
-      const said = { actor: 'ops@bastion', reason: 'restore', ...body };
-      return client.post(`${base}/v1/admin/${path}`, said, { 'idempotency-key': key });
-    };
-    const leader = await cluster.leader();
-    const other = cluster.nodeIds.find((nodeId) => nodeId !== leader && nodeId !== readOnly);
-    const opened = await open(browser, cluster.httpUrl(other ?? 0), { viewport: SIZES[0] });
-    const { page, problems } = opened;
-    const queue = page.locator('#queue');
-    await page.waitForSelector('#live.good');
-    await page.locator('#locks').getByText('jobs/nightly').click();
+t.test('a session names its client, and leads to its locks', async (t) => {
+  await link('Sessions').click();
+  await page.locator('#sessions tr', { hasText: '<i>worker-8</i>' }).getByText('show').click();
+  await listed('..', `1–${ODD_NAMES.length} of ${ODD_NAMES.length}`);
+  t.match(await page.locator('.toolbar .pill').innerText(), 'held by <i>worker-8</i>');
+});
+
+t.test('an operator frees the lease that was shown, and the audit log has it', async (t) => {
+  const force = async (name: string, reason: string, meanwhile?: () => Promise<void>) => {
+    await go(`locks?${new URLSearchParams({ lock: name })}`);
+    await page.locator('#lock-name').getByText(name).waitFor();
     await page.locator('#force').click();
-    const token = held.json.fencing_token;
-    const submit = page.getByRole('button', { name: `Release token ${token} by force` });
-    t.equal(await submit.isDisabled(), true, 'not before it is said who asks, and why');
-    await page.locator('input[name=actor]').fill('me@laptop');
-    await page.locator('input[name=reason]').fill('worker-7 hangs');
+    const submit = page.getByRole('button', { name: /^Release token \d+ by force/ });
+    t.equal(await submit.isDisabled(), true, 'a name and a reason are needed first');
+    await meanwhile?.();
+    await page.getByLabel('Your name').fill('me@laptop');
+    await page.getByLabel('Reason').fill(reason);
     await submit.click();
-    const done = (await page.locator('#forced').textContent()) ?? '';
-    const barrier = Number(/Barrier token (\d+)/.exec(done)?.[1]);
-    t.match(done, `holdfast guard raise jobs/nightly --token ${barrier}`);
-    await page.locator('#events .serious').getByText('ended (forced)').waitFor();
-    await queue.getByText(`held with token ${barrier + 1}`).waitFor();
-    const { json } = await client.get(`${base}/v1/audit?revision=${barrier}&limit=1`);
-    const said = { asked_by: 'me@laptop', reason: 'worker-7 hangs', fencing_token: token };
-    t.match(json.events, [{ type: 'ended', cause: 'forced', ...said }]);
+  };
+  await force('jobs/nightly-report', 'worker-7 hangs');
+  const done = (await page.locator('#forced').textContent()) ?? '';
+  const barrier = Number(/Barrier token (\d+)/.exec(done)?.[1]);
+  t.match(done, `Token ${nightly.token} is ended`);
+  t.match(done, `holdfast guard raise jobs/nightly-report --token ${barrier}`);
+  await page.locator('#holder').getByText('<i>worker-8</i>').waitFor();
+  await worker.admin.disable({ prefix: 'jobs/' }, WHY);
+  await panel.getByText(/No new acquires of every lock under 'jobs\/'.*maintenance/).waitFor();
 
-    await admin('disable', { prefix: 'jobs/' }, 'disable');
-    await queue
-      .getByText(/No new acquires of every lock under 'jobs\/'.*ops@bastion: restore/)
-      .waitFor();
-    await page.locator('#events .serious').getByText('disabled').waitFor();
-    await page.locator('#events').getByText('jobs/*').waitFor();
-    await admin('enable', { prefix: 'jobs/' }, 'enable');
-
-    await queue.getByText('close').click();
-    await acquire('jobs/other', { ttl_ms: 600_000 }, 'o1');
-    await page.locator('#locks').getByText('jobs/other').click();
-    await page.locator('#force').click();
-    await admin('locks/jobs%2Fother/force-release', { any: true }, 'meanwhile');
-    await acquire('jobs/other', { ttl_ms: 600_000, metadata: 'worker-9' }, 'o2');
-    await page.locator('input[name=actor]').fill('me@laptop');
-    await page.locator('input[name=reason]').fill('late');
-    t.same(problems, [], 'no error in the console');
-    await page.getByRole('button', { name: /^Release token/ }).click();
-    await page
-      .locator('#problem')
-      .getByText(/^CONFLICT/)
-      .waitFor();
-    await queue.getByText('worker-9').waitFor();
-    await page.close();
+  await force('zone/oldest', 'late', async () => {
+    await worker.admin.forceRelease('zone/oldest', { ...WHY, any: true });
+    await other.acquire('zone/oldest', HOUR);
   });
+  await page
+    .locator('#problem')
+    .getByText(/^CONFLICT/)
+    .waitFor();
+  t.match(problems.splice(0).join(), /^[^,]*status of 409[^,]*$/);
 
-  await t.test('without --dashboard-admin the page shows the command instead', async (t) => {
-    const { page, problems } = await open(browser, cluster.httpUrl(readOnly), {});
-    await page.locator('#locks').getByText('worker-8').waitFor();
-    await page.locator('#locks').getByText('jobs/nightly').click();
-    const hint = await page.locator('#read-only').textContent();
-    t.match(hint, /read-only.*holdfast admin force-release jobs\/nightly --token \d+/s);
-    t.equal(await page.locator('#force').count(), 0);
-    const hostile = "job'; echo RAN-$((6*7)); : 'x";
-    await acquire(hostile, { ttl_ms: 600_000 }, 'hostile');
-    await page.locator('#locks').getByText(hostile).click();
-    const command = await page.locator('#read-only code').getByText('RAN').textContent();
-    const script = `holdfast() { printf %s "$3"; }; ${command}`;
-    t.equal(execFileSync('/bin/sh', ['-c', script], { encoding: 'utf8' }), hostile);
-    t.same(problems, []);
-    await page.close();
-  });
-
-  await t.test(
-    'an answer that was asked for before a lock was opened does not close it',
-    async (t) => {
-      const { page } = await open(browser, base, { viewport: SIZES[0] });
-      await page.locator('#locks').getByText('jobs/nightly').waitFor();
-      const lists = '**/v1/locks?*';
-      let [isHeld, letGo] = [false, (): void => undefined];
-      await page.route(lists, async (route) => {
-        if (!isHeld) {
-          const released = new Promise<void>((resolve) => {
-            letGo = resolve;
-          });
-          isHeld = true;
-          await released;
-        }
-        await route.continue();
-      });
-      await waitFor('a list to be held up', () => isHeld);
-      await page.locator('#locks').getByText('jobs/nightly').click();
-      await page.locator('#queue').waitFor();
-      await page.evaluate(`window.queueClosed = 0; new MutationObserver((changes) => {
-      for (const { removedNodes } of changes)
-        for (const node of removedNodes) if (node.id === 'queue') window.queueClosed += 1;
-    }).observe(document.body, { childList: true, subtree: true })`);
-      const late = page.waitForResponse(lists);
-      letGo();
-      await late;
-      await page.waitForResponse(lists);
-      t.equal(await page.evaluate('window.queueClosed'), 0);
-      await page.unrouteAll({ behavior: 'wait' });
-      await page.close();
-    },
+  await link('Audit').click();
+  await page.locator('#audit').getByText('jobs/*').waitFor();
+  await link('Older').click();
+  await page.locator('#audit').getByText('jobs/*').waitFor({ state: 'detached' });
+  const revisions = await page.locator('#audit [data-label=revision]').allTextContents();
+  const newest = Number(revisions[0]);
+  t.strictSame(
+    revisions.map(Number),
+    Array.from({ length: 50 }, (_, at) => newest - at),
   );
+  await page.locator('#search').fill('hangs');
+  await page.getByText(/^Searched revisions/).waitFor();
+  const row = page.locator('#audit tbody tr', { hasText: 'me@laptop' });
+  t.match(await row.innerText(), /\d\d:\d\d:\d\d\s+ended \(forced\)\s+jobs.*worker-7 hangs/s);
+});
 
-  await t.test('goes on when the leader is killed', async (t) => {
-    const killed = await aimAtFollower();
-    const { page } = await open(browser, base, { viewport: SIZES[0] });
-    await page.waitForSelector('#live.good');
-    await cluster.kill(killed);
-    const next = await cluster.leaderOtherThan(killed);
-    await page.getByText(`node ${next} leads`).waitFor();
-    await waitFor('a grant', async () => {
-      const answer = await acquire('live/two', { ttl_ms: 600_000 }, 'd');
-      return answer.status === 200 ? true : null;
-    });
-    await page.locator('#events').getByText('live/two').waitFor();
-    const down = page.locator('#nodes tr', { hasText: 'down' });
-    await down.getByText(String(killed), { exact: true }).waitFor();
-    t.pass('events go on, and the node is shown as down');
-    await page.close();
-  });
-
-  await t.test('says so when its node is silent, and when it is back', async (t) => {
-    const { page } = await open(browser, base, { viewport: SIZES[0] });
-    await page.waitForSelector('#live.good');
-    await page.route('**/v1/cluster/status', () => undefined);
-    await page.locator('#live.bad').getByText('no answer').waitFor();
-    await page.unrouteAll({ behavior: 'ignoreErrors' });
-    await page.waitForSelector('#live.good');
-    t.pass('live, silent, live');
-    await page.close();
-  });
-
-  await t.test('is readable in light and dark, wide and narrow', async (t) => {
+t.test('every view is readable in light and dark, wide and narrow', async (t) => {
+  const places = {
+    '': ['#up', '#live', 'header nav a', '.tile small', '.legend li', '#nodes .pill'],
+    'locks?q=o': ['#locks tbody a', '.sortable a', '.range', '.button'],
+    [`locks?lock=${ODD_NAMES[3]}`]: ['#holder dt', '#history .badge', '#force'],
+    sessions: ['#sessions td'],
+    audit: ['#audit time', '.badge.critical', '.badge.warning', '.badge.info'],
+  };
+  for (const [fragment, selectors] of Object.entries(places)) {
+    await go(fragment);
+    for (const selector of selectors) await page.waitForSelector(selector);
     for (const viewport of SIZES) {
+      await page.setViewportSize(viewport);
       for (const colorScheme of ['light', 'dark'] as const) {
-        const { page } = await open(browser, base, { viewport, colorScheme });
-        await page.waitForSelector('#live.good');
-        await page.waitForSelector('#latency canvas');
-        const label = `${colorScheme} ${viewport.width}`;
-        const places = ['body', 'h2', 'th', '#live', '.link'];
-        t.same(await colourProblems(page, places), [], label);
-        await page.close();
+        await page.emulateMedia({ colorScheme });
+        const label = `${fragment.slice(0, 12)} ${colorScheme} ${viewport.width}`;
+        t.strictSame(await colourProblems(page, ['h2', ...selectors]), [], label);
       }
     }
-  });
-  t.equal(held.status, 200);
+  }
+  await go('locks?q=nightly');
+  const box = await link('jobs/nightly-report').boundingBox();
+  t.ok(box !== null && box.height < 25, 'on a phone a name has one line');
+});
+
+t.test('when its node stops answering, the page keeps its data and says so', async (t) => {
+  await listed('jobs/nightly-report', '1–1 of 1');
+  await page.route('**/v1/**', (route) => route.fulfill({ status: 502, body: 'Bad Gateway' }));
+  await page.locator('#stale').getByText('Node 1 does not answer.').waitFor();
+  t.match(await page.locator('#stale').innerText(), /What is shown is from \d\d:\d\d:\d\d/);
+  t.equal(await page.locator('#up').innerText(), 'was 1 of 1 up');
+  await page.locator('.problem').waitFor({ state: 'attached' });
+  await listed('jobs/nightly-report', '1–1 of 1');
+  await page.unrouteAll({ behavior: 'wait' });
+  await page.waitForSelector('#live.good');
+  t.equal(await page.locator('#stale').count(), 0);
+  t.ok(problems.splice(0).every((problem) => problem.includes('502')));
 });

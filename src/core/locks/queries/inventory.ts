@@ -79,7 +79,7 @@ function walk<Row>(
   return { rows, next: slot > highest ? null : slot, visits: slot - from };
 }
 
-function idWords({ sessions }: MachineState, slot: number): IdWords {
+export function idWords({ sessions }: MachineState, slot: number): IdWords {
   const { id0, id1, id2, id3 } = sessions;
   return [id0[slot] as number, id1[slot] as number, id2[slot] as number, id3[slot] as number];
 }

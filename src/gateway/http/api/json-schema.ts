@@ -29,6 +29,10 @@ export function nullable(schema: Schema): Schema {
   return { anyOf: [schema, { type: 'null' }] };
 }
 
+export function listOf(items: Schema): Schema {
+  return { type: 'array', items };
+}
+
 /** Reference to a component. */
 export function ref(name: string): Schema {
   return { $ref: `#/components/schemas/${name}` };

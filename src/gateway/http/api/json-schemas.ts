@@ -11,11 +11,13 @@ import {
   SCRUB,
   STATUS,
 } from './admin-schemas.js';
+import { HEALTH, TRAFFIC } from './health-schemas.js';
 import {
   COUNT,
   FLAG,
   flatSchema,
   ID,
+  listOf,
   nullable,
   object,
   PLACE,
@@ -31,6 +33,7 @@ import {
   ELECTION,
   EVENT,
   EXPLANATION,
+  FOUND_LOCK,
   HOLDER,
   ROW,
   RULE,
@@ -97,6 +100,15 @@ const STRUCTURED: Properties = {
     },
     ['age_ms'],
   ),
+  SearchPage: object({
+    locks: listOf(FOUND_LOCK),
+    total: COUNT,
+    offset: COUNT,
+    previous_cursor: nullable(TEXT),
+    next_cursor: nullable(TEXT),
+    disabled: nullable(ref('Rule')),
+    ...READ_POINT,
+  }),
   Lookup: object(
     {
       request_id: TEXT,
@@ -131,9 +143,15 @@ const STRUCTURED: Properties = {
   WaitPage: inventoryPage('waits', LISTED_WAIT),
   ConnectionPage: inventoryPage('connections', LISTED_CONNECTION),
   WatchPage: inventoryPage('watches', LISTED_WATCH),
+  Clients: object({
+    clients: listOf(object({ session_id: ID, client_name: nullable(TEXT), address: TEXT })),
+    node: COUNT,
+  }),
   ...ACCESS_SCHEMAS,
   Transfer: object({ node_id: COUNT, asked: { const: true } }),
   Status: STATUS,
+  Health: HEALTH,
+  Traffic: TRAFFIC,
   Scrub: SCRUB,
   Live: object({ live: { const: true }, node: COUNT }),
   Ready: object({

@@ -5,6 +5,7 @@ import {
   COUNT,
   FLAG,
   ID,
+  listOf,
   METADATA,
   nullable,
   object,
@@ -50,6 +51,17 @@ export const ROW = {
   waiters: COUNT,
   fencing: { enum: ['required', 'best-effort'] },
 };
+
+const OWNER = {
+  session_id: { ...nullable(ID), description: 'null without a session or the verb inventory' },
+  principal_name: { ...nullable(TEXT), description: 'null without a name or the verb audit' },
+};
+
+export const FOUND_LOCK = object({
+  ...ROW,
+  holder: nullable(object({ ...HOLDER.properties, ...OWNER }, ['metadata_base64'])),
+  queue: listOf(object({ ...WAITER.properties, ...OWNER }, ['metadata_base64'])),
+});
 
 export const RULE = object({
   name: TEXT,

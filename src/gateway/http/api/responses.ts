@@ -17,6 +17,7 @@ import {
   ruleJson,
   textOrBytes,
 } from '../../../views/lock-json.js';
+import { searchPageOf } from '../../../views/search-json.js';
 import { isInventoryKind } from '../../../wire/client/inventory.js';
 import type { Reply } from '../../../wire/client/reply-decoder.js';
 import { echoedBy, mayBeReplay, type Route } from './route.js';
@@ -172,6 +173,7 @@ function cancellationOf(reply: Reply, asked: Asked): Json {
 const STRUCTURED: Readonly<Record<string, (reply: Reply, asked: Asked) => Json>> = {
   get: lockOf,
   list: pageOf,
+  search: searchPageOf,
   lookup: lookupOf,
   cancel: cancellationOf,
   election: electionOf,

@@ -127,6 +127,14 @@ const NODE = [
     verb: 'status',
     answer: 'Status',
   }),
+  route('own', 'health', '/v1/cluster/health', 'Asks every member for its state, and warns.', {
+    verb: 'status',
+    answer: 'Health',
+  }),
+  route('own', 'traffic', '/v1/cluster/traffic', 'Returns every member’s counts and latencies.', {
+    verb: 'metrics',
+    answer: 'Traffic',
+  }),
   route('own', 'scrub', SCRUB_PATH, 'Returns the progress and findings of the disk scrub.', {
     verb: 'status',
     answer: 'Scrub',

@@ -4,17 +4,9 @@
  * It prefers a WebSocket, which does not count against the browser's six connections to a host.
  * When none opens, as behind nginx with its default settings, it tries server-sent events.
  */
-import { browser } from './browser.js';
-import { tokenHeaders, tokenProtocols } from './token.js';
-
-export interface LiveEvent {
-  readonly type: string;
-  readonly revision: number;
-  readonly name: string;
-  readonly fencing_token: number;
-  readonly place: number;
-  readonly cause: string | null;
-}
+import { browser } from '../browser.js';
+import { tokenHeaders, tokenProtocols } from '../token.js';
+import type { ClusterEvent } from './event-text.js';
 
 const RETRY_MS = 1_000;
 const SSE_MESSAGE = /event: ([^\n]*)\ndata: ([^\n]*)/;
@@ -24,7 +16,7 @@ export class LiveEvents {
   private revision = 0;
 
   constructor(
-    private readonly onEvent: (event: LiveEvent) => void,
+    private readonly onEvent: (event: ClusterEvent) => void,
     private readonly onLive: (isLive: boolean) => void,
   ) {
     void this.follow();
@@ -41,8 +33,8 @@ export class LiveEvents {
       const url = new URL(`v1/watch${from}`, browser.location.href).href;
       const hasOpened = await this.readSocket(url.replace(/^http/, 'ws'));
       // A failure shows as "not live", and the loop tries again.
-      if (!hasOpened) await this.readStream(url).catch(() => undefined);
-      this.onLive(false);
+      if (!hasOpened && !signal.aborted) await this.readStream(url).catch(() => undefined);
+      if (!signal.aborted) this.onLive(false);
       await new Promise((resolve) => setTimeout(resolve, RETRY_MS));
     }
   }
@@ -59,7 +51,7 @@ export class LiveEvents {
       this.onLive(true);
     };
     socket.onmessage = ({ data: text }) => {
-      const { event, data } = JSON.parse(text) as { event: string; data: LiveEvent };
+      const { event, data } = JSON.parse(text) as { event: string; data: ClusterEvent };
       this.take(event, data);
     };
     return new Promise((resolve) => {
@@ -87,7 +79,7 @@ export class LiveEvents {
     }
   }
 
-  private take(event: string, data: LiveEvent): void {
+  private take(event: string, data: ClusterEvent): void {
     // An error means that the revision was compacted or the caller was refused, so the next watch
     // starts from now.
     this.revision = event === 'error' ? 0 : data.revision;

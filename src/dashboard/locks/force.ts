@@ -4,12 +4,12 @@
  * The token and the idempotency key are fixed when the form opens, so a retry has no second effect
  * and a later holder is not affected.
  */
-import { useState } from 'preact/hooks';
-import { holdfastCommand, PLACEHOLDER } from '../views/shell-quote.js';
-import type { Submitted, Typed } from './browser.js';
-import { html } from './markup.js';
-import { type Forced, forceRelease, type Lock, newKey } from './node.js';
-import { Needs } from './rights.js';
+import { useEffect, useRef, useState } from 'preact/hooks';
+import { holdfastCommand, PLACEHOLDER } from '../../views/shell-quote.js';
+import type { Element, Submitted, Typed } from '../browser.js';
+import { html } from '../markup.js';
+import { Needs } from '../rights.js';
+import { type Forced, forceRelease, hasPath, type Lock } from './requests.js';
 
 /** The token and the idempotency key, fixed when the form opens. */
 interface Target {
@@ -17,21 +17,27 @@ interface Target {
   readonly key: string;
 }
 
+/** crypto.randomUUID is not available on a page that is served over plain HTTP. */
+function newKey(): string {
+  const bytes = crypto.getRandomValues(new Uint8Array(16));
+  return Array.from(bytes, (byte) => byte.toString(16).padStart(2, '0')).join('');
+}
+
 function Hint({ lock }: { lock: Lock }) {
   const token = lock.holder?.fencing_token;
   if (token === undefined) return html``;
   const command = holdfastCommand('admin force-release', lock.name, { token, reason: PLACEHOLDER });
   return html`<p class="quiet" id="read-only">
-    This page is read-only. To free it: <code>${command}</code>
+    This page is read-only. To free the lock by force: <code class="command">${command}</code>
   </p>`;
 }
 
 function Done({ lock, forced }: { lock: Lock; forced: Forced }) {
   const { fencing_token: token, barrier_token: barrier } = forced;
   const command = holdfastCommand('guard raise', lock.name, { token: barrier });
-  return html`<p id="forced" class="serious">
+  return html`<p id="forced" class="notice warning" role="alert">
     Token ${token} is ended. Barrier token <b>${barrier}</b>: its holder may write until every guard
-    of the lock has it: <code>${command}</code>
+    of the lock has it: <code class="command">${command}</code>
   </p>`;
 }
 
@@ -41,6 +47,8 @@ function Form({ lock }: { lock: Lock }) {
   const [reason, setReason] = useState('');
   const [problem, setProblem] = useState('');
   const [forced, setForced] = useState<Forced | null>(null);
+  const first = useRef<Element>(null);
+  useEffect(() => first.current?.focus(), [target]);
   const send = async ({ token, key }: Target): Promise<void> => {
     setProblem('');
     try {
@@ -54,7 +62,9 @@ function Form({ lock }: { lock: Lock }) {
     const token = lock.holder?.fencing_token;
     if (token === undefined) return html``;
     const onOpen = (): void => setTarget({ token, key: newKey() });
-    return html`<button class="link" id="force" onClick=${onOpen}>release by force…</button>`;
+    return html`<button class="button danger" id="force" onClick=${onOpen}>
+      Release by force…
+    </button>`;
   }
   const onSubmit = (event: Submitted): void => {
     event.preventDefault();
@@ -63,17 +73,19 @@ function Form({ lock }: { lock: Lock }) {
   const isComplete = actor !== '' && reason !== '';
   return html`<form id="force-form" onSubmit=${onSubmit}>
     <p>Ends the lease with token <b>${target.token}</b>, whoever owns it.</p>
-    <label>who asks
-      <input name="actor" value=${actor} maxlength="128"
+    <label>Your name
+      <input name="actor" ref=${first} value=${actor} maxlength="128"
         onInput=${(event: Typed) => setActor(event.currentTarget.value)} />
     </label>
-    <label>why
+    <label>Reason, for the audit log
       <input name="reason" value=${reason} maxlength="1024"
         onInput=${(event: Typed) => setReason(event.currentTarget.value)} />
     </label>
-    <button class="danger" disabled=${!isComplete}>Release token ${target.token} by force</button>
-    ${' '}<button class="link" type="button" onClick=${() => setTarget(null)}>not now</button>
-    ${problem === '' ? '' : html`<p class="bad" id="problem">${problem}</p>`}
+    <button class="button danger" disabled=${!isComplete}>
+      Release token ${target.token} by force
+    </button>
+    ${' '}<button class="link" type="button" onClick=${() => setTarget(null)}>Cancel</button>
+    ${problem && html`<p class="notice critical" id="problem" role="alert">${problem}</p>`}
   </form>`;
 }
 
@@ -81,5 +93,6 @@ function Form({ lock }: { lock: Lock }) {
 export function ForceRelease(shown: { lock: Lock; isAdmin: boolean; mayForce: boolean }) {
   const { lock, isAdmin, mayForce } = shown;
   if (!mayForce) return html`<${Needs} what="Releasing it by force" verb="force" />`;
-  return isAdmin ? html`<${Form} lock=${lock} />` : html`<${Hint} lock=${lock} />`;
+  const hasForm = isAdmin && hasPath(lock.name);
+  return hasForm ? html`<${Form} lock=${lock} />` : html`<${Hint} lock=${lock} />`;
 }

@@ -1,0 +1,45 @@
+/**
+ * The page's state in the URL's fragment, such as `#/locks?sort=age&lock=jobs%2Fnightly`. A fragment
+ * works below any path prefix, and keeps lock names out of a proxy's log of page views.
+ */
+import { useEffect, useState } from 'preact/hooks';
+import { browser } from './browser.js';
+import { type Parameters, queryOf } from './node.js';
+
+export interface Address {
+  /** '' for the overview. */
+  readonly view: string;
+  readonly parameters: Readonly<Record<string, string>>;
+}
+
+function currentAddress(): Address {
+  const [, view = '', query = ''] = /^#\/(\w*)\??(.*)$/s.exec(browser.location.hash) ?? [];
+  return { view, parameters: Object.fromEntries(new URLSearchParams(query)) };
+}
+
+export function linkTo(view: string, parameters: Parameters = {}): string {
+  return `#/${view}${queryOf(parameters)}`;
+}
+
+/** A link to `address` with some parameters changed. */
+export function linkWith({ view, parameters }: Address, changes: Parameters): string {
+  return linkTo(view, { ...parameters, ...changes });
+}
+
+export function useAddress(): Address {
+  const [address, setAddress] = useState(currentAddress);
+  useEffect(() => {
+    const follow = (): void => setAddress(currentAddress());
+    browser.addEventListener('hashchange', follow);
+    follow();
+    return () => browser.removeEventListener('hashchange', follow);
+  }, []);
+  return address;
+}
+
+/** Goes to the current address with some parameters changed. */
+export function goWith(changes: Parameters, history: 'push' | 'replace' = 'push'): void {
+  const link = linkWith(currentAddress(), changes);
+  if (history === 'push') browser.location.hash = link;
+  else browser.location.replace(link);
+}

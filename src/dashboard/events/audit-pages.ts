@@ -1,0 +1,78 @@
+/** Reads the audit log backwards. The API reads only forwards, so this asks for ranges. */
+import { read } from '../node.js';
+import type { ClusterEvent } from './event-text.js';
+
+export interface AuditEvent extends ClusterEvent {
+  readonly command: string | null;
+  readonly asked_by: string | null;
+  readonly reason: string | null;
+  readonly session_id: string | null;
+  readonly actor_name?: string;
+  readonly detail?: Readonly<Record<string, unknown>>;
+}
+
+interface Answer {
+  readonly events: readonly AuditEvent[];
+  readonly next_revision: number;
+  readonly oldest_revision: number;
+  readonly revision: number;
+  readonly cluster_time: number;
+}
+
+export interface AuditPage {
+  /** All matching events of the revisions `from` to `to`, the newest first. */
+  readonly events: readonly AuditEvent[];
+  readonly from: number;
+  readonly to: number;
+  readonly hasOlder: boolean;
+  /** Unix time minus the last applied cluster time, in ms. */
+  readonly clockOffsetMs: number;
+}
+
+const PAGE_EVENTS = 50;
+const RANGE_EVENTS_MAX = 500;
+const SEARCHED_EVENTS_MAX = 5_000;
+/** Old events are read from disk. */
+const DEADLINE_MS = 20_000;
+
+async function readRange(from: number, to: number): Promise<AuditEvent[]> {
+  const events: AuditEvent[] = [];
+  for (let revision = from; revision <= to; ) {
+    const answer = await read<Answer>(
+      'v1/audit',
+      { revision, limit: to - revision + 1 },
+      DEADLINE_MS,
+    );
+    events.push(...answer.events.filter((event) => event.revision <= to));
+    if (answer.next_revision <= revision)
+      throw new Error('The history is being read. Please wait.');
+    revision = answer.next_revision;
+  }
+  return events;
+}
+
+/** @param last the newest revision wanted; Infinity for the present */
+export async function readAuditPage(
+  last: number,
+  isWanted: (event: AuditEvent) => boolean,
+): Promise<AuditPage> {
+  const head = await read<Answer>('v1/audit', { limit: 1 });
+  const clockOffsetMs = Date.now() - head.cluster_time;
+  const oldest = Math.max(1, head.oldest_revision);
+  const to = Math.min(last, head.revision);
+  const floor = Math.max(oldest, to - SEARCHED_EVENTS_MAX + 1);
+  const found: AuditEvent[] = [];
+  let from = to + 1;
+  for (
+    let size = PAGE_EVENTS;
+    from > floor && found.length < PAGE_EVENTS;
+    size = RANGE_EVENTS_MAX
+  ) {
+    const start = Math.max(floor, from - size);
+    found.push(...(await readRange(start, from - 1)).filter(isWanted).reverse());
+    from = start;
+  }
+  const events = found.slice(0, PAGE_EVENTS);
+  if (found.length > PAGE_EVENTS) from = events.at(-1)?.revision ?? from;
+  return { events, from, to, hasOlder: from > oldest, clockOffsetMs };
+}

@@ -1,0 +1,95 @@
+/** The audit view: committed events with their causes, the newest first. */
+import { linkWith } from '../address.js';
+import { html } from '../markup.js';
+import { Pager, Problem, SearchBox, Time, UserText } from '../parts.js';
+import { usePolled } from '../poll.js';
+import { allowsSome, Narrowed, Needs } from '../rights.js';
+import { type ClientNames, useClients } from '../sessions/client-names.js';
+import type { ViewProps } from '../view.js';
+import { type AuditEvent, type AuditPage, readAuditPage } from './audit-pages.js';
+import { EventBadge, EventSubject, labelOf } from './event-text.js';
+
+/** The person or client that asked, and its principal. */
+function whoOf(event: AuditEvent, clientName?: string | null): string {
+  const { asked_by: askedBy, actor_name: principal, session_id: session } = event;
+  const name = askedBy ?? clientName ?? (session && `session ${session.slice(0, 8)}`);
+  return name && principal ? `${name} (${principal})` : (name ?? principal ?? '');
+}
+
+function detailsOf({ command, reason, detail, mark }: AuditEvent): string {
+  const fields = Object.entries({ ...detail, mark }).flatMap(([name, value]) =>
+    value === undefined || value === null ? [] : `${name}=${JSON.stringify(value)}`,
+  );
+  const what = [command?.replaceAll('_', ' '), ...fields].filter(Boolean).join(' ');
+  return reason === null ? what : `${what}: ${reason}`;
+}
+
+function isMatch(event: AuditEvent, text: string): boolean {
+  const texts = [event.name, labelOf(event), whoOf(event), detailsOf(event)];
+  return texts.some((each) => each.toLowerCase().includes(text.toLowerCase()));
+}
+
+function Row(shown: { event: AuditEvent; offsetMs: number; clients: ClientNames }) {
+  const { event, offsetMs, clients } = shown;
+  const who = whoOf(event, clients.of(event.session_id)?.client_name);
+  return html`<tr>
+    <td><${Time} unixMs=${event.cluster_time + offsetMs} /></td>
+    <td><${EventBadge} event=${event} /></td>
+    <td class="lead"><${EventSubject} event=${event} /></td>
+    <td data-label="revision" class="number">${event.revision}</td>
+    <td data-label="token" class="number">${event.fencing_token || null}</td>
+    <td data-label="by">${who ? html`<${UserText} text=${who} />` : null}</td>
+    <td class="quiet"><${UserText} text=${detailsOf(event)} /></td>
+  </tr>`;
+}
+
+function rangeOf({ from, to }: AuditPage, isSearch: boolean): string {
+  if (from > to) return '';
+  return `${isSearch ? 'Searched revisions' : 'Revisions'} ${from}–${to}`;
+}
+
+export function Audit({ caller, address, clockOffsetMs, clients }: ViewProps) {
+  const { q = '', to = '' } = address.parameters;
+  const last = /^\d{1,16}$/.test(to) ? Number(to) : Number.POSITIVE_INFINITY;
+  const mayRead = allowsSome(caller, 'audit');
+  const polled = usePolled(
+    mayRead ? JSON.stringify([q, to]) : null,
+    () => readAuditPage(last, (event) => isMatch(event, q)),
+    q === '' && to === '' ? 'costly' : 'once',
+  );
+  const page = polled.value;
+  const named = allowsSome(caller, 'inventory') ? page?.events : [];
+  useClients(clients, named?.map(({ session_id: id }) => id) ?? []);
+  if (!mayRead) return html`<div class="card"><${Needs} what="The audit log" verb="audit" /></div>`;
+  const links = {
+    Newest: to === '' ? null : linkWith(address, { to: null }),
+    Older: page?.hasOlder ? linkWith(address, { to: page.from - 1 }) : null,
+  };
+  const offsetMs = clockOffsetMs ?? page?.clockOffsetMs;
+  return html`<section class="card" aria-label="Audit log">
+    <div class="toolbar">
+      <h2>Audit log</h2>
+      <${SearchBox} label="Lock, event, actor, reason" value=${q} resets=${{ to: null }} />
+      <${Pager} range=${page === null ? '' : rangeOf(page, q !== '')} links=${links} />
+    </div>
+    <${Narrowed} caller=${caller} verb="audit" />
+    <${Problem} polled=${polled} />
+    <table id="audit" class="stacked" aria-busy=${polled.isLoading}>
+      <thead><tr>
+        <th>Time</th><th>Event</th><th>Lock</th><th class="number">Revision</th>
+        <th class="number">Token</th><th>By</th><th>Operation</th>
+      </tr></thead>
+      <tbody>
+        ${page?.events.map(
+          (event) => html`<${Row} key=${event.revision} event=${event} offsetMs=${offsetMs}
+            clients=${clients} />`,
+        )}
+      </tbody>
+    </table>
+    ${page?.events.length === 0 && html`<p class="empty">No such event in these revisions.</p>`}
+    <p class="quiet footnote">
+      Times are derived from the cluster’s clock, which stops while there is no leader. An event
+      from before an outage is shown later than it happened.
+    </p>
+  </section>`;
+}

@@ -1,0 +1,141 @@
+/** One lock: its holder, its queue, the explanation of its state, and its recent events. */
+import { useLayoutEffect, useRef } from 'preact/hooks';
+import { goWith, linkTo, linkWith } from '../address.js';
+import type { Element } from '../browser.js';
+import { EventBadge } from '../events/event-text.js';
+import { formatCount, formatDuration } from '../format.js';
+import { html } from '../markup.js';
+import { Problem, Time, UserText, useKey } from '../parts.js';
+import { usePolled } from '../poll.js';
+import { allows, Needs } from '../rights.js';
+import { type ClientNames, useClients } from '../sessions/client-names.js';
+import type { ViewProps } from '../view.js';
+import { ForceRelease } from './force.js';
+import { OwnerName } from './owner.js';
+import {
+  explainLock,
+  type Holder,
+  hasPath,
+  isStale,
+  type LockDetails,
+  type Rule,
+  readLock,
+} from './requests.js';
+
+const EVENTS_SHOWN = 8;
+
+function Facts(shown: { holder: Holder; nowMs: number; clients: ClientNames }) {
+  const { holder, nowMs, clients } = shown;
+  const { session_id: session } = holder;
+  const client = clients.of(session);
+  const text = (value?: string | null) => value && html`<${UserText} text=${value} />`;
+  const facts = {
+    Client: text(client?.client_name),
+    Address: client?.address,
+    Principal: text(holder.principal_name),
+    Metadata: text(holder.metadata),
+    Session: session
+      ? html`<a class="mono" href=${linkTo('locks', { session })} title="Show its locks">${session}</a>`
+      : !holder.in_session && 'none',
+    Token: holder.fencing_token,
+    'Held for': formatDuration(nowMs - holder.since),
+    'Expires in': formatDuration(holder.expires_in_ms),
+  };
+  return html`<dl id="holder">
+    ${Object.entries(facts).map(([name, value]) => value && html`<dt>${name}</dt><dd>${value}</dd>`)}
+  </dl>`;
+}
+
+function Disabled({ rule }: { rule: Rule }) {
+  const which = rule.is_prefix ? `every lock under '${rule.name}'` : 'this lock';
+  const text = `No new acquires of ${which}, by ${rule.asked_by}: ${rule.reason}`;
+  return html`<p class="notice warning" id="disabled"><${UserText} text=${text} /></p>`;
+}
+
+function Queue({ lock, clients }: { lock: LockDetails; clients: ClientNames }) {
+  const { queue, waiters, cluster_time: nowMs } = lock;
+  const more = waiters - queue.length;
+  return html`<h3>Queue <span class="quiet">${waiters > 0 && formatCount(waiters)}</span></h3>
+    <ol id="queue" class="rows" tabindex=${queue.length > 0 ? 0 : undefined} aria-label="Queue">
+      ${queue.map(
+        (waiter, at) => html`<li key=${waiter.place}>
+          <span class="quiet number">${at + 1}</span>
+          <${OwnerName} owner=${waiter} clients=${clients} />
+          <span class="number">waiting ${formatDuration(nowMs - waiter.since)}</span>
+        </li>`,
+      )}
+    </ol>
+    ${waiters === 0 && html`<p class="quiet">Nobody is waiting.</p>`}
+    ${more > 0 && html`<p class="quiet">and ${formatCount(more)} more</p>`}`;
+}
+
+function Explain({ lock, clockOffsetMs }: { lock: LockDetails; clockOffsetMs: number | null }) {
+  const { name } = lock;
+  const canAsk = hasPath(name) && !isStale(lock);
+  const polled = usePolled(canAsk ? name : null, () => explainLock(name), 'costly');
+  const { value, atMs } = polled;
+  const why = hasPath(name) ? 'An explanation needs a leader.' : 'For this name, use the CLI.';
+  if (!canAsk) return html`<h3>Explanation</h3><p class="quiet">${why}</p>`;
+  const offsetMs = clockOffsetMs ?? atMs - (value?.cluster_time ?? 0);
+  const events = value?.events.slice(-EVENTS_SHOWN).reverse() ?? [];
+  const frees = html`<p><b>What frees it:</b> <${UserText} text=${value?.frees ?? ''} />.</p>`;
+  return html`<h3>Explanation</h3>
+    <${Problem} polled=${polled} />
+    <div id="explain">
+      <ul>${value?.says.map((text) => html`<li><${UserText} text=${text} /></li>`)}</ul>
+      ${value?.frees && (lock.holder !== null || lock.waiters > 0) && frees}
+    </div>
+    ${events.length > 0 && html`<h3>Recent events</h3>`}
+    <ol id="history" class="rows">
+      ${events.map(
+        (event) => html`<li key=${event.revision}>
+          <${Time} unixMs=${event.cluster_time + offsetMs} />
+          <${EventBadge} event=${event} />
+          <span class="quiet number">
+            ${event.fencing_token > 0 ? `token ${event.fencing_token}` : ''}
+          </span>
+        </li>`,
+      )}
+    </ol>`;
+}
+
+function Details({ lock, ...shown }: ViewProps & { lock: LockDetails }) {
+  const { caller, clients, isAdmin, clockOffsetMs } = shown;
+  const { name, holder, queue, disabled } = lock;
+  useClients(
+    clients,
+    [holder, ...queue].map((owner) => owner?.session_id),
+  );
+  const age = formatDuration(lock.age_ms);
+  return html`${isStale(lock) && html`<p class="notice warning">This state is ${age} old.</p>`}
+    ${disabled && html`<${Disabled} rule=${disabled} />`}
+    ${holder && html`<${Facts} holder=${holder} nowMs=${lock.cluster_time} clients=${clients} />`}
+    <${Queue} lock=${lock} clients=${clients} />
+    <${Explain} lock=${lock} clockOffsetMs=${clockOffsetMs} />
+    <div class="force">
+      <${ForceRelease} lock=${lock} isAdmin=${isAdmin} mayForce=${allows(caller, 'force', name)} />
+    </div>`;
+}
+
+export function LockPanel({ name, ...shown }: ViewProps & { name: string }) {
+  const { caller, address } = shown;
+  const mayRead = allows(caller, 'read', name);
+  const polled = usePolled(mayRead ? name : null, () =>
+    readLock(name, allows(caller, 'list', name)),
+  );
+  const heading = useRef<Element>(null);
+  useKey('Escape', () => goWith({ lock: null }));
+  useLayoutEffect(() => heading.current?.focus({ preventScroll: true }), []);
+  const lock = polled.value;
+  const state = lock?.holder ? ['good', 'held'] : ['', 'free'];
+  return html`<aside class="card" id="lock" aria-labelledby="lock-name">
+    <div class="panel-head">
+      <h2 id="lock-name" tabindex="-1" ref=${heading}><${UserText} text=${name} /></h2>
+      ${lock && html`<span class="badge ${state[0]}">${state[1]}</span>`}
+      <a class="button" href=${linkWith(address, { lock: null })} aria-keyshortcuts="Escape">Close</a>
+    </div>
+    ${!mayRead && html`<${Needs} what="Showing this lock" verb="read" />`}
+    <${Problem} polled=${polled} />
+    ${lock && html`<${Details} lock=${lock} ...${shown} />`}
+  </aside>`;
+}

@@ -1,0 +1,84 @@
+/** One page of locks. A column's heading sorts all locks by it, and a row opens its lock. */
+import { type Address, goWith, linkWith } from '../address.js';
+import { browser, type Element } from '../browser.js';
+import { formatCount, formatDuration, NO_VALUE } from '../format.js';
+import { html } from '../markup.js';
+import { LockLink } from '../parts.js';
+import type { ClientNames } from '../sessions/client-names.js';
+import { OwnerName } from './owner.js';
+import type { Lock, LockPage } from './requests.js';
+
+/** The heading of each sort, and the order that a first click gives. */
+const SORTS = {
+  name: ['Name', 'asc'],
+  age: ['Held for', 'desc'],
+  expiry: ['Expires in', 'asc'],
+  waiters: ['Waiters', 'desc'],
+} as const;
+type Sort = keyof typeof SORTS;
+
+export const FIRST_PAGE = { after: null, before: null };
+
+interface Shown {
+  readonly address: Address;
+  readonly clients: ClientNames;
+}
+
+export function orderOf({ parameters }: Address): { sort: Sort; isDescending: boolean } {
+  const { sort = '', order } = parameters;
+  return {
+    sort: Object.hasOwn(SORTS, sort) ? (sort as Sort) : 'name',
+    isDescending: order === 'desc',
+  };
+}
+
+function Heading({ sort, address }: { sort: Sort; address: Address }) {
+  const [label, firstOrder] = SORTS[sort];
+  const { sort: current, isDescending } = orderOf(address);
+  const [direction, reverse] = isDescending ? ['descending', 'asc'] : ['ascending', 'desc'];
+  const order = sort === current ? reverse : firstOrder;
+  return html`<th class=${sort === 'name' ? 'sortable' : 'sortable number'}
+    aria-sort=${sort === current ? direction : undefined}>
+    <a href=${linkWith(address, { ...FIRST_PAGE, sort, order })}>${label}</a>
+  </th>`;
+}
+
+function Row({ lock, nowMs, address, clients }: Shown & { lock: Lock; nowMs: number }) {
+  const { name, holder, waiters } = lock;
+  const onClick = ({ target }: { target: Element }): void => {
+    const isSelecting = browser.getSelection()?.isCollapsed === false;
+    if (target.closest('a') === null && !isSelecting) goWith({ lock: name });
+  };
+  const free = html`<span class="quiet">free</span>`;
+  return html`<tr class=${name === address.parameters['lock'] ? 'open' : ''} onClick=${onClick}>
+    <td class="lead"><${LockLink} name=${name} href=${linkWith(address, { lock: name })} /></td>
+    <td class="holder">${holder ? html`<${OwnerName} owner=${holder} clients=${clients} />` : free}</td>
+    <td class="number token">${holder?.fencing_token ?? NO_VALUE}</td>
+    <td class="number" data-label="held">
+      ${holder ? formatDuration(nowMs - holder.since) : NO_VALUE}
+    </td>
+    <td class="number" data-label="expires in">
+      ${holder ? formatDuration(holder.expires_in_ms) : NO_VALUE}
+    </td>
+    <td class="number" data-label="waiters">
+      <span class=${waiters > 0 ? 'badge info' : 'quiet'}>${formatCount(waiters)}</span>
+    </td>
+  </tr>`;
+}
+
+export function LockTable(shown: Shown & { page: LockPage | null; isLoading: boolean }) {
+  const { page, address, clients } = shown;
+  const heading = (sort: Sort) => html`<${Heading} sort=${sort} address=${address} />`;
+  return html`<table id="locks" aria-busy=${shown.isLoading}>
+    <thead><tr>
+      ${heading('name')}<th class="holder">Holder</th><th class="number token">Token</th>
+      ${heading('age')}${heading('expiry')}${heading('waiters')}
+    </tr></thead>
+    <tbody>
+      ${page?.locks.map(
+        (lock) => html`<${Row} key=${lock.name} lock=${lock} nowMs=${page.cluster_time}
+          address=${address} clients=${clients} />`,
+      )}
+    </tbody>
+  </table>`;
+}

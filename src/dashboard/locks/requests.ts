@@ -1,0 +1,105 @@
+/** The requests about locks. Searches read the serving node's own state, and need no leader. */
+import type { ClusterEvent } from '../events/event-text.js';
+import { type Parameters, post, read } from '../node.js';
+
+/** A holder or a waiter. The optional fields need further verbs. */
+export interface Owner {
+  readonly since: number;
+  readonly metadata: string | null;
+  readonly session_id?: string | null;
+  readonly principal_name?: string | null;
+}
+
+export interface Holder extends Owner {
+  readonly fencing_token: number;
+  readonly expires_in_ms: number;
+  readonly in_session: boolean;
+}
+
+export interface Waiter extends Owner {
+  readonly place: number;
+}
+
+export interface Lock {
+  readonly name: string;
+  readonly holder: Holder | null;
+  readonly waiters: number;
+  readonly queue: readonly Waiter[];
+}
+
+/** A rule that disables acquires. */
+export interface Rule {
+  readonly name: string;
+  readonly is_prefix: boolean;
+  readonly asked_by: string | null;
+  readonly reason: string | null;
+}
+
+interface ReadPoint {
+  readonly cluster_time: number;
+  /** Time since the node last heard from a leader. */
+  readonly age_ms: number;
+  readonly disabled: Rule | null;
+}
+
+export interface LockPage extends ReadPoint {
+  readonly locks: readonly Lock[];
+  readonly total: number;
+  readonly offset: number;
+  readonly previous_cursor: string | null;
+  readonly next_cursor: string | null;
+}
+
+export type LockDetails = Lock & ReadPoint;
+
+export interface Explanation {
+  readonly says: readonly string[];
+  readonly frees: string | null;
+  readonly events: readonly ClusterEvent[];
+  readonly cluster_time: number;
+}
+
+export interface Forced {
+  readonly barrier_token: number;
+  readonly fencing_token: number;
+}
+
+/** Heartbeats come many times in this time, so an older state means that they have stopped. */
+const FRESH_MS_MAX = 1_500;
+const SEARCH_DEADLINE_MS = 10_000;
+
+export function isStale({ age_ms: ageMs }: ReadPoint): boolean {
+  return ageMs > FRESH_MS_MAX;
+}
+
+/** A browser removes the segments `.` and `..` from a path, even if they are escaped. */
+export function hasPath(name: string): boolean {
+  return name !== '.' && name !== '..';
+}
+
+export function searchLocks(parameters: Parameters): Promise<LockPage> {
+  return read('v1/search/locks', parameters, SEARCH_DEADLINE_MS);
+}
+
+/** A search also names the sessions, but it needs the verb `list`. */
+export async function readLock(name: string, mayList: boolean): Promise<LockDetails> {
+  if (!mayList) {
+    const lock = await read<LockDetails>(`v1/locks/${encodeURIComponent(name)}`);
+    return { ...lock, age_ms: 0 };
+  }
+  const page = await searchLocks({ name });
+  return { ...page, ...(page.locks[0] ?? { name, holder: null, waiters: 0, queue: [] }) };
+}
+
+export function explainLock(name: string): Promise<Explanation> {
+  return read(`v1/locks/${encodeURIComponent(name)}/explain`);
+}
+
+/** Rejects with a code and message if the holder has changed. Retries reuse the key. */
+export function forceRelease(
+  name: string,
+  { token, actor, reason, key }: { token: number; actor: string; reason: string; key: string },
+): Promise<Forced> {
+  const path = `v1/admin/locks/${encodeURIComponent(name)}/force-release`;
+  return post(path, { fencing_token: token, actor, reason }, key);
+}

@@ -1,0 +1,21 @@
+/** What every view is given. */
+import type { Address } from './address.js';
+import type { Recent } from './events/recent-events.js';
+import type { Health } from './health.js';
+import type { Caller } from './node.js';
+import type { Sample } from './overview/samples.js';
+import type { ClientNames } from './sessions/client-names.js';
+
+export interface ViewProps {
+  readonly caller: Caller;
+  readonly address: Address;
+  /** Null before the first answer, and without the verb `status`. */
+  readonly health: Health | null;
+  /** Unix time minus cluster time, in ms; null if it is not known. */
+  readonly clockOffsetMs: number | null;
+  readonly samples: readonly Sample[];
+  readonly recent: Recent;
+  readonly clients: ClientNames;
+  /** True if the node runs with --dashboard-admin. */
+  readonly isAdmin: boolean;
+}

@@ -1,0 +1,70 @@
+/** The JSON Schemas of the cluster's health and traffic. */
+import { MEMBER_STATES, WARNING_SEVERITIES } from '../../health/health-json.js';
+import { COUNT, FLAG, ID, listOf, nullable, object, TEXT, TIME } from './json-schema.js';
+
+const MEMBER = object({
+  node_id: COUNT,
+  address: TEXT,
+  peer_address: TEXT,
+  voter: FLAG,
+  zone: nullable(TEXT),
+  state: {
+    enum: MEMBER_STATES,
+    description: 'down: it does not answer this node; cut_off: it does not hear the leader',
+  },
+  role: nullable(TEXT),
+  version: { ...nullable(TEXT), description: 'null if it has not reported one' },
+  feature_level: { ...COUNT, description: 'the highest that it supports; 0 if unknown' },
+  applied_index: nullable(COUNT),
+  lag_entries: { ...nullable(COUNT), description: 'committed entries that it has not applied' },
+  disk_free_bytes: nullable(COUNT),
+  disk_low: FLAG,
+  connections: nullable(COUNT),
+});
+
+const WARNING = object({
+  code: { enum: Object.keys(WARNING_SEVERITIES) },
+  severity: { enum: ['critical', 'warning'] },
+  message: TEXT,
+});
+
+export const HEALTH = object({
+  node: COUNT,
+  cluster_id: ID,
+  leader_id: { ...nullable(COUNT), description: 'null while no leader serves' },
+  members_up: COUNT,
+  members: listOf(MEMBER),
+  warnings: listOf(WARNING),
+  grace_ms_left: { ...COUNT, description: 'after a restore: time until locks are granted' },
+  term: COUNT,
+  revision: COUNT,
+  cluster_time: TIME,
+  feature_level: COUNT,
+  leases: COUNT,
+  waits: COUNT,
+  sessions: COUNT,
+});
+
+const LATENCIES = {
+  ...object({ bounds_ms: listOf({ type: 'number' }), writes: listOf(COUNT), disk: listOf(COUNT) }),
+  description: 'counts per bucket; the last bucket is above every bound',
+};
+
+export const TRAFFIC = object({
+  node: COUNT,
+  uptime_ms: { ...COUNT, description: 'of the responding node, when it asked the members' },
+  leases: COUNT,
+  waits: COUNT,
+  members: {
+    ...listOf(
+      object({
+        node_id: COUNT,
+        writes: COUNT,
+        reads: COUNT,
+        refusals: COUNT,
+        latencies: nullable(LATENCIES),
+      }),
+    ),
+    description: 'those that answered, with their counts since they started',
+  },
+});

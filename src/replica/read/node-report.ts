@@ -1,0 +1,95 @@
+/**
+ * What a node reports about itself for the health of the cluster. Unlike a status it has no digest,
+ * so it is cheap enough to be polled under load.
+ */
+import { type Buckets, LATENCY_BOUNDS_MS } from '../../collections/buckets.js';
+import { Role } from '../../core/raft/effects.js';
+import { OutcomeCode } from '../../schema/errors.js';
+import { encodeFields } from '../../wire/client/reply.js';
+import { rightsOf } from '../access/authorize.js';
+import type { ReplicaState } from '../state.js';
+import { readHealth, readSummary } from '../status.js';
+import { finishReply } from '../write/replies.js';
+import type { PendingRead } from './pending-reads.js';
+
+/** Counts per bucket since the node started. The last bucket is above every bound. */
+export type Latencies = {
+  readonly bounds_ms: readonly number[];
+  /** From the admission of a write to its outcome, over any transport. Only a leader counts. */
+  readonly writes: readonly number[];
+  /** From an append to the log until it is durable. */
+  readonly disk: readonly number[];
+};
+
+/** The fields that a status has too, so that an older version can supply them. */
+export type StatusFacts = {
+  readonly node_id: number;
+  readonly role: string;
+  readonly term: number;
+  readonly leader_id: number;
+  readonly applied_index: number;
+  readonly commit_index: number;
+  readonly revision: number;
+  readonly cluster_time: number;
+  readonly feature_level: number;
+  readonly counters: { readonly [name: string]: number };
+  readonly warnings?: readonly string[];
+  readonly tls?: string;
+  readonly plain_text_connections?: number;
+};
+
+export type NodeReport = StatusFacts & {
+  readonly version: string | null;
+  readonly disk_free_mib: number | null;
+  /** Time since the node learnt a commit index. */
+  readonly age_ms: number;
+  /** Cluster time now. On a leader it advances even while no entry is written. */
+  readonly clock_ms: number;
+  readonly grace_ms_left: number;
+  /** Null for a caller without the verb `metrics`. */
+  readonly latencies: Latencies | null;
+};
+
+function sumOf(histograms: readonly (Buckets | null)[]): number[] {
+  return Array.from({ length: LATENCY_BOUNDS_MS.length + 1 }, (_, at) =>
+    histograms.reduce((sum, each) => sum + (each?.counts[at] ?? 0), 0),
+  );
+}
+
+export function readReport(state: ReplicaState): NodeReport {
+  const { machine, meters, options, raft, ledTerm } = state;
+  const summary = readSummary(state);
+  const isClockRunning = raft.role === Role.Leader && ledTerm === raft.term;
+  return {
+    node_id: summary.nodeId,
+    role: summary.role,
+    term: summary.term,
+    leader_id: summary.leaderId,
+    applied_index: summary.appliedIndex,
+    commit_index: summary.commitIndex,
+    revision: summary.revision,
+    cluster_time: summary.clusterTime,
+    feature_level: summary.featureLevel,
+    counters: summary.counters,
+    ...options.transportStatus?.(),
+    version: options.version ?? null,
+    disk_free_mib: state.freeSpace.ownMib || null,
+    age_ms: readHealth(state).ageMs,
+    clock_ms: isClockRunning ? state.clusterClock.nowMs : machine.now,
+    grace_ms_left: Math.max(0, machine.grantsFrom - machine.now),
+    latencies: {
+      bounds_ms: LATENCY_BOUNDS_MS,
+      writes: sumOf(meters.decisions),
+      disk: sumOf([meters.appends]),
+    },
+  };
+}
+
+export function answerReport(state: ReplicaState, { connection, correlation }: PendingRead): void {
+  const report = readReport(state);
+  const shown = rightsOf(state, connection).has('metrics')
+    ? report
+    : { ...report, latencies: null };
+  encodeFields(connection.beginItem(), correlation, OutcomeCode.Ok, state.machine.now, [shown]);
+  finishReply(state, connection);
+}
