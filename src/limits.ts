@@ -122,7 +122,7 @@ export const FLUSH_US_MAX = 10_000;
 export const READ_ROUNDS_MAX = 64;
 /** Rounds that a leader tracks for all nodes. Full: a further one is aborted. */
 export const LEADER_READ_ROUNDS_MAX = 1_024;
-/** A read round unanswered for this long is asked again: its message may be lost. */
+/** A read round is repeated after this long, or longer on slow links: a message may be lost. */
 export const READ_ROUND_MS_MAX = 250;
 /** Waiters that a get shows. */
 export const GET_WAITERS_MAX = 100;
@@ -258,11 +258,15 @@ export const KEEPALIVE_MS = 30_000;
 export const REQUEST_DEADLINE_DEFAULT_MS = 10_000;
 export const REQUEST_DEADLINE_MAX_MS = 60_000;
 
-/** The raft clock: one tick, and the timers counted in it (50 ms, 300 to 600 ms). */
+/** The raft clock: one tick, and the default timers counted in it (50 ms, 300 to 600 ms). */
 export const TICK_MS = 10;
 export const HEARTBEAT_TICKS = 5;
 export const ELECTION_TICKS_MIN = 30;
-export const ELECTION_TICKS_MAX = 60;
+export const ELECTION_TICKS_MAX = 2 * ELECTION_TICKS_MIN;
+/** The election timeout doubles with each further term without a leader, this many times. */
+export const ELECTION_DOUBLINGS_MAX = 4;
+/** Election timeouts that a transfer or a forwarded read may take on slow disks and links. */
+export const SLOW_EXCHANGE_TIMEOUTS_MAX = 16;
 /** Voters and learners of one shard. */
 export const MEMBERS_MAX = 9;
 /** A learner that lacks more entries is not made a voter: a majority would wait for it. */
@@ -440,7 +444,6 @@ assertLimit(
 );
 assertLimit(AUDIT_WAIT_MS_MAX < REQUEST_DEADLINE_MAX_MS, 'a page can wait within its deadline');
 assertLimit(HEARTBEAT_TICKS * 4 < ELECTION_TICKS_MIN, 'three heartbeats may be lost');
-assertLimit(ELECTION_TICKS_MIN < ELECTION_TICKS_MAX, 'election time-outs are spread');
 assertLimit(BATCH_BUSY_GAP_US_MAX < PULSE_MS * 1_000, 'a batch that waits delays no pulse');
 assertLimit(PULSE_MS < CLOCK_STEP_MS_MAX, 'a pulse never runs into the clock cap');
 assertLimit((LOG_RING_BYTES & (LOG_RING_BYTES - 1)) === 0, 'the ring is a power of two');

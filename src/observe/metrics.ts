@@ -77,6 +77,7 @@ const ROWS: { readonly [counter: string]: readonly [string, Kind, string] } = {
   snapshot_fetches_failed: ['snapshot_fetches_failed_total', 'counter', 'Snapshots not fetched.'],
   records_flipped: ['records_flipped_total', 'counter', 'Corrupt records found in memory.'],
   low_hand_overs: ['low_hand_overs_total', 'counter', 'Leadership transfers due to low disk.'],
+  slow_hand_overs: ['slow_hand_overs_total', 'counter', 'Leadership transfers due to a slow disk.'],
   disk_low: ['disk_low', 'gauge', '1 while the disk of this node is low.'],
   disks_short: [
     'disks_short',

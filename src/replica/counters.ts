@@ -29,6 +29,8 @@ export class Counters {
   records_flipped = 0;
   /** Times that this node gave leadership away because its disk was low. */
   low_hand_overs = 0;
+  /** Transfers of leadership that this node began because its disk was slow. */
+  slow_hand_overs = 0;
   /** Event rows delivered, watches that fell behind, and watches ended with COMPACTED. */
   watch_events_told = 0;
   watches_blocked = 0;

@@ -165,7 +165,8 @@ export class Replica implements LogEvents, SnapshotEvents, HistoryEvents {
       state.freeSpace.onReport(message.from, message.freeMiB);
     }
     state.raft.step(message);
-    if (carriesCommit && message.term === state.raft.term) {
+    // A node that drops entries falls behind, however often it hears the leader.
+    if (carriesCommit && message.term === state.raft.term && !isDiskBehind(state)) {
       state.lastCommitUs = state.options.clock.nowUs();
     }
     state.options.turn.soon();

@@ -8,6 +8,7 @@ import { Outcome } from '../core/locks/outcome.js';
 import type { LogPosition } from '../core/raft/log.js';
 import type { Message } from '../core/raft/message.js';
 import { Raft } from '../core/raft/raft.js';
+import type { RaftTimers } from '../core/raft/state.js';
 import type { Settings } from '../schema/settings.js';
 import { FrameReader } from '../wire/client/frame.js';
 import type { TransportStatus } from '../wire/client/query-reply.js';
@@ -54,6 +55,8 @@ export interface ReplicaOptions {
   /** The members in this node's bootstrap record, and their entry's index. */
   readonly members: readonly MemberRecord[];
   readonly membersIndex: number;
+  /** The record with the addresses at which the member is reached now; by default its own. */
+  withAddresses?(member: MemberRecord): MemberRecord;
   /** Called with the newest known members at the start and on every change. */
   onMembers?(newest: NewestMembers): void;
   readonly settings: Settings;
@@ -63,6 +66,9 @@ export interface ReplicaOptions {
   onFeatureLevel?(level: number): void;
   /** Seed of election time-outs and read numbers: another one at each start (see raft.ts). */
   readonly seed: number;
+  readonly timers?: RaftTimers | undefined;
+  /** This node begins to transfer leadership to `target`, because its own disk is slow. */
+  onSlowDisk?(target: number): void;
   readonly log: LogPort;
   readonly logState: LogState;
   /** Without it the log grows without bound, and no node can be re-seeded. */
@@ -181,6 +187,7 @@ export class ReplicaState {
       readMembers: (data) => membersInEntry(data, options),
       membershipEntries: logState.memberships.filter(({ index }) => index > base.index),
       seed: options.seed,
+      timers: options.timers,
       hardState: logState.hardState,
       commitIndex: Math.max(start?.index ?? 0, Math.min(logState.commitIndex, logState.lastIndex)),
       baseIndex: base.index,
@@ -227,11 +234,18 @@ export function newestMembers({ membershipView, raft, machine }: ReplicaState): 
   return membershipView.newest(raft, machine);
 }
 
+/** The newest members, with the addresses at which they are reached now. */
+export function reachableMembers(state: ReplicaState): MemberRecord[] {
+  const { options } = state;
+  return newestMembers(state).records.map((member) => options.withAddresses?.(member) ?? member);
+}
+
 /** Where clients reach the leader that this node knows, '' for none. */
 export function leaderAddress(state: ReplicaState): string {
   const { leaderId } = state.raft;
   for (const member of newestMembers(state).records) {
-    if (member.nodeId === leaderId) return member.client;
+    if (member.nodeId !== leaderId) continue;
+    return (state.options.withAddresses?.(member) ?? member).client;
   }
   return '';
 }

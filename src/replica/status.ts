@@ -4,12 +4,13 @@ import { Role } from '../core/raft/effects.js';
 import type { MemberRow, StatusReply } from '../wire/client/query-reply.js';
 import { oldestAudited } from './events/audit.js';
 import { announcedLevel } from './members/feature-level.js';
-import { isServing, newestMembers, type ReplicaState } from './state.js';
+import { isServing, newestMembers, type ReplicaState, reachableMembers } from './state.js';
+import { isDiskBehind } from './write/batching.js';
 
 const ROLE_NAMES = ['follower', 'pre-candidate', 'candidate', 'leader'] as const;
 
 export function memberRows(state: ReplicaState): MemberRow[] {
-  return newestMembers(state).records.map(({ nodeId, client, isLearner }) => ({
+  return reachableMembers(state).map(({ nodeId, client, isLearner }) => ({
     nodeId,
     address: client,
     role: isLearner ? 'learner' : 'voter',
@@ -38,7 +39,7 @@ export function readSummary(state: ReplicaState): Summary {
     clusterTime: machine.now,
     featureLevel: machine.featureLevel,
     members: memberRows(state),
-    peers: newestMembers(state).records.map(({ nodeId, peer }) => [nodeId, peer]),
+    peers: reachableMembers(state).map(({ nodeId, peer }) => [nodeId, peer]),
     counters: readCounters(state),
   };
 }
@@ -49,6 +50,8 @@ export interface Health {
   readonly leaderId: number;
   readonly isServing: boolean;
   readonly isShuttingDown: boolean;
+  /** Its disk has so many appends waiting that it takes no more entries. */
+  readonly isDiskBehind: boolean;
   /** Ms since this node last learnt a commit index. */
   readonly ageMs: number;
 }
@@ -60,6 +63,7 @@ export function readHealth(state: ReplicaState): Health {
     leaderId: state.raft.leaderId,
     isServing: isServing(state),
     isShuttingDown: state.isShuttingDown,
+    isDiskBehind: isDiskBehind(state),
     ageMs: Math.max(0, Math.round(sinceUs / US_PER_MS)),
   };
 }

@@ -5,13 +5,7 @@
 import { US_PER_MS } from '../collections/units.js';
 import { OPERATION_VERSION, PRINCIPAL_CLUSTER } from '../core/locks/command.js';
 import { Role } from '../core/raft/effects.js';
-import {
-  HEARTBEAT_TICKS,
-  KEEP_WAITS_MS,
-  KEEP_WAITS_PLACES_MAX,
-  READ_ROUND_MS_MAX,
-  TICK_MS,
-} from '../limits.js';
+import { KEEP_WAITS_MS, KEEP_WAITS_PLACES_MAX, TICK_MS } from '../limits.js';
 import { CommandKind } from '../schema/commands.js';
 import { ErrorCode, OutcomeCode } from '../schema/errors.js';
 import { OutBuffer } from '../wire/msgpack/out-buffer.js';
@@ -24,17 +18,19 @@ import { closeIfFull, isLogBehind, pulseDueUs, refuseOverdue } from './write/bat
 import { checkFreeSpace, mostAdvanced } from './write/low-disk.js';
 import type { PendingBatch } from './write/pending.js';
 import { replyRefusal } from './write/replies.js';
+import { leaveSlowDisk } from './write/slow-disk.js';
 
 /** Handles the tick timer. After a stall, only a few of the missed ticks reach Raft. */
 export function onTick(state: ReplicaState, nowUs: number): void {
   const due = Math.floor((nowUs - state.lastTickUs) / (TICK_MS * US_PER_MS));
   if (due > 0) {
     // More would start an election over a pause in which no message could be read.
-    const ticks = Math.min(due, HEARTBEAT_TICKS);
+    const ticks = Math.min(due, state.raft.timers.heartbeatTicks);
     if (state.raft.leaderId === 0) state.meters.leaderlessUs += due * TICK_MS * US_PER_MS;
     for (let i = 0; i < ticks; i += 1) state.raft.tick();
     state.lastTickUs += due * TICK_MS * US_PER_MS;
     checkFreeSpace(state, ticks);
+    leaveSlowDisk(state);
   }
   expireCallers(state, nowUs);
   expireReads(state, nowUs);
@@ -54,7 +50,7 @@ export function idleMs(state: ReplicaState, nowUs: number): number {
   const isSettled = state.appliedIndex === raft.commitIndex && state.held.length === 0;
   if (hasRequests || !isSettled || state.isShuttingDown || raft.leaderId === 0) return 0;
   const tickUs = TICK_MS * US_PER_MS;
-  let untilUs = state.lastCommitUs + (HEARTBEAT_TICKS + 1) * tickUs;
+  let untilUs = state.lastCommitUs + (raft.timers.heartbeatTicks + 1) * tickUs;
   if (raft.role === Role.Leader) {
     if (!raft.isProposing || raft.progress.some(({ deferredBytes }) => deferredBytes > 0)) return 0;
     const heartbeatUs = state.lastTickUs + raft.ticksToHeartbeat * tickUs;
@@ -96,7 +92,7 @@ function expireBatch(state: ReplicaState, batch: PendingBatch, nowUs: number): v
 function expireReads(state: ReplicaState, nowUs: number): void {
   const { reads } = state;
   if (reads.count === 0) return;
-  reads.abortOlder(nowUs - READ_ROUND_MS_MAX * US_PER_MS);
+  reads.abortOverdue(nowUs);
   for (const read of reads.takeUnconfirmed(nowUs)) {
     replyRefusal(state, read.connection, read.correlation, ErrorCode.NoQuorum);
   }

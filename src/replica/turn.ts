@@ -146,7 +146,7 @@ function carryOutEffects(state: ReplicaState): void {
   if (effects.snapshotIndex !== 0) onOffer(state, effects.snapshotFrom, effects.snapshotIndex);
   for (let i = 0; i < effects.readStates.length; i += 1) {
     const read = effects.readStates[i] as { context: number; index: number };
-    state.reads.confirm(read.context, read.index);
+    state.reads.confirm(read.context, read.index, state.nowUs);
   }
   for (let i = 0; i < effects.readsAborted.length; i += 1) {
     state.reads.abort(effects.readsAborted[i] as number);

@@ -2,6 +2,7 @@
  * The options of `holdfast serve`, and every check of them that needs no file or socket.
  */
 import { MIB, MS_PER_S } from '../collections/units.js';
+import type { RaftTimers } from '../core/raft/state.js';
 import {
   HISTORY_BYTES_KEPT,
   LOG_TAIL_ENTRIES,
@@ -28,6 +29,7 @@ import {
   parseZone,
 } from './options.js';
 import { parseTlsOptions, type TlsFlags, type TlsOptions } from './security/tls-options.js';
+import { parseTimers, type TimerFlags } from './timer-options.js';
 
 export interface ServeOptions extends HttpOptions, TlsOptions {
   /** 1 … NODE_ID_MAX, and among `members`. */
@@ -52,6 +54,7 @@ export interface ServeOptions extends HttpOptions, TlsOptions {
   /** Settings that override the defaults in the bootstrap record. */
   readonly settings: Partial<Settings>;
   readonly logLevel: LogLevel;
+  readonly timers: RaftTimers;
   /** The highest feature level that this node announces; one member can hold the cluster back. */
   readonly featureLevelMax: number;
   /** Overrides of the default snapshot policy. */
@@ -75,7 +78,7 @@ export interface ServeOptions extends HttpOptions, TlsOptions {
 }
 
 /** The raw flag values; absent if not given. */
-export interface ServeArguments extends HttpFlags, TlsFlags {
+export interface ServeArguments extends HttpFlags, TlsFlags, TimerFlags {
   readonly nodeId?: string | undefined;
   readonly data?: string | undefined;
   readonly client?: string | undefined;
@@ -274,6 +277,7 @@ export function parseServeOptions(flags: ServeArguments): ServeOptions {
     zone: parseZone(flags.zone),
     settings: parseSettings('--setting', flags.setting ?? []),
     logLevel,
+    timers: parseTimers(flags),
     featureLevelMax: parseFeatureLevel(flags.featureLevelMax),
     compaction: parseCompaction(flags),
     historyBytesMax: parseHistory(flags.historyMib),

@@ -371,12 +371,20 @@ export class Cluster {
     if (this.raft(id).role !== Role.Leader) throw new Error(`node ${id} was not elected`);
   }
 
-  /** Ticks `id` until its election timer fires once more. */
+  /**
+   * Ticks `id` until its election timer fires once more. The timer is not shown the node's pending
+   * writes, which would stop it: safety must not depend on that.
+   */
   campaign(id: number): void {
     const node = this.node(id);
     const { campaigns } = node;
     for (let ticks = 0; ticks < TICKS_TO_LEADER_MAX; ticks += 1) {
-      this.tick(id);
+      const raft = this.raft(id);
+      const { pendingAppends } = raft['state'];
+      const hidden = pendingAppends.splice(0);
+      raft.tick();
+      pendingAppends.push(...hidden);
+      this.afterInput(id);
       if (node.campaigns > campaigns) return;
     }
     throw new Error(`node ${id} does not campaign`);

@@ -119,7 +119,7 @@ export const PLANTS: readonly Plant[] = [
     file: 'state.ts',
     find: 'prng.nextU32() * FORWARDED_PER_LIFE',
     replace: '0',
-    seed: 5_457,
+    seed: 994,
   },
   {
     name: 'thesis §6.4: a leader answers reads before its own term has a commit',

@@ -329,8 +329,10 @@ export class RandomSchedule {
       if (index === 0 || there.length === 0) return false;
       return there.every(({ raft }) => (raft?.commitIndex ?? 0) >= index);
     };
+    // Terms without a leader have lengthened the timers that are running now.
+    const timeouts = cluster.nodes.map(({ id }) => cluster.raft(id)['state'].electionTimeout);
     try {
-      cluster.runUntil(isServed, HEALED_TICKS_MAX);
+      cluster.runUntil(isServed, HEALED_TICKS_MAX + Math.max(...timeouts));
     } catch (error) {
       if (!(error instanceof Error) || !error.message.startsWith('not reached')) throw error;
       throw new Violation(`Progress: ${error.message} after the chaos`);

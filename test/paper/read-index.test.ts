@@ -4,7 +4,12 @@
 import t from 'tap';
 import { Role } from '../../src/core/raft/effects.js';
 import { EntryKind, MessageKind } from '../../src/core/raft/message.js';
-import { ELECTION_TICKS_MAX, ELECTION_TICKS_MIN, HEARTBEAT_TICKS } from '../../src/limits.js';
+import {
+  ELECTION_TICKS_MAX,
+  ELECTION_TICKS_MIN,
+  HEARTBEAT_TICKS,
+  SLOW_EXCHANGE_TIMEOUTS_MAX,
+} from '../../src/limits.js';
 import { Cluster, membersData } from './cluster.js';
 import { leaderWith, messageOf, raftWith, take, takeDurable } from './single.js';
 
@@ -275,7 +280,7 @@ t.test('a forwarded read whose message is lost is given up, not kept for ever', 
       cluster.drop(({ kind }) => kind === lost);
       cluster.deliver();
     }
-    cluster.run(2 * ELECTION_TICKS_MIN);
+    cluster.run((SLOW_EXCHANGE_TIMEOUTS_MAX + 1) * ELECTION_TICKS_MIN);
     t.equal(cluster.raft(3).leaderId, 1, 'the leader is there all the while');
     t.strictSame(cluster.node(3).readStates, []);
     t.strictSame(cluster.node(3).readsAborted, [context]);

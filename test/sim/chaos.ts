@@ -1,6 +1,7 @@
 /**
- * One simulator run: clients under faults, then a healed cluster that must serve. A run is
- * determined by its seed, so nothing may use the wall clock or unseeded randomness.
+ * One simulator run: clients under faults, then a healed cluster that must serve, also at a slow
+ * site. A run is determined by its seed, so nothing may use the wall clock or unseeded
+ * randomness.
  */
 import { checkRun, type FinishedRun } from './checkers/check-run.js';
 import type { Verdict } from './checkers/verdict.js';
@@ -14,6 +15,7 @@ import { SimOperator } from './sim-operator.js';
 import { AccessHistory } from './sim-security.js';
 import { Keyring, SimTenant } from './sim-tenant.js';
 import { SimWorker } from './sim-worker.js';
+import { checkSite, SITES } from './slow-site.js';
 import { type TraceNote, traceOf } from './trace.js';
 import { withoutWallClock } from './wall-clock.js';
 import { World } from './world.js';
@@ -26,6 +28,8 @@ const ANSWERS_US_MAX = 20 * SECOND_US;
 const EVENTS_MAX = 2_000_000;
 const AGREES_US_MAX = 5 * SECOND_US;
 const TENANT_CALLERS = 4;
+/** A prime, so that each slow site meets every other kind of seed. */
+const SITES_EVERY = 13;
 
 export interface ChaosResult {
   readonly seed: number;
@@ -117,6 +121,8 @@ class ChaosRun {
     if (!world.run(world.nowUs + AGREES_US_MAX, () => this.isAgreed())) {
       this.problems.push('liveness: nodes do not agree on an index 5 s after the last request');
     }
+    const site = this.problems.length === 0 ? SITES[this.seed % SITES_EVERY] : undefined;
+    if (site !== undefined) this.problems.push(...checkSite(cluster, site));
     return servedUs;
   }
 

@@ -303,7 +303,8 @@ export class Faults {
   }
 
   slow(victim: SimNode): Undo {
-    victim.disk.fsyncUs = [5_000, 60_000];
+    // The slower kind makes a leader hand over.
+    victim.disk.fsyncUs = this.count % 2 === 0 ? [5_000, 60_000] : [300_000, 1_200_000];
     return () => {
       victim.disk.fsyncUs = this.plan.fsyncUs;
     };

@@ -150,6 +150,7 @@ export interface SimClusterOptions {
   readonly chunkBytes?: number;
   /** Nodes are held at the first feature level until they start again, as in a rolling upgrade. */
   readonly upgrades?: boolean;
+  readonly timers?: ReplicaOptions['timers'];
 }
 
 interface OpenedNode extends OpenedSimLog {
@@ -407,6 +408,7 @@ export class SimCluster {
       settings: this.settings,
       featureLevel: node.featureLevel,
       seed: world.prng.nextU32(),
+      timers: this.options.timers,
       log: this.listened(node, log),
       logState,
       snapshots,

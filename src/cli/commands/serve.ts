@@ -16,6 +16,7 @@ import { ExitCode } from '../../ops/terminal/exit-codes.js';
 import { parseServeOptions } from '../../server/serve-options.js';
 import { ENCRYPTION_FLAGS, readKeySources } from '../encryption-flags.js';
 import { HTTP_FLAGS, readHttpFlags } from '../http-flags.js';
+import { TIMER_FLAGS } from '../timer-flags.js';
 import { readTlsFlags, TLS_FLAGS } from '../tls-flags.js';
 
 const OPTIONS: readonly OptionSpec[] = [
@@ -61,6 +62,7 @@ const OPTIONS: readonly OptionSpec[] = [
     summary: 'wait until `holdfast member add` makes this node a member of the cluster in --peers',
   },
   ...TLS_FLAGS,
+  ...TIMER_FLAGS,
   { name: 'zone', kind: 'text', value: 'ZONE', summary: 'label of the failure domain' },
   {
     name: 'setting',
@@ -169,6 +171,8 @@ async function run(input: CommandInput): Promise<number> {
     clients: input.text('clients'),
     bootstrap: input.flag('bootstrap'),
     join: input.flag('join'),
+    heartbeatMs: input.text('heartbeat-ms'),
+    electionTimeoutMs: input.text('election-timeout-ms'),
     zone: input.text('zone'),
     setting: input.list('setting'),
     logLevel: input.text('log-level'),

@@ -24,7 +24,9 @@ export function becomeFollower(state: RaftState, term: number, leaderId: number)
     state.term = term;
     state.votedFor = 0;
     saveHardState(state);
+    state.leaderlessTerms += 1;
   }
+  if (leaderId !== 0) state.leaderlessTerms = 0;
   leaveRole(state);
   state.role = Role.Follower;
   state.leaderId = leaderId;
@@ -74,6 +76,7 @@ export function campaign(state: RaftState, isTransfer: boolean): void {
   leaveRole(state);
   state.role = Role.Candidate;
   state.leaderId = 0;
+  state.leaderlessTerms += 1;
   state.term += 1;
   state.votedFor = state.nodeId;
   saveHardState(state);
@@ -161,6 +164,9 @@ function becomeLeader(state: RaftState): void {
   state.leaderId = state.nodeId;
   state.electionElapsed = 0;
   state.heartbeatElapsed = 0;
+  state.leaderlessTerms = 0;
+  state.commitLag.reset();
+  state.diskLag.reset();
   state.progress = [];
   state.isLeaving = !state.isVoter;
   addProgress(state, state.members.voters);

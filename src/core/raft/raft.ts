@@ -6,18 +6,11 @@
  */
 import { assert } from '../../collections/assert.js';
 import { Prng } from '../../collections/prng.js';
-import {
-  DEFERRED_TICKS_MAX,
-  ELECTION_TICKS_MIN,
-  HEARTBEAT_TICKS,
-  MEMBERS_MAX,
-} from '../../limits.js';
+import { MEMBERS_MAX } from '../../limits.js';
 import { type Effects, type HardState, Role } from './effects.js';
 import {
   becomeFollower,
   campaign,
-  campaignPreVote,
-  checkQuorum,
   followLeader,
   handleVoteReply,
   handleVoteRequest,
@@ -36,7 +29,6 @@ import {
 import { type Entry, EntryKind, type Message, MessageKind } from './message.js';
 import { type Progress, ProgressState } from './progress.js';
 import {
-  abortOverdueReads,
   answerConfirmedRounds,
   confirmRounds,
   handleReadIndex,
@@ -54,15 +46,23 @@ import {
 } from './replication.js';
 import {
   appendAsLeader,
-  beatInterval,
   handleEntriesRead,
   offerAgain,
   sendAppends,
   sendDeferred,
   sendProbe,
 } from './sending.js';
-import { newMessage, progressOf, RaftState, saveHardState, sendNow } from './state.js';
+import {
+  DEFAULT_TIMERS,
+  newMessage,
+  progressOf,
+  RaftState,
+  type RaftTimers,
+  saveHardState,
+  sendNow,
+} from './state.js';
 import { deferFollowers } from './thrifty-replication.js';
+import { isLeaderDiskSlow, tick } from './timers.js';
 import { beginTransfer } from './transfer.js';
 
 export interface RaftOptions {
@@ -78,6 +78,7 @@ export interface RaftOptions {
    * reply meant for the previous process could cause a stale read.
    */
   readonly seed: number;
+  readonly timers?: RaftTimers | undefined;
   readonly hardState: HardState;
   /** A commit index that was known before the restart, at most lastIndex; 0 when none was. */
   readonly commitIndex: number;
@@ -109,6 +110,7 @@ export class Raft {
       options.members,
       log,
       new Prng(options.seed),
+      options.timers ?? DEFAULT_TIMERS,
       options.readMembers,
       term,
       votedFor,
@@ -175,7 +177,14 @@ export class Raft {
   }
   /** Leader: the number of ticks until it sends heartbeats. */
   get ticksToHeartbeat(): number {
-    return HEARTBEAT_TICKS - this.state.heartbeatElapsed;
+    return this.timers.heartbeatTicks - this.state.heartbeatElapsed;
+  }
+  get timers(): RaftTimers {
+    return this.state.timers;
+  }
+  /** Leader whose own disk is far behind those of a majority. */
+  get isDiskSlow(): boolean {
+    return isLeaderDiskSlow(this.state);
   }
   get isTransferring(): boolean {
     return this.state.transferTarget !== 0;
@@ -225,26 +234,7 @@ export class Raft {
 
   /** One unit of time (TICK_MS) has passed. */
   tick(): void {
-    const state = this.state;
-    state.ticks += 1;
-    if (state.role !== Role.Leader) {
-      abortOverdueReads(state);
-      state.electionElapsed += 1;
-      const isOverdue = state.electionElapsed >= state.electionTimeout;
-      if (isOverdue && mayCampaign(state)) campaignPreVote(state);
-      return;
-    }
-    state.electionElapsed += 1;
-    if (state.electionElapsed >= ELECTION_TICKS_MIN) {
-      state.electionElapsed = 0;
-      checkQuorum(state);
-      if (state.role !== Role.Leader) return;
-    }
-    state.transferElapsed += 1;
-    if (state.transferElapsed >= ELECTION_TICKS_MIN) state.transferTarget = 0;
-    if (state.ticks % DEFERRED_TICKS_MAX === 0) sendDeferred(state);
-    state.heartbeatElapsed += 1;
-    if (state.heartbeatElapsed >= HEARTBEAT_TICKS) beatInterval(state);
+    tick(this.state);
   }
 
   /**
@@ -369,7 +359,8 @@ export class Raft {
     const isVote = message.kind === MessageKind.Vote || message.kind === MessageKind.PreVote;
     if (isVote && message.context !== 1) {
       // Thesis §4.2.3, §6.2: ignore vote requests while the current leader is heard.
-      const hearsLeader = state.leaderId !== 0 && state.electionElapsed < ELECTION_TICKS_MIN;
+      const hearsLeader =
+        state.leaderId !== 0 && state.electionElapsed < state.timers.electionTicks;
       if (hearsLeader) return false;
     }
     if (message.kind === MessageKind.PreVote) return true;

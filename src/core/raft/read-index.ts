@@ -3,7 +3,7 @@
  * confirms leadership by a heartbeat exchange with a majority. There are no leader leases, so no
  * clock is trusted.
  */
-import { ELECTION_TICKS_MIN, LEADER_READ_ROUNDS_MAX } from '../../limits.js';
+import { LEADER_READ_ROUNDS_MAX, SLOW_EXCHANGE_TIMEOUTS_MAX } from '../../limits.js';
 import { Role } from './effects.js';
 import { majorityOf } from './members.js';
 import { type Message, MessageKind } from './message.js';
@@ -27,14 +27,14 @@ export function requestReadIndex(state: RaftState, context: number): void {
     return;
   }
   state.lastForwarded += 1;
-  const deadline = state.ticks + ELECTION_TICKS_MIN;
+  const deadline = state.ticks + SLOW_EXCHANGE_TIMEOUTS_MAX * state.timers.electionTicks;
   state.readsForwarded.push({ number: state.lastForwarded, context, deadline });
   const message = newMessage(state, MessageKind.ReadIndex, state.leaderId);
   message.context = state.lastForwarded;
   sendNow(state, message);
 }
 
-/** Follower: aborts forwarded reads whose request or reply was lost. */
+/** Follower: forgets forwarded reads whose request or reply was lost. The host retries sooner. */
 export function abortOverdueReads(state: RaftState): void {
   let overdue = 0;
   while (overdue < state.readsForwarded.length) {

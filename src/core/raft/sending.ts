@@ -2,7 +2,7 @@
  * The leader's outgoing appends, probes, heartbeats and snapshot offers (Raft §5.2, §5.3; thesis
  * §10.2.1).
  */
-import { APPEND_BYTES_MAX, APPEND_ENTRIES_MAX, ELECTION_TICKS_MIN } from '../../limits.js';
+import { APPEND_BYTES_MAX, APPEND_ENTRIES_MAX } from '../../limits.js';
 import { Entry, type EntryKind, MessageKind } from './message.js';
 import type { Progress } from './progress.js';
 import { newMessage, progressOf, type RaftState, sendNow } from './state.js';
@@ -120,7 +120,8 @@ function offerSnapshot(state: RaftState, progress: Progress): void {
 
 /** Leader: repeats the offer to a follower that is alive but has not installed the snapshot. */
 export function offerAgain(state: RaftState, progress: Progress): void {
-  if (state.ticks - progress.offeredAtTick >= ELECTION_TICKS_MIN) offerSnapshot(state, progress);
+  const isDue = state.ticks - progress.offeredAtTick >= state.timers.electionTicks;
+  if (isDue) offerSnapshot(state, progress);
 }
 
 /** Leader: the heartbeat interval has passed. */

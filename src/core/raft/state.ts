@@ -1,7 +1,13 @@
 /** The mutable state of Raft. The rules are functions in the other files of this folder. */
 import type { Prng } from '../../collections/prng.js';
-import { ELECTION_TICKS_MAX, ELECTION_TICKS_MIN, MEMBERS_MAX } from '../../limits.js';
+import {
+  ELECTION_DOUBLINGS_MAX,
+  ELECTION_TICKS_MIN,
+  HEARTBEAT_TICKS,
+  MEMBERS_MAX,
+} from '../../limits.js';
 import { Effects, Role } from './effects.js';
+import { Lag } from './lag.js';
 import type { RaftLog } from './log.js';
 import type { Members, MembersAt } from './members.js';
 import { Message, type MessageKind } from './message.js';
@@ -9,6 +15,17 @@ import type { Progress } from './progress.js';
 
 /** Each process numbers forwarded reads from a random multiple of this, below 2^53. */
 const FORWARDED_PER_LIFE = 2 ** 20;
+
+export interface RaftTimers {
+  readonly heartbeatTicks: number;
+  /** The least election timeout. Each timeout is drawn from this up to its double. */
+  readonly electionTicks: number;
+}
+
+export const DEFAULT_TIMERS: RaftTimers = {
+  heartbeatTicks: HEARTBEAT_TICKS,
+  electionTicks: ELECTION_TICKS_MIN,
+};
 
 /** A read round that waits for a majority to confirm the leader (thesis §6.4). */
 export interface ReadRound {
@@ -53,8 +70,13 @@ export class RaftState {
 
   /** Ticks since the last sign of a leader, or since the own election or quorum check began. */
   electionElapsed = 0;
-  electionTimeout = ELECTION_TICKS_MIN;
+  electionTimeout = 0;
   heartbeatElapsed = 0;
+  /** Terms that this node has entered since it last knew a leader. */
+  leaderlessTerms = 0;
+  /** Leader only: from an append to its commit, and from a commit to this node's disk. */
+  readonly commitLag = new Lag();
+  readonly diskLag = new Lag();
 
   /** Granted (true) and refused votes of the running campaign, by node id. */
   readonly votes = new Map<number, boolean>();
@@ -102,6 +124,7 @@ export class RaftState {
     members: Members,
     readonly log: RaftLog,
     readonly prng: Prng,
+    readonly timers: RaftTimers,
     readonly readMembers: (data: Uint8Array) => Members,
     term: number,
     votedFor: number,
@@ -122,11 +145,16 @@ export class RaftState {
   }
 }
 
-/** Restarts the election timer with a new random timeout (Raft §5.2). */
+/**
+ * Restarts the election timer with a new random timeout (Raft §5.2). A term that ends without a
+ * leader doubles it, until it covers the voters' disks and the round trip. A pre-candidate waits for
+ * no disk and retries at the base rate, so a majority that returns is found at once.
+ */
 export function resetElectionTimer(state: RaftState): void {
+  const failedTerms = state.role === Role.PreCandidate ? 0 : Math.max(0, state.leaderlessTerms - 1);
+  const least = state.timers.electionTicks << Math.min(failedTerms, ELECTION_DOUBLINGS_MAX);
   state.electionElapsed = 0;
-  state.electionTimeout =
-    ELECTION_TICKS_MIN + state.prng.below(ELECTION_TICKS_MAX - ELECTION_TICKS_MIN);
+  state.electionTimeout = least + state.prng.below(least);
 }
 
 /** Marks term and vote for storage; they go out as one record. */

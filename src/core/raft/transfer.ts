@@ -1,6 +1,6 @@
 /**
  * Leadership transfer (thesis §3.10). Nothing is proposed during a transfer, and it is abandoned
- * after an election timeout.
+ * after an election timeout plus three commits.
  */
 import { Role } from './effects.js';
 import { MessageKind } from './message.js';

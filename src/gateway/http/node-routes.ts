@@ -105,13 +105,15 @@ export class NodeRoutes {
   }
 
   private answerReady(call: HttpCall): void {
-    const { role, leaderId, isServing, isShuttingDown, ageMs } = this.options.replica.health();
+    const health = this.options.replica.health();
+    const { role, leaderId, isServing, isShuttingDown, isDiskBehind, ageMs } = health;
     let reason = '';
     if (isShuttingDown) reason = 'the node is stopping';
     else if (leaderId === 0) reason = 'no leader is known';
     else if (role === 'leader' && !isServing)
       reason = 'this node is the leader but is not ready yet';
-    else if (role !== 'leader' && ageMs > READY_AGE_MS_MAX) reason = 'the leader is silent';
+    else if (role !== 'leader' && ageMs > READY_AGE_MS_MAX)
+      reason = isDiskBehind ? 'the disk of this node is too slow' : 'the leader is silent';
     const ready = reason === '';
     const node = this.options.nodeId;
     const body = { ready, node, role, leader_id: leaderId, age_ms: ageMs, reason };

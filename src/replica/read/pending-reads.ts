@@ -2,10 +2,14 @@
  * Linearizable reads in progress: gathered, in a ReadIndex round, or waiting for an index to be
  * applied. All reads that arrive in one turn share a round.
  */
-import { PENDING_READS_MAX, READ_ROUNDS_MAX } from '../../limits.js';
+import { US_PER_MS } from '../../collections/units.js';
+import { PENDING_READS_MAX, READ_ROUND_MS_MAX, READ_ROUNDS_MAX } from '../../limits.js';
 import type { Query } from '../../wire/client/query.js';
 import type { Connection } from '../connection.js';
 import { ReadShares } from '../quotas/read-shares.js';
+
+const ROUND_US_LEAST = READ_ROUND_MS_MAX * US_PER_MS;
+const ROUND_US_GREATEST = 16 * ROUND_US_LEAST;
 
 export interface PendingRead {
   readonly connection: Connection;
@@ -36,6 +40,8 @@ export class PendingReads {
   private ready: PendingRead[] = [];
   private readyHead = 0;
   private lastContext = 0;
+  /** A round is repeated after this long. It follows the round trip, which may exceed the default. */
+  private roundUs = ROUND_US_LEAST;
   readonly shares = new ReadShares(PENDING_READS_MAX, () => this.all());
 
   get count(): number {
@@ -63,9 +69,10 @@ export class PendingReads {
     return this.lastContext;
   }
 
-  confirm(context: number, index: number): void {
+  confirm(context: number, index: number, nowUs: number): void {
     const batch = this.rounds.get(context);
     if (batch === undefined) return;
+    this.setRoundUs(2 * (nowUs - batch.startedUs));
     this.rounds.delete(context);
     batch.index = index;
     this.confirmed.push(batch);
@@ -79,11 +86,17 @@ export class PendingReads {
     this.gathered.push(...batch.reads);
   }
 
-  /** Aborts the rounds that were asked for before `beforeUs`. */
-  abortOlder(beforeUs: number): void {
+  /** Aborts the rounds that have had no answer in time, and gives the next ones twice as long. */
+  abortOverdue(nowUs: number): void {
+    const { size } = this.rounds;
     for (const [context, batch] of this.rounds) {
-      if (batch.startedUs < beforeUs) this.abort(context);
+      if (nowUs - batch.startedUs > this.roundUs) this.abort(context);
     }
+    if (this.rounds.size < size) this.setRoundUs(2 * this.roundUs);
+  }
+
+  private setRoundUs(us: number): void {
+    this.roundUs = Math.min(Math.max(us, ROUND_US_LEAST), ROUND_US_GREATEST);
   }
 
   get readyCount(): number {

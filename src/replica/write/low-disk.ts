@@ -60,22 +60,25 @@ function isMajorityShort({ freeSpace, raft }: ReplicaState): boolean {
  */
 function handOverLow(state: ReplicaState): void {
   const { freeSpace, raft, counters } = state;
-  const target = mostAdvanced(state, (nodeId) => freeSpace.mibOf(nodeId) >= RECOVERED_MIB);
+  const target = mostAdvanced(state, (nodeId) => hasAmpleSpace(state, nodeId));
   if (target === 0 || !raft.transfer(target)) return;
   freeSpace.pauseTicks = LOW_HAND_OVER_TICKS;
   counters.low_hand_overs += 1;
 }
 
-/** The other voter with the highest match index that passes `mayLead`; 0 for none. */
+export function hasAmpleSpace({ freeSpace }: ReplicaState, nodeId: number): boolean {
+  return freeSpace.mibOf(nodeId) >= RECOVERED_MIB;
+}
+
+/** The other voter that passes `mayLead` and reached the highest match index first; 0 for none. */
 export function mostAdvanced({ raft }: ReplicaState, mayLead: (nodeId: number) => boolean): number {
-  let target = 0;
-  let best = -1;
-  for (const { nodeId, matchIndex } of raft.progress) {
-    if (matchIndex <= best || !raft.members.voters.includes(nodeId) || !mayLead(nodeId)) continue;
-    target = nodeId;
-    best = matchIndex;
-  }
-  return target;
+  const fit = raft.progress.filter(({ nodeId }) => {
+    return raft.members.voters.includes(nodeId) && mayLead(nodeId);
+  });
+  fit.sort(
+    (left, right) => right.matchIndex - left.matchIndex || left.matchOrder - right.matchOrder,
+  );
+  return fit[0]?.nodeId ?? 0;
 }
 
 /**

@@ -1,0 +1,39 @@
+/** The flags of `holdfast serve` for Raft's timers. Values are rounded up to whole ticks. */
+import type { RaftTimers } from '../core/raft/state.js';
+import { ELECTION_TICKS_MIN, HEARTBEAT_TICKS, TICK_MS } from '../limits.js';
+import { OptionError } from './option-error.js';
+import { parseWhole } from './options.js';
+
+export interface TimerFlags {
+  readonly heartbeatMs?: string | undefined;
+  readonly electionTimeoutMs?: string | undefined;
+}
+
+/** Reports of free space and readiness lapse after a second without a heartbeat. */
+export const HEARTBEAT_MS_GREATEST = 500;
+export const ELECTION_TIMEOUT_MS_GREATEST = 60_000;
+/** An election timeout lasts at least this many heartbeats, so that a few may be lost. */
+export const HEARTBEATS_PER_TIMEOUT_LEAST = 5;
+export const ELECTION_TIMEOUT_MS_LEAST = HEARTBEATS_PER_TIMEOUT_LEAST * TICK_MS;
+
+/** A timer that is not given keeps its default, unless the other one requires a change. */
+export function parseTimers({ heartbeatMs, electionTimeoutMs }: TimerFlags): RaftTimers {
+  const ticksOf = (flag: string, text: string, leastMs: number, greatestMs: number): number =>
+    Math.ceil(parseWhole(flag, text, leastMs, greatestMs) / TICK_MS);
+  const heartbeat =
+    heartbeatMs === undefined
+      ? null
+      : ticksOf('--heartbeat-ms', heartbeatMs, TICK_MS, HEARTBEAT_MS_GREATEST);
+  const leastTicks = HEARTBEATS_PER_TIMEOUT_LEAST * (heartbeat ?? 1);
+  const flag = '--election-timeout-ms';
+  const electionTicks =
+    electionTimeoutMs === undefined
+      ? Math.max(ELECTION_TICKS_MIN, leastTicks)
+      : ticksOf(flag, electionTimeoutMs, ELECTION_TIMEOUT_MS_LEAST, ELECTION_TIMEOUT_MS_GREATEST);
+  if (electionTicks < leastTicks) {
+    const least = `${HEARTBEATS_PER_TIMEOUT_LEAST} times --heartbeat-ms, ${leastTicks * TICK_MS}`;
+    throw new OptionError(flag, `give at least ${least}, not ${electionTimeoutMs}`);
+  }
+  const fitting = Math.floor(electionTicks / HEARTBEATS_PER_TIMEOUT_LEAST);
+  return { heartbeatTicks: heartbeat ?? Math.min(HEARTBEAT_TICKS, fitting), electionTicks };
+}
