@@ -32,6 +32,7 @@ import {
 import { LeaderDeaths } from './leader-deaths.js';
 import { LOG_LIFE_WORDS, LogLife } from './log-life.js';
 import { Namespaces } from './namespaces.js';
+import { Outages } from './outages.js';
 import { RealFaults } from './real-faults.js';
 import { SmallDisk } from './small-disk.js';
 
@@ -43,8 +44,6 @@ const LOCKS = 6;
 const MINUTE_MS = 60_000;
 /** Longer than any run: no request id is forgotten while somebody asks by it. */
 const RETENTION_MS = 6 * 3_600_000;
-/** A pause between two acknowledgements that counts as time without service. */
-const GAP_MS_MIN = 250;
 const SMALL_DISK_NODE = 5;
 /** So much that the audit stream goes back to its beginning, however long the run. */
 const HISTORY_MIB = 8_192;
@@ -59,22 +58,6 @@ export interface ChaosPlan {
   readonly nodeProgram?: string;
   /** True: nodes compact all the time, hand leadership over, and are replaced (log-life.ts). */
   readonly hasLogLife?: boolean;
-}
-
-/** When anything was acknowledged, over all clients. */
-class Service {
-  longestMs = 0;
-  withoutMs = 0;
-  private lastMs = performance.now();
-
-  note(): void {
-    const nowMs = performance.now();
-    const gapMs = nowMs - this.lastMs;
-    this.lastMs = nowMs;
-    if (gapMs < GAP_MS_MIN) return;
-    this.longestMs = Math.max(this.longestMs, gapMs);
-    this.withoutMs += gapMs;
-  }
 }
 
 /** What this machine permits beside killing and stopping. */
@@ -155,7 +138,7 @@ export async function runChaos(plan: ChaosPlan): Promise<number> {
 /** Everybody who asks for something. */
 class Users {
   readonly history = new History();
-  readonly service = new Service();
+  readonly outages = new Outages();
   readonly deaths = new LeaderDeaths();
   readonly clients: readonly ChaosClient[];
   private readonly operator: ChaosOperator;
@@ -167,7 +150,7 @@ class Users {
       const usesSessions = at % SESSIONS_IN === 0;
       const own = { ...options, usesSessions, seed: seed * 1_000 + at };
       const client = new ChaosClient(at + 1, history, own);
-      client.caller.onAcknowledged = () => this.service.note();
+      client.caller.onAcknowledged = () => this.outages.onAcknowledged();
       return client;
     });
     this.operator = new ChaosOperator(history, { ...options, seed: seed * 1_000 + 999 });
@@ -195,10 +178,10 @@ async function underFire(plan: ChaosPlan, site: Site, cluster: Cluster): Promise
   const { say, minutes, seed } = plan;
   const users = new Users(cluster.endpoints, seed);
   const watcher = await ChaosWatcher.start(cluster.endpoints);
-  const { history, clients, deaths } = users;
+  const { history, clients, deaths, outages } = users;
   const { namespaces, shims, smallDisk } = site;
   const logLife = plan.hasLogLife ? new LogLife(cluster, minutes * MINUTE_MS, say) : null;
-  const devices = { cluster, clients, deaths, namespaces, shims, smallDisk, logLife };
+  const devices = { cluster, clients, deaths, outages, namespaces, shims, smallDisk, logLife };
   const faults = new RealFaults(devices, seed, (line) => say(`  ${line}`));
   let problems: string[] = [];
   try {
@@ -288,7 +271,7 @@ function judgeHistory(history: History, forced: ReadonlyMap<number, ForcedEnd>):
 }
 
 function report(users: Users, faults: RealFaults, say: (line: string) => void): void {
-  const { history, service, callers } = users;
+  const { history, outages, callers } = users;
   const counts = [...faults.counts].map(([name, count]) => `${name} ${count}`);
   const total = [...faults.counts.values()].reduce((sum, count) => sum + count, 0);
   say(`${history.operations.length} operations under ${total} faults: ${counts.join(', ')}`);
@@ -302,9 +285,7 @@ function report(users: Users, faults: RealFaults, say: (line: string) => void): 
   say(`asked again: ${now} at once, ${later} later, ${behind} behind a leader's death;`);
   const cut = callers.reduce((sum, caller) => sum + caller.cut, 0);
   say(`sent twice at once: ${twice}; cut within their frame: ${cut}`);
-  const longest = Math.round(service.longestMs);
-  const without = (service.withoutMs / 1_000).toFixed(1);
-  say(`without service: ${without} s in gaps of ${GAP_MS_MIN} ms or more, longest ${longest} ms`);
+  for (const line of outages.report()) say(line);
 }
 
 function keep(history: History, say: (line: string) => void): void {

@@ -11,12 +11,14 @@ import type { LeaderDeaths } from './leader-deaths.js';
 import type { LogLife } from './log-life.js';
 import type { Namespaces } from './namespaces.js';
 import { NodeEnds } from './node-ends.js';
+import type { Outages } from './outages.js';
 import type { SmallDisk } from './small-disk.js';
 
 export interface RealDevices {
   readonly cluster: Cluster;
   readonly clients: readonly ChaosClient[];
   readonly deaths: LeaderDeaths;
+  readonly outages: Outages;
   readonly namespaces: Namespaces | null;
   readonly shims: ReadonlyMap<number, Shim>;
   /** The node that has the small disk, and the disk; null where mounts are not permitted. */
@@ -76,12 +78,17 @@ export class RealFaults {
       const at = isOpening ? 0 : this.prng.below(injectors.length);
       const [name, inject] = injectors[at] as (typeof injectors)[number];
       const victim = await this.victim();
-      this.say(name === 'full disk' ? name : `${name}, node ${victim}`);
+      const title = ['full disk', 'kill -9 of all'].includes(name)
+        ? name
+        : `${name}, node ${victim}`;
+      this.say(title);
+      const onReverted = this.devices.outages.onFault(title);
       const undo = await inject(victim);
       this.count(name);
       await pause(100 + this.prng.below(3_000));
       await undo();
       await this.revive();
+      onReverted();
       if (this.devices.logLife !== null) await this.replaceWhenDue(this.devices.logLife);
     }
   }
@@ -99,6 +106,7 @@ export class RealFaults {
     const victim = dueIds.includes(drawn) ? drawn : (dueIds[0] as number);
     this.say(`wiped and replaced, node ${victim}`);
     await logLife.readLast(victim);
+    const onReplaced = this.devices.outages.onFault(`wiped and replaced, node ${victim}`);
     await this.kill([victim]);
     this.ends.judge();
     this.ends.onStart(victim);
@@ -106,6 +114,7 @@ export class RealFaults {
     this.count('wiped and replaced');
     await logLife.caughtUp(() => this.revive());
     await logLife.transfer(victim);
+    onReplaced();
   }
 
   /**
@@ -223,7 +232,7 @@ export class RealFaults {
   }
 
   private slow(victim: number): Promise<Undo> {
-    this.devices.shims.get(victim)?.delay(5 + this.prng.below(150));
+    this.devices.shims.get(victim)?.delay(5 + this.prng.below(500));
     return this.passLater(victim);
   }
 
