@@ -56,9 +56,6 @@ export const HELLO_TIMEOUT_MS_MAX = 4_000;
 export const BALANCER_ASKS_MAX = 16;
 /** A stream avoids an address for this long after a connection to it failed. */
 export const ADDRESS_AVOID_MS = 30_000;
-/** The result of a host name lookup that took at least this long is kept, for this long. */
-export const LOOKUP_SLOW_MS = 500;
-export const LOOKUP_KEPT_MS = 10_000;
 /** The next node is asked beside the last one when that one has not answered after this. */
 export const SEEK_STAGGER_MS = 100;
 

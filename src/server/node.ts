@@ -16,7 +16,6 @@ import type { Forwarding } from '../gateway/upstream/leader-upstream.js';
 import { MEMORY_SCRUB_SLOTS_PER_TICK } from '../limits.js';
 import type { ConnectionHandlers } from '../net/client-socket.js';
 import { dialForward } from '../net/peers/forward-client.js';
-import type { PeerMember } from '../net/peers/membership.js';
 import { PeerLinks } from '../net/peers/peer-links.js';
 import type { PeerServer } from '../net/peers/peer-server.js';
 import { originOf, setOrigin } from '../net/socket-origin.js';
@@ -32,9 +31,10 @@ import type { OpenedLogPort } from '../storage/log/log.js';
 import { SnapshotSender } from '../storage/snapshots/snapshot-sender.js';
 import type { BootstrapRecord } from '../wire/disk/bootstrap-record.js';
 import { WorkerPool } from '../workers/pool.js';
-import { initialMembers, membersResponse, peersOf } from './bootstrap/peer-port.js';
+import { membersResponse, peersOf } from './bootstrap/peer-port.js';
 import { MonotonicClock } from './clock.js';
 import { SystemEntropy } from './entropy.js';
+import { MemberAddresses } from './member-addresses.js';
 import { metricValuesOf, type NodeReadings } from './metric-values.js';
 import { PeerContacts } from './peer-contacts.js';
 import { ReplicaSecurity } from './security/replica-security.js';
@@ -59,6 +59,8 @@ import { Zones } from './zones.js';
 const HAND_OVER_MS_MAX = 2_000;
 const HAND_OVER_POLL_MS = 10;
 const SEED_MAX = 2 ** 31;
+
+const nowMs = (): number => performance.now();
 
 /** Two secret u32 that seed the hash indexes. */
 export function drawSeeds(): Uint32Array {
@@ -98,7 +100,7 @@ export class Node {
   private readonly scrub: NodeScrub;
   private readonly space: DiskSpace;
   private readonly metrics = new Metrics(() => metricValuesOf(this.replica, this.readings()));
-  private readonly contacts = new PeerContacts(() => performance.now());
+  private readonly contacts = new PeerContacts(nowMs);
   private readonly zones: Zones;
   private readonly callers: ReplicaSecurity;
   private readonly gateway: HttpGateway | null;
@@ -109,8 +111,7 @@ export class Node {
     turn: () => this.runTurn(),
     idleMs: () => this.replica.idleMs(),
   });
-  /** The newest members that are known, this node included. */
-  private peers: readonly PeerMember[];
+  private readonly addresses: MemberAddresses;
   private readonly nodeId: number;
   private readonly version = readVersion();
   private readonly opened: OpenedLogPort;
@@ -130,15 +131,13 @@ export class Node {
     this.security = security;
     this.logger = logger;
     this.encryption = reportEncryption(options.dataFolder, opened.encryption, logger);
-    const nowMs = (): number => performance.now();
     const traced = spans === null ? null : new TracedRequests({ sink: spans, nowMs });
     this.traced = traced;
-    const { clusterId, settings } = record;
-    const members = initialMembers(record, options);
-    this.peers = peersOf(members);
+    const { clusterId, settings, members, membersIndex } = record;
+    this.addresses = new MemberAddresses(nodeId, options.members, logger);
+    this.addresses.setMembers(members, membersIndex);
     this.zones = new Zones(logger);
-    const wanted = options.featureLevelMax;
-    const featureLevel = levelToAnnounce(wanted, opened.state, start, logger);
+    const featureLevel = levelToAnnounce(options.featureLevelMax, opened.state, start, logger);
     this.links = this.openLinks(dependencies, featureLevel);
     server.snapshotSender = new SnapshotSender(
       options.dataFolder,
@@ -166,12 +165,15 @@ export class Node {
       clusterId,
       diskId: opened.identity.diskId,
       members,
-      membersIndex: record.membersIndex,
+      membersIndex,
+      withAddresses: (member) => this.addresses.current(member),
       onMembers: (now) => this.onMembers(now),
       settings,
       featureLevel,
       onFeatureLevel: (level) => this.links.setFeatureLevel(level),
       seed: randomInt(SEED_MAX),
+      timers: options.timers,
+      onSlowDisk: (to) => logger.warn({ to }, 'the disk is slow: transferring leadership'),
       log: traced === null ? opened.log : tracedLog(opened.log, traced),
       logState: opened.state,
       snapshots: this.snapshots,
@@ -205,7 +207,8 @@ export class Node {
       diskId: opened.identity.diskId,
       clusterId: record.clusterId,
       featureLevel,
-      members: this.peers,
+      members: peersOf(record.members),
+      addresses: this.addresses,
       server,
       credentials: () => this.security.credentials(),
       onMessage: (message) => this.onMessage(message),
@@ -236,7 +239,7 @@ export class Node {
         history: this.history,
         hello: this.links.hello,
         credentials: () => this.security.credentials(),
-        addressOf: (peer) => this.peers.find(({ nodeId }) => nodeId === peer) ?? null,
+        addressOf: (peer) => this.addresses.peerOf(peer),
         logger,
       },
       {
@@ -250,13 +253,18 @@ export class Node {
 
   /** The record for a joining node, with the committed members. */
   currentRecord(record: BootstrapRecord): BootstrapRecord {
-    return { ...record, ...this.replica.members.committed };
+    const { members, membersIndex } = this.replica.members.committed;
+    return {
+      ...record,
+      membersIndex,
+      members: members.map((each) => this.addresses.current(each)),
+    };
   }
 
   private onMembers({ records, committed }: NewestMembers): void {
-    this.peers = peersOf(records);
+    this.addresses.setMembers(records, committed.membersIndex);
     this.zones.onMembers(records);
-    this.links.setMembers(this.peers, membersResponse(committed));
+    this.links.setMembers(peersOf(records), membersResponse(committed));
     this.security.reviewSoon();
   }
 
@@ -364,8 +372,8 @@ export class Node {
     return {
       clusterId: hexOf(this.links.hello.clusterId),
       dialPeer: async (nodeId, signal) => {
-        const peer = this.peers.find((member) => member.nodeId === nodeId);
-        if (peer === undefined) return null;
+        const peer = this.addresses.peerOf(nodeId);
+        if (peer === null) return null;
         return dialForward(peer, this.links.hello, this.security.credentials(), signal);
       },
       credentials: () => this.security.credentials(),
@@ -377,7 +385,7 @@ export class Node {
     this.security.attach({
       access: () => this.replica.access,
       appliedIndex: () => this.replica.summary().appliedIndex,
-      isMember: (nodeId) => this.peers.some((member) => member.nodeId === nodeId),
+      isMember: (nodeId) => this.addresses.peerOf(nodeId) !== null,
       review: () => {
         this.links.reviewTls();
         this.server.revalidateBackups();
@@ -395,6 +403,7 @@ export class Node {
     // The links must know the members in the log before they accept connections.
     this.onMembers(this.replica.members);
     this.links.setFeatureLevel(this.replica.featureLevel);
+    this.addresses.checkFlags();
     this.zones.checkOwn(this.nodeId, zone);
     this.links.start();
     this.ticker.start();
@@ -422,7 +431,7 @@ export class Node {
   private async handOver(): Promise<void> {
     this.replica.beginShutdown();
     const started = performance.now();
-    while (this.replica.leaderId === this.nodeId && this.peers.length > 1) {
+    while (this.replica.leaderId === this.nodeId && this.replica.members.records.length > 1) {
       if (performance.now() - started > HAND_OVER_MS_MAX) return;
       await delay(HAND_OVER_POLL_MS);
     }

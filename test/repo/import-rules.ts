@@ -43,7 +43,7 @@ export const reach: Record<string, readonly string[]> = {
 
 /** Single files that a part may import beyond its reach. The client package must stay small. */
 const singleFiles: Record<string, readonly string[]> = {
-  client: ['^src/net/(dial|bearer-token)\\.ts$'],
+  client: ['^src/net/(dial|bearer-token|name-lookup)\\.ts$'],
 };
 
 /** Parts that see only their arguments: no Node module, whatever its name. */

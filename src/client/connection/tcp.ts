@@ -1,11 +1,11 @@
 /** The Dial of the client and the CLI. */
 import { isIP, Socket } from 'node:net';
 import { dialSocket, isLoopback, SocketTransport } from '../../net/dial.js';
+import { lookupHost } from '../../net/name-lookup.js';
 import { TlsFault } from '../../wire/client/tls-faults.js';
 import type { Dial } from '../../wire/client/transport.js';
 import type { Credentials } from './credential-options.js';
 import { checkCredentials } from './credentials.js';
-import { lookupHost } from './name-lookup.js';
 
 const OPTIONS = { keepAliveMs: 10_000, lookup: lookupHost };
 

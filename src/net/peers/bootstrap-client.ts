@@ -4,6 +4,8 @@
  */
 
 import { PEER_HANDSHAKE_MS_MAX } from '../../limits.js';
+import { decodeBootstrap } from '../../wire/disk/bootstrap-record.js';
+import { encodeMembers } from '../../wire/disk/membership-record.js';
 import { copyOf } from '../../wire/msgpack/copy.js';
 import type { OutBuffer } from '../../wire/msgpack/out-buffer.js';
 import {
@@ -13,6 +15,7 @@ import {
   encodeBootstrapRecord,
   encodeBootstrapRequest,
 } from '../../wire/peer/bootstrap.js';
+import { PEER_VERSION, type PeerHello } from '../../wire/peer/messages.js';
 import { NO_CREDENTIALS, type NodeEndpoint, type PeerCredentials } from './node-socket.js';
 import { type Decode, PeerCall } from './peer-call.js';
 import { checksum } from './peer-socket.js';
@@ -42,6 +45,23 @@ export async function askIdentity(
   // The decoded fields point into the socket's buffer, so they are copied.
   const kept = record === null ? null : copyOf(record, 0, record.length);
   return { nodeId, diskId: copyOf(diskId, 0, diskId.length), record: kept, zone };
+}
+
+/** A node's identity and committed members, in the form of its hello. Rejects if it has none. */
+export async function askHello(
+  address: NodeEndpoint,
+  credentials: PeerCredentials,
+): Promise<PeerHello> {
+  const { nodeId, diskId, record } = await askIdentity(address, PEER_HANDSHAKE_MS_MAX, credentials);
+  const read = record === null ? 'is missing' : decodeBootstrap(record);
+  if (typeof read === 'string') {
+    throw new Error(`the bootstrap record at ${address.host}:${address.port} ${read}`);
+  }
+  const { clusterId, featureLevel, membersIndex: index } = read;
+  const hello = { version: PEER_VERSION, featureLevel, nodeId, clusterId, diskId };
+  return index === 0
+    ? hello
+    : { ...hello, members: { index, record: encodeMembers(read.members) } };
 }
 
 /**

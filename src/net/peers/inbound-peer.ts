@@ -3,6 +3,7 @@ import type net from 'node:net';
 import type { Message } from '../../core/raft/message.js';
 import { PEER_HANDSHAKE_BYTES_MAX, PEER_OUT_BYTES_MAX } from '../../limits.js';
 import type { SnapshotSender } from '../../storage/snapshots/snapshot-sender.js';
+import { type Addresses, decodeAddresses } from '../../wire/peer/addresses.js';
 import {
   type BootstrapResponse,
   type BootstrapStored,
@@ -45,6 +46,7 @@ export interface InboundPeerOwner {
   onHello(peer: InboundPeer, hello: PeerHello | null, isFetcher: boolean): boolean;
   onForward(peer: InboundPeer, hello: PeerHello | null): boolean;
   onMessage(message: Message): boolean;
+  onAddresses(nodeId: number, addresses: Addresses): void;
   onPeerClosed(peer: InboundPeer): void;
   identity(): BootstrapResponse;
   mayOffer(nodeId: number): boolean;
@@ -97,6 +99,8 @@ export class InboundPeer implements PeerSocketOwner {
         );
       case PeerKind.Credential:
         return this.onCredential(decodeCredential(bytes, start, end));
+      case PeerKind.Addresses:
+        return this.onAddresses(decodeAddresses(bytes, start, end));
       case PeerKind.SnapshotRequest:
         return this.onSnapshotRequest(decodeSnapshotRequest(bytes, start, end));
       case PeerKind.ChunkRequest:
@@ -119,6 +123,12 @@ export class InboundPeer implements PeerSocketOwner {
     if (token === null || this.nodeId !== 0 || !this.access.setToken(token)) return false;
     encodePeerHelloReply(this.link.out, WELCOME, checksum);
     this.link.flush();
+    return true;
+  }
+
+  private onAddresses(addresses: Addresses | null): boolean {
+    if (addresses === null || this.nodeId <= 0 || this.isFetcher) return false;
+    this.server.onAddresses(this.nodeId, addresses);
     return true;
   }
 

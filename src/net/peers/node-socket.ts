@@ -8,6 +8,7 @@ import { KEEPALIVE_MS } from '../../limits.js';
 import { TlsFault, tlsFaultOf } from '../../wire/client/tls-faults.js';
 import type { Endpoint } from '../../wire/client/transport.js';
 import { type DialTls, dialSocket, TLS_VERSION_MIN } from '../dial.js';
+import { lookupHost } from '../name-lookup.js';
 import { nodeIdIn } from '../tls/node-identity.js';
 
 /** How a caller identifies itself to nodes. It is plain data, so a worker thread can have it. */
@@ -60,7 +61,7 @@ function open(
 ): Promise<Socket> {
   return new Promise((resolve, reject) => {
     signal.throwIfAborted();
-    const options = { keepAliveMs: KEEPALIVE_MS, tls: dialTls };
+    const options = { keepAliveMs: KEEPALIVE_MS, lookup: lookupHost, tls: dialTls };
     const socket = dialSocket(address, () => resolve(socket), options);
     const abort = (): void => void socket.destroy(signal.reason);
     signal.addEventListener('abort', abort);

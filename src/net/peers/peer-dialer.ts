@@ -15,6 +15,8 @@ import {
   PEER_PROBE_MS,
   PEER_PROBES_LOST_MAX,
 } from '../../limits.js';
+import { type Endpoint, formatEndpoint } from '../../wire/client/transport.js';
+import { ADDRESSES_LEVEL, type Addresses, encodeAddresses } from '../../wire/peer/addresses.js';
 import {
   decodePeerHello,
   decodePeerHelloReply,
@@ -24,11 +26,17 @@ import {
   PeerKind,
   PeerVerdict,
 } from '../../wire/peer/messages.js';
+import { AddressSearch, type SearchPlan } from './address-search.js';
 import { judgeHello, type Membership, type PeerMember } from './membership.js';
 import { openNodeSocket, type PeerCredentials } from './node-socket.js';
 import { checksum, PeerSocket, type PeerSocketOwner } from './peer-socket.js';
 
-export interface PeerDialerEvents {
+export interface PeerDialerOwner extends Pick<SearchPlan, 'identify'> {
+  hello(): PeerHello;
+  credentials(): PeerCredentials;
+  /** The addresses that this node announces; null for none. */
+  ownAddresses(): Addresses | null;
+  candidatesOf(member: PeerMember): readonly Endpoint[];
   /** The link came up or went down. */
   onLink(nodeId: number, isUp: boolean): void;
   /** The peer's hello arrived. The callee may change the membership. */
@@ -48,6 +56,8 @@ export class PeerDialer implements PeerSocketOwner {
   private isUp = false;
   /** True once the peer's hello on this connection has been validated. */
   private isKnown = false;
+  /** True when the hello on this connection was that of a different member. */
+  private isOtherMember = false;
   private isClosed = false;
   private backoffMs = PEER_BACKOFF_MS_MIN;
   private redialTimer: NodeJS.Timeout | null = null;
@@ -56,24 +66,47 @@ export class PeerDialer implements PeerSocketOwner {
   /** The feature level that the peer announced last. */
   private announced = 0;
   private lastNote = '';
+  private readonly search: AddressSearch;
 
   constructor(
-    readonly member: PeerMember,
-    private readonly hello: () => PeerHello,
+    public member: PeerMember,
     private readonly membership: Membership,
-    private readonly events: PeerDialerEvents,
-    private readonly credentials: () => PeerCredentials,
-  ) {}
+    private readonly owner: PeerDialerOwner,
+  ) {
+    this.search = new AddressSearch(member, {
+      candidates: () => owner.candidatesOf(this.member),
+      identify: (address) => owner.identify(address),
+      onFound: () => this.onFound(),
+    });
+  }
 
+  /** The address of the link, or of the next dial. Null while it is being searched for. */
+  get address(): Endpoint | null {
+    return this.search.address;
+  }
+
+  get isLinked(): boolean {
+    return this.isUp;
+  }
+
+  /** A host name is resolved at each dial. */
   dial(): void {
+    const { address } = this;
+    this.redialTimer = null;
+    if (address === null) {
+      this.onEnd('');
+      return;
+    }
     const dialling = new AbortController();
     this.dialling = dialling;
     this.isKnown = false;
+    this.search.onDial();
     this.handshakeTimer = setTimeout(
       () => dialling.abort(new Error(`no handshake within ${PEER_HANDSHAKE_MS_MAX} ms`)),
       PEER_HANDSHAKE_MS_MAX,
     );
-    openNodeSocket(this.member, this.credentials(), dialling.signal).then(
+    const { nodeId } = this.member;
+    openNodeSocket({ ...address, nodeId }, this.owner.credentials(), dialling.signal).then(
       (socket) => {
         this.isTls = socket instanceof TLSSocket;
         this.link = new PeerSocket(socket, this);
@@ -84,6 +117,14 @@ export class PeerDialer implements PeerSocketOwner {
     );
   }
 
+  /** The member runs, so the pause before the next dial is cut short. */
+  private onFound(): void {
+    if (this.isUp) this.search.onLinkUp();
+    if (this.redialTimer === null || this.isClosed) return;
+    clearTimeout(this.redialTimer);
+    this.dial();
+  }
+
   /** True while the link is up and uses TLS. */
   get isSecure(): boolean {
     return this.isUp && this.isTls;
@@ -91,7 +132,8 @@ export class PeerDialer implements PeerSocketOwner {
 
   /** Closes a plain-text link if TLS is required. */
   reviewTls(): void {
-    if (!this.isTls && this.credentials().isTlsRequired) this.link?.destroy('TLS is required');
+    if (!this.isTls && this.owner.credentials().isTlsRequired)
+      this.link?.destroy('TLS is required');
   }
 
   send(message: Message): void {
@@ -146,10 +188,16 @@ export class PeerDialer implements PeerSocketOwner {
     this.link = null;
     if (this.isUp) {
       this.isUp = false;
-      this.events.onLink(this.member.nodeId, false);
+      this.owner.onLink(this.member.nodeId, false);
     }
     if (this.isClosed) return;
-    this.note(`${this.name} is unreachable: ${reason}`, reason.includes('certificate'));
+    const reasons = [reason, ...this.search.reasons].filter((text) => text !== '').join('; ');
+    if (reasons !== '') {
+      this.note(`${this.name} is unreachable: ${reasons}`, reasons.includes('certificate'));
+    }
+    if (this.isOtherMember) this.search.onOtherMember();
+    this.isOtherMember = false;
+    if (this.search.onDialFailed()) this.backoffMs = PEER_BACKOFF_MS_MIN;
     // Jitter keeps the other nodes from redialling a lost peer at the same moment.
     const pauseMs = PEER_BACKOFF_MS_MIN + Math.random() * (this.backoffMs - PEER_BACKOFF_MS_MIN);
     this.backoffMs = Math.min(PEER_BACKOFF_MS_MAX, this.backoffMs * 2);
@@ -157,24 +205,26 @@ export class PeerDialer implements PeerSocketOwner {
   }
 
   private get name(): string {
-    return `peer ${this.member.nodeId} at ${this.member.host}:${this.member.port}`;
+    const { address, member } = this;
+    return `peer ${member.nodeId}${address === null ? '' : ` at ${formatEndpoint(address)}`}`;
   }
 
   private shakeHands(link: PeerSocket): void {
-    encodePeerHello(link.out, this.hello(), checksum);
+    encodePeerHello(link.out, this.owner.hello(), checksum);
     link.flush();
   }
 
   private onHello(bytes: Uint8Array, start: number, end: number): boolean {
     const hello = decodePeerHello(bytes, start, end);
     if (hello === null) return false;
-    this.events.onHello(hello);
+    this.owner.onHello(hello);
     if (this.isClosed) return true;
     const { verdict, text } = judgeHello(hello, this.membership);
     this.isKnown = verdict === PeerVerdict.Welcome && hello.nodeId === this.member.nodeId;
     this.announced = hello.featureLevel;
     if (this.isKnown) return true;
     const why = text === '' ? `it is node ${hello.nodeId}` : text;
+    this.isOtherMember = verdict === PeerVerdict.Welcome;
     this.link!.destroy(`unexpected peer: ${why}`);
     return true;
   }
@@ -182,7 +232,7 @@ export class PeerDialer implements PeerSocketOwner {
   private onHelloReply(bytes: Uint8Array, start: number, end: number): boolean {
     const reply = decodePeerHelloReply(bytes, start, end);
     if (reply === null) return false;
-    this.events.onVerdict(this.member.nodeId, reply.verdict as PeerVerdict);
+    this.owner.onVerdict(this.member.nodeId, reply.verdict as PeerVerdict);
     if (reply.verdict !== PeerVerdict.Welcome) {
       this.link!.destroy(`it refuses this node: ${reply.text}`);
       return true;
@@ -197,13 +247,17 @@ export class PeerDialer implements PeerSocketOwner {
     if (this.handshakeTimer !== null) clearTimeout(this.handshakeTimer);
     this.isUp = true;
     this.backoffMs = PEER_BACKOFF_MS_MIN;
+    this.search.onLinkUp();
+    const own = this.announced >= ADDRESSES_LEVEL ? this.owner.ownAddresses() : null;
+    if (own !== null) encodeAddresses(this.link!.out, own, checksum);
+    this.flush();
     this.note(`${this.name} is connected${this.isTls ? ' with TLS' : ''}`);
-    this.events.onLink(this.member.nodeId, true);
+    this.owner.onLink(this.member.nodeId, true);
   }
 
   private note(text: string, needsOperator = false): void {
     if (text === this.lastNote) return;
     this.lastNote = text;
-    this.events.onNote(text, needsOperator);
+    this.owner.onNote(text, needsOperator);
   }
 }

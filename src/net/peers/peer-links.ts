@@ -10,6 +10,8 @@ import type { Message } from '../../core/raft/message.js';
 import { PEER_PROBE_MS } from '../../limits.js';
 import type { PeerPort } from '../../replica/ports.js';
 import { FEATURE_LEVEL_FIRST } from '../../schema/define.js';
+import { type Endpoint, formatEndpoint } from '../../wire/client/transport.js';
+import { ADDRESSES_LEVEL, type Addresses } from '../../wire/peer/addresses.js';
 import {
   type MembersResponse,
   PEER_VERSION,
@@ -17,6 +19,7 @@ import {
   type PeerHelloReply,
   PeerVerdict,
 } from '../../wire/peer/messages.js';
+import { askHello } from './bootstrap-client.js';
 import {
   isSameId,
   judgeBackup,
@@ -26,9 +29,22 @@ import {
   type PeerMember,
   type ReportedMembers,
 } from './membership.js';
-import { NO_CREDENTIALS, type PeerCredentials } from './node-socket.js';
-import { PeerDialer, type PeerDialerEvents } from './peer-dialer.js';
+import { NO_CREDENTIALS, type NodeEndpoint, type PeerCredentials } from './node-socket.js';
+import { PeerDialer, type PeerDialerOwner } from './peer-dialer.js';
 import type { HandshakeValidator, PeerServer } from './peer-server.js';
+
+/** Knows other addresses of the members than the recorded ones. */
+export interface AddressBook {
+  /** The addresses that this node announces; null for none. */
+  readonly own: Addresses | null;
+  /** Configured nodes that are not members as far as this node knows. */
+  readonly strangers: readonly NodeEndpoint[];
+  /** The member's possible peer addresses, the preferred one first. */
+  candidatesOf(member: PeerMember): readonly Endpoint[];
+  /** A link is up. `willAnnounce` is false if one end is too old for onAnnounced. */
+  onReached(nodeId: number, address: Endpoint, willAnnounce: boolean): void;
+  onAnnounced(nodeId: number, addresses: Addresses): void;
+}
 
 export interface PeerLinksOptions {
   readonly nodeId: number;
@@ -38,6 +54,8 @@ export interface PeerLinksOptions {
   readonly featureLevel: number;
   /** All members, including this node if it is one. See setMembers. */
   readonly members: readonly PeerMember[];
+  /** Default: members are dialled only at the addresses in `members`. */
+  readonly addresses?: AddressBook;
   /** The listening peer port of this node. */
   readonly server: PeerServer;
   /** Asked at every dial. Default: plain text. */
@@ -54,9 +72,11 @@ export interface PeerLinksOptions {
   onNote?(text: string, needsOperator?: boolean): void;
 }
 
-function isSameMember(left: PeerMember, right: PeerMember): boolean {
-  const isSameAddress = left.host === right.host && left.port === right.port;
-  return left.nodeId === right.nodeId && isSameAddress && isSameId(left.diskId, right.diskId);
+function isDialledBy({ member: known, address }: PeerDialer, member: PeerMember): boolean {
+  const isAt = (at: Endpoint | null): boolean =>
+    at?.host === member.host && at.port === member.port;
+  const isSame = known.nodeId === member.nodeId && isSameId(known.diskId, member.diskId);
+  return isSame && (isAt(known) || isAt(address));
 }
 
 /** A member with the same node id but another disk is this node's replacement. */
@@ -70,7 +90,7 @@ export class PeerLinks implements PeerPort, HandshakeValidator {
   private readonly membership: Membership;
   private dialers: PeerDialer[] = [];
   private readonly dialerOf = new Map<number, PeerDialer>();
-  private readonly events: PeerDialerEvents;
+  private readonly owner: PeerDialerOwner;
   /** Members whose latest verdict was that this node is not a member. */
   private readonly refusedBy = new Set<number>();
   private probeTimer: NodeJS.Timeout | null = null;
@@ -80,8 +100,13 @@ export class PeerLinks implements PeerPort, HandshakeValidator {
     const clusterFeatureLevel = FEATURE_LEVEL_FIRST;
     this.hello = { version: PEER_VERSION, featureLevel, nodeId, clusterId, diskId };
     this.membership = { nodeId, clusterId, members, membersIndex: 0, clusterFeatureLevel };
-    this.events = {
-      onLink: (peer, isUp) => options.onPeerState?.(peer, isUp),
+    this.owner = {
+      hello: () => this.hello,
+      credentials: () => options.credentials?.() ?? NO_CREDENTIALS,
+      ownAddresses: () => options.addresses?.own ?? null,
+      candidatesOf: (member) => options.addresses?.candidatesOf(member) ?? [member],
+      identify: (address) => this.identify(address),
+      onLink: (peer, isUp) => this.onLink(peer, isUp),
       onVerdict: (peer, verdict) => this.onVerdict(peer, verdict),
       onHello: (hello) => this.learnFrom(hello),
       onNote: (text, needsOperator) => options.onNote?.(text, needsOperator),
@@ -90,7 +115,7 @@ export class PeerLinks implements PeerPort, HandshakeValidator {
   }
 
   /**
-   * Disconnects removed members and dials new ones. A member whose disk or address has changed
+   * Disconnects removed members and dials new ones. A member with another disk or a new address
    * counts as removed and added. `announced` is the newest committed membership, which every later
    * hello carries. It is null for the bootstrap membership.
    */
@@ -102,7 +127,11 @@ export class PeerLinks implements PeerPort, HandshakeValidator {
     }
     this.refusedBy.clear();
     for (const dialer of this.dialers) {
-      if (this.others.some((member) => isSameMember(member, dialer.member))) continue;
+      const same = this.others.find((member) => isDialledBy(dialer, member));
+      if (same !== undefined) {
+        dialer.member = same;
+        continue;
+      }
       dialer.close();
       this.dialerOf.delete(dialer.member.nodeId);
     }
@@ -147,17 +176,29 @@ export class PeerLinks implements PeerPort, HandshakeValidator {
   }
 
   private addDialer(member: PeerMember): PeerDialer {
-    const credentials = (): PeerCredentials => this.options.credentials?.() ?? NO_CREDENTIALS;
-    const dialer = new PeerDialer(
-      member,
-      () => this.hello,
-      this.membership,
-      this.events,
-      credentials,
-    );
+    const dialer = new PeerDialer(member, this.membership, this.owner);
     this.dialers.push(dialer);
     this.dialerOf.set(member.nodeId, dialer);
     return dialer;
+  }
+
+  private onLink(nodeId: number, isUp: boolean): void {
+    const dialer = this.dialerOf.get(nodeId);
+    if (isUp && dialer?.address) {
+      const level = Math.min(dialer.featureLevel, this.hello.featureLevel);
+      this.options.addresses?.onReached(nodeId, dialer.address, level >= ADDRESSES_LEVEL);
+    }
+    this.options.onPeerState?.(nodeId, isUp);
+  }
+
+  /** Asks who is at `address`, and learns its members if they are newer. */
+  private async identify(address: NodeEndpoint): Promise<PeerHello> {
+    const hello = await askHello(address, this.owner.credentials());
+    if (!isSameId(hello.clusterId, this.hello.clusterId)) {
+      throw new Error(`${formatEndpoint(address)} belongs to another cluster`);
+    }
+    if (this.probeTimer !== null) this.learnFrom(hello);
+    return hello;
   }
 
   /** If a majority does not know this node, or knows it with another disk, it has been removed. */
@@ -182,6 +223,7 @@ export class PeerLinks implements PeerPort, HandshakeValidator {
   /** Closes every link. The server keeps listening. */
   close(): void {
     if (this.probeTimer !== null) clearInterval(this.probeTimer);
+    this.probeTimer = null;
     this.options.server.setValidator(null);
     for (const dialer of this.dialers) dialer.close();
   }
@@ -219,7 +261,17 @@ export class PeerLinks implements PeerPort, HandshakeValidator {
     this.options.onMessage(message);
   }
 
+  onAddresses(nodeId: number, addresses: Addresses): void {
+    this.options.addresses?.onAnnounced(nodeId, addresses);
+  }
+
   private probe(): void {
     for (const dialer of this.dialers) dialer.probe();
+    const linked = this.dialers.filter(({ isLinked }) => isLinked).length;
+    if (linked + 1 > this.membership.members.length / 2) return;
+    // The members that this node knows may have been replaced, by nodes that cannot find it.
+    for (const stranger of this.options.addresses?.strangers ?? []) {
+      this.identify(stranger).catch(() => undefined);
+    }
   }
 }

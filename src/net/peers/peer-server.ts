@@ -10,6 +10,7 @@ import type { Message } from '../../core/raft/message.js';
 import { KEEPALIVE_MS, PEER_CONNECTIONS_MAX, PEER_HANDSHAKE_MS_MAX } from '../../limits.js';
 import type { SnapshotSender } from '../../storage/snapshots/snapshot-sender.js';
 import { OutBuffer } from '../../wire/msgpack/out-buffer.js';
+import type { Addresses } from '../../wire/peer/addresses.js';
 import { BACKUP_NEEDS_KEY, mayStorePlainText } from '../../wire/peer/backup-hello.js';
 import type { BootstrapResponse, BootstrapStored } from '../../wire/peer/bootstrap.js';
 import {
@@ -35,6 +36,7 @@ export interface HandshakeValidator {
   judge(hello: PeerHello, isBackup: boolean): PeerHelloReply;
   /** The callee may keep `message`. */
   onMessage(message: Message): void;
+  onAddresses?(nodeId: number, addresses: Addresses): void;
 }
 
 /** Answers bootstrap requests, both before and after this node has a bootstrap record. */
@@ -268,6 +270,10 @@ export class PeerServer implements InboundPeerOwner {
     if (this.validator === null || message.to !== this.options.nodeId) return false;
     this.validator.onMessage(message);
     return true;
+  }
+
+  onAddresses(nodeId: number, addresses: Addresses): void {
+    this.validator?.onAddresses?.(nodeId, addresses);
   }
 
   onPeerClosed(peer: InboundPeer): void {

@@ -8,7 +8,7 @@ import type { Command } from '../../core/locks/command.js';
 import { CommandKind } from '../../schema/commands.js';
 import { MembersAction } from '../../schema/events.js';
 import type { MemberQuery } from '../../wire/client/member-query.js';
-import { newestMembers, type ReplicaState } from '../state.js';
+import { type ReplicaState, reachableMembers } from '../state.js';
 
 function exposure({ access }: ReplicaState, addresses: readonly string[]): string | null {
   const address = access.port.exposedAddress(addresses);
@@ -39,7 +39,7 @@ function hasOnlyExpiredTokens({ machine, access }: ReplicaState): boolean {
 export function unsafeChange(state: ReplicaState, command: Command): [string, string] | null {
   const { isAuthEnabled, isTlsRequired } = state.machine.access.cluster;
   const needsTls = (field: string): [string, string] | null => {
-    const addresses = newestMembers(state).records.flatMap(({ peer, client }) => [peer, client]);
+    const addresses = reachableMembers(state).flatMap(({ peer, client }) => [peer, client]);
     const reason = exposure(state, addresses);
     return reason === null ? null : [field, reason];
   };

@@ -57,7 +57,8 @@ export function nextMembers(now: readonly MemberRecord[], query: MemberQuery): N
   if (twin !== undefined) {
     if (twin === known && twin.peer === peer && twin.client === client) return DONE;
     // Not CONFLICT: `member replace` reacts to that with a removal, which would not help.
-    const why = twin === known ? 'at another address' : 'it was copied';
+    const why =
+      twin === known ? 'at another address; restart it with new --peers instead' : 'it was copied';
     return refused(`node ${twin.nodeId} has that disk: ${why}`, ErrorCode.BadRequest);
   }
   if (known !== undefined) {
@@ -179,7 +180,11 @@ function propose(
   members: readonly MemberRecord[],
   { action, nodeId, actor, reason }: MemberQuery,
 ): void {
-  const record = encodeMembers(members);
+  // A change also records the addresses of members that have moved.
+  const moved = members.map((member) => {
+    return member.nodeId === nodeId ? member : (state.options.withAddresses?.(member) ?? member);
+  });
+  const record = encodeMembers(moved);
   const operation = encodeMembersChange({ record, action, nodeId, actor, reason });
   state.loggedLevel = Math.max(state.loggedLevel, levelOfCommand(CHANGE));
   proposeAlone(state, EntryKind.Membership, operation, caller);

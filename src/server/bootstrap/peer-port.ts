@@ -1,4 +1,4 @@
-/** Opens the peer port, which serves the bootstrap, and resolves the members' addresses. */
+/** Opens the peer port, which serves the bootstrap, and converts members for the peer links. */
 
 import { randomBytes } from 'node:crypto';
 import { setTimeout as delay } from 'node:timers/promises';
@@ -8,7 +8,6 @@ import { RateLimitedLog } from '../../net/peers/rate-limited-log.js';
 import type { Logger } from '../../observe/logger.js';
 import type { CommittedMembers } from '../../replica/members/members.js';
 import type { OpenedLogPort } from '../../storage/log/log.js';
-import { formatEndpoint } from '../../wire/client/transport.js';
 import { type BootstrapRecord, encodeBootstrap } from '../../wire/disk/bootstrap-record.js';
 import { encodeMembers, type MemberRecord } from '../../wire/disk/membership-record.js';
 import type { MembersResponse } from '../../wire/peer/messages.js';
@@ -76,16 +75,6 @@ export async function openPeerPort(
   });
   await server.listen();
   return { bootstrap, server };
-}
-
-/** The members of the stored record, with addresses overridden by --peers and --clients. */
-export function initialMembers(record: BootstrapRecord, options: ServeOptions): MemberRecord[] {
-  return record.members.map((member) => {
-    const named = options.members.find(({ nodeId }) => nodeId === member.nodeId);
-    if (named === undefined) return member;
-    const { peer, client } = named;
-    return { ...member, peer: formatEndpoint(peer), client: formatEndpoint(client) };
-  });
 }
 
 export function peersOf(members: readonly MemberRecord[]): PeerMember[] {

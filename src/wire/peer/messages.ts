@@ -40,6 +40,8 @@ export const PeerKind = {
   ForwardHello: 14,
   /** The bearer token of a backup client, as the first frame. A HelloReply answers it. */
   Credential: 15,
+  /** A member's own addresses, after the handshake of its link. */
+  Addresses: 16,
 } as const;
 export type PeerKind = (typeof PeerKind)[keyof typeof PeerKind];
 

@@ -114,7 +114,7 @@ class HarnessNode {
   lastEnd = '';
 
   constructor(
-    readonly place: LocalNode,
+    public place: LocalNode,
     readonly outputFile: string,
     private readonly credentials: () => CommandCredentials,
   ) {}
@@ -337,6 +337,26 @@ export class Cluster {
     });
     const { peer, client } = node.place;
     return { nodeId, disk, peer: formatEndpoint(peer), client: formatEndpoint(client) };
+  }
+
+  /** Gives a node that is down new ports. Nodes that start from now on have them in their flags. */
+  async move(nodeId: number): Promise<void> {
+    const node = this.node(nodeId);
+    const ports = await reservePorts(3);
+    const at = (index: number) => ({ host: node.place.peer.host, port: ports[index] ?? 0 });
+    node.place = { ...node.place, client: at(0), http: at(1), peer: at(2) };
+  }
+
+  /** Exchanges the addresses of two nodes that are down. */
+  swapAddresses(leftId: number, rightId: number): void {
+    const [left, right] = [this.node(leftId), this.node(rightId)];
+    const at = (own: LocalNode, { client, http, peer }: LocalNode) => ({
+      ...own,
+      client,
+      http,
+      peer,
+    });
+    [left.place, right.place] = [at(left.place, right.place), at(right.place, left.place)];
   }
 
   /** Stops a removed member and ignores it from now on. */

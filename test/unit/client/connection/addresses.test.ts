@@ -3,7 +3,7 @@
 import dns from 'node:dns';
 import t from 'tap';
 import type { Client } from '../../../../src/client/client.js';
-import { lookupHost } from '../../../../src/client/connection/name-lookup.js';
+import { lookupHost } from '../../../../src/net/name-lookup.js';
 import { CommandKind } from '../../../../src/schema/commands.js';
 import { ErrorCode } from '../../../../src/schema/errors.js';
 import { FakeClock } from '../fake-clock.js';

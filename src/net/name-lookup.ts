@@ -1,14 +1,16 @@
 /**
  * Host name lookups that outlive the connection attempt that started them.
  *
- * An attempt times out after about a second, but one dead name server costs five. So a later
+ * An attempt times out after a second or two, but one dead name server costs five. So a later
  * attempt joins a running lookup, and the result of a slow lookup is cached for a while. A fast
  * lookup is never cached, so that the next connection sees a changed DNS record.
  */
 import dns from 'node:dns';
 import type { LookupFunction } from 'node:net';
-import { LOOKUP_KEPT_MS, LOOKUP_SLOW_MS } from '../bounds.js';
-import { monotonicMs } from '../time/clock.js';
+
+/** The result of a host name lookup that took at least this long is kept, for this long. */
+const LOOKUP_SLOW_MS = 500;
+const LOOKUP_KEPT_MS = 10_000;
 
 type Callback = Parameters<LookupFunction>[2];
 type Result = Parameters<Callback>;
@@ -20,7 +22,7 @@ const kept = new Map<string, { readonly result: Result; readonly untilMs: number
 /** The `lookup` option of a socket. */
 export const lookupHost: LookupFunction = (hostname, options, callback) => {
   const key = `${hostname} ${JSON.stringify(options)}`;
-  const startedAtMs = monotonicMs();
+  const startedAtMs = performance.now();
   for (const [name, { untilMs }] of kept) if (untilMs <= startedAtMs) kept.delete(name);
   const known = kept.get(key);
   if (known !== undefined) {
@@ -32,7 +34,7 @@ export const lookupHost: LookupFunction = (hostname, options, callback) => {
   pending.set(key, callbacks);
   dns.lookup(hostname, options, (...result: Result) => {
     pending.delete(key);
-    const nowMs = monotonicMs();
+    const nowMs = performance.now();
     if (result[0] === null && nowMs - startedAtMs >= LOOKUP_SLOW_MS) {
       kept.set(key, { result, untilMs: nowMs + LOOKUP_KEPT_MS });
     }

@@ -1,0 +1,95 @@
+/**
+ * Chooses the address at which a member is dialled, when it may have moved.
+ *
+ * Other addresses are only asked for their identity. A hello would not do: it replaces this node's
+ * link to whichever member answers there.
+ */
+import { type Endpoint, formatEndpoint } from '../../wire/client/transport.js';
+import type { PeerHello } from '../../wire/peer/messages.js';
+import { isSameId, type PeerMember } from './membership.js';
+import type { NodeEndpoint } from './node-socket.js';
+
+export interface SearchPlan {
+  /** The member's possible addresses, the preferred one first. Never empty. */
+  candidates(): readonly Endpoint[];
+  /** Rejects unless a node of this cluster answers. */
+  identify(address: NodeEndpoint): Promise<PeerHello>;
+  /** The member has answered at an address that is not the current one. */
+  onFound(): void;
+}
+
+export class AddressSearch {
+  /** The address to dial. Null after another member answered there. */
+  address: Endpoint | null;
+  /** Where the member has answered instead. */
+  private found: Endpoint | null = null;
+  /** True if the running dial began after that answer. */
+  private isLastChance = false;
+  private readonly asking = new Set<string>();
+  private readonly failures = new Map<string, string>();
+
+  constructor(
+    private readonly member: Pick<PeerMember, 'nodeId' | 'diskId'>,
+    private readonly plan: SearchPlan,
+  ) {
+    this.address = plan.candidates()[0] ?? null;
+  }
+
+  /** Why the other addresses did not do, for the log. */
+  get reasons(): string[] {
+    const others = [...this.failures].filter(([address]) => !this.isCurrent(address));
+    return others.map(([, reason]) => reason).sort();
+  }
+
+  onDial(): void {
+    this.isLastChance = this.found !== null;
+  }
+
+  onLinkUp(): void {
+    this.found = null;
+    this.isLastChance = false;
+    this.failures.clear();
+  }
+
+  onOtherMember(): void {
+    this.address = null;
+  }
+
+  /**
+   * Returns true if the address has changed. It changes only if it failed although the member was
+   * known to run, so a member that is merely starting is still reached by the preferred route.
+   */
+  onDialFailed(): boolean {
+    if (this.found !== null && (this.isLastChance || this.address === null)) {
+      this.address = this.found;
+      this.onLinkUp();
+      return true;
+    }
+    for (const candidate of this.plan.candidates()) void this.ask(candidate);
+    return false;
+  }
+
+  private isCurrent(address: string): boolean {
+    return this.address !== null && formatEndpoint(this.address) === address;
+  }
+
+  private async ask(candidate: Endpoint): Promise<void> {
+    const address = formatEndpoint(candidate);
+    if (this.found !== null || this.isCurrent(address) || this.asking.has(address)) return;
+    const { nodeId, diskId } = this.member;
+    this.asking.add(address);
+    const answer = await this.plan
+      .identify({ ...candidate, nodeId })
+      .catch((error: Error) => error);
+    this.asking.delete(address);
+    if (answer instanceof Error) this.failures.set(address, answer.message);
+    else if (answer.nodeId !== nodeId) {
+      this.failures.set(address, `${address} is node ${answer.nodeId}`);
+    } else if (!isSameId(answer.diskId, diskId)) {
+      this.failures.set(address, `${address} has another data directory`);
+    } else if (this.found === null && !this.isCurrent(address)) {
+      this.found = candidate;
+      this.plan.onFound();
+    }
+  }
+}

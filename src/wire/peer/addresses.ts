@@ -1,0 +1,30 @@
+/** The frame in which a member tells another where it is reached now. */
+import { ADDRESS_BYTES_MAX } from '../../limits.js';
+import type { OutBuffer } from '../msgpack/out-buffer.js';
+import { unpackValue } from '../msgpack/values.js';
+import { writeValue } from '../msgpack/writer.js';
+import { beginPeerFrame, type Checksum, endPeerFrame, PeerKind } from './messages.js';
+
+/** A node that announces a lower feature level closes the connection at this frame. */
+export const ADDRESSES_LEVEL = 5;
+
+/** `host:port` for other nodes and for clients. */
+export interface Addresses {
+  readonly peer: string;
+  readonly client: string;
+}
+
+/** Layout: kind, then the MessagePack array [peer, client]. Later elements are ignored. */
+export function encodeAddresses(out: OutBuffer, addresses: Addresses, checksum: Checksum): void {
+  const position = beginPeerFrame(out, PeerKind.Addresses);
+  writeValue(out, [addresses.peer, addresses.client]);
+  endPeerFrame(out, position, checksum);
+}
+
+/** The addresses in the body `start` … `end`, or null. Their syntax is not checked. */
+export function decodeAddresses(bytes: Uint8Array, start: number, end: number): Addresses | null {
+  if (bytes[start] !== PeerKind.Addresses || end - start > 4 * ADDRESS_BYTES_MAX) return null;
+  const value = unpackValue(bytes, start + 1, end);
+  const [peer, client] = Array.isArray(value) ? value : [];
+  return typeof peer === 'string' && typeof client === 'string' ? { peer, client } : null;
+}
