@@ -111,6 +111,7 @@ export function newClusterLines(cluster: NewCluster): string[] {
   return [
     `cluster    ${clusterId}, a new one, at index ${index}`,
     `tokens     above ${revision}; the restored state had ${revisionBefore}`,
+    '           a column that stores them needs 64 bits, such as bigint',
     `grace      nothing is granted for ${formatDuration(graceMs)} after the start`,
     ...folders.map((folder) => `folder     ${folder}`),
     'Move each folder to its node, do not copy it, and start the nodes without --bootstrap.',

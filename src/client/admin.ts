@@ -3,6 +3,7 @@
  * carries a request id, so a retry has no second effect.
  */
 import { GUARD_KIND_BYTES_MAX, METADATA_BYTES_MAX, OWNER_BYTES_MAX } from '../limits.js';
+import { FEATURE_LEVEL_ACCESS } from '../schema/access-commands.js';
 import { Commands } from '../schema/commands.js';
 import type { CommandRow } from '../schema/define.js';
 import { type Arguments, operationOf } from '../wire/client/encode.js';
@@ -13,7 +14,7 @@ import { checkFlag, checkInteger, checkOptions } from './arguments.js';
 import { type CallOptions, checkDeadline } from './call-options.js';
 import { listAt, numberAt, resultOf } from './connection/reply.js';
 import type { ClientDependencies } from './dependencies.js';
-import { badRequest } from './errors.js';
+import { badRequest, ErrorCode, HoldfastError, isBadRequest } from './errors.js';
 import {
   connectionOf,
   type InventoryOptions,
@@ -79,6 +80,12 @@ export interface AdminChange {
   readonly revision: number;
 }
 
+/** The grace period of a restore after shortenGrace. */
+export interface GraceChange extends AdminChange {
+  /** Nothing is granted for this long; 0 when there is no grace period any more. */
+  readonly graceMsLeft: number;
+}
+
 /** Stale tokens that a guard has rejected. */
 export interface RefusalReport {
   /** The stale token. */
@@ -140,6 +147,15 @@ export class Admin {
    */
   expireSession(id: string, options: AdminOptions): Promise<AdminChange> {
     return markHandled(this.#expireSession(id, options));
+  }
+
+  /**
+   * Leaves at most `graceMs` of the grace period after a restore; 0 ends it. Holders from before
+   * the restore may still believe that they hold their locks, so stop them first. The revision is 0
+   * when no more than that was left. Rejects UNSUPPORTED_VERSION below feature level 5.
+   */
+  shortenGrace(graceMs: number, options: AdminOptions): Promise<GraceChange> {
+    return markHandled(this.#shortenGrace(graceMs, options));
   }
 
   /** Reports that a guard rejected stale tokens. The report shows in watches, audit and metrics. */
@@ -244,6 +260,16 @@ export class Admin {
     return changeOf(await sendAdmin(this.#dependencies, Commands.ExpireSession, fields, options));
   }
 
+  async #shortenGrace(graceMs: number, options: AdminOptions): Promise<GraceChange> {
+    const { ShortenGrace } = Commands;
+    const attribution = attributionOf('shortenGrace', options);
+    const fields = { ...attribution, graceMs: checkInteger('graceMs', graceMs, 0) };
+    const reply = await sendAdmin(this.#dependencies, ShortenGrace, fields, options).catch(
+      (error) => explainUnknown(error, ShortenGrace),
+    );
+    return { ...changeOf(reply), graceMsLeft: numberAt(reply.fields, 1) };
+  }
+
   async #reportRefusal(
     name: string,
     report: RefusalReport,
@@ -277,6 +303,14 @@ export function sendAdmin<Row extends CommandRow>(
     isLogged: true,
     isOwnRequest: options?.requestId === undefined,
   }).result;
+}
+
+/** A node of an earlier version takes an operation that it does not know for a malformed one. */
+export function explainUnknown(error: unknown, { name, level }: CommandRow): never {
+  if (!isBadRequest(error) || error.details.field !== 'command') throw error;
+  const needs = `${name} needs feature level ${Math.max(level, FEATURE_LEVEL_ACCESS)}`;
+  const message = `${needs}; the node runs a version that does not know it`;
+  throw new HoldfastError(ErrorCode.UnsupportedVersion, { message });
 }
 
 /** The actor and the reason. Throws BAD_REQUEST `actor` or `reason`. */

@@ -30,6 +30,7 @@ export type {
   DisableTarget,
   ForcedRelease,
   ForceTarget,
+  GraceChange,
   RefusalReport,
 } from './admin.js';
 export type { CallOptions } from './call-options.js';

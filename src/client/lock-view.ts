@@ -60,6 +60,8 @@ export interface LockView extends LockSummary {
   readonly queue: readonly WaiterView[];
   /** The oldest rule that disables it; null: acquires are taken. */
   readonly disabled: DisabledView | null;
+  /** Present only after a restore: nothing is granted for this long, ms. */
+  readonly graceMsLeft?: number;
   /** Revision of the state that was read. */
   readonly stateRevision: number;
   /** Stale reads: ms since the node last learnt what is committed. null: linearizable. */
@@ -149,12 +151,13 @@ function disabledAt(fields: readonly unknown[], index: number): DisabledView | n
 
 const UNKNOWN_LOCK = { revision: 0, holder: null, waiters: 0, fencing: 'required', queue: [] };
 
-/** Reads the answer to get: a row with its queue or nil, revision, applied index, age, rule. */
+/** Reads the answer to get: a row or nil, revision, applied index, age, rule, grants_from. */
 export function lockViewOf(name: string, reply: Reply): LockView {
   const { fields, clusterTimeMs } = reply;
   const stateRevision = numberAt(fields, 1);
   const ageMs = fields[3] === null ? null : numberAt(fields, 3);
-  const rest = { stateRevision, ageMs, disabled: disabledAt(fields, 4) };
+  const grace = fields[5] == null ? null : { graceMsLeft: numberAt(fields, 5) - clusterTimeMs };
+  const rest = { stateRevision, ageMs, disabled: disabledAt(fields, 4), ...grace };
   if (fields[0] === null) return { ...UNKNOWN_LOCK, name, clusterTimeMs, ...rest };
   const row = listAt(fields, 0);
   const queue = listAt(row, 5);

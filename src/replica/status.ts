@@ -92,6 +92,7 @@ function readCounters(state: ReplicaState): { [name: string]: number } {
     pending_reads: state.reads.count,
     disk_low: state.freeSpace.isLow ? 1 : 0,
     disks_short: state.freeSpace.isShort ? 1 : 0,
+    grace_ms_left: Math.max(0, machine.grantsFrom - machine.now),
     snapshot_index: state.compaction.snapshotIndex,
     log_base_index: raft.baseIndex,
   };

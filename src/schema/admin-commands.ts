@@ -99,6 +99,21 @@ export const ADMIN_COMMANDS = {
     replyFields: [revisionField('the revision of the event')],
     http: { method: 'POST', path: '/v1/admin/refusals', answer: 'AdminChange' },
   },
+  ShortenGrace: {
+    ...ADMIN,
+    number: 47,
+    level: 5,
+    verb: 'expire',
+    meaning:
+      'Shortens or ends the grace period of a restore. It never lengthens or starts one. Holders ' +
+      'from before the restore may still believe that they hold their locks.',
+    fields: [needed('grace_ms', 'uint', 'the most that may be left; 0 ends it'), ...ATTRIBUTION],
+    replyFields: [
+      revisionField('the revision of the change; 0 when no more than that was left'),
+      needed('grace_ms_left', 'uint', 'what is left of the grace period', { from: 'ttlMs' }),
+    ],
+    http: { method: 'POST', path: '/v1/admin/shorten-grace', answer: 'GraceChange' },
+  },
   ChangeMembers: {
     number: 61,
     verb: 'members',

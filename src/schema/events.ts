@@ -54,6 +54,11 @@ const EVENTS = {
   Settings: { number: 12, meaning: 'A setting or a quota was changed.' },
   Read: { number: 13, meaning: 'A principal made a privileged read.' },
   Restored: { number: 16, meaning: 'The state was restored, and the revision was bumped.' },
+  Grace: {
+    number: 17,
+    meaning: 'An operator shortened the grace period of a restore.',
+    place: needed('grace_ms_left', 'uint', 'what was left of it afterwards'),
+  },
 } as const satisfies Record<string, EventDeclaration>;
 
 export const EventKind = numbersOf(EVENTS);

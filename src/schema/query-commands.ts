@@ -62,6 +62,11 @@ const LOCK = optional(
   'array',
   'a lock row with its queue; nil when the lock has no record',
 );
+const GRANTS_FROM = optional(
+  'grants_from',
+  'uint',
+  'after a restore: cluster time of the first possible grant',
+);
 const DISABLED = optional('disabled', 'array', 'the rule that disables the lock, if there is one');
 const NEXT_CURSOR = optional('next_cursor', 'text', 'nil on the last page');
 const LEADER_ID = needed('leader_id', 'uint', 'the leader that the node knows; 0 for none');
@@ -135,7 +140,7 @@ export const QUERY_COMMANDS = {
       STALE,
       optional('at_least_revision', 'uint', 'wait until the answer includes this revision'),
     ],
-    replyFields: [LOCK, ...READ_POINT, AGE, DISABLED],
+    replyFields: [LOCK, ...READ_POINT, AGE, DISABLED, GRANTS_FROM],
     http: { method: 'GET', path: '/v1/locks/{name}', answer: 'Lock' },
   },
   List: {
@@ -280,7 +285,7 @@ export const QUERY_COMMANDS = {
       ...READ_POINT,
       DISABLED,
       optional('said', 'array', 'rows of [revision, command, actor, asked_by, reason]'),
-      optional('grants_from', 'uint', 'after a restore: cluster time of the first possible grant'),
+      GRANTS_FROM,
     ],
     http: { method: 'GET', path: '/v1/locks/{name}/explain', answer: 'Explanation' },
   },

@@ -34,7 +34,7 @@ const ROWS = {
   status: { scope: 'cluster', meaning: 'read status, settings and scrub results' },
   metrics: { scope: 'cluster', meaning: 'scrape /metrics' },
   inventory: { ...PRIVILEGED, meaning: 'list sessions, waits, connections and watches' },
-  expire: { ...PRIVILEGED, meaning: 'end any session' },
+  expire: { ...PRIVILEGED, meaning: 'end any session; shorten the grace period of a restore' },
   members: { ...OPERATES, meaning: 'change the membership; transfer leadership' },
   scrub: { ...OPERATES, meaning: 'start a scrub; repair the history' },
   backup: {

@@ -250,6 +250,11 @@ function outsideFamilies(status: Summary, readings: NodeReadings): Family[] {
         return { labels: { peer: String(nodeId) }, value: ms / MS_PER_S };
       }),
     ),
+    gauge(
+      'holdfast_restore_grace_seconds',
+      'Time for which nothing is granted after a restore; 0 outside a grace period.',
+      (status.counters['grace_ms_left'] ?? 0) / MS_PER_S,
+    ),
     gauge('holdfast_feature_level', 'Feature level in force.', status.featureLevel),
     gaugeOf(
       'holdfast_member_feature_level',

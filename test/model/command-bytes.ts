@@ -117,6 +117,7 @@ function fillNumbers(target: Command, command: ModelCommand): void {
   target.token = command.token ?? -1;
   target.mark = command.mark ?? -1;
   target.refusals = command.refusals ?? -1;
+  target.graceMs = command.graceMs ?? -1;
   target.isPrefix = command.isPrefix ?? false;
   target.numbers = Float64Array.from(command.numbers ?? []);
   target.numbersCount = target.numbers.length;

@@ -68,7 +68,7 @@ export class Comparison {
   /** What was applied so far. */
   readonly entries: PlainEntry[] = [];
   private readonly history: LogHistory;
-  private readonly invariants = new InvariantChecker();
+  private invariants = new InvariantChecker();
   private readonly kind: LogKind;
   private now: number;
 
@@ -78,6 +78,17 @@ export class Comparison {
     this.now = startMs;
     this.naive = new NaiveMachine(settings);
     this.production = new ProductionMachine(settings);
+  }
+
+  /** Makes both machines, which must be empty, those of a restored cluster. */
+  restore(graceMs: number): void {
+    const { naive, production } = this;
+    production.apply(this.now, []);
+    production.restore({ unixSeconds: 0, ageSeconds: 0, revisionFloor: 0, graceMs });
+    naive.revision = 2 ** 40;
+    naive.sharedFloor = naive.revision;
+    naive.grantsFrom = this.now + graceMs;
+    this.invariants = new InvariantChecker(naive.revision, naive.grantsFrom);
   }
 
   /** The whole log so far, for a report. */
@@ -146,7 +157,7 @@ export class Comparison {
       demandSame(machine.settings, this.naive.settings, 'settings');
       checkUsage(machine);
     }
-    this.invariants.check(step);
+    this.invariants.check(step, this.now);
     for (const { kind, token } of step.events) {
       if (kind === EventKind.Granted) this.history.tokens.push(token);
     }

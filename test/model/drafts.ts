@@ -59,7 +59,8 @@ const OPERATIONS = [
   { op: 'expireSession', weight: 2 },
   { op: 'reportRefusal', weight: 2 },
 ] as const;
-type Operation = (typeof OPERATIONS)[number]['op'];
+/** `shortenGrace` is put only into the logs of a restored cluster. */
+type Operation = (typeof OPERATIONS)[number]['op'] | 'shortenGrace';
 
 /** One command as picks. Numbers named `back` count from the newest. */
 export interface Draft {

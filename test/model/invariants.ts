@@ -20,7 +20,6 @@ function demand(holds: boolean, rule: string, event: ModelEvent): void {
 
 /** Follows one log; `check` throws at the first entry that breaks an invariant. */
 export class InvariantChecker {
-  private revision = 0;
   private token = 0;
   /** Token of the holder of each held lock. */
   private readonly holders = new Map<string, number>();
@@ -29,8 +28,17 @@ export class InvariantChecker {
   /** Names and prefixes that are disabled. */
   private readonly rules = new Set<string>();
 
+  /** The stamp of the entry that is checked. */
+  private now = 0;
+
+  constructor(
+    private revision = 0,
+    private grantsFrom = 0,
+  ) {}
+
   /** Checks the events of the next entry against all before. */
-  check(step: ModelStep): void {
+  check(step: ModelStep, now = 0): void {
+    this.now = now;
     for (const event of step.events) {
       demand(event.revision === this.revision + 1, 'revisions are consecutive', event);
       this.revision = event.revision;
@@ -49,6 +57,7 @@ export class InvariantChecker {
     this.queues.set(name, queue);
     switch (event.kind) {
       case EventKind.Granted:
+        demand(this.now >= this.grantsFrom, 'I2: nothing is granted in the grace period', event);
         demand(!this.holders.has(name), 'I1: one lease at a time', event);
         // Who was in the queue is granted, whatever is disabled; nobody else is.
         demand(event.place > 0 || !this.isDisabled(name), 'a disabled name takes nobody', event);
@@ -64,7 +73,11 @@ export class InvariantChecker {
         this.holders.delete(name);
         break;
       case EventKind.Queued:
-        demand(this.holders.has(name) || queue.length > 0, 'nobody queues for a free lock', event);
+        demand(
+          this.holders.has(name) || queue.length > 0 || this.now < this.grantsFrom,
+          'nobody queues for a free lock',
+          event,
+        );
         demand(!this.isDisabled(name), 'nobody queues for a disabled name', event);
         demand(event.place === event.revision, 'a place is the revision of its Queued', event);
         queue.push(event.place);
@@ -85,6 +98,10 @@ export class InvariantChecker {
       case EventKind.Settings:
         // Only a reader of every lock may see them.
         demand(name === '' && event.cause === 0, 'a change of access has no name', event);
+        break;
+      case EventKind.Grace:
+        demand(this.now + event.place < this.grantsFrom, 'a grace period only shrinks', event);
+        this.grantsFrom = this.now + event.place;
         break;
       case EventKind.Read:
         demand(event.cause === 0, 'a read was not refused', event);

@@ -76,6 +76,8 @@ export interface ModelCommand {
   readonly refusals?: number | undefined;
   /** ExpireSession: the session to end, by its number. */
   readonly targetSession?: number | undefined;
+  /** ShortenGrace: the most that may be left. */
+  readonly graceMs?: number | undefined;
   /** ChangeMembers: the node that it is about, and what becomes of it. */
   readonly memberId?: number | undefined;
   readonly action?: number | undefined;

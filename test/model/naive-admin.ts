@@ -45,6 +45,8 @@ function execute(machine: NaiveMachine, command: ModelCommand): Fields {
       return expireSession(machine, command);
     case CommandKind.ReportRefusal:
       return reportRefusal(machine, command);
+    case CommandKind.ShortenGrace:
+      return shortenGrace(machine, command);
     default:
       return changeAccess(machine, command);
   }
@@ -130,4 +132,18 @@ function reportRefusal(machine: NaiveMachine, command: ModelCommand): Fields {
   const cause = OutcomeCode.StaleToken;
   const about = { token, place, cause };
   return { revision: machine.emit(EventKind.Fenced, { name, principal }, about) };
+}
+
+function shortenGrace(machine: NaiveMachine, command: ModelCommand): Fields {
+  const { principal, graceMs = 0 } = command;
+  const wanted = machine.now === 0 && graceMs === 0 ? 1 : graceMs;
+  const left = Math.max(0, machine.grantsFrom - machine.now);
+  if (wanted >= left) {
+    machine.note(left === 0 ? 'no grace to shorten' : 'grace is not lengthened');
+    return { ttlMs: left };
+  }
+  machine.note(wanted === 0 ? 'grace ended' : 'grace shortened');
+  machine.grantsFrom = machine.now + wanted;
+  const revision = machine.emit(EventKind.Grace, { name: '', principal }, { place: wanted });
+  return { revision, ttlMs: wanted };
 }

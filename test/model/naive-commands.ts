@@ -188,7 +188,7 @@ function acquire(machine: NaiveMachine, command: ModelCommand, request: RequestR
     return { code: OutcomeCode.Conflict, revision: lastRevision };
   }
   const ahead = machine.waitersOf(name).length;
-  if (machine.holderOf(name) === undefined && ahead === 0) {
+  if (machine.holderOf(name) === undefined && ahead === 0 && !machine.isInGrace) {
     return machine.grantedOutcome(machine.grant({ name, principal, session, ttlMs, metadata }));
   }
   if (waitMs === 0) return busy(machine, name);
@@ -209,7 +209,7 @@ function noteRule(machine: NaiveMachine, name: string, rule: DisabledRule): void
 
 function busy(machine: NaiveMachine, name: string): Fields {
   const holder = machine.holderOf(name);
-  if (holder === undefined) return { code: OutcomeCode.LockBusy };
+  if (holder === undefined) return { code: OutcomeCode.LockBusy, deadline: machine.grantsFrom };
   return {
     code: OutcomeCode.LockBusy,
     token: holder.token,

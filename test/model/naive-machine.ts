@@ -47,6 +47,8 @@ export class NaiveMachine {
   featureLevel = 1;
   /** F: the last revision that deleted idle locks share. */
   sharedFloor = 0;
+  /** After a restore nothing is granted before this time. */
+  grantsFrom = 0;
   locks: LockRecord[] = [];
   leases: LeaseRecord[] = [];
   waits: WaitRecord[] = [];
@@ -116,6 +118,10 @@ export class NaiveMachine {
 
   // Finding.
 
+  get isInGrace(): boolean {
+    return this.now < this.grantsFrom;
+  }
+
   holderOf(name: string): LeaseRecord | undefined {
     return this.leases.find((lease) => lease.name === name);
   }
@@ -166,7 +172,7 @@ export class NaiveMachine {
   private lockOf(name: string): LockRecord {
     let lock = this.locks.find((other) => other.name === name);
     if (lock === undefined) {
-      lock = { name, lastRevision: 0 };
+      lock = { name, lastRevision: this.sharedFloor };
       this.locks.push(lock);
     }
     return lock;
@@ -191,6 +197,7 @@ export class NaiveMachine {
   /** Puts a wait at the end of the queue of `name`. */
   enqueue(wait: Omit<WaitRecord, 'place' | 'queued' | 'lapse'>): WaitRecord {
     const place = this.emit(EventKind.Queued, wait, { place: this.revision + 1 });
+    this.lockOf(wait.name);
     const lapse = this.now + this.settings.implicitLapseMs;
     const queued = { ...wait, place, queued: this.now, lapse };
     this.waits.push(queued);
@@ -314,7 +321,9 @@ export class NaiveMachine {
       this.note('settled waiter');
       this.leaveDead(wait);
     }
-    if (this.holderOf(name) === undefined) this.handOver(name);
+    if (this.holderOf(name) !== undefined || this.isInGrace) return;
+    if (this.reservedNames().includes(name) && holder === undefined) this.note('settled reserved');
+    this.handOver(name);
   }
 
   expireSessionIfDue(session: SessionRecord): void {
@@ -398,8 +407,17 @@ export class NaiveMachine {
       .filter((wait) => this.isWaitDead(wait))
       .sort((a, b) => waitDeadline(a) - waitDeadline(b) || a.place - b.place);
     for (const wait of this.bounded('wait', waits)) this.leaveDead(wait);
+    const reserved = this.isInGrace ? [] : this.reservedNames();
+    for (const name of this.bounded('reserved lock', reserved)) this.handOver(name);
     this.sweepSessions();
     this.sweepResults();
+  }
+
+  /** Free locks with waiters, in the order of their first waiters. Only a restore leaves any. */
+  private reservedNames(): string[] {
+    if (this.grantsFrom === 0) return [];
+    const waits = this.waits.filter(({ name }) => this.holderOf(name) === undefined);
+    return [...new Set(waits.sort((a, b) => a.place - b.place).map(({ name }) => name))];
   }
 
   private sweepSessions(): void {

@@ -22,7 +22,7 @@ function parametersOf(command: ModelCommand): string {
   const first = [kind, session, name, ttlMs, waitMs, mode, permits, capacity, expectedRevision];
   const last = [owner, metadata, notAfter, lockDelayMs, holdMsMax, lease, target];
   const { isPrefix = false, token, mark, refusals, targetSession } = command;
-  const admin = [isPrefix, token, mark, refusals, targetSession, command.access];
+  const admin = [isPrefix, token, mark, refusals, targetSession, command.access, command.graceMs];
   return JSON.stringify(
     [...first, ...last, ...admin].map((value) => (value === undefined ? null : [value])),
   );

@@ -33,6 +33,9 @@ export const RELEASED_COMMIT = '37d15af9ef5a14175ce05637d5fdb9c2a647f92e';
 /** The last commit without feature level 4. */
 export const LEVEL_3_COMMIT = '92a3421732463a542c7c08f0be2d86fbd3a0c672';
 
+/** A commit that knows feature level 4, but not 5. */
+export const LEVEL_4_COMMIT = 'e650fc3edf55e3a906b9254cf484ca44867f4ac9';
+
 /** The slice of a tap test that is needed here. */
 interface Declarer {
   test(name: string, extra: object, run: (t: Test) => Promise<void>): unknown;

@@ -104,6 +104,10 @@ export function expireSessionOf(draft: Draft, picks: AdminPicks): ModelCommand {
   };
 }
 
+export function shortenGraceOf(draft: Draft, picks: AdminPicks): ModelCommand {
+  return { kind: CommandKind.ShortenGrace, ...headOf(draft, picks), graceMs: draft.waitMs ?? 0 };
+}
+
 export function reportRefusalOf(
   machine: NaiveMachine,
   draft: Draft,

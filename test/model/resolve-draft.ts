@@ -19,6 +19,7 @@ import {
   expireSessionOf,
   forceReleaseOf,
   reportRefusalOf,
+  shortenGraceOf,
 } from './resolve-admin.js';
 
 /** What a log has done so far, as far as later drafts refer to it. */
@@ -372,6 +373,8 @@ export function resolveDraft(
       return enableOf(machine, draft, { lease, session, id });
     case 'expireSession':
       return expireSessionOf(draft, { lease, session, id });
+    case 'shortenGrace':
+      return shortenGraceOf(draft, { lease, session, id });
     case 'reportRefusal':
       return reportRefusalOf(machine, draft, { lease, session, id });
     default:

@@ -23,7 +23,7 @@ import { holdfastCommand, PLACEHOLDER } from '../../views/shell-quote.js';
 import { decodeText } from '../../wire/msgpack/utf8.js';
 import { ATTRIBUTION_OPTIONS, readAttribution } from '../attribution.js';
 
-const ADMIN_OPTIONS: readonly OptionSpec[] = [
+export const ADMIN_OPTIONS: readonly OptionSpec[] = [
   ...ATTRIBUTION_OPTIONS,
   {
     name: 'request',
@@ -49,7 +49,7 @@ function readAdminOptions(input: CommandInput, deadlineMs: number): AdminOptions
   };
 }
 
-async function atLeader<T>(
+export async function atLeader<T>(
   input: CommandInput,
   work: (client: Client, adminOptions: AdminOptions) => Promise<T>,
 ): Promise<T> {

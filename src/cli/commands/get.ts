@@ -22,6 +22,7 @@ import { explainField } from '../../ops/terminal/error-hints.js';
 import { ExitCode } from '../../ops/terminal/exit-codes.js';
 import { formatTable } from '../../ops/terminal/output.js';
 import { decodeText } from '../../wire/msgpack/utf8.js';
+import { describeGrace } from '../grace-text.js';
 
 const STALE_OPTION: OptionSpec = {
   name: 'stale',
@@ -130,6 +131,7 @@ export function lockLines(lock: LockView): string[] {
     lines.push(waiterLine(at + 1, place, metadataText(metadata)));
   }
   if (lock.disabled !== null) lines.push(disabledLine(lock.disabled));
+  if (lock.graceMsLeft !== undefined) lines.push(`grace     ${describeGrace(lock.graceMsLeft)}`);
   if (lock.revision > 0) lines.push(`revision  ${lock.revision}`);
   if (lock.ageMs !== null)
     lines.push(`age       ${formatDuration(lock.ageMs)}, by this node alone`);
@@ -151,6 +153,7 @@ async function get(input: CommandInput): Promise<number> {
     ...summaryJson(lock),
     queue: lock.queue.map((waiter, at) => waiterJson(waiter, at, lock.clusterTimeMs)),
     disabled: disabledJson(lock.disabled),
+    ...(lock.graceMsLeft !== undefined && { grace_ms_left: lock.graceMsLeft }),
     state_revision: lock.stateRevision,
     age_ms: lock.ageMs,
   };

@@ -19,6 +19,7 @@ import { endAbruptly } from '../../ops/terminal/shutdown.js';
 import { OptionError } from '../../server/option-error.js';
 import { formatEndpoint } from '../../wire/client/transport.js';
 import { decodeText } from '../../wire/msgpack/utf8.js';
+import { describeGrace } from '../grace-text.js';
 import { type CommandLease, runUnderLock } from '../lock/lock-run.js';
 import { readProcess } from '../watchdog/process-table.js';
 
@@ -68,11 +69,12 @@ function describeHolder(token: number, metadata: Uint8Array | null): string {
   return text === '' ? `with token ${token}` : `by ${JSON.stringify(text)} with token ${token}`;
 }
 
-/** Describes the current holder; '' if the lock is free or the lookup fails. */
-async function lookUpHolder(client: Client, name: string): Promise<string> {
+/** A clause on the holder or the grace period; '' if there is none or the lookup fails. */
+async function lookUpObstacle(client: Client, name: string): Promise<string> {
   try {
-    const { holder } = await client.get(name, { deadlineMs: ASK_MS_MAX });
-    return holder === null ? '' : describeHolder(holder.token, holder.metadata);
+    const { holder, graceMsLeft } = await client.get(name, { deadlineMs: ASK_MS_MAX });
+    if (graceMsLeft !== undefined) return `: ${describeGrace(graceMsLeft)}`;
+    return holder === null ? '' : `, held ${describeHolder(holder.token, holder.metadata)}`;
   } catch {
     return ''; // The holder is only needed for a note.
   }
@@ -82,8 +84,8 @@ async function lookUpHolder(client: Client, name: string): Promise<string> {
 function scheduleWaitNote(client: Client, lock: LockArguments, output: Output): () => void {
   let isOver = false;
   const printNote = async (): Promise<void> => {
-    const who = await lookUpHolder(client, lock.name);
-    if (!isOver) output.note(`waiting for ${lock.name}${who === '' ? '' : `, held ${who}`}`);
+    const obstacle = await lookUpObstacle(client, lock.name);
+    if (!isOver) output.note(`waiting for ${lock.name}${obstacle}`);
   };
   const timer = setTimeout(() => void printNote(), WAIT_NOTE_MS);
   return () => {
@@ -106,10 +108,12 @@ async function explain(
     const left = formatDuration(holder.endsInMs);
     return reworded(error, `${name} is held ${who}; its lease ends in ${left} unless renewed`);
   }
+  if (error.code === 'LOCK_BUSY' && holder !== undefined && holder.endsInMs > 0) {
+    return reworded(error, `${name} is not available: ${describeGrace(holder.endsInMs)}`);
+  }
   if (error.code === 'WAIT_TIMEOUT' && client !== null) {
-    const who = await lookUpHolder(client, name);
-    const held = who === '' ? '' : `, held ${who}`;
-    return reworded(error, `${name} was not free within ${waitText}${held}; give a longer --wait`);
+    const why = await lookUpObstacle(client, name);
+    return reworded(error, `${name} was not free within ${waitText}${why}; give a longer --wait`);
   }
   return explainField(error, {
     ttl_ms: { option: '--ttl', text: ttlText, range: ['leaseTtlMsLeast', 'leaseTtlMsGreatest'] },

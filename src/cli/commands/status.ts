@@ -25,6 +25,7 @@ import { formatTable } from '../../ops/terminal/output.js';
 import { Commands } from '../../schema/commands.js';
 import { operationOf } from '../../wire/client/encode.js';
 import { type Endpoint, formatEndpoint } from '../../wire/client/transport.js';
+import { describeGrace, SHORTEN_GRACE_HINT } from '../grace-text.js';
 import { withLocalDefaults } from '../local-defaults.js';
 
 interface Row {
@@ -265,13 +266,18 @@ async function run(input: CommandInput): Promise<number> {
     lines.push(...[explainLevel(serving)].filter((sentence) => sentence !== ''));
   else if (leader === 0) lines.push(explainLeaderless(statuses));
   else lines.push(`node ${leader} leads and serves, as a read at a follower confirms`);
+  const graceMsLeft = (serving ?? statuses[0])?.counters['grace_ms_left'] ?? 0;
+  if (graceMsLeft > 0) lines.push(`${describeGrace(graceMsLeft)}; ${SHORTEN_GRACE_HINT}`);
   lines.push(...tlsAdvice(rows), ...explainDisks(statuses), ...statuses.flatMap(warningLines));
   if (disagreeing.length > 0) {
     lines.push(`nodes ${disagreeing.join(' and ')} applied the same entries and disagree`);
   }
   const clusterId = options.cluster.id ?? null;
   const nodes = rows.map(nodeJson);
-  input.output.result({ cluster_id: clusterId, leader, disagreeing, nodes }, lines);
+  input.output.result(
+    { cluster_id: clusterId, leader, grace_ms_left: graceMsLeft, disagreeing, nodes },
+    lines,
+  );
   if (disagreeing.length > 0) return ExitCode.Refused;
   return leader === 0 ? ExitCode.Unavailable : ExitCode.Ok;
 }

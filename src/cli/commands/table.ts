@@ -1,6 +1,7 @@
 /** All commands, in the order of the help and of docs/reference/cli.md. */
 import type { CommandSpec } from '../../ops/terminal/command.js';
 import { adminCommands } from './admin.js';
+import { shortenGraceCommand } from './admin-grace.js';
 import { adminListCommand } from './admin-ls.js';
 import { auditCommands } from './audit.js';
 import { authCommands } from './auth.js';
@@ -51,6 +52,7 @@ export const COMMANDS: readonly CommandSpec[] = [
   ...sessionCommands,
   adminListCommand,
   ...adminCommands,
+  shortenGraceCommand,
   ...authCommands,
   ...quotaCommands,
   ...settingsCommands,

@@ -5,12 +5,18 @@ import { ACCESS_NAME_BYTES_MAX } from '../../limits.js';
 import type { CommandRow } from '../../schema/define.js';
 import type { Json } from '../../views/event-json.js';
 import { type Arguments, operationOf } from '../../wire/client/encode.js';
-import { type AdminChange, type AdminOptions, attributionOf, sendAdmin } from '../admin.js';
+import {
+  type AdminChange,
+  type AdminOptions,
+  attributionOf,
+  explainUnknown,
+  sendAdmin,
+} from '../admin.js';
 import { arrayOf, checkOptions, shown } from '../arguments.js';
 import { CALL_OPTIONS, type CallOptions, checkDeadline } from '../call-options.js';
 import { numberAt } from '../connection/reply.js';
 import type { ClientDependencies } from '../dependencies.js';
-import { badRequest, ErrorCode, HoldfastError, isBadRequest } from '../errors.js';
+import { badRequest } from '../errors.js';
 import { checkLine } from '../options.js';
 
 /** The form of the tokens that createToken makes. */
@@ -44,13 +50,6 @@ export function rowsOf(value: unknown): Json[] {
 
 export function textOrNull(value: unknown): string | null {
   return typeof value === 'string' ? value : null;
-}
-
-/** A node of an earlier version takes an operation that it does not know for a malformed one. */
-function explainUnknown(error: unknown, { name }: CommandRow): never {
-  if (!isBadRequest(error) || error.details.field !== 'command') throw error;
-  const message = `${name} needs feature level 4; the node runs a version that does not know it`;
-  throw new HoldfastError(ErrorCode.UnsupportedVersion, { message });
 }
 
 export class AccessRequests {

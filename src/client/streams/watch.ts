@@ -48,7 +48,9 @@ export type EventType =
   /** `principal` made a privileged read. `name` is the prefix that it asked for, or empty. */
   | 'read'
   /** The cluster was restored from a backup, which ends every lease. `name` is empty. */
-  | 'restored';
+  | 'restored'
+  /** An operator shortened the grace period of a restore. `place` is what is left, ms. */
+  | 'grace';
 
 /** One committed event. */
 export interface LockEvent {
@@ -61,7 +63,7 @@ export interface LockEvent {
   /**
    * queued, left, and granted after a wait: the waiter's place in the queue. disabled, enabled: 1
    * when `name` is a prefix. fenced: the newest token that the resource had seen. members: the node
-   * id. Otherwise 0.
+   * id. grace: the ms that are left. Otherwise 0.
    */
   readonly place: number;
   /**

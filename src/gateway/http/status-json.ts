@@ -29,6 +29,7 @@ export function statusJson(status: StatusReply, zones: ZoneSource, clusterId: st
     cluster_time: status.clusterTime,
     digest: { value: status.digest, index: status.appliedIndex },
     feature_level: status.featureLevel,
+    grace_ms_left: status.counters['grace_ms_left'] ?? 0,
     members,
     zone_majority: zones.majority,
     ...status.transport,

@@ -63,6 +63,8 @@ function whatOf({ type, token, place, cause }: ShownEvent): string {
       return 'a privileged read';
     case 'restored':
       return 'the cluster was restored: every lease is gone';
+    case 'grace':
+      return `the grace period was ${place === 0 ? 'ended' : `cut to ${formatDuration(place)}`}`;
     default:
       return type;
   }

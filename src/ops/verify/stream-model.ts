@@ -33,7 +33,7 @@ export interface StreamFaults {
 /** Event types that change no lock's state. */
 const INFORMATIONAL: ReadonlySet<unknown> = new Set([
   ...['refused', 'fenced', 'expelled', 'members'],
-  ...['access', 'settings', 'read'],
+  ...['access', 'settings', 'read', 'grace'],
 ]);
 
 /** A lock's live state, as read from a node. */

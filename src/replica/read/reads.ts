@@ -160,7 +160,8 @@ function answerGet(state: ReplicaState, read: PendingRead): void {
   const lock = state.machine.get(name, 0, name.length, GET_WAITERS_MAX);
   const rule = state.machine.readRule(name, 0, name.length);
   if (lock === null) state.counters.names_missed += 1;
-  encodeLock(connection.beginItem(), correlation, lock, readPoint(state, query.stale), rule);
+  const point = readPoint(state, query.stale);
+  encodeLock(connection.beginItem(), correlation, lock, point, rule, state.machine.grantsFrom);
   finishReply(state, connection);
 }
 

@@ -20,7 +20,7 @@ export const EXPLAIN_CAUSES = {
   held: 'somebody holds it',
   held_in_session: 'somebody holds it in a session',
   overdue: 'its lease has run out and will be ended by the next command or sweep',
-  grace: 'the cluster was restored a moment ago, and nothing is granted yet',
+  grace: 'the cluster was restored, and grants nothing until its grace period ends',
   handing_over: 'it is free with waiters; the next log entry grants it to the first one',
   never_used: 'nobody has ever held it, or its history is no longer retained',
   free: 'nobody holds it; how it became free is no longer in memory',
@@ -298,8 +298,11 @@ function queueSentence(lock: Json, queue: readonly Json[], now: number): string 
 }
 
 /** Describes what would free the lock. */
-function freesOf({ lock, rule, grantsFrom }: Facts, cause: ExplainCause): string {
-  if (grantsFrom > 0) return `cluster time ${grantsFrom}: the first waiter is granted then`;
+function freesOf({ lock, rule, grantsFrom, now }: Facts, cause: ExplainCause): string {
+  if (grantsFrom > 0) {
+    const left = durationOf(grantsFrom - now);
+    return `the end of the grace period in ${left}, or holdfast admin shorten-grace`;
+  }
   const holder = lock?.['holder'] as Json | null | undefined;
   if (holder) {
     const own = cause === 'yours' ? 'your' : 'its';
@@ -315,11 +318,12 @@ function freesOf({ lock, rule, grantsFrom }: Facts, cause: ExplainCause): string
   return 'it is free: an acquire is granted at once';
 }
 
-/** Formats a duration in ms, s or min. */
+/** Formats a duration in ms, s, min, or h and min. */
 export function durationOf(ms: number): string {
   if (ms < MS_PER_S) return `${Math.max(0, ms)} ms`;
   if (ms < 120 * MS_PER_S) return `${(ms / MS_PER_S).toFixed(1)} s`;
-  return `${Math.round(ms / (60 * MS_PER_S))} min`;
+  const minutes = Math.round(ms / (60 * MS_PER_S));
+  return minutes < 120 ? `${minutes} min` : `${Math.floor(minutes / 60)} h ${minutes % 60} min`;
 }
 
 export function capitalized(text: string): string {

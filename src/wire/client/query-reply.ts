@@ -140,9 +140,13 @@ export function encodeLock(
   lock: LockReading | null,
   point: ReadPoint,
   rule: RuleReading | null = null,
+  grantsFrom = 0,
 ): void {
   const row = lock === null ? null : [...lockRow(lock), lock.queue.map(waiterRow)];
-  const fields = [row, ...pointFields(point), ...(rule === null ? [] : [ruleRow(rule)])];
+  const fields = [row, ...pointFields(point)];
+  const isInGrace = grantsFrom > point.clusterTime;
+  if (rule !== null || isInGrace) fields.push(rule === null ? null : ruleRow(rule));
+  if (isInGrace) fields.push(grantsFrom);
   encodeFields(out, correlation, OutcomeCode.Ok, point.clusterTime, fields);
 }
 

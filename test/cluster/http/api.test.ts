@@ -284,6 +284,9 @@ t.test('I6: an operator’s command has one effect, on any node, and says who ho
   t.ok((await client.post(expire, said, key())).json.revision > 0);
   const gone = await client.post(expire, said, key());
   t.match([gone.status, gone.json.error.code], [410, 'SESSION_EXPIRED']);
+  const shorten = `${follower}/v1/admin/shorten-grace`;
+  const noGrace = await client.post(shorten, { ...said, grace_ms: 0 }, key());
+  t.match([noGrace.status, noGrace.json], [200, { revision: 0, grace_ms_left: 0 }]);
   const report = {
     name: 'ops/a',
     fencing_token: token,
@@ -423,6 +426,7 @@ function adminCases(): [number, string, string, string, string, object][] {
     ['name', '/v1/admin/disable', `{${said}}`],
     ['prefix', '/v1/admin/enable', `{${said},"name":"a","prefix":"a"}`],
     ['session_id', '/v1/admin/sessions/12/expire', `{${said}}`],
+    ['grace_ms', '/v1/admin/shorten-grace', `{${said}}`],
     ['refusals', refusals, `{${report}}`],
     ['refusals', refusals, `{${report},"refusals":0}`],
     ['guard', refusals, `{${report},"refusals":1,"guard":"${'g'.repeat(65)}"}`],

@@ -136,14 +136,14 @@ async function upgradeAndBack(t: Test): Promise<void> {
   t.same(await upgrade.levels(), new Array(NODES).fill(1));
   const refused = await upgrade.run(removal);
   t.match(refused.err, /UNSUPPORTED_VERSION.*needs feature level 2.*held by node 2/s);
-  t.match((await upgrade.run(['status'])).out, /feature level 1: 4 waits for node 2/);
+  t.match((await upgrade.run(['status'])).out, /feature level 1: 5 waits for node 2/);
 
   t.comment('back to the older build, on the same folders');
   for (const some of GROUPS) await upgrade.change(some, oldProgram);
 
   t.comment('and forth again: with the last node the level rises');
   for (const some of GROUPS) await upgrade.change(some, NEW_PROGRAM);
-  await waitFor('the level to rise', async () => (await upgrade.levels()).every((at) => at === 4));
+  await waitFor('the level to rise', async () => (await upgrade.levels()).every((at) => at === 5));
   await upgrade.compare();
   const done = await upgrade.run(removal);
   t.match(done.out, /node 77 is no member/, done.err);
@@ -164,7 +164,7 @@ async function upgradeAndBack(t: Test): Promise<void> {
   await cluster.terminate(CANARY);
   cluster.launchOnly(CANARY);
   // By the others, or by itself when its own snapshot is of the new level already.
-  const refusal = /node 2 has feature level 1, wanted at least 4|which this build does not know/;
+  const refusal = /node 2 has feature level 1, wanted at least 5|which this build does not know/;
   await waitFor('words of the refusal', () => refusal.test(cluster.output(CANARY)));
   await cluster.kill(CANARY);
   programs.set(CANARY, NEW_PROGRAM);

@@ -18,7 +18,7 @@ const BY_VERB = {
   status: 'status settings_get scrub',
   metrics: 'metrics',
   inventory: 'inventory sessions waits connections watches',
-  expire: 'expire_session',
+  expire: 'expire_session shorten_grace',
   members: 'transfer member',
   scrub: 'scrub_now repair',
   settings: 'quota_set settings_set quotas',

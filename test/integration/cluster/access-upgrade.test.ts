@@ -15,6 +15,7 @@ import { compiledFile } from '../../repo/paths.js';
 import { hashesOf } from '../../unit/storage/encryption/disk-contents.js';
 
 const LEASE = { ttlMs: 600_000 };
+const UP_TO_4 = ['--feature-level-max', '4'];
 const WHY = { actor: 'test', reason: 'upgrade' };
 
 t.setTimeout(0);
@@ -51,7 +52,7 @@ async function upgrade(t: Test): Promise<void> {
     test: t,
     nodes: 3,
     nodeProgram: (nodeId) => (upgraded.has(nodeId) ? compiledFile('src/cli/main.ts') : oldProgram),
-    nodeArguments: () => NO_LOG_TAIL,
+    nodeArguments: (nodeId) => [...NO_LOG_TAIL, ...(upgraded.has(nodeId) ? UP_TO_4 : [])],
   });
   const restartUpgraded = async (nodeId: number): Promise<void> => {
     t.equal(await cluster.terminate(nodeId), 'status 0');

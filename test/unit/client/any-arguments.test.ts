@@ -57,6 +57,7 @@ const CALLS: Record<string, Record<string, unknown[]>> = {
     disable: [{ name: 'a', prefix: undefined }, SAID],
     enable: [{ prefix: 'a' }, SAID],
     expireSession: [ID, SAID],
+    shortenGrace: [0, SAID],
     reportRefusal: ['a', { token: 1, mark: 2, refusals: 1, guard: 'g' }, CALL],
     sessions: [PAGES],
     waits: [PAGES],

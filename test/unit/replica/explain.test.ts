@@ -565,7 +565,7 @@ t.test('what lasts for less than an entry is named too', async (t) => {
   const grace = { fields: [null, [], null, null, ...rest], clusterTimeMs: 5_000 };
   t.match(explanationOf(grace as unknown as Reply, LOCK), {
     cause: 'grace',
-    frees: /^cluster time 7000: /,
+    frees: /^the end of the grace period in 2\.0 s, or holdfast admin shorten-grace$/,
   });
   t.equal(of([row(null, 0), [], null, null]), 'free');
   t.equal(of([null, [[8, 2, LOCK, 7, 0, 5, 1, 2_000]], null, null]), 'free_forced');

@@ -44,6 +44,7 @@ export const ADMIN_HANDLERS = {
   Enable: once(enable),
   ExpireSession: once(expireSession),
   ReportRefusal: once(reportRefusal),
+  ShortenGrace: once(shortenGrace),
 };
 
 /**
@@ -140,6 +141,23 @@ function reportRefusal(state: MachineState, command: Command, outcome: Outcome):
   event.place = command.mark;
   event.cause = OutcomeCode.StaleToken;
   outcome.revision = event.revision;
+}
+
+/** Moves the end of a restore's grace period forward. The sweep then grants the waiters. */
+function shortenGrace(state: MachineState, command: Command, outcome: Outcome): void {
+  // A grantsFrom of 0 would tell the sweep that no lock is reserved.
+  const grantsFrom = Math.max(1, state.now + command.graceMs);
+  const isShorter = grantsFrom < state.grantsFrom;
+  if (isShorter) state.grantsFrom = grantsFrom;
+  outcome.ttlMs = Math.max(0, state.grantsFrom - state.now);
+  if (!isShorter) return;
+  const event = namedEvent(state, command, EventKind.Grace);
+  event.place = outcome.ttlMs;
+  outcome.revision = event.revision;
+  if (outcome.ttlMs > 0) return;
+  // The reserved locks are overdue now, so lazy expiry must look at every lock again.
+  state.isDrained = false;
+  state.checkedLocks.clear();
 }
 
 /** Emits an event with the command's name, which may be empty and need not belong to a lock. */

@@ -11,7 +11,8 @@ export function reserveLock(state: MachineState, lock: number): void {
   const first = state.locks.firstWait(lock);
   assert(first !== NONE, 'a reserved lock has a waiter');
   assert(state.locks.holder[lock] === NONE, 'a reserved lock has no holder');
-  state.reserved.push(lock, state.grantsFrom, state.waits.place[first] as number);
+  // Only the ticket orders them: the end of the grace period may move while they wait.
+  state.reserved.push(lock, 0, state.waits.place[first] as number);
 }
 
 /** After a waiter has left, reserves the lock for the next one or marks it idle. */

@@ -33,6 +33,7 @@ export const STATUS = object({
   cluster_time: TIME,
   digest: object({ value: TEXT, index: COUNT }),
   feature_level: COUNT,
+  grace_ms_left: { ...COUNT, description: 'after a restore: nothing is granted for this long' },
   members: { type: 'array', items: MEMBER },
   zone_majority: nullable(TEXT),
   tls: { enum: ['off', 'optional', 'required'] },

@@ -84,9 +84,10 @@ const STRUCTURED: Properties = {
       ...ROW,
       queue: { type: 'array', items: ref('Waiter') },
       disabled: nullable(ref('Rule')),
+      grace_ms_left: { ...COUNT, description: 'after a restore: nothing is granted for this long' },
       ...READ_POINT,
     },
-    ['age_ms'],
+    ['age_ms', 'grace_ms_left'],
   ),
   Rule: RULE,
   LockPage: object(

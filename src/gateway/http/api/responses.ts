@@ -92,7 +92,9 @@ function readPointOf(reply: Reply, at: number): Json {
 
 function lockOf(reply: Reply, asked: Asked): Json {
   const row = reply.fields[0];
-  const point = readPointOf(reply, 1);
+  const grantsFrom = countAt(reply.fields, 5);
+  const grace = grantsFrom === 0 ? null : { grace_ms_left: grantsFrom - reply.clusterTimeMs };
+  const point = { ...grace, ...readPointOf(reply, 1) };
   const lock = lockJson(Array.isArray(row) ? row : null, reply.clusterTimeMs);
   const disabled = ruleJson(reply.fields[4]);
   if (lock === null) {

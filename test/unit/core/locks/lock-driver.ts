@@ -89,6 +89,10 @@ export function expireSession(targetSession: number, id: string): ModelCommand {
   return command(CommandKind.ExpireSession, { targetSession, request: free(id), ...SAID });
 }
 
+export function shortenGrace(graceMs: number, id: string): ModelCommand {
+  return command(CommandKind.ShortenGrace, { graceMs, request: free(id), ...SAID });
+}
+
 /** A guard that had seen `mark` refused `token`. */
 export function reportRefusal(
   name: string,

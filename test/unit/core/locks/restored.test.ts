@@ -26,6 +26,7 @@ import {
   open,
   release,
   renew,
+  shortenGrace,
 } from './lock-driver.js';
 
 const GRACE_MS = 5_000;
@@ -232,6 +233,48 @@ t.test('snapshots in the grace go on as the machine that wrote them', async (t) 
   }
   t.equal(broken.machine.digest(), straight.machine.digest());
   t.equal(straight.machine.grantsFrom, 0, 'the grace has passed on the way');
+});
+
+t.test('the grace can only be shortened, once for a request id', async (t) => {
+  const { log } = oldLog();
+  const unchanged = (graceMs: number, id: string, ttlMs: number): void => {
+    const step = log.after(0, shortenGrace(graceMs, id));
+    t.match(step.outcomes[0], { code: OutcomeCode.Ok, revision: 0, ttlMs }, id);
+    t.strictSame(step.events, []);
+  };
+  unchanged(1_000, 'before a restore', 0);
+  restore(log);
+  unchanged(GRACE_MS, 'the same', GRACE_MS);
+  unchanged(Number.MAX_SAFE_INTEGER, 'longer', GRACE_MS);
+  const step = log.after(0, shortenGrace(1_000, 'cut'));
+  matchExactly(t, step.events, [{ kind: EventKind.Grace, name: '', place: 1_000 }]);
+  const cut = { code: OutcomeCode.Ok, revision: step.events[0]?.revision, ttlMs: 1_000 };
+  t.match(step.outcomes[0], cut);
+  t.match(log.answer(999, shortenGrace(1_000, 'cut')), { ...cut, replay: true });
+  t.equal(log.answer(0, shortenGrace(0, 'cut')).code, OutcomeCode.RequestMismatch);
+  t.equal(log.answer(0, acquire('a', 'early')).code, OutcomeCode.LockBusy);
+  t.equal(log.answer(1, acquire('a', 'on time')).code, OutcomeCode.Ok);
+  unchanged(1_000, 'afterwards', 0);
+});
+
+t.test('waiters from before and after a shortening are granted in ticket order', async (t) => {
+  for (const isRestarted of [false, true]) {
+    const { log } = oldLog();
+    restore(log);
+    const wait = (name: string) => acquire(name, name, { waitMs: 60_000 });
+    log.after(0, wait('first'), shortenGrace(100, 'cut'), wait('second'));
+    if (isRestarted) log.machine.restart(100, 2);
+    const names = grantsIn(log.after(100)).map(({ name }) => name);
+    t.strictSame(names, ['first', 'second']);
+  }
+});
+
+t.test('a grace that is ended at cluster time 0 still grants its waiters', async (t) => {
+  const log = new LockDriver();
+  restore(log);
+  log.after(0, acquire('a', 'w', { waitMs: 60_000 }), shortenGrace(0, 'end'));
+  log.machine.restart(100, 2);
+  t.equal(grantsIn(log.after(1)).length, 1);
 });
 
 t.test('rows with waiters of a free lock are refused outside a grace', async (t) => {

@@ -93,6 +93,8 @@ function wantedFields({ outcome, id, secret }: Case): PackValue[] {
       return cause === 0 && token !== 0 ? [cause, ...grant] : [cause];
     case CommandKind.ForceRelease:
       return [revision, ...holder];
+    case CommandKind.ShortenGrace:
+      return [revision, ttlMs];
     case CommandKind.Disable:
     case CommandKind.Enable:
     case CommandKind.ExpireSession:

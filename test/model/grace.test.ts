@@ -1,0 +1,52 @@
+/**
+ * The production lock machine and the naive one agree on random logs that begin in the grace period
+ * of a restore, which operators shorten. Pauses and restarts from a snapshot change nothing.
+ */
+
+import t from 'tap';
+import { sized } from '../repo/size.js';
+import { checkLogs, runsOr } from './check-logs.js';
+import { Comparison } from './comparison.js';
+import { Coverage } from './coverage.js';
+import type { Draft } from './drafts.js';
+
+const RUNS_SMOKE = sized(200, 1_000);
+const ENTRIES_MAX = 30;
+const GRACE_MS = 1_900;
+const REQUIRED = [
+  'ShortenGrace Ok',
+  'ShortenGrace Ok replay',
+  'event Grace',
+  'no grace to shorten',
+  'grace is not lengthened',
+  'grace shortened',
+  'grace ended',
+  'swept reserved lock',
+  'sweep of reserved lock bounded',
+  'settled reserved',
+];
+
+t.setTimeout(0);
+
+/** Nothing is held in a grace period, so its logs can spare their forced releases. */
+function withShortening(draft: Draft): Draft {
+  return draft.op === 'forceRelease' && draft.freeId % 2 === 0
+    ? { ...draft, op: 'shortenGrace' }
+    : draft;
+}
+
+t.test('a grace period and its shortening follow the rules', async (t) => {
+  const coverage = new Coverage();
+  const runs = runsOr(RUNS_SMOKE);
+  checkLogs(t, runs, ENTRIES_MAX, 'locks', (log) => {
+    const comparison = new Comparison(log);
+    comparison.restore(GRACE_MS);
+    if (log.entries.length % 2 === 0) comparison.production.stepsMax = 1;
+    for (const [at, { advanceMs, drafts }] of log.entries.entries()) {
+      comparison.applyEntry({ advanceMs, drafts: drafts.map(withShortening) }, coverage);
+      if (at % 11 === 10) comparison.production.restart(500, 3);
+    }
+    coverage.addPaths(comparison.naive.paths);
+  });
+  if (runs >= RUNS_SMOKE) t.strictSame(coverage.missing(REQUIRED), [], 'every path was reached');
+});
