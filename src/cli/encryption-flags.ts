@@ -13,7 +13,8 @@ const CURRENT = 'encryption-key';
 const PREVIOUS = 'previous-encryption-key';
 const KINDS = ['file', 'command'] as const;
 
-function variableOf(flag: string): string {
+/** The environment variable of a flag. */
+export function variableOf(flag: string): string {
   return `HOLDFAST_${flag.toUpperCase().replaceAll('-', '_')}`;
 }
 
@@ -55,12 +56,11 @@ function sourcesOf(stem: string, valuesOf: (flag: string) => readonly string[]):
 }
 
 /** Null if no key is named. Throws OptionError. */
-export function readKeySources(input: CommandInput): KeySources | null {
-  const [current, other] = sourcesOf(CURRENT, (flag) => {
-    const value = input.text(flag);
-    return value === undefined ? [] : [value];
-  });
-  const previous = sourcesOf(PREVIOUS, (flag) => input.list(flag));
+export function combineKeySources(
+  read: (stem: string, kinds: typeof KINDS) => readonly KeySource[],
+): KeySources | null {
+  const [current, other] = read(CURRENT, KINDS);
+  const previous = read(PREVIOUS, KINDS);
   if (current === undefined) {
     if (previous[0] === undefined) return null;
     const advice = `give the current key too, with --${CURRENT}-file or --${CURRENT}-command`;
@@ -72,5 +72,7 @@ export function readKeySources(input: CommandInput): KeySources | null {
 
 /** Null if no key is named. Rejects with OptionError, or with LogError KEY_UNUSABLE. */
 export async function readKeyFlags(input: CommandInput): Promise<MasterKeys | null> {
-  return readMasterKeys(readKeySources(input));
+  const valuesOf = (flag: string): readonly string[] =>
+    flag.startsWith(PREVIOUS) ? input.list(flag) : [input.text(flag) ?? []].flat();
+  return readMasterKeys(combineKeySources((stem) => sourcesOf(stem, valuesOf)));
 }

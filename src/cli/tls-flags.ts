@@ -2,8 +2,7 @@
  * The flags of `serve` for TLS and for the bound on connections. server/security/tls-options.ts
  * checks their values.
  */
-import type { CommandInput, OptionSpec } from '../ops/terminal/command.js';
-import type { TlsFlags } from '../server/security/tls-options.js';
+import type { OptionSpec } from '../ops/terminal/command.js';
 
 export const TLS_FLAGS: readonly OptionSpec[] = [
   {
@@ -33,13 +32,3 @@ export const TLS_FLAGS: readonly OptionSpec[] = [
     defaultText: 'no bound',
   },
 ];
-
-export function readTlsFlags(input: CommandInput): TlsFlags {
-  return {
-    tlsCert: input.text('tls-cert'),
-    tlsKey: input.text('tls-key'),
-    tlsCa: input.text('tls-ca'),
-    tlsRequired: input.flag('tls-required'),
-    connectionsPerAddress: input.text('connections-per-address'),
-  };
-}

@@ -5,6 +5,7 @@
  * no trace in the data directory.
  */
 
+import { isIP } from 'node:net';
 import { chooseEngine } from '../gateway/http/engines/choose-engine.js';
 import type { HttpEngine } from '../gateway/http/engines/engine.js';
 import { withPolicy } from '../gateway/http/engines/refusals.js';
@@ -44,4 +45,12 @@ export async function openHttpEngine(
     logger.warn({}, `${uwsProblem}${engine.cutsHeaderValues ? KEY_WARNING : ''}`);
   }
   return withPolicy(engine, policy, options.httpPrefix);
+}
+
+/** The values of --http-name, and the hosts under which this node is a member. */
+export function allowedHttpNames({ httpNames, members, nodeId, http }: ServeOptions): string[] {
+  const self = members.find((member) => member.nodeId === nodeId);
+  const own = self === undefined || http === null ? [] : [self.client, self.peer];
+  const named = own.filter(({ host }) => isIP(host) === 0);
+  return [...httpNames, ...named.map(({ host }) => `${host}:${http?.port}`)];
 }

@@ -4,7 +4,7 @@
  * Each refusal names the flag, the value and what is allowed.
  * Nothing is opened or loaded here.
  */
-import { OptionError } from './option-error.js';
+import { OptionError, type OptionErrors, orFirstError } from './option-error.js';
 
 export const HTTP_ENGINES = ['auto', 'uws', 'node'] as const;
 
@@ -49,11 +49,15 @@ function parsePrefix(text = ''): string {
   throw new OptionError('--http-prefix', `'${text}' begins like a path that the node serves`);
 }
 
+export function readHttpOptions(flags: HttpFlags, errors: OptionErrors): HttpOptions {
+  return {
+    httpEngine: errors.check(() => parseEngine(flags.httpEngine)) ?? 'auto',
+    httpNames: errors.checkEach(flags.httpName ?? [], parseName),
+    httpPrefix: errors.check(() => parsePrefix(flags.httpPrefix)) ?? '',
+  };
+}
+
 /** Throws OptionError. */
 export function parseHttpOptions(flags: HttpFlags): HttpOptions {
-  return {
-    httpEngine: parseEngine(flags.httpEngine),
-    httpNames: (flags.httpName ?? []).map(parseName),
-    httpPrefix: parsePrefix(flags.httpPrefix),
-  };
+  return orFirstError((errors) => readHttpOptions(flags, errors));
 }

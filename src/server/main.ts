@@ -12,6 +12,7 @@ import { BadCertificate } from '../net/tls/pem.js';
 import { createLogger, type Logger } from '../observe/logger.js';
 import { NameRedaction } from '../observe/name-redaction.js';
 import { LogError } from '../storage/log/log-error.js';
+import { killProcess } from '../storage/log/watchdog.js';
 import { formatEndpoint } from '../wire/client/transport.js';
 import { BootstrapRefused } from './bootstrap/bootstrap.js';
 import { SecurityRefused } from './security/security-record.js';
@@ -81,16 +82,20 @@ class StopRequest {
 /**
  * Serves until a signal, the end of standard input (when asked for) or a failure.
  *
+ * @param warnings about the configuration, to be logged
  * @returns why it ended. A fault or a failed log does not return: the process is gone.
  */
-export async function serve(options: ServeOptions): Promise<ServeEnd> {
+export async function serve(
+  options: ServeOptions,
+  warnings: readonly string[] = [],
+): Promise<ServeEnd> {
   setFlagsFromString(HEAP_GROWTH_FLAG);
   setFlagsFromString(INLINING_FLAG);
   const names = options.redactsNames ? new NameRedaction() : null;
   const logger = createLogger(options.logLevel, logFields(options), undefined, names);
   process.on('uncaughtException', (error) => endByFault(logger, error));
   process.on('unhandledRejection', (error) => endByFault(logger, error));
-  for (const warning of optionWarnings(options)) logger.warn({}, warning);
+  for (const warning of [...warnings, ...optionWarnings(options)]) logger.warn({}, warning);
   const stopRequest = new StopRequest(options.untilStdinEnds);
   let node: RunningNode;
   let wasRemoved = false;
@@ -113,7 +118,7 @@ export async function serve(options: ServeOptions): Promise<ServeEnd> {
   else logger.info({ reason: stopRequest.reason }, 'stopping');
   const deadline = setTimeout(() => {
     logger.error({ afterMs: SHUTDOWN_MS_MAX }, 'stopping took too long; killing the process');
-    process.kill(process.pid, 'SIGKILL');
+    killProcess();
   }, SHUTDOWN_MS_MAX);
   await node.close();
   clearTimeout(deadline);
@@ -165,6 +170,6 @@ function endByFault(logger: Logger, error: unknown): void {
     logger.fatal({}, `a fault ends this node: ${text}`);
     writeSync(2, `holdfast: a fault ends this node: ${text}\n`);
   } finally {
-    process.kill(process.pid, 'SIGKILL');
+    killProcess();
   }
 }

@@ -35,6 +35,7 @@ import { WorkerPool } from '../workers/pool.js';
 import { initialMembers, membersResponse, peersOf } from './bootstrap/peer-port.js';
 import { MonotonicClock } from './clock.js';
 import { SystemEntropy } from './entropy.js';
+import { allowedHttpNames } from './http-engine.js';
 import { metricValuesOf, type NodeReadings } from './metric-values.js';
 import { PeerContacts } from './peer-contacts.js';
 import { ReplicaSecurity } from './security/replica-security.js';
@@ -248,6 +249,11 @@ export class Node {
     );
   }
 
+  /** The ids of the newest members that this node knows. */
+  get memberIds(): number[] {
+    return this.replica.members.records.map(({ nodeId }) => nodeId);
+  }
+
   /** The record for a joining node, with the committed members. */
   currentRecord(record: BootstrapRecord): BootstrapRecord {
     return { ...record, ...this.replica.members.committed };
@@ -348,7 +354,7 @@ export class Node {
       ...this.forwarding(),
       version: this.version,
       engine,
-      names: options.httpNames,
+      names: allowedHttpNames(options),
       prefix: options.httpPrefix,
       logger: this.logger,
       replica,

@@ -12,7 +12,7 @@ import {
   type Settings,
 } from '../schema/settings.js';
 import { type Endpoint, formatEndpoint } from '../wire/client/transport.js';
-import { OptionError } from './option-error.js';
+import { OptionError, type OptionErrors, orFirstError } from './option-error.js';
 
 /** One member of the cluster as the command line names it. */
 export interface MemberAddress {
@@ -22,6 +22,8 @@ export interface MemberAddress {
 }
 
 const PORT_MAX = 65_535;
+/** A host without a port. A bare number is more likely a port than a host. */
+const HOST_ALONE = /^(?!\d+$)([\w.-]+|\[[^\]]+\])$/;
 const ZONE_PATTERN = /^[A-Za-z0-9._-]{0,64}$/;
 
 /** Reads a whole number in [least, greatest], written in decimal digits only. */
@@ -46,29 +48,57 @@ export function parseEndpoint(option: string, text: string): Endpoint {
 
 /** Reads `1=host:port,2=host:port,…`: at least one member, no id and no address twice. */
 export function parseMemberList(option: string, text: string): Map<number, Endpoint> {
+  return orFirstError((errors) => readMemberList(option, text, errors) ?? new Map());
+}
+
+/**
+ * Like parseMemberList, but it collects the errors, and returns undefined if there are any.
+ *
+ * @param defaultPort with it, ports may be left out, and so may all ids, which then count from 1
+ */
+export function readMemberList(
+  option: string,
+  text: string,
+  errors: OptionErrors,
+  defaultPort?: number,
+): Map<number, Endpoint> | undefined {
   const members = new Map<number, Endpoint>();
   const addresses = new Set<string>();
-  for (const item of text.trim().replace(/,$/, '').split(',')) {
+  const items = text.trim().replace(/,$/, '').split(',');
+  const isShort = defaultPort !== undefined;
+  errors.checkEach(items, (item, at) => {
     const split = item.indexOf('=');
-    if (split < 0) throw new OptionError(option, `give ID=HOST:PORT, not '${item}'`);
-    const nodeId = parseWhole(option, item.slice(0, split).trim(), 1, NODE_ID_MAX);
-    const endpoint = parseEndpoint(option, item.slice(split + 1).trim());
+    const isCounted = isShort && !text.includes('=') && item.trim() !== '';
+    if (split < 0 && !isCounted) throw new OptionError(option, `give ID=HOST:PORT, not '${item}'`);
+    const id = isCounted ? String(at + 1) : item.slice(0, split).trim();
+    const nodeId = parseWhole(option, id, 1, NODE_ID_MAX);
+    const given = item.slice(split + 1).trim();
+    const lacksPort = isShort && HOST_ALONE.test(given);
+    const endpoint = parseEndpoint(option, lacksPort ? `${given}:${defaultPort}` : given);
     const address = formatEndpoint(endpoint);
     if (members.has(nodeId)) throw new OptionError(option, `node ${nodeId} is named twice`);
     if (addresses.has(address)) throw new OptionError(option, `${address} is named twice`);
     members.set(nodeId, endpoint);
     addresses.add(address);
-  }
-  if (members.size > MEMBERS_MAX) {
-    throw new OptionError(option, `name at most ${MEMBERS_MAX} members, not ${members.size}`);
-  }
-  return members;
+  });
+  if (members.size <= MEMBERS_MAX) return members.size === items.length ? members : undefined;
+  errors.add(option, `name at most ${MEMBERS_MAX} members, not ${members.size}`);
+  return undefined;
 }
 
 /** Reads `name=value` pairs of replicated settings, such as `leaseTtlMsLeast=100`. */
 export function parseSettings(option: string, flags: readonly string[]): Partial<Settings> {
+  return orFirstError((errors) => readSettings(option, flags, errors));
+}
+
+/** Like parseSettings, but it collects the errors. */
+export function readSettings(
+  option: string,
+  flags: readonly string[],
+  errors: OptionErrors,
+): Partial<Settings> {
   const settings: Partial<Settings> = {};
-  for (const item of flags) {
+  const accepted = errors.checkEach(flags, (item) => {
     const split = item.indexOf('=');
     const name = item.slice(0, Math.max(split, 0)).trim();
     if (!isSettingName(name)) {
@@ -81,8 +111,10 @@ export function parseSettings(option: string, flags: readonly string[]): Partial
     if (!isSettingValid(name, value)) throw new OptionError(option, `${name} refuses ${value}`);
     if (settings[name] !== undefined) throw new OptionError(option, `${name} is given twice`);
     settings[name] = value;
+  });
+  if (accepted.length === flags.length) {
+    errors.check(() => checkRelations(option, { ...defaultSettings(), ...settings }));
   }
-  checkRelations(option, { ...defaultSettings(), ...settings });
   return settings;
 }
 

@@ -1,11 +1,11 @@
 /**
  * The options of `holdfast serve`, and every check of them that needs no file or socket.
  */
+import { assert } from '../collections/assert.js';
 import { MIB, MS_PER_S } from '../collections/units.js';
 import {
   HISTORY_BYTES_KEPT,
   LOG_TAIL_ENTRIES,
-  NODE_ID_MAX,
   SCRUB_BYTES_PER_SECOND,
   SCRUB_PAUSE_MS,
   SNAPSHOT_ENTRIES,
@@ -16,33 +16,18 @@ import { FEATURE_LEVEL_MAX } from '../schema/commands.js';
 import { FEATURE_LEVEL_FIRST } from '../schema/define.js';
 import type { Settings } from '../schema/settings.js';
 import type { KeySources } from '../storage/encryption/key-source.js';
-import { type Endpoint, formatEndpoint } from '../wire/client/transport.js';
-import { type HttpFlags, type HttpOptions, parseHttpOptions } from './http-options.js';
-import { OptionError } from './option-error.js';
-import {
-  type MemberAddress,
-  parseEndpoint,
-  parseMemberList,
-  parseSettings,
-  parseWhole,
-  parseZone,
-} from './options.js';
-import { parseTlsOptions, type TlsFlags, type TlsOptions } from './security/tls-options.js';
+import { formatEndpoint } from '../wire/client/transport.js';
+import { type HttpFlags, type HttpOptions, readHttpOptions } from './http-options.js';
+import { type AddressFlags, type NodeAddresses, readAddresses } from './node-addresses.js';
+import { OptionError, type OptionErrors, orFirstError } from './option-error.js';
+import { parseWhole, parseZone, readSettings } from './options.js';
+import { readTlsOptions, type TlsFlags, type TlsOptions } from './security/tls-options.js';
 
-export interface ServeOptions extends HttpOptions, TlsOptions {
-  /** 1 … NODE_ID_MAX, and among `members`. */
-  readonly nodeId: number;
+export interface ServeOptions extends NodeAddresses, HttpOptions, TlsOptions {
   /** The data directory; created if missing. */
   readonly dataFolder: string;
-  /** Where this node listens. */
-  readonly client: Endpoint;
-  readonly peer: Endpoint;
-  /** HTTP and WebSocket port; null: none. */
-  readonly http: Endpoint | null;
   /** True when the dashboard of this node may free a lock by force. */
   readonly dashboardAdmin: boolean;
-  /** This node and every member; one that joins names some of them. By ascending node id. */
-  readonly members: readonly MemberAddress[];
   /** True if this node bootstraps the cluster when no member has. */
   readonly bootstrap: boolean;
   /** True if this node waits until a running cluster has added it. */
@@ -75,17 +60,9 @@ export interface ServeOptions extends HttpOptions, TlsOptions {
 }
 
 /** The raw flag values; absent if not given. */
-export interface ServeArguments extends HttpFlags, TlsFlags {
-  readonly nodeId?: string | undefined;
+export interface ServeArguments extends AddressFlags, HttpFlags, TlsFlags {
   readonly data?: string | undefined;
-  readonly client?: string | undefined;
-  readonly peer?: string | undefined;
-  readonly http?: string | undefined;
   readonly dashboardAdmin?: boolean | undefined;
-  readonly peers?: string | undefined;
-  readonly clients?: string | undefined;
-  readonly bootstrap?: boolean | undefined;
-  readonly join?: boolean | undefined;
   readonly zone?: string | undefined;
   readonly setting?: readonly string[] | undefined;
   readonly logLevel?: string | undefined;
@@ -108,11 +85,6 @@ const ENTRIES_GREATEST = 1_000_000_000;
 const HISTORY_MIB_GREATEST = 1_000_000;
 const SCRUB_MIB_GREATEST = 1_000;
 const SCRUB_PAUSE_S_GREATEST = 1_000_000;
-
-function parseDashboardAdmin({ dashboardAdmin = false, http }: ServeArguments): boolean {
-  if (!dashboardAdmin || http !== undefined) return dashboardAdmin;
-  throw new OptionError('--dashboard-admin', 'give --http too: the dashboard is served there');
-}
 
 const TRACES_VARIABLE = 'OTEL_EXPORTER_OTLP_TRACES_ENDPOINT';
 const OTLP_VARIABLE = 'OTEL_EXPORTER_OTLP_ENDPOINT';
@@ -150,78 +122,72 @@ function readSpans(flags: ServeArguments): Pick<ServeOptions, 'spansUrl' | 'span
   }
 }
 
-function required(option: string, text: string | undefined): string {
-  if (text === undefined || text === '') throw new OptionError(option, 'is required');
-  return text;
+function parseLogLevel(text = 'info'): LogLevel {
+  if (isLogLevel(text)) return text;
+  throw new OptionError('--log-level', `give one of ${LOG_LEVELS.join(', ')}, not '${text}'`);
 }
 
-function joinMembers(
-  peers: ReadonlyMap<number, Endpoint>,
-  clients: ReadonlyMap<number, Endpoint>,
-): MemberAddress[] {
-  const members: MemberAddress[] = [];
-  for (const [nodeId, peer] of peers) {
-    const client = clients.get(nodeId);
-    if (client === undefined) throw new OptionError('--clients', `node ${nodeId} is missing`);
-    members.push({ nodeId, peer, client });
-  }
-  for (const nodeId of clients.keys()) {
-    if (!peers.has(nodeId)) throw new OptionError('--peers', `node ${nodeId} is missing`);
-  }
-  return members.sort((left, right) => left.nodeId - right.nodeId);
+/** Reads a whole number. Undefined if the flag is absent or wrong. */
+type WholeReader = (
+  option: string,
+  text: string | undefined,
+  least: number,
+  greatest: number,
+) => number | undefined;
+
+function wholeReader(errors: OptionErrors): WholeReader {
+  return (option, text, least, greatest) =>
+    text === undefined ? undefined : errors.check(() => parseWhole(option, text, least, greatest));
 }
 
-function parseCompaction(flags: ServeArguments): ServeOptions['compaction'] {
-  const { snapshotEntries, logTailEntries } = flags;
-  const entries =
-    snapshotEntries === undefined
-      ? SNAPSHOT_ENTRIES
-      : parseWhole('--snapshot-entries', snapshotEntries, 1, ENTRIES_GREATEST);
+function readCompaction(flags: ServeArguments, errors: OptionErrors): ServeOptions['compaction'] {
+  const whole = wholeReader(errors);
+  const given = whole('--snapshot-entries', flags.snapshotEntries, 1, ENTRIES_GREATEST);
+  const entries = given ?? SNAPSHOT_ENTRIES;
   const tailEntries =
-    logTailEntries === undefined
-      ? Math.min(LOG_TAIL_ENTRIES, entries)
-      : parseWhole('--log-tail-entries', logTailEntries, 0, ENTRIES_GREATEST);
+    whole('--log-tail-entries', flags.logTailEntries, 0, ENTRIES_GREATEST) ??
+    Math.min(LOG_TAIL_ENTRIES, entries);
   if (tailEntries > entries) {
     const text = `give at most --snapshot-entries, ${entries}, not ${tailEntries}`;
-    throw new OptionError('--log-tail-entries', text);
+    errors.add('--log-tail-entries', text);
   }
-  return snapshotEntries === undefined ? { tailEntries } : { entries, tailEntries };
+  return given === undefined ? { tailEntries } : { entries, tailEntries };
 }
 
-function parseFeatureLevel(text: string | undefined): number {
-  if (text === undefined) return FEATURE_LEVEL_MAX;
-  return parseWhole('--feature-level-max', text, FEATURE_LEVEL_FIRST, FEATURE_LEVEL_MAX);
+function readNumbers(
+  flags: ServeArguments,
+  errors: OptionErrors,
+): Pick<ServeOptions, 'featureLevelMax' | 'historyBytesMax' | 'scrub'> {
+  const whole = wholeReader(errors);
+  const { featureLevelMax: level } = flags;
+  const levelMax = whole('--feature-level-max', level, FEATURE_LEVEL_FIRST, FEATURE_LEVEL_MAX);
+  const historyMib = whole('--history-mib', flags.historyMib, 0, HISTORY_MIB_GREATEST);
+  const scrubMib = whole('--scrub-mib', flags.scrubMib, 0, SCRUB_MIB_GREATEST);
+  const pauseS = whole('--scrub-pause-s', flags.scrubPauseS, 1, SCRUB_PAUSE_S_GREATEST);
+  return {
+    featureLevelMax: levelMax ?? FEATURE_LEVEL_MAX,
+    historyBytesMax: historyMib === undefined ? HISTORY_BYTES_KEPT : historyMib * MIB,
+    scrub: {
+      bytesPerSecond: scrubMib === undefined ? SCRUB_BYTES_PER_SECOND : scrubMib * MIB,
+      pauseMs: pauseS === undefined ? SCRUB_PAUSE_MS : pauseS * MS_PER_S,
+    },
+  };
 }
 
-function parseHistory(text: string | undefined): number {
-  if (text === undefined) return HISTORY_BYTES_KEPT;
-  return parseWhole('--history-mib', text, 0, HISTORY_MIB_GREATEST) * MIB;
-}
-
-function parseScrub({ scrubMib, scrubPauseS }: ServeArguments): ServeOptions['scrub'] {
-  const bytesPerSecond =
-    scrubMib === undefined
-      ? SCRUB_BYTES_PER_SECOND
-      : parseWhole('--scrub-mib', scrubMib, 0, SCRUB_MIB_GREATEST) * MIB;
-  const pauseMs =
-    scrubPauseS === undefined
-      ? SCRUB_PAUSE_MS
-      : parseWhole('--scrub-pause-s', scrubPauseS, 1, SCRUB_PAUSE_S_GREATEST) * MS_PER_S;
-  return { bytesPerSecond, pauseMs };
-}
-
-/** A joining node needs another member to ask. */
-function parseJoin(
-  { join = false, bootstrap }: ServeArguments,
-  members: readonly unknown[],
-): boolean {
-  if (!join) return false;
-  if (bootstrap === true) throw new OptionError('--join', 'cannot be combined with --bootstrap');
-  if (members.length > 1) return true;
-  throw new OptionError(
-    '--peers',
-    'with --join, name at least one existing member as well as this node',
-  );
+function checkCombinations(
+  { join, bootstrap, dashboardAdmin }: ServeArguments,
+  addresses: NodeAddresses | undefined,
+  errors: OptionErrors,
+): void {
+  if (dashboardAdmin === true && addresses?.http === null) {
+    errors.add('--dashboard-admin', 'give --http too: the dashboard is served there');
+  }
+  if (join !== true) return;
+  if (bootstrap === true) errors.add('--join', 'cannot be combined with --bootstrap');
+  // A joining node needs another member to ask.
+  if (addresses?.isStandalone === false && addresses.members.length === 1) {
+    errors.add('--peers', 'with --join, name at least one existing member as well as this node');
+  }
 }
 
 /**
@@ -240,48 +206,41 @@ export function optionWarnings(options: ServeOptions): string[] {
   return warnings;
 }
 
-/** Validates the flags of `holdfast serve`. Throws OptionError for the first invalid one. */
-export function parseServeOptions(flags: ServeArguments): ServeOptions {
-  const nodeId = parseWhole('--node-id', required('--node-id', flags.nodeId), 1, NODE_ID_MAX);
-  const dataFolder = required('--data', flags.data);
-  const client = parseEndpoint('--client', required('--client', flags.client));
-  const peer = parseEndpoint('--peer', required('--peer', flags.peer));
-  const http = flags.http === undefined ? null : parseEndpoint('--http', flags.http);
-  const members = joinMembers(
-    parseMemberList('--peers', required('--peers', flags.peers)),
-    parseMemberList('--clients', required('--clients', flags.clients)),
-  );
-  if (!members.some((member) => member.nodeId === nodeId)) {
-    const named = members.map((member) => member.nodeId).join(', ');
-    throw new OptionError('--node-id', `${nodeId} is not in --peers, which names ${named}`);
-  }
-  const logLevel = flags.logLevel ?? 'info';
-  if (!isLogLevel(logLevel)) {
-    throw new OptionError('--log-level', `give one of ${LOG_LEVELS.join(', ')}, not '${logLevel}'`);
-  }
-  return {
-    nodeId,
-    dataFolder,
-    client,
-    peer,
-    http,
-    ...parseHttpOptions(flags),
-    ...parseTlsOptions(flags),
-    dashboardAdmin: parseDashboardAdmin(flags),
-    members,
-    bootstrap: flags.bootstrap ?? false,
-    joins: parseJoin(flags, members),
-    zone: parseZone(flags.zone),
-    settings: parseSettings('--setting', flags.setting ?? []),
-    logLevel,
-    featureLevelMax: parseFeatureLevel(flags.featureLevelMax),
-    compaction: parseCompaction(flags),
-    historyBytesMax: parseHistory(flags.historyMib),
-    scrub: parseScrub(flags),
+/**
+ * Validates the flags of `holdfast serve`, and collects every error. The result is valid only if
+ * there is none.
+ */
+export function readServeOptions(
+  flags: ServeArguments,
+  errors: OptionErrors,
+): ServeOptions | undefined {
+  const addresses = readAddresses(flags, errors);
+  if (!flags.data) errors.add('--data', 'is required: name the node’s data directory');
+  checkCombinations(flags, addresses, errors);
+  const others = {
+    dataFolder: flags.data ?? '',
+    ...readHttpOptions(flags, errors),
+    ...readTlsOptions(flags, errors),
+    dashboardAdmin: flags.dashboardAdmin ?? false,
+    bootstrap: flags.bootstrap === true || addresses?.isStandalone === true,
+    joins: flags.join ?? false,
+    zone: errors.check(() => parseZone(flags.zone)) ?? '',
+    settings: readSettings('--setting', flags.setting ?? [], errors),
+    logLevel: errors.check(() => parseLogLevel(flags.logLevel)) ?? 'info',
+    ...readNumbers(flags, errors),
+    compaction: readCompaction(flags, errors),
     keySources: flags.keySources ?? null,
     redactsNames: flags.redactNames ?? false,
     hasBallast: flags.noBallast !== true,
-    ...readSpans(flags),
+    ...(errors.check(() => readSpans(flags)) ?? { spansUrl: null }),
     untilStdinEnds: flags.untilStdinEnds ?? false,
   };
+  return addresses && { ...addresses, ...others };
+}
+
+/** Throws OptionError for the first invalid flag. */
+export function parseServeOptions(flags: ServeArguments): ServeOptions {
+  const options = orFirstError((errors) => readServeOptions(flags, errors));
+  assert(options !== undefined, 'options: flags without errors give options');
+  return options;
 }

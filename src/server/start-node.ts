@@ -1,6 +1,6 @@
 /**
- * Starts a node: opens the log and the peer port, bootstraps over that port, restores the newest
- * snapshot, and only then serves clients.
+ * Starts a node: opens the HTTP port for probes, the log and the peer port, bootstraps over that
+ * port, restores the newest snapshot, and only then serves clients.
  */
 import { hexOf } from '../collections/bytes.js';
 import type { Logger } from '../observe/logger.js';
@@ -9,7 +9,13 @@ import { readMasterKeys } from '../storage/encryption/key-source.js';
 import { type OpenedLogPort, openLog } from '../storage/log/log.js';
 import type { BootstrapRecord } from '../wire/disk/bootstrap-record.js';
 import { warnOfSettings } from './bootstrap/bootstrap.js';
+import { answerInitRequest, removeInitRequest } from './bootstrap/init-request.js';
 import { type CurrentMembers, openPeerPort } from './bootstrap/peer-port.js';
+import {
+  checkStandaloneFolder,
+  checkStandaloneMembers,
+  markStandaloneFolder,
+} from './bootstrap/standalone.js';
 import { CleanupStack } from './cleanup-stack.js';
 import { openHttpEngine } from './http-engine.js';
 import { drawSeeds, Node } from './node.js';
@@ -17,7 +23,8 @@ import { TransportSecurity } from './security/transport-security.js';
 import type { ServeOptions } from './serve-options.js';
 import { refuseNewerFolder } from './shard/folder-level.js';
 import { openRedactionKey } from './shard/redaction-key.js';
-import { restoreStart } from './shard/start-state.js';
+import { restoreStartInSlices } from './shard/start-state.js';
+import { StartupPort } from './startup-port.js';
 import type { SpanExport } from './tracing/span-export.js';
 import { readVersion } from './version.js';
 
@@ -44,28 +51,43 @@ export async function startNode(
   try {
     const security = await TransportSecurity.open(options, logger);
     cleanup.add(() => security.close());
-    const engine = await openHttpEngine(options, security, logger);
+    checkStandaloneFolder(options);
+    const chosen = await openHttpEngine(options, security, logger);
+    const probes = chosen && options.http && new StartupPort(chosen, options.http, options);
+    cleanup.add(() => probes?.close());
+    // If the port is taken because this node runs already, the log's lock says so more clearly.
+    await probes?.listen().catch(() => undefined);
     const opened = await openNodeLog(options, logger);
     cleanup.add(() => opened.log.close());
+    await probes?.listen();
     refuseNewerFolder(options.dataFolder, opened.state);
     if (names !== null) names.key = await openRedactionKey(options.dataFolder);
     const current: CurrentMembers = { read: null };
-    const port = { opened, current, security, logger, stop };
+    const onWaiting = (text: string): void => {
+      // Anybody may read the probe, and the text of a joining node has its disk id.
+      probes?.setReason(options.joins ? 'waiting to be added to the cluster' : text);
+      answerInitRequest(options.dataFolder, text);
+    };
+    const port = { opened, current, security, logger, stop, onWaiting };
     const { bootstrap, server } = await openPeerPort(options, port);
     cleanup.add(() => server.close());
     const record = await bootstrap.run();
+    removeInitRequest(options.dataFolder);
+    probes?.setReason('the node is loading its state');
     stop.throwIfAborted();
     warnOfSettings(options.settings, record, logger);
     const { dataFolder } = options;
     const { firstIndex } = opened.state;
     const from = { dataFolder, snapshot: opened.snapshot, firstIndex, hashSeeds: drawSeeds() };
-    const start = restoreStart({ ...from, keys: opened.encryption?.keys }, logger);
+    const start = await restoreStartInSlices({ ...from, keys: opened.encryption?.keys }, logger);
     const spans = await openSpans(options, record, logger);
     if (spans !== null) cleanup.add(() => spans.close());
+    const engine = probes?.engine ?? null;
     const made = { opened, record, server, start, spans, engine, security, logger, onRemoved };
     const node = new Node(options, made);
     current.read = () => node.currentRecord(record);
     cleanup.add(() => node.close());
+    checkStandaloneMembers(options, node.memberIds);
     await node.open(options.zone);
     return { clusterId: record.clusterId, close: () => cleanup.close() };
   } catch (error) {
@@ -79,6 +101,7 @@ async function openNodeLog(options: ServeOptions, logger: Logger): Promise<Opene
   for (const problem of masterKeys?.problems ?? []) logger.warn({}, problem);
   // This is the last log line if a damaged file makes LMDB abort the process.
   logger.info({ data: options.dataFolder }, 'opening the log');
+  markStandaloneFolder(options);
   return openLog({
     folder: options.dataFolder,
     nodeId: options.nodeId,

@@ -13,6 +13,7 @@ import path from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 import { exitReasonIn } from '../ops/local-cluster/exit-reason.js';
+import { inheritedEnvironment } from '../ops/local-cluster/layout.js';
 
 const POLL_MS = 20;
 /** About a minute. */
@@ -69,7 +70,7 @@ export class NodeProcess {
     }
     const log = openSync(this.logFile, 'a');
     // The application's tracing variables are not meant for this node.
-    const env = { ...process.env, OTEL_SDK_DISABLED: 'true' };
+    const env = { ...inheritedEnvironment(), OTEL_SDK_DISABLED: 'true' };
     this.child = spawn(process.execPath, argv, { stdio: ['pipe', log, log], env });
     closeSync(log);
     this.ended = new Promise((resolve) => {

@@ -13,6 +13,7 @@ import { explainCommand } from './explain.js';
 import { getCommand, listCommand } from './get.js';
 import { guardCommands } from './guard.js';
 import { guardProxyCommands } from './guard-proxy.js';
+import { initCommand } from './init.js';
 import { keyCommands } from './key.js';
 import { lockCommand } from './lock.js';
 import { memberCommands } from './member.js';
@@ -59,4 +60,5 @@ export const COMMANDS: readonly CommandSpec[] = [
   drillCommand,
   ...certsCommands,
   serveCommand,
+  initCommand,
 ];

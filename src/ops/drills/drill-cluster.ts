@@ -11,6 +11,7 @@ import { findLeader, type NodeStatus, readStatus } from '../cluster/node-status.
 import { exitReasonIn } from '../local-cluster/exit-reason.js';
 import { freePorts } from '../local-cluster/free-ports.js';
 import {
+  inheritedEnvironment,
   LOCAL_NODES,
   type LocalNode,
   NODE_ENVIRONMENT,
@@ -229,7 +230,7 @@ export class DrillCluster {
     // A node exits when its standard input closes, so it cannot outlive the drill.
     const child = spawn(process.execPath, [...NODE_FLAGS, SCRIPT, ...args], {
       stdio: ['pipe', log, log],
-      env: { ...process.env, ...NODE_ENVIRONMENT },
+      env: { ...inheritedEnvironment(), ...NODE_ENVIRONMENT },
     });
     closeSync(log);
     // Nothing is written, and 'exit' reports the node's end.

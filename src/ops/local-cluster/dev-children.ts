@@ -8,7 +8,13 @@ import path from 'node:path';
 import { fileURLToPath } from 'node:url';
 import type { Output } from '../terminal/command.js';
 import { exitReasonIn } from './exit-reason.js';
-import { type LocalNode, NODE_ENVIRONMENT, NODE_FLAGS, serveArguments } from './layout.js';
+import {
+  inheritedEnvironment,
+  type LocalNode,
+  NODE_ENVIRONMENT,
+  NODE_FLAGS,
+  serveArguments,
+} from './layout.js';
 
 /** A larger log is renamed to .old at the next start. One old log is kept. */
 const LOG_BYTES_MAX = 16 << 20;
@@ -112,7 +118,7 @@ export class DevChildren {
       const log = this.openLog(node.nodeId);
       const child = spawn(process.execPath, [...NODE_FLAGS, script, ...args], {
         stdio: ['pipe', log.handle, log.handle],
-        env: { ...process.env, ...NODE_ENVIRONMENT },
+        env: { ...inheritedEnvironment(), ...NODE_ENVIRONMENT },
       });
       closeSync(log.handle);
       // Nothing is written to it, and 'exit' reports the node's end.

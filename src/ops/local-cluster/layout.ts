@@ -16,6 +16,16 @@ const LOOPBACK = '127.0.0.1';
 export const NODE_FLAGS: readonly string[] = ['--max-semi-space-size=16', '--v8-pool-size=1'];
 export const NODE_ENVIRONMENT: Readonly<Record<string, string>> = { UV_THREADPOOL_SIZE: '2' };
 
+/**
+ * The environment for a node that this program configures through flags. It lacks the variables
+ * that configure `serve`, except for the master keys.
+ */
+export function inheritedEnvironment(): NodeJS.ProcessEnv {
+  const isInherited = (name: string): boolean =>
+    !name.startsWith('HOLDFAST_') || /_ENCRYPTION_KEY_|_TEST_/.test(name);
+  return Object.fromEntries(Object.entries(process.env).filter(([name]) => isInherited(name)));
+}
+
 export interface LocalNode {
   readonly nodeId: number;
   readonly dataFolder: string;

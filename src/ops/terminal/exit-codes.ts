@@ -65,6 +65,10 @@ export const CLI_CODES = {
     status: ExitCode.Configuration,
     meaning: 'The data directory cannot be created or written.',
   },
+  FILE_UNUSABLE: {
+    status: ExitCode.Configuration,
+    meaning: '`serve --check`: a certificate or a key file cannot be used.',
+  },
   FOLDER_IN_USE: {
     status: ExitCode.Configuration,
     meaning:
@@ -77,6 +81,10 @@ export const CLI_CODES = {
   NODE_ENDED: {
     status: ExitCode.Refused,
     meaning: '`dev`: a node exited unexpectedly or was not started.',
+  },
+  NOT_BOOTSTRAPPED: {
+    status: ExitCode.Unavailable,
+    meaning: '`init`: the node or another member was not running in time.',
   },
   NODE_UNREACHABLE: {
     status: ExitCode.Refused,

@@ -4,7 +4,8 @@
  *
  * The --bootstrap node creates a record only after every member has answered that it has none. It
  * stores the record on all others first and on itself last, so a crash leaves a record that any
- * member can adopt, and never a second one.
+ * member can adopt, and never a second one. `holdfast init` may run on several nodes at once, so
+ * its record goes first to the member with the lowest id, which keeps only one.
  */
 
 import { assert } from '../../collections/assert.js';
@@ -50,6 +51,10 @@ export interface BootstrapStore {
 export interface BootstrapPlan {
   readonly members: readonly MemberAddress[];
   readonly bootstrap: boolean;
+  /** True while `holdfast init` asks this node to create the cluster. */
+  readonly isRequested?: () => boolean;
+  /** Called in every round with what the node waits for. */
+  readonly onWaiting?: (text: string) => void;
   /** Wait until a running cluster has added this node. */
   readonly joins: boolean;
   /** Failure domain of this node, null when not labelled. */
@@ -178,20 +183,27 @@ export class Bootstrap {
       if (answer !== null) answers.set(member.nodeId, answer);
     });
     await Promise.all(asked);
-    if (this.adopted !== null) return;
+    if (this.storing !== null) return this.storing;
     for (const member of this.others) this.checkAnswer(member, answers.get(member.nodeId));
     const existing = this.currentRecord(answers);
     if (this.plan.joins) return this.join(existing);
     if (existing !== null) return this.adopt(existing, answers);
-    if (!this.plan.bootstrap) {
-      return this.logOnce('waiting for bootstrap: start one member with --bootstrap');
+    if (!this.plan.bootstrap && this.plan.isRequested?.() !== true) {
+      return this.logOnce(
+        'waiting for bootstrap: for a new cluster, run `holdfast init` on one member, or start ' +
+          'one with --bootstrap',
+      );
     }
     const missing = this.others.filter((member) => !answers.has(member.nodeId));
     if (missing.length > 0) {
       const names = missing.map((member) => member.nodeId).join(', ');
       return this.logOnce(`bootstrap waits for every member; not reached yet: ${names}`);
     }
-    await this.adopt(this.draw(answers), answers);
+    const record = this.draw(answers);
+    const lowest = this.others.find(({ nodeId }) => nodeId === record.members[0]?.nodeId);
+    if (this.plan.bootstrap || lowest === undefined || (await this.offer(lowest, record))) {
+      await this.adopt(record, answers);
+    }
   }
 
   /** Null if the member is unreachable, which is normal while nodes start. */
@@ -293,19 +305,24 @@ export class Bootstrap {
         if (answer === undefined || answer.record !== null) continue;
         // A member with another disk id reports the mismatch itself.
         if (!isMember(record, answer)) continue;
-        const failure = await this.peers.offer(member, record).catch((error: unknown) => error);
-        if (failure === undefined) continue;
-        return this.logOnce(
-          `node ${member.nodeId} has not stored the bootstrap record: ${failure}`,
-        );
+        if (!(await this.offer(member, record))) return;
       }
     }
     await this.accept(record);
     this.plan.logger.info({ cluster: hexOf(record.clusterId) }, 'bootstrap record stored');
   }
 
+  /** Resolves with true if the member has stored the record. */
+  private async offer(member: MemberAddress, record: BootstrapRecord): Promise<boolean> {
+    const failure = await this.peers.offer(member, record).catch((error: unknown) => error);
+    if (failure === undefined) return true;
+    this.logOnce(`node ${member.nodeId} has not stored the bootstrap record: ${failure}`);
+    return false;
+  }
+
   /** Logs a message unless it repeats the previous one. */
   private logOnce(text: string): void {
+    this.plan.onWaiting?.(text);
     if (text === this.lastLogged) return;
     this.lastLogged = text;
     this.plan.logger.info({}, text);

@@ -17,6 +17,7 @@ import type { TransportSecurity } from '../security/transport-security.js';
 import type { ServeOptions } from '../serve-options.js';
 import { Bootstrap, type BootstrapStore } from './bootstrap.js';
 import { PeerBootstrap, readRecord } from './bootstrap-peers.js';
+import { isInitRequested } from './init-request.js';
 
 /** Supplies the record for joining nodes, once this node is running. */
 export interface CurrentMembers {
@@ -29,11 +30,12 @@ export interface PeerPortDependencies {
   readonly security: TransportSecurity;
   readonly logger: Logger;
   readonly stop: AbortSignal;
+  readonly onWaiting: (text: string) => void;
 }
 
 export async function openPeerPort(
   options: ServeOptions,
-  { opened, current, security, logger, stop }: PeerPortDependencies,
+  { opened, current, security, logger, stop, onWaiting }: PeerPortDependencies,
 ): Promise<{ bootstrap: Bootstrap; server: PeerServer }> {
   const { log, identity } = opened;
   const zone = options.zone === '' ? null : options.zone;
@@ -51,6 +53,8 @@ export async function openPeerPort(
   const bootstrap = new Bootstrap(store, peers, {
     members: options.members,
     bootstrap: options.bootstrap,
+    isRequested: () => isInitRequested(options.dataFolder),
+    onWaiting,
     joins: options.joins,
     zone,
     settings: options.settings,

@@ -25,7 +25,7 @@ function fileOf(dataFolder: string, principal: string): string {
 }
 
 /** The node's user must be able to read the file, whoever writes it and with whatever umask. */
-function writeForNode(file: string, line: string): void {
+export function writeForNode(file: string, line: string): void {
   fs.rmSync(file, { force: true });
   // With `wx`, root follows no link that the node's user may have put there.
   const handle = fs.openSync(file, 'wx');

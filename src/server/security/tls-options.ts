@@ -1,7 +1,7 @@
 /** The flags of `holdfast serve` for TLS and for the bound on connections. No file is read here. */
 import { HTTP_CONNECTIONS_MAX } from '../../limits.js';
 import type { TlsParts } from '../../net/tls/node-certificate.js';
-import { OptionError } from '../option-error.js';
+import type { OptionErrors } from '../option-error.js';
 import { parseWhole } from '../options.js';
 
 export interface TlsOptions {
@@ -22,11 +22,14 @@ export interface TlsFlags {
   readonly connectionsPerAddress?: string | undefined;
 }
 
-function parseFiles({ tlsCert, tlsKey, tlsCa, tlsRequired = false }: TlsFlags): TlsOptions {
+function readFiles(flags: TlsFlags, errors: OptionErrors): TlsOptions {
+  const { tlsCert, tlsKey, tlsCa, tlsRequired = false } = flags;
   if ((tlsCert ?? tlsKey ?? tlsCa) === undefined && !tlsRequired) return {};
-  const needed = (option: string, path: string | undefined): string => {
-    if (path !== undefined && path !== '') return path;
-    throw new OptionError(option, 'is required: TLS needs --tls-cert, --tls-key and --tls-ca');
+  const needed = (option: string, path = ''): string => {
+    if (path === '')
+      errors.add(option, 'is required: TLS needs --tls-cert, --tls-key and --tls-ca');
+    if (path.includes('-----BEGIN')) errors.add(option, 'give a path, not the contents');
+    return path;
   };
   const tlsFiles = {
     cert: needed('--tls-cert', tlsCert),
@@ -36,10 +39,11 @@ function parseFiles({ tlsCert, tlsKey, tlsCa, tlsRequired = false }: TlsFlags): 
   return { tlsFiles, isTlsForced: tlsRequired };
 }
 
-/** Throws OptionError. */
-export function parseTlsOptions(flags: TlsFlags): TlsOptions {
+export function readTlsOptions(flags: TlsFlags, errors: OptionErrors): TlsOptions {
+  const files = readFiles(flags, errors);
   const text = flags.connectionsPerAddress;
-  if (text === undefined) return parseFiles(flags);
-  const bound = parseWhole('--connections-per-address', text, 1, HTTP_CONNECTIONS_MAX);
-  return { ...parseFiles(flags), connectionsPerAddress: bound };
+  if (text === undefined) return files;
+  const parse = (): number =>
+    parseWhole('--connections-per-address', text, 1, HTTP_CONNECTIONS_MAX);
+  return { ...files, connectionsPerAddress: errors.check(parse) ?? 1 };
 }

@@ -2,11 +2,12 @@
  * Restores the state that a node starts from, and checks that its log and snapshot fit together.
  */
 
+import { setImmediate } from 'node:timers/promises';
 import type { Logger } from '../../observe/logger.js';
 import type { FetchedSnapshot } from '../../replica/ports.js';
 import type { OptionalKeys } from '../../storage/encryption/cipher.js';
 import { corruptLog } from '../../storage/log/log-error.js';
-import { restoreNow } from '../../storage/snapshots/restore.js';
+import { restoreSlices } from '../../storage/snapshots/restore.js';
 import { snapshotPath } from '../../storage/snapshots/snapshot-folder.js';
 import type { SnapshotManifest } from '../../wire/disk/snapshot-manifest.js';
 
@@ -21,16 +22,46 @@ export interface StartOptions {
   readonly hashSeeds: Uint32Array;
 }
 
+/** How long a restore runs before it lets the node answer probes. */
+const SLICE_MS = 100;
+
 /**
  * Null without a snapshot. Throws LogError if there is a gap between snapshot and log, or if the
  * snapshot does not match its manifest.
  * @param nowMs monotonic time, used only for logging
  */
 export function restoreStart(
-  { dataFolder, snapshot, firstIndex, hashSeeds, keys }: StartOptions,
+  options: StartOptions,
   logger: Pick<Logger, 'info'>,
   nowMs: () => number = () => performance.now(),
 ): FetchedSnapshot | null {
+  const steps = restoreSteps(options, logger, nowMs);
+  for (;;) {
+    const { done, value } = steps.next();
+    if (done) return value;
+  }
+}
+
+/** Like restoreStart, but the event loop runs meanwhile. */
+export async function restoreStartInSlices(
+  options: StartOptions,
+  logger: Pick<Logger, 'info'>,
+): Promise<FetchedSnapshot | null> {
+  const steps = restoreSteps(options, logger, () => performance.now());
+  for (let sinceMs = performance.now(); ; ) {
+    const { done, value } = steps.next();
+    if (done) return value;
+    if (performance.now() - sinceMs < SLICE_MS) continue;
+    await setImmediate();
+    sinceMs = performance.now();
+  }
+}
+
+function* restoreSteps(
+  { dataFolder, snapshot, firstIndex, hashSeeds, keys }: StartOptions,
+  logger: Pick<Logger, 'info'>,
+  nowMs: () => number,
+): Generator<null, FetchedSnapshot | null> {
   const index = snapshot?.index ?? 0;
   if (firstIndex > index + 1) {
     const found = `the log begins at ${firstIndex}, the newest whole snapshot is ${index}`;
@@ -38,7 +69,7 @@ export function restoreStart(
   }
   if (snapshot === null) return null;
   const startedMs = nowMs();
-  const machine = restoreNow(snapshotPath(dataFolder, index), snapshot, hashSeeds, keys);
+  const machine = yield* restoreSlices(snapshotPath(dataFolder, index), snapshot, hashSeeds, keys);
   if (typeof machine === 'string') throw corruptLog(dataFolder, `snapshot ${index} ${machine}`);
   const ms = Math.round(nowMs() - startedMs);
   logger.info({ index, ms, ...machine.counts }, 'restored a snapshot');

@@ -16,9 +16,16 @@ export function writeFatalMessage(text: string): void {
 }
 
 /** Ends the process at once. SIGKILL, since a thread blocked in native code holds up all else. */
+export function killProcess(): void {
+  process.kill(process.pid, 'SIGKILL');
+  // The kernel drops a SIGKILL that the first process of a container sends to itself.
+  if (process.pid === 1) process.abort();
+}
+
+/** Says why, and ends the process at once. */
 export function endProcess(text: string): void {
   writeFatalMessage(text);
-  process.kill(process.pid, 'SIGKILL');
+  killProcess();
 }
 
 export class Watchdog {

@@ -20,6 +20,8 @@ class World implements BootstrapStore {
   isReachable = true;
   zone: string | null = null;
   joins = false;
+  /** `holdfast init` runs on this node. */
+  isRequested = false;
   stores = 0;
   /** The process dies at the next store, before the record is durable. */
   diesAtStore = false;
@@ -46,6 +48,7 @@ class World implements BootstrapStore {
     this.bootstrapRecord = new Bootstrap(this, this.peers(), {
       members: this.net.members,
       bootstrap,
+      isRequested: () => this.isRequested,
       joins: this.joins,
       zone: this.zone,
       settings: { leaseTtlMsLeast: 250 },
@@ -311,4 +314,21 @@ t.test('two bootstrappers never make two records that both have a majority', asy
     }
     t.ok([...counts.values()].filter((count) => count >= 3).length <= 1);
   }
+});
+
+t.test('init on any set of nodes at once creates one cluster', async (t) => {
+  for (let set = 1; set < 8; set += 1) {
+    const net = new Net(3);
+    for (const world of net.worlds) world.isRequested = (set & (1 << (world.nodeId - 1))) !== 0;
+    const records = await Promise.all(net.worlds.map((world) => world.start(false, ROUNDS)));
+    t.strictSame(records, [records[0], records[0], records[0]], `set ${set}`);
+  }
+});
+
+t.test('init creates nothing while a member is away', async (t) => {
+  const net = new Net(3);
+  net.world(2).isRequested = true;
+  net.world(3).isReachable = false;
+  await allGiveUp(t, [net.world(1).start(false), net.world(2).start(false)]);
+  t.match(net.world(2).said.join(''), /not reached yet: 3/);
 });

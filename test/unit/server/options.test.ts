@@ -52,9 +52,10 @@ t.test('a complete command line gives members by id and plain defaults', async (
   t.strictSame(options.settings, {});
 });
 
-t.test('every required option is named when it is missing or empty', async (t) => {
+t.test('an option is named when it is empty, or missing and has no default', async (t) => {
   for (const name of ['nodeId', 'data', 'client', 'peer', 'peers', 'clients'] as const) {
-    for (const value of [undefined, '']) {
+    const hasDefault = ['client', 'peer', 'clients'].includes(name);
+    for (const value of hasDefault ? [''] : [undefined, '']) {
       const error = refusal(() => parseServeOptions({ ...COMPLETE, [name]: value }));
       const option = `--${name.replace(/[A-Z]/g, (letter) => `-${letter.toLowerCase()}`)}`;
       t.equal(error.option, option);

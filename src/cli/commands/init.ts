@@ -1,0 +1,105 @@
+/** `holdfast init`: has the node that runs on a data directory create its cluster, once. */
+import { existsSync } from 'node:fs';
+import { setTimeout as delay } from 'node:timers/promises';
+import { hexOf } from '../../collections/bytes.js';
+import type { CommandInput, CommandSpec, Output } from '../../ops/terminal/command.js';
+import { parseDuration } from '../../ops/terminal/duration.js';
+import { CliError, ExitCode } from '../../ops/terminal/exit-codes.js';
+import { untilStopped } from '../../ops/terminal/shutdown.js';
+import {
+  isInitRequested,
+  readInitAnswer,
+  removeInitRequest,
+  writeInitRequest,
+} from '../../server/bootstrap/init-request.js';
+import { type Identity, readIdentity, statePath } from '../../storage/scrub/state-check.js';
+import { CONFIG_FLAG, withVariable } from '../serve/flags.js';
+
+const POLL_MS = 100;
+const TIMEOUT_DEFAULT = '1m';
+const ADVICE = 'Run this on a member’s machine, as the node’s user or as root';
+
+function identityIn(folder: string): Identity | null {
+  return existsSync(statePath(folder)) ? readIdentity(folder) : null;
+}
+
+function request(folder: string): void {
+  try {
+    if (!isInitRequested(folder)) writeInitRequest(folder);
+  } catch (error) {
+    const { code } = error as NodeJS.ErrnoException;
+    // Another `init` was faster.
+    if (code === 'EEXIST') return;
+    throw new CliError('FOLDER_UNUSABLE', `cannot write to ${folder} (${code}). ${ADVICE}`);
+  }
+}
+
+/** The request is withdrawn at the end, so that it cannot create a cluster later. */
+async function initialize(folder: string, timeoutMs: number, output: Output): Promise<void> {
+  const stop = untilStopped();
+  const deadline = performance.now() + timeoutMs;
+  let isRequested = false;
+  let waitsFor = '';
+  try {
+    do {
+      const identity = identityIn(folder);
+      if (identity?.bootstrapRecord) {
+        const cluster = hexOf(identity.bootstrapRecord.clusterId);
+        const line = `cluster ${cluster} ${isRequested ? 'is created' : 'exists already'}`;
+        return output.result({ cluster_id: cluster, created: isRequested }, [line]);
+      }
+      if (identity?.state) {
+        request(folder);
+        isRequested = true;
+        const answer = readInitAnswer(folder);
+        if (answer !== '' && answer !== waitsFor) output.note(answer);
+        waitsFor = answer || waitsFor;
+      }
+      await delay(POLL_MS);
+    } while (performance.now() < deadline && !stop.aborted);
+  } finally {
+    if (isRequested) removeInitRequest(folder);
+  }
+  const why = waitsFor || `no node is running on ${folder}. ${ADVICE}`;
+  throw new CliError('NOT_BOOTSTRAPPED', `${why}. It is safe to run this again`);
+}
+
+async function run(input: CommandInput): Promise<number> {
+  const timeoutMs = parseDuration('--timeout', input.text('timeout') ?? TIMEOUT_DEFAULT);
+  const { findDataFolder, reportProblems } = await import('../serve/configuration.js');
+  const folder = await findDataFolder(input, process.env);
+  if (typeof folder !== 'string') return reportProblems(folder, input.output);
+  await initialize(folder, timeoutMs, input.output);
+  return ExitCode.Ok;
+}
+
+export const initCommand: CommandSpec = {
+  path: ['init'],
+  summary: 'create a new cluster from nodes that are waiting for it',
+  details:
+    'Run it once, beside any one node, after starting all of them. It needs no credentials, only ' +
+    'write access to that node’s data directory, and changes nothing if the cluster exists. Keep ' +
+    'it out of start scripts: after a loss of all data it would create a cluster whose fencing ' +
+    'tokens start again, where `holdfast restore` is needed.',
+  arguments: [],
+  options: [
+    withVariable(CONFIG_FLAG),
+    withVariable({
+      name: 'data',
+      kind: 'text',
+      value: 'DIR',
+      summary: 'the node’s data directory',
+    }),
+    {
+      name: 'timeout',
+      kind: 'text',
+      value: 'TIME',
+      summary: 'how long to wait for all members',
+      defaultText: TIMEOUT_DEFAULT,
+    },
+  ],
+  examples: [
+    { args: 'init --config /etc/holdfast/holdfast.yaml', description: 'on one of the machines' },
+  ],
+  run,
+};

@@ -1,0 +1,82 @@
+/**
+ * `holdfast serve --check`: tries the certificates and the key file, and prints the values in
+ * effect with their sources. It runs no key command, opens no port and prints no secret.
+ */
+import { checkNodeCertificate, readTlsFiles } from '../../net/tls/node-certificate.js';
+import type { OptionSpec, Output } from '../../ops/terminal/command.js';
+import { ExitCode } from '../../ops/terminal/exit-codes.js';
+import { formatTable } from '../../ops/terminal/output.js';
+import { optionWarnings, type ServeOptions } from '../../server/serve-options.js';
+import { readMasterKey } from '../../storage/encryption/key-source.js';
+import { parseMasterKey } from '../../storage/encryption/master-key.js';
+import { formatEndpoint } from '../../wire/client/transport.js';
+import { SERVE_FLAGS } from './flags.js';
+import { type Given, type GivenValues, isMemberList, isPath } from './given.js';
+
+const HIDDEN = '(hidden)';
+
+/** The values that follow from others. */
+function derivedValues(options: ServeOptions): Readonly<Record<string, string>> {
+  const list = (port: 'peer' | 'client'): string =>
+    options.members.map((at) => `${at.nodeId}=${formatEndpoint(at[port])}`).join(',');
+  return {
+    'node-id': String(options.nodeId),
+    client: formatEndpoint(options.client),
+    http: options.http === null ? 'off' : formatEndpoint(options.http),
+    peer: formatEndpoint(options.peer),
+    peers: list('peer'),
+    clients: list('client'),
+    bootstrap: String(options.bootstrap),
+    'log-tail-entries': String(options.compaction.tailEntries),
+    'feature-level-max': String(options.featureLevelMax),
+    'otlp-endpoint': options.spansUrl ?? '',
+  };
+}
+
+function withoutSecret(flag: OptionSpec, text: string): string {
+  if (text === '') return text;
+  if (flag.value === 'CMD') return HIDDEN;
+  // A key may have been given in place of its path.
+  const isKey = (part: string): boolean => typeof parseMasterKey(Buffer.from(part)) !== 'string';
+  const tails = text.split('/').map((_part, at, parts) => parts.slice(at).join('/'));
+  if (isPath(flag) && flag.name.includes('key') && tails.some(isKey)) return HIDDEN;
+  if (flag.value !== 'URL') return text;
+  return text.replace(/\/\/.*@/, `//${HIDDEN}@`).replace(/\?.*/, `?${HIDDEN}`);
+}
+
+function rowsOf(options: ServeOptions, given: GivenValues): (Given & { name: string })[] {
+  const derived = derivedValues(options);
+  return SERVE_FLAGS.filter(({ name }) => name !== 'check').flatMap((flag) => {
+    const { name, kind, defaultText = '' } = flag;
+    const items = given.all(name);
+    const text = derived[name] ?? (kind === 'flag' ? 'false' : defaultText);
+    const isWhole = items.length === 0 || isMemberList(flag);
+    const shown = isWhole ? [{ text, source: items[0]?.source ?? 'default' }] : items;
+    return shown.map((item) => ({ ...item, name, text: withoutSecret(flag, item.text) }));
+  });
+}
+
+/** Why the node could not use its certificates or its key file. */
+async function fileFaults({ tlsFiles, nodeId, keySources }: ServeOptions): Promise<string[]> {
+  const results = await Promise.allSettled([
+    tlsFiles && readTlsFiles(tlsFiles).then((files) => checkNodeCertificate(files, nodeId)),
+    keySources?.current.kind === 'file' && readMasterKey(keySources.current),
+  ]);
+  return results.flatMap((at) => (at.status === 'rejected' ? [(at.reason as Error).message] : []));
+}
+
+/** Resolves with the exit code. */
+export async function checkConfiguration(
+  options: ServeOptions,
+  given: GivenValues,
+  output: Output,
+): Promise<number> {
+  const rows = rowsOf(options, given).filter(({ text }) => text !== '');
+  const values = rows.map(({ name, text, source }) => ({ name, value: text, source }));
+  const table = rows.map(({ name, text, source }) => [name, source, text]);
+  output.result({ values }, formatTable([['KEY', 'SOURCE', 'VALUE'], ...table]));
+  for (const warning of optionWarnings(options)) output.note(warning);
+  const faults = await fileFaults(options);
+  for (const fault of faults) output.failure('FILE_UNUSABLE', fault, {});
+  return faults.length === 0 ? ExitCode.Ok : ExitCode.Configuration;
+}

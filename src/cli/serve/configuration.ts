@@ -1,0 +1,219 @@
+/**
+ * Combines flags, environment variables and the configuration file, in this order of precedence,
+ * into the options of a node. It finds all problems, each with its source, and writes nothing.
+ */
+import type { CommandInput, OptionSpec, Output } from '../../ops/terminal/command.js';
+import { ExitCode } from '../../ops/terminal/exit-codes.js';
+import { SETTING_RANGES } from '../../schema/settings.js';
+import { type Machine, readAddresses } from '../../server/node-addresses.js';
+import { OptionError, OptionErrors } from '../../server/option-error.js';
+import {
+  readServeOptions,
+  type ServeArguments,
+  type ServeOptions,
+} from '../../server/serve-options.js';
+import type { KeySources } from '../../storage/encryption/key-source.js';
+import { combineKeySources, variableOf } from '../encryption-flags.js';
+import { findMisspelt, readEnvironment, separateClientTls } from './environment-layer.js';
+import { FileLayer } from './file-layer.js';
+import { SERVE_FLAGS } from './flags.js';
+import {
+  type Given,
+  GivenValues,
+  isPath,
+  type Layer,
+  type Problem,
+  plainName,
+  problemOf,
+  suggestName,
+} from './given.js';
+
+type Flags = Pick<CommandInput, 'text' | 'list' | 'flag'>;
+
+export interface Configuration {
+  /** Null if there are problems. */
+  readonly options: ServeOptions | null;
+  readonly given: GivenValues;
+  readonly problems: readonly Problem[];
+  readonly warnings: readonly string[];
+}
+
+interface Sources {
+  readonly values: Layer;
+  readonly problems: Problem[];
+  readonly warnings: string[];
+  /** True for a flag whose value is unknown because of a problem that is reported already. */
+  isUnknown(name: string): boolean;
+}
+
+/** In a path, this stands for the node's id, so that all nodes can have the same file. */
+const NODE_ID_MARK = '{node-id}';
+const SETTING_NAMES = Object.keys(SETTING_RANGES);
+
+function readFlags(input: Flags): Layer {
+  const layer: Layer = new Map();
+  for (const { name, kind } of SERVE_FLAGS) {
+    const single = kind === 'flag' ? (input.flag(name) ? 'true' : undefined) : input.text(name);
+    const texts = kind === 'list' ? input.list(name) : [single ?? []].flat();
+    const items = texts.map((text) => ({ text, source: `--${name}` }));
+    if (items.length > 0) layer.set(name, items);
+  }
+  return layer;
+}
+
+async function readFile(named: Given, problems: Problem[]): Promise<FileLayer | null> {
+  const { readConfigFile } = await import('./config-file.js');
+  const entries = await readConfigFile(named.text, (line, reason) => {
+    const source = `${named.text}:${line}`;
+    const inFile = { option: '--config', source, message: `${source}: ${reason}` };
+    problems.push(line === 0 ? problemOf('config', named.source, reason) : inFile);
+  });
+  if (entries === null) return null;
+  const layer = new FileLayer(named.text, problems);
+  layer.read(entries);
+  return layer;
+}
+
+/** Each setting comes from the first layer that has it. */
+function mergeSettings(layers: readonly Layer[]): Given[] {
+  const nameOf = ({ text }: Given): string => text.split('=')[0]?.trim() ?? '';
+  const merged: Given[] = [];
+  for (const layer of layers) {
+    const items = (layer.get('setting') ?? []).map((item) => {
+      const name = SETTING_NAMES.find((known) => plainName(known) === plainName(nameOf(item)));
+      return { ...item, text: item.text.replace(/^[^=]*/, (typed) => name ?? typed) };
+    });
+    merged.push(...items.filter((item) => !merged.some((at) => nameOf(at) === nameOf(item))));
+  }
+  return merged;
+}
+
+function merge(layers: readonly Layer[]): Layer {
+  const values: Layer = new Map();
+  for (const { name } of SERVE_FLAGS) {
+    // A key's file and its command are two forms of one value.
+    const forms = ['-file', '-command'].map((form) => name.replace(/-(file|command)$/, form));
+    const layer = layers.find((each) => forms.some((form) => each.has(form)));
+    const items = name === 'setting' ? mergeSettings(layers) : (layer?.get(name) ?? []);
+    if (items.length > 0) values.set(name, items);
+  }
+  return values;
+}
+
+async function readSources(input: Flags, environment: NodeJS.ProcessEnv): Promise<Sources> {
+  const problems: Problem[] = [];
+  const warnings: string[] = [];
+  const flags = readFlags(input);
+  const variables = readEnvironment(environment, problems);
+  const clientCa = separateClientTls(variables, warnings);
+  const [named] = flags.get('config') ?? variables.get('config') ?? [];
+  const file = named === undefined ? undefined : await readFile(named, problems);
+  const layers = [flags, variables, ...(file ? [file.values] : [])];
+  if (layers.some((layer) => layer.has('tls-cert'))) layers.push(clientCa);
+  const values = merge(layers);
+  const isUnknown = (name: string): boolean => file === null || file?.refused.has(name) === true;
+  // Without peers the node would start as a cluster by itself.
+  const lacksPeers = !values.has('peers') && !isUnknown('peers');
+  for (const [variable, meant] of findMisspelt(environment)) {
+    const reason = `is not a variable; did you mean ${variableOf(meant)}?`;
+    if (meant.startsWith('peer') && lacksPeers) problems.push(problemOf(meant, variable, reason));
+    else warnings.push(`${variable} ${reason}`);
+  }
+  if (lacksPeers && environment[variableOf('peers')] !== undefined) {
+    problems.push(problemOf('peers', variableOf('peers'), 'is empty; give a value, or unset it'));
+  }
+  return { values, problems, warnings, isUnknown };
+}
+
+function argumentsOf(given: GivenValues): ServeArguments {
+  const valueFor = ({ name, kind }: OptionSpec): unknown => {
+    const texts = given.all(name).map(({ text }) => text);
+    if (kind === 'flag') return given.isOn(name);
+    return kind === 'list' ? texts : texts.length === 0 ? undefined : texts.join(',');
+  };
+  const camelCase = (name: string): string =>
+    name.replace(/-(.)/g, (_all, letter: string) => letter.toUpperCase());
+  return Object.fromEntries(SERVE_FLAGS.map((flag) => [camelCase(flag.name), valueFor(flag)]));
+}
+
+/** Replaces NODE_ID_MARK in all paths, if the id is known. */
+function fillPaths(values: Layer, place: { machine?: Machine }): GivenValues {
+  const flags = { ...argumentsOf(new GivenValues(values)), ...place };
+  const nodeId = flags.nodeId ?? readAddresses(flags, new OptionErrors())?.nodeId ?? NODE_ID_MARK;
+  const filled = new Map(values);
+  for (const { name } of SERVE_FLAGS.filter((flag) => isPath(flag) && flag.name !== 'config')) {
+    const items = (values.get(name) ?? []).map(({ text, source }) => {
+      return { text: text.replaceAll(NODE_ID_MARK, String(nodeId)), source };
+    });
+    filled.set(name, items);
+  }
+  return new GivenValues(filled);
+}
+
+function keySourcesOf(given: GivenValues): KeySources | null {
+  return combineKeySources((stem, kinds) =>
+    kinds.flatMap((kind) =>
+      given.all(`${stem}-${kind}`).map(({ text: value, source }) => {
+        // An unset shell variable must not turn encryption off.
+        if (value === '') throw new OptionError(source, 'is empty');
+        const origin = /:\d+$/.test(source) ? `${source}: ${stem}-${kind}` : source;
+        return { kind, value, origin };
+      }),
+    ),
+  );
+}
+
+/** Names the source of the value that an error is about. */
+function locate({ option, reason, item, message }: OptionError, given: GivenValues): Problem {
+  if (!option.startsWith('--')) return { option, source: option, message };
+  const name = option.slice(2);
+  const items = given.all(name.split(' ')[0] ?? '');
+  const { source = '' } = items.findLast(({ text }) => text === item) ?? items[0] ?? {};
+  const typed = name === 'setting' ? (item?.split('=')[0] ?? '') : '';
+  const meant = SETTING_NAMES.includes(typed) ? undefined : suggestName(typed, SETTING_NAMES);
+  const advice = `${typed} is not a setting; did you mean ${meant}?`;
+  return problemOf(name, source, meant === undefined ? reason : advice);
+}
+
+/** @param place stands in for this machine in tests */
+export async function configure(
+  input: Flags,
+  environment: NodeJS.ProcessEnv,
+  place: { machine?: Machine } = {},
+): Promise<Configuration> {
+  const { values, problems, warnings, isUnknown } = await readSources(input, environment);
+  const given = fillPaths(values, place);
+  const errors = new OptionErrors();
+  const keySources = errors.check(() => keySourcesOf(given)) ?? null;
+  const flags = { ...argumentsOf(given), ...place, keySources, environment };
+  const options = readServeOptions(flags, errors);
+  const found = errors.all.map((error) => locate(error, given));
+  problems.push(...found.filter(({ source, option }) => source || !isUnknown(option.slice(2))));
+  const lineOf = ({ source }: Problem): number => Number(/:(\d+)$/.exec(source)?.[1] ?? 0);
+  problems.sort((left, right) => lineOf(left) - lineOf(right));
+  return { options: problems.length > 0 ? null : (options ?? null), given, problems, warnings };
+}
+
+/** The data directory of the node that has this configuration, or why it is unknown. */
+export async function findDataFolder(
+  input: Flags,
+  environment: NodeJS.ProcessEnv,
+): Promise<string | readonly Problem[]> {
+  const { values, problems } = await readSources(input, environment);
+  if (problems.length > 0) return problems;
+  const folder = fillPaths(values, {}).all('data')[0]?.text ?? '';
+  if (folder !== '' && !folder.includes(NODE_ID_MARK)) return folder;
+  return [problemOf('data', '', 'is required: name the node’s data directory, or its --config')];
+}
+
+/** Prints a line for each problem, or one JSON object for all. Returns the exit code. */
+export function reportProblems(problems: readonly Problem[], output: Output): number {
+  if (output.isJson) {
+    const message = problems.map((problem) => problem.message).join('\n');
+    const places = problems.map(({ option, source }) => ({ option, source }));
+    output.failure('USAGE', message, { option: problems[0]?.option, problems: places });
+  } else {
+    for (const { message } of problems) output.failure('USAGE', message, {});
+  }
+  return ExitCode.Usage;
+}

@@ -1,0 +1,86 @@
+/** The values of `serve`'s flags as a user gave them, each with its source, and their spellings. */
+import type { OptionSpec } from '../../ops/terminal/command.js';
+import { nearestName } from '../../ops/terminal/nearest-name.js';
+
+/** A value, or one element of a list. A switch is 'true' or 'false'. */
+export interface Given {
+  readonly text: string;
+  /** `--flag`, the variable's name, or `FILE:LINE`. */
+  readonly source: string;
+}
+
+/** The values from one kind of source, by flag name. */
+export type Layer = Map<string, readonly Given[]>;
+
+export interface Problem {
+  /** The flag, with its dashes. */
+  readonly option: string;
+  /** As in Given; '' if the problem is that a value is missing. */
+  readonly source: string;
+  /** Begins with the source. */
+  readonly message: string;
+}
+
+/** `name` is a flag without its dashes, and may be followed by the name of a setting. */
+export function problemOf(name: string, source: string, reason: string): Problem {
+  const option = `--${name}`;
+  const isFlag = source === '' || source.startsWith('--');
+  const isVariable = /^[A-Z_]+$/.test(source);
+  const place = isVariable ? name.replace(/^\S+/, source) : `${source}: ${name}`;
+  return { option, source, message: `${isFlag ? option : place}: ${reason}` };
+}
+
+/** Makes node-id, node_id, nodeId and NODE_ID equal. */
+export function plainName(name: string): string {
+  return name.toLowerCase().replace(/[-_. ]/g, '');
+}
+
+/** The one of `names` that `typed` probably misspells. */
+export function suggestName(typed: string, names: readonly string[]): string | undefined {
+  const plain = plainName(typed);
+  // The first wins a tie, and a wrong letter is likelier than an extra one: peerz means peers.
+  const longestFirst = names.map(plainName).sort((left, right) => right.length - left.length);
+  const nearest = nearestName(plain, longestFirst);
+  const letters = (text: string): string => [...text].sort().join('');
+  return (
+    names.find((name) => letters(plainName(name)) === letters(plain)) ??
+    names.find((name) => plainName(name) === nearest)
+  );
+}
+
+/** 'true' or 'false'; undefined for any other text. */
+export function switchOf(text: string): string | undefined {
+  if (/^(true|yes|on|1)$/i.test(text)) return 'true';
+  return /^(false|no|off|0)$/i.test(text) ? 'false' : undefined;
+}
+
+export function isPath({ value }: OptionSpec): boolean {
+  return value === 'FILE' || value === 'DIR';
+}
+
+export function isMemberList({ value }: OptionSpec): boolean {
+  return value.startsWith('ID=');
+}
+
+/** The elements of a list in one text. A path or a command is never split. */
+export function splitList(flag: OptionSpec, text: string): string[] {
+  const isSplit = isMemberList(flag) || (flag.kind === 'list' && !isPath(flag));
+  if (!isSplit || flag.value === 'CMD') return [text];
+  return text
+    .replace(/\s*=\s*/g, '=')
+    .split(/[\s,]+/)
+    .filter((item) => item !== '');
+}
+
+/** The values in effect, by flag name. */
+export class GivenValues {
+  constructor(private readonly values: Layer) {}
+
+  all(name: string): readonly Given[] {
+    return this.values.get(name) ?? [];
+  }
+
+  isOn(name: string): boolean {
+    return this.all(name)[0]?.text === 'true';
+  }
+}

@@ -1,0 +1,202 @@
+/**
+ * Works out a node's id, the members and the listen addresses from whichever of them were given.
+ * A node's HTTP port defaults to its client port plus 100, and its peer port to that plus 200.
+ */
+import { isIP } from 'node:net';
+import { hostname, networkInterfaces } from 'node:os';
+import { NODE_ID_MAX } from '../limits.js';
+import { isLoopback } from '../net/dial.js';
+import { type Endpoint, formatEndpoint } from '../wire/client/transport.js';
+import type { OptionErrors } from './option-error.js';
+import { type MemberAddress, parseEndpoint, parseWhole, readMemberList } from './options.js';
+
+export interface NodeAddresses {
+  /** 1 … NODE_ID_MAX, and among `members`. */
+  readonly nodeId: number;
+  /** Where this node listens. */
+  readonly client: Endpoint;
+  readonly peer: Endpoint;
+  /** HTTP and WebSocket port; null: none. */
+  readonly http: Endpoint | null;
+  /** This node and every member; one that joins names some of them. By ascending node id. */
+  readonly members: readonly MemberAddress[];
+  /** True if no peers were named, so that the node is a cluster by itself. */
+  readonly isStandalone: boolean;
+}
+
+/** What identifies this machine in a list of peers. */
+export interface Machine {
+  readonly hostName: string;
+  addresses(): readonly string[];
+}
+
+/** The raw flag values. */
+export interface AddressFlags {
+  readonly nodeId?: string | undefined;
+  readonly client?: string | undefined;
+  readonly peer?: string | undefined;
+  readonly http?: string | undefined;
+  readonly peers?: string | undefined;
+  readonly clients?: string | undefined;
+  readonly bootstrap?: boolean | undefined;
+  readonly join?: boolean | undefined;
+  /** By default the machine that this process runs on. */
+  readonly machine?: Machine;
+}
+
+type Listeners = Readonly<Record<'client' | 'peer' | 'http', Endpoint | undefined>>;
+type Hosts = ReadonlyMap<number, Endpoint>;
+
+const CLIENT_PORT = 7_401;
+const HTTP_OFFSET = 100;
+const PEER_OFFSET = 200;
+const PORT_MAX = 65_535;
+const LOOPBACK = '127.0.0.1';
+const NO_HTTP = /^(off|false|no|none)$/i;
+
+function thisMachine(): Machine {
+  const addresses = (): string[] =>
+    Object.values(networkInterfaces()).flatMap((all = []) => all.map(({ address }) => address));
+  return { hostName: hostname(), addresses };
+}
+
+/** The peers that name this machine, by the first rule that matches any. */
+function matchMachine(peers: Hosts, machine: Machine): number[] {
+  const own = machine.hostName.toLowerCase();
+  const rules = [
+    (host: string) => host === own,
+    (host: string) =>
+      isIP(host) === 0 && (host.startsWith(`${own}.`) || own.startsWith(`${host}.`)),
+    (host: string) => isLoopback(host) || machine.addresses().includes(host),
+  ];
+  const matches = rules.map((isOwn) =>
+    [...peers].flatMap(([nodeId, { host }]) => (isOwn(host.toLowerCase()) ? [nodeId] : [])),
+  );
+  return matches.find((ids) => ids.length > 0) ?? [];
+}
+
+function findNodeId(peers: Hosts, machine: Machine, errors: OptionErrors): number | undefined {
+  const ids = matchMachine(peers, machine);
+  if (ids.length === 1) return ids[0];
+  const which = ids.length === 0 ? 'none of --peers names' : `nodes ${ids.join(', ')} all name`;
+  errors.add('--node-id', `is required, because ${which} this machine, ${machine.hostName}`);
+  return undefined;
+}
+
+/** A name may resolve to another address here, such as 127.0.1.1, so it is not listened on. */
+function listenerFor({ host, port }: Endpoint): Endpoint {
+  return { host: isIP(host) !== 0 || isLoopback(host) ? host : '0.0.0.0', port };
+}
+
+function shifted({ host, port }: Endpoint, by: number): Endpoint {
+  return { host, port: port + by };
+}
+
+function httpOf(flags: AddressFlags, given: Listeners, client: Endpoint): Endpoint | null {
+  if (flags.http !== undefined) return given.http ?? null;
+  // Whoever names every other address gets no port that was not asked for.
+  const isComplete = [flags.client, flags.peer, flags.peers, flags.clients].every(Boolean);
+  return isComplete ? null : shifted(client, HTTP_OFFSET);
+}
+
+/** Several machines with a forgotten --peers must not each become a cluster that clients reach. */
+function standalone(
+  flags: AddressFlags,
+  nodeId: number,
+  given: Listeners,
+  errors: OptionErrors,
+): NodeAddresses {
+  const exposed = Object.values(given).find((at) => at !== undefined && !isLoopback(at.host));
+  if (flags.clients !== undefined || flags.join === true || nodeId !== 1) {
+    const other = flags.join === true ? '--join' : nodeId === 1 ? '--clients' : `node id ${nodeId}`;
+    errors.add('--peers', `is required with ${other}: name every member as ID=HOST:PORT`);
+  } else if (exposed !== undefined && flags.bootstrap !== true) {
+    errors.add(
+      '--peers',
+      `is required for a node that listens beyond loopback (${formatEndpoint(exposed)}): name ` +
+        'every member as ID=HOST:PORT, or pass --bootstrap for a cluster of this node alone',
+    );
+  }
+  const client = given.client ?? { host: LOOPBACK, port: CLIENT_PORT };
+  const peer = given.peer ?? { host: LOOPBACK, port: client.port + PEER_OFFSET };
+  const advertised = ({ host, port }: Endpoint): Endpoint => {
+    const isWildcard = /^(0\.0\.0\.0|[0:]+)$/.test(host);
+    return { host: isWildcard ? (flags.machine ?? thisMachine()).hostName : host, port };
+  };
+  const members = [{ nodeId, peer: advertised(peer), client: advertised(client) }];
+  return { nodeId, client, peer, http: httpOf(flags, given, client), members, isStandalone: true };
+}
+
+function checkSameIds(peers: Hosts, clients: Hosts, errors: OptionErrors): void {
+  for (const nodeId of peers.keys()) {
+    if (!clients.has(nodeId)) errors.add('--clients', `node ${nodeId} is missing`);
+  }
+  for (const nodeId of clients.keys()) {
+    if (!peers.has(nodeId)) errors.add('--peers', `node ${nodeId} is missing`);
+  }
+}
+
+function inCluster(
+  flags: AddressFlags,
+  givenId: number | undefined,
+  given: Listeners,
+  errors: OptionErrors,
+): NodeAddresses | undefined {
+  const peers = readMemberList('--peers', flags.peers ?? '', errors, CLIENT_PORT + PEER_OFFSET);
+  const clients =
+    flags.clients === undefined
+      ? null
+      : readMemberList('--clients', flags.clients, errors, given.client?.port ?? CLIENT_PORT);
+  if (peers === undefined) return undefined;
+  if (clients) checkSameIds(peers, clients, errors);
+  const machine = flags.machine ?? thisMachine();
+  const nodeId = flags.nodeId === undefined ? findNodeId(peers, machine, errors) : givenId;
+  if (nodeId === undefined) return undefined;
+  const ownPeer = peers.get(nodeId);
+  if (ownPeer === undefined) {
+    const named = [...peers.keys()].sort((left, right) => left - right).join(', ');
+    errors.add('--node-id', `${nodeId} is not in --peers, which names ${named}`);
+    return undefined;
+  }
+  const offset = given.client === undefined ? -PEER_OFFSET : given.client.port - ownPeer.port;
+  const clientOf = (id: number, at: Endpoint): Endpoint => clients?.get(id) ?? shifted(at, offset);
+  const members = [...peers]
+    .map(([id, at]) => ({ nodeId: id, peer: at, client: clientOf(id, at) }))
+    .sort((left, right) => left.nodeId - right.nodeId);
+  const client = given.client ?? listenerFor(clientOf(nodeId, ownPeer));
+  const peer = given.peer ?? listenerFor(ownPeer);
+  return { nodeId, client, peer, http: httpOf(flags, given, client), members, isStandalone: false };
+}
+
+/** Only a derived port can be out of range. */
+function checkDerivedPorts({ members, peer, http }: NodeAddresses, errors: OptionErrors): void {
+  const derived = { clients: members.map(({ client }) => client), peer: [peer], http: [http] };
+  for (const [name, endpoints] of Object.entries(derived)) {
+    const bad = endpoints.find((at) => at !== null && (at.port < 1 || at.port > PORT_MAX));
+    if (bad) errors.add(`--${name}`, `is required, because its default port would be ${bad.port}`);
+  }
+}
+
+/** Undefined if errors leave the node's id or the members unknown. */
+export function readAddresses(
+  flags: AddressFlags,
+  errors: OptionErrors,
+): NodeAddresses | undefined {
+  const { nodeId: idText } = flags;
+  const nodeId =
+    idText === undefined
+      ? undefined
+      : errors.check(() => parseWhole('--node-id', idText, 1, NODE_ID_MAX));
+  const listener = (name: keyof Listeners): Endpoint | undefined => {
+    const text = flags[name];
+    if (text === undefined || (name === 'http' && NO_HTTP.test(text))) return undefined;
+    return errors.check(() => parseEndpoint(`--${name}`, text));
+  };
+  const given = { client: listener('client'), peer: listener('peer'), http: listener('http') };
+  const addresses =
+    flags.peers === undefined
+      ? standalone(flags, nodeId ?? 1, given, errors)
+      : inCluster(flags, nodeId, given, errors);
+  if (addresses !== undefined) checkDerivedPorts(addresses, errors);
+  return addresses;
+}

@@ -1,0 +1,140 @@
+/** A node's first start: alone, or with one file for all nodes, probes and `holdfast init`. */
+import fs from 'node:fs';
+import { get } from 'node:http';
+import path from 'node:path';
+import t, { type Test } from 'tap';
+import { issueInto } from '../../src/ops/certificates/certificate-folder.js';
+import { startCluster } from '../../src/testing/index.js';
+import { Cli, runCli } from './harness/cli.js';
+import { runInProcess } from './harness/cli-in-process.js';
+import { reservePorts } from './harness/ports.js';
+import { waitFor } from './harness/wait-for.js';
+
+type Addresses = Readonly<Record<'client' | 'http' | 'peer', string>>;
+
+async function reserve(): Promise<Addresses> {
+  const [client = '', http = '', peer = ''] = (await reservePorts(3)).map(
+    (at) => `127.0.0.1:${at}`,
+  );
+  return { client, http, peer };
+}
+
+function flagsOf(addresses: Addresses): string[] {
+  return [...Object.entries(addresses).map(([name, at]) => `--${name}=${at}`), '--no-ballast'];
+}
+
+/** `STATUS BODY`, over a new connection and with a Host that no node knows. */
+function probe({ http }: Addresses, route: string): Promise<string> {
+  return new Promise((resolve, reject) => {
+    const options = { agent: false, headers: { host: 'unknown.example' } };
+    get(`http://${http}${route}`, options, async (response) => {
+      resolve(`${response.statusCode} ${(await response.toArray()).join('')}`);
+    }).on('error', reject);
+  });
+}
+
+function untilReady(node: Addresses): Promise<boolean> {
+  return waitFor('readiness', async () => (await probe(node, '/readyz')).startsWith('200'));
+}
+
+async function stop(t: Test, node: Cli): Promise<void> {
+  node.signal('SIGTERM');
+  t.equal((await node.ended).status, 0);
+}
+
+t.test('a node without peers is a cluster, and stays that cluster', async (t) => {
+  const [at, other] = [await reserve(), await reserve()];
+  const serve = ['serve', '--data', path.join(t.testdir(), 'data'), ...flagsOf(at)];
+  const clusters: unknown[] = [];
+  for (const _start of [1, 2]) {
+    const node = new Cli(t, serve);
+    await untilReady(at);
+    clusters.push(await waitFor('the log', () => /"cluster":"(\w+)"/.exec(node.out)?.[1]));
+    if (clusters.length === 1)
+      t.match(await runCli(t, serve), { status: 78, out: /FOLDER_LOCKED/ });
+    await stop(t, node);
+  }
+  t.equal(clusters[1], clusters[0]);
+  const peers = [`--peers=1=${at.peer},2=${other.peer}`, '--node-id=1'];
+  t.match(await runCli(t, [...serve, ...peers]), { status: 78, out: /single-node cluster/ });
+});
+
+t.test('nodes with one file answer probes and wait, until init creates the cluster', async (t) => {
+  const folder = t.testdir();
+  const places = [await reserve(), await reserve()];
+  const [first, second] = places as [Addresses, Addresses];
+  const subjects = [1, 2].map((nodeId) => ({ nodeId, hosts: ['127.0.0.1'] }));
+  await issueInto({ folder, subjects, isNewAuthority: true, replaces: false });
+  const config = path.join(folder, 'holdfast.yaml');
+  const list = (port: keyof Addresses): string => places.map((at) => at[port]).join(', ');
+  fs.writeFileSync(
+    config,
+    `data: data-{node-id}\npeers: ${list('peer')}\nclients: ${list('client')}\nno-ballast: true
+http-prefix: /locks\ntls:\n  cert: node-{node-id}.crt\n  key: node-{node-id}.key\n  ca: ca.crt
+  required: true\n`,
+  );
+  const start = (nodeId: number, { http }: Addresses): Cli =>
+    new Cli(t, ['serve', '--config', config], {
+      HOLDFAST_NODE_ID: `${nodeId}`,
+      HOLDFAST_HTTP: http,
+    });
+  const data = path.join(folder, 'data-1');
+  const alone = ['serve', '--data', data, ...flagsOf(await reserve())];
+  const init = (...flags: string[]) => runInProcess(['init', '--data', data, ...flags]);
+  t.match(await init('--timeout=1ms'), { status: 69, err: /no node is running/ });
+
+  const nodes = [start(1, first)];
+  await waitFor('the reason', async () =>
+    /^503 .*holdfast init/.test(await probe(first, '/readyz')),
+  );
+  t.equal(await probe(first, '/locks/livez'), '200 {"live":true,"node":1}');
+  t.match(await runCli(t, alone), { status: 78, out: /was waiting for its cluster/ });
+  const early = new Cli(t, ['init', '--config', config], { HOLDFAST_NODE_ID: '1' });
+  await waitFor('init to name the missing node', () => /not reached yet: 2/.test(early.err));
+  early.signal('SIGINT');
+  t.equal((await early.ended).status, 69);
+
+  nodes.push(start(2, second));
+  for (const at of places) {
+    await waitFor('waiting', async () => /^503 .*holdfast init/.test(await probe(at, '/readyz')));
+  }
+  const created = init();
+  const answers = new Set<string>();
+  // A refused connection rejects, and so fails the test.
+  while (!(await probe(first, '/readyz')).startsWith('200'))
+    answers.add(await probe(first, '/livez'));
+  t.strictSame([...answers], ['200 {"live":true,"node":1}'], 'the probe has no gap');
+  const { out } = await created;
+  t.match(out, /^cluster \w{32} is created/);
+  t.match(await init(), { status: 0, out: out.replace('is created', 'exists already') });
+  t.notOk(fs.existsSync(path.join(data, 'init-request')));
+  await untilReady(second);
+  for (const node of nodes) await stop(t, node);
+  t.match(await runCli(t, alone), { status: 78, out: /belongs to a cluster of the nodes 1, 2/ });
+});
+
+t.test('a joining node answers probes while it waits', async (t) => {
+  const [at, other] = [await reserve(), await reserve()];
+  const peers = `--peers=1=${other.peer},2=${at.peer}`;
+  const data = path.join(t.testdir(), 'data');
+  const node = new Cli(t, [
+    'serve',
+    '--join',
+    '--node-id=2',
+    peers,
+    '--data',
+    data,
+    ...flagsOf(at),
+  ]);
+  await waitFor('the reason', async () => /^503 .*to be added/.test(await probe(at, '/readyz')));
+  t.match(await probe(at, '/livez'), /^200/);
+  t.match(await probe(at, '/v1/status'), /^503 .*NO_QUORUM/);
+  await stop(t, node);
+});
+
+t.test('a test cluster ignores the variables that configure a node', async (t) => {
+  Object.assign(process.env, { HOLDFAST_CONFIG: '/none', HOLDFAST_JOIN: 'true' });
+  const cluster = await startCluster();
+  t.equal((await fetch(`${cluster.httpUrl}/readyz`)).status, 200);
+  await cluster.stop();
+});
