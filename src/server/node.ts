@@ -34,6 +34,7 @@ import { WorkerPool } from '../workers/pool.js';
 import { membersResponse, peersOf } from './bootstrap/peer-port.js';
 import { MonotonicClock } from './clock.js';
 import { SystemEntropy } from './entropy.js';
+import { allowedHttpNames } from './http-engine.js';
 import { MemberAddresses } from './member-addresses.js';
 import { metricValuesOf, type NodeReadings } from './metric-values.js';
 import { PeerContacts } from './peer-contacts.js';
@@ -251,6 +252,11 @@ export class Node {
     );
   }
 
+  /** The ids of the newest members that this node knows. */
+  get memberIds(): number[] {
+    return this.replica.members.records.map(({ nodeId }) => nodeId);
+  }
+
   /** The record for a joining node, with the committed members. */
   currentRecord(record: BootstrapRecord): BootstrapRecord {
     const { members, membersIndex } = this.replica.members.committed;
@@ -356,7 +362,7 @@ export class Node {
       ...this.forwarding(),
       version: this.version,
       engine,
-      names: options.httpNames,
+      names: allowedHttpNames(options),
       prefix: options.httpPrefix,
       logger: this.logger,
       replica,

@@ -1,8 +1,11 @@
 import t from 'tap';
-import { parseTimers } from '../../../src/server/timer-options.js';
+import { orFirstError } from '../../../src/server/option-error.js';
+import { readTimers } from '../../../src/server/timer-options.js';
 
 const ticks = (heartbeatMs?: string, electionTimeoutMs?: string): number[] => {
-  const { heartbeatTicks, electionTicks } = parseTimers({ heartbeatMs, electionTimeoutMs });
+  const { heartbeatTicks, electionTicks } = orFirstError((errors) =>
+    readTimers({ heartbeatMs, electionTimeoutMs }, errors),
+  );
   return [heartbeatTicks, electionTicks];
 };
 
