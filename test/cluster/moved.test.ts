@@ -47,6 +47,10 @@ async function isServedEverywhere(): Promise<void> {
   await cluster.settled();
 }
 
+function logs(nodeId: number, text: string): Promise<unknown> {
+  return waitFor(`node ${nodeId} to log: ${text}`, () => cluster.output(nodeId).includes(text));
+}
+
 async function changeMembers(): Promise<void> {
   const nowhere = ['--peer', '127.0.0.1:1', '--client', '127.0.0.1:1'];
   await member('add', '9', '--disk', '9'.repeat(32), ...nowhere);
@@ -83,7 +87,7 @@ t.test('one member moves, and the others follow it without new flags', async (t)
   await cluster.restart(moving);
   await isServedEverywhere();
   const text = `--peers says ${before} for node ${moving}, but that node overrides it with`;
-  t.match(cluster.output(staying), `${text} ${cluster.peerEndpoint(moving)}`);
+  await t.resolves(logs(staying, `${text} ${cluster.peerEndpoint(moving)}`));
 });
 
 t.test('stale flags are overridden by the stored membership, which the log says', async (t) => {
@@ -95,10 +99,12 @@ t.test('stale flags are overridden by the stored membership, which the log says'
   await cluster.restart(1);
   flags.clear();
   await isServedEverywhere();
-  const log = cluster.output(1);
-  t.match(log, /--peers says 127.0.0.1:1 for node 2, but the stored membership overrides it/);
-  t.match(log, /--clients says 127.0.0.1:5 for node 3, but the stored membership overrides it/);
-  t.match(log, /--peers names node 8, but the stored membership \(1, 2, 3\) overrides it/);
+  const lines = [
+    '--peers says 127.0.0.1:1 for node 2, but the stored membership overrides it',
+    '--clients says 127.0.0.1:5 for node 3, but the stored membership overrides it',
+    '--peers names node 8, but the stored membership (1, 2, 3) overrides it',
+  ];
+  for (const line of lines) await t.resolves(logs(1, line), line);
 });
 
 t.test('a member that moved while all others were replaced rejoins by itself', async (t) => {
