@@ -1,6 +1,7 @@
 /** All commands, in the order of the help and of docs/reference/cli.md. */
 import type { CommandSpec } from '../../ops/terminal/command.js';
 import { adminCommands } from './admin.js';
+import { shortenGraceCommand } from './admin-grace.js';
 import { adminListCommand } from './admin-ls.js';
 import { auditCommands } from './audit.js';
 import { authCommands } from './auth.js';
@@ -13,6 +14,7 @@ import { explainCommand } from './explain.js';
 import { getCommand, listCommand } from './get.js';
 import { guardCommands } from './guard.js';
 import { guardProxyCommands } from './guard-proxy.js';
+import { initCommand } from './init.js';
 import { keyCommands } from './key.js';
 import { lockCommand } from './lock.js';
 import { memberCommands } from './member.js';
@@ -51,6 +53,7 @@ export const COMMANDS: readonly CommandSpec[] = [
   ...sessionCommands,
   adminListCommand,
   ...adminCommands,
+  shortenGraceCommand,
   ...authCommands,
   ...quotaCommands,
   ...settingsCommands,
@@ -59,4 +62,5 @@ export const COMMANDS: readonly CommandSpec[] = [
   drillCommand,
   ...certsCommands,
   serveCommand,
+  initCommand,
 ];
