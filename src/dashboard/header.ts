@@ -44,6 +44,7 @@ function Notices({ health, silentSinceMs, problem }: Shown) {
   return health?.warnings.map(
     ({ code, severity, message }) => html`<p class="notice ${severity}" data-code=${code}>
       ${printable(message)}${code === 'grace' ? html`<b aria-live="off">${left}</b>` : ''}
+      ${code === 'grace' && html` To shorten it, see <code>holdfast admin shorten-grace</code>.`}
     </p>`,
   );
 }

@@ -7,7 +7,7 @@ const REFRESH_MS = 2_000;
 const COSTLY_PAUSE_FACTOR = 20;
 const PAUSE_MS_MAX = 10_000;
 
-/** `costly` slows down with the node, and rests in a hidden tab. `once` ends at the first answer. */
+/** `costly` slows down with the node and rests in a hidden tab. `once` ends with an answer. */
 export type Pace = 'steady' | 'costly' | 'once';
 
 /**

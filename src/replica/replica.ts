@@ -4,6 +4,7 @@
  */
 import { type Entry, type Message, MessageKind } from '../core/raft/message.js';
 import type { StatusReply } from '../wire/client/query-reply.js';
+import type { MemberRecord } from '../wire/disk/membership-record.js';
 import { AccessGate } from './access/gate.js';
 import { NOBODY } from './access/identity.js';
 import { bind } from './access/review.js';
@@ -31,6 +32,7 @@ import {
   newestMembers,
   type ReplicaOptions,
   ReplicaState,
+  reachableMembers,
 } from './state.js';
 import {
   type Health,
@@ -89,6 +91,11 @@ export class Replica implements LogEvents, SnapshotEvents, HistoryEvents {
   /** The status without the digest, for frequent polling. */
   summary(): Summary {
     return readSummary(this.state);
+  }
+
+  /** The newest members, at their current addresses. */
+  get reachableMembers(): MemberRecord[] {
+    return reachableMembers(this.state);
   }
 
   report(): NodeReport {

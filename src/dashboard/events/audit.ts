@@ -1,4 +1,5 @@
 /** The audit view: committed events with their causes, the newest first. */
+import { shellWord } from '../../views/shell-quote.js';
 import { linkWith } from '../address.js';
 import { html } from '../markup.js';
 import { Pager, Problem, SearchBox, Time, UserText } from '../parts.js';
@@ -17,9 +18,11 @@ function whoOf(event: AuditEvent, clientName?: string | null): string {
 }
 
 function detailsOf({ command, reason, detail, mark }: AuditEvent): string {
-  const fields = Object.entries({ ...detail, mark }).flatMap(([name, value]) =>
-    value === undefined || value === null ? [] : `${name}=${JSON.stringify(value)}`,
-  );
+  // The operation of a note is its command already.
+  const fields = Object.entries({ ...detail, mark, operation: null }).flatMap(([name, value]) => {
+    if (value === undefined || value === null) return [];
+    return `${name}=${typeof value === 'string' ? shellWord(value) : JSON.stringify(value)}`;
+  });
   const what = [command?.replaceAll('_', ' '), ...fields].filter(Boolean).join(' ');
   return reason === null ? what : `${what}: ${reason}`;
 }
@@ -65,12 +68,13 @@ export function Audit({ caller, address, clockOffsetMs, clients }: ViewProps) {
     Newest: to === '' ? null : linkWith(address, { to: null }),
     Older: page?.hasOlder ? linkWith(address, { to: page.from - 1 }) : null,
   };
+  const range = polled.isLoading ? 'Loading…' : page && rangeOf(page, q !== '');
   const offsetMs = clockOffsetMs ?? page?.clockOffsetMs;
   return html`<section class="card" aria-label="Audit log">
     <div class="toolbar">
       <h2>Audit log</h2>
       <${SearchBox} label="Lock, event, actor, reason" value=${q} resets=${{ to: null }} />
-      <${Pager} range=${page === null ? '' : rangeOf(page, q !== '')} links=${links} />
+      <${Pager} range=${range} links=${links} />
     </div>
     <${Narrowed} caller=${caller} verb="audit" />
     <${Problem} polled=${polled} />

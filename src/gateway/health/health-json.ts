@@ -17,6 +17,7 @@ export const WARNING_SEVERITIES = {
   member_down: 'warning',
   member_cut_off: 'warning',
   member_behind: 'warning',
+  disk_slow: 'warning',
   disk_low: 'warning',
   zone_majority: 'warning',
   feature_level: 'warning',
@@ -57,6 +58,7 @@ function lagOf({ newest }: View, report: MemberReport): number {
 
 function stateOf(view: View, { report }: MemberState): (typeof MEMBER_STATES)[number] {
   if (report === null) return 'down';
+  if (report.disk_behind === true) return 'behind';
   if (view.leaderId !== null && report !== view.leader && !hearsLeader(report)) return 'cut_off';
   return lagOf(view, report) > MEMBER_LAG_ENTRIES_MAX ? 'behind' : 'up';
 }
@@ -101,7 +103,8 @@ function memberWarnings(view: View): Warning[] {
       names.some((name) => (report?.counters[name] ?? 0) > 0);
   const isIn = (state: string) => (each: MemberState) => stateOf(view, each) === state;
   add('member_cut_off', 'The leader does not reach %.', isIn('cut_off'));
-  add('member_behind', 'Far behind the leader: %.', isIn('behind'));
+  add('member_behind', 'Falling behind: %.', isIn('behind'));
+  add('disk_slow', 'The disk is too slow on %.', ({ report }) => report?.disk_behind === true);
   add('disk_low', 'Low on disk space: %.', counts('disk_low'));
   const refused = 'New locks and sessions are refused until a majority has free disk space.';
   add('disks_short', refused, counts('disks_short'));
@@ -125,7 +128,7 @@ function levelOf({ newest }: View, { nodeId, report }: MemberState): number {
 function clusterWarnings(view: View, zone: string | null): Warning[] {
   const { members, newest } = view;
   const warnings: Warning[] = [];
-  if ((newest.grace_ms_left ?? 0) > 0) {
+  if ((newest.counters['grace_ms_left'] ?? 0) > 0) {
     const text = 'The cluster was restored. It grants no lock until the grace period ends.';
     warnings.push(['grace', text]);
   }
@@ -181,7 +184,7 @@ export function healthJson(round: Round, clusterId: string, zone: string | null)
     members_up: members.filter(({ report }) => report !== null).length,
     members: members.map((member) => memberJson(view, member)),
     warnings,
-    grace_ms_left: newest.grace_ms_left ?? 0,
+    grace_ms_left: newest.counters['grace_ms_left'] ?? 0,
     term: newest.term,
     revision: newest.revision,
     cluster_time: clockMs + sinceMs,

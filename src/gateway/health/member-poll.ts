@@ -33,7 +33,7 @@ export interface Round {
 }
 
 export interface PolledReplica {
-  readonly members: { readonly records: readonly PolledMember[] };
+  readonly reachableMembers: readonly PolledMember[];
   report(): NodeReport;
 }
 
@@ -78,7 +78,7 @@ export class MemberPoll {
       const version = report === null ? this.versions.get(member.nodeId) : report.version;
       return { ...member, report, version: version ?? null };
     };
-    const members = await Promise.all(this.replica.members.records.map(stateOf));
+    const members = await Promise.all(this.replica.reachableMembers.map(stateOf));
     this.versions = new Map(members.map(({ nodeId, version }) => [nodeId, version]));
     return { own, members, atMs };
   }

@@ -45,7 +45,8 @@ export type NodeReport = StatusFacts & {
   readonly age_ms: number;
   /** Cluster time now. On a leader it advances even while no entry is written. */
   readonly clock_ms: number;
-  readonly grace_ms_left: number;
+  /** True while the node drops entries because its disk is too slow. */
+  readonly disk_behind: boolean;
   /** Null for a caller without the verb `metrics`. */
   readonly latencies: Latencies | null;
 };
@@ -59,6 +60,7 @@ function sumOf(histograms: readonly (Buckets | null)[]): number[] {
 export function readReport(state: ReplicaState): NodeReport {
   const { machine, meters, options, raft, ledTerm } = state;
   const summary = readSummary(state);
+  const { ageMs, isDiskBehind } = readHealth(state);
   const isClockRunning = raft.role === Role.Leader && ledTerm === raft.term;
   return {
     node_id: summary.nodeId,
@@ -74,9 +76,9 @@ export function readReport(state: ReplicaState): NodeReport {
     ...options.transportStatus?.(),
     version: options.version ?? null,
     disk_free_mib: state.freeSpace.ownMib || null,
-    age_ms: readHealth(state).ageMs,
+    age_ms: ageMs,
     clock_ms: isClockRunning ? state.clusterClock.nowMs : machine.now,
-    grace_ms_left: Math.max(0, machine.grantsFrom - machine.now),
+    disk_behind: isDiskBehind,
     latencies: {
       bounds_ms: LATENCY_BOUNDS_MS,
       writes: sumOf(meters.decisions),

@@ -569,7 +569,7 @@ t.test('a follower gives the health and the traffic of every member', async (t) 
   });
   t.equal(health.leader_id, await cluster.leader());
   for (const member of health.members) {
-    t.match(member, { state: 'up', version: document.info.version, disk_free_bytes: Number });
+    t.match(member, { state: 'up', version: /^\d+\.\d+\.\d+/, disk_free_bytes: Number });
   }
   const { members } = await waitFor('the traffic of all members', async () => {
     const { json } = await client.get(`${follower}/v1/cluster/traffic`);

@@ -7,7 +7,9 @@ import path from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { promisify } from 'node:util';
 import t, { type Test } from 'tap';
-import type * as Library from '../../../src/client/index.js';
+import * as Library from '../../../src/client/index.js';
+import { MemberPoll } from '../../../src/gateway/health/member-poll.js';
+import type { NodeReport } from '../../../src/replica/read/node-report.js';
 import { buildOldCommit, RELEASED_COMMIT, testWithOldBuild } from '../../model/older-build.js';
 import { compiledFile } from '../../repo/paths.js';
 import { runInProcess } from '../harness/cli-in-process.js';
@@ -92,6 +94,22 @@ async function compareCommands(t: Test, released: ReleasedBuild, cluster: Cluste
   }
 }
 
+/** Asks node 1 as another member would for /v1/cluster/health. */
+async function pollAsMember(t: Test, cluster: Cluster): Promise<void> {
+  await using client = await Library.connect({ endpoints: cluster.endpoints });
+  const member = { nodeId: 1, client: cluster.endpoint(1), peer: '', zone: null, isLearner: false };
+  const report = () => ({ node_id: 2, feature_level: 3 }) as NodeReport;
+  const forwarding = { clusterId: String(client.clusterId), dialPeer: async () => null };
+  const poll = new MemberPoll({ reachableMembers: [member], report }, forwarding);
+  const found = await waitFor('its status', async () => (await poll.read()).members[0]?.report);
+  poll.close();
+  t.match(
+    found,
+    { role: 'leader', counters: { serving: 1 } },
+    'the released version is seen as up',
+  );
+}
+
 async function upgrade(t: Test): Promise<void> {
   const released = new ReleasedBuild();
   let program = released.program;
@@ -104,6 +122,7 @@ async function upgrade(t: Test): Promise<void> {
   });
   const endpoints = ['--endpoints', cluster.endpointList];
   const addresses = [...endpoints, '--peers', cluster.peerEndpoint(1)];
+  await pollAsMember(t, cluster);
   const { connect } = await released.library();
   const client = await connect({ endpoints: cluster.endpoints, deadlineMs: DEADLINE_MS });
   t.teardown(() => client.close());

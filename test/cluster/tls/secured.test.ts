@@ -190,6 +190,16 @@ t.test('a revoked token ends calls and watches, and a function supplies the next
   t.notMatch(cluster.nodeIds.map((nodeId) => cluster.output(nodeId)).join(), 'hf_');
 });
 
+t.test('a follower asks the other members for their health as a node', async (t) => {
+  const url = `${cluster.httpUrl(await cluster.follower())}/v1/cluster/health`;
+  const health = await waitFor('all members to be up', async () => {
+    const json = JSON.parse((await ask(url, root)).body);
+    return json.members_up === 3 ? json : null;
+  });
+  t.equal(health.leader_id, await cluster.leader());
+  t.equal((await ask(url, tls)).status, 401);
+});
+
 t.test('a new member joins and fetches a snapshot', async (t) => {
   await waitFor('the logs to be cut', async () => {
     await ask(`${cluster.httpUrl(1)}/v1/locks/filler/acquire`, root, { wait_ms: 0 });

@@ -2,7 +2,7 @@
  * Headless Chromium through Playwright, one browser per test, and the checks that apply to every
  * page.
  */
-import { type Browser, chromium, type Page } from 'playwright-core';
+import { type Browser, chromium, type Locator, type Page } from 'playwright-core';
 import type { Test } from 'tap';
 import { findProgram } from '../cluster/programs.js';
 
@@ -49,6 +49,12 @@ export async function open(browser: Browser, url: string, options: object): Prom
   page.on('request', (request) => hosts.add(new URL(request.url()).host));
   await page.goto(url);
   return { page, problems, hosts };
+}
+
+/** The text as it is laid out, with white space between cells. */
+export function textOf(place: Locator): Promise<string> {
+  // biome-ignore lint/performance/useDomNodeTextContent: textContent joins the cells of a row
+  return place.innerText();
 }
 
 /** Relative luminance of `rgb(r, g, b)`. */

@@ -3,7 +3,7 @@ import { execFileSync } from 'node:child_process';
 import t from 'tap';
 import { connect } from '../../../src/client/index.js';
 import { Cluster } from '../../cluster/harness/cluster.js';
-import { colourProblems, launchBrowser, open, SIZES } from './browser.js';
+import { colourProblems, launchBrowser, open, SIZES, textOf } from './browser.js';
 
 const HOSTILE = "job'; echo RAN-$((6*7)); : 'x";
 
@@ -24,7 +24,7 @@ t.test('a follower shows every member, and the leader’s clients', async (t) =>
   await row(leader).getByText('leader').waitFor();
   await row(own).getByText('this node').waitFor();
   for (const nodeId of cluster.nodeIds) {
-    t.match(await row(nodeId).innerText(), /[\d.]+ [MGT]iB.*(east|west)\s+\d+\.\d+\.\d+/s);
+    t.match(await textOf(row(nodeId)), /[\d.]+ [MGT]iB.*(east|west)\s+\d+\.\d+\.\d+/s);
   }
   await warning('zone_majority').getByText('Zone east').waitFor();
   await view('Locks');
@@ -49,7 +49,7 @@ t.test('it goes on when the leader is killed', async (t) => {
   await page.locator('#leader').getByText(`node ${next} leads`).waitFor();
   await row(leader).getByText('down').waitFor();
   await warning('member_down').getByText(`node ${leader}. One more failure`).waitFor();
-  t.equal(await page.locator('#up').innerText(), '2 of 3 up');
+  t.equal(await textOf(page.locator('#up')), '2 of 3 up');
   await worker.withLock('live/two', () => undefined);
   await page.locator('#events').getByText('live/two').first().waitFor();
 });

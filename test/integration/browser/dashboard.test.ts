@@ -1,10 +1,11 @@
 /** The dashboard of one node with 10,000 locks, in headless Chromium. */
-import t from 'tap';
+import { setTimeout as delay } from 'node:timers/promises';
+import t, { type Test } from 'tap';
 import { connect } from '../../../src/client/index.js';
 import { printable } from '../../../src/views/shell-quote.js';
 import { Cluster } from '../../cluster/harness/cluster.js';
 import { waitFor } from '../../cluster/harness/wait-for.js';
-import { colourProblems, launchBrowser, open, SIZES } from './browser.js';
+import { colourProblems, launchBrowser, open, SIZES, textOf } from './browser.js';
 
 const HOUR = { ttlMs: 3_600_000 };
 const WHY = { actor: 'ops@bastion', reason: 'maintenance' };
@@ -27,6 +28,7 @@ t.teardown(() => Promise.all([worker.close(), other.close()]));
 
 const bulkName = (at: number): string => `bulk/${String(at).padStart(4, '0')}`;
 await worker.acquire('zone/oldest', HOUR);
+await delay(2); // Ages are counted in whole milliseconds.
 for (let from = 0; from < 10_000; from += 1_000) {
   const names = Array.from({ length: 1_000 }, (_, at) => bulkName(from + at));
   await Promise.all(names.map((name) => worker.acquire(name, HOUR)));
@@ -48,29 +50,33 @@ async function listed(first: string, range: string): Promise<void> {
   await page.locator('.range').first().getByText(range, { exact: true }).waitFor();
 }
 
-t.afterEach((t) => t.strictSame(problems.splice(0), [], 'no error in the console'));
+/** A test that also fails for an error in the page's console. */
+function test(name: string, run: (t: Test) => Promise<void>): void {
+  t.test(name, async (t) => {
+    await run(t);
+    t.strictSame(problems.splice(0), [], 'no error in the console');
+  });
+}
 
-t.test('the overview shows health, events with their time, and current figures', async (t) => {
+test('the overview shows health, events with their time, and current figures', async (t) => {
   await page.locator('#up.good').getByText('1 of 1 up').waitFor();
   await page.waitForSelector('#live.good');
-  const row = await page.locator('#nodes tbody tr').innerText();
+  const row = await textOf(page.locator('#nodes tbody tr'));
   t.match(row, /up\s+leader\s+\d+ entr\w+\s+[\d.]+ [MGT]iB.*\d+\.\d+\.\d+.*127\.0\.0\.1:\d+/s);
   await page.locator('.totals').getByText('10,008').waitFor();
   await waitFor('a latency of the binary protocol', async () => {
     await worker.withLock('live/one', () => undefined);
-    return /p50 [\d.]+ m?s.*p99 [\d.]+ m?s/s.test(
-      await page.locator('#latency .legend').innerText(),
-    );
+    return /p50 [\d.]+ m?s.*p99 [\d.]+ m?s/s.test(await textOf(page.locator('#latency .legend')));
   });
   await page.locator('#hot').getByText('live/one').waitFor();
-  t.match(await page.locator('#events li').first().innerText(), /\d\d:\d\d:\d\d\s+live\/one/);
+  t.match(await textOf(page.locator('#events li').first()), /\d\d:\d\d:\d\d\s+live\/one/);
   t.strictSame([...hosts], [new URL(base).host], 'nothing from elsewhere');
   const policy = (await fetch(base)).headers.get('content-security-policy');
   t.match(policy, /^default-src 'none'/);
   t.notMatch(policy, 'unsafe');
 });
 
-t.test('pages, sorting and search cover all locks, and the address keeps them', async (t) => {
+test('pages, sorting and search cover all locks, and the address keeps them', async (t) => {
   await link('Locks').click();
   await listed('..', '1–50 of 10,008');
   await link('Next').click();
@@ -95,10 +101,10 @@ t.test('pages, sorting and search cover all locks, and the address keeps them', 
   await page.goBack();
   await listed('zone/soonest', '1–50 of 10,008');
   t.equal(await page.locator('#search').inputValue(), '');
-  t.match(await page.locator('#locks tbody tr').nth(1).innerText(), /\b(\d\dm( \d+s)?|1h)\b/);
+  t.match(await textOf(page.locator('#locks tbody tr').nth(1)), /\b(\d\dm( \d+s)?|1h)\b/);
 });
 
-t.test('a lock opens beside the list, with its client, queue and explanation', async (t) => {
+test('a lock opens beside the list, with its client, queue and explanation', async (t) => {
   await go('locks?sort=waiters&order=desc');
   await page.locator('#locks tbody tr:first-child').getByText('worker-7').waitFor();
   await link('jobs/nightly-report').press('Enter');
@@ -121,7 +127,7 @@ t.test('a lock opens beside the list, with its client, queue and explanation', a
   }
 });
 
-t.test('any name stays text, and has an address that survives a reload', async (t) => {
+test('any name stays text, and has an address that survives a reload', async (t) => {
   for (const name of ODD_NAMES) {
     await go(`locks?${new URLSearchParams({ q: name })}`);
     await page.locator('#locks').getByTitle(printable(name)).click();
@@ -133,7 +139,7 @@ t.test('any name stays text, and has an address that survives a reload', async (
   }
 });
 
-t.test('a late answer to an earlier query is not shown', async (t) => {
+test('a late answer to an earlier query is not shown', async (t) => {
   const isSlow = ({ searchParams }: URL): boolean => searchParams.get('contains') === 'bulk';
   const held = new Promise<() => Promise<void>>((resolve) => {
     void page.route(isSlow, (route) => resolve(() => route.continue()));
@@ -152,14 +158,14 @@ t.test('a late answer to an earlier query is not shown', async (t) => {
   await page.unrouteAll();
 });
 
-t.test('a session names its client, and leads to its locks', async (t) => {
+test('a session names its client, and leads to its locks', async (t) => {
   await link('Sessions').click();
   await page.locator('#sessions tr', { hasText: '<i>worker-8</i>' }).getByText('show').click();
   await listed('..', `1–${ODD_NAMES.length} of ${ODD_NAMES.length}`);
-  t.match(await page.locator('.toolbar .pill').innerText(), 'held by <i>worker-8</i>');
+  t.match(await textOf(page.locator('.toolbar .pill')), 'held by <i>worker-8</i>');
 });
 
-t.test('an operator frees the lease that was shown, and the audit log has it', async (t) => {
+test('an operator frees the lease that was shown, and the audit log has it', async (t) => {
   const force = async (name: string, reason: string, meanwhile?: () => Promise<void>) => {
     await go(`locks?${new URLSearchParams({ lock: name })}`);
     await page.locator('#lock-name').getByText(name).waitFor();
@@ -181,7 +187,7 @@ t.test('an operator frees the lease that was shown, and the audit log has it', a
   await panel.getByText(/No new acquires of every lock under 'jobs\/'.*maintenance/).waitFor();
 
   await force('zone/oldest', 'late', async () => {
-    await worker.admin.forceRelease('zone/oldest', { ...WHY, any: true });
+    await worker.admin.forceRelease('zone/oldest', { any: true }, WHY);
     await other.acquire('zone/oldest', HOUR);
   });
   await page
@@ -202,17 +208,17 @@ t.test('an operator frees the lease that was shown, and the audit log has it', a
   );
   await page.locator('#search').fill('hangs');
   await page.getByText(/^Searched revisions/).waitFor();
-  const row = page.locator('#audit tbody tr', { hasText: 'me@laptop' });
-  t.match(await row.innerText(), /\d\d:\d\d:\d\d\s+ended \(forced\)\s+jobs.*worker-7 hangs/s);
+  const row = page.locator('#audit tbody tr', { hasText: 'ended (forced)' });
+  t.match(await textOf(row), /\d\d:\d\d:\d\d\s+ended \(forced\)\s+jobs.*me@laptop.*7 hangs/s);
 });
 
-t.test('every view is readable in light and dark, wide and narrow', async (t) => {
+test('every view is readable in light and dark, wide and narrow', async (t) => {
   const places = {
     '': ['#up', '#live', 'header nav a', '.tile small', '.legend li', '#nodes .pill'],
     'locks?q=o': ['#locks tbody a', '.sortable a', '.range', '.button'],
     [`locks?lock=${ODD_NAMES[3]}`]: ['#holder dt', '#history .badge', '#force'],
     sessions: ['#sessions td'],
-    audit: ['#audit time', '.badge.critical', '.badge.warning', '.badge.info'],
+    'audit?q=jobs/': ['#audit time', '.badge.critical', '.badge.warning', '.badge.info'],
   };
   for (const [fragment, selectors] of Object.entries(places)) {
     await go(fragment);
@@ -231,12 +237,33 @@ t.test('every view is readable in light and dark, wide and narrow', async (t) =>
   t.ok(box !== null && box.height < 25, 'on a phone a name has one line');
 });
 
-t.test('when its node stops answering, the page keeps its data and says so', async (t) => {
+test('a flood of events is sampled, and the stream goes on after it', async (t) => {
+  const tab = await browser.newPage();
+  await tab.clock.install();
+  const [socket] = await Promise.all([tab.waitForEvent('websocket'), tab.goto(base)]);
+  await tab.waitForSelector('#live.good');
+  await tab.clock.pauseAt(Date.now() + HOUR.ttlMs);
+  const flood = Array.from({ length: 600 }, (_, at) => worker.withLock(`flood/${at}`, () => at));
+  await Promise.all([socket.waitForEvent('close'), ...flood]);
+  await tab.clock.runFor(1_000);
+  await tab.getByText('sampled').waitFor();
+  t.match(await tab.locator('.halves .card-head').first().textContent(), 'last 1,000 events');
+  await tab.clock.runFor(3_000);
+  await tab.clock.resume();
+  await waitFor('a later event', async () => {
+    await worker.withLock('live/two', () => undefined);
+    return tab.locator('#events').getByText('live/two').first().isVisible();
+  });
+  await tab.close();
+});
+
+test('when its node stops answering, the page keeps its data and says so', async (t) => {
+  await go('locks?q=nightly');
   await listed('jobs/nightly-report', '1–1 of 1');
   await page.route('**/v1/**', (route) => route.fulfill({ status: 502, body: 'Bad Gateway' }));
   await page.locator('#stale').getByText('Node 1 does not answer.').waitFor();
-  t.match(await page.locator('#stale').innerText(), /What is shown is from \d\d:\d\d:\d\d/);
-  t.equal(await page.locator('#up').innerText(), 'was 1 of 1 up');
+  t.match(await textOf(page.locator('#stale')), /What is shown is from \d\d:\d\d:\d\d/);
+  t.equal(await textOf(page.locator('#up')), 'was 1 of 1 up');
   await page.locator('.problem').waitFor({ state: 'attached' });
   await listed('jobs/nightly-report', '1–1 of 1');
   await page.unrouteAll({ behavior: 'wait' });

@@ -36,7 +36,7 @@ function recordOf(nodeId: number, client = `c:${nodeId}`) {
   return { nodeId, client, peer: `p:${nodeId}`, zone: null, isLearner: nodeId > 3 };
 }
 
-/** As node 1 sees it. Null stands for a member that is down; members after the third are learners. */
+/** As node 1 sees it. Null is a member that is down. Members after the third are learners. */
 function healthOf(changes: readonly (Partial<MemberReport> | null)[], zone: string | null = null) {
   const members = changes.map((each, at) => {
     return { ...recordOf(at + 1), version: null, report: each && statusOf(at + 1, each) };
@@ -69,9 +69,13 @@ t.test('states and warnings follow from the reports', async (t) => {
       'Node 2 was last heard as leader, but does not answer node 1.',
     ],
     [[{}, {}, { age_ms: 9_000 }], '3 up, leader 2: up,up,cut_off member_cut_off'],
+    [
+      [{}, {}, { age_ms: 9_000, disk_behind: true }],
+      '3 up, leader 2: up,up,behind member_behind,disk_slow',
+    ],
     [[{}, {}, behind], '3 up, leader 2: up,up,behind member_behind'],
     [[{}, {}, { term: 4, counters: { serving: 1 } }], '3 up, leader 3: up,up,up'],
-    [[{}, { grace_ms_left: 5 }, {}], '3 up, leader 2: up,up,up grace'],
+    [[{}, { counters: { grace_ms_left: 5 } }, {}], '3 up, leader 2: up,up,up grace'],
     [[knowing(1), knowing(2), {}], '3 up, leader 2: up,up,up feature_level', '5 waits for node 3'],
     [
       [{ counters: { disk_low: 1 } }, { counters: { disk_low: 1, disks_short: 1 } }, {}],
@@ -135,7 +139,7 @@ function pollOf(t: Test, level: number, ...others: { record: ReturnType<typeof r
   const records = [recordOf(1), ...others.map(({ record }) => record)];
   const report = () => statusOf(1, { version: '9.0.0', feature_level: level }) as NodeReport;
   const forwarding = { clusterId: CLUSTER_ID, dialPeer: async () => null };
-  const poll = new MemberPoll({ members: { records }, report }, forwarding);
+  const poll = new MemberPoll({ reachableMembers: records, report }, forwarding);
   t.teardown(() => poll.close());
   const roundWith = (up: string) =>
     waitFor(`answers of ${up}`, async () => {

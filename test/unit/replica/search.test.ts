@@ -104,6 +104,7 @@ t.test('a long scan takes several turns, and writes go on meanwhile', async (t) 
   for (let from = 1; from <= count; from += 250) {
     node.root.burst(times(250, (at) => node.acquire(nameAt(from + at))));
   }
+  node.pass(100);
   const asked = node.root.send([searchFor({ limit: 3 })]);
   let turns = 0;
   for (; turns < Math.floor((count * NAME_BYTES_MAX) / 16 / SEARCH_WORK_MAX); turns += 1) {
