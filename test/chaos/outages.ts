@@ -1,4 +1,4 @@
-/** Records the gaps in service of a chaos run and its faults, and tells which lay in the longest. */
+/** Records a chaos run's outages and faults, and tells which faults lay in the longest outage. */
 
 /** A pause between two acknowledgements that counts as time without service. */
 const GAP_MS_MIN = 250;

@@ -20,7 +20,7 @@ async function restartAll(change: () => Promise<void> | void): Promise<void> {
   await Promise.all(cluster.nodeIds.map((nodeId) => cluster.restart(nodeId)));
 }
 
-/** Every node advertises the current addresses, and a follower's alone leads a caller to a grant. */
+/** Every node advertises the current addresses, and a caller who knows one follower is served. */
 async function isServedEverywhere(): Promise<void> {
   const wanted = cluster.nodeIds.map((nodeId) => cluster.endpoint(nodeId)).join();
   for (const nodeId of cluster.runningIds) {

@@ -147,8 +147,8 @@ export class RaftState {
 
 /**
  * Restarts the election timer with a new random timeout (Raft §5.2). A term that ends without a
- * leader doubles it, until it covers the voters' disks and the round trip. A pre-candidate waits for
- * no disk and retries at the base rate, so a majority that returns is found at once.
+ * leader doubles it, until it covers the voters' disks and the round trip. A pre-candidate waits
+ * for no disk and retries at the base rate, so a majority that returns is found at once.
  */
 export function resetElectionTimer(state: RaftState): void {
   const failedTerms = state.role === Role.PreCandidate ? 0 : Math.max(0, state.leaderlessTerms - 1);

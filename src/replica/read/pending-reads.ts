@@ -40,7 +40,7 @@ export class PendingReads {
   private ready: PendingRead[] = [];
   private readyHead = 0;
   private lastContext = 0;
-  /** A round is repeated after this long. It follows the round trip, which may exceed the default. */
+  /** A round is repeated after this long. It follows the round trip, if that is long. */
   private roundUs = ROUND_US_LEAST;
   readonly shares = new ReadShares(PENDING_READS_MAX, () => this.all());
 
