@@ -14,17 +14,51 @@ import {
 /** Other spellings of commands. A command's own name always wins over these. */
 const ALIASES: Readonly<Record<string, string>> = {
   version: '--version',
-  list: 'ls',
-  'member ls': 'member list',
-  'admin list': 'admin ls',
-  'auth principal ls': 'auth principal list',
-  'auth role ls': 'auth role list',
-  'auth token ls': 'auth token list',
-  'quota ls': 'quota list',
+  members: 'member',
+  'settings ls': 'settings get',
+  'settings list': 'settings get',
 };
 
+/** Words that stand for another in every group that has the other. */
+const SYNONYMS: Readonly<Record<string, string>> = { ls: 'list', list: 'ls', rm: 'remove' };
+
+/** Likely guesses, matched against the first words, and what to use instead. */
+const ADVICE: readonly (readonly [RegExp, string])[] = [
+  [
+    /^(unlock|release|force-release|force-unlock|admin (unlock|release))(?= )/,
+    'holdfast lock releases its lock when its command ends. To free a lock that somebody else ' +
+      'holds, use holdfast admin force-release NAME --token N --reason TEXT',
+  ],
+  [/^(acquire|run|exec)(?= )/, 'use holdfast lock NAME -- COMMAND'],
+  [/^(health|info|cluster|endpoint|nodes|leader)(?= )/, 'use holdfast status'],
+  [/^(start|server|agent)(?= )/, 'use holdfast serve, or holdfast dev for a local cluster'],
+  [/^(show|describe|inspect)(?= )/, 'use holdfast get NAME, or holdfast explain NAME'],
+  [/^locks(?= )/, 'use holdfast ls'],
+  [/^(sessions|session (ls|list))(?= )/, 'use holdfast admin ls sessions'],
+  [/^(move-leader|transfer-leader)(?= )/, 'use holdfast transfer NODE'],
+  [/^(user|role|token)(?= )/, 'use holdfast auth principal, auth role or auth token'],
+  [/^(admin )?(end-)?grace(?= )/, 'use holdfast admin shorten-grace TIME'],
+];
+
+/** The error message for arguments that start with a likely guess at a command. */
+export function adviceFor(args: readonly string[]): string | undefined {
+  for (const [guess, advice] of ADVICE) {
+    const [words] = guess.exec(`${args.join(' ')} `) ?? [];
+    if (words !== undefined) return `unknown command '${words}': ${advice}`;
+  }
+  return undefined;
+}
+
+function lookUp(table: Readonly<Record<string, string>>, key: string): string | undefined {
+  return Object.hasOwn(table, key) ? table[key] : undefined;
+}
+
 /** The number of arguments that the option at `at` spans; 0 if it is not in `options`. */
-function optionLength(args: readonly string[], at: number, options: readonly OptionSpec[]): number {
+export function optionLength(
+  args: readonly string[],
+  at: number,
+  options: readonly OptionSpec[],
+): number {
   const arg = args[at] ?? '';
   const option = options.find(({ name }) => arg === `--${name}` || arg.startsWith(`--${name}=`));
   if (option === undefined) return 0;
@@ -53,6 +87,8 @@ function withDashes(spec: CommandSpec, args: readonly string[]): readonly string
 export interface CommandLine {
   /** The command that the arguments name, if any. */
   readonly spec: CommandSpec | undefined;
+  /** The words of the command, or of the group that the arguments have reached. */
+  readonly path: readonly string[];
   readonly args: readonly string[];
 }
 
@@ -74,15 +110,14 @@ export function arrangeArguments(
     leading.push(...rest.splice(0, length));
     if (length > 0) continue;
     const named = [...path, rest[0] ?? ''];
-    const key = named.join(' ');
-    const alias = Object.hasOwn(ALIASES, key) ? ALIASES[key]?.split(' ') : undefined;
-    const next = isKnown(named) ? named : alias;
+    const synonym = [...path, lookUp(SYNONYMS, rest[0] ?? '') ?? ''];
+    const next = [named, synonym].find(isKnown) ?? lookUp(ALIASES, named.join(' '))?.split(' ');
     if (next === undefined) break;
     path = next;
     rest.shift();
   }
   const spec = commands.find((each) => each.path.join(' ') === path.join(' '));
   // Without a command, the parser should complain about the unknown word, not about the options.
-  if (spec === undefined) return { spec, args: [...path, ...rest, ...leading] };
-  return { spec, args: [...path, ...withDashes(spec, [...leading, ...rest])] };
+  if (spec === undefined) return { spec, path, args: [...path, ...rest, ...leading] };
+  return { spec, path, args: [...path, ...withDashes(spec, [...leading, ...rest])] };
 }

@@ -8,6 +8,7 @@
 import { closeSync, readFileSync } from 'node:fs';
 import { isatty } from 'node:tty';
 import type { TextSink } from '../ops/terminal/output.js';
+import { terminalOf } from '../ops/terminal/progress-line.js';
 import { finish, requestStop, resetSignal } from '../ops/terminal/shutdown.js';
 import { findInheritedDescriptors, readArgumentBytes } from './invocation.js';
 
@@ -69,6 +70,7 @@ const standardOutput: TextSink = {
 const program = new Program(COMMANDS, {
   standardOutput,
   standardError: process.stderr,
+  terminal: terminalOf(process.stderr, process.env),
   version: readVersion(),
   argumentBytes: readArgumentBytes(args.length) ?? 'unknown',
   inheritedFds,

@@ -17,38 +17,25 @@ import {
 import { isLastingLimit, messageWithHint } from '../ops/terminal/error-hints.js';
 import { CliError, ExitCode, exitCodeOf } from '../ops/terminal/exit-codes.js';
 import { ProcessOutput, type TextSink } from '../ops/terminal/output.js';
+import type { Terminal } from '../ops/terminal/progress-line.js';
 import { OptionError } from '../server/option-error.js';
 import { decodeText } from '../wire/msgpack/utf8.js';
-import { arrangeArguments } from './command-line.js';
+import { adviceFor, arrangeArguments } from './command-line.js';
+import { COMPLETE_WORD, completionLines } from './completion/candidates.js';
+import { GROUP_SUMMARIES, headingOf, rankOf } from './help-groups.js';
 
 /** The program's dependencies on its process. */
 export interface ProgramHost {
   readonly standardOutput: TextSink;
   readonly standardError: TextSink;
+  /** Standard error, if progress can be shown there. */
+  readonly terminal?: Terminal | undefined;
   readonly version: string;
   /** The arguments as bytes, where Node may have replaced bytes that are not UTF-8 with U+FFFD. */
   readonly argumentBytes?: readonly Buffer[] | 'unknown';
   /** Descriptors above 2 that the caller left open. */
   readonly inheritedFds?: readonly number[];
 }
-
-const UNLOCK_ADVICE =
-  'holdfast lock releases its lock when its command ends. To free a lock that somebody else ' +
-  'holds, use holdfast admin force-release NAME --token N --reason TEXT';
-
-const GROUP_SUMMARIES: Readonly<Record<string, string>> = {
-  auth: 'manage authentication: principals, their tokens and their roles',
-  'auth principal': 'manage principals, the identities of callers',
-  'auth role': 'manage roles, which grant verbs on prefixes of lock names',
-  'auth token': 'manage bearer tokens',
-  quota: 'manage rate limits and quotas',
-  settings: 'read and change the replicated settings',
-  member: 'list and change the members of the cluster',
-  session: 'manage sessions, which let many leases share one keep-alive',
-  admin: 'operator commands: list, force-release, disable, enable, expire a session',
-  key: 'create and identify master keys for encryption at rest',
-  guard: 'manage guards, which check fencing tokens at a resource',
-};
 
 /** An error with a stable code. */
 interface CodedError {
@@ -106,9 +93,8 @@ function termOf(command: Command): string {
 
 /** Commander's message on one line, without its prefix. */
 function usageMessage(error: CommanderError, args: readonly string[]): string {
-  if (error.code === 'commander.unknownCommand' && /^(unlock|release)$/.test(args[0] ?? '')) {
-    return `unknown command '${args[0]}': ${UNLOCK_ADVICE}`;
-  }
+  const advice = error.code === 'commander.unknownCommand' ? adviceFor(args) : undefined;
+  if (advice !== undefined) return advice;
   if (error.code === 'commander.help') return 'name a command';
   return error.message.replace(/^error: /, '').replace(/\s*\n\s*/g, ' ');
 }
@@ -139,12 +125,19 @@ export class Program {
       'after',
       '\nEvery command has --help with examples. Exit statuses are in docs/reference/cli.md.',
     );
+    const rank = ({ path }: CommandSpec): number => rankOf(path[0] ?? '');
+    for (const spec of commands.toSorted((left, right) => rank(left) - rank(right))) this.add(spec);
+    for (const each of this.root.commands) each.helpGroup(`${headingOf(each.name()) ?? 'Other'}:`);
+    this.root.commandsGroup(`${headingOf('help')}:`);
     this.root.helpCommand('help [command]', 'print the help of a command');
-    for (const spec of commands) this.add(spec);
   }
 
   /** Runs the command line (without node and the script). Resolves with the exit code. */
   async run(given: readonly string[]): Promise<number> {
+    if (given[0] === COMPLETE_WORD) {
+      this.host.standardOutput.write(completionLines(this.commands, given.slice(2)));
+      return ExitCode.Ok;
+    }
     const { spec, args } = arrangeArguments(this.commands, given);
     this.given = given;
     this.status = ExitCode.Ok;
@@ -236,8 +229,9 @@ export class Program {
     args: readonly string[],
     values: Readonly<Record<string, unknown>>,
   ): Promise<void> {
-    const { standardOutput, standardError } = this.host;
-    const output = new ProcessOutput(values['json'] === true, standardOutput, standardError);
+    const { standardOutput, standardError, terminal } = this.host;
+    const isJson = values['json'] === true;
+    const output = new ProcessOutput(isJson, standardOutput, standardError, terminal);
     const input: CommandInput = {
       args,
       output,

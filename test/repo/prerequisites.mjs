@@ -40,6 +40,8 @@ const PREREQUISITES = [
   program('script', 'bsdutils', /like-flock/),
   program('make', 'make', /like-flock/),
   program('ps', 'procps', /like-flock/),
+  program('zsh', 'zsh', /completion/),
+  program('fish', 'fish', /completion/),
   program('curl', 'curl', /curl-examples/),
   program('uuidgen', 'uuid-runtime', /curl-examples/),
   program('nginx', 'nginx-light', /proxies|behind-nginx/),
@@ -61,7 +63,7 @@ const PREREQUISITES = [
   {
     name: 'python3 with msgpack',
     packages: 'python3-msgpack',
-    files: /python|terminal/,
+    files: /python|terminal|completion/,
     isThere: () =>
       installed('python3').some((file) => spawnSync(file, ['-c', 'import msgpack']).status === 0),
   },

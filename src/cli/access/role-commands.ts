@@ -84,7 +84,12 @@ async function listVerbs(input: CommandInput): Promise<number> {
 }
 
 const ROLE = { name: 'ROLE', summary: 'the role', isRequired: true };
-const VERBS = { name: 'VERB', summary: 'see `auth verbs`; commas separate too', isList: true };
+const VERBS = {
+  name: 'VERB',
+  summary: 'see `auth verbs`; commas separate too',
+  isList: true,
+  choices: GRANTABLE_VERBS,
+};
 const PREFIX: OptionSpec = {
   name: 'prefix',
   kind: 'text',

@@ -21,7 +21,12 @@ import { formatTable } from '../../ops/terminal/output.js';
 import { OptionError } from '../../server/option-error.js';
 import type { Json } from '../../views/event-json.js';
 import { inventoryRowsOf } from '../../views/inventory-json.js';
-import { type InventoryKind, isInventoryKind, isReplicated } from '../../wire/client/inventory.js';
+import {
+  INVENTORY_KINDS,
+  type InventoryKind,
+  isInventoryKind,
+  isReplicated,
+} from '../../wire/client/inventory.js';
 import type { Reply } from '../../wire/client/reply-decoder.js';
 import { type Endpoint, formatEndpoint } from '../../wire/client/transport.js';
 import type { PackValue } from '../../wire/msgpack/writer.js';
@@ -169,7 +174,9 @@ export const adminListCommand: CommandSpec = {
     'answer is named on standard error, or in `unreachable` with --json; the command succeeds if ' +
     'at least one answers. Secrets and lease ids are never shown. Exits with 1 (CONFLICT) if the ' +
     'leader changes between two pages; run it again.',
-  arguments: [{ name: 'KIND', summary: KIND_LIST, isRequired: true }],
+  arguments: [
+    { name: 'KIND', summary: KIND_LIST, isRequired: true, choices: Object.keys(INVENTORY_KINDS) },
+  ],
   options: CLUSTER_OPTIONS,
   examples: [
     { args: 'admin ls sessions', description: 'show the ids that `admin expire-session` takes' },

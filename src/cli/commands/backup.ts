@@ -30,7 +30,8 @@ async function run(input: CommandInput): Promise<number> {
   const reachMs = input.text('wait') === undefined ? sources.timeoutMs : waitMs;
   const { takeBackup } = await import('../../ops/recovery/backup.js');
   const onNote = (text: string): void => input.output.note(text);
-  const record = await takeBackup({ ...sources, to, waitMs, reachMs, onNote, masterKeys });
+  const plan = { ...sources, to, waitMs, reachMs, masterKeys };
+  const record = await takeBackup({ ...plan, onNote, onProgress: input.output.onProgress });
   const tookMs = Math.round(performance.now() - startedMs);
   input.output.result({ backup: to, ...recordJson(record), took_ms: tookMs }, [
     ...recordLines(record),

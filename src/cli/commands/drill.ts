@@ -167,7 +167,14 @@ export const drillCommand: CommandSpec = {
     'the exit code is 0, only if every check passed and success rate, p99 and lag are back ' +
     'within 10 % of their earlier values. Only --canary uses an existing cluster; it runs ' +
     'until interrupted.',
-  arguments: [{ name: 'NAME', summary: `${DRILL_NAMES.join(', ')}, or all`, isRequired: false }],
+  arguments: [
+    {
+      name: 'NAME',
+      summary: `${DRILL_NAMES.join(', ')}, or all`,
+      isRequired: false,
+      choices: [...DRILL_NAMES, 'all'],
+    },
+  ],
   options: OPTIONS,
   examples: [
     {

@@ -5,6 +5,7 @@
 
 import { setTimeout as delay } from 'node:timers/promises';
 import { ErrorCode, HoldfastError } from '../../client/errors.js';
+import { awaitCatchUp, type CatchUp, catchUpReporter } from '../../ops/cluster/catch-up.js';
 import type { ClusterOptions } from '../../ops/cluster/cluster-options.js';
 import {
   HTTP_OPTION,
@@ -58,6 +59,13 @@ const IDENTITY: readonly OptionSpec[] = [
   { name: 'zone', kind: 'text', value: 'ZONE', summary: 'label of its failure domain' },
 ];
 
+const CATCH_UP: OptionSpec = {
+  name: 'catch-up',
+  kind: 'text',
+  value: 'DURATION',
+  summary: 'wait up to this long for the new node to catch up',
+};
+
 function requiredOption(input: CommandInput, name: string): string {
   const text = input.text(name);
   if (text === undefined || text === '') throw new OptionError(`--${name}`, 'is required');
@@ -72,6 +80,11 @@ function readNewNode(input: CommandInput, nodeId: number): NewNode {
     client: formatEndpoint(parseEndpoint('--client', requiredOption(input, 'client'))),
     zone: parseZone(input.text('zone')) || null,
   };
+}
+
+function readCatchUp(input: CommandInput, nodeId: number): CatchUp {
+  const waitMs = parseDuration('--catch-up', input.text('catch-up') ?? CATCH_UP_DEFAULT);
+  return { nodeId, waitMs, onProgress: input.output.onProgress };
 }
 
 function changeRequest(
@@ -151,7 +164,10 @@ async function show(input: CommandInput, message: string): Promise<number> {
 async function add(input: CommandInput): Promise<number> {
   const nodeId = readNodeId('NODE', input.args[0] ?? '');
   const node = readNewNode(input, nodeId);
-  await ask(readClusterOptions(input), MembersAction.Added, nodeId, readAttribution(input), node);
+  const options = readClusterOptions(input);
+  const catchUp = input.text('catch-up') === undefined ? null : readCatchUp(input, nodeId);
+  await ask(options, MembersAction.Added, nodeId, readAttribution(input), node);
+  if (catchUp !== null) await awaitCatchUp(options, catchUp);
   return show(input, `node ${nodeId} is a member that does not vote yet`);
 }
 
@@ -170,11 +186,12 @@ async function remove(input: CommandInput): Promise<number> {
 /** Promotes a node as soon as it has caught up. */
 async function promoteWhenReady(
   options: ClusterOptions,
-  nodeId: number,
+  catchUp: CatchUp,
   attribution: Attribution,
-  catchUpMs: number,
 ): Promise<void> {
-  const untilMs = performance.now() + catchUpMs;
+  const { nodeId, waitMs } = catchUp;
+  const untilMs = performance.now() + waitMs;
+  const report = catchUpReporter(options, catchUp);
   for (;;) {
     try {
       return await ask(options, MembersAction.Promoted, nodeId, attribution);
@@ -182,6 +199,7 @@ async function promoteWhenReady(
       const isWaiting = error instanceof HoldfastError && error.number === ErrorCode.Conflict;
       if (!isWaiting || performance.now() > untilMs) throw error;
     }
+    await report();
     await delay(POLL_MS);
   }
 }
@@ -197,14 +215,14 @@ async function replace(input: CommandInput): Promise<number> {
   const node = readNewNode(input, newId);
   const options = readClusterOptions(input);
   const attribution = readAttribution(input);
-  const catchUpMs = parseDuration('--catch-up', input.text('catch-up') ?? CATCH_UP_DEFAULT);
+  const catchUp = readCatchUp(input, newId);
   const isSame = newId === oldId;
   // On a rerun the id may already belong to the new node, and removing that would be permanent.
   const isInTheWay = isSame && !(await tryAdd(options, node, attribution));
   if (isInTheWay) await ask(options, MembersAction.Removed, oldId, attribution);
   await ask(options, MembersAction.Added, newId, attribution, node);
   input.output.note(`node ${newId} is added and is catching up`);
-  await promoteWhenReady(options, newId, attribution, catchUpMs);
+  await promoteWhenReady(options, catchUp, attribution);
   if (!isSame) await ask(options, MembersAction.Removed, oldId, attribution);
   return show(input, `node ${oldId} is replaced${isSame ? '' : ` by node ${newId}`}`);
 }
@@ -235,10 +253,10 @@ export const memberCommands: readonly CommandSpec[] = [
     details:
       'Start the node with `serve --join` first; it logs its disk id and waits. Once added, it ' +
       'catches up, and it votes after `member promote`. Exits with 1 (CONFLICT) if the node id ' +
-      'is already a member with another disk. A disk id that another member uses fails with ' +
-      'BAD_REQUEST.',
+      'is already a member with another disk, or if --catch-up runs out. A disk id that another ' +
+      'member uses fails with BAD_REQUEST.',
     arguments: [NODE],
-    options: [...IDENTITY, ...MEMBER_OPTIONS],
+    options: [...IDENTITY, CATCH_UP, ...MEMBER_OPTIONS],
     examples: [
       {
         args: `member add 6 ${SIX} --reason "a sixth"`,
@@ -294,13 +312,7 @@ export const memberCommands: readonly CommandSpec[] = [
         summary: 'id of the new node, if it differs from the old one',
       },
       ...IDENTITY,
-      {
-        name: 'catch-up',
-        kind: 'text',
-        value: 'DURATION',
-        summary: 'how long the new node may take to catch up',
-        defaultText: CATCH_UP_DEFAULT,
-      },
+      { ...CATCH_UP, defaultText: CATCH_UP_DEFAULT },
       ...MEMBER_OPTIONS,
     ],
     examples: [

@@ -82,7 +82,12 @@ async function list(input: CommandInput): Promise<number> {
 }
 
 const TARGET = [
-  { name: 'SCOPE', summary: 'principal, tenant, address or lock', isRequired: true },
+  {
+    name: 'SCOPE',
+    summary: 'principal, tenant, address or lock',
+    isRequired: true,
+    choices: ['principal', 'tenant', 'address', 'lock'],
+  },
   {
     name: 'SUBJECT',
     summary: 'a name or an IP address, or * for each one without a quota; for lock, a prefix',

@@ -78,6 +78,7 @@ async function fetchAny(input: CommandInput, asked: RepairTask): Promise<Fetched
   const untilMs = performance.now() + waitMs;
   let hasWarned = false;
   for (let task = asked; ; ) {
+    task.onProgress?.({ step: 'waiting for a snapshot' });
     task = await refreshMembers(input, task);
     const reasons: string[] = [];
     let refusals = 0;
@@ -120,8 +121,9 @@ async function fromSnapshot(
   const bound = await readLeaderBound({ ...options, cluster });
   const leastIndex = Math.max(bound, report.log.last);
   const credentials = peerCredentialsOf(options.credentials);
+  const { onProgress } = input.output;
   const task = { dataFolder: folder, state, bootstrapRecord, leastIndex, keys, credentials };
-  const { nodeId, manifest } = await fetchAny(input, task);
+  const { nodeId, manifest } = await fetchAny(input, { ...task, onProgress });
   const { adoptSnapshot } = await import('../../ops/recovery/repair.js');
   const aside = adoptSnapshot(folder, manifest, replacement);
   const { index } = manifest;
@@ -146,7 +148,7 @@ async function repairLocked(
   keys: RepairKeys,
 ): Promise<number> {
   const { checkFolder } = await import('../../storage/scrub/folder-check.js');
-  const report = checkFolder(folder, { keys: keys.keys });
+  const report = checkFolder(folder, { keys: keys.keys, onProgress: input.output.onProgress });
   const kinds = new Set(report.faults.map(({ kind }) => kind));
   const identity = report.faults.find(({ kind }) => kind === 'identity');
   if (identity !== undefined) throw beyondRepair(folder, identity.found);

@@ -18,7 +18,8 @@ async function run(input: CommandInput): Promise<number> {
   const options = readNewCluster(input);
   const { restoreBackup } = await import('../../ops/recovery/restore.js');
   const masterKeys = await readKeyFlags(input);
-  const { record, cluster } = await restoreBackup({ from, ...options, masterKeys });
+  const { onProgress } = input.output;
+  const { record, cluster } = await restoreBackup({ from, ...options, masterKeys, onProgress });
   input.output.result({ from: recordJson(record), ...newClusterJson(cluster) }, [
     ...recordLines(record).map((line) => `from: ${line}`),
     ...newClusterLines(cluster),

@@ -63,7 +63,15 @@ export const settingsCommands: readonly CommandSpec[] = [
     path: ['settings', 'get'],
     summary: 'show the replicated settings',
     details: 'With one NAME it prints only the value. See docs/reference/constants.md.',
-    arguments: [{ name: 'NAME', summary: 'only these settings', isRequired: false, isList: true }],
+    arguments: [
+      {
+        name: 'NAME',
+        summary: 'only these settings',
+        isRequired: false,
+        isList: true,
+        choices: SETTING_NAMES,
+      },
+    ],
     options: CLUSTER_OPTIONS,
     examples: [
       { args: 'settings get', description: 'all settings' },
@@ -77,7 +85,15 @@ export const settingsCommands: readonly CommandSpec[] = [
     details:
       'One setting may also be given as NAME VALUE. A setting with Ms in its name takes ' +
       'milliseconds or a duration such as 30s. Existing leases keep their terms.',
-    arguments: [{ name: 'NAME=VALUE', summary: 'a change', isRequired: true, isList: true }],
+    arguments: [
+      {
+        name: 'NAME=VALUE',
+        summary: 'a change',
+        isRequired: true,
+        isList: true,
+        choices: SETTING_NAMES.map((name) => `${name}=`),
+      },
+    ],
     options: CHANGE_OPTIONS,
     examples: [
       { args: 'settings set leaseTtlMsDefault=10s waitersPerLockMax=500', description: 'two' },

@@ -1,4 +1,4 @@
-/** All commands, in the order of the help and of docs/reference/cli.md. */
+/** All commands, in the order of docs/reference/cli.md. help-groups.ts orders the help. */
 import type { CommandSpec } from '../../ops/terminal/command.js';
 import { adminCommands } from './admin.js';
 import { shortenGraceCommand } from './admin-grace.js';
@@ -7,6 +7,7 @@ import { auditCommands } from './audit.js';
 import { authCommands } from './auth.js';
 import { backupCommand } from './backup.js';
 import { certsCommands } from './certs.js';
+import { completionCommand } from './completion.js';
 import { devCommand } from './dev.js';
 import { drillCommand } from './drill.js';
 import { electCommand } from './elect.js';
@@ -59,6 +60,7 @@ export const COMMANDS: readonly CommandSpec[] = [
   ...guardCommands,
   ...guardProxyCommands,
   drillCommand,
+  completionCommand,
   ...certsCommands,
   serveCommand,
 ];

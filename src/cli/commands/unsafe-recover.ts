@@ -57,7 +57,8 @@ async function run(input: CommandInput): Promise<number> {
     if (!input.flag(CONSENT)) throw new OptionError(`--${CONSENT}`, 'is required: read the above');
   };
   const masterKeys = await readKeyFlags(input);
-  const { survey, cluster } = await recoverUnsafely({ folders, ...options, onSurvey, masterKeys });
+  const plan = { folders, ...options, onSurvey, masterKeys, onProgress: input.output.onProgress };
+  const { survey, cluster } = await recoverUnsafely(plan);
   input.output.result(
     { ...surveyJson(survey), ...newClusterJson(cluster) },
     newClusterLines(cluster),

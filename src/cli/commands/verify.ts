@@ -21,7 +21,6 @@ import { readAttribution } from '../attribution.js';
 import { ENCRYPTION_FLAGS, readKeyFlags } from '../encryption-flags.js';
 import { withLocalDefaults } from '../local-defaults.js';
 
-const MIB = 1 << 20;
 const CLUSTER_FLAGS = ['scrub', 'every-node', 'repair'];
 
 async function verifyFolder(input: CommandInput, folder: string): Promise<number> {
@@ -37,7 +36,7 @@ async function verifyFolder(input: CommandInput, folder: string): Promise<number
   const report = checkFolder(folder, {
     ...options,
     keys: unlocked?.keys,
-    onProgress: (bytes) => input.output.note(`read ${Math.round(bytes / MIB)} MiB`),
+    onProgress: input.output.onProgress,
   });
   const encryption = unlocked && {
     fingerprint: unlocked.fingerprint,
@@ -73,6 +72,7 @@ async function verifyCluster(given: CommandInput): Promise<number> {
     isPassWanted,
     isEveryNode,
     repair,
+    onProgress: input.output.onProgress,
   });
   input.output.result(clusterJson(report), clusterLines(report));
   if (report.findings.items.length > 0) return ExitCode.Refused;
@@ -90,7 +90,7 @@ async function verifyBackup(input: CommandInput, folder: string): Promise<number
   const { checkBackup, isBackup } = await import('../../storage/backup/backup-folder.js');
   const { backupJson, backupLines } = await import('../../ops/verify/backup-report.js');
   if (!isBackup(folder)) throw new OptionError('--backup', `${folder} is not a backup`);
-  const report = checkBackup(folder, await readKeyFlags(input));
+  const report = checkBackup(folder, await readKeyFlags(input), input.output.onProgress);
   input.output.result(backupJson(folder, report), backupLines(folder, report));
   if (report.newerFormat > 0) return ExitCode.Configuration;
   return report.faults.length === 0 ? ExitCode.Ok : ExitCode.Disk;

@@ -5,6 +5,7 @@
 
 import { SNAPSHOT_ANSWER_MS_MAX } from '../../limits.js';
 import type { OptionalKeys } from '../../storage/encryption/cipher.js';
+import type { OnProgress } from '../../storage/progress.js';
 import type { SnapshotManifest } from '../../wire/disk/snapshot-manifest.js';
 import {
   decodePeerHelloReply,
@@ -32,6 +33,7 @@ export interface FetchTask {
   readonly isBackup?: boolean;
   /** Timeout for one reply. Default SNAPSHOT_ANSWER_MS_MAX. */
   readonly answerMsMax?: number;
+  readonly onProgress?: OnProgress;
 }
 
 /** The node encrypts its data, and the backup would be stored in plain text. */
@@ -57,8 +59,9 @@ async function shakeHands(
  * the fetched chunks stay for the next attempt.
  */
 export function fetchSnapshot(task: FetchTask): Promise<FetchResult> {
-  const { dataFolder, hello, leastIndex, keys } = task;
-  return runSteps(task, fetchSteps({ dataFolder, clusterId: hello.clusterId, leastIndex, keys }));
+  const { dataFolder, hello, leastIndex, keys, onProgress } = task;
+  const { clusterId } = hello;
+  return runSteps(task, fetchSteps({ dataFolder, clusterId, leastIndex, keys, onProgress }));
 }
 
 /** Fetches only the manifest. Rejects with NoSnapshotYet if there is none that is new enough. */

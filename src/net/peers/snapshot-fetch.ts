@@ -5,10 +5,12 @@
  * Each chunk is verified against the manifest and made durable before the next is requested, so an
  * interrupted fetch can resume.
  */
+
 import fs from 'node:fs';
 import path from 'node:path';
 import type { OptionalKeys } from '../../storage/encryption/cipher.js';
 import { writing } from '../../storage/failed-write.js';
+import type { OnProgress } from '../../storage/progress.js';
 import {
   chunkFault,
   chunkFile,
@@ -17,7 +19,11 @@ import {
   writeManifest,
 } from '../../storage/snapshots/snapshot-files.js';
 import { incomingPath, removeOtherIncoming } from '../../storage/snapshots/snapshot-folder.js';
-import { decodeManifest, type SnapshotManifest } from '../../wire/disk/snapshot-manifest.js';
+import {
+  bytesOfChunks,
+  decodeManifest,
+  type SnapshotManifest,
+} from '../../wire/disk/snapshot-manifest.js';
 import { copyOf } from '../../wire/msgpack/copy.js';
 import type { OutBuffer } from '../../wire/msgpack/out-buffer.js';
 import {
@@ -36,6 +42,7 @@ export interface FetchGoal {
   /** ID_BYTES long. A snapshot of another cluster is rejected. */
   readonly clusterId: Uint8Array;
   readonly leastIndex: number;
+  readonly onProgress?: OnProgress;
 }
 
 export interface FetchResult {
@@ -72,9 +79,11 @@ export function* fetchSteps(goal: FetchGoal): Fetch<FetchResult> {
   writing(() => fs.mkdirSync(folder, { recursive: true }));
   let resumed = 0;
   let bytes = 0;
+  const total = bytesOfChunks(manifest);
   for (let position = 0; position < manifest.chunks.length; position += 1) {
     if (yield* fetchChunk(folder, manifest, position, goal.keys)) resumed += 1;
     bytes += manifest.chunks[position]!.bytes;
+    goal.onProgress?.({ step: 'fetching the snapshot', unit: 'bytes', done: bytes, total });
   }
   writeManifest(folder, manifest);
   return { manifest, resumed, bytes };

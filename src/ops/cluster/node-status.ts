@@ -14,6 +14,7 @@ export type NodeRole = 'follower' | 'pre-candidate' | 'candidate' | 'leader';
 export interface StatusMember {
   readonly nodeId: number;
   readonly endpoint: Endpoint;
+  readonly isLearner: boolean;
 }
 
 export interface NodeStatus {
@@ -91,9 +92,10 @@ function statusOf(value: unknown): NodeStatus {
 function membersOf(value: unknown): StatusMember[] {
   const rows: readonly unknown[] = Array.isArray(value) ? value : [];
   return rows.map((row) => {
-    const [nodeId, address] = Array.isArray(row) ? (row as readonly unknown[]) : [];
+    const [nodeId, address, role] = Array.isArray(row) ? (row as readonly unknown[]) : [];
     if (typeof nodeId !== 'number') throw unreadable('members');
-    return { nodeId, endpoint: parseEndpoint('members', String(address)) };
+    const endpoint = parseEndpoint('members', String(address));
+    return { nodeId, endpoint, isLearner: role === 'learner' };
   });
 }
 

@@ -27,6 +27,7 @@ import type { DataKeys } from '../../storage/encryption/cipher.js';
 import { withNewDataKey, wrapKeys, writeKeysFile } from '../../storage/encryption/keys-file.js';
 import type { MasterKeys } from '../../storage/encryption/master-key.js';
 import { LogError, LogErrorCode } from '../../storage/log/log-error.js';
+import type { OnProgress } from '../../storage/progress.js';
 import { incomingPath } from '../../storage/snapshots/snapshot-folder.js';
 import { type Endpoint, formatEndpoint } from '../../wire/client/transport.js';
 import type { BootstrapRecord } from '../../wire/disk/bootstrap-record.js';
@@ -55,6 +56,7 @@ export interface BackupPlan {
   readonly masterKeys?: MasterKeys | null;
   /** Called once if the backup has to wait. */
   readonly onNote: (text: string) => void;
+  readonly onProgress?: OnProgress;
 }
 
 /** How many polling rounds one node gets to take its snapshot before the next node is asked. */
@@ -109,6 +111,7 @@ async function fetchAny(draft: string, plan: BackupPlan, keys: DataKeys | null):
   const startedMs = performance.now();
   let isReached = false;
   for (let round = 0; ; round += 1) {
+    plan.onProgress?.({ step: 'waiting for a snapshot' });
     const reasons: string[] = [];
     let refusals = 0;
     const turned = Math.floor(round / ROUNDS_EACH) % peers.length;
@@ -123,7 +126,8 @@ async function fetchAny(draft: string, plan: BackupPlan, keys: DataKeys | null):
         isReached = true;
         const task = { dataFolder: draft, address, credentials, hello, leastIndex, isBackup: true };
         const encrypted = keys && { keys, hello: storingNoPlainText(hello) };
-        return { nodeId, bootstrapRecord, fetched: await fetchSnapshot({ ...task, ...encrypted }) };
+        const fetched = await fetchSnapshot({ ...task, ...encrypted, onProgress: plan.onProgress });
+        return { nodeId, bootstrapRecord, fetched };
       } catch (error) {
         if (error instanceof BackupNeedsKey) throw keyNeededBy(name);
         if (error instanceof RestoreRefused && plan.arePeersNamed === true) throw error;
@@ -171,7 +175,7 @@ export async function takeBackup(plan: BackupPlan): Promise<BackupRecord> {
     const record = { ...state, nodeId, members, version: readVersion(), takenAt, ...encrypted };
     if (masterKeys && keys) writeKeysFile(folder, wrapKeys(keys, masterKeys.current));
     writeBackupRecord(folder, record);
-    const { faults } = checkBackup(folder, masterKeys);
+    const { faults } = checkBackup(folder, masterKeys, plan.onProgress);
     const [fault] = faults;
     if (fault !== undefined) {
       const cluster = hexOf(bootstrapRecord.clusterId);

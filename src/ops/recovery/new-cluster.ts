@@ -28,6 +28,7 @@ import type { MasterKeys } from '../../storage/encryption/master-key.js';
 import { writeFirstRecord } from '../../storage/log/first-record.js';
 import { makeFolders, UNFINISHED_MARK } from '../../storage/log/folders.js';
 import { StateStore } from '../../storage/log/state-store.js';
+import type { OnProgress } from '../../storage/progress.js';
 import { checkFolder } from '../../storage/scrub/folder-check.js';
 import { logFolder } from '../../storage/scrub/paths.js';
 import { SnapshotFiles } from '../../storage/snapshots/snapshot-files.js';
@@ -61,6 +62,7 @@ export interface NewClusterPlan {
   readonly reason: string;
   /** With these, each member's directory is encrypted with a data key of its own. */
   readonly masterKeys?: MasterKeys | null | undefined;
+  readonly onProgress?: OnProgress;
 }
 
 export interface NewCluster {
@@ -230,7 +232,13 @@ export async function writeNewCluster(plan: NewClusterPlan): Promise<NewCluster>
   const entry = announcement(machine, term, reason);
   const nodeIds = members.map(({ nodeId }) => nodeId);
   await writeWhole(folder, async (draft) => {
-    for (const nodeId of nodeIds) {
+    const writing = {
+      step: 'writing the nodes',
+      unit: 'directories',
+      total: nodeIds.length,
+    } as const;
+    for (const [done, nodeId] of nodeIds.entries()) {
+      plan.onProgress?.({ ...writing, done });
       const dataFolder = memberFolder(draft, nodeId);
       fs.mkdirSync(dataFolder);
       const keys = createKeysFile(dataFolder, masterKeys);
@@ -238,6 +246,7 @@ export async function writeNewCluster(plan: NewClusterPlan): Promise<NewCluster>
       demandSound(dataFolder, machine, masterKeys);
     }
     syncFolder(draft);
+    plan.onProgress?.({ ...writing, done: nodeIds.length });
     // The revision bump depends on the current second. Wait it out, so that any later restore gets
     // larger tokens.
     await delay(MS_PER_S);

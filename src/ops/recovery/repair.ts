@@ -28,8 +28,9 @@ import { historyFolder } from '../../storage/history/history-folder.js';
 import { LogError, LogErrorCode } from '../../storage/log/log-error.js';
 import { createSegment } from '../../storage/log/segmented-log.js';
 import type { StateRecord } from '../../storage/log/state-record.js';
+import type { OnProgress } from '../../storage/progress.js';
 import { logFolder } from '../../storage/scrub/paths.js';
-import { restoreNow } from '../../storage/snapshots/restore.js';
+import { loadSnapshot } from '../../storage/snapshots/restore.js';
 import {
   incomingPath,
   listSnapshots,
@@ -52,6 +53,7 @@ export interface RepairTask {
   readonly leastIndex: number;
   readonly credentials?: PeerCredentials;
   readonly keys?: OptionalKeys;
+  readonly onProgress?: OnProgress;
 }
 
 export interface RepairKeys {
@@ -114,7 +116,7 @@ export async function fetchFrom(
   task: RepairTask,
   address: NodeEndpoint,
 ): Promise<SnapshotManifest> {
-  const { dataFolder, state, bootstrapRecord, leastIndex, keys, credentials } = task;
+  const { dataFolder, state, bootstrapRecord, leastIndex, keys, credentials, onProgress } = task;
   const { nodeId, diskId } = state;
   const { clusterId } = bootstrapRecord;
   const hello = {
@@ -126,11 +128,11 @@ export async function fetchFrom(
   };
   fs.mkdirSync(path.join(dataFolder, 'snapshots'), { recursive: true });
   const isBackup = !canActAs(nodeId, credentials);
-  const fetch = { dataFolder, address, credentials, leastIndex, isBackup, keys };
+  const fetch = { dataFolder, address, credentials, leastIndex, isBackup, keys, onProgress };
   const sent = isBackup && keys ? storingNoPlainText(hello) : hello;
   const { manifest } = await fetchSnapshot({ ...fetch, hello: sent });
   const location = incomingPath(dataFolder, manifest.index);
-  const machine = restoreNow(location, manifest, new Uint32Array(2), keys);
+  const machine = loadSnapshot(location, manifest, keys, onProgress);
   if (typeof machine !== 'string') return manifest;
   removeSnapshot(location);
   throw new Error(`its snapshot ${machine}`);

@@ -7,6 +7,7 @@ import type { MemberAddress } from '../../server/options.js';
 import { checkBackup, isBackup } from '../../storage/backup/backup-folder.js';
 import { BACKUP_FORMAT, type BackupRecord } from '../../storage/backup/backup-record.js';
 import type { MasterKeys } from '../../storage/encryption/master-key.js';
+import type { OnProgress } from '../../storage/progress.js';
 import { demandEmpty, type NewCluster, writeNewCluster } from './new-cluster.js';
 import { RestoreRefused } from './restore-refused.js';
 
@@ -23,6 +24,7 @@ export interface RestorePlan {
   readonly reason: string;
   /** Any of these opens the backup, and the current one encrypts the new directories. */
   readonly masterKeys?: MasterKeys | null;
+  readonly onProgress?: OnProgress;
 }
 
 /** `user@host` of this process, for the audit stream. */
@@ -47,11 +49,11 @@ export function reasonOf(what: string, reason: string): string {
 export async function restoreBackup(
   plan: RestorePlan,
 ): Promise<{ readonly record: BackupRecord; readonly cluster: NewCluster }> {
-  const { from, to, members, revisionFloor, graceMs, masterKeys } = plan;
+  const { from, to, members, revisionFloor, graceMs, masterKeys, onProgress } = plan;
   if (!isBackup(from))
     throw new OptionError('--from', `${from} is not a backup: BACKUP.json is missing`);
   demandEmpty('--to', to);
-  const { record, machine, faults, newerFormat } = checkBackup(from, masterKeys);
+  const { record, machine, faults, newerFormat } = checkBackup(from, masterKeys, onProgress);
   if (newerFormat > 0) {
     const message =
       `Restore ${from} with the release that made it, or a newer one: it has format ` +
@@ -70,5 +72,5 @@ export async function restoreBackup(
   const what = `from a backup of cluster ${clusterId} at index ${index}, revision ${revision}`;
   const reason = reasonOf(what, plan.reason);
   const rest = { machine, term, ageSeconds, revisionFloor, graceMs, reason, masterKeys };
-  return { record, cluster: await writeNewCluster({ folder: to, members, ...rest }) };
+  return { record, cluster: await writeNewCluster({ folder: to, members, onProgress, ...rest }) };
 }

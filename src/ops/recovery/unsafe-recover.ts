@@ -14,6 +14,7 @@ import type { MemberAddress } from '../../server/options.js';
 import { unlockFolder } from '../../storage/encryption/folder-keys.js';
 import type { MasterKeys } from '../../storage/encryption/master-key.js';
 import { FolderLock } from '../../storage/log/folder-lock.js';
+import type { OnProgress } from '../../storage/progress.js';
 import { FaultKind } from '../../storage/scrub/fault.js';
 import { checkFolder, type FolderReport } from '../../storage/scrub/folder-check.js';
 import type { BootstrapRecord } from '../../wire/disk/bootstrap-record.js';
@@ -34,6 +35,7 @@ export interface RecoverPlan {
   readonly masterKeys?: MasterKeys | null;
   /** Called before anything is written. It can throw to cancel the recovery. */
   readonly onSurvey: (survey: Survey) => void;
+  readonly onProgress?: OnProgress;
 }
 
 /** A surviving data directory and the end of its log. */
@@ -156,12 +158,12 @@ export async function recoverUnsafely(
 }
 
 async function recoverLocked(plan: RecoverPlan) {
-  const { folders, to, members, revisionFloor, graceMs, masterKeys = null } = plan;
+  const { folders, to, members, revisionFloor, graceMs, masterKeys = null, onProgress } = plan;
   let taken: Looked | null = null;
   const looked: Looked[] = [];
   for (const folder of folders) {
     const keys = unlockFolder(folder, masterKeys)?.keys;
-    const one = lookAt(fs.realpathSync(folder), checkFolder(folder, { keys }));
+    const one = lookAt(fs.realpathSync(folder), checkFolder(folder, { keys, onProgress }));
     looked.push(one);
     if (taken === null || isAhead(one, taken)) taken = one;
   }
@@ -178,7 +180,7 @@ async function recoverLocked(plan: RecoverPlan) {
     `${revision}; nodes ${missing.join(', ')} are lost`;
   const reason = reasonOf(what, plan.reason);
   const rest = { machine, term, ageSeconds: 0, revisionFloor, graceMs, reason, masterKeys };
-  return { survey, cluster: await writeNewCluster({ folder: to, members, ...rest }) };
+  return { survey, cluster: await writeNewCluster({ folder: to, members, onProgress, ...rest }) };
 }
 
 function survivorOf({ folder, nodeId, term, index, committedIndex }: Looked): Survivor {

@@ -2,6 +2,7 @@
  * The types that describe a CLI command. The parser, the help and docs/reference/cli.md are built
  * from them.
  */
+import type { OnProgress } from '../../storage/progress.js';
 
 /**
  * A positional argument. A variadic one or a list must be last, and takes all remaining arguments.
@@ -14,6 +15,8 @@ export interface ArgumentSpec {
   readonly isVariadic?: boolean;
   /** Any number of words, between which flags may stand. */
   readonly isList?: boolean;
+  /** The words that shell completion offers. */
+  readonly choices?: readonly string[];
 }
 
 /** A flag has no value, a text option has one, and a list option may be repeated. */
@@ -23,7 +26,7 @@ export interface OptionSpec {
   /** Without the dashes: 'node-id'. */
   readonly name: string;
   readonly kind: OptionKind;
-  /** The value's placeholder in the help; '' for a flag. */
+  /** The value's placeholder; '' for a flag. Shells complete FILE, DIR and a list as in `a|b`. */
   readonly value: string;
   readonly summary: string;
   /** Shown in the help only; the command applies the default itself. */
@@ -68,6 +71,8 @@ export interface CommandSpec {
 /** Standard output and standard error, as text or as JSON. */
 export interface Output {
   readonly isJson: boolean;
+  /** Shows progress until the next output. Absent with --json, and without a terminal. */
+  readonly onProgress?: OnProgress;
   /** The result: `value` as one JSON line, or `lines` as they are. */
   result(value: unknown, lines: readonly string[]): void;
   /** Prints a note on standard error, as a line or a JSON object. */

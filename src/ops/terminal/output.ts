@@ -1,30 +1,45 @@
 /** CLI output, as text or JSON. Only results go to standard output, so that it can be piped. */
+
 import { withoutTokens } from '../../net/bearer-token.js';
+import type { OnProgress } from '../../storage/progress.js';
 import { printable, printableJson } from '../../views/shell-quote.js';
 import type { Output } from './command.js';
+import { ProgressLine, type Terminal } from './progress-line.js';
 
 export interface TextSink {
   write(text: string): unknown;
 }
 
 export class ProcessOutput implements Output {
+  readonly onProgress: OnProgress;
+  private readonly progress: ProgressLine | undefined;
+
+  /** @param terminal standard error, if it is a terminal */
   constructor(
     readonly isJson: boolean,
     private readonly standardOutput: TextSink,
     private readonly standardError: TextSink,
-  ) {}
+    terminal?: Terminal,
+  ) {
+    const progress = terminal === undefined || isJson ? undefined : new ProgressLine(terminal);
+    this.progress = progress;
+    this.onProgress = progress?.show.bind(progress);
+  }
 
   result(value: unknown, lines: readonly string[]): void {
+    this.progress?.clear();
     if (this.isJson) this.standardOutput.write(`${printableJson(value)}\n`);
     else for (const line of lines) this.standardOutput.write(`${printable(line)}\n`);
   }
 
   note(text: string): void {
+    this.progress?.clear();
     const line = this.isJson ? printableJson({ remark: text }) : `holdfast: ${printable(text)}`;
     this.standardError.write(`${line}\n`);
   }
 
   failure(code: string, given: string, details: Readonly<Record<string, unknown>>): void {
+    this.progress?.clear();
     const message = withoutTokens(given);
     // Only a stack trace may span several lines.
     const lines = code === 'FAULT' ? message.split(/\n(?= +at )/) : [message];

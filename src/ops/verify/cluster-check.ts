@@ -5,11 +5,12 @@
 
 import type { ClusterPin } from '../../client/connection/cluster-pin.js';
 import { HoldfastError } from '../../client/errors.js';
+import type { OnProgress } from '../../storage/progress.js';
 import type { RepairRequest } from '../../storage/scrub/scrub-status.js';
 import type { Endpoint } from '../../wire/client/transport.js';
 import type { CommandCredentials } from '../cluster/credentials.js';
 import { checkHttpPorts } from '../cluster/http-status.js';
-import { openMember } from '../cluster/node-finder.js';
+import { type MemberAddress, openMember } from '../cluster/node-finder.js';
 import {
   type NodeStatus,
   readStatus,
@@ -42,6 +43,7 @@ export interface ClusterCheckOptions {
   readonly isEveryNode: boolean;
   /** If set, nodes remove the damaged history files that their scrub finds. */
   readonly repair: RepairRequest | null;
+  readonly onProgress?: OnProgress;
 }
 
 /** The stream of one node, or why it could not be read. */
@@ -93,11 +95,14 @@ async function readStream(
   nodeId: number,
   node: StreamNode,
   findings: Findings,
+  onProgress: OnProgress,
 ): Promise<NodeStream> {
+  const onNodeProgress: OnProgress = (progress) =>
+    onProgress?.({ ...progress, step: `node ${nodeId}: ${progress.step}` });
   for (let attempt = 1; ; attempt += 1) {
     const own = new Findings();
     try {
-      const report = await checkStream(node, own);
+      const report = await checkStream(node, own, onNodeProgress);
       for (const { check, where, found } of own.items) {
         findings.add(check, `node ${nodeId}, ${where}`, found);
       }
@@ -111,7 +116,7 @@ async function readStream(
 }
 
 async function readStreams(
-  members: readonly StatusMember[],
+  members: readonly MemberAddress[],
   options: ClusterCheckOptions,
   findings: Findings,
 ): Promise<NodeStream[]> {
@@ -125,7 +130,7 @@ async function readStreams(
       options.credentials,
     );
     try {
-      const stream = await readStream(nodeId, node, findings);
+      const stream = await readStream(nodeId, node, findings, options.onProgress);
       streams.push(stream);
       const model = stream.report?.model ?? null;
       if (first !== null && model !== null) compareStreams(streams[0]!, stream, findings);
@@ -189,6 +194,7 @@ export async function checkCluster(options: ClusterCheckOptions): Promise<Cluste
     return takeStatus(call);
   };
   const nodeIds = [...endpointOf.keys()].sort((left, right) => left - right);
+  options.onProgress?.({ step: 'comparing digests' });
   const digests = await compareDigests(nodeIds, read, options.timeoutMs, findings);
   const { http, isPassWanted, repair } = options;
   await checkHttpPorts(http ?? [], options);

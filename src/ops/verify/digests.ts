@@ -71,7 +71,7 @@ class Samples {
   }
 }
 
-/** Polls until every node has been compared with another, or the timeout passes. */
+/** Polls until every node has been compared with another, only one answers, or time is up. */
 export async function compareDigests(
   nodeIds: readonly number[],
   read: StatusReader,
@@ -91,9 +91,9 @@ export async function compareDigests(
       answered.add(nodeId);
       samples.add(answer.value);
     }
-    const isThrough = nodeIds.every(
-      (nodeId) => samples.compared.has(nodeId) || misses.get(nodeId)! >= MISSES_MAX,
-    );
+    const awaited = nodeIds.filter((nodeId) => misses.get(nodeId)! < MISSES_MAX);
+    const isAlone = awaited.length === 1 && answered.has(awaited[0]!);
+    const isThrough = isAlone || awaited.every((nodeId) => samples.compared.has(nodeId));
     if (isThrough || performance.now() >= untilMs) break;
     await delay(POLL_MS);
   }

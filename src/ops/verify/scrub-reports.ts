@@ -4,6 +4,7 @@
  */
 
 import { setTimeout as delay } from 'node:timers/promises';
+import type { OnProgress } from '../../storage/progress.js';
 import { FaultKind } from '../../storage/scrub/fault.js';
 import type { RepairRequest } from '../../storage/scrub/scrub-status.js';
 import { type Endpoint, formatEndpoint } from '../../wire/client/transport.js';
@@ -43,6 +44,11 @@ export interface ScrubReport {
 
 const POLL_MS = 100;
 
+interface PassOptions extends HttpOptions {
+  /** Called with the bytes that a node has scrubbed since it was last asked. */
+  readonly onRead: (bytes: number) => void;
+}
+
 /** GET, or POST where there is a body. */
 function ask(
   endpoint: Endpoint,
@@ -56,7 +62,7 @@ function ask(
 /** Starts a scrub pass and waits for its end. It times out only if the pass makes no progress. */
 async function passNow(
   endpoint: Endpoint,
-  options: HttpOptions,
+  options: PassOptions,
   repair: RepairRequest | null,
 ): Promise<ScrubAnswer> {
   let answer = await ask(endpoint, repair === null ? 'scrub' : 'repair', repair ?? {}, options);
@@ -69,6 +75,7 @@ async function passNow(
     // Behind a load balancer another node may answer; its passes do not count.
     if (polled.node === answer.node) answer = polled;
     if (answer.bytes !== bytes) movedAtMs = performance.now();
+    options.onRead(Math.max(0, answer.bytes - bytes));
     bytes = answer.bytes;
     if (performance.now() - movedAtMs <= options.timeoutMs) continue;
     throw new Error(
@@ -91,7 +98,7 @@ function damagedHistory({ faults }: ScrubAnswer): string[] {
 async function reportOf(
   endpoint: Endpoint,
   isPassWanted: boolean,
-  options: HttpOptions,
+  options: PassOptions,
   repair: RepairRequest | null,
 ): Promise<ScrubReport> {
   const address = formatEndpoint(endpoint);
@@ -113,10 +120,16 @@ async function reportOf(
 export async function readScrubs(
   endpoints: readonly Endpoint[],
   isPassWanted: boolean,
-  options: HttpOptions,
+  given: HttpOptions & { readonly onProgress?: OnProgress },
   findings: Findings,
   repair: RepairRequest | null = null,
 ): Promise<ScrubReport[]> {
+  let done = 0;
+  const onRead = (bytes: number): void => {
+    done += bytes;
+    given.onProgress?.({ step: 'scrubbing the disks', unit: 'bytes', done });
+  };
+  const options = { ...given, onRead };
   const asked = endpoints.map((endpoint) => reportOf(endpoint, isPassWanted, options, repair));
   const reports = await Promise.all(asked);
   for (const { answer } of reports) {

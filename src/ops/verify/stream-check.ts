@@ -11,6 +11,7 @@ import { ErrorCode, HoldfastError, isBadRequest } from '../../client/errors.js';
 import type { AuditPages } from '../../client/streams/audit-pages.js';
 import { AUDIT_ROWS_MAX, LIST_ROWS_MAX } from '../../limits.js';
 import { Commands } from '../../schema/commands.js';
+import type { OnProgress } from '../../storage/progress.js';
 import type { Json } from '../../views/event-json.js';
 import { operationOf } from '../../wire/client/encode.js';
 import type { Reply } from '../../wire/client/reply-decoder.js';
@@ -85,11 +86,14 @@ class Stream {
   }
 
   /** Feeds the model every event up to `revision`, and no later one. */
-  async readUpTo(revision: number): Promise<void> {
+  async readUpTo(revision: number, onProgress?: OnProgress): Promise<void> {
     while (this.next <= revision) {
       const page = await this.node.page(this.next, WAIT_MS);
       this.ahead.push(...page.events);
       this.next = page.next;
+      const total = revision + 1 - this.first;
+      const done = Math.min(total, this.next - this.first);
+      onProgress?.({ step: 'reading the audit stream', unit: 'events', done, total });
     }
     const behind = this.ahead.findIndex((event) => Number(event['revision']) > revision);
     const taken = behind < 0 ? this.ahead.length : behind;
@@ -108,7 +112,7 @@ class StateCheck {
     private readonly findings: Findings,
   ) {}
 
-  async run(): Promise<void> {
+  async run(onProgress: OnProgress): Promise<void> {
     let cursor: string | null = null;
     do {
       const page: LockPage = await this.node.list(cursor);
@@ -118,6 +122,7 @@ class StateCheck {
         this.locks += 1;
         if (this.stream.model.compare(lock) !== null) this.doubtful.add(lock.name);
       }
+      onProgress?.({ step: 'comparing the state', unit: 'locks', done: this.locks });
       cursor = page.cursor;
     } while (cursor !== null);
     for (const name of this.stream.model.activeNames()) {
@@ -148,13 +153,14 @@ class StateCheck {
 export async function checkStream(
   node: StreamNode,
   findings: Findings,
+  onProgress?: OnProgress,
 ): Promise<StreamReport | null> {
   const { oldest, revision } = await node.page(null, 0);
   if (oldest > revision) return null;
   const stream = new Stream(node, oldest, findings);
   const state = new StateCheck(node, stream, findings);
-  await stream.readUpTo(revision);
-  await state.run();
+  await stream.readUpTo(revision, onProgress);
+  await state.run(onProgress);
   const { model } = stream;
   return { from: oldest, to: model.next - 1, events: model.events, locks: state.locks, model };
 }

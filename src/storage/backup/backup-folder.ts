@@ -8,11 +8,12 @@ import fs from 'node:fs';
 import path from 'node:path';
 import { hexOf } from '../../collections/bytes.js';
 import type { LockMachine } from '../../core/locks/lock-machine.js';
-import type { SnapshotManifest } from '../../wire/disk/snapshot-manifest.js';
+import { bytesOfChunks, type SnapshotManifest } from '../../wire/disk/snapshot-manifest.js';
 import type { OptionalKeys } from '../encryption/cipher.js';
 import { KEYS_FILE, readKeysFile } from '../encryption/keys-file.js';
 import type { MasterKeys } from '../encryption/master-key.js';
-import { restoreNow } from '../snapshots/restore.js';
+import type { OnProgress } from '../progress.js';
+import { loadSnapshot } from '../snapshots/restore.js';
 import {
   chunkFile,
   MANIFEST_FILE,
@@ -61,14 +62,18 @@ export function stateOfManifest(manifest: SnapshotManifest) {
     clusterTimeMs: stampMs,
     digest,
     chunks: chunks.length,
-    bytes: chunks.reduce((sum, { bytes }) => sum + bytes, 0),
+    bytes: bytesOfChunks(manifest),
   };
 }
 
 /**
  * Reads and restores the whole backup. Throws system errors, and LogError KEY_MISSING or KEY_WRONG.
  */
-export function checkBackup(folder: string, masterKeys: MasterKeys | null = null): BackupReport {
+export function checkBackup(
+  folder: string,
+  masterKeys: MasterKeys | null = null,
+  onProgress?: OnProgress,
+): BackupReport {
   const faults: BackupFault[] = [];
   const fault = (file: string, found: string): void => {
     faults.push({ file: path.join(folder, file), found });
@@ -89,11 +94,11 @@ export function checkBackup(folder: string, masterKeys: MasterKeys | null = null
   const keys = found?.keys;
   const manifest = readManifest(folder);
   if (typeof manifest === 'string') fault(MANIFEST_FILE, manifest.replace('the manifest ', ''));
-  else checkChunks(folder, manifest, keys, fault);
+  else checkChunks(folder, manifest, keys, fault, onProgress);
   let machine: LockMachine | null = null;
   if (faults.length === 0 && record !== null && typeof manifest !== 'string') {
     checkAgreement(record, manifest, fault);
-    const restored = restoreNow(folder, manifest, new Uint32Array(2), keys);
+    const restored = loadSnapshot(folder, manifest, keys, onProgress);
     if (typeof restored === 'string') fault('', `the state ${restored}`);
     else machine = restored;
   }
@@ -108,13 +113,18 @@ function checkChunks(
   manifest: SnapshotManifest,
   keys: OptionalKeys,
   fault: ReportFault,
+  onProgress: OnProgress,
 ): void {
+  const total = bytesOfChunks(manifest);
+  let done = 0;
   const own = new Set([BACKUP_FILE, MANIFEST_FILE, ...(keys ? [KEYS_FILE] : [])]);
   for (let position = 0; position < manifest.chunks.length; position += 1) {
     const name = path.basename(chunkFile(folder, position));
     own.add(name);
     const chunk = readChunk(folder, manifest, position, keys);
     if (typeof chunk === 'string') fault(name, chunk.replace(`${name} `, ''));
+    done += manifest.chunks[position]?.bytes ?? 0;
+    onProgress?.({ step: 'checking the backup', unit: 'bytes', done, total });
   }
   for (const name of fs.readdirSync(folder)) {
     if (!own.has(name)) fault(name, 'is not part of the backup');

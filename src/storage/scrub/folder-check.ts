@@ -6,6 +6,7 @@
 import fs from 'node:fs';
 import { hexOf } from '../../collections/bytes.js';
 import type { OptionalKeys } from '../encryption/cipher.js';
+import type { OnProgress } from '../progress.js';
 import { FaultKind, type ScrubFault } from './fault.js';
 import {
   listHistory,
@@ -34,8 +35,7 @@ export interface FolderCheckOptions {
   readonly at?: number;
   /** The keys of an encrypted directory, which without them looks damaged. */
   readonly keys?: OptionalKeys;
-  /** Called periodically with the bytes read so far. */
-  onProgress?(bytes: number): void;
+  readonly onProgress?: OnProgress;
 }
 
 /** The range of records in the log or the history. */
@@ -64,8 +64,6 @@ export interface FolderReport {
   readonly remarks: readonly string[];
 }
 
-const PROGRESS_BYTES = 64 << 20;
-
 class FolderCheck {
   readonly faults: ScrubFault[] = [];
   readonly remarks: string[] = [];
@@ -75,7 +73,6 @@ class FolderCheck {
   readonly snapshots: SnapshotPath[] = [];
   /** Highest index of a snapshot that a node would start from, 0 for none. */
   startIndex = 0;
-  private reportedBytes = 0;
 
   constructor(private readonly options: FolderCheckOptions) {}
 
@@ -90,9 +87,7 @@ class FolderCheck {
       const { done, value } = check.next();
       if (done) return value;
       this.bytes += value;
-      if (this.bytes - this.reportedBytes < PROGRESS_BYTES) continue;
-      this.reportedBytes = this.bytes;
-      this.options.onProgress?.(this.bytes);
+      this.options.onProgress?.({ step: 'checking the files', unit: 'bytes', done: this.bytes });
     }
   }
 
@@ -235,7 +230,8 @@ export function checkFolder(dataFolder: string, options: FolderCheckOptions = {}
   const { snapshots, committedIndex, faults, remarks, bytes } = check;
   const lastIndex = log.segments === 0 ? 0 : log.end.index;
   const at = options.at ?? Number.POSITIVE_INFINITY;
-  const task = { dataFolder, keys: options.keys, snapshots, committedIndex, lastIndex };
+  const { keys, onProgress } = options;
+  const task = { dataFolder, keys, snapshots, committedIndex, lastIndex, onProgress };
   const replay =
     bootstrapRecord === null ? null : replayFolder({ ...task, bootstrapRecord }, check, { at });
   return {

@@ -3,6 +3,7 @@
  * then continues from the restored snapshot, as a start would. Unreadable entries are skipped up to
  * the next snapshot.
  */
+
 import { wordsOf } from '../../collections/bytes.js';
 import { LockMachine } from '../../core/locks/lock-machine.js';
 import { Replayer } from '../../replica/snapshot/replay.js';
@@ -10,7 +11,8 @@ import type { BootstrapRecord } from '../../wire/disk/bootstrap-record.js';
 import type { SnapshotManifest } from '../../wire/disk/snapshot-manifest.js';
 import type { OptionalKeys } from '../encryption/cipher.js';
 import { RECORD_HEADER_BYTES, RecordHeader } from '../log/record.js';
-import { restoreNow } from '../snapshots/restore.js';
+import type { OnProgress } from '../progress.js';
+import { loadSnapshot } from '../snapshots/restore.js';
 import { readManifest } from '../snapshots/snapshot-files.js';
 import { FaultKind, type ScrubFault } from './fault.js';
 import { PageDamage, PageFile } from './page-file.js';
@@ -47,6 +49,7 @@ export interface ReplayTask {
   readonly committedIndex: number;
   /** The last entry that is there, 0 without one. */
   readonly lastIndex: number;
+  readonly onProgress?: OnProgress;
 }
 
 export interface ReplayEvents {
@@ -134,13 +137,15 @@ class Replay {
       return false;
     }
     this.term = term;
+    const { onProgress, lastIndex: total } = this.task;
+    onProgress?.({ step: 'replaying the log', unit: 'entries', done: index, total });
     if (index === this.task.committedIndex) this.committed = this.point();
     return true;
   }
 
   /** Continues from a snapshot, or reports a fault and returns false. */
   continueFrom({ folder, index }: SnapshotPath, manifest: SnapshotManifest): boolean {
-    const machine = restoreNow(folder, manifest, new Uint32Array(2), this.task.keys);
+    const machine = loadSnapshot(folder, manifest, this.task.keys, this.task.onProgress);
     if (typeof machine === 'string') {
       this.events.fault(FaultKind.State, folder, index, `the snapshot ${machine}`);
       return false;

@@ -1,34 +1,41 @@
 /** Builds a lock machine from a snapshot on disk, and checks its digest against the manifest. */
+
 import { wordsOf } from '../../collections/bytes.js';
 import type { LockMachine } from '../../core/locks/lock-machine.js';
 import { MachineRestorer } from '../../core/locks/snapshot/restorer.js';
 import type { DigestMode } from '../../core/locks/tables/digest-column.js';
 import { SNAPSHOT_CHUNK_BYTES_MAX, SNAPSHOT_ROWS_AT_ONCE } from '../../limits.js';
-import type { SnapshotManifest } from '../../wire/disk/snapshot-manifest.js';
+import { bytesOfChunks, type SnapshotManifest } from '../../wire/disk/snapshot-manifest.js';
 import { ENVELOPE_BYTES, type OptionalKeys } from '../encryption/cipher.js';
+import type { OnProgress } from '../progress.js';
 import { readChunk } from './snapshot-files.js';
 
 /** The machine, or an error message. */
 export type Restored = LockMachine | string;
 
-/** Builds the machine in slices, yielding between them so that a serving node stays responsive. */
+/**
+ * Builds the machine in slices, so that a serving node stays responsive. After each it yields the
+ * bytes of the chunks that it has completed.
+ */
 export function* restoreSlices(
   folder: string,
   manifest: SnapshotManifest,
   hashSeeds: Uint32Array,
   keys?: OptionalKeys,
   digestMode?: DigestMode,
-): Generator<null, Restored> {
+): Generator<number, Restored> {
   const restorer = new MachineRestorer(wordsOf(manifest.clusterId), hashSeeds, digestMode);
   const largest = manifest.chunks.reduce((most, { bytes }) => Math.max(most, bytes), 0);
   // One buffer for all chunks: V8 would let 64 MiB of them pile up before it frees any.
   const buffer = new Uint8Array(Math.min(largest, SNAPSHOT_CHUNK_BYTES_MAX) + ENVELOPE_BYTES);
+  let loaded = 0;
   for (let position = 0; position < manifest.chunks.length; position += 1) {
     const chunk = readChunk(folder, manifest, position, keys, buffer);
     if (typeof chunk === 'string') return chunk;
     restorer.add(chunk);
-    while (!restorer.step(SNAPSHOT_ROWS_AT_ONCE)) yield null;
-    yield null;
+    while (!restorer.step(SNAPSHOT_ROWS_AT_ONCE)) yield loaded;
+    loaded += chunk.length;
+    yield loaded;
   }
   const machine = restorer.finish();
   if (machine === null) return restorer.fault;
@@ -58,5 +65,21 @@ export function restoreNow(
   for (;;) {
     const { done, value } = slices.next();
     if (done) return value;
+  }
+}
+
+/** Like restoreNow, for a tool that reports its progress. */
+export function loadSnapshot(
+  folder: string,
+  manifest: SnapshotManifest,
+  keys: OptionalKeys,
+  onProgress: OnProgress,
+): Restored {
+  const slices = restoreSlices(folder, manifest, new Uint32Array(2), keys);
+  const total = bytesOfChunks(manifest);
+  for (;;) {
+    const { done, value } = slices.next();
+    if (done) return value;
+    onProgress?.({ step: 'loading the state', unit: 'bytes', done: value, total });
   }
 }

@@ -44,6 +44,10 @@ export interface SnapshotManifest {
   readonly chunks: readonly SnapshotChunk[];
 }
 
+export function bytesOfChunks({ chunks }: SnapshotManifest): number {
+  return chunks.reduce((sum, { bytes }) => sum + bytes, 0);
+}
+
 export function encodeManifest(manifest: SnapshotManifest): Uint8Array {
   const { clusterId, index, term, stampMs, revision, digest } = manifest;
   const chunks = manifest.chunks.map(({ bytes, crc }): PackValue => [bytes, crc]);

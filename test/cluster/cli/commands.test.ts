@@ -29,7 +29,8 @@ t.test('status shows every node, and fails without a leader', async (t) => {
   });
   const plain = await runCli(t, ['status'], ENDPOINTS);
   t.equal(plain.status, 0, plain.err);
-  const [headings, ...rows] = plain.out.trim().split('\n');
+  const [verdict, headings, ...rows] = plain.out.trim().split('\n');
+  t.equal(verdict, '3 of 3 up; serving; tolerates 1 more failure');
   t.match(
     headings,
     /^node +endpoint +role +term +leader +applied +revision +cluster time +digest +level$/,

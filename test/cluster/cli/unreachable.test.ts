@@ -82,10 +82,9 @@ t.test(
     const unknown = await runInProcess(['transfer', '9', '--endpoints', cluster.endpointList]);
     t.match(unknown.err, /node 9 is not a voter; voters: 1, 2, 3/);
     const shown = await runInProcess(['status', '--endpoints', cluster.endpointList]);
-    t.match(
-      shown.out,
-      new RegExp(`^${victim === 1 ? '[1-]' : '.'} .*unreachable \\(refused\\)$`, 'm'),
-    );
+    t.match(shown.out, /^2 of 3 up; serving; tolerates no further failure\n/);
+    t.match(shown.out, new RegExp(`^${victim} .*unreachable \\(refused\\)$`, 'm'));
+    t.match(shown.out, `node ${victim} at ${cluster.endpoint(victim)} is missing`);
   },
 );
 

@@ -1,6 +1,7 @@
 import t from 'tap';
 import { arrangeArguments } from '../../../src/cli/command-line.js';
 import { COMMANDS } from '../../../src/cli/commands/table.js';
+import { GROUP_SUMMARIES, HELP_GROUPS } from '../../../src/cli/help-groups.js';
 import { runInProcess } from '../../cluster/harness/cli-in-process.js';
 
 function arranged(line: string): string {
@@ -37,4 +38,43 @@ t.test('common guesses at a command work, or say what to use', async (t) => {
   const unlock = await runInProcess(['unlock', 'a']);
   t.equal(unlock.status, 64);
   t.match(unlock.err, /holdfast admin force-release NAME/);
+});
+
+t.test('every listing is both ls and list', async (t) => {
+  const listings = COMMANDS.filter(({ path }) => /^(ls|list)$/.test(path.at(-1) ?? ''));
+  t.ok(listings.length > 5);
+  for (const { path } of listings) {
+    for (const word of ['ls', 'list'])
+      t.equal(arranged(path.with(-1, word).join(' ')), path.join(' '));
+  }
+  t.equal(arranged('members rm 3'), 'member remove 3');
+  t.equal(arranged('settings ls'), 'settings get');
+  t.equal(arranged('rm a'), 'rm a');
+});
+
+t.test('the advice for a guess names a command that exists', async (t) => {
+  const guesses = ['release', 'admin unlock', 'acquire', 'health', 'start', 'show', 'locks'];
+  for (const guess of [...guesses, 'session ls', 'move-leader', 'user', 'admin grace']) {
+    const { status, err } = await runInProcess([...guess.split(' '), 'x']);
+    t.equal(status, 64);
+    const [, advised = ''] =
+      new RegExp(`command '${guess}': .*use holdfast ([a-z -]+)`).exec(err) ?? [];
+    t.not(arrangeArguments(COMMANDS, advised.split(' ')).path.length, 0, err);
+  }
+});
+
+t.test('the help lists every command under one heading of help-groups.ts', async (t) => {
+  const names = new Set([...COMMANDS.map(({ path }) => path[0]), 'help']);
+  t.strictSame(Object.values(HELP_GROUPS).flat().sort(), [...names].sort());
+  const { out } = await runInProcess(['--help']);
+  const sections = [...out.matchAll(/^(\w+):\n((?: .*\n)+)/gm)].map(([, heading, body]) => {
+    return [heading, body?.match(/(?<=^ {2})[a-z-]+/gm)];
+  });
+  t.strictSame(sections.slice(1), Object.entries(HELP_GROUPS));
+  const paths = new Set(COMMANDS.map(({ path }) => path.join(' ')));
+  const groups = COMMANDS.flatMap(({ path }) =>
+    path.map((_, at) => path.slice(0, at + 1).join(' ')),
+  );
+  const unnamed = groups.filter((group) => !paths.has(group) && !GROUP_SUMMARIES[group]);
+  t.strictSame(unnamed, [], 'every group has a summary');
 });

@@ -1,13 +1,9 @@
 import t from 'tap';
 import { lockLines } from '../../../src/cli/commands/get.js';
-import {
-  explainDisks,
-  explainLeaderless,
-  explainLevel,
-  unaskedMembers,
-  withoutTwins,
-} from '../../../src/cli/commands/status.js';
+import { explainDisks, explainLevel } from '../../../src/cli/commands/status.js';
 import { findTarget } from '../../../src/cli/commands/transfer.js';
+import { explainLeaderless } from '../../../src/cli/status/health.js';
+import { unaskedMembers, withoutTwins } from '../../../src/cli/status/survey.js';
 import type { LockView } from '../../../src/client/lock-view.js';
 import { readClusterOptions } from '../../../src/ops/cluster/cluster-options.js';
 import type { NodeStatus } from '../../../src/ops/cluster/node-status.js';

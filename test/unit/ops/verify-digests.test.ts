@@ -52,3 +52,17 @@ t.test('a node that is silent, or never at an index of another, is not called so
   const report = await compareDigests([1, 2, 3, 4], read, 200, new Findings());
   matchExactly(t, report, { compared: [1, 2], alone: [4], silent: [3] });
 });
+
+t.test('a node that has nobody to be compared with does not wait for the timeout', async (t) => {
+  useVirtualTime(t);
+  for (const nodeIds of [[1], [1, 2, 3]]) {
+    let looks = 0;
+    const read = async (nodeId: number): Promise<NodeStatus> => {
+      if (nodeId > 1) throw new Error('no answer');
+      looks += 1;
+      return statusOf(nodeId, 7, 'same');
+    };
+    const report = await compareDigests(nodeIds, read, 10_000, new Findings());
+    t.strictSame([report.alone, looks], [[1], nodeIds.length === 1 ? 1 : 3]);
+  }
+});

@@ -63,8 +63,12 @@ function demandFaults(
 t.test('a sound folder has no fault, and the state that its entries give', async (t) => {
   const folder = copyUsual(t);
   const before = treeOf(folder);
-  const bytes: number[] = [];
-  const report = checkFolder(folder, { onProgress: (read) => bytes.push(read) });
+  const last = new Map<string, unknown>();
+  const report = checkFolder(folder, {
+    onProgress: ({ step, done, total }) => last.set(step, [done, total]),
+  });
+  t.strictSame(last.get('checking the files'), [report.bytes, undefined]);
+  t.strictSame(last.get('replaying the log'), [620, 620]);
   t.strictSame(report.faults, []);
   t.strictSame(report.remarks, []);
   t.strictSame(report.snapshots, [150, 400]);

@@ -1,0 +1,36 @@
+/** Arranges the help: the heading of each top-level command, and the summary of each group. */
+
+/** In the order of the help. A new top-level command needs its name here. */
+export const HELP_GROUPS: Readonly<Record<string, readonly string[]>> = {
+  Locks: ['lock', 'get', 'ls', 'explain', 'watch', 'elect', 'session', 'guard'],
+  Cluster: ['dev', 'serve', 'status', 'member', 'transfer', 'admin', 'settings', 'quota'],
+  Security: ['auth', 'certs', 'key', 'audit'],
+  Recovery: ['backup', 'restore', 'verify', 'snapshot', 'repair', 'unsafe-recover', 'drill'],
+  Help: ['completion', 'help'],
+};
+
+/** The heading under which a top-level command is listed. */
+export function headingOf(name: string): string | undefined {
+  return Object.keys(HELP_GROUPS).find((heading) => HELP_GROUPS[heading]?.includes(name));
+}
+
+/** The position of a top-level command in the help. */
+export function rankOf(name: string): number {
+  return Object.values(HELP_GROUPS).flat().indexOf(name);
+}
+
+/** For the words that only lead to subcommands. */
+export const GROUP_SUMMARIES: Readonly<Record<string, string>> = {
+  auth: 'manage authentication: principals, their tokens and their roles',
+  'auth principal': 'manage principals, the identities of callers',
+  'auth role': 'manage roles, which grant verbs on prefixes of lock names',
+  'auth token': 'manage bearer tokens',
+  quota: 'manage rate limits and quotas',
+  settings: 'read and change the replicated settings',
+  member: 'list and change the members of the cluster',
+  session: 'manage sessions, which let many leases share one keep-alive',
+  admin: 'list sessions and waits, force a release, disable locks, shorten a grace period',
+  key: 'create and identify master keys for encryption at rest',
+  certs: 'create a certificate authority, and certificates for nodes and clients',
+  guard: 'manage guards, which check fencing tokens at a resource',
+};

@@ -1,0 +1,132 @@
+/** Judges a cluster by its nodes' answers: who is up, and how many more voters may fail. */
+import type { NodeStatus, StatusMember } from '../../ops/cluster/node-status.js';
+import { formatDuration } from '../../ops/terminal/duration.js';
+import { formatEndpoint } from '../../wire/client/transport.js';
+import { describeGrace, SHORTEN_GRACE_HINT } from '../grace-text.js';
+import { newestOf, type Row, statusesOf } from './survey.js';
+
+export interface Health {
+  /** The serving leader; 0 for none. */
+  readonly leader: number;
+  /** Empty if no node answered. */
+  readonly members: readonly StatusMember[];
+  /** Members that do not answer. */
+  readonly missing: readonly StatusMember[];
+  /** Members that answer but do not follow the serving leader, so they add to no majority. */
+  readonly detached: readonly StatusMember[];
+  /** Rows that belong to no member. */
+  readonly strangers: readonly Row[];
+  /** Null without a leader, or if the cluster serves through voters that do not answer here. */
+  readonly failuresTolerated: number | null;
+  readonly graceMsLeft: number;
+}
+
+function voters(members: readonly StatusMember[]): number {
+  return members.filter(({ isLearner }) => !isLearner).length;
+}
+
+export function healthOf(rows: readonly Row[], leader: number): Health {
+  const statuses = statusesOf(rows);
+  const newest = newestOf(statuses);
+  const members = newest?.members ?? [];
+  const answerOf = (member: StatusMember) => statuses.find((each) => each.nodeId === member.nodeId);
+  const missing = members.filter((member) => answerOf(member) === undefined);
+  const detached = members.filter((member) => {
+    return leader !== 0 && (answerOf(member)?.leaderId ?? leader) !== leader;
+  });
+  const majority = Math.floor(voters(members) / 2) + 1;
+  const spare = voters(members) - voters(missing) - voters(detached) - majority;
+  const isMember = (row: Row): boolean => members.some(({ nodeId }) => nodeId === row.nodeId);
+  return {
+    leader,
+    members,
+    missing,
+    detached,
+    strangers: newest === undefined ? [] : rows.filter((row) => !isMember(row)),
+    failuresTolerated: leader === 0 || spare < 0 ? null : spare,
+    graceMsLeft: newest?.counters['grace_ms_left'] ?? 0,
+  };
+}
+
+/** True if the cluster serves, and every member answers and follows the leader. */
+export function isHealthy({ leader, missing, detached }: Health): boolean {
+  return leader !== 0 && missing.length === 0 && detached.length === 0;
+}
+
+function countsOf({ members, missing }: Health) {
+  const learners = members.length - voters(members);
+  return {
+    voters: voters(members),
+    voters_up: voters(members) - voters(missing),
+    learners,
+    learners_up: learners - (missing.length - voters(missing)),
+  };
+}
+
+function describeTolerance(failures: number | null): string {
+  if (failures === null) return 'some voters cannot be seen from here';
+  if (failures === 0) return 'tolerates no further failure';
+  return `tolerates ${failures} more ${failures === 1 ? 'failure' : 'failures'}`;
+}
+
+/** For example `2 of 3 up; serving; tolerates no further failure`. */
+export function verdictOf(health: Health): string {
+  const { leader, members, failuresTolerated, graceMsLeft } = health;
+  if (members.length === 0) return explainLeaderless([]);
+  const { voters: all, voters_up: up, learners, learners_up: learnersUp } = countsOf(health);
+  const others = `, and ${learnersUp} of ${learners} ${learners === 1 ? 'learner' : 'learners'}`;
+  const counts = `${up} of ${all} up${learners === 0 ? '' : others}`;
+  if (leader === 0) {
+    const majority = Math.floor(all / 2) + 1;
+    return `${counts}; not serving${up < majority ? `: a majority needs ${majority}` : ''}`;
+  }
+  const grace = graceMsLeft > 0 ? `, but grants nothing for ${formatDuration(graceMsLeft)}` : '';
+  return `${counts}; serving${grace}; ${describeTolerance(failuresTolerated)}`;
+}
+
+function nameOf({ nodeId, endpoint, isLearner }: StatusMember): string {
+  return `node ${nodeId}${isLearner ? ', a learner,' : ''} at ${formatEndpoint(endpoint)}`;
+}
+
+function describeStranger({ endpoint, status }: Row): string {
+  const address = formatEndpoint(endpoint);
+  if (status === null) return `${address} is not the advertised address of any member`;
+  return `${address} answers as node ${status.nodeId}, which is not a member`;
+}
+
+/** One sentence for each thing that needs the operator's attention. */
+export function healthLines({ missing, detached, strangers, graceMsLeft }: Health): string[] {
+  return [
+    ...missing.map((member) => `${nameOf(member)} is missing`),
+    ...detached.map((member) => `${nameOf(member)} answers, but does not follow the leader`),
+    ...strangers.map(describeStranger),
+    ...(graceMsLeft > 0 ? [`${describeGrace(graceMsLeft)}; ${SHORTEN_GRACE_HINT}`] : []),
+  ];
+}
+
+export function healthJson(health: Health): Record<string, unknown> {
+  const memberJson = ({ nodeId, endpoint, isLearner }: StatusMember) => {
+    const role = isLearner ? 'learner' : 'voter';
+    return { node_id: nodeId, address: formatEndpoint(endpoint), role };
+  };
+  return {
+    ...countsOf(health),
+    failures_tolerated: health.failuresTolerated,
+    missing: health.missing.map(memberJson),
+    detached: health.detached.map(memberJson),
+    not_members: health.strangers.map(({ endpoint }) => formatEndpoint(endpoint)),
+    grace_ms_left: health.graceMsLeft,
+  };
+}
+
+/** Explains why no node is serving, based on the nodes that answered. */
+export function explainLeaderless(statuses: readonly NodeStatus[]): string {
+  if (statuses.length === 0) return 'no node answers: is the cluster running?';
+  const witness = statuses.find((status) => status.leaderId !== 0);
+  if (witness === undefined) return 'no node serves: there is no leader with a majority';
+  const { leaderId, nodeId } = witness;
+  const known = `node ${leaderId} leads, according to node ${nodeId}`;
+  return leaderId === nodeId
+    ? `no node serves: ${known}, but it reaches no majority`
+    : `no node serves: ${known}, but it does not answer`;
+}

@@ -1,0 +1,150 @@
+/** Asks the endpoints for their status, and every member that their answers name. */
+import { HoldfastError } from '../../client/errors.js';
+import type { ClusterOptions } from '../../ops/cluster/cluster-options.js';
+import { NodeCall } from '../../ops/cluster/node-call.js';
+import { openMember } from '../../ops/cluster/node-finder.js';
+import { type NodeStatus, type StatusMember, takeStatus } from '../../ops/cluster/node-status.js';
+import { ExitCode, exitCodeOf } from '../../ops/terminal/exit-codes.js';
+import { Commands } from '../../schema/commands.js';
+import { operationOf } from '../../wire/client/encode.js';
+import { type Endpoint, formatEndpoint } from '../../wire/client/transport.js';
+
+export interface Row {
+  readonly endpoint: Endpoint;
+  /** Null if only the node's address is known. */
+  readonly nodeId: number | null;
+  readonly status: NodeStatus | null;
+  /** Why it did not answer; '' when it did. */
+  readonly reason: string;
+  readonly error: string;
+  /** Set if the node refused the caller's credentials. */
+  readonly refusal?: HoldfastError;
+}
+
+/** @param nodeId the member that advertises `endpoint`; null for an endpoint that was given */
+async function ask(
+  endpoint: Endpoint,
+  nodeId: number | null,
+  options: ClusterOptions,
+): Promise<Row> {
+  try {
+    const call = await (nodeId === null
+      ? NodeCall.open(endpoint, options.timeoutMs, options)
+      : openMember({ nodeId, endpoint }, options));
+    const status = await takeStatus(call);
+    return { endpoint: call.endpoint, nodeId: status.nodeId, status, reason: '', error: '' };
+  } catch (error) {
+    const details = error instanceof HoldfastError ? error.details : {};
+    const text = error instanceof Error ? error.message : String(error);
+    const reason = details.silent?.[0]?.reason ?? text;
+    const isRefused =
+      error instanceof HoldfastError && exitCodeOf(error.code) === ExitCode.Forbidden;
+    return {
+      endpoint,
+      nodeId,
+      status: null,
+      reason,
+      error: text,
+      ...(isRefused && { refusal: error }),
+    };
+  }
+}
+
+/** The members in `first`'s view that are not already among the endpoints. */
+export function unaskedMembers(
+  first: NodeStatus | null,
+  endpoints: readonly Endpoint[],
+): StatusMember[] {
+  const addresses = new Set(endpoints.map(formatEndpoint));
+  const members = first?.members ?? [];
+  return members.filter(
+    ({ nodeId, endpoint }) => nodeId !== first?.nodeId && !addresses.has(formatEndpoint(endpoint)),
+  );
+}
+
+/** Keeps one row per node, preferring one that answered. A node may have several addresses. */
+export function withoutTwins(rows: readonly Row[]): Row[] {
+  const answered = new Map<number, Row>();
+  for (const row of rows) {
+    if (row.nodeId !== null && row.status !== null && !answered.has(row.nodeId)) {
+      answered.set(row.nodeId, row);
+    }
+  }
+  return rows.filter((row) => {
+    const twin = row.nodeId === null ? undefined : answered.get(row.nodeId);
+    return twin === undefined || twin === row;
+  });
+}
+
+/** Status of the node that answers first, null when none does. */
+async function firstToAnswer(asked: readonly Promise<Row>[]): Promise<NodeStatus | null> {
+  const answers = asked.map(async (row) => {
+    const { status } = await row;
+    if (status === null) throw new Error('it did not answer');
+    return status;
+  });
+  return Promise.any(answers).catch(() => null);
+}
+
+export function statusesOf(rows: readonly Row[]): NodeStatus[] {
+  return rows.flatMap(({ status }) => status ?? []);
+}
+
+/** The answer whose membership counts: a serving leader's, else the most advanced one. */
+export function newestOf(statuses: readonly NodeStatus[]): NodeStatus | undefined {
+  return statuses.toSorted(
+    (left, right) =>
+      Number(right.isServing) - Number(left.isServing) || right.commitIndex - left.commitIndex,
+  )[0];
+}
+
+/** Gives a silent endpoint the id of the member that advertises it; any other has none. */
+function identified(row: Row, members: readonly StatusMember[]): Row {
+  if (row.status !== null) return row;
+  const address = formatEndpoint(row.endpoint);
+  const member = members.find(({ endpoint }) => formatEndpoint(endpoint) === address);
+  return { ...row, nodeId: member?.nodeId ?? null };
+}
+
+/** One row for each member, and for each endpoint that is none, in the order of node ids. */
+export async function askEveryone(options: ClusterOptions): Promise<Row[]> {
+  const { endpoints } = options;
+  const askMember = ({ nodeId, endpoint }: StatusMember) => ask(endpoint, nodeId, options);
+  const given = endpoints.map((endpoint) => ask(endpoint, null, options));
+  const named = unaskedMembers(await firstToAnswer(given), endpoints).map(askMember);
+  const asked = await Promise.all([...given, ...named]);
+  // The first answer may have come from a node with an outdated membership.
+  const members = newestOf(statusesOf(asked))?.members ?? [];
+  const known = asked.map((row) => identified(row, members));
+  const overlooked = members.filter(({ nodeId }) => !known.some((row) => row.nodeId === nodeId));
+  const rows = withoutTwins([...known, ...(await Promise.all(overlooked.map(askMember)))]);
+  return rows.sort((left, right) => (left.nodeId ?? 0) - (right.nodeId ?? 0));
+}
+
+/** Timeout for a linearizable read, which takes one round of heartbeats. */
+const CONFIRM_MS_MAX = 2_000;
+
+/**
+ * Returns the id of a leader that only a follower can reach, or 0. A follower answers a
+ * linearizable read only after a leader has confirmed its majority.
+ */
+export async function confirmLeader(
+  rows: readonly Row[],
+  options: ClusterOptions,
+): Promise<number> {
+  const isAbsent = (nodeId: number): boolean => !rows.some((row) => row.status?.nodeId === nodeId);
+  const witness = rows.find(({ status }) => status?.leaderId && isAbsent(status.leaderId));
+  if (witness === undefined) return 0;
+  let call: NodeCall | undefined;
+  try {
+    const timeoutMs = Math.min(options.timeoutMs, CONFIRM_MS_MAX);
+    call = await NodeCall.open(witness.endpoint, timeoutMs, options);
+    await call.request(operationOf(Commands.Get, { name: 'holdfast/status' }));
+    return (await takeStatus(call)).leaderId;
+  } catch (error) {
+    if (error instanceof HoldfastError) return 0;
+    throw error;
+  } finally {
+    call?.close();
+  }
+}

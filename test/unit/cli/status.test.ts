@@ -1,0 +1,122 @@
+/** `holdfast status` against scripted nodes: its verdict, its JSON and its exit codes. */
+import t from 'tap';
+import { ErrorCode, HoldfastError } from '../../../src/client/errors.js';
+import { NodeCall } from '../../../src/ops/cluster/node-call.js';
+import { runInProcess } from '../../cluster/harness/cli-in-process.js';
+
+type Fields = Record<string, unknown>;
+
+/** Node n has port n. No connection is made. */
+const addressOf = (nodeId: number): string => `127.0.0.1:${nodeId}`;
+
+function membersOf(voters: readonly number[], learners: readonly number[] = []): unknown[] {
+  return [...voters, ...learners].map((nodeId) => {
+    return [nodeId, addressOf(nodeId), voters.includes(nodeId) ? 'voter' : 'learner'];
+  });
+}
+
+/** The nodes `up` answer, node 1 as the leader. `own` replaces fields of single nodes. */
+function script(up: readonly number[], members: unknown[], own: Record<number, Fields> = {}): void {
+  NodeCall.open = async ({ port: nodeId }) => {
+    if (!up.includes(nodeId)) {
+      const silent = [{ address: addressOf(nodeId), reason: 'refused' }];
+      throw new HoldfastError(ErrorCode.NoQuorum, { details: { silent } });
+    }
+    const status = {
+      ...{ node_id: nodeId, role: nodeId === 1 ? 'leader' : 'follower', term: 2, leader_id: 1 },
+      ...{ commit_index: 9, applied_index: 9, revision: 4, cluster_time: 0, feature_level: 5 },
+      ...{ digest: 'ab'.repeat(16), members, counters: { serving: Number(nodeId === 1) } },
+      ...own[nodeId],
+    };
+    return {
+      endpoint: { host: '127.0.0.1', port: nodeId },
+      handshake: { nodeId, members: [] },
+      request: async () => ({ fields: [status] }),
+      close: () => undefined,
+    } as unknown as NodeCall;
+  };
+}
+
+async function status(given: readonly number[], ...flags: string[]) {
+  const endpoints = given.map(addressOf).join();
+  const { status: exit, out } = await runInProcess(['status', ...flags], endpoints);
+  const json = JSON.parse((await runInProcess(['status', '--json'], endpoints)).out);
+  return { exit, out, json, verdict: out.split('\n')[0] };
+}
+
+t.test('the verdict counts voters, and the failures that a majority survives', async (t) => {
+  const cases: readonly (readonly [number[], number[], string])[] = [
+    [[1], [1], '1 of 1 up; serving; tolerates no further failure'],
+    [[1, 2, 3], [1, 2, 3], '3 of 3 up; serving; tolerates 1 more failure'],
+    [[1, 2], [1, 2, 3], '2 of 3 up; serving; tolerates no further failure'],
+    [[1, 2, 3], [1, 2, 3, 4], '3 of 4 up; serving; tolerates no further failure'],
+    [[1, 2, 3, 4, 5], [1, 2, 3, 4, 5], '5 of 5 up; serving; tolerates 2 more failures'],
+    [[1], [1, 2, 3], '1 of 3 up; serving; some voters cannot be seen from here'],
+  ];
+  for (const [up, voters, verdict] of cases) {
+    script(up, membersOf(voters));
+    t.match(await status([1]), { verdict, exit: 0 });
+    const { exit, json } = await status([1], '--require-healthy');
+    t.strictSame([exit, json.healthy], up.length === voters.length ? [0, true] : [1, false]);
+  }
+});
+
+t.test('a missing member has its id, and differs from an endpoint that is none', async (t) => {
+  script([1, 2, 7], membersOf([1, 2, 3], [4]));
+  const { verdict, out, json } = await status([3, 8, 7, 2]);
+  t.equal(verdict, '2 of 3 up, and 0 of 1 learner; serving; tolerates no further failure');
+  t.match(out, /^3 +127\.0\.0\.1:3 +unreachable \(refused\)$/m);
+  t.match(out, /^- +127\.0\.0\.1:8 +unreachable \(refused\)$/m);
+  t.strictSame(out.trimEnd().split('\n').slice(-4), [
+    'node 3 at 127.0.0.1:3 is missing',
+    'node 4, a learner, at 127.0.0.1:4 is missing',
+    '127.0.0.1:8 is not the advertised address of any member',
+    '127.0.0.1:7 answers as node 7, which is not a member',
+  ]);
+  t.match(json, { voters: 3, voters_up: 2, learners: 1, learners_up: 0, failures_tolerated: 0 });
+  t.strictSame(json.missing, [
+    { node_id: 3, address: addressOf(3), role: 'voter' },
+    { node_id: 4, address: addressOf(4), role: 'learner' },
+  ]);
+  t.strictSame(json.not_members, [addressOf(8), addressOf(7)]);
+});
+
+t.test('the leader’s membership counts, though the only endpoint has an older one', async (t) => {
+  script([1, 2, 4], membersOf([1, 2, 4]), { 2: { members: membersOf([1, 2, 3]) } });
+  const { verdict, json } = await status([2]);
+  t.equal(verdict, '3 of 3 up; serving; tolerates 1 more failure');
+  t.strictSame([json.healthy, json.not_members], [true, [addressOf(3)]]);
+});
+
+t.test('a voter that answers but follows nobody adds no tolerance', async (t) => {
+  script([1, 2, 3], membersOf([1, 2, 3]), { 3: { role: 'pre-candidate', leader_id: 0 } });
+  const { verdict, out, exit } = await status([1], '--require-healthy');
+  t.strictSame([verdict, exit], ['3 of 3 up; serving; tolerates no further failure', 1]);
+  t.match(out, 'node 3 at 127.0.0.1:3 answers, but does not follow the leader');
+});
+
+t.test('without a leader the verdict says so, and the exit code is 69', async (t) => {
+  script([2], membersOf([1, 2, 3]), { 2: { leader_id: 0 } });
+  const { verdict, exit, json } = await status([2], '--require-healthy');
+  t.strictSame([verdict, exit], ['1 of 3 up; not serving: a majority needs 2', 69]);
+  t.equal(json.failures_tolerated, null);
+  const nobody = await status([1]);
+  t.strictSame([nobody.verdict, nobody.exit], ['no node answers: is the cluster running?', 69]);
+  t.strictSame(nobody.json.not_members, [], 'nobody knows who is a member');
+});
+
+t.test('a grace period and a disagreement are part of the verdict', async (t) => {
+  const counters = { serving: 1, grace_ms_left: 3_596_803 };
+  script([1, 2], membersOf([1, 2]), { 1: { counters }, 2: { digest: 'cd'.repeat(16) } });
+  const { verdict, exit, json } = await status([1]);
+  t.match(verdict, /^2 of 2 up; serving, but grants nothing for 59m56s; .*; nodes disagree$/);
+  t.strictSame([exit, json.healthy, json.grace_ms_left], [1, false, 3_596_803]);
+});
+
+t.test('no text of a node reaches the terminal as an escape or a line', async (t) => {
+  const text = '\x1b]0;x\x07\x9b2J\n3 of 3 up';
+  script([1], membersOf([1]), { 1: { role: text, digest: text, tls: text, warnings: [text] } });
+  const { out } = await status([1]);
+  t.equal(out.trimEnd().split('\n').length, 4);
+  t.notMatch(out.replaceAll('\n', ''), /\p{Cc}/u);
+});
