@@ -15,6 +15,7 @@ import { explainCommand } from './explain.js';
 import { getCommand, listCommand } from './get.js';
 import { guardCommands } from './guard.js';
 import { guardProxyCommands } from './guard-proxy.js';
+import { initCommand } from './init.js';
 import { keyCommands } from './key.js';
 import { lockCommand } from './lock.js';
 import { memberCommands } from './member.js';
@@ -63,4 +64,5 @@ export const COMMANDS: readonly CommandSpec[] = [
   completionCommand,
   ...certsCommands,
   serveCommand,
+  initCommand,
 ];
