@@ -3,7 +3,7 @@
 /** In the order of the help. A new top-level command needs its name here. */
 export const HELP_GROUPS: Readonly<Record<string, readonly string[]>> = {
   Locks: ['lock', 'get', 'ls', 'explain', 'watch', 'elect', 'session', 'guard'],
-  Cluster: ['dev', 'serve', 'status', 'member', 'transfer', 'admin', 'settings', 'quota'],
+  Cluster: ['dev', 'serve', 'init', 'status', 'member', 'transfer', 'admin', 'settings', 'quota'],
   Security: ['auth', 'certs', 'key', 'audit'],
   Recovery: ['backup', 'restore', 'verify', 'snapshot', 'repair', 'unsafe-recover', 'drill'],
   Help: ['completion', 'help'],

@@ -61,7 +61,7 @@ function* restoreSteps(
   { dataFolder, snapshot, firstIndex, hashSeeds, keys }: StartOptions,
   logger: Pick<Logger, 'info'>,
   nowMs: () => number,
-): Generator<null, FetchedSnapshot | null> {
+): Generator<number, FetchedSnapshot | null> {
   const index = snapshot?.index ?? 0;
   if (firstIndex > index + 1) {
     const found = `the log begins at ${firstIndex}, the newest whole snapshot is ${index}`;
