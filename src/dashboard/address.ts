@@ -1,6 +1,6 @@
 /**
- * The page's state in the URL's fragment, such as `#/locks?sort=age&lock=jobs%2Fnightly`. A fragment
- * works below any path prefix, and keeps lock names out of a proxy's log of page views.
+ * The page's state in the URL's fragment, such as `#/locks?sort=age&lock=jobs%2Fnightly`. A
+ * fragment needs no route on the node, and works below any path prefix.
  */
 import { useEffect, useState } from 'preact/hooks';
 import { browser } from './browser.js';

@@ -35,9 +35,10 @@ function ClusterState({ health, isStale }: { health: Health; isStale: boolean })
 function Notices({ health, silentSinceMs, problem }: Shown) {
   if (silentSinceMs !== null) {
     const node = health === null ? 'The node that serves this page' : `Node ${health.node}`;
-    const age = `What is shown is from ${formatTime(silentSinceMs)}. Try another member’s dashboard.`;
+    const age = `What is shown is from ${formatTime(silentSinceMs)}.`;
     return html`<p class="notice critical" id="stale">
       <b>${node} does not answer.</b> ${problem !== NO_ANSWER && problem} ${age}
+      ${health?.members.length !== 1 && ' Try the dashboard of another member.'}
     </p>`;
   }
   const left = ` Time left: ${formatDuration(health?.grace_ms_left ?? 0)}.`;
@@ -57,7 +58,8 @@ export function Header(shown: Shown) {
   useEffect(() => {
     browser.document.title = title;
   }, [title]);
-  const connection = isStreaming ? ['good', 'live'] : ['warning', 'connecting'];
+  const stream = isStreaming ? ['good', 'live'] : ['warning', 'connecting'];
+  const connection = health?.leader_id === null ? ['warning', 'outdated'] : stream;
   const [tone, label] = isStale ? ['critical', 'no answer'] : connection;
   return html`<header>
       <${Brand} />

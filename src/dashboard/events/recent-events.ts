@@ -19,7 +19,7 @@ export interface Recent {
 
 const EVENTS_KEPT = 2_000;
 const SHOW_MS = 1_000;
-/** After this many events between two updates, the stream rests and then starts from the present. */
+/** After this many events between two updates, the stream rests, and resumes at the present. */
 const BURST_EVENTS_MAX = 1_000;
 const REST_MS = 3_000;
 

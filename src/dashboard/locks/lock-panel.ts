@@ -35,14 +35,15 @@ function Facts(shown: { holder: Holder; nowMs: number; clients: ClientNames }) {
     Principal: text(holder.principal_name),
     Metadata: text(holder.metadata),
     Session: session
-      ? html`<a class="mono" href=${linkTo('locks', { session })} title="Show its locks">${session}</a>`
+      ? html`<a class="mono" href=${linkTo('locks', { session })}
+        title="Show its locks">${session}</a>`
       : !holder.in_session && 'none',
     Token: holder.fencing_token,
     'Held for': formatDuration(nowMs - holder.since),
     'Expires in': formatDuration(holder.expires_in_ms),
   };
   return html`<dl id="holder">
-    ${Object.entries(facts).map(([name, value]) => value && html`<dt>${name}</dt><dd>${value}</dd>`)}
+    ${Object.entries(facts).map(([name, fact]) => fact && html`<dt>${name}</dt><dd>${fact}</dd>`)}
   </dl>`;
 }
 
@@ -132,7 +133,8 @@ export function LockPanel({ name, ...shown }: ViewProps & { name: string }) {
     <div class="panel-head">
       <h2 id="lock-name" tabindex="-1" ref=${heading}><${UserText} text=${name} /></h2>
       ${lock && html`<span class="badge ${state[0]}">${state[1]}</span>`}
-      <a class="button" href=${linkWith(address, { lock: null })} aria-keyshortcuts="Escape">Close</a>
+      <a class="button" href=${linkWith(address, { lock: null })}
+        aria-keyshortcuts="Escape">Close</a>
     </div>
     ${!mayRead && html`<${Needs} what="Showing this lock" verb="read" />`}
     <${Problem} polled=${polled} />

@@ -52,7 +52,9 @@ function Row({ lock, nowMs, address, clients }: Shown & { lock: Lock; nowMs: num
   const free = html`<span class="quiet">free</span>`;
   return html`<tr class=${name === address.parameters['lock'] ? 'open' : ''} onClick=${onClick}>
     <td class="lead"><${LockLink} name=${name} href=${linkWith(address, { lock: name })} /></td>
-    <td class="holder">${holder ? html`<${OwnerName} owner=${holder} clients=${clients} />` : free}</td>
+    <td class="holder">
+      ${holder ? html`<${OwnerName} owner=${holder} clients=${clients} />` : free}
+    </td>
     <td class="number token">${holder?.fencing_token ?? NO_VALUE}</td>
     <td class="number" data-label="held">
       ${holder ? formatDuration(nowMs - holder.since) : NO_VALUE}

@@ -63,7 +63,8 @@ function LockList({ caller, address, clients }: ViewProps) {
     <${Narrowed} caller=${caller} verb="list" />
     <${Problem} polled=${polled} />
     ${page !== null && isStale(page) && stale}
-    <${LockTable} page=${page} isLoading=${polled.isLoading} address=${address} clients=${clients} />
+    <${LockTable} page=${page} isLoading=${polled.isLoading} address=${address}
+      clients=${clients} />
     ${page?.locks.length === 0 && html`<${Empty} page=${page} address=${address} />`}
     ${page !== null && page.total > page.locks.length && html`<div class="toolbar">${pager}</div>`}
     ${!allowsSome(caller, 'inventory') && html`<${Needs} what="Naming clients" verb="inventory" />`}

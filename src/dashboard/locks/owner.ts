@@ -9,7 +9,8 @@ export function OwnerName({ owner, clients }: { owner: Owner; clients: ClientNam
   const known = [clients.of(session)?.client_name, metadata, principal];
   const [first, second] = [...new Set(known.filter(Boolean))];
   if (!first) {
-    return html`<span class="quiet">${session ? `session ${session.slice(0, 8)}` : 'unnamed'}</span>`;
+    const label = session ? `session ${session.slice(0, 8)}` : 'unnamed';
+    return html`<span class="quiet">${label}</span>`;
   }
   return html`<span class="name">
     <${UserText} text=${first} />

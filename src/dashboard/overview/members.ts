@@ -29,7 +29,7 @@ function MemberRow({ member, health }: { member: Member; health: Health }) {
       Node ${id}${id === health.node && html` <span class="quiet">this node</span>`}
     </th>
     <td data-label="State"><span class="pill dot ${tone}">${label}</span></td>
-    <td data-label="Role">${id === health.leader_id ? html`<b class="accent">${role}</b>` : role}</td>
+    <td data-label="Role">${role === 'leader' ? html`<b class="accent">${role}</b>` : role}</td>
     <td data-label="Lag" class="number">${lagOf(member)}</td>
     <td data-label="Free disk" class="number ${member.disk_low ? 'alarm' : ''}">
       ${free === null ? NO_VALUE : formatBytes(free)}${member.disk_low && ' (low)'}

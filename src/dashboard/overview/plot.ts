@@ -43,7 +43,7 @@ export class Plot {
     const options: uPlot.Options = {
       width: container.clientWidth,
       height: HEIGHT,
-      padding: [8, 8, 0, 0],
+      padding: [8, 26, 0, 0],
       legend: { show: false },
       cursor: { y: false, drag: { x: false, y: false } },
       hooks: { setCursor: [({ cursor }) => onHover(cursor.idx ?? null)] },

@@ -30,7 +30,7 @@ function Row(shown: { session: Session; client: Client | undefined; nowMs: numbe
   const { session, client, nowMs } = shown;
   const { session_id: id, metadata } = session;
   const name = client?.client_name ?? null;
-  const unnamed = html`<span class="quiet">${client ? 'unnamed client' : 'no known connection'}</span>`;
+  const unnamed = html`<span class="quiet">${client ? 'unnamed' : 'no known connection'}</span>`;
   const locks = html`<a href=${linkTo('locks', { session: id })}>show</a>`;
   return html`<tr>
     <td class="lead">
@@ -39,7 +39,7 @@ function Row(shown: { session: Session; client: Client | undefined; nowMs: numbe
     </td>
     <td data-label="Session" class="mono whole">${id}</td>
     <td data-label="Address" class="mono double">${client?.address ?? NO_VALUE}</td>
-    <td data-label="Locks">${session.has_leases ? locks : html`<span class="quiet">none</span>`}</td>
+    <td data-label="Locks" class="quiet">${session.has_leases ? locks : 'none'}</td>
     <td data-label="TTL" class="number">${formatDuration(session.ttl_ms)}</td>
     <td data-label="Renewed" class="number">${formatDuration(nowMs - session.last_renewed)} ago</td>
     <td data-label="Expires in" class="number">${formatDuration(session.expires_in_ms)}</td>

@@ -80,8 +80,8 @@ function quorumWarnings({ members, leader, leaderId, own }: View): Warning[] {
   } else if (leaderId === null) {
     warnings.push(['no_leader', 'No leader is serving. Locks cannot be acquired or renewed.']);
   } else if (leader === null) {
-    const text = `Node ${leaderId} was last heard as leader, but does not answer node ${own.node_id}.`;
-    warnings.push(['leader_silent', text]);
+    const heard = `Node ${leaderId} was last heard as leader`;
+    warnings.push(['leader_silent', `${heard}, but does not answer node ${own.node_id}.`]);
   }
   if (down.length > 0) {
     const isLast = leader !== null && up === needed && up < voters.length;

@@ -10,7 +10,7 @@ import { open, startBrowser } from './browser.js';
 import { startWorkload } from './workload.js';
 
 /** The time that fills the charts. */
-const WATCH_MS = 64_000;
+const WATCH_MS = 68_000;
 
 const nodes = Number(process.argv[2] ?? 3);
 const nodeArguments = (nodeId: number) => [`--zone=zone-${'abc'[(nodeId - 1) % 3]}`];
