@@ -9,10 +9,10 @@ import { openRunner } from './run-seed.js';
 
 /**
  * These cover every kind of run in plan.ts: pauses (3), full disks and an upgrade (5), leader hunts
- * and an operator (6), lost log tails (8), wild clocks (9), membership changes (8, 12) and
- * authentication (11).
+ * and an operator (6), lost log tails (8), wild clocks (9), membership changes (8, 12),
+ * authentication (11), slow disks (13) and long round trips (3).
  */
-const SEEDS_OF_EVERY_KIND = [3, 5, 6, 8, 9, 11, 12];
+const SEEDS_OF_EVERY_KIND = [3, 5, 6, 8, 9, 11, 12, 13];
 const COUNT = process.env['HOLDFAST_SIM_SEEDS'];
 const FIRST = process.env['HOLDFAST_SIM_SEED'];
 const range = Array.from({ length: Number(COUNT ?? 16) }, (_, at) => Number(FIRST ?? 1) + at);

@@ -20,6 +20,8 @@ for (const whose of ['leader', 'follower'] as const) {
     let sent = 0;
     const load = (): void => {
       sent += 1;
+      const serving = cluster.serving();
+      if (serving !== undefined && serving.nodeId !== client.nodeId) client.connect(serving);
       client.send([36, `load-${sent}`, null, null, null, `lock-${sent}`, 60_000]);
       if (world.nowUs < 20 * SECOND_US) world.after(2_000, load);
     };
