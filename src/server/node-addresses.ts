@@ -55,8 +55,13 @@ const LOOPBACK = '127.0.0.1';
 const NO_HTTP = /^(off|false|no|none)$/i;
 
 function thisMachine(): Machine {
-  const addresses = (): string[] =>
-    Object.values(networkInterfaces()).flatMap((all = []) => all.map(({ address }) => address));
+  const addresses = (): string[] => {
+    try {
+      return Object.values(networkInterfaces()).flatMap((all = []) => all.map((at) => at.address));
+    } catch {
+      return []; // A sandbox may forbid the netlink socket.
+    }
+  };
   return { hostName: hostname(), addresses };
 }
 

@@ -15,7 +15,9 @@ function folders() {
   const postgres = '/usr/lib/postgresql';
   const versions = fs.existsSync(postgres) ? fs.readdirSync(postgres) : [];
   const onPath = (process.env.PATH ?? '').split(path.delimiter).filter(Boolean);
-  return [...onPath, '/usr/bin', '/usr/sbin', ...versions.map((v) => `${postgres}/${v}/bin`)];
+  const others = versions.map((v) => `${postgres}/${v}/bin`);
+  const tools = process.env.HOLDFAST_TEST_TOOLS_BIN;
+  return [...onPath, '/usr/bin', '/usr/sbin', ...others, ...(tools ? [tools] : [])];
 }
 
 function installed(name) {
@@ -29,23 +31,36 @@ function program(name, packages, files) {
   return { name, packages, files, isThere: () => installed(name).length > 0 };
 }
 
+/** A program that .ci/run takes from conda-forge, because Debian's is absent or too old. */
+function condaProgram(name, condaPackage, files) {
+  return { ...program(name, '', files), name: `${name} (conda-forge: ${condaPackage})` };
+}
+
+const deploy = /^test\/integration\/deploy\//;
 const guards = /^test\/guards\//;
 const faults = /^test\/integration\/(cluster|storage)\//;
 
 const PREREQUISITES = [
   program('cc', 'gcc libc6-dev', faults),
   program('mount', 'mount', faults),
-  program('ip', 'iproute2', /chaos/),
+  program('ip', 'iproute2', /chaos|deploy\//),
+  program('nsenter', 'util-linux', deploy),
+  program('useradd', 'passwd', deploy),
+  program('systemd-analyze', 'systemd', /deploy\/systemd/),
+  condaProgram('docker-compose', 'docker-compose', /deploy\/compose/),
+  condaProgram('kube-apiserver', 'kubernetes-server', /deploy\/kubernetes/),
+  condaProgram('kubectl', 'kubernetes-client', /deploy\/kubernetes/),
+  condaProgram('etcd', 'etcd', /deploy\/kubernetes/),
   program('flock', 'util-linux', /like-flock/),
   program('script', 'bsdutils', /like-flock/),
   program('make', 'make', /like-flock/),
   program('ps', 'procps', /like-flock/),
-  program('curl', 'curl', /curl-examples/),
+  program('curl', 'curl', /curl-examples|deploy\//),
   program('uuidgen', 'uuid-runtime', /curl-examples/),
-  program('nginx', 'nginx-light', /proxies|behind-nginx/),
-  program('haproxy', 'haproxy', /proxies/),
+  program('nginx', 'nginx-light', /proxies|behind-nginx|deploy\/systemd/),
+  program('haproxy', 'haproxy', /proxies|deploy\/systemd/),
   program('chromium', 'chromium', /^test\/integration\/browser\//),
-  program('promtool', 'prometheus', /monitoring|promtool/),
+  program('promtool', 'prometheus', /monitoring|promtool|deploy\/systemd/),
   program('postgres', 'postgresql', guards),
   program('redis-server', 'redis-server', /^test\/guards\/|peers/),
   program('sqlite3', 'sqlite3', guards),
@@ -55,7 +70,7 @@ const PREREQUISITES = [
   {
     name: 'root (for mounts and network namespaces)',
     packages: '',
-    files: /cluster\/(chaos|history-mount|two-containers|acceptance\/(full|low)-disk)/,
+    files: /deploy\/|cluster\/(chaos|history-mount|two-containers|acceptance\/(full|low)-disk)/,
     isThere: () => process.getuid?.() === 0,
   },
   {

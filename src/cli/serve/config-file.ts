@@ -103,8 +103,14 @@ export function parseConfig(bytes: Buffer, report: OnFault): readonly ConfigEntr
     if (!faulty.has(line)) report(line, reason);
     faulty.add(line);
   };
+  const text = decode(bytes);
+  const fenceAt = text.split('\n').findIndex((line) => line.startsWith('```'));
+  if (fenceAt >= 0) {
+    report(fenceAt + 1, 'remove the lines with ```, which are Markdown');
+    return null;
+  }
   const lineCounter = new LineCounter();
-  const documents = parseAllDocuments(withoutJsonComments(decode(bytes)), {
+  const documents = parseAllDocuments(withoutJsonComments(text), {
     schema: 'failsafe',
     uniqueKeys: false,
     prettyErrors: false,

@@ -150,6 +150,7 @@ t.test('a file that is not understood is refused with its line', async (t) => {
   const cases: readonly [string | Buffer, RegExp][] = [
     ['data: d\npeers:\n\t- a', /^h.yaml:3: .*indent with spaces/],
     ['data: d\nclient: [::1]:7401', /^h.yaml:2: .*quote a value/],
+    ['```yaml\ndata: d\n```', /^h.yaml:1: remove the lines/],
     ['data=d', /^h.yaml:1: write one `key: value`/],
     ['data: a\n---\ndata: b', /^h.yaml:3: a second document/],
     ['{"data": "a",\n"data": "b"}', /^h.yaml:2: data: is set on line 1 too/],

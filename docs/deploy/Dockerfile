@@ -1,0 +1,22 @@
+# In the root of a clone: docker build -f docs/deploy/Dockerfile -t holdfast:0.1.0 .
+# The base is Debian, because the lock on the data directory has no build for Alpine.
+FROM node:24.16.0-bookworm-slim AS build
+WORKDIR /opt/holdfast
+COPY package.json package-lock.json tsconfig.json tsconfig.build.json ./
+COPY src src
+# npm ci also builds dist/. uWebSockets.js has no binary for this Node, which serves HTTP itself.
+RUN npm ci --no-audit --no-fund \
+ && HOLDFAST_PREPARE=skip npm prune --omit=dev --no-audit --no-fund \
+ && rm -rf src node_modules/uWebSockets.js
+
+FROM node:24.16.0-bookworm-slim
+COPY --from=build /opt/holdfast /opt/holdfast
+RUN ln -s /opt/holdfast/dist/cli/main.js /usr/local/bin/holdfast \
+ && install -d -o 1000 -g 1000 -m 0700 /var/lib/holdfast
+USER 1000:1000
+VOLUME /var/lib/holdfast
+# Clients, HTTP and peers.
+EXPOSE 7401 7501 7601
+# No shell is in between, so SIGTERM reaches the node.
+ENTRYPOINT ["holdfast"]
+CMD ["serve"]

@@ -1,0 +1,65 @@
+# Three nodes on one machine; docs/operations/containers.md has the steps. Binary clients join this
+# network. HTTPS is also published on the machine's loopback address.
+name: holdfast
+
+x-node: &node
+  image: holdfast:0.1.0
+  restart: unless-stopped
+  read_only: true
+  cap_drop: [ALL]
+  security_opt: ["no-new-privileges:true"]
+  stop_grace_period: 20s
+  ulimits:
+    nofile: 131072
+    core: 0
+  environment:
+    HOLDFAST_CONFIG: /etc/holdfast/holdfast.yaml
+    # For commands that run inside the container.
+    HOLDFAST_ENDPOINTS: holdfast-1:7401,holdfast-2:7401,holdfast-3:7401
+    HOLDFAST_TLS_CA: /etc/holdfast/certs/ca.crt
+  healthcheck:
+    test:
+      - CMD
+      - node
+      - -e
+      - fetch('http://127.0.0.1:7501/readyz').then(({ ok }) => process.exit(Number(!ok)))
+    interval: 10s
+    timeout: 5s
+    start_period: 1m
+
+services:
+  holdfast-1:
+    <<: *node
+    hostname: holdfast-1
+    ports: ["127.0.0.1:7501:7501"]
+    volumes:
+      - data-1:/var/lib/holdfast
+      - ./holdfast.yaml:/etc/holdfast/holdfast.yaml:ro
+      - ./certs/ca.crt:/etc/holdfast/certs/ca.crt:ro
+      - ./certs/node-1.crt:/etc/holdfast/certs/node-1.crt:ro
+      - ./certs/node-1.key:/etc/holdfast/certs/node-1.key:ro
+  holdfast-2:
+    <<: *node
+    hostname: holdfast-2
+    ports: ["127.0.0.1:7502:7501"]
+    volumes:
+      - data-2:/var/lib/holdfast
+      - ./holdfast.yaml:/etc/holdfast/holdfast.yaml:ro
+      - ./certs/ca.crt:/etc/holdfast/certs/ca.crt:ro
+      - ./certs/node-2.crt:/etc/holdfast/certs/node-2.crt:ro
+      - ./certs/node-2.key:/etc/holdfast/certs/node-2.key:ro
+  holdfast-3:
+    <<: *node
+    hostname: holdfast-3
+    ports: ["127.0.0.1:7503:7501"]
+    volumes:
+      - data-3:/var/lib/holdfast
+      - ./holdfast.yaml:/etc/holdfast/holdfast.yaml:ro
+      - ./certs/ca.crt:/etc/holdfast/certs/ca.crt:ro
+      - ./certs/node-3.crt:/etc/holdfast/certs/node-3.crt:ro
+      - ./certs/node-3.key:/etc/holdfast/certs/node-3.key:ro
+
+volumes:
+  data-1:
+  data-2:
+  data-3:

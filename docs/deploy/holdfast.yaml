@@ -1,0 +1,13 @@
+# The same file on every node: a node finds its id by its host name.
+# docs/operations/configuration.md explains the keys.
+data: /var/lib/holdfast/data
+peers:
+  1: holdfast-1
+  2: holdfast-2
+  3: holdfast-3
+tls-ca: certs/ca.crt
+tls-cert: certs/node-{node-id}.crt
+tls-key: certs/node-{node-id}.key
+tls-required: true
+# The public name of a proxy in front of the nodes, if there is one.
+http-name: [locks.example.com]

@@ -1,0 +1,162 @@
+# Three nodes in the namespace holdfast; docs/operations/containers.md has the steps.
+apiVersion: v1
+kind: ConfigMap
+metadata:
+  name: holdfast
+  namespace: holdfast
+data:
+  # A pod finds its node id by its host name: holdfast-0 is node 1.
+  holdfast.yaml: |
+    data: /var/lib/holdfast/data
+    peers:
+      1: holdfast-0.holdfast-peer.holdfast.svc
+      2: holdfast-1.holdfast-peer.holdfast.svc
+      3: holdfast-2.holdfast-peer.holdfast.svc
+    http-name: [holdfast.holdfast.svc]
+    tls-ca: /etc/holdfast-tls/ca.crt
+    tls-cert: /etc/holdfast-tls/node-{node-id}.crt
+    tls-key: /etc/holdfast-tls/node-{node-id}.key
+    tls-required: true
+---
+# Gives each pod its name, also before it is ready: nodes must find each other to become ready.
+apiVersion: v1
+kind: Service
+metadata:
+  name: holdfast-peer
+  namespace: holdfast
+spec:
+  clusterIP: None
+  publishNotReadyAddresses: true
+  selector:
+    app.kubernetes.io/name: holdfast
+  ports:
+    - { name: peer, port: 7601 }
+---
+# For clients: any node that is ready.
+apiVersion: v1
+kind: Service
+metadata:
+  name: holdfast
+  namespace: holdfast
+spec:
+  selector:
+    app.kubernetes.io/name: holdfast
+  ports:
+    - { name: client, port: 7401 }
+    - { name: https, port: 7501 }
+---
+apiVersion: policy/v1
+kind: PodDisruptionBudget
+metadata:
+  name: holdfast
+  namespace: holdfast
+spec:
+  maxUnavailable: 1
+  selector:
+    matchLabels:
+      app.kubernetes.io/name: holdfast
+---
+apiVersion: apps/v1
+kind: StatefulSet
+metadata:
+  name: holdfast
+  namespace: holdfast
+spec:
+  serviceName: holdfast-peer
+  # Changing this number changes no membership; `holdfast member` does.
+  replicas: 3
+  # No pod is ready without a majority, so they cannot start one after the other.
+  podManagementPolicy: Parallel
+  minReadySeconds: 10
+  selector:
+    matchLabels:
+      app.kubernetes.io/name: holdfast
+  template:
+    metadata:
+      labels:
+        app.kubernetes.io/name: holdfast
+    spec:
+      automountServiceAccountToken: false
+      terminationGracePeriodSeconds: 20
+      securityContext:
+        runAsNonRoot: true
+        runAsUser: 1000
+        runAsGroup: 1000
+        fsGroup: 1000
+        fsGroupChangePolicy: OnRootMismatch
+        seccompProfile: { type: RuntimeDefault }
+      affinity:
+        podAntiAffinity:
+          requiredDuringSchedulingIgnoredDuringExecution:
+            - topologyKey: kubernetes.io/hostname
+              labelSelector:
+                matchLabels:
+                  app.kubernetes.io/name: holdfast
+      # Remove this if your machines have no zone label, or the pods stay Pending.
+      topologySpreadConstraints:
+        - topologyKey: topology.kubernetes.io/zone
+          maxSkew: 1
+          whenUnsatisfiable: DoNotSchedule
+          labelSelector:
+            matchLabels:
+              app.kubernetes.io/name: holdfast
+      containers:
+        - name: holdfast
+          # Replace this with the name in your registry.
+          image: registry.example.com/holdfast:0.1.0
+          env:
+            - { name: HOLDFAST_CONFIG, value: /etc/holdfast/holdfast.yaml }
+            # Kubernetes 1.35 copies this label to the pod. Before that it is empty and ignored.
+            - name: HOLDFAST_ZONE
+              valueFrom:
+                fieldRef:
+                  fieldPath: metadata.labels['topology.kubernetes.io/zone']
+            # For commands that run inside the pod.
+            - { name: HOLDFAST_ENDPOINTS, value: "holdfast.holdfast.svc:7401" }
+            - { name: HOLDFAST_TLS_CA, value: /etc/holdfast-tls/ca.crt }
+          ports:
+            - { name: client, containerPort: 7401 }
+            - { name: https, containerPort: 7501 }
+            - { name: peer, containerPort: 7601 }
+          # The probes answer in plain text, also when TLS is required. Liveness does not depend on
+          # the other nodes, so a lost majority restarts no pod.
+          startupProbe:
+            httpGet: { path: /livez, port: https }
+            periodSeconds: 2
+            timeoutSeconds: 2
+            failureThreshold: 60
+          livenessProbe:
+            httpGet: { path: /livez, port: https }
+            periodSeconds: 10
+            timeoutSeconds: 5
+            failureThreshold: 6
+          readinessProbe:
+            httpGet: { path: /readyz, port: https }
+            periodSeconds: 2
+            timeoutSeconds: 2
+            failureThreshold: 3
+          # There is no CPU limit, because throttling delays heartbeats.
+          resources:
+            requests: { cpu: "1", memory: 1Gi }
+            limits: { memory: 2Gi }
+          securityContext:
+            allowPrivilegeEscalation: false
+            readOnlyRootFilesystem: true
+            capabilities: { drop: [ALL] }
+          volumeMounts:
+            - { name: data, mountPath: /var/lib/holdfast }
+            - { name: config, mountPath: /etc/holdfast, readOnly: true }
+            - { name: tls, mountPath: /etc/holdfast-tls, readOnly: true }
+      volumes:
+        - name: config
+          configMap: { name: holdfast }
+        - name: tls
+          secret: { secretName: holdfast-tls, defaultMode: 288 } # 0440
+  volumeClaimTemplates:
+    - metadata:
+        name: data
+      spec:
+        # Name a storageClassName with fast block storage. NFS does not work.
+        accessModes: [ReadWriteOnce]
+        resources:
+          requests: { storage: 10Gi }

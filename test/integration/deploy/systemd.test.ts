@@ -1,0 +1,142 @@
+/** Follows docs/operations/deploying.md, then puts both proxies of docs/deploy in front. */
+import fs from 'node:fs';
+import t, { type Test } from 'tap';
+import { findProgram } from '../cluster/programs.js';
+import { blocksOf, type Job, type Machine, Site } from './site.js';
+
+const site = await Site.open(t, ['holdfast-1', 'holdfast-2', 'holdfast-3']);
+const { operator, servers } = site;
+const UNIT = '/etc/systemd/system/multi-user.target.wants/holdfast.service';
+let nodes: Job[] = [];
+
+function step(number: number): string[] {
+  return blocksOf('deploying.md', `${number}. `);
+}
+
+async function follow(number: number): Promise<string> {
+  return site.shell(step(number).join(''));
+}
+
+/** Does for the enabled unit what systemd would, without the sandbox. */
+async function startUnit(server: Machine): Promise<Job> {
+  const unit = await server.run(`cat ${UNIT}`);
+  const value = (key: string): string => new RegExp(`^${key}=(.*)$`, 'm').exec(unit)?.[1] ?? '';
+  const [user, state] = [value('User'), `/var/lib/${value('StateDirectory')}`];
+  await server.run(`install -d -o ${user} -m ${value('StateDirectoryMode')} ${state}`);
+  const asUser = `setpriv --reuid=${user} --regid=${user} --clear-groups --no-new-privs`;
+  return server.start([
+    'sh',
+    '-c',
+    `umask ${value('UMask')}; exec ${asUser} ${value('ExecStart')}`,
+  ]);
+}
+
+async function untilReady(): Promise<void> {
+  for (const [at, node] of nodes.entries()) {
+    await node.until('readiness', () => operator.run(`curl -sf holdfast-${at + 1}:7501/readyz`));
+  }
+}
+
+t.test('the page gives three nodes with TLS, authentication and metrics', async (t) => {
+  await site.assign(1);
+  const hosts = servers.map(({ name, pid }) => `${name}) pid=${pid};;`).join(' ');
+  const enter = 'exec nsenter -t$pid --net --uts --mount env -i PATH="$PATH" sh -c "$*"';
+  operator.install('ssh', `case $1 in ${hosts} *) exit 255;; esac; shift; ${enter}`);
+  const enable = `${findProgram('systemctl', 'systemd')} --root=/ enable "$3"`;
+  for (const server of servers) {
+    server.install('systemctl', `[ "$1 $2" = "enable --now" ] && ${enable}`);
+    // Debian resolves a machine's own name like this.
+    await server.run(`sed -i '1a 127.0.1.1 ${server.name}' /etc/hosts`);
+  }
+  await follow(2);
+  await follow(3);
+  t.equal(await servers[0]?.run('systemd-analyze verify /etc/holdfast/holdfast.service'), '');
+  nodes = await Promise.all(servers.map(startUnit));
+  t.match(await follow(4), /cluster \w+ is created/);
+  await untilReady();
+  await follow(5);
+  t.match(await follow(6), /leader.*\n\d+\n$/s);
+
+  const status = (url: string) =>
+    site.shell(`curl -s -o /dev/null -w '%{http_code}' --cacert certs/ca.crt ${url}`);
+  t.equal(await status('https://holdfast-2:7501/'), '200', 'the dashboard');
+  t.equal(await status('https://holdfast-2:7501/metrics'), '401');
+  t.equal(await status('http://holdfast-2:7501/metrics'), '403');
+  t.equal(await site.type('holdfast lock other --auth-token-file worker.token -- true').ended, 77);
+
+  const [start = '', query = ''] = step(7);
+  const prometheus = site.type(start);
+  const isUp = async () => (await operator.run(query)).match(/=> 1 /g)?.length === 3;
+  t.ok(await prometheus.until('three scrapes', isUp));
+  t.match(await operator.run(query.replace(/'.*'/, "'sum(holdfast_leader)'")), /=> \d/);
+  await site.kill(prometheus);
+});
+
+t.test('all nodes restart at new addresses, and a lease stays held', async (t) => {
+  const curl = 'curl -sf --cacert certs/ca.crt --oauth2-bearer "$(cat worker.token)"';
+  const lock = 'https://holdfast-3:7501/v1/locks/jobs%2Fmoved';
+  const grant = JSON.parse(await site.shell(`${curl} ${lock}/acquire --json '{"ttl_ms":600000}'`));
+  for (const node of nodes) node.child.kill('SIGTERM');
+  t.strictSame(await Promise.all(nodes.map((node) => node.ended)), [0, 0, 0]);
+  await site.assign(2);
+  nodes = await Promise.all(servers.map(startUnit));
+  await untilReady();
+  t.match(
+    await site.shell('holdfast get jobs/moved --json'),
+    `"fencing_token":${grant.fencing_token},`,
+  );
+});
+
+/** A lock, a wait, a caller that hangs up, an event stream and a WebSocket. */
+async function useProxy(t: Test, proxy: Job, name: string): Promise<void> {
+  const curl = `curl -sS --fail-with-body --cacert certs/ca.crt --oauth2-bearer $(cat worker.token) \
+    --resolve locks.example.com:443:127.0.0.1 -H 'origin: https://locks.example.com'`;
+  const base = 'https://locks.example.com/v1';
+  const lock = `${base}/locks/jobs%2F%2F${name}`;
+  const waiters = (count: number) =>
+    proxy.until(`${count} waiters`, async () => {
+      return JSON.parse(await site.shell(`${curl} ${lock}`)).waiters === count;
+    });
+  await waiters(0);
+  const events = site.type(`${curl} -N -H 'accept: text/event-stream' ${lock}/watch`);
+  await events.until('the stream', () => events.output.includes('data:'));
+  const acquire = `${curl} ${lock}/acquire --json '{"ttl_ms":600000,"wait_ms":3600000}'`;
+  const held = JSON.parse(await site.shell(acquire));
+  t.equal(held.name, `jobs//${name}`);
+  const [waiting, leaving] = [site.type(acquire), site.type(acquire)];
+  await waiters(2);
+  await site.kill(leaving);
+  await waiters(1);
+  await site.shell(`${curl} -X DELETE ${base}/leases/${held.lease_id}`);
+  const { fencing_token: token } = JSON.parse(await waiting.succeeded());
+  t.ok(token > held.fencing_token);
+  await events.until('the grant', () => events.output.includes(`"fencing_token":${token}`));
+  const upgrade = `-H 'connection: upgrade' -H 'upgrade: websocket' -H 'sec-websocket-version: 13' \
+    -H 'sec-websocket-key: AAAAAAAAAAAAAAAAAAAAAA=='`;
+  const socket = site.type(`${curl} -iN --http1.1 ${upgrade} ${lock}/watch`);
+  await socket.until('a WebSocket message', () =>
+    /^HTTP\/1.1 101.*"revision"/s.test(socket.output),
+  );
+  for (const job of [events, socket, proxy]) await site.kill(job);
+}
+
+t.test('nginx passes locks, waits, events and WebSockets', async (t) => {
+  await site.shell(`holdfast certs node 9 --host locks.example.com; mkdir -p /etc/holdfast/certs
+    cp certs/ca.crt /etc/holdfast/certs; cat certs/node-9.{crt,key} > /etc/holdfast/proxy.pem
+    for part in crt key; do cp certs/node-9.$part /etc/holdfast/proxy.$part; done
+    mkdir /var/lib/nginx /var/log/nginx`);
+  const main = `daemon off; events {} http { include ${site.workFolder}/nginx.conf; }`;
+  fs.writeFileSync(operator.file('/etc/nginx/nginx.conf'), main);
+  t.match(await operator.run('nginx -t'), /test is successful/);
+  await useProxy(t, operator.start(['nginx']), 'nginx');
+});
+
+t.test('HAProxy does too, and avoids a node that is down', async (t) => {
+  t.notMatch(await site.shell('haproxy -c -f haproxy.cfg'), /WARNING|ALERT/);
+  const roles = servers.map(({ name }) => operator.run(`curl -s ${name}:7501/readyz`));
+  const at = (await Promise.all(roles)).findIndex((text) => text.includes('"follower"'));
+  await site.kill(nodes[at]!);
+  const proxy = site.type('haproxy -db -f haproxy.cfg');
+  await proxy.until('the health check', () => proxy.output.includes(`node${at + 1} is DOWN`));
+  await useProxy(t, proxy, 'haproxy');
+});
