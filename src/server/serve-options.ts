@@ -3,6 +3,7 @@
  */
 import { assert } from '../collections/assert.js';
 import { MIB, MS_PER_S } from '../collections/units.js';
+import type { RaftTimers } from '../core/raft/state.js';
 import {
   HISTORY_BYTES_KEPT,
   LOG_TAIL_ENTRIES,
@@ -22,6 +23,7 @@ import { type AddressFlags, type NodeAddresses, readAddresses } from './node-add
 import { OptionError, type OptionErrors, orFirstError } from './option-error.js';
 import { parseWhole, parseZone, readSettings } from './options.js';
 import { readTlsOptions, type TlsFlags, type TlsOptions } from './security/tls-options.js';
+import { readTimers, type TimerFlags } from './timer-options.js';
 
 export interface ServeOptions extends NodeAddresses, HttpOptions, TlsOptions {
   /** The data directory; created if missing. */
@@ -37,6 +39,7 @@ export interface ServeOptions extends NodeAddresses, HttpOptions, TlsOptions {
   /** Settings that override the defaults in the bootstrap record. */
   readonly settings: Partial<Settings>;
   readonly logLevel: LogLevel;
+  readonly timers: RaftTimers;
   /** The highest feature level that this node announces; one member can hold the cluster back. */
   readonly featureLevelMax: number;
   /** Overrides of the default snapshot policy. */
@@ -60,7 +63,7 @@ export interface ServeOptions extends NodeAddresses, HttpOptions, TlsOptions {
 }
 
 /** The raw flag values; absent if not given. */
-export interface ServeArguments extends AddressFlags, HttpFlags, TlsFlags {
+export interface ServeArguments extends AddressFlags, HttpFlags, TlsFlags, TimerFlags {
   readonly data?: string | undefined;
   readonly dashboardAdmin?: boolean | undefined;
   readonly zone?: string | undefined;
@@ -228,6 +231,7 @@ export function readServeOptions(
     settings: readSettings('--setting', flags.setting ?? [], errors),
     logLevel: errors.check(() => parseLogLevel(flags.logLevel)) ?? 'info',
     ...readNumbers(flags, errors),
+    timers: readTimers(flags, errors),
     compaction: readCompaction(flags, errors),
     keySources: flags.keySources ?? null,
     redactsNames: flags.redactNames ?? false,

@@ -14,6 +14,7 @@ import { LOG_LEVELS } from '../../observe/logger.js';
 import type { OptionSpec } from '../../ops/terminal/command.js';
 import { ENCRYPTION_FLAGS, variableOf } from '../encryption-flags.js';
 import { HTTP_FLAGS } from '../http-flags.js';
+import { TIMER_FLAGS } from '../timer-flags.js';
 import { TLS_FLAGS } from '../tls-flags.js';
 
 export const CONFIG_FLAG: OptionSpec = {
@@ -100,6 +101,7 @@ export const SERVE_FLAGS: readonly OptionSpec[] = [
     summary: 'wait until `holdfast member add` makes this node a member of the cluster in --peers',
   },
   ...TLS_FLAGS,
+  ...TIMER_FLAGS,
   { name: 'zone', kind: 'text', value: 'ZONE', summary: 'label of the failure domain' },
   {
     name: 'setting',
