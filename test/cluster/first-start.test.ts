@@ -57,6 +57,20 @@ t.test('a node without peers is a cluster, and stays that cluster', async (t) =>
   t.equal(clusters[1], clusters[0]);
   const peers = [`--peers=1=${at.peer},2=${other.peer}`, '--node-id=1'];
   t.match(await runCli(t, [...serve, ...peers]), { status: 78, out: /single-node cluster/ });
+
+  const growing = new Cli(t, serve);
+  await untilReady(at);
+  const add = ['member', 'add', '2', '--disk', 'ab'.repeat(16), '--reason', 'growth'];
+  const added = await runInProcess(
+    [...add, '--peer', other.peer, '--client', other.client],
+    at.client,
+  );
+  t.equal(added.status, 0, added.err);
+  await stop(t, growing);
+  t.match(await runCli(t, serve), { status: 78, out: /a cluster of the nodes 1, 2/ });
+  const member = new Cli(t, [...serve, ...peers]);
+  await untilReady(at);
+  await stop(t, member);
 });
 
 t.test('nodes with one file answer probes and wait, until init creates the cluster', async (t) => {

@@ -37,6 +37,15 @@ async function untilReady(): Promise<void> {
   }
 }
 
+t.test('serve --data alone is a single node at the default addresses', async (t) => {
+  const node = operator.start(['holdfast', 'serve', '--data', '/var/lib/alone']);
+  await node.until('readiness', () => operator.run('curl -sf localhost:7501/readyz'));
+  t.match(await operator.run('holdfast lock a -- printenv HOLDFAST_TOKEN'), /^\d+\n$/);
+  const addresses = (await operator.run('ss -Htln')).match(/\S+:\d+/g)?.sort();
+  t.strictSame(addresses, ['127.0.0.1:7401', '127.0.0.1:7501', '127.0.0.1:7601']);
+  await site.kill(node);
+});
+
 t.test('the page gives three nodes with TLS, authentication and metrics', async (t) => {
   await site.assign(1);
   const hosts = servers.map(({ name, pid }) => `${name}) pid=${pid};;`).join(' ');
@@ -89,8 +98,9 @@ t.test('all nodes restart at new addresses, and a lease stays held', async (t) =
 
 /** A lock, a wait, a caller that hangs up, an event stream and a WebSocket. */
 async function useProxy(t: Test, proxy: Job, name: string): Promise<void> {
-  const curl = `curl -sS --fail-with-body --cacert certs/ca.crt --oauth2-bearer $(cat worker.token) \
-    --resolve locks.example.com:443:127.0.0.1 -H 'origin: https://locks.example.com'`;
+  const curl = `curl -sS --fail-with-body --cacert certs/ca.crt \
+    --oauth2-bearer $(cat worker.token) --resolve locks.example.com:443:127.0.0.1 \
+    -H 'origin: https://locks.example.com'`;
   const base = 'https://locks.example.com/v1';
   const lock = `${base}/locks/jobs%2F%2F${name}`;
   const waiters = (count: number) =>
