@@ -56,6 +56,8 @@ const PREREQUISITES = [
   program('make', 'make', /like-flock/),
   program('ps', 'procps', /like-flock/),
   program('curl', 'curl', /curl-examples|deploy\//),
+  program('zsh', 'zsh', /completion/),
+  program('fish', 'fish', /completion/),
   program('uuidgen', 'uuid-runtime', /curl-examples/),
   program('nginx', 'nginx-light', /proxies|behind-nginx|deploy\/systemd/),
   program('haproxy', 'haproxy', /proxies|deploy\/systemd/),
@@ -76,7 +78,7 @@ const PREREQUISITES = [
   {
     name: 'python3 with msgpack',
     packages: 'python3-msgpack',
-    files: /python|terminal/,
+    files: /python|terminal|completion/,
     isThere: () =>
       installed('python3').some((file) => spawnSync(file, ['-c', 'import msgpack']).status === 0),
   },
