@@ -124,9 +124,8 @@ export class Node {
   private readonly encryption: EncryptionStatus | null;
 
   constructor(options: ServeOptions, dependencies: NodeDependencies) {
-    const { nodeId } = options;
     const { opened, record, server, start, spans, security, logger } = dependencies;
-    this.nodeId = nodeId;
+    this.nodeId = options.nodeId;
     this.opened = opened;
     this.server = server;
     this.spans = spans;
@@ -136,7 +135,7 @@ export class Node {
     const traced = spans === null ? null : new TracedRequests({ sink: spans, nowMs });
     this.traced = traced;
     const { clusterId, settings, members, membersIndex } = record;
-    this.addresses = new MemberAddresses(nodeId, options.members, logger);
+    this.addresses = new MemberAddresses(this.nodeId, options.members, logger);
     this.addresses.setMembers(members, membersIndex);
     this.zones = new Zones(logger);
     const featureLevel = levelToAnnounce(options.featureLevelMax, opened.state, start, logger);
@@ -163,7 +162,7 @@ export class Node {
       security: this.callers,
       onAccess: () => security.reviewSoon(),
       shard: 0,
-      nodeId,
+      nodeId: this.nodeId,
       clusterId,
       diskId: opened.identity.diskId,
       members,
