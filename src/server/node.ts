@@ -6,18 +6,14 @@
 import { randomInt } from 'node:crypto';
 import { setTimeout as delay } from 'node:timers/promises';
 import { assert } from '../collections/assert.js';
-import { hexOf } from '../collections/bytes.js';
 import { PRINCIPAL_BUILT_IN } from '../core/locks/command.js';
 import type { Message } from '../core/raft/message.js';
 import { MemberPoll } from '../gateway/health/member-poll.js';
 import { dashboardAssets } from '../gateway/http/dashboard-assets.js';
 import type { HttpEngine } from '../gateway/http/engines/engine.js';
 import { type GatewayReplica, HttpGateway } from '../gateway/http/http-gateway.js';
-import type { Forwarding } from '../gateway/upstream/leader-upstream.js';
 import { MEMORY_SCRUB_SLOTS_PER_TICK } from '../limits.js';
 import type { ConnectionHandlers } from '../net/client-socket.js';
-import { dialForward } from '../net/peers/forward-client.js';
-import { PeerLinks } from '../net/peers/peer-links.js';
 import type { PeerServer } from '../net/peers/peer-server.js';
 import { originOf, setOrigin } from '../net/socket-origin.js';
 import { TcpServer } from '../net/tcp-server.js';
@@ -32,12 +28,11 @@ import type { OpenedLogPort } from '../storage/log/log.js';
 import { SnapshotSender } from '../storage/snapshots/snapshot-sender.js';
 import type { BootstrapRecord } from '../wire/disk/bootstrap-record.js';
 import { WorkerPool } from '../workers/pool.js';
-import { membersResponse, peersOf } from './bootstrap/peer-port.js';
 import { MonotonicClock } from './clock.js';
 import { SystemEntropy } from './entropy.js';
 import { allowedHttpNames } from './http-engine.js';
-import { MemberAddresses } from './member-addresses.js';
 import { metricValuesOf, type NodeReadings } from './metric-values.js';
+import { NodePeers } from './node-peers.js';
 import { PeerContacts } from './peer-contacts.js';
 import { ReplicaSecurity } from './security/replica-security.js';
 import type { TransportSecurity } from './security/transport-security.js';
@@ -55,7 +50,6 @@ import { TracedReplica, tracedLog } from './tracing/traced-replica.js';
 import { TracedRequests } from './tracing/traced-requests.js';
 import { TurnScheduler } from './turn-scheduler.js';
 import { readVersion } from './version.js';
-import { Zones } from './zones.js';
 
 /** How long a stopping leader waits for its leadership transfer. */
 const HAND_OVER_MS_MAX = 2_000;
@@ -95,7 +89,7 @@ function handlersOf(asked: GatewayReplica, traced: TracedRequests | null): Conne
 export class Node {
   private readonly replica: Replica;
   private readonly turn = new TurnScheduler(() => this.runTurn());
-  private readonly links: PeerLinks;
+  private readonly peers: NodePeers;
   private readonly clients: TcpServer;
   private readonly history: NodeHistory;
   private readonly snapshots: NodeSnapshots;
@@ -103,7 +97,6 @@ export class Node {
   private readonly space: DiskSpace;
   private readonly metrics = new Metrics(() => metricValuesOf(this.replica, this.readings()));
   private readonly contacts = new PeerContacts(nowMs);
-  private readonly zones: Zones;
   private readonly callers: ReplicaSecurity;
   private readonly gateway: HttpGateway | null;
   /** Null when tracing is off. */
@@ -113,7 +106,6 @@ export class Node {
     turn: () => this.runTurn(),
     idleMs: () => this.replica.idleMs(),
   });
-  private readonly addresses: MemberAddresses;
   private readonly nodeId: number;
   private readonly version = readVersion();
   private readonly opened: OpenedLogPort;
@@ -135,11 +127,8 @@ export class Node {
     const traced = spans === null ? null : new TracedRequests({ sink: spans, nowMs });
     this.traced = traced;
     const { clusterId, settings, members, membersIndex } = record;
-    this.addresses = new MemberAddresses(this.nodeId, options.members, logger);
-    this.addresses.setMembers(members, membersIndex);
-    this.zones = new Zones(logger);
     const featureLevel = levelToAnnounce(options.featureLevelMax, opened.state, start, logger);
-    this.links = this.openLinks(dependencies, featureLevel);
+    this.peers = this.openPeers(options, dependencies, featureLevel);
     server.snapshotSender = new SnapshotSender(
       options.dataFolder,
       start?.index ?? 0,
@@ -157,7 +146,7 @@ export class Node {
     const pool = new WorkerPool();
     this.history = this.openHistory(options, record, pool, logger);
     this.snapshots = this.openSnapshots(options, dependencies, pool);
-    this.callers = new ReplicaSecurity(options, security, this.links, logger);
+    this.callers = new ReplicaSecurity(options, security, this.peers.links, logger);
     this.replica = new Replica({
       security: this.callers,
       onAccess: () => security.reviewSoon(),
@@ -167,11 +156,11 @@ export class Node {
       diskId: opened.identity.diskId,
       members,
       membersIndex,
-      withAddresses: (member) => this.addresses.current(member),
+      withAddresses: (member) => this.peers.addresses.current(member),
       onMembers: (now) => this.onMembers(now),
       settings,
       featureLevel,
-      onFeatureLevel: (level) => this.links.setFeatureLevel(level),
+      onFeatureLevel: (level) => this.peers.links.setFeatureLevel(level),
       seed: randomInt(SEED_MAX),
       timers: options.timers,
       onSlowDisk: (to) => logger.warn({ to }, 'the disk is slow: transferring leadership'),
@@ -181,7 +170,7 @@ export class Node {
       history: this.history,
       compaction: { ...staggeredPolicy(options.nodeId), ...options.compaction },
       start,
-      peers: this.links,
+      peers: this.peers.links,
       clock: new MonotonicClock(),
       entropy: new SystemEntropy(),
       turn: this.turn,
@@ -202,21 +191,19 @@ export class Node {
     return this.opened.encryption?.keys;
   }
 
-  private openLinks(dependencies: NodeDependencies, featureLevel: number): PeerLinks {
-    const { opened, record, server, logger, onRemoved } = dependencies;
-    return new PeerLinks({
-      nodeId: this.nodeId,
+  private openPeers(
+    options: ServeOptions,
+    { opened, record, server, logger, onRemoved }: NodeDependencies,
+    featureLevel: number,
+  ): NodePeers {
+    return new NodePeers(options, record, logger, {
       diskId: opened.identity.diskId,
-      clusterId: record.clusterId,
       featureLevel,
-      members: peersOf(record.members),
-      addresses: this.addresses,
       server,
       credentials: () => this.security.credentials(),
       onMessage: (message) => this.onMessage(message),
       onNewerMembers: (reported) => this.replica.learnMembers(reported),
       onRemoved,
-      onNote: (text, needsOperator) => logger[needsOperator ? 'warn' : 'info']({}, text),
     });
   }
 
@@ -239,9 +226,9 @@ export class Node {
         pool,
         snapshotSender,
         history: this.history,
-        hello: this.links.hello,
+        hello: this.peers.links.hello,
         credentials: () => this.security.credentials(),
-        addressOf: (peer) => this.addresses.peerOf(peer),
+        addressOf: (peer) => this.peers.addresses.peerOf(peer),
         logger,
       },
       {
@@ -264,14 +251,12 @@ export class Node {
     return {
       ...record,
       membersIndex,
-      members: members.map((each) => this.addresses.current(each)),
+      members: members.map((each) => this.peers.addresses.current(each)),
     };
   }
 
-  private onMembers({ records, committed }: NewestMembers): void {
-    this.addresses.setMembers(records, committed.membersIndex);
-    this.zones.onMembers(records);
-    this.links.setMembers(peersOf(records), membersResponse(committed));
+  private onMembers(newest: NewestMembers): void {
+    this.peers.onMembers(newest);
     this.security.reviewSoon();
   }
 
@@ -296,7 +281,7 @@ export class Node {
   }
 
   private readings(): NodeReadings {
-    const { space, history, scrub, spans, traced, contacts, version, zones } = this;
+    const { space, history, scrub, spans, traced, contacts, version, peers } = this;
     const counts = spans?.counts ?? null;
     return {
       space,
@@ -306,7 +291,7 @@ export class Node {
       silencesMs: contacts.silencesMs(),
       version,
       notesDropped: this.callers.notesDropped,
-      hasZoneMajority: zones.majority !== null,
+      hasZoneMajority: peers.zones.majority !== null,
       scrub: scrub.status,
       encryption: this.encryption,
       transport: this.security.readings(),
@@ -360,7 +345,7 @@ export class Node {
     return new HttpGateway({
       ...options.http,
       nodeId: options.nodeId,
-      ...this.forwarding(),
+      ...this.peers.forwarding,
       version: this.version,
       engine,
       names: allowedHttpNames(options),
@@ -370,37 +355,24 @@ export class Node {
       handlers,
       meter: this.metrics,
       scrub: this.scrub,
-      zones: this.zones,
-      memberPoll: new MemberPoll(this.replica, this.forwarding()),
+      zones: this.peers.zones,
+      memberPoll: new MemberPoll(this.replica, this.peers.forwarding),
       assets: dashboardAssets(options.dashboardAdmin),
     });
   }
 
-  private forwarding(): Forwarding {
-    return {
-      clusterId: hexOf(this.links.hello.clusterId),
-      dialPeer: async (nodeId, signal) => {
-        const peer = this.addresses.peerOf(nodeId);
-        if (peer === null) return null;
-        return dialForward(peer, this.links.hello, this.security.credentials(), signal);
-      },
-      credentials: () => this.security.credentials(),
-    };
-  }
-
-  /** @param zone the value of --zone, '' for none */
-  async open(zone: string): Promise<void> {
+  async open(): Promise<void> {
     this.security.attach({
       access: () => this.replica.access,
       appliedIndex: () => this.replica.summary().appliedIndex,
-      isMember: (nodeId) => this.addresses.peerOf(nodeId) !== null,
+      isMember: (nodeId) => this.peers.addresses.peerOf(nodeId) !== null,
       review: () => {
-        this.links.reviewTls();
+        this.peers.links.reviewTls();
         this.server.revalidateBackups();
       },
     });
     await this.space.start();
-    this.callers.start(this.replica, this.forwarding());
+    this.callers.start(this.replica, this.peers.forwarding);
     await this.clients.listen();
     this.server.onForwarder = (socket) => {
       // The peer port has accepted it as a member, which could as well send entries.
@@ -408,12 +380,8 @@ export class Node {
       this.clients.serve(socket);
     };
     await this.gateway?.listen();
-    // The links must know the members in the log before they accept connections.
     this.onMembers(this.replica.members);
-    this.links.setFeatureLevel(this.replica.featureLevel);
-    this.addresses.checkFlags();
-    this.zones.checkOwn(this.nodeId, zone);
-    this.links.start();
+    this.peers.start(this.replica.featureLevel);
     this.ticker.start();
     this.turn.soon();
     this.scrub.start();
@@ -427,7 +395,7 @@ export class Node {
     await this.clients.close();
     this.ticker.stop();
     this.turn.close();
-    this.links.close();
+    this.peers.links.close();
     this.server.snapshotSender = null;
     this.history.close();
     this.scrub.close();

@@ -88,7 +88,7 @@ export async function startNode(
     current.read = () => node.currentRecord(record);
     cleanup.add(() => node.close());
     checkStandaloneMembers(options, node.memberIds);
-    await node.open(options.zone);
+    await node.open();
     return { clusterId: record.clusterId, close: () => cleanup.close() };
   } catch (error) {
     await cleanup.close();
