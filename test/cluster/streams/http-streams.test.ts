@@ -182,9 +182,10 @@ t.test('metrics have a row for every counter', async (t) => {
   const measured = new Set(measuredCounters());
   const counters = Object.keys(status.counters);
   t.ok(counters.length > 20);
-  const ofOneNode = /^(match_index|feature_level)_\d+$/;
-  const missing = counters.filter((name) => !measured.has(name) && !ofOneNode.test(name));
+  const elsewhere = /^((match_index|feature_level)_\d+|grace_ms_left)$/;
+  const missing = counters.filter((name) => !measured.has(name) && !elsewhere.test(name));
   t.same(missing, []);
   const { text } = await client.get(`${cluster.httpUrl(status.nodeId)}/metrics`);
+  t.match(text, /^holdfast_restore_grace_seconds 0$/m);
   t.match(text, /^holdfast_match_index\{peer="\d"\} \d+$/m);
 });

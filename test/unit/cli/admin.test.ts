@@ -47,7 +47,7 @@ t.test('what is missing is said, and nobody is asked', async (t) => {
   }
   const help = await shown(['admin', 'force-release', '--help']);
   t.match(help.out, /barrier token[\s\S]*holdfast admin force-release jobs\/nightly --token 41/);
-  t.match((await shown(['admin', '--help'])).out, /operator commands[\s\S]*expire-session/);
+  t.match((await shown(['admin', '--help'])).out, /force-release[\s\S]*expire-session/);
 });
 
 t.test('the inventory is a table for people, and nothing when it is empty', async (t) => {

@@ -118,7 +118,7 @@ export class LockSearch {
     const { nearest, total, passed } = this;
     if (this.position < this.blocks * BLOCK_SLOTS) return null;
     if (!this.terms.isBackward) return { page: nearest, total, offset: passed };
-    return { page: nearest.toReversed(), total, offset: total - passed - nearest.length };
+    return { page: [...nearest].reverse(), total, offset: total - passed - nearest.length };
   }
 
   /** Continues the scan until it has done `workMax` units of work. Returns the work done. */
