@@ -2,13 +2,11 @@
  * `holdfast dev`: one, three or five durable nodes on this machine, as child processes.
  *
  * It checks flags, directories and ports before it starts a node, and prints one line when a leader
- * serves. A node that ends is reported, not restarted.
+ * serves and every running node listens. A node that ends is reported, not restarted.
  */
 
 import { createServer } from 'node:net';
 import path from 'node:path';
-import type { CommandCredentials } from '../../ops/cluster/credentials.js';
-import { findLeader } from '../../ops/cluster/node-status.js';
 import { DevAuth } from '../../ops/local-cluster/dev-auth.js';
 import { DevChildren } from '../../ops/local-cluster/dev-children.js';
 import { devKeyFlags } from '../../ops/local-cluster/dev-key.js';
@@ -21,6 +19,7 @@ import {
   nodeCountOf,
   planDev,
 } from '../../ops/local-cluster/dev-plan.js';
+import { waitForLeader, waitForListeners } from '../../ops/local-cluster/dev-ready.js';
 import { prepareDevTls } from '../../ops/local-cluster/dev-tls.js';
 import {
   BASE_PORT_DEFAULT,
@@ -43,8 +42,6 @@ import { HTTP_FLAGS, readHttpFlags } from '../http-flags.js';
 
 const DATA_DEFAULT = '.holdfast';
 const PORT_MAX = 65_535;
-/** Interval for polling for a leader. */
-const POLL_MS = 100;
 
 /** Creates the cluster's directory. Throws CliError FOLDER_UNUSABLE. */
 function makeDataFolder(folder: string): void {
@@ -83,23 +80,6 @@ async function findTakenPort(nodes: readonly LocalNode[]): Promise<string> {
     if (error !== null) return `${formatEndpoint(endpoint)} (${error.code ?? error.message})`;
   }
   return '';
-}
-
-/** Resolves with the leader's id once it serves, or with null if `isOver` returns true first. */
-async function waitForLeader(
-  nodes: readonly LocalNode[],
-  credentials: CommandCredentials | undefined,
-  isOver: () => boolean,
-): Promise<number | null> {
-  while (!isOver()) {
-    const leader = await findLeader(
-      nodes.map((node) => node.client),
-      credentials,
-    );
-    if (leader !== null) return leader;
-    await new Promise((resolve) => setTimeout(resolve, POLL_MS));
-  }
-  return null;
 }
 
 function readNodes(input: CommandInput, folder: string): LocalNode[] {
@@ -198,6 +178,7 @@ async function run(input: CommandInput): Promise<number> {
     () => children.isEnding || cannotServe(),
   );
   if (leader !== null && !children.isEnding) endBootstrap(folder);
+  if (leader !== null) await waitForListeners(nodes, (nodeId) => children.isRunning(nodeId));
   const token = leader === null ? null : await adminTokenOf(auth, children);
   if (leader !== null && !children.isEnding && children.runningCount > 0) {
     const addresses = clientAddresses(nodes);
