@@ -4,8 +4,9 @@ import { BASE_PORT_DEFAULT, localNodes } from '../ops/local-cluster/layout.js';
 import type { NewCluster } from '../ops/recovery/new-cluster.js';
 import type { CommandInput, OptionSpec } from '../ops/terminal/command.js';
 import { formatDuration, parseDuration } from '../ops/terminal/duration.js';
+import { parseMembers } from '../server/node-addresses.js';
 import { OptionError } from '../server/option-error.js';
-import { type MemberAddress, parseMemberList, parseWhole } from '../server/options.js';
+import { type MemberAddress, parseWhole } from '../server/options.js';
 
 const GRACE_MS_MAX = 24 * 3_600_000;
 /** The reason must fit into one audit event, together with the text that the command adds. */
@@ -29,7 +30,8 @@ export const NEW_CLUSTER_OPTIONS: readonly OptionSpec[] = [
     name: 'clients',
     kind: 'text',
     value: 'ID=HOST:PORT,…',
-    summary: 'client address of every member, as clients reach it; with --peers',
+    summary: 'client address of every member, as clients reach it',
+    defaultText: 'the hosts of --peers, and their ports - 200',
   },
   {
     name: 'grace',
@@ -62,18 +64,7 @@ function readMembers(input: CommandInput): readonly MemberAddress[] {
     return localNodes('', BASE_PORT_DEFAULT);
   }
   if (peersText === undefined) throw new OptionError('--peers', 'is required with --clients');
-  if (clientsText === undefined) throw new OptionError('--clients', 'is required with --peers');
-  const peers = parseMemberList('--peers', peersText);
-  const clients = parseMemberList('--clients', clientsText);
-  const stranger = [...clients.keys()].find((nodeId) => !peers.has(nodeId));
-  if (stranger !== undefined) {
-    throw new OptionError('--clients', `node ${stranger} is not in --peers`);
-  }
-  return [...peers].map(([nodeId, peer]) => {
-    const client = clients.get(nodeId);
-    if (client === undefined) throw new OptionError('--clients', `node ${nodeId} is missing`);
-    return { nodeId, peer, client };
-  });
+  return parseMembers(peersText, clientsText);
 }
 
 /** Throws OptionError. */

@@ -7,7 +7,7 @@ import { hostname, networkInterfaces } from 'node:os';
 import { NODE_ID_MAX } from '../limits.js';
 import { isLoopback } from '../net/dial.js';
 import { type Endpoint, formatEndpoint } from '../wire/client/transport.js';
-import type { OptionErrors } from './option-error.js';
+import { type OptionErrors, orFirstError } from './option-error.js';
 import { type MemberAddress, parseEndpoint, parseWhole, readMemberList } from './options.js';
 
 export interface NodeAddresses {
@@ -53,6 +53,10 @@ const PEER_OFFSET = 200;
 const PORT_MAX = 65_535;
 const LOOPBACK = '127.0.0.1';
 const NO_HTTP = /^(off|false|no|none)$/i;
+
+export function isWildcard(host: string): boolean {
+  return /^(0\.0\.0\.0|[0:]+)$/.test(host);
+}
 
 function thisMachine(): Machine {
   const addresses = (): string[] => {
@@ -125,8 +129,7 @@ function standalone(
   const client = given.client ?? { host: LOOPBACK, port: CLIENT_PORT };
   const peer = given.peer ?? { host: LOOPBACK, port: client.port + PEER_OFFSET };
   const advertised = ({ host, port }: Endpoint): Endpoint => {
-    const isWildcard = /^(0\.0\.0\.0|[0:]+)$/.test(host);
-    return { host: isWildcard ? (flags.machine ?? thisMachine()).hostName : host, port };
+    return { host: isWildcard(host) ? (flags.machine ?? thisMachine()).hostName : host, port };
   };
   const members = [{ nodeId, peer: advertised(peer), client: advertised(client) }];
   return { nodeId, client, peer, http: httpOf(flags, given, client), members, isStandalone: true };
@@ -139,6 +142,23 @@ function checkSameIds(peers: Hosts, clients: Hosts, errors: OptionErrors): void 
   for (const nodeId of clients.keys()) {
     if (!peers.has(nodeId)) errors.add('--peers', `node ${nodeId} is missing`);
   }
+}
+
+/** The members of a cluster that is not this machine's, with the defaults of `serve`. */
+export function parseMembers(peersText: string, clientsText?: string): MemberAddress[] {
+  return orFirstError((errors) => {
+    const peers = readMemberList('--peers', peersText, errors, CLIENT_PORT + PEER_OFFSET);
+    const clients =
+      clientsText === undefined
+        ? null
+        : readMemberList('--clients', clientsText, errors, CLIENT_PORT);
+    if (peers && clients) checkSameIds(peers, clients, errors);
+    return [...(peers ?? [])].map(([nodeId, peer]) => {
+      const client = clients?.get(nodeId) ?? shifted(peer, -PEER_OFFSET);
+      if (client.port < 1) errors.add('--clients', 'is required with peer ports up to 200');
+      return { nodeId, peer, client };
+    });
+  });
 }
 
 function inCluster(
@@ -182,6 +202,20 @@ function checkDerivedPorts({ members, peer, http }: NodeAddresses, errors: Optio
   }
 }
 
+function checkDistinctPorts({ client, peer, http }: NodeAddresses, errors: OptionErrors): void {
+  const earlier: [string, Endpoint][] = [];
+  for (const [name, at] of Object.entries({ client, peer, http })) {
+    if (at === null) continue;
+    const [other] =
+      earlier.find(
+        ([, { host, port }]) =>
+          port === at.port && (host === at.host || host === '0.0.0.0' || at.host === '0.0.0.0'),
+      ) ?? [];
+    if (other !== undefined) errors.add(`--${name}`, `port ${at.port} is also that of --${other}`);
+    earlier.push([name, at]);
+  }
+}
+
 /** Undefined if errors leave the node's id or the members unknown. */
 export function readAddresses(
   flags: AddressFlags,
@@ -202,6 +236,8 @@ export function readAddresses(
     flags.peers === undefined
       ? standalone(flags, nodeId ?? 1, given, errors)
       : inCluster(flags, nodeId, given, errors);
-  if (addresses !== undefined) checkDerivedPorts(addresses, errors);
+  if (addresses === undefined) return undefined;
+  checkDerivedPorts(addresses, errors);
+  checkDistinctPorts(addresses, errors);
   return addresses;
 }

@@ -41,7 +41,8 @@ export function parseEndpoint(option: string, text: string): Endpoint {
   const host = match?.[1] ?? match?.[2];
   const port = Number(match?.[3]);
   if (host === undefined || !(port >= 1 && port <= PORT_MAX)) {
-    throw new OptionError(option, `give HOST:PORT with a port 1 to ${PORT_MAX}, not '${text}'`);
+    const form = text.includes('://') ? 'without a scheme' : `with a port 1 to ${PORT_MAX}`;
+    throw new OptionError(option, `give HOST:PORT ${form}, not '${text}'`);
   }
   return { host, port };
 }
@@ -75,7 +76,7 @@ export function readMemberList(
     const given = item.slice(split + 1).trim();
     const lacksPort = isShort && HOST_ALONE.test(given);
     const endpoint = parseEndpoint(option, lacksPort ? `${given}:${defaultPort}` : given);
-    const address = formatEndpoint(endpoint);
+    const address = formatEndpoint(endpoint).toLowerCase();
     if (members.has(nodeId)) throw new OptionError(option, `node ${nodeId} is named twice`);
     if (addresses.has(address)) throw new OptionError(option, `${address} is named twice`);
     members.set(nodeId, endpoint);

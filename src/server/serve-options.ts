@@ -19,7 +19,12 @@ import type { Settings } from '../schema/settings.js';
 import type { KeySources } from '../storage/encryption/key-source.js';
 import { formatEndpoint } from '../wire/client/transport.js';
 import { type HttpFlags, type HttpOptions, readHttpOptions } from './http-options.js';
-import { type AddressFlags, type NodeAddresses, readAddresses } from './node-addresses.js';
+import {
+  type AddressFlags,
+  isWildcard,
+  type NodeAddresses,
+  readAddresses,
+} from './node-addresses.js';
 import { OptionError, type OptionErrors, orFirstError } from './option-error.js';
 import { parseWhole, parseZone, readSettings } from './options.js';
 import { readTlsOptions, type TlsFlags, type TlsOptions } from './security/tls-options.js';
@@ -205,6 +210,12 @@ export function optionWarnings(options: ServeOptions): string[] {
     if (here.port === there.port) continue;
     const listed = `--${port}s says ${formatEndpoint(there)} for node ${options.nodeId}`;
     warnings.push(`--${port} is ${formatEndpoint(here)}, and ${listed}: right only if forwarded`);
+  }
+  const unreachable = options.members.find(({ peer }) => isWildcard(peer.host));
+  if (unreachable !== undefined && options.members.length > 1) {
+    const { peer, nodeId } = unreachable;
+    const listed = `--peers says ${formatEndpoint(peer)} for node ${nodeId}`;
+    warnings.push(`${listed}, which other machines cannot dial; --peer is for listening`);
   }
   return warnings;
 }

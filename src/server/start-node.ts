@@ -8,8 +8,9 @@ import type { NameRedaction } from '../observe/name-redaction.js';
 import { readMasterKeys } from '../storage/encryption/key-source.js';
 import { type OpenedLogPort, openLog } from '../storage/log/log.js';
 import type { BootstrapRecord } from '../wire/disk/bootstrap-record.js';
-import { warnOfSettings } from './bootstrap/bootstrap.js';
+import { BootstrapRefused, warnOfSettings } from './bootstrap/bootstrap.js';
 import { answerInitRequest, removeInitRequest } from './bootstrap/init-request.js';
+import { misplacedDataIn } from './bootstrap/misplaced-data.js';
 import { type CurrentMembers, openPeerPort } from './bootstrap/peer-port.js';
 import {
   checkStandaloneFolder,
@@ -51,6 +52,8 @@ export async function startNode(
   try {
     const security = await TransportSecurity.open(options, logger);
     cleanup.add(() => security.close());
+    const misplaced = misplacedDataIn(options.dataFolder);
+    if (misplaced !== '') throw new BootstrapRefused(misplaced);
     checkStandaloneFolder(options);
     const chosen = await openHttpEngine(options, security, logger);
     const probes = chosen && options.http && new StartupPort(chosen, options.http, options);

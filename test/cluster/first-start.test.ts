@@ -73,6 +73,31 @@ t.test('a node without peers is a cluster, and stays that cluster', async (t) =>
   await stop(t, member);
 });
 
+t.test('a data directory inside the data directory is never passed over', async (t) => {
+  const folder = t.testdir();
+  const restored = path.join(folder, 'restored');
+  const inner = new Cli(t, ['serve', '--data', restored, ...flagsOf(await reserve())]);
+  await waitFor('the node to serve', () => inner.out.includes('"serving"'));
+  await stop(t, inner);
+  const [at, other, data] = [await reserve(), await reserve(), path.join(folder, 'data')];
+  const peers = [`--peers=1=${at.peer},2=${other.peer}`, '--node-id=1'];
+  const serve = ['serve', '--data', data, ...flagsOf(at), ...peers];
+  const waiting = new Cli(t, serve);
+  await waitFor('the node to wait', () => /waiting for bootstrap.*restore/.test(waiting.out));
+  fs.renameSync(restored, path.join(data, 'node-1'));
+  const found = /node-1 is a data directory/;
+  t.match(await runCli(t, ['init', '--data', data]), { status: 78, err: found });
+  await stop(t, waiting);
+  t.match(await runCli(t, serve), { status: 78, out: found });
+  fs.renameSync(path.join(data, 'node-1'), path.join(folder, 'node-1'));
+  fs.rmSync(data, { recursive: true });
+  const alone = ['serve', '--data', folder, ...flagsOf(at)];
+  t.match(await runCli(t, alone), { status: 78, out: found });
+  const check = ['serve', '--check', '--data'];
+  t.match(await runCli(t, [...check, folder]), { status: 78, err: found });
+  t.match(await runCli(t, [...check, process.execPath]), { status: 78, err: /not a directory/ });
+});
+
 t.test('nodes with one file answer probes and wait, until init creates the cluster', async (t) => {
   const folder = t.testdir();
   const places = [await reserve(), await reserve()];

@@ -65,7 +65,7 @@ export const backupCommand: CommandSpec = {
       name: 'peers',
       kind: 'text',
       value: 'HOST:PORT,…',
-      summary: 'peer addresses of nodes; the first that answers supplies the backup',
+      summary: 'peer addresses of nodes; the first that answers supplies it, if it has a leader',
       defaultText: 'all members, followers first',
     },
     {

@@ -12,6 +12,7 @@ import {
   removeInitRequest,
   writeInitRequest,
 } from '../../server/bootstrap/init-request.js';
+import { misplacedDataIn } from '../../server/bootstrap/misplaced-data.js';
 import { type Identity, readIdentity, statePath } from '../../storage/scrub/state-check.js';
 import { CONFIG_FLAG, withVariable } from '../serve/flags.js';
 
@@ -60,7 +61,7 @@ async function initialize(folder: string, timeoutMs: number, output: Output): Pr
   } finally {
     if (isRequested) removeInitRequest(folder);
   }
-  const why = waitsFor || `no node is running on ${folder}. ${ADVICE}`;
+  const why = waitsFor || `no node is running on ${folder}; if it exited, see its log. ${ADVICE}`;
   throw new CliError('NOT_BOOTSTRAPPED', `${why}. It is safe to run this again`);
 }
 
@@ -69,6 +70,8 @@ async function run(input: CommandInput): Promise<number> {
   const { findDataFolder, reportProblems } = await import('../serve/configuration.js');
   const folder = await findDataFolder(input, process.env);
   if (typeof folder !== 'string') return reportProblems(folder, input.output);
+  const misplaced = misplacedDataIn(folder);
+  if (misplaced !== '') throw new CliError('FOLDER_UNUSABLE', misplaced);
   await initialize(folder, timeoutMs, input.output);
   return ExitCode.Ok;
 }

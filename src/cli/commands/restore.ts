@@ -56,9 +56,7 @@ export const restoreCommand: CommandSpec = {
       description: 'five nodes for npm start; .holdfast must be absent or empty',
     },
     {
-      args:
-        'restore --from /backups/monday --to restored --peers 1=10.0.0.1:7601,2=10.0.0.2:7601,' +
-        '3=10.0.0.3:7601 --clients 1=10.0.0.1:7401,2=10.0.0.2:7401,3=10.0.0.3:7401',
+      args: 'restore --from /backups/monday --to restored --peers 1=db-1,2=db-2,3=db-3',
       description: 'three nodes; move restored/node-2 to the second machine, and so on',
     },
   ],

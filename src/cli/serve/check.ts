@@ -1,11 +1,15 @@
 /**
- * `holdfast serve --check`: tries the certificates and the key file, and prints the values in
- * effect with their sources. It runs no key command, opens no port and prints no secret.
+ * `holdfast serve --check`: tries the data directory, the certificates and the key file, and prints
+ * the values in effect with their sources. It runs no key command, opens no port and prints no
+ * secret.
  */
+import { statSync } from 'node:fs';
+import { TICK_MS } from '../../limits.js';
 import { checkNodeCertificate, readTlsFiles } from '../../net/tls/node-certificate.js';
 import type { OptionSpec, Output } from '../../ops/terminal/command.js';
 import { ExitCode } from '../../ops/terminal/exit-codes.js';
 import { formatTable } from '../../ops/terminal/output.js';
+import { misplacedDataIn } from '../../server/bootstrap/misplaced-data.js';
 import { optionWarnings, type ServeOptions } from '../../server/serve-options.js';
 import { readMasterKey } from '../../storage/encryption/key-source.js';
 import { parseMasterKey } from '../../storage/encryption/master-key.js';
@@ -26,6 +30,8 @@ function derivedValues(options: ServeOptions): Readonly<Record<string, string>> 
     peer: formatEndpoint(options.peer),
     peers: list('peer'),
     clients: list('client'),
+    'heartbeat-ms': String(options.timers.heartbeatTicks * TICK_MS),
+    'election-timeout-ms': String(options.timers.electionTicks * TICK_MS),
     bootstrap: String(options.bootstrap),
     'log-tail-entries': String(options.compaction.tailEntries),
     'feature-level-max': String(options.featureLevelMax),
@@ -56,9 +62,19 @@ function rowsOf(options: ServeOptions, given: GivenValues): (Given & { name: str
   });
 }
 
-/** Why the node could not use its certificates or its key file. */
-async function fileFaults({ tlsFiles, nodeId, keySources }: ServeOptions): Promise<string[]> {
+async function checkDataFolder(folder: string): Promise<void> {
+  if (statSync(folder, { throwIfNoEntry: false })?.isDirectory() === false) {
+    throw new Error(`--data: ${folder} is not a directory`);
+  }
+  const misplaced = misplacedDataIn(folder);
+  if (misplaced !== '') throw new Error(misplaced);
+}
+
+/** Why the node could not use its data directory, its certificates or its key file. */
+async function fileFaults(options: ServeOptions): Promise<string[]> {
+  const { dataFolder, tlsFiles, nodeId, keySources } = options;
   const results = await Promise.allSettled([
+    checkDataFolder(dataFolder),
     tlsFiles && readTlsFiles(tlsFiles).then((files) => checkNodeCertificate(files, nodeId)),
     keySources?.current.kind === 'file' && readMasterKey(keySources.current),
   ]);

@@ -67,7 +67,7 @@ export const CLI_CODES = {
   },
   FILE_UNUSABLE: {
     status: ExitCode.Configuration,
-    meaning: '`serve --check`: a certificate or a key file cannot be used.',
+    meaning: '`serve --check`: the data directory, a certificate or a key file cannot be used.',
   },
   FOLDER_IN_USE: {
     status: ExitCode.Configuration,

@@ -191,7 +191,7 @@ export class Bootstrap {
     if (!this.plan.bootstrap && this.plan.isRequested?.() !== true) {
       return this.logOnce(
         'waiting for bootstrap: for a new cluster, run `holdfast init` on one member, or start ' +
-          'one with --bootstrap',
+          'one with --bootstrap. After a loss of data, use `holdfast restore` instead',
       );
     }
     const missing = this.others.filter((member) => !answers.has(member.nodeId));
@@ -246,8 +246,10 @@ export class Bootstrap {
     const { peer, client } = self;
     const { zone } = this.plan;
     const label = zone === null ? '' : `--zone ${zone} `;
+    const isTaken = existing.members.some((member) => member.nodeId === nodeId);
+    const command = isTaken ? 'replace' : 'add';
     this.logOnce(
-      `waiting to be added: holdfast member add ${nodeId} --disk ${hexOf(diskId)} ` +
+      `waiting to be added: holdfast member ${command} ${nodeId} --disk ${hexOf(diskId)} ` +
         `--peer ${formatEndpoint(peer)} --client ${formatEndpoint(client)} ${label}--reason …`,
     );
   }

@@ -25,7 +25,7 @@ t.test('a cluster that is down, and an address that is wrong, are told what to d
   const down = withAdvice(silence('refused', 'refused'));
   t.match(down, {
     code: 'NO_QUORUM',
-    message: /Is the cluster running\? Start one with npm start/,
+    message: /Is the cluster running\? Start one with npm start.*holdfast init.*readyz/,
   });
   t.match(withAdvice(silence('host name not found')), { message: /Check --endpoints$/ });
   const other = new HoldfastError(ErrorCode.Conflict);

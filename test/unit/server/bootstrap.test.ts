@@ -299,6 +299,7 @@ t.test('a node that waits to be added says its zone with the other words', async
     stranger.zone = zone;
     await t.rejects(stranger.start(false), /gave up/);
     t.match(stranger.said.at(-1), words);
+    t.match(stranger.said.at(-1), /holdfast member replace 3 --disk/, 'its id is a member’s');
   }
 });
 

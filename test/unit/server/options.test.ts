@@ -64,6 +64,13 @@ t.test('an option is named when it is empty, or missing and has no default', asy
   }
 });
 
+t.test('an advertised wildcard address is warned of', async (t) => {
+  for (const host of ['0.0.0.0', '[::]']) {
+    const options = parseServeOptions({ ...COMPLETE, peers: `1=${host}:7601,2=b:7602,3=c:7603` });
+    t.match(optionWarnings(options), [/^--peers says .* for node 1, which other machines cannot/]);
+  }
+});
+
 t.test('what cannot be served is refused with the option to look at', async (t) => {
   const cases: readonly [Partial<ServeArguments>, string][] = [
     [{ nodeId: '0' }, '--node-id'],
@@ -83,6 +90,10 @@ t.test('what cannot be served is refused with the option to look at', async (t) 
     [{ peers: '127.0.0.1:1' }, '--peers'],
     [{ peers: '1=127.0.0.1:7601,2=127.0.0.1:7602' }, '--peers'],
     [{ clients: '1=127.0.0.1:7401,2=127.0.0.1:7402' }, '--clients'],
+    [{ peers: '1=DB:1,2=db:1,3=other:1' }, '--peers'],
+    [{ http: '127.0.0.1:7402' }, '--http'],
+    [{ peer: '0.0.0.0:7402' }, '--peer'],
+    [{ heartbeatMs: '1 s' }, '--heartbeat-ms'],
     [{ zone: 'no blanks' }, '--zone'],
     [{ logLevel: 'loud' }, '--log-level'],
     [{ setting: ['leaseTtlMsLeast'] }, '--setting'],

@@ -1,0 +1,29 @@
+/**
+ * Finds a data directory that was moved into the configured one instead of in its place. Ignoring
+ * it would lead to a new cluster, whose fencing tokens start again.
+ */
+import fs from 'node:fs';
+import path from 'node:path';
+import { isUnfinished } from '../../storage/log/folders.js';
+import { readIdentity, statePath } from '../../storage/scrub/state-check.js';
+
+/** Why no cluster may be created in `dataFolder`; '' if one may, or if it has one. */
+export function misplacedDataIn(dataFolder: string): string {
+  try {
+    const inner = fs
+      .readdirSync(dataFolder)
+      .map((name) => path.join(dataFolder, name))
+      .find((folder) => !isUnfinished(folder) && fs.existsSync(statePath(folder)));
+    if (inner === undefined) return '';
+    const isNew = !fs.existsSync(statePath(dataFolder));
+    if (!isNew && readIdentity(dataFolder).state?.bootstrapRecord !== null) return '';
+    return (
+      `${inner} is a data directory, but --data names the directory above it. Stop the node, ` +
+      `and move it in place of ${dataFolder}, or name it in --data`
+    );
+  } catch (error) {
+    // Opening the log reports a directory that cannot be read.
+    if (error instanceof Error && 'syscall' in error) return '';
+    throw error;
+  }
+}
