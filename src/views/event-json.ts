@@ -4,6 +4,7 @@ import { hexOf as hexOfBytes } from '../collections/bytes.js';
 import { snakeCase } from '../schema/define.js';
 import { ErrorCode, errorRow } from '../schema/errors.js';
 import { EVENT_ROWS, LeaseEnd } from '../schema/events.js';
+import { termsJson } from './terms-json.js';
 
 export type Json = { readonly [name: string]: unknown };
 
@@ -35,8 +36,8 @@ export function leaseEndName(cause: number): string {
   return nameIn(LeaseEnd, cause);
 }
 
-/** One event row (EVENT_FIELDS) as JSON. */
-export function eventOf(row: unknown): Json {
+/** One event row (EVENT_FIELDS) as JSON. An audit row has its terms at another position. */
+export function eventOf(row: unknown, termsAt = 8): Json {
   const fields: readonly unknown[] = Array.isArray(row) ? row : [];
   const { name = 'unknown', causes, place: named } = EVENTS.get(countAt(fields, 1)) ?? {};
   const place = countAt(fields, 4);
@@ -52,5 +53,6 @@ export function eventOf(row: unknown): Json {
     cause: causes === undefined ? code : nameIn(causes, cause),
     principal: countAt(fields, 6),
     cluster_time: countAt(fields, 7),
+    ...termsJson(fields[termsAt]),
   };
 }

@@ -1,8 +1,9 @@
 /**
- * The JSON of a lock, its holder and its queue. Metadata that is not UTF-8 is null, with its bytes
+ * The JSON of a lock, its holders and its queue. Metadata that is not UTF-8 is null, with its bytes
  * in metadata_base64.
  */
 import type { Json } from './event-json.js';
+import { membersOf, termsWithMode } from './terms-json.js';
 
 const STRICT = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true });
 
@@ -30,7 +31,8 @@ export function listAt(fields: readonly unknown[], at: number): readonly unknown
   return Array.isArray(value) ? value : [];
 }
 
-function holderOf(row: unknown, now: number): Json | null {
+/** A holder row; null for none. */
+export function holderOf(row: unknown, now: number): Json | null {
   if (!Array.isArray(row)) return null;
   const expiresAt = countAt(row, 2);
   return {
@@ -42,6 +44,7 @@ function holderOf(row: unknown, now: number): Json | null {
     principal: countAt(row, 4),
     in_session: row[5] === true,
     ...textOrBytes('metadata', row[6]),
+    ...termsWithMode(row[7]),
   };
 }
 
@@ -55,6 +58,7 @@ function waiterOf(row: unknown, at: number): Json {
     until: countAt(fields, 2),
     principal: countAt(fields, 3),
     ...textOrBytes('metadata', fields[4]),
+    ...termsWithMode(fields[5]),
   };
 }
 
@@ -72,19 +76,43 @@ export function ruleJson(row: unknown): Json | null {
   };
 }
 
-/** A lock row without its queue. */
-export function lockRowOf(row: unknown, now: number): Json {
-  const fields: readonly unknown[] = Array.isArray(row) ? row : [];
+const USE = ['mode', 'holder_count', 'capacity', 'unavailable_until', 'delay', 'yield_requested'];
+
+/** How a lock is in use. `mode` is null while it has no holder, delay or capacity. */
+function useOf(use: unknown, isHeld: boolean): Json {
+  const { capacity, permits_taken = 0 } = membersOf(use, ['capacity', 'permits_taken']);
   return {
-    name: String(fields[0]),
-    last_revision: countAt(fields, 1),
-    holder: holderOf(fields[2], now),
-    waiters: countAt(fields, 3),
-    fencing: fields[4] === 'best-effort' ? 'best-effort' : 'required',
+    mode: isHeld ? 'exclusive' : null,
+    holder_count: isHeld ? 1 : 0,
+    ...membersOf(use, USE),
+    ...(capacity !== undefined && { permits_taken }),
   };
 }
 
-/** A lock row with its queue; null for a lock without a record. */
+/** A lock row without its holders and its queue. `holder` is the oldest holder. */
+export function lockRowOf(row: unknown, now: number): Json {
+  const fields: readonly unknown[] = Array.isArray(row) ? row : [];
+  const holder = holderOf(fields[2], now);
+  return {
+    name: String(fields[0]),
+    last_revision: countAt(fields, 1),
+    holder,
+    waiters: countAt(fields, 3),
+    fencing: fields[4] === 'best-effort' ? 'best-effort' : 'required',
+    ...useOf(fields[6], holder !== null),
+  };
+}
+
+/** A lock row with `holders`: the oldest 100, oldest first. For rows that are sent with them. */
+export function lockWithHolders(row: unknown, now: number): Json {
+  const fields: readonly unknown[] = Array.isArray(row) ? row : [];
+  const { holders } = membersOf(fields[6], ['holders']);
+  const rows = Array.isArray(holders) ? holders : [fields[2]];
+  return { ...lockRowOf(row, now), holders: rows.flatMap((each) => holderOf(each, now) ?? []) };
+}
+
+/** A lock row with its holders and its queue; null for a lock without a record. */
 export function lockJson(row: readonly unknown[] | null, now: number): Json | null {
-  return row === null ? null : { ...lockRowOf(row, now), queue: listAt(row, 5).map(waiterOf) };
+  if (row === null) return null;
+  return { ...lockWithHolders(row, now), queue: listAt(row, 5).map(waiterOf) };
 }

@@ -1,0 +1,57 @@
+/** The JSON of the terms of a lease or wait: members beside those of its holder, waiter or event. */
+import type { MODE_NAMES } from '../schema/terms.js';
+
+export type ModeName = (typeof MODE_NAMES)[number];
+
+/** A member is absent where it does not apply. Times are in ms. */
+export interface TermsJson {
+  readonly mode?: ModeName;
+  readonly permits?: number;
+  readonly capacity?: number;
+  readonly set_size?: number;
+  readonly owner?: string;
+  readonly lock_delay_ms?: number;
+  readonly hold_ms_max?: number;
+  readonly hold_ms_min?: number;
+  readonly ask_yield?: boolean;
+  readonly best_effort?: boolean;
+  /** Only in events. */
+  readonly previous_token?: number;
+  readonly unavailable_until?: number;
+}
+
+const TERM_NAMES = [
+  'mode',
+  'permits',
+  'capacity',
+  'set_size',
+  'owner',
+  'lock_delay_ms',
+  'hold_ms_max',
+  'hold_ms_min',
+  'ask_yield',
+  'best_effort',
+  'previous_token',
+  'unavailable_until',
+] as const satisfies readonly (keyof TermsJson)[];
+
+/** The members of a wire map that are among `names`. A later version may send others. */
+export function membersOf(map: unknown, names: readonly string[]): Record<string, unknown> {
+  const members: Record<string, unknown> = {};
+  if (typeof map !== 'object' || map === null) return members;
+  for (const name of names) {
+    const value = (map as Record<string, unknown>)[name];
+    if (value !== undefined && value !== null) members[name] = value;
+  }
+  return members;
+}
+
+/** For an event: no member at all if its lease or wait is plain and exclusive. */
+export function termsJson(map: unknown): TermsJson {
+  return membersOf(map, TERM_NAMES);
+}
+
+/** For a holder or waiter, which always shows its mode. */
+export function termsWithMode(map: unknown): TermsJson {
+  return { mode: 'exclusive', ...termsJson(map) };
+}
