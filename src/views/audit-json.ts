@@ -3,8 +3,6 @@ import { AUDIT_ROW, AUDIT_SCHEMA, commandName } from '../wire/client/audit.js';
 import type { Reply } from '../wire/client/reply-decoder.js';
 import { eventOf, hexOf, type Json } from './event-json.js';
 
-const TERMS_AT = 20;
-
 /** One row as JSON. `clusterId`: 32 hexadecimal digits; with the revision it is the event's id. */
 export function auditEventOf(row: unknown, clusterId: string): Json {
   const fields: readonly unknown[] = Array.isArray(row) ? row : [];
@@ -18,7 +16,7 @@ export function auditEventOf(row: unknown, clusterId: string): Json {
   return {
     id: `${clusterId}-${String(fields[0])}`,
     schema: AUDIT_SCHEMA,
-    ...eventOf(row, TERMS_AT),
+    ...eventOf(row),
     log_index: Number(index),
     actor: Number(actor),
     command: noted ?? commandName(command),

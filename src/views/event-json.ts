@@ -36,8 +36,11 @@ export function leaseEndName(cause: number): string {
   return nameIn(LeaseEnd, cause);
 }
 
-/** One event row (EVENT_FIELDS) as JSON. An audit row has its terms at another position. */
-export function eventOf(row: unknown, termsAt = 8): Json {
+/** Where an event row and an audit row have their terms. */
+const [TERMS_AT, AUDIT_TERMS_AT] = [8, 20];
+
+/** An event row (EVENT_FIELDS), or the event of an audit row, as JSON. */
+export function eventOf(row: unknown): Json {
   const fields: readonly unknown[] = Array.isArray(row) ? row : [];
   const { name = 'unknown', causes, place: named } = EVENTS.get(countAt(fields, 1)) ?? {};
   const place = countAt(fields, 4);
@@ -53,6 +56,6 @@ export function eventOf(row: unknown, termsAt = 8): Json {
     cause: causes === undefined ? code : nameIn(causes, cause),
     principal: countAt(fields, 6),
     cluster_time: countAt(fields, 7),
-    ...termsJson(fields[termsAt]),
+    ...termsJson(fields[AUDIT_TERMS_AT] ?? fields[TERMS_AT]),
   };
 }

@@ -3,7 +3,7 @@
 import type { InventoryKind } from '../wire/client/inventory.js';
 import type { Reply } from '../wire/client/reply-decoder.js';
 import { hexOf, type Json } from './event-json.js';
-import { countAt, listAt, textOrBytes } from './lock-json.js';
+import { countAt, holderOf, listAt, textOrBytes } from './lock-json.js';
 import { termsWithMode } from './terms-json.js';
 
 type Row = readonly unknown[];
@@ -90,4 +90,13 @@ export function inventoryPageOf(kind: InventoryKind, reply: Reply): Json {
     applied_index: countAt(fields, 4),
     cluster_time: reply.clusterTimeMs,
   };
+}
+
+/** The leases of a session_leases reply. */
+export function sessionLeasesOf({ fields, clusterTimeMs }: Reply): Json[] {
+  const rows = listAt(fields, 0);
+  return rows.map((_, at) => {
+    const [lease, names, ttlMs, holder] = listAt(rows, at);
+    return { lease_id: hexOf(lease), names, ttl_ms: ttlMs, ...holderOf(holder, clusterTimeMs) };
+  });
 }
