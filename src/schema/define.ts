@@ -55,6 +55,8 @@ export interface FieldAttributes {
   readonly neutral: number;
   /** The name in HTTP; null when the field is not offered there. */
   readonly json: string | null;
+  /** The words that stand for 0, 1, … in HTTP; null for a plain number. */
+  readonly words: readonly string[] | null;
   /** The name in the client's options. */
   readonly option: string;
   /** The name in a BAD_REQUEST. */
@@ -169,6 +171,7 @@ function field<Name extends string, Type extends FieldType, IsNeeded extends boo
     isReserved: false,
     neutral: -1,
     json: name,
+    words: null,
     option: key,
     fault: name,
     from: null,

@@ -2,7 +2,7 @@
 import { CAPACITY_MAX, METADATA_BYTES_MAX, NAME_SET_MAX, OWNER_BYTES_MAX } from '../limits.js';
 import { type CommandDeclaration, type FieldAttributes, needed, optional } from './define.js';
 import { EXPIRY, NAME, REQUEST_BYTES, revisionField, tokenField } from './fields.js';
-import { FEATURE_LEVEL_PRIMITIVES } from './terms.js';
+import { FEATURE_LEVEL_PRIMITIVES, MODE_NAMES } from './terms.js';
 
 const PRIMITIVE = { level: FEATURE_LEVEL_PRIMITIVES } as const;
 /** Every version knows these positions. */
@@ -45,6 +45,7 @@ const GRANT = [
   optional('best_effort', 'uint', '1 under a policy with best-effort fencing', {
     ...PRIMITIVE,
     from: 'holderPrincipal',
+    json: null,
   }),
 ] as const;
 
@@ -114,6 +115,7 @@ export const LOCK_COMMANDS = {
     session: 'needed',
     fields: [needed('secret', 'id', 'the secret of the session')],
     replyFields: SESSION_GRANT,
+    http: { method: 'POST', path: '/v1/sessions/{session_id}/take-over', answer: 'TakeOver' },
   },
   Acquire: {
     number: 36,
@@ -131,6 +133,7 @@ export const LOCK_COMMANDS = {
       optional('mode', 'uint', '0 exclusive (default), 1 shared, 2 semaphore', {
         ...RESERVED,
         neutral: 0,
+        words: MODE_NAMES,
       }),
       optional('permits', 'uint', 'semaphore: how many to take; default: 1', RESERVED),
       optional('capacity', 'uint', 'semaphore: the permits that it has', {

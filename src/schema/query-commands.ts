@@ -384,13 +384,14 @@ export const QUERY_COMMANDS = {
     meaning: 'Returns a page of a session’s leases with their ids, by token, as after a take-over.',
     fields: [
       needed('session', 'id', 'the session', { json: 'session_id' }),
-      needed('secret', 'id', 'its secret'),
+      needed('secret', 'id', 'its secret', { json: null }),
       optional('after_token', 'uint', 'next_token of the previous page'),
     ],
     replyFields: [
       needed('leases', 'array', 'rows of [lease, names, ttl_ms, holder row]'),
       optional('next_token', 'uint', 'nil on the last page'),
     ],
+    http: { method: 'GET', path: '/v1/sessions/{session_id}/leases', answer: 'SessionLeases' },
   },
   Clients: {
     number: 27,

@@ -55,3 +55,14 @@ export function termsJson(map: unknown): TermsJson {
 export function termsWithMode(map: unknown): TermsJson {
   return { mode: 'exclusive', ...termsJson(map) };
 }
+
+/** `shared, set of 3, owner "job-7"`; '' for a plain exclusive lease or wait. */
+export function termsText({ mode, permits, capacity, set_size: size, owner }: TermsJson): string {
+  const parts = [
+    mode === 'shared' && mode,
+    mode === 'semaphore' && `${permits} of ${capacity} permits`,
+    size !== undefined && `set of ${size}`,
+    owner !== undefined && `owner ${JSON.stringify(owner)}`,
+  ];
+  return parts.filter(Boolean).join(', ');
+}

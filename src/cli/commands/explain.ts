@@ -17,9 +17,10 @@ import { ExitCode } from '../../ops/terminal/exit-codes.js';
 import { OptionError } from '../../server/option-error.js';
 import { parseWhole } from '../../server/options.js';
 import type { Json } from '../../views/event-json.js';
-import { capitalized } from '../../views/explain/lock.js';
 import { isUnavailable } from '../../views/explain/question.js';
 import { type ExplainTarget, explainSteps } from '../../views/explain/search.js';
+import { capitalized } from '../../views/explain/words.js';
+import { termsText } from '../../views/terms-json.js';
 import type { Reply } from '../../wire/client/reply-decoder.js';
 import { waiterLine } from './get.js';
 
@@ -49,8 +50,10 @@ function lockLines(explanation: Json): string[] {
   return [
     frees.startsWith('it is free') ? `  ${capitalized(frees)}.` : `  Frees it: ${frees}.`,
     ...(isHeld ? [`  ${FENCING[String(explanation['fencing'])]}`] : []),
-    ...queue.map(({ position, place, metadata }) => {
-      return waiterLine(Number(position), Number(place), String(metadata ?? '') || null);
+    ...queue.map((waiter) => {
+      const { position, place, metadata } = waiter;
+      const who = [termsText(waiter), metadata].filter(Boolean).join('  ');
+      return waiterLine(Number(position), Number(place), who || null);
     }),
   ];
 }
@@ -116,7 +119,7 @@ export const explainCommand: CommandSpec = {
   path: ['explain'],
   summary: 'explain why a lock is held or free, or what happened to a request or lease',
   details:
-    'Prints a one-word cause for programs, then the holder, the start and end of its lease, what ' +
+    'Prints a one-word cause for programs, then the holders and their leases, any delay, what ' +
     'would free the lock, the queue and the latest events. With --lease or --request it explains ' +
     'why that lease or request does or does not hold the lock. NAME may then be omitted, as long ' +
     'as the nodes retain an event that names the lock. With --session alone it uses the latest ' +

@@ -3,7 +3,7 @@ import { MS_PER_S } from '../../collections/units.js';
 import { ErrorCode, errorRow } from '../../schema/errors.js';
 import type { Json } from '../../views/event-json.js';
 import type { Reply } from '../../wire/client/reply-decoder.js';
-import { detailOf } from './api/responses.js';
+import { detailOf, messageOf } from './api/refusals.js';
 import type { Headers, HttpCall } from './http-call.js';
 
 const JSON_TYPE = ['content-type', 'application/json'] as const;
@@ -79,9 +79,16 @@ export function answerError(
   return status;
 }
 
-/** Sends the replica's rejection. Returns the status. */
-export function answerRefusal(call: HttpCall, node: NodeInfo, reply: Reply, extra: Json): number {
-  return answerError(call, node, reply.code, reply.message, { ...detailOf(reply), ...extra });
+/** Sends the replica's rejection. `names` are those of an acquire. Returns the status. */
+export function answerRefusal(
+  call: HttpCall,
+  node: NodeInfo,
+  reply: Reply,
+  extra: Json,
+  names: readonly string[] = [],
+): number {
+  const detail = { ...detailOf(reply, names), ...extra };
+  return answerError(call, node, reply.code, messageOf(reply), detail);
 }
 
 /** Sends OVERLOADED when a limit of the gateway itself is reached. */

@@ -9,13 +9,15 @@ import type { Origin } from '../../replica/access/origin.js';
 import { Commands } from '../../schema/commands.js';
 import { ErrorCode } from '../../schema/errors.js';
 import { eventOf, type Json } from '../../views/event-json.js';
-import { lockRowOf } from '../../views/lock-json.js';
+import { lockRowOf, lockWithHolders } from '../../views/lock-json.js';
 import { operationOf } from '../../wire/client/encode.js';
 import { decodeReplies, type Reply } from '../../wire/client/reply-decoder.js';
 import type { PackValue } from '../../wire/msgpack/writer.js';
 import { InnerConnection, type LocalReplica } from '../upstream/local-upstream.js';
 import { errorBody } from './answer.js';
-import { detailOf, leaderOf } from './api/responses.js';
+import { detailOf } from './api/refusals.js';
+import { leaderOf } from './api/responses.js';
+import { LeaderChanges } from './leader-changes.js';
 
 /** The destination of a stream's messages. */
 export interface EventSink {
@@ -47,6 +49,7 @@ export class EventStream {
   private lastRead = READS_FROM - 1;
   /** Elections: watch messages held back until the leader's value has been read. */
   private readonly heldBack: Reply[] = [];
+  private readonly leaders = new LeaderChanges();
   private isOver = false;
   private hasSentLocks = false;
 
@@ -108,7 +111,8 @@ export class EventStream {
     const revision = Number(reply.fields[1]);
     const locks = reply.fields[2];
     if (Array.isArray(locks)) {
-      const rows = locks.map((row) => lockRowOf(row, reply.clusterTimeMs));
+      const jsonOf = this.plan.name === null ? lockRowOf : lockWithHolders;
+      const rows = locks.map((row) => jsonOf(row, reply.clusterTimeMs));
       this.sink.send('snapshot', revision, { locks: rows, revision, first: !this.hasSentLocks });
       return;
     }
@@ -138,42 +142,14 @@ export class EventStream {
     if (watched === undefined) return;
     const lock: unknown = reply.fields[0];
     const leader = leaderOf(Array.isArray(lock) ? lock[2] : null, reply.clusterTimeMs);
-    const revision = Number(watched.fields[1]);
+    const point = { revision: Number(watched.fields[1]), cluster_time: watched.clusterTimeMs };
     const rows: readonly unknown[] = Array.isArray(watched.fields[0]) ? watched.fields[0] : [];
-    const changes = rows.map(eventOf).filter((each) => isChange(each));
-    const isStart = Array.isArray(watched.fields[2]);
-    if (isStart) {
-      const data = { leader, revision, cluster_time: watched.clusterTimeMs };
-      this.sink.send(leader === null ? 'no_leader' : 'leader', revision, data);
-      return;
+    const changes = Array.isArray(watched.fields[2])
+      ? [this.leaders.start(leader, point)]
+      : this.leaders.after(rows.map(eventOf), leader, point);
+    for (const change of changes) {
+      this.sink.send(change.leader === null ? 'no_leader' : 'leader', change.revision, change);
     }
-    for (let at = 0; at < changes.length; at += 1) {
-      const event = changes[at] as Json;
-      const next = changes[at + 1];
-      const isHandedOver = next !== undefined && next['revision'] === Number(event['revision']) + 1;
-      if (event['type'] === 'ended' && isHandedOver) continue;
-      this.sendLeader(event, leader);
-    }
-    if (changes.length === 0) {
-      this.sink.send('progress', revision, { revision, cluster_time: watched.clusterTimeMs });
-    }
+    if (changes.length === 0) this.sink.send('progress', point.revision, point);
   }
-
-  /** A leader that has already gone is reported with its token but without its value. */
-  private sendLeader(event: Json, present: Json | null): void {
-    const revision = Number(event['revision']);
-    const time = { revision, cluster_time: event['cluster_time'] };
-    if (event['type'] === 'ended') {
-      this.sink.send('no_leader', revision, { leader: null, cause: event['cause'], ...time });
-      return;
-    }
-    const token = event['fencing_token'];
-    const isPresent = present !== null && present['fencing_token'] === token;
-    const leader = isPresent ? present : { value: null, fencing_token: token };
-    this.sink.send('leader', revision, { leader, ...time });
-  }
-}
-
-function isChange(event: Json): boolean {
-  return event['type'] === 'granted' || event['type'] === 'ended';
 }

@@ -8,6 +8,7 @@ import { FORWARD_SLACK_MS } from '../../limits.js';
 import { Commands } from '../../schema/commands.js';
 import { ErrorCode } from '../../schema/errors.js';
 import { hexOf, type Json } from '../../views/event-json.js';
+import { sessionLeasesOf } from '../../views/inventory-json.js';
 import { operationOf } from '../../wire/client/encode.js';
 import type { Reply } from '../../wire/client/reply-decoder.js';
 import type { PackValue } from '../../wire/msgpack/writer.js';
@@ -16,6 +17,9 @@ import { answerError, answerJson, answerRefusal, type NodeInfo } from './answer.
 import { type Asked, answerOf } from './api/responses.js';
 import type { Route } from './api/route.js';
 import type { HttpCall } from './http-call.js';
+
+/** The answer of a take-over asks for no further page of leases once it has this many. */
+const TAKE_OVER_LEASES_MAX = 10_000;
 
 /** The operation that an exchange forwards. */
 export interface ForwardedRequest {
@@ -128,11 +132,13 @@ export class Exchange implements Caller {
     }
     if (reply.code !== ErrorCode.Ok) {
       const named = asked.key === '' ? {} : { request_id: asked.key };
-      this.done(answerRefusal(call, this.nodeInfo(), reply, named));
+      const names = asked.more?.['names'] as readonly string[] | undefined;
+      this.done(answerRefusal(call, this.nodeInfo(), reply, named, names));
       return;
     }
     const body = answerOf(route, reply, asked);
-    if (route.answer !== 'Grant') this.succeed(body);
+    if (route.command === Commands.SessionTakeOver) this.readLeases(reply, body, [], 0);
+    else if (route.answer !== 'Grant') this.succeed(body);
     else if (reply.isReplay) this.checkHeld(body);
     else this.succeed({ ...body, held: true });
   }
@@ -159,6 +165,32 @@ export class Exchange implements Caller {
       token: Number(grant['fencing_token']),
     });
     this.upstream.send(operation, deadlineMs, 0, FORWARD_SLACK_MS, guarded(this.call, caller));
+  }
+
+  /**
+   * Adds the new session's leases to the answer of a take-over. The answer has the only copy of the
+   * new secret, so it is sent even if a read fails, with the token from which to continue.
+   */
+  private readLeases(taken: Reply, body: Json, leases: Json[], afterToken: number): void {
+    const finish = (nextToken: number | null): void => {
+      if (this.call.isOver) this.done(0);
+      else this.succeed({ ...body, leases, next_token: nextToken });
+    };
+    const onReply = (page: Reply): void => {
+      if (page.code !== ErrorCode.Ok) {
+        finish(page.code === ErrorCode.SessionExpired ? null : afterToken);
+        return;
+      }
+      leases.push(...sessionLeasesOf(page));
+      const next = page.fields[1];
+      if (typeof next !== 'number') finish(null);
+      else if (leases.length >= TAKE_OVER_LEASES_MAX || this.call.isOver) finish(next);
+      else this.readLeases(taken, body, leases, next);
+    };
+    const [session, secret] = taken.fields as [Uint8Array, Uint8Array];
+    const operation = operationOf(Commands.SessionLeases, { session, secret, afterToken });
+    const caller = guarded(this.call, { onReply, onLost: () => finish(afterToken) });
+    this.upstream.send(operation, this.forwarded.deadlineMs, 0, FORWARD_SLACK_MS, caller);
   }
 
   /** Records that a newly opened session is attached, and forgets a closed one. */

@@ -20,6 +20,7 @@ import { ANONYMOUS_CALLER } from '../upstream/upstream-caller.js';
 import type { LeaderAwareReplica } from '../upstream/upstream-pool.js';
 import { answerBad, answerError, answerOverloaded, type NodeInfo } from './answer.js';
 import {
+  askedTerms,
   BadParameter,
   checkTogether,
   type Names,
@@ -119,19 +120,23 @@ export class OperationRoutes {
     }
     // The node draws a new token, and only its hash goes into the log.
     const drawn = route.command === Commands.TokenAdd ? newToken() : null;
+    const given: Record<string, PackValue> = drawn ? { tokenHash: drawn.hash } : {};
+    if (route.carriesSecret && named.session) given['secret'] = named.session.secret;
     const forwarded = {
       route,
-      operation: routeOperation(route, values, named.names, drawn ? { tokenHash: drawn.hash } : {}),
+      operation: routeOperation(route, values, named.names, given),
       asked: {
         subject,
         leaseId: hexAt(values, 'lease_id'),
         nodeId: Number(values.get('node_id') ?? 0),
         key: named.names.key ?? '',
-        ...(drawn && { more: { token: drawn.token, token_id: drawn.id } }),
+        more: drawn
+          ? { token: drawn.token, token_id: drawn.id }
+          : askedTerms(route, subject, values),
       },
       deadlineMs,
       waitMs: Number(values.get('wait_ms') ?? 0),
-      session: named.session,
+      session: route.carriesSecret ? null : named.session,
     };
     new Exchange(call, upstream, forwarded, nodeInfo, done).start();
   }
@@ -174,7 +179,7 @@ export class OperationRoutes {
       subjectName: parameter,
       subject: parameter === '' ? null : (id ?? subject),
       key: route.isNamed ? key : null,
-      session: session?.id ?? null,
+      session: route.carriesSecret ? id : (session?.id ?? null),
       trace: sampledTraceId(head.trace),
     };
     return { names, session };

@@ -3,7 +3,8 @@
  * acknowledged operation is present, and no refused one is.
  */
 import type { Json } from '../../views/event-json.js';
-import { type StreamFaults, StreamModel, StreamRule } from '../verify/stream-model.js';
+import { type StreamFaults, StreamRule } from '../verify/stream-event.js';
+import { StreamModel } from '../verify/stream-model.js';
 import { type Check, checkOf } from './check.js';
 import type { Acknowledged, Ledger } from './ledger.js';
 

@@ -2,6 +2,7 @@
 
 import { MS_PER_S } from '../../collections/units.js';
 import type { Json } from '../../views/event-json.js';
+import { type TermsJson, termsJson, termsText } from '../../views/terms-json.js';
 import { formatDuration } from './duration.js';
 
 export interface ShownEvent {
@@ -12,6 +13,7 @@ export interface ShownEvent {
   readonly place: number;
   readonly cause: string | null;
   readonly clusterTimeMs: number;
+  readonly shownTerms?: TermsJson;
 }
 
 /** Converts an event from its JSON form. */
@@ -25,6 +27,7 @@ export function shownEventOf(event: Json): ShownEvent {
     place: Number(event['place']),
     cause: cause === null ? null : String(cause),
     clusterTimeMs: Number(event['cluster_time']),
+    shownTerms: termsJson(event),
   };
 }
 
@@ -39,6 +42,14 @@ function whatOf({ type, token, place, cause }: ShownEvent): string {
       return `granted with token ${token}${waited(place)}`;
     case 'ended':
       return `token ${token} ended: ${cause}`;
+    case 'share_ended':
+      return `token ${token} ended: ${cause}; others still hold it`;
+    case 'downgraded':
+      return `token ${token} was downgraded`;
+    case 'delay_ended':
+      return `the delay after token ${token} ${cause === 'forced' ? 'was ended by force' : 'is over'}`;
+    case 'yield_requested':
+      return 'a waiter asks the holders to yield';
     case 'queued':
       return 'queued';
     case 'left':
@@ -58,7 +69,7 @@ function whatOf({ type, token, place, cause }: ShownEvent): string {
     case 'access':
       return 'principals, tokens, roles or authentication changed';
     case 'settings':
-      return 'a setting or a quota changed';
+      return 'a setting, quota or policy changed';
     case 'read':
       return 'a privileged read';
     case 'restored':
@@ -68,6 +79,17 @@ function whatOf({ type, token, place, cause }: ShownEvent): string {
     default:
       return type;
   }
+}
+
+/** ` (shared, replaces token 7)`, or '' for a plain exclusive lease or wait. */
+function termsOf({ shownTerms: terms = {}, clusterTimeMs }: ShownEvent): string {
+  const { previous_token: previous, unavailable_until: until } = terms;
+  const parts = [
+    termsText(terms),
+    previous && `replaces token ${previous}`,
+    until && `unavailable for ${formatDuration(until - clusterTimeMs)}`,
+  ].filter(Boolean);
+  return parts.length === 0 ? '' : ` (${parts.join(', ')})`;
 }
 
 /** The lock; `jobs/*` for a prefix, `-` for none. */
@@ -86,5 +108,5 @@ export function formatEvent(event: ShownEvent, nowMs: number | null = null): str
   const { revision, clusterTimeMs } = event;
   const age = nowMs === null ? '' : `, ${formatDuration(nowMs - clusterTimeMs)} ago`;
   const time = `at ${(clusterTimeMs / MS_PER_S).toFixed(3)} s${age}`;
-  return `${revision}  ${time}  ${subjectOf(event)}  ${whatOf(event)}`;
+  return `${revision}  ${time}  ${subjectOf(event)}  ${whatOf(event)}${termsOf(event)}`;
 }

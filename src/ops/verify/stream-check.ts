@@ -13,6 +13,7 @@ import { AUDIT_ROWS_MAX, LIST_ROWS_MAX } from '../../limits.js';
 import { Commands } from '../../schema/commands.js';
 import type { OnProgress } from '../../storage/progress.js';
 import type { Json } from '../../views/event-json.js';
+import { lockRowOf } from '../../views/lock-json.js';
 import { operationOf } from '../../wire/client/encode.js';
 import type { Reply } from '../../wire/client/reply-decoder.js';
 import type { Endpoint } from '../../wire/client/transport.js';
@@ -21,7 +22,9 @@ import { openPages } from '../audit-export/source.js';
 import type { CommandCredentials } from '../cluster/credentials.js';
 import { NodeCall } from '../cluster/node-call.js';
 import { Check, type Findings } from './finding.js';
-import { type ShownLock, type StreamFaults, StreamModel } from './stream-model.js';
+import type { ShownLock } from './lock-model.js';
+import type { StreamFaults } from './stream-event.js';
+import { StreamModel } from './stream-model.js';
 
 /** How often a lock that differs is read again, and the pause before each time. */
 const READS_MAX = 6;
@@ -165,14 +168,18 @@ export async function checkStream(
   return { from: oldest, to: model.next - 1, events: model.events, locks: state.locks, model };
 }
 
-function shownOf(row: unknown): ShownLock {
-  const fields: readonly unknown[] = Array.isArray(row) ? row : [];
-  const holder: unknown = fields[2];
+/** Converts a lock row. */
+export function shownOf(row: unknown): ShownLock {
+  const lock = lockRowOf(row, 0);
   return {
-    name: String(fields[0]),
-    lastRevision: Number(fields[1]),
-    token: Array.isArray(holder) ? Number(holder[0]) : 0,
-    waiters: Number(fields[3]),
+    name: String(lock['name']),
+    lastRevision: Number(lock['last_revision']),
+    token: Number((lock['holder'] as Json | null)?.['fencing_token'] ?? 0),
+    waiters: Number(lock['waiters']),
+    holders: Number(lock['holder_count']),
+    mode: String(lock['mode']),
+    permitsTaken: Number(lock['permits_taken'] ?? 0),
+    isDelayed: 'delay' in lock,
   };
 }
 

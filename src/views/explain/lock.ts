@@ -1,8 +1,7 @@
 /**
- * Explains the state of a lock, as a cause for programs and as sentences for people. Causes are
- * public names. The result depends only on the reply, so the CLI and HTTP agree.
+ * Explains the state of a lock, as a cause for programs and as sentences for people. The result
+ * depends only on the reply, so the CLI and HTTP agree.
  */
-import { MS_PER_S } from '../../collections/units.js';
 import { ErrorCode } from '../../schema/errors.js';
 import type { Reply } from '../../wire/client/reply-decoder.js';
 import { codeName, eventOf, type Json, leaseEndName } from '../event-json.js';
@@ -14,11 +13,20 @@ import {
   oldRuleSentence,
   ruleSentence,
 } from './attribution.js';
+import { holdingSentences, replacementSentences, whatEndsUse } from './holding.js';
+import type { LockFacts } from './lock-facts.js';
+import { queueSentences, waitsForOtherLocks } from './waiting.js';
+import { capitalized, durationOf } from './words.js';
 
 /** Every cause, with its sentence. */
 export const EXPLAIN_CAUSES = {
   held: 'somebody holds it',
   held_in_session: 'somebody holds it in a session',
+  held_shared: 'readers hold it',
+  held_permits: 'it is a semaphore, and permits are taken',
+  lock_delay: 'nobody holds it, but a lock delay keeps it unavailable',
+  minimum_hold: 'nobody holds it, but a minimum hold keeps it unavailable',
+  waiting_for_set: 'nobody holds it, but its first waiter also needs other locks',
   overdue: 'its lease has run out and will be ended by the next command or sweep',
   grace: 'the cluster was restored, and grants nothing until its grace period ends',
   handing_over: 'it is free with waiters; the next log entry grants it to the first one',
@@ -30,6 +38,7 @@ export const EXPLAIN_CAUSES = {
   free_session_closed: 'the session of its last holder was closed',
   free_forced: 'its last lease was ended by an administrator',
   free_taken_over: 'its last lease was taken over',
+  free_max_hold: 'its last lease reached its maximum hold',
   disabled: 'the lock is free, but an operator has disabled it',
   yours: 'you hold it',
   yours_overdue: 'your lease has run out, and no entry has ended it yet',
@@ -40,10 +49,14 @@ export const EXPLAIN_CAUSES = {
   lost_session_closed: 'your session was closed, and its leases with it',
   lost_forced: 'an administrator ended your lease',
   lost_taken_over: 'your lease was taken over by another process',
+  lost_max_hold: 'your lease reached its maximum hold, which no renewal extends',
   lost_restored: 'the cluster was restored from a backup taken while you held it',
   lease_unknown: 'that lease was never issued to you, or ended too long ago to be remembered',
   queued: 'your request is queued',
-  refused_busy: 'your request did not wait, and the lock had a holder or waiters',
+  refused_busy: 'your request did not wait, and the lock had a holder, a delay or waiters',
+  refused_deadlock: 'your request was refused, because waiting would have closed a cycle of owners',
+  refused_mode:
+    'your request was refused, because the lock was in use with another mode or capacity',
   refused_disabled: 'your request arrived while the lock was disabled',
   timed_out: 'your request timed out in the queue',
   cancelled: 'your request was cancelled',
@@ -58,6 +71,7 @@ export const EXPLAIN_CAUSES = {
   session_expired: 'the session ran out',
   session_closed: 'the session was closed',
   session_expelled: 'an operator ended the session',
+  session_taken_over: 'another process took the session over',
   session_over: 'the session has ended; the recent events do not show how',
   session_unknown: 'that session has ended or never existed; no recent event names it',
 } as const;
@@ -67,7 +81,7 @@ export type ExplainCause = keyof typeof EXPLAIN_CAUSES;
 interface Facts {
   readonly name: string;
   readonly now: number;
-  readonly lock: Json | null;
+  readonly lock: LockFacts | null;
   readonly events: readonly Json[];
   readonly request: Json | null;
   readonly lease: Json | null;
@@ -118,7 +132,7 @@ export function explanationOf(reply: Reply, name: string): Json {
   const facts: Facts = {
     name,
     now,
-    lock: lockJson(listAt(fields, 0), now),
+    lock: lockJson(listAt(fields, 0), now) as LockFacts | null,
     events: (listAt(fields, 1) ?? []).map(eventOf),
     request: requestJson(listAt(fields, 2)),
     lease: leaseJson(listAt(fields, 3)),
@@ -128,15 +142,17 @@ export function explanationOf(reply: Reply, name: string): Json {
   };
   const { lock, events, request, lease, rule, attributions } = facts;
   const cause = causeOf(facts);
+  const {
+    name: _name,
+    last_revision: _revision,
+    ...shown
+  } = (lock ?? lockJson([name], now)) as Json;
   return {
     name,
     cause,
     says: [`${EXPLAIN_CAUSES[cause]}.`, ...sentencesOf(facts)].map(capitalized),
     frees: freesOf(facts, cause),
-    fencing: lock?.['fencing'] ?? 'required',
-    holder: lock?.['holder'] ?? null,
-    waiters: lock?.['waiters'] ?? 0,
-    queue: lock?.['queue'] ?? [],
+    ...shown,
     events,
     disabled: rule,
     said: attributions,
@@ -176,6 +192,10 @@ function causeOfRequest(facts: Facts, request: Json): ExplainCause {
       return 'refused_busy';
     case 'DISABLED':
       return 'refused_disabled';
+    case 'DEADLOCK':
+      return 'refused_deadlock';
+    case 'MODE_MISMATCH':
+      return 'refused_mode';
     case 'WAIT_TIMEOUT':
       return 'timed_out';
     case 'CANCELLED':
@@ -190,9 +210,9 @@ function causeOfRequest(facts: Facts, request: Json): ExplainCause {
 function causeOfLease(facts: Facts, lease: Json): ExplainCause {
   switch (lease['state']) {
     case 'held':
-      return lease['name'] === facts.name ? 'yours' : 'yours_elsewhere';
+      return isOfLock(facts, lease) ? 'yours' : 'yours_elsewhere';
     case 'overdue':
-      return lease['name'] === facts.name ? 'yours_overdue' : 'yours_elsewhere';
+      return isOfLock(facts, lease) ? 'yours_overdue' : 'yours_elsewhere';
     case 'ended':
       return knownCause(`lost_${lease['cause']}`, 'lease_unknown');
     default:
@@ -200,13 +220,28 @@ function causeOfLease(facts: Facts, lease: Json): ExplainCause {
   }
 }
 
+/** The lease of a set names only its first lock; the others show its token. */
+function isOfLock({ name, lock, events }: Facts, lease: Json): boolean {
+  const token = lease['fencing_token'];
+  if (lease['name'] === name) return true;
+  if (lock?.holders.some((holder) => holder.fencing_token === token)) return true;
+  return events.some((event) => event['type'] === 'granted' && event['fencing_token'] === token);
+}
+
+const ENDS: ReadonlySet<unknown> = new Set(['ended', 'share_ended']);
+/** The events after which a lock has a holder. */
+const HELD_AFTER: ReadonlySet<unknown> = new Set(['granted', 'share_ended', 'downgraded']);
+
 function causeOfLock({ lock, events, rule, grantsFrom }: Facts): ExplainCause {
   if (grantsFrom > 0) return 'grace';
-  const holder = lock?.['holder'] as Json | null | undefined;
-  if (holder) return holder['in_session'] === true ? 'held_in_session' : 'held';
-  const last = events.findLast(({ type }) => type === 'granted' || type === 'ended');
-  if (last?.['type'] === 'granted') return 'overdue';
-  if (Number(lock?.['waiters'] ?? 0) > 0) return 'handing_over';
+  if (lock?.holder) {
+    if (lock.mode !== 'exclusive') return lock.mode === 'shared' ? 'held_shared' : 'held_permits';
+    return lock.holder.in_session ? 'held_in_session' : 'held';
+  }
+  const last = events.findLast(({ type }) => type === 'ended' || HELD_AFTER.has(type));
+  if (HELD_AFTER.has(last?.['type'])) return 'overdue';
+  if (lock?.delay) return lock.delay === 'lock_delay' ? 'lock_delay' : 'minimum_hold';
+  if (lock?.waiters) return waitsForOtherLocks(lock) ? 'waiting_for_set' : 'handing_over';
   if (rule !== null) return 'disabled';
   if (last !== undefined) return knownCause(`free_${last['cause']}`, 'free');
   return lock === null ? 'never_used' : 'free';
@@ -216,21 +251,36 @@ function knownCause(word: string, otherwise: ExplainCause): ExplainCause {
   return Object.hasOwn(EXPLAIN_CAUSES, word) ? (word as ExplainCause) : otherwise;
 }
 
+const REMEDIES: Readonly<Record<string, readonly string[]>> = {
+  DEADLOCK: [
+    'its owner held a lock, or a place in a queue, that this lock’s holders were waiting for, ' +
+      'directly or through other owners; the refusal lists the cycle.',
+    'release what that owner holds and try again, or acquire the locks together as a set.',
+  ],
+  MODE_MISMATCH: [
+    'a semaphore takes only requests with its capacity, and any other lock takes no permits, ' +
+      'until it has no holder, delay or waiter.',
+  ],
+};
+
 function sentencesOf(facts: Facts): string[] {
   const sentences: string[] = [];
   const { lock, events, request, lease, now } = facts;
-  const holder = lock?.['holder'] as Json | null | undefined;
-  if (holder) sentences.push(...holderSentences(holder, now));
-  const queue = (lock?.['queue'] ?? []) as readonly Json[];
-  if (request?.['state'] === 'queued') sentences.push(placeSentence(request, lock, queue));
-  else if (queue.length > 0) sentences.push(queueSentence(lock as Json, queue, now));
+  if (lock !== null) sentences.push(...holdingSentences(lock, now, lease?.['fencing_token']));
+  if (lock !== null) sentences.push(...replacementSentences(lock, events));
+  const place = request?.['state'] === 'queued' ? Number(request['place']) : null;
+  sentences.push(...queueSentences(lock, place, now));
   if (lease?.['state'] === 'ended' && lease['ended_revision'] !== 0) {
-    sentences.push(`your lease ended with revision ${lease['ended_revision']}.`);
+    const moved = lease['cause'] === 'taken_over' ? ', which is its new holder’s token' : '';
+    sentences.push(`your lease ended with revision ${lease['ended_revision']}${moved}.`);
   }
-  if (lease?.['state'] === 'held' && lease['name'] !== facts.name) {
+  if (lease?.['state'] === 'held' && !isOfLock(facts, lease)) {
     sentences.push(`it is a lease of ${lease['name']}, with token ${lease['fencing_token']}.`);
   }
-  if (request?.['code'] != null) sentences.push(`your request was answered ${request['code']}.`);
+  if (request?.['code'] != null) {
+    sentences.push(`your request was answered ${request['code']}.`);
+    sentences.push(...(REMEDIES[String(request['code'])] ?? []));
+  }
   sentences.push(...operatorSentences(facts));
   const last = events.at(-1);
   if (last !== undefined) {
@@ -251,50 +301,15 @@ function operatorSentences({ request, lease, events, rule, attributions, now }: 
     sentences.push(forcedSentence('your lease', lease['ended_revision'], attributions));
     return sentences;
   }
-  const ended = events.findLast(({ type }) => type === 'ended');
+  const ended = events.findLast(({ type }) => ENDS.has(type));
   if (ended?.['cause'] !== 'forced') return sentences;
   const isHeldSince = events.some(({ type, revision }) => {
     return type === 'granted' && Number(revision) > Number(ended['revision']);
   });
   const which = isHeldSince ? 'the lease before the present one' : 'the last lease';
-  const named = `${which}, token ${ended['fencing_token']},`;
+  const named = `${ended['type'] === 'ended' ? which : 'one of its leases'}, token ${ended['fencing_token']},`;
   sentences.push(forcedSentence(named, ended['revision'], attributions));
   return sentences;
-}
-
-function holderSentences(holder: Json, now: number): string[] {
-  const who = holder['metadata'] ? `, "${holder['metadata']}"` : '';
-  const since = durationOf(now - Number(holder['since']));
-  const left = durationOf(Number(holder['expires_in_ms']));
-  const renewed = durationOf(now - Number(holder['last_renewed']));
-  // The renewals of a session are not in last_renewed.
-  const kept =
-    holder['in_session'] === true
-      ? 'its session is renewed, and the lease with it'
-      : `it is renewed; last renewed ${renewed} ago`;
-  return [
-    `held for ${since} with token ${holder['fencing_token']}.`,
-    `the holder is principal ${holder['principal']}${who}.`,
-    `the lease ends in ${left} unless ${kept}.`,
-  ];
-}
-
-/** The ticket is a revision; the position is counted among the waiters shown. */
-function placeSentence(request: Json, lock: Json | null, queue: readonly Json[]): string {
-  const { place } = request;
-  const own = queue.find((waiter) => waiter['place'] === place);
-  // Too far back in the queue, or queued for another lock.
-  if (own === undefined) return `you queued with revision ${place}, and are not among those shown.`;
-  const rank = `number ${own['position']} of ${lock?.['waiters']}`;
-  return `you are ${rank} in the queue, since revision ${place}.`;
-}
-
-function queueSentence(lock: Json, queue: readonly Json[], now: number): string {
-  const [first] = queue;
-  const until = durationOf(Number(first?.['until']) - now);
-  const which = `the first queued with revision ${first?.['place']}`;
-  // A wait ends at its own deadline or its session's, and the session may be renewed.
-  return `${lock['waiters']} waiting; ${which}, and its wait expires in ${until} at the earliest.`;
 }
 
 /** Describes what would free the lock. */
@@ -303,29 +318,14 @@ function freesOf({ lock, rule, grantsFrom, now }: Facts, cause: ExplainCause): s
     const left = durationOf(grantsFrom - now);
     return `the end of the grace period in ${left}, or holdfast admin shorten-grace`;
   }
-  const holder = lock?.['holder'] as Json | null | undefined;
-  if (holder) {
-    const own = cause === 'yours' ? 'your' : 'its';
-    const session = holder['in_session'] === true ? ', or the end of the session' : '';
-    const ends = `${durationOf(Number(holder['expires_in_ms']))} without a renewal`;
-    const then = rule === null ? '' : `; acquires are rejected until ${enableCommand(rule)}`;
-    return `${own} release, or ${ends}${session}${then}`;
+  const then = rule === null ? '' : `; acquires are rejected until ${enableCommand(rule)}`;
+  if (lock?.holder || lock?.delay) return whatEndsUse(lock, now, cause === 'yours') + then;
+  if (lock !== null && waitsForOtherLocks(lock)) {
+    return `the grant and release of its first waiter’s set, or the end of that wait${then}`;
   }
-  if (cause === 'overdue' || cause === 'yours_overdue' || Number(lock?.['waiters'] ?? 0) > 0) {
+  if (cause === 'overdue' || cause === 'yours_overdue' || lock?.waiters) {
     return 'the next log entry; no action is needed';
   }
   if (rule !== null) return `it is free, and acquires are rejected until ${enableCommand(rule)}`;
   return 'it is free: an acquire is granted at once';
-}
-
-/** Formats a duration in ms, s, min, or h and min. */
-export function durationOf(ms: number): string {
-  if (ms < MS_PER_S) return `${Math.max(0, ms)} ms`;
-  if (ms < 120 * MS_PER_S) return `${(ms / MS_PER_S).toFixed(1)} s`;
-  const minutes = Math.round(ms / (60 * MS_PER_S));
-  return minutes < 120 ? `${minutes} min` : `${Math.floor(minutes / 60)} h ${minutes % 60} min`;
-}
-
-export function capitalized(text: string): string {
-  return text.charAt(0).toUpperCase() + text.slice(1);
 }

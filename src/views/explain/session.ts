@@ -12,14 +12,10 @@ import type { Reply } from '../../wire/client/reply-decoder.js';
 import { auditEventOf } from '../audit-json.js';
 import { hexOf, type Json } from '../event-json.js';
 import { countAt, listAt, lockJson } from '../lock-json.js';
-import {
-  capitalized,
-  durationOf,
-  EXPLAIN_CAUSES,
-  type ExplainCause,
-  explanationOf,
-} from './lock.js';
+import { EXPLAIN_CAUSES, type ExplainCause, explanationOf } from './lock.js';
+import type { LockFacts } from './lock-facts.js';
 import { answered, type ExplainSteps, UNNAMED_LOCK } from './question.js';
+import { capitalized, counted, durationOf } from './words.js';
 
 /** A placeholder: any sequence reveals whether the session is known. */
 const ANY_SEQUENCE = 1;
@@ -33,11 +29,20 @@ const SESSION_ENDS: Readonly<Record<string, ExplainCause>> = {
   SESSION_EXPIRED: 'session_expired',
 };
 
+/** A set has one token or queue ticket on several names. */
+function keyOf(tokenOrPlace: unknown, name: unknown): string {
+  return `${tokenOrPlace} ${name}`;
+}
+
+function isTakeOver({ command, previous_token: previous }: Json): boolean {
+  return previous !== undefined && command === 'session_take_over';
+}
+
 /** One session's history, built from events in revision order. */
 class SessionHistory {
-  /** Its tokens and queue tickets, each with the lock's name. */
-  readonly holds = new Map<number, string>();
-  readonly waits = new Map<number, string>();
+  /** The names that it holds and waits for, by keyOf. */
+  readonly holds = new Map<string, string>();
+  readonly waits = new Map<string, string>();
   /** Its most recent events. */
   readonly rows: AuditRow[] = [];
   /** How it ended, and the event that says so. */
@@ -52,7 +57,8 @@ class SessionHistory {
     this.rows.push(row);
     if (this.rows.length > EXPLAIN_EVENTS_MAX) this.rows.shift();
     const { type, cause } = event;
-    const end = type === 'expelled' ? 'session_expelled' : SESSION_ENDS[String(cause)];
+    let end = type === 'expelled' ? 'session_expelled' : SESSION_ENDS[String(cause)];
+    if (isTakeOver(event)) end = 'session_taken_over';
     if (end === undefined) return;
     this.end = end;
     this.endEvent = event;
@@ -61,21 +67,26 @@ class SessionHistory {
   /** True if the event belongs to this session. Also updates `holds` and `waits`. */
   private isOwn(event: Json): boolean {
     const isAsker = event['session_id'] === this.id;
-    const [token, place] = [Number(event['fencing_token']), Number(event['place'])];
     const name = String(event['name']);
+    const [token, place] = [keyOf(event['fencing_token'], name), keyOf(event['place'], name)];
     switch (event['type']) {
       case 'queued':
         if (isAsker) this.waits.set(place, name);
         return isAsker;
       case 'granted': {
+        const wasOwn = this.holds.delete(keyOf(event['previous_token'], name));
+        if (isTakeOver(event)) return wasOwn || isAsker;
         // A hand-over is caused by the previous holder's command, so match it by ticket.
-        const isOwn = place === 0 ? isAsker : this.waits.delete(place);
+        const isOwn = wasOwn || (event['place'] === 0 ? isAsker : this.waits.delete(place));
         if (isOwn) this.holds.set(token, name);
         return isOwn;
       }
       case 'left':
         return this.waits.delete(place);
+      case 'downgraded':
+        return this.holds.has(token);
       case 'ended':
+      case 'share_ended':
         // Any session's command can expire an overdue lease.
         return this.holds.delete(token) || (isAsker && event['cause'] === 'released');
       case 'expelled':
@@ -92,24 +103,25 @@ interface SessionActivity {
   livesMs: number;
 }
 
-/** Finds the session's lease and waits at one lock. */
+/** Finds the session's leases and waits at one lock. */
 function inspectLock(
-  lock: Json,
+  lock: LockFacts,
   history: SessionHistory,
   now: number,
   activity: SessionActivity,
 ): void {
-  const holder = lock['holder'] as Json | null;
-  const token = Number(holder?.['fencing_token'] ?? 0);
-  if (history.holds.has(token)) {
-    activity.says.push(`it holds ${lock['name']} with token ${token}.`);
-    activity.livesMs = Math.max(activity.livesMs, Number(holder?.['expires_in_ms']));
+  const { name, holders, queue, waiters } = lock;
+  for (const { fencing_token: token, mode, permits, expires_in_ms: leftMs } of holders) {
+    if (!history.holds.has(keyOf(token, name))) continue;
+    const part = permits === undefined ? '' : `${counted(permits, 'permit')} of `;
+    const role = mode === 'shared' ? ' as a reader' : '';
+    activity.says.push(`it holds ${part}${name}${role} with token ${token}.`);
+    activity.livesMs = Math.max(activity.livesMs, leftMs);
   }
-  for (const { place, position, until } of lock['queue'] as readonly Json[]) {
-    if (!history.waits.has(Number(place))) continue;
-    const rank = `number ${position} of ${lock['waiters']}`;
-    activity.says.push(`it waits for ${lock['name']}, ${rank} in the queue.`);
-    activity.livesMs = Math.max(activity.livesMs, Number(until) - now);
+  for (const { place, position, until } of queue) {
+    if (!history.waits.has(keyOf(place, name))) continue;
+    activity.says.push(`it waits for ${name}, number ${position} of ${waiters} in the queue.`);
+    activity.livesMs = Math.max(activity.livesMs, until - now);
   }
 }
 
@@ -159,7 +171,7 @@ export function* sessionSteps(session: Uint8Array): ExplainSteps {
   const names = new Set([...history.holds.values(), ...history.waits.values()]);
   for (const name of [...names].slice(0, EXPLAIN_EVENTS_MAX)) {
     const reply = yield* answered(operationOf(Commands.Get, { name }));
-    const lock = lockJson(listAt(reply.fields, 0), reply.clusterTimeMs);
+    const lock = lockJson(listAt(reply.fields, 0), reply.clusterTimeMs) as LockFacts | null;
     if (lock !== null) inspectLock(lock, history, reply.clusterTimeMs, activity);
   }
   const cause = causeOf(history, activity, state !== 'session_gone');

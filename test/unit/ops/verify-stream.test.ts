@@ -3,18 +3,18 @@
 import t, { type Test } from 'tap';
 import { ErrorCode, HoldfastError } from '../../../src/client/errors.js';
 import { Findings } from '../../../src/ops/verify/finding.js';
+import type { ShownLock } from '../../../src/ops/verify/lock-model.js';
 import {
   checkStream,
   type LockPage,
   type StreamNode,
   type StreamPage,
 } from '../../../src/ops/verify/stream-check.js';
+import { StreamRule } from '../../../src/ops/verify/stream-event.js';
 import {
   BLOCK_REVISIONS,
   differingBlocks,
-  type ShownLock,
   StreamModel,
-  StreamRule,
 } from '../../../src/ops/verify/stream-model.js';
 import type { Json } from '../../../src/views/event-json.js';
 import { matchExactly } from '../../repo/match-exactly.js';

@@ -1,9 +1,11 @@
-/** The JSON Schemas of the responses about principals, roles, quotas and settings. */
+/** The JSON Schemas of the responses about principals, roles, quotas, policies and settings. */
 import { QUOTA_LIMITS, QUOTA_SCOPES } from '../../../core/locks/access/records.js';
+import { Commands } from '../../../schema/commands.js';
 import { SettingNumber } from '../../../schema/settings.js';
 import { GRANTABLE_VERBS } from '../../../schema/verbs.js';
 import {
   COUNT,
+  FENCING,
   FLAG,
   nullable,
   object,
@@ -30,6 +32,10 @@ const EXPIRY = { ...nullable(COUNT), description: 'wall clock, ms since 1970' };
 const TOKENS = list(object({ token_id: TEXT, expires_at: EXPIRY }));
 const PRINCIPAL = { principal: TEXT, number: COUNT, tenant: nullable(TEXT), roles: list(TEXT) };
 
+const POLICY_LIMITS = Commands.PolicySet.fields.flatMap(({ name, type }) => {
+  return type === 'uint' ? name : [];
+});
+
 export const NEW_TOKEN: Properties = {
   token: { ...TEXT, description: 'the secret; it cannot be shown again' },
   token_id: TEXT,
@@ -53,6 +59,16 @@ export const ACCESS_SCHEMAS: Properties = {
     scope: { enum: Object.keys(QUOTA_SCOPES) },
     subject: TEXT,
     ...each(QUOTA_LIMITS, nullable(COUNT)),
+  }),
+  Policies: object({
+    policies: list(
+      object({
+        prefix: TEXT,
+        revision: COUNT,
+        ...each(POLICY_LIMITS, nullable(COUNT)),
+        fencing: nullable(FENCING),
+      }),
+    ),
   }),
   Settings: object({
     settings: object({

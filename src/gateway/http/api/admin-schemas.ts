@@ -10,6 +10,7 @@ import {
   type Schema,
   TEXT,
   TIME,
+  withTerms,
 } from './json-schema.js';
 
 const MEMBER = object({
@@ -84,20 +85,15 @@ export const LISTED_SESSION = object(
   ['metadata_base64'],
 );
 
-export const LISTED_WAIT = object(
-  {
-    name: TEXT,
-    place: PLACE,
-    since: TIME,
-    waited_ms: COUNT,
-    until: TIME,
-    session_id: nullable(ID),
-    principal: COUNT,
-    metadata: METADATA,
-    metadata_base64: TEXT,
-  },
-  ['metadata_base64'],
-);
+export const LISTED_WAIT = withTerms({
+  name: TEXT,
+  place: PLACE,
+  since: TIME,
+  waited_ms: COUNT,
+  until: TIME,
+  session_id: nullable(ID),
+  principal: COUNT,
+});
 
 const CALLER = {
   node: COUNT,

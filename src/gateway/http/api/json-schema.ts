@@ -1,5 +1,6 @@
 /** Building blocks for JSON Schemas, and the schemas that are derived from commands. */
 import type { CommandRow, FieldRow } from '../../../schema/define.js';
+import { MODE_NAMES } from '../../../schema/terms.js';
 import { echoedBy, mayBeReplay, type Route } from './route.js';
 
 /** A JSON Schema (2020-12). */
@@ -18,6 +19,28 @@ export const PLACE: Schema = {
   description: 'queue ticket: the revision at which it was queued; smaller is earlier, not a rank',
 };
 export const METADATA: Schema = { type: ['string', 'null'] };
+
+export const MODE: Schema = { enum: MODE_NAMES };
+export const FENCING: Schema = { enum: ['required', 'best-effort'] };
+
+/** The terms of a lease or wait besides its mode. Each is absent where it does not apply. */
+export const TERMS: Properties = {
+  permits: COUNT,
+  capacity: COUNT,
+  set_size: { ...COUNT, description: 'the number of names in its set' },
+  owner: TEXT,
+  lock_delay_ms: COUNT,
+  hold_ms_max: COUNT,
+  hold_ms_min: COUNT,
+  ask_yield: FLAG,
+  best_effort: FLAG,
+};
+
+/** A holder or waiter: `properties`, its metadata and its terms. */
+export function withTerms(properties: Properties): ObjectSchema {
+  const own = { metadata: METADATA, metadata_base64: TEXT, mode: MODE, ...TERMS };
+  return object({ ...properties, ...own }, ['metadata_base64', ...Object.keys(TERMS)]);
+}
 
 /** An object whose properties are all required, except those in `optional`. */
 export function object(properties: Properties, optional: readonly string[] = []): ObjectSchema {
@@ -67,6 +90,8 @@ export function flatSchema(route: Route, command: CommandRow, more: Properties =
     ...(route.isNamed && { request_id: TEXT }),
     ...more,
   };
-  const encoded = Object.keys(properties).filter((name) => name.endsWith('_base64'));
-  return object(properties, isReplayed ? [...encoded, 'expires_in_ms'] : encoded);
+  const optional = Object.keys(properties).filter((name) =>
+    /_base64$|^(permits|capacity)$/.test(name),
+  );
+  return object(properties, isReplayed ? [...optional, 'expires_in_ms'] : optional);
 }

@@ -1,6 +1,7 @@
 /** The JSON Schemas of all responses. A test validates every response of a node against them. */
 import { Commands } from '../../../schema/commands.js';
-import { ERROR_ROWS, ErrorCode, errorRow } from '../../../schema/errors.js';
+import { ERROR_ROWS } from '../../../schema/errors.js';
+import { HOLDER as HOLDER_FIELDS } from '../../../schema/fields.js';
 import { ACCESS_SCHEMAS, NEW_TOKEN } from './access-schemas.js';
 import {
   inventoryPage,
@@ -14,10 +15,12 @@ import {
 import { HEALTH, TRAFFIC } from './health-schemas.js';
 import {
   COUNT,
+  FENCING,
   FLAG,
   flatSchema,
   ID,
   listOf,
+  MODE,
   nullable,
   object,
   PLACE,
@@ -35,8 +38,11 @@ import {
   EXPLANATION,
   FOUND_LOCK,
   HOLDER,
+  HOLDERS,
   ROW,
   RULE,
+  SESSION_LEASES,
+  USE_NAMES,
   WAITER,
 } from './lock-schemas.js';
 import { ROUTES } from './routes.js';
@@ -48,7 +54,7 @@ const READ_POINT = {
   age_ms: COUNT,
 };
 
-const GRANT = propertiesOf(Commands.Acquire.replyFields);
+const GRANT = { ...propertiesOf(Commands.Acquire.replyFields), fencing: FENCING };
 const FORCED = propertiesOf(Commands.ForceRelease.replyFields);
 
 const ERROR = object({
@@ -61,9 +67,16 @@ const ERROR = object({
       outcome: { enum: ['none', 'applied', 'unknown'] },
       field: TEXT,
       retry_after_ms: COUNT,
-      holder: nullable(
-        object(propertiesOf(errorRow(ErrorCode.LockBusy).detail), ['metadata_base64']),
-      ),
+      holder: nullable(object(propertiesOf(HOLDER_FIELDS), ['metadata_base64'])),
+      name: { ...TEXT, description: 'LOCK_BUSY of an acquire: the lock that is busy' },
+      name_index: { ...COUNT, description: 'LOCK_BUSY of a set: that lock’s position, from 0' },
+      unavailable_until: { ...TIME, description: 'LOCK_BUSY: the end of a delay or grace period' },
+      capacity: { ...COUNT, description: 'MODE_MISMATCH: the lock’s; 0 when it is no semaphore' },
+      cycle: {
+        ...listOf(object({ owner: nullable(TEXT), name: nullable(TEXT) })),
+        description: 'DEADLOCK: each owner and the lock it waits for; null for another principal’s',
+      },
+      cycle_length: COUNT,
       leader: nullable(object({ node_id: COUNT, address: TEXT })),
       cause: TEXT,
       ended_revision: COUNT,
@@ -81,16 +94,17 @@ const ERROR = object({
 const STRUCTURED: Properties = {
   Holder: HOLDER,
   Waiter: WAITER,
-  LockRow: object(ROW),
+  LockRow: object(ROW, USE_NAMES),
   Lock: object(
     {
       ...ROW,
+      holders: HOLDERS,
       queue: { type: 'array', items: ref('Waiter') },
       disabled: nullable(ref('Rule')),
       grace_ms_left: { ...COUNT, description: 'after a restore: nothing is granted for this long' },
       ...READ_POINT,
     },
-    ['age_ms', 'grace_ms_left'],
+    ['age_ms', 'grace_ms_left', ...USE_NAMES],
   ),
   Rule: RULE,
   LockPage: object(
@@ -128,6 +142,7 @@ const STRUCTURED: Properties = {
     { request_id: TEXT, cancelled: FLAG, code: TEXT, ...GRANT, cluster_time: TIME },
     Object.keys(GRANT),
   ),
+  SessionLeases: object({ session_id: ID, ...SESSION_LEASES, cluster_time: TIME }),
   Election: ELECTION,
   Event: EVENT,
   Explanation: EXPLANATION,
@@ -170,7 +185,14 @@ const STRUCTURED: Properties = {
 const REFINEMENTS: Readonly<Record<string, Properties>> = {
   NewToken: NEW_TOKEN,
   Check: { verdict: { enum: ['current', 'stale'] } },
+  Conversion: { mode: MODE },
+  TakeOver: SESSION_LEASES,
   Grant: {
+    mode: MODE,
+    names: listOf(TEXT),
+    permits: COUNT,
+    capacity: COUNT,
+    fencing: FENCING,
     held: {
       ...nullable(FLAG),
       description: 'false: a replay whose lease has ended; null: the check failed',

@@ -3,65 +3,91 @@ import { EVENT_ROWS } from '../../../schema/events.js';
 import { EXPLAIN_CAUSES } from '../../../views/explain/lock.js';
 import {
   COUNT,
+  FENCING,
   FLAG,
   ID,
   listOf,
   METADATA,
+  MODE,
   nullable,
   object,
   PLACE,
   propertiesOf,
   ref,
+  TERMS,
   TEXT,
   TIME,
+  withTerms,
 } from './json-schema.js';
 
-export const HOLDER = object(
-  {
-    fencing_token: COUNT,
-    since: TIME,
-    expires_at: TIME,
-    expires_in_ms: COUNT,
-    last_renewed: TIME,
-    principal: COUNT,
-    in_session: FLAG,
-    metadata: METADATA,
-    metadata_base64: TEXT,
-  },
-  ['metadata_base64'],
-);
+export const HOLDER = withTerms({
+  fencing_token: COUNT,
+  since: TIME,
+  expires_at: TIME,
+  expires_in_ms: COUNT,
+  last_renewed: TIME,
+  principal: COUNT,
+  in_session: FLAG,
+});
 
-export const WAITER = object(
-  {
-    position: { ...COUNT, description: '1 is granted next' },
-    place: PLACE,
-    since: TIME,
-    until: TIME,
-    principal: COUNT,
-    metadata: METADATA,
-    metadata_base64: TEXT,
+export const WAITER = withTerms({
+  position: { ...COUNT, description: '1 is granted next' },
+  place: PLACE,
+  since: TIME,
+  until: TIME,
+  principal: COUNT,
+});
+
+/** What a page of a session's leases, and the answer of a take-over, have. */
+export const SESSION_LEASES = {
+  leases: listOf(
+    withTerms({ lease_id: ID, names: listOf(TEXT), ttl_ms: COUNT, ...HOLDER.properties }),
+  ),
+  next_token: {
+    ...nullable(COUNT),
+    description: 'unless null, after_token of the remaining leases',
   },
-  ['metadata_base64'],
-);
+};
+
+/** The members of a lock that are absent where they do not apply. */
+const USE = {
+  capacity: COUNT,
+  permits_taken: { ...COUNT, description: 'by holders and delays' },
+  unavailable_until: { ...TIME, description: 'the cluster time at which its oldest delay ends' },
+  delay: { enum: ['lock_delay', 'hold_ms_min'] },
+  yield_requested: FLAG,
+};
+export const USE_NAMES = Object.keys(USE);
 
 export const ROW = {
   name: TEXT,
   last_revision: { ...COUNT, type: ['integer', 'null'] },
-  holder: nullable(ref('Holder')),
+  holder: { ...nullable(ref('Holder')), description: 'the oldest holder' },
   waiters: COUNT,
-  fencing: { enum: ['required', 'best-effort'] },
+  fencing: FENCING,
+  mode: { ...nullable(MODE), description: 'null without a holder, delay or capacity' },
+  holder_count: COUNT,
+  ...USE,
 };
+
+export const HOLDERS = { ...listOf(ref('Holder')), description: 'the oldest 100, oldest first' };
 
 const OWNER = {
   session_id: { ...nullable(ID), description: 'null without a session or the verb inventory' },
   principal_name: { ...nullable(TEXT), description: 'null without a name or the verb audit' },
 };
 
-export const FOUND_LOCK = object({
-  ...ROW,
-  holder: nullable(object({ ...HOLDER.properties, ...OWNER }, ['metadata_base64'])),
-  queue: listOf(object({ ...WAITER.properties, ...OWNER }, ['metadata_base64'])),
-});
+const FOUND_HOLDER = withTerms({ ...HOLDER.properties, ...OWNER });
+
+export const FOUND_LOCK = object(
+  {
+    ...ROW,
+    holder: nullable(FOUND_HOLDER),
+    holders: { ...listOf(FOUND_HOLDER), description: 'only the oldest, unless a name was given' },
+    queue: listOf(withTerms({ ...WAITER.properties, ...OWNER })),
+  },
+  USE_NAMES,
+);
 
 export const RULE = object({
   name: TEXT,
@@ -73,7 +99,13 @@ export const RULE = object({
   reason: { type: ['string', 'null'] },
 });
 
-const EVENT_DETAILS = propertiesOf(EVENT_ROWS.flatMap(({ place }) => place ?? []));
+const EVENT_DETAILS = {
+  ...propertiesOf(EVENT_ROWS.flatMap(({ place }) => place ?? [])),
+  mode: { ...MODE, description: 'absent for a plain exclusive lease or wait' },
+  ...TERMS,
+  previous_token: { ...COUNT, description: 'the token that an upgrade or a take-over replaces' },
+  unavailable_until: { ...TIME, description: 'the cluster time at which the lease’s delay ends' },
+};
 
 export const EVENT = object(
   {
@@ -120,13 +152,17 @@ export const AUDIT_EVENT = object(
   ],
 );
 
-export const EXPLANATION = object({
+const EXPLAINED = {
   name: nullable(TEXT),
   cause: { enum: Object.keys(EXPLAIN_CAUSES) },
   says: { type: 'array', items: TEXT },
   frees: nullable(TEXT),
   fencing: ROW.fencing,
   holder: ROW.holder,
+  holders: HOLDERS,
+  mode: ROW.mode,
+  holder_count: COUNT,
+  ...USE,
   waiters: COUNT,
   queue: { type: 'array', items: ref('Waiter') },
   events: { type: 'array', items: ref('Event') },
@@ -163,7 +199,9 @@ export const EXPLANATION = object({
   revision: COUNT,
   applied_index: COUNT,
   cluster_time: TIME,
-});
+};
+
+export const EXPLANATION = object(EXPLAINED, USE_NAMES);
 
 export const ELECTION = object(
   {

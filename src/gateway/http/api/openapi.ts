@@ -10,6 +10,7 @@ const SCHEMA_OF: { readonly [type in Parameter['type']]: Schema } = {
   count: { type: 'integer', minimum: 0 },
   flag: { type: 'boolean' },
   id: { type: 'string', pattern: '^[0-9a-f]{32}$' },
+  names: { type: 'array', items: { type: 'string' } },
 };
 
 const SECURITY_SCHEMES = {
@@ -72,8 +73,9 @@ function parametersOf(route: Route): Schema[] {
 
 function bodyOf(route: Route): Schema {
   const properties: { [name: string]: Schema } = {};
-  for (const { name, type, meaning } of route.body) {
-    properties[name] = { ...SCHEMA_OF[type], description: meaning };
+  for (const { name, type, meaning, field } of route.body) {
+    const words = field?.words ? { enum: field.words } : null;
+    properties[name] = { ...SCHEMA_OF[type], ...words, description: meaning };
   }
   const required = route.body.filter((field) => field.isNeeded).map((field) => field.name);
   return json({ type: 'object', properties, required, additionalProperties: false });

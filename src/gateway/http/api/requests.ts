@@ -3,10 +3,14 @@
  * unknown names; the node checks ranges.
  */
 
+import { NAME_BYTES_MAX } from '../../../limits.js';
+import { Commands } from '../../../schema/commands.js';
+import { MODE_NAMES, Mode } from '../../../schema/terms.js';
+import type { Json } from '../../../views/event-json.js';
 import { defaultRangeNote } from '../../../views/range-message.js';
 import { operationOf } from '../../../wire/client/encode.js';
 import { INVENTORY_KINDS, isInventoryKind } from '../../../wire/client/inventory.js';
-import { LONE_SURROGATE } from '../../../wire/msgpack/utf8.js';
+import { isPrintable, LONE_SURROGATE } from '../../../wire/msgpack/utf8.js';
 import type { PackValue } from '../../../wire/msgpack/writer.js';
 import { bytesOfHex } from './responses.js';
 import type { Parameter, Route } from './route.js';
@@ -22,6 +26,7 @@ export class BadParameter {
   ) {}
 }
 
+const UTF8 = new TextEncoder();
 const DIGITS = /^\d{1,16}$/;
 
 /** Reads the body's members. Absent and null are the same. */
@@ -36,7 +41,7 @@ export function readBody(body: unknown, parameters: readonly Parameter[]): Value
     if (value === null) continue;
     const read = readJson(parameter, value);
     if (read instanceof BadParameter) return read;
-    values.set(name, read);
+    if (read !== null) values.set(name, read);
   }
   return missing(values, parameters) ?? values;
 }
@@ -75,9 +80,39 @@ function shownJson(value: unknown): string {
   return typeof value === 'object' ? 'an object or array' : String(value);
 }
 
+function readWord(name: string, words: readonly string[], value: unknown): number | BadParameter {
+  const at = typeof value === 'string' ? words.indexOf(value) : -1;
+  if (at >= 0) return at;
+  const allowed = words.map((word) => `"${word}"`).join(', ');
+  return new BadParameter(name, `give one of ${allowed}, not ${shownJson(value)}`);
+}
+
+/** An empty array is the same as none, so that a caller need not treat a set of one apart. */
+function readNames({ name, field }: Parameter, value: unknown): string[] | null | BadParameter {
+  if (!Array.isArray(value) || !value.every((each) => typeof each === 'string')) {
+    return new BadParameter(name, 'give an array of strings');
+  }
+  if (field !== undefined && value.length > field.max) {
+    return new BadParameter(name, `has ${value.length} names; give at most ${field.max}`);
+  }
+  const at = value.findIndex((each) => !isName(each));
+  if (at < 0) return value.length === 0 ? null : value;
+  const rule = `1 to ${NAME_BYTES_MAX} bytes of UTF-8 without control characters`;
+  return new BadParameter(name, `the name at index ${at} must have ${rule}`);
+}
+
+function isName(text: string): boolean {
+  const bytes = UTF8.encode(text);
+  if (bytes.length === 0 || bytes.length > NAME_BYTES_MAX) return false;
+  return isPrintable(bytes, 0, bytes.length) && !LONE_SURROGATE.test(text);
+}
+
 function readJson(parameter: Parameter, value: unknown): PackValue | BadParameter {
-  const { name, type } = parameter;
+  const { name, type, field } = parameter;
+  if (field?.words) return readWord(name, field.words, value);
   switch (type) {
+    case 'names':
+      return readNames(parameter, value);
     case 'count':
       if (typeof value === 'number' && Number.isSafeInteger(value) && value >= 0) return value;
       return new BadParameter(name, `${wholeNumber(name)}, not ${shownJson(value)}`);
@@ -126,8 +161,6 @@ export interface Names {
   readonly trace: Uint8Array | null;
 }
 
-const UTF8 = new TextEncoder();
-
 /** The operation of a route that runs one command. `fields` holds those that the gateway gives. */
 export function routeOperation(
   route: Route,
@@ -144,7 +177,21 @@ export function routeOperation(
     if (field === undefined || value === undefined) continue;
     fields[field.key] = field.type === 'bytes' ? UTF8.encode(String(value)) : value;
   }
+  // Whoever asks for a maximum hold knows that the lease ends then.
+  if (command === Commands.Acquire && values.has('hold_ms_max')) fields['acceptsHoldMax'] ??= true;
   if (isInventoryKind(id)) fields['kind'] = INVENTORY_KINDS[id];
   const { key: request, session, trace } = names;
   return operationOf(command, fields, { request, session, trace });
+}
+
+/** What the answer about a lease repeats from the request, because the reply does not have it. */
+export function askedTerms({ command }: Route, subject: string, values: Values): Json | undefined {
+  if (command === Commands.Upgrade) return { mode: 'exclusive' };
+  if (command === Commands.Downgrade) return { mode: 'shared' };
+  if (command !== Commands.Acquire) return undefined;
+  const mode = Number(values.get('mode') ?? Mode.Exclusive);
+  const names = [subject, ...((values.get('more_names') ?? []) as string[])];
+  const terms = { mode: MODE_NAMES[mode], names };
+  if (mode !== Mode.Semaphore) return terms;
+  return { ...terms, permits: values.get('permits') ?? 1, capacity: values.get('capacity') };
 }

@@ -2,13 +2,12 @@
 
 import { Commands } from '../../../schema/commands.js';
 import type { CommandRow, FieldRow } from '../../../schema/define.js';
-import { ErrorCode, errorRow } from '../../../schema/errors.js';
-import { HOLDER } from '../../../schema/fields.js';
+import { ErrorCode } from '../../../schema/errors.js';
 import { auditPageOf } from '../../../views/audit-json.js';
-import { codeName, type Json, leaseEndName } from '../../../views/event-json.js';
+import { codeName, type Json } from '../../../views/event-json.js';
 import { explanationOf } from '../../../views/explain/lock.js';
 import { fieldsJson } from '../../../views/fields-json.js';
-import { inventoryPageOf } from '../../../views/inventory-json.js';
+import { inventoryPageOf, sessionLeasesOf } from '../../../views/inventory-json.js';
 import {
   countAt,
   listAt,
@@ -32,7 +31,7 @@ export interface Asked {
   readonly nodeId: number;
   readonly key: string;
   /** Members of a flat response that come from the gateway. */
-  readonly more?: Json;
+  readonly more?: Json | undefined;
 }
 
 /** Decodes 32 hexadecimal digits. Returns null for any other text. */
@@ -50,6 +49,8 @@ function digitAt(text: string, at: number): number {
   return (code & 0xf) + (code > 0x39 ? 9 : 0);
 }
 
+const BEST_EFFORT_AT = Commands.Acquire.replyFields.findIndex(({ name }) => name === 'best_effort');
+
 /** Flat reply fields as JSON. A replay has no `expires_in_ms`, because its cluster time is old. */
 function flatJson(
   fields: readonly FieldRow[],
@@ -61,6 +62,9 @@ function flatJson(
   if ('ttl_ms' in json && !reply.isReplay) {
     const nowMs = Math.max(0, reply.clusterTimeMs);
     json['expires_in_ms'] = Math.max(0, Number(json['expires_at']) - nowMs);
+  }
+  if (fields === Commands.Acquire.replyFields) {
+    json['fencing'] = values[from + BEST_EFFORT_AT] === 1 ? 'best-effort' : 'required';
   }
   // Empty metadata is shown as null, as in a get.
   if (json['metadata'] === '') json['metadata'] = null;
@@ -99,8 +103,7 @@ function lockOf(reply: Reply, asked: Asked): Json {
   const lock = lockJson(Array.isArray(row) ? row : null, reply.clusterTimeMs);
   const disabled = ruleJson(reply.fields[4]);
   if (lock === null) {
-    const free = { last_revision: null, holder: null, waiters: 0, fencing: 'required', queue: [] };
-    return { name: asked.subject, ...free, disabled, ...point };
+    return { ...lockJson([asked.subject], 0), last_revision: null, disabled, ...point };
   }
   return { ...lock, disabled, ...point };
 }
@@ -152,9 +155,11 @@ function lookupOf(reply: Reply, asked: Asked): Json {
   const named = { ...head, code: codeName(code) };
   if (code === ErrorCode.Queued) return { ...named, place: countAt(stored, 3) };
   if (code !== ErrorCode.Ok) return named;
-  const command = STORED_COMMANDS.find(
-    ({ replyFields }) => replyFields.length === stored.length - 3,
-  );
+  const count = stored.length - 3;
+  const command = STORED_COMMANDS.find(({ replyFields }) => {
+    const needed = replyFields.filter(({ isNeeded }) => isNeeded);
+    return count === replyFields.length || count === needed.length;
+  });
   return command ? { ...named, ...flatJson(command.replyFields, reply, stored, 3) } : named;
 }
 
@@ -171,6 +176,15 @@ function cancellationOf(reply: Reply, asked: Asked): Json {
   };
 }
 
+function leasePageOf(reply: Reply, asked: Asked): Json {
+  return {
+    session_id: asked.subject,
+    leases: sessionLeasesOf(reply),
+    next_token: reply.fields[1] ?? null,
+    cluster_time: reply.clusterTimeMs,
+  };
+}
+
 /** The routes whose response is more than the flat fields of the reply. */
 const STRUCTURED: Readonly<Record<string, (reply: Reply, asked: Asked) => Json>> = {
   get: lockOf,
@@ -178,6 +192,7 @@ const STRUCTURED: Readonly<Record<string, (reply: Reply, asked: Asked) => Json>>
   search: searchPageOf,
   lookup: lookupOf,
   cancel: cancellationOf,
+  'session-leases': leasePageOf,
   election: electionOf,
   audit: auditPageOf,
   explain: (reply, asked) => explanationOf(reply, asked.subject),
@@ -193,24 +208,4 @@ export function answerOf(route: Route, reply: Reply, asked: Asked): Json {
   if (command === undefined) throw new Error(`http: no answer for route ${id}`);
   if (command.replyFields[0]?.type === 'map') return reply.fields[0] as Json;
   return flatAnswer(route, command, reply, asked);
-}
-
-/** The members of an error besides code, message, retryable and outcome. */
-export function detailOf(reply: Reply): Json {
-  const { retryAfterMs, clusterTimeMs } = reply;
-  return {
-    ...(retryAfterMs >= 0 && { retry_after_ms: retryAfterMs }),
-    ...(clusterTimeMs >= 0 && { cluster_time: clusterTimeMs }),
-    ...errorFieldsOf(reply),
-  };
-}
-
-function errorFieldsOf({ code, fields }: Reply): Json {
-  if (code === ErrorCode.Conflict && fields.length === 0) return {};
-  const { detail } = errorRow(code);
-  const json = fieldsJson(detail, fields);
-  const first = countAt(fields, 0);
-  if (detail === HOLDER) return { holder: first === 0 ? null : json };
-  if (code === ErrorCode.NotLeader) return { leader: first === 0 ? null : json };
-  return code === ErrorCode.StaleLease ? { ...json, cause: leaseEndName(first) } : json;
 }

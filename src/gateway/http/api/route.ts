@@ -3,7 +3,7 @@ import type { CommandRow, FieldRow, HttpBinding } from '../../../schema/define.j
 import type { Verb } from '../../../schema/verbs.js';
 
 /** In a body a parameter has its JSON type. In a query or a path it is text. */
-export type ParameterType = 'text' | 'count' | 'flag' | 'id';
+export type ParameterType = 'text' | 'count' | 'flag' | 'id' | 'names';
 
 export interface Parameter {
   readonly name: string;
@@ -24,9 +24,11 @@ export interface Route extends Omit<HttpBinding, 'answer'> {
   readonly verb: Verb | null;
   /** The command that a request becomes, if it becomes exactly one. */
   readonly command?: CommandRow;
+  /** True when that command has the session's secret as a field, and needs no attachment. */
+  readonly carriesSecret?: boolean;
   /** True when the operation has a request id: Idempotency-Key, request_id, or a random one. */
   readonly isNamed: boolean;
-  /** Where the request may give a session id. The secret comes in a header. */
+  /** Where the request may give a session id whose secret comes in a header. */
   readonly session: 'none' | 'optional' | 'path';
   readonly query: readonly Parameter[];
   readonly body: readonly Parameter[];
@@ -50,6 +52,7 @@ const PARAMETER_TYPES: Partial<Record<FieldRow['type'], ParameterType>> = {
   uint: 'count',
   bool: 'flag',
   id: 'id',
+  names: 'names',
 };
 
 export function optionalParameter(name: string, type: ParameterType, meaning: string): Parameter {
@@ -69,8 +72,18 @@ export function pathParameter(path: string): string {
 }
 
 export function parameterOf(field: FieldRow): Parameter {
-  const { name, json, type, isNeeded, meaning } = field;
-  return { name: json ?? name, type: PARAMETER_TYPES[type] ?? 'text', isNeeded, meaning, field };
+  const { name, json, isNeeded, words } = field;
+  const type = words === null ? (PARAMETER_TYPES[field.type] ?? 'text') : 'text';
+  // The meaning of such a field has a number before each word.
+  const meaning = words === null ? field.meaning : field.meaning.replace(/\d+ (\w+)/g, '"$1"');
+  return { name: json ?? name, type, isNeeded, meaning, field };
+}
+
+function sessionPlace(command: CommandRow, takesSession: boolean): Route['session'] {
+  const secret = command.fields.find(({ name }) => name === 'secret');
+  if (secret !== undefined) return secret.json === null ? 'path' : 'none';
+  if (command.session === 'needed') return 'path';
+  return takesSession ? 'optional' : 'none';
 }
 
 /** The parameters for the fields that HTTP offers and that are not in `path`. */
@@ -100,8 +113,9 @@ export function commandRoute(
     meaning: command.meaning,
     verb: command.verb,
     command,
+    carriesSecret: command.fields.some(({ name }) => name === 'secret'),
     isNamed,
-    session: command.session === 'needed' ? 'path' : takesSession ? 'optional' : 'none',
+    session: sessionPlace(command, takesSession),
     query: binding.method === 'GET' ? parameters : [],
     body: binding.method === 'POST' ? parameters : [],
   };

@@ -76,6 +76,9 @@ const EXPLANATIONS = ['session', 'request', 'lease'].map((subject) =>
   ),
 );
 
+/** An election has one leader, of one lock. */
+const NOT_IN_ELECTIONS = ['expected_revision', 'mode', 'permits', 'capacity', 'more_names'];
+
 /** An election is a lock whose metadata is the leader's value. */
 function election(id: string, command: CommandRow, meaning: string): Route {
   const path = `/v1/elections/{name}/${id}`;
@@ -86,7 +89,7 @@ function election(id: string, command: CommandRow, meaning: string): Route {
     meaning: 'shown to observers; at most 1024 bytes',
   };
   const parameters = parametersOf(command, path)
-    .filter(({ name }) => name !== 'expected_revision')
+    .filter(({ name }) => !NOT_IN_ELECTIONS.includes(name))
     .map((parameter) => (parameter.name === 'metadata' ? { ...parameter, ...value } : parameter));
   return { ...commandRoute(command, { ...binding, path }, parameters), id, meaning };
 }

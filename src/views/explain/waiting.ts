@@ -1,0 +1,59 @@
+/** The sentences of an explanation about a lock's queue, and about what a waiter waits for. */
+import { freePermits, type LockFacts, type WaiterFacts } from './lock-facts.js';
+import { counted, durationOf } from './words.js';
+
+/** True if the holders and delays leave room for the waiter. */
+function fits(lock: LockFacts, { mode, permits = 0 }: WaiterFacts): boolean {
+  if (mode === 'semaphore') return permits <= freePermits(lock);
+  if (lock.holder === null && lock.delay === undefined) return true;
+  return mode === 'shared' && lock.mode === 'shared';
+}
+
+/** True if the first waiter could have this lock, but not yet the rest of its set. */
+export function waitsForOtherLocks(lock: LockFacts): boolean {
+  const [first] = lock.queue;
+  return first?.set_size !== undefined && fits(lock, first);
+}
+
+/** `place`: the caller's queue ticket, or null if it asks about the lock. */
+export function queueSentences(
+  lock: LockFacts | null,
+  place: number | null,
+  now: number,
+): string[] {
+  const own = lock?.queue.find((waiter) => waiter.place === place);
+  // Too far back in the queue, or queued for another lock.
+  if (place !== null && own === undefined) {
+    return [`you queued with revision ${place}, and are not among those shown.`];
+  }
+  const waiter = own ?? lock?.queue[0];
+  if (lock === null || waiter === undefined) return [];
+  // A wait ends at its own deadline or its session's, and the session may be renewed.
+  const ends = `its wait expires in ${durationOf(waiter.until - now)} at the earliest`;
+  const rank = own
+    ? `you are number ${own.position} of ${lock.waiters} in the queue, since revision ${place}.`
+    : `${lock.waiters} waiting; the first queued with revision ${waiter.place}, and ${ends}.`;
+  const obstacle = obstacleOf(lock, waiter);
+  return [
+    rank,
+    ...(obstacle === null ? [] : [`${own ? 'your request' : 'the first waiter'} ${obstacle}.`]),
+    ...(lock.yield_requested ? ['a waiter has asked the holders to yield.'] : []),
+  ];
+}
+
+/** What keeps a waiter from its grant; null if that is only an exclusive holder or its rank. */
+function obstacleOf(lock: LockFacts, waiter: WaiterFacts): string | null {
+  const { mode, position, permits = 0, set_size: size } = waiter;
+  const writer = lock.queue.find((each) => each.position < position && each.mode === 'exclusive');
+  if (mode === 'shared' && writer !== undefined) {
+    return `is behind a writer, number ${writer.position} in the queue, and may not overtake it`;
+  }
+  if (!fits(lock, waiter)) {
+    const free = `the semaphore has ${freePermits(lock)} free`;
+    if (mode === 'semaphore') return `needs ${counted(permits, 'permit')}, and ${free}`;
+    if (lock.mode === 'shared') return 'is a writer, so it waits for the readers; new ones queue';
+    return size ? `needs a set of ${size} locks, which are granted together` : null;
+  }
+  if (position > 1) return 'would fit now, but the waiters ahead of it keep their places';
+  return size ? `could have this lock, but waits for the rest of its set of ${size} locks` : null;
+}
