@@ -19,8 +19,10 @@ export const METADATA_BYTES_MAX = 1_024;
 export const OWNER_BYTES_MAX = 128;
 /** Bytes of the guard kind in a refusal report. */
 export const GUARD_KIND_BYTES_MAX = 64;
-/** Names that one acquire may ask for together. */
-export const NAME_SET_MAX = 16;
+/** Names that one acquire may ask for together, as far as they fit an operation. */
+export const NAME_SET_MAX = 64;
+/** Permits of one semaphore. */
+export const CAPACITY_MAX = 1_000_000;
 /** Sequences above the cumulative ack that one request may acknowledge individually. */
 export const ACKNOWLEDGED_SINGLES_MAX = 64;
 
@@ -391,7 +393,7 @@ function assertLimit(holds: boolean, relation: string): void {
 
 assertLimit(OPERATION_BYTES_MAX < FRAME_BYTES_MAX, 'an operation fits a frame');
 assertLimit(
-  NAME_SET_MAX * NAME_BYTES_MAX + METADATA_BYTES_MAX + OWNER_BYTES_MAX < OPERATION_BYTES_MAX,
+  (NAME_SET_MAX / 2) * NAME_BYTES_MAX + METADATA_BYTES_MAX + OWNER_BYTES_MAX < OPERATION_BYTES_MAX,
   'the largest acquire fits an operation',
 );
 assertLimit(

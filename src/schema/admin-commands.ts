@@ -28,8 +28,8 @@ export const ADMIN_COMMANDS = {
     number: 42,
     verb: 'force',
     meaning:
-      'Ends the lease on a lock, whoever owns it, and grants the next waiter in the same entry. ' +
-      'CONFLICT if the lock has no holder or another one than the one named.',
+      'Ends the named lease of a lock, or else all its leases and delays, and grants the next ' +
+      'waiter in the same entry. A set ends whole. CONFLICT if there is nothing of the kind.',
     fields: [
       NAME,
       optional('lease', 'id', 'the lease to end, by its id', { json: 'lease_id' }),

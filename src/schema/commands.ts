@@ -18,10 +18,14 @@ import {
   snakeCase,
 } from './define.js';
 import { LOCK_COMMANDS } from './lock-commands.js';
+import { POLICY_COMMANDS, POLICY_QUERIES } from './policy-commands.js';
 import { QUERY_COMMANDS } from './query-commands.js';
 
-export type QueryCommands = typeof QUERY_COMMANDS & typeof ACCESS_QUERIES;
-export type LoggedCommands = typeof LOCK_COMMANDS & typeof ADMIN_COMMANDS & typeof ACCESS_COMMANDS;
+export type QueryCommands = typeof QUERY_COMMANDS & typeof ACCESS_QUERIES & typeof POLICY_QUERIES;
+export type LoggedCommands = typeof LOCK_COMMANDS &
+  typeof ADMIN_COMMANDS &
+  typeof ACCESS_COMMANDS &
+  typeof POLICY_COMMANDS;
 type Declarations = QueryCommands & LoggedCommands;
 
 const DECLARATIONS: Declarations = {
@@ -30,6 +34,8 @@ const DECLARATIONS: Declarations = {
   ...LOCK_COMMANDS,
   ...ADMIN_COMMANDS,
   ...ACCESS_COMMANDS,
+  ...POLICY_QUERIES,
+  ...POLICY_COMMANDS,
 };
 
 function complete(declared: CommandDeclaration, key: string): CommandRow {

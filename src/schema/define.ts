@@ -21,6 +21,7 @@ export type FieldType =
   | 'request'
   | 'acknowledged'
   | 'array'
+  | 'names'
   | 'map'
   | 'reply';
 

@@ -1,6 +1,7 @@
 /** All error codes. Their numbers, names and detail fields are on the wire for ever. */
-import { type FieldRow, needed, numbersOf, snakeCase } from './define.js';
+import { type FieldRow, needed, numbersOf, optional, snakeCase } from './define.js';
 import { HOLDER, revisionField } from './fields.js';
+import { FEATURE_LEVEL_PRIMITIVES } from './terms.js';
 
 /** The lowest number that is an error. */
 export const ERROR_CODE_MIN = 10;
@@ -43,7 +44,13 @@ const MACHINE_ERRORS = {
     'none',
     409,
     'The lock is held or has waiters, and the request would not wait.',
-    HOLDER,
+    [
+      ...HOLDER,
+      optional('name_index', 'uint', 'the position of that lock in a set; default: 0', {
+        level: FEATURE_LEVEL_PRIMITIVES,
+        from: 'cause',
+      }),
+    ],
   ),
   WaitTimeout: error(11, 'retry', 'none', 408, 'The lock was not granted within wait_ms.'),
   Cancelled: error(
@@ -59,6 +66,14 @@ const MACHINE_ERRORS = {
     'none',
     409,
     'Waiting would close a cycle of owners. Release a lock first.',
+    [
+      needed('cycle', 'text', 'a line of owner, tab and awaited lock for each step', {
+        from: 'blob',
+      }),
+      needed('cycle_length', 'uint', 'the number of steps, which may exceed the lines', {
+        from: 'ttlMs',
+      }),
+    ],
   ),
   Disabled: error(
     14,
@@ -74,6 +89,7 @@ const MACHINE_ERRORS = {
     'none',
     409,
     'The lock is in use with another mode or capacity.',
+    [needed('capacity', 'uint', 'its capacity; 0 when it is no semaphore', { from: 'ttlMs' })],
   ),
   SessionExpired: error(
     16,

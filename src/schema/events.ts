@@ -1,5 +1,5 @@
 /** All events, as watches and the audit stream show them. The numbers are on the wire for ever. */
-import { type FieldRow, needed, numbersOf, snakeCase } from './define.js';
+import { type FieldRow, needed, numbersOf, optional, snakeCase } from './define.js';
 
 /** How a lease ended. Unknown: it never existed, or ended too long ago. */
 export const LeaseEnd = {
@@ -12,6 +12,7 @@ export const LeaseEnd = {
   TakenOver: 6,
   /** The state was restored from a time when the lease was held. */
   Restored: 7,
+  MaxHold: 8,
 } as const;
 export type LeaseEnd = (typeof LeaseEnd)[keyof typeof LeaseEnd];
 
@@ -31,8 +32,12 @@ export interface EventDeclaration {
 const IS_PREFIX = needed('is_prefix', 'bool', 'true when the name is a prefix');
 
 const EVENTS = {
-  Granted: { number: 1, meaning: 'A lease was granted.' },
-  Ended: { number: 2, meaning: 'A lease ended.', causes: LeaseEnd },
+  Granted: { number: 1, meaning: 'A lease was granted, upgraded or taken over.' },
+  Ended: {
+    number: 2,
+    meaning: 'A lease ended, and the lock has no other holder.',
+    causes: LeaseEnd,
+  },
   Queued: { number: 3, meaning: 'An acquire joined the queue.' },
   Left: { number: 4, meaning: 'A waiter left the queue without a grant.' },
   Disabled: { number: 5, meaning: 'A name or a prefix was disabled.', place: IS_PREFIX },
@@ -51,7 +56,7 @@ const EVENTS = {
     place: needed('node_id', 'uint', 'the node that was added, promoted or removed'),
   },
   Access: { number: 11, meaning: 'A principal, token or role, or authentication, was changed.' },
-  Settings: { number: 12, meaning: 'A setting or a quota was changed.' },
+  Settings: { number: 12, meaning: 'A setting, quota or policy was changed.' },
   Read: { number: 13, meaning: 'A principal made a privileged read.' },
   Restored: { number: 16, meaning: 'The state was restored, and the revision was bumped.' },
   Grace: {
@@ -59,6 +64,18 @@ const EVENTS = {
     meaning: 'An operator shortened the grace period of a restore.',
     place: needed('grace_ms_left', 'uint', 'what was left of it afterwards'),
   },
+  ShareEnded: {
+    number: 18,
+    meaning: 'A lease ended, and others still hold the lock.',
+    causes: LeaseEnd,
+  },
+  Downgraded: { number: 19, meaning: 'An exclusive lease became shared.' },
+  DelayEnded: {
+    number: 20,
+    meaning: 'The lock delay or minimum hold of an ended lease is over.',
+    causes: LeaseEnd,
+  },
+  YieldRequested: { number: 21, meaning: 'A waiter asks the holders to give way.' },
 } as const satisfies Record<string, EventDeclaration>;
 
 export const EventKind = numbersOf(EVENTS);
@@ -79,4 +96,5 @@ export const EVENT_FIELDS = [
   needed('cause', 'uint', 'why it happened, or 0'),
   needed('principal', 'uint', 'the owner of the lease or the wait'),
   needed('cluster_time', 'uint', 'cluster time of the entry, ms'),
+  optional('terms', 'map', 'absent for a plain exclusive lease or wait'),
 ] as const;

@@ -1,9 +1,15 @@
 /** The logged commands for sessions and leases. */
-import { METADATA_BYTES_MAX, OWNER_BYTES_MAX } from '../limits.js';
-import { type CommandDeclaration, FEATURE_LEVEL_UNKNOWN, needed, optional } from './define.js';
+import { CAPACITY_MAX, METADATA_BYTES_MAX, NAME_SET_MAX, OWNER_BYTES_MAX } from '../limits.js';
+import { type CommandDeclaration, type FieldAttributes, needed, optional } from './define.js';
 import { EXPIRY, NAME, REQUEST_BYTES, revisionField, tokenField } from './fields.js';
+import { FEATURE_LEVEL_PRIMITIVES } from './terms.js';
 
-const RESERVED = { level: FEATURE_LEVEL_UNKNOWN, isReserved: true, json: null } as const;
+const PRIMITIVE = { level: FEATURE_LEVEL_PRIMITIVES } as const;
+/** Every version knows these positions. */
+const RESERVED = { ...PRIMITIVE, isReserved: true } as const;
+const UP_TO_GREATEST_TTL: Partial<FieldAttributes> = {
+  range: (settings) => [0, settings.leaseTtlMsGreatest],
+};
 
 const METADATA = optional(
   'metadata',
@@ -32,7 +38,25 @@ const GRANT = [
   tokenField('the fencing token; pass it to the resource that the lock protects'),
   revisionField('the revision of the grant'),
   ...EXPIRY,
+  optional('hold_ms_max', 'uint', 'the lease ends this long after the grant; 0 for never', {
+    ...PRIMITIVE,
+    from: 'holderSince',
+  }),
+  optional('best_effort', 'uint', '1 under a policy with best-effort fencing', {
+    ...PRIMITIVE,
+    from: 'holderPrincipal',
+  }),
 ] as const;
+
+const CONVERSION = {
+  ...PRIMITIVE,
+  request: 'needed',
+  fields: [LEASE],
+  replyFields: [
+    tokenField('the fencing token of the lease from now on'),
+    revisionField('the revision of the change; 0 when the lease had that mode already'),
+  ],
+} as const;
 
 export const LOCK_COMMANDS = {
   SessionOpen: {
@@ -81,7 +105,11 @@ export const LOCK_COMMANDS = {
   SessionTakeOver: {
     number: 35,
     verb: 'lock',
-    meaning: 'Reserved. Every node rejects it.',
+    meaning:
+      'Moves the leases of a session to a new one, each with a new id and token, and ends the old ' +
+      'session. session_leases lists them.',
+    ...PRIMITIVE,
+    priority: 'high',
     request: 'free',
     session: 'needed',
     fields: [needed('secret', 'id', 'the secret of the session')],
@@ -90,7 +118,8 @@ export const LOCK_COMMANDS = {
   Acquire: {
     number: 36,
     verb: 'lock',
-    meaning: 'Acquires a lock. With wait_ms it queues until it is granted or WAIT_TIMEOUT.',
+    meaning:
+      'Acquires a lock or a set. With wait_ms it queues until it is granted or WAIT_TIMEOUT.',
     request: 'needed',
     addsState: true,
     fields: [
@@ -99,25 +128,54 @@ export const LOCK_COMMANDS = {
       optional('wait_ms', 'uint', 'how long to queue; default: 0, try once', {
         range: (settings) => [0, settings.waitMsGreatest],
       }),
-      optional('mode', 'uint', '0 exclusive; other values are reserved', {
+      optional('mode', 'uint', '0 exclusive (default), 1 shared, 2 semaphore', {
         ...RESERVED,
         neutral: 0,
       }),
-      optional('permits', 'uint', 'reserved', RESERVED),
-      optional('capacity', 'uint', 'reserved', RESERVED),
+      optional('permits', 'uint', 'semaphore: how many to take; default: 1', RESERVED),
+      optional('capacity', 'uint', 'semaphore: the permits that it has', {
+        ...RESERVED,
+        range: () => [1, CAPACITY_MAX],
+      }),
       optional(
         'expected_revision',
         'uint',
         'CONFLICT if the lock changed after it; needs wait_ms 0',
       ),
-      optional('owner', 'bytes', 'reserved', { ...RESERVED, min: 1, max: OWNER_BYTES_MAX }),
+      optional('owner', 'bytes', 'who acquires, for deadlock detection; printable text', {
+        ...RESERVED,
+        min: 1,
+        max: OWNER_BYTES_MAX,
+      }),
       METADATA,
       optional('not_after', 'uint', 'cluster time after which a first attempt has no effect', {
         option: 'notAfterMs',
         range: (settings, nowMs) => [0, nowMs + settings.notAfterMsAhead],
       }),
-      optional('lock_delay_ms', 'uint', 'reserved', RESERVED),
-      optional('hold_ms_max', 'uint', 'reserved', RESERVED),
+      optional('lock_delay_ms', 'uint', 'how long the lock stays unavailable after an expiry', {
+        ...RESERVED,
+        ...UP_TO_GREATEST_TTL,
+      }),
+      optional('hold_ms_max', 'uint', 'the longest hold, over all renewals', {
+        ...RESERVED,
+        range: () => [1, 2 ** 32 - 1],
+      }),
+      optional(
+        'accepts_hold_max',
+        'bool',
+        'true: the caller stops at the grant’s hold_ms_max; needed under a maximum hold',
+        PRIMITIVE,
+      ),
+      optional('hold_ms_min', 'uint', 'how long the lock stays taken, even if released earlier', {
+        ...PRIMITIVE,
+        ...UP_TO_GREATEST_TTL,
+      }),
+      optional('ask_yield', 'bool', 'true: if it queues, ask the holders to give way', PRIMITIVE),
+      optional('more_names', 'names', `up to ${NAME_SET_MAX - 1} more locks: all or none`, {
+        ...PRIMITIVE,
+        min: 1,
+        max: NAME_SET_MAX - 1,
+      }),
     ],
     replyFields: GRANT,
     http: { method: 'POST', path: '/v1/locks/{name}/acquire', answer: 'Grant', echoesPath: true },
@@ -163,6 +221,31 @@ export const LOCK_COMMANDS = {
       ...GRANT.map((field) => ({ ...field, isNeeded: false as const })),
     ],
     http: { method: 'DELETE', path: '/v1/requests/{request_id}', answer: 'Cancellation' },
+  },
+  Upgrade: {
+    ...CONVERSION,
+    number: 48,
+    verb: 'lock',
+    meaning: 'Makes the sole reader exclusive, with a new token. Otherwise LOCK_BUSY at once.',
+    http: {
+      method: 'POST',
+      path: '/v1/leases/{lease_id}/upgrade',
+      answer: 'Conversion',
+      echoesPath: true,
+    },
+  },
+  Downgrade: {
+    ...CONVERSION,
+    number: 49,
+    verb: 'self',
+    meaning: 'Makes an exclusive lease shared, with the same token. No writer gets in between.',
+    priority: 'high',
+    http: {
+      method: 'POST',
+      path: '/v1/leases/{lease_id}/downgrade',
+      answer: 'Conversion',
+      echoesPath: true,
+    },
   },
   KeepWaits: {
     number: 40,

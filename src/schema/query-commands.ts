@@ -174,11 +174,11 @@ export const QUERY_COMMANDS = {
   Check: {
     number: 9,
     verb: 'read',
-    meaning: 'Checks whether a token is the holder’s. A guard at the resource is safer.',
+    meaning: 'Checks whether a token is a holder’s. A guard at the resource is safer.',
     fields: [NAME, needed('token', 'uint', 'the fencing token to check')],
     replyFields: [
       needed('verdict', 'text', '"current" or "stale"'),
-      tokenField('the token of the holder; 0 when the lock is free'),
+      tokenField('that token if it is current, else the oldest holder’s; 0 when there is none'),
     ],
     http: { method: 'GET', path: '/v1/locks/{name}/check', answer: 'Check', echoesPath: true },
   },
@@ -377,6 +377,20 @@ export const QUERY_COMMANDS = {
       DISABLED,
     ],
     http: { method: 'GET', path: '/v1/search/locks', answer: 'SearchPage' },
+  },
+  SessionLeases: {
+    number: 28,
+    verb: 'self',
+    meaning: 'Returns a page of a session’s leases with their ids, by token, as after a take-over.',
+    fields: [
+      needed('session', 'id', 'the session', { json: 'session_id' }),
+      needed('secret', 'id', 'its secret'),
+      optional('after_token', 'uint', 'next_token of the previous page'),
+    ],
+    replyFields: [
+      needed('leases', 'array', 'rows of [lease, names, ttl_ms, holder row]'),
+      optional('next_token', 'uint', 'nil on the last page'),
+    ],
   },
   Clients: {
     number: 27,

@@ -63,6 +63,7 @@ function absentSlots({ key, type }: FieldRow): SlotRecord {
     case 'request':
       return { [`${key}Kind`]: RequestKind.None, ...range, [`${key}Sequence`]: -1 };
     case 'array':
+    case 'names':
       return { numbersCount: 0 };
     default:
       return range;

@@ -22,8 +22,8 @@ const PRIVILEGED = { scope: 'cluster', isPrivileged: true } as const;
 const OPERATES = { ...PRIVILEGED, includesStatus: true } as const;
 
 const ROWS = {
-  self: { scope: 'self', meaning: 'release, cancel and look up what the caller owns' },
-  lock: { ...INCLUDES_READ, meaning: 'acquire and renew; open sessions' },
+  self: { scope: 'self', meaning: 'release, downgrade, cancel and look up what the caller owns' },
+  lock: { ...INCLUDES_READ, meaning: 'acquire, upgrade and renew; open and take over sessions' },
   read: { scope: 'name', meaning: 'get, check and explain a lock' },
   list: { ...INCLUDES_READ, meaning: 'list locks' },
   watch: { ...INCLUDES_READ, meaning: 'watch locks and observe elections' },
@@ -42,7 +42,7 @@ const ROWS = {
     includesRead: true,
     meaning: 'fetch snapshots, which hold every lease id and secret',
   },
-  settings: { ...OPERATES, meaning: 'change settings and quotas' },
+  settings: { ...OPERATES, meaning: 'change settings, quotas and policies' },
   auth: { ...PRIVILEGED, meaning: 'manage principals, tokens and roles, and so gain any verb' },
 } as const satisfies Record<string, VerbRow>;
 

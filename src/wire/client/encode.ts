@@ -12,6 +12,7 @@ interface ValueByType {
   request: number | string | Uint8Array;
   acknowledged: PackValue;
   array: PackValue;
+  names: readonly string[];
   map: PackValue;
   reply: PackValue;
 }

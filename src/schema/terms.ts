@@ -1,0 +1,47 @@
+/** What a lease or a wait has beyond a plain exclusive lock (docs/reference/primitives.md). */
+
+/** The feature level of modes, sets, owners, hold limits, take-over and policies. */
+export const FEATURE_LEVEL_PRIMITIVES = 6;
+
+/** How a lock is held. */
+export const Mode = { Exclusive: 0, Shared: 1, Semaphore: 2 } as const;
+export type Mode = (typeof Mode)[keyof typeof Mode];
+/** The public names of the modes, by number. */
+export const MODE_NAMES = ['exclusive', 'shared', 'semaphore'] as const;
+
+/** A number is 0 where it does not apply. Times are in ms. */
+export interface Terms {
+  readonly mode: number;
+  readonly permits: number;
+  readonly capacity: number;
+  /** The number of names; 1 unless it is a set. */
+  readonly setSize: number;
+  readonly owner: Uint8Array | null;
+  readonly lockDelayMs: number;
+  readonly holdMsMax: number;
+  readonly holdMsMin: number;
+  /** Only a wait asks. */
+  readonly asksYield: boolean;
+  readonly isBestEffort: boolean;
+}
+
+export const PLAIN_TERMS: Terms = {
+  mode: Mode.Exclusive,
+  permits: 0,
+  capacity: 0,
+  setSize: 1,
+  owner: null,
+  lockDelayMs: 0,
+  holdMsMax: 0,
+  holdMsMin: 0,
+  asksYield: false,
+  isBestEffort: false,
+};
+
+/** The terms of the lease or wait that an event concerns. */
+export interface EventTerms extends Terms {
+  /** Granted: the token that an upgrade or a take-over replaces. */
+  readonly previousToken?: number;
+  /** Ended and ShareEnded: the cluster time at which the lease's delay ends. */
+  readonly unavailableUntil?: number;
+}
