@@ -20,9 +20,16 @@ import { allowsSome } from './rights.js';
 import { ClientNames } from './sessions/client-names.js';
 import { Sessions } from './sessions/sessions.js';
 import type { ViewProps } from './view.js';
+import { Waits } from './waits/waits.js';
 
-const VIEWS = { '': Overview, locks: Locks, sessions: Sessions, audit: Audit };
-const TITLES = { '': 'Overview', locks: 'Locks', sessions: 'Sessions', audit: 'Audit' };
+const VIEWS = { '': Overview, locks: Locks, waits: Waits, sessions: Sessions, audit: Audit };
+const TITLES = {
+  '': 'Overview',
+  locks: 'Locks',
+  waits: 'Waits',
+  sessions: 'Sessions',
+  audit: 'Audit',
+};
 
 const container = browser.document.getElementById('app');
 

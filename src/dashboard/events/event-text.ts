@@ -1,8 +1,10 @@
 /** How an event is shown, in the live list, a lock's history and the audit log. */
+import type { TermsJson } from '../../views/terms-json.js';
+import { termsText } from '../locks/terms.js';
 import { html } from '../markup.js';
 import { LockLink, UserText } from '../parts.js';
 
-export interface ClusterEvent {
+export interface ClusterEvent extends TermsJson {
   readonly type: string;
   readonly revision: number;
   readonly name: string;
@@ -17,21 +19,35 @@ export interface ClusterEvent {
 /** The class of a badge, by the event's cause or else its type. */
 const TONES: Readonly<Record<string, string>> = {
   granted: 'good',
-  queued: 'info',
+  ...{ queued: 'info', downgraded: 'info', yield_requested: 'info', max_hold: 'warning' },
   ...{ expired: 'warning', session_expired: 'warning', disabled: 'warning', members: 'warning' },
   ...{ access: 'warning', settings: 'warning', restored: 'warning' },
   ...{ forced: 'critical', refused: 'critical', fenced: 'critical', expelled: 'critical' },
 };
 
-/** `granted`, or with a cause `ended (forced)`. */
-export function labelOf({ type, cause }: ClusterEvent): string {
-  if (cause === 'released') return cause;
-  return cause === null ? type : `${type} (${cause.toLowerCase().replaceAll('_', ' ')})`;
+/** A delay that is over has the cause `expired`, which is nothing to warn of. */
+function causeOf({ type, cause }: ClusterEvent): string | null {
+  return type === 'delay_ended' && cause === 'expired' ? null : cause;
+}
+
+/** `granted`, or with a cause and terms `ended (forced, shared)`. */
+export function labelOf(event: ClusterEvent): string {
+  const { type, previous_token: previous, unavailable_until: until } = event;
+  const cause = causeOf(event);
+  const isReleased = cause === 'released';
+  const notes = [
+    !isReleased && cause?.toLowerCase(),
+    termsText(event),
+    previous && `replaces ${previous}`,
+    until && 'leaves a delay',
+  ].filter(Boolean);
+  const label = `${isReleased ? cause : type}${notes.length > 0 ? ` (${notes.join(', ')})` : ''}`;
+  return label.replaceAll('_', ' ');
 }
 
 export function EventBadge({ event }: { event: ClusterEvent }) {
-  const tone = TONES[event.cause ?? ''] ?? TONES[event.type] ?? '';
-  return html`<span class="badge ${tone}">${labelOf(event)}</span>`;
+  const tone = TONES[causeOf(event) ?? ''] ?? TONES[event.type] ?? '';
+  return html`<span class="badge event ${tone}">${labelOf(event)}</span>`;
 }
 
 /** The lock, `jobs/*` for a prefix, or the member. */

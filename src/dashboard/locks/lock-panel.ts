@@ -1,4 +1,4 @@
-/** One lock: its holder, its queue, the explanation of its state, and its recent events. */
+/** One lock: its holders, its queue, the explanation of its state, and its recent events. */
 import { useLayoutEffect, useRef } from 'preact/hooks';
 import { goWith, linkTo, linkWith } from '../address.js';
 import type { Element } from '../browser.js';
@@ -11,7 +11,7 @@ import { allows, Needs } from '../rights.js';
 import { type ClientNames, useClients } from '../sessions/client-names.js';
 import type { ViewProps } from '../view.js';
 import { ForceRelease } from './force.js';
-import { OwnerName } from './owner.js';
+import { OwnerName, TermsBadge } from './owner.js';
 import {
   explainLock,
   type Holder,
@@ -21,6 +21,7 @@ import {
   type Rule,
   readLock,
 } from './requests.js';
+import { DELAYS, termsText, usageText } from './terms.js';
 
 const EVENTS_SHOWN = 8;
 
@@ -29,7 +30,10 @@ function Facts(shown: { holder: Holder; nowMs: number; clients: ClientNames }) {
   const { session_id: session } = holder;
   const client = clients.of(session);
   const text = (value?: string | null) => value && html`<${UserText} text=${value} />`;
+  const duration = (ms?: number) => ms && formatDuration(ms);
   const facts = {
+    Mode: termsText(holder) || null,
+    Owner: text(holder.owner),
     Client: text(client?.client_name),
     Address: client?.address,
     Principal: text(holder.principal_name),
@@ -41,10 +45,41 @@ function Facts(shown: { holder: Holder; nowMs: number; clients: ClientNames }) {
     Token: holder.fencing_token,
     'Held for': formatDuration(nowMs - holder.since),
     'Expires in': formatDuration(holder.expires_in_ms),
+    'Max. hold': duration(holder.hold_ms_max),
+    'Min. hold': duration(holder.hold_ms_min),
+    'Lock delay': duration(holder.lock_delay_ms),
+    Fencing: holder.best_effort && 'best-effort',
   };
   return html`<dl id="holder">
     ${Object.entries(facts).map(([name, fact]) => fact && html`<dt>${name}</dt><dd>${fact}</dd>`)}
   </dl>`;
+}
+
+function Holders({ lock, clients }: { lock: LockDetails; clients: ClientNames }) {
+  const { holders, holder_count: count, cluster_time: nowMs } = lock;
+  const [only] = holders;
+  if (only === undefined) return null;
+  if (count === 1) return html`<${Facts} holder=${only} nowMs=${nowMs} clients=${clients} />`;
+  const more = count - holders.length;
+  return html`<h3>Holders <span class="quiet">${formatCount(count)}</span></h3>
+    <ol id="holders" class="rows" tabindex="0" aria-label="Holders">
+      ${holders.map(
+        (holder) => html`<li key=${holder.fencing_token}>
+          <span class="quiet number" title="Token">${holder.fencing_token}</span>
+          <${OwnerName} owner=${holder} clients=${clients} /><${TermsBadge} owner=${holder} />
+          <span class="number">held ${formatDuration(nowMs - holder.since)}</span>
+        </li>`,
+      )}
+    </ol>
+    ${more > 0 && html`<p class="quiet">and ${formatCount(more)} more</p>`}`;
+}
+
+function Delay({ lock }: { lock: LockDetails }) {
+  const { delay, unavailable_until: until = 0, cluster_time: nowMs } = lock;
+  if (delay === undefined) return null;
+  return html`<p class="notice warning" id="delay">
+    The ${DELAYS[delay]} of an ended lease lasts ${formatDuration(until - nowMs)} more.
+  </p>`;
 }
 
 function Disabled({ rule }: { rule: Rule }) {
@@ -61,7 +96,7 @@ function Queue({ lock, clients }: { lock: LockDetails; clients: ClientNames }) {
       ${queue.map(
         (waiter, at) => html`<li key=${waiter.place}>
           <span class="quiet number">${at + 1}</span>
-          <${OwnerName} owner=${waiter} clients=${clients} />
+          <${OwnerName} owner=${waiter} clients=${clients} /><${TermsBadge} owner=${waiter} />
           <span class="number">waiting ${formatDuration(nowMs - waiter.since)}</span>
         </li>`,
       )}
@@ -84,7 +119,7 @@ function Explain({ lock, clockOffsetMs }: { lock: LockDetails; clockOffsetMs: nu
     <${Problem} polled=${polled} />
     <div id="explain">
       <ul>${value?.says.map((text) => html`<li><${UserText} text=${text} /></li>`)}</ul>
-      ${value?.frees && (lock.holder !== null || lock.waiters > 0) && frees}
+      ${value?.frees && (lock.holder !== null || lock.waiters > 0 || lock.delay) && frees}
     </div>
     ${events.length > 0 && html`<h3>Recent events</h3>`}
     <ol id="history" class="rows">
@@ -102,15 +137,16 @@ function Explain({ lock, clockOffsetMs }: { lock: LockDetails; clockOffsetMs: nu
 
 function Details({ lock, ...shown }: ViewProps & { lock: LockDetails }) {
   const { caller, clients, isAdmin, clockOffsetMs } = shown;
-  const { name, holder, queue, disabled } = lock;
+  const { name, holders, queue, disabled } = lock;
   useClients(
     clients,
-    [holder, ...queue].map((owner) => owner?.session_id),
+    [...holders, ...queue].map((owner) => owner.session_id),
   );
   const age = formatDuration(lock.age_ms);
   return html`${isStale(lock) && html`<p class="notice warning">This state is ${age} old.</p>`}
     ${disabled && html`<${Disabled} rule=${disabled} />`}
-    ${holder && html`<${Facts} holder=${holder} nowMs=${lock.cluster_time} clients=${clients} />`}
+    <${Delay} lock=${lock} />
+    <${Holders} lock=${lock} clients=${clients} />
     <${Queue} lock=${lock} clients=${clients} />
     <${Explain} lock=${lock} clockOffsetMs=${clockOffsetMs} />
     <div class="force">
@@ -128,7 +164,8 @@ export function LockPanel({ name, ...shown }: ViewProps & { name: string }) {
   useKey('Escape', () => goWith({ lock: null }));
   useLayoutEffect(() => heading.current?.focus({ preventScroll: true }), []);
   const lock = polled.value;
-  const state = lock?.holder ? ['good', 'held'] : ['', 'free'];
+  const unheld = lock?.delay ? ['warning', 'delayed'] : ['', 'free'];
+  const state = lock?.holder ? ['good', usageText(lock) || 'held'] : unheld;
   return html`<aside class="card" id="lock" aria-labelledby="lock-name">
     <div class="panel-head">
       <h2 id="lock-name" tabindex="-1" ref=${heading}><${UserText} text=${name} /></h2>

@@ -5,8 +5,9 @@ import { formatCount, formatDuration, NO_VALUE } from '../format.js';
 import { html } from '../markup.js';
 import { LockLink } from '../parts.js';
 import type { ClientNames } from '../sessions/client-names.js';
-import { OwnerName } from './owner.js';
+import { OwnerName, TermsBadge } from './owner.js';
 import type { Lock, LockPage } from './requests.js';
+import { DELAYS, usageText } from './terms.js';
 
 /** The heading of each sort, and the order that a first click gives. */
 const SORTS = {
@@ -43,24 +44,36 @@ function Heading({ sort, address }: { sort: Sort; address: Address }) {
   </th>`;
 }
 
+/** The oldest holder, after what the lock has beyond one plain holder. */
+function Use({ lock, clients }: { lock: Lock; clients: ClientNames }) {
+  const { holder, holder_count: count, delay } = lock;
+  const usage = usageText(lock);
+  return html`<div class="use">
+    ${usage && html`<span class="badge good">${usage}</span>`}
+    ${delay && html`<span class="badge warning">${DELAYS[delay]}</span>`}
+    ${holder && !usage && html`<${TermsBadge} owner=${holder} />`}
+    ${holder && html`<${OwnerName} owner=${holder} clients=${clients} />`}
+    ${count > 1 && html`<span class="quiet number">+${formatCount(count - 1)}</span>`}
+    ${!holder && !delay && html`<span class="quiet">free</span>`}
+  </div>`;
+}
+
 function Row({ lock, nowMs, address, clients }: Shown & { lock: Lock; nowMs: number }) {
   const { name, holder, waiters } = lock;
   const onClick = ({ target }: { target: Element }): void => {
     const isSelecting = browser.getSelection()?.isCollapsed === false;
     if (target.closest('a') === null && !isSelecting) goWith({ lock: name });
   };
-  const free = html`<span class="quiet">free</span>`;
+  const delayLeft = lock.unavailable_until && formatDuration(lock.unavailable_until - nowMs);
   return html`<tr class=${name === address.parameters['lock'] ? 'open' : ''} onClick=${onClick}>
     <td class="lead"><${LockLink} name=${name} href=${linkWith(address, { lock: name })} /></td>
-    <td class="holder">
-      ${holder ? html`<${OwnerName} owner=${holder} clients=${clients} />` : free}
-    </td>
+    <td class="holder"><${Use} lock=${lock} clients=${clients} /></td>
     <td class="number token">${holder?.fencing_token ?? NO_VALUE}</td>
     <td class="number" data-label="held">
       ${holder ? formatDuration(nowMs - holder.since) : NO_VALUE}
     </td>
     <td class="number" data-label="expires in">
-      ${holder ? formatDuration(holder.expires_in_ms) : NO_VALUE}
+      ${holder ? formatDuration(holder.expires_in_ms) : (delayLeft ?? NO_VALUE)}
     </td>
     <td class="number" data-label="waiters">
       <span class=${waiters > 0 ? 'badge info' : 'quiet'}>${formatCount(waiters)}</span>

@@ -1,9 +1,11 @@
 /** The requests about locks. Searches read the serving node's own state, and need no leader. */
+import type { ModeName, TermsJson } from '../../views/terms-json.js';
 import type { ClusterEvent } from '../events/event-text.js';
 import { type Parameters, post, read } from '../node.js';
 
 /** A holder or a waiter. The optional fields need further verbs. */
-export interface Owner {
+export interface Owner extends TermsJson {
+  readonly principal: number;
   readonly since: number;
   readonly metadata: string | null;
   readonly session_id?: string | null;
@@ -22,10 +24,22 @@ export interface Waiter extends Owner {
 
 export interface Lock {
   readonly name: string;
+  readonly mode: ModeName | null;
+  /** The oldest holder. */
   readonly holder: Holder | null;
+  /** The oldest ones; in a page of locks, only one. */
+  readonly holders: readonly Holder[];
+  readonly holder_count: number;
   readonly waiters: number;
   readonly queue: readonly Waiter[];
+  readonly capacity?: number;
+  readonly permits_taken?: number;
+  readonly unavailable_until?: number;
+  readonly delay?: 'lock_delay' | 'hold_ms_min';
+  readonly yield_requested?: boolean;
 }
+
+const FREE = { mode: null, holder: null, holders: [], holder_count: 0, waiters: 0, queue: [] };
 
 /** A rule that disables acquires. */
 export interface Rule {
@@ -88,18 +102,25 @@ export async function readLock(name: string, mayList: boolean): Promise<LockDeta
     return { ...lock, age_ms: 0 };
   }
   const page = await searchLocks({ name });
-  return { ...page, ...(page.locks[0] ?? { name, holder: null, waiters: 0, queue: [] }) };
+  return { ...page, ...(page.locks[0] ?? { name, ...FREE }) };
 }
 
 export function explainLock(name: string): Promise<Explanation> {
   return read(`v1/locks/${encodeURIComponent(name)}/explain`);
 }
 
-/** Rejects with a code and message if the holder has changed. Retries reuse the key. */
+/**
+ * Ends the lease with `token`, or with null every lease and delay. Rejects with a code and message
+ * if there is no such thing. Retries reuse the key.
+ */
 export function forceRelease(
   name: string,
-  { token, actor, reason, key }: { token: number; actor: string; reason: string; key: string },
+  { token, key, ...why }: { token: number | null; actor: string; reason: string; key: string },
 ): Promise<Forced> {
   const path = `v1/admin/locks/${encodeURIComponent(name)}/force-release`;
-  return post(path, { fencing_token: token, actor, reason }, key);
+  return post(
+    path,
+    { ...(token === null ? { any: true } : { fencing_token: token }), ...why },
+    key,
+  );
 }

@@ -15,7 +15,13 @@ import { Members } from './members.js';
 const ROWS_SHOWN = 10;
 /** After a restore the revision has 16 digits, which need smaller type. */
 const LARGE_DIGITS_MAX = 10;
-const LOCK_EVENTS: ReadonlySet<string> = new Set(['granted', 'ended', 'queued', 'left']);
+const LOCK_EVENTS: ReadonlySet<string> = new Set([
+  'granted',
+  'ended',
+  'share_ended',
+  'queued',
+  'left',
+]);
 const VERDICTS = { good: 'Healthy', warning: 'At risk', critical: 'Critical' };
 
 function Totals({ health }: { health: Health }) {

@@ -1,0 +1,27 @@
+/** Short texts for how a lock is in use, and for the terms of a holder, waiter or event. */
+import type { TermsJson } from '../../views/terms-json.js';
+import { formatCount } from '../format.js';
+import type { Lock } from './requests.js';
+
+export const DELAYS = { lock_delay: 'lock delay', hold_ms_min: 'minimum hold' } as const;
+
+export function counted(count: number, noun: string): string {
+  return `${formatCount(count)} ${noun}${count === 1 ? '' : 's'}`;
+}
+
+/** `3 readers`, `7 of 10 permits`, or '' for an exclusive or free lock. */
+export function usageText(lock: Lock): string {
+  const { mode, holder_count: count, capacity, permits_taken: taken = 0 } = lock;
+  if (capacity !== undefined) return `${formatCount(taken)} of ${counted(capacity, 'permit')}`;
+  return mode === 'shared' && count > 0 ? counted(count, 'reader') : '';
+}
+
+/** `shared, set of 3`, or '' for a plain exclusive lease or wait. */
+export function termsText({ mode, permits, set_size: size }: TermsJson): string {
+  const parts = [
+    mode === 'shared' && mode,
+    permits !== undefined && counted(permits, 'permit'),
+    size !== undefined && `set of ${size}`,
+  ];
+  return parts.filter(Boolean).join(', ');
+}

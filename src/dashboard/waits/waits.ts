@@ -1,0 +1,95 @@
+/** The waits view: who waits for whom, among the locks with the longest queues. */
+import { useMemo } from 'preact/hooks';
+import { formatDuration } from '../format.js';
+import { isStale, type Lock, type LockPage, searchLocks } from '../locks/requests.js';
+import { html } from '../markup.js';
+import { Problem, SearchBox } from '../parts.js';
+import { usePolled } from '../poll.js';
+import { allowsSome, Narrowed, Needs } from '../rights.js';
+import { useClients } from '../sessions/client-names.js';
+import type { ViewProps } from '../view.js';
+import { Drawing } from './drawing.js';
+import { groupsOf } from './graph.js';
+
+/** Each takes a request of its own. */
+const LOCKS_READ_MAX = 50;
+
+interface Contention {
+  readonly page: LockPage;
+  readonly locks: readonly Lock[];
+  /** True if further locks have waiters. */
+  readonly isCut: boolean;
+}
+
+async function readLocks(locks: readonly Lock[]): Promise<Lock[]> {
+  const pages = await Promise.all(locks.map(({ name }) => searchLocks({ name })));
+  return pages.flatMap((page) => page.locks);
+}
+
+/** The holders and waiters of `lock` that `later` still has. */
+function lasting(lock: Lock, later: Lock | undefined): Lock {
+  const tokens = new Set(later?.holders.map(({ fencing_token: token }) => token));
+  const places = new Set(later?.queue.map(({ place }) => place));
+  const holders = lock.holders.filter(({ fencing_token: token }) => tokens.has(token));
+  return { ...lock, holders, queue: lock.queue.filter(({ place }) => places.has(place)) };
+}
+
+async function readContention(contains: string): Promise<Contention> {
+  const limit = LOCKS_READ_MAX + 1;
+  const page = await searchLocks({ contains, sort: 'waiters', descending: 'true', limit });
+  const awaited = page.locks.filter(({ waiters }) => waiters > 0);
+  let locks = await readLocks(awaited.slice(0, LOCKS_READ_MAX));
+  // The locks are read at different times. What two rounds both show was true all at once.
+  if (groupsOf(locks).some(({ cycleLocks }) => cycleLocks > 0)) {
+    const later = new Map((await readLocks(locks)).map((lock) => [lock.name, lock]));
+    locks = locks.map((lock) => lasting(lock, later.get(lock.name)));
+  }
+  const isCut = awaited.length > LOCKS_READ_MAX;
+  return { page, locks: locks.filter(({ waiters }) => waiters > 0), isCut };
+}
+
+function Notices({ contention: { page, isCut } }: { contention: Contention }) {
+  const stale = html`<p class="notice warning">
+    This state is ${formatDuration(page.age_ms)} old.
+  </p>`;
+  const cut = html`<p class="notice info" id="cut">
+    Only the ${LOCKS_READ_MAX} locks with the longest queues are drawn, so a chain or cycle may be
+    incomplete. Search to see others.
+  </p>`;
+  return html`${isStale(page) && stale}${isCut && cut}`;
+}
+
+export function Waits({ caller, address, clients }: ViewProps) {
+  const { q = '' } = address.parameters;
+  const mayList = allowsSome(caller, 'list');
+  const polled = usePolled(mayList ? q : null, () => readContention(q), 'costly');
+  const contention = polled.value;
+  const groups = useMemo(() => groupsOf(contention?.locks ?? []), [contention]);
+  const nodes = groups.flatMap((group) => group.nodes);
+  useClients(
+    clients,
+    nodes.map((node) => (node.kind === 'party' ? node.party.session_id : null)),
+  );
+  if (!mayList) return html`<div class="card"><${Needs} what="Drawing waits" verb="list" /></div>`;
+  const nobody = q === '' ? 'Nobody is waiting.' : 'Nobody waits for a lock that matches.';
+  return html`<section class="card" aria-label="Waits">
+    <div class="toolbar">
+      <h2>Who waits for whom</h2>
+      <${SearchBox} label="Search lock names" value=${q} resets=${{}} />
+    </div>
+    <${Narrowed} caller=${caller} verb="list" />
+    <${Problem} polled=${polled} />
+    ${contention && html`<${Notices} contention=${contention} />`}
+    <div id="waits" aria-busy=${polled.isLoading}>
+      ${groups.map((group) => html`<${Drawing} group=${group} clients=${clients} />`)}
+    </div>
+    ${contention && groups.length === 0 && html`<p class="empty">${nobody}</p>`}
+    <p class="quiet footnote">
+      A dashed arrow leads from an owner or session to the lock that it waits for, and a solid one
+      from a lock to its holder. A cycle is a deadlock unless one of its parties releases while it
+      waits, or a holder outside it returns permits. Acquires that all name an owner are refused
+      before they deadlock.
+    </p>
+    ${!allowsSome(caller, 'inventory') && html`<${Needs} what="Grouping by session" verb="inventory" />`}
+  </section>`;
+}
