@@ -21,7 +21,7 @@ export class ReplicaMetrics {
   private readonly inEntry = new Float64Array(NUMBERS_MAX);
   /** Refusals before the log, by code. */
   readonly refused = new Float64Array(NUMBERS_MAX);
-  /** Leases ended, by cause (LeaseEnd). */
+  /** Leases ended, by cause (LeaseEnd). A set counts once for each name. */
   readonly ended = new Float64Array(CAUSES_MAX);
   /** From the turn that saw the first operation of a batch to its outcomes, by command. */
   readonly decisions: (Buckets | null)[] = new Array<Buckets | null>(NUMBERS_MAX).fill(null);
@@ -62,7 +62,7 @@ export class ReplicaMetrics {
     const { events: batch, now } = machine;
     for (let at = 0; at < batch.count; at += 1) {
       const { kind, cause, token, place, deadline } = batch.at(at);
-      if (kind === EventKind.Ended) {
+      if (kind === EventKind.Ended || kind === EventKind.ShareEnded) {
         this.ended[cause] = (this.ended[cause] as number) + 1;
         if (cause !== LeaseEnd.Released && now >= deadline) this.lateness.observe(now - deadline);
         if (token >= events.oldest) this.holds.observe(now - events.stampOf(token));

@@ -13,10 +13,6 @@ import {
   setAbsent,
 } from '../../schema/slots.js';
 
-/** How a lock is held. Only Exclusive is implemented; the other numbers are reserved. */
-export const Mode = { Exclusive: 0, Shared: 1, Semaphore: 2 } as const;
-export type Mode = (typeof Mode)[keyof typeof Mode];
-
 /** The version of an operation's encoding in a log entry. */
 export const OPERATION_VERSION = 1;
 
@@ -76,7 +72,10 @@ class CommandRecord {
 
   /** True when the command has a prefix. It is then also in the slots of the name. */
   isPrefix = false;
-  /** The elements of an array field: places for KeepWaits, (setting, value) pairs for Settings. */
+  /**
+   * The elements of an array field: places for KeepWaits, (setting, value) pairs for Settings, and
+   * (offset, length) pairs for the further names of an acquire.
+   */
   numbers: Float64Array = new Float64Array(0);
   numbersCount = 0;
 
@@ -88,6 +87,19 @@ class CommandRecord {
 
   constructor() {
     defineSlots(this, ALL_FIELDS);
+  }
+
+  /** The number of names of an acquire. */
+  get nameCount(): number {
+    return 1 + (this.numbersCount >> 1);
+  }
+
+  nameOffsetAt(at: number): number {
+    return at === 0 ? this.nameOffset : (this.numbers[2 * at - 2] as number);
+  }
+
+  nameBytesAt(at: number): number {
+    return at === 0 ? this.nameBytes : (this.numbers[2 * at - 1] as number);
   }
 
   /** Sets everything that a decoder has filled to absent. */

@@ -1,4 +1,5 @@
 /** The events of the entry that is being applied. schema/events.ts describes each kind. */
+import type { EventTerms } from '../../schema/terms.js';
 
 /** One committed event. Reused by its batch: copy what outlives the entry. */
 export class LockEvent {
@@ -17,6 +18,8 @@ export class LockEvent {
   position = -1;
   /** For a lease that ended other than by release: its deadline. Used only for metrics. */
   deadline = 0;
+  /** Null unless the event's lease or wait has terms. Immutable, so it may be kept. */
+  terms: EventTerms | null = null;
 }
 
 /** Records kept for the next entry after one that had very many. */
@@ -46,6 +49,7 @@ export class EventBatch {
     const event = this.items[this.count] as LockEvent;
     this.count += 1;
     event.position = this.position;
+    event.terms = null;
     return event;
   }
 

@@ -24,18 +24,23 @@ import { listSessions, listWaits, type Page, type PageBounds } from './queries/i
 import type { IdWords, ListedSession, ListedWait } from './queries/inventory-rows.js';
 import { LockSearch, type SearchTerms, sessionsOf } from './queries/lock-search.js';
 import {
-  type LeaseReading,
+  isHolder,
   type LockPage,
   type LockReading,
-  type LookupState,
   listLocks,
-  lookupFree,
-  lookupSequence,
   type RuleReading,
-  readLease,
   readLock,
   readRule,
 } from './queries/lock-state.js';
+import {
+  type LeaseReading,
+  type LookupState,
+  listOwnLeases,
+  lookupFree,
+  lookupSequence,
+  type OwnLeasePage,
+  readLease,
+} from './queries/lookups.js';
 import {
   isSecretOf,
   readSession,
@@ -131,8 +136,8 @@ export class LockMachine {
     const { locks, leases, waits, sessions, results, disabled } = this.state;
     return {
       locks: locks.count,
-      leases: leases.count,
-      waits: waits.count,
+      leases: leases.liveCount,
+      waits: waits.count - waits.memberCount,
       sessions: sessions.count,
       results: results.count,
       disabled: disabled.count,
@@ -301,6 +306,15 @@ export class LockMachine {
   /** The lock's holder and first `queueMax` waiters, or null when it has no record. */
   get(bytes: Uint8Array, offset: number, length: number, queueMax: number): LockReading | null {
     return readLock(this.state, bytes, offset, length, queueMax);
+  }
+
+  isHolder(name: Uint8Array, token: number): boolean {
+    return isHolder(this.state, name, token);
+  }
+
+  /** A page of the leases of the session in `slot`, with their ids. */
+  listOwnLeases(slot: number, afterToken: number): OwnLeasePage {
+    return listOwnLeases(this.state, slot, afterToken);
   }
 
   /** The oldest rule that disables the lock of this name, or null. */

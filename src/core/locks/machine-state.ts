@@ -6,7 +6,9 @@ import { ByteStore } from '../../collections/byte-store.js';
 import { DeadlineHeap } from '../../collections/deadline-heap.js';
 import { RecordHash } from '../../collections/digest.js';
 import { sipHash128 } from '../../collections/sip-hash.js';
+import { NAME_SET_MAX } from '../../limits.js';
 import type { Settings } from '../../schema/settings.js';
+import type { Terms } from '../../schema/terms.js';
 import { AccessTable } from './access/access-table.js';
 import { EventBatch } from './event.js';
 import { CompletionBatch } from './grants/completion.js';
@@ -17,6 +19,7 @@ import { EndedLeases } from './tables/ended-leases.js';
 import { LeaseTable } from './tables/lease-table.js';
 import { LockTable } from './tables/lock-table.js';
 import { MemoryScrub } from './tables/memory-scrub.js';
+import { OwnerTable } from './tables/owner-table.js';
 import { ResultTable } from './tables/result-table.js';
 import { SessionTable } from './tables/session-table.js';
 import { NONE, type Table } from './tables/table.js';
@@ -33,6 +36,16 @@ export interface MembersReading {
   readonly index: number;
 }
 
+/** The acquire that is being applied, after defaults and policies. The record is reused. */
+class AcquireRequest {
+  ttlMs = 0;
+  waitMs = 0;
+  /** Null for a plain exclusive lock. */
+  terms: Terms | null = null;
+  /** The slot of each name's lock, or NONE. */
+  readonly locks = new Int32Array(NAME_SET_MAX);
+}
+
 export class MachineState {
   readonly store = new ByteStore();
   readonly hash: RecordHash;
@@ -41,6 +54,7 @@ export class MachineState {
   readonly sessions: SessionTable;
   readonly waits: WaitTable;
   readonly results: ResultTable;
+  readonly owners: OwnerTable;
   readonly tables: readonly Table[];
   readonly ended: EndedLeases;
   readonly disabled: DisabledNames;
@@ -72,6 +86,8 @@ export class MachineState {
   readonly events = new EventBatch();
   readonly completions = new CompletionBatch();
   readonly jobs = new Jobs();
+  /** Locks that await a hand-over (hand-over.ts). Empty when no job runs. */
+  readonly marks: number[] = [];
   /** Locks and sessions that lazy expiry has walked in this entry; nothing in them is overdue. */
   readonly checkedLocks = new Set<number>();
   readonly checkedSessions = new Set<number>();
@@ -85,6 +101,7 @@ export class MachineState {
   /** Result of draw(). */
   readonly drawn = new Int32Array(4);
 
+  readonly acquire = new AcquireRequest();
   /** The session of the command being applied, or NONE. */
   currentSession = NONE;
   /** Digest of the parameters of the command being applied. */
@@ -117,16 +134,18 @@ export class MachineState {
     this.sessions = new SessionTable(this.store, this.hash);
     this.waits = new WaitTable(this.store, this.hash);
     this.results = new ResultTable(this.store, this.hash, seed0, seed1);
+    this.owners = new OwnerTable(this.store, this.hash, seed0, seed1);
     this.ended = new EndedLeases(this.hash, settings.endedLeasesMax);
     this.disabled = new DisabledNames(this.store);
     this.access = new AccessTable(this.hash);
-    this.tables = [this.locks, this.leases, this.sessions, this.waits, this.results];
+    this.tables = [this.locks, this.leases, this.sessions, this.waits, this.results, this.owners];
     for (const { digest } of this.tables) digest.mode = digestMode;
     this.memoryScrub = new MemoryScrub(this.tables);
-    this.leases.locks = this.locks;
-    this.leases.sessions = this.sessions;
-    this.waits.locks = this.locks;
-    this.waits.sessions = this.sessions;
+    for (const claims of [this.leases, this.waits]) {
+      claims.locks = this.locks;
+      claims.sessions = this.sessions;
+      claims.owners = this.owners;
+    }
     this.results.sessions = this.sessions;
     this.results.jobs = this.jobs;
     this.results.usage = this.usage;

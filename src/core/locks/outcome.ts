@@ -35,18 +35,21 @@ export class Outcome {
   revision = 0;
   /** Deadline in cluster time, ms; for LockBusy the holder's. */
   deadline = 0;
-  /** Granted TTL in ms. */
+  /** Granted TTL in ms. ModeMismatch: the capacity. Deadlock: the length of the cycle. */
   ttlMs = 0;
   /** Queued: waiters ahead, not counting the holder; 0 on a replay. */
   ahead = 0;
-  /** StaleLease: how the lease ended (LeaseEnd). */
+  /** StaleLease: how the lease ended (LeaseEnd). LockBusy: which name of a set. */
   cause = 0;
-  /** LockBusy: cluster time at which the holder was granted, and its principal's number. */
+  /**
+   * LockBusy: cluster time at which the holder was granted, and its principal's number. A grant:
+   * its maximum hold in ms, and 1 if it is best-effort.
+   */
   holderSince = 0;
   holderPrincipal = 0;
-  /** LockBusy: the holder's metadata. BadRequest, Limit: the name of the offending field. */
+  /** LockBusy: the holder's metadata. BadRequest, Limit: the field's name. Deadlock: the cycle. */
   blob: Uint8Array = NO_BYTES;
-  /** Explains a refused change of the access state. It is not stored, so a replay has none. */
+  /** Explains a BadRequest or Limit. It is not stored, so a replay has none. */
   message = '';
 
   reset(): void {

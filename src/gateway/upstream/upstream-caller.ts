@@ -3,6 +3,7 @@ import { type Credential, NO_CREDENTIAL } from '../../replica/access/identity.js
 import { Commands } from '../../schema/commands.js';
 import { operationOf } from '../../wire/client/encode.js';
 import { FRAME_VERSION } from '../../wire/client/frame.js';
+import { FORWARDER_NAME } from '../../wire/client/handshake.js';
 import type { PackValue } from '../../wire/msgpack/writer.js';
 
 export interface UpstreamCaller {
@@ -21,7 +22,7 @@ export const NODE_CALLER: UpstreamCaller = {
 export function forwardHello({ credential, token }: UpstreamCaller): PackValue[] {
   return operationOf(Commands.Hello, {
     versionMax: FRAME_VERSION,
-    clientName: credential.isNode ? 'node' : 'http-forward',
+    clientName: credential.isNode ? 'node' : FORWARDER_NAME,
     credential: token,
     certificate: token === null ? credential.certificateName : null,
     asNode: credential.isNode || null,

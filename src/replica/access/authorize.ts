@@ -28,6 +28,7 @@ const HOLDER_COMMANDS: ReadonlySet<number> = new Set([
   CommandKind.SessionClose,
   CommandKind.Renew,
   CommandKind.Release,
+  CommandKind.Downgrade,
 ]);
 
 export function rightsOf({ access }: ReplicaState, { identity }: Connection): Rights {
@@ -47,23 +48,44 @@ export function mayRunCommand(
 ): boolean {
   if (row.isInternal) return identity.kind === 'node' && row.number === CommandKind.Note;
   if (state.access.directory.isOpen) return true;
-  const { bytes, nameOffset, nameBytes, kind } = command;
-  if (nameOffset >= 0) return identity.rights.allows(row.verb, bytes, nameOffset, nameBytes);
+  const { nameOffset, kind } = command;
+  if (nameOffset >= 0) return allowsNames(identity.rights, row.verb, command);
   if (identity.kind === 'holder') {
     return HOLDER_COMMANDS.has(kind) || (kind === CommandKind.Cancel && command.hasSession);
   }
   if (kind === CommandKind.Renew || kind === CommandKind.SessionRenew) {
     return identity.kind !== 'nobody' && mayRenew(state, identity, command);
   }
+  if (kind === CommandKind.Upgrade) return mayLock(state, identity, command);
   return hasVerb(identity, row.verb);
 }
 
-/** What was granted before authentication was turned on can be renewed without a verb. */
-function mayRenew(
+/** A set needs the verb on every name. */
+function allowsNames(rights: Rights, verb: Verb, command: Command): boolean {
+  const { bytes, nameCount } = command;
+  for (let at = 0; at < nameCount; at += 1) {
+    if (!rights.allows(verb, bytes, command.nameOffsetAt(at), command.nameBytesAt(at)))
+      return false;
+  }
+  return true;
+}
+
+/** True if the caller may lock the names of the command's lease, or any name if it has ended. */
+function mayLock(
   { machine }: ReplicaState,
   { principal, rights }: Identity,
   command: Command,
 ): boolean {
+  const { lease0, lease1, lease2, lease3 } = command;
+  const { name, moreNames = [] } = machine.readLease(principal, lease0, lease1, lease2, lease3);
+  if (name === null) return rights.has('lock');
+  return [name, ...moreNames].every((each) => rights.allows('lock', each));
+}
+
+/** What was granted before authentication was turned on can be renewed without a verb. */
+function mayRenew(state: ReplicaState, identity: Identity, command: Command): boolean {
+  const { machine } = state;
+  const { principal, rights } = identity;
   if (command.kind === CommandKind.SessionRenew) {
     if (rights.has('lock')) return true;
     const { session0, session1, session2, session3 } = command;
@@ -72,10 +94,9 @@ function mayRenew(
       PRINCIPAL_BUILT_IN
     );
   }
+  if (mayLock(state, identity, command)) return true;
   const { lease0, lease1, lease2, lease3 } = command;
-  const { name, owner } = machine.readLease(principal, lease0, lease1, lease2, lease3);
-  if (name === null) return rights.has('lock');
-  return owner === PRINCIPAL_BUILT_IN || rights.allows('lock', name);
+  return machine.readLease(principal, lease0, lease1, lease2, lease3).owner === PRINCIPAL_BUILT_IN;
 }
 
 export function mayRunQuery(

@@ -13,7 +13,12 @@ function withNames(access: AccessTable, row: AuditRow): AuditRow {
     (number) => access.nameOf(Number(number)) ?? null,
   );
   if (names.every((name) => name === null)) return row;
-  return [...row.slice(0, AUDIT_ROW.detail), row[AUDIT_ROW.detail] ?? null, ...names];
+  return [
+    ...row.slice(0, AUDIT_ROW.detail),
+    row[AUDIT_ROW.detail] ?? null,
+    ...names,
+    ...row.slice(AUDIT_ROW.terms),
+  ];
 }
 
 /** `next` is the first revision after `rows`; the result's is the first after those it shows. */

@@ -12,6 +12,7 @@ import {
   WATCH_EVENTS_LEAST,
   WATCH_NAME_BYTES_KEPT,
 } from '../../limits.js';
+import type { EventTerms } from '../../schema/terms.js';
 
 /** Bytes of name storage per event slot. */
 const NAME_BYTES_EACH = WATCH_NAME_BYTES_KEPT / WATCH_EVENTS_KEPT;
@@ -34,6 +35,8 @@ export class EventRing {
   /** The entry that has the event, and the position in it of the command that caused it. */
   private indexes = new Float64Array(this.capacity);
   private positions = new Int32Array(this.capacity);
+  /** Allocated at the first event with terms. */
+  private terms: (EventTerms | null)[] | null = null;
   private names = new Uint8Array(this.nameCapacity);
   private namesView = new DataView(this.names.buffer);
   /** Bytes of names ever written, gaps included, and where in `names` that is. */
@@ -68,6 +71,8 @@ export class EventRing {
       this.stamps[slot] = now;
       this.indexes[slot] = appliedIndex;
       this.positions[slot] = event.position;
+      if (event.terms !== null) this.terms ??= new Array(this.capacity).fill(null);
+      if (this.terms !== null) this.terms[slot] = event.terms;
       this.keepName(slot, machine, event);
       this.next += 1;
     }
@@ -92,6 +97,10 @@ export class EventRing {
   /** Cluster time of the entry, ms. */
   stampOf(revision: number): number {
     return this.stamps[this.slotOf(revision)] as number;
+  }
+
+  termsOf(revision: number): EventTerms | null {
+    return this.terms?.[this.slotOf(revision)] ?? null;
   }
 
   /** Log index of the entry. */
@@ -159,6 +168,7 @@ export class EventRing {
     this.nameLengths = new Uint16Array(this.capacity);
     this.indexes = new Float64Array(this.capacity);
     this.positions = new Int32Array(this.capacity);
+    this.terms &&= new Array(this.capacity).fill(null);
     this.names = new Uint8Array(this.nameCapacity);
     this.namesView = new DataView(this.names.buffer);
     this.namesEnd = 0;
@@ -173,6 +183,7 @@ export class EventRing {
       this.stamps[to] = old.stamps[from] as number;
       this.indexes[to] = old.indexes[from] as number;
       this.positions[to] = old.positions[from] as number;
+      if (this.terms !== null) this.terms[to] = old.terms?.[from] ?? null;
       const start = (old.nameStarts[from] as number) % old.names.length;
       const length = old.nameLengths[from] as number;
       this.names.set(old.names.subarray(start, start + length), this.namesEnd);

@@ -6,6 +6,7 @@
 import { byteText } from '../../core/locks/access/records.js';
 import type { Command } from '../../core/locks/command.js';
 import { freeResultsBound, reservesOf, withReserves } from '../../core/locks/dedup/reserve.js';
+import type { LockReading } from '../../core/locks/queries/lock-state.js';
 import type { SessionGrowth } from '../../core/locks/queries/sessions.js';
 import { LIGHT_SESSION_RESULTS_MAX, PENDING_REQUESTS_MAX } from '../../limits.js';
 import { CommandKind } from '../../schema/commands.js';
@@ -13,6 +14,7 @@ import type { CommandRow } from '../../schema/define.js';
 import { ErrorCode } from '../../schema/errors.js';
 import { SESSION_RESULTS_DEFAULT } from '../../schema/settings.js';
 import { RequestKind } from '../../schema/slots.js';
+import { Mode } from '../../schema/terms.js';
 import type { Connection } from '../connection.js';
 import { type ReplicaState, settledIndex } from '../state.js';
 import { isDecided } from '../write/low-disk.js';
@@ -28,6 +30,7 @@ const SESSIONS = 1 << Tally.Sessions;
 const FREE_RESULTS = 1 << Tally.FreeResults;
 const SESSION_RESULTS = 1 << Tally.SessionResults;
 const RETRY_IN_FLIGHT_MS = 50;
+const NO_WAITERS: readonly number[] = [];
 
 /** The limit that an operation would exceed, and whose it is: an account's key, or ''. */
 interface Excess {
@@ -47,8 +50,8 @@ export function tryCharge(
   const { accounts } = connection;
   let tallies = talliesOf(command, row);
   const countsWaits = command.kind === CommandKind.Acquire && boundsWaits(state, connection);
-  const waiters = countsWaits ? waitersAhead(state, command) : -1;
-  if (waiters >= 0 && command.waitMs > 0) tallies |= WAITS;
+  const waiters = countsWaits ? waitersAhead(state, command) : NO_WAITERS;
+  if (countsWaits && command.waitMs > 0 && Math.max(...waiters) >= 0) tallies |= WAITS;
   const excess = findExcess(state, connection, tallies, waiters);
   if (excess !== null && !isExempt(state, excess)) {
     replyLimit(state, connection, correlation, excess.field, excess.key, excess.retryAfterMs);
@@ -66,8 +69,8 @@ export function tryCharge(
   for (let at = 0; at < accounts.length; at += 1) {
     (accounts[at] as Account).inFlight.add(index, tallies);
   }
-  if (countsWaits) {
-    const name = nameOf(command);
+  for (let at = 0; at < waiters.length; at += 1) {
+    const name = nameOf(command, at);
     const acquires = access.accounts.acquires.get(name) ?? new InFlight();
     access.accounts.acquires.set(name, acquires);
     acquires.add(index, ACQUIRES);
@@ -89,8 +92,8 @@ function talliesOf(command: Command, { isRepeatable }: CommandRow): number {
   return kind === CommandKind.Cancel ? tallies | resultTally(command.targetKind) : tallies;
 }
 
-function nameOf({ bytes, nameOffset, nameBytes }: Command): string {
-  return byteText(bytes, nameOffset, nameBytes);
+function nameOf(command: Command, at: number): string {
+  return byteText(command.bytes, command.nameOffsetAt(at), command.nameBytesAt(at));
 }
 
 function boundsWaits({ access }: ReplicaState, { accounts }: Connection): boolean {
@@ -101,20 +104,35 @@ function boundsWaits({ access }: ReplicaState, { accounts }: Connection): boolea
   return false;
 }
 
-/** The waiters that an acquire would find in the queue; -1 if it would be granted. */
-function waitersAhead(state: ReplicaState, command: Command): number {
-  const lock = state.machine.get(command.bytes, command.nameOffset, command.nameBytes, 0);
-  const acquires = state.access.accounts.acquires.get(nameOf(command));
-  acquires?.settle(settledIndex(state));
-  const present = lock === null ? 0 : lock.waiters + (lock.holder === null ? 0 : 1);
-  return present + (acquires?.count(Tally.Acquires) ?? 0) - 1;
+/** How many more acquires like this one the lock would grant at once. */
+function roomIn(lock: LockReading | null, { mode, permits, capacity }: Command): number {
+  if (lock !== null && lock.waiters > 0) return 0;
+  if (mode === Mode.Semaphore) {
+    return Math.floor(
+      Math.max(0, capacity - (lock?.use?.permitsTaken ?? 0)) / Math.max(1, permits),
+    );
+  }
+  const held = lock?.use?.mode ?? (lock?.holder ? Mode.Exclusive : null);
+  if (mode !== Mode.Shared) return held === null ? 1 : 0;
+  return held === Mode.Exclusive ? 0 : Number.POSITIVE_INFINITY;
+}
+
+/** For each name, the waiters that an acquire would find in the queue; negative if it has room. */
+function waitersAhead(state: ReplicaState, command: Command): number[] {
+  return Array.from({ length: command.nameCount }, (_, at) => {
+    const { bytes } = command;
+    const lock = state.machine.get(bytes, command.nameOffsetAt(at), command.nameBytesAt(at), 0);
+    const acquires = state.access.accounts.acquires.get(nameOf(command, at));
+    acquires?.settle(settledIndex(state));
+    return (lock?.waiters ?? 0) + (acquires?.count(Tally.Acquires) ?? 0) - roomIn(lock, command);
+  });
 }
 
 function findExcess(
   state: ReplicaState,
   { accounts }: Connection,
   tallies: number,
-  waiters: number,
+  waiters: readonly number[],
 ): Excess | null {
   const settled = settledIndex(state);
   state.access.accounts.inFlight.settle(settled);
@@ -136,9 +154,10 @@ function overQuota(state: ReplicaState, account: Account, tallies: number): Exce
   const used = account.counts(state.machine.usage, state.appliedIndex);
   const reaches = (tally: Tally, count: number, bound: number | undefined): boolean =>
     bound !== undefined && (tallies & (1 << tally)) !== 0 && count + inFlight.count(tally) >= bound;
-  if (reaches(Tally.Acquires, used.leases + used.waits, quota.leases))
+  const moreNames = (tallies & ACQUIRES) === 0 ? 0 : state.command.nameCount - 1;
+  if (reaches(Tally.Acquires, used.leases + used.waits + moreNames, quota.leases))
     return { field: 'leases', key };
-  if (reaches(Tally.Waits, used.waits, quota.waits)) return { field: 'waits', key };
+  if (reaches(Tally.Waits, used.waits + moreNames, quota.waits)) return { field: 'waits', key };
   if (reaches(Tally.Sessions, used.sessions, quota.sessions)) return { field: 'sessions', key };
   if (quota.results === undefined || (tallies & (FREE_RESULTS | SESSION_RESULTS)) === 0)
     return null;
@@ -201,15 +220,23 @@ function overClusterBound(state: ReplicaState, tallies: number): Excess | null {
   return isFull ? { field: 'results', key: '' } : null;
 }
 
-function overLockQuota(state: ReplicaState, tallies: number, waiters: number): Excess | null {
-  const { command } = state;
-  const { bytes, nameOffset, nameBytes } = command;
-  const { rate, waits } = state.access.accounts.lockQuotaOf(bytes, nameOffset, nameBytes);
-  if (waits !== undefined && (tallies & WAITS) !== 0 && waiters >= waits) {
-    return { field: 'waiters', key: 'lock:' };
+function overLockQuota(
+  state: ReplicaState,
+  tallies: number,
+  waiters: readonly number[],
+): Excess | null {
+  const { command, access } = state;
+  for (const [at, ahead] of waiters.entries()) {
+    const [offset, length] = [command.nameOffsetAt(at), command.nameBytesAt(at)];
+    const { rate, waits } = access.accounts.lockQuotaOf(command.bytes, offset, length);
+    if (waits !== undefined && (tallies & WAITS) !== 0 && Math.max(0, ahead) >= waits) {
+      return { field: 'waiters', key: 'lock:' };
+    }
+    const key = `lock:${nameOf(command, at)}`;
+    const retryAfterMs = rate === undefined ? 0 : takeToken(state, key, rate);
+    if (retryAfterMs > 0) return { field: 'rate', key: 'lock:', retryAfterMs };
   }
-  const retryAfterMs = rate === undefined ? 0 : takeToken(state, `lock:${nameOf(command)}`, rate);
-  return retryAfterMs === 0 ? null : { field: 'rate', key: 'lock:', retryAfterMs };
+  return null;
 }
 
 function growthOf({ machine, command }: ReplicaState): SessionGrowth & { readonly slot: number } {

@@ -1,9 +1,10 @@
-/** Answers the queries about principals, roles, quotas and settings. None shows a token's hash. */
+/** Answers the queries about principals, roles, quotas, policies and settings, without hashes. */
 import type { AccessTable } from '../../core/locks/access/access-table.js';
 import { administratorsOf } from '../../core/locks/access/change.js';
 import {
   type AccessRecords,
   byteText,
+  POLICY_LIMITS,
   QUOTA_LIMITS,
   type Rule,
   TOKEN_ID_DIGITS,
@@ -12,6 +13,7 @@ import {
 } from '../../core/locks/access/records.js';
 import { ACCESS_PAGE_BYTES } from '../../limits.js';
 import { CommandKind } from '../../schema/commands.js';
+import { snakeCase } from '../../schema/define.js';
 import { OutcomeCode } from '../../schema/errors.js';
 import { SESSION_RESULTS_DEFAULT } from '../../schema/settings.js';
 import { ADMIN_ROLE } from '../../schema/verbs.js';
@@ -118,6 +120,17 @@ function quotas({ machine }: ReplicaState, read: PendingRead): Answer {
   return { quotas: rows, next_cursor: next };
 }
 
+function policies({ machine }: ReplicaState): Answer {
+  const all = [...machine.access.all('policy')].sort(([a], [b]) => (a < b ? -1 : 1));
+  return {
+    policies: all.map(([prefix, policy]) => {
+      const limits = POLICY_LIMITS.map((limit) => [snakeCase(limit), policy[limit] ?? null]);
+      const { revision, fencing = null } = policy;
+      return { prefix: shown(prefix), revision, ...Object.fromEntries(limits), fencing };
+    }),
+  };
+}
+
 function settings({ machine }: ReplicaState): Answer {
   const { access } = machine;
   const sessionResultsMax = access.cluster.sessionResultsMax || SESSION_RESULTS_DEFAULT;
@@ -133,6 +146,7 @@ const READERS = new Map<number, (state: ReplicaState, read: PendingRead) => Answ
   [CommandKind.Principals, principals],
   [CommandKind.Roles, roles],
   [CommandKind.Quotas, quotas],
+  [CommandKind.Policies, policies],
   [CommandKind.SettingsGet, settings],
 ]);
 

@@ -4,7 +4,7 @@
  * names it or its request.
  */
 
-import type { LeaseReading } from '../../core/locks/queries/lock-state.js';
+import type { LeaseReading } from '../../core/locks/queries/lookups.js';
 import { EXPLAIN_EVENTS_MAX, EXPLAIN_VISITS_MAX, GET_WAITERS_MAX } from '../../limits.js';
 import { CommandKind } from '../../schema/commands.js';
 import { OutcomeCode } from '../../schema/errors.js';
@@ -12,6 +12,7 @@ import { EventKind, LeaseEnd } from '../../schema/events.js';
 import { RequestKind } from '../../schema/slots.js';
 import { attributionIn } from '../../wire/client/audit.js';
 import { encodeExplanation, type RequestReading } from '../../wire/client/explain-reply.js';
+import { withTerms } from '../../wire/client/terms.js';
 import { isSameBytes } from '../../wire/disk/membership-record.js';
 import { decodeText } from '../../wire/msgpack/utf8.js';
 import type { PackValue } from '../../wire/msgpack/writer.js';
@@ -92,7 +93,7 @@ function newestEvents({ events }: ReplicaState, name: Uint8Array): number[] {
 }
 
 function eventRow({ events }: ReplicaState, revision: number): PackValue {
-  return [
+  const row = [
     revision,
     events.kindOf(revision),
     decodeText(events.nameOf(revision)),
@@ -102,6 +103,7 @@ function eventRow({ events }: ReplicaState, revision: number): PackValue {
     events.principalOf(revision),
     events.stampOf(revision),
   ];
+  return withTerms(row, events.termsOf(revision));
 }
 
 /** The attributions of these events and of the lease's end, if still in memory. */

@@ -4,9 +4,19 @@ import type { SessionReading } from '../../core/locks/queries/sessions.js';
 import type { ReplicaState } from '../state.js';
 import type { PendingRead } from './pending-reads.js';
 
-export function findSession({ machine }: ReplicaState, read: PendingRead): SessionReading | null {
+function findSession({ machine }: ReplicaState, read: PendingRead): SessionReading | null {
   const { session0, session1, session2, session3 } = read.query;
   return machine.findSession(read.connection.principal, session0, session1, session2, session3);
+}
+
+/** The session, if the query also has its secret. */
+export function provenSession(state: ReplicaState, read: PendingRead): SessionReading | null {
+  const session = findSession(state, read);
+  if (session === null) return null;
+  const { secret0, secret1, secret2, secret3 } = read.query;
+  return state.machine.isSecretOf(session.slot, secret0, secret1, secret2, secret3)
+    ? session
+    : null;
 }
 
 /**

@@ -103,6 +103,8 @@ const HANDLERS_BY_NAME: Record<keyof QueryCommands, Handler> = {
   Roles: enqueueRead,
   Quotas: enqueueRead,
   SettingsGet: enqueueRead,
+  SessionLeases: enqueueRead,
+  Policies: enqueueRead,
 };
 
 const HANDLERS: (Handler | undefined)[] = [];

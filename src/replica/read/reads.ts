@@ -3,7 +3,7 @@
  * serves all reads of a turn.
  */
 import { US_PER_MS } from '../../collections/units.js';
-import type { LookupState } from '../../core/locks/queries/lock-state.js';
+import type { LookupState } from '../../core/locks/queries/lookups.js';
 import {
   CONNECTION_OUT_BYTES_MAX,
   GET_WAITERS_MAX,
@@ -35,10 +35,11 @@ import { finishReply, replyRefusal } from '../write/replies.js';
 import { answerAccessRead } from './access-reads.js';
 import { answerExplain } from './explain.js';
 import { answerInventory } from './inventory.js';
-import { findSession, readableSession } from './own-session.js';
+import { provenSession, readableSession } from './own-session.js';
 import type { PendingRead } from './pending-reads.js';
 import { runQuery } from './queries.js';
 import { answerSearch } from './search.js';
+import { answerSessionLeases } from './session-leases.js';
 
 const RETRY_MS = 1_000;
 
@@ -121,6 +122,9 @@ function answerRead(state: ReplicaState, read: PendingRead): void {
       return;
     case CommandKind.SessionAttach:
       answerAttach(state, read);
+      return;
+    case CommandKind.SessionLeases:
+      answerSessionLeases(state, read);
       return;
     case CommandKind.Status:
       answerStatus(state, read);
@@ -205,8 +209,8 @@ function answerCheck(state: ReplicaState, read: PendingRead): void {
   const { connection, correlation, query } = read;
   const lock = machine.get(query.name, 0, query.name.length, 0);
   if (lock === null) state.counters.names_missed += 1;
-  const current = lock === null || lock.holder === null ? 0 : lock.holder.token;
-  const isCurrent = current !== 0 && query.token === current;
+  const isCurrent = machine.isHolder(query.name, query.token);
+  const current = isCurrent ? query.token : (lock?.holder?.token ?? 0);
   encodeCheck(connection.beginItem(), correlation, machine.now, isCurrent, current);
   finishReply(state, connection);
 }
@@ -214,12 +218,9 @@ function answerCheck(state: ReplicaState, read: PendingRead): void {
 /** Binds the session to the connection: newest wins, nothing is replicated. */
 function answerAttach(state: ReplicaState, read: PendingRead): void {
   const { machine, attachments } = state;
-  const { connection, correlation, query } = read;
-  const reading = findSession(state, read);
-  const isOwner =
-    reading !== null &&
-    machine.isSecretOf(reading.slot, query.secret0, query.secret1, query.secret2, query.secret3);
-  if (!isOwner) {
+  const { connection, correlation } = read;
+  const reading = provenSession(state, read);
+  if (reading === null) {
     replyRefusal(state, connection, correlation, OutcomeCode.SessionExpired);
     return;
   }

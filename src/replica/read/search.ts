@@ -20,7 +20,7 @@ import {
 import { OutcomeCode } from '../../schema/errors.js';
 import { idOf } from '../../wire/client/audit.js';
 import type { Query } from '../../wire/client/query.js';
-import { lockRow, ruleRow, waiterRow } from '../../wire/client/query-reply.js';
+import { lockRowWithQueue, ruleRow } from '../../wire/client/query-reply.js';
 import { encodeFields } from '../../wire/client/reply.js';
 import { decodeText } from '../../wire/msgpack/utf8.js';
 import type { PackValue } from '../../wire/msgpack/writer.js';
@@ -110,7 +110,7 @@ function reply(state: ReplicaState, read: PendingRead, result: SearchResult | nu
     .filter((name) => rights.allows('list', name))
     .map((name) => machine.get(name, 0, name.length, result === null ? GET_WAITERS_MAX : 0))
     .filter((lock): lock is LockReading => lock !== null)
-    .filter(({ holder, waiters }) => holder !== null || waiters > 0);
+    .filter(({ holder, waiters, use }) => holder !== null || waiters > 0 || use !== undefined);
   counters.reads += 1;
   counters.names_listed += locks.length;
   if (result === null && locks.length === 0) counters.names_missed += 1;
@@ -119,7 +119,7 @@ function reply(state: ReplicaState, read: PendingRead, result: SearchResult | nu
   const { isServing, ageMs } = readHealth(state);
   const before = connection.out.length;
   encodeFields(connection.beginItem(), correlation, OutcomeCode.Ok, machine.now, [
-    locks.map((lock) => [...lockRow(lock), lock.queue.map(waiterRow)]),
+    locks.map(lockRowWithQueue),
     locks.map((lock) => ownerRows(machine, rights, lock)),
     total,
     offset,
@@ -135,13 +135,13 @@ function reply(state: ReplicaState, read: PendingRead, result: SearchResult | nu
 }
 
 /**
- * [session|nil, principal_name|nil] of the holder and of each waiter. Each needs the verb that
- * shows it elsewhere.
+ * [session|nil, principal_name|nil] of the holder, each waiter and each further holder. Each needs
+ * the verb that shows it elsewhere.
  */
 function ownerRows(machine: LockMachine, rights: Rights, lock: LockReading): PackValue[] {
   const sessions = rights.has('inventory') ? machine.sessionsOf(lock) : [];
   const isNamed = rights.allows('audit', lock.name);
-  return [lock.holder, ...lock.queue].map((owner, at) => {
+  return [lock.holder, ...lock.queue, ...(lock.use?.holders.slice(1) ?? [])].map((owner, at) => {
     const session = sessions[at] ?? null;
     const name = owner !== null && isNamed ? machine.access.nameOf(owner.principal) : null;
     return [session && idOf(...session), name ?? null];

@@ -3,7 +3,7 @@
  * in place and copied once; that copy is both the log value and the replication payload.
  */
 
-import { OPERATION_VERSION } from '../../core/locks/command.js';
+import { type Command, OPERATION_VERSION } from '../../core/locks/command.js';
 import { fieldAbove } from '../../core/locks/feature-levels.js';
 import { Role } from '../../core/raft/effects.js';
 import {
@@ -19,6 +19,7 @@ import type { CommandRow } from '../../schema/define.js';
 import { LOGGED_COMMAND_MIN } from '../../schema/define.js';
 import { ErrorCode, OutcomeCode } from '../../schema/errors.js';
 import { decodeOperation } from '../../wire/client/operation.js';
+import { isPrintable } from '../../wire/msgpack/utf8.js';
 import { mayRunCommand, replyDenied } from '../access/authorize.js';
 import { followAccess } from '../access/review.js';
 import { unsafeChange } from '../access/safe-changes.js';
@@ -181,6 +182,11 @@ function refuseNotServing(state: ReplicaState, connection: Connection, correlati
   }
 }
 
+/** An owner is shown in replies and events as text. */
+function hasPrintableOwner({ bytes, ownerOffset, ownerBytes }: Command): boolean {
+  return ownerOffset < 0 || isPrintable(bytes, ownerOffset, ownerOffset + ownerBytes);
+}
+
 /** The checks that need only the applied state. Replies and returns false if one fails. */
 function isAllowed(
   state: ReplicaState,
@@ -199,15 +205,17 @@ function isAllowed(
     replyRefusal(state, connection, correlation, OutcomeCode.BadRequest, unsafe[1], -1, unsafe[0]);
     return false;
   }
-  if (command.kind === CommandKind.SessionTakeOver) {
-    replyRefusal(state, connection, correlation, OutcomeCode.BadRequest, null, -1, 'command');
+  if (!command.isFast && !hasPrintableOwner(command)) {
+    const message = 'owner must be UTF-8 without control characters';
+    replyRefusal(state, connection, correlation, OutcomeCode.BadRequest, message, -1, 'owner');
     return false;
   }
   if (command.waitMs > 0 && connection.waiting >= CONNECTION_WAITS_MAX) {
     replyRefusal(state, connection, correlation, OutcomeCode.Limit, null, RETRY_LIMIT_MS, 'waits');
     return false;
   }
-  if (!command.hasSession) return true;
+  // A take-over proves itself with the secret, and its retry may outlast the old session.
+  if (!command.hasSession || command.kind === CommandKind.SessionTakeOver) return true;
   const slot = machine.sessionSlot(
     command.session0,
     command.session1,

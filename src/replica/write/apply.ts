@@ -16,6 +16,7 @@ import {
 } from '../../limits.js';
 import { CommandKind } from '../../schema/commands.js';
 import { OutcomeCode } from '../../schema/errors.js';
+import { FORWARDER_NAME } from '../../wire/client/handshake.js';
 import { decodeText } from '../../wire/msgpack/utf8.js';
 import type { Connection } from '../connection.js';
 import { RETRY_LIMIT_MS } from '../quotas/limits.js';
@@ -156,6 +157,9 @@ function applyOperation(
   state.meters.onApplied(command.kind, outcome.code);
   if (outcome.replay) state.counters.duplicates += 1;
   else if (command.kind === CommandKind.ReportRefusal) countRefusals(state);
+  else if (command.kind === CommandKind.SessionTakeOver) {
+    closeTakenOver(state, callers?.connections[position] ?? null);
+  }
   if (callers !== null) answer(state, entry, callers, position);
   return true;
 }
@@ -170,6 +174,8 @@ function answer(state: ReplicaState, entry: Entry, callers: PendingBatch, positi
     state.attachments.listen(outcome.revision, connection, correlation, isImplicit);
     connection.waiting += 1;
   } else if (command.kind === CommandKind.SessionOpen && outcome.code === OutcomeCode.Ok) {
+    attachOpened(state, connection);
+  } else if (command.kind === CommandKind.SessionTakeOver && outcome.code === OutcomeCode.Ok) {
     attachOpened(state, connection);
   } else if (outcome.code === OutcomeCode.BadRequest) {
     const { start, end } = state.applying.reader;
@@ -192,6 +198,20 @@ function messageOf({ message }: Outcome): string | null {
 /** Counts a guard's refusal report; retries of it do not get here. */
 function countRefusals({ meters, command, outcome }: ReplicaState): void {
   if (outcome.code === OutcomeCode.Ok) meters.fencingRefusals += command.refusals;
+}
+
+/**
+ * Closes the connection that had the session, so that its client reconnects and learns of the end at
+ * once. The gateway's connections serve many callers, and stay.
+ */
+function closeTakenOver(state: ReplicaState, caller: Connection | null): void {
+  const { machine, command, outcome, attachments } = state;
+  if (outcome.code !== OutcomeCode.Ok) return;
+  const { session0, session1, session2, session3 } = command;
+  const slot = machine.sessionSlot(session0, session1, session2, session3);
+  const old = attachments.connectionOf(slot, machine.sessionNumberAt(slot));
+  if (old === null || old === caller || old.id === 0) return;
+  if (decodeText(old.clientName) !== FORWARDER_NAME) old.transport.close();
 }
 
 /** Attaches a new session to the connection that opened it. */

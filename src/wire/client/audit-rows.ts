@@ -11,8 +11,9 @@ import { EntryReader } from '../disk/entry.js';
 import { copyOf } from '../msgpack/copy.js';
 import { decodeText } from '../msgpack/utf8.js';
 import type { PackValue } from '../msgpack/writer.js';
-import { type AuditedEvent, type AuditRow, idOf } from './audit.js';
+import { AUDIT_ROW, type AuditedEvent, type AuditRow, idOf } from './audit.js';
 import { decodeOperation } from './operation.js';
+import { withTerms } from './terms.js';
 
 /** The row has these elsewhere, except `administrators`, which can be too long for one. */
 const NOT_IN_DETAIL = new Set([
@@ -58,7 +59,9 @@ export class AuditRows {
     const { revision, kind, token, place, cause, principal, position } = event;
     const { stampMs } = this.reader;
     const head = [revision, kind, decodeText(name), token, place, cause, principal, stampMs];
-    return [...head, this.index, ...this.causeAt(position)];
+    const row = [...head, this.index, ...this.causeAt(position)];
+    while (event.terms && row.length < AUDIT_ROW.terms) row.push(null);
+    return withTerms(row, event.terms);
   }
 
   /** actor, command, request, session, trace, asked_by, reason, refusals */
@@ -99,9 +102,10 @@ function attributionOf(command: Command): PackValue[] {
   ];
 }
 
-/** For a change of the access state or a note: its fields, by their names in HTTP. */
+/** For a change of the access state or a policy, or a note: its fields, by their names in HTTP. */
 function detailOf(command: Command): PackValue[] {
-  if (commandRow(command.kind)?.level !== FEATURE_LEVEL_ACCESS) return [];
+  const { kind } = command;
+  if (commandRow(kind)?.level !== FEATURE_LEVEL_ACCESS && kind !== CommandKind.PolicySet) return [];
   const detail: Record<string, PackValue> = {};
   for (const layout of command.fields) {
     const { name, json, type } = layout.field;

@@ -3,11 +3,12 @@
  *
  * A row is [revision, kind, name, token, place, cause, principal, cluster_time, log_index, actor,
  * command|nil, request|nil, session|nil, trace|nil, asked_by|nil, reason|nil, refusals|nil], and
- * where there are any [detail|nil, principal_name|nil, actor_name|nil] after these. It has no lease
- * id, secret or token hash, so reading it permits nothing.
+ * where there are any [detail|nil, principal_name|nil, actor_name|nil, terms] after these. It has no
+ * lease id, secret or token hash, so reading it permits nothing.
  */
 import { ID_BYTES } from '../../limits.js';
 import { commandRow } from '../../schema/commands.js';
+import type { EventTerms } from '../../schema/terms.js';
 import type { PackValue } from '../msgpack/writer.js';
 
 /** The lock machine's fields of an event. */
@@ -20,6 +21,7 @@ export interface AuditedEvent {
   readonly principal: number;
   /** Position in the entry of the command that caused it; -1 for expiry or a closed session. */
   readonly position: number;
+  readonly terms?: EventTerms | null;
 }
 
 export type AuditRow = readonly PackValue[];
@@ -27,7 +29,14 @@ export type AuditRow = readonly PackValue[];
 /** The row's version, for consumers that store it. */
 export const AUDIT_SCHEMA = 1;
 /** Positions in a row. */
-export const AUDIT_ROW = { revision: 0, name: 2, principal: 6, actor: 9, detail: 17 } as const;
+export const AUDIT_ROW = {
+  revision: 0,
+  name: 2,
+  principal: 6,
+  actor: 9,
+  detail: 17,
+  terms: 20,
+} as const;
 
 export function revisionOf(row: AuditRow): number {
   return Number(row[AUDIT_ROW.revision]);

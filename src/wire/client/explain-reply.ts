@@ -3,17 +3,13 @@
  * disabling rule, the events' attributions, and grants_from|nil.
  */
 
-import type {
-  LeaseReading,
-  LockReading,
-  LookupState,
-  RuleReading,
-} from '../../core/locks/queries/lock-state.js';
+import type { LockReading, RuleReading } from '../../core/locks/queries/lock-state.js';
+import type { LeaseReading, LookupState } from '../../core/locks/queries/lookups.js';
 import { OutcomeCode } from '../../schema/errors.js';
 import type { OutBuffer } from '../msgpack/out-buffer.js';
 import { decodeText } from '../msgpack/utf8.js';
 import type { PackValue } from '../msgpack/writer.js';
-import { lockRow, ruleRow, waiterRow } from './query-reply.js';
+import { lockRowWithQueue, ruleRow } from './query-reply.js';
 import { encodeFields } from './reply.js';
 
 /** The state of a request. */
@@ -48,7 +44,7 @@ export function encodeExplanation(out: OutBuffer, correlation: number, facts: Ex
   const { clusterTime, lock, events, request, lease, revision, appliedIndex } = facts;
   const { rule = null, attributions = [], grantsFrom } = facts;
   encodeFields(out, correlation, OutcomeCode.Ok, clusterTime, [
-    lock === null ? null : [...lockRow(lock), lock.queue.map(waiterRow)],
+    lock === null ? null : lockRowWithQueue(lock),
     events,
     request && [request.state, request.code, request.place, request.token, request.revision],
     lease && leaseRow(lease),

@@ -3,7 +3,7 @@
  *
  * The functions here return the position after what they read, or a negated fault.
  */
-import { ID_BYTES } from '../../limits.js';
+import { ID_BYTES, NAME_BYTES_MAX, NAME_BYTES_MIN } from '../../limits.js';
 import { Fault, faultOf } from '../../schema/faults.js';
 import type { CommandLayout, FieldLayout } from '../../schema/layouts.js';
 import { isPresent, RequestKind, type SlotRecord } from '../../schema/slots.js';
@@ -129,6 +129,8 @@ function decodeField(
     }
     case 'array':
       return decodeNumbers(bytes, at, end, field.name === 'settings', target);
+    case 'names':
+      return decodeNames(bytes, at, end, field.max, target);
     default:
       return decodeRange(bytes, at, end, layout, 0, record);
   }
@@ -149,6 +151,31 @@ function decodeRange(
   record[names[firstSlot] as string] = offset;
   record[names[firstSlot + 1] as string] = length;
   return offset + length;
+}
+
+/** Reads a non-empty array of lock names as pairs of offset and length. */
+function decodeNames(
+  bytes: Uint8Array,
+  from: number,
+  end: number,
+  countMax: number,
+  target: Decoded,
+): number {
+  const count = arrayAt(bytes, from, end);
+  if (count < 1 || count > countMax) return -1;
+  if (target.numbers.length < 2 * count) target.numbers = new Float64Array(2 * countMax);
+  let at = from + arrayHeaderBytes(bytes[from]!);
+  for (let index = 0; index < count; index += 1) {
+    const length = rangeAt(bytes, at, end);
+    if (length < NAME_BYTES_MIN || length > NAME_BYTES_MAX) return -1;
+    const offset = at + rangeHeaderBytes(bytes[at]!);
+    at = offset + length;
+    if (!isPrintable(bytes, offset, at)) return -1;
+    target.numbers[2 * index] = offset;
+    target.numbers[2 * index + 1] = length;
+  }
+  target.numbersCount = 2 * count;
+  return at;
 }
 
 /** Reads a non-empty array of positive numbers, or of pairs whose first number is positive. */

@@ -6,6 +6,9 @@ import type { PackValue } from '../msgpack/writer.js';
 import { FRAME_VERSION } from './frame.js';
 import type { Reply } from './reply-decoder.js';
 
+/** The client name of the connections over which a node forwards HTTP requests to the leader. */
+export const FORWARDER_NAME = 'http-forward';
+
 /** A member of the cluster. */
 export interface Member {
   readonly nodeId: number;

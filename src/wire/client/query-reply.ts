@@ -7,14 +7,17 @@ import type {
   HolderReading,
   LockReading,
   RuleReading,
+  UseReading,
   WaiterReading,
 } from '../../core/locks/queries/lock-state.js';
 import { OutcomeCode } from '../../schema/errors.js';
+import { MODE_NAMES } from '../../schema/terms.js';
 import type { OutBuffer } from '../msgpack/out-buffer.js';
 import { decodeText } from '../msgpack/utf8.js';
 import type { PackValue } from '../msgpack/writer.js';
 import type { AuditRow } from './audit.js';
 import { encodeFields } from './reply.js';
+import { compactMap, withTerms } from './terms.js';
 
 /** A member as reported to clients. */
 export interface MemberRow {
@@ -94,32 +97,47 @@ export function encodeAttached(
   encodeFields(out, correlation, OutcomeCode.Ok, clusterTime, [deadline, ttlMs, hasEnded]);
 }
 
-/** There are no policies at feature level 1: every lock has the strict one. */
-const FENCING = 'required';
-
-/** [token, since, deadline, last_renewed, principal, has_session, metadata|nil] */
-function holderRow(holder: HolderReading): PackValue {
-  return [
-    holder.token,
-    holder.since,
-    holder.deadline,
-    holder.renewedAt,
-    holder.principal,
-    holder.hasSession,
-    holder.metadata,
-  ];
+/** [token, since, deadline, last_renewed, principal, has_session, metadata|nil, terms] */
+export function holderRow(holder: HolderReading): PackValue {
+  const { token, since, deadline, renewedAt, principal, hasSession, metadata, terms } = holder;
+  return withTerms([token, since, deadline, renewedAt, principal, hasSession, metadata], terms);
 }
 
-/** [place, since, until, principal, metadata|nil] */
-export function waiterRow(waiter: WaiterReading): PackValue {
-  return [waiter.place, waiter.since, waiter.until, waiter.principal, waiter.metadata];
+/** [place, since, until, principal, metadata|nil, terms] */
+function waiterRow({ place, since, until, principal, metadata, terms }: WaiterReading): PackValue {
+  return withTerms([place, since, until, principal, metadata], terms);
 }
 
-/** [name, last_revision, holder|nil, waiters, fencing] */
+function useMap(use: UseReading): PackValue {
+  const { mode, holders, unavailableUntil } = use;
+  return compactMap({
+    mode: mode !== null && MODE_NAMES[mode],
+    capacity: use.capacity,
+    permits_taken: use.permitsTaken,
+    holder_count: use.holderCount,
+    holders: holders.length > 0 && holders.map(holderRow),
+    unavailable_until: unavailableUntil,
+    delay: unavailableUntil > 0 && (use.isMinimumHold ? 'hold_ms_min' : 'lock_delay'),
+    yield_requested: use.isYieldRequested,
+  });
+}
+
+function rowOf(lock: LockReading, queue: PackValue): PackValue[] {
+  const holder = lock.holder && holderRow(lock.holder);
+  const fencing = lock.isBestEffort ? 'best-effort' : 'required';
+  const row = [decodeText(lock.name), lock.revision, holder, lock.waiters, fencing];
+  if (lock.use) return [...row, queue, useMap(lock.use)];
+  return queue === null ? row : [...row, queue];
+}
+
+/** [name, last_revision, holder|nil, waiters, fencing], and unless the lock is plain, nil and use */
 export function lockRow(lock: LockReading): PackValue[] {
-  const name = decodeText(lock.name);
-  const holder = lock.holder === null ? null : holderRow(lock.holder);
-  return [name, lock.revision, holder, lock.waiters, FENCING];
+  return rowOf(lock, null);
+}
+
+/** A lock row with the queue in place of the nil. */
+export function lockRowWithQueue(lock: LockReading): PackValue[] {
+  return rowOf(lock, lock.queue.map(waiterRow));
 }
 
 /** [name, is_prefix, revision, since, principal, asked_by|nil, reason|nil] */
@@ -142,7 +160,7 @@ export function encodeLock(
   rule: RuleReading | null = null,
   grantsFrom = 0,
 ): void {
-  const row = lock === null ? null : [...lockRow(lock), lock.queue.map(waiterRow)];
+  const row = lock === null ? null : lockRowWithQueue(lock);
   const fields = [row, ...pointFields(point)];
   const isInGrace = grantsFrom > point.clusterTime;
   if (rule !== null || isInGrace) fields.push(rule === null ? null : ruleRow(rule));
@@ -168,7 +186,7 @@ export function encodeLockPage(
   encodeFields(out, correlation, OutcomeCode.Ok, point.clusterTime, fields);
 }
 
-/** verdict, token. `token` is the current holder's, or 0 if the lock is free. */
+/** verdict, token. `token` is a current holder's, or 0 if the lock is free. */
 export function encodeCheck(
   out: OutBuffer,
   correlation: number,

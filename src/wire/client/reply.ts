@@ -5,9 +5,9 @@
 
 import { assert } from '../../collections/assert.js';
 import type { Outcome } from '../../core/locks/outcome.js';
-import type { LookupState } from '../../core/locks/queries/lock-state.js';
+import type { LookupState } from '../../core/locks/queries/lookups.js';
 import { COMMAND_ROWS, CommandKind } from '../../schema/commands.js';
-import type { FieldRow, OutcomeSource } from '../../schema/define.js';
+import { FEATURE_LEVEL_FIRST, type FieldRow, type OutcomeSource } from '../../schema/define.js';
 import { ErrorCode, errorRow, OutcomeCode } from '../../schema/errors.js';
 import { QUEUED_FIELDS } from '../../schema/fields.js';
 import type { OutBuffer } from '../msgpack/out-buffer.js';
@@ -32,8 +32,8 @@ import {
 } from '../msgpack/writer.js';
 import { isFastOutcome, putFastOutcome } from './fast-reply.js';
 
-/** An upper bound on an outcome's size without its blob: 12 integers, two ids and two headers. */
-const OUTCOME_BYTES_MAX = 12 * INTEGER_BYTES_MAX + 2 * PACKED_ID_BYTES + 2 * HEADER_BYTES_MAX;
+/** An upper bound on an outcome's size without its blob: 14 integers, two ids and two headers. */
+const OUTCOME_BYTES_MAX = 14 * INTEGER_BYTES_MAX + 2 * PACKED_ID_BYTES + 2 * HEADER_BYTES_MAX;
 const HEAD_FIELDS = 4;
 
 /**
@@ -89,29 +89,46 @@ function writersOf(fields: readonly FieldRow[]): Writer[] {
   });
 }
 
+/** Optional fields of a later feature level are left out together while all of them are 0. */
+interface Layout {
+  readonly short: readonly Writer[];
+  readonly full: readonly Writer[];
+  readonly later: readonly OutcomeSource[];
+}
+
+function layoutOf(head: readonly Writer[], fields: readonly FieldRow[]): Layout {
+  const first = fields.filter(({ level }) => level === FEATURE_LEVEL_FIRST);
+  const later = fields.slice(first.length).flatMap(({ from }) => from ?? []);
+  return { short: [...head, ...writersOf(first)], full: [...head, ...writersOf(fields)], later };
+}
+
 /** The message and the retry time of a rejection by the lock machine are nil. */
 const NO_DETAIL_WRITERS: readonly Writer[] = [putNil, putNil];
 const NO_WRITERS: readonly Writer[] = [];
 const QUEUED_WRITERS = writersOf(QUEUED_FIELDS);
 const CAUSE_WRITERS = [WRITERS.cause];
-const SUCCESS_WRITERS: (readonly Writer[] | undefined)[] = [];
+const SUCCESS_LAYOUTS: (Layout | undefined)[] = [];
 for (const { number, isLogged, replyFields } of COMMAND_ROWS) {
-  if (isLogged) SUCCESS_WRITERS[number] = writersOf(replyFields);
+  if (isLogged) SUCCESS_LAYOUTS[number] = layoutOf(NO_WRITERS, replyFields);
 }
-const ERROR_WRITERS: (readonly Writer[] | undefined)[] = [];
+const ERROR_LAYOUTS: (Layout | undefined)[] = [];
 for (const code of Object.values(OutcomeCode)) {
-  ERROR_WRITERS[code] = [...NO_DETAIL_WRITERS, ...writersOf(errorRow(code).detail)];
+  ERROR_LAYOUTS[code] = layoutOf(NO_DETAIL_WRITERS, errorRow(code).detail);
 }
 
 /** One writer for each field after the head. */
-function writersFor({ code, kind, cause, token }: Outcome): readonly Writer[] {
+function writersFor(outcome: Outcome): readonly Writer[] {
+  const { code, kind, cause, token } = outcome;
   if (code === OutcomeCode.Queued) return QUEUED_WRITERS;
   if (code === OutcomeCode.Conflict && kind !== CommandKind.ForceRelease) return NO_DETAIL_WRITERS;
-  if (code !== OutcomeCode.Ok) return ERROR_WRITERS[code] ?? NO_DETAIL_WRITERS;
+  const isOk = code === OutcomeCode.Ok;
   // A cancel returns the fields of a grant only when its target had been granted.
   const isGranted = cause === OutcomeCode.Ok && token !== 0;
-  if (kind === CommandKind.Cancel && !isGranted) return CAUSE_WRITERS;
-  return SUCCESS_WRITERS[kind] ?? NO_WRITERS;
+  if (isOk && kind === CommandKind.Cancel && !isGranted) return CAUSE_WRITERS;
+  const layout = isOk ? SUCCESS_LAYOUTS[kind] : ERROR_LAYOUTS[code];
+  if (layout === undefined) return isOk ? NO_WRITERS : NO_DETAIL_WRITERS;
+  for (const source of layout.later) if (Reflect.get(outcome, source) !== 0) return layout.full;
+  return layout.short;
 }
 
 /** Writes everything after the correlation. */

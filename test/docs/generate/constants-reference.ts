@@ -1,7 +1,7 @@
 /** Renders the reference of settings, limits, and the numbers used on the wire and on disk. */
 import { readFileSync } from 'node:fs';
 import ts from 'typescript';
-import { Mode, OPERATION_VERSION } from '../../../src/core/locks/command.js';
+import { OPERATION_VERSION } from '../../../src/core/locks/command.js';
 import { EntryKind, MessageKind } from '../../../src/core/raft/message.js';
 import * as limits from '../../../src/limits.js';
 import { EVENT_FIELDS, EVENT_ROWS, LeaseEnd } from '../../../src/schema/events.js';
@@ -12,6 +12,7 @@ import {
   type SettingName,
   SettingNumber,
 } from '../../../src/schema/settings.js';
+import { Mode } from '../../../src/schema/terms.js';
 import { BACKUP_FORMAT } from '../../../src/storage/backup/backup-record.js';
 import { RECORD_HEADER_BYTES } from '../../../src/storage/log/record.js';
 import { DISK_ID_BYTES } from '../../../src/storage/log/state-record.js';

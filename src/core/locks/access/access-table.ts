@@ -1,12 +1,13 @@
 /**
- * The replicated principals, roles, quotas and switches. `texts` is the state; the maps and the
- * digest are derived from it. An empty table adds nothing to a digest or a snapshot.
+ * The replicated principals, roles, quotas, policies and switches. `texts` is the state; the maps
+ * and the digest are derived from it. An empty table adds nothing to a digest or a snapshot.
  */
 import { type RecordHash, StateDigest } from '../../../collections/digest.js';
 import { PRINCIPAL_BUILT_IN } from '../command.js';
 import {
   type AccessRecords,
   type ClusterRecord,
+  type PolicyRecord,
   type RecordKind,
   TOKEN_ID_DIGITS,
   textBytes,
@@ -32,12 +33,15 @@ export class AccessTable {
   /** Rises with each change. It is local to this object and not replicated. */
   version = 0;
   cluster = UNCONFIGURED;
+  /** The prefixes that have a policy, the longest first. */
+  policyPrefixes: readonly string[] = [];
   private readonly maps: RecordMaps = {
     cluster: new Map(),
     principal: new Map(),
     former: new Map(),
     role: new Map(),
     quota: new Map(),
+    policy: new Map(),
   };
   private readonly namesByNumber = new Map<number, string>();
   private readonly namesByToken = new Map<string, string>();
@@ -51,6 +55,17 @@ export class AccessTable {
 
   get<Kind extends RecordKind>(kind: Kind, name: string): AccessRecords[Kind] | undefined {
     return this.maps[kind].get(name);
+  }
+
+  /** The policy of the longest prefix of this name. */
+  policyOf(bytes: Uint8Array, offset: number, length: number): PolicyRecord | undefined {
+    for (const prefix of this.policyPrefixes) {
+      if (prefix.length > length) continue;
+      let at = 0;
+      while (at < prefix.length && prefix.charCodeAt(at) === bytes[offset + at]) at += 1;
+      if (at === prefix.length) return this.maps.policy.get(prefix);
+    }
+    return undefined;
   }
 
   /** The name of a principal, also of one that was removed recently. */
@@ -92,6 +107,9 @@ export class AccessTable {
     if (record === undefined) this.maps[kind].delete(name);
     else this.maps[kind].set(name, record);
     if (kind === 'principal') this.index(name);
+    if (kind === 'policy') {
+      this.policyPrefixes = [...this.maps.policy.keys()].sort((a, b) => b.length - a.length);
+    }
     this.cluster = this.get('cluster', '') ?? UNCONFIGURED;
     this.version += 1;
     return true;

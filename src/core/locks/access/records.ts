@@ -8,6 +8,7 @@ import type { Verb } from '../../../schema/verbs.js';
 export const ACCESS_RECORDS_MAX = 16_384;
 export const ACCESS_BYTES_MAX = 4 << 20;
 export const RECORD_BYTES_MAX = 12_288;
+export const POLICIES_MAX = 256;
 export const TOKENS_PER_PRINCIPAL_MAX = 16;
 export const ROLES_PER_PRINCIPAL_MAX = 16;
 /** Names of removed principals that are kept for the audit stream. */
@@ -63,6 +64,27 @@ export const QUOTA_SCOPES = {
 } as const satisfies Record<string, readonly QuotaLimit[]>;
 export type QuotaScope = keyof typeof QUOTA_SCOPES;
 
+/** Its name is the prefix. An absent member sets no limit. */
+export interface PolicyRecord {
+  /** The revision of the change. */
+  readonly revision: number;
+  readonly ttlMsDefault?: number;
+  readonly ttlMsMin?: number;
+  readonly ttlMsMax?: number;
+  readonly holdMsMax?: number;
+  readonly waitMsMax?: number;
+  readonly waitersMax?: number;
+  readonly fencing?: string;
+}
+export const POLICY_LIMITS = [
+  'ttlMsDefault',
+  'ttlMsMin',
+  'ttlMsMax',
+  'holdMsMax',
+  'waitMsMax',
+  'waitersMax',
+] as const;
+
 /** The switches and counters. There is one record, whose name is ''. */
 export interface ClusterRecord {
   readonly isAuthEnabled: boolean;
@@ -81,6 +103,7 @@ export interface AccessRecords {
   readonly former: { readonly name: string };
   readonly role: RoleRecord;
   readonly quota: QuotaRecord;
+  readonly policy: PolicyRecord;
 }
 export type RecordKind = keyof AccessRecords;
 

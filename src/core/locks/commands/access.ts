@@ -5,6 +5,7 @@
 import { OutcomeCode } from '../../../schema/errors.js';
 import { EventKind } from '../../../schema/events.js';
 import { type AccessRule, Change, type Refusal } from '../access/change.js';
+import { setPolicy } from '../access/policy-rules.js';
 import {
   addToken,
   disableAuth,
@@ -56,6 +57,12 @@ function applySettingsSet(state: MachineState, command: Command, outcome: Outcom
   outcome.revision = namedEvent(state, command, EventKind.Settings).revision;
 }
 
+function applyPolicySet(state: MachineState, command: Command, outcome: Outcome): void {
+  const rule: AccessRule = (change) => setPolicy(change, command, state.revision + 1);
+  if (tryChange(state, command, outcome, rule)?.isEmpty !== false) return;
+  outcome.revision = namedEvent(state, command, EventKind.Settings).revision;
+}
+
 /** Changes no state; only emits an event. */
 function applyNote(state: MachineState, command: Command, outcome: Outcome): void {
   if (command.principal !== PRINCIPAL_CLUSTER) {
@@ -79,6 +86,7 @@ export const ACCESS_HANDLERS = {
   AuthEnable: changeBy(enableAuth),
   AuthDisable: changeBy(disableAuth),
   QuotaSet: changeBy(setQuota, EventKind.Settings),
+  PolicySet: once(applyPolicySet),
   SettingsSet: once(applySettingsSet),
   Note: applyNote,
 };

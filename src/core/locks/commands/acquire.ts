@@ -1,15 +1,22 @@
-/** The acquire command: grants the lock, queues the request or rejects it (I1, I7). */
+/** The acquire command: grants its locks, queues the request or rejects it (I1, I7). */
 
 import { OutcomeCode } from '../../../schema/errors.js';
 import { RequestKind } from '../../../schema/slots.js';
+import { PLAIN_TERMS } from '../../../schema/terms.js';
+import { byteText } from '../access/records.js';
 import type { Command } from '../command.js';
 import { answerKnown, refuseField, storePending, storeResult } from '../dedup/requests.js';
-import { fieldAbove } from '../feature-levels.js';
-import { enqueue, expireLockIfDue, grant, leaseDeadline } from '../grants/grant-rules.js';
+import { describeCycle, findCycle } from '../grants/deadlock.js';
+import { expireLockIfDue } from '../grants/hand-over.js';
+import { firstClaim, fits } from '../grants/holders.js';
+import { createLease, grantPlain, grantWithTerms, showGrant } from '../grants/lease-rules.js';
+import { createWait, enqueue } from '../grants/queue-rules.js';
 import { reserveLock } from '../grants/reserved-locks.js';
 import type { MachineState } from '../machine-state.js';
 import type { Outcome } from '../outcome.js';
 import { NONE } from '../tables/table.js';
+import { readAcquire } from './acquire-request.js';
+import { refuseBusy } from './busy.js';
 import { enterSession, isSessionLive } from './sessions.js';
 
 export function applyAcquire(state: MachineState, command: Command, outcome: Outcome): void {
@@ -21,7 +28,12 @@ export function applyAcquire(state: MachineState, command: Command, outcome: Out
   if (answerKnown(state, command, outcome, expireLockIfDue)) return;
   const wait = decide(state, command, outcome);
   if (wait !== NONE) state.waits.result[wait] = storePending(state, command, wait);
-  else storeResult(state, command, outcome);
+  else if (!mayBeResent(outcome)) storeResult(state, command, outcome);
+}
+
+/** A client that supports a maximum hold says so only when it is asked, under the same id. */
+function mayBeResent({ code, blob }: Outcome): boolean {
+  return code === OutcomeCode.BadRequest && byteText(blob, 0, blob.length) === 'accepts_hold_max';
 }
 
 /** Carries the acquire out. Returns the wait's slot when it was queued, else NONE. */
@@ -30,150 +42,155 @@ function decide(state: MachineState, command: Command, outcome: Outcome): number
     outcome.code = OutcomeCode.SessionExpired;
     return NONE;
   }
-  const { settings, locks } = state;
-  const ttlMs = command.ttlMs === -1 ? settings.leaseTtlMsDefault : command.ttlMs;
-  const waitMs = command.waitMs === -1 ? 0 : command.waitMs;
-  if (!isWellFormed(state, command, ttlMs, waitMs, outcome)) return NONE;
-  const counts = state.countsOf(command.principal);
-  if (counts.leases + counts.waits >= settings.leasesPerPrincipalMax) {
-    refuseField(outcome, OutcomeCode.Limit, 'leases');
+  if (!readAcquire(state, command, outcome) || !findLocks(state, command, outcome)) return NONE;
+  const busyAt = firstBusy(state, command.nameCount);
+  if (busyAt < 0 && state.now >= state.grantsFrom) {
+    grantNow(state, command, outcome);
     return NONE;
   }
-  const rule = state.disabled.covering(command.bytes, command.nameOffset, command.nameBytes);
-  if (rule !== undefined) {
-    outcome.code = OutcomeCode.Disabled;
-    outcome.revision = rule.revision;
-    return NONE;
+  if (state.acquire.waitMs > 0) {
+    return mayQueue(state, command, outcome) ? queue(state, command, outcome) : NONE;
   }
-  const lock = locks.find(command.bytes, command.nameOffset, command.nameBytes);
-  if (lock !== NONE) expireLockIfDue(state, lock);
-  const since = lock === NONE ? state.idleFloor : (locks.lastRevision[lock] as number);
-  if (command.expectedRevision !== -1 && since > command.expectedRevision) {
-    outcome.code = OutcomeCode.Conflict;
-    outcome.revision = since;
-    return NONE;
-  }
-  const isFree = lock === NONE || (locks.holder[lock] === NONE && locks.waiters[lock] === 0);
-  if (isFree && state.now >= state.grantsFrom) {
-    grantNow(state, command, lock, ttlMs, outcome);
-    return NONE;
-  }
-  if (waitMs === 0) {
-    refuseBusy(state, lock, outcome);
-    return NONE;
-  }
-  if (lock !== NONE && (locks.waiters[lock] as number) >= settings.waitersPerLockMax) {
-    refuseField(outcome, OutcomeCode.Limit, 'waiters');
-    return NONE;
-  }
-  const place = isFree ? takeFree(state, command, lock) : lock;
-  const wait = queue(state, command, place, ttlMs, waitMs, outcome);
-  if (isFree) reserveLock(state, place);
-  return wait;
+  const lock = state.acquire.locks[Math.max(0, busyAt)] as number;
+  refuseBusy(state, lock === NONE ? NONE : firstClaim(state, lock), Math.max(0, busyAt), outcome);
+  return NONE;
 }
 
-/** Returns the lock's slot, after creating its record or taking it off the idle list. */
-function takeFree(state: MachineState, command: Command, known: number): number {
+/** Fills state.acquire.locks, with NONE for a name without a record. False after a refusal. */
+function findLocks(state: MachineState, command: Command, outcome: Outcome): boolean {
+  const { bytes, nameCount } = command;
+  const counts = state.countsOf(command.principal);
+  // A command that is applied again has passed this check, and lazy expiry adds no name.
+  if (counts.leases + counts.waits + nameCount > state.settings.leasesPerPrincipalMax) {
+    refuseField(outcome, OutcomeCode.Limit, 'leases');
+    return false;
+  }
+  const { locks } = state.acquire;
+  for (let at = 0; at < nameCount; at += 1) {
+    const offset = command.nameOffsetAt(at);
+    const length = command.nameBytesAt(at);
+    const rule = state.disabled.covering(bytes, offset, length);
+    if (rule !== undefined) {
+      outcome.code = OutcomeCode.Disabled;
+      outcome.revision = rule.revision;
+      return false;
+    }
+    locks[at] = state.locks.find(bytes, offset, length);
+  }
+  for (let at = 0; at < nameCount; at += 1) {
+    if (locks[at] !== NONE) expireLockIfDue(state, locks[at] as number);
+  }
+  if (command.expectedRevision !== -1 && refuseChanged(state, command, outcome)) return false;
+  return !refuseMismatch(state, nameCount, outcome);
+}
+
+function refuseChanged(state: MachineState, command: Command, outcome: Outcome): boolean {
+  for (const lock of state.acquire.locks.subarray(0, command.nameCount)) {
+    const since = lock === NONE ? state.idleFloor : (state.locks.lastRevision[lock] as number);
+    if (since <= command.expectedRevision) continue;
+    outcome.code = OutcomeCode.Conflict;
+    outcome.revision = since;
+    return true;
+  }
+  return false;
+}
+
+function refuseMismatch(
+  { acquire, locks }: MachineState,
+  count: number,
+  outcome: Outcome,
+): boolean {
+  const { capacity } = acquire.terms ?? PLAIN_TERMS;
+  for (let at = 0; at < count; at += 1) {
+    const lock = acquire.locks[at] as number;
+    if (lock === NONE || locks.isIdleAt(lock) || locks.capacity[lock] === capacity) continue;
+    outcome.code = OutcomeCode.ModeMismatch;
+    outcome.ttlMs = locks.capacity[lock] as number;
+    return true;
+  }
+  return false;
+}
+
+/** The position of the first name that has waiters or no room; -1 for none. */
+function firstBusy(state: MachineState, count: number): number {
+  const { acquire, locks } = state;
+  const { mode, permits } = acquire.terms ?? PLAIN_TERMS;
+  for (let at = 0; at < count; at += 1) {
+    const lock = acquire.locks[at] as number;
+    if (lock === NONE || locks.isIdleAt(lock)) continue;
+    if (locks.waiters[lock] !== 0 || !fits(state, lock, mode, permits)) return at;
+  }
+  return -1;
+}
+
+/** Returns the slot of a name's lock, after creating its record or taking it off the idle list. */
+function takeLock(state: MachineState, command: Command, at: number): number {
   const { locks } = state;
+  const known = state.acquire.locks[at] as number;
   if (known !== NONE) {
     locks.leaveIdle(known);
     return known;
   }
-  const lock = locks.create(command.bytes, command.nameOffset, command.nameBytes);
+  const lock = locks.create(command.bytes, command.nameOffsetAt(at), command.nameBytesAt(at));
   locks.lastRevision[lock] = state.idleFloor;
   return lock;
 }
 
-function isWellFormed(
-  state: MachineState,
-  command: Command,
-  ttlMs: number,
-  waitMs: number,
-  outcome: Outcome,
-): boolean {
-  const { settings } = state;
-  const field = command.isFast ? null : fieldAbove(state.featureLevel, command);
-  if (field !== null) {
-    refuseField(outcome, OutcomeCode.BadRequest, field.name);
-    return false;
-  }
-  if (ttlMs < settings.leaseTtlMsLeast || ttlMs > settings.leaseTtlMsGreatest) {
-    refuseField(outcome, OutcomeCode.BadRequest, 'ttl_ms');
-    return false;
-  }
-  if (waitMs > settings.waitMsGreatest) {
-    refuseField(outcome, OutcomeCode.BadRequest, 'wait_ms');
-    return false;
-  }
-  if (command.expectedRevision !== -1 && waitMs > 0) {
-    refuseField(outcome, OutcomeCode.BadRequest, 'expected_revision');
-    return false;
-  }
-  return true;
+function takeLocks(state: MachineState, command: Command): number[] {
+  const locks: number[] = [];
+  for (let at = 0; at < command.nameCount; at += 1) locks.push(takeLock(state, command, at));
+  return locks;
 }
 
-function grantNow(
-  state: MachineState,
-  command: Command,
-  known: number,
-  ttlMs: number,
-  outcome: Outcome,
-): void {
-  const { leases } = state;
-  const lock = takeFree(state, command, known);
+function grantNow(state: MachineState, command: Command, outcome: Outcome): void {
+  const { terms, ttlMs } = state.acquire;
+  const locks = terms === null ? null : takeLocks(state, command);
+  const lock = locks === null ? takeLock(state, command, 0) : (locks[0] as number);
   const metadata = state.keep(command.bytes, command.metadataOffset, command.metadataBytes);
   const session = command.hasSession ? state.currentSession : NONE;
-  const lease = grant(state, lock, session, command.principal, ttlMs, metadata, 0);
-  outcome.code = OutcomeCode.Ok;
-  outcome.id0 = leases.id0[lease] as number;
-  outcome.id1 = leases.id1[lease] as number;
-  outcome.id2 = leases.id2[lease] as number;
-  outcome.id3 = leases.id3[lease] as number;
-  outcome.token = leases.token[lease] as number;
-  outcome.revision = outcome.token;
-  outcome.deadline = leaseDeadline(state, lease);
-  outcome.ttlMs = ttlMs;
+  const lease = createLease(state, lock, session, command.principal, ttlMs, metadata);
+  if (terms === null || locks === null) grantPlain(state, lease, 0);
+  else grantWithTerms(state, lease, 0, locks, terms);
+  showGrant(state, lease, outcome);
 }
 
-/** LOCK_BUSY reports the holder or, during a restore grace, the time at which grants resume. */
-function refuseBusy(state: MachineState, lock: number, outcome: Outcome): void {
-  outcome.code = OutcomeCode.LockBusy;
-  const holder = lock === NONE ? NONE : (state.locks.holder[lock] as number);
-  if (holder === NONE) outcome.deadline = state.grantsFrom;
-  else showHolder(state, holder, outcome);
+function mayQueue(state: MachineState, command: Command, outcome: Outcome): boolean {
+  const { acquire, access, settings } = state;
+  const { principal, nameCount } = command;
+  for (let at = 0; at < nameCount; at += 1) {
+    const lock = acquire.locks[at] as number;
+    const policy = access.policyOf(
+      command.bytes,
+      command.nameOffsetAt(at),
+      command.nameBytesAt(at),
+    );
+    const waitersMax = Math.min(settings.waitersPerLockMax, policy?.waitersMax ?? Infinity);
+    if ((lock === NONE ? 0 : (state.locks.waiters[lock] as number)) < waitersMax) continue;
+    refuseField(outcome, OutcomeCode.Limit, 'waiters');
+    return false;
+  }
+  if (!acquire.terms?.owner) return true;
+  const known = [...acquire.locks.subarray(0, nameCount)].filter((lock) => lock !== NONE);
+  const cycle = findCycle(state, principal, known, acquire.terms);
+  if (cycle === null) return true;
+  outcome.code = OutcomeCode.Deadlock;
+  outcome.blob = describeCycle(state, principal, cycle);
+  outcome.ttlMs = cycle.length;
+  return false;
 }
 
-/** Describes the lease `holder` in an outcome. The lease id is withheld: it permits a release. */
-export function showHolder(state: MachineState, holder: number, outcome: Outcome): void {
-  const { leases, store } = state;
-  outcome.token = leases.token[holder] as number;
-  outcome.deadline = leaseDeadline(state, holder);
-  outcome.holderSince = leases.grantedAt[holder] as number;
-  outcome.holderPrincipal = leases.principal[holder] as number;
-  const metadata = leases.metadata[holder] as number;
-  if (metadata !== 0) outcome.blob = store.copyOf(metadata);
-}
-
-function queue(
-  state: MachineState,
-  command: Command,
-  lock: number,
-  ttlMs: number,
-  waitMs: number,
-  outcome: Outcome,
-): number {
-  const { locks, waits } = state;
+function queue(state: MachineState, command: Command, outcome: Outcome): number {
+  const { ttlMs, waitMs, terms } = state.acquire;
+  const locks = takeLocks(state, command);
+  const metadata = state.keep(command.bytes, command.metadataOffset, command.metadataBytes);
+  const session = command.hasSession ? state.currentSession : NONE;
+  const wait = createWait(state, session, command.principal, ttlMs, waitMs, metadata);
   outcome.code = OutcomeCode.Queued;
-  outcome.ahead = locks.waiters[lock] as number;
-  const wait = enqueue(
-    state,
-    lock,
-    command.hasSession ? state.currentSession : NONE,
-    command.principal,
-    ttlMs,
-    waitMs,
-    state.keep(command.bytes, command.metadataOffset, command.metadataBytes),
-  );
-  outcome.revision = waits.place[wait] as number;
+  outcome.revision = state.waits.place[wait] as number;
+  for (const lock of locks)
+    outcome.ahead = Math.max(outcome.ahead, state.locks.waiters[lock] as number);
+  enqueue(state, wait, locks, terms);
+  if (state.now >= state.grantsFrom) return wait;
+  for (const lock of locks) if (!state.reserved.has(lock)) reserveLock(state, lock);
   return wait;
 }

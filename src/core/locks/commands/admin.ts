@@ -9,12 +9,12 @@ import { RequestKind } from '../../../schema/slots.js';
 import type { Command } from '../command.js';
 import { answerKnown, refuseField, storeResult } from '../dedup/requests.js';
 import type { LockEvent } from '../event.js';
-import { endLease, expireLockIfDue } from '../grants/grant-rules.js';
+import { expireLockIfDue } from '../grants/hand-over.js';
 import type { MachineState } from '../machine-state.js';
 import type { Outcome } from '../outcome.js';
 import { SessionState } from '../tables/session-table.js';
 import { NONE } from '../tables/table.js';
-import { showHolder } from './acquire.js';
+import { forceRelease } from './force-release.js';
 import type { Handler } from './handler.js';
 import { expelSession, expireSessionIfDue } from './sessions.js';
 
@@ -46,33 +46,6 @@ export const ADMIN_HANDLERS = {
   ReportRefusal: once(reportRefusal),
   ShortenGrace: once(shortenGrace),
 };
-
-/**
- * Ends the lease and hands the lock over in the same entry. The revision of the end is the barrier
- * token: above every earlier token of the lock, and below the next holder's.
- */
-function forceRelease(state: MachineState, command: Command, outcome: Outcome): void {
-  const { locks } = state;
-  const lock = locks.find(command.bytes, command.nameOffset, command.nameBytes);
-  if (lock !== NONE) expireLockIfDue(state, lock);
-  const holder = lock === NONE ? NONE : (locks.holder[lock] as number);
-  if (holder !== NONE) showHolder(state, holder, outcome);
-  if (holder === NONE || !isMeant(state, command, holder)) {
-    outcome.code = OutcomeCode.Conflict;
-    outcome.revision = lock === NONE ? state.idleFloor : (locks.lastRevision[lock] as number);
-    return;
-  }
-  outcome.revision = endLease(state, holder, LeaseEnd.Forced);
-}
-
-/** True if the command's lease id and token, where given, match the holder. */
-function isMeant(state: MachineState, command: Command, holder: number): boolean {
-  const { leases } = state;
-  if (command.token !== -1 && command.token !== leases.token[holder]) return false;
-  if (!command.hasLease) return true;
-  const { lease0, lease1, lease2, lease3 } = command;
-  return leases.find(lease0, lease1, lease2, lease3) === holder;
-}
 
 /** Rejects new acquires of the name or prefix. The holder and the queue are not affected. */
 function disable(state: MachineState, command: Command, outcome: Outcome): void {

@@ -17,7 +17,8 @@ import {
   storeResult,
 } from '../dedup/requests.js';
 import { freeResultsBound } from '../dedup/reserve.js';
-import { expireLockIfDue, leaveQueue } from '../grants/grant-rules.js';
+import { expireLockIfDue, handOver } from '../grants/hand-over.js';
+import { leaveQueue } from '../grants/queue-rules.js';
 import type { MachineState } from '../machine-state.js';
 import type { Outcome } from '../outcome.js';
 import { ResultState } from '../tables/result-table.js';
@@ -107,6 +108,7 @@ function cancelTarget(state: MachineState, target: number, outcome: Outcome): vo
   }
   if (results.state[target] === ResultState.Pending) {
     leaveQueue(state, results.wait[target] as number, OutcomeCode.Cancelled);
+    handOver(state);
   }
   const code = results.code[target] as number;
   outcome.cause = code;
@@ -120,4 +122,6 @@ function cancelTarget(state: MachineState, target: number, outcome: Outcome): vo
   outcome.revision = results.revision[target] as number;
   outcome.deadline = results.deadline[target] as number;
   outcome.ttlMs = results.ttlMs[target] as number;
+  outcome.holderSince = results.holderSince[target] as number;
+  outcome.holderPrincipal = results.holderPrincipal[target] as number;
 }

@@ -6,7 +6,7 @@ import { OutcomeCode } from '../../../schema/errors.js';
 import { areSettingsValid, settingNameOf } from '../../../schema/settings.js';
 import { type Command, PRINCIPAL_CLUSTER } from '../command.js';
 import { refuseField } from '../dedup/requests.js';
-import { waitDeadline } from '../grants/grant-rules.js';
+import { waitDeadline } from '../grants/deadlines.js';
 import type { MachineState } from '../machine-state.js';
 import type { Outcome } from '../outcome.js';
 import { NONE } from '../tables/table.js';

@@ -3,21 +3,19 @@
 import { assert } from '../../../collections/assert.js';
 import { OutcomeCode } from '../../../schema/errors.js';
 import { LeaseEnd } from '../../../schema/events.js';
+import { FEATURE_LEVEL_PRIMITIVES } from '../../../schema/terms.js';
+import { ttlMessage, ttlRangeOf } from '../access/policy-rules.js';
 import type { Command } from '../command.js';
 import { answerKnown, refuseField, storeResult } from '../dedup/requests.js';
-import {
-  endLease,
-  endOverdueLease,
-  expireLockIfDue,
-  leaseDeadline,
-} from '../grants/grant-rules.js';
+import { leaseDeadline } from '../grants/deadlines.js';
+import { endLease, endOverdueLease, expireLockIfDue } from '../grants/hand-over.js';
 import type { MachineState } from '../machine-state.js';
 import type { Outcome } from '../outcome.js';
 import { NONE } from '../tables/table.js';
 import { enterSession } from './sessions.js';
 
 /** The live lease that the command names, or NONE. An overdue lease is expired first. */
-function findLive(state: MachineState, command: Command): number {
+export function findLive(state: MachineState, command: Command): number {
   const { leases } = state;
   const lease = leases.find(command.lease0, command.lease1, command.lease2, command.lease3);
   if (lease === NONE) return NONE;
@@ -33,14 +31,9 @@ export function applyRenew(state: MachineState, command: Command, outcome: Outco
     answerEnded(state, command, outcome);
     return;
   }
-  const { leases, settings, now } = state;
-  const { leaseTtlMsLeast, leaseTtlMsGreatest } = settings;
+  const { leases, now } = state;
   const ttlMs = command.ttlMs === -1 ? (leases.ttlMs[lease] as number) : command.ttlMs;
-  const isInRange = ttlMs >= leaseTtlMsLeast && ttlMs <= leaseTtlMsGreatest;
-  if (command.ttlMs !== -1 && !isInRange) {
-    refuseField(outcome, OutcomeCode.BadRequest, 'ttl_ms');
-    return;
-  }
+  if (command.ttlMs !== -1 && refuseTtl(state, lease, ttlMs, outcome)) return;
   const before = leaseDeadline(state, lease);
   leases.digest.touch(lease);
   leases.renewedAfter[lease] = now - (leases.grantedAt[lease] as number);
@@ -55,6 +48,22 @@ export function applyRenew(state: MachineState, command: Command, outcome: Outco
   outcome.deadline = deadline;
   outcome.ttlMs = ttlMs;
   outcome.token = leases.token[lease] as number;
+}
+
+/** A policy binds only the leases that were granted after it. */
+function refuseTtl(state: MachineState, lease: number, ttlMs: number, outcome: Outcome): boolean {
+  const { leases, locks, store, access } = state;
+  if (ttlMs === leases.ttlMs[lease] && state.featureLevel >= FEATURE_LEVEL_PRIMITIVES) return false;
+  const policies = leases.locksOf(lease).map((lock) => {
+    const name = locks.name[lock] as number;
+    const policy = access.policyOf(store.pageOf(name), store.offsetOf(name), store.lengthOf(name));
+    return policy && policy.revision < (leases.token[lease] as number) ? policy : undefined;
+  });
+  const range = ttlRangeOf(policies, state.settings);
+  if (ttlMs >= range[0] && ttlMs <= range[1]) return false;
+  refuseField(outcome, OutcomeCode.BadRequest, 'ttl_ms');
+  if (policies.some(Boolean)) outcome.message = ttlMessage(ttlMs, range);
+  return true;
 }
 
 function replaceMetadata(state: MachineState, command: Command, lease: number): void {
@@ -83,7 +92,7 @@ function answerReleased(state: MachineState, command: Command, outcome: Outcome)
 }
 
 /** Answers STALE_LEASE, with the cause of the lease's end if that is still recorded. */
-function answerEnded(state: MachineState, command: Command, outcome: Outcome): void {
+export function answerEnded(state: MachineState, command: Command, outcome: Outcome): void {
   const { ended } = state;
   const slot = ended.find(command.lease0, command.lease1, command.lease2, command.lease3);
   outcome.code = OutcomeCode.StaleLease;

@@ -9,15 +9,9 @@ import { LeaseEnd } from '../../../schema/events.js';
 import { RequestKind } from '../../../schema/slots.js';
 import type { Command } from '../command.js';
 import { answerKnown, refuseField, sessionOf, storeResult } from '../dedup/requests.js';
-import {
-  endLease,
-  endOverdueLease,
-  expireLockIfDue,
-  leaseDeadline,
-  leaveOverdue,
-  leaveQueue,
-  waitDeadline,
-} from '../grants/grant-rules.js';
+import { leaseDeadline, waitDeadline } from '../grants/deadlines.js';
+import { endLease, endOverdueLease, expireLockIfDue, handOver } from '../grants/hand-over.js';
+import { leaveOverdue, leaveQueue } from '../grants/queue-rules.js';
 import type { Job } from '../jobs.js';
 import { DrawPurpose, type MachineState } from '../machine-state.js';
 import type { Outcome } from '../outcome.js';
@@ -96,7 +90,7 @@ export function applySessionOpen(state: MachineState, command: Command, outcome:
   }
   state.currentSession = NONE;
   if (answerKnown(state, command, outcome, expireLockIfDue)) return;
-  const { settings, sessions, now } = state;
+  const { settings } = state;
   const ttlMs = sessionTtl(state, command.ttlMs, settings.sessionTtlMsDefault);
   const counts = state.countsOf(command.principal);
   if (ttlMs === -1) {
@@ -104,23 +98,20 @@ export function applySessionOpen(state: MachineState, command: Command, outcome:
   } else if (counts.sessions >= settings.sessionsPerPrincipalMax) {
     refuseField(outcome, OutcomeCode.Limit, 'sessions');
   } else {
-    const session = createSession(state, command, ttlMs);
-    counts.sessions += 1;
-    outcome.id0 = sessions.id0[session] as number;
-    outcome.id1 = sessions.id1[session] as number;
-    outcome.id2 = sessions.id2[session] as number;
-    outcome.id3 = sessions.id3[session] as number;
-    outcome.secret0 = sessions.secret0[session] as number;
-    outcome.secret1 = sessions.secret1[session] as number;
-    outcome.secret2 = sessions.secret2[session] as number;
-    outcome.secret3 = sessions.secret3[session] as number;
-    outcome.deadline = now + ttlMs;
-    outcome.ttlMs = ttlMs;
+    const metadata = state.keep(command.bytes, command.metadataOffset, command.metadataBytes);
+    openSession(state, command.principal, ttlMs, metadata, outcome);
   }
   storeResult(state, command, outcome);
 }
 
-function createSession(state: MachineState, command: Command, ttlMs: number): number {
+/** Creates a session, which takes over the byte handle `metadata`, and fills `outcome`. */
+export function openSession(
+  state: MachineState,
+  principal: number,
+  ttlMs: number,
+  metadata: number,
+  outcome: Outcome,
+): number {
   const { sessions, now } = state;
   state.nextDraw();
   const id = state.draw(DrawPurpose.Session);
@@ -137,16 +128,23 @@ function createSession(state: MachineState, command: Command, ttlMs: number): nu
   sessions.secret3[session] = secret[3] as number;
   state.sessionNumber += 1;
   sessions.number[session] = state.sessionNumber;
-  sessions.principal[session] = command.principal;
+  sessions.principal[session] = principal;
   sessions.ttlMs[session] = ttlMs;
   sessions.renewedAt[session] = now;
   sessions.deadline[session] = now + ttlMs;
-  sessions.metadata[session] = state.keep(
-    command.bytes,
-    command.metadataOffset,
-    command.metadataBytes,
-  );
+  sessions.metadata[session] = metadata;
   sessions.deadlines.push(session, now + ttlMs);
+  state.countsOf(principal).sessions += 1;
+  outcome.id0 = sessions.id0[session] as number;
+  outcome.id1 = sessions.id1[session] as number;
+  outcome.id2 = sessions.id2[session] as number;
+  outcome.id3 = sessions.id3[session] as number;
+  outcome.secret0 = sessions.secret0[session] as number;
+  outcome.secret1 = sessions.secret1[session] as number;
+  outcome.secret2 = sessions.secret2[session] as number;
+  outcome.secret3 = sessions.secret3[session] as number;
+  outcome.deadline = now + ttlMs;
+  outcome.ttlMs = ttlMs;
   return session;
 }
 
@@ -217,9 +215,9 @@ export function* expelSession(state: MachineState, session: number): Job {
   endSession(state, session, SessionState.Expired);
 }
 
-/** Ends a session's waits with `waitCode` and its leases with `cause`. Overdue ones expire. */
-function* endAll(state: MachineState, session: number, waitCode: number, cause: number): Job {
-  const { sessions, waits, leases } = state;
+/** Ends a session's waits with `waitCode`. The hand-over comes last, so it grants none of them. */
+export function* endWaits(state: MachineState, session: number, waitCode: number): Job {
+  const { sessions, waits } = state;
   let wait = sessions.firstWait[session] as number;
   while (wait !== NONE) {
     const next = waits.nextInSession[wait] as number;
@@ -228,6 +226,14 @@ function* endAll(state: MachineState, session: number, waitCode: number, cause: 
     yield;
     wait = next;
   }
+  handOver(state);
+  yield;
+}
+
+/** Ends a session's waits with `waitCode` and its leases with `cause`. Overdue ones expire. */
+function* endAll(state: MachineState, session: number, waitCode: number, cause: number): Job {
+  const { sessions, leases } = state;
+  yield* endWaits(state, session, waitCode);
   let lease = sessions.firstLease[session] as number;
   while (lease !== NONE) {
     const next = leases.nextInSession[lease] as number;

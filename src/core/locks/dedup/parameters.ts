@@ -31,6 +31,8 @@ const HAS_RARE = 1 << 17;
 const FIXED = new Set([
   ...['lease', 'name', 'prefix', 'ttl_ms', 'wait_ms', 'owner', 'metadata', 'target', 'mode'],
   ...['permits', 'capacity', 'expected_revision', 'not_after', 'lock_delay_ms', 'hold_ms_max'],
+  // Not hashed: a request that was refused without it is sent again with it.
+  'accepts_hold_max',
 ]);
 const FIXED_FOR_ADMIN = new Set(['actor', 'reason', 'guard', 'token', 'mark', 'refusals']);
 
@@ -106,6 +108,9 @@ function digestRange(hash: RecordHash, bytes: Uint8Array, offset: number, length
 function digestAppended(hash: RecordHash, command: Command, layout: FieldLayout): void {
   if (!isPresent(command, layout)) return;
   hash.word(layout.position);
+  for (let at = 1; layout.field.type === 'names' && at < command.nameCount; at += 1) {
+    hash.bytes(command.bytes, command.nameOffsetAt(at), command.nameBytesAt(at));
+  }
   const values = layout.names.map((name) => Number(Reflect.get(command, name)));
   const at = layout.names.indexOf(`${layout.field.key}Offset`);
   const [offset = -1, length = 0] = at < 0 ? [] : values.splice(at, 2);

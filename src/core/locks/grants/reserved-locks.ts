@@ -1,6 +1,6 @@
 /**
- * Locks that have waiters but no holder, which exist only during the grace after a restore. When it
- * ends, they are handed over in the order of their first waiters' tickets.
+ * Locks whose waiters queued during the grace after a restore. When it ends, they are handed over
+ * in the order of their first waiters' tickets.
  */
 import { assert } from '../../../collections/assert.js';
 import type { MachineState } from '../machine-state.js';

@@ -10,13 +10,9 @@ import type { Job } from '../jobs.js';
 import type { MachineState } from '../machine-state.js';
 import { SessionState } from '../tables/session-table.js';
 import { NONE } from '../tables/table.js';
-import {
-  endOverdueLease,
-  leaseDeadline,
-  leaveOverdue,
-  releaseReserved,
-  waitDeadline,
-} from './grant-rules.js';
+import { leaseDeadline, waitDeadline } from './deadlines.js';
+import { endOverdueLease, handOver, releaseReserved } from './hand-over.js';
+import { leaveOverdue } from './queue-rules.js';
 
 /** Slots that a timer wheel sorts in one step. */
 const WHEEL_VISITS = 16;
@@ -106,6 +102,7 @@ function* sweepWaits(state: MachineState): Sweep {
     }
     if (freed === state.settings.expiriesPerEntryMax) return false;
     leaveOverdue(state, wait);
+    handOver(state);
     yield;
     freed += 1;
   }

@@ -1,4 +1,5 @@
-/** The rows of the inventory. It has no imports, because the client's declarations include it. */
+/** The rows of the inventory. The client's declarations include it, so it imports no core file. */
+import type { Terms } from '../../../schema/terms.js';
 
 /** A session's id as four big-endian words, signed. */
 export type IdWords = readonly [number, number, number, number];
@@ -25,4 +26,5 @@ export interface ListedWait {
   readonly session: IdWords | null;
   readonly principal: number;
   readonly metadata: Uint8Array | null;
+  readonly terms?: Terms;
 }

@@ -5,7 +5,7 @@
  * once. Slots differ between nodes and change when a snapshot is installed.
  */
 
-import { waitDeadline } from '../grants/grant-rules.js';
+import { waitDeadline } from '../grants/deadlines.js';
 import type { MachineState } from '../machine-state.js';
 import { SessionState } from '../tables/session-table.js';
 import { NONE, type Table } from '../tables/table.js';
@@ -44,21 +44,24 @@ export function listSessions(state: MachineState, bounds: PageBounds): Page<List
   });
 }
 
-/** Waits that are not overdue. */
+/** Waits that are not overdue. A set has a row for each name. */
 export function listWaits(state: MachineState, bounds: PageBounds): Page<ListedWait> {
   const { waits, locks, store, now } = state;
-  return walk(waits, bounds, (slot) => {
+  return walk(waits, bounds, (row) => {
+    const slot = waits.primaryOf(row);
+    const terms = waits.termsOf(slot);
     const until = waitDeadline(state, slot);
     if (until <= now) return null;
     const session = waits.session[slot] as number;
     return {
-      name: store.copyOf(locks.name[waits.lock[slot] as number] as number),
+      name: store.copyOf(locks.name[waits.lock[row] as number] as number),
       place: waits.place[slot] as number,
       since: waits.queuedAt[slot] as number,
       until,
       session: session === NONE ? null : idWords(state, session),
       principal: waits.principal[slot] as number,
       metadata: metadataOf(state, waits.metadata[slot] as number),
+      ...(terms && { terms }),
     };
   });
 }

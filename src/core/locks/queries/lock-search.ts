@@ -4,12 +4,13 @@
  * A lock that changes during the scan is ranked as it was when the scan passed it.
  */
 
-import { leaseDeadline } from '../grants/grant-rules.js';
+import { leaseDeadline } from '../grants/deadlines.js';
+import { holdersOf, holderWithToken } from '../grants/holders.js';
 import type { MachineState } from '../machine-state.js';
 import { NONE } from '../tables/table.js';
 import { idWords } from './inventory.js';
 import type { IdWords } from './inventory-rows.js';
-import type { LockReading } from './lock-state.js';
+import type { HolderReading, LockReading } from './lock-state.js';
 
 export const LOCK_SORTS = ['name', 'waiters', 'age', 'expiry'] as const;
 export type LockSort = (typeof LOCK_SORTS)[number];
@@ -143,12 +144,14 @@ export class LockSearch {
   private visit(slot: number): number {
     const { locks, store } = this.state;
     const { cursor, limit, heldBy, prefixes } = this.terms;
-    const lease = locks.holder[slot] as number;
-    if (lease === NONE && locks.waiters[slot] === 0) return 1;
-    if (heldBy !== null && !this.isHeldBy(lease, heldBy)) return 1;
+    if (locks.isIdleAt(slot)) return 1;
+    const holdersWork = heldBy === null ? 0 : (locks.shares[slot] as number);
+    if (heldBy !== null && !this.isHeldBy(slot, heldBy)) return 1 + holdersWork;
+    const row = locks.holder[slot] as number;
+    const lease = row === NONE ? NONE : this.state.leases.primaryOf(row);
     const name = locks.name[slot] as number;
     const length = store.lengthOf(name);
-    const work = (1 + (length >> WORK_BYTES_BITS)) * prefixes.length;
+    const work = (1 + (length >> WORK_BYTES_BITS)) * prefixes.length + holdersWork;
     if (this.isNameFiltered && !this.isNamed(name, length)) return work;
     this.total += 1;
     const key = this.keyOf(slot, lease);
@@ -162,11 +165,14 @@ export class LockSearch {
     return work + limit;
   }
 
-  private isHeldBy(lease: number, id: IdWords): boolean {
+  private isHeldBy(lock: number, id: IdWords): boolean {
     const { leases, sessions } = this.state;
-    const session = lease === NONE ? NONE : (leases.session[lease] as number);
-    if (session === NONE || sessions.id0[session] !== id[0]) return false;
-    return sessions.find(id[0], id[1], id[2], id[3]) === session;
+    const session = sessions.find(id[0], id[1], id[2], id[3]);
+    if (session === NONE) return false;
+    for (const lease of holdersOf(this.state, lock)) {
+      if (leases.session[lease] === session) return true;
+    }
+    return false;
   }
 
   private isNamed(name: number, length: number): boolean {
@@ -220,13 +226,16 @@ export class LockSearch {
   }
 }
 
-/** The sessions of a lock's holder and then of its waiters; null where there is none. */
+/** The sessions of a lock's holder, waiters and further holders; null where there is none. */
 export function sessionsOf(state: MachineState, lock: LockReading): (IdWords | null)[] {
   const { locks, leases, waits } = state;
-  const lease = locks.holder[locks.find(lock.name, 0, lock.name.length)] as number;
+  const slot = locks.find(lock.name, 0, lock.name.length);
+  const ofHolder = ({ token }: HolderReading): number =>
+    leases.session[holderWithToken(state, slot, token)] as number;
   const slots = [
-    lock.holder === null ? NONE : (leases.session[lease] as number),
+    lock.holder === null ? NONE : ofHolder(lock.holder),
     ...lock.queue.map(({ place }) => waits.session[waits.findPlace(place)] as number),
+    ...(lock.use?.holders.slice(1) ?? []).map(ofHolder),
   ];
   return slots.map((slot) => (slot === NONE ? null : idWords(state, slot)));
 }

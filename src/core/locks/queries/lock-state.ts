@@ -1,12 +1,13 @@
 /**
- * Read-only queries of locks, queues, results and leases. Expiry is judged at the last applied
- * timestamp, without ending anything.
+ * Read-only queries of locks and their queues. Expiry is judged at the last applied timestamp,
+ * without ending anything.
  */
 
-import { leaseDeadline, waitDeadline } from '../grants/grant-rules.js';
+import { Mode, type Terms } from '../../../schema/terms.js';
+import { BEST_EFFORT } from '../access/policy-rules.js';
+import { leaseDeadline, waitDeadline } from '../grants/deadlines.js';
+import { delaysOf, firstClaim, holdersOf, holderWithToken } from '../grants/holders.js';
 import type { MachineState } from '../machine-state.js';
-import type { Outcome } from '../outcome.js';
-import { ResultState } from '../tables/result-table.js';
 import { NONE } from '../tables/table.js';
 
 export interface HolderReading {
@@ -18,6 +19,7 @@ export interface HolderReading {
   readonly principal: number;
   readonly hasSession: boolean;
   readonly metadata: Uint8Array | null;
+  readonly terms?: Terms;
 }
 
 export interface WaiterReading {
@@ -26,17 +28,37 @@ export interface WaiterReading {
   readonly until: number;
   readonly principal: number;
   readonly metadata: Uint8Array | null;
+  readonly terms?: Terms;
+}
+
+/** The state of a lock beyond one plain holder. Counts include what is overdue and not yet swept. */
+export interface UseReading {
+  /** That of the holders or delays, else Semaphore if it has a capacity; null otherwise. */
+  readonly mode: number | null;
+  readonly capacity: number;
+  readonly permitsTaken: number;
+  readonly holderCount: number;
+  /** The oldest holders, as many as waiters were asked for. */
+  readonly holders: readonly HolderReading[];
+  /** The end of the oldest delay, or 0, and whether a minimum hold caused it. */
+  readonly unavailableUntil: number;
+  readonly isMinimumHold: boolean;
+  readonly isYieldRequested: boolean;
 }
 
 export interface LockReading {
   readonly name: Uint8Array;
   /** Revision of the last grant or end. */
   readonly revision: number;
-  /** Null when nobody holds, or the holder is overdue. */
+  /** The oldest holder that is not overdue. */
   readonly holder: HolderReading | null;
   readonly waiters: number;
   /** The first waiters, as many as were asked for. */
   readonly queue: readonly WaiterReading[];
+  /** Absent for a plain exclusive lock. */
+  readonly use?: UseReading;
+  /** By the holder's terms or, without a holder, by the policy. */
+  readonly isBestEffort?: true;
 }
 
 export interface LockPage {
@@ -128,8 +150,7 @@ export function readRule(
 }
 
 function isShown(state: MachineState, lock: number): boolean {
-  const { locks } = state;
-  return locks.holder[lock] !== NONE || (locks.waiters[lock] as number) > 0;
+  return !state.locks.isIdleAt(lock);
 }
 
 function startsWith(state: MachineState, lock: number, prefix: Uint8Array): boolean {
@@ -145,25 +166,74 @@ function startsWith(state: MachineState, lock: number, prefix: Uint8Array): bool
 function readSlot(state: MachineState, lock: number, queueMax: number): LockReading {
   const { locks, waits, store, now } = state;
   const queue: WaiterReading[] = [];
-  let wait = locks.firstWait(lock);
-  while (wait !== NONE && queue.length < queueMax) {
+  let row = locks.firstWait(lock);
+  while (row !== NONE && queue.length < queueMax) {
+    const wait = waits.primaryOf(row);
     if (waitDeadline(state, wait) > now) queue.push(readWaiter(state, wait));
-    wait = waits.nextInQueue[wait] as number;
+    row = waits.nextInQueue[row] as number;
   }
+  const name = store.copyOf(locks.name[lock] as number);
+  const holders = readHolders(state, lock, Math.max(1, queueMax));
+  const [holder = null] = holders;
+  const use = readUse(state, lock, queueMax === 0 ? [] : holders);
+  const isBestEffort =
+    holder === null
+      ? state.access.policyOf(name, 0, name.length)?.fencing === BEST_EFFORT
+      : holder.terms?.isBestEffort === true;
   return {
-    name: store.copyOf(locks.name[lock] as number),
+    name,
     revision: locks.lastRevision[lock] as number,
-    holder: readHolder(state, locks.holder[lock] as number),
+    holder,
     waiters: locks.waiters[lock] as number,
     queue,
+    ...(use && { use }),
+    ...(isBestEffort && { isBestEffort }),
   };
 }
 
-function readHolder(state: MachineState, lease: number): HolderReading | null {
-  if (lease === NONE) return null;
+function readHolders(state: MachineState, lock: number, countMax: number): HolderReading[] {
+  const holders: HolderReading[] = [];
+  for (const lease of holdersOf(state, lock)) {
+    const holder = readHolder(state, lease);
+    if (holder !== null && holders.push(holder) === countMax) break;
+  }
+  return holders;
+}
+
+function readUse(
+  state: MachineState,
+  lock: number,
+  holders: readonly HolderReading[],
+): UseReading | null {
+  const { locks, leases } = state;
+  const claim = firstClaim(state, lock);
+  const capacity = locks.capacity[lock] as number;
+  const isYieldRequested = locks.yieldRequests[lock] !== 0;
+  const hasTerms = claim !== NONE && leases.flags[claim] !== 0;
+  if (!hasTerms && capacity === 0 && !isYieldRequested) return null;
+  const delay = delaysOf(state, lock).next().value ?? NONE;
+  const until = delay === NONE ? 0 : leaseDeadline(state, delay);
+  const idleMode = capacity === 0 ? null : Mode.Semaphore;
+  return {
+    mode: claim === NONE ? idleMode : (leases.mode[claim] as number),
+    capacity,
+    permitsTaken: locks.permitsTaken[lock] as number,
+    holderCount: locks.holder[lock] === NONE ? 0 : Math.max(1, locks.shares[lock] as number),
+    holders,
+    unavailableUntil: until,
+    isMinimumHold:
+      delay !== NONE &&
+      until === (leases.grantedAt[delay] as number) + (leases.holdMsMin[delay] as number),
+    isYieldRequested,
+  };
+}
+
+/** Null if the lease is overdue. */
+export function readHolder(state: MachineState, lease: number): HolderReading | null {
   const { leases } = state;
   const deadline = leaseDeadline(state, lease);
   if (deadline <= state.now) return null;
+  const terms = leases.termsOf(lease);
   return {
     token: leases.token[lease] as number,
     since: leases.grantedAt[lease] as number,
@@ -172,111 +242,30 @@ function readHolder(state: MachineState, lease: number): HolderReading | null {
     principal: leases.principal[lease] as number,
     hasSession: leases.session[lease] !== NONE,
     metadata: readBytes(state, leases.metadata[lease] as number),
+    ...(terms && { terms }),
   };
+}
+
+/** True if a lease with this token holds the lock and is not overdue. */
+export function isHolder(state: MachineState, name: Uint8Array, token: number): boolean {
+  const lock = state.locks.find(name, 0, name.length);
+  const lease = lock === NONE ? NONE : holderWithToken(state, lock, token);
+  return lease !== NONE && leaseDeadline(state, lease) > state.now;
 }
 
 function readWaiter(state: MachineState, wait: number): WaiterReading {
   const { waits } = state;
+  const terms = waits.termsOf(wait);
   return {
     place: waits.place[wait] as number,
     since: waits.queuedAt[wait] as number,
     until: waitDeadline(state, wait),
     principal: waits.principal[wait] as number,
     metadata: readBytes(state, waits.metadata[wait] as number),
+    ...(terms && { terms }),
   };
 }
 
 function readBytes(state: MachineState, handle: number): Uint8Array | null {
   return handle === 0 ? null : state.store.copyOf(handle);
-}
-
-/** The state of a request id. */
-export type LookupState = 'done' | 'queued' | 'unknown' | 'forgotten';
-
-/** Looks a sequence up in a session slot; `outcome` is filled when it is done or queued. */
-export function lookupSequence(
-  state: MachineState,
-  session: number,
-  sequence: number,
-  outcome: Outcome,
-): LookupState {
-  const slot = state.results.findSequence(session, sequence);
-  if (slot !== NONE) return lookupSlot(state, slot, outcome);
-  return sequence <= (state.sessions.floor[session] as number) ? 'forgotten' : 'unknown';
-}
-
-/** Looks a free-form id up; a forgotten one is unknown. */
-export function lookupFree(
-  state: MachineState,
-  principal: number,
-  id: Uint8Array,
-  outcome: Outcome,
-): LookupState {
-  const { results } = state;
-  const slot = results.findFree(principal, id, 0, id.length);
-  if (slot === NONE) return 'unknown';
-  const isOver = results.retentions.has(slot) && results.retentions.deadlineOf(slot) <= state.now;
-  return isOver ? 'unknown' : lookupSlot(state, slot, outcome);
-}
-
-function lookupSlot(state: MachineState, slot: number, outcome: Outcome): LookupState {
-  const { results } = state;
-  if (results.state[slot] === ResultState.Acknowledged) return 'forgotten';
-  results.read(slot, outcome);
-  outcome.replay = true;
-  return results.state[slot] === ResultState.Pending ? 'queued' : 'done';
-}
-
-/** The state of a lease. */
-export interface LeaseReading {
-  /** `overdue`: past its deadline, and no entry has ended it yet. */
-  readonly state: 'held' | 'overdue' | 'ended' | 'unknown';
-  /** The lock; null where only the end is remembered. */
-  readonly name: Uint8Array | null;
-  /** Its principal while it is live; else 0. */
-  readonly owner: number;
-  readonly token: number;
-  readonly deadline: number;
-  /** Ended: how (LeaseEnd), and the revision of that event. */
-  readonly cause: number;
-  readonly revision: number;
-}
-
-const UNKNOWN_LEASE: LeaseReading = {
-  state: 'unknown',
-  name: null,
-  owner: 0,
-  token: 0,
-  deadline: 0,
-  cause: 0,
-  revision: 0,
-};
-
-/** The lease with this id. A lease of another principal reads as unknown. */
-export function readLease(
-  state: MachineState,
-  principal: number,
-  id0: number,
-  id1: number,
-  id2: number,
-  id3: number,
-): LeaseReading {
-  const { leases, locks, store, ended, now } = state;
-  const lease = leases.find(id0, id1, id2, id3);
-  if (lease !== NONE && state.access.mayUse(leases.principal[lease] as number, principal)) {
-    const deadline = leaseDeadline(state, lease);
-    return {
-      ...UNKNOWN_LEASE,
-      state: deadline > now ? 'held' : 'overdue',
-      name: store.copyOf(locks.name[leases.lock[lease] as number] as number),
-      owner: leases.principal[lease] as number,
-      token: leases.token[lease] as number,
-      deadline,
-    };
-  }
-  const slot = ended.find(id0, id1, id2, id3);
-  if (slot === NONE || !state.access.mayUse(ended.principalOf(slot), principal))
-    return UNKNOWN_LEASE;
-  const [cause, revision] = [ended.causeOf(slot), ended.revisionOf(slot)];
-  return { ...UNKNOWN_LEASE, state: 'ended', cause, revision };
 }

@@ -43,15 +43,23 @@ export function revisionBumpOf(revision: number, terms: RestoreTerms): number {
 }
 
 /**
- * The largest TTL in ms among leases, waits, sessions and the defaults. It estimates how long a
- * lease granted after the backup can last.
+ * The largest TTL in ms among leases, waits, sessions and the defaults, with lock delays and
+ * minimum holds. It estimates how long a lease granted after the backup can keep its lock.
  */
 export function greatestTtl(state: MachineState): number {
   const { leases, waits, sessions, settings } = state;
   let greatest = settings.leaseTtlMsDefault;
-  for (const table of [leases, waits, sessions]) {
-    for (let slot = 0; slot <= table.slots.highest; slot += 1) {
-      if (table.isLive(slot)) greatest = Math.max(greatest, table.ttlMs[slot] as number);
+  for (const { ttlMsDefault = 0, ttlMsMin = 0 } of state.access.all('policy').values()) {
+    greatest = Math.max(greatest, ttlMsDefault, ttlMsMin);
+  }
+  for (let slot = 0; slot <= sessions.slots.highest; slot += 1) {
+    if (sessions.isLive(slot)) greatest = Math.max(greatest, sessions.ttlMs[slot] as number);
+  }
+  for (const claims of [leases, waits]) {
+    for (let slot = 0; slot <= claims.slots.highest; slot += 1) {
+      if (!claims.isLive(slot) || claims.isMember(slot)) continue;
+      const delayedMs = (claims.ttlMs[slot] as number) + (claims.lockDelayMs[slot] as number);
+      greatest = Math.max(greatest, delayedMs, claims.holdMsMin[slot] as number);
     }
   }
   return greatest;
@@ -106,7 +114,7 @@ function copyEnded(source: MachineState, state: MachineState): void {
   }
   const held: number[] = [];
   for (let slot = 0; slot <= leases.slots.highest; slot += 1) {
-    if (leases.isLive(slot)) held.push(slot);
+    if (leases.isLive(slot) && !leases.isMember(slot) && !leases.isDelay(slot)) held.push(slot);
   }
   held.sort((a, b) => (leases.token[a] as number) - (leases.token[b] as number));
   for (const slot of held) {

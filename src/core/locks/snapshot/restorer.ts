@@ -13,22 +13,23 @@ import {
 } from '../../../schema/settings.js';
 import { byteText, RECORD_BYTES_MAX } from '../access/records.js';
 import { enterLevel } from '../feature-levels.js';
-import { appendToSession, leaseDeadline, linkWait, waitDeadline } from '../grants/grant-rules.js';
-import { reserveLock } from '../grants/reserved-locks.js';
 import { LockMachine } from '../lock-machine.js';
 import { MachineState } from '../machine-state.js';
 import { DigestMode } from '../tables/digest-column.js';
 import { ResultState } from '../tables/result-table.js';
 import { SessionState } from '../tables/session-table.js';
 import { NONE } from '../tables/table.js';
-import { NO_ROW, ROW_ORDER, RowKind } from './rows.js';
+import { ClaimReader, isPosition, readBytes } from './claim-reader.js';
+import { NO_ROW, ROW_ORDER, RowKind, WITH_TERMS } from './rows.js';
 
 const SETTINGS_MAX = 1_000;
+const WITH_TERMS_KINDS: readonly number[] = [RowKind.Lease, RowKind.Delay, RowKind.Wait];
 const NO_CHUNK = new RowReader(new Uint8Array(0));
 
 export class MachineRestorer {
   private state: MachineState | null = null;
   private input = NO_CHUNK;
+  private readonly claims = new ClaimReader();
   private rows = 0;
   private lastKind = 0;
   private isEnded = false;
@@ -68,8 +69,8 @@ export class MachineRestorer {
   finish(): LockMachine | null {
     if (this.wrong === '' && !this.isEnded) this.refuse('the rows end before their last one');
     if (this.wrong !== '' || this.state === null) return null;
-    const { settings, locks, leases, reserved } = this.state;
-    if (leases.count + locks.idleCount + reserved.count !== locks.count) {
+    const { settings, locks } = this.state;
+    if (this.claims.locksInUse + locks.idleCount !== locks.count) {
       this.refuse('a lock that is neither held nor idle');
       return null;
     }
@@ -82,8 +83,13 @@ export class MachineRestorer {
 
   private readRow(): void {
     const { input } = this;
-    const kind = input.u8();
-    if (this.isEnded) this.refuse('rows come after the last one');
+    const first = input.u8();
+    const hasTerms = first === WITH_TERMS;
+    const areTermsValid = !hasTerms || this.claims.readTerms(input);
+    const kind = hasTerms ? input.u8() : first;
+    if (!areTermsValid || (hasTerms && !WITH_TERMS_KINDS.includes(kind))) {
+      this.refuse('terms that are invalid, or of no lease or wait');
+    } else if (this.isEnded) this.refuse('rows come after the last one');
     else if (isBefore(kind, this.lastKind))
       this.refuse(`a row of kind ${kind} after ${this.lastKind}`);
     else if (kind === RowKind.Head) this.readHead();
@@ -109,13 +115,17 @@ export class MachineRestorer {
         readSession(state, this.input);
         return;
       case RowKind.Lock:
-        if (!readLock(state, this.input)) this.refuse('a lock twice, or without a name');
+        if (!this.claims.readLock(state, this.input))
+          this.refuse('a lock twice, or without a name');
         return;
       case RowKind.Lease:
-        if (!readLease(state, this.input)) this.refuse('a lease of a lock that is not free');
+      case RowKind.Delay:
+        if (!this.claims.readLease(state, this.input, kind === RowKind.Delay))
+          this.refuse('a lease of a lock that is not free');
         return;
       case RowKind.Wait:
-        if (!readWait(state, this.input)) this.refuse('a wait without its lock or session');
+        if (!this.claims.readWait(state, this.input))
+          this.refuse('a wait without its lock or session');
         return;
       case RowKind.Result:
         if (!readResult(state, this.input)) this.refuse('a result without its session or wait');
@@ -191,13 +201,6 @@ function flushDigests(state: MachineState): void {
   state.ended.flushUpTo(Number.POSITIVE_INFINITY);
 }
 
-/** The string just found, as a handle that its record owns; 0 when it is absent. */
-function readBytes(state: MachineState, input: RowReader): number {
-  input.string();
-  if (input.stringOffset < 0) return 0;
-  return state.store.store(input.bytes, input.stringOffset, input.stringBytes);
-}
-
 function readGrace(state: MachineState, input: RowReader): boolean {
   const grantsFrom = input.number();
   if (state.grantsFrom !== 0 || grantsFrom <= 0) return false;
@@ -241,97 +244,6 @@ function readSession(state: MachineState, input: RowReader): void {
   } else {
     sessions.retentions.push(slot, Math.max(0, retention));
   }
-}
-
-function readLock(state: MachineState, input: RowReader): boolean {
-  const { locks } = state;
-  const isIdle = input.u8() === 1;
-  const lastRevision = input.number();
-  input.string();
-  const { bytes, stringOffset, stringBytes } = input;
-  if (stringOffset < 0 || locks.find(bytes, stringOffset, stringBytes) !== NONE) return false;
-  const slot = locks.create(bytes, stringOffset, stringBytes);
-  locks.lastRevision[slot] = lastRevision;
-  if (isIdle) locks.becomeIdle(slot);
-  return true;
-}
-
-/** True when `row` is the position of a live record of a table with `count` of them, or none. */
-function isPosition(row: number, count: number): boolean {
-  return row === NO_ROW || row < count;
-}
-
-function slotOf(row: number): number {
-  return row === NO_ROW ? NONE : row;
-}
-
-function readLease(state: MachineState, input: RowReader): boolean {
-  const { leases, locks, sessions } = state;
-  const slot = leases.create(input.u32(), input.u32(), input.u32(), input.u32());
-  const lock = input.u32();
-  const sessionRow = input.u32();
-  const session = slotOf(sessionRow);
-  const principal = input.u32();
-  const token = input.number();
-  leases.lock[slot] = lock;
-  leases.session[slot] = session;
-  leases.principal[slot] = principal;
-  leases.token[slot] = token;
-  if (!readLeaseTerms(state, slot, input)) return false;
-  if (lock >= locks.count || !isPosition(sessionRow, sessions.count)) return false;
-  if (locks.holder[lock] !== NONE || locks.isIdleAt(lock)) return false;
-  locks.holder[lock] = slot;
-  if (session !== NONE) appendToSession(state, slot, session);
-  leases.deadlines.push(slot, Math.max(0, leaseDeadline(state, slot)));
-  state.countsOf(principal).leases += 1;
-  return true;
-}
-
-/** Writes no zeroes, which would make their pages resident. False if the TTL is out of range. */
-function readLeaseTerms(state: MachineState, slot: number, input: RowReader): boolean {
-  const { leases } = state;
-  const grantedAt = input.number();
-  const renewedAfter = input.number() - grantedAt;
-  const ttlMs = input.number();
-  const deadlineFloor = input.number();
-  const metadata = readBytes(state, input);
-  leases.grantedAt[slot] = grantedAt;
-  leases.ttlMs[slot] = ttlMs;
-  if (renewedAfter !== 0) leases.renewedAfter[slot] = renewedAfter;
-  if (deadlineFloor !== 0) leases.deadlineFloor[slot] = deadlineFloor;
-  if (metadata !== 0) leases.metadata[slot] = metadata;
-  return leases.ttlMs[slot] === ttlMs;
-}
-
-function readWait(state: MachineState, input: RowReader): boolean {
-  const { waits, locks, sessions } = state;
-  const place = input.number();
-  const slot = waits.create(place);
-  const lock = input.u32();
-  const sessionRow = input.u32();
-  const principal = input.u32();
-  waits.lock[slot] = lock;
-  waits.session[slot] = slotOf(sessionRow);
-  waits.principal[slot] = principal;
-  waits.result[slot] = NONE;
-  waits.queuedAt[slot] = input.number();
-  waits.until[slot] = input.number();
-  waits.keptUntil[slot] = input.number();
-  waits.ttlMs[slot] = input.number();
-  waits.metadata[slot] = readBytes(state, input);
-  if (lock >= locks.count || !isPosition(sessionRow, sessions.count)) return false;
-  linkWait(state, slot);
-  if (locks.holder[lock] === NONE && !keepReserved(state, lock)) return false;
-  waits.deadlines.push(slot, Math.max(0, waitDeadline(state, slot)));
-  state.countsOf(principal).waits += 1;
-  return true;
-}
-
-/** Waiters without a holder are there only in the grace of a restored state. */
-function keepReserved(state: MachineState, lock: number): boolean {
-  if (state.grantsFrom === 0 || state.locks.isIdleAt(lock)) return false;
-  if (!state.reserved.has(lock)) reserveLock(state, lock);
-  return true;
 }
 
 function readResult(state: MachineState, input: RowReader): boolean {

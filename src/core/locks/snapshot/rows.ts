@@ -7,6 +7,7 @@ import type { RowWriter } from '../../../collections/row-bytes.js';
 import { type SettingName, SettingNumber } from '../../../schema/settings.js';
 import { textBytes } from '../access/records.js';
 import type { MachineState, MembersReading } from '../machine-state.js';
+import type { ClaimTable } from '../tables/claim-table.js';
 import type { DisabledRule } from '../tables/disabled-names.js';
 import { ResultState } from '../tables/result-table.js';
 import { NONE } from '../tables/table.js';
@@ -24,12 +25,14 @@ export const RowKind = {
   Session: 2,
   Lock: 3,
   Lease: 4,
+  /** A lease that has ended and still keeps its locks; from feature level 6. */
+  Delay: 14,
   Wait: 5,
   Result: 6,
   Ended: 7,
   /** A name or prefix that is disabled. */
   Disabled: 9,
-  /** A principal, role or quota, or the switches; from feature level 4. */
+  /** A principal, role, quota or policy, or the switches; from feature level 4. */
   Access: 13,
   /** The last row: how many came before it. */
   End: 8,
@@ -37,6 +40,15 @@ export const RowKind = {
 
 /** Position of each kind in that order. */
 export const ROW_ORDER: readonly number[] = Object.values(RowKind);
+
+/**
+ * From feature level 6, the first byte of a lease, delay or wait with terms. They and the further
+ * locks of a set come next, and then the ordinary row, with its kind.
+ */
+export const WITH_TERMS = 15;
+
+/** Blocked: it has waiters and no holder, but is not reserved; from feature level 6. */
+export const LockUse = { InUse: 0, Idle: 1, Blocked: 2 } as const;
 
 /** The position that stands for no record. */
 export const NO_ROW = 0xffff_ffff;
@@ -107,11 +119,33 @@ export function writeSession(state: MachineState, slot: number, out: RowWriter):
 export function writeLock(state: MachineState, slot: number, out: RowWriter): void {
   const { locks } = state;
   out.u8(RowKind.Lock);
-  out.u8(locks.isIdleAt(slot) ? 1 : 0);
+  const isBlocked = locks.holder[slot] === NONE && !state.reserved.has(slot);
+  out.u8(locks.isIdleAt(slot) ? LockUse.Idle : isBlocked ? LockUse.Blocked : LockUse.InUse);
   out.number(locks.lastRevision[slot] as number);
   writeBytes(state, locks.name[slot] as number, out);
 }
 
+function writeTerms(
+  claims: ClaimTable,
+  slot: number,
+  positions: RowPositions,
+  out: RowWriter,
+): void {
+  const terms = claims.termsOf(slot);
+  if (terms === null) return;
+  out.u8(WITH_TERMS);
+  out.u8(terms.mode);
+  out.u8(terms.asksYield ? 1 : 0);
+  out.u8(terms.isBestEffort ? 1 : 0);
+  const { permits, capacity, lockDelayMs, holdMsMax, holdMsMin, owner } = terms;
+  for (const value of [permits, capacity, lockDelayMs, holdMsMax, holdMsMin]) out.u32(value);
+  if (owner === null) out.absent();
+  else out.string(owner, 0, owner.length);
+  out.u8(terms.setSize);
+  for (const lock of claims.locksOf(slot).slice(1)) out.u32(positions.locks[lock] as number);
+}
+
+/** A delay is written as a lease without id or session, after the revision of its beginning. */
 export function writeLease(
   state: MachineState,
   slot: number,
@@ -119,7 +153,9 @@ export function writeLease(
   out: RowWriter,
 ): void {
   const { leases } = state;
-  out.u8(RowKind.Lease);
+  writeTerms(leases, slot, positions, out);
+  out.u8(leases.isDelay(slot) ? RowKind.Delay : RowKind.Lease);
+  if (leases.isDelay(slot)) out.number(leases.endedRevision[slot] as number);
   out.u32(leases.id0[slot] as number);
   out.u32(leases.id1[slot] as number);
   out.u32(leases.id2[slot] as number);
@@ -142,6 +178,7 @@ export function writeWait(
   out: RowWriter,
 ): void {
   const { waits } = state;
+  writeTerms(waits, slot, positions, out);
   out.u8(RowKind.Wait);
   out.number(waits.place[slot] as number);
   out.u32(positions.locks[waits.lock[slot] as number] as number);

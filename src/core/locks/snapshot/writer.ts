@@ -6,6 +6,7 @@
 import { RowWriter } from '../../../collections/row-bytes.js';
 import { FEATURE_LEVEL_FIRST } from '../../../schema/define.js';
 import type { MachineState } from '../machine-state.js';
+import type { ClaimTable } from '../tables/claim-table.js';
 import { NONE, type Table } from '../tables/table.js';
 import {
   type RowPositions,
@@ -77,8 +78,10 @@ export function writeSnapshot(
   const sessions = writeSessions(state, chunks);
   const locks = writeLocks(state, chunks);
   const positions: RowPositions = { sessions, locks };
-  writeLeases(state, positions, chunks);
-  for (const wait of waitsByPlace(state)) {
+  if (state.leases.termsCount > 0) writeLeasesSorted(state, positions, chunks);
+  else writeLeases(state, positions, chunks);
+  // Ticket order is that of all lists of waits.
+  for (const wait of sortedClaims(state.waits, (slot) => state.waits.place[slot] as number)) {
     writeWait(state, wait, positions, out);
     chunks.endRow();
   }
@@ -145,7 +148,27 @@ function writeLocks(state: MachineState, chunks: ChunkWriter): Uint32Array {
   return positions;
 }
 
-/** Each session's leases in list order, then the leases without a session. */
+/** Token order is that of all lists of leases. Delays follow, in the order in which they began. */
+function writeLeasesSorted(
+  state: MachineState,
+  positions: RowPositions,
+  chunks: ChunkWriter,
+): void {
+  const { token, endedRevision } = state.leases;
+  const slots = sortedClaims(
+    state.leases,
+    (slot) => endedRevision[slot] || (token[slot] as number),
+  );
+  for (const isDelay of [false, true]) {
+    for (const slot of slots) {
+      if (state.leases.isDelay(slot) !== isDelay) continue;
+      writeLease(state, slot, positions, chunks.out);
+      chunks.endRow();
+    }
+  }
+}
+
+/** Plain leases need no sorting: each session's in list order, then those without a session. */
 function writeLeases(state: MachineState, positions: RowPositions, chunks: ChunkWriter): void {
   const { sessions, leases } = state;
   for (let session = 0; session <= sessions.slots.highest; session += 1) {
@@ -164,15 +187,14 @@ function writeLeases(state: MachineState, positions: RowPositions, chunks: Chunk
   }
 }
 
-/** Waits go in ticket order, which is the order of both lock queues and session lists. */
-function waitsByPlace(state: MachineState): Int32Array {
-  const { waits } = state;
-  const slots = new Int32Array(waits.count);
+/** The slots of the primaries. */
+function sortedClaims(claims: ClaimTable, keyOf: (slot: number) => number): Int32Array {
+  const slots = new Int32Array(claims.count - claims.memberCount);
   let count = 0;
-  for (let slot = 0; slot <= waits.slots.highest; slot += 1) {
-    if (!waits.isLive(slot)) continue;
+  for (let slot = 0; slot <= claims.slots.highest; slot += 1) {
+    if (!claims.isLive(slot) || claims.isMember(slot)) continue;
     slots[count] = slot;
     count += 1;
   }
-  return slots.sort((a, b) => (waits.place[a] as number) - (waits.place[b] as number));
+  return slots.sort((a, b) => keyOf(a) - keyOf(b));
 }

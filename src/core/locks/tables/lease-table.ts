@@ -1,22 +1,20 @@
-/** Live leases, indexed by id and by deadline, and linked per session in token order. */
+/**
+ * Live leases, indexed by id and by deadline, and linked per session in token order. A lease that
+ * has ended may stay as a delay, which has no id, session or owner.
+ */
 import { DeadlineWheel } from '../../../collections/deadline-wheel.js';
 import type { RecordHash } from '../../../collections/digest.js';
 import { HashIndex } from '../../../collections/hash-index.js';
-import type { LockTable } from './lock-table.js';
-import type { SessionTable } from './session-table.js';
-import { CAPACITY_INITIAL, NONE, Table } from './table.js';
+import { ClaimTable } from './claim-table.js';
+import { CAPACITY_INITIAL, NONE } from './table.js';
 
 const TAG_LEASE = 2;
 
-export class LeaseTable extends Table {
+export class LeaseTable extends ClaimTable {
   id0 = new Int32Array(CAPACITY_INITIAL);
   id1 = new Int32Array(CAPACITY_INITIAL);
   id2 = new Int32Array(CAPACITY_INITIAL);
   id3 = new Int32Array(CAPACITY_INITIAL);
-  lock = new Int32Array(CAPACITY_INITIAL);
-  /** Session slot, or NONE for a lease without a session. */
-  session = new Int32Array(CAPACITY_INITIAL);
-  principal = new Uint32Array(CAPACITY_INITIAL);
   /** The fencing token: the revision of the grant. */
   token = new Float64Array(CAPACITY_INITIAL);
   grantedAt = new Float64Array(CAPACITY_INITIAL);
@@ -30,13 +28,66 @@ export class LeaseTable extends Table {
   metadata = new Uint32Array(CAPACITY_INITIAL);
   previousInSession = new Int32Array(CAPACITY_INITIAL);
   nextInSession = new Int32Array(CAPACITY_INITIAL);
+  /** For rows with terms: the list (slot-list.ts) of the lock's holders, or of its delays. */
+  previousOnLock = new Int32Array(CAPACITY_INITIAL);
+  nextOnLock = new Int32Array(CAPACITY_INITIAL);
+  /** For a delay, the revision at which its lease ended; else 0. Its floor is its end. */
+  endedRevision = new Float64Array(CAPACITY_INITIAL);
+  delayCount = 0;
 
   /** Keys are lower bounds of the deadlines: a session's renewal does not move them. */
   readonly deadlines = new DeadlineWheel((slot) => this.token[slot] as number);
   private readonly byId = new HashIndex();
-  /** Rows name their lock and session; set once by the machine. */
-  locks!: LockTable;
-  sessions!: SessionTable;
+  /** Only leases with terms. */
+  private readonly byToken = new HashIndex();
+
+  /** The leases that have not ended. A set counts once. */
+  get liveCount(): number {
+    return this.count - this.memberCount - this.delayCount;
+  }
+
+  isDelay(slot: number): boolean {
+    return this.endedRevision[slot] !== 0;
+  }
+
+  findToken(token: number): number {
+    let slot = this.byToken.find(token >>> 0);
+    while (slot !== NONE && this.token[slot] !== token) slot = this.byToken.findNext();
+    return slot;
+  }
+
+  indexToken(slot: number): void {
+    this.byToken.insert((this.token[slot] as number) >>> 0, slot);
+  }
+
+  unindexToken(slot: number): void {
+    this.byToken.remove((this.token[slot] as number) >>> 0, slot);
+  }
+
+  changeId(slot: number, id: Int32Array): void {
+    this.byId.remove(this.id0[slot] as number, slot);
+    this.id0[slot] = id[0] as number;
+    this.id1[slot] = id[1] as number;
+    this.id2[slot] = id[2] as number;
+    this.id3[slot] = id[3] as number;
+    this.byId.insert(id[0] as number, slot);
+  }
+
+  /** Turns a lease, which is in no list, into a delay that ends at `until`. */
+  becomeDelay(slot: number, until: number, endedRevision: number): void {
+    this.digest.touch(slot);
+    this.byId.remove(this.id0[slot] as number, slot);
+    this.id0[slot] = this.id1[slot] = this.id2[slot] = this.id3[slot] = 0;
+    this.session[slot] = NONE;
+    this.ttlMs[slot] = this.renewedAfter[slot] = 0;
+    this.deadlineFloor[slot] = until;
+    this.endedRevision[slot] = endedRevision;
+    this.delayCount += 1;
+  }
+
+  protected override ownerEnds(): readonly [Int32Array, Int32Array] {
+    return [this.owners.firstLease, this.owners.lastLease];
+  }
 
   find(id0: number, id1: number, id2: number, id3: number): number {
     let slot = this.byId.find(id0);
@@ -61,8 +112,12 @@ export class LeaseTable extends Table {
     return slot;
   }
 
+  /** The row must be plain. */
   remove(slot: number): void {
-    this.byId.remove(this.id0[slot] as number, slot);
+    if (this.isDelay(slot)) {
+      this.endedRevision[slot] = 0;
+      this.delayCount -= 1;
+    } else this.byId.remove(this.id0[slot] as number, slot);
     this.deadlines.remove(slot);
     const metadata = this.metadata[slot] as number;
     if (metadata !== 0) {
@@ -79,7 +134,7 @@ export class LeaseTable extends Table {
     return (this.grantedAt[slot] as number) + (this.renewedAfter[slot] as number);
   }
 
-  override hashRecord(slot: number, hash: RecordHash): void {
+  protected override hashClaim(slot: number, hash: RecordHash): void {
     hash.begin(TAG_LEASE);
     hash.word(this.id0[slot] as number);
     hash.word(this.id1[slot] as number);
@@ -94,5 +149,6 @@ export class LeaseTable extends Table {
     hash.words(this.ttlMs[slot] as number, 0);
     hash.numberAt(this.deadlineFloor, slot);
     this.hashBytes(this.metadata[slot] as number, hash);
+    if (this.isDelay(slot)) hash.numberAt(this.endedRevision, slot);
   }
 }

@@ -1,6 +1,6 @@
 /**
- * One record per lock name, indexed by hash and in byte order. A lock without holder or waiters is
- * idle; it is kept for its last revision until idleLocksMax is exceeded.
+ * One record per lock name, indexed by hash and in byte order. A lock without holder, delay or
+ * waiter is idle; it is kept for its last revision until idleLocksMax is exceeded.
  */
 import type { ByteStore } from '../../../collections/byte-store.js';
 import type { RecordHash } from '../../../collections/digest.js';
@@ -12,7 +12,7 @@ const TAG_LOCK = 1;
 
 export class LockTable extends Table {
   name = new Uint32Array(CAPACITY_INITIAL);
-  /** Lease slot of the exclusive holder. */
+  /** The lease row of the oldest holder, or NONE. */
   holder = new Int32Array(CAPACITY_INITIAL);
   /**
    * The ends of the queue as wait slots + 1, and its length. They are 0 in a free row, so that a
@@ -21,6 +21,24 @@ export class LockTable extends Table {
   private queueHead = new Int32Array(CAPACITY_INITIAL);
   private queueTail = new Int32Array(CAPACITY_INITIAL);
   waiters = new Uint32Array(CAPACITY_INITIAL);
+  // These are 0 unless a lease or wait of the lock has terms.
+  /** Lists (slot-list.ts) of the holders with terms, and of the delays. */
+  firstShare = new Int32Array(CAPACITY_INITIAL);
+  lastShare = new Int32Array(CAPACITY_INITIAL);
+  firstDelay = new Int32Array(CAPACITY_INITIAL);
+  lastDelay = new Int32Array(CAPACITY_INITIAL);
+  /** The length of the first list. */
+  shares = new Uint32Array(CAPACITY_INITIAL);
+  /** A semaphore's capacity, and the permits of its holders and delays. */
+  capacity = new Uint32Array(CAPACITY_INITIAL);
+  permitsTaken = new Uint32Array(CAPACITY_INITIAL);
+  /** Waiters that ask the holders to yield. */
+  yieldRequests = new Uint32Array(CAPACITY_INITIAL);
+  /**
+   * 1 if the queue may have a set, or a waiter whose owner has another wait. It is not replicated:
+   * it only lets the deadlock search finish early.
+   */
+  hasBranches = new Uint8Array(CAPACITY_INITIAL);
   /** Revision of the last grant or end. */
   lastRevision = new Float64Array(CAPACITY_INITIAL);
   private previousIdle = new Int32Array(CAPACITY_INITIAL);
@@ -56,7 +74,7 @@ export class LockTable extends Table {
     return NONE;
   }
 
-  /** A new lock, not yet idle: its caller grants it in the same command. */
+  /** A new lock, not yet idle: its caller grants it or queues on it in the same command. */
   create(bytes: Uint8Array, offset: number, length: number): number {
     const slot = this.take();
     const hash = hashBytes(bytes, offset, length, this.seed0, this.seed1);
@@ -100,8 +118,9 @@ export class LockTable extends Table {
     this.queueTail[slot] = wait + 1;
   }
 
-  /** Appends the lock to the idle list, which is therefore in lastRevision order. */
+  /** Appends the lock to the idle list. */
   becomeIdle(slot: number): void {
+    if (this.capacity[slot] !== 0) this.capacity[slot] = 0;
     this.isIdle[slot] = 1;
     this.previousIdle[slot] = this.newestIdle;
     this.nextIdle[slot] = NONE;

@@ -1,23 +1,18 @@
 /**
  * Queued acquires, indexed by ticket (`place`) and by deadline, and linked per lock and per
- * session.
+ * session. One without a session slot belongs to an implicit session.
  */
 import { DeadlineWheel } from '../../../collections/deadline-wheel.js';
 import type { RecordHash } from '../../../collections/digest.js';
 import { HashIndex } from '../../../collections/hash-index.js';
-import type { LockTable } from './lock-table.js';
-import type { SessionTable } from './session-table.js';
-import { CAPACITY_INITIAL, NONE, Table } from './table.js';
+import { ClaimTable } from './claim-table.js';
+import { CAPACITY_INITIAL, NONE } from './table.js';
 
 const TAG_WAIT = 4;
 
-export class WaitTable extends Table {
+export class WaitTable extends ClaimTable {
   /** The revision of the queued event: the wait's number, and its order everywhere. */
   place = new Float64Array(CAPACITY_INITIAL);
-  lock = new Int32Array(CAPACITY_INITIAL);
-  /** Session slot, or NONE: the wait belongs to an implicit session. */
-  session = new Int32Array(CAPACITY_INITIAL);
-  principal = new Uint32Array(CAPACITY_INITIAL);
   result = new Int32Array(CAPACITY_INITIAL);
   queuedAt = new Float64Array(CAPACITY_INITIAL);
   /** queuedAt + wait_ms. */
@@ -34,8 +29,6 @@ export class WaitTable extends Table {
   /** Keys are lower bounds: a session's renewal and a keep-alive do not move them. */
   readonly deadlines = new DeadlineWheel((slot) => this.place[slot] as number);
   private readonly byPlace = new HashIndex();
-  locks!: LockTable;
-  sessions!: SessionTable;
 
   findPlace(place: number): number {
     let slot = this.byPlace.find(place >>> 0);
@@ -49,14 +42,13 @@ export class WaitTable extends Table {
   create(place: number): number {
     const slot = this.take();
     this.place[slot] = place;
-    this.previousInQueue[slot] = NONE;
-    this.nextInQueue[slot] = NONE;
     this.previousInSession[slot] = NONE;
     this.nextInSession[slot] = NONE;
     this.byPlace.insert(place >>> 0, slot);
     return slot;
   }
 
+  /** The row must be plain. */
   remove(slot: number): void {
     this.byPlace.remove((this.place[slot] as number) >>> 0, slot);
     this.deadlines.remove(slot);
@@ -65,7 +57,11 @@ export class WaitTable extends Table {
     this.give(slot);
   }
 
-  override hashRecord(slot: number, hash: RecordHash): void {
+  protected override ownerEnds(): readonly [Int32Array, Int32Array] {
+    return [this.owners.firstWait, this.owners.lastWait];
+  }
+
+  protected override hashClaim(slot: number, hash: RecordHash): void {
     hash.begin(TAG_WAIT);
     hash.numberAt(this.place, slot);
     this.hashBytes(this.locks.name[this.lock[slot] as number] as number, hash);

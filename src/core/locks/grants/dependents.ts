@@ -1,0 +1,143 @@
+/**
+ * The exact deadlock search. It assumes that the caller releases nothing, and spreads that to the
+ * waits and owners that are blocked in consequence, until the caller's new wait is one of them.
+ */
+import { linkAt } from '../../../collections/slot-list.js';
+import { Mode, type Terms } from '../../../schema/terms.js';
+import type { MachineState } from '../machine-state.js';
+import { NONE } from '../tables/table.js';
+import { leaseDeadline, waitDeadline } from './deadlines.js';
+
+/** Replicated behaviour (I11): the leases and waits after which a search gives up. */
+export const DEADLOCK_VISITS_MAX = 16_384;
+
+/** An owner that waits for a lock; both are slots. */
+export interface Step {
+  readonly owner: number;
+  readonly lock: number;
+}
+
+/** A blocked owner, and the one that blocks it. The caller has none. */
+interface Blocked extends Step {
+  readonly by: Blocked | null;
+}
+
+/** What blocked owners have taken of a lock, or will be granted, and one of them. */
+interface Taken {
+  readonly mode: number;
+  readonly permits: number;
+  readonly by: Blocked;
+}
+
+function adding(taken: Taken | undefined, mode: number, permits: number, by: Blocked): Taken {
+  if (taken?.mode === Mode.Exclusive) return taken;
+  return { mode, permits: permits + (taken?.permits ?? 0), by };
+}
+
+export class Dependents {
+  visits = 0;
+  private readonly owners = new Map<number, Blocked>();
+  /** Each blocked set, with the owner to blame in its other queues. */
+  private readonly sets = new Map<number, Blocked>();
+  private readonly held = new Map<number, Taken>();
+  /** Locks to examine. A lock that is added again during the iteration is visited again. */
+  private readonly changed = new Set<number>();
+
+  constructor(
+    private readonly state: MachineState,
+    private readonly caller: number,
+    private readonly wanted: readonly number[],
+    private readonly terms: Terms,
+  ) {}
+
+  /** As findCycle. */
+  search(): Step[] | null {
+    this.blockOwner({ owner: this.caller, lock: NONE, by: null });
+    for (const lock of this.changed) {
+      this.changed.delete(lock);
+      const blocker = this.examine(lock);
+      if (blocker !== null) {
+        const steps: Step[] = [{ owner: this.caller, lock }];
+        for (let step = blocker; step.by !== null; step = step.by) steps.push(step);
+        return steps;
+      }
+      if (this.visits >= DEADLOCK_VISITS_MAX) break;
+    }
+    return null;
+  }
+
+  private blockOwner(blocked: Blocked): void {
+    const { state } = this;
+    const { owners, leases, waits, now } = state;
+    this.owners.set(blocked.owner, blocked);
+    let lease = linkAt(owners.firstLease, blocked.owner);
+    for (; lease !== NONE && this.mayVisit(); lease = linkAt(leases.nextOfOwner, lease)) {
+      if (leaseDeadline(state, lease) <= now) continue;
+      const [mode, permits] = [leases.mode[lease] as number, leases.permits[lease] as number];
+      for (const lock of this.touch(leases.locksOf(lease))) {
+        this.held.set(lock, adding(this.held.get(lock), mode, permits, blocked));
+      }
+    }
+    let wait = linkAt(owners.firstWait, blocked.owner);
+    // If the owner has one wait, that is blocked, and is granted nothing.
+    if (blocked.by !== null && wait === linkAt(owners.lastWait, blocked.owner)) return;
+    for (; wait !== NONE && this.mayVisit(); wait = linkAt(waits.nextOfOwner, wait)) {
+      this.touch(waits.locksOf(wait));
+    }
+  }
+
+  private mayVisit(): boolean {
+    this.visits += 1;
+    return this.visits <= DEADLOCK_VISITS_MAX;
+  }
+
+  private touch(locks: readonly number[]): readonly number[] {
+    this.visits += locks.length - 1;
+    for (const lock of locks) this.changed.add(lock);
+    return locks;
+  }
+
+  private blockerOf(
+    lock: number,
+    taken: Taken | undefined,
+    mode: number,
+    permits: number,
+  ): Blocked | null {
+    if (taken === undefined) return null;
+    const isBeside =
+      mode === Mode.Semaphore
+        ? taken.permits + permits <= (this.state.locks.capacity[lock] as number)
+        : mode === Mode.Shared && taken.mode === Mode.Shared;
+    return isBeside ? null : taken.by;
+  }
+
+  /** Blocks the lock's waiters. Returns the owner that blocks the new wait here, if one does. */
+  private examine(lock: number): Blocked | null {
+    const { state, terms } = this;
+    const { waits } = state;
+    const isWanted = this.wanted.includes(lock);
+    let taken = this.held.get(lock);
+    let blocker: Blocked | null = null;
+    for (let row = state.locks.firstWait(lock); ; row = waits.nextInQueue[row] as number) {
+      const own = isWanted && (blocker ?? this.blockerOf(lock, taken, terms.mode, terms.permits));
+      if (own) return own;
+      if (row === NONE || !this.mayVisit()) return null;
+      const wait = waits.primaryOf(row);
+      if (waitDeadline(state, wait) <= state.now) continue;
+      const [mode, permits] = [waits.mode[wait] as number, waits.permits[wait] as number];
+      blocker ??= this.sets.get(wait) ?? this.blockerOf(lock, taken, mode, permits);
+      const owner = this.owners.get(waits.ownerOf(wait));
+      if (blocker !== null) this.blockWait(wait, lock, blocker);
+      else if (owner !== undefined) taken = adding(taken, mode, permits, owner);
+    }
+  }
+
+  private blockWait(wait: number, lock: number, by: Blocked): void {
+    const { waits } = this.state;
+    const owner = waits.ownerOf(wait);
+    if (owner !== NONE && !this.owners.has(owner)) this.blockOwner({ owner, lock, by });
+    if (!waits.hasMembers(wait) || this.sets.has(wait)) return;
+    this.sets.set(wait, this.owners.get(owner) ?? by);
+    this.touch(waits.locksOf(wait).filter((other) => other !== lock));
+  }
+}

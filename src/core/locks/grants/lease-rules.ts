@@ -1,0 +1,294 @@
+/**
+ * The beginning, change and end of a lease or a delay, each with its events (I1, I2, I4). Callers
+ * have validated the command, and start the hand-over of the locks that are marked here.
+ */
+import { assert } from '../../../collections/assert.js';
+import { OutcomeCode } from '../../../schema/errors.js';
+import { EventKind, LeaseEnd } from '../../../schema/events.js';
+import { type EventTerms, Mode, PLAIN_TERMS, type Terms } from '../../../schema/terms.js';
+import type { LockEvent } from '../event.js';
+import { DrawPurpose, type MachineState } from '../machine-state.js';
+import type { Outcome } from '../outcome.js';
+import { ClaimFlag } from '../tables/claim-table.js';
+import { NONE } from '../tables/table.js';
+import { leaseDeadline } from './deadlines.js';
+import { claimLocks, unclaimLocks } from './holders.js';
+
+/**
+ * A lease that is on no lock yet; grantPlain or grantWithTerms must follow. It takes over the byte
+ * handle `metadata`, and its token is the next revision.
+ */
+export function createLease(
+  state: MachineState,
+  lock: number,
+  session: number,
+  principal: number,
+  ttlMs: number,
+  metadata: number,
+): number {
+  assert(state.now >= state.grantsFrom, 'I2: nothing is granted in the grace of a restore');
+  state.nextDraw();
+  const id = state.draw(DrawPurpose.Lease);
+  const leases = state.leases;
+  const lease = leases.create(id[0] as number, id[1] as number, id[2] as number, id[3] as number);
+  leases.lock[lease] = lock;
+  leases.session[lease] = session;
+  leases.principal[lease] = principal;
+  leases.token[lease] = state.revision + 1;
+  leases.grantedAt[lease] = state.now;
+  leases.ttlMs[lease] = ttlMs;
+  if (metadata !== 0) leases.metadata[lease] = metadata;
+  if (session !== NONE) appendToSession(state, lease, session);
+  return lease;
+}
+
+/** `place` is the waiter's queue ticket, or 0 for an immediate grant. */
+export function grantPlain(state: MachineState, lease: number, place: number): void {
+  const { locks, leases } = state;
+  const lock = leases.lock[lease] as number;
+  assert(locks.holder[lock] === NONE, 'I1: a lock is granted only when it has no holder');
+  locks.holder[lock] = lease;
+  leases.deadlines.push(lease, leaseDeadline(state, lease));
+  state.countsOf(leases.principal[lease] as number).leases += 1;
+  leaseEvent(state, lease, lock, EventKind.Granted).place = place;
+}
+
+export function grantWithTerms(
+  state: MachineState,
+  lease: number,
+  place: number,
+  locks: readonly number[],
+  given: Terms,
+): void {
+  const { leases } = state;
+  const terms = given.asksYield ? { ...given, asksYield: false } : given;
+  claimLocks(state, lease, locks, termsOrNull(terms));
+  leases.deadlines.push(lease, leaseDeadline(state, lease));
+  state.countsOf(leases.principal[lease] as number).leases += locks.length;
+  for (const lock of locks) {
+    leaseEvent(state, lease, lock, EventKind.Granted, termsOrNull(terms)).place = place;
+  }
+}
+
+/** Null if the terms are those of a plain exclusive lock. */
+export function termsOrNull(terms: Terms): Terms | null {
+  const { mode, setSize, owner, lockDelayMs, holdMsMax, holdMsMin, asksYield } = terms;
+  const numbers = mode + lockDelayMs + holdMsMax + holdMsMin;
+  const isPlain = numbers === 0 && setSize === 1 && owner === null;
+  return isPlain && !asksYield && !terms.isBestEffort ? null : terms;
+}
+
+/** Fills the outcome of an acquire that was granted. */
+export function showGrant(state: MachineState, lease: number, outcome: Outcome): void {
+  const { leases } = state;
+  outcome.code = OutcomeCode.Ok;
+  outcome.id0 = leases.id0[lease] as number;
+  outcome.id1 = leases.id1[lease] as number;
+  outcome.id2 = leases.id2[lease] as number;
+  outcome.id3 = leases.id3[lease] as number;
+  outcome.token = leases.token[lease] as number;
+  outcome.revision = outcome.token;
+  outcome.deadline = leaseDeadline(state, lease);
+  outcome.ttlMs = leases.ttlMs[lease] as number;
+  const flags = leases.flags[lease] as number;
+  if (flags === 0) return;
+  outcome.holderSince = leases.holdMsMax[lease] as number;
+  outcome.holderPrincipal = (flags & ClaimFlag.BestEffort) === 0 ? 0 : 1;
+}
+
+/** Emits an event, which becomes the lock's last revision. */
+function leaseEvent(
+  state: MachineState,
+  lease: number,
+  lock: number,
+  kind: number,
+  terms: EventTerms | null = null,
+): LockEvent {
+  const { locks, leases } = state;
+  const event = state.events.add();
+  event.kind = kind;
+  event.revision = state.nextRevision();
+  event.token = leases.token[lease] as number;
+  event.place = 0;
+  event.cause = 0;
+  event.principal = leases.principal[lease] as number;
+  event.name = locks.name[lock] as number;
+  event.terms = terms;
+  assert(event.revision > (locks.lastRevision[lock] as number), 'I2: revisions of a lock rise');
+  locks.lastRevision[lock] = event.revision;
+  locks.digest.touch(lock);
+  return event;
+}
+
+/** Puts a lease at the end of its session's list, which is in token order. */
+export function appendToSession(state: MachineState, lease: number, session: number): void {
+  const { leases, sessions } = state;
+  const last = sessions.lastLease[session] as number;
+  leases.previousInSession[lease] = last;
+  leases.nextInSession[lease] = NONE;
+  if (last === NONE) sessions.firstLease[session] = lease;
+  else leases.nextInSession[last] = lease;
+  sessions.lastLease[session] = lease;
+}
+
+function removeFromSession(state: MachineState, lease: number): void {
+  const { leases, sessions } = state;
+  const session = leases.session[lease] as number;
+  if (session === NONE) return;
+  const previous = leases.previousInSession[lease] as number;
+  const next = leases.nextInSession[lease] as number;
+  if (previous === NONE) sessions.firstLease[session] = next;
+  else leases.nextInSession[previous] = next;
+  if (next === NONE) sessions.lastLease[session] = previous;
+  else leases.previousInSession[next] = previous;
+}
+
+function rememberEnd(
+  { leases, ended }: MachineState,
+  lease: number,
+  cause: number,
+  at: number,
+): void {
+  ended.add(
+    leases.id0[lease] as number,
+    leases.id1[lease] as number,
+    leases.id2[lease] as number,
+    leases.id3[lease] as number,
+    leases.principal[lease] as number,
+    cause,
+    at,
+  );
+}
+
+function removeLease(state: MachineState, lease: number, names: number): void {
+  const counts = state.countsOf(state.leases.principal[lease] as number);
+  assert(counts.leases >= names, 'a lease is counted for its principal');
+  counts.leases -= names;
+  state.leases.remove(lease);
+}
+
+/** Ends a plain lease, and marks nothing. */
+export function endPlain(state: MachineState, lease: number, cause: number): void {
+  const { leases, locks } = state;
+  const lock = leases.lock[lease] as number;
+  assert(locks.holder[lock] === lease, 'I4: only the current lease of a lock can end');
+  locks.holder[lock] = NONE;
+  const event = leaseEvent(state, lease, lock, EventKind.Ended);
+  event.cause = cause;
+  if (cause !== LeaseEnd.Released) event.deadline = leaseDeadline(state, lease);
+  rememberEnd(state, lease, cause, event.revision);
+  removeFromSession(state, lease);
+  removeLease(state, lease, 1);
+}
+
+/** Ends a lease or a delay, and marks its locks. */
+export function endClaim(state: MachineState, lease: number, cause: number): void {
+  const { leases } = state;
+  const locks = leases.locksOf(lease);
+  const terms = leases.termsOf(lease);
+  if (terms === null) endPlain(state, lease, cause);
+  else if (leases.isDelay(lease)) endDelay(state, lease, cause, locks, terms);
+  else endWithTerms(state, lease, cause, locks, terms);
+  state.marks.push(...locks);
+}
+
+/** The cluster time until which the lease keeps its locks after it has ended. */
+function delayEndOf(state: MachineState, lease: number, cause: number, terms: Terms): number {
+  if (cause === LeaseEnd.Forced) return 0;
+  const isGivenUp = cause === LeaseEnd.Released || cause === LeaseEnd.SessionClosed;
+  const heldUntil = (state.leases.grantedAt[lease] as number) + terms.holdMsMin;
+  return Math.max(heldUntil, state.now + (isGivenUp ? 0 : terms.lockDelayMs));
+}
+
+function endWithTerms(
+  state: MachineState,
+  lease: number,
+  cause: number,
+  locks: readonly number[],
+  terms: Terms,
+): void {
+  const { leases } = state;
+  const revision = state.revision + 1;
+  const deadline = leaseDeadline(state, lease);
+  const until = delayEndOf(state, lease, cause, terms);
+  const isDelayed = until > state.now;
+  const shown = isDelayed ? { ...terms, unavailableUntil: until } : terms;
+  unclaimLocks(state, lease);
+  for (const lock of locks) {
+    // An older watcher takes Ended to mean that the lock has no holder.
+    const kind = state.locks.holder[lock] === NONE ? EventKind.Ended : EventKind.ShareEnded;
+    const event = leaseEvent(state, lease, lock, kind, shown);
+    event.cause = cause;
+    event.deadline = deadline;
+  }
+  rememberEnd(state, lease, cause, revision);
+  removeFromSession(state, lease);
+  if (!isDelayed) {
+    removeLease(state, lease, locks.length);
+    return;
+  }
+  leases.becomeDelay(lease, until, revision);
+  claimLocks(state, lease, locks, { ...terms, owner: null, holdMsMax: 0 });
+  leases.deadlines.update(lease, until);
+}
+
+function endDelay(
+  state: MachineState,
+  delay: number,
+  cause: number,
+  locks: readonly number[],
+  terms: Terms,
+): void {
+  unclaimLocks(state, delay);
+  for (const lock of locks)
+    leaseEvent(state, delay, lock, EventKind.DelayEnded, terms).cause = cause;
+  removeLease(state, delay, locks.length);
+}
+
+/** Gives a lease the next revision as its token, and so moves it to the end of its lists. */
+function reissue(state: MachineState, lease: number, mode: number, session: number): void {
+  const { leases } = state;
+  const locks = leases.locksOf(lease);
+  const terms = { ...(leases.termsOf(lease) ?? PLAIN_TERMS), mode };
+  const shown = { ...terms, previousToken: leases.token[lease] as number };
+  leases.digest.touch(lease);
+  leases.deadlines.remove(lease);
+  unclaimLocks(state, lease);
+  removeFromSession(state, lease);
+  leases.token[lease] = state.revision + 1;
+  leases.session[lease] = session;
+  if (session !== NONE) appendToSession(state, lease, session);
+  claimLocks(state, lease, locks, termsOrNull(terms));
+  leases.deadlines.push(lease, leaseDeadline(state, lease));
+  for (const lock of locks) leaseEvent(state, lease, lock, EventKind.Granted, shown);
+}
+
+/** The lease must be the only claim on its locks. */
+export function upgrade(state: MachineState, lease: number): void {
+  reissue(state, lease, Mode.Exclusive, state.leases.session[lease] as number);
+}
+
+/** Makes an exclusive lease shared, and marks its locks. */
+export function downgrade(state: MachineState, lease: number): void {
+  const { leases } = state;
+  const locks = leases.locksOf(lease);
+  leases.digest.touch(lease);
+  if (leases.flags[lease] === 0) {
+    unclaimLocks(state, lease);
+    claimLocks(state, lease, locks, PLAIN_TERMS);
+  }
+  leases.mode[lease] = Mode.Shared;
+  const terms = leases.termsOf(lease);
+  for (const lock of locks) leaseEvent(state, lease, lock, EventKind.Downgraded, terms);
+  state.marks.push(...locks);
+}
+
+/** Moves a lease to another session, with a new id and token. */
+export function moveLease(state: MachineState, lease: number, session: number): void {
+  const { leases } = state;
+  rememberEnd(state, lease, LeaseEnd.TakenOver, state.revision + 1);
+  state.nextDraw();
+  leases.digest.touch(lease);
+  leases.changeId(lease, state.draw(DrawPurpose.Lease));
+  reissue(state, lease, leases.mode[lease] as number, session);
+}

@@ -1,0 +1,200 @@
+/**
+ * Joining and leaving the queues of locks, each with its events (I7). Callers have validated the
+ * command, and start the hand-over of the locks that are marked here.
+ */
+import { assert } from '../../../collections/assert.js';
+import { linkAt } from '../../../collections/slot-list.js';
+import { EventKind } from '../../../schema/events.js';
+import type { Terms } from '../../../schema/terms.js';
+import { finishPending } from '../dedup/requests.js';
+import type { MachineState } from '../machine-state.js';
+import { ClaimFlag } from '../tables/claim-table.js';
+import { NONE } from '../tables/table.js';
+import { deathOf, waitDeadline } from './deadlines.js';
+import { isExclusivelyTaken } from './holders.js';
+import { onReservedLeft } from './reserved-locks.js';
+
+/**
+ * A wait that is in no queue yet; enqueue must follow. It takes over the byte handle `metadata`,
+ * and its place is the next revision.
+ */
+export function createWait(
+  state: MachineState,
+  session: number,
+  principal: number,
+  ttlMs: number,
+  waitMs: number,
+  metadata: number,
+): number {
+  const { waits } = state;
+  const wait = waits.create(state.revision + 1);
+  waits.session[wait] = session;
+  waits.principal[wait] = principal;
+  waits.queuedAt[wait] = state.now;
+  waits.until[wait] = state.now + waitMs;
+  waits.keptUntil[wait] = state.now + state.settings.implicitLapseMs;
+  waits.ttlMs[wait] = ttlMs;
+  waits.metadata[wait] = metadata;
+  return wait;
+}
+
+export function enqueue(
+  state: MachineState,
+  wait: number,
+  locks: readonly number[],
+  terms: Terms | null,
+): void {
+  linkWait(state, wait, locks, terms);
+  for (const lock of locks) waitEvent(state, wait, lock, EventKind.Queued, 0, terms);
+  if (terms?.asksYield !== true) return;
+  for (const lock of locks) waitEvent(state, wait, lock, EventKind.YieldRequested, 0, terms);
+}
+
+/** Puts a wait, whose place is the greatest, at the end of its queues and its session's list. */
+export function linkWait(
+  state: MachineState,
+  wait: number,
+  lockSlots: readonly number[],
+  terms: Terms | null,
+): void {
+  const { waits, sessions } = state;
+  waits.lock[wait] = lockSlots[0] as number;
+  if (terms === null) appendToQueue(state, wait);
+  else linkWithTerms(state, wait, lockSlots, terms);
+  const session = waits.session[wait] as number;
+  if (session !== NONE) {
+    const lastInSession = sessions.lastWait[session] as number;
+    waits.previousInSession[wait] = lastInSession;
+    if (lastInSession === NONE) sessions.firstWait[session] = wait;
+    else waits.nextInSession[lastInSession] = wait;
+    sessions.lastWait[session] = wait;
+  }
+  waits.deadlines.push(wait, Math.max(0, waitDeadline(state, wait)));
+  state.countsOf(waits.principal[wait] as number).waits += lockSlots.length;
+}
+
+function linkWithTerms(
+  state: MachineState,
+  wait: number,
+  lockSlots: readonly number[],
+  terms: Terms,
+): void {
+  const { locks, waits, owners } = state;
+  waits.setTerms(wait, terms, lockSlots);
+  const owner = waits.ownerOf(wait);
+  const earliest = owner === NONE ? wait : linkAt(owners.firstWait, owner);
+  // With a third wait, the locks of the second are flagged already.
+  if (earliest !== wait) locks.hasBranches[waits.lock[earliest] as number] = 1;
+  waits.rowsOf(wait).forEach((row, at) => {
+    const lock = waits.lock[row] as number;
+    waits.place[row] = (waits.place[wait] as number) + at;
+    appendToQueue(state, row);
+    if (terms.capacity !== 0) locks.capacity[lock] = terms.capacity;
+    if (terms.asksYield) locks.yieldRequests[lock] = (locks.yieldRequests[lock] as number) + 1;
+    if (earliest !== wait || lockSlots.length > 1) locks.hasBranches[lock] = 1;
+  });
+}
+
+function appendToQueue({ locks, waits }: MachineState, row: number): void {
+  const lock = waits.lock[row] as number;
+  assert(!locks.isIdleAt(lock), 'a lock with waiters is not on the idle list');
+  const last = locks.lastWait(lock);
+  waits.previousInQueue[row] = last;
+  waits.nextInQueue[row] = NONE;
+  if (last === NONE) locks.setFirstWait(lock, row);
+  else waits.nextInQueue[last] = row;
+  locks.setLastWait(lock, row);
+  locks.waiters[lock] = (locks.waiters[lock] as number) + 1;
+}
+
+function waitEvent(
+  state: MachineState,
+  wait: number,
+  lock: number,
+  kind: number,
+  cause: number,
+  terms: Terms | null,
+): void {
+  const event = state.events.add();
+  event.kind = kind;
+  event.revision = state.nextRevision();
+  event.token = 0;
+  event.place = state.waits.place[wait] as number;
+  event.cause = cause;
+  event.principal = state.waits.principal[wait] as number;
+  event.name = state.locks.name[lock] as number;
+  event.terms = terms;
+}
+
+/** A waiter leaves without a grant, and its locks are marked; `code` becomes its final result. */
+export function leaveQueue(state: MachineState, wait: number, code: number): void {
+  const { waits } = state;
+  const locks = waits.locksOf(wait);
+  const terms = waits.termsOf(wait);
+  const completion = state.completions.add(waits.place[wait] as number);
+  completion.outcome.code = code;
+  completion.outcome.revision = state.revision + 1;
+  for (const lock of locks) waitEvent(state, wait, lock, EventKind.Left, code, terms);
+  finishPending(state, waits.result[wait] as number, completion.outcome);
+  removeWait(state, wait);
+  for (const lock of locks) {
+    onReservedLeft(state, lock);
+    // No lease ends between this and the hand-over, so such a mark would do nothing.
+    if (!isExclusivelyTaken(state, lock)) state.marks.push(lock);
+  }
+}
+
+/** A waiter that is past its deadline leaves, by the cause that applies to it. */
+export function leaveOverdue(state: MachineState, wait: number): void {
+  assert(waitDeadline(state, wait) <= state.now, 'I8: a wait expires only at its deadline');
+  leaveQueue(state, wait, deathOf(state, wait));
+}
+
+/** The inverse of linkWait. It frees the row. */
+export function removeWait(state: MachineState, wait: number): void {
+  const { waits, sessions } = state;
+  const names = waits.flags[wait] === 0 ? 1 : unlinkTerms(state, wait);
+  removeFromQueue(state, wait);
+  const session = waits.session[wait] as number;
+  if (session !== NONE) {
+    const before = waits.previousInSession[wait] as number;
+    const after = waits.nextInSession[wait] as number;
+    if (before === NONE) sessions.firstWait[session] = after;
+    else waits.nextInSession[before] = after;
+    if (after === NONE) sessions.lastWait[session] = before;
+    else waits.previousInSession[after] = before;
+  }
+  const counts = state.countsOf(waits.principal[wait] as number);
+  assert(counts.waits >= names, 'a wait is counted for its principal');
+  counts.waits -= names;
+  waits.remove(wait);
+}
+
+/** Leaves a plain wait in the first lock's queue. Returns the number of its names. */
+function unlinkTerms(state: MachineState, wait: number): number {
+  const { locks, waits } = state;
+  const rows = waits.rowsOf(wait);
+  const asksYield = ((waits.flags[wait] as number) & ClaimFlag.AsksYield) !== 0;
+  for (const row of rows) {
+    const lock = waits.lock[row] as number;
+    if (asksYield) locks.yieldRequests[lock] = (locks.yieldRequests[lock] as number) - 1;
+    if (row !== wait) removeFromQueue(state, row);
+  }
+  waits.clearTerms(wait);
+  return rows.length;
+}
+
+function removeFromQueue({ locks, waits }: MachineState, row: number): void {
+  const lock = waits.lock[row] as number;
+  const previous = waits.previousInQueue[row] as number;
+  const next = waits.nextInQueue[row] as number;
+  assert((locks.waiters[lock] as number) > 0, 'a wait is counted for its lock');
+  assert((previous === NONE) === (locks.firstWait(lock) === row), 'a queue has one head');
+  assert((next === NONE) === (locks.lastWait(lock) === row), 'a queue has one tail');
+  if (previous === NONE) locks.setFirstWait(lock, next);
+  else waits.nextInQueue[previous] = next;
+  if (next === NONE) locks.setLastWait(lock, previous);
+  else waits.previousInQueue[next] = previous;
+  locks.waiters[lock] = (locks.waiters[lock] as number) - 1;
+  if (locks.waiters[lock] === 0 && locks.hasBranches[lock] !== 0) locks.hasBranches[lock] = 0;
+}

@@ -1,0 +1,167 @@
+/**
+ * What leases and waits have in common: a lock, a principal and perhaps terms. A set has one row
+ * for each name. The first, its primary, holds everything else; a member only stands in its lock's
+ * list. The columns of terms are 0 for a plain row, which never writes them.
+ */
+import type { RecordHash } from '../../../collections/digest.js';
+import { appendSlot, linkAt, removeSlot } from '../../../collections/slot-list.js';
+import type { Terms } from '../../../schema/terms.js';
+import type { LockTable } from './lock-table.js';
+import type { OwnerTable } from './owner-table.js';
+import type { SessionTable } from './session-table.js';
+import { CAPACITY_INITIAL, NONE, Table } from './table.js';
+
+const TAG_MEMBER = 17;
+
+export const ClaimFlag = { Terms: 1, Member: 2, AsksYield: 4, BestEffort: 8 } as const;
+
+export abstract class ClaimTable extends Table {
+  lock = new Int32Array(CAPACITY_INITIAL);
+  /** Session slot, or NONE. */
+  session = new Int32Array(CAPACITY_INITIAL);
+  principal = new Uint32Array(CAPACITY_INITIAL);
+  /** Bits of ClaimFlag; 0 for a plain exclusive claim on one lock. */
+  flags = new Uint8Array(CAPACITY_INITIAL);
+  mode = new Uint8Array(CAPACITY_INITIAL);
+  permits = new Uint32Array(CAPACITY_INITIAL);
+  capacity = new Uint32Array(CAPACITY_INITIAL);
+  lockDelayMs = new Uint32Array(CAPACITY_INITIAL);
+  holdMsMax = new Uint32Array(CAPACITY_INITIAL);
+  holdMsMin = new Uint32Array(CAPACITY_INITIAL);
+  /** Links as in slot-list.ts. */
+  private owner = new Int32Array(CAPACITY_INITIAL);
+  private previousOfOwner = new Int32Array(CAPACITY_INITIAL);
+  nextOfOwner = new Int32Array(CAPACITY_INITIAL);
+  private primary = new Int32Array(CAPACITY_INITIAL);
+  private nextMember = new Int32Array(CAPACITY_INITIAL);
+
+  /** Rows with terms, and rows that are members. */
+  termsCount = 0;
+  memberCount = 0;
+  /** Set once by the machine. */
+  locks!: LockTable;
+  sessions!: SessionTable;
+  owners!: OwnerTable;
+
+  /** The columns of the owner table with the first and last row of this table. */
+  protected abstract ownerEnds(): readonly [Int32Array, Int32Array];
+
+  isMember(slot: number): boolean {
+    return this.flags[slot] === ClaimFlag.Member;
+  }
+
+  primaryOf(slot: number): number {
+    return this.isMember(slot) ? (this.primary[slot] as number) : slot;
+  }
+
+  hasMembers(primary: number): boolean {
+    return this.nextMember[primary] !== 0;
+  }
+
+  /** The primary and its members, in the order of the names. */
+  rowsOf(primary: number): number[] {
+    const rows: number[] = [];
+    for (let row = primary; row !== NONE; row = linkAt(this.nextMember, row)) rows.push(row);
+    return rows;
+  }
+
+  locksOf(primary: number): number[] {
+    return this.rowsOf(primary).map((row) => this.lock[row] as number);
+  }
+
+  /** The slot of the owner, or NONE. */
+  ownerOf(primary: number): number {
+    return linkAt(this.owner, primary);
+  }
+
+  /** Null for a plain row. */
+  termsOf(primary: number): Terms | null {
+    const flags = this.flags[primary] as number;
+    if (flags === 0) return null;
+    const owner = this.ownerOf(primary);
+    return {
+      mode: this.mode[primary] as number,
+      permits: this.permits[primary] as number,
+      capacity: this.capacity[primary] as number,
+      setSize: this.hasMembers(primary) ? this.rowsOf(primary).length : 1,
+      owner: owner === NONE ? null : this.owners.nameOf(owner),
+      lockDelayMs: this.lockDelayMs[primary] as number,
+      holdMsMax: this.holdMsMax[primary] as number,
+      holdMsMin: this.holdMsMin[primary] as number,
+      asksYield: (flags & ClaimFlag.AsksYield) !== 0,
+      isBestEffort: (flags & ClaimFlag.BestEffort) !== 0,
+    };
+  }
+
+  /** Gives terms to a plain row that has its principal, and a member for each further lock. */
+  setTerms(primary: number, terms: Terms, locks: readonly number[]): void {
+    this.writeTerms(primary, terms);
+    this.termsCount += 1;
+    if (terms.owner !== null) {
+      const owner = this.owners.findOrCreate(this.principal[primary] as number, terms.owner);
+      this.owner[primary] = owner + 1;
+      appendSlot(...this.ownerEnds(), owner, this.previousOfOwner, this.nextOfOwner, primary);
+    }
+    let last = primary;
+    for (const lock of locks.slice(1)) {
+      const member = this.take();
+      this.flags[member] = ClaimFlag.Member;
+      this.lock[member] = lock;
+      this.primary[member] = primary;
+      this.nextMember[last] = member + 1;
+      this.memberCount += 1;
+      last = member;
+    }
+  }
+
+  /** Makes the row plain, and frees its members. They must be in no lock's list. */
+  clearTerms(primary: number): void {
+    const owner = this.ownerOf(primary);
+    if (owner !== NONE) {
+      removeSlot(...this.ownerEnds(), owner, this.previousOfOwner, this.nextOfOwner, primary);
+      this.owner[primary] = 0;
+      this.owners.removeIfUnused(owner);
+    }
+    for (const row of this.rowsOf(primary)) {
+      this.nextMember[row] = 0;
+      this.flags[row] = 0;
+      if (row === primary) continue;
+      this.memberCount -= 1;
+      this.give(row);
+    }
+    this.mode[primary] = this.permits[primary] = this.capacity[primary] = 0;
+    this.lockDelayMs[primary] = this.holdMsMax[primary] = this.holdMsMin[primary] = 0;
+    this.termsCount -= 1;
+  }
+
+  private writeTerms(slot: number, terms: Terms): void {
+    const asks = terms.asksYield ? ClaimFlag.AsksYield : 0;
+    this.flags[slot] = ClaimFlag.Terms | asks | (terms.isBestEffort ? ClaimFlag.BestEffort : 0);
+    this.mode[slot] = terms.mode;
+    this.permits[slot] = terms.permits;
+    this.capacity[slot] = terms.capacity;
+    this.lockDelayMs[slot] = terms.lockDelayMs;
+    this.holdMsMax[slot] = terms.holdMsMax;
+    this.holdMsMin[slot] = terms.holdMsMin;
+  }
+
+  protected abstract hashClaim(slot: number, hash: RecordHash): void;
+
+  /** A plain row hashes as it did before there were terms. A primary covers its members. */
+  override hashRecord(slot: number, hash: RecordHash): void {
+    if (this.isMember(slot)) {
+      hash.begin(TAG_MEMBER);
+      return;
+    }
+    this.hashClaim(slot, hash);
+    if (this.flags[slot] === 0) return;
+    hash.words(this.flags[slot] as number, this.mode[slot] as number);
+    const { permits, capacity, lockDelayMs, holdMsMax, holdMsMin } = this;
+    for (const column of [permits, capacity, lockDelayMs, holdMsMax, holdMsMin]) {
+      hash.wordAt(column, slot);
+    }
+    const owner = this.ownerOf(slot);
+    this.hashBytes(owner === NONE ? 0 : (this.owners.name[owner] as number), hash);
+    for (const lock of this.locksOf(slot)) this.hashBytes(this.locks.name[lock] as number, hash);
+  }
+}

@@ -1,0 +1,26 @@
+/** Answers the query for a session's leases. They include lease ids, so it needs the secret. */
+import { OutcomeCode } from '../../schema/errors.js';
+import { idOf } from '../../wire/client/audit.js';
+import { holderRow } from '../../wire/client/query-reply.js';
+import { encodeFields } from '../../wire/client/reply.js';
+import { decodeText } from '../../wire/msgpack/utf8.js';
+import type { ReplicaState } from '../state.js';
+import { finishReply, replyRefusal } from '../write/replies.js';
+import { provenSession } from './own-session.js';
+import type { PendingRead } from './pending-reads.js';
+
+export function answerSessionLeases(state: ReplicaState, read: PendingRead): void {
+  const { machine } = state;
+  const { connection, correlation, query } = read;
+  const session = provenSession(state, read);
+  if (session?.isLive !== true) {
+    replyRefusal(state, connection, correlation, OutcomeCode.SessionExpired);
+    return;
+  }
+  const { leases, nextToken } = machine.listOwnLeases(session.slot, query.afterToken);
+  const rows = leases.map(({ id, names, ttlMs, holder }) => {
+    return [idOf(...id), names.map((name) => decodeText(name)), ttlMs, holderRow(holder)];
+  });
+  encodeFields(connection.beginItem(), correlation, OutcomeCode.Ok, machine.now, [rows, nextToken]);
+  finishReply(state, connection);
+}
