@@ -3,7 +3,6 @@
  * carries a request id, so a retry has no second effect.
  */
 import { GUARD_KIND_BYTES_MAX, METADATA_BYTES_MAX, OWNER_BYTES_MAX } from '../limits.js';
-import { FEATURE_LEVEL_ACCESS } from '../schema/access-commands.js';
 import { Commands } from '../schema/commands.js';
 import type { CommandRow } from '../schema/define.js';
 import { type Arguments, operationOf } from '../wire/client/encode.js';
@@ -14,7 +13,7 @@ import { checkFlag, checkInteger, checkOptions } from './arguments.js';
 import { type CallOptions, checkDeadline } from './call-options.js';
 import { listAt, numberAt, resultOf } from './connection/reply.js';
 import type { ClientDependencies } from './dependencies.js';
-import { badRequest, ErrorCode, HoldfastError, isBadRequest } from './errors.js';
+import { badRequest, explainUnknown } from './errors.js';
 import {
   connectionOf,
   type InventoryOptions,
@@ -45,7 +44,7 @@ export interface AdminOptions extends AdminCallOptions {
   readonly reason: string;
 }
 
-/** Selects the lease by id, token or both. `any` selects the current holder. */
+/** Selects the lease by id, token or both. `any` selects all holders and delays. */
 export interface ForceTarget {
   /** 32 hexadecimal digits. */
   readonly lease?: string;
@@ -59,7 +58,7 @@ export interface DisableTarget {
   readonly prefix?: string;
 }
 
-/** The lease that was ended by force. Times are cluster time in ms. */
+/** The lease that was ended by force, or the oldest of several. Times are cluster time in ms. */
 export interface ForcedRelease {
   /** Above the ended lease's token and below the next holder's. Raise it at the guards. */
   readonly barrierToken: number;
@@ -303,14 +302,6 @@ export function sendAdmin<Row extends CommandRow>(
     isLogged: true,
     isOwnRequest: options?.requestId === undefined,
   }).result;
-}
-
-/** A node of an earlier version takes an operation that it does not know for a malformed one. */
-export function explainUnknown(error: unknown, { name, level }: CommandRow): never {
-  if (!isBadRequest(error) || error.details.field !== 'command') throw error;
-  const needs = `${name} needs feature level ${Math.max(level, FEATURE_LEVEL_ACCESS)}`;
-  const message = `${needs}; the node runs a version that does not know it`;
-  throw new HoldfastError(ErrorCode.UnsupportedVersion, { message });
 }
 
 /** The actor and the reason. Throws BAD_REQUEST `actor` or `reason`. */

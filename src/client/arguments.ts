@@ -48,12 +48,15 @@ export function checkOptions<Options extends object>(
   const copy: Record<string, unknown> = {};
   let problem: string | undefined;
   try {
-    const unknown = Object.keys(options).find((name) => !names.includes(name));
+    const keys = Object.keys(options);
+    const unknown = keys.find((name) => !names.includes(name));
     if (Symbol.iterator in options) problem = 'options is a collection, wanted a plain object';
     else if ('then' in options) problem = 'options is a promise, wanted a plain object';
     else if ('aborted' in options) problem = 'options is a signal, wanted { signal }';
     else if (unknown !== undefined) problem = `no option ${unknown}; options: ${names.join(', ')}`;
-    for (const name of names) {
+    // A plain object has few keys and inherits none, so the other names need no look.
+    const isPlain = Object.getPrototypeOf(options) === Object.prototype;
+    for (const name of isPlain ? keys : names) {
       const value = (options as Record<string, unknown>)[name];
       if (value !== undefined) copy[name] = value;
     }

@@ -67,6 +67,9 @@ export const LIVENESS_SILENCE_MS = 5_000;
 /** Items of one watch that its consumer has not taken. Full: the connection is given up a while. */
 export const WATCH_EVENTS_WAITING_MAX = 16_384;
 
+/** A holder that listens for yield requests and has no watch reads its lock at least this often. */
+export const YIELD_POLL_MS = 1_000;
+
 /** How often the event loop's delay is measured while a lease is held. */
 export const LOOP_DELAY_TICK_MS = 100;
 /** The measured delay halves in this time. */

@@ -4,6 +4,7 @@
  */
 import type { Member } from '../wire/client/handshake.js';
 import { Auth } from './access/auth.js';
+import { Policies } from './access/policies.js';
 import { Quotas } from './access/quotas.js';
 import { AccessRequests } from './access/requests.js';
 import { ClusterSettings } from './access/settings.js';
@@ -14,12 +15,12 @@ import { type CallOptions, checkEndDeadline } from './call-options.js';
 import type { Counters } from './counters.js';
 import type { ClientDependencies } from './dependencies.js';
 import { type ExplainQuestion, type Explanation, explain } from './explain.js';
-import type { Lease } from './lease/lease.js';
+import type { Lease, SemaphoreLease } from './lease/lease.js';
 import type { LeaseSet } from './lease/lease-set.js';
 import type { LockSummary, LockView, LookupView } from './lock-view.js';
-import { type InOrderOptions, Locking, type Work } from './locking.js';
+import { type InOrderOptions, Locking, type TakenOver, type Work } from './locking.js';
 import { checked, markHandled } from './mark-handled.js';
-import { type AcquireOptions, checkName, checkPrefix } from './options.js';
+import { type AcquireOptions, checkName, checkPrefix, type SemaphoreOptions } from './options.js';
 import {
   type GetOptions,
   type ListOptions,
@@ -27,7 +28,7 @@ import {
   type RequestName,
   type TokenCheck,
 } from './reads.js';
-import type { Session, SessionOptions } from './session/session.js';
+import type { Session, SessionCredentials, SessionOptions } from './session/session.js';
 import { type AuditOptions, type AuditPage, AuditStreams, checkAudit } from './streams/audit.js';
 import {
   type Leadership,
@@ -61,6 +62,8 @@ export class Client implements AsyncDisposable {
   readonly auth: Auth;
   /** Rate limits and quotas. */
   readonly quotas: Quotas;
+  /** Limits on the acquires under a prefix. */
+  readonly policies: Policies;
   /** The cluster's replicated settings. */
   readonly settings: ClusterSettings;
   readonly #dependencies: ClientDependencies;
@@ -77,6 +80,7 @@ export class Client implements AsyncDisposable {
     const access = new AccessRequests(dependencies);
     this.auth = new Auth(access);
     this.quotas = new Quotas(access);
+    this.policies = new Policies(access);
     this.settings = new ClusterSettings(access);
     this.#locking = new Locking(dependencies);
     this.#reads = new Reads(dependencies.leader);
@@ -100,20 +104,37 @@ export class Client implements AsyncDisposable {
    * Acquires a lock, waiting up to `waitMs` (default 10,000) in the order of the queue.
    * The lease is kept alive until it is released or lost.
    * Rejects LOCK_BUSY (waitMs 0; `details.holder`), WAIT_TIMEOUT, CANCELLED, CONFLICT, DISABLED
-   * (`details.revision`), LIMIT, BAD_REQUEST, SESSION_EXPIRED, OVERLOADED, NO_QUORUM,
-   * UNKNOWN_OUTCOME or DEADLINE_PASSED.
+   * (`details.revision`), DEADLOCK (`details.cycle`), MODE_MISMATCH (`details.capacity`), LIMIT,
+   * BAD_REQUEST, SESSION_EXPIRED, OVERLOADED, NO_QUORUM, UNKNOWN_OUTCOME or DEADLINE_PASSED.
    *
    * @example
    * await using lease = await client.acquire('shards/7', { ttlMs: 10_000, waitMs: 60_000 });
    */
+  acquire(name: string, options: SemaphoreOptions): Promise<SemaphoreLease>;
+  /** Acquires a lock, waiting up to `waitMs` (default 10,000). It is kept alive until released. */
+  acquire(name: string, options?: AcquireOptions): Promise<Lease>;
   acquire(name: string, options: AcquireOptions = {}): Promise<Lease> {
     return this.#locking.acquire(name, options);
+  }
+
+  /**
+   * Acquires up to 64 locks at once, all or none: one lease with one token. A repeated name counts
+   * once. Rejects as acquire does; LOCK_BUSY has the busy lock in `details.name`.
+   *
+   * @example
+   * await using both = await client.acquireAll(['accounts/7', 'accounts/3']);
+   */
+  acquireAll(names: readonly string[], options: AcquireOptions = {}): Promise<Lease> {
+    return this.#locking.acquire(names, options, true);
   }
 
   /**
    * Tries once. Resolves with null if the lock is held or has waiters; otherwise behaves as
    * acquire.
    */
+  tryAcquire(name: string, options: SemaphoreOptions): Promise<SemaphoreLease | null>;
+  /** Tries once. Resolves with null if the lock is busy. */
+  tryAcquire(name: string, options?: AcquireOptions): Promise<Lease | null>;
   tryAcquire(name: string, options: AcquireOptions = {}): Promise<Lease | null> {
     return markHandled(this.#locking.tryAcquire(name, options));
   }
@@ -131,18 +152,52 @@ export class Client implements AsyncDisposable {
   withLock<Result>(name: string, work: Work<Result>): Promise<Result>;
   withLock<Result>(
     name: string,
+    options: SemaphoreOptions,
+    work: Work<Result, SemaphoreLease>,
+  ): Promise<Result>;
+  withLock<Result>(
+    name: string,
     options: AcquireOptions | undefined,
     work: Work<Result>,
   ): Promise<Result>;
   withLock<Result>(
     name: string,
     options: AcquireOptions | Work<Result> | undefined,
-    work?: Work<Result>,
+    work?: Work<Result, SemaphoreLease>,
   ): Promise<Result> {
     if (typeof options === 'function' && work === undefined) {
       return this.#locking.withLock(name, undefined, options);
     }
     return this.#locking.withLock(name, options as AcquireOptions, work as Work<Result>);
+  }
+
+  /** Runs `work` under a set of locks: withLock, for what acquireAll acquires. */
+  withLocks<Result>(names: readonly string[], work: Work<Result>): Promise<Result>;
+  withLocks<Result>(
+    names: readonly string[],
+    options: AcquireOptions | undefined,
+    work: Work<Result>,
+  ): Promise<Result>;
+  withLocks<Result>(
+    names: readonly string[],
+    options: AcquireOptions | Work<Result> | undefined,
+    work?: Work<Result>,
+  ): Promise<Result> {
+    if (typeof options === 'function' && work === undefined) {
+      return this.#locking.withLock(names, undefined, options, true);
+    }
+    return this.#locking.withLock(names, options as AcquireOptions, work as Work<Result>, true);
+  }
+
+  /**
+   * Runs `work`, whose acquires inherit `owner`, so that a cycle of owners is refused with DEADLOCK.
+   * Give each concurrent task an owner of its own. Rejects BAD_REQUEST `owner`.
+   *
+   * @example
+   * await client.withOwner(`order-${id}`, () => fulfil(id));
+   */
+  withOwner<Result>(owner: string, work: () => Result | Promise<Result>): Promise<Result> {
+    return markHandled(this.#locking.withOwner(owner, work));
   }
 
   /**
@@ -169,14 +224,26 @@ export class Client implements AsyncDisposable {
     return markHandled(this.#locking.openSession(options));
   }
 
-  /** Reads one lock: holder, queue, revision. Linearizable unless `stale`. */
+  /**
+   * Takes over the session of another process of the same principal. The session and each lease get
+   * a new id, and each lease a new token; the other process loses them, and its waits end. Rejects
+   * SESSION_EXPIRED, FORBIDDEN for a wrong secret, and as openSession does.
+   *
+   * @example
+   * const { session, leases } = await client.takeOverSession({ id, secret });
+   */
+  takeOverSession(credentials: SessionCredentials, options: CallOptions = {}): Promise<TakenOver> {
+    return markHandled(this.#locking.takeOverSession(credentials, options));
+  }
+
+  /** Reads one lock: holders, queue, revision. Linearizable unless `stale`. */
   get(name: string, options: GetOptions = {}): Promise<LockView> {
     return markHandled(this.#reads.get(name, options));
   }
 
   /**
-   * Lists locks that are held or waited for, whose names start with `prefix`, in byte order. Each
-   * page is linearizable by itself. `deadlineMs` bounds each page.
+   * Lists locks that are held, delayed or waited for, whose names start with `prefix`, in byte order.
+   * Each page is linearizable by itself. `deadlineMs` bounds each page.
    *
    * @example
    * for await (const lock of client.list('shards/')) console.log(lock.name, lock.holder?.token);
@@ -190,7 +257,7 @@ export class Client implements AsyncDisposable {
     return markHandled(this.#reads.lookup(request, options));
   }
 
-  /** Whether `token` is that of the lock's present holder. Linearizable. */
+  /** Whether `token` is that of a present holder of the lock. Linearizable. */
   check(name: string, token: number, options: CallOptions = {}): Promise<TokenCheck> {
     return markHandled(this.#reads.check(name, token, options));
   }

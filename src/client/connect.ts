@@ -20,6 +20,7 @@ import { Claims, Releases } from './lease/releases.js';
 import { markHandled } from './mark-handled.js';
 import { checkLine } from './options.js';
 import { bytesOfId } from './reads.js';
+import { YieldRequests } from './streams/yield-requests.js';
 import { type Clock, SystemClock } from './time/clock.js';
 import { TimeLeft } from './time/time-left.js';
 import type { TracerProvider, Tracing } from './tracing.js';
@@ -156,6 +157,7 @@ export async function connectWith(
     leader,
     cleanup,
     releases: new Releases(leader, cleanup, environment.claims),
+    yields: new YieldRequests(context, leader),
   });
   try {
     const timeLeft = new TimeLeft(environment.clock, deadlineMs);

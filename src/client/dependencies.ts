@@ -7,10 +7,12 @@ import type { CleanupQueue } from './connection/cleanup-queue.js';
 import type { Leader } from './connection/leader.js';
 import type { ClientContext } from './context.js';
 import type { Releases } from './lease/releases.js';
+import type { YieldRequests } from './streams/yield-requests.js';
 
 export interface ClientDependencies {
   readonly context: ClientContext;
   readonly leader: Leader;
   readonly cleanup: CleanupQueue;
   readonly releases: Releases;
+  readonly yields: YieldRequests;
 }

@@ -1,4 +1,5 @@
 /** HoldfastError, the only error class that the client throws. Programs branch on its `code`. */
+import { FEATURE_LEVEL_ACCESS } from '../schema/access-commands.js';
 import {
   ERROR_ROWS,
   ErrorCode,
@@ -11,8 +12,8 @@ import type { SilentNode } from './connection/unreachable.js';
 export { ErrorCode };
 
 /**
- * The holder in a LOCK_BUSY, or in the CONFLICT of a forced release. All 0 and empty if the lock is
- * free.
+ * The oldest holder in a LOCK_BUSY, or in the CONFLICT of a forced release. All 0 and empty if the
+ * lock is free. With token 0, the other fields may describe a lock delay or a minimum hold.
  */
 export interface Holder {
   /** Fencing token of the holder's lease; 0 when nobody holds. */
@@ -38,7 +39,14 @@ export type LeaseEnd =
   | 'session_closed'
   | 'forced'
   | 'taken_over'
-  | 'restored';
+  | 'restored'
+  | 'max_hold';
+
+/** One step of a deadlock: `owner` waits for the lock `name`. Both are '' for another principal. */
+export interface CycleStep {
+  readonly owner: string;
+  readonly name: string;
+}
 
 /** A grant that won against a cancel; the client has released it or will. */
 export interface ReleasedGrant {
@@ -50,7 +58,17 @@ export interface ReleasedGrant {
 export interface ErrorDetails {
   /** LOCK_BUSY; CONFLICT of a forced release. */
   readonly holder?: Holder;
-  /** STALE_LEASE. */
+  /** LOCK_BUSY of a set: the lock that is busy. The reason of a yieldSignal: the lock asked for. */
+  readonly name?: string;
+  /** LOCK_BUSY of a set: the position of that lock among the distinct names. */
+  readonly nameIndex?: number;
+  /** DEADLOCK: the waits of the cycle, beginning with the refused one. A long cycle is cut short. */
+  readonly cycle?: readonly CycleStep[];
+  /** DEADLOCK: the number of steps in the whole cycle. */
+  readonly cycleLength?: number;
+  /** MODE_MISMATCH: the capacity that the lock has; 0 when it is no semaphore. */
+  readonly capacity?: number;
+  /** STALE_LEASE; LEASE_EXPIRED at the maximum hold. */
   readonly leaseEnd?: LeaseEnd;
   /**
    * STALE_LEASE: revision of the event that ended the lease, 0 when not known. DISABLED: since
@@ -152,6 +170,15 @@ export function isBadRequest(error: unknown): error is HoldfastError {
     error.number === ErrorCode.BadRequest &&
     error.outcome === 'none'
   );
+}
+
+/** A node of an earlier version takes an operation that it does not know for a malformed one. */
+export function explainUnknown(error: unknown, command: { name: string; level: number }): never {
+  if (!isBadRequest(error) || error.details.field !== 'command') throw error;
+  const level = Math.max(command.level, FEATURE_LEVEL_ACCESS);
+  const needs = `${command.name} needs feature level ${level}`;
+  const message = `${needs}; the node runs a version that does not know it`;
+  throw new HoldfastError(ErrorCode.UnsupportedVersion, { message });
 }
 
 /** The client was closed; `outcome` says whether the call may have had an effect. */

@@ -20,6 +20,7 @@ export type {
   Rule,
   Verb,
 } from './access/auth-views.js';
+export type { ListedPolicy, Policies, PolicyLimits } from './access/policies.js';
 export type { ListedQuota, QuotaLimits, Quotas, QuotaTarget } from './access/quotas.js';
 export type { ClusterSettings, SettingValues } from './access/settings.js';
 export type {
@@ -40,6 +41,7 @@ export type { TlsOptions } from './connection/credential-options.js';
 export type { SilentNode } from './connection/unreachable.js';
 export type { Counters } from './counters.js';
 export {
+  type CycleStep,
   type ErrorDetails,
   type Holder,
   HoldfastError,
@@ -57,7 +59,7 @@ export type {
   ListedWatch,
 } from './inventory.js';
 export type { HoldState as LeaseState } from './lease/hold.js';
-export { Lease, type Released } from './lease/lease.js';
+export { Lease, type Released, SemaphoreLease } from './lease/lease.js';
 export { LeaseSet } from './lease/lease-set.js';
 export type { RenewOptions } from './lease/owned-lease.js';
 export type {
@@ -69,10 +71,15 @@ export type {
   LookupView,
   WaiterView,
 } from './lock-view.js';
-export type { InOrderOptions, Work } from './locking.js';
-export type { AcquireOptions } from './options.js';
+export type { InOrderOptions, TakenOver, Work } from './locking.js';
+export type { AcquireOptions, SemaphoreOptions } from './options.js';
 export type { GetOptions, ListOptions, RequestName, TokenCheck } from './reads.js';
-export { Session, type SessionOptions, type SessionState } from './session/session.js';
+export {
+  Session,
+  type SessionCredentials,
+  type SessionOptions,
+  type SessionState,
+} from './session/session.js';
 export type { AuditCheckpoint, AuditEvent, AuditOptions, AuditPage } from './streams/audit.js';
 export { Leadership, type LeaderView } from './streams/election.js';
 export type {
@@ -83,4 +90,5 @@ export type {
   WatchItem,
   WatchOptions,
 } from './streams/watch.js';
+export type { EventTermsView, LockMode, TermsView } from './terms.js';
 export type { TracerProvider } from './tracing.js';

@@ -12,6 +12,7 @@ import { checkInteger } from './arguments.js';
 import type { CallOptions } from './call-options.js';
 import { hexAt, numberAt, textAt } from './connection/reply.js';
 import { optionalBytesAt, type WaiterView } from './lock-view.js';
+import { termsAt } from './terms.js';
 
 /** How to list. `deadlineMs` is that of each page. */
 export interface InventoryOptions extends CallOptions {
@@ -34,7 +35,7 @@ export interface ListedSession {
   readonly clusterTimeMs: number;
 }
 
-/** A queued acquire. */
+/** A queued acquire. A set is listed once for each of its names, with one place. */
 export interface ListedWait extends WaiterView {
   /** The lock. */
   readonly name: string;
@@ -117,6 +118,7 @@ export function waitOf(row: Row, { clusterTimeMs }: Reply): ListedWait {
     principal: numberAt(row, 5),
     metadata: optionalBytesAt(row, 6),
     clusterTimeMs,
+    ...termsAt(row, 7),
   };
 }
 

@@ -2,11 +2,12 @@
 
 import type { Reply } from '../wire/client/reply-decoder.js';
 import { decodeText } from '../wire/msgpack/utf8.js';
-import { bytesAt, errorOf, listAt, numberAt, textAt } from './connection/reply.js';
+import { bytesAt, errorOf, grantAt, listAt, numberAt, textAt } from './connection/reply.js';
 import { ErrorCode, type HoldfastError } from './errors.js';
+import { type LockMode, mapAt, type TermsView, termsAt } from './terms.js';
 
 /** A lock's holder. Times are cluster time in ms. */
-export interface HolderView {
+export interface HolderView extends TermsView {
   readonly token: number;
   readonly sinceMs: number;
   readonly deadlineMs: number;
@@ -17,7 +18,7 @@ export interface HolderView {
 }
 
 /** A queued acquire. Times are cluster time in ms. */
-export interface WaiterView {
+export interface WaiterView extends TermsView {
   /** The revision at which it was queued. Smaller is earlier; it is not a position in the queue. */
   readonly place: number;
   readonly sinceMs: number;
@@ -31,8 +32,21 @@ export interface LockSummary {
   readonly name: string;
   /** Revision of the last grant or end; 0 when the lock has no record. */
   readonly revision: number;
-  /** null when nobody holds. */
+  /** The oldest holder; null when nobody holds. */
   readonly holder: HolderView | null;
+  readonly holderCount: number;
+  /** The oldest 100 holders. Lists and the snapshot of a prefix have only the oldest. */
+  readonly holders: readonly HolderView[];
+  /** How the lock is held or delayed; null when it is neither. */
+  readonly mode: LockMode | null;
+  /** Present for a semaphore: its permits, and how many of them holders and delays have. */
+  readonly capacity?: number;
+  readonly permitsTaken?: number;
+  /** Present while an ended lease keeps the lock: why, and until which cluster time. */
+  readonly delay?: 'lock_delay' | 'hold_ms_min';
+  readonly unavailableUntilMs?: number;
+  /** Present while a waiter asks the holders to give way. */
+  readonly yieldRequested?: true;
   /** Waiters in the queue. */
   readonly waiters: number;
   /** Whether guards accept this lock's tokens. */
@@ -86,6 +100,10 @@ export interface GrantView {
   readonly revision: number;
   readonly deadlineMs: number;
   readonly ttlMs: number;
+  /** Present if the lease ends this long after its grant, whatever its renewals. */
+  readonly holdMsMax?: number;
+  /** Present under a policy with best-effort fencing. */
+  readonly bestEffort?: true;
 }
 
 /** A name, which may come as text or as bytes. */
@@ -99,9 +117,8 @@ export function optionalBytesAt(fields: readonly unknown[], index: number): Uint
   return fields[index] === null ? null : bytesAt(fields, index);
 }
 
-function holderAt(fields: readonly unknown[], index: number): HolderView | null {
-  if (fields[index] === null) return null;
-  const row = listAt(fields, index);
+/** Reads a holder row. */
+export function holderOf(row: readonly unknown[]): HolderView {
   return {
     token: numberAt(row, 0),
     sinceMs: numberAt(row, 1),
@@ -110,16 +127,47 @@ function holderAt(fields: readonly unknown[], index: number): HolderView | null 
     principal: numberAt(row, 4),
     inSession: row[5] === true,
     metadata: optionalBytesAt(row, 6),
+    ...termsAt(row, 7),
   };
 }
 
-/** Reads name, revision, holder, waiters, fencing. */
+type Use = Omit<LockSummary, 'name' | 'revision' | 'waiters' | 'fencing' | 'clusterTimeMs'>;
+
+/** A plain exclusive lock has no map of its use, and the map leaves out what is 0 or empty. */
+function useOf(row: readonly unknown[]): Use {
+  const holder = row[2] === null ? null : holderOf(listAt(row, 2));
+  const oldest = holder === null ? [] : [holder];
+  const mode = holder === null ? null : (holder.mode ?? 'exclusive');
+  const plain = { holder, holderCount: oldest.length, holders: oldest, mode };
+  const use = mapAt(row, 6);
+  if (use === undefined) return plain;
+  const { holders, capacity, delay } = use;
+  return {
+    holder,
+    holderCount: Number(use['holder_count'] ?? oldest.length),
+    holders: Array.isArray(holders)
+      ? holders.map((_, at) => holderOf(listAt(holders, at)))
+      : oldest,
+    mode: (use['mode'] as LockMode | undefined) ?? mode,
+    ...(capacity !== undefined && {
+      capacity: Number(capacity),
+      permitsTaken: Number(use['permits_taken'] ?? 0),
+    }),
+    ...(delay !== undefined && {
+      delay: delay as 'lock_delay' | 'hold_ms_min',
+      unavailableUntilMs: Number(use['unavailable_until']),
+    }),
+    ...(use['yield_requested'] === true && { yieldRequested: true }),
+  };
+}
+
+/** Reads name, revision, holder, waiters, fencing and use. */
 export function summaryOf(row: readonly unknown[], clusterTimeMs: number): LockSummary {
   return {
     clusterTimeMs,
     name: nameAt(row, 0),
     revision: numberAt(row, 1),
-    holder: holderAt(row, 2),
+    ...useOf(row),
     waiters: numberAt(row, 3),
     fencing: textAt(row, 4),
   };
@@ -132,6 +180,7 @@ function waiterOf(row: readonly unknown[]): WaiterView {
     untilMs: numberAt(row, 2),
     principal: numberAt(row, 3),
     metadata: optionalBytesAt(row, 4),
+    ...termsAt(row, 5),
   };
 }
 
@@ -149,8 +198,6 @@ function disabledAt(fields: readonly unknown[], index: number): DisabledView | n
   };
 }
 
-const UNKNOWN_LOCK = { revision: 0, holder: null, waiters: 0, fencing: 'required', queue: [] };
-
 /** Reads the answer to get: a row or nil, revision, applied index, age, rule, grants_from. */
 export function lockViewOf(name: string, reply: Reply): LockView {
   const { fields, clusterTimeMs } = reply;
@@ -158,8 +205,7 @@ export function lockViewOf(name: string, reply: Reply): LockView {
   const ageMs = fields[3] === null ? null : numberAt(fields, 3);
   const grace = fields[5] == null ? null : { graceMsLeft: numberAt(fields, 5) - clusterTimeMs };
   const rest = { stateRevision, ageMs, disabled: disabledAt(fields, 4), ...grace };
-  if (fields[0] === null) return { ...UNKNOWN_LOCK, name, clusterTimeMs, ...rest };
-  const row = listAt(fields, 0);
+  const row = fields[0] === null ? [name, 0, null, 0, 'required', []] : listAt(fields, 0);
   const queue = listAt(row, 5);
   const waiters = queue.map((_, index) => waiterOf(listAt(queue, index)));
   return { ...summaryOf(row, clusterTimeMs), queue: waiters, ...rest };
@@ -200,11 +246,10 @@ function doneOf(stored: readonly unknown[]): LookupView {
 /** null for a request that was not an acquire: only a grant starts with a lease id and a token. */
 function grantViewOf(fields: readonly unknown[]): GrantView | null {
   if (!(fields[0] instanceof Uint8Array) || typeof fields[1] !== 'number') return null;
+  const { holdMsMax, isBestEffort, ...grant } = grantAt(fields, 0);
   return {
-    leaseId: bytesAt(fields, 0),
-    token: numberAt(fields, 1),
-    revision: numberAt(fields, 2),
-    deadlineMs: numberAt(fields, 3),
-    ttlMs: numberAt(fields, 4),
+    ...grant,
+    ...(holdMsMax > 0 && { holdMsMax }),
+    ...(isBestEffort && { bestEffort: true }),
   };
 }

@@ -1,31 +1,49 @@
 /** The ways in which a client acquires locks, and the leases and sessions that it has open. */
 import { REQUEST_DEADLINE_DEFAULT_MS } from '../limits.js';
-import { checkInteger, checkOptions, checkWork, shown } from './arguments.js';
-import { checkMs } from './call-options.js';
+import { checkInteger, checkOptions, checkWork, propertyOf, shown } from './arguments.js';
+import { CALL_OPTIONS, type CallOptions, checkDeadline, checkMs } from './call-options.js';
 import type { ClientDependencies } from './dependencies.js';
-import { badRequest, clientClosed, ErrorCode, HoldfastError, suppress } from './errors.js';
-import { acquire } from './lease/acquire.js';
-import { Lease } from './lease/lease.js';
+import {
+  asHoldfastError,
+  badRequest,
+  clientClosed,
+  ErrorCode,
+  HoldfastError,
+  suppress,
+} from './errors.js';
+import { acquire, type ClaimedPlan } from './lease/acquire.js';
+import { type Asked, Lease, SemaphoreLease } from './lease/lease.js';
 import { inByteOrder, LeaseSet } from './lease/lease-set.js';
 import { runLocked } from './lease/locked-work.js';
 import type { OwnedLease } from './lease/owned-lease.js';
+import { type OwnerScope, Owners } from './lease/owners.js';
 import { Reentrancy } from './lease/reentrancy.js';
 import {
   ACQUIRE_OPTIONS,
   type AcquireOptions,
   type AcquirePlan,
+  checkDistinctNames,
+  checkOwner,
   checkValue,
   planAcquire,
 } from './options.js';
+import { bytesOfId } from './reads.js';
 import { Deferred, type Resolver } from './results.js';
-import { Session, type SessionOptions } from './session/session.js';
+import { Session, type SessionCredentials, type SessionOptions } from './session/session.js';
 import type { SessionCore } from './session/session-core.js';
 import { Sessions } from './session/sessions.js';
+import { adoptLeases } from './session/take-over.js';
 import { Leadership } from './streams/election.js';
 import { TimeLeft } from './time/time-left.js';
 
 /** A function that runs under a lock. */
-export type Work<Result> = (lease: Lease) => Result | Promise<Result>;
+export type Work<Result, Held extends Lease = Lease> = (lease: Held) => Result | Promise<Result>;
+
+/** The session that replaces one that was taken over, and its leases in the order of their tokens. */
+export interface TakenOver {
+  readonly session: Session;
+  readonly leases: readonly Lease[];
+}
 
 /** How to acquire several locks one after the other. */
 export type InOrderOptions = Omit<
@@ -40,6 +58,7 @@ export class Locking {
   readonly #dependencies: ClientDependencies;
   readonly #sessions: Sessions;
   readonly #reentrancy = new Reentrancy();
+  readonly #owners = new Owners();
   /** The leases that have no session. */
   readonly #alone = new Set<OwnedLease>();
   #isClosed = false;
@@ -53,6 +72,7 @@ export class Locking {
   stop(): void {
     this.#isClosed = true;
     this.#reentrancy.close();
+    this.#owners.close();
   }
 
   /** Releases the leases without a session, and closes all sessions. */
@@ -62,16 +82,18 @@ export class Locking {
     return [...releases, ...this.#sessions.closeAll(deadlineMs)];
   }
 
-  /** A rejection counts as handled. */
-  acquire(name: string, given: AcquireOptions): Promise<Lease> {
+  /** `target` is an array of names if `isSet`. A rejection counts as handled. */
+  acquire(target: Target, given: AcquireOptions, isSet = false): Promise<Lease> {
     const result = new Deferred<Lease>();
     try {
-      const options = this.#checkAcquire('acquire', given, ACQUIRE_OPTIONS);
-      const plan = planAcquire(name, options);
+      const call = isSet ? 'acquireAll' : 'acquire';
+      const options = this.#checkAcquire(call, given, ACQUIRE_OPTIONS);
+      const plan = planOf(call, target, options, isSet);
+      const reject = (error: unknown): void => result.reject(error);
       const resolve = (owned: OwnedLease): void => result.resolve(this.#lease(owned, plan));
       const entered = this.#entered(plan);
       if (entered !== undefined) resolve(entered);
-      else this.#own(plan, options.session, { resolve, reject: (error) => result.reject(error) });
+      else this.#own(plan, options, undefined, { resolve, reject });
     } catch (error) {
       result.reject(error);
     }
@@ -97,6 +119,9 @@ export class Locking {
 
   async elect(name: string, value: string, given: AcquireOptions): Promise<Leadership> {
     const options = this.#checkAcquire('elect', given, ACQUIRE_OPTIONS);
+    if ((options.mode ?? 'exclusive') !== 'exclusive') {
+      throw badRequest('mode', `elect: mode is ${shown(options.mode)}, but a leader is exclusive`);
+    }
     return new Leadership(await this.acquire(name, { ...options, metadata: checkValue(value) }));
   }
 
@@ -113,22 +138,26 @@ export class Locking {
 
   /** A rejection with a HoldfastError counts as handled. */
   withLock<Result>(
-    name: string,
+    target: Target,
     given: AcquireOptions | undefined,
     work: Work<Result>,
+    isSet = false,
   ): Promise<Result> {
     const result = new Deferred<Result>();
     try {
-      const options = this.#checkAcquire('withLock(name, options, work)', given, ACQUIRE_OPTIONS);
-      checkWork('withLock(name, options, work)', work);
-      const plan = planAcquire(name, options);
+      const call = isSet ? 'withLocks(names, options, work)' : 'withLock(name, options, work)';
+      const options = this.#checkAcquire(call, given, ACQUIRE_OPTIONS);
+      checkWork(call, work);
+      const plan = planOf(call, target, options, isSet);
+      const scope = this.#owners.scopeFor(options.owner);
       const run = (owned: OwnedLease): void => {
         const lease = this.#lease(owned, plan);
-        runLocked(owned, lease, () => this.#reentrancy.run(owned, () => work(lease)), result);
+        const worked = scope ? () => this.#owners.run(scope, () => work(lease)) : () => work(lease);
+        runLocked(owned, lease, () => this.#reentrancy.run(owned, worked), result);
       };
       const entered = this.#entered(plan);
       if (entered !== undefined) run(entered);
-      else this.#owned(plan, options.session).then(run, (error: unknown) => result.reject(error));
+      else this.#owned(plan, options, scope).then(run, (error: unknown) => result.reject(error));
     } catch (error) {
       result.reject(error);
     }
@@ -142,7 +171,7 @@ export class Locking {
     try {
       for (const name of inByteOrder(names)) {
         const plan = planWithin(name, options, timeLeft.ms);
-        owned.push([await this.#owned(plan, options.session), plan]);
+        owned.push([await this.#owned(plan, options), plan]);
       }
       return new LeaseSet(owned.map(([ownedLease, plan]) => this.#lease(ownedLease, plan)));
     } catch (error) {
@@ -165,19 +194,75 @@ export class Locking {
     return new Session(await this.#sessions.open(options), this.#dependencies.context.counters);
   }
 
+  async takeOverSession(credentials: SessionCredentials, given: CallOptions): Promise<TakenOver> {
+    const id = bytesOfId('id', propertyOf(credentials, 'id'));
+    const secret = bytesOfId('secret', propertyOf(credentials, 'secret'));
+    const options = checkOptions('takeOverSession', given, CALL_OPTIONS);
+    const { clock, counters } = this.#dependencies.context;
+    const timeLeft = new TimeLeft(clock, checkDeadline(options.deadlineMs));
+    this.#checkOpen();
+    const sessionCore = await this.#sessions.takeOver(id, secret, timeLeft.ms);
+    try {
+      const owned = await adoptLeases(this.#dependencies, sessionCore, timeLeft);
+      const leases = owned.map((ownedLease) => this.#lease(ownedLease, ownedLease));
+      return { session: new Session(sessionCore, counters), leases };
+    } catch (thrown) {
+      const { number, message: why } = asHoldfastError(thrown);
+      const message = `the session was taken over, but is given up with its leases: ${why}`;
+      const error = new HoldfastError(number, { message, outcome: 'applied', retryable: false });
+      sessionCore.hold.lose(error);
+      throw error;
+    }
+  }
+
+  async withOwner<Result>(owner: string, work: () => Result | Promise<Result>): Promise<Result> {
+    if (checkOwner(owner) === null) throw badRequest('owner', 'withOwner: owner is missing');
+    checkWork('withOwner(owner, work)', work);
+    return this.#owners.run(this.#owners.scopeFor(owner), work);
+  }
+
   #checkOpen(): void {
     if (this.#isClosed) throw clientClosed('none');
   }
 
-  #owned(plan: AcquirePlan, session: Session | null | undefined): Promise<OwnedLease> {
+  #owned(plan: AcquirePlan, options: AcquireOptions, scope?: OwnerScope): Promise<OwnedLease> {
     const result = new Deferred<OwnedLease>();
-    this.#own(plan, session, result);
+    this.#own(plan, options, scope, result);
     return result.promise;
   }
 
-  /** `session` undefined is the shared session, null is none. Throws if the client is closed. */
-  #own(plan: AcquirePlan, session: Session | null | undefined, result: Resolver<OwnedLease>): void {
+  /** `workScope` is that of the work of a withLock. Throws if the client is closed. */
+  #own(
+    plan: AcquirePlan,
+    { owner, session }: AcquireOptions,
+    workScope: OwnerScope | undefined,
+    result: Resolver<OwnedLease>,
+  ): void {
     this.#checkOpen();
+    const ownerClaim = this.#owners.claim(plan, owner, workScope);
+    if (ownerClaim === undefined) {
+      this.#ownThrough(session, plan, result);
+      return;
+    }
+    const claimed = { ...plan, ownerClaim, fields: { ...plan.fields, owner: ownerClaim.owner } };
+    this.#ownThrough(session, claimed, {
+      resolve: (ownedLease) => {
+        ownerClaim.drop();
+        result.resolve(ownedLease);
+      },
+      reject: (error) => {
+        ownerClaim.drop();
+        result.reject(error);
+      },
+    });
+  }
+
+  /** `session` undefined is the shared session, null is none. */
+  #ownThrough(
+    session: Session | null | undefined,
+    plan: ClaimedPlan,
+    result: Resolver<OwnedLease>,
+  ): void {
     const timeLeft = new TimeLeft(this.#dependencies.context.clock, plan.deadlineMs);
     const sessionCore =
       session === undefined
@@ -195,7 +280,7 @@ export class Locking {
 
   #ownIn(
     sessionCore: SessionCore | null,
-    plan: AcquirePlan,
+    plan: ClaimedPlan,
     timeLeft: TimeLeft,
     result: Resolver<OwnedLease>,
   ): void {
@@ -229,16 +314,29 @@ export class Locking {
     ownedLease.onEnd(() => this.#alone.delete(ownedLease));
   }
 
-  #lease(ownedLease: OwnedLease, plan: AcquirePlan): Lease {
-    return new Lease(ownedLease, this.#dependencies.context.counters, plan.deadlineMs);
+  #lease(ownedLease: OwnedLease, plan: Asked & CallOptions): Lease {
+    const { counters } = this.#dependencies.context;
+    return ownedLease.mode === 'semaphore'
+      ? new SemaphoreLease(ownedLease, counters, plan.deadlineMs, plan)
+      : new Lease(ownedLease, counters, plan.deadlineMs, plan);
   }
 
-  /** The lease that a reentrant acquire enters again, if any. Throws if that lease was lost. */
   #entered(plan: AcquirePlan): OwnedLease | undefined {
-    const ownedLease = plan.isReentrant ? this.#reentrancy.held(plan.name) : undefined;
-    if (ownedLease === undefined || ownedLease.hold.isLive) return ownedLease;
-    throw ownedLease.hold.error ?? new HoldfastError(ErrorCode.LeaseExpired, { outcome: 'none' });
+    return plan.isReentrant ? this.#reentrancy.entered(plan) : undefined;
   }
+}
+
+type Target = string | readonly string[];
+
+function planOf(
+  call: string,
+  target: Target,
+  options: AcquireOptions,
+  isSet: boolean,
+): AcquirePlan {
+  if (!isSet) return planAcquire(target as string, options);
+  const names = checkDistinctNames(call, target as readonly string[]);
+  return planAcquire(names[0] as string, options, names);
 }
 
 /** The most that acquireInOrder may take altogether: the longest wait that a lock allows. */

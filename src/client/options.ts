@@ -4,9 +4,11 @@
  */
 import { types } from 'node:util';
 import {
+  CAPACITY_MAX,
   METADATA_BYTES_MAX,
   NAME_BYTES_MAX,
   NAME_BYTES_MIN,
+  OWNER_BYTES_MAX,
   REQUEST_ID_BYTES_MAX,
   TRACE_ID_BYTES,
 } from '../limits.js';
@@ -15,12 +17,14 @@ import type { FieldRow } from '../schema/define.js';
 import type { Arguments } from '../wire/client/encode.js';
 import { isPrintable, LONE_SURROGATE } from '../wire/msgpack/utf8.js';
 import type { PackValue } from '../wire/msgpack/writer.js';
-import { checkFlag, checkInteger, checkSignal, shown } from './arguments.js';
+import { arrayOf, checkFlag, checkInteger, checkSignal, shown } from './arguments.js';
 import { WAIT_DEFAULT_MS } from './bounds.js';
 import { checkDeadline } from './call-options.js';
 import { badRequest } from './errors.js';
 import { optionOfField } from './field-options.js';
+import { checkMode, checkSet, checkTerms, type LeaseTerms } from './lease/lease-terms.js';
 import type { Session } from './session/session.js';
+import type { LockMode } from './terms.js';
 
 /** How to acquire one lock. Times are in ms. */
 export interface AcquireOptions {
@@ -46,16 +50,30 @@ export interface AcquireOptions {
   readonly notAfterMs?: number;
   /** Refuse with CONFLICT if the lock was granted or ended after this revision. Tries once. */
   readonly expectedRevision?: number;
-  /** Who acquires, for deadlock detection, at most 128 bytes. From a later feature level on. */
-  readonly owner?: string;
-  /** Delay before the next grant after this lease expired. From a later feature level on. */
+  /** Default: exclusive. Readers that come after a waiting writer wait behind it. */
+  readonly mode?: LockMode;
+  /** Semaphore: how many permits to take, 1 … capacity; default 1. */
+  readonly permits?: number;
+  /** Semaphore: how many permits it has, 1 … 1,000,000. All its users must give the same. */
+  readonly capacity?: number;
+  /**
+   * Who acquires, for deadlock detection: 1 … 128 bytes without control characters. Absent: that of
+   * the enclosing withLock or withOwner, if any. null: none.
+   */
+  readonly owner?: string | null;
+  /** How long the lock stays unavailable after this lease expired. A release has no delay. */
   readonly lockDelayMs?: number;
-  /** The longest hold over all renewals. From a later feature level on. */
+  /** The longest hold over all renewals. The lease is lost before it is over. */
   readonly holdMsMax?: number;
+  /** The lock stays taken this long after the grant, also if the lease ends earlier. */
+  readonly holdMsMin?: number;
+  /** True: if the acquire has to wait, the `yieldSignal` of the holders aborts. */
+  readonly askYield?: boolean;
   /** W3C trace id, 16 bytes, to find the acquire in traces and audit. */
   readonly traceId?: Uint8Array;
   /**
    * True: inside withLock of the same name, in the same async context, enter again and count.
+   * Rejects MODE_MISMATCH unless the held lease covers the mode.
    * Absent or false: another acquire of the same name waits for the first, also in one process.
    */
   readonly reentrant?: boolean;
@@ -63,9 +81,18 @@ export interface AcquireOptions {
   readonly signal?: AbortSignal | null | undefined;
 }
 
+/** How to acquire permits of a semaphore. */
+export interface SemaphoreOptions extends AcquireOptions {
+  readonly mode: 'semaphore';
+  readonly capacity: number;
+}
+
 /** An acquire that passed the checks. null: absent on the wire. */
 export interface AcquirePlan {
   readonly name: string;
+  /** The distinct names of acquireAll or withLocks. The first is `name`. */
+  readonly names: readonly string[] | undefined;
+  readonly terms: LeaseTerms;
   readonly ttlMs: number | null;
   readonly waitMs: number;
   readonly deadlineMs: number;
@@ -83,9 +110,9 @@ const ENCODER = new TextEncoder();
 const PRINTABLE_ASCII = /^[ -~]+$/;
 const CONTROL = /\p{Cc}/u;
 
-/** The fields of an acquire that are options. The others are its name, or reserved for modes. */
+/** The fields of an acquire that are options. The client fills in the others. */
 const OPTION_FIELDS: readonly FieldRow[] = Commands.Acquire.fields.filter(
-  ({ name }) => !['name', 'mode', 'permits', 'capacity'].includes(name),
+  ({ name }) => !['name', 'more_names', 'accepts_hold_max'].includes(name),
 );
 
 const FIELD_BY_OPTION = new Map(OPTION_FIELDS.map((field) => [field.option, field]));
@@ -97,14 +124,23 @@ export const ACQUIRE_OPTIONS: readonly string[] = [
 ];
 
 /** The client also rejects a zero here, which could never be right. */
-const POSITIVE = new Set(['ttl_ms', 'hold_ms_max']);
+const POSITIVE = new Set(['ttl_ms', 'hold_ms_max', 'permits', 'capacity']);
+const GREATEST = new Map([
+  ['capacity', CAPACITY_MAX],
+  ['hold_ms_max', 2 ** 32 - 1],
+]);
 
 /** Checks a value that a caller gives for a field of the schema. Throws BAD_REQUEST. */
 export function checkField(field: FieldRow, value: unknown): PackValue {
   const { name, type, min, max, isNeeded } = field;
   if (value === undefined && !isNeeded) return null;
-  if (type === 'uint') return checkInteger(name, value, POSITIVE.has(name) ? 1 : min, max);
-  if (type === 'bool') return checkFlag(name, value);
+  if (name === 'mode') return checkMode(value) || null;
+  if (name === 'owner') return checkOwner(value as string);
+  if (type === 'uint') {
+    return checkInteger(name, value, POSITIVE.has(name) ? 1 : min, GREATEST.get(name) ?? max);
+  }
+  // False is left out, so that nodes of earlier versions take the request.
+  if (type === 'bool') return checkFlag(name, value) || null;
   if (name === 'metadata') return checkMetadata(value as string);
   if (value === '' && min === 0) return value;
   return (type === 'text' ? checkLine : checkText)(name, value as string, max);
@@ -124,6 +160,21 @@ export function checkName(name: unknown): string {
     throw badRequest('name', 'name has control characters');
   }
   return name;
+}
+
+/** The distinct names in the given order. Throws BAD_REQUEST for none, or for a bad one. */
+export function checkDistinctNames(call: string, given: readonly string[]): string[] {
+  const names = arrayOf(given)?.map(checkName);
+  if (names === undefined) {
+    throw badRequest('names', `${call}: names is ${typeof given}, wanted an array`);
+  }
+  if (names.length === 0) throw badRequest('name', `${call} got no name`);
+  return [...new Set(names)];
+}
+
+/** An owner, or null for none. Throws BAD_REQUEST `owner`. */
+export function checkOwner(owner: string | null): string | null {
+  return owner === null ? null : checkLine('owner', owner, OWNER_BYTES_MAX);
 }
 
 /** The first bytes of names, maybe none. Throws BAD_REQUEST `prefix`. */
@@ -207,7 +258,11 @@ function checkTrace(value: Uint8Array | undefined): Uint8Array | null {
  * Checks an acquire whose options checkOptions has copied. Throws BAD_REQUEST that names the
  * option; nothing was sent.
  */
-export function planAcquire(name: string, options: AcquireOptions): AcquirePlan {
+export function planAcquire(
+  name: string,
+  options: AcquireOptions,
+  names?: readonly string[],
+): AcquirePlan {
   const requestId = checkRequestId(options.requestId);
   const given: Record<string, PackValue> = { name: checkName(name) };
   for (const option in options) {
@@ -225,8 +280,16 @@ export function planAcquire(name: string, options: AcquireOptions): AcquirePlan 
   if (expectedRevision !== null && waitMs > 0) {
     throw badRequest('expected_revision', 'expectedRevision goes with waitMs 0 only');
   }
+  const terms = checkTerms(options, waitMs);
+  if (options.holdMsMax !== undefined) given['acceptsHoldMax'] = true;
+  if (names !== undefined && names.length > 1) {
+    checkSet(names, terms.mode);
+    given['moreNames'] = names.slice(1);
+  }
   return {
     name,
+    names,
+    terms,
     ttlMs: options.ttlMs ?? null,
     waitMs,
     deadlineMs: checkDeadline(options.deadlineMs),

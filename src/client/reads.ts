@@ -47,9 +47,9 @@ export type RequestName = string | { readonly session: string; readonly sequence
 
 /** What a check of a fencing token found. */
 export interface TokenCheck {
-  /** `current`: the token is the holder's. */
+  /** `current`: the token is a holder's. */
   readonly verdict: 'current' | 'stale';
-  /** The holder's token, 0 when nobody holds. */
+  /** That token if it is current, else the oldest holder's; 0 when nobody holds. */
   readonly currentToken: number;
 }
 

@@ -5,18 +5,12 @@ import { ACCESS_NAME_BYTES_MAX } from '../../limits.js';
 import type { CommandRow } from '../../schema/define.js';
 import type { Json } from '../../views/event-json.js';
 import { type Arguments, operationOf } from '../../wire/client/encode.js';
-import {
-  type AdminChange,
-  type AdminOptions,
-  attributionOf,
-  explainUnknown,
-  sendAdmin,
-} from '../admin.js';
+import { type AdminChange, type AdminOptions, attributionOf, sendAdmin } from '../admin.js';
 import { arrayOf, checkOptions, shown } from '../arguments.js';
 import { CALL_OPTIONS, type CallOptions, checkDeadline } from '../call-options.js';
 import { numberAt } from '../connection/reply.js';
 import type { ClientDependencies } from '../dependencies.js';
-import { badRequest } from '../errors.js';
+import { badRequest, explainUnknown } from '../errors.js';
 import { checkLine } from '../options.js';
 
 /** The form of the tokens that createToken makes. */

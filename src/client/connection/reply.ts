@@ -9,6 +9,7 @@ import type { Member } from '../../wire/client/handshake.js';
 import type { Reply } from '../../wire/client/reply-decoder.js';
 import { decodeText } from '../../wire/msgpack/utf8.js';
 import {
+  type CycleStep,
   ErrorCode,
   type ErrorDetails,
   type Holder,
@@ -24,6 +25,9 @@ export interface Grant {
   readonly revision: number;
   readonly deadlineMs: number;
   readonly ttlMs: number;
+  /** The lease ends this long after its grant; 0 for never. */
+  readonly holdMsMax: number;
+  readonly isBestEffort: boolean;
 }
 
 function malformed(what: string): HoldfastError {
@@ -112,6 +116,8 @@ export function grantAt(fields: readonly unknown[], from: number): Grant {
     revision: numberAt(fields, from + 2),
     deadlineMs: numberAt(fields, from + 3),
     ttlMs: numberAt(fields, from + 4),
+    holdMsMax: fields[from + 5] == null ? 0 : numberAt(fields, from + 5),
+    isBestEffort: fields[from + 6] === 1,
   };
 }
 
@@ -157,10 +163,28 @@ function busyHolderAt(fields: readonly unknown[], clusterTimeMs: number): Holder
   };
 }
 
+function cycleOf(text: string): CycleStep[] {
+  const lines = text.split('\n').filter((line) => line !== '');
+  return lines.map((line) => {
+    const [owner = '', name = ''] = line.split('\t');
+    return { owner, name };
+  });
+}
+
 function detailsOf(code: number, fields: readonly unknown[], clusterTimeMs: number): ErrorDetails {
   switch (code) {
-    case ErrorCode.LockBusy:
-      return { holder: busyHolderAt(fields, clusterTimeMs) };
+    case ErrorCode.LockBusy: {
+      const holder = busyHolderAt(fields, clusterTimeMs);
+      if (fields[HOLDER.length] == null) return { holder };
+      return { holder, nameIndex: numberAt(fields, HOLDER.length) };
+    }
+    case ErrorCode.Deadlock: {
+      if (fields.length === 0) return {};
+      const text = fields[0] instanceof Uint8Array ? decodeText(fields[0]) : textAt(fields, 0);
+      return { cycle: cycleOf(text), cycleLength: numberAt(fields, 1) };
+    }
+    case ErrorCode.ModeMismatch:
+      return fields.length === 0 ? {} : { capacity: numberAt(fields, 0) };
     case ErrorCode.Conflict:
       return fields.length === 0 ? {} : { holder: busyHolderAt(fields, clusterTimeMs) };
     case ErrorCode.Disabled:
@@ -192,9 +216,15 @@ function messageOf(code: number, details: ErrorDetails): string {
   if (code === ErrorCode.Disabled && details.revision !== undefined) {
     return `new acquires are disabled since revision ${details.revision}`;
   }
+  if (details.cycle !== undefined) return cycleMessage(details.cycle, details.cycleLength ?? 0);
+  if (details.capacity === 0) return 'the lock is in use, and not as a semaphore';
+  if (details.capacity) return `the lock is in use as a semaphore of capacity ${details.capacity}`;
   if (holder === undefined) return '';
   const isMeant = code === ErrorCode.Conflict;
   if (holder.token === 0) {
+    if (!isMeant && (holder.sinceMs > 0 || holder.principal > 0)) {
+      return `a lock delay or minimum hold keeps the lock for another ${holder.endsInMs} ms`;
+    }
     if (!isMeant && holder.endsInMs > 0) {
       return `the cluster was restored: nothing is granted for another ${holder.endsInMs} ms`;
     }
@@ -203,6 +233,27 @@ function messageOf(code: number, details: ErrorDetails): string {
   const metadata = holder.metadata === null ? '' : ` by ${quoted(holder.metadata)}`;
   const held = `the lock is held${metadata} with token ${holder.token}`;
   return isMeant ? `another lease is meant: ${held}` : held;
+}
+
+function cycleMessage(cycle: readonly CycleStep[], length: number): string {
+  const steps = cycle.map(({ owner, name }) =>
+    owner === ''
+      ? 'an owner of another principal waits'
+      : `${JSON.stringify(owner)} waits for ${JSON.stringify(name)}`,
+  );
+  if (length > cycle.length) steps.push(`${length - cycle.length} more wait`);
+  return `waiting would close a cycle of owners: ${steps.join(', ')}`;
+}
+
+/** Adds to the LOCK_BUSY of a set which of its `names` is busy. Returns other errors as they are. */
+export function withBusyName(error: unknown, names: readonly string[] | undefined): unknown {
+  if (names === undefined || !(error instanceof HoldfastError)) return error;
+  const { nameIndex = 0 } = error.details;
+  const name = names[nameIndex];
+  if (error.number !== ErrorCode.LockBusy || name === undefined) return error;
+  const message = names.length > 1 ? `${name}: ${error.message}` : error.message;
+  const details = { ...error.details, name, nameIndex };
+  return new HoldfastError(error.number, { message, details, outcome: error.outcome });
 }
 
 /** A node's message about a range begins with the wire's name of the field. */

@@ -14,9 +14,9 @@ import type { PackValue } from '../../wire/msgpack/writer.js';
 import { ABORT_WAIT_MS } from '../bounds.js';
 import type { Call, CallListener } from '../connection/call.js';
 import { isOver } from '../connection/cleanup-queue.js';
-import { type Grant, grantAt, numberAt } from '../connection/reply.js';
+import { type Grant, grantAt, numberAt, withBusyName } from '../connection/reply.js';
 import type { ClientDependencies } from '../dependencies.js';
-import { ErrorCode, HoldfastError } from '../errors.js';
+import { ErrorCode, HoldfastError, isBadRequest } from '../errors.js';
 import type { AcquirePlan } from '../options.js';
 import type { Resolver } from '../results.js';
 import { takeSequence } from '../session/sequence-wait.js';
@@ -25,19 +25,25 @@ import type { Instant } from '../time/clock.js';
 import type { TimeLeft } from '../time/time-left.js';
 import { boundOf, remainingMs, type Sample } from './deadline.js';
 import { OwnedLease, renewOperation } from './owned-lease.js';
+import type { OwnerClaim } from './owners.js';
 import type { Claimant, LeaseRef } from './releases.js';
 
 /** A grant with less than this share of its TTL left is renewed before it is returned. */
 const FRESH_SHARE = 0.5;
 
+/** A plan as it is sent. With a claim, its fields have the claim's owner. */
+export interface ClaimedPlan extends AcquirePlan {
+  readonly ownerClaim?: OwnerClaim;
+}
+
 /**
- * Acquires one lock, in a session if one is given. Settles `result` within `timeLeft`, plus the
+ * Acquires a lock or set, in a session if given. Settles `result` within `timeLeft`, plus the
  * plan's wait if the request is queued. Rejects with LOCK_BUSY, WAIT_TIMEOUT, CANCELLED, CONFLICT,
  * LIMIT, BAD_REQUEST, SESSION_EXPIRED, OVERLOADED, NO_QUORUM, UNKNOWN_OUTCOME or DEADLINE_PASSED.
  */
 export function acquire(
   dependencies: ClientDependencies,
-  plan: AcquirePlan,
+  plan: ClaimedPlan,
   sessionCore: SessionCore | null,
   timeLeft: TimeLeft,
   result: Resolver<OwnedLease>,
@@ -60,14 +66,22 @@ function cancelled(plan: AcquirePlan, outcome: 'none' | 'unknown'): HoldfastErro
   return new HoldfastError(ErrorCode.Cancelled, { message, outcome, cause: plan.signal?.reason });
 }
 
+/** The longest time from a grant to its first deadline. */
+function periodOf({ ttlMs, holdMsMax }: Grant): number {
+  return holdMsMax === 0 ? ttlMs : Math.min(ttlMs, holdMsMax);
+}
+
 class Acquisition implements CallListener, Claimant, SessionWatcher {
   readonly #dependencies: ClientDependencies;
-  readonly #plan: AcquirePlan;
+  readonly #plan: ClaimedPlan;
   readonly #sessionCore: SessionCore | null;
   readonly #request: number | string | Uint8Array;
   readonly #timeLeft: TimeLeft;
   readonly #result: Resolver<OwnedLease>;
-  readonly #call: Call;
+  /** A cluster time that is not after the grant. */
+  #grantedFromMs: number;
+  #call: Call;
+  #acceptsHoldMax: boolean;
   readonly #stopWatching: (() => void) | undefined;
   readonly #sessionLink: Link<SessionWatcher> | undefined;
   #isQueued = false;
@@ -79,7 +93,7 @@ class Acquisition implements CallListener, Claimant, SessionWatcher {
 
   constructor(
     dependencies: ClientDependencies,
-    plan: AcquirePlan,
+    plan: ClaimedPlan,
     sessionCore: SessionCore | null,
     request: number | string | Uint8Array,
     timeLeft: TimeLeft,
@@ -91,13 +105,26 @@ class Acquisition implements CallListener, Claimant, SessionWatcher {
     this.#request = request;
     this.#timeLeft = timeLeft;
     this.#result = result;
-    this.#call = dependencies.leader.call({
-      operation: operationOf(Commands.Acquire, plan.fields, {
-        request,
+    this.#grantedFromMs =
+      (plan.requestId === null && dependencies.context.sample?.clusterTimeMs) || 0;
+    this.#acceptsHoldMax = plan.fields.acceptsHoldMax === true;
+    this.#call = this.#send(plan.fields);
+    this.#sessionLink = sessionCore?.watch(this);
+    if (plan.signal === undefined) return;
+    this.#stopWatching = dependencies.context.aborts.watch(plan.signal, () => this.#abort());
+    if (plan.signal.aborted) this.#abort();
+  }
+
+  #send(fields: AcquirePlan['fields']): Call {
+    const plan = this.#plan;
+    const sessionCore = this.#sessionCore;
+    return this.#dependencies.leader.call({
+      operation: operationOf(Commands.Acquire, fields, {
+        request: this.#request,
         session: sessionCore?.idBytes ?? null,
         trace: plan.traceId,
       }),
-      deadlineMs: timeLeft.ms,
+      deadlineMs: this.#timeLeft.ms,
       waitMs: plan.extensionMs,
       isLogged: true,
       isOwnRequest: plan.requestId === null,
@@ -105,10 +132,22 @@ class Acquisition implements CallListener, Claimant, SessionWatcher {
       sequences: sessionCore?.sequences,
       listener: this,
     });
-    this.#sessionLink = sessionCore?.watch(this);
-    if (plan.signal === undefined) return;
-    this.#stopWatching = dependencies.context.aborts.watch(plan.signal, () => this.#abort());
-    if (plan.signal.aborted) this.#abort();
+  }
+
+  /** A policy has a maximum hold. Its refusal is not stored, so the request id stays the same. */
+  #acceptHoldMax(): void {
+    const refused = this.#call;
+    this.#acceptsHoldMax = true;
+    if (this.#isAborted) {
+      this.onFailure(cancelled(this.#plan, refused.mayHaveEffect ? 'unknown' : 'none'));
+    } else if (this.#sessionCore?.isLive === false) {
+      this.onFailure(new HoldfastError(ErrorCode.SessionExpired));
+    } else {
+      this.#call = this.#send({ ...this.#plan.fields, acceptsHoldMax: true });
+      if (!refused.hasLostAttempt) return;
+      this.#call.firstSentAt = refused.firstSentAt;
+      this.#call.attemptUnknown();
+    }
   }
 
   onResult(reply: Reply): void {
@@ -120,6 +159,10 @@ class Acquisition implements CallListener, Claimant, SessionWatcher {
       return;
     }
     this.#settle();
+    // A replay has the time of its own entry. The grant's deadline then tells how early it can be.
+    const earliestMs = grant.deadlineMs - periodOf(grant);
+    const knownMs = reply.isReplay ? this.#grantedFromMs : reply.clusterTimeMs;
+    this.#grantedFromMs = Math.max(earliestMs, knownMs);
     const now = this.#dependencies.context.clock.read();
     const sample = this.#freshSample(reply, grant, now);
     if (sample !== undefined || this.#isAborted) this.#accept(grant, sample, now);
@@ -127,8 +170,13 @@ class Acquisition implements CallListener, Claimant, SessionWatcher {
   }
 
   onFailure(error: unknown): void {
+    const needsConsent = isBadRequest(error) && error.details.field === 'accepts_hold_max';
+    if (needsConsent && !this.#acceptsHoldMax) {
+      this.#acceptHoldMax();
+      return;
+    }
     this.#onRefused(error);
-    this.#reject(error);
+    this.#reject(withBusyName(error, this.#plan.names));
   }
 
   onReleasedElsewhere(error: HoldfastError): void {
@@ -178,12 +226,17 @@ class Acquisition implements CallListener, Claimant, SessionWatcher {
       this.#settle();
       return;
     }
-    const settle = (): void => this.#settle();
+    const { ownerClaim } = this.#plan;
+    const settle = (): void => {
+      this.#settle();
+      ownerClaim?.drop();
+    };
+    ownerClaim?.retain();
     this.#dependencies.cleanup.enqueue({
       operation: this.#cancelOperation(),
       ...(this.#sessionCore === null ? {} : { binding: this.#sessionCore }),
       onDone: (reply) => {
-        this.#settle();
+        settle();
         if (reply.fields[0] !== ErrorCode.Ok || reply.fields.length === 1) return;
         this.#dependencies.context.counters.grantsReturned += 1;
         this.#enqueueRelease(grantAt(reply.fields, 1));
@@ -200,7 +253,8 @@ class Acquisition implements CallListener, Claimant, SessionWatcher {
   }
 
   #refOf({ leaseId }: Grant): LeaseRef {
-    return { leaseId, isReplayable: this.#plan.requestId !== null };
+    const { requestId, ownerClaim } = this.#plan;
+    return { leaseId, isReplayable: requestId !== null, ownerClaim };
   }
 
   /** Gives back a grant in the background, unless a retry under the same request id holds it. */
@@ -268,9 +322,19 @@ class Acquisition implements CallListener, Claimant, SessionWatcher {
       void this.#giveBack(grant, new HoldfastError(ErrorCode.SessionExpired));
       return;
     }
-    const { name, requestId } = this.#plan;
-    const init = { name, grant, sample, now, keeper, isReplayable: requestId !== null };
-    const ownedLease = new OwnedLease(this.#dependencies, init);
+    const { name, names, terms, requestId, ownerClaim } = this.#plan;
+    const ownedLease = new OwnedLease(this.#dependencies, {
+      name,
+      names,
+      terms,
+      grant,
+      holdUntilMs: grant.holdMsMax === 0 ? 0 : this.#grantedFromMs + grant.holdMsMax,
+      ownerClaim,
+      sample,
+      now,
+      keeper,
+      isReplayable: requestId !== null,
+    });
     const { hold } = ownedLease;
     hold.review(now);
     if (hold.hasEnded) {
@@ -296,7 +360,7 @@ class Acquisition implements CallListener, Claimant, SessionWatcher {
     const error = new HoldfastError(reason.number, {
       message: `${reason.message}; it had been granted and ${fate}`,
       outcome: 'applied',
-      details: { granted: { token, revision } },
+      details: { ...reason.details, granted: { token, revision } },
       cause: reason.cause,
     });
     try {
@@ -321,7 +385,7 @@ class Acquisition implements CallListener, Claimant, SessionWatcher {
         ? Number.NEGATIVE_INFINITY
         : remainingMs(clock, boundOf(sample, grant.deadlineMs), now, delayMs);
     const best = leftMs(newest, 0) >= leftMs(own, 0) ? newest : own;
-    return leftMs(best, loopDelay.ms) >= grant.ttlMs * FRESH_SHARE ? best : undefined;
+    return leftMs(best, loopDelay.ms) >= periodOf(grant) * FRESH_SHARE ? best : undefined;
   }
 
   async #renewAndAccept(grant: Grant): Promise<void> {
@@ -354,8 +418,10 @@ class Acquisition implements CallListener, Claimant, SessionWatcher {
       const reply = await call.result;
       const sentAt = call.firstSentAt ?? this.#dependencies.context.clock.read();
       const deadlineMs = numberAt(reply.fields, 0);
+      // An earlier call with this request id may have upgraded the lease.
+      const token = this.#plan.terms.mode === 'shared' ? numberAt(reply.fields, 2) : grant.token;
       return {
-        grant: { ...grant, deadlineMs, ttlMs: numberAt(reply.fields, 1) },
+        grant: { ...grant, token, deadlineMs, ttlMs: numberAt(reply.fields, 1) },
         sample: { sentAt, clusterTimeMs: reply.clusterTimeMs },
       };
     } catch (error) {

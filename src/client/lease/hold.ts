@@ -28,6 +28,8 @@ interface Waiter {
 export interface HoldOwner {
   /** Names it in messages. */
   readonly description: string;
+  /** The cluster time that no deadline passes, under a maximum hold; absent or 0 for none. */
+  readonly holdUntilMs?: number;
   /** Called once, after the signal fired. */
   onLost(error: HoldfastError): void;
 }
@@ -37,6 +39,10 @@ export interface HoldOwner {
  * work of any withLock, whose lock a listener could then enter.
  */
 const ROOT_SCOPE = new AsyncResource('holdfast');
+
+export function abortAtRoot(controller: AbortController, reason: HoldfastError): void {
+  ROOT_SCOPE.runInAsyncScope(controller.abort, controller, reason);
+}
 
 export class Hold implements Reviewable {
   readonly #context: ClientContext;
@@ -64,8 +70,8 @@ export class Hold implements Reviewable {
   ) {
     this.#context = context;
     this.#owner = owner;
-    this.#deadlineMs = deadlineMs;
-    this.#bound = boundOf(sample, deadlineMs);
+    this.#deadlineMs = this.#limited(deadlineMs);
+    this.#bound = boundOf(sample, this.#deadlineMs);
     this.#alarm = new Alarm(context.alarms, () => this.#wake());
     this.#alarm.wakeWithin(this.#remaining(now), now.awakeMs);
     this.#link = context.watch(this);
@@ -124,7 +130,7 @@ export class Hold implements Reviewable {
   extend(sample: Sample, deadlineMs: number): void {
     if (!this.isLive) return;
     const now = this.#context.clock.read();
-    this.#deadlineMs = Math.max(this.#deadlineMs, deadlineMs);
+    this.#deadlineMs = Math.max(this.#deadlineMs, this.#limited(deadlineMs));
     const bound = boundOf(sample, this.#deadlineMs);
     this.#bound = longerBound(this.#context.clock, this.#bound, bound, now);
     this.#alarm.wakeWithin(this.#remaining(now), now.awakeMs);
@@ -163,8 +169,19 @@ export class Hold implements Reviewable {
     this.#alarm.wakeWithin(remaining, now.awakeMs);
     if (remaining > 0) return;
     const what = this.#owner.description;
+    if (this.#deadlineMs === this.#owner.holdUntilMs) {
+      const message = `${what} has reached its maximum hold`;
+      const details = { leaseEnd: 'max_hold' } as const;
+      this.lose(new HoldfastError(ErrorCode.LeaseExpired, { message, details }));
+      return;
+    }
     const message = `${what} may have ended: its safe deadline passed without a renewal`;
     this.lose(new HoldfastError(ErrorCode.LeaseExpired, { message }));
+  }
+
+  #limited(deadlineMs: number): number {
+    const { holdUntilMs } = this.#owner;
+    return holdUntilMs ? Math.min(deadlineMs, holdUntilMs) : deadlineMs;
   }
 
   /** Milliseconds until the alarm has to look again. */
@@ -197,7 +214,7 @@ export class Hold implements Reviewable {
   #abort(): void {
     const controller = this.#controller;
     if (this.#error === undefined || controller === undefined) return;
-    ROOT_SCOPE.runInAsyncScope(controller.abort, controller, this.#error);
+    abortAtRoot(controller, this.#error);
   }
 
   #wait(): Promise<void> {

@@ -2,11 +2,11 @@
  * Several leases, each with its own token, acquired one at a time. Every client uses the byte order
  * of the names, which prevents deadlock.
  */
-import { arrayOf, shown } from '../arguments.js';
+import { shown } from '../arguments.js';
 import { type CallOptions, checkEndDeadline } from '../call-options.js';
 import { badRequest } from '../errors.js';
 import { markHandled } from '../mark-handled.js';
-import { checkName } from '../options.js';
+import { checkDistinctNames } from '../options.js';
 import { Lease } from './lease.js';
 
 /** Leases held together. Released together, the last acquired first. */
@@ -66,12 +66,8 @@ const ENCODER = new TextEncoder();
 
 /** The names in byte order. Throws BAD_REQUEST for none, a bad or a repeated one. */
 export function inByteOrder(given: readonly string[]): string[] {
-  const names = arrayOf(given)?.map(checkName);
-  if (names === undefined) {
-    throw badRequest('names', `acquireInOrder: names is ${typeof given}, wanted an array`);
-  }
-  if (names.length === 0) throw badRequest('name', 'acquireInOrder got no name');
-  if (new Set(names).size !== names.length) throw badRequest('name', 'a name stands twice');
+  const names = checkDistinctNames('acquireInOrder', given);
+  if (names.length !== given.length) throw badRequest('name', 'a name stands twice');
   const keyed = names.map((name) => ({ name, bytes: ENCODER.encode(name) }));
   keyed.sort((one, other) => Buffer.compare(one.bytes, other.bytes));
   return keyed.map(({ name }) => name);

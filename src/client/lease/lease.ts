@@ -1,20 +1,34 @@
 /** The public Lease: a handle to an owned lease. Reentrant acquires give several handles to one. */
 import { REQUEST_DEADLINE_DEFAULT_MS } from '../../limits.js';
 import { checkOptions } from '../arguments.js';
-import { type CallOptions, checkDeadline, checkEndDeadline } from '../call-options.js';
+import {
+  CALL_OPTIONS,
+  type CallOptions,
+  checkDeadline,
+  checkEndDeadline,
+} from '../call-options.js';
 import type { Counters } from '../counters.js';
-import { ErrorCode, HoldfastError } from '../errors.js';
+import { badRequest, ErrorCode, HoldfastError } from '../errors.js';
 import { checked, markHandled } from '../mark-handled.js';
 import { checkMetadata, checkTtl } from '../options.js';
 import { LazyResult } from '../results.js';
+import type { LockMode } from '../terms.js';
 import type { HoldState } from './hold.js';
 import type { OwnedLease, RenewOptions } from './owned-lease.js';
 import type { Released } from './releases.js';
 
 export type { Released };
 
+/** What one handle was asked for. A reentrant acquire may ask for less than its lease has. */
+export interface Asked {
+  readonly name: string;
+  /** Undefined: only `name`. */
+  readonly names: readonly string[] | undefined;
+  readonly terms: { readonly mode: LockMode };
+}
+
 /**
- * A lease on a lock. Pass `token` to the guard of the resource with every write; watch `signal`.
+ * A lease on a lock or set. Pass `token` to the guard of the resource with every write; watch `signal`.
  *
  * @example
  * await using lease = await client.acquire('reports/daily', { ttlMs: 30_000, waitMs: 5_000 });
@@ -24,6 +38,9 @@ export class Lease implements AsyncDisposable {
   readonly #ownedLease: OwnedLease;
   readonly #counters: Counters;
   readonly #deadlineMs: number;
+  readonly #name: string;
+  #names: readonly string[] | undefined;
+  #isWriter = false;
   #release: LazyResult<Released> | undefined;
 
   /** Programs call client.acquire. `deadlineMs` bounds a release that names none. */
@@ -31,19 +48,44 @@ export class Lease implements AsyncDisposable {
     ownedLease: OwnedLease,
     counters: Counters,
     deadlineMs = REQUEST_DEADLINE_DEFAULT_MS,
+    asked: Asked = ownedLease,
   ) {
     this.#ownedLease = ownedLease;
     this.#counters = counters;
     this.#deadlineMs = deadlineMs;
+    this.#name = asked.name;
+    this.#names = asked.names;
     ownedLease.handles += 1;
+    this.#setWriter(asked.terms.mode === 'exclusive');
   }
 
-  /** Name of the lock. */
+  /** Name of the lock; of a set, its first name. */
   get name(): string {
-    return this.#ownedLease.name;
+    return this.#name;
   }
 
-  /** Fencing token: larger than that of every earlier grant. Below 2^53. */
+  /** The names of a set in the given order, or only `name`. */
+  get names(): readonly string[] {
+    this.#names ??= [this.#name];
+    return Object.freeze(this.#names);
+  }
+
+  /** `shared` from the call of downgrade() on, and `exclusive` only once upgrade() has succeeded. */
+  get mode(): LockMode {
+    return this.#ownedLease.mode;
+  }
+
+  /** The permits that it has of a semaphore; 0 in the other modes. */
+  get permits(): number {
+    return this.#ownedLease.terms.permits;
+  }
+
+  /** The lock's policy at the grant. Guards refuse a `best-effort` lease. */
+  get fencing(): 'required' | 'best-effort' {
+    return this.#ownedLease.isBestEffort ? 'best-effort' : 'required';
+  }
+
+  /** Fencing token: larger than that of every earlier grant, below 2^53. An upgrade replaces it. */
   get token(): number {
     return this.#ownedLease.token;
   }
@@ -84,6 +126,14 @@ export class Lease implements AsyncDisposable {
     return this.#ownedLease.hold.signal;
   }
 
+  /**
+   * Aborts when a waiter with `askYield` is queued for one of the lease's locks. The lease stays
+   * held: giving way is up to the holder. The first read starts a watch, which ends with the lease.
+   */
+  get yieldSignal(): AbortSignal {
+    return this.#ownedLease.yieldSignal;
+  }
+
   /** Milliseconds until the safe deadline; 0 when lost or released. */
   remainingMs(): number {
     return this.#release === undefined ? this.#ownedLease.hold.remainingMs() : 0;
@@ -107,6 +157,23 @@ export class Lease implements AsyncDisposable {
    */
   renew(options: RenewOptions = {}): Promise<void> {
     return markHandled(this.#renew(options));
+  }
+
+  /**
+   * Makes the lease of the only reader exclusive, and resolves with its new token. It never waits:
+   * beside another reader it rejects LOCK_BUSY. Also rejects MODE_MISMATCH for a semaphore, and as
+   * renew does. After UNKNOWN_OUTCOME the lease counts as shared; upgrade or downgrade it again.
+   */
+  upgrade(options: CallOptions = {}): Promise<number> {
+    return markHandled(this.#upgrade(options));
+  }
+
+  /**
+   * Makes the lease shared and keeps its token; no writer gets in between. The lease counts as shared
+   * from this call on, whatever the outcome, unless it is refused with BAD_REQUEST or MODE_MISMATCH.
+   */
+  downgrade(options: CallOptions = {}): Promise<void> {
+    return markHandled(this.#downgrade(options));
   }
 
   /**
@@ -164,19 +231,74 @@ export class Lease implements AsyncDisposable {
     const ttlMs = checkTtl(options.ttlMs) ?? -1;
     const metadata = checkMetadata(options.metadata);
     const deadlineMs = checkDeadline(options.deadlineMs);
-    if (this.#release !== undefined || !this.#ownedLease.hold.isLive) await this.#rejectOver();
+    if (this.#release !== undefined || !this.#ownedLease.hold.isLive) throw this.#overError();
     await this.#ownedLease.renewAsked(ttlMs, metadata, deadlineMs);
   }
 
+  async #upgrade(options: CallOptions): Promise<number> {
+    const deadlineMs = this.#checkConversion('upgrade', options);
+    const token = await this.#ownedLease.conversions.upgrade(deadlineMs);
+    this.#setWriter(this.#release === undefined && this.mode === 'exclusive');
+    return token;
+  }
+
+  async #downgrade(options: CallOptions): Promise<void> {
+    const deadlineMs = this.#checkConversion('downgrade', options);
+    const { writers, isReplayable, terms } = this.#ownedLease;
+    if (writers > Number(this.#isWriter)) {
+      throw badRequest('mode', `downgrade: a reentrant call still holds ${this.name} exclusively`);
+    }
+    if (isReplayable && terms.mode === 'exclusive') {
+      const why = 'a retry with its requestId would take it for exclusive';
+      throw badRequest('request', `downgrade: the lease of ${this.name} stays as it is, or ${why}`);
+    }
+    this.#setWriter(false);
+    await this.#ownedLease.conversions.downgrade(deadlineMs);
+  }
+
+  /** Returns the deadline in ms. */
+  #checkConversion(call: string, given: CallOptions): number {
+    const deadlineMs = checkDeadline(checkOptions(call, given, CALL_OPTIONS).deadlineMs);
+    const { mode, capacity } = this.#ownedLease.terms;
+    if (mode === 'semaphore') {
+      const message = `${call}: ${this.name} is a semaphore, which has no other mode`;
+      throw new HoldfastError(ErrorCode.ModeMismatch, { message, details: { capacity } });
+    }
+    if (this.#release !== undefined || !this.#ownedLease.hold.isLive) throw this.#overError();
+    return deadlineMs;
+  }
+
+  #setWriter(isWriter: boolean): void {
+    this.#ownedLease.writers += Number(isWriter) - Number(this.#isWriter);
+    this.#isWriter = isWriter;
+  }
+
   #releaseOnce(deadlineMs: number): LazyResult<Released> {
+    this.#setWriter(false);
     this.#ownedLease.handles -= 1;
     if (this.#ownedLease.handles > 0) return new LazyResult<Released>().settle({ revision: 0 });
     return this.#ownedLease.release(deadlineMs);
   }
 
-  async #rejectOver(): Promise<never> {
+  #overError(): HoldfastError {
     const { error } = this.#ownedLease.hold;
-    throw error ?? new HoldfastError(ErrorCode.StaleLease, { details: { leaseEnd: 'released' } });
+    return error ?? new HoldfastError(ErrorCode.StaleLease, { details: { leaseEnd: 'released' } });
+  }
+}
+
+/** Permits of a semaphore. Its token only identifies the holder, so guards do not take it. */
+export class SemaphoreLease extends Lease {
+  readonly #capacity: number;
+
+  /** Programs call client.acquire. */
+  constructor(ownedLease: OwnedLease, counters: Counters, deadlineMs?: number, asked?: Asked) {
+    super(ownedLease, counters, deadlineMs, asked);
+    this.#capacity = ownedLease.terms.capacity;
+  }
+
+  /** The permits that the semaphore has. */
+  get capacity(): number {
+    return this.#capacity;
   }
 }
 

@@ -15,12 +15,17 @@ import { type Grant, hexOf, resultOf } from '../connection/reply.js';
 import type { ClientDependencies } from '../dependencies.js';
 import { ErrorCode, HoldfastError, isBadRequest } from '../errors.js';
 import { LazyResult } from '../results.js';
+import type { LockMode } from '../terms.js';
 import type { Instant } from '../time/clock.js';
 import { TimeLeft } from '../time/time-left.js';
+import { Conversions } from './conversions.js';
 import type { Sample } from './deadline.js';
 import { Hold, type HoldOwner } from './hold.js';
+import type { LeaseTerms } from './lease-terms.js';
+import type { OwnerClaim } from './owners.js';
 import type { Claimant, LeaseRef, Released } from './releases.js';
 import { RenewalLoop, renewalDeadlineMs } from './renewal-loop.js';
+import { YieldSignal } from './yield-signal.js';
 
 const NONE: readonly number[] = [];
 
@@ -36,7 +41,13 @@ export interface Keeper {
 /** What a lease is made of. */
 export interface OwnedLeaseInit {
   readonly name: string;
+  /** Undefined: only `name`. */
+  readonly names: readonly string[] | undefined;
+  readonly terms: LeaseTerms;
   readonly grant: Grant;
+  /** A cluster time that is not after the end of the maximum hold; 0 without one. */
+  readonly holdUntilMs: number;
+  readonly ownerClaim: OwnerClaim | undefined;
   readonly sample: Sample;
   readonly now: Instant;
   /** null: the lease has no session. */
@@ -59,11 +70,19 @@ export class OwnedLease implements Claimant, HoldOwner, LeaseRef {
   readonly name: string;
   readonly leaseId: Uint8Array;
   readonly isReplayable: boolean;
-  readonly token: number;
-  readonly revision: number;
+  /** As acquired. An upgrade or downgrade changes `mode`, `token` and `revision`. */
+  readonly terms: LeaseTerms;
+  readonly isBestEffort: boolean;
+  readonly holdUntilMs: number;
+  readonly ownerClaim: OwnerClaim | undefined;
   readonly hold: Hold;
+  mode: LockMode;
+  token: number;
+  revision: number;
   /** Handles that are not released: more than 1 only for reentrant acquires. */
   handles = 0;
+  /** Those of them that rely on exclusivity. */
+  writers = 0;
   ttlMs: number;
   /** Kept by SessionLeases: the lease's place there, and the TTL under which it is counted. */
   sessionLink: Link<OwnedLease> | undefined = undefined;
@@ -71,6 +90,10 @@ export class OwnedLease implements Claimant, HoldOwner, LeaseRef {
 
   readonly #dependencies: ClientDependencies;
   readonly #keeper: Keeper | null;
+  #names: readonly string[] | undefined;
+  #conversions: Conversions | undefined;
+  #yieldSignal: YieldSignal | undefined;
+  #isStopped = false;
   #loop: RenewalLoop | undefined;
   /** TTLs of the renewals in flight: the cluster may have applied any of them. */
   #unconfirmedTtlsMs: readonly number[] = NONE;
@@ -84,6 +107,14 @@ export class OwnedLease implements Claimant, HoldOwner, LeaseRef {
     this.#dependencies = dependencies;
     this.#keeper = keeper;
     this.name = init.name;
+    this.#names = init.names;
+    this.terms = init.terms;
+    this.mode = init.terms.mode;
+    this.isBestEffort = grant.isBestEffort;
+    this.holdUntilMs = init.holdUntilMs;
+    this.ownerClaim = init.ownerClaim;
+    this.ownerClaim?.retain();
+    if (this.ownerClaim !== undefined) this.ownerClaim.held = this.names;
     this.leaseId = grant.leaseId;
     this.isReplayable = init.isReplayable;
     this.token = grant.token;
@@ -96,6 +127,29 @@ export class OwnedLease implements Claimant, HoldOwner, LeaseRef {
 
   get key(): string {
     return hexOf(this.leaseId);
+  }
+
+  get names(): readonly string[] {
+    this.#names ??= [this.name];
+    return this.#names;
+  }
+
+  get conversions(): Conversions {
+    this.#conversions ??= new Conversions(this.#dependencies, this);
+    return this.#conversions;
+  }
+
+  /** The first read starts to listen. */
+  get yieldSignal(): AbortSignal {
+    if (this.#yieldSignal === undefined) {
+      this.#yieldSignal = new YieldSignal(this.#dependencies.yields, this.names, this.revision);
+      if (this.hold.isLive) this.#yieldSignal.start();
+    }
+    return this.#yieldSignal.signal;
+  }
+
+  has(name: string): boolean {
+    return name === this.name || this.#names?.includes(name) === true;
   }
 
   get description(): string {
@@ -198,7 +252,11 @@ export class OwnedLease implements Claimant, HoldOwner, LeaseRef {
   onLost(): void {
     this.#dependencies.context.counters.leasesLost += 1;
     this.#stop();
-    if (!isOver(this.hold.error)) this.#enqueueRelease();
+    const { error } = this.hold;
+    // The cluster ends a lease at its maximum hold by itself, and records that cause.
+    if (error?.details.leaseEnd === 'max_hold' || isOver(error)) return;
+    if (this.terms.lockDelayMs === 0) this.#enqueueRelease();
+    else this.#releaseAfterDelay();
   }
 
   #releaseOnce(deadlineMs: number, reason?: HoldfastError): LazyResult<Released> {
@@ -236,11 +294,27 @@ export class OwnedLease implements Claimant, HoldOwner, LeaseRef {
   }
 
   #stop(): void {
+    if (this.ownerClaim !== undefined && !this.#isStopped) {
+      this.ownerClaim.held = undefined;
+      this.ownerClaim.drop();
+    }
+    this.#isStopped = true;
+    this.#yieldSignal?.stop();
     this.#loop?.stop();
     if (this.#loop !== undefined) this.#dependencies.leader.unwatch(this);
     this.#dependencies.releases.unclaim(this, this);
     this.#keeper?.onLeaseChanged(this);
     this.#onEnd?.();
+  }
+
+  /** A release hands over at once, but the work under a lost lease is owed its lock delay. */
+  #releaseAfterDelay(): void {
+    const { context, releases } = this.#dependencies;
+    this.ownerClaim?.retain();
+    context.after(this.terms.lockDelayMs, () => {
+      if (!releases.isClaimed(this)) this.#enqueueRelease();
+      this.ownerClaim?.drop();
+    });
   }
 
   #enqueueRelease(): void {

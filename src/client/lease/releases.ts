@@ -14,6 +14,7 @@ import type { Leader } from '../connection/leader.js';
 import { hexOf, numberAt } from '../connection/reply.js';
 import { ErrorCode, HoldfastError } from '../errors.js';
 import { LazyResult } from '../results.js';
+import type { OwnerClaim } from './owners.js';
 
 /** What the cluster answered to a release. */
 export interface Released {
@@ -26,6 +27,8 @@ export interface LeaseRef {
   readonly leaseId: Uint8Array;
   /** True when it was acquired under a request id of the caller. */
   readonly isReplayable: boolean;
+  /** The owner still has the lease until its release is answered. */
+  readonly ownerClaim: OwnerClaim | undefined;
 }
 
 /** A call that holds a replayable lease, or is about to. */
@@ -116,6 +119,7 @@ export class Releases {
   }
 
   #begin(lease: LeaseRef): void {
+    lease.ownerClaim?.retain();
     if (!lease.isReplayable) return;
     const key = hexOf(lease.leaseId);
     this.#pending.set(key, (this.#pending.get(key) ?? 0) + 1);
@@ -125,6 +129,7 @@ export class Releases {
   }
 
   #end(lease: LeaseRef): void {
+    lease.ownerClaim?.drop();
     if (!lease.isReplayable) return;
     const key = hexOf(lease.leaseId);
     const left = (this.#pending.get(key) ?? 0) - 1;

@@ -55,12 +55,12 @@ export class SessionCore implements Binding, HoldOwner, Keeper, Renewable {
   readonly description = 'session';
   readonly sequences = new Sequences();
   readonly hold: Hold;
+  readonly secret: Uint8Array;
   /** True for the session that the client opened for itself. */
   isShared = false;
 
   readonly #dependencies: ClientDependencies;
   readonly #idBytes: Uint8Array;
-  readonly #secret: Uint8Array;
   readonly #loop: RenewalLoop;
   readonly #leases = new SessionLeases();
   readonly #checks: LeaseChecks;
@@ -74,7 +74,7 @@ export class SessionCore implements Binding, HoldOwner, Keeper, Renewable {
   constructor(dependencies: ClientDependencies, init: SessionInit) {
     this.#dependencies = dependencies;
     this.#idBytes = init.id;
-    this.#secret = init.secret;
+    this.secret = init.secret;
     this.#ttlMs = init.ttlMs;
     this.key = hexOf(init.id);
     this.hold = new Hold(dependencies.context, this, init.sample, init.deadlineMs);
@@ -170,7 +170,7 @@ export class SessionCore implements Binding, HoldOwner, Keeper, Renewable {
   }
 
   attachOperation(): PackValue[] {
-    return operationOf(Commands.SessionAttach, { session: this.#idBytes, secret: this.#secret });
+    return operationOf(Commands.SessionAttach, { session: this.#idBytes, secret: this.secret });
   }
 
   /** An attach is a read and gives no time sample, so renew at once. */
@@ -262,13 +262,17 @@ export class SessionCore implements Binding, HoldOwner, Keeper, Renewable {
   onLost(error: HoldfastError): void {
     this.#dependencies.context.counters.sessionsLost += 1;
     this.#stop();
-    for (const ownedLease of this.#leases.toArray()) ownedLease.hold.lose(error);
+    const leases = this.#leases.toArray();
+    for (const ownedLease of leases) ownedLease.hold.lose(error);
     this.#tellLost(error);
     if (error.number === ErrorCode.SessionExpired) {
       this.#dependencies.leader.unbind(this);
       return;
     }
-    this.#enqueueClose();
+    // A close hands the locks over at once, but the work under a lost lease is owed its lock delay.
+    const delayMs = leases.reduce((most, { terms }) => Math.max(most, terms.lockDelayMs), 0);
+    if (delayMs === 0) this.#enqueueClose();
+    else this.#dependencies.context.after(delayMs, () => this.#enqueueClose());
   }
 
   #enqueueClose(): void {

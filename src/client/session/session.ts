@@ -2,6 +2,7 @@
 
 import { CLOSE_DEADLINE_DEFAULT_MS } from '../bounds.js';
 import { type CallOptions, checkEndDeadline } from '../call-options.js';
+import { hexOf } from '../connection/reply.js';
 import type { Counters } from '../counters.js';
 import { HoldfastError } from '../errors.js';
 import { checked } from '../mark-handled.js';
@@ -21,6 +22,12 @@ export interface SessionOptions {
   readonly metadata?: Uint8Array | string;
   /** Milliseconds until the call is failed, 1 … 60,000; default 10,000. */
   readonly deadlineMs?: number;
+}
+
+/** What another process needs to take a session over: 32 hexadecimal digits each. */
+export interface SessionCredentials {
+  readonly id: string;
+  readonly secret: string;
 }
 
 /**
@@ -54,6 +61,11 @@ export class Session implements AsyncDisposable {
   /** Identifies the session in lists and audits: 32 hexadecimal digits. Not a secret. */
   get id(): string {
     return this.#sessionCore.key;
+  }
+
+  /** With `id`, it lets another process call takeOverSession. Keep it out of logs. */
+  get secret(): string {
+    return hexOf(this.#sessionCore.secret);
   }
 
   /** Whether the session is alive, as far as this process can know. Reads the clock. */

@@ -6,11 +6,12 @@
 import { REQUEST_DEADLINE_DEFAULT_MS, REQUEST_DEADLINE_MAX_MS } from '../../limits.js';
 import { Commands } from '../../schema/commands.js';
 import { operationOf } from '../../wire/client/encode.js';
+import type { PackValue } from '../../wire/msgpack/writer.js';
 import { SHARED_SESSION_TTL_MS } from '../bounds.js';
 import { checkDeadline } from '../call-options.js';
 import { isOpen } from '../connection/cleanup-queue.js';
 import type { ClientDependencies } from '../dependencies.js';
-import { clientClosed, ErrorCode, HoldfastError, isBadRequest } from '../errors.js';
+import { clientClosed, ErrorCode, explainUnknown, HoldfastError, isBadRequest } from '../errors.js';
 import { checkMetadata, checkTtl } from '../options.js';
 import type { TimeLeft } from '../time/time-left.js';
 import { withinDeadline } from '../time/within-deadline.js';
@@ -30,22 +31,34 @@ export class Sessions {
 
   /** Opens a session. The id of the request is free-form, so a resent open opens one session. */
   async open(options: SessionOptions): Promise<SessionCore> {
-    const { context, leader } = this.#dependencies;
     const ttlMs = checkTtl(options.ttlMs);
     const metadata = checkMetadata(options.metadata);
-    const request = context.clock.randomId();
-    const call = leader.call({
-      operation: operationOf(Commands.SessionOpen, { ttlMs, metadata }, { request }),
-      deadlineMs: checkDeadline(options.deadlineMs),
-      isLogged: true,
-      isOwnRequest: true,
-    });
+    const request = this.#dependencies.context.clock.randomId();
+    const operation = operationOf(Commands.SessionOpen, { ttlMs, metadata }, { request });
+    return this.#begin(operation, checkDeadline(options.deadlineMs));
+  }
+
+  /** Opens the session that replaces `session`. Its leases are not known yet. */
+  takeOver(session: Uint8Array, secret: Uint8Array, deadlineMs: number): Promise<SessionCore> {
+    const { SessionTakeOver } = Commands;
+    const request = this.#dependencies.context.clock.randomId();
+    const operation = operationOf(SessionTakeOver, { secret }, { request, session });
+    return this.#begin(operation, deadlineMs).catch((error) =>
+      explainUnknown(error, SessionTakeOver),
+    );
+  }
+
+  async #begin(operation: PackValue[], deadlineMs: number): Promise<SessionCore> {
+    const { context, leader } = this.#dependencies;
+    const call = leader.call({ operation, deadlineMs, isLogged: true, isOwnRequest: true });
     const reply = await call.result;
     const sentAt = call.firstSentAt ?? context.clock.read();
     const sample = { sentAt, clusterTimeMs: reply.clusterTimeMs };
     const sessionCore = new SessionCore(this.#dependencies, sessionInitOf(reply, sample));
-    // A replayed open was carried out through an earlier connection.
-    leader.bind(sessionCore, reply.isReplay ? undefined : call.answeredBy);
+    // A replayed open was carried out through an earlier connection. A take-over is attached and
+    // then renewed, which also renews its leases.
+    const isAttached = !reply.isReplay && operation[0] === Commands.SessionOpen.number;
+    leader.bind(sessionCore, isAttached ? call.answeredBy : undefined);
     if (this.#isClosed) {
       sessionCore.abandon(clientClosed('unknown'));
       throw clientClosed('unknown');

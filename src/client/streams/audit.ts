@@ -16,11 +16,12 @@ import { checkMs } from '../call-options.js';
 import type { ClientContext } from '../context.js';
 import { badRequest, clientClosed, type HoldfastError } from '../errors.js';
 import { checkPrefix } from '../options.js';
+import type { EventTermsView } from '../terms.js';
 import { AuditPages, type AuditPlan, type WirePage } from './audit-pages.js';
 import type { EventType } from './watch.js';
 
 /** One committed event, with what caused it. */
-export interface AuditEvent {
+export interface AuditEvent extends EventTermsView {
   /** The same for ever, and different from every other event's: cluster id and revision. */
   readonly id: string;
   /** Version of the form of events. */
@@ -222,9 +223,9 @@ async function startOf(pages: AuditPages, options: AuditOptions): Promise<number
   return page?.oldest ?? null;
 }
 
-function pageOf({ events, next, oldest, revision, clusterId }: WirePage, prefix: string) {
+function pageOf({ events, terms, next, oldest, revision, clusterId }: WirePage, prefix: string) {
   return {
-    events: events.map(eventOf),
+    events: events.map((event, at) => ({ ...eventOf(event), ...terms[at] })),
     checkpoint: { clusterId, nextRevision: next, prefix },
     oldestRevision: oldest,
     revision,

@@ -12,6 +12,7 @@ import type { Lease } from '../lease/lease.js';
 import type { HolderView, LockView } from '../lock-view.js';
 import { checked, ignore, markHandled } from '../mark-handled.js';
 import { checkValue } from '../options.js';
+import type { TermsView } from '../terms.js';
 import { withinDeadline } from '../time/within-deadline.js';
 import type { WatchItem } from './watch.js';
 
@@ -54,8 +55,13 @@ export type LeaderView =
   | { readonly type: 'leader'; readonly token: number; readonly value: string | null }
   | { readonly type: 'no-leader' };
 
+/** Readers and holders of permits are no leaders. */
+function isExclusive({ mode = 'exclusive' }: TermsView): boolean {
+  return mode === 'exclusive';
+}
+
 function viewOf(holder: HolderView | null): LeaderView {
-  if (holder === null) return { type: 'no-leader' };
+  if (holder === null || !isExclusive(holder)) return { type: 'no-leader' };
   const value = holder.metadata === null ? null : decodeText(holder.metadata);
   return { type: 'leader', token: holder.token, value };
 }
@@ -71,23 +77,25 @@ export async function* observe(
   /** The end of a lease is reported as no leader, unless the next event hands the lock over. */
   let endedRevision = 0;
   for await (const item of items) {
+    const isElected = item.type === 'granted' && isExclusive(item);
     if (endedRevision > 0) {
-      const isHandedOver = item.type === 'granted' && item.revision === endedRevision + 1;
+      const isHandedOver = isElected && item.revision === endedRevision + 1;
       if (!isHandedOver) yield { type: 'no-leader' };
       endedRevision = 0;
     }
     if (item.type === 'snapshot') yield viewOf(item.locks[0]?.holder ?? null);
-    if (item.type === 'ended') {
+    if (item.type === 'downgraded') yield { type: 'no-leader' };
+    if (item.type === 'ended' && isExclusive(item)) {
       const lock = await read();
       if (lock === undefined) return;
-      if (lock.holder === null) yield { type: 'no-leader' };
+      if (viewOf(lock.holder).type === 'no-leader') yield { type: 'no-leader' };
       else endedRevision = item.revision;
     }
-    if (item.type !== 'granted') continue;
+    if (!isElected) continue;
     const lock = await read();
     if (lock === undefined) return;
     const { holder } = lock;
-    const isPresent = holder !== null && holder.token === item.token;
+    const isPresent = holder !== null && holder.token === item.token && isExclusive(holder);
     yield isPresent ? viewOf(holder) : { type: 'leader', token: item.token, value: null };
   }
 }

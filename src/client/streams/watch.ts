@@ -22,12 +22,22 @@ import { fullJitterMs } from '../connection/retry-budget.js';
 import type { ClientContext } from '../context.js';
 import { badRequest, clientClosed, ErrorCode, type HoldfastError } from '../errors.js';
 import { type LockSummary, summaryOf } from '../lock-view.js';
+import { type EventTermsView, termsAt } from '../terms.js';
 import type { Timer } from '../time/clock.js';
 
 /** The kind of an event. Those from `disabled` on come from operators and guards. */
 export type EventType =
+  /** A new lease, or with `previousToken` an upgrade or a take-over of one. */
   | 'granted'
+  /** A lease ended, and the lock has no other holder. */
   | 'ended'
+  /** A lease ended, and others still hold the lock. */
+  | 'share_ended'
+  | 'downgraded'
+  /** The lock delay or minimum hold of the ended lease with `token` is over. */
+  | 'delay_ended'
+  /** A waiter asks the holders to give way. */
+  | 'yield_requested'
   | 'queued'
   | 'left'
   /** New acquires of `name` are rejected. `name` is a prefix when `place` is 1. */
@@ -43,7 +53,7 @@ export type EventType =
   | 'members'
   /** A principal, token or role, or authentication, was changed. `name` is empty. */
   | 'access'
-  /** A setting or a quota was changed. `name` is empty. */
+  /** A setting, quota or policy was changed. `name` is empty. */
   | 'settings'
   /** `principal` made a privileged read. `name` is the prefix that it asked for, or empty. */
   | 'read'
@@ -53,7 +63,7 @@ export type EventType =
   | 'grace';
 
 /** One committed event. */
-export interface LockEvent {
+export interface LockEvent extends EventTermsView {
   readonly type: EventType;
   readonly revision: number;
   /** The lock's name. It may be a prefix for disabled and enabled, and is '' for restored. */
@@ -67,8 +77,8 @@ export interface LockEvent {
    */
   readonly place: number;
   /**
-   * ended: how the lease ended. expelled: `forced`. left, refused, fenced: the result code.
-   * members: the kind of change. Otherwise null.
+   * ended, share_ended, delay_ended: how it ended. expelled: `forced`. left, refused, fenced: the
+   * result code. members: the kind of change. Otherwise null.
    */
   readonly cause: string | null;
   readonly principal: number;
@@ -347,6 +357,7 @@ function lockEventOf(row: unknown): LockEvent {
     cause: event['cause'] as string | null,
     principal: Number(event['principal']),
     clusterTimeMs: Number(event['cluster_time']),
+    ...termsAt(row, 8),
   };
 }
 

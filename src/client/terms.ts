@@ -1,0 +1,64 @@
+/** What a lease, a wait or an event has beyond a plain exclusive lock, and its decoding. */
+import { decodeText } from '../wire/msgpack/utf8.js';
+
+/** `exclusive`: one holder. `shared`: any number of readers. `semaphore`: permits of a capacity. */
+export type LockMode = 'exclusive' | 'shared' | 'semaphore';
+
+/** A member is absent where it does not apply, and all are for a plain exclusive lock. */
+export interface TermsView {
+  /** Absent: exclusive. */
+  readonly mode?: LockMode;
+  readonly permits?: number;
+  readonly capacity?: number;
+  /** How many locks were acquired together. The other names are not shown. */
+  readonly setSize?: number;
+  readonly owner?: string;
+  readonly lockDelayMs?: number;
+  readonly holdMsMax?: number;
+  readonly holdMsMin?: number;
+  readonly askYield?: boolean;
+  /** True under a policy with best-effort fencing. */
+  readonly bestEffort?: boolean;
+}
+
+/** The terms of the lease or wait that an event concerns. */
+export interface EventTermsView extends TermsView {
+  /** granted: the token that an upgrade or a take-over replaces. */
+  readonly previousToken?: number;
+  /** ended, share_ended: the cluster time at which the delay that the lease leaves is over. */
+  readonly unavailableUntilMs?: number;
+}
+
+const KEYS: Readonly<Record<string, keyof EventTermsView>> = {
+  mode: 'mode',
+  permits: 'permits',
+  capacity: 'capacity',
+  set_size: 'setSize',
+  owner: 'owner',
+  lock_delay_ms: 'lockDelayMs',
+  hold_ms_max: 'holdMsMax',
+  hold_ms_min: 'holdMsMin',
+  ask_yield: 'askYield',
+  best_effort: 'bestEffort',
+  previous_token: 'previousToken',
+  unavailable_until: 'unavailableUntilMs',
+};
+
+/** The map at `index`, or undefined if the row ends before it. */
+export function mapAt(row: unknown, index: number): Readonly<Record<string, unknown>> | undefined {
+  const value: unknown = Array.isArray(row) ? row[index] : undefined;
+  if (typeof value !== 'object' || value === null) return undefined;
+  return value as Record<string, unknown>;
+}
+
+/** Reads the terms map that may end a row. Members of later versions are ignored. */
+export function termsAt(row: unknown, index: number): EventTermsView | undefined {
+  const map = mapAt(row, index);
+  if (map === undefined) return undefined;
+  const terms: Record<string, unknown> = {};
+  for (const [name, key] of Object.entries(KEYS)) {
+    const value = map[name];
+    if (value != null) terms[key] = value instanceof Uint8Array ? decodeText(value) : value;
+  }
+  return terms;
+}
