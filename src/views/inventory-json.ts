@@ -3,7 +3,8 @@
 import type { InventoryKind } from '../wire/client/inventory.js';
 import type { Reply } from '../wire/client/reply-decoder.js';
 import { hexOf, type Json } from './event-json.js';
-import { countAt, listAt, textOrBytes } from './lock-json.js';
+import { countAt, holderOf, listAt, textOrBytes } from './lock-json.js';
+import { termsWithMode } from './terms-json.js';
 
 type Row = readonly unknown[];
 
@@ -30,6 +31,7 @@ function waitJson(row: Row, { clusterTimeMs }: Reply): Json {
     session_id: row[4] === null ? null : hexOf(row[4]),
     principal: countAt(row, 5),
     ...textOrBytes('metadata', row[6]),
+    ...termsWithMode(row[7]),
   };
 }
 
@@ -88,4 +90,13 @@ export function inventoryPageOf(kind: InventoryKind, reply: Reply): Json {
     applied_index: countAt(fields, 4),
     cluster_time: reply.clusterTimeMs,
   };
+}
+
+/** The leases of a session_leases reply. */
+export function sessionLeasesOf({ fields, clusterTimeMs }: Reply): Json[] {
+  const rows = listAt(fields, 0);
+  return rows.map((_, at) => {
+    const [lease, names, ttlMs, holder] = listAt(rows, at);
+    return { lease_id: hexOf(lease), names, ttl_ms: ttlMs, ...holderOf(holder, clusterTimeMs) };
+  });
 }
