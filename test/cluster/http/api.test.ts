@@ -7,6 +7,7 @@ import { Cluster } from '../harness/cluster.js';
 import { HttpClient, SseClient } from '../harness/http-client.js';
 import { waitFor } from '../harness/wait-for.js';
 import { driveAccessRoutes } from './access-routes.js';
+import { drivePrimitiveRoutes } from './primitive-routes.js';
 
 const cluster = await Cluster.start({ test: t, nodes: 3, settings: { leaseTtlMsLeast: 100 } });
 const client = new HttpClient();
@@ -580,6 +581,7 @@ t.test('a follower gives the health and the traffic of every member', async (t) 
 });
 
 t.test('transfer through a follower; the document says nothing that was not driven', async (t) => {
+  await drivePrimitiveRoutes(client, follower);
   await driveAccessRoutes(client, leader);
   const before = await cluster.leader();
   const target = cluster.nodeIds.find((nodeId) => nodeId !== before) ?? 0;

@@ -6,8 +6,8 @@
 /** `-` stands for what only nodes may write. */
 const BY_VERB = {
   self: `hello ping members session_attach lookup unwatch abandon who_am_i session_close release
-    cancel resign openapi`,
-  lock: 'session_open session_renew session_take_over acquire renew campaign proclaim',
+    cancel resign openapi downgrade session_leases`,
+  lock: 'session_open session_renew session_take_over acquire renew upgrade campaign proclaim',
   read: 'get check explain election explain_request explain_lease',
   list: 'list search',
   watch: 'watch watch_lock watch_prefix observe',
@@ -21,7 +21,7 @@ const BY_VERB = {
   expire: 'expire_session shorten_grace',
   members: 'transfer member',
   scrub: 'scrub_now repair',
-  settings: 'quota_set settings_set quotas',
+  settings: 'quota_set settings_set quotas policy_set policies',
   auth: `principal_set principal_remove token_add token_revoke role_grant role_revoke role_remove
     auth_enable auth_disable auth_status principals roles`,
   probe: 'livez readyz',

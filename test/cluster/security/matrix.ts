@@ -33,7 +33,7 @@ const hex = (bytes: Uint8Array): string => Buffer.from(bytes).toString('hex');
 
 /** The ways in which a command can name a lock; '' if it names none. */
 function namingFields(command: CommandRow | undefined): string[] {
-  if (command === Commands.Renew) return ['lease'];
+  if (command === Commands.Renew || command === Commands.Upgrade) return ['lease'];
   const fields = command?.fields.filter(({ name }) => name === 'name' || name === 'prefix') ?? [];
   return fields.length === 0 ? [''] : fields.map(({ name }) => name);
 }
@@ -60,7 +60,7 @@ function verdictOf({ code, fields }: Reply, command: CommandRow): Verdict | stri
   if (code === ErrorCode.Forbidden) return 'forbidden';
   if (code === ErrorCode.Unauthenticated) return 'unauthenticated';
   // A request that is malformed, or not served at all, would show nothing about authorization.
-  const isLate = command === Commands.Transfer || command === Commands.SessionTakeOver;
+  const isLate = command === Commands.Transfer;
   const isUnserved = code < 0 || code > ErrorCode.Unauthenticated;
   return (code === ErrorCode.BadRequest && !isLate) || isUnserved ? `${code} ${fields}` : 'allowed';
 }
@@ -176,12 +176,13 @@ function statusVerdict(route: Route, status: number, text: string): Verdict | st
 }
 
 function requestFor(route: Route, caller: MatrixCaller, field: string, place: Place) {
-  const isRenewal = route.command === Commands.Renew || route.command === Commands.SessionRenew;
+  const isOfOwn = field === 'lease' || route.command === Commands.SessionRenew;
   const known: Record<string, unknown> = {
     name: `${place}x`,
     prefix: `${place}x`,
-    lease_id: hex(isRenewal ? caller.leases[place] : UNKNOWN_ID),
-    session_id: hex(isRenewal ? caller.session : UNKNOWN_ID),
+    lease_id: hex(isOfOwn ? caller.leases[place] : UNKNOWN_ID),
+    session_id: hex(isOfOwn ? caller.session : UNKNOWN_ID),
+    secret: hex(UNKNOWN_ID),
     node_id: NO_NODE,
   };
   const subject = pathParameter(route.path);

@@ -1,7 +1,9 @@
 /** What HTTP makes of replies, where it is more than a name for each field. */
 import t from 'tap';
+import { detailOf, messageOf } from '../../../src/gateway/http/api/refusals.js';
 import { answerOf } from '../../../src/gateway/http/api/responses.js';
 import { ROUTES } from '../../../src/gateway/http/api/routes.js';
+import { LeaderChanges } from '../../../src/gateway/http/leader-changes.js';
 import { ErrorCode } from '../../../src/schema/errors.js';
 import type { Reply } from '../../../src/wire/client/reply-decoder.js';
 
@@ -37,4 +39,22 @@ t.test('a lookup is a read: what is left is counted from its own time', async (t
   const stored = [ErrorCode.Ok, 400, true, ID, 5, 5, 31_000, 30_000];
   const found = answerOf(routeOf('lookup'), replyOf(['done', stored], false), ASKED);
   t.match(found, { code: 'OK', expires_in_ms: 30_000, cluster_time: 1_000 });
+});
+
+t.test('a busy lock in the grace period of a restore says so', async (t) => {
+  const reply = { ...replyOf([0, 0, 9_000, 0, ''], false), code: ErrorCode.LockBusy };
+  t.match(messageOf(reply), /restored.*another 8000 ms/);
+  t.match(detailOf(reply, ['a']), { holder: null, name: 'a', unavailable_until: 9_000 });
+});
+
+t.test('a hand-over between sets is no moment without a leader', async (t) => {
+  const changes = new LeaderChanges();
+  changes.start({ fencing_token: 1 }, { revision: 4, cluster_time: 0 });
+  const events = [
+    { type: 'ended', revision: 5, fencing_token: 1, cluster_time: 9 },
+    { type: 'granted', revision: 8, fencing_token: 7, place: 3, cluster_time: 9 },
+  ];
+  const leader = { fencing_token: 7, value: 'b' };
+  const point = { revision: 8, cluster_time: 9 };
+  t.strictSame(changes.after(events, leader, point), [{ leader, ...point }]);
 });

@@ -3,100 +3,21 @@
  * not lead must name its cause. The holder's side (a lease, a request) is asked as the holder.
  */
 import t from 'tap';
-import type { Json } from '../../../src/views/event-json.js';
 import {
   EXPLAIN_CAUSES,
   type ExplainCause,
   explanationOf,
 } from '../../../src/views/explain/lock.js';
 import type { Reply } from '../../../src/wire/client/reply-decoder.js';
-import { SimClient } from '../../sim/sim-client.js';
-import { SimCluster, type SimNode } from '../../sim/sim-cluster.js';
-import { World } from '../../sim/world.js';
+import { Fixture, LOCK, type Situation } from './explain-fixture.js';
+import { PRIMITIVES } from './explain-primitives.js';
 
-const US_PER_MS = 1_000;
-const SECOND_US = 1_000_000;
-const LOCK = 'jobs/a';
-const [OPEN, CLOSE, ACQUIRE, RELEASE, CANCEL] = [32, 34, 36, 38, 39];
+const [CLOSE, CANCEL] = [34, 39];
 const [FORCE, DISABLE, ENABLE, EXPIRE] = [42, 43, 44, 45];
-const EXPLAIN = 16;
 const STRANGER = new Uint8Array(16).fill(0xee);
 
-class Fixture {
-  readonly world = new World(61);
-  readonly cluster = new SimCluster(this.world, {
-    settings: { leaseTtlMsLeast: 50, sessionTtlMsLeast: 50, endedLeasesMax: 1_000 },
-  });
-  readonly actor = new SimClient(this.cluster, 1);
-  readonly reader = new SimClient(this.cluster, 2);
-  private requests = 0;
-
-  constructor() {
-    this.world.run(10 * SECOND_US, () => this.cluster.serving() !== undefined);
-    const leader = this.cluster.serving() as SimNode;
-    this.actor.connect(leader);
-    this.reader.connect(this.cluster.nodes.find((node) => node !== leader) as SimNode);
-    this.wait(100);
-  }
-
-  wait(ms: number): void {
-    this.world.run(this.world.nowUs + ms * US_PER_MS);
-  }
-
-  ask(operation: readonly unknown[], ms = 150): readonly unknown[] {
-    const correlation = this.actor.send(operation as never);
-    this.wait(ms);
-    return this.actor.replyTo(correlation) ?? [];
-  }
-
-  /** Returns the lease id. */
-  acquire(
-    id: string,
-    ttlMs = 60_000,
-    waitMs = 0,
-    name = LOCK,
-    session: unknown = null,
-  ): Uint8Array {
-    const request = [ACQUIRE, id, session, null, null, name, ttlMs, waitMs];
-    return this.ask(request)[4] as Uint8Array;
-  }
-
-  release(lease: Uint8Array): void {
-    this.ask([RELEASE, null, null, null, null, lease]);
-  }
-
-  /** An operator's command: `fields` between the head and who asks. */
-  order(command: number, ...fields: unknown[]): readonly unknown[] {
-    this.requests += 1;
-    const said = ['ops@bastion', 'ticket 812'];
-    return this.ask([command, `order-${this.requests}`, null, null, null, ...fields, ...said]);
-  }
-
-  /** Returns the session id. */
-  open(ttlMs = 60_000): Uint8Array {
-    this.requests += 1;
-    return this.ask([OPEN, `open-${this.requests}`, null, null, null, ttlMs])[4] as Uint8Array;
-  }
-
-  explain(fields: readonly unknown[] = [], name = LOCK): Json {
-    const correlation = this.reader.send([EXPLAIN, name, ...fields] as never);
-    this.wait(100);
-    const [, code, time, , ...rest] = this.reader.replyTo(correlation) ?? [];
-    if (code !== 0) throw new Error(`explain was answered ${code}`);
-    return explanationOf({ fields: rest, clusterTimeMs: Number(time) } as unknown as Reply, name);
-  }
-}
-
-/** What the situation is, what is asked beside the lock, and the cause that must be named. */
-interface Situation {
-  readonly cause: ExplainCause;
-  /** Prepares it; gives the fields session, request, lease. */
-  readonly prepare: (fixture: Fixture) => readonly unknown[];
-  /** Found in what is said, or in what would free it. */
-  readonly says?: RegExp;
-}
-
 const SITUATIONS: readonly (readonly [string, Situation])[] = [
+  ...PRIMITIVES,
   ['a name that was never used', { cause: 'never_used', prepare: () => [], says: /is free/ }],
   [
     'held by somebody',
@@ -535,7 +456,7 @@ t.test('the situations name most causes, and the rest cannot be brought about ye
   // What a session comes to: test/unit/views/explain-session.test.ts.
   const ofLocks = Object.keys(EXPLAIN_CAUSES).filter((cause) => !cause.startsWith('session_'));
   const rest = ofLocks.filter((cause) => !named.has(cause as ExplainCause));
-  // Take-overs come with a later release, a restore with a new cluster; overdue and handing_over
+  // A take-over frees no lock, and a restore needs a new cluster; overdue and handing_over
   // last for less than an entry; free: the events of the lock have left memory.
   t.same(rest.sort(), [
     'free',
@@ -543,7 +464,6 @@ t.test('the situations name most causes, and the rest cannot be brought about ye
     'grace',
     'handing_over',
     'lost_restored',
-    'lost_taken_over',
     'overdue',
     'yours_overdue',
   ]);
