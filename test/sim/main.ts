@@ -1,6 +1,7 @@
 /**
  * `npm run sim -- --seeds N [--seed S]` or `--seeds A..B`: runs seeds in several processes and
- * continues after failures. --client selects the client simulation (client/run.ts).
+ * continues after failures. --client selects the client simulation (client/run.ts), and
+ * --primitives the same with all lock primitives.
  */
 import { fork } from 'node:child_process';
 import { availableParallelism } from 'node:os';
@@ -28,6 +29,7 @@ const { values, positionals } = parseArgs({
   allowPositionals: true,
   options: {
     client: { type: 'boolean', default: false },
+    primitives: { type: 'boolean', default: false },
     planted: { type: 'boolean', default: false },
     seeds: { type: 'string', default: '100' },
     seed: { type: 'string', default: '1' },
@@ -35,6 +37,8 @@ const { values, positionals } = parseArgs({
     trace: { type: 'boolean', default: false },
   },
 });
+
+const scenario = values.primitives ? 'primitives' : values.client ? 'client' : 'cluster';
 
 function say(line: string): void {
   process.stdout.write(`${line}\n`);
@@ -77,13 +81,9 @@ function spread(
   let next = first;
   let reportedMs = performance.now();
   const work = (): Promise<void> => {
-    const child = fork(
-      compiledFile('test/sim/sweep-worker.ts'),
-      image === undefined ? [] : [image],
-      {
-        execArgv: [...process.execArgv, ...WORKER_FLAGS],
-      },
-    );
+    const child = fork(compiledFile('test/sim/sweep-worker.ts'), [scenario, image ?? ''], {
+      execArgv: [...process.execArgv, ...WORKER_FLAGS],
+    });
     return new Promise((resolve, reject) => {
       let isDone = false;
       child.on('message', (message: Totals | null) => {
@@ -113,9 +113,12 @@ async function main(range: Range, jobs: number): Promise<void> {
   const isAlone = range.count <= ALONE_MAX || values.trace;
   const sweep = async (image?: string): Promise<void> => {
     if (!isAlone) return spread(range, jobs, totals, image);
-    addTotals(totals, await runRange(range, await openScenario(image), values.trace, say));
+    addTotals(
+      totals,
+      await runRange(range, await openScenario(scenario, image), values.trace, say),
+    );
   };
-  await (values.client ? sweep() : withTightImage(sweep));
+  await (scenario === 'client' ? sweep() : withTightImage(sweep));
   report(totals, startedMs, isAlone ? 1 : jobs);
   process.exitCode = totals.failed === 0 && totals.seeds === range.count ? 0 : 1;
 }

@@ -6,7 +6,7 @@
 import path from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { type ChaosResult, runChaos } from './chaos.js';
-import { runClientSeed } from './client/run.js';
+import { runClientSeed, runPrimitivesSeed } from './client/run.js';
 import type { Scenario } from './sweep.js';
 
 export type RunSeed = (seed: number) => ChaosResult;
@@ -18,8 +18,16 @@ export async function openRunner(image: string): Promise<RunSeed> {
   return (seed) => (seed % 2 === 0 ? tight.runChaos(seed) : runChaos(seed));
 }
 
-/** The cluster simulation with the tight build in `image`; without an image, the client's. */
-export async function openScenario(image: string | undefined): Promise<Scenario> {
-  if (image === undefined) return { name: 'client', runSeed: runClientSeed };
-  return { runSeed: await openRunner(image) };
+/** The cluster simulation and that of the primitives need the tight build in `image`. */
+export async function openScenario(name: string, image = ''): Promise<Scenario> {
+  if (name === 'client') return { name, runSeed: runClientSeed };
+  if (name !== 'primitives') return { runSeed: await openRunner(image) };
+  const url = pathToFileURL(path.join(image, 'test/sim/client/run.js')).href;
+  const tight = (await import(url)) as { runPrimitivesSeed: typeof runPrimitivesSeed };
+  // One seed in four has no faults, so the build must not follow the seed's parity.
+  const isTight = (seed: number): boolean => seed % 3 === 0;
+  return {
+    name,
+    runSeed: (seed) => (isTight(seed) ? tight : { runPrimitivesSeed }).runPrimitivesSeed(seed),
+  };
 }

@@ -5,7 +5,7 @@
 import { openScenario } from './run-seed.js';
 import { type Range, runRange } from './sweep.js';
 
-const scenario = await openScenario(process.argv[2]);
+const scenario = await openScenario(process.argv[2] ?? '', process.argv[3]);
 process.on('message', async (range: Range) => {
   const totals = await runRange(range, scenario, false, (text) =>
     process.stdout.write(`${text}\n`),

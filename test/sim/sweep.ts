@@ -26,7 +26,7 @@ export type SeedResult = Pick<
 
 /** One of the simulator's scenarios. */
 export interface Scenario {
-  /** Set for the client simulation: the name of its flag, and the prefix of its trace files. */
+  /** Set for the client simulations: the name of its flag, and the prefix of its trace files. */
   readonly name?: string;
   runSeed(seed: number): SeedResult | Promise<SeedResult>;
 }

@@ -12,11 +12,15 @@ const MEMBERS = 10;
 const [ACCESS, READ] = [11, 13];
 const LEFT = 4;
 const FENCED = 8;
+const [SHARE_ENDED, DOWNGRADED, YIELD_REQUESTED] = [18, 19, 21];
 
 /** Places, tokens and causes where the kind has them, and none where it has not. */
 function isWellFormed({ kind, token, place, cause, lock }: SeenEvent): boolean {
   if (kind <= 2) return token > 0 && lock !== '' && (kind === 2) === cause > 0;
   if (kind <= LEFT) return token === 0 && place > 0 && (kind === LEFT) === cause > 0;
+  if (kind === YIELD_REQUESTED) return token + cause === 0 && place > 0 && lock !== '';
+  if (kind >= SHARE_ENDED)
+    return token > 0 && place === 0 && (kind === DOWNGRADED) === (cause === 0);
   if (kind === MEMBERS) return lock === '' && token === 0 && place > 0 && cause > 0 && cause <= 3;
   if (kind >= ACCESS && kind <= READ) {
     return token + place + cause === 0 && (kind === READ || lock === '');

@@ -101,8 +101,10 @@ export class CallRecorder {
   }
 
   private ownCodes(given: readonly string[], deadlineMs: number): string[] {
-    const { hasFaults, hasLargeBurst } = this.scene.plan;
+    const { hasFaults, hasLargeBurst, hasPrimitives } = this.scene.plan;
     const codes = [...given];
+    // Any shared name may be in use as a semaphore; the model judges each refusal.
+    if (hasPrimitives) codes.push('MODE_MISMATCH');
     if (deadlineMs < AMPLE_MS) codes.push(...TIMEOUT_CODES);
     if (this.isClosing) codes.push('SHUTTING_DOWN', ...LOSS_CODES);
     // An acquire whose deadline passes while it waits for the session's window says LIMIT.

@@ -1,9 +1,10 @@
 /** Follows the committed log and keeps every lease that the cluster granted, with its end. */
+import { GET_WAITERS_MAX } from '../../../src/limits.js';
 import { CommandKind } from '../../../src/schema/commands.js';
 import { OutcomeCode } from '../../../src/schema/errors.js';
 import { EventKind, LeaseEnd } from '../../../src/schema/events.js';
 import { operationsOf, textOf } from '../checkers/logged-operation.js';
-import type { Ledger, LedgerEntry } from '../ledger.js';
+import type { Ledger, LedgerEntry, SeenEvent } from '../ledger.js';
 import type { SimCluster } from '../sim-cluster.js';
 import type { ClusterLease } from './history.js';
 import { CLOCK_RATE_MAX } from './plan.js';
@@ -37,8 +38,9 @@ export class ClusterLeases {
       .map(({ replica, parts }) => (replica === null ? undefined : parts?.machine))
       .find((each) => each?.appliedIndex === newest?.index);
     const name = Buffer.from(lock);
-    const holder = machine?.get(name, 0, name.length, 0)?.holder;
-    if (newest === undefined || holder?.token !== token) return undefined;
+    const reading = machine?.get(name, 0, name.length, GET_WAITERS_MAX);
+    const holder = (reading?.use?.holders ?? [reading?.holder]).find((at) => at?.token === token);
+    if (newest === undefined || !holder) return undefined;
     return newest.madeUs + ((holder.deadline - newest.stampMs) * US_PER_MS) / CLOCK_RATE_MAX;
   }
 
@@ -61,21 +63,48 @@ export class ClusterLeases {
       if (outcome.code !== OutcomeCode.Ok && outcome.code !== OutcomeCode.Queued) continue;
       this.tags.set(outcome.revision, textOf(fields[METADATA_ELEMENT]) ?? '');
     }
-    for (const { kind, lock, token, place, cause } of entry.events) {
-      if (kind === EventKind.Granted) {
-        const tag = this.tags.get(place > 0 ? place : token) ?? '';
-        const times = { grantedUs: entry.appliedUs, endedUs: Number.POSITIVE_INFINITY };
-        const lease = { lock, token, tag, ...times, isForced: false };
-        this.byToken.set(token, lease);
-        this.alive.add(lease);
-      }
-      const ended = kind === EventKind.Ended ? this.byToken.get(token) : undefined;
-      if (ended === undefined) continue;
-      ended.endedUs = entry.appliedUs;
-      ended.isForced = cause === LeaseEnd.Forced;
-      if (ended.isForced) this.forcedTags.add(ended.tag);
-      this.alive.delete(ended);
-      onEnded(ended);
+    const takenOver = new Set<number>();
+    const upgrades = new Set(
+      entry.outcomes.filter(({ kind }) => kind === CommandKind.Upgrade).map(({ token }) => token),
+    );
+    for (const event of entry.events) {
+      const { kind, token, cause, terms } = event;
+      const previous = this.byToken.get(terms?.previousToken ?? 0);
+      if (previous !== undefined && upgrades.has(token)) this.byToken.set(token, previous);
+      else if (kind === EventKind.Granted) this.onGranted(event, entry, previous);
+      if (previous !== undefined && !upgrades.has(token)) takenOver.add(previous.token);
+      const isEnd = kind === EventKind.Ended || kind === EventKind.ShareEnded;
+      if (isEnd) this.end(token, entry, cause === LeaseEnd.Forced, onEnded);
     }
+    for (const token of takenOver) this.end(token, entry, true, onEnded);
+  }
+
+  private onGranted(
+    { lock, token, place }: SeenEvent,
+    entry: LedgerEntry,
+    previous: ClusterLease | undefined,
+  ): void {
+    const set = this.byToken.get(token);
+    set?.moreLocks?.push(lock);
+    if (set !== undefined) return;
+    const tag = previous?.tag ?? this.tags.get(place > 0 ? place : token) ?? '';
+    const times = { grantedUs: entry.appliedUs, endedUs: Number.POSITIVE_INFINITY };
+    const lease = { lock, moreLocks: [], token, tag, ...times, isForced: false };
+    this.byToken.set(token, lease);
+    this.alive.add(lease);
+  }
+
+  private end(
+    token: number,
+    entry: LedgerEntry,
+    isForced: boolean,
+    onEnded: (lease: ClusterLease) => void,
+  ): void {
+    const ended = this.byToken.get(token);
+    if (ended === undefined || !this.alive.delete(ended)) return;
+    ended.endedUs = entry.appliedUs;
+    ended.isForced = isForced;
+    if (isForced) this.forcedTags.add(ended.tag);
+    onEnded(ended);
   }
 }

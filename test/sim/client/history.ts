@@ -21,6 +21,8 @@ export interface Report {
   readonly processId: number;
   readonly token: number;
   readonly state: string;
+  /** Absent: exclusive. A reader takes 0 permits of a capacity of 0. */
+  readonly share?: { readonly permits: number; readonly capacity: number };
 }
 
 /** What all running processes said about their leases of one lock at one instant. */
@@ -33,13 +35,15 @@ export interface Sample {
 /** One lease as the committed log has it. */
 export interface ClusterLease {
   readonly lock: string;
+  /** The further locks of a set. */
+  readonly moreLocks?: string[];
   readonly token: number;
   /** The metadata of its acquire, which names the caller. */
   readonly tag: string;
   /** When its grant and its end were first applied on any node; Infinity while it lives. */
   readonly grantedUs: number;
   endedUs: number;
-  /** An operator ended it, by a forced release or by expiring its session. */
+  /** It was ended by a forced release, or its session was expired by an operator or taken over. */
   isForced: boolean;
 }
 

@@ -19,22 +19,28 @@ const LARGE_BURST = 1_100;
 const STANDBY_WAIT_MS = 600_000;
 
 /** An explicit session, and whether its owner has begun to close it. */
-interface OwnSession {
+export interface OwnSession {
   readonly session: Session;
   isClosing: boolean;
 }
 
 /** One acquire that is about to be made. */
-interface Attempt {
+export interface Attempt {
   readonly name: string;
+  /** With more than one, a set whose first name is `name`. */
+  readonly names?: readonly string[];
   readonly tag: string;
   readonly options: AcquireOptions & { readonly deadlineMs: number; readonly waitMs: number };
   readonly own?: OwnSession | undefined;
   /** Its request id was used before, so it may be answered with any earlier result. */
   readonly isRepeat?: boolean;
+  /** Further codes with which it may be refused. */
+  readonly codes?: readonly string[];
+  /** Its lease may have a maximum hold. */
+  readonly mayEnd?: boolean;
 }
 
-function drawAttempt(caller: Caller, own?: OwnSession): Attempt {
+export function drawAttempt(caller: Caller, own?: OwnSession): Attempt {
   const { world } = caller;
   const tag = caller.newTag();
   const isPrivate = world.chance(0.15);
@@ -62,8 +68,10 @@ function drawSignal({ world, process, scene }: Caller): AbortSignal {
 }
 
 /** The codes with which the lease of `attempt` may end through nobody else's failure. */
-function lossCodes({ scene }: Caller, { tag, own }: Attempt): readonly string[] {
-  return own?.isClosing === true || scene.leases.forcedTags.has(tag) ? LOSS_CODES : [];
+export function lossCodes({ scene }: Caller, { tag, own, mayEnd }: Attempt): readonly string[] {
+  return mayEnd === true || own?.isClosing === true || scene.leases.forcedTags.has(tag)
+    ? LOSS_CODES
+    : [];
 }
 
 function specOf(caller: Caller, method: string, attempt: Attempt): CallSpec {
@@ -77,6 +85,7 @@ function specOf(caller: Caller, method: string, attempt: Attempt): CallSpec {
     ...(signal?.aborted === true || own?.isClosing === true ? ['CANCELLED'] : []),
     ...(isRepeat ? ['CANCELLED', 'STALE_LEASE', 'SESSION_EXPIRED'] : []),
     ...lossCodes(caller, attempt),
+    ...(attempt.codes ?? []),
   ];
   const what = `${method} ${name} (${tag}, ${kind ?? 'no session'}, ${times})`;
   return { what, deadlineMs, waitMs, ownCodes };
@@ -95,12 +104,18 @@ async function attemptCall<T>(
   return value;
 }
 
-async function take(caller: Caller, attempt: Attempt): Promise<Lease | undefined> {
+export async function take(caller: Caller, attempt: Attempt): Promise<Lease | undefined> {
   const { client, world } = caller;
-  const { name, options } = attempt;
+  const { name, names = [], options } = attempt;
   const method = options.waitMs === 0 && world.chance(0.7) ? 'tryAcquire' : 'acquire';
-  const spec = specOf(caller, method, attempt);
-  const lease = await attemptCall(caller, spec, attempt, () => client[method](name, options));
+  const spec = specOf(
+    caller,
+    names.length > 1 ? `acquireAll ${names.join(' ')}:` : method,
+    attempt,
+  );
+  const lease = await attemptCall(caller, spec, attempt, () =>
+    names.length > 1 ? client.acquireAll(names, options) : client[method](name, options),
+  );
   if (lease === null || lease === undefined) return undefined;
   caller.receive(lease);
   return lease;
@@ -123,13 +138,15 @@ async function renew(
 ): Promise<void> {
   const { ttlMs = 'unchanged', deadlineMs } = options;
   const what = `renew ${lease.name} token ${lease.token} (ttl ${ttlMs} deadline ${deadlineMs})`;
-  const ownCodes = (): readonly string[] =>
-    lease.state === 'released' ? LOSS_CODES : lossCodes(caller, attempt);
+  const ownCodes = (): readonly string[] => [
+    ...(lease.state === 'released' ? LOSS_CODES : lossCodes(caller, attempt)),
+    ...(attempt.codes ?? []),
+  ];
   await caller.calls.call({ what, deadlineMs, ownCodes }, () => lease.renew(options));
 }
 
 /** Works under a lease for a while, with renewals of its own, and records whether it lasted. */
-async function hold(caller: Caller, attempt: Attempt, lease: Lease): Promise<void> {
+export async function hold(caller: Caller, attempt: Attempt, lease: Lease): Promise<void> {
   const { world, process, calls } = caller;
   const ownCodes = (): readonly string[] => lossCodes(caller, attempt);
   const label = `${lease.name} token ${lease.token}`;
@@ -149,7 +166,7 @@ async function hold(caller: Caller, attempt: Attempt, lease: Lease): Promise<voi
   settle(signal.aborted ? signal.reason : undefined);
 }
 
-async function release(caller: Caller, attempt: Attempt, lease: Lease): Promise<void> {
+export async function release(caller: Caller, attempt: Attempt, lease: Lease): Promise<void> {
   const deadlineMs = caller.drawDeadlineMs();
   const what = `release ${lease.name} token ${lease.token} (deadline ${deadlineMs})`;
   const ownCodes = (): readonly string[] => lossCodes(caller, attempt);
@@ -185,7 +202,7 @@ export async function shortenAndHold(caller: Caller): Promise<void> {
 /** Recorded as two calls, each with a deadline: up to the start of the work, and from its end. */
 export async function withLock(caller: Caller, attempt = drawAttempt(caller)): Promise<void> {
   const { world, calls, client, process, scene } = caller;
-  const { name, tag, options } = attempt;
+  const { name, names = [], tag, options } = attempt;
   const failure = world.chance(0.3) ? new Error('the work failed') : undefined;
   let settle: Settle = calls.begin(specOf(caller, 'withLock', attempt));
   const work = async (lease: Lease): Promise<{ atUs: number; token: number }> => {
@@ -202,7 +219,9 @@ export async function withLock(caller: Caller, attempt = drawAttempt(caller)): P
   };
   caller.pendingTags.add(tag);
   try {
-    const { atUs, token } = await client.withLock(name, options, work);
+    const { atUs, token } = await (names.length > 1
+      ? client.withLocks(names, options, work)
+      : client.withLock(name, options, work));
     settle();
     // A withLock that resolves says that the lease lasted until the work ended.
     const reports = [{ processId: process.id, token, state: 'held' }];
@@ -215,7 +234,15 @@ export async function withLock(caller: Caller, attempt = drawAttempt(caller)): P
 
 /** Must run inside the work of the withLock of `outer`. */
 async function enterAgain(caller: Caller, outer: Attempt): Promise<void> {
-  const options = { reentrant: true, metadata: outer.tag, waitMs: 0, deadlineMs: AMPLE_MS };
+  const { mode, permits, capacity } = outer.options;
+  const held = mode === 'semaphore' ? { mode, permits, capacity } : { mode };
+  const options = {
+    ...(held as AcquireOptions),
+    reentrant: true,
+    metadata: outer.tag,
+    waitMs: 0,
+    deadlineMs: AMPLE_MS,
+  };
   const ownCodes = (): readonly string[] => lossCodes(caller, outer);
   const spec = { what: `reentrant withLock ${outer.name}`, deadlineMs: AMPLE_MS, ownCodes };
   await caller.calls.call(spec, () =>

@@ -24,6 +24,8 @@ export interface ClientPlan {
   readonly lostAnswerShare: number;
   /** One client takes more locks at once than its session's window holds, beside a wait. */
   readonly hasLargeBurst: boolean;
+  /** Callers also use modes, sets, owners, hold limits, take-over and policies. */
+  readonly hasPrimitives: boolean;
 }
 
 /** Every shared lock, and every lock that streams follow, has this prefix. */
@@ -68,5 +70,33 @@ export function drawClientPlan(seed: number, world: World): ClientPlan {
     faultGapMs: [50, world.between(500, 2_500)],
     lostAnswerShare: hasFaults ? pick(world, [0, 0, 0.01, 0.05]) : 0,
     hasLargeBurst: seed % LARGE_BURST_EVERY === 0,
+    hasPrimitives: false,
+  };
+}
+
+/** Busier and shorter, with frequent snapshots, paused entries and backlogs of expiries. */
+export function drawPrimitivesPlan(seed: number, world: World): ClientPlan {
+  const plan = drawClientPlan(seed, world);
+  const compaction = { entries: pick(world, [20, 60]), logBytes: 1 << 20, tailEntries: 5 };
+  const cluster = {
+    nodes: 3,
+    settings: {
+      ...SETTINGS,
+      ...(plan.hasFaults && world.chance(0.3) && { expiriesPerEntryMax: 1 }),
+    },
+    ...(world.chance(0.4) && { compaction }),
+    ...(world.chance(0.2) && { applyStepsMax: world.between(1, 4) }),
+  };
+  const outageMs = Math.min(plan.outageMs, 4_000);
+  return {
+    ...plan,
+    cluster,
+    callers: plan.callers + 1,
+    hasPoller: false,
+    locks: plan.locks.slice(0, 4),
+    workloadMs: world.between(2_000, 4_000) + outageMs,
+    outageMs,
+    hasLargeBurst: false,
+    hasPrimitives: true,
   };
 }

@@ -17,6 +17,14 @@ import {
 } from './lock-workload.js';
 import { ProcessNetwork } from './network.js';
 import { LOCK_PREFIX, pick } from './plan.js';
+import {
+  changePolicy,
+  offerSession,
+  riskDeadlock,
+  takeOver,
+  usePrimitive,
+  withPrimitive,
+} from './primitive-workload.js';
 import type { SimProcess } from './process.js';
 import {
   administer,
@@ -48,7 +56,20 @@ const WEIGHTED_ACTIONS: readonly (readonly [number, Action])[] = [
   [1, administer],
   [1, async (caller) => startStream(caller, caller.world.between(0, 2_000))],
 ];
-const ACTIONS = WEIGHTED_ACTIONS.flatMap(([weight, action]) => Array<Action>(weight).fill(action));
+const WEIGHTED_PRIMITIVES: typeof WEIGHTED_ACTIONS = [
+  [30, usePrimitive],
+  [10, withPrimitive],
+  [25, riskDeadlock],
+  [8, offerSession],
+  [30, takeOver],
+  [4, changePolicy],
+  [2, forceRelease],
+];
+const ACTIONS = repeated(WEIGHTED_ACTIONS);
+const ACTIONS_WITH_PRIMITIVES = repeated([
+  ...WEIGHTED_ACTIONS.filter(([, action]) => action !== burst),
+  ...WEIGHTED_PRIMITIVES,
+]);
 /** In the order in which they are made. */
 const PROBES = [
   'read a lock',
@@ -59,6 +80,10 @@ const PROBES = [
 const RETRY_MS = 200;
 /** Enough for a healthy cluster, and less than the client needs to find a connection silent. */
 const POLL_DEADLINE_MS = 400;
+
+function repeated(weighted: typeof WEIGHTED_ACTIONS): Action[] {
+  return weighted.flatMap(([weight, action]) => Array<Action>(weight).fill(action));
+}
 
 function poll({ client, calls }: Caller): Promise<unknown> {
   const deadlineMs = POLL_DEADLINE_MS;
@@ -171,7 +196,8 @@ export class Program {
     if (world.chance(0.2)) this.spawn(() => standBy(caller, standbyOptions));
     if (plan.hasLargeBurst && this.process.id === 1) this.spawn(largeBurst);
     for (const request of inherited) this.spawn(() => repeatOwnRequest(caller, request));
-    for (let count = 0; count < plan.callers; count += 1) this.startCaller(ACTIONS, 150);
+    const actions = plan.hasPrimitives ? ACTIONS_WITH_PRIMITIVES : ACTIONS;
+    for (let count = 0; count < plan.callers; count += 1) this.startCaller(actions, 150);
   }
 
   private startCaller(actions: readonly Action[], restMsMax: number): void {

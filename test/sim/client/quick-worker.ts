@@ -1,9 +1,10 @@
 /**
  * Runs the seeds of client.test.ts and prints their results as JSON. It is a process of its own,
  * because a run forbids the wall clock and takes over unhandled rejections, and tap needs both.
- * Arguments: the seeds to run with the shipped client, and `planted` to hunt every planted bug.
+ * Arguments: the seeds to run with the shipped client, `primitives` for that workload, and
+ * `planted` to hunt every planted bug.
  */
-import { runClientSeed } from './run.js';
+import { runClientSeed, runPrimitivesSeed } from './run.js';
 
 export interface QuickResults {
   readonly runs: {
@@ -20,8 +21,9 @@ export interface QuickResults {
 const FALLBACK_SEEDS = { first: 1, count: 1_000 };
 const words = process.argv.slice(2);
 const results: QuickResults = { runs: [], catches: {} };
-for (const word of words.filter((each) => each !== 'planted')) {
-  const { seed, problems, digest, faults, seen } = await runClientSeed(Number(word));
+const runSeed = words.includes('primitives') ? runPrimitivesSeed : runClientSeed;
+for (const word of words.filter((each) => /^\d+$/.test(each))) {
+  const { seed, problems, digest, faults, seen } = await runSeed(Number(word));
   results.runs.push({ seed, problems, digest, faults, seen: Object.fromEntries(seen) });
 }
 if (words.includes('planted')) {

@@ -5,7 +5,7 @@ import type { StreamRecord } from './history.js';
 import { LOCK_PREFIX, pick } from './plan.js';
 
 const LOCK_EVENTS: readonly string[] = ['granted', 'ended', 'queued', 'left'];
-const OPERATOR = { actor: 'simulator', reason: 'test' };
+export const OPERATOR = { actor: 'simulator', reason: 'test' };
 
 export async function read(caller: Caller): Promise<void> {
   const { client, world } = caller;

@@ -4,8 +4,11 @@
  */
 import { crc32 } from 'node:zlib';
 import { connectWith } from '../../../src/client/connect.js';
+import { FEATURE_LEVEL_PRIMITIVES } from '../../../src/schema/terms.js';
 import { checkEventStream } from '../checkers/event-stream.js';
 import { checkExclusion } from '../checkers/exclusion.js';
+import { checkModel } from '../checkers/model.js';
+import { checkPrimitives } from '../checkers/primitives.js';
 import type { Verdict } from '../checkers/verdict.js';
 import { History } from '../history.js';
 import type { SeedResult } from '../sweep.js';
@@ -24,7 +27,7 @@ import { checkLeftovers } from './checkers/leftovers.js';
 import { checkStreams } from './checkers/streams.js';
 import { ClientFaults, type Programs } from './faults.js';
 import type { LeaseCensus } from './history.js';
-import { pick } from './plan.js';
+import { drawClientPlan, drawPrimitivesPlan, pick } from './plan.js';
 import { type Connect, Program } from './program.js';
 import { Scene } from './scene.js';
 
@@ -44,9 +47,10 @@ const CENSUS_EVERY_MS = 250;
 export async function runClientSeed(
   seed: number,
   connect: Connect = connectWith,
+  drawPlan = drawClientPlan,
 ): Promise<SeedResult> {
   const allowWallClock = forbidWallClock();
-  const run = new ClientRun(seed, connect);
+  const run = new ClientRun(seed, connect, drawPlan);
   const onError = (error: unknown): void => run.noteDeath(error);
   process.on('unhandledRejection', onError).on('uncaughtException', onError);
   try {
@@ -56,6 +60,10 @@ export async function runClientSeed(
     process.off('unhandledRejection', onError).off('uncaughtException', onError);
     allowWallClock();
   }
+}
+
+export function runPrimitivesSeed(seed: number): Promise<SeedResult> {
+  return runClientSeed(seed, connectWith, drawPrimitivesPlan);
 }
 
 class ClientRun implements Programs {
@@ -68,8 +76,9 @@ class ClientRun implements Programs {
   constructor(
     private readonly seed: number,
     private readonly connect: Connect,
+    drawPlan: typeof drawClientPlan,
   ) {
-    this.scene = new Scene(seed);
+    this.scene = new Scene(seed, drawPlan);
     this.faults = new ClientFaults(this.scene, this);
   }
 
@@ -88,6 +97,9 @@ class ClientRun implements Programs {
     const { plan, cluster } = scene;
     const isServing = (): boolean => cluster.serving() !== undefined;
     await scene.run(ELECTION_MS_MAX, isServing);
+    const level = (): number => cluster.serving()?.parts?.machine.featureLevel ?? 0;
+    if (plan.hasPrimitives)
+      await scene.run(ELECTION_MS_MAX, () => level() >= FEATURE_LEVEL_PRIMITIVES);
     for (let count = 0; count < plan.processes; count += 1) this.startProgram(false);
     if (plan.hasPoller) this.startProgram(true);
     if (plan.hasFaults) faults.start();
@@ -116,7 +128,13 @@ class ClientRun implements Programs {
     const { ledger, network } = cluster;
     cluster.close();
     for (const { calls } of this.all) calls.finish();
-    const verdicts = this.verdicts();
+    const primitives = this.scene.plan.hasPrimitives ? checkPrimitives(ledger.entries) : null;
+    const verdicts = [
+      ...this.verdicts(),
+      ...(primitives === null
+        ? [checkExclusion(ledger.entries.flatMap(({ events }) => events))]
+        : [primitives.verdict, checkModel(ledger.entries, cluster.settings)]),
+    ];
     const problems = [...this.problems, ...ledger.problems, ...network.problems];
     problems.push(...cluster.problems, ...verdicts.flatMap((verdict) => verdict.problems));
     const crc = notes.reduce((sum, { text }) => crc32(text, sum), 0);
@@ -126,7 +144,10 @@ class ClientRun implements Programs {
       operations: history.calls.length,
       faults: [...this.faults.counts.values()].reduce((sum, count) => sum + count, 0),
       faultCounts: this.faults.counts,
-      seen: new Map(verdicts.map(({ checker, seen }) => [checker, seen])),
+      seen: new Map([
+        ...verdicts.map(({ checker, seen }): [string, number] => [checker, seen]),
+        ...(primitives?.counts ?? []),
+      ]),
       snapshots: cluster.counts,
       digest: `${world.events} events ${world.digest} ${crc} ${ledger.entries.at(-1)?.digest}`,
       trace: () => traceOf(notes, ledger.entries, new History()),
@@ -152,7 +173,6 @@ class ClientRun implements Programs {
       checkProgress(history.probes),
       checkStreams(history.streams, events),
       checkLeftovers(history.leftovers),
-      checkExclusion(events),
       checkEventStream(events),
     ];
   }
@@ -204,11 +224,14 @@ class ClientRun implements Programs {
   private census(): LeaseCensus {
     const { world, sampler, leases } = this.scene;
     const held = sampler.believedTokens();
+    // After an upgrade a lease has two tokens.
+    for (const token of held) held.add(leases.byToken.get(token)?.token ?? token);
     for (const { tag, token } of leases.alive) {
       if (this.live.some(({ caller }) => caller?.pendingTags.has(tag))) held.add(token);
     }
     const gone = this.all.filter(({ leavesLeasesToExpire }) => leavesLeasesToExpire);
     const leftToExpire = new Set(gone.flatMap(({ caller }) => caller?.tags ?? []));
+    for (const tag of this.scene.abandonedTags) leftToExpire.add(tag);
     return { fromUs: world.nowUs, atUs: world.nowUs, held, leftToExpire };
   }
 }

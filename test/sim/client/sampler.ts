@@ -3,7 +3,7 @@
  * a lease, when the cluster ends one, and after every step while an ended lease is still believed.
  * Other leases are left alone, because reading the state makes the client check its clock.
  */
-import type { Lease } from '../../../src/client/lease/lease.js';
+import type { Lease, SemaphoreLease } from '../../../src/client/lease/lease.js';
 import type { ClusterLeases } from './cluster-leases.js';
 import type { Report, Sample } from './history.js';
 import type { SimProcess } from './process.js';
@@ -30,9 +30,11 @@ export class Sampler {
 
   /** A caller has received `lease`. */
   add(process: SimProcess, lease: Lease): void {
-    const handles = this.handles.get(lease.name) ?? new Set();
-    this.handles.set(lease.name, handles.add({ process, lease }));
-    this.due.add(lease.name);
+    for (const name of lease.names) {
+      const handles = this.handles.get(name) ?? new Set();
+      this.handles.set(name, handles.add({ process, lease }));
+      this.due.add(name);
+    }
   }
 
   /** Tokens of the leases that the callers of live processes believe in. */
@@ -49,7 +51,9 @@ export class Sampler {
 
   /** Samples the locks that are due. True when that may have made a client act. */
   sample(atUs: number): boolean {
-    this.leases.catchUp(({ lock }) => this.due.add(lock));
+    this.leases.catchUp(({ lock, moreLocks = [] }) => {
+      for (const name of [lock, ...moreLocks]) this.due.add(name);
+    });
     let hasSeenLoss = false;
     for (const lock of this.due) {
       const reports = this.reportsOf(lock);
@@ -68,7 +72,13 @@ export class Sampler {
       if (process.isKilled) handles.delete(handle);
       if (process.isRunning) {
         const { token, state } = lease;
-        reports.push({ processId: process.id, token, state });
+        const share = { permits: lease.permits, capacity: (lease as SemaphoreLease).capacity ?? 0 };
+        reports.push({
+          processId: process.id,
+          token,
+          state,
+          ...(lease.mode !== 'exclusive' && { share }),
+        });
         if (!isBelieved(state)) handles.delete(handle);
       }
       const endedUs = this.leases.byToken.get(lease.token)?.endedUs ?? 0;

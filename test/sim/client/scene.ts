@@ -2,6 +2,7 @@
  * The shared state of one client simulation, and the loop that advances it. Virtual time moves on
  * only after the promises and ticks of the client that ran last have come to rest.
  */
+import type { SessionCredentials } from '../../../src/client/session/session.js';
 import { SimCluster } from '../sim-cluster.js';
 import type { TraceNote } from '../trace.js';
 import { World } from '../world.js';
@@ -25,15 +26,18 @@ export class Scene {
   readonly sampler: Sampler;
   readonly history = new ClientHistory();
   readonly notes: TraceNote[] = [];
+  /** Sessions that any process may take over, and the tags of their acquires. */
+  readonly offeredSessions: SessionCredentials[] = [];
+  readonly abandonedTags = new Set<string>();
   /** False once callers are to begin no new work. */
   isWorkloadOn = true;
   private lastProcessId = 0;
   private hasClientRun = false;
 
-  constructor(seed: number) {
+  constructor(seed: number, drawPlan = drawClientPlan) {
     this.world = new World(seed);
     this.world.eventsMax = EVENTS_MAX;
-    this.plan = drawClientPlan(seed, this.world);
+    this.plan = drawPlan(seed, this.world);
     this.cluster = new SimCluster(this.world, this.plan.cluster);
     this.cluster.onNote = (text) => this.note(text);
     for (const node of this.cluster.nodes) node.clockRate = drawClockRate(this.world);

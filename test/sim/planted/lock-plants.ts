@@ -4,13 +4,13 @@ import type { Plant } from './plants.js';
 export const LOCK_PLANTS: readonly Plant[] = [
   {
     name: 'locks: a dead waiter is granted',
-    file: 'core/locks/grants/grant-rules.ts',
-    find: 'if (waitDeadline(state, wait) <= state.now) state.jobs.after(',
-    replace: 'if (waitDeadline(state, wait) < 0) state.jobs.after(',
+    file: 'core/locks/grants/hand-over.ts',
+    find: 'waits.flags[wait] === 0 && waitDeadline(state, wait) > state.now',
+    replace: 'waits.flags[wait] === 0 && waitDeadline(state, wait) > 0',
   },
   {
     name: 'locks: the last waiter is granted first',
-    file: 'core/locks/grants/grant-rules.ts',
+    file: 'core/locks/grants/hand-over.ts',
     find: 'const wait = locks.firstWait(lock);',
     replace: 'const wait = locks.lastWait(lock);',
   },
@@ -22,7 +22,7 @@ export const LOCK_PLANTS: readonly Plant[] = [
   },
   {
     name: 'locks: a lease outlives its session',
-    file: 'core/locks/grants/grant-rules.ts',
+    file: 'core/locks/grants/deadlines.ts',
     find: 'return Math.min(sessions.deadline[session] as number, Math.max(floor, kept + ttlMs));',
     replace: 'return Math.max(floor, kept + ttlMs);',
   },
@@ -178,14 +178,14 @@ export const LOCK_PLANTS: readonly Plant[] = [
   },
   {
     name: 'events: a waiter leaves without an event',
-    file: 'core/locks/grants/grant-rules.ts',
-    find: 'waitEvent(state, wait, EventKind.Left, revision, code);',
-    replace: '',
+    file: 'core/locks/grants/queue-rules.ts',
+    find: 'for (const lock of locks) waitEvent(state, wait, lock, EventKind.Left, code, terms);',
+    replace: 'state.nextRevision();\n  if (terms !== null) return;',
   },
   {
     name: 'events: a grant after a wait does not name its place',
-    file: 'core/locks/grants/grant-rules.ts',
-    find: 'event.token = token;\n  event.place = place;',
-    replace: 'event.token = token;\n  event.place = 0 * place;',
+    file: 'core/locks/grants/lease-rules.ts',
+    find: 'leaseEvent(state, lease, lock, EventKind.Granted).place = place;',
+    replace: 'leaseEvent(state, lease, lock, EventKind.Granted).place = 0 * place;',
   },
 ];

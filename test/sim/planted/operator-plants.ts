@@ -1,50 +1,40 @@
 /** Bugs to plant in the commands of operators and guards. */
 import type { Plant } from './plants.js';
 
+const FORCE = 'core/locks/commands/force-release.ts';
+
 export const OPERATOR_PLANTS: readonly Plant[] = [
   {
     name: 'operators: a force-release hands over with the next entry that looks',
-    file: 'core/locks/commands/admin.ts',
-    find: 'outcome.revision = endLease(state, holder, LeaseEnd.Forced);',
-    replace: 'outcome.revision = endOnly(state, holder, LeaseEnd.Forced);',
-    also: [
-      {
-        file: 'core/locks/commands/admin.ts',
-        find: "import { endLease, expireLockIfDue } from '../grants/grant-rules.js';",
-        replace: "import { endOnly, expireLockIfDue } from '../grants/grant-rules.js';",
-      },
-      {
-        file: 'core/locks/grants/grant-rules.ts',
-        find: 'function endOnly(state',
-        replace: 'export function endOnly(state',
-      },
-    ],
+    file: FORCE,
+    find: 'if (isNamed) endLease(state, meant, LeaseEnd.Forced);',
+    replace: 'if (isNamed) endClaim(state, meant, LeaseEnd.Forced);',
   },
   {
     name: 'operators: the barrier token is that of the next grant',
-    file: 'core/locks/commands/admin.ts',
-    find: 'outcome.revision = endLease(state, holder, LeaseEnd.Forced);',
-    replace: 'endLease(state, holder, LeaseEnd.Forced);\n  outcome.revision = state.revision;',
+    file: FORCE,
+    find: 'outcome.revision = state.revision + 1;',
+    replace: 'outcome.revision = state.revision + 2;',
   },
   {
     name: 'operators: a force-release does not look which token is meant',
-    file: 'core/locks/commands/admin.ts',
-    find: 'if (command.token !== -1 && command.token !== leases.token[holder]) return false;',
-    replace: '',
+    file: FORCE,
+    find: 'const isNamed = command.token !== -1 || command.hasLease;',
+    replace: 'const isNamed = command.hasLease;',
   },
   {
     name: 'operators: a refused force-release ends the lease',
-    file: 'core/locks/commands/admin.ts',
+    file: FORCE,
     find: 'outcome.code = OutcomeCode.Conflict;',
     replace:
       'outcome.code = OutcomeCode.Conflict;\n' +
-      '    if (holder !== NONE) endLease(state, holder, LeaseEnd.Forced);',
+      '    if (first !== NONE) endLease(state, first, LeaseEnd.Forced);',
   },
   {
     name: 'operators: a force-release looks at a lock that is not settled',
-    file: 'core/locks/commands/admin.ts',
-    find: 'if (lock !== NONE) expireLockIfDue(state, lock);\n  const holder',
-    replace: 'const holder',
+    file: FORCE,
+    find: 'if (lock !== NONE) expireLockIfDue(state, lock);',
+    replace: 'if (lock < NONE) expireLockIfDue(state, lock);',
   },
   {
     name: 'operators: a disabled prefix covers itself alone',
@@ -54,11 +44,11 @@ export const OPERATOR_PLANTS: readonly Plant[] = [
   },
   {
     name: 'operators: a disabled name does not hand over to who waits',
-    file: 'core/locks/grants/grant-rules.ts',
-    find: '  if (wait === NONE) {\n    locks.becomeIdle(lock);',
+    file: 'core/locks/grants/hand-over.ts',
+    find: '  if (wait === NONE) locks.becomeIdle(lock);',
     replace:
-      '  if (wait !== NONE && state.disabled.count > 0) return;\n' +
-      '  if (wait === NONE) {\n    locks.becomeIdle(lock);',
+      '  if (wait !== NONE && state.disabled.count > 0) return revision;\n' +
+      '  if (wait === NONE) locks.becomeIdle(lock);',
   },
   {
     name: 'operators: enabling takes away the wrong rule',

@@ -33,7 +33,7 @@ export async function hunt(plant: Plant, name: string): Promise<Catch | null> {
   const image = buildImage(name, [...TIGHT_LIMITS, ...patchesOf(plant)]);
   const untouched = buildImage(`${name}-untouched`, TIGHT_LIMITS);
   try {
-    return await compare(image, untouched, TIME_MS_MAX, plant.every);
+    return await compare(image, untouched, TIME_MS_MAX, plant.every, plant.scenario);
   } finally {
     for (const folder of [image, untouched]) rmSync(folder, { recursive: true, force: true });
   }
@@ -48,13 +48,14 @@ export async function compare(
   untouched: string,
   msMax = TIME_MS_MAX,
   every = 1,
+  scenario = '',
 ): Promise<Catch | null> {
   for (let first = 1; first <= SEEDS_MAX; ) {
-    const found = await search(image, first, SEEDS_MAX, msMax, every);
+    const found = await search(image, first, SEEDS_MAX, msMax, every, scenario);
     if (found === 'late') throw new Error(`no end of its seeds in ${msMax} ms (HOLDFAST_PLANT_MS)`);
     if (found === null) return null;
     // What a seed says without the bug as well says nothing of the bug.
-    const control = await search(untouched, found.seeds, found.seeds, msMax);
+    const control = await search(untouched, found.seeds, found.seeds, msMax, 1, scenario);
     if (control === 'late') throw new Error(`seed ${found.seeds} did not end without the bug`);
     if (control === null) return found;
     first = found.seeds + 1;
@@ -68,10 +69,11 @@ async function search(
   first: number,
   last: number,
   msMax: number,
-  every = 1,
+  every: number,
+  scenario: string,
 ): Promise<Catch | null | 'late'> {
   const worker = compiledFile('test/sim/planted/plant-worker.ts');
-  const words = [worker, image, String(first), String(last - first + 1), String(every)];
+  const words = [worker, image, String(first), String(last - first + 1), String(every), scenario];
   let printed: string;
   const running = promisify(execFile)(process.execPath, words);
   // Not the timeout option of execFile, whose timer a test cannot replace.

@@ -7,6 +7,7 @@ import type { Patch } from './image.js';
 import { LOCK_PLANTS } from './lock-plants.js';
 import { MEMBER_PLANTS } from './member-plants.js';
 import { OPERATOR_PLANTS } from './operator-plants.js';
+import { PRIMITIVE_PLANTS } from './primitive-plants.js';
 import { RAFT_PLANTS } from './raft-plants.js';
 import { STORAGE_PLANTS } from './storage-plants.js';
 
@@ -16,6 +17,8 @@ export interface Plant extends Patch {
   readonly also?: readonly Patch[];
   /** Only multiples of this are tried: the seeds that have what the bug needs (plan.ts). */
   readonly every?: number;
+  /** The simulation that hunts it; absent for that of the cluster. */
+  readonly scenario?: 'primitives';
 }
 
 /** Everything that a bug changes. */
@@ -30,4 +33,5 @@ export const PLANTS: readonly Plant[] = [
   ...OPERATOR_PLANTS,
   ...MEMBER_PLANTS,
   ...ACCESS_PLANTS,
+  ...PRIMITIVE_PLANTS,
 ];

@@ -77,8 +77,8 @@ export const STORAGE_PLANTS: readonly Plant[] = [
   {
     name: 'snapshots: waits get new places',
     file: 'core/locks/snapshot/writer.ts',
-    find: 'for (const wait of waitsByPlace(state)) {',
-    replace: 'for (const wait of waitsByPlace(state).reverse()) {',
+    find: '(slot) => state.waits.place[slot] as number)',
+    replace: '(slot) => -(state.waits.place[slot] as number))',
   },
   {
     name: 'snapshots: log is dropped before the snapshot is durable',

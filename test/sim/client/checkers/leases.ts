@@ -13,18 +13,26 @@ function isForcedBy(atUs: number, lease: ClusterLease | undefined): boolean {
   return lease?.isForced === true && lease.endedUs <= atUs;
 }
 
-/** No two callers report `held` for one lock at one instant, except after an operator's force. */
+/**
+ * Callers that report `held` for one lock at one instant are readers, or within the capacity of a
+ * semaphore, except after an operator's force.
+ */
 export function checkOneHolder(samples: readonly Sample[], leases: Leases): Verdict {
   const verdict = new Verdict('one holder');
   for (const { atUs, lock, reports } of samples) {
     // Reentrant handles are one holder: they have the same process and token.
-    const holders = new Set(
+    const holders = new Map(
       reports
         .filter(({ state, token }) => state === 'held' && !isForcedBy(atUs, leases.get(token)))
-        .map(({ processId, token }) => `client ${processId} with token ${token}`),
+        .map(({ processId, token, share }) => [`client ${processId} with token ${token}`, share]),
     );
-    verdict.demand(holders.size <= 1, () => {
-      return `at ${inMs(atUs)} ${lock} is held by ${[...holders].join(' and ')}`;
+    const shares = [...holders.values()];
+    const permits = shares.reduce((sum, share) => sum + (share?.permits ?? 0), 0);
+    const areShared = shares.every(
+      (share) => share && share.capacity === shares[0]?.capacity && permits <= share.capacity,
+    );
+    verdict.demand(holders.size <= 1 || areShared, () => {
+      return `at ${inMs(atUs)} ${lock} is held by ${[...holders.keys()].join(' and ')}`;
     });
   }
   return verdict;
@@ -45,13 +53,15 @@ export function checkHeldIsAlive(
     for (const { processId, token, state } of reports) {
       if (failed.has(token)) continue;
       const lease = leases.get(token);
-      const isAlive = lease?.lock === lock && lease.endedUs > atUs;
+      const isOfLock =
+        lease !== undefined && [lease.lock, ...(lease.moreLocks ?? [])].includes(lock);
+      const isAlive = isOfLock && lease.endedUs > atUs;
       const isOver = state === 'lost' || state === 'released';
       const isUntold = isForcedBy(atUs, lease) && !isForcedBy(atUs - forcedUsMax, lease);
       const holds = isOver || isAlive || isUntold;
       if (!holds) failed.add(token);
       verdict.demand(holds, () => {
-        const truth = lease?.lock === lock ? `ended at ${inMs(lease.endedUs)}` : 'was not granted';
+        const truth = isOfLock ? `ended at ${inMs(lease.endedUs)}` : 'was not granted';
         const report = `client ${processId} reports ${state} for ${lock} token ${token}`;
         return `at ${inMs(atUs)} ${report}, which ${truth}`;
       });

@@ -1,0 +1,150 @@
+/**
+ * I1, I2 and I7 with all primitives, judged by the committed events alone: who may hold a lock
+ * together, that nobody overtakes or is left waiting, that a set is whole, and the limits on holds.
+ */
+import { OutcomeCode } from '../../../src/schema/errors.js';
+import { EventKind, LeaseEnd } from '../../../src/schema/events.js';
+import { type EventTerms, Mode, PLAIN_TERMS } from '../../../src/schema/terms.js';
+import type { LedgerEntry, SeenEvent } from '../ledger.js';
+import { Verdict } from './verdict.js';
+
+interface Claim {
+  terms: EventTerms;
+  readonly sinceMs: number;
+  /** For a delay, its end; 0 for a holder. */
+  untilMs: number;
+}
+
+class Lock {
+  /** Holders and delays by token. */
+  readonly claims = new Map<number, Claim>();
+  /** Terms by place, in the order of the queue. */
+  readonly queue = new Map<number, EventTerms>();
+
+  get firstPlace(): number | undefined {
+    return this.queue.keys().next().value;
+  }
+
+  fits({ mode, permits, capacity }: EventTerms): boolean {
+    const others = [...this.claims.values()].map(({ terms }) => terms);
+    if (others.some((other) => other.mode !== mode || other.capacity !== capacity)) return false;
+    if (mode === Mode.Exclusive) return others.length === 0;
+    return others.reduce((sum, other) => sum + other.permits, permits) <= capacity;
+  }
+}
+
+class Follower {
+  readonly verdict = new Verdict('primitives');
+  /** How often each primitive occurred. */
+  readonly counts = new Map<string, number>();
+  private readonly locks = new Map<string, Lock>();
+  private lastToken = 0;
+
+  follow({ events }: LedgerEntry): void {
+    for (let at = 0; at < events.length; ) {
+      const first = events[at] as SeenEvent;
+      const group = events.slice(at, at + (first.terms?.setSize ?? 1));
+      const isWhole =
+        new Set(group.map(({ lock }) => lock)).size === (first.terms?.setSize ?? 1) &&
+        group.every(({ token, place }) => token === first.token && place === first.place);
+      this.verdict.demand(isWhole, () => `the set at revision ${first.revision} is not whole`);
+      if (first.kind === EventKind.Granted) this.onToken(first);
+      for (const event of group) this.onEvent(event);
+      at += group.length;
+    }
+    if (events.length > 0) this.demandServed();
+  }
+
+  private count(name: string, isSeen = true): void {
+    if (isSeen) this.counts.set(name, (this.counts.get(name) ?? 0) + 1);
+  }
+
+  private onToken({ token, revision, terms }: SeenEvent): void {
+    const isNew = token === revision && token > this.lastToken;
+    this.verdict.demand(isNew, () => `I2: token ${token} at ${revision}, after ${this.lastToken}`);
+    this.lastToken = token;
+    this.count('sets', (terms?.setSize ?? 1) > 1);
+  }
+
+  private onEvent(event: SeenEvent): void {
+    const { kind, place, token, terms = PLAIN_TERMS } = event;
+    const lock = this.locks.get(event.lock) ?? new Lock();
+    this.locks.set(event.lock, lock);
+    const claim = lock.claims.get(token);
+    const demand = (holds: boolean, what: string): void =>
+      this.verdict.demand(holds, () => `revision ${event.revision} of ${event.lock}: ${what}`);
+    if (kind === EventKind.Granted) this.onGranted(event, lock, demand);
+    else if (kind === EventKind.Queued) lock.queue.set(place, terms);
+    else if (kind === EventKind.Left) demand(lock.queue.delete(place), 'no such waiter');
+    else if (kind === EventKind.YieldRequested) {
+      this.count('yield requests');
+      demand(lock.queue.get(place)?.asksYield === true, 'nobody asked');
+    } else if (kind === EventKind.Downgraded) {
+      this.count('downgrades');
+      demand(claim?.terms.mode === Mode.Exclusive, 'not held exclusively');
+      if (claim !== undefined) claim.terms = terms;
+    } else if (kind === EventKind.DelayEnded) {
+      this.count('delays');
+      const isDue = event.cause === LeaseEnd.Forced || event.stampMs >= (claim?.untilMs ?? 0);
+      demand(lock.claims.delete(token) && isDue, 'the delay is not over');
+    } else if (kind === EventKind.Ended || kind === EventKind.ShareEnded) {
+      demand(claim?.untilMs === 0, 'I4: no such holder');
+      if (claim !== undefined) this.onEnded(event, lock, claim, demand);
+    }
+  }
+
+  private onGranted(event: SeenEvent, lock: Lock, demand: Demand): void {
+    const { token, place, stampMs, terms = PLAIN_TERMS } = event;
+    const previous = lock.claims.get(terms.previousToken ?? 0);
+    lock.claims.delete(terms.previousToken ?? 0);
+    if (terms.previousToken !== undefined) {
+      demand(previous?.untilMs === 0, 'it replaces no holder');
+      this.count(previous?.terms.mode === terms.mode ? 'take-overs' : 'upgrades');
+    } else demand((lock.firstPlace ?? 0) === place, `I7: ${lock.firstPlace} is overtaken`);
+    demand(lock.fits(terms), 'I1: it does not fit the holders and delays');
+    this.count(terms.mode === Mode.Shared ? 'co-readers' : 'co-permits', lock.claims.size > 0);
+    lock.queue.delete(place);
+    lock.claims.set(token, { terms, sinceMs: previous?.sinceMs ?? stampMs, untilMs: 0 });
+  }
+
+  private onEnded(event: SeenEvent, lock: Lock, claim: Claim, demand: Demand): void {
+    const { kind, cause, stampMs, token } = event;
+    const { holdMsMax, holdMsMin, lockDelayMs } = claim.terms;
+    const isGivenUp = cause === LeaseEnd.Released || cause === LeaseEnd.SessionClosed;
+    const isHeldOut = holdMsMax > 0 && stampMs >= claim.sinceMs + holdMsMax;
+    this.count('maximum holds', cause === LeaseEnd.MaxHold);
+    demand(!isHeldOut || !isGivenUp, 'it outlasted its maximum hold');
+    demand(isHeldOut || cause !== LeaseEnd.MaxHold, 'its maximum hold is not over');
+    const untilMs = Math.max(claim.sinceMs + holdMsMin, stampMs + (isGivenUp ? 0 : lockDelayMs));
+    if (cause !== LeaseEnd.Forced && untilMs > stampMs) claim.untilMs = untilMs;
+    else lock.claims.delete(token);
+    demand((event.terms?.unavailableUntil ?? 0) === claim.untilMs, 'another delay is announced');
+    const hasHolder = [...lock.claims.values()].some((other) => other.untilMs === 0);
+    demand(hasHolder === (kind === EventKind.ShareEnded), 'an older watcher is misled');
+  }
+
+  /** No entry ends with a waiter that is first in all its queues and fits. */
+  private demandServed(): void {
+    const ready = new Map<number, number>();
+    for (const lock of this.locks.values()) {
+      const [place, terms] = lock.queue.entries().next().value ?? [];
+      if (place === undefined || terms === undefined || !lock.fits(terms)) continue;
+      ready.set(place, (ready.get(place) ?? 0) + 1);
+      this.verdict.demand(ready.get(place) !== terms.setSize, () => `I7: ${place} is not granted`);
+    }
+  }
+}
+
+type Demand = (holds: boolean, what: string) => void;
+
+/** Also returns how often each primitive occurred. */
+export function checkPrimitives(entries: readonly LedgerEntry[]): {
+  readonly verdict: Verdict;
+  readonly counts: ReadonlyMap<string, number>;
+} {
+  const follower = new Follower();
+  for (const entry of entries) follower.follow(entry);
+  const refused = entries.flatMap(({ outcomes }) => outcomes).filter(({ replay }) => !replay);
+  const deadlocks = refused.filter(({ code }) => code === OutcomeCode.Deadlock).length;
+  return { verdict: follower.verdict, counts: follower.counts.set('deadlocks', deadlocks) };
+}

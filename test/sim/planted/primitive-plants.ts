@@ -1,0 +1,136 @@
+/** Bugs to plant in each lock primitive. The simulation with the shipped client hunts them. */
+import type { Plant } from './plants.js';
+
+const HOLDERS = 'core/locks/grants/holders.ts';
+const LEASES = 'core/locks/grants/lease-rules.ts';
+const QUEUES = 'core/locks/grants/queue-rules.ts';
+const HAND_OVER = 'core/locks/grants/hand-over.ts';
+const ACQUIRE = 'core/locks/commands/acquire.ts';
+
+function plant(name: string, file: string, find: string, replace: string): Plant {
+  return { name: `primitives: ${name}`, file, find, replace, scenario: 'primitives' };
+}
+
+export const PRIMITIVE_PLANTS: readonly Plant[] = [
+  plant(
+    'a reader overtakes a waiting writer',
+    ACQUIRE,
+    'if (locks.waiters[lock] !== 0 || !fits(',
+    'if (!fits(',
+  ),
+  plant(
+    'readers stay queued when the writer ahead of them leaves',
+    QUEUES,
+    'if (!isExclusivelyTaken(state, lock)) state.marks.push(lock);',
+    'if (locks.length > 1 && !isExclusivelyTaken(state, lock)) state.marks.push(lock);',
+  ),
+  plant(
+    'the end of one reader tells older watchers that the lock is free',
+    LEASES,
+    'EventKind.Ended : EventKind.ShareEnded;',
+    'EventKind.Ended : EventKind.Ended;',
+  ),
+  plant(
+    'a downgrade lets a writer in',
+    HOLDERS,
+    'if (mode !== leases.mode[claim] || mode === Mode.Exclusive) return false;',
+    'if (leases.mode[claim] === Mode.Shared && locks.shares[lock] === 1) return true;\n' +
+      '  if (mode !== leases.mode[claim] || mode === Mode.Exclusive) return false;',
+  ),
+  plant(
+    'an upgrade ignores the other readers',
+    'core/locks/commands/convert.ts',
+    'if (holder !== lease) return holder;',
+    'if (holder !== lease && holder < 0) return holder;',
+  ),
+  plant(
+    'a semaphore gives one permit too many',
+    HOLDERS,
+    '+ permits <= (locks.capacity[lock] as number);',
+    '+ permits <= (locks.capacity[lock] as number) + 1;',
+  ),
+  plant(
+    'an ended lease returns only one of its permits',
+    HOLDERS,
+    'const permits = leases.permits[lease] as number;',
+    'const permits = Math.min(1, leases.permits[lease] as number);',
+  ),
+  plant(
+    'a set overtakes in its other queues',
+    HAND_OVER,
+    'if (locks.firstWait(lock) !== row || state.reserved.has(lock)) return false;',
+    'if (row === wait && locks.firstWait(lock) !== row) return false;',
+  ),
+  plant(
+    'the end of a set hands over only its first lock',
+    LEASES,
+    'else endWithTerms(state, lease, cause, locks, terms);\n  state.marks.push(...locks);',
+    'else endWithTerms(state, lease, cause, locks, terms);\n  state.marks.push(locks[0] as number);',
+  ),
+  plant(
+    'a cycle through a queue is missed',
+    'core/locks/grants/deadlock.ts',
+    'if (cycle === null && !chain.isConclusive) {',
+    'if (cycle === null && chain.visits < 0) {',
+  ),
+  plant(
+    'a holder that fits beside the waiter makes it a victim',
+    'core/locks/grants/deadlock.ts',
+    'const isCertain = link.isCertain && excludes;',
+    'const isCertain = link.isCertain || excludes;',
+  ),
+  plant(
+    'a release is followed by the lock delay',
+    LEASES,
+    '(isGivenUp ? 0 : terms.lockDelayMs)',
+    '(isGivenUp && lease < 0 ? 0 : terms.lockDelayMs)',
+  ),
+  plant(
+    'an expiry has no lock delay',
+    LEASES,
+    '(isGivenUp ? 0 : terms.lockDelayMs)',
+    '(isGivenUp ? 0 : 0 * terms.lockDelayMs)',
+  ),
+  plant(
+    'renewals extend the maximum hold',
+    'core/locks/grants/deadlines.ts',
+    'return Math.min(deadline, (leases.grantedAt[lease] as number) + holdMsMax);',
+    'return Math.min(deadline, leases.renewedAt(lease) + holdMsMax);',
+  ),
+  plant(
+    'the client is not told of the maximum hold',
+    'wire/client/fast-reply.ts',
+    'if (outcome.holderSince !== 0 || outcome.holderPrincipal !== 0) return false;',
+    '',
+  ),
+  plant(
+    'a minimum hold counts from the release',
+    LEASES,
+    '(state.leases.grantedAt[lease] as number) + terms.holdMsMin;',
+    'state.now + terms.holdMsMin + 0 * lease;',
+  ),
+  plant(
+    'a yield request has no event',
+    QUEUES,
+    'if (terms?.asksYield !== true) return;',
+    'if (terms?.asksYield !== true || wait >= 0) return;',
+  ),
+  plant(
+    'the old session outlives its take-over',
+    'core/locks/commands/take-over.ts',
+    '  endSession(state, old, SessionState.Expired);',
+    '  if (old < 0) endSession(state, old, SessionState.Expired);',
+  ),
+  plant(
+    'a policy does not cut the wait',
+    'core/locks/commands/acquire-request.ts',
+    "acquire.waitMs = Math.min(acquire.waitMs, leastOf(policies, 'waitMsMax'));",
+    '',
+  ),
+  plant(
+    'a snapshot loses the lock delay of a lease',
+    'core/locks/snapshot/rows.ts',
+    '[permits, capacity, lockDelayMs, holdMsMax, holdMsMin]',
+    '[permits, capacity, 0 * lockDelayMs, holdMsMax, holdMsMin]',
+  ),
+];
