@@ -65,7 +65,7 @@ function Holders({ lock, clients }: { lock: LockDetails; clients: ClientNames })
     <ol id="holders" class="rows" tabindex="0" aria-label="Holders">
       ${holders.map(
         (holder) => html`<li key=${holder.fencing_token}>
-          <span class="quiet number" title="Token">${holder.fencing_token}</span>
+          <span class="quiet number">token ${holder.fencing_token}</span>
           <${OwnerName} owner=${holder} clients=${clients} /><${TermsBadge} owner=${holder} />
           <span class="number">held ${formatDuration(nowMs - holder.since)}</span>
         </li>`,

@@ -29,7 +29,7 @@ function Totals({ health }: { health: Health }) {
   const leader = health.leader_id === null ? 'no leader' : `node ${health.leader_id} leads`;
   const byWaiters = linkTo('locks', { sort: 'waiters', order: 'desc' });
   const tiles = [
-    ['Locks held', formatCount(health.leases), 'All locks →', linkTo('locks')],
+    ['Leases', formatCount(health.leases), 'All locks →', linkTo('locks')],
     ['Waiters', formatCount(health.waits), 'Longest queues →', byWaiters],
     ['Recent sessions', formatCount(health.sessions), 'Live sessions →', linkTo('sessions')],
     ['Revision', String(health.revision), 'Audit log →', linkTo('audit')],

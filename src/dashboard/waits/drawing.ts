@@ -6,7 +6,7 @@ import { printable } from '../../views/shell-quote.js';
 import { linkTo } from '../address.js';
 import { formatCount } from '../format.js';
 import { namesOf } from '../locks/owner.js';
-import type { Lock, Owner } from '../locks/requests.js';
+import type { Holder, Lock, Waiter } from '../locks/requests.js';
 import { counted, DELAYS, usageText } from '../locks/terms.js';
 import { html } from '../markup.js';
 import type { ClientNames } from '../sessions/client-names.js';
@@ -30,13 +30,17 @@ function lockLabel(lock: Lock): Label {
   return { name, note, href: linkTo('locks', { lock: name }) };
 }
 
-function partyLabel(party: Owner, clients: ClientNames): Label {
+function partyLabel(party: Holder | Waiter, clients: ClientNames): Label {
   const { owner, session_id: session } = party;
   // A session's leases each have their own metadata, so that names only a single lease or wait.
   const [name, second] = namesOf(session && !owner ? { ...party, metadata: null } : party, clients);
-  const kind = session ? `session ${session.slice(0, 8)}` : 'no known session';
-  const note = owner === undefined ? kind : ['owner', second].filter(Boolean).join(' · ');
-  return { name: name ?? 'unnamed', note, ...(session && { href: linkTo('locks', { session }) }) };
+  const link = session ? { href: linkTo('locks', { session }) } : null;
+  if (owner !== undefined) {
+    return { name: owner, note: ['owner', second].filter(Boolean).join(' · '), ...link };
+  }
+  const claim = 'place' in party ? `wait ${party.place}` : `token ${party.fencing_token}`;
+  const id = session ? `session ${session.slice(0, 8)}` : claim;
+  return { name: name ?? id, note: name === undefined ? 'unnamed' : id, ...link };
 }
 
 function labelOf(node: GraphNode, clients: ClientNames): Label {

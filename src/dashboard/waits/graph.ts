@@ -3,14 +3,14 @@
  * a session, else one lease or wait. An edge leads from a waiting party to its lock, and from a lock
  * to each party that holds it.
  */
-import type { Holder, Lock, Owner, Waiter } from '../locks/requests.js';
+import type { Holder, Lock, Waiter } from '../locks/requests.js';
 
 /** Of a lock's holders, and of its waiters, so many are drawn. One more node counts the rest. */
 export const PARTIES_DRAWN_MAX = 4;
 
 export type GraphNode =
   | { readonly kind: 'lock'; readonly lock: Lock }
-  | { readonly kind: 'party'; readonly party: Owner }
+  | { readonly kind: 'party'; readonly party: Holder | Waiter }
   | { readonly kind: 'more'; readonly count: number; readonly noun: 'waiter' | 'holder' };
 
 /** `from` and `to` are positions among the nodes of a group. */

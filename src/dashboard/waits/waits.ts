@@ -87,8 +87,8 @@ export function Waits({ caller, address, clients }: ViewProps) {
     <p class="quiet footnote">
       A dashed arrow leads from an owner or session to the lock that it waits for, and a solid one
       from a lock to its holder. A cycle is a deadlock unless one of its parties releases while it
-      waits, or a holder outside it returns permits. Acquires that all name an owner are refused
-      before they deadlock.
+      waits, or a holder outside it returns permits. To have such a wait refused, acquire with an
+      owner.
     </p>
     ${!allowsSome(caller, 'inventory') && html`<${Needs} what="Grouping by session" verb="inventory" />`}
   </section>`;

@@ -129,8 +129,8 @@ export function whatEndsUse(lock: LockFacts, now: number, isOwn: boolean): strin
     const expiries = holders.map(({ expires_in_ms: left }) => left);
     const ends =
       lock.mode === 'shared'
-        ? `the release or expiry of all ${count} readers`
-        : `the release or expiry of all ${count} holders, each of which returns its permits`;
+        ? `the release or expiry of its ${count} readers`
+        : `the release or expiry of its ${count} holders, each of which returns its permits`;
     const first = `without renewals, one expires in ${durationOf(Math.min(...expiries))}`;
     return `${ends}${lock.delay ? `, and ${delay}` : ''}; ${first}`;
   }

@@ -11,7 +11,7 @@ import { waitFor } from '../harness/wait-for.js';
 import { drivePrimitiveRoutes } from './primitive-routes.js';
 
 const LONG = 600_000;
-const settings = { leaseTtlMsLeast: 50, leaseTtlMsDefault: LONG, sessionTtlMsDefault: LONG };
+const settings = { leaseTtlMsLeast: 100, leaseTtlMsDefault: LONG, sessionTtlMsDefault: LONG };
 const cluster = await Cluster.start({ test: t, nodes: 1, settings });
 const client = new HttpClient();
 t.teardown(() => client.close());
@@ -105,7 +105,7 @@ t.test('a set names its busy lock, and a lock without a holder says why it is bu
   t.match(lock, { holder: null, holder_count: 0, delay: 'hold_ms_min' });
   const { error } = await acquire('cron');
   t.match(error, { code: 'LOCK_BUSY', holder: null, unavailable_until, message: /minimum hold/ });
-  await acquire('slow', { ttl_ms: 50, lock_delay_ms: LONG });
+  await acquire('slow', { ttl_ms: 100, lock_delay_ms: LONG });
   await waitFor('the delay', async () => (await get('locks/slow')).delay === 'lock_delay');
   t.match(await post('admin/locks/slow/force-release', { any: true, ...WHY }), { replay: false });
   t.match(await acquire('slow'), { held: true });
@@ -143,9 +143,12 @@ t.test('a take-over gives the new session and all its leases', async (t) => {
   const { session_id, secret } = await post('sessions');
   const proof = { 'holdfast-session-secret': secret };
   const old = await acquire('t-a', { session_id, more_names: ['t-b'], ...SHARED }, proof);
+  const metadata = 'm'.repeat(1_024);
   const names = Array.from({ length: 300 }, (_, at) => `t-${at}`);
   for (let at = 0; at < names.length; at += 20) {
-    await Promise.all(names.slice(at, at + 20).map((name) => acquire(name, { session_id }, proof)));
+    await Promise.all(
+      names.slice(at, at + 20).map((name) => acquire(name, { session_id, metadata }, proof)),
+    );
   }
   const bystander = await queue('t-0');
   const path = `sessions/${session_id}`;
@@ -270,5 +273,6 @@ t.test('explain, audit and verify on the command line understand all of it', asy
   const audit = await run('audit', '--prefix', 'seen', '--from', '1', '--count', '7');
   t.match(audit.out, /others still hold it \(shared\).*replaces token.*was ended by force/s);
   const verified = await run('verify');
-  t.equal(verified.status, 0, verified.out);
+  t.match(verified.out, /revisions 1 to \d+; [1-9]\d* locks in use compared/);
+  t.equal(verified.status, 69, 'no fault, but one node has no other to compare digests with');
 });

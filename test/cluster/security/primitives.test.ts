@@ -127,7 +127,7 @@ t.test('another principal’s session is not taken over, even with its secret', 
   const path = `sessions/${session_id}`;
   t.equal((await alice.post(`${path}/take-over`, { secret })).json.error.code, 'SESSION_EXPIRED');
   t.equal((await alice.get(`${path}/leases`, proof)).json.error.code, 'SESSION_EXPIRED');
-  const wrong = '0'.repeat(32);
+  const wrong = '1'.repeat(32);
   t.equal((await bob.post(`${path}/take-over`, { secret: wrong })).json.error.code, 'FORBIDDEN');
   const guessed = await bob.get(`${path}/leases`, { 'holdfast-session-secret': wrong });
   t.equal(guessed.json.error.code, 'SESSION_EXPIRED');

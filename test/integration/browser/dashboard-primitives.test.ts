@@ -57,7 +57,6 @@ for (const [at, session] of sessions.entries()) await queue(`fork/${(at + 1) % 3
 
 const { page, problems } = await open(await launchBrowser(t), base, { viewport: SIZES[0] });
 const go = (fragment: string) => page.goto(`${base}/#/${fragment}`);
-t.afterEach((t) => t.strictSame(problems.splice(0), [], 'no error in the console'));
 
 t.test('the table shows modes, permits, sets, owners and delays', async (t) => {
   await go('locks');
@@ -131,4 +130,8 @@ t.test('an operator ends one reader, then all, and then a delay', async (t) => {
   await page.locator('#delay').waitFor();
   await force(null);
   t.notOk((await lockOf('cron/daily')).delay);
+});
+
+t.test('the page has logged no error', async (t) => {
+  t.strictSame(problems, []);
 });

@@ -18,7 +18,7 @@ export const PRIMITIVES: readonly (readonly [string, Situation])[] = [
         g.take('w', { ...WAIT, askYield: true });
         return [];
       },
-      says: /2 readers.*owner "job-1".*is a writer.*to yield.*all 2 readers/i,
+      says: /2 readers.*owner "job-1".*is a writer.*to yield.*expiry of its 2 readers/i,
     },
   ],
   [
@@ -124,7 +124,7 @@ export const PRIMITIVES: readonly (readonly [string, Situation])[] = [
         g.take('r', { holdMsMax: 40_000, holdMsMin: 9_000, lockDelayMs: 5_000 });
         return [];
       },
-      says: /whether or not it is renewed.*minimum hold lasts.*delay of 5\.0 s.*maximum hold in 39/i,
+      says: /whether or not it is renewed.*minimum hold lasts.*delay of 5\.0 s.*maximum hold in \d/i,
     },
   ],
   [

@@ -9,10 +9,12 @@ import {
   explanationOf,
 } from '../../../src/views/explain/lock.js';
 import type { Reply } from '../../../src/wire/client/reply-decoder.js';
+import { SimClient } from '../../sim/sim-client.js';
+import type { SimNode } from '../../sim/sim-cluster.js';
 import { Fixture, LOCK, type Situation } from './explain-fixture.js';
 import { PRIMITIVES } from './explain-primitives.js';
 
-const [CLOSE, CANCEL] = [34, 39];
+const [CLOSE, ACQUIRE, CANCEL] = [34, 36, 39];
 const [FORCE, DISABLE, ENABLE, EXPIRE] = [42, 43, 44, 45];
 const STRANGER = new Uint8Array(16).fill(0xee);
 

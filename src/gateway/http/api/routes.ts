@@ -20,7 +20,11 @@ function pick(command: CommandRow, ...names: readonly string[]): Parameter[] {
 const EXTRA_PARAMETERS: Readonly<Record<string, readonly Parameter[]>> = {
   get: [optionalParameter('revision', 'count', 'with Accept: text/event-stream, as in …/watch')],
   force_release: [
-    optionalParameter('any', 'flag', 'true: any holder; give this, lease_id or fencing_token'),
+    optionalParameter(
+      'any',
+      'flag',
+      'true: all holders and delays; give this, lease_id or fencing_token',
+    ),
   ],
 };
 
