@@ -11,7 +11,6 @@ import {
   type CommandDeclaration,
   type CommandRow,
   FEATURE_LEVEL_FIRST,
-  FEATURE_LEVEL_UNKNOWN,
   LOGGED_COMMAND_MIN,
   mapTable,
   numbersOf,
@@ -103,7 +102,5 @@ export const FEATURE_LEVEL_WHOLE_DIGEST = 3;
 /** The highest feature level that this version can apply. */
 export const FEATURE_LEVEL_MAX = Math.max(
   FEATURE_LEVEL_WHOLE_DIGEST,
-  ...COMMAND_ROWS.flatMap((row) => [row, ...row.fields])
-    .map(({ level }) => level)
-    .filter((level) => level !== FEATURE_LEVEL_UNKNOWN),
+  ...COMMAND_ROWS.flatMap((row) => [row, ...row.fields]).map(({ level }) => level),
 );

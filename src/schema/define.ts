@@ -6,8 +6,6 @@ import type { Verb } from './verbs.js';
  * The level of a new cluster's first entry. Everything is at this level unless it names another.
  */
 export const FEATURE_LEVEL_FIRST = 1;
-/** Above every level: the position is reserved, and no version accepts a value yet. */
-export const FEATURE_LEVEL_UNKNOWN = 0x1_0000;
 /** Commands from this number on are written to the log. */
 export const LOGGED_COMMAND_MIN = 32;
 

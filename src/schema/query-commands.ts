@@ -367,7 +367,11 @@ export const QUERY_COMMANDS = {
     ],
     replyFields: [
       needed('locks', 'array', 'lock rows; their queues are empty unless a name was given'),
-      needed('owners', 'array', 'per lock, [session, principal_name] of holder, waiters, other holders'),
+      needed(
+        'owners',
+        'array',
+        'per lock, [session, principal_name] of holder, waiters, other holders',
+      ),
       needed('total', 'uint', 'the matching locks'),
       needed('offset', 'uint', 'those before this page'),
       optional('previous_cursor', 'text', 'nil on the first page'),

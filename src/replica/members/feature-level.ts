@@ -5,7 +5,6 @@
 
 import { levelOfCommand } from '../../core/locks/feature-levels.js';
 import type { Members } from '../../core/raft/members.js';
-import { FEATURE_LEVEL_UNKNOWN } from '../../schema/define.js';
 import { ErrorCode } from '../../schema/errors.js';
 import { isServing, type ReplicaState } from '../state.js';
 import { proposeLevel } from '../write/batching.js';
@@ -29,7 +28,7 @@ export function announcedLevel({ options }: ReplicaState, nodeId: number): numbe
  * announced any.
  */
 export function levelOfAll(state: ReplicaState, { voters, learners }: Members): number {
-  let least = FEATURE_LEVEL_UNKNOWN;
+  let least = Number.POSITIVE_INFINITY;
   for (const nodeId of voters) least = Math.min(least, announcedLevel(state, nodeId));
   for (const nodeId of learners) least = Math.min(least, announcedLevel(state, nodeId));
   return least;
@@ -48,9 +47,6 @@ export function raiseWhenAnnounced(state: ReplicaState): void {
 /** Explains in a rejection how the level gets raised. */
 export function describeLevel(state: ReplicaState, what: string, wanted: number): string {
   const level = state.machine.featureLevel;
-  if (wanted === FEATURE_LEVEL_UNKNOWN) {
-    return `${what} needs a later feature level than this build knows; the cluster is at ${level}`;
-  }
   const { voters, learners } = state.raft.members;
   const below = [...voters, ...learners].filter((id) => announcedLevel(state, id) < wanted);
   const why = below.length === 0 ? 'which is being raised' : `held by node ${below.join(', ')}`;

@@ -89,17 +89,15 @@ function writersOf(fields: readonly FieldRow[]): Writer[] {
   });
 }
 
-/** Optional fields of a later feature level are left out together while all of them are 0. */
+/** The last fields of a grant and of LOCK_BUSY are left out while all of them are 0. */
 interface Layout {
   readonly short: readonly Writer[];
   readonly full: readonly Writer[];
-  readonly later: readonly OutcomeSource[];
 }
 
 function layoutOf(head: readonly Writer[], fields: readonly FieldRow[]): Layout {
   const first = fields.filter(({ level }) => level === FEATURE_LEVEL_FIRST);
-  const later = fields.slice(first.length).flatMap(({ from }) => from ?? []);
-  return { short: [...head, ...writersOf(first)], full: [...head, ...writersOf(fields)], later };
+  return { short: [...head, ...writersOf(first)], full: [...head, ...writersOf(fields)] };
 }
 
 /** The message and the retry time of a rejection by the lock machine are nil. */
@@ -127,8 +125,8 @@ function writersFor(outcome: Outcome): readonly Writer[] {
   if (isOk && kind === CommandKind.Cancel && !isGranted) return CAUSE_WRITERS;
   const layout = isOk ? SUCCESS_LAYOUTS[kind] : ERROR_LAYOUTS[code];
   if (layout === undefined) return isOk ? NO_WRITERS : NO_DETAIL_WRITERS;
-  for (const source of layout.later) if (Reflect.get(outcome, source) !== 0) return layout.full;
-  return layout.short;
+  const isFull = isOk ? outcome.holderSince !== 0 || outcome.holderPrincipal !== 0 : cause !== 0;
+  return isFull ? layout.full : layout.short;
 }
 
 /** Writes everything after the correlation. */

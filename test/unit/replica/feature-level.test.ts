@@ -72,7 +72,7 @@ t.test('what needs a higher level is refused before the log, with the level', as
   const head = [CommandKind.Acquire, 'id', null, null, null, 'name', null, null];
   const owned = ask([...head, null, null, null, null, 'me']);
   t.equal(owned[1], ErrorCode.UnsupportedVersion);
-  t.match(String(owned), /owner needs a later feature level than this build knows/);
+  t.match(String(owned), /owner needs feature level 6; the cluster is at 1, held by node/);
   t.equal(leader.replica?.status().counters['last_index'], last, 'nothing was logged');
   cluster.close();
 });

@@ -22,6 +22,7 @@ function sample({ type, min, name }: FieldRow, variant: number): PackValue {
   if (type === 'uint') return min + variant;
   if (type === 'bool') return variant === 1;
   if (type === 'id') return new Uint8Array(16).fill(variant + 1);
+  if (type === 'names') return [`name ${variant}`];
   if (type === 'array') return name === 'settings' ? [[1, variant]] : [variant + 1];
   return `text ${variant}`.padEnd(min, '.');
 }
@@ -51,7 +52,9 @@ t.test('every field of a request changes its digest', async (t) => {
         digestOf(smallest(row, { ...cleared, [field.key]: sample(field, variant) })),
       );
       digests.push(digestOf(smallest(row)));
-      t.equal(new Set(digests).size, 3, `${row.name} ${field.name}`);
+      // False is the same as absent, and accepts_hold_max may be added to a request that is resent.
+      const distinct = field.name === 'accepts_hold_max' ? 1 : field.type === 'bool' ? 2 : 3;
+      t.equal(new Set(digests).size, distinct, `${row.name} ${field.name}`);
     }
   }
 });

@@ -144,7 +144,12 @@ const HEAD_FAULTS: readonly (readonly [string, PackValue[]])[] = [
   ['acknowledged', acquireWith(3, -1)],
   ['trace', acquireWith(4, ID.slice(1))],
   ['trace', acquireWith(4, 'abc')],
-  ['fields', [...acquireWith(16, null), null]],
+  ['fields', [...acquireWith(20, null), null]],
+  ['more_names', acquireWith(20, [])],
+  ['more_names', acquireWith(20, ['a', ''])],
+  ['more_names', acquireWith(20, ['a\n'])],
+  ['more_names', acquireWith(20, 'a')],
+  ['more_names', acquireWith(20, Array(64).fill('a'))],
 ];
 
 t.test('what is wrong with a head is named', async (t) => {

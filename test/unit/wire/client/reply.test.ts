@@ -24,6 +24,7 @@ function wordsOf(id: Uint8Array): [number, number, number, number] {
 }
 
 const LOGGED = COMMAND_ROWS.filter((row) => row.isLogged).map((row) => row.number);
+const WITH_TEXT: number[] = [OutcomeCode.BadRequest, OutcomeCode.Limit, OutcomeCode.Deadlock];
 const CODES = Object.values(OutcomeCode);
 
 interface Case {
@@ -45,8 +46,8 @@ const cases: fc.Arbitrary<Case> = fc
       ttlMs: integers,
       ahead: fc.nat(),
       cause: fc.constantFrom(0, 1, 6, 11, 12, 16),
-      holderSince: integers,
-      holderPrincipal: fc.nat({ max: 2 ** 32 - 1 }),
+      holderSince: fc.oneof(fc.constant(0), integers),
+      holderPrincipal: fc.oneof(fc.constant(0), fc.nat({ max: 2 ** 32 - 1 })),
     }),
     ids,
     ids,
@@ -57,7 +58,7 @@ const cases: fc.Arbitrary<Case> = fc
     [outcome.id0, outcome.id1, outcome.id2, outcome.id3] = wordsOf(id);
     [outcome.secret0, outcome.secret1, outcome.secret2, outcome.secret3] = wordsOf(secret);
     outcome.blob = typeof note === 'string' ? new TextEncoder().encode(note) : (note as Uint8Array);
-    if (numbers.code === OutcomeCode.BadRequest || numbers.code === OutcomeCode.Limit) {
+    if (WITH_TEXT.includes(numbers.code)) {
       outcome.blob = new TextEncoder().encode('ttl_ms');
     }
     return { outcome, id, secret };
@@ -66,12 +67,15 @@ const cases: fc.Arbitrary<Case> = fc
 /** The fields that docs/reference/protocol.md promises for a reply. */
 function wantedFields({ outcome, id, secret }: Case): PackValue[] {
   const { code, kind, token, revision, deadline, ttlMs, cause } = outcome;
-  const grant = [id, token, revision, deadline, ttlMs];
   if (code === OutcomeCode.Queued) return [revision, outcome.ahead];
   const { holderSince, holderPrincipal, blob } = outcome;
+  const limits = holderSince + holderPrincipal > 0 ? [holderSince, holderPrincipal] : [];
+  const grant = [id, token, revision, deadline, ttlMs, ...limits];
   const holder = [token, holderSince, deadline, holderPrincipal, new Uint8Array(blob)];
   const isForced = kind === CommandKind.ForceRelease;
-  if (code === OutcomeCode.LockBusy) return [null, null, ...holder];
+  if (code === OutcomeCode.LockBusy) return [null, null, ...holder, ...(cause ? [cause] : [])];
+  if (code === OutcomeCode.Deadlock) return [null, null, 'ttl_ms', ttlMs];
+  if (code === OutcomeCode.ModeMismatch) return [null, null, ttlMs];
   if (code === OutcomeCode.Conflict) return isForced ? [null, null, ...holder] : [null, null];
   if (code === OutcomeCode.Disabled) return [null, null, revision];
   if (code === OutcomeCode.StaleLease) return [null, null, cause, revision];
@@ -95,6 +99,10 @@ function wantedFields({ outcome, id, secret }: Case): PackValue[] {
       return [revision, ...holder];
     case CommandKind.ShortenGrace:
       return [revision, ttlMs];
+    case CommandKind.Upgrade:
+    case CommandKind.Downgrade:
+      return [token, revision];
+    case CommandKind.PolicySet:
     case CommandKind.Disable:
     case CommandKind.Enable:
     case CommandKind.ExpireSession:
@@ -139,6 +147,7 @@ t.test('an Ok has as many fields as the table of commands says', async (t) => {
     const outcome = new Outcome();
     outcome.kind = row.number;
     outcome.token = 5;
+    outcome.holderSince = 1;
     encodeOutcome(out, 1, outcome);
     const reply = unpackOracle(out.bytes.slice(0, out.length)) as unknown[];
     t.equal(reply.length - 4, row.replyFields.length, row.name);
