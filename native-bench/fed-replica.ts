@@ -25,6 +25,21 @@ const READ_DEADLINE_MS = 60_000;
 
 export type OperationAt = (at: number) => PackValue[];
 
+/** Runs `work` as a phase with this name. */
+export type Phase = (name: string, work: () => void) => void;
+export type WorstCase = (node: FedReplica, size: number, phase: Phase) => void;
+
+export function demand(holds: boolean, what: string): void {
+  if (!holds) throw new Error(`the worst case is not reached: ${what}`);
+}
+
+/** An id from its four words. */
+export function idOf(words: readonly number[]): Uint8Array {
+  const id = Buffer.alloc(16);
+  for (const [at, word] of words.entries()) id.writeInt32BE(word | 0, 4 * at);
+  return id;
+}
+
 export class FedReplica {
   readonly machine = new LockMachine(defaultSettings(), wordsOf(CLUSTER_ID));
   readonly replica: Replica;
@@ -99,11 +114,7 @@ export class FedReplica {
     this.apply(1, () => [CommandKind.SessionOpen, request, null, null, null, ttlMs]);
     const outcome = new Outcome();
     this.machine.lookupFree(PRINCIPAL, Buffer.from(request), outcome);
-    const id = Buffer.alloc(16);
-    for (const [at, word] of [outcome.id0, outcome.id1, outcome.id2, outcome.id3].entries()) {
-      id.writeInt32BE(word | 0, 4 * at);
-    }
-    return id;
+    return idOf([outcome.id0, outcome.id1, outcome.id2, outcome.id3]);
   }
 
   /**

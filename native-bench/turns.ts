@@ -1,9 +1,9 @@
 /** The CPU time of a replica's longest turn in each worst case, at the default limits. */
 import { defaultSettings } from '../src/schema/settings.js';
 import { ImageMemory } from '../src/workers/state-image.js';
-import { FedReplica } from './fed-replica.js';
+import { FedReplica, type WorstCase } from './fed-replica.js';
 import { cost, type Measurement, threadCpuMsOf } from './measurement.js';
-import { fill, WORST_CASES, type WorstCase } from './worst-cases.js';
+import { fill, WORST_CASES } from './worst-cases.js';
 
 const TURN_CPU_MS_MAX = 50;
 const HOUR_MS = 3_600_000;

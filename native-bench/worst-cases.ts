@@ -17,11 +17,8 @@ import type { CommandRow } from '../src/schema/define.js';
 import { defaultSettings } from '../src/schema/settings.js';
 import { operationOf } from '../src/wire/client/encode.js';
 import type { PackValue } from '../src/wire/msgpack/writer.js';
-import type { FedReplica } from './fed-replica.js';
-
-/** Runs `work` as a phase with this name. */
-export type Phase = (name: string, work: () => void) => void;
-export type WorstCase = (node: FedReplica, size: number, phase: Phase) => void;
+import { demand, type FedReplica, type WorstCase } from './fed-replica.js';
+import { PRIMITIVE_CASES } from './primitive-cases.js';
 
 const { expiriesPerEntryMax, resultRetentionMs, sessionWindow } = defaultSettings();
 const HOUR_MS = 3_600_000;
@@ -35,10 +32,6 @@ const BURST_EVENTS = 256;
 const CONNECTIONS = 10_000;
 const ACCESS_CHANGES = 16;
 const WHY = { actor: 'bench', reason: 'worst case' };
-
-function demand(holds: boolean, what: string): void {
-  if (!holds) throw new Error(`the worst case is not reached: ${what}`);
-}
 
 function acquire(id: string, name: string, ttlMs: number): PackValue[] {
   return [CommandKind.Acquire, id, null, null, null, name, ttlMs];
@@ -246,4 +239,5 @@ export const WORST_CASES: readonly WorstCase[] = [
   levelRise,
   manyWatches,
   fullAccessTable,
+  ...PRIMITIVE_CASES,
 ];

@@ -48,7 +48,7 @@ export function checkLogs(
   t: Reporter,
   runs: number,
   entriesMax: number,
-  kind: LogKind | 'both',
+  kind: LogKind | 'all',
   examine: Examine,
 ): void {
   const property = fc.property(logArbitrary(entriesMax, kind), examine);

@@ -94,8 +94,8 @@ function fillRanges(target: Command, command: ModelCommand, ranges: Ranges): voi
   target[`${metadataKey}Bytes`] = metadata.bytes;
 }
 
-function fillAccess(target: Command, { access = {} }: ModelCommand, ranges: Ranges): void {
-  for (const [key, value] of Object.entries(access)) {
+function fillByName(target: Command, { access, policy }: ModelCommand, ranges: Ranges): void {
+  for (const [key, value] of Object.entries({ ...access, ...policy })) {
     if (typeof value === 'number') Reflect.set(target, key, value);
     if (typeof value !== 'string') continue;
     const { offset, bytes } = ranges.add(key === 'tokenHash' ? Buffer.from(value, 'hex') : value);
@@ -104,7 +104,7 @@ function fillAccess(target: Command, { access = {} }: ModelCommand, ranges: Rang
   }
 }
 
-function fillNumbers(target: Command, command: ModelCommand): void {
+function fillNumbers(target: Command, command: ModelCommand, ranges: Ranges): void {
   target.ttlMs = command.ttlMs ?? -1;
   target.waitMs = command.waitMs ?? -1;
   target.mode = command.mode ?? -1;
@@ -114,12 +114,16 @@ function fillNumbers(target: Command, command: ModelCommand): void {
   target.notAfter = command.notAfter ?? -1;
   target.lockDelayMs = command.lockDelayMs ?? -1;
   target.holdMsMax = command.holdMsMax ?? -1;
+  target.acceptsHoldMax = command.acceptsHoldMax ?? false;
+  target.holdMsMin = command.holdMsMin ?? -1;
+  target.askYield = command.askYield ?? false;
   target.token = command.token ?? -1;
   target.mark = command.mark ?? -1;
   target.refusals = command.refusals ?? -1;
   target.graceMs = command.graceMs ?? -1;
   target.isPrefix = command.isPrefix ?? false;
-  target.numbers = Float64Array.from(command.numbers ?? []);
+  const names = command.moreNames?.flatMap((name) => Object.values(ranges.add(name)));
+  target.numbers = Float64Array.from(command.numbers ?? names ?? []);
   target.numbersCount = target.numbers.length;
 }
 
@@ -143,12 +147,14 @@ function isFast(filled: Command, command: ModelCommand): boolean {
  * @param session id that the command's session stands for, null when it names none
  * @param lease id that the command's lease stands for, or the session that it ends, null when it
  *   names neither
+ * @param secret of the session that the command takes over, else null
  */
 export function fillCommand(
   target: Command,
   command: ModelCommand,
   session: Id | null,
   lease: Id | null,
+  secret: Id | null,
 ): void {
   const ranges = new Ranges();
   target.reset();
@@ -158,8 +164,8 @@ export function fillCommand(
   fillRequest(target, command, ranges);
   fillTarget(target, command, ranges);
   fillRanges(target, command, ranges);
-  fillNumbers(target, command);
-  fillAccess(target, command, ranges);
+  fillNumbers(target, command, ranges);
+  fillByName(target, command, ranges);
   if (session !== null) {
     target.hasSession = true;
     [target.session0, target.session1, target.session2, target.session3] = session;
@@ -170,6 +176,10 @@ export function fillCommand(
   } else if (lease !== null) {
     target.hasLease = true;
     [target.lease0, target.lease1, target.lease2, target.lease3] = lease;
+  }
+  if (secret !== null) {
+    target.hasSecret = true;
+    [target.secret0, target.secret1, target.secret2, target.secret3] = secret;
   }
   target.bytes = ranges.toBytes();
   target.isFast = isFast(target, command);

@@ -4,17 +4,20 @@
  */
 
 import { FEATURE_LEVEL_MAX } from '../../src/schema/commands.js';
-import { EventKind } from '../../src/schema/events.js';
+import { FEATURE_LEVEL_PRIMITIVES } from '../../src/schema/terms.js';
 import type { Coverage } from './coverage.js';
 import { type DraftEntry, type DraftLog, type LogKind, NAMES } from './drafts.js';
 import { InvariantChecker } from './invariants.js';
+import { Meetings } from './meetings.js';
 import type { ModelCommand, ModelOutcome, ModelStep } from './model-types.js';
+import { cycleFault, withoutCycle } from './naive-deadlock.js';
 import { NaiveMachine } from './naive-machine.js';
 import { accessText } from './naive-records.js';
-import { lookUp } from './naive-snapshot.js';
+import { lookUp, useOf } from './naive-snapshot.js';
 import { ProductionMachine } from './production-machine.js';
-import { accessTextOf, checkUsage } from './production-views.js';
+import { accessTextOf, checkUsage, policiesOf, readUse } from './production-views.js';
 import { LogHistory, resolveDraft, roundUp } from './resolve-draft.js';
+import { checkState } from './state-invariants.js';
 
 /** One entry as it was applied. */
 export interface PlainEntry {
@@ -54,11 +57,13 @@ function demandSame(got: unknown, wanted: unknown, place: string, about?: ModelC
   throw new Error(lines.join('\n'));
 }
 
-/** A log without access commands passes through levels 1 and 3 on its way to the newest. */
+/** A log of plain locks passes through levels 1, 3 and 5 on its way to the newest. */
 function levelAt(entry: number, kind: LogKind): number {
   if (kind === 'access') return FEATURE_LEVEL_MAX;
+  if (kind === 'primitives') return entry < 2 ? 5 : FEATURE_LEVEL_MAX;
   if (entry < 12) return 1;
-  return entry < 60 ? 3 : FEATURE_LEVEL_MAX;
+  if (entry < 60) return 3;
+  return entry < 90 ? 5 : FEATURE_LEVEL_MAX;
 }
 
 /** Runs both machines through one log. */
@@ -68,6 +73,7 @@ export class Comparison {
   /** What was applied so far. */
   readonly entries: PlainEntry[] = [];
   private readonly history: LogHistory;
+  private readonly meetings = new Meetings();
   private invariants = new InvariantChecker();
   private readonly kind: LogKind;
   private now: number;
@@ -111,10 +117,10 @@ export class Comparison {
     }
   }
 
-  /** A list, page by page, is in byte order and shows every lock that is held or waited for. */
+  /** A list, page by page, is in byte order and shows every lock that is in use. */
   private compareLists(): void {
     const { naive } = this;
-    const busy = [...naive.leases, ...naive.waits].map(({ name }) => name);
+    const busy = [...naive.leases, ...naive.delays, ...naive.waits].flatMap(({ names }) => names);
     const names = [...new Set(busy)].sort((a, b) => Buffer.compare(Buffer.from(a), Buffer.from(b)));
     const prefix = `a${naive.now % 2 === 0 ? '/' : ''}`;
     const wanted = names.filter((name) => name.startsWith(prefix));
@@ -134,9 +140,13 @@ export class Comparison {
     for (const pick of draft.drafts) {
       const command = resolveDraft(this.naive, this.history, pick);
       commands.push(command);
-      const outcome = this.production.applyCommand(command);
+      const met = this.kind === 'primitives' ? this.meetings.before(this.naive, command) : null;
+      const answered = this.production.applyCommand(command);
+      const outcome = withoutCycle(answered);
       const wantedOutcome = this.naive.applyCommand(command);
       demandSame(outcome, wantedOutcome, 'outcome');
+      demandSame(cycleFault(this.naive, command, answered), '', `cycle ${answered.blob}`);
+      met?.(outcome);
       this.history.record(command, outcome);
       got.push(outcome);
       wanted.push(wantedOutcome);
@@ -146,9 +156,13 @@ export class Comparison {
     demandSame(step, wantedStep, 'entry');
     for (const name of NAMES) {
       demandSame(this.production.get(name), this.naive.get(name), `read of ${name}`);
+      if (featureLevel < FEATURE_LEVEL_PRIMITIVES) continue;
+      demandSame(readUse(this.production.machine, name), useOf(this.naive, name), `use of ${name}`);
     }
     for (const command of commands) {
-      demandSame(this.production.lookup(command), lookUp(this.naive, command), 'lookup', command);
+      const { state, outcome } = this.production.lookup(command);
+      const found = { state, outcome: withoutCycle(outcome) };
+      demandSame(found, lookUp(this.naive, command), 'lookup', command);
     }
     this.compareLists();
     if (this.kind === 'access') {
@@ -157,9 +171,14 @@ export class Comparison {
       demandSame(machine.settings, this.naive.settings, 'settings');
       checkUsage(machine);
     }
+    if (this.kind === 'primitives') {
+      demandSame(policiesOf(this.production.machine), this.naive.policies, 'policies');
+      checkUsage(this.production.machine);
+    }
     this.invariants.check(step, this.now);
-    for (const { kind, token } of step.events) {
-      if (kind === EventKind.Granted) this.history.tokens.push(token);
+    checkState(this.naive);
+    for (const [what, id] of this.naive.issued) {
+      if (what === 'lease') this.history.tokens.push(id);
     }
     return step;
   }

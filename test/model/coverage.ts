@@ -38,8 +38,15 @@ export function answerLabel(command: ModelCommand, outcome: ModelOutcome): strin
   return words.join(' ');
 }
 
+const END_KINDS: readonly number[] = [
+  EventKind.Ended,
+  EventKind.ShareEnded,
+  EventKind.DelayEnded,
+  EventKind.Expelled,
+];
+
 function eventLabel(event: ModelEvent): string {
-  const isEnd = event.kind === EventKind.Ended || event.kind === EventKind.Expelled;
+  const isEnd = END_KINDS.includes(event.kind);
   const kind = nameIn(EVENTS, event.kind);
   if (event.kind === EventKind.Disabled || event.kind === EventKind.Enabled) {
     return `event ${kind} ${event.place === 1 ? 'prefix' : 'name'}`;

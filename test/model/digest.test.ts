@@ -33,7 +33,7 @@ t.test('the digest changes exactly when the state does', async (t) => {
   const runs = runsOr(RUNS_SMOKE);
   let changes = 0;
   let stays = 0;
-  checkLogs(t, runs, ENTRIES_MAX, 'both', (log) => {
+  checkLogs(t, runs, ENTRIES_MAX, 'all', (log) => {
     const comparison = new Comparison(log);
     let snapshot = snapshotOf(comparison.naive);
     let digest = comparison.production.digest();
@@ -57,7 +57,7 @@ t.test('the digest changes exactly when the state does', async (t) => {
 });
 
 t.test('the same log gives the same digest, asked for at every entry or at the end', async (t) => {
-  checkLogs(t, runsOr(RUNS_SMOKE), ENTRIES_MAX, 'both', (log) => {
+  checkLogs(t, runsOr(RUNS_SMOKE), ENTRIES_MAX, 'all', (log) => {
     const comparison = new Comparison(log);
     for (const entry of log.entries) comparison.applyEntry(entry, new Coverage());
     const often = new ProductionMachine(log.settings);

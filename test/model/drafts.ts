@@ -62,6 +62,10 @@ const OPERATIONS = [
 /** `shortenGrace` is put only into the logs of a restored cluster. */
 type Operation = (typeof OPERATIONS)[number]['op'] | 'shortenGrace';
 
+/** What the commands of one log mostly use, so that rare states get time to build up. */
+const THEMES = ['mixed', 'mixed', 'readers', 'semaphores', 'sets', 'cycles', 'cycles'] as const;
+export type Theme = (typeof THEMES)[number];
+
 /** One command as picks. Numbers named `back` count from the newest. */
 export interface Draft {
   readonly op: Operation;
@@ -83,6 +87,8 @@ export interface Draft {
   readonly historyBack: number;
   /** Makes it an access command, whose choices follow from this number. */
   readonly access?: number | undefined;
+  /** Makes it a command of feature level 6, whose choices follow from these. */
+  readonly primitive?: { readonly seed: number; readonly theme: Theme } | undefined;
 }
 
 /** One entry: how far the stamp advances, and its commands. */
@@ -163,6 +169,13 @@ const accessDraftArbitrary: fc.Arbitrary<Draft> = fc
     metadata: metadata ?? draft.metadata,
   }));
 
+function primitiveDraftArbitrary(theme: Theme): fc.Arbitrary<Draft> {
+  const primitive = fc.record({ seed: fc.noBias(fc.nat()), theme: fc.constant(theme) });
+  return fc
+    .tuple(draftArbitrary, weighted<Draft['primitive']>([1, absent], [2, primitive]))
+    .map(([draft, chosen]) => ({ ...draft, primitive: chosen }));
+}
+
 function filler(bytes: number): string {
   return 'm'.repeat(bytes);
 }
@@ -176,8 +189,8 @@ const advanceArbitrary = weighted(
   [1, integer(250, 2_500)],
 );
 
-/** `locks`: only commands of the first feature level. `access`: also those of level 4. */
-export type LogKind = 'locks' | 'access';
+/** `locks`: only commands of feature level 1. `access`: also of level 4. `primitives`: of 6. */
+export type LogKind = 'locks' | 'access' | 'primitives';
 
 /** A whole random log and the settings it begins with. */
 export interface DraftLog {
@@ -205,25 +218,45 @@ const settingsArbitrary: fc.Arbitrary<Settings> = fc
   })
   .map((chosen) => ({ ...smallSettings(), ...chosen }));
 
-/** A random log of up to `entriesMax` entries. */
-export function logArbitrary(entriesMax: number, kind: LogKind | 'both'): fc.Arbitrary<DraftLog> {
-  if (kind === 'both') {
-    return weighted(
-      [2, logArbitrary(entriesMax, 'locks')],
-      [1, logArbitrary(entriesMax, 'access')],
-    );
-  }
-  const draft = kind === 'locks' ? draftArbitrary : accessDraftArbitrary;
-  const entry: fc.Arbitrary<DraftEntry> = fc.record({
-    advanceMs: advanceArbitrary,
-    drafts: fc.array(draft, { maxLength: 6, size: 'max' }),
-  });
-  const entries = fc.array(entry, { minLength: 1, maxLength: entriesMax, size: 'max' });
+/** More room, so that queues and chains of owners grow. */
+const roomySettingsArbitrary: fc.Arbitrary<Settings> = fc
+  .record({
+    small: settingsArbitrary,
+    waitersPerLockMax: fc.constantFrom(3, 8, 8),
+    leasesPerPrincipalMax: fc.constantFrom(12, 100, 100),
+    freeResultsMax: fc.constantFrom(24, 500, 500, 500),
+    sessionWindow: fc.constantFrom(4, 32, 32),
+  })
+  .map(({ small, ...chosen }) => ({ ...small, ...chosen }));
+
+function logOf(
+  entriesMax: number,
+  kind: LogKind,
+  draft: fc.Arbitrary<Draft>,
+  advanceMs = advanceArbitrary,
+): fc.Arbitrary<DraftLog> {
+  const entry = fc.record({ advanceMs, drafts: fc.array(draft, { maxLength: 6, size: 'max' }) });
   return fc.record({
     kind: fc.constant(kind),
-    settings: settingsArbitrary,
+    settings: kind === 'primitives' ? roomySettingsArbitrary : settingsArbitrary,
     gridMs: gridArbitrary,
     startMs: startArbitrary,
-    entries,
+    entries: fc.array(entry, { minLength: 1, maxLength: entriesMax, size: 'max' }),
   });
+}
+
+/** A random log of up to `entriesMax` entries. */
+export function logArbitrary(entriesMax: number, kind: LogKind | 'all'): fc.Arbitrary<DraftLog> {
+  if (kind === 'locks') return logOf(entriesMax, kind, draftArbitrary);
+  if (kind === 'access') return logOf(entriesMax, kind, accessDraftArbitrary);
+  if (kind === 'all') {
+    const kinds = ['locks', 'access', 'primitives', 'primitives'] as const;
+    return fc.noBias(fc.oneof(...kinds.map((one) => logArbitrary(entriesMax, one))));
+  }
+  const slowly = weighted([3, fc.constant(0)], [1, advanceArbitrary]);
+  const logs = THEMES.flatMap((theme) => {
+    const draft = primitiveDraftArbitrary(theme);
+    return [advanceArbitrary, slowly].map((advance) => logOf(entriesMax, kind, draft, advance));
+  });
+  return fc.noBias(fc.oneof(...logs));
 }

@@ -11,18 +11,35 @@ import type { MachineState } from '../../src/core/locks/machine-state.js';
 import { MachineRestorer } from '../../src/core/locks/snapshot/restorer.js';
 import {
   ROW_ORDER,
+  WITH_TERMS as ROW_WITH_TERMS,
   RowKind,
   writeEnd,
   writeGrace,
   writeMembers,
 } from '../../src/core/locks/snapshot/rows.js';
 import { CommandKind, FEATURE_LEVEL_MAX } from '../../src/schema/commands.js';
+import { Mode } from '../../src/schema/terms.js';
 import { differenceFrom } from '../../src/storage/snapshots/restore.js';
 import { sized } from '../repo/size.js';
+import { acquire, release, setPolicy } from '../unit/core/locks/lock-driver.js';
 import { ACCESS_CHANGES, machineWithRules } from './full-machine.js';
 import type { ModelCommand } from './model-types.js';
 
 t.setTimeout(0);
+
+const TIMED = { lockDelayMs: 5, holdMsMax: 900, acceptsHoldMax: true, holdMsMin: 70, owner: 'o' };
+const PERMITS = { mode: Mode.Semaphore, capacity: 3, permits: 2, waitMs: 500, principal: 3 };
+const READER = { mode: Mode.Shared, principal: 3 };
+const DELAYED = acquire('d', 'delayed', { ...TIMED, ...READER, moreNames: ['r'], metadata: 'm' });
+/** Readers, a semaphore, a set that holds and one that blocks a free lock, and a policy. */
+const WITH_TERMS: readonly ModelCommand[] = [
+  setPolicy('r', 'policy', { ttlMsMax: 2_000, fencing: 'best-effort' }),
+  acquire('r', 'reader', READER),
+  acquire('r', 'readers', { ...TIMED, ...READER, moreNames: ['r2'] }),
+  acquire('s', 'permits', PERMITS),
+  acquire('s', 'more permits', { ...PERMITS, askYield: true, owner: 'p' }),
+  acquire('free', 'blocked', { moreNames: ['r2'], waitMs: 500, principal: 3 }),
+];
 
 function restore(rows: readonly Uint8Array[]): LockMachine | null {
   const restorer = new MachineRestorer(new Uint32Array(4), new Uint32Array(2));
@@ -37,22 +54,25 @@ function bytesOf(machine: LockMachine): Buffer {
   return Buffer.concat(chunks);
 }
 
-/** Adds a session that holds, waits and acknowledges, one that has ended, and access records. */
+/** Adds a session that holds, waits and acknowledges, one that has ended, access records and terms. */
 function rowsOfEveryShape(): Uint8Array[] {
   const machine = machineWithRules();
-  const acquire = (sequence: number, name: string, mark = 0): ModelCommand => {
+  const inSession = (sequence: number, name: string, mark = 0): ModelCommand => {
     const request = { kind: 'sequence', sequence, mark, singles: mark > 0 ? [4] : [] } as const;
     return { kind: CommandKind.Acquire, principal: 1, session: 1, request, name, waitMs: 1_000 };
   };
   const commands: ModelCommand[] = [
-    acquire(1, 'c'),
-    acquire(2, 'a', 1),
+    inSession(1, 'c'),
+    inSession(2, 'a', 1),
     { kind: CommandKind.SessionOpen, principal: 3, request: { kind: 'free', id: 'brief' } },
     { kind: CommandKind.SessionClose, principal: 3, session: 2, request: { kind: 'none' } },
     ...ACCESS_CHANGES,
+    ...WITH_TERMS,
   ];
   machine.apply(13, commands, FEATURE_LEVEL_MAX);
-  t.match(machine.counts, { sessions: 2, leases: 2, waits: 2 });
+  const { token } = machine.apply(13, [DELAYED], FEATURE_LEVEL_MAX).outcomes[0]!;
+  machine.apply(13, [release(token, { principal: 3 })], FEATURE_LEVEL_MAX);
+  t.match(machine.counts, { sessions: 2, leases: 5, waits: 4 });
   return withRareRows(machine.snapshot(1));
 }
 
@@ -74,7 +94,9 @@ function isFlipped(at: number, bit: number): boolean {
 }
 
 const rows = rowsOfEveryShape();
-t.same([...new Set(rows.map(([kind]) => kind))], ROW_ORDER, 'every kind of row is there');
+const kinds = new Set(rows.map(([kind]) => kind));
+t.ok(kinds.delete(ROW_WITH_TERMS), 'there are rows with terms');
+t.same([...kinds], ROW_ORDER, 'every other kind of row is there');
 
 t.test('a flipped bit is refused, or restores the very same state', async (t) => {
   const sound = restore(rows) as LockMachine;
@@ -89,7 +111,7 @@ t.test('a flipped bit is refused, or restores the very same state', async (t) =>
       if (!isFlipped(at, bit & 7)) continue;
       const machine = restore(rows.with(position, row.with(at, row[at]! ^ (1 << (bit & 7)))));
       if (machine === null || differenceFrom(wanted, machine) !== '') continue;
-      if (!bytesOf(machine).equals(soundBytes)) unnoticed.add(`${kind} row, byte ${at}`);
+      if (!bytesOf(machine).equals(soundBytes)) unnoticed.add(`${kind ?? 'terms'} row, byte ${at}`);
     }
   }
   t.equal([...unnoticed].join('; '), '', `of ${soundBytes.length} bytes`);

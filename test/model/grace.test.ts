@@ -3,12 +3,12 @@
  * of a restore, which operators shorten. Pauses and restarts from a snapshot change nothing.
  */
 
-import t from 'tap';
+import t, { type Test } from 'tap';
 import { sized } from '../repo/size.js';
 import { checkLogs, runsOr } from './check-logs.js';
 import { Comparison } from './comparison.js';
 import { Coverage } from './coverage.js';
-import type { Draft } from './drafts.js';
+import type { Draft, LogKind } from './drafts.js';
 
 const RUNS_SMOKE = sized(200, 1_000);
 const ENTRIES_MAX = 30;
@@ -35,10 +35,10 @@ function withShortening(draft: Draft): Draft {
     : draft;
 }
 
-t.test('a grace period and its shortening follow the rules', async (t) => {
+async function checkGrace(t: Test, kind: LogKind): Promise<void> {
   const coverage = new Coverage();
   const runs = runsOr(RUNS_SMOKE);
-  checkLogs(t, runs, ENTRIES_MAX, 'locks', (log) => {
+  checkLogs(t, runs, ENTRIES_MAX, kind, (log) => {
     const comparison = new Comparison(log);
     comparison.restore(GRACE_MS);
     if (log.entries.length % 2 === 0) comparison.production.stepsMax = 1;
@@ -49,4 +49,7 @@ t.test('a grace period and its shortening follow the rules', async (t) => {
     coverage.addPaths(comparison.naive.paths);
   });
   if (runs >= RUNS_SMOKE) t.strictSame(coverage.missing(REQUIRED), [], 'every path was reached');
-});
+}
+
+t.test('a grace period and its shortening follow the rules', (t) => checkGrace(t, 'locks'));
+t.test('so do all primitives that queue in a grace period', (t) => checkGrace(t, 'primitives'));

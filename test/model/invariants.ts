@@ -5,13 +5,30 @@
 
 import { OutcomeCode } from '../../src/schema/errors.js';
 import { EventKind, LeaseEnd } from '../../src/schema/events.js';
-import type { ModelEvent, ModelStep } from './model-types.js';
+import { Mode } from '../../src/schema/terms.js';
+import type { ModelEvent, ModelStep, ModelTerms } from './model-types.js';
 
 const RULES = 'a rule is made once and taken away once';
 
 /** The name or prefix that a Disabled or Enabled is about. */
 function ruleOf({ name, place }: ModelEvent): string {
   return `${place} ${name}`;
+}
+
+const WHOLE = 'a set is whole';
+
+/** What all events of one set have in common. */
+function sharedPart({ kind, token, place, cause, terms }: ModelEvent): string {
+  const end = kind === EventKind.ShareEnded ? EventKind.Ended : kind;
+  return JSON.stringify([end, token, place, cause, terms]);
+}
+
+type Claims = Map<number, ModelTerms>;
+
+function claimsOn(locks: Map<string, Claims>, name: string): Claims {
+  const claims = locks.get(name) ?? new Map();
+  locks.set(name, claims);
+  return claims;
 }
 
 function demand(holds: boolean, rule: string, event: ModelEvent): void {
@@ -21,8 +38,11 @@ function demand(holds: boolean, rule: string, event: ModelEvent): void {
 /** Follows one log; `check` throws at the first entry that breaks an invariant. */
 export class InvariantChecker {
   private token = 0;
-  /** Token of the holder of each held lock. */
-  private readonly holders = new Map<string, number>();
+  /** By name, the terms of each holder and each delay, by token. */
+  private readonly holders = new Map<string, Map<number, ModelTerms>>();
+  private readonly delays = new Map<string, Map<number, ModelTerms>>();
+  /** The first event of a set, and how many of its events are still to come. */
+  private set: { first: ModelEvent; left: number } | null = null;
   /** Places in each queue, first first. */
   private readonly queues = new Map<string, number[]>();
   /** Names and prefixes that are disabled. */
@@ -42,8 +62,75 @@ export class InvariantChecker {
     for (const event of step.events) {
       demand(event.revision === this.revision + 1, 'revisions are consecutive', event);
       this.revision = event.revision;
-      this.checkEvent(event);
+      this.checkEvent(event, this.firstOfSet(event));
     }
+    if (this.set !== null) demand(false, WHOLE, this.set.first);
+  }
+
+  /** The events of a set follow each other and say the same. Returns the first of them. */
+  private firstOfSet(event: ModelEvent): ModelEvent {
+    this.set ??= { first: event, left: event.terms?.setSize ?? 1 };
+    const { first } = this.set;
+    demand(sharedPart(first) === sharedPart(event), WHOLE, event);
+    this.set.left -= 1;
+    if (this.set.left === 0) this.set = null;
+    return first;
+  }
+
+  private checkGrant(event: ModelEvent, first: ModelEvent, queue: number[]): void {
+    const { name, token, place, terms = {} } = event;
+    const holders = claimsOn(this.holders, name);
+    demand(this.now >= this.grantsFrom, 'I2: nothing is granted in the grace period', event);
+    demand(event !== first || token > this.token, 'I2: tokens rise', event);
+    demand(token === first.revision, 'a token is the revision of its grant', event);
+    this.token = token;
+    if (terms.previousToken !== undefined) {
+      demand(holders.delete(terms.previousToken), 'a new token replaces a held one', event);
+    } else {
+      // Who was in the queue is granted, whatever is disabled; nobody else is.
+      demand(place > 0 || !this.isDisabled(name), 'a disabled name takes nobody', event);
+      // Place 0: granted at once, which nobody may be while somebody waits.
+      demand((queue.shift() ?? 0) === place, 'I7: first come, first served', event);
+    }
+    holders.set(token, terms);
+    const all = [...holders.values(), ...claimsOn(this.delays, name).values()];
+    const { mode = Mode.Exclusive, capacity = 0 } = terms;
+    const isAlike = all.every((one) => one.mode === mode && (one.capacity ?? 0) === capacity);
+    demand(mode !== Mode.Exclusive || all.length === 1, 'I1: a writer is alone', event);
+    demand(mode === Mode.Exclusive || isAlike, 'I1: holders have one mode and capacity', event);
+    const permits = all.reduce((sum, one) => sum + (one.permits ?? 0), 0);
+    demand(permits <= capacity, 'permits are within the capacity', event);
+  }
+
+  private checkEnd(event: ModelEvent): void {
+    const { name, token, terms = {} } = event;
+    const holders = claimsOn(this.holders, name);
+    demand(holders.delete(token), 'a lease ends that was held', event);
+    const isLast = event.kind === EventKind.Ended;
+    demand(isLast === (holders.size === 0), 'only the last holder emits Ended', event);
+    if (terms.unavailableUntil === undefined) return;
+    demand(terms.unavailableUntil > this.now, 'a delay ends later', event);
+    demand(event.cause !== LeaseEnd.Forced, 'a forced release leaves no delay', event);
+    claimsOn(this.delays, name).set(token, terms);
+  }
+
+  private checkDelayEnd(event: ModelEvent): void {
+    const delays = claimsOn(this.delays, event.name);
+    const until = delays.get(event.token)?.unavailableUntil;
+    demand(until !== undefined, 'a delay ends that was there', event);
+    const isDue = event.cause === LeaseEnd.Forced || this.now >= (until ?? 0);
+    demand(isDue, 'a delay lasts its time', event);
+    delays.delete(event.token);
+  }
+
+  private checkQueued(event: ModelEvent, first: ModelEvent, queue: number[]): void {
+    const { name } = event;
+    const users = claimsOn(this.holders, name).size + claimsOn(this.delays, name).size;
+    const isBusy = users + queue.length > 0 || this.now < this.grantsFrom;
+    demand(isBusy || event.terms?.setSize !== undefined, 'nobody queues for a free lock', event);
+    demand(!this.isDisabled(name), 'nobody queues for a disabled name', event);
+    demand(event.place === first.revision, 'a place is the revision of its Queued', event);
+    queue.push(event.place);
   }
 
   private isDisabled(name: string): boolean {
@@ -51,36 +138,30 @@ export class InvariantChecker {
     return [...this.rules].some((rule) => rule.startsWith('1 ') && name.startsWith(rule.slice(2)));
   }
 
-  private checkEvent(event: ModelEvent): void {
+  private checkEvent(event: ModelEvent, first: ModelEvent): void {
     const { name } = event;
     const queue = this.queues.get(name) ?? [];
     this.queues.set(name, queue);
     switch (event.kind) {
       case EventKind.Granted:
-        demand(this.now >= this.grantsFrom, 'I2: nothing is granted in the grace period', event);
-        demand(!this.holders.has(name), 'I1: one lease at a time', event);
-        // Who was in the queue is granted, whatever is disabled; nobody else is.
-        demand(event.place > 0 || !this.isDisabled(name), 'a disabled name takes nobody', event);
-        demand(event.token > this.token, 'I2: tokens rise', event);
-        demand(event.token === event.revision, 'a token is the revision of its grant', event);
-        // Place 0: granted at once, which nobody may be while somebody waits.
-        demand((queue.shift() ?? 0) === event.place, 'I7: first come, first served', event);
-        this.token = event.token;
-        this.holders.set(name, event.token);
+        this.checkGrant(event, first, queue);
         break;
       case EventKind.Ended:
-        demand(this.holders.get(name) === event.token, 'a lease ends that was held', event);
-        this.holders.delete(name);
+      case EventKind.ShareEnded:
+        this.checkEnd(event);
+        break;
+      case EventKind.DelayEnded:
+        this.checkDelayEnd(event);
+        break;
+      case EventKind.Downgraded:
+        demand(claimsOn(this.holders, name).has(event.token), 'a holder is downgraded', event);
+        claimsOn(this.holders, name).set(event.token, event.terms ?? {});
         break;
       case EventKind.Queued:
-        demand(
-          this.holders.has(name) || queue.length > 0 || this.now < this.grantsFrom,
-          'nobody queues for a free lock',
-          event,
-        );
-        demand(!this.isDisabled(name), 'nobody queues for a disabled name', event);
-        demand(event.place === event.revision, 'a place is the revision of its Queued', event);
-        queue.push(event.place);
+        this.checkQueued(event, first, queue);
+        break;
+      case EventKind.YieldRequested:
+        demand(queue.at(-1) === event.place, 'the newest waiter asks the holders to yield', event);
         break;
       case EventKind.Disabled:
       case EventKind.Enabled:

@@ -1,6 +1,6 @@
 /**
  * Plain-object commands, outcomes, completions and events with symbolic ids. A lease is identified
- * by its token, and a session by the order in which it was opened.
+ * by its first token, and a session by the order in which it was opened.
  */
 
 /** How a command names itself. A mark and singles acknowledge earlier sequences. */
@@ -45,6 +45,17 @@ export interface AccessFields {
   readonly code?: number | undefined;
 }
 
+/** The limits of a policy, by the names of the decoder's slots. */
+export interface PolicyLimits {
+  readonly ttlMsDefault?: number | undefined;
+  readonly ttlMsMin?: number | undefined;
+  readonly ttlMsMax?: number | undefined;
+  readonly holdMsMax?: number | undefined;
+  readonly waitMsMax?: number | undefined;
+  readonly waitersMax?: number | undefined;
+  readonly fencing?: string | undefined;
+}
+
 /** One operation. What is absent is undefined. */
 export interface ModelCommand {
   /** CommandKind. */
@@ -53,7 +64,7 @@ export interface ModelCommand {
   readonly request: ModelRequest;
   /** A session by its number; one that was never issued stands for an unknown id. */
   readonly session?: number | undefined;
-  /** A lease by its token; one that was never issued stands for an unknown id. */
+  /** A lease by its first token; one that was never issued stands for an unknown id. */
   readonly lease?: number | undefined;
   readonly name?: string | undefined;
   readonly ttlMs?: number | undefined;
@@ -67,6 +78,14 @@ export interface ModelCommand {
   readonly notAfter?: number | undefined;
   readonly lockDelayMs?: number | undefined;
   readonly holdMsMax?: number | undefined;
+  readonly acceptsHoldMax?: boolean | undefined;
+  readonly holdMsMin?: number | undefined;
+  readonly askYield?: boolean | undefined;
+  readonly moreNames?: readonly string[] | undefined;
+  /** SessionTakeOver: the number of the session whose secret is given. */
+  readonly secret?: number | undefined;
+  /** PolicySet: the prefix and its limits. */
+  readonly policy?: (PolicyLimits & { readonly subject: string }) | undefined;
   readonly target?: ModelTarget | undefined;
   /** Disable, Enable: the name is a prefix. */
   readonly isPrefix?: boolean | undefined;
@@ -111,6 +130,31 @@ export interface ModelCompletion {
   readonly outcome: ModelOutcome;
 }
 
+/** What a lease or wait has beyond a plain exclusive lock. What does not apply is left out. */
+export interface ModelTerms {
+  readonly mode?: number;
+  readonly permits?: number;
+  readonly capacity?: number;
+  readonly setSize?: number;
+  readonly owner?: string;
+  readonly lockDelayMs?: number;
+  readonly holdMsMax?: number;
+  readonly holdMsMin?: number;
+  readonly asksYield?: boolean;
+  readonly isBestEffort?: boolean;
+  readonly previousToken?: number;
+  readonly unavailableUntil?: number;
+}
+
+/** The terms that apply, in a fixed order; undefined when there are none. */
+export function compactTerms(terms: ModelTerms): ModelTerms | undefined {
+  const given = Object.entries(terms).filter(([key, value]) => {
+    return key === 'setSize' ? value > 1 : Boolean(value);
+  });
+  if (given.length === 0) return undefined;
+  return Object.fromEntries(given.sort(([a], [b]) => (a < b ? -1 : 1)));
+}
+
 export interface ModelEvent {
   readonly kind: number;
   readonly revision: number;
@@ -125,6 +169,8 @@ export interface ModelEvent {
   /** LeaseEnd of an Ended or Expelled, OutcomeCode of a Left, Refused or Fenced, else 0. */
   readonly cause: number;
   readonly principal: number;
+  /** Absent for a plain exclusive lease or wait. */
+  readonly terms?: ModelTerms;
 }
 
 /** What one entry gave. */
@@ -136,12 +182,25 @@ export interface ModelStep {
 
 /** What a read of one lock shows. */
 export interface ModelLock {
-  /** Token of the holder, 0 when nobody holds. */
+  /** Token of the oldest holder, 0 when nobody holds. */
   readonly token: number;
   readonly since: number;
   readonly deadline: number;
   /** Places of the waiters, first in the queue first. */
   readonly places: readonly number[];
+}
+
+/** What a read of one lock shows of its primitives. */
+export interface ModelUse {
+  readonly holders: readonly (readonly [token: number, deadline: number, ModelTerms | undefined])[];
+  readonly waiters: readonly (readonly [place: number, ModelTerms | undefined])[];
+  readonly mode: number;
+  readonly capacity: number;
+  readonly holderCount: number;
+  readonly permitsTaken: number;
+  /** The end of the oldest delay, or 0. */
+  readonly unavailableUntil: number;
+  readonly isYieldRequested: boolean;
 }
 
 /** What a lookup of a request id says; the outcome of one that is done or queued. */

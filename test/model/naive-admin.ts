@@ -7,8 +7,11 @@ import { OutcomeCode } from '../../src/schema/errors.js';
 import { EventKind, LeaseEnd } from '../../src/schema/events.js';
 import type { ModelCommand, ModelOutcome } from './model-types.js';
 import { changeAccess } from './naive-access.js';
+import { endSessionEarly, expireLockIfDue, expireSessionIfDue } from './naive-expiry.js';
+import { endDelay, endLease, handOver, holderFields } from './naive-grants.js';
 import type { NaiveMachine } from './naive-machine.js';
-import { type DisabledRule, type LeaseRecord, leaseDeadline } from './naive-records.js';
+import { setPolicy } from './naive-policies.js';
+import type { DisabledRule } from './naive-records.js';
 
 type Fields = Partial<ModelOutcome>;
 
@@ -47,43 +50,42 @@ function execute(machine: NaiveMachine, command: ModelCommand): Fields {
       return reportRefusal(machine, command);
     case CommandKind.ShortenGrace:
       return shortenGrace(machine, command);
+    case CommandKind.PolicySet:
+      return setPolicy(machine, command);
     default:
       return changeAccess(machine, command);
   }
 }
 
-/** Token, since, deadline, principal and metadata of who holds; nothing when nobody does. */
-function shown(holder: LeaseRecord | undefined): Fields {
-  if (holder === undefined) return {};
-  return {
-    token: holder.token,
-    holderSince: holder.granted,
-    deadline: leaseDeadline(holder),
-    holderPrincipal: holder.principal,
-    blob: holder.metadata ?? '',
-  };
-}
-
 function forceRelease(machine: NaiveMachine, command: ModelCommand): Fields {
   const { name = '', lease, token } = command;
-  machine.expireLockIfDue(name);
-  const holder = machine.holderOf(name);
-  const isNamed = holder !== undefined && (lease === undefined || lease === holder.token);
-  if (!isNamed || (token !== undefined && token !== holder.token)) {
-    if (holder === undefined) machine.note('force-release of what nobody holds');
-    else if (!isNamed) machine.note('force-release of another lease');
-    else machine.note('force-release of another token');
+  expireLockIfDue(machine, name);
+  const all = machine.holdersOf(name);
+  const named = all.filter(({ id }) => lease === undefined || lease === id);
+  const holders = named.filter((holder) => token === undefined || token === holder.token);
+  const isWhole = lease === undefined && token === undefined;
+  const delays = isWhole ? machine.delaysOf(name) : [];
+  const [first] = [...holders, ...delays];
+  if (first === undefined) {
+    if (all.length === 0) machine.note('force-release of what nobody holds');
+    else machine.note(`force-release of another ${named.length === 0 ? 'lease' : 'token'}`);
     const revision = machine.lastRevisionOf(name);
-    return { code: OutcomeCode.Conflict, revision, ...shown(holder) };
+    return { code: OutcomeCode.Conflict, revision, ...holderFields(all[0]) };
   }
   if (lease !== undefined) machine.note('force-release by lease');
   if (token !== undefined) machine.note('force-release by token');
-  if (lease === undefined && token === undefined) machine.note('force-release of whoever holds');
+  if (isWhole) machine.note('force-release of whoever holds');
+  if (holders.length > 1) machine.note('force-release of several holders');
+  if (holders.length < all.length) machine.note('force-release of one of several holders');
+  if (holders.length > 0 && delays.length > 0) machine.note('force-release of holders and delays');
   if (machine.ruleFor(name) !== undefined) machine.note('force-release of a disabled name');
-  const removed = shown(holder);
-  const revision = machine.endLease(holder, LeaseEnd.Forced);
-  if (machine.holderOf(name) !== undefined) machine.note('force-release hands over');
-  return { revision, ...removed };
+  const removed = { ...holderFields(first), revision: machine.revision + 1 };
+  for (const holder of holders) endLease(machine, holder, LeaseEnd.Forced);
+  for (const delay of delays) endDelay(machine, delay, LeaseEnd.Forced);
+  const held = machine.leases.length;
+  handOver(machine);
+  if (machine.leases.length > held) machine.note('force-release hands over');
+  return removed;
 }
 
 function sameRule(machine: NaiveMachine, command: ModelCommand): DisabledRule | undefined {
@@ -119,9 +121,9 @@ function enable(machine: NaiveMachine, command: ModelCommand): Fields {
 
 function expireSession(machine: NaiveMachine, command: ModelCommand): Fields {
   const session = machine.sessions.find(({ number }) => number === command.targetSession);
-  if (session !== undefined) machine.expireSessionIfDue(session);
+  if (session !== undefined) expireSessionIfDue(machine, session);
   if (session?.state !== 'live') return { code: OutcomeCode.SessionExpired };
-  machine.expelSession(session);
+  endSessionEarly(machine, session, 'expelled');
   const about = { name: '', principal: session.principal };
   const cause = LeaseEnd.Forced;
   return { revision: machine.emit(EventKind.Expelled, about, { cause }) };

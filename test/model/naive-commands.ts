@@ -3,10 +3,9 @@
  * (docs/reference/semantics.md).
  */
 
-import { Mode, PRINCIPAL_CLUSTER } from '../../src/core/locks/command.js';
+import { PRINCIPAL_CLUSTER } from '../../src/core/locks/command.js';
 import { CommandKind } from '../../src/schema/commands.js';
 import { OutcomeCode } from '../../src/schema/errors.js';
-import { LeaseEnd } from '../../src/schema/events.js';
 import { areSettingsValid, type SettingName, SettingNumber } from '../../src/schema/settings.js';
 import {
   type ModelCommand,
@@ -14,20 +13,17 @@ import {
   type ModelTarget,
   outcomeOf,
 } from './model-types.js';
-import { addNote, mayUse } from './naive-access.js';
+import { addNote } from './naive-access.js';
+import { acquire } from './naive-acquire.js';
 import { answerAdmin, changeMembers } from './naive-admin.js';
+import { endSession, endSessionEarly, endWaitsOf, settleLease } from './naive-expiry.js';
+import { freeResultDeadAt, handOver, leave, moveLease } from './naive-grants.js';
+import { convert, release, renew } from './naive-leases.js';
 import type { NaiveMachine } from './naive-machine.js';
-import {
-  type DisabledRule,
-  type LeaseRecord,
-  leaseDeadline,
-  type RequestRecord,
-  type SessionRecord,
-} from './naive-records.js';
+import { type RequestRecord, type SessionRecord, waitDeadline } from './naive-records.js';
 import {
   findFree,
   findSession,
-  freeResultDeadAt,
   isBeyondWindow,
   isFreeFull,
   keyOfFree,
@@ -55,6 +51,11 @@ function answer(machine: NaiveMachine, command: ModelCommand, request: RequestRe
       return renewSession(machine, command);
     case CommandKind.SessionClose:
       return closeSession(machine, command);
+    case CommandKind.SessionTakeOver:
+      return takeOver(machine, command);
+    case CommandKind.Upgrade:
+    case CommandKind.Downgrade:
+      return convert(machine, command);
     case CommandKind.Acquire:
       return acquire(machine, command, request);
     case CommandKind.Renew:
@@ -81,7 +82,7 @@ function badRequest(field: string): Fields {
 }
 
 function openSession(machine: NaiveMachine, command: ModelCommand): Fields {
-  const { settings, now } = machine;
+  const { settings } = machine;
   const ttlMs = command.ttlMs ?? settings.sessionTtlMsDefault;
   if (ttlMs < settings.sessionTtlMsLeast || ttlMs > settings.sessionTtlMsGreatest) {
     return badRequest('ttl_ms');
@@ -92,13 +93,17 @@ function openSession(machine: NaiveMachine, command: ModelCommand): Fields {
   if (live.length >= settings.sessionsPerPrincipalMax) {
     return { code: OutcomeCode.Limit, blob: 'sessions' };
   }
+  return openedOutcome(addSession(machine, command.principal, ttlMs));
+}
+
+function addSession(machine: NaiveMachine, principal: number, ttlMs: number): SessionRecord {
   machine.sessionsOpened += 1;
   const session: SessionRecord = {
     number: machine.sessionsOpened,
-    principal: command.principal,
+    principal,
     ttlMs,
-    lastRenewal: now,
-    deadline: now + ttlMs,
+    lastRenewal: machine.now,
+    deadline: machine.now + ttlMs,
     state: 'live',
     deadAt: 0,
     floor: 0,
@@ -106,7 +111,27 @@ function openSession(machine: NaiveMachine, command: ModelCommand): Fields {
     table: new Map(),
   };
   machine.sessions.push(session);
-  return { subject: `session ${session.number}`, deadline: session.deadline, ttlMs };
+  machine.issued.push(['session', session.number]);
+  return session;
+}
+
+function openedOutcome({ number, deadline, ttlMs }: SessionRecord): Fields {
+  return { subject: `session ${number}`, deadline, ttlMs };
+}
+
+function takeOver(machine: NaiveMachine, command: ModelCommand): Fields {
+  const old = findSession(machine, command);
+  if (old?.state !== 'live') return { code: OutcomeCode.SessionExpired };
+  if (command.secret !== old.number) return { code: OutcomeCode.Forbidden };
+  const session = addSession(machine, old.principal, old.ttlMs);
+  endWaitsOf(machine, old, OutcomeCode.SessionExpired, 'taken over');
+  for (const lease of machine.leasesOfSession(old)) {
+    const isDead = settleLease(machine, lease);
+    machine.note(`taken over a ${isDead ? 'dead ' : ''}lease`);
+    if (!isDead) moveLease(machine, lease, session);
+  }
+  endSession(machine, old, 'expired');
+  return openedOutcome(session);
 }
 
 function renewSession(machine: NaiveMachine, command: ModelCommand): Fields {
@@ -118,7 +143,7 @@ function renewSession(machine: NaiveMachine, command: ModelCommand): Fields {
   const { sessionTtlMsLeast: least, sessionTtlMsGreatest: greatest } = settings;
   if (asked !== undefined && (asked < least || asked > greatest)) return badRequest('ttl_ms');
   if (session.deadline > now + ttlMs) machine.note('a shorter session TTL kept the deadline');
-  machine.endOverdueLeases(session);
+  for (const lease of machine.leasesOfSession(session)) settleLease(machine, lease);
   session.ttlMs = ttlMs;
   session.lastRenewal = now;
   session.deadline = Math.max(session.deadline, now + ttlMs);
@@ -129,160 +154,25 @@ function closeSession(machine: NaiveMachine, command: ModelCommand): Fields {
   const session = findSession(machine, command);
   if (session?.state === 'closed') return { replay: true };
   if (session?.state !== 'live') return { code: OutcomeCode.SessionExpired };
-  machine.closeSession(session);
+  endSessionEarly(machine, session, 'closed');
   return {};
-}
-
-/** The first field of an acquire that a later feature level is for. */
-function unsupportedField(command: ModelCommand): string | undefined {
-  if (command.mode !== undefined && command.mode !== Mode.Exclusive) return 'mode';
-  if (command.permits !== undefined) return 'permits';
-  if (command.capacity !== undefined) return 'capacity';
-  if (command.owner !== undefined) return 'owner';
-  if (command.lockDelayMs !== undefined) return 'lock_delay_ms';
-  if (command.holdMsMax !== undefined) return 'hold_ms_max';
-  return undefined;
-}
-
-/** The first refusal of an acquire that its parameters alone decide. */
-function refusedParameters(machine: NaiveMachine, command: ModelCommand): Fields | undefined {
-  const { settings } = machine;
-  const field = unsupportedField(command);
-  if (field !== undefined) return badRequest(field);
-  const ttlMs = command.ttlMs ?? settings.leaseTtlMsDefault;
-  if (ttlMs < settings.leaseTtlMsLeast || ttlMs > settings.leaseTtlMsGreatest) {
-    return badRequest('ttl_ms');
-  }
-  const waitMs = command.waitMs ?? 0;
-  if (waitMs > settings.waitMsGreatest) return badRequest('wait_ms');
-  if (command.expectedRevision !== undefined && waitMs > 0) return badRequest('expected_revision');
-  return undefined;
-}
-
-function acquire(machine: NaiveMachine, command: ModelCommand, request: RequestRecord): Fields {
-  const { settings } = machine;
-  const { principal, name = '', waitMs = 0, metadata, expectedRevision } = command;
-  let session: SessionRecord | null = null;
-  if (command.session !== undefined) {
-    const found = findSession(machine, command);
-    if (found?.state !== 'live') return { code: OutcomeCode.SessionExpired };
-    session = found;
-  }
-  const refusal = refusedParameters(machine, command);
-  if (refusal !== undefined) return refusal;
-  const ttlMs = command.ttlMs ?? settings.leaseTtlMsDefault;
-  const owned = [...machine.leases, ...machine.waits].filter((one) => one.principal === principal);
-  if (owned.length >= settings.leasesPerPrincipalMax) {
-    return { code: OutcomeCode.Limit, blob: 'leases' };
-  }
-  const rule = machine.ruleFor(name);
-  if (rule !== undefined) {
-    noteRule(machine, name, rule);
-    return { code: OutcomeCode.Disabled, revision: rule.revision };
-  }
-  machine.expireLockIfDue(name);
-  const lastRevision = machine.lastRevisionOf(name);
-  const isDeleted = !machine.locks.some((lock) => lock.name === name) && lastRevision > 0;
-  if (expectedRevision !== undefined && isDeleted) machine.note('expected revision against F');
-  if (expectedRevision !== undefined && lastRevision > expectedRevision) {
-    return { code: OutcomeCode.Conflict, revision: lastRevision };
-  }
-  const ahead = machine.waitersOf(name).length;
-  if (machine.holderOf(name) === undefined && ahead === 0 && !machine.isInGrace) {
-    return machine.grantedOutcome(machine.grant({ name, principal, session, ttlMs, metadata }));
-  }
-  if (waitMs === 0) return busy(machine, name);
-  if (ahead >= settings.waitersPerLockMax) return { code: OutcomeCode.Limit, blob: 'waiters' };
-  const wait = { name, principal, session, waitMs, ttlMs, metadata, request };
-  return { code: OutcomeCode.Queued, revision: machine.enqueue(wait).place, ahead };
-}
-
-/** Which kind of rule covers a name, and whether one covers it that is not the one told. */
-function noteRule(machine: NaiveMachine, name: string, rule: DisabledRule): void {
-  const prefix = rule.name === '' ? 'the empty prefix' : 'a prefix';
-  machine.note(`covered by ${rule.isPrefix ? prefix : 'its name'}`);
-  const covering = machine.rules.filter(
-    (other) => other.name === name || (other.isPrefix && name.startsWith(other.name)),
-  );
-  if (covering.length > 1) machine.note('covered by several rules');
-}
-
-function busy(machine: NaiveMachine, name: string): Fields {
-  const holder = machine.holderOf(name);
-  if (holder === undefined) return { code: OutcomeCode.LockBusy, deadline: machine.grantsFrom };
-  return {
-    code: OutcomeCode.LockBusy,
-    token: holder.token,
-    deadline: leaseDeadline(holder),
-    holderSince: holder.granted,
-    holderPrincipal: holder.principal,
-    blob: holder.metadata ?? '',
-  };
-}
-
-/** STALE_LEASE with how the lease ended; a lease that the caller may not use is unknown. */
-function stale(machine: NaiveMachine, command: ModelCommand): Fields {
-  const ended = machine.ended.find(({ token, principal }) => {
-    return token === command.lease && mayUse(machine, principal, command.principal);
-  });
-  const code = OutcomeCode.StaleLease;
-  if (ended === undefined) return { code };
-  return { code, cause: ended.how, revision: ended.revision };
-}
-
-/** The live lease that the command names, if it may use it; an overdue one is ended first. */
-function findLease(machine: NaiveMachine, command: ModelCommand): LeaseRecord | undefined {
-  const find = (): LeaseRecord | undefined =>
-    machine.leases.find(({ token, principal }) => {
-      return token === command.lease && mayUse(machine, principal, command.principal);
-    });
-  const found = find();
-  if (found !== undefined) machine.settleLease(found.token);
-  return find();
-}
-
-function renew(machine: NaiveMachine, command: ModelCommand): Fields {
-  const { settings, now } = machine;
-  const { ttlMs, metadata } = command;
-  const lease = findLease(machine, command);
-  if (lease === undefined) return stale(machine, command);
-  if (ttlMs !== undefined) {
-    if (ttlMs < settings.leaseTtlMsLeast || ttlMs > settings.leaseTtlMsGreatest) {
-      return badRequest('ttl_ms');
-    }
-    lease.floor = leaseDeadline(lease);
-    if (lease.floor > now + ttlMs) machine.note('a shorter TTL kept the deadline');
-    lease.ttlMs = ttlMs;
-  }
-  if (metadata !== undefined) lease.metadata = metadata;
-  lease.ownRenewal = now;
-  return { deadline: leaseDeadline(lease), ttlMs: lease.ttlMs, token: lease.token };
-}
-
-function release(machine: NaiveMachine, command: ModelCommand): Fields {
-  const lease = findLease(machine, command);
-  if (lease !== undefined) {
-    return { revision: machine.endLease(lease, LeaseEnd.Released) };
-  }
-  const refusal = stale(machine, command);
-  if (refusal.cause !== LeaseEnd.Released) return refusal;
-  const ended = machine.ended.find(({ token }) => token === command.lease);
-  return { revision: ended?.revision ?? 0, replay: true };
 }
 
 /** What a Cancel says of a target whose result is final. */
 function cancelled(result: ModelOutcome): Fields {
   const isGrant = result.kind === CommandKind.Acquire && result.code === OutcomeCode.Ok;
   if (!isGrant) return { cause: result.code };
-  const { subject, token, revision, deadline, ttlMs } = result;
-  return { cause: result.code, subject, token, revision, deadline, ttlMs };
+  const { subject, token, revision, deadline, ttlMs, holderSince, holderPrincipal } = result;
+  const grant = { subject, token, revision, deadline, ttlMs, holderSince, holderPrincipal };
+  return { cause: result.code, ...grant };
 }
 
 function cancelKnown(machine: NaiveMachine, record: RequestRecord): Fields {
   if (record.state === 'acknowledged') return { code: OutcomeCode.RequestForgotten };
   settleRequest(machine, record);
   const wait = machine.waits.find((other) => other.request === record);
-  if (wait !== undefined) machine.leave(wait, OutcomeCode.Cancelled);
+  if (wait !== undefined) leave(machine, wait, OutcomeCode.Cancelled);
+  handOver(machine);
   return cancelled(record.outcome);
 }
 
@@ -335,7 +225,12 @@ function cancel(machine: NaiveMachine, command: ModelCommand): Fields {
 
 function keepWaits(machine: NaiveMachine, command: ModelCommand): Fields {
   if (command.principal !== PRINCIPAL_CLUSTER) return { code: OutcomeCode.Forbidden };
-  for (const place of command.numbers ?? []) machine.keepAlive(place);
+  for (const wait of machine.waits) {
+    if (wait.session !== null || machine.now >= waitDeadline(wait)) continue;
+    if (!command.numbers?.includes(wait.place)) continue;
+    machine.note('implicit wait kept');
+    wait.lapse = machine.now + machine.settings.implicitLapseMs;
+  }
   return {};
 }
 

@@ -1,6 +1,6 @@
 /** The records of the naive machine and their deadlines (docs/reference/semantics.md). */
 
-import type { ModelOutcome } from './model-types.js';
+import type { ModelOutcome, ModelTerms, PolicyLimits } from './model-types.js';
 
 /** A request id that is known: a result, a wait that stands, or an acknowledgement. */
 export interface RequestRecord {
@@ -29,10 +29,17 @@ export interface SessionRecord {
   readonly table: Map<number, RequestRecord>;
 }
 
-export interface LeaseRecord {
-  readonly token: number;
-  readonly name: string;
+/** What a lease, a delay and a wait have in common. */
+export interface Claim {
+  readonly names: readonly string[];
   readonly principal: number;
+  terms: ModelTerms;
+}
+
+export interface LeaseRecord extends Claim {
+  /** Its first token, which an upgrade does not change. */
+  readonly id: number;
+  token: number;
   readonly session: SessionRecord | null;
   readonly granted: number;
   ttlMs: number;
@@ -42,10 +49,16 @@ export interface LeaseRecord {
   metadata: string | undefined;
 }
 
-export interface WaitRecord {
+/** An ended lease that still keeps its locks. */
+export interface DelayRecord extends Claim {
+  readonly token: number;
+  readonly granted: number;
+  readonly until: number;
+  readonly metadata: string | undefined;
+}
+
+export interface WaitRecord extends Claim {
   readonly place: number;
-  readonly name: string;
-  readonly principal: number;
   /** null: an implicit session keeps it, by keep-alives. */
   readonly session: SessionRecord | null;
   readonly queued: number;
@@ -58,7 +71,7 @@ export interface WaitRecord {
 }
 
 export interface EndedLease {
-  readonly token: number;
+  readonly id: number;
   readonly principal: number;
   /** LeaseEnd. */
   readonly how: number;
@@ -76,12 +89,24 @@ export interface DisabledRule {
 export interface LockRecord {
   readonly name: string;
   lastRevision: number;
+  /** It got its waiters in a grace period, and has not been released. */
+  isReserved: boolean;
+}
+
+export interface Policy extends PolicyLimits {
+  readonly prefix: string;
+  readonly revision: number;
+}
+
+/** When the maximum hold of a lease is over. */
+export function holdEnd({ granted, terms }: LeaseRecord): number {
+  return terms.holdMsMax ? granted + terms.holdMsMax : Number.POSITIVE_INFINITY;
 }
 
 /** Deadline of a lease in cluster time. */
 export function leaseDeadline(lease: LeaseRecord): number {
   const renewed = Math.max(lease.granted, lease.ownRenewal, lease.session?.lastRenewal ?? 0);
-  const own = Math.max(lease.floor, renewed + lease.ttlMs);
+  const own = Math.min(holdEnd(lease), Math.max(lease.floor, renewed + lease.ttlMs));
   return lease.session === null ? own : Math.min(lease.session.deadline, own);
 }
 

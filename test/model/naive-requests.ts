@@ -7,6 +7,8 @@ import { CommandKind } from '../../src/schema/commands.js';
 import { OutcomeCode } from '../../src/schema/errors.js';
 import { type ModelCommand, type ModelOutcome, outcomeOf } from './model-types.js';
 import { mayUse } from './naive-access.js';
+import { expireLockIfDue, expireSessionIfDue } from './naive-expiry.js';
+import { freeResultDeadAt } from './naive-grants.js';
 import type { NaiveMachine } from './naive-machine.js';
 import type { RequestRecord, SessionRecord } from './naive-records.js';
 
@@ -23,8 +25,12 @@ function parametersOf(command: ModelCommand): string {
   const last = [owner, metadata, notAfter, lockDelayMs, holdMsMax, lease, target];
   const { isPrefix = false, token, mark, refusals, targetSession } = command;
   const admin = [isPrefix, token, mark, refusals, targetSession, command.access, command.graceMs];
+  const { holdMsMin, askYield = false, moreNames, secret, policy } = command;
+  const primitives = [holdMsMin, askYield, moreNames, secret, policy];
   return JSON.stringify(
-    [...first, ...last, ...admin].map((value) => (value === undefined ? null : [value])),
+    [...first, ...last, ...admin, ...primitives].map((value) =>
+      value === undefined ? null : [value],
+    ),
   );
 }
 
@@ -39,11 +45,6 @@ function newRequest(command: ModelCommand): RequestRecord {
   };
 }
 
-/** When a free-form result that became final now is dead. */
-export function freeResultDeadAt(machine: NaiveMachine, request: RequestRecord): number {
-  return Math.max(machine.now + machine.settings.resultRetentionMs, request.notAfter);
-}
-
 /** The session that `command` names, if it may use it and it is not forgotten. */
 export function findSession(
   machine: NaiveMachine,
@@ -52,7 +53,7 @@ export function findSession(
   const session = machine.sessions.find(({ number }) => number === command.session);
   if (session === undefined) return undefined;
   if (!mayUse(machine, session.principal, command.principal)) return undefined;
-  machine.expireSessionIfDue(session);
+  expireSessionIfDue(machine, session);
   const isForgotten = session.state !== 'live' && machine.now >= session.deadAt;
   if (!isForgotten) return session;
   machine.note('ended session is forgotten before the sweep');
@@ -84,11 +85,14 @@ const RESERVES_LEVEL = 4;
 function reservesOf(kind: number): number {
   switch (kind) {
     case CommandKind.Acquire:
+    case CommandKind.Upgrade:
     case CommandKind.ReportRefusal:
       return 0;
     case CommandKind.Release:
+    case CommandKind.Downgrade:
     case CommandKind.Cancel:
     case CommandKind.SessionClose:
+    case CommandKind.SessionTakeOver:
       return 1;
     case CommandKind.SessionOpen:
       return 2;
@@ -200,11 +204,17 @@ function known(machine: NaiveMachine, record: RequestRecord, command: ModelComma
 export function settleRequest(machine: NaiveMachine, record: RequestRecord): void {
   const wait = machine.waits.find((other) => other.request === record);
   if (wait === undefined) return;
-  machine.expireLockIfDue(wait.name);
+  for (const name of wait.names) expireLockIfDue(machine, name);
   if (!machine.waits.includes(wait)) machine.note('a known wait was settled first');
 }
 
-const NOT_STORED_FIELDS = new Set(['sequence', 'request', 'acknowledged', 'not_after']);
+const NOT_STORED_FIELDS = new Set([
+  'sequence',
+  'request',
+  'acknowledged',
+  'not_after',
+  'accepts_hold_max',
+]);
 /** Carried out whatever their request id is. */
 const UNNAMED_KINDS = new Set<number>([
   CommandKind.Renew,

@@ -3,10 +3,23 @@
  * the text covers records and counters, but no stamp or table order.
  */
 
-import { type ModelCommand, type ModelLookup, outcomeOf } from './model-types.js';
+import { Mode } from '../../src/schema/terms.js';
+import {
+  compactTerms,
+  type ModelCommand,
+  type ModelLookup,
+  type ModelUse,
+  outcomeOf,
+} from './model-types.js';
 import { mayUse } from './naive-access.js';
 import type { NaiveMachine } from './naive-machine.js';
-import { accessText, type RequestRecord, type SessionRecord } from './naive-records.js';
+import {
+  accessText,
+  leaseDeadline,
+  type RequestRecord,
+  type SessionRecord,
+  waitDeadline,
+} from './naive-records.js';
 import { keyOfFree } from './naive-requests.js';
 
 /** Below this feature level no digest tells of a session's mark. */
@@ -34,7 +47,29 @@ export function snapshotOf(machine: NaiveMachine): string {
   const rules = [...machine.rules].sort((a, b) => a.revision - b.revision);
   const counters = { settings, revision, sharedFloor, sessionsOpened, featureLevel };
   const access = accessText(machine.access);
-  return JSON.stringify([counters, byName, leases, waits, sessions, free, ended, rules, access]);
+  const records = [byName, leases, machine.delays, waits, sessions, free, ended];
+  return JSON.stringify([counters, records, rules, machine.policies, access]);
+}
+
+/** What a read of `name` shows of its primitives. Its lists omit what is dead; its counts do not. */
+export function useOf(machine: NaiveMachine, name: string): ModelUse {
+  const { now } = machine;
+  const [takers, waiters] = [machine.takersOf(name), machine.waitersOf(name)];
+  const holders = machine.holdersOf(name).filter((lease) => leaseDeadline(lease) > now);
+  const alive = waiters.filter((wait) => waitDeadline(wait) > now);
+  const capacity = [...takers, ...waiters][0]?.terms.capacity ?? 0;
+  const isYieldRequested = waiters.some(({ terms }) => terms.asksYield);
+  const isPlain = !isYieldRequested && takers.every(({ terms }) => !compactTerms(terms));
+  return {
+    holders: holders.map((lease) => [lease.token, leaseDeadline(lease), compactTerms(lease.terms)]),
+    waiters: alive.map(({ place, terms }) => [place, compactTerms(terms)]),
+    mode: capacity > 0 ? Mode.Semaphore : (takers[0]?.terms.mode ?? Mode.Exclusive),
+    capacity,
+    holderCount: isPlain ? holders.length : machine.holdersOf(name).length,
+    permitsTaken: takers.reduce((sum, { terms }) => sum + (terms.permits ?? 0), 0),
+    unavailableUntil: machine.delaysOf(name)[0]?.until ?? 0,
+    isYieldRequested,
+  };
 }
 
 function lookUpRecord(record: RequestRecord): ModelLookup {

@@ -10,7 +10,7 @@ import { checkLogs, runsOr } from './check-logs.js';
 import { Comparison } from './comparison.js';
 import { Coverage } from './coverage.js';
 import { smallSettings } from './drafts.js';
-import { buildOldCommit, testWithOldBuild } from './older-build.js';
+import { buildOldCommit, LEVEL_5_COMMIT, OLD_COMMIT, testWithOldBuild } from './older-build.js';
 import { ProductionMachine } from './production-machine.js';
 
 const RUNS_SMOKE = sized(30, 60);
@@ -19,8 +19,11 @@ const CHUNK_BYTES = 500;
 
 t.setTimeout(0);
 
-async function compareBuilds(t: Test): Promise<void> {
-  const file = path.join(buildOldCommit('model'), 'test/model/production-machine.js');
+async function compareBuilds(t: Test, commit: string, level: number): Promise<void> {
+  const file = path.join(
+    buildOldCommit(level === 1 ? 'model' : 'whole', commit),
+    'test/model/production-machine.js',
+  );
   const older: unknown = await import(pathToFileURL(file).href);
   const OldMachine = Reflect.get(older as object, 'ProductionMachine') as typeof ProductionMachine;
   t.not(OldMachine, ProductionMachine, 'two builds');
@@ -31,7 +34,7 @@ async function compareBuilds(t: Test): Promise<void> {
     const now = new ProductionMachine(log.settings);
     const before = new OldMachine(log.settings);
     for (const { stamp, commands } of comparison.entries) {
-      const [step, oldStep] = [now.apply(stamp, commands), before.apply(stamp, commands)];
+      const [step, oldStep] = [now, before].map((build) => build.apply(stamp, commands, level));
       const isSame = JSON.stringify(step) === JSON.stringify(oldStep);
       if (isSame && now.digest() === before.digest()) continue;
       throw new Error(`the builds differ at ${stamp}\n${comparison.describe()}`);
@@ -50,13 +53,15 @@ async function compareBuilds(t: Test): Promise<void> {
     new ProductionMachine(smallSettings()),
     new OldMachine(smallSettings()),
   ];
-  raised.apply(1, [], 2);
-  before.apply(1, []);
+  raised.apply(1, [], level + 1);
+  before.apply(1, [], level);
   t.not(raised.digest(), before.digest(), 'it would be seen');
 }
 
-testWithOldBuild(
-  t,
-  'an older build does the same with each entry of the first level',
-  compareBuilds,
-);
+for (const [commit, level] of [
+  [OLD_COMMIT, 1],
+  [LEVEL_5_COMMIT, 5],
+] as const) {
+  const name = `an older build does the same with each entry of level ${level}`;
+  testWithOldBuild(t, name, (t) => compareBuilds(t, commit, level));
+}

@@ -36,6 +36,9 @@ export const LEVEL_3_COMMIT = '92a3421732463a542c7c08f0be2d86fbd3a0c672';
 /** A commit that knows feature level 4, but not 5. */
 export const LEVEL_4_COMMIT = 'e650fc3edf55e3a906b9254cf484ca44867f4ac9';
 
+/** The last commit without feature level 6. */
+export const LEVEL_5_COMMIT = '3388afb9d8f14089e0efcb92de45286c97a0a7cf';
+
 /** The slice of a tap test that is needed here. */
 interface Declarer {
   test(name: string, extra: object, run: (t: Test) => Promise<void>): unknown;

@@ -31,7 +31,7 @@ function compare(settings: Settings, log: readonly PlainEntry[], stepsMax: numbe
 t.test('random logs give the same results with a pause after every step', async (t) => {
   const runs = runsOr(sized(150, 700));
   let repeats = 0;
-  checkLogs(t, runs, ENTRIES_MAX, 'both', (log) => {
+  checkLogs(t, runs, ENTRIES_MAX, 'all', (log) => {
     const comparison = new Comparison(log);
     for (const entry of log.entries) comparison.applyEntry(entry, new Coverage());
     repeats += compare(log.settings, comparison.entries, 1).repeats;

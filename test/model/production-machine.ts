@@ -7,6 +7,7 @@ import { Command } from '../../src/core/locks/command.js';
 import { LockMachine, type MachineCounts } from '../../src/core/locks/lock-machine.js';
 import { Outcome } from '../../src/core/locks/outcome.js';
 import type { LockPage } from '../../src/core/locks/queries/lock-state.js';
+import type { OwnLeasePage } from '../../src/core/locks/queries/lookups.js';
 import type { RestoreTerms } from '../../src/core/locks/snapshot/restored-state.js';
 import { MachineRestorer } from '../../src/core/locks/snapshot/restorer.js';
 import { CommandKind, FEATURE_LEVEL_MAX } from '../../src/schema/commands.js';
@@ -22,7 +23,7 @@ import type {
   ModelOutcome,
   ModelStep,
 } from './model-types.js';
-import { checkUsage } from './production-views.js';
+import { checkUsage, plainTerms } from './production-views.js';
 
 const decoder = new TextDecoder('utf-8', { fatal: true });
 const encoder = new TextEncoder();
@@ -31,7 +32,7 @@ const DIGEST_KEY = Uint32Array.of(0x01234567, 0x89abcdef, 0xfedcba98, 0x76543210
 const UNKNOWN: Id = [0xdead, 0xbeef, 1, 2];
 
 function hexOf(id: Id): string {
-  return id.map((word) => word.toString(16).padStart(8, '0')).join('');
+  return id.map((word) => (word >>> 0).toString(16).padStart(8, '0')).join('');
 }
 
 /** Symbols and their ids, each the other's only partner. */
@@ -62,6 +63,7 @@ class Symbols {
 export class ProductionMachine {
   machine: LockMachine;
   private readonly symbols = new Symbols();
+  private readonly secrets = new Map<string, Id>();
   private readonly command = new Command();
   private readonly outcome = new Outcome();
   private sessionsOpened = 0;
@@ -174,7 +176,7 @@ export class ProductionMachine {
 
   /** One command of the entry. */
   applyCommand(command: ModelCommand): ModelOutcome {
-    const { session, lease, targetSession } = command;
+    const { session, lease, targetSession, secret } = command;
     const named = targetSession === undefined ? `lease ${lease}` : `session ${targetSession}`;
     const isNamed = lease !== undefined || targetSession !== undefined;
     this.resume();
@@ -184,6 +186,7 @@ export class ProductionMachine {
       command,
       session === undefined ? null : this.symbols.idOf(`session ${session}`),
       isNamed ? this.symbols.idOf(named) : null,
+      secret === undefined ? null : (this.secrets.get(`session ${secret}`) ?? UNKNOWN),
     );
     while (!this.machine.apply(this.command, this.outcome)) {
       this.repeats += 1;
@@ -267,11 +270,27 @@ export class ProductionMachine {
     if (known !== undefined) return known;
     if (outcome.code !== OutcomeCode.Ok || outcome.replay)
       throw new Error(`id from nowhere: ${id}`);
-    const isSession = outcome.kind === CommandKind.SessionOpen;
+    const isTakeOver = outcome.kind === CommandKind.SessionTakeOver;
+    const isSession = isTakeOver || outcome.kind === CommandKind.SessionOpen;
     if (isSession) this.sessionsOpened += 1;
     const symbol = isSession ? `session ${this.sessionsOpened}` : `lease ${outcome.token}`;
     this.symbols.learn(symbol, id);
+    const { secret0, secret1, secret2, secret3 } = outcome;
+    if (isSession) this.secrets.set(symbol, [secret0, secret1, secret2, secret3]);
+    if (isTakeOver) this.learnMovedLeases(id);
     return symbol;
+  }
+
+  /** The leases of a session that has just taken another over have new ids. */
+  private learnMovedLeases(session: Id): void {
+    this.resume();
+    const reading = this.machine.findSession(this.command.principal, ...session);
+    if (reading === null) throw new Error('the session of a take-over is not found');
+    for (let after: number | null = 0; after !== null; ) {
+      const page: OwnLeasePage = this.machine.listOwnLeases(reading.slot, after);
+      for (const { id, holder } of page.leases) this.symbols.learn(`lease ${holder.token}`, id);
+      after = page.nextToken;
+    }
   }
 
   private plainOutcome(outcome: Outcome): ModelOutcome {
@@ -316,7 +335,8 @@ export class ProductionMachine {
       const event = events.at(i);
       const { kind, revision, token, place, cause, principal } = event;
       const name = decoder.decode(this.machine.eventName(event));
-      taken.push({ kind, revision, name, token, place, cause, principal });
+      const terms = plainTerms(event.terms);
+      taken.push({ kind, revision, name, token, place, cause, principal, ...(terms && { terms }) });
     }
     return taken;
   }

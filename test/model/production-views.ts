@@ -1,4 +1,4 @@
-/** Reads the production machine's access state in the model's terms, and recounts its usage. */
+/** Reads the production machine's access state and locks in the model's terms, and recounts its usage. */
 
 import type { AccessTable } from '../../src/core/locks/access/access-table.js';
 import type { LockMachine } from '../../src/core/locks/lock-machine.js';
@@ -6,7 +6,10 @@ import type { MachineState } from '../../src/core/locks/machine-state.js';
 import { SessionState } from '../../src/core/locks/tables/session-table.js';
 import { NONE, type Table } from '../../src/core/locks/tables/table.js';
 import { PrincipalCounts } from '../../src/core/locks/tables/usage.js';
-import { accessText, emptyAccess } from './naive-records.js';
+import type { EventTerms } from '../../src/schema/terms.js';
+import { compactTerms, type ModelTerms, type ModelUse } from './model-types.js';
+import { givenLimits } from './naive-policies.js';
+import { accessText, emptyAccess, type Policy } from './naive-records.js';
 
 function utf8(byteText: string): string {
   return Buffer.from(byteText, 'latin1').toString();
@@ -37,6 +40,38 @@ export function accessTextOf(table: AccessTable): string {
   return accessText(access);
 }
 
+/** In the byte order of their prefixes. */
+export function policiesOf(machine: LockMachine): Policy[] {
+  return [...machine.access.all('policy')]
+    .sort(([a], [b]) => (a < b ? -1 : 1))
+    .map(([prefix, { revision, ...limits }]) => {
+      return { prefix: utf8(prefix), revision, ...givenLimits(limits) };
+    });
+}
+
+export function plainTerms(terms: EventTerms | null | undefined): ModelTerms | undefined {
+  if (!terms) return undefined;
+  const plain = compactTerms({ ...terms, owner: Buffer.from(terms.owner ?? []).toString() });
+  // Plain terms are absent, and not a map that says nothing.
+  return plain ?? {};
+}
+
+export function readUse(machine: LockMachine, name: string): ModelUse {
+  const bytes = Buffer.from(name);
+  const { use, holder, queue = [] } = machine.get(bytes, 0, bytes.length, 1_000) ?? {};
+  const holders = use?.holders ?? (holder ? [holder] : []);
+  return {
+    holders: holders.map(({ token, deadline, terms }) => [token, deadline, plainTerms(terms)]),
+    waiters: queue.map(({ place, terms }) => [place, plainTerms(terms)]),
+    mode: use?.mode ?? 0,
+    capacity: use?.capacity ?? 0,
+    holderCount: use?.holderCount ?? holders.length,
+    permitsTaken: use?.permitsTaken ?? 0,
+    unavailableUntil: use?.unavailableUntil ?? 0,
+    isYieldRequested: use?.isYieldRequested ?? false,
+  };
+}
+
 function liveSlots(table: Table): number[] {
   const slots = Array.from({ length: table.slots.highest + 1 }, (_, slot) => slot);
   return slots.filter((slot) => table.isLive(slot));
@@ -56,8 +91,8 @@ export function checkUsage(machine: LockMachine): void {
     if (counts === undefined) throw new Error(`no usage of the principal ${principal}`);
     return counts;
   };
-  for (const slot of liveSlots(leases)) of(leases.principal[slot]).leases += 1;
-  for (const slot of liveSlots(waits)) of(waits.principal[slot]).waits += 1;
+  for (const slot of liveSlots(leases)) of(leases.principal[leases.primaryOf(slot)]).leases += 1;
+  for (const slot of liveSlots(waits)) of(waits.principal[waits.primaryOf(slot)]).waits += 1;
   for (const slot of liveSlots(sessions)) {
     if (sessions.state[slot] === SessionState.Live) of(sessions.principal[slot]).sessions += 1;
   }

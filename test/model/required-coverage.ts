@@ -1,7 +1,6 @@
 /**
  * The results that the generator must reach at least once; a new rule adds its results here.
- * Deadlock, ModeMismatch, StaleToken and TakenOver are unreachable at feature level 1, and the
- * limit on disabled names has its own test.
+ * The limits on disabled names and on policies have their own tests.
  */
 
 /** Command, code, the field or cause that the code has, and whether it was a replay. */
@@ -229,7 +228,7 @@ const PATHS: readonly string[] = [
   'settled lease',
   'settled session',
   'settled session with a lease',
-  'settled session with a wait',
+  'settled session with a dead wait',
   'settled waiter',
   'sweep of ended session bounded',
   'sweep of lease bounded',
@@ -287,4 +286,45 @@ export const REQUIRED_FOR_ACCESS: readonly string[] = [
   ...['on', 'off'].flatMap((is) => [`another's used, auth ${is}`, `another's refused, auth ${is}`]),
   ...[1, 2, 3].map((reserve) => `stored in reserve ${reserve}`),
   ...[0, 1, 2, 3].map((reserves) => `full for ${reserves} reserves`),
+];
+
+function each(prefix: string, ...ends: string[]): string[] {
+  return ends.map((end) => `${prefix} ${end}`);
+}
+
+const EXPIRIES = ['Expired', 'SessionExpired', 'MaxHold'];
+const ENDS = [...EXPIRIES, 'Released', 'SessionClosed', 'Forced'];
+
+/** What the logs with primitives must reach, besides the pairs in meetings.ts. */
+export const REQUIRED_FOR_PRIMITIVES: readonly string[] = [
+  ...each('Acquire BadRequest', 'mode', 'capacity', 'permits', 'more_names', 'ttl_ms', 'ask_yield'),
+  ...each('Acquire BadRequest', 'lock_delay_ms', 'hold_ms_max', 'hold_ms_min', 'accepts_hold_max'),
+  ...each('Acquire', 'Deadlock', 'Deadlock replay', 'ModeMismatch', 'ModeMismatch replay'),
+  ...each('Acquire', 'Conflict', 'Disabled', 'Limit leases', 'Limit waiters', 'RequestMismatch'),
+  ...each('Upgrade', 'Ok', 'Ok replay', 'LockBusy', 'ModeMismatch', 'StaleLease Expired'),
+  ...each('Downgrade', 'Ok', 'Ok replay', 'ModeMismatch', 'StaleLease Expired', 'RequestMismatch'),
+  ...each('SessionTakeOver', 'Ok', 'Ok replay', 'Forbidden', 'SessionExpired', 'RequestMismatch'),
+  ...each('PolicySet', 'Ok', 'Ok replay', 'RequestMismatch'),
+  ...each('PolicySet BadRequest', 'fencing', 'ttl_ms_min', 'ttl_ms_default'),
+  ...['Renew', 'Release'].flatMap((kind) => each(`${kind} StaleLease`, 'TakenOver', 'MaxHold')),
+  ...each('event Ended', ...ENDS),
+  ...each('event ShareEnded', ...ENDS),
+  ...each('event', 'DelayEnded Expired', 'DelayEnded Forced', 'Downgraded', 'YieldRequested'),
+  ...each('busy', 'at a later name of a set', 'for a waiter alone', 'for a delay'),
+  ...each('cycle', 'of 1', 'of 2', 'of 3', 'through another principal'),
+  ...each('deadlock of one lock in mode', '0', '1', '2'),
+  ...each('deadlock of a set in mode', '0', '1'),
+  ...each('delay by', 'lock delay', 'minimum hold'),
+  ...each('force-release of', 'several holders', 'one of several holders', 'holders and delays'),
+  ...each('hand-over', 'beside others in mode 1', 'beside others in mode 2', 'to a set'),
+  ...each('taken over a', 'lease', 'dead lease', 'wait'),
+  ...each('upgraded', 'alone', 'before waiters'),
+  ...each('a policy', 'bounded the queue', 'cut the wait', 'stayed as it was'),
+  ...each('policy', 'newer than a lease', 'removed'),
+  ...each('sweep of', 'lease bounded', 'wait bounded'),
+  'a downgrade let readers in',
+  'a lease had that mode already',
+  'covered by several policies',
+  'its own TTL passes outside the range',
+  'settled delay',
 ];

@@ -7,7 +7,7 @@ import { CommandKind } from '../../src/schema/commands.js';
 import { type Draft, NAMES } from './drafts.js';
 import type { ModelCommand } from './model-types.js';
 import type { NaiveMachine } from './naive-machine.js';
-import { leaseDeadline, waitDeadline } from './naive-records.js';
+import { type Claim, leaseDeadline, waitDeadline } from './naive-records.js';
 
 /** What the history of a log provides to such a command. */
 export interface AdminPicks {
@@ -42,15 +42,9 @@ function headOf(draft: Draft, picks: AdminPicks): Omit<ModelCommand, 'kind'> {
 function busyName(machine: NaiveMachine, draft: Draft): string {
   const overdue = machine.leases.filter((lease) => leaseDeadline(lease) <= machine.now);
   const deserted = machine.waits.filter((wait) => waitDeadline(wait) <= machine.now);
-  const aims: (readonly { readonly name: string }[])[] = [
-    overdue,
-    machine.waits,
-    machine.leases,
-    deserted,
-    [],
-  ];
+  const aims: (readonly Claim[])[] = [overdue, machine.waits, machine.leases, deserted, []];
   const aim = pickFrom(aims[draft.freeId % aims.length] ?? [], draft.historyBack);
-  return aim?.name ?? NAMES[draft.name] ?? '';
+  return aim?.names.at(-1) ?? NAMES[draft.name] ?? '';
 }
 
 export function forceReleaseOf(
@@ -59,21 +53,22 @@ export function forceReleaseOf(
   picks: AdminPicks,
 ): ModelCommand {
   const name = busyName(machine, draft);
-  const held = machine.holderOf(name)?.token ?? picks.lease;
+  const holder = pickFrom(machine.holdersOf(name), draft.historyBack);
+  const [lease, held] = [holder?.id ?? picks.lease, holder?.token ?? picks.lease];
   const base = { kind: CommandKind.ForceRelease, ...headOf(draft, picks), name };
   switch (draft.leaseBack % 8) {
     case 0:
-      return { ...base, lease: held };
+      return { ...base, lease };
     case 1:
       return { ...base, token: held };
     case 2:
-      return { ...base, lease: held, token: held };
+      return { ...base, lease, token: held };
     case 3:
       return { ...base, lease: picks.lease };
     case 4:
       return { ...base, token: Math.max(0, held - 1 + (draft.historyBack % 3)) };
     case 5:
-      return { ...base, lease: held, token: held + 1 };
+      return { ...base, lease, token: held + 1 };
     default:
       return base;
   }

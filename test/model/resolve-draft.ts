@@ -3,10 +3,11 @@
  * sessions and sequences, and sometimes stale, future or foreign ones.
  */
 
-import { Mode, PRINCIPAL_CLUSTER } from '../../src/core/locks/command.js';
-import { CommandKind } from '../../src/schema/commands.js';
+import { PRINCIPAL_CLUSTER } from '../../src/core/locks/command.js';
+import { CommandKind, commandRow } from '../../src/schema/commands.js';
 import { OutcomeCode } from '../../src/schema/errors.js';
 import { SettingNumber } from '../../src/schema/settings.js';
+import { Mode } from '../../src/schema/terms.js';
 import { type Draft, HUGE, NAMES, OTHER_PRINCIPAL } from './drafts.js';
 import type { ModelCommand, ModelOutcome, ModelRequest, ModelTarget } from './model-types.js';
 import type { NaiveMachine } from './naive-machine.js';
@@ -21,12 +22,13 @@ import {
   reportRefusalOf,
   shortenGraceOf,
 } from './resolve-admin.js';
+import { alterPrimitive, primitiveCommandOf } from './resolve-primitives.js';
 
 /** What a log has done so far, as far as later drafts refer to it. */
 export class LogHistory {
   /** Every command, oldest first. */
   readonly commands: ModelCommand[] = [];
-  /** Tokens of all grants, oldest first. */
+  /** First tokens of all leases, oldest first. */
   readonly tokens: number[] = [];
   /** The command that queued the wait of each place. */
   readonly waits = new Map<number, ModelCommand>();
@@ -223,7 +225,9 @@ function alter(command: ModelCommand, draft: Draft): ModelCommand {
   if (command.access?.subject !== undefined) {
     return { ...command, access: { ...command.access, subject: 'other' } };
   }
-  if (command.kind >= CommandKind.ForceRelease) return alterAdmin(command, draft);
+  const altered = draft.leaseBack < 2 ? alterPrimitive(command, draft) : undefined;
+  if (altered !== undefined) return altered;
+  if (commandRow(command.kind)?.isAdmin) return alterAdmin(command, draft);
   switch (draft.freeId % 6) {
     case 0:
       return { ...command, ttlMs: (command.ttlMs ?? 200) + 1 };
@@ -269,7 +273,7 @@ function onGrid(draft: Draft, gridMs: number): Draft {
 function pickLease(machine: NaiveMachine, history: LogHistory, draft: Draft): number {
   const { leases } = machine;
   const held = leases[leases.length - 1 - (draft.leaseBack % Math.max(1, leases.length))];
-  if (draft.leaseBack < 3 && held !== undefined) return held.token;
+  if (draft.leaseBack < 3 && held !== undefined) return held.id;
   return history.tokens[history.tokens.length - 1 - draft.leaseBack] ?? UNKNOWN_LEASE;
 }
 
@@ -288,7 +292,8 @@ function touchDeadOf(machine: NaiveMachine, history: LogHistory, draft: Draft): 
   const wait = waits.find(({ session }) => session !== null && session.deadline > now) ?? waits[0];
   const dead = draft.historyBack % 2 === 0 ? (wait ?? lease) : (lease ?? wait);
   if (dead === undefined) return acquireOf(machine, history, draft);
-  const { principal, name, session } = dead;
+  const { principal, session } = dead;
+  const name = dead.names.at(-1);
   const base = { principal, request: { kind: 'none' } as const };
   const queued = dead === wait ? history.waits.get(wait.place) : undefined;
   if (draft.freeId > 13 && session !== null) {
@@ -308,9 +313,9 @@ function touchDeadOf(machine: NaiveMachine, history: LogHistory, draft: Draft): 
       if (queued === undefined) break;
       return cancelOfCommand(queued);
     case 3:
-      return queued ?? { ...base, kind: CommandKind.Release, lease: lease?.token };
+      return queued ?? { ...base, kind: CommandKind.Release, lease: lease?.id };
     case 4:
-      return { ...base, kind: CommandKind.Renew, lease: lease?.token ?? UNKNOWN_LEASE };
+      return { ...base, kind: CommandKind.Renew, lease: lease?.id ?? UNKNOWN_LEASE };
     default:
       break;
   }
@@ -338,6 +343,10 @@ export function resolveDraft(
   const session = pickSession(machine, draft);
   const id = draft.style === 'none' ? `r${draft.freeId}` : history.freshId();
   if (draft.access !== undefined) return accessCommandOf(machine.access, draft, id);
+  if (draft.primitive !== undefined && !needsSession(machine, draft)) {
+    const head = draft.style === 'sequence' ? named : { request: { kind: 'free', id } as const };
+    return primitiveCommandOf(machine, draft, { head, lease, session, id });
+  }
   // Sessions outlive most of their leases and waits, so that those are met overdue in a live one.
   const isShort = ttlMs === undefined || draft.name === 1;
   const longer = isShort ? ttlMs : ttlMs * 3;

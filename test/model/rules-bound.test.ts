@@ -1,5 +1,5 @@
 /**
- * The bound of what is disabled at once, which random logs do not reach.
+ * The bounds on disabled names and on policies, which random logs do not reach.
  *
  * Both machines get the same 258 commands of Disable; the last but one is refused, and one taken
  * away makes room for one more.
@@ -7,7 +7,9 @@
 
 import t from 'tap';
 import { OutcomeCode } from '../../src/schema/errors.js';
+import { FEATURE_LEVEL_PRIMITIVES } from '../../src/schema/terms.js';
 import { matchExactly } from '../repo/match-exactly.js';
+import { setPolicy } from '../unit/core/locks/lock-driver.js';
 import { differences } from './comparison.js';
 import { smallSettings } from './drafts.js';
 import { disable, enable } from './full-machine.js';
@@ -49,4 +51,22 @@ t.test('the 257th name or prefix is refused, and heard again it is refused again
   ]);
   matchExactly(t, applyBoth(1_005, disable('most', true, 'most')).outcomes, [limit]);
   t.equal(production.counts.disabled, RULES_MAX);
+});
+
+t.test('the 257th policy is refused, but one that stands can be changed or removed', async (t) => {
+  const settings = { ...smallSettings(), freeResultsMax: 1_000 };
+  const [naive, production] = [new NaiveMachine(settings), new ProductionMachine(settings)];
+  const limits = { waitersMax: 1 };
+  const commands = [
+    ...Array.from({ length: 257 }, (_, at) => setPolicy(`p${at}`, `set ${at}`, limits)),
+    setPolicy('p7', 'change', { waitersMax: 2 }),
+    setPolicy('absent', 'remove nothing'),
+    setPolicy('p7', 'remove'),
+    setPolicy('p256', 'again', limits),
+  ];
+  naive.featureLevel = FEATURE_LEVEL_PRIMITIVES;
+  const step = production.apply(1, commands, FEATURE_LEVEL_PRIMITIVES);
+  t.strictSame(differences(step, naive.apply(1, commands), 'step'), []);
+  const refused = step.outcomes.flatMap(({ code, blob }, at) => (code === 0 ? [] : [[at, blob]]));
+  t.strictSame(refused, [[256, 'policies']]);
 });

@@ -35,7 +35,7 @@ function isRestartDue(stamp: number, entry: number): boolean {
 t.test('a restored machine answers, tells and digests like the one that wrote', async (t) => {
   let restarts = 0;
   let chunks = 0;
-  checkLogs(t, runsOr(RUNS_SMOKE), ENTRIES_MAX, 'both', (log) => {
+  checkLogs(t, runsOr(RUNS_SMOKE), ENTRIES_MAX, 'all', (log) => {
     const comparison = new Comparison(log);
     for (const [position, entry] of log.entries.entries()) {
       comparison.applyEntry(entry, new Coverage());

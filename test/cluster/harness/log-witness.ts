@@ -7,7 +7,6 @@ import fs from 'node:fs';
 import path from 'node:path';
 import { crc32 } from 'node:zlib';
 import { open } from 'lmdb';
-import { sipHash128 } from '../../../src/collections/sip-hash.js';
 import type { Settings } from '../../../src/schema/settings.js';
 import { ifThere } from '../../../src/storage/if-exists.js';
 import { NaiveMachine } from '../../model/naive-machine.js';
@@ -18,8 +17,6 @@ import type { Cluster } from './cluster.js';
 /** A segment lives from one snapshot to the next but one, far longer than this. */
 const LOOK_MS = 25;
 const RECORD = { checked: 4, term: 8, data: 25 } as const;
-const ENTROPY_OFFSET = 16;
-const PURPOSE = { lease: 1, session: 2 } as const;
 const TYPES = ['', 'granted', 'ended', 'queued', 'left'];
 
 /** One change, in the names that the audit stream has. */
@@ -114,40 +111,18 @@ export class LogWitness {
   }
 }
 
-/** Entries contain no ids. Each id is a hash of its ordinal among those that its entry created. */
-function idOf(data: Buffer, draw: number, purpose: number): string {
-  const key = (word: number): number => data.readInt32BE(ENTROPY_OFFSET + 4 * word);
-  const words = new Int32Array(4);
-  sipHash128(key(0), key(1), key(2), key(3), draw, purpose, words);
-  return [...words].map((word) => (word >>> 0).toString(16).padStart(8, '0')).join('');
-}
-
 function replay(machine: NaiveMachine, reader: Reader, index: number, data: Buffer): Change[] {
-  const changes: Change[] = [];
   const entry = { log_index: index, cluster_time: stampIn(data) };
-  let [draws, sessions] = [0, machine.sessionsOpened];
-  const draw = (purpose: number): string => {
-    draws += 1;
-    return idOf(data, draws, purpose);
-  };
-  const takeNews = (): void => {
-    for (const event of machine.endEntry([]).events.slice(changes.length)) {
-      const { kind, revision, name, token, place } = event;
-      const type = TYPES[kind] ?? `kind ${kind}`;
-      if (type === 'granted') reader.leases.learn(draw(PURPOSE.lease), token);
-      changes.push({ revision, type, name, fencing_token: token, place, ...entry });
-    }
-    if (machine.sessionsOpened === sessions) return;
-    sessions = machine.sessionsOpened;
-    reader.sessions.learn(draw(PURPOSE.session), sessions);
-  };
   machine.beginEntry(entry.cluster_time, levelIn(data));
-  takeNews();
+  reader.learn(machine, data);
   for (const operation of operationsOf(data)) {
     machine.applyCommand(reader.commandOf(operation));
-    takeNews();
+    reader.learn(machine, data);
   }
-  return changes;
+  return machine.endEntry([]).events.map(({ kind, revision, name, token, place }) => {
+    const type = TYPES[kind] ?? `kind ${kind}`;
+    return { revision, type, name, fencing_token: token, place, ...entry };
+  });
 }
 
 /** The differences between the delivered events and the log's changes; empty if they match. */

@@ -2,6 +2,7 @@
  * Replays the committed log in the naive machine of test/model, and compares every outcome,
  * completion and event. This finds bugs in the decoder or lock machine that no client observed.
  */
+import { sipHash128 } from '../../../src/collections/sip-hash.js';
 import type { Settings } from '../../../src/schema/settings.js';
 import {
   type AccessFields,
@@ -10,6 +11,7 @@ import {
   type ModelRequest,
   outcomeOf,
 } from '../../model/model-types.js';
+import { cycleFault, withoutCycle } from '../../model/naive-deadlock.js';
 import { NaiveMachine } from '../../model/naive-machine.js';
 import type { LedgerEntry, SeenEvent, SeenOutcome } from '../ledger.js';
 import {
@@ -31,7 +33,18 @@ const CHANGE_MEMBERS = 61;
 /** The feature level that it needs. */
 const CHANGE_LEVEL = 2;
 const ADMIN = { forceRelease: 42, disable: 43, enable: 44, expireSession: 45, report: 46 } as const;
-const OK = 0;
+const PRIMITIVE = { takeOver: 35, upgrade: 48, downgrade: 49, policySet: 50 } as const;
+const PRIMITIVES_LEVEL = 6;
+const POLICY_LIMITS = [
+  'ttlMsDefault',
+  'ttlMsMin',
+  'ttlMsMax',
+  'holdMsMax',
+  'waitMsMax',
+  'waitersMax',
+];
+const ENTROPY_OFFSET = 16;
+const PURPOSE = { lease: 1, session: 2, secret: 3 } as const;
 const NOTE = 75;
 const ACCESS_LEVEL = 4;
 const QUOTAS = [
@@ -63,7 +76,7 @@ function numberOf(value: unknown): number | undefined {
   return typeof value === 'number' ? value : undefined;
 }
 
-/** Which session or lease an id stands for, as the answers have told. */
+/** Which session or lease an id stands for, as the entries decide. */
 class Names {
   private readonly numbers = new Map<string, number>();
 
@@ -86,10 +99,33 @@ function requestOf(request: unknown, acknowledged: unknown): ModelRequest {
   return { kind: 'sequence', sequence: request, mark, singles: list?.slice(1) };
 }
 
-/** Logged operations as commands of the model; its caller teaches it the ids. */
+/** Entries contain no ids. Each id is a hash of its ordinal among those that its entry created. */
+function idOf(data: Uint8Array, draw: number, purpose: number): string {
+  const view = new DataView(data.buffer, data.byteOffset, data.byteLength);
+  const key = (word: number): number => view.getInt32(ENTROPY_OFFSET + 4 * word);
+  const words = new Int32Array(4);
+  sipHash128(key(0), key(1), key(2), key(3), draw, purpose, words);
+  return [...words].map((word) => (word >>> 0).toString(16).padStart(8, '0')).join('');
+}
+
+/** Logged operations as commands of the model. */
 export class Reader {
   readonly sessions = new Names();
   readonly leases = new Names();
+  private readonly secrets = new Names();
+  private entry: Uint8Array | null = null;
+  private draws = 0;
+
+  /** Learns the ids that `machine` has issued so far while it applies the entry `data`. */
+  learn(machine: NaiveMachine, data: Uint8Array): void {
+    if (data !== this.entry) [this.entry, this.draws] = [data, 0];
+    for (const [what, number] of machine.issued.slice(this.draws)) {
+      this.draws += 1;
+      const names = what === 'lease' ? this.leases : this.sessions;
+      names.learn(idOf(data, this.draws, PURPOSE[what]), number);
+      if (what === 'session') this.secrets.learn(idOf(data, this.draws, PURPOSE.secret), number);
+    }
+  }
 
   commandOf({ principal, fields }: LoggedOperation): ModelCommand {
     const [kind, request, session, acknowledged, , first, second, third] = fields;
@@ -110,6 +146,12 @@ export class Reader {
           ttlMs: numberOf(second),
           metadata: textOf(third),
         };
+      case PRIMITIVE.takeOver:
+        return { ...head, secret: this.secrets.numberOf(hexOf(first)) };
+      case PRIMITIVE.policySet:
+        return { ...head, ...policyFields(fields) };
+      case PRIMITIVE.upgrade:
+      case PRIMITIVE.downgrade:
       case KIND.release:
         return { ...head, lease: this.leases.numberOf(hexOf(first)) };
       case KIND.cancel:
@@ -165,6 +207,14 @@ function accessFields(fields: readonly unknown[]): Partial<ModelCommand> {
   return { ...rest, access: Object.fromEntries(pairs) };
 }
 
+function policyFields(fields: readonly unknown[]): Partial<ModelCommand> {
+  const limits = Object.fromEntries(
+    POLICY_LIMITS.map((key, at) => [key, numberOf(fields[6 + at])]),
+  );
+  const policy = { subject: textOf(fields[5]) ?? '', ...limits, fencing: textOf(fields[12]) };
+  return { ...saidBy(fields[13], fields[14]), policy };
+}
+
 function reportFields(fields: readonly unknown[]): Partial<ModelCommand> {
   const [token, mark, refusals] = fields.slice(6, 9).map(numberOf);
   return { name: textOf(fields[5]), token, mark, refusals, metadata: textOf(fields[9]) };
@@ -190,6 +240,10 @@ function acquireFields(fields: readonly unknown[]): Partial<ModelCommand> {
     notAfter: at(14),
     lockDelayMs: at(15),
     holdMsMax: at(16),
+    acceptsHoldMax: fields[17] === true || undefined,
+    holdMsMin: at(18),
+    askYield: fields[19] === true || undefined,
+    moreNames: Array.isArray(fields[20]) ? fields[20].map((name) => textOf(name) ?? '') : undefined,
   };
 }
 
@@ -231,8 +285,7 @@ function compareEntry(
     return left === right;
   };
   machine.beginEntry(stampIn(entry.data), levelIn(entry.data));
-  // A wait that an earlier command of this entry ended may be named by a later one.
-  learnCompletions(entry, reader);
+  reader.learn(machine, entry.data);
   const operations = operationsOf(entry.data);
   if (!same(entry.outcomes.length, operations.length, 'operations')) return false;
   const wanted: ModelOutcome[] = [];
@@ -240,40 +293,34 @@ function compareEntry(
     const command = reader.commandOf(operation);
     const isEarly =
       (command.kind === CHANGE_MEMBERS && machine.featureLevel < CHANGE_LEVEL) ||
+      (Object.values<number>(PRIMITIVE).includes(command.kind) &&
+        machine.featureLevel < PRIMITIVES_LEVEL) ||
       (command.access !== undefined && machine.featureLevel < ACCESS_LEVEL);
     if (!same(isEarly, false, 'logged above the feature level')) return false;
     const model = machine.applyCommand(command);
     wanted.push(model);
     const outcome = entry.outcomes[at] as SeenOutcome;
-    learn(outcome, model.subject, reader);
+    reader.learn(machine, entry.data);
     const about = `operation ${at} ${JSON.stringify(command)}`;
-    if (!same(plainOf(outcome, model.subject), model, about)) return false;
+    const answered = plainOf(outcome, model.subject);
+    if (!same(withoutCycle(answered), model, about)) return false;
+    if (!same(cycleFault(machine, command, answered), '', `cycle of ${about}`)) return false;
     if (!same(isKnown(outcome, model.subject, reader), true, `id of ${model.subject}`))
       return false;
   }
   const step = machine.endEntry(wanted);
-  const got = entry.completions.map(({ place, outcome }) => [place, outcome.code, outcome.token]);
-  const due = step.completions.map(({ place, outcome }) => [place, outcome.code, outcome.token]);
+  const got = entry.completions.map(({ place, outcome: { code, token, id } }) => {
+    return [place, code, token, id === '' ? '' : `lease ${reader.leases.numberOf(id)}`];
+  });
+  const due = step.completions.map(({ place, outcome: { code, token, subject } }) => {
+    return [place, code, token, subject];
+  });
   if (!same(got, due, 'completions')) return false;
   const events = step.events.map((event) => {
     const { kind, revision, name, token, place, cause } = event;
     return JSON.stringify([kind, revision, name, token, place, cause]);
   });
   return same(entry.events.map(eventOf), events, 'events');
-}
-
-function learnCompletions(entry: LedgerEntry, reader: Reader): void {
-  for (const { outcome } of entry.completions) {
-    if (outcome.code === OK) reader.leases.learn(outcome.id, outcome.token);
-  }
-}
-
-/** A new id belongs to what the model says was made now. */
-function learn(outcome: SeenOutcome, subject: string, reader: Reader): void {
-  if (outcome.code !== OK || outcome.replay || outcome.id === '') return;
-  const [what, number] = subject.split(' ');
-  if (what === 'session') reader.sessions.learn(outcome.id, Number(number));
-  else if (outcome.kind === KIND.acquire) reader.leases.learn(outcome.id, outcome.token);
 }
 
 /** The id that was answered is the one that its subject got when it was made. */

@@ -11,6 +11,7 @@ import type {
   ModelOutcome,
   ModelRequest,
   ModelStep,
+  PolicyLimits,
 } from '../../../model/model-types.js';
 import { ProductionMachine } from '../../../model/production-machine.js';
 
@@ -55,6 +56,18 @@ export function release(lease: number, fields: Fields = {}): ModelCommand {
   return command(CommandKind.Release, { lease, ...fields });
 }
 
+export function upgrade(lease: number, id: string): ModelCommand {
+  return command(CommandKind.Upgrade, { lease, request: free(id) });
+}
+
+export function downgrade(lease: number, id: string): ModelCommand {
+  return command(CommandKind.Downgrade, { lease, request: free(id) });
+}
+
+export function takeOver(session: number, id: string): ModelCommand {
+  return command(CommandKind.SessionTakeOver, { session, secret: session, request: free(id) });
+}
+
 export function cancel(id: string, fields: Fields = {}): ModelCommand {
   return command(CommandKind.Cancel, { target: { kind: 'free', id }, ...fields });
 }
@@ -85,6 +98,11 @@ export function enable(name: string, id: string, fields: Fields = {}): ModelComm
   return command(CommandKind.Enable, { name, request: free(id), ...SAID, ...fields });
 }
 
+export function setPolicy(subject: string, id: string, limits: PolicyLimits = {}): ModelCommand {
+  const policy = { subject, ...limits };
+  return command(CommandKind.PolicySet, { policy, request: free(id), ...SAID });
+}
+
 export function expireSession(targetSession: number, id: string): ModelCommand {
   return command(CommandKind.ExpireSession, { targetSession, request: free(id), ...SAID });
 }
@@ -110,14 +128,17 @@ export class LockDriver {
   now = 0;
   readonly machine: ProductionMachine;
 
-  constructor(settings: Partial<Settings> = {}) {
+  constructor(
+    settings: Partial<Settings> = {},
+    private readonly featureLevel = 1,
+  ) {
     this.machine = new ProductionMachine({ ...defaultSettings(), ...settings });
   }
 
   /** Applies one entry `ms` after the one before. */
   after(ms: number, ...commands: ModelCommand[]): ModelStep {
     this.now += ms;
-    return this.machine.apply(this.now, commands);
+    return this.machine.apply(this.now, commands, this.featureLevel);
   }
 
   /** Applies one entry that holds one command, `ms` after the one before, and says its answer. */

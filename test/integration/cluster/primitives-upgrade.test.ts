@@ -1,0 +1,122 @@
+/** Rolling upgrades to feature level 6, from the released version and from level 5. */
+import path from 'node:path';
+import t, { type Test } from 'tap';
+import { type Client, connect } from '../../../src/client/index.js';
+import { runInProcess } from '../../cluster/harness/cli-in-process.js';
+import { Cluster } from '../../cluster/harness/cluster.js';
+import {
+  json,
+  memberArguments,
+  scratch,
+  startRestored,
+} from '../../cluster/harness/restored-cluster.js';
+import { waitFor } from '../../cluster/harness/wait-for.js';
+import {
+  buildOldCommit,
+  LEVEL_5_COMMIT,
+  RELEASED_COMMIT,
+  testWithOldBuild,
+} from '../../model/older-build.js';
+import { compiledFile } from '../../repo/paths.js';
+
+const LONG = { ttlMs: 600_000 };
+const WAIT = { ...LONG, waitMs: 600_000 };
+const PERMITS = { mode: 'semaphore', capacity: 3, permits: 2 } as const;
+const WHY = { actor: 'test', reason: 'upgrade' };
+
+t.setTimeout(0);
+
+async function lead(cluster: Cluster, nodeId: number): Promise<void> {
+  await waitFor(`node ${nodeId} to lead`, async () => {
+    if ((await cluster.leader()) === nodeId) return true;
+    await runInProcess(['transfer', String(nodeId)], cluster.endpointList);
+    return false;
+  });
+}
+
+/** One use of each primitive. In this order they leave a record of every kind. */
+function primitives(client: Client): Record<string, () => Promise<unknown>> {
+  return {
+    shared: () => client.acquire('read', { ...LONG, mode: 'shared' }),
+    semaphore: () => client.acquire('pool', { ...LONG, ...PERMITS }),
+    set: () => client.acquireAll(['set/1', 'set/2'], LONG),
+    owner: () => client.acquire('owned', { ...LONG, owner: 'me' }),
+    'lock delay': () => client.acquire('delayed', { ...LONG, lockDelayMs: 5_000 }),
+    'maximum hold': () => client.acquire('limited', { ...LONG, holdMsMax: 600_000 }),
+    'minimum hold': async () => (await client.acquire('kept', { holdMsMin: 600_000 })).release(),
+    policy: () => client.policies.set('short/', { ttlMsMax: 5_000 }, WHY),
+  };
+}
+
+async function checkBackup(t: Test, cluster: Cluster, client: Client): Promise<void> {
+  const waiting = client.acquireAll(['free', 'set/2'], { ...WAIT, askYield: true });
+  waiting.catch(() => undefined);
+  await waitFor('the set to wait', async () => (await client.get('free')).waiters === 1);
+  const above = (await client.acquire('last', LONG)).token;
+  const folder = scratch(t);
+  const [from, to] = [path.join(folder, 'backup'), path.join(folder, 'restored')];
+  await json('backup', '--to', from, '--endpoints', cluster.endpointList);
+  await json('verify', '--backup', from);
+  await json('restore', '--from', from, '--to', to, '--grace', '1s', ...memberArguments(1));
+  const copy = await startRestored(t, 1, () => path.join(to, 'node-1'));
+  await using second = await connect({ endpoints: copy.endpoints, deadlineMs: 60_000 });
+  const all = await second.acquireAll(['read', 'pool', 'set/1', 'set/2', 'kept', 'free'], WAIT);
+  t.ok(all.token > above, 'a restore frees every lock, and tokens go on');
+  await t.rejects(second.acquire('short/job', LONG), { code: 'BAD_REQUEST' }, 'the policy stays');
+}
+
+async function upgrade(t: Test, commit: string, level: number): Promise<void> {
+  const oldProgram = path.join(buildOldCommit('whole', commit), 'src/cli/main.js');
+  const upgraded = new Set<number>();
+  const cluster = await Cluster.start({
+    test: t,
+    nodes: 3,
+    hasBallast: true, // the released version has no --no-ballast
+    hasHttp: false, // its HTTP server does not run on Node 24
+    nodeProgram: (nodeId) => (upgraded.has(nodeId) ? compiledFile('src/cli/main.ts') : oldProgram),
+  });
+  const levels = async () => `${(await cluster.settled()).map((each) => each.featureLevel)}`;
+  await waitFor('the old level', async () => (await levels()) === `${level},${level},${level}`);
+  await using client = await connect({ endpoints: cluster.endpoints, deadlineMs: 60_000 });
+  const session = await client.openSession(LONG);
+  const held = await client.acquire('old', { session });
+  const alone = await client.acquire('alone', { ...LONG, session: null });
+  const waiter = client.acquire('old', { ...WAIT, session });
+  await waitFor('the waiter', async () => (await client.get('old')).waiters === 1);
+
+  t.comment('old and mixed clusters have one digest, keep their level and refuse the primitives');
+  for (const nodeId of cluster.nodeIds) {
+    if (nodeId > 1) await lead(cluster, 1);
+    const code = nodeId > 1 ? /^UNSUPPORTED_VERSION$/ : /^(UNSUPPORTED_VERSION|BAD_REQUEST)$/;
+    for (const [name, use] of Object.entries(primitives(client))) {
+      await t.rejects(use(), { code }, `${name}, with ${nodeId - 1} new nodes`);
+    }
+    t.equal(await levels(), `${level},${level},${level}`);
+    t.equal(await cluster.terminate(nodeId), 'status 0');
+    upgraded.add(nodeId);
+    await cluster.restart(nodeId);
+  }
+
+  t.comment('the level rises with the last node');
+  await waitFor('level 6', async () => (await levels()) === '6,6,6');
+  for (const use of Object.values(primitives(client))) await use();
+  t.match(await client.get('pool'), { capacity: 3, permitsTaken: 2 });
+  t.match(await client.get('kept'), { holder: null, delay: 'hold_ms_min' });
+  t.equal((await client.get('old')).holder?.token, held.token, 'the old lease is still held');
+  await alone.downgrade();
+  await client.acquire('alone', { ...LONG, mode: 'shared', waitMs: 0 });
+  await held.release();
+  t.ok((await waiter).token > alone.token, 'the old waiter is granted');
+  await checkBackup(t, cluster, client);
+  t.equal(await levels(), '6,6,6');
+
+  t.comment('the older build refuses level 6');
+  await client.close();
+  await cluster.terminate(3);
+  upgraded.delete(3);
+  cluster.launchOnly(3);
+  t.equal(await cluster.ended(3), 'status 78');
+}
+
+testWithOldBuild(t, 'from the released version', (t) => upgrade(t, RELEASED_COMMIT, 3));
+testWithOldBuild(t, 'from feature level 5', (t) => upgrade(t, LEVEL_5_COMMIT, 5));

@@ -1,0 +1,33 @@
+/**
+ * The production lock machine and the naive one agree on random logs of all lock primitives, in
+ * which every pair of primitives meets on one name. The variables of lock-machine.test.ts apply.
+ */
+
+import t from 'tap';
+import { sized } from '../repo/size.js';
+import { checkLogs, runsOr } from './check-logs.js';
+import { Comparison } from './comparison.js';
+import { Coverage } from './coverage.js';
+import { REQUIRED_MEETINGS } from './meetings.js';
+import { REQUIRED_FOR_PRIMITIVES } from './required-coverage.js';
+
+const RUNS_SMOKE = sized(250, 2_000);
+const ENTRIES_MAX = 120;
+
+t.setTimeout(0);
+
+t.test('the primitives do what the rules say, alone and in pairs', async (t) => {
+  const coverage = new Coverage();
+  const runs = runsOr(RUNS_SMOKE);
+  checkLogs(t, runs, ENTRIES_MAX, 'primitives', (log) => {
+    const comparison = new Comparison(log);
+    for (const entry of log.entries) comparison.applyEntry(entry, coverage);
+    coverage.addPaths(comparison.naive.paths);
+  });
+  if (process.env.HOLDFAST_MODEL_REPORT !== undefined) {
+    for (const line of coverage.report()) t.comment(line);
+  }
+  if (runs < RUNS_SMOKE || !t.passing()) return;
+  t.strictSame(coverage.missing(REQUIRED_MEETINGS), [], 'every pair met on one name');
+  t.strictSame(coverage.missing(REQUIRED_FOR_PRIMITIVES), [], 'every answer and path was reached');
+});

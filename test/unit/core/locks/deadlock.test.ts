@@ -1,0 +1,99 @@
+/** Deadlock detection finds every cycle, also in large states, and refuses nothing else. */
+
+import t from 'tap';
+import { OutcomeCode } from '../../../../src/schema/errors.js';
+import { FEATURE_LEVEL_PRIMITIVES, Mode } from '../../../../src/schema/terms.js';
+import type { ModelCommand, ModelOutcome } from '../../../model/model-types.js';
+import { acquire, LockDriver } from './lock-driver.js';
+
+const { Ok, Queued, Deadlock } = OutcomeCode;
+const SHARED = { mode: Mode.Shared };
+
+type Fields = Partial<ModelCommand>;
+
+class Owners {
+  readonly driver = new LockDriver({}, FEATURE_LEVEL_PRIMITIVES);
+  private requests = 0;
+
+  ask(owner: string | undefined, name: string, fields: Fields = {}): ModelOutcome {
+    this.requests += 1;
+    const asked = { owner, waitMs: 5_000, ...fields };
+    return this.driver.answer(0, acquire(name, `r${this.requests}`, asked));
+  }
+
+  /** The distinct codes of `count` acquires. */
+  askMany(count: number, askAt: (at: number) => ModelOutcome): number[] {
+    return [...new Set(Array.from({ length: count }, (_, at) => askAt(at).code))];
+  }
+}
+
+t.test('the acquire that closes a cycle is refused, names it, and changes nothing', async (t) => {
+  const owners = new Owners();
+  owners.ask('p', 'a');
+  owners.ask('q', 'b');
+  const { revision } = owners.ask('p', 'b');
+  const { code, blob, ttlMs } = owners.ask('q', 'a');
+  t.strictSame([code, blob.trimEnd(), ttlMs], [Deadlock, 'q\ta\np\tb', 2]);
+  t.strictSame([owners.driver.get('a').places, owners.driver.get('b').places], [[], [revision]]);
+});
+
+t.test('there is no victim without a cycle', async (t) => {
+  const owners = new Owners();
+  const codes = (...outcomes: ModelOutcome[]): number[] => outcomes.map(({ code }) => code);
+  const permit = { mode: Mode.Semaphore, capacity: 2 };
+  t.strictSame(
+    codes(owners.ask('p', 's', permit), owners.ask('r', 's', permit), owners.ask('q', 'a')),
+    [Ok, Ok, Ok],
+  );
+  t.equal(owners.ask('p', 'a').code, Queued);
+  t.equal(owners.ask('q', 's', permit).code, Queued, 'a third owner can return a permit');
+  t.equal(owners.ask('q', 'a', { principal: 2 }).code, Queued, 'the same text, another principal');
+  t.equal(owners.ask(undefined, 'a').code, Queued, 'no owner');
+  owners.ask('x', 'b');
+  owners.ask('y', 'c');
+  owners.ask('x', 'c', { waitMs: 10 });
+  owners.driver.after(10);
+  t.equal(owners.ask('y', 'b').code, Queued, 'the other wait has timed out');
+});
+
+t.test('a chain of 1,000 owners queues, and only the step that closes it is refused', async (t) => {
+  const owners = new Owners();
+  t.strictSame(
+    owners.askMany(1_000, (at) => owners.ask(`o${at}`, `n${at}`)),
+    [Ok],
+  );
+  t.strictSame(
+    owners.askMany(999, (at) => owners.ask(`o${at + 1}`, `n${at}`)),
+    [Queued],
+  );
+  const { code, blob, ttlMs } = owners.ask('o0', 'n999');
+  t.strictSame([code, ttlMs], [Deadlock, 1_000]);
+  t.match(blob, /^o0\tn999\no999\tn998\n/);
+  t.ok(blob.length <= 2_048);
+});
+
+t.test('a cycle behind 20,000 waiters is found', async (t) => {
+  const owners = new Owners();
+  owners.ask('p', 'a');
+  owners.ask('q', 'b');
+  const crowd = (at: number): ModelOutcome => owners.ask(`w${at}`, at % 2 === 0 ? 'a' : 'b');
+  t.strictSame(owners.askMany(40_000, crowd), [Queued]);
+  t.equal(owners.ask('p', 'b').code, Queued);
+  t.match(owners.ask('q', 'a'), { code: Deadlock, ttlMs: 2 });
+});
+
+t.test('a cycle through one of 10,000 readers is found', async (t) => {
+  for (const reader of ['r0', 'r5000', 'r9999']) {
+    const owners = new Owners();
+    t.strictSame(
+      owners.askMany(10_000, (at) => owners.ask(`r${at}`, 'a', SHARED)),
+      [Ok],
+    );
+    owners.ask('writer', 'b');
+    owners.ask('other', 'c');
+    t.equal(owners.ask(reader, 'b').code, Queued);
+    t.match(owners.ask('writer', 'a'), { code: Deadlock, ttlMs: 2 });
+    t.equal(owners.ask('other', 'a').code, Queued, 'no reader waits for this writer');
+    t.equal(owners.ask('r1', 'c').code, Deadlock, 'and none may begin to');
+  }
+});
