@@ -24,6 +24,7 @@ import { sized } from '../repo/size.js';
 import { acquire, release, setPolicy } from '../unit/core/locks/lock-driver.js';
 import { ACCESS_CHANGES, machineWithRules } from './full-machine.js';
 import type { ModelCommand } from './model-types.js';
+import { readUse } from './production-views.js';
 
 t.setTimeout(0);
 
@@ -73,6 +74,7 @@ function rowsOfEveryShape(): Uint8Array[] {
   const { token } = machine.apply(13, [DELAYED], FEATURE_LEVEL_MAX).outcomes[0]!;
   machine.apply(13, [release(token, { principal: 3 })], FEATURE_LEVEL_MAX);
   t.match(machine.counts, { sessions: 2, leases: 5, waits: 4 });
+  t.ok(readUse(machine.machine, 'd').unavailableUntil > 0, 'there is a delay');
   return withRareRows(machine.snapshot(1));
 }
 
@@ -96,7 +98,8 @@ function isFlipped(at: number, bit: number): boolean {
 const rows = rowsOfEveryShape();
 const kinds = new Set(rows.map(([kind]) => kind));
 t.ok(kinds.delete(ROW_WITH_TERMS), 'there are rows with terms');
-t.same([...kinds], ROW_ORDER, 'every other kind of row is there');
+const others = ROW_ORDER.filter((kind) => kind !== RowKind.Delay);
+t.same([...kinds], others, 'every other kind of row is there');
 
 t.test('a flipped bit is refused, or restores the very same state', async (t) => {
   const sound = restore(rows) as LockMachine;

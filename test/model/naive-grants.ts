@@ -193,7 +193,10 @@ export function leave(machine: NaiveMachine, wait: WaitRecord, code: number): vo
   const kind = CommandKind.Acquire;
   finishWait(machine, wait, outcomeOf({ code, kind, entryTime: machine.now, revision }));
   for (const name of wait.names) {
-    if (machine.waitersOf(name).length === 0) useLock(machine, name).isReserved = false;
+    const lock = machine.findLock(name);
+    if (!lock?.isReserved || machine.waitersOf(name).length > 0) continue;
+    lock.isReserved = false;
+    machine.idle.push(lock);
   }
 }
 
