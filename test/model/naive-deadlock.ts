@@ -1,6 +1,7 @@
-/** Deadlock as a plain fixpoint, and a check that a reported cycle is real. */
+/** Deadlock as plain fixpoints, and a check that a reported cycle is real. */
 
 import { OutcomeCode } from '../../src/schema/errors.js';
+import { Mode } from '../../src/schema/terms.js';
 import type { ModelCommand, ModelOutcome } from './model-types.js';
 import { fits } from './naive-grants.js';
 import type { NaiveMachine } from './naive-machine.js';
@@ -21,21 +22,56 @@ function liveClaims(machine: NaiveMachine, asked: Claim): { leases: Claim[]; wai
 
 /** The waits that are blocked while the owner of `asked` releases nothing. */
 function blockedWaits(leases: Claim[], waits: Claim[], asked: Claim): Set<Claim> {
+  let keepers = new Set([...leases, ...waits].map(ownerOf));
+  for (;;) {
+    const { blocked, owners } = spread(leases, waits, asked, keepers);
+    if (owners.size === keepers.size) return blocked;
+    keepers = owners;
+  }
+}
+
+/** The blocked waits and owners, if the owners `keepers` return no permits. */
+function spread(leases: Claim[], waits: Claim[], asked: Claim, keepers: ReadonlySet<string>) {
   const blocked = new Set<Claim>();
   const owners = new Set([ownerOf(asked)]);
   const isBlockedAt = (wait: Claim, name: string): boolean => {
     const isHere = ({ names }: Claim): boolean => names.includes(name);
     const ahead = waits.slice(0, waits.indexOf(wait)).filter(isHere);
-    const kept = [...leases.filter(isHere), ...ahead].filter((one) => owners.has(ownerOf(one)));
-    return ahead.some((one) => blocked.has(one)) || !fits(wait.terms, kept);
+    if (ahead.some((one) => blocked.has(one))) return true;
+    const claimsOf = (whose: ReadonlySet<string>): Claim[] =>
+      [...leases.filter(isHere), ...ahead].filter((one) => whose.has(ownerOf(one)));
+    if (claimsOf(owners).length === 0) return false;
+    return !fits(wait.terms, claimsOf(wait.terms.mode === Mode.Semaphore ? keepers : owners));
   };
   for (;;) {
     const next = waits.find((wait) => {
       return !blocked.has(wait) && wait.names.some((name) => isBlockedAt(wait, name));
     });
-    if (next === undefined) return blocked;
+    if (next === undefined) return { blocked, owners };
     blocked.add(next);
     if (ownerOf(next) !== '') owners.add(ownerOf(next));
+  }
+}
+
+/**
+ * A second opinion that knows no cycles: lets every wait go on that fits what is left, and every
+ * owner release that no longer waits. Returns the waits that never go on.
+ */
+function stuckWaits(leases: Claim[], waits: Claim[]): Claim[] {
+  for (let stuck = waits; ; ) {
+    const keepers = new Set(stuck.map(ownerOf).filter((owner) => owner !== ''));
+    const left = stuck.filter((wait) => {
+      return wait.names.some((name) => {
+        const isHere = ({ names }: Claim): boolean => names.includes(name);
+        const ahead = waits.slice(0, waits.indexOf(wait)).filter(isHere);
+        const kept = [...leases.filter(isHere), ...ahead].filter((one) =>
+          keepers.has(ownerOf(one)),
+        );
+        return ahead.some((one) => stuck.includes(one)) || !fits(wait.terms, kept);
+      });
+    });
+    if (left.length === stuck.length) return stuck;
+    stuck = left;
   }
 }
 
@@ -43,7 +79,16 @@ function blockedWaits(leases: Claim[], waits: Claim[], asked: Claim): Set<Claim>
 export function isDeadlock(machine: NaiveMachine, asked: Claim): boolean {
   if (ownerOf(asked) === '') return false;
   const { leases, waits } = liveClaims(machine, asked);
-  return blockedWaits(leases, waits, asked).has(asked);
+  const isBlocked = blockedWaits(leases, waits, asked).has(asked);
+  const isStuck = stuckWaits(leases, waits).includes(asked);
+  // An upgrade is not checked, so the wait may be stuck behind a deadlock that it did not close.
+  const isFirst = stuckWaits(leases, waits.slice(0, -1)).length === 0;
+  if (isBlocked !== isStuck && (isBlocked || isFirst)) {
+    throw new Error(`the rules ${isBlocked ? 'refuse a wait that can end' : 'miss a deadlock'}`);
+  }
+  const isByOthers = !spread(leases, waits, asked, new Set([ownerOf(asked)])).blocked.has(asked);
+  if (isBlocked && isByOthers) machine.note('deadlock over the permits of several owners');
+  return isBlocked;
 }
 
 /** Several cycles may be right, so outcomes are compared without theirs. */

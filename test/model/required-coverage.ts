@@ -325,6 +325,7 @@ export const REQUIRED_FOR_PRIMITIVES: readonly string[] = [
   'a downgrade let readers in',
   'a lease had that mode already',
   'covered by several policies',
+  'deadlock over the permits of several owners',
   'its own TTL passes outside the range',
   'settled delay',
 ];

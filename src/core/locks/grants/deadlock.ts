@@ -108,6 +108,7 @@ export function findCycle(
   if (cycle === null && !chain.isConclusive) {
     const dependents = new Dependents(state, caller, locks, terms);
     cycle = dependents.search();
+    if (cycle === null && dependents.hasSparedPermits) cycle = dependents.searchPermits();
     visits += dependents.visits;
   }
   // Bounded, so not a job, but a slice must not do many long searches.

@@ -1,6 +1,7 @@
 /**
  * The exact deadlock search. It assumes that the caller releases nothing, and spreads that to the
  * waits and owners that are blocked in consequence, until the caller's new wait is one of them.
+ * Holders of permits can block a wait together although none does alone; searchPermits finds that.
  */
 import { linkAt } from '../../../collections/slot-list.js';
 import { Mode, type Terms } from '../../../schema/terms.js';
@@ -36,6 +37,12 @@ function adding(taken: Taken | undefined, mode: number, permits: number, by: Blo
 
 export class Dependents {
   visits = 0;
+  /** True if a wait for permits fitted beside those of blocked owners. */
+  hasSparedPermits = false;
+  /** Whose permits count, once a blocked owner has some: null for the blocked owners' alone. */
+  private keepers: Dependents | 'endless' | null = null;
+  /** The keepers' permits of the lock that is examined, as far as its queue has been visited. */
+  private keptPermits = 0;
   private readonly owners = new Map<number, Blocked>();
   /** Each blocked set, with the owner to blame in its other queues. */
   private readonly sets = new Map<number, Blocked>();
@@ -52,18 +59,36 @@ export class Dependents {
 
   /** As findCycle. */
   search(): Step[] | null {
+    let last: Blocked | null = null;
     this.blockOwner({ owner: this.caller, lock: NONE, by: null });
     for (const lock of this.changed) {
       this.changed.delete(lock);
-      const blocker = this.examine(lock);
-      if (blocker !== null) {
-        const steps: Step[] = [{ owner: this.caller, lock }];
-        for (let step = blocker; step.by !== null; step = step.by) steps.push(step);
-        return steps;
-      }
-      if (this.visits >= DEADLOCK_VISITS_MAX) break;
+      const by = this.examine(lock);
+      if (by !== null) last = { owner: this.caller, lock, by };
+      // A round of searchPermits must find all blocked owners.
+      if ((last !== null && this.keepers === null) || this.visits >= DEADLOCK_VISITS_MAX) break;
     }
-    return null;
+    const steps: Step[] = [];
+    for (let step = last; step?.by; step = step.by) steps.push(step);
+    return last === null ? null : steps;
+  }
+
+  /**
+   * Goes on after search() has found nothing. The first round blocks every wait for permits of
+   * which a blocked owner has some. Each later round counts the permits of the owners that the
+   * round before blocked, until those stay the same.
+   */
+  searchPermits(): Step[] | null {
+    for (let keepers: Dependents | 'endless' = 'endless'; ; ) {
+      const round = new Dependents(this.state, this.caller, this.wanted, this.terms);
+      round.keepers = keepers;
+      round.visits = this.visits;
+      const cycle = round.search();
+      this.visits = round.visits;
+      if (cycle === null || this.visits >= DEADLOCK_VISITS_MAX) return null;
+      if (keepers !== 'endless' && keepers.owners.size === round.owners.size) return cycle;
+      keepers = round;
+    }
   }
 
   private blockOwner(blocked: Blocked): void {
@@ -104,29 +129,33 @@ export class Dependents {
     permits: number,
   ): Blocked | null {
     if (taken === undefined) return null;
-    const isBeside =
-      mode === Mode.Semaphore
-        ? taken.permits + permits <= (this.state.locks.capacity[lock] as number)
-        : mode === Mode.Shared && taken.mode === Mode.Shared;
-    return isBeside ? null : taken.by;
+    if (mode !== Mode.Semaphore) {
+      return mode === Mode.Shared && taken.mode === Mode.Shared ? null : taken.by;
+    }
+    const kept = Math.max(taken.permits, this.keptPermits);
+    if (kept + permits > (this.state.locks.capacity[lock] as number)) return taken.by;
+    this.hasSparedPermits = true;
+    return null;
   }
 
   /** Blocks the lock's waiters. Returns the owner that blocks the new wait here, if one does. */
   private examine(lock: number): Blocked | null {
-    const { state, terms } = this;
+    const { state, terms, keepers } = this;
     const { waits } = state;
     const isWanted = this.wanted.includes(lock);
     let taken = this.held.get(lock);
     let blocker: Blocked | null = null;
+    const endless = keepers === 'endless';
+    this.keptPermits = endless ? Infinity : (keepers?.held.get(lock)?.permits ?? 0);
     for (let row = state.locks.firstWait(lock); ; row = waits.nextInQueue[row] as number) {
       const own = isWanted && (blocker ?? this.blockerOf(lock, taken, terms.mode, terms.permits));
-      if (own) return own;
-      if (row === NONE || !this.mayVisit()) return null;
+      if ((own && keepers === null) || row === NONE || !this.mayVisit()) return own || null;
       const wait = waits.primaryOf(row);
       if (waitDeadline(state, wait) <= state.now) continue;
       const [mode, permits] = [waits.mode[wait] as number, waits.permits[wait] as number];
       blocker ??= this.sets.get(wait) ?? this.blockerOf(lock, taken, mode, permits);
       const owner = this.owners.get(waits.ownerOf(wait));
+      if (!endless && keepers?.owners.has(waits.ownerOf(wait))) this.keptPermits += permits;
       if (blocker !== null) this.blockWait(wait, lock, blocker);
       else if (owner !== undefined) taken = adding(taken, mode, permits, owner);
     }

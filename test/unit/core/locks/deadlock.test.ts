@@ -56,6 +56,18 @@ t.test('there is no victim without a cycle', async (t) => {
   t.equal(owners.ask('y', 'b').code, Queued, 'the other wait has timed out');
 });
 
+t.test('holders of all permits that wait for more, or for each other, are a cycle', async (t) => {
+  const owners = new Owners();
+  const permit = { mode: Mode.Semaphore, capacity: 3 };
+  for (const owner of ['p', 'q', 'r']) owners.ask(owner, 's', permit);
+  t.equal(owners.ask('p', 's', permit).code, Queued);
+  t.equal(owners.ask('q', 's', permit).code, Queued, 'the third holder can still return one');
+  t.match(owners.ask('r', 's', permit), { code: Deadlock, blob: /^r\ts\n[pq]\ts\n/ });
+  owners.ask('x', 'a');
+  t.equal(owners.ask('x', 's', permit).code, Queued);
+  t.match(owners.ask('r', 'a'), { code: Deadlock, blob: /^r\ta\nx\ts\n/ });
+});
+
 t.test('a chain of 1,000 owners queues, and only the step that closes it is refused', async (t) => {
   const owners = new Owners();
   t.strictSame(
