@@ -8,7 +8,7 @@ import { MachineRestorer } from '../../../../src/core/locks/snapshot/restorer.js
 import { RowKind } from '../../../../src/core/locks/snapshot/rows.js';
 import { Replayer } from '../../../../src/replica/snapshot/replay.js';
 import { CommandKind, FEATURE_LEVEL_MAX } from '../../../../src/schema/commands.js';
-import { FEATURE_LEVEL_UNKNOWN } from '../../../../src/schema/define.js';
+import { FEATURE_LEVEL_PRIMITIVES } from '../../../../src/schema/terms.js';
 import { defaultSettings } from '../../../../src/schema/settings.js';
 import { EntryWriter } from '../../../../src/wire/disk/entry.js';
 
@@ -85,5 +85,5 @@ t.test('the table says what needs more than the first level', async (t) => {
   command.ownerOffset = 3;
   t.equal(fieldAbove(1, command)?.name, 'owner');
   t.equal(fieldAbove(FEATURE_LEVEL_MAX, command)?.name, 'owner', 'no version knows it');
-  t.equal(fieldAbove(FEATURE_LEVEL_UNKNOWN, command), null, 'from its level on');
+  t.equal(fieldAbove(FEATURE_LEVEL_PRIMITIVES, command), null, 'from its level on');
 });
