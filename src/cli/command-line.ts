@@ -15,6 +15,7 @@ import {
 const ALIASES: Readonly<Record<string, string>> = {
   version: '--version',
   members: 'member',
+  policies: 'policy',
   'settings ls': 'settings get',
   'settings list': 'settings get',
 };
@@ -33,6 +34,7 @@ const ADVICE: readonly (readonly [RegExp, string])[] = [
   [/^(health|info|cluster|endpoint|nodes|leader)(?= )/, 'use holdfast status'],
   [/^(start|server|agent)(?= )/, 'use holdfast serve, or holdfast dev for a local cluster'],
   [/^(show|describe|inspect)(?= )/, 'use holdfast get NAME, or holdfast explain NAME'],
+  [/^(up|down)grade(?= )/, 'use holdfast lease upgrade or holdfast lease downgrade'],
   [/^locks(?= )/, 'use holdfast ls'],
   [/^(sessions|session (ls|list))(?= )/, 'use holdfast admin ls sessions'],
   [/^(move-leader|transfer-leader)(?= )/, 'use holdfast transfer NODE'],

@@ -2,8 +2,19 @@
 
 /** In the order of the help. A new top-level command needs its name here. */
 export const HELP_GROUPS: Readonly<Record<string, readonly string[]>> = {
-  Locks: ['lock', 'get', 'ls', 'explain', 'watch', 'elect', 'session', 'guard'],
-  Cluster: ['dev', 'serve', 'init', 'status', 'member', 'transfer', 'admin', 'settings', 'quota'],
+  Locks: ['lock', 'get', 'ls', 'explain', 'watch', 'elect', 'lease', 'session', 'guard'],
+  Cluster: [
+    'dev',
+    'serve',
+    'init',
+    'status',
+    'member',
+    'transfer',
+    'admin',
+    'settings',
+    'quota',
+    'policy',
+  ],
   Security: ['auth', 'certs', 'key', 'audit'],
   Recovery: ['backup', 'restore', 'verify', 'snapshot', 'repair', 'unsafe-recover', 'drill'],
   Help: ['completion', 'help'],
@@ -26,6 +37,8 @@ export const GROUP_SUMMARIES: Readonly<Record<string, string>> = {
   'auth role': 'manage roles, which grant verbs on prefixes of lock names',
   'auth token': 'manage bearer tokens',
   quota: 'manage rate limits and quotas',
+  policy: 'manage the limits on acquires under a prefix',
+  lease: 'change the mode of a lease',
   settings: 'read and change the replicated settings',
   member: 'list and change the members of the cluster',
   session: 'manage sessions, which let many leases share one keep-alive',

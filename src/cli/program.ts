@@ -276,10 +276,15 @@ function isCoded(error: unknown): error is CodedError {
 
 /** The details of a cluster error, under their JSON names. */
 function detailsJson(given: unknown): Record<string, unknown> {
-  const { field, holder, revision, silent } = (given ?? {}) as ErrorDetails;
+  const { field, holder, revision, silent, name, capacity, cycle, cycleLength } = (given ??
+    {}) as ErrorDetails;
   const details: Record<string, unknown> = {};
   if (field !== undefined) details['field'] = field;
   if (revision !== undefined) details['revision'] = revision;
+  if (name !== undefined) details['name'] = name;
+  if (capacity !== undefined) details['capacity'] = capacity;
+  if (cycle !== undefined) Object.assign(details, { cycle, cycle_length: cycleLength });
+  if (holder?.token === 0 && holder.endsInMs > 0) details['available_in_ms'] = holder.endsInMs;
   if (silent !== undefined) details['unreachable'] = silent;
   if (holder !== undefined && holder.token > 0) {
     details['holder'] = {

@@ -1,5 +1,5 @@
 /** What a lease, a wait or an event has beyond a plain exclusive lock, and its decoding. */
-import { decodeText } from '../wire/msgpack/utf8.js';
+import type { TermsJson } from '../views/terms-json.js';
 
 /** `exclusive`: one holder. `shared`: any number of readers. `semaphore`: permits of a capacity. */
 export type LockMode = 'exclusive' | 'shared' | 'semaphore';
@@ -29,7 +29,7 @@ export interface EventTermsView extends TermsView {
   readonly unavailableUntilMs?: number;
 }
 
-const KEYS: Readonly<Record<string, keyof EventTermsView>> = {
+const KEYS: Readonly<Record<keyof TermsJson, keyof EventTermsView>> = {
   mode: 'mode',
   permits: 'permits',
   capacity: 'capacity',
@@ -51,14 +51,23 @@ export function mapAt(row: unknown, index: number): Readonly<Record<string, unkn
   return value as Record<string, unknown>;
 }
 
-/** Reads the terms map that may end a row. Members of later versions are ignored. */
-export function termsAt(row: unknown, index: number): EventTermsView | undefined {
-  const map = mapAt(row, index);
-  if (map === undefined) return undefined;
+/** Reads the terms among the members of `map`. */
+export function termsOf(map: Readonly<Record<string, unknown>>): EventTermsView {
   const terms: Record<string, unknown> = {};
-  for (const [name, key] of Object.entries(KEYS)) {
-    const value = map[name];
-    if (value != null) terms[key] = value instanceof Uint8Array ? decodeText(value) : value;
+  for (const name in KEYS) {
+    if (map[name] != null) terms[KEYS[name as keyof TermsJson]] = map[name];
   }
   return terms;
+}
+
+/** Reads the terms map that may end a row. */
+export function termsAt(row: unknown, index: number): EventTermsView | undefined {
+  const map = mapAt(row, index);
+  return map && termsOf(map);
+}
+
+/** The terms of `view` under their names in JSON. */
+export function termsJsonOf(view: EventTermsView): TermsJson {
+  const set = Object.entries(KEYS).filter(([, key]) => view[key] !== undefined);
+  return Object.fromEntries(set.map(([name, key]) => [name, view[key]]));
 }

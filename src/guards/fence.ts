@@ -4,6 +4,7 @@
  * I3: once a resource has accepted exclusive token N for a lock, it refuses every token below N and
  * accepts N again. Each guard implements `judge` in its store, atomically with the write.
  */
+import { arrayOf } from '../client/arguments.js';
 import { badRequest } from '../client/errors.js';
 import { checkName } from '../client/options.js';
 import { checkObject, describe, wrongArgument } from './arguments.js';
@@ -40,11 +41,15 @@ export interface Verdict {
 /** A lease from the client, or its fields as received from another program. */
 export interface FencedLease {
   readonly name: string;
+  /** All names of a set. Default: only `name`. */
+  readonly names?: readonly string[];
   readonly token: number;
   /** Default: exclusive. */
   readonly mode?: string;
   /** The lock's fencing policy. Default: required. */
   readonly fencing?: string;
+  /** Only a SemaphoreLease has one, so passing it to a guard does not compile. */
+  readonly capacity?: undefined;
 }
 
 /**
@@ -89,18 +94,44 @@ export function checkFence(fence: Fence): Required<Fence> {
 }
 
 /**
- * The fence of a lease. Throws BAD_REQUEST for a semaphore's lease and for a `best-effort` lock,
- * whose tokens lack the ordering that a guard depends on.
+ * The fence of a lease, in its present mode: take a new one after an upgrade or a downgrade. A set
+ * has one for each of its locks, so it needs `name`. Throws BAD_REQUEST for a semaphore's lease and
+ * for a `best-effort` lock, whose tokens lack the ordering that a guard depends on.
  *
  * @example
  * await guard.transaction(fenceOf(lease), (database) => database.query('UPDATE …'));
  */
-export function fenceOf(lease: FencedLease): Required<Fence> {
+export function fenceOf(lease: FencedLease, name: string): Required<Fence>;
+/** The fence of a lease on one lock. Throws BAD_REQUEST for a set, a semaphore or best effort. */
+export function fenceOf(lease: FencedLease): Required<Fence>;
+export function fenceOf(lease: FencedLease, name?: unknown): Required<Fence> {
+  const names = namesOf(lease);
+  // `leases.map(fenceOf)` passes an index.
+  const isNamed = name !== undefined && typeof name !== 'number';
+  if (!isNamed && names.length > 1) {
+    const advice = 'say which one the resource belongs to: fenceOf(lease, name)';
+    throw badRequest('name', `the lease has ${names.length} locks; ${advice}`);
+  }
+  if (isNamed && !names.includes(name)) throw wrongArgument('name', name, 'a lock of the lease');
+  return fenceFor(lease, isNamed ? name : names[0]);
+}
+
+/** The fence of each lock of a lease, in the order of its names. Throws as fenceOf does. */
+export function fencesOf(lease: FencedLease): Required<Fence>[] {
+  return namesOf(lease).map((name) => fenceFor(lease, name));
+}
+
+function namesOf(lease: FencedLease): readonly unknown[] {
   checkObject('lease', lease);
-  const { name, token, mode = 'exclusive', fencing = 'required' } = lease;
+  const names = arrayOf(lease.names) ?? [];
+  return names.length > 1 ? names : [lease.name];
+}
+
+function fenceFor(lease: FencedLease, name: unknown): Required<Fence> {
+  const { token, mode = 'exclusive', fencing = 'required' } = lease;
   if (fencing !== 'required') {
     const policy = `lock ${describe(name)} is ${describe(fencing)}`;
     throw badRequest('fencing', `${policy}: guards take only fenced locks`);
   }
-  return checkFence({ lock: name, token, kind: mode as FenceKind });
+  return checkFence({ lock: name as string, token, kind: mode as FenceKind });
 }

@@ -8,6 +8,7 @@ export {
   type FencedLease,
   type FenceKind,
   fenceOf,
+  fencesOf,
   judge,
   type Mark,
   type Verdict,

@@ -1,8 +1,8 @@
 /**
  * `npm run pack:client`: packs `holdfast-client`, the client without the server and the CLI.
  *
- * It takes from dist/ the files that the client imports. Arguments go to `npm pack`, which writes
- * the tarball to the project's root unless `--pack-destination` names another directory.
+ * It takes from dist/ the files that the client imports, and bundles msgpackr. Arguments go to
+ * `npm pack`, which writes the tarball to the project's root or to `--pack-destination`.
  */
 
 import { spawnSync } from 'node:child_process';
@@ -12,9 +12,14 @@ import path from 'node:path';
 import { buildIfStale } from './build.mjs';
 import { installMissing, readJson, root } from './project.mjs';
 
+const ACCELERATOR = 'msgpackr-extract';
+/** Source maps and tests are two thirds of msgpackr. */
+const UNUSED = /\.map$|[\\/]test[^\\/]*\.js$/;
+
 /** @returns {object} the package.json of holdfast-client */
 function clientManifest() {
   const whole = readJson('package.json');
+  const { packages } = readJson('package-lock.json');
   const { version, keywords, license, type, engines, main, types, dependencies } = whole;
   return {
     name: 'holdfast-client',
@@ -22,10 +27,20 @@ function clientManifest() {
     ...{ version, keywords, license, type, engines, main, types },
     exports: { '.': whole.exports['.'], './package.json': './package.json' },
     dependencies: { msgpackr: dependencies.msgpackr },
+    bundleDependencies: ['msgpackr'],
+    // npm installs nothing for a bundled package, so its optional accelerator is named here.
+    optionalDependencies: { [ACCELERATOR]: packages[`node_modules/${ACCELERATOR}`].version },
     // An application that traces has its own copy, and the client must use that one.
     peerDependencies: { '@opentelemetry/api': '^1.3.0' },
     peerDependenciesMeta: { '@opentelemetry/api': { optional: true } },
   };
+}
+
+/** @param {string} folder receives the files of msgpackr that run, with its licence */
+function bundleMsgpackr(folder) {
+  const from = 'node_modules/msgpackr';
+  const filter = (/** @type {string} */ file) => !UNUSED.test(file);
+  fs.cpSync(path.join(root, from), path.join(folder, from), { recursive: true, filter });
 }
 
 /** @param {string} folder receives the package's files */
@@ -56,6 +71,7 @@ async function stage(folder) {
   const declarations = "export * from '../cjs/client/index.js';\n";
   fs.writeFileSync(path.join(folder, 'dist/client/index.d.ts'), declarations);
   copy('dist/cjs/package.json');
+  bundleMsgpackr(folder);
   copy('LICENSE');
   copy('src/tools/client-readme.md', 'README.md');
   const manifest = `${JSON.stringify(clientManifest(), null, 2)}\n`;

@@ -4,7 +4,13 @@
  */
 
 import { LEASES_CHECKED_MAX, RENEWAL_TTL_SHARE } from '../../client/bounds.js';
-import type { AdminChange, AdminOptions, Client, ForcedRelease } from '../../client/index.js';
+import type {
+  AdminChange,
+  AdminOptions,
+  Client,
+  ForcedRelease,
+  LockView,
+} from '../../client/index.js';
 import { isHoldfastError } from '../../client/index.js';
 import { hexOf } from '../../collections/bytes.js';
 import { readClusterOptions, readId } from '../../ops/cluster/cluster-options.js';
@@ -22,6 +28,8 @@ import { parseWhole } from '../../server/options.js';
 import { holdfastCommand, PLACEHOLDER } from '../../views/shell-quote.js';
 import { decodeText } from '../../wire/msgpack/utf8.js';
 import { ATTRIBUTION_OPTIONS, readAttribution } from '../attribution.js';
+import { describeDelay, describeUse } from '../use-text.js';
+import { holderJson, sharerLines } from './get.js';
 
 export const ADMIN_OPTIONS: readonly OptionSpec[] = [
   ...ATTRIBUTION_OPTIONS,
@@ -32,6 +40,9 @@ export const ADMIN_OPTIONS: readonly OptionSpec[] = [
     summary: 'a request id; a retry with the same id has no second effect',
   },
 ];
+
+/** Timeout for reading the holders before a forced release, which goes ahead without them. */
+const LOOK_MS_MAX = 1_000;
 
 const PREFIX: OptionSpec = {
   name: 'prefix',
@@ -70,7 +81,7 @@ function readLeaseSelector(input: CommandInput): LeaseSelector {
   const [token, lease] = [input.text('token'), input.text('lease')];
   const isAny = input.flag('any');
   if ([token !== undefined, lease !== undefined, isAny].filter(Boolean).length !== 1) {
-    const sentence = 'name the lease: --token N, --lease ID, or --any for the current holder';
+    const sentence = 'name the lease: --token N, --lease ID, or --any for every holder';
     throw new OptionError('--token', sentence);
   }
   if (isAny) return { any: true };
@@ -102,12 +113,36 @@ export function releasedLines(name: string, forced: ForcedRelease): string[] {
   ];
 }
 
+/** What the reply, which has only the oldest lease, does not say. `before` was read just earlier. */
+function otherEffects(before: LockView | undefined, { token }: ForcedRelease, isAny: boolean) {
+  if (before === undefined) return [];
+  const lines: string[] = [];
+  const ended = isAny ? before.holders : before.holders.filter((each) => each.token === token);
+  if (isAny && describeUse(before) !== '') {
+    lines.push(
+      `All holders are ended. Just before: ${describeUse(before)}`,
+      ...sharerLines(before),
+    );
+  }
+  if (isAny && before.delay !== undefined) lines.push(`It is no longer ${describeDelay(before)}.`);
+  if (!isAny && before.holderCount > 1) {
+    lines.push('The other holders stay, but the barrier also refuses their older tokens.');
+  }
+  if (ended.some(({ setSize }) => setSize !== undefined)) {
+    lines.push(
+      'A set ends whole, and the barrier is for all its locks; holdfast audit names them.',
+    );
+  }
+  return lines;
+}
+
 async function forceRelease(input: CommandInput): Promise<number> {
   const name = input.args[0] ?? '';
   const selector = readLeaseSelector(input);
-  const forced = await atLeader(input, (client, adminOptions) =>
-    client.admin.forceRelease(name, selector, adminOptions),
-  ).catch((error: unknown) => {
+  const [before, forced] = await atLeader(input, async (client, adminOptions) => {
+    const lock = await client.get(name, { deadlineMs: LOOK_MS_MAX }).catch(() => undefined);
+    return [lock, await client.admin.forceRelease(name, selector, adminOptions)] as const;
+  }).catch((error: unknown) => {
     if (!isHoldfastError(error, 'CONFLICT')) throw error;
     throw reworded(error, `${error.message}; look again: ${holdfastCommand('get', name)}`);
   });
@@ -125,8 +160,10 @@ async function forceRelease(input: CommandInput): Promise<number> {
     cluster_time: clusterTimeMs,
     heard_within_ms: heardWithinMs(forced),
     next,
+    holders_before: before?.holders.map((holder) => holderJson(holder, before.clusterTimeMs)),
   };
-  input.output.result(json, releasedLines(name, forced));
+  const effects = otherEffects(before, forced, selector.any === true);
+  input.output.result(json, [...releasedLines(name, forced), ...effects]);
   return ExitCode.Ok;
 }
 
@@ -215,7 +252,7 @@ export const adminCommands: readonly CommandSpec[] = [
         name: 'any',
         kind: 'flag',
         value: '',
-        summary: 'release the current lease, whichever it is',
+        summary: 'end every lease and delay of the lock',
       },
       ...ADMIN_OPTIONS,
       ...CLUSTER_OPTIONS,
@@ -227,7 +264,7 @@ export const adminCommands: readonly CommandSpec[] = [
       },
       {
         args: 'admin force-release jobs/nightly --any --reason "restore" --actor ops@bastion',
-        description: 'release the current holder',
+        description: 'release whoever holds it',
       },
     ],
     run: forceRelease,

@@ -10,6 +10,7 @@ import type {
   LockView,
   WaiterView,
 } from '../../client/lock-view.js';
+import { termsJsonOf } from '../../client/terms.js';
 import { readClusterOptions } from '../../ops/cluster/cluster-options.js';
 import {
   CLUSTER_OPTIONS,
@@ -23,6 +24,7 @@ import { ExitCode } from '../../ops/terminal/exit-codes.js';
 import { formatTable } from '../../ops/terminal/output.js';
 import { decodeText } from '../../wire/msgpack/utf8.js';
 import { describeGrace } from '../grace-text.js';
+import { describeDelay, describeTerms, describeUse, useJson } from '../use-text.js';
 
 const STALE_OPTION: OptionSpec = {
   name: 'stale',
@@ -35,7 +37,7 @@ function metadataText(metadata: Uint8Array | null): string | null {
   return metadata === null || metadata.length === 0 ? null : decodeText(metadata);
 }
 
-function holderJson(holder: HolderView | null, clusterTimeMs: number): unknown {
+export function holderJson(holder: HolderView | null, clusterTimeMs: number): unknown {
   if (holder === null) return null;
   return {
     fencing_token: holder.token,
@@ -46,6 +48,8 @@ function holderJson(holder: HolderView | null, clusterTimeMs: number): unknown {
     principal: holder.principal,
     in_session: holder.inSession,
     metadata: metadataText(holder.metadata),
+    mode: 'exclusive',
+    ...termsJsonOf(holder),
   };
 }
 
@@ -58,6 +62,8 @@ function waiterJson(waiter: WaiterView, at: number, clusterTimeMs: number): unkn
     until_in_ms: Math.max(0, waiter.untilMs - clusterTimeMs),
     principal: waiter.principal,
     metadata: metadataText(waiter.metadata),
+    mode: 'exclusive',
+    ...termsJsonOf(waiter),
   };
 }
 
@@ -85,6 +91,7 @@ function summaryJson(lock: LockSummary): Record<string, unknown> {
     name: lock.name,
     revision: lock.revision,
     holder: holderJson(lock.holder, lock.clusterTimeMs),
+    ...useJson(lock),
     waiters: lock.waiters,
     cluster_time: lock.clusterTimeMs,
   };
@@ -109,7 +116,24 @@ export function holderLines(holder: HolderView, clusterTimeMs: number): string[]
   ];
   const metadata = metadataText(holder.metadata);
   if (metadata !== null) lines.push(`holder    ${metadata}`);
+  if (describeTerms(holder) !== '') lines.push(`terms     ${describeTerms(holder)}`);
   return lines;
+}
+
+/** The terms and the metadata of a holder or waiter; null if it has neither. */
+function describeCaller(caller: HolderView | WaiterView): string | null {
+  return [describeTerms(caller), metadataText(caller.metadata)].filter(Boolean).join('  ') || null;
+}
+
+/** One line for each reader or holder of permits. */
+export function sharerLines({ holders, holderCount, clusterTimeMs }: LockSummary): string[] {
+  const lines = holders.map((holder) => {
+    const held = `held for ${formatDuration(clusterTimeMs - holder.sinceMs)}`;
+    const left = `ends in ${formatDuration(holder.deadlineMs - clusterTimeMs)}`;
+    return `  token ${holder.token}, ${held}, ${left}  ${describeCaller(holder) ?? ''}`.trimEnd();
+  });
+  const more = holderCount - holders.length;
+  return more > 0 ? [...lines, `  and ${more} more`] : lines;
 }
 
 /** Formats a waiter. `position` is 1 for the head of the queue; `place` is the queue ticket. */
@@ -120,15 +144,19 @@ export function waiterLine(position: number, place: number, metadata: string | n
 
 function describeState(lock: LockSummary): string {
   if (lock.holder !== null) return 'held';
+  if (lock.delay !== undefined) return 'delayed';
   return lock.waiters === 0 ? 'free (not in use)' : 'free, and waited for';
 }
 
 export function lockLines(lock: LockView): string[] {
   const lines = [`${lock.name}  ${describeState(lock)}`];
-  if (lock.holder !== null) lines.push(...holderLines(lock.holder, lock.clusterTimeMs));
+  const use = describeUse(lock);
+  if (use !== '') lines.push(`use       ${use}`, ...sharerLines(lock));
+  else if (lock.holder !== null) lines.push(...holderLines(lock.holder, lock.clusterTimeMs));
+  if (lock.delay !== undefined) lines.push(`delay     ${describeDelay(lock)}`);
   if (lock.holder !== null || lock.waiters > 0) lines.push(`waiters   ${lock.waiters}`);
-  for (const [at, { place, metadata }] of lock.queue.entries()) {
-    lines.push(waiterLine(at + 1, place, metadataText(metadata)));
+  for (const [at, waiter] of lock.queue.entries()) {
+    lines.push(waiterLine(at + 1, waiter.place, describeCaller(waiter)));
   }
   if (lock.disabled !== null) lines.push(disabledLine(lock.disabled));
   if (lock.graceMsLeft !== undefined) lines.push(`grace     ${describeGrace(lock.graceMsLeft)}`);
@@ -151,6 +179,7 @@ async function get(input: CommandInput): Promise<number> {
   const lock = await withClient(options, 'node', (client) => client.get(name, reading));
   const json = {
     ...summaryJson(lock),
+    holders: lock.holders.map((holder) => holderJson(holder, lock.clusterTimeMs)),
     queue: lock.queue.map((waiter, at) => waiterJson(waiter, at, lock.clusterTimeMs)),
     disabled: disabledJson(lock.disabled),
     ...(lock.graceMsLeft !== undefined && { grace_ms_left: lock.graceMsLeft }),
@@ -165,10 +194,10 @@ function rowOf(lock: LockSummary): string[] {
   const { holder } = lock;
   return [
     lock.name,
-    holder === null ? 'free' : 'held',
+    describeUse(lock) || (holder === null ? describeDelay(lock) || 'free' : 'held'),
     holder === null ? '-' : String(holder.token),
     String(lock.waiters),
-    holder === null ? '' : (metadataText(holder.metadata) ?? ''),
+    holder === null ? '' : (describeCaller(holder) ?? ''),
   ];
 }
 
@@ -212,7 +241,7 @@ export const getCommand: CommandSpec = {
 
 export const listCommand: CommandSpec = {
   path: ['ls'],
-  summary: 'list locks that are held or waited for, in byte order of their names',
+  summary: 'list locks that are held, delayed or waited for, in byte order of their names',
   arguments: [{ name: 'PREFIX', summary: 'only names that start with it', isRequired: false }],
   options: [STALE_OPTION, ...CLUSTER_OPTIONS],
   examples: [

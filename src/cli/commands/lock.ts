@@ -5,7 +5,9 @@
 
 import { hostname } from 'node:os';
 import type { Client } from '../../client/client.js';
-import { HoldfastError } from '../../client/errors.js';
+import { isHoldfastError } from '../../client/errors.js';
+import type { Lease } from '../../client/lease/lease.js';
+import type { AcquireOptions } from '../../client/options.js';
 import { readClusterOptions } from '../../ops/cluster/cluster-options.js';
 import {
   CLUSTER_OPTIONS,
@@ -13,79 +15,32 @@ import {
   type CommandSpec,
   type Output,
 } from '../../ops/terminal/command.js';
-import { formatDuration, parseDuration } from '../../ops/terminal/duration.js';
-import { describeRange, explainField, reworded } from '../../ops/terminal/error-hints.js';
+import { formatDuration } from '../../ops/terminal/duration.js';
 import { endAbruptly } from '../../ops/terminal/shutdown.js';
-import { OptionError } from '../../server/option-error.js';
 import { formatEndpoint } from '../../wire/client/transport.js';
-import { decodeText } from '../../wire/msgpack/utf8.js';
-import { describeGrace } from '../grace-text.js';
+import {
+  LOCK_OPTIONS,
+  type LockArguments,
+  ownerVariables,
+  readLockArguments,
+} from '../lock/lock-arguments.js';
+import { explainRefusal, findObstacle } from '../lock/lock-refusals.js';
 import { type CommandLease, runUnderLock } from '../lock/lock-run.js';
 import { readProcess } from '../watchdog/process-table.js';
 
-const WAIT_DEFAULT = '10s';
-const TTL_DEFAULT = '30s';
 /** How long to wait for the release after the command has exited. */
 const RELEASE_MS_MAX = 5_000;
 /** A wait longer than this prints a note, and another when it ends. */
 const WAIT_NOTE_MS = 1_000;
-/** Timeout for looking up the current holder. */
-const ASK_MS_MAX = 1_000;
 /** Limits the holder metadata, which other callers see when the lock is busy. */
 const METADATA_CHARACTERS_MAX = 200;
-
-interface LockArguments {
-  readonly name: string;
-  readonly command: string;
-  readonly args: readonly string[];
-  readonly waitMs: number;
-  readonly ttlMs: number;
-  /** The flag values as typed, for error messages. */
-  readonly waitText: string;
-  readonly ttlText: string;
-}
-
-function readArguments(input: CommandInput): LockArguments {
-  const [name = '', command, ...args] = input.args;
-  if (command === undefined) {
-    throw new OptionError('COMMAND', 'is required: holdfast lock NAME -- COMMAND…');
-  }
-  const waitText = input.text('wait') ?? WAIT_DEFAULT;
-  const ttlText = input.text('ttl') ?? TTL_DEFAULT;
-  const waitMs = parseDuration('--wait', waitText);
-  const ttlMs = parseDuration('--ttl', ttlText);
-  if (ttlMs < 1) {
-    throw new OptionError(
-      '--ttl',
-      `${ttlText} ${describeRange(['leaseTtlMsLeast', 'leaseTtlMsGreatest'])}`,
-    );
-  }
-  return { name, command, args, waitMs, ttlMs, waitText, ttlText };
-}
-
-/** For example `by "vm pid 7: make" with token 37`. */
-function describeHolder(token: number, metadata: Uint8Array | null): string {
-  const text = metadata === null ? '' : decodeText(metadata);
-  return text === '' ? `with token ${token}` : `by ${JSON.stringify(text)} with token ${token}`;
-}
-
-/** A clause on the holder or the grace period; '' if there is none or the lookup fails. */
-async function lookUpObstacle(client: Client, name: string): Promise<string> {
-  try {
-    const { holder, graceMsLeft } = await client.get(name, { deadlineMs: ASK_MS_MAX });
-    if (graceMsLeft !== undefined) return `: ${describeGrace(graceMsLeft)}`;
-    return holder === null ? '' : `, held ${describeHolder(holder.token, holder.metadata)}`;
-  } catch {
-    return ''; // The holder is only needed for a note.
-  }
-}
 
 /** Prints a note about the wait after a delay. Returns a function that cancels it. */
 function scheduleWaitNote(client: Client, lock: LockArguments, output: Output): () => void {
   let isOver = false;
   const printNote = async (): Promise<void> => {
-    const obstacle = await lookUpObstacle(client, lock.name);
-    if (!isOver) output.note(`waiting for ${lock.name}${obstacle}`);
+    const [name, obstacle] = await findObstacle(client, lock.names);
+    if (!isOver) output.note(`waiting for ${name}${obstacle}`);
   };
   const timer = setTimeout(() => void printNote(), WAIT_NOTE_MS);
   return () => {
@@ -94,52 +49,45 @@ function scheduleWaitNote(client: Client, lock: LockArguments, output: Output): 
   };
 }
 
-/** Explains why the lock was not granted, in terms of the flags. */
-async function explain(
-  error: unknown,
-  lock: LockArguments,
-  client: Client | null,
-): Promise<unknown> {
-  if (!(error instanceof HoldfastError)) return error;
-  const { name, ttlText, waitText } = lock;
-  const { holder } = error.details;
-  if (error.code === 'LOCK_BUSY' && holder !== undefined && holder.token > 0) {
-    const who = describeHolder(holder.token, holder.metadata);
-    const left = formatDuration(holder.endsInMs);
-    return reworded(error, `${name} is held ${who}; its lease ends in ${left} unless renewed`);
-  }
-  if (error.code === 'LOCK_BUSY' && holder !== undefined && holder.endsInMs > 0) {
-    return reworded(error, `${name} is not available: ${describeGrace(holder.endsInMs)}`);
-  }
-  if (error.code === 'WAIT_TIMEOUT' && client !== null) {
-    const why = await lookUpObstacle(client, name);
-    return reworded(error, `${name} was not free within ${waitText}${why}; give a longer --wait`);
-  }
-  return explainField(error, {
-    ttl_ms: { option: '--ttl', text: ttlText, range: ['leaseTtlMsLeast', 'leaseTtlMsGreatest'] },
-    wait_ms: { option: '--wait', text: waitText, range: [null, 'waitMsGreatest'] },
-  });
+/**
+ * True if the cycle returns to an inherited owner through a lock that no enclosing command holds.
+ * A command that runs beside this one holds it then, and will release it without waiting for this.
+ */
+function isSiblingInWay(error: unknown, { enclosing }: LockArguments): boolean {
+  if (enclosing === undefined || !isHoldfastError(error, 'DEADLOCK')) return false;
+  const { cycle = [], cycleLength = 0 } = error.details;
+  const last = cycle[cycleLength - 1]?.name ?? '';
+  return last !== '' && !enclosing.includes(last);
 }
 
-async function acquire(
-  client: Client,
-  lock: LockArguments,
-  timeoutMs: number,
-  signal: AbortSignal,
-): Promise<CommandLease> {
-  const lease = await client.acquire(lock.name, {
-    ttlMs: lock.ttlMs,
-    waitMs: lock.waitMs,
-    deadlineMs: timeoutMs,
-    metadata: `${hostname()} pid ${process.pid}: ${lock.command}`.slice(0, METADATA_CHARACTERS_MAX),
-    signal,
-  });
+async function acquire(client: Client, lock: LockArguments, more: AcquireOptions): Promise<Lease> {
+  const holder = `${hostname()} pid ${process.pid}: ${lock.command}`;
+  const options = { ...lock.options, ...more, metadata: holder.slice(0, METADATA_CHARACTERS_MAX) };
+  try {
+    return await client.acquireAll(lock.names, options);
+  } catch (error) {
+    if (!isSiblingInWay(error, lock)) throw error;
+    return client.acquireAll(lock.names, { ...options, owner: null });
+  }
+}
+
+function commandLeaseOf(lease: Lease, lock: LockArguments): CommandLease {
+  const { yieldSignal: signal } = lock;
   return {
     token: lease.token,
     leaseId: lease.leaseId,
-    ttlMs: lease.ttlMs,
+    ttlMs: Math.min(lease.ttlMs, lease.holdMsMax || lease.ttlMs),
+    variables: {
+      HOLDFAST_LOCKS: lease.names.join('\n'),
+      HOLDFAST_MODE: lease.mode,
+      HOLDFAST_PERMITS: String(lease.permits),
+      HOLDFAST_FENCING: lease.fencing,
+      ...ownerVariables(lock),
+    },
     remainingMs: () => lease.remainingMs(),
+    holdMsReached: () => (lease.deadlineMs === lease.holdUntilMs ? lease.holdMsMax : 0),
     lost: lease.signal,
+    ...(signal !== undefined && { onYield: { asked: lease.yieldSignal, signal } }),
     release: async () => {
       await lease.release(RELEASE_MS_MAX);
     },
@@ -148,7 +96,7 @@ async function acquire(
 
 async function run(input: CommandInput): Promise<number> {
   const options = readClusterOptions(input);
-  const lock = readArguments(input);
+  const lock = readLockArguments(input);
   const started = performance.now();
   // The client is imported lazily, so that a node process does not load it.
   const { ClientHolder } = await import('../../ops/cluster/client-holder.js');
@@ -159,20 +107,20 @@ async function run(input: CommandInput): Promise<number> {
     try {
       client = await connections.connect(signal);
       cancelNote = scheduleWaitNote(client, lock, input.output);
-      const lease = await acquire(client, lock, options.timeoutMs, signal);
+      const lease = await acquire(client, lock, { deadlineMs: options.timeoutMs, signal });
       cancelNote();
       const waitedMs = performance.now() - started;
       if (waitedMs > WAIT_NOTE_MS) {
-        input.output.note(`got ${lock.name} after ${formatDuration(waitedMs)}`);
+        input.output.note(`got ${lock.names.join(', ')} after ${formatDuration(waitedMs)}`);
       }
-      return lease;
+      return commandLeaseOf(lease, lock);
     } catch (error) {
       cancelNote();
-      throw await explain(error, lock, client);
+      throw await explainRefusal(error, lock, input, client);
     }
   };
   return runUnderLock({
-    name: lock.name,
+    name: lock.names[0],
     command: lock.command,
     args: lock.args,
     ...(input.commandBytes === undefined ? {} : { bytes: input.commandBytes }),
@@ -193,7 +141,8 @@ export const lockCommand: CommandSpec = {
   summary: 'run a command while holding a lock',
   details: [
     'The command starts when the lock is granted and gets HOLDFAST_LOCK, HOLDFAST_TOKEN (the',
-    'fencing token: pass it to the guard of what you write), HOLDFAST_LEASE_ID and',
+    'fencing token: pass it to the guard of what you write), HOLDFAST_LEASE_ID,',
+    'HOLDFAST_MODE, HOLDFAST_LOCKS (all names, one a line) and',
     'HOLDFAST_ENDPOINTS. It inherits the terminal and open descriptors, signals sent to holdfast',
     'are forwarded to it, and its exit code is passed on. When the lease is lost, or this process',
     'dies, the command and its children get SIGTERM and then SIGKILL, before anybody else can be',
@@ -202,32 +151,10 @@ export const lockCommand: CommandSpec = {
     'it also prints a message on standard error. Options end at the first word of the command.',
   ].join(' '),
   arguments: [
-    { name: 'NAME', summary: 'the lock', isRequired: true },
+    { name: 'NAME', summary: 'the lock; --and adds more', isRequired: true },
     { name: 'COMMAND', summary: 'what to run, after --', isRequired: true, isVariadic: true },
   ],
-  options: [
-    {
-      name: 'wait',
-      kind: 'text',
-      value: 'TIME',
-      summary: 'how long to wait in the queue, at most 1h; 0 tries once',
-      defaultText: WAIT_DEFAULT,
-    },
-    {
-      name: 'ttl',
-      kind: 'text',
-      value: 'TIME',
-      summary: 'how long the lease lasts without a renewal',
-      defaultText: TTL_DEFAULT,
-    },
-    {
-      name: 'ignore-hup',
-      kind: 'flag',
-      value: '',
-      summary: 'ignore SIGHUP, in the command too; needed under nohup',
-    },
-    ...CLUSTER_OPTIONS,
-  ],
+  options: [...LOCK_OPTIONS, ...CLUSTER_OPTIONS],
   examples: [
     {
       args: 'lock jobs/nightly -- ./nightly.sh',
@@ -238,6 +165,17 @@ export const lockCommand: CommandSpec = {
         'lock jobs/nightly --wait 0s --ttl 1m ' +
         '-- sh -c \'echo "$HOLDFAST_TOKEN"; ./nightly.sh\'',
       description: 'exit with 75 at once if the lock is held',
+    },
+    {
+      args: 'lock jobs/hourly --wait 0s --hold-at-least 5m -- ./hourly.sh',
+      description: 'a cron job that several machines start runs once',
+    },
+    { args: 'lock db --shared -- ./report.sh', description: 'run beside other readers' },
+    { args: 'lock builds --permits 3/10 -- make -j3', description: 'take 3 of 10 permits' },
+    { args: 'lock db --and cache -- ./migrate.sh', description: 'hold both locks, or neither' },
+    {
+      args: 'lock gpu --on-yield TERM -- ./train.sh',
+      description: 'stop when somebody waits with --ask-yield',
     },
   ],
   run,

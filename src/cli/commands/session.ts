@@ -1,11 +1,11 @@
 /**
- * `holdfast session open | renew | close`: sessions for scripts. The secret is printed once, by
- * `open`, and the caller must renew the session within its TTL.
+ * `holdfast session open | renew | take-over | close`: sessions for scripts. A secret is printed
+ * once, and the caller must renew the session within its TTL.
  */
 
 import { randomUUID } from 'node:crypto';
-import { bytesAt, numberAt } from '../../client/connection/reply.js';
-import { HoldfastError } from '../../client/errors.js';
+import { bytesAt, numberAt, resultOf } from '../../client/connection/reply.js';
+import { explainUnknown, HoldfastError } from '../../client/errors.js';
 import { hexOf } from '../../collections/bytes.js';
 import { readClusterOptions, readId } from '../../ops/cluster/cluster-options.js';
 import { withLeader } from '../../ops/cluster/leader-call.js';
@@ -21,6 +21,9 @@ import { explainField, reworded } from '../../ops/terminal/error-hints.js';
 import { ExitCode } from '../../ops/terminal/exit-codes.js';
 import { Commands } from '../../schema/commands.js';
 import { OptionError } from '../../server/option-error.js';
+import type { Json } from '../../views/event-json.js';
+import { sessionLeasesOf } from '../../views/inventory-json.js';
+import { termsText } from '../../views/terms-json.js';
 import { operationOf } from '../../wire/client/encode.js';
 import type { Reply } from '../../wire/client/reply-decoder.js';
 
@@ -133,6 +136,48 @@ async function renew(input: CommandInput): Promise<number> {
   return ExitCode.Ok;
 }
 
+async function leasesOf(input: CommandInput, named: NamedSession): Promise<Json[]> {
+  const leases: Json[] = [];
+  let afterToken: number | null = null;
+  do {
+    const operation = operationOf(Commands.SessionLeases, { ...named, afterToken });
+    const page: Reply = await atLeader(input, (call) => call.request(operation));
+    leases.push(...sessionLeasesOf(page));
+    afterToken = resultOf(Commands.SessionLeases, page).nextToken;
+  } while (afterToken !== null);
+  return leases;
+}
+
+function leaseLine(lease: Json): string {
+  const names = (lease['names'] as readonly string[]).join(', ');
+  const line = `lease   ${lease['lease_id']}  token ${lease['fencing_token']}  ${names}`;
+  return `${line}  ${termsText(lease)}`.trimEnd();
+}
+
+async function takeOver(input: CommandInput): Promise<number> {
+  const { SessionTakeOver } = Commands;
+  const old = readSession(input);
+  const operation = operationOf(SessionTakeOver, old, { ...old, request: randomUUID() });
+  const reply = await atLeader(input, (call) => call.request(operation)).catch((error) =>
+    explainUnknown(error, SessionTakeOver),
+  );
+  const taken = resultOf(SessionTakeOver, reply);
+  const [session, secret] = [hexOf(taken.session), hexOf(taken.secret)];
+  let leases: Json[] | null = null;
+  try {
+    leases = await leasesOf(input, taken);
+  } finally {
+    // The old secret is void, so the new one is printed even if the leases cannot be listed.
+    input.output.result({ session, secret, ttl_ms: taken.ttlMs, leases }, [
+      `session ${session}`,
+      `secret  ${secret}`,
+      `ttl     ${formatDuration(taken.ttlMs)}`,
+      ...(leases ?? []).map(leaseLine),
+    ]);
+  }
+  return ExitCode.Ok;
+}
+
 async function close(input: CommandInput): Promise<number> {
   const named = readSession(input);
   await atLeader(input, async (call) => {
@@ -167,6 +212,22 @@ export const sessionCommands: readonly CommandSpec[] = [
       },
     ],
     run: renew,
+  },
+  {
+    path: ['session', 'take-over'],
+    summary: 'move a session’s leases to a new session, and print its id, secret and leases',
+    details:
+      'Each lease gets a new id and a new fencing token. The old session ends with its waits, and ' +
+      'its process loses the leases. Renew the new session within its TTL.',
+    arguments: [SESSION_ARGUMENT],
+    options: [SECRET_OPTION, ...CLUSTER_OPTIONS],
+    examples: [
+      {
+        args: 'session take-over 5b3f0a6c2d1e4f708192a3b4c5d6e7f8 --json',
+        description: `with the secret in ${SECRET_VARIABLE}`,
+      },
+    ],
+    run: takeOver,
   },
   {
     path: ['session', 'close'],

@@ -17,8 +17,10 @@ import { guardCommands } from './guard.js';
 import { guardProxyCommands } from './guard-proxy.js';
 import { initCommand } from './init.js';
 import { keyCommands } from './key.js';
+import { leaseCommands } from './lease.js';
 import { lockCommand } from './lock.js';
 import { memberCommands } from './member.js';
+import { policyCommands } from './policy.js';
 import { quotaCommands } from './quota.js';
 import { repairCommand } from './repair.js';
 import { restoreCommand } from './restore.js';
@@ -51,12 +53,14 @@ export const COMMANDS: readonly CommandSpec[] = [
   ...keyCommands,
   transferCommand,
   ...memberCommands,
+  ...leaseCommands,
   ...sessionCommands,
   adminListCommand,
   ...adminCommands,
   shortenGraceCommand,
   ...authCommands,
   ...quotaCommands,
+  ...policyCommands,
   ...settingsCommands,
   ...guardCommands,
   ...guardProxyCommands,

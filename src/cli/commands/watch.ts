@@ -5,6 +5,7 @@
 
 import { isHoldfastError } from '../../client/errors.js';
 import type { Client, WatchItem } from '../../client/index.js';
+import { termsJsonOf } from '../../client/terms.js';
 import { readClusterOptions } from '../../ops/cluster/cluster-options.js';
 import {
   CLUSTER_OPTIONS,
@@ -16,6 +17,7 @@ import { ExitCode } from '../../ops/terminal/exit-codes.js';
 import { stopSignal, stopWithReader } from '../../ops/terminal/shutdown.js';
 import { OptionError } from '../../server/option-error.js';
 import { parseWhole } from '../../server/options.js';
+import { describeDelay, describeUse, useJson } from '../use-text.js';
 
 /** Runs `work` until it ends or the command is stopped, which is a success in every phase. */
 export async function follow(
@@ -37,24 +39,28 @@ export async function follow(
 function jsonOf(item: WatchItem): unknown {
   if (item.type === 'progress') return { type: 'progress', revision: item.revision };
   if (item.type === 'snapshot') {
-    const locks = item.locks.map(({ name, revision, holder, waiters }) => {
-      return { name, revision, fencing_token: holder?.token ?? null, waiters };
+    const locks = item.locks.map((lock) => {
+      const { name, revision, holder, waiters } = lock;
+      return { name, revision, fencing_token: holder?.token ?? null, waiters, ...useJson(lock) };
     });
     return { type: 'snapshot', first: item.isFirst, locks };
   }
-  const { token, clusterTimeMs, ...rest } = item;
-  return { ...rest, fencing_token: token, cluster_time: clusterTimeMs };
+  const { type, revision, name, place, cause, principal, token, clusterTimeMs } = item;
+  const event = { type, revision, name, place, cause, principal };
+  return { ...event, fencing_token: token, cluster_time: clusterTimeMs, ...termsJsonOf(item) };
 }
 
 function linesOf(item: WatchItem): string[] {
   if (item.type === 'progress') return [];
   if (item.type === 'snapshot') {
-    return item.locks.map(({ name, holder, waiters, revision }) => {
-      const held = holder === null ? 'free' : `held with token ${holder.token}`;
-      return `${revision}  ${name}  is ${held}, ${waiters} waiting`;
+    return item.locks.map((lock) => {
+      const { name, holder, waiters, revision } = lock;
+      const held = holder === null ? '' : `held with token ${holder.token}`;
+      const state = [held, describeUse(lock), describeDelay(lock)].filter(Boolean).join(', ');
+      return `${revision}  ${name}  is ${state || 'free'}, ${waiters} waiting`;
     });
   }
-  return [formatEvent(item)];
+  return [formatEvent({ ...item, shownTerms: termsJsonOf(item) })];
 }
 
 async function run(input: CommandInput): Promise<number> {

@@ -13,6 +13,7 @@ import { SETTING_RANGES } from '../../schema/settings.js';
 import { printable } from '../../views/shell-quote.js';
 import { arrangeArguments, optionLength } from '../command-line.js';
 import { GROUP_SUMMARIES } from '../help-groups.js';
+import { ENDING_SIGNALS } from '../watchdog/signals.js';
 
 /** The hidden command: `holdfast __complete -- WORD…`, where the last word is being typed. */
 export const COMPLETE_WORD = '__complete';
@@ -33,6 +34,8 @@ function plain(words: readonly string[]): Candidate[] {
 function valuesOf(placeholder: string): Offer {
   if (placeholder === 'FILE' || placeholder === 'SINK') return 'files';
   if (placeholder === 'DIR') return 'directories';
+  if (placeholder === 'SIGNAL')
+    return plain(ENDING_SIGNALS.map((each) => each.slice('SIG'.length)));
   if (placeholder === 'LEVEL') return plain(LOG_LEVELS);
   if (placeholder === 'NAME=VALUE') return plain(Object.keys(SETTING_RANGES).map((n) => `${n}=`));
   return plain(placeholder.split('|').filter((word) => /^[a-z\d][a-z\d-]*$/.test(word)));

@@ -23,7 +23,14 @@ export interface CommandLease {
   /** Fencing token. */
   readonly token: number;
   readonly leaseId: string;
+  /** The TTL, or the maximum hold if that is shorter. */
   readonly ttlMs: number;
+  /** Added to the command's environment. */
+  readonly variables?: Readonly<Record<string, string>>;
+  /** The command gets `signal` when `asked` aborts. */
+  readonly onYield?: { readonly asked: AbortSignal; readonly signal: NodeJS.Signals };
+  /** The maximum hold, if that is what bounds the present deadline; otherwise 0. */
+  holdMsReached?(): number;
   /** Milliseconds for which the lease is certainly held; 0 or less once it may have expired. */
   remainingMs(): number;
   /** Aborts when the lease is lost. */
@@ -110,8 +117,10 @@ async function acquireAndRun(
   if (!signals.aborted.aborted) {
     startCommand(run, job, lease, watchdog);
     const stopFeeding = feedDeadlines(lease, watchdog);
+    const stopYielding = signalOnYield(run, lease, watchdog);
     end = await watchdog.ended;
     stopFeeding();
+    stopYielding();
   }
   const lostTo = await release(run, lease, end, signals);
   if (end === null || (end.kind === 'refused' && signals.aborted.aborted)) return statusOfSignal();
@@ -120,7 +129,7 @@ async function acquireAndRun(
     run.fail('LEASE_EXPIRED', message);
     return ExitCode.Lost;
   }
-  return exitCodeOfEnd(run, end);
+  return exitCodeOfEnd(run, end, lease.holdMsReached?.() ?? 0);
 }
 
 function startCommand(
@@ -131,6 +140,7 @@ function startCommand(
 ): void {
   const environment = {
     ...job.environment,
+    ...lease.variables,
     HOLDFAST_LOCK: run.name,
     HOLDFAST_TOKEN: String(lease.token),
     HOLDFAST_LEASE_ID: lease.leaseId,
@@ -156,6 +166,19 @@ function feedDeadlines(lease: CommandLease, watchdog: WatchdogProcess): () => vo
     clearInterval(timer);
     lease.lost.removeEventListener('abort', onLost);
   };
+}
+
+/** Returns a stop function. */
+function signalOnYield(run: LockRun, lease: CommandLease, watchdog: WatchdogProcess): () => void {
+  if (lease.onYield === undefined) return () => undefined;
+  const { asked, signal } = lease.onYield;
+  const send = (): void => {
+    run.say(`a waiter asks for ${run.name}: the command gets ${signal}`);
+    watchdog.send({ kind: 'signal', signal });
+  };
+  asked.addEventListener('abort', send, { once: true });
+  if (asked.aborted) send();
+  return () => asked.removeEventListener('abort', send);
 }
 
 /**
@@ -184,9 +207,14 @@ async function release(
   return null;
 }
 
-function exitCodeOfEnd(run: LockRun, end: CommandEnd): number {
+function exitCodeOfEnd(run: LockRun, end: CommandEnd, holdMsReached: number): number {
   if (end.kind === 'exited') return end.status;
   if (end.kind === 'signalled') return exitCodeOfSignal(end.signal);
+  if (end.kind === 'lost' && end.reason === 'deadline' && holdMsReached > 0) {
+    const limit = `its maximum hold of ${formatDuration(holdMsReached)}`;
+    run.fail('LEASE_EXPIRED', `the lease of ${run.name} reaches ${limit}: the command was ended`);
+    return ExitCode.Lost;
+  }
   if (end.kind === 'lost') {
     const why = end.reason === 'deadline' ? 'not renewed in time' : end.reason;
     run.fail('LEASE_EXPIRED', `the lease of ${run.name} is lost (${why}): the command was ended`);
@@ -205,7 +233,8 @@ function failedStart(run: LockRun, code: string, message: string): number {
   const { command } = run;
   if (code === 'ENOENT' || command === '') {
     const why = command.includes('/') ? 'no such file, or no interpreter' : 'not found in PATH';
-    run.fail('COMMAND_NOT_FOUND', `cannot start ${command}: ${why}`);
+    const hint = run.args.includes('--') ? '. If it is a second lock, put --and before it' : '';
+    run.fail('COMMAND_NOT_FOUND', `cannot start ${command}: ${why}${hint}`);
     return ExitCode.NotFound;
   }
   const why = code === 'EACCES' ? 'it is not executable' : message;

@@ -105,6 +105,16 @@ export class Lease implements AsyncDisposable {
     return this.#ownedLease.ttlMs;
   }
 
+  /** The maximum hold of the acquire or the policy, ms; 0 for none. */
+  get holdMsMax(): number {
+    return this.#ownedLease.holdMsMax;
+  }
+
+  /** The cluster time that `deadlineMs` never passes; 0 without a maximum hold. */
+  get holdUntilMs(): number {
+    return this.#ownedLease.holdUntilMs;
+  }
+
   /** Deadline in cluster time, ms, as far as this process has heard. */
   get deadlineMs(): number {
     return this.#ownedLease.hold.deadlineMs;

@@ -73,6 +73,7 @@ export class OwnedLease implements Claimant, HoldOwner, LeaseRef {
   /** As acquired. An upgrade or downgrade changes `mode`, `token` and `revision`. */
   readonly terms: LeaseTerms;
   readonly isBestEffort: boolean;
+  readonly holdMsMax: number;
   readonly holdUntilMs: number;
   readonly ownerClaim: OwnerClaim | undefined;
   readonly hold: Hold;
@@ -111,6 +112,7 @@ export class OwnedLease implements Claimant, HoldOwner, LeaseRef {
     this.terms = init.terms;
     this.mode = init.terms.mode;
     this.isBestEffort = grant.isBestEffort;
+    this.holdMsMax = grant.holdMsMax;
     this.holdUntilMs = init.holdUntilMs;
     this.ownerClaim = init.ownerClaim;
     this.ownerClaim?.retain();

@@ -17,13 +17,10 @@ import { Connection, type ConnectionListener, settleWith } from '../connection/c
 import { fullJitterMs } from '../connection/retry-budget.js';
 import type { ClientContext } from '../context.js';
 import { asHoldfastError, ErrorCode, HoldfastError, isHoldfastError } from '../errors.js';
-import { type EventTermsView, termsAt } from '../terms.js';
 
 /** One page as the wire has it. */
 export interface WirePage {
   readonly events: readonly Json[];
-  /** Those of each event. */
-  readonly terms: readonly (EventTermsView | undefined)[];
   /** The first revision that the page does not cover. */
   readonly next: number;
   readonly oldest: number;
@@ -199,9 +196,7 @@ export class AuditPages implements ConnectionListener {
     if (![next, oldest, revision].every(Number.isSafeInteger)) throw malformed('a page');
     const events = page['events'] as readonly Json[];
     const clusterId = String(page['cluster_id']);
-    const { fields, clusterTimeMs } = reply;
-    const terms = Array.isArray(fields[0]) ? fields[0].map((row) => termsAt(row, 20)) : [];
-    return { events, terms, next, oldest, revision, clusterId, clusterTimeMs };
+    return { events, next, oldest, revision, clusterId, clusterTimeMs: reply.clusterTimeMs };
   }
 
   #turnAway(): void {

@@ -16,7 +16,7 @@ import { checkMs } from '../call-options.js';
 import type { ClientContext } from '../context.js';
 import { badRequest, clientClosed, type HoldfastError } from '../errors.js';
 import { checkPrefix } from '../options.js';
-import type { EventTermsView } from '../terms.js';
+import { type EventTermsView, termsOf } from '../terms.js';
 import { AuditPages, type AuditPlan, type WirePage } from './audit-pages.js';
 import type { EventType } from './watch.js';
 
@@ -223,9 +223,9 @@ async function startOf(pages: AuditPages, options: AuditOptions): Promise<number
   return page?.oldest ?? null;
 }
 
-function pageOf({ events, terms, next, oldest, revision, clusterId }: WirePage, prefix: string) {
+function pageOf({ events, next, oldest, revision, clusterId }: WirePage, prefix: string) {
   return {
-    events: events.map((event, at) => ({ ...eventOf(event), ...terms[at] })),
+    events: events.map(eventOf),
     checkpoint: { clusterId, nextRevision: next, prefix },
     oldestRevision: oldest,
     revision,
@@ -263,5 +263,6 @@ function eventOf(event: Json): AuditEvent {
     detail: (event['detail'] ?? null) as AuditEvent['detail'],
     principalName: textOf(event['principal_name']),
     actorName: textOf(event['actor_name']),
+    ...termsOf(event),
   };
 }

@@ -33,7 +33,8 @@ export const EXIT_MEANINGS: Readonly<Record<ExitCode, string>> = {
   [ExitCode.Fault]: 'A bug in holdfast, or its watchdog was killed. Please report it.',
   [ExitCode.Disk]: 'The node’s data directory is damaged. The message says what to do.',
   [ExitCode.Busy]:
-    'The lock is held or disabled, the wait timed out, or a quota is used up. Try again later.',
+    'The lock is in use or disabled, the wait timed out or would deadlock, or a quota is used ' +
+    'up. Try again later.',
   [ExitCode.Unknown]: 'The request may have taken effect. Check before trying again.',
   [ExitCode.Forbidden]:
     'The credentials are missing or not valid, or the principal lacks the verb.',
@@ -224,6 +225,8 @@ const BY_ERROR: Readonly<Record<string, ExitCode>> = {
   SESSION_EXPIRED: ExitCode.Lost,
   LOCK_BUSY: ExitCode.Busy,
   WAIT_TIMEOUT: ExitCode.Busy,
+  DEADLOCK: ExitCode.Busy,
+  MODE_MISMATCH: ExitCode.Busy,
   DISABLED: ExitCode.Busy,
   LIMIT: ExitCode.Busy,
   UNKNOWN_OUTCOME: ExitCode.Unknown,

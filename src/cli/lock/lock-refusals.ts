@@ -1,0 +1,112 @@
+/** Says why `holdfast lock` waits, or was not granted its locks, in terms of its flags. */
+import type { Client } from '../../client/client.js';
+import { HoldfastError } from '../../client/errors.js';
+import type { LockView } from '../../client/lock-view.js';
+import type { CommandInput } from '../../ops/terminal/command.js';
+import { formatDuration } from '../../ops/terminal/duration.js';
+import { explainField, reworded } from '../../ops/terminal/error-hints.js';
+import { decodeText } from '../../wire/msgpack/utf8.js';
+import { describeGrace } from '../grace-text.js';
+import { describeDelay, describeUse } from '../use-text.js';
+import { FLAG_BY_FIELD, type LockArguments } from './lock-arguments.js';
+
+/** Timeout for looking up the current holder. */
+const ASK_MS_MAX = 1_000;
+
+/** For example `by "vm pid 7: make" with token 37`. */
+function describeHolder(token: number, metadata: Uint8Array | null): string {
+  const text = metadata === null ? '' : decodeText(metadata);
+  return text === '' ? `with token ${token}` : `by ${JSON.stringify(text)} with token ${token}`;
+}
+
+/** Undefined if the lookup fails, since it is only needed for a message. */
+function lookUp(client: Client | null, name: string): Promise<LockView | undefined> | undefined {
+  return client?.get(name, { deadlineMs: ASK_MS_MAX }).catch(() => undefined);
+}
+
+function useClause(lock: LockView | undefined): string {
+  const use = lock === undefined ? '' : describeUse(lock);
+  return use === '' ? '' : ` (${use})`;
+}
+
+function obstacleOf(lock: LockView): string {
+  const { holder, graceMsLeft } = lock;
+  if (graceMsLeft !== undefined) return `: ${describeGrace(graceMsLeft)}`;
+  if (holder === null) return lock.delay === undefined ? '' : `, ${describeDelay(lock)}`;
+  return `, held ${describeHolder(holder.token, holder.metadata)}${useClause(lock)}`;
+}
+
+/** The first of `names` that has a holder, delay or grace period, and a clause on that. */
+export async function findObstacle(
+  client: Client | null,
+  names: readonly string[],
+): Promise<[name: string, clause: string]> {
+  const locks = await Promise.all(names.map((name) => lookUp(client, name)));
+  const lock = locks.find((each) => each !== undefined && obstacleOf(each) !== '');
+  return lock === undefined ? [names.join(', '), ''] : [lock.name, obstacleOf(lock)];
+}
+
+async function describeBusy(
+  error: HoldfastError,
+  name: string,
+  client: Client | null,
+): Promise<string> {
+  const { holder } = error.details;
+  if (holder === undefined || (holder.token === 0 && holder.endsInMs === 0)) return error.message;
+  const left = formatDuration(holder.endsInMs);
+  if (holder.token === 0 && holder.sinceMs === 0 && holder.principal === 0) {
+    return `${name} is not available: ${describeGrace(holder.endsInMs)}`;
+  }
+  const lock = await lookUp(client, name);
+  if (holder.token === 0) {
+    return `${name} is ${lock?.delay === undefined ? `delayed for ${left}` : describeDelay(lock)}`;
+  }
+  const who = `${describeHolder(holder.token, holder.metadata)}${useClause(lock)}`;
+  return `${name} is held ${who}; its lease ends in ${left} unless renewed`;
+}
+
+function explainValue(error: HoldfastError, lock: LockArguments, input: CommandInput): unknown {
+  const { field = '' } = error.details;
+  if (field === 'owner') return reworded(error, `--owner: ${error.message}`);
+  const flag = FLAG_BY_FIELD[field];
+  if (flag === undefined) return error;
+  const value = { option: `--${flag}`, text: input.text(flag) ?? lock.waitText };
+  const explained = explainField(error, {
+    ttl_ms: { ...value, range: ['leaseTtlMsLeast', 'leaseTtlMsGreatest'] },
+    wait_ms: { ...value, range: [null, 'waitMsGreatest'] },
+    lock_delay_ms: { ...value, range: [null, 'leaseTtlMsGreatest'] },
+    hold_ms_min: { ...value, range: [null, 'leaseTtlMsGreatest'] },
+  }) as HoldfastError;
+  if (field !== 'ttl_ms' && field !== 'hold_ms_min') return explained;
+  return reworded(explained, `${explained.message}, or the lock has a policy`);
+}
+
+/** Rewords the error of the acquire. `client` is null if none was connected. */
+export async function explainRefusal(
+  error: unknown,
+  lock: LockArguments,
+  input: CommandInput,
+  client: Client | null,
+): Promise<unknown> {
+  if (!(error instanceof HoldfastError)) return error;
+  const { name = lock.names[0], capacity = 0 } = error.details;
+  switch (error.code) {
+    case 'LOCK_BUSY':
+      return reworded(error, await describeBusy(error, name, client));
+    case 'WAIT_TIMEOUT': {
+      const [busy, why] = await findObstacle(client, lock.names);
+      const within = `within ${lock.waitText}${why}`;
+      return reworded(error, `${busy} was not free ${within}; give a longer --wait`);
+    }
+    case 'DEADLOCK':
+      return reworded(error, `${error.message}; release the outer lock and try again`);
+    case 'MODE_MISMATCH': {
+      const advice = capacity === 0 ? 'leave out --permits' : `give --permits N/${capacity}`;
+      return reworded(error, `${lock.names.join(', ')}: ${error.message}; ${advice}`);
+    }
+    case 'BAD_REQUEST':
+      return explainValue(error, lock, input);
+    default:
+      return error;
+  }
+}
