@@ -104,6 +104,12 @@ t.test('holdfast', async (t) => {
   );
   const types = `import { fenceOf } from 'holdfast/guards';
     import { startCluster } from 'holdfast/testing';
-    export const entries = [fenceOf, startCluster];`;
+    export const entries = [fenceOf, startCluster];
+    export async function fences(client: import('holdfast').Client) {
+      const permits = await client.acquire('a', { mode: 'semaphore', capacity: 2 });
+      // @ts-${'expect-error'} a semaphore has no fence
+      fenceOf(permits);
+      return [await client.acquire('a', { mode: 'shared' })].map(fenceOf);
+    }`;
   await useEveryWay(t, folder, 'holdfast', types);
 });
