@@ -64,7 +64,10 @@ class Layout {
     const image: StateImage = {};
     this.images.set(value, image);
     const ownRows = value instanceof Table ? value.slots.highest + 1 : rows;
-    for (const [name, field] of Object.entries(value)) image[name] = this.imageOf(field, ownRows);
+    const skipped = value instanceof Table ? value.columnsNotInSnapshot() : [];
+    for (const [name, field] of Object.entries(value)) {
+      image[name] = skipped.includes(field) ? null : this.imageOf(field, ownRows);
+    }
     return image;
   }
 
@@ -97,8 +100,12 @@ export class ImageMemory {
 
   constructor(private readonly bytesMax = STATE_IMAGE_BYTES_MAX) {}
 
-  /** The machine as it is now, valid until the next call; null when it is too large. */
+  /**
+   * The machine as it is now, valid until the next call. Null when it is too large, and in a grace
+   * period, whose heap of reserved locks the snapshot needs.
+   */
   tryTake(machine: LockMachine): StateImage | null {
+    if (machine.grantsFrom > 0) return null;
     this.memory ??= new SharedArrayBuffer(this.bytesMax);
     const layout = new Layout(this.memory);
     const image = layout.imageOf(machine, Number.POSITIVE_INFINITY) as StateImage;

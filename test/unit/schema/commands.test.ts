@@ -92,7 +92,8 @@ t.test('an election takes the fields of its command', async (t) => {
   const names = (id: string) =>
     ROUTES.find((route) => route.id === id)!.body.map(({ name }) => name);
   const renamed = (id: string) => names(id).map((name) => (name === 'metadata' ? 'value' : name));
-  const acquire = renamed('acquire').filter((name) => name !== 'expected_revision');
+  const unfit = ['expected_revision', 'mode', 'permits', 'capacity', 'more_names'];
+  const acquire = renamed('acquire').filter((name) => !unfit.includes(name));
   t.strictSame(names('campaign'), acquire);
   t.strictSame(names('proclaim'), ['lease_id', ...renamed('renew')]);
 });

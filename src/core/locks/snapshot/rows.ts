@@ -119,7 +119,8 @@ export function writeSession(state: MachineState, slot: number, out: RowWriter):
 export function writeLock(state: MachineState, slot: number, out: RowWriter): void {
   const { locks } = state;
   out.u8(RowKind.Lock);
-  const isBlocked = locks.holder[slot] === NONE && !state.reserved.has(slot);
+  const isReserved = state.grantsFrom > 0 && state.reserved.has(slot);
+  const isBlocked = locks.holder[slot] === NONE && !isReserved;
   out.u8(locks.isIdleAt(slot) ? LockUse.Idle : isBlocked ? LockUse.Blocked : LockUse.InUse);
   out.number(locks.lastRevision[slot] as number);
   writeBytes(state, locks.name[slot] as number, out);

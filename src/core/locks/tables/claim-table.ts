@@ -145,6 +145,21 @@ export abstract class ClaimTable extends Table {
     this.holdMsMin[slot] = terms.holdMsMin;
   }
 
+  override columnsNotInSnapshot(): unknown[] {
+    const links = [this.previousOfOwner, this.nextOfOwner, this.primary];
+    if (this.termsCount > 0) return links;
+    const times = [this.lockDelayMs, this.holdMsMax, this.holdMsMin];
+    return [
+      ...links,
+      ...times,
+      this.mode,
+      this.permits,
+      this.capacity,
+      this.owner,
+      this.nextMember,
+    ];
+  }
+
   protected abstract hashClaim(slot: number, hash: RecordHash): void;
 
   /** A plain row hashes as it did before there were terms. A primary covers its members. */

@@ -47,7 +47,7 @@ export class LeaseTable extends ClaimTable {
   }
 
   isDelay(slot: number): boolean {
-    return this.endedRevision[slot] !== 0;
+    return this.delayCount > 0 && this.endedRevision[slot] !== 0;
   }
 
   findToken(token: number): number {
@@ -83,6 +83,11 @@ export class LeaseTable extends ClaimTable {
     this.deadlineFloor[slot] = until;
     this.endedRevision[slot] = endedRevision;
     this.delayCount += 1;
+  }
+
+  override columnsNotInSnapshot(): unknown[] {
+    const columns = [...super.columnsNotInSnapshot(), this.previousOnLock, this.nextOnLock];
+    return this.termsCount > 0 ? columns : [...columns, this.endedRevision];
   }
 
   protected override ownerEnds(): readonly [Int32Array, Int32Array] {

@@ -151,6 +151,12 @@ export class LockTable extends Table {
     this.idleCount -= 1;
   }
 
+  override columnsNotInSnapshot(): unknown[] {
+    const lists = [this.firstShare, this.lastShare, this.firstDelay, this.lastDelay];
+    const counts = [this.shares, this.capacity, this.permitsTaken, this.yieldRequests];
+    return [...lists, ...counts, this.hasBranches];
+  }
+
   override hashRecord(slot: number, hash: RecordHash): void {
     hash.begin(TAG_LOCK);
     this.hashBytes(this.name[slot] as number, hash);

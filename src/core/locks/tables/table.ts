@@ -42,6 +42,11 @@ export abstract class Table implements DigestSource {
 
   abstract hashRecord(slot: number, hash: RecordHash): void;
 
+  /** Columns that writing a snapshot would not read now, so that a copy can leave them out. */
+  columnsNotInSnapshot(): unknown[] {
+    return [];
+  }
+
   /** Makes hashes cover every field, including those of existing records. */
   *hashWhole(): Job {
     if (this.isHashedWhole) return;
