@@ -107,8 +107,8 @@ export const LOCK_COMMANDS = {
     number: 35,
     verb: 'lock',
     meaning:
-      'Moves the leases of a session to a new one, each with a new id and token, and ends the old ' +
-      'session. session_leases lists them.',
+      'Moves the leases of a session to a new one, each with a new id and token, and ends the ' +
+      'old session. session_leases lists them.',
     ...PRIMITIVE,
     priority: 'high',
     request: 'free',

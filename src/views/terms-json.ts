@@ -1,4 +1,4 @@
-/** The JSON of the terms of a lease or wait: members beside those of its holder, waiter or event. */
+/** The JSON of the terms of a lease or wait: further members of its holder, waiter or event. */
 import type { MODE_NAMES } from '../schema/terms.js';
 
 export type ModeName = (typeof MODE_NAMES)[number];

@@ -1,7 +1,8 @@
 /** The requests about locks. Searches read the serving node's own state, and need no leader. */
-import type { ModeName, TermsJson } from '../../views/terms-json.js';
+import type { TermsJson } from '../../views/terms-json.js';
 import type { ClusterEvent } from '../events/event-text.js';
 import { type Parameters, post, read } from '../node.js';
+import type { Usage } from './terms.js';
 
 /** A holder or a waiter. The optional fields need further verbs. */
 export interface Owner extends TermsJson {
@@ -22,18 +23,14 @@ export interface Waiter extends Owner {
   readonly place: number;
 }
 
-export interface Lock {
+export interface Lock extends Usage {
   readonly name: string;
-  readonly mode: ModeName | null;
   /** The oldest holder. */
   readonly holder: Holder | null;
   /** The oldest ones; in a page of locks, only one. */
   readonly holders: readonly Holder[];
-  readonly holder_count: number;
   readonly waiters: number;
   readonly queue: readonly Waiter[];
-  readonly capacity?: number;
-  readonly permits_taken?: number;
   readonly unavailable_until?: number;
   readonly delay?: 'lock_delay' | 'hold_ms_min';
   readonly yield_requested?: boolean;

@@ -1,7 +1,14 @@
 /** Short texts for how a lock is in use, and for the terms of a holder, waiter or event. */
-import type { TermsJson } from '../../views/terms-json.js';
+import type { ModeName, TermsJson } from '../../views/terms-json.js';
 import { formatCount } from '../format.js';
-import type { Lock } from './requests.js';
+
+/** How a lock is in use. */
+export interface Usage {
+  readonly mode: ModeName | null;
+  readonly holder_count: number;
+  readonly capacity?: number;
+  readonly permits_taken?: number;
+}
 
 export const DELAYS = { lock_delay: 'lock delay', hold_ms_min: 'minimum hold' } as const;
 
@@ -10,7 +17,7 @@ export function counted(count: number, noun: string): string {
 }
 
 /** `3 readers`, `7 of 10 permits`, or '' for an exclusive or free lock. */
-export function usageText(lock: Lock): string {
+export function usageText(lock: Usage): string {
   const { mode, holder_count: count, capacity, permits_taken: taken = 0 } = lock;
   if (capacity !== undefined) return `${formatCount(taken)} of ${counted(capacity, 'permit')}`;
   return mode === 'shared' && count > 0 ? counted(count, 'reader') : '';

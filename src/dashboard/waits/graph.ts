@@ -1,7 +1,7 @@
 /**
- * Builds the graph of who waits for whom from the locks that have waiters. A party is an owner, else
- * a session, else one lease or wait. An edge leads from a waiting party to its lock, and from a lock
- * to each party that holds it.
+ * Builds the graph of who waits for whom from the locks that have waiters. A party is an owner,
+ * else a session, else one lease or wait. An edge leads from a waiting party to its lock, and from
+ * a lock to each party that holds it.
  */
 import type { Holder, Lock, Waiter } from '../locks/requests.js';
 

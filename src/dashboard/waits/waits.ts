@@ -71,6 +71,7 @@ export function Waits({ caller, address, clients }: ViewProps) {
     nodes.map((node) => (node.kind === 'party' ? node.party.session_id : null)),
   );
   if (!mayList) return html`<div class="card"><${Needs} what="Drawing waits" verb="list" /></div>`;
+  const needs = html`<${Needs} what="Grouping by session" verb="inventory" />`;
   const nobody = q === '' ? 'Nobody is waiting.' : 'Nobody waits for a lock that matches.';
   return html`<section class="card" aria-label="Waits">
     <div class="toolbar">
@@ -90,6 +91,6 @@ export function Waits({ caller, address, clients }: ViewProps) {
       waits, or a holder outside it returns permits. To have such a wait refused, acquire with an
       owner.
     </p>
-    ${!allowsSome(caller, 'inventory') && html`<${Needs} what="Grouping by session" verb="inventory" />`}
+    ${!allowsSome(caller, 'inventory') && needs}
   </section>`;
 }

@@ -47,7 +47,7 @@ function whatOf({ type, token, place, cause }: ShownEvent): string {
     case 'downgraded':
       return `token ${token} was downgraded`;
     case 'delay_ended':
-      return `the delay after token ${token} ${cause === 'forced' ? 'was ended by force' : 'is over'}`;
+      return `the delay after token ${token} is over${cause === 'forced' ? ', by force' : ''}`;
     case 'yield_requested':
       return 'a waiter asks the holders to yield';
     case 'queued':

@@ -307,7 +307,8 @@ function operatorSentences({ request, lease, events, rule, attributions, now }: 
     return type === 'granted' && Number(revision) > Number(ended['revision']);
   });
   const which = isHeldSince ? 'the lease before the present one' : 'the last lease';
-  const named = `${ended['type'] === 'ended' ? which : 'one of its leases'}, token ${ended['fencing_token']},`;
+  const subject = ended['type'] === 'ended' ? which : 'one of its leases';
+  const named = `${subject}, token ${ended['fencing_token']},`;
   sentences.push(forcedSentence(named, ended['revision'], attributions));
   return sentences;
 }

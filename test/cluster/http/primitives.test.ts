@@ -271,7 +271,7 @@ t.test('explain, audit and verify on the command line understand all of it', asy
   t.match(out, /The first waiter needs 5 permits, and the semaphore has 3 free\./);
   t.match(out, /1\. queued with revision \d+ {2}5 of 10 permits/);
   const audit = await run('audit', '--prefix', 'seen', '--from', '1', '--count', '7');
-  t.match(audit.out, /others still hold it \(shared\).*replaces token.*was ended by force/s);
+  t.match(audit.out, /others still hold it \(shared\).*replaces token.*is over, by force/s);
   const verified = await run('verify');
   t.match(verified.out, /revisions 1 to \d+; [1-9]\d* locks in use compared/);
   t.equal(verified.status, 69, 'no fault, but one node has no other to compare digests with');

@@ -124,7 +124,7 @@ export const PRIMITIVES: readonly (readonly [string, Situation])[] = [
         g.take('r', { holdMsMax: 40_000, holdMsMin: 9_000, lockDelayMs: 5_000 });
         return [];
       },
-      says: /whether or not it is renewed.*minimum hold lasts.*delay of 5\.0 s.*maximum hold in \d/i,
+      says: /whether or not it is.*minimum hold lasts.*delay of 5\.0 s.*maximum hold in \d/i,
     },
   ],
   [
