@@ -122,8 +122,8 @@ export function whatEndsUse(lock: LockFacts, now: number, isOwn: boolean): strin
   const { name, holder, holders, holder_count: count, unavailable_until: until = now } = lock;
   const delay = `the end of the delay in ${durationOf(until - now)}`;
   if (holder === null) {
-    const options = { reason: PLACEHOLDER };
-    return `${delay}, or ${holdfastCommand('admin force-release --any', name, options)}`;
+    const command = holdfastCommand('admin force-release --any', name, { reason: PLACEHOLDER });
+    return `${delay}, or a forced release (${command})`;
   }
   if (count > 1) {
     const expiries = holders.map(({ expires_in_ms: left }) => left);
