@@ -25,14 +25,14 @@ const HOLES: readonly Plant[] = [
   [
     'a name is not checked',
     AUTHORIZE,
-    'identity.rights.allows(row.verb, bytes, nameOffset, nameBytes)',
-    'identity.rights.has(row.verb)',
+    'rights.allows(verb, bytes, command.nameOffsetAt(at), command.nameBytesAt(at))',
+    'rights.has(verb)',
     /^acquire name out\/ as only-lock, HTTP.*: allowed/,
   ],
   [
     'a renewal needs no right on its lock',
     AUTHORIZE,
-    "rights.allows('lock', name)",
+    "rights.allows('lock', each)",
     "rights.has('lock')",
     /^renew lease out\/ as only-lock.*: allowed/,
   ],
