@@ -29,7 +29,9 @@ async function aborted(signal: AbortSignal): Promise<void> {
 }
 
 t.test('every example of the patterns prints what its comments say', async (t) => {
-  const examples = codeBlocks(readPage('docs/guide/patterns.md')).filter((b) => b.language === 'js');
+  const examples = codeBlocks(readPage('docs/guide/patterns.md')).filter(
+    (b) => b.language === 'js',
+  );
   t.ok(examples.length >= 10);
   for (const { text } of examples) {
     const { outputText } = ts.transpileModule(`async function example() {${text}\n}`, {
@@ -44,12 +46,12 @@ t.test('every example of the patterns prints what its comments say', async (t) =
 });
 
 t.test('50 coroutines × 20 increments make 1,000, also under an inherited owner', async (t) => {
-  const byWork = (work: () => Promise<void>) => client.withLock('counter', PATIENT, work);
-  const byLease = async (work: () => Promise<void>): Promise<void> => {
-    await using _lease = await client.acquire('counter', PATIENT);
+  const byWork = (name: string, work: () => Promise<void>) => client.withLock(name, PATIENT, work);
+  const byLease = async (name: string, work: () => Promise<void>): Promise<void> => {
+    await using _lease = await client.acquire(name, PATIENT);
     await work();
   };
-  const count = async (locked: typeof byLease): Promise<number> => {
+  const count = async (name: string, locked: typeof byLease): Promise<number> => {
     let counter = 0;
     const increment = async (): Promise<void> => {
       const seen = counter;
@@ -57,14 +59,17 @@ t.test('50 coroutines × 20 increments make 1,000, also under an inherited owner
       counter = seen + 1;
     };
     const coroutine = async (): Promise<void> => {
-      for (let round = 0; round < 20; round += 1) await locked(increment);
+      for (let round = 0; round < 20; round += 1) await locked(name, increment);
     };
     await Promise.all(Array.from({ length: 50 }, coroutine));
     return counter;
   };
-  t.equal(await count(byWork), 1_000);
-  t.equal(await client.withLock('outer', { owner: 'o' }, () => count(byWork)), 1_000);
-  t.equal(await client.withOwner('o', () => count(byLease)), 1_000);
+  const counts = await Promise.all([
+    count('counter/a', byWork),
+    client.withLock('outer', { owner: 'o' }, () => count('counter/b', byWork)),
+    client.withOwner('p', () => count('counter/c', byLease)),
+  ]);
+  t.strictSame(counts, [1_000, 1_000, 1_000]);
 });
 
 t.test('an inherited owner finds a real cycle', async (t) => {
@@ -105,7 +110,11 @@ t.test('guards follow the mode of a lease, and refuse what cannot fence', async 
   await using second = await client.acquire('rw', { mode: 'shared' });
   const [stale, newer] = [first, second].map(fenceOf);
   for (const fence of [newer, stale]) guard.transaction(fence as never, () => undefined);
-  t.match(await client.get('rw'), { mode: 'shared', holderCount: 2, holder: { token: first.token } });
+  t.match(await client.get('rw'), {
+    mode: 'shared',
+    holderCount: 2,
+    holder: { token: first.token },
+  });
   await rejected(second.upgrade(), 'LOCK_BUSY');
   await first.release();
   await second.upgrade();
@@ -120,41 +129,49 @@ t.test('guards follow the mode of a lease, and refuse what cannot fence', async 
   t.throws(() => fenceOf(loose), { code: 'BAD_REQUEST', details: { field: 'fencing' } });
 });
 
-t.test('a holder hears of a request that came before it listened, but not of its own', async (t) => {
-  const holder = await client.acquireAll(['yield/a', 'yield/b']);
-  const asking = client.acquire('yield/b', { askYield: true, ...PATIENT });
-  await waitFor('the request', async () => (await client.get('yield/b')).yieldRequested);
-  await aborted(holder.yieldSignal);
-  t.match(holder.yieldSignal.reason, { details: { name: 'yield/b' } });
-  await holder.release();
-  await using next = await asking;
-  const signal = next.yieldSignal;
-  await waitFor('the watch', async () => {
-    for await (const { name } of client.admin.watches()) if (name === 'yield/b') return true;
-    return false;
-  });
-  t.equal(signal.aborted, false);
-  void client.acquire('yield/b', { askYield: true, ...PATIENT });
-  await aborted(signal);
-});
+t.test(
+  'a holder hears of a request that came before it listened, but not of its own',
+  async (t) => {
+    const holder = await client.acquireAll(['yield/a', 'yield/b']);
+    const asking = client.acquire('yield/b', { askYield: true, ...PATIENT });
+    await waitFor('the request', async () => (await client.get('yield/b')).yieldRequested);
+    await aborted(holder.yieldSignal);
+    t.match(holder.yieldSignal.reason, { details: { name: 'yield/b' } });
+    await holder.release();
+    await using next = await asking;
+    const signal = next.yieldSignal;
+    await waitFor('the watch', async () => {
+      for await (const { name } of client.admin.watches()) if (name === 'yield/b') return true;
+      return false;
+    });
+    t.equal(signal.aborted, false);
+    void client.acquire('yield/b', { askYield: true, ...PATIENT });
+    await aborted(signal);
+  },
+);
 
-t.test('a take-over moves every lease with its terms, and the old process loses them', async (t) => {
-  const other = await connected(t);
-  const session = await other.openSession();
-  const old = await other.acquireAll(['over/a', 'over/b'], { session, holdMsMax: 600_000 });
-  await other.acquire('over/c', { session, mode: 'semaphore', capacity: 5, permits: 2 });
-  await Promise.all(Array.from({ length: 300 }, (_, at) => other.acquire(`over/${at}`, { session })));
-  await rejected(client.takeOverSession({ id: session.id, secret: session.id }), 'FORBIDDEN');
-  const taken = await client.takeOverSession(session);
-  t.equal(taken.session.leaseCount, 302);
-  const [set, permits] = taken.leases;
-  t.strictSame([set?.names, set?.holdUntilMs, set?.state], [old.names, old.holdUntilMs, 'held']);
-  t.strictSame([permits?.mode, permits?.permits], ['semaphore', 2]);
-  t.equal((await client.check('over/b', set?.token ?? 0)).verdict, 'current');
-  await aborted(old.signal);
-  await taken.session.close();
-  t.equal((await client.get('over/a')).holder, null);
-});
+t.test(
+  'a take-over moves every lease with its terms, and the old process loses them',
+  async (t) => {
+    const other = await connected(t);
+    const session = await other.openSession();
+    const old = await other.acquireAll(['over/a', 'over/b'], { session, holdMsMax: 600_000 });
+    await other.acquire('over/c', { session, mode: 'semaphore', capacity: 5, permits: 2 });
+    await Promise.all(
+      Array.from({ length: 300 }, (_, at) => other.acquire(`over/${at}`, { session })),
+    );
+    await rejected(client.takeOverSession({ id: session.id, secret: session.id }), 'FORBIDDEN');
+    const taken = await client.takeOverSession(session);
+    t.equal(taken.session.leaseCount, 302);
+    const [set, permits] = taken.leases;
+    t.strictSame([set?.names, set?.holdUntilMs, set?.state], [old.names, old.holdUntilMs, 'held']);
+    t.strictSame([permits?.mode, permits?.permits], ['semaphore', 2]);
+    t.equal((await client.check('over/b', set?.token ?? 0)).verdict, 'current');
+    await aborted(old.signal);
+    await taken.session.close();
+    t.equal((await client.get('over/a')).holder, null);
+  },
+);
 
 t.test('an observer sees only exclusive holders as leaders, and events have terms', async (t) => {
   const views = client.observe('primary')[Symbol.asyncIterator]();

@@ -255,9 +255,16 @@ export class OwnedLease implements Claimant, HoldOwner, LeaseRef {
     this.#dependencies.context.counters.leasesLost += 1;
     this.#stop();
     const { error } = this.hold;
+    if (isOver(error)) return;
+    const { ownerClaim, terms } = this;
+    if (ownerClaim !== undefined) {
+      // The cluster may still have the lease, and would take a retry of its owner for a deadlock.
+      ownerClaim.retain();
+      this.#dependencies.context.after(this.ttlMs + terms.lockDelayMs, () => ownerClaim.drop());
+    }
     // The cluster ends a lease at its maximum hold by itself, and records that cause.
-    if (error?.details.leaseEnd === 'max_hold' || isOver(error)) return;
-    if (this.terms.lockDelayMs === 0) this.#enqueueRelease();
+    if (error?.details.leaseEnd === 'max_hold') return;
+    if (terms.lockDelayMs === 0) this.#enqueueRelease();
     else this.#releaseAfterDelay();
   }
 
@@ -312,10 +319,8 @@ export class OwnedLease implements Claimant, HoldOwner, LeaseRef {
   /** A release hands over at once, but the work under a lost lease is owed its lock delay. */
   #releaseAfterDelay(): void {
     const { context, releases } = this.#dependencies;
-    this.ownerClaim?.retain();
     context.after(this.terms.lockDelayMs, () => {
       if (!releases.isClaimed(this)) this.#enqueueRelease();
-      this.ownerClaim?.drop();
     });
   }
 

@@ -71,7 +71,10 @@ t.test('a semaphore shows its holders, permits and owners', async (t) => {
   t.match((await holdfast('ls pool')).out, /8 of 10 permits taken/);
   t.match((await holdfast('admin ls waits')).out, /9 of 10 permits, owner "last"/);
   t.match((await holdfast('watch pool --from 1 --count 1')).out, /granted.*5 of 10 permits/);
-  t.match((await holdfast('admin force-release pool --any --reason r')).out, /All holders are ended/);
+  t.match(
+    (await holdfast('admin force-release pool --any --reason r')).out,
+    /All holders are ended/,
+  );
 });
 
 t.test('a nested command inherits the owner, and a sibling is no deadlock', async (t) => {
@@ -117,7 +120,9 @@ t.test('policies are set, merged, applied and removed', async (t) => {
 t.test('a session is taken over with its leases', async (t) => {
   const session = await client.openSession();
   await client.acquire('shard', { session });
-  const { out } = await holdfast(`session take-over ${session.id} --secret ${session.secret} --json`);
+  const { out } = await holdfast(
+    `session take-over ${session.id} --secret ${session.secret} --json`,
+  );
   const taken = JSON.parse(out);
   const { holder } = await client.get('shard');
   t.match(taken.leases, [{ names: ['shard'], fencing_token: holder?.token }]);

@@ -241,6 +241,7 @@ t.test('options stand where the protocol has their places', async (t) => {
     99_000,
     1,
     2,
+    true,
   ]);
   await advanced(clock, client.close());
 });

@@ -46,7 +46,9 @@ t.test('an upgrade waits until an unanswered downgrade is decided', async (t) =>
 t.test('an upgrade that a downgrade follows never counts as exclusive', async (t) => {
   const { clock, client, script } = await converting();
   const lease = await advanced(clock, client.acquire('a', { mode: 'shared' }));
-  const modes = Promise.all([lease.upgrade(), lease.downgrade()].map((c) => c.then(() => lease.mode)));
+  const modes = Promise.all(
+    [lease.upgrade(), lease.downgrade()].map((c) => c.then(() => lease.mode)),
+  );
   t.strictSame(await advanced(clock, modes), ['shared', 'shared']);
   await advanced(clock, Promise.all([lease.downgrade(), lease.upgrade()]));
   t.equal(lease.mode, 'exclusive');

@@ -1,4 +1,5 @@
 /** Which acquires send the owner that they inherit. */
+import { once } from 'node:events';
 import t from 'tap';
 import { CommandKind, Commands } from '../../../../src/schema/commands.js';
 import { advanced, connected, rejected, type TestFixture } from '../fixture.js';
@@ -66,4 +67,22 @@ t.test('an owner has a lock until the cluster has answered its release', async (
     }),
   );
   t.equal(sent, 'a:o b: c:o');
+});
+
+t.test('an owner has a lost lock for as long as the cluster may', async (t) => {
+  const sent = await sentBy(({ client, cluster, clock }) =>
+    client.withOwner('o', async () => {
+      const grant = cluster.grant.bind(cluster);
+      cluster.grant = (...given) => {
+        const reply = grant(...given);
+        return given[0] === 'a' ? { ...reply, fields: [...reply.fields, 1_000, 0] } : reply;
+      };
+      const lease = await client.acquire('a', { ttlMs: 2_000, holdMsMax: 1_000 });
+      await once(lease.signal, 'abort');
+      await client.tryAcquire('a');
+      await new Promise<void>((resolve) => clock.later(3_000, resolve));
+      await client.acquire('b');
+    }),
+  );
+  t.equal(sent, 'a:o a: b:o');
 });

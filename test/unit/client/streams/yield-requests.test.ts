@@ -24,7 +24,10 @@ t.test('listeners share one connection, which lasts as long as their leases', as
   const asked = [900, EventKind.YieldRequested, 'b', 0, 899, 0, 1, 1];
   cluster.send(watch, { ...PART, fields: [[asked], 900] });
   await clock.advance(100);
-  t.strictSame(signals.map(({ aborted }) => aborted), [false, true, false]);
+  t.strictSame(
+    signals.map(({ aborted }) => aborted),
+    [false, true, false],
+  );
   t.equal(cluster.seen(CommandKind.Unwatch).length, 1);
   await advanced(clock, Promise.all(leases.map((lease) => lease.release())));
   await clock.advance(100);
