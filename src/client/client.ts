@@ -190,7 +190,7 @@ export class Client implements AsyncDisposable {
   }
 
   /**
-   * Runs `work`, whose acquires inherit `owner`, so that a cycle of owners is refused with DEADLOCK.
+   * Runs `work`, whose acquires inherit `owner`. A cycle of owners is refused with DEADLOCK.
    * Give each concurrent task an owner of its own. Rejects BAD_REQUEST `owner`.
    *
    * @example
@@ -242,7 +242,7 @@ export class Client implements AsyncDisposable {
   }
 
   /**
-   * Lists locks that are held, delayed or waited for, whose names start with `prefix`, in byte order.
+   * Lists the locks under `prefix` that are held, delayed or waited for, in byte order.
    * Each page is linearizable by itself. `deadlineMs` bounds each page.
    *
    * @example

@@ -62,7 +62,7 @@ export interface ErrorDetails {
   readonly name?: string;
   /** LOCK_BUSY of a set: the position of that lock among the distinct names. */
   readonly nameIndex?: number;
-  /** DEADLOCK: the waits of the cycle, beginning with the refused one. A long cycle is cut short. */
+  /** DEADLOCK: the waits of the cycle, from the refused one on. A long cycle is cut short. */
   readonly cycle?: readonly CycleStep[];
   /** DEADLOCK: the number of steps in the whole cycle. */
   readonly cycleLength?: number;

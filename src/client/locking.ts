@@ -39,7 +39,7 @@ import { TimeLeft } from './time/time-left.js';
 /** A function that runs under a lock. */
 export type Work<Result, Held extends Lease = Lease> = (lease: Held) => Result | Promise<Result>;
 
-/** The session that replaces one that was taken over, and its leases in the order of their tokens. */
+/** The session that replaces one that was taken over, and its leases, by token. */
 export interface TakenOver {
   readonly session: Session;
   readonly leases: readonly Lease[];

@@ -113,7 +113,7 @@ export function releasedLines(name: string, forced: ForcedRelease): string[] {
   ];
 }
 
-/** What the reply, which has only the oldest lease, does not say. `before` was read just earlier. */
+/** The reply has only the oldest lease, so the rest comes from a read just `before` it. */
 function otherEffects(before: LockView | undefined, { token }: ForcedRelease, isAny: boolean) {
   if (before === undefined) return [];
   const lines: string[] = [];

@@ -217,8 +217,8 @@ export const sessionCommands: readonly CommandSpec[] = [
     path: ['session', 'take-over'],
     summary: 'move a session’s leases to a new session, and print its id, secret and leases',
     details:
-      'Each lease gets a new id and a new fencing token. The old session ends with its waits, and ' +
-      'its process loses the leases. Renew the new session within its TTL.',
+      'Each lease gets a new id and a new fencing token. The old session ends with its waits, ' +
+      'and its process loses the leases. Renew the new session within its TTL.',
     arguments: [SESSION_ARGUMENT],
     options: [SECRET_OPTION, ...CLUSTER_OPTIONS],
     examples: [

@@ -245,7 +245,7 @@ function cycleMessage(cycle: readonly CycleStep[], length: number): string {
   return `waiting would close a cycle of owners: ${steps.join(', ')}`;
 }
 
-/** Adds to the LOCK_BUSY of a set which of its `names` is busy. Returns other errors as they are. */
+/** Adds to the LOCK_BUSY of a set which of its `names` is busy. Other errors are unchanged. */
 export function withBusyName(error: unknown, names: readonly string[] | undefined): unknown {
   if (names === undefined || !(error instanceof HoldfastError)) return error;
   const { nameIndex = 0 } = error.details;

@@ -2,7 +2,7 @@
  * The upgrades and downgrades of one lease, sent one at a time in the order of their calls.
  *
  * Invariant: the lease counts as exclusive only while no downgrade of it can take effect. A request
- * whose outcome is unknown may still be applied, so it is resent until it is decided before the next.
+ * whose outcome is unknown may still be applied, so it is settled before the next is sent.
  */
 import { Commands } from '../../schema/commands.js';
 import { operationOf } from '../../wire/client/encode.js';

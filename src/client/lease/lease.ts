@@ -28,7 +28,7 @@ export interface Asked {
 }
 
 /**
- * A lease on a lock or set. Pass `token` to the guard of the resource with every write; watch `signal`.
+ * A lease on a lock or set. Pass `token` to the resource's guard with every write; watch `signal`.
  *
  * @example
  * await using lease = await client.acquire('reports/daily', { ttlMs: 30_000, waitMs: 5_000 });
@@ -70,7 +70,7 @@ export class Lease implements AsyncDisposable {
     return Object.freeze(this.#names);
   }
 
-  /** `shared` from the call of downgrade() on, and `exclusive` only once upgrade() has succeeded. */
+  /** `shared` from the call of downgrade() on, and `exclusive` once upgrade() has succeeded. */
   get mode(): LockMode {
     return this.#ownedLease.mode;
   }
@@ -179,8 +179,8 @@ export class Lease implements AsyncDisposable {
   }
 
   /**
-   * Makes the lease shared and keeps its token; no writer gets in between. The lease counts as shared
-   * from this call on, whatever the outcome, unless it is refused with BAD_REQUEST or MODE_MISMATCH.
+   * Makes the lease shared and keeps its token; no writer gets in between. The lease counts as
+   * shared from this call on, whatever the outcome, except after BAD_REQUEST or MODE_MISMATCH.
    */
   downgrade(options: CallOptions = {}): Promise<void> {
     return markHandled(this.#downgrade(options));

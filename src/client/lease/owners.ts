@@ -28,7 +28,7 @@ export class OwnerScope {
   }
 }
 
-/** An acquire that was sent with an owner, for as long as the cluster may know its wait or lease. */
+/** An acquire that was sent with an owner, while the cluster may have its wait or lease. */
 export class OwnerClaim {
   /** The lease's names, while it is held. */
   held: readonly string[] | undefined;
@@ -62,7 +62,7 @@ export class OwnerClaim {
     if (this.scope !== undefined) this.scope.claims -= 1;
   }
 
-  /** True if an acquire of `names` in `scope` can be taken to keep this claim until it is granted. */
+  /** True if an acquire of `names` in `scope` can be taken to keep this claim while it waits. */
   isKeptBy(scope: OwnerScope, names: readonly string[]): boolean {
     if (this.held === undefined) return false;
     if (this.scope !== undefined && !scope.isWithin(this.scope)) return false;
