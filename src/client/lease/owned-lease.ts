@@ -255,6 +255,7 @@ export class OwnedLease implements Claimant, HoldOwner, LeaseRef {
     this.#dependencies.context.counters.leasesLost += 1;
     this.#stop();
     const { error } = this.hold;
+    const isAtHoldMax = error?.details.leaseEnd === 'max_hold';
     if (isOver(error)) return;
     const { ownerClaim, terms } = this;
     if (ownerClaim !== undefined) {
@@ -263,7 +264,7 @@ export class OwnedLease implements Claimant, HoldOwner, LeaseRef {
       this.#dependencies.context.after(this.ttlMs + terms.lockDelayMs, () => ownerClaim.drop());
     }
     // The cluster ends a lease at its maximum hold by itself, and records that cause.
-    if (error?.details.leaseEnd === 'max_hold') return;
+    if (isAtHoldMax) return;
     if (terms.lockDelayMs === 0) this.#enqueueRelease();
     else this.#releaseAfterDelay();
   }
