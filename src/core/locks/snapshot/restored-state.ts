@@ -5,9 +5,11 @@
  * The old cluster may have made grants after the backup. The revision bump exceeds their tokens,
  * and the grace outlasts their leases.
  */
+
 import type { StateDigest } from '../../../collections/digest.js';
 import { OutcomeCode } from '../../../schema/errors.js';
 import { EventKind, LeaseEnd } from '../../../schema/events.js';
+import { FEATURE_LEVEL_PRIMITIVES } from '../../../schema/terms.js';
 import { type Command, PRINCIPAL_CLUSTER } from '../command.js';
 import { enterLevel } from '../feature-levels.js';
 import { MachineState } from '../machine-state.js';
@@ -136,6 +138,8 @@ export function digestGrace(state: MachineState, sum: StateDigest): void {
   const { hash } = state;
   hash.begin(TAG_GRACE);
   hash.number(state.grantsFrom);
+  // With sets, a lock that has only waiters may be reserved or not, and no lock's hash says which.
+  if (state.featureLevel >= FEATURE_LEVEL_PRIMITIVES) hash.number(state.reserved.count);
   hash.finish();
   sum.add(hash.h0, hash.h1, hash.h2, hash.h3);
 }
