@@ -14,7 +14,7 @@ const isUpdate = process.env['HOLDFAST_UPDATE_GOLDEN'] === '1';
 
 for (const [folder, Script, least] of [
   ['raft', RaftScript, 9],
-  ['locks', LockScript, 5],
+  ['locks', LockScript, 12],
   ['watches', LockScript, 3],
 ] as const) {
   const files = filesBelow(`test/golden/${folder}`);

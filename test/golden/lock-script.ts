@@ -20,7 +20,7 @@ const US_PER_MS = 1_000;
 /** Simulated time after each command: enough for every node to apply it. */
 const STEP_MS = 50;
 const ELECTION_MS_MAX = 20_000;
-const HIDDEN = new Set(['deadline', 'since', 'applied_index', 'age_ms', 'principal', 'secret']);
+const HIDDEN = new Set(['deadline', 'since', 'applied_index', 'age_ms', 'principal']);
 
 interface Caller {
   readonly client: SimClient;
@@ -33,6 +33,7 @@ export class LockScript implements Interpreter {
   private readonly cluster = new SimCluster(this.world, {});
   private readonly callers = new Map<string, Caller>();
   private readonly ids: Uint8Array[] = [];
+  private readonly secrets: Uint8Array[] = [];
   private output: [caller: string, line: string][] = [];
 
   run(line: string): string[] {
@@ -103,7 +104,9 @@ export class LockScript implements Interpreter {
   }
 
   private parse(text: string): unknown {
+    if (text.startsWith('[')) return text.slice(1, -1).split(',');
     if (text.startsWith('#')) return this.ids[Number(text.slice(1)) - 1];
+    if (/^secret\d+$/.test(text)) return this.secrets[Number(text.slice(6)) - 1];
     const [, part, token = ''] = /^(hash|id)\((.*)\)$/.exec(text) ?? [];
     if (part === 'hash') return Buffer.from(hashOf(token), 'hex');
     if (part === 'id') return hashOf(token).slice(0, 16);
@@ -119,7 +122,9 @@ export class LockScript implements Interpreter {
     const values = reply.slice(isError ? 6 : 4);
     const shown = fields.flatMap((field, at) => {
       const value = values[at] ?? null;
-      if (value === null || HIDDEN.has(field.name)) return [];
+      if (field.name === 'secret' && value !== null)
+        this.secrets.push(Uint8Array.from(value as Uint8Array));
+      if (value === null || field.name === 'secret' || HIDDEN.has(field.name)) return [];
       const nameOf = command.number === CommandKind.Cancel ? codeName : leaseEndName;
       const text = field.name === 'cause' ? nameOf(Number(value)) : this.format(field, value);
       return text === '' ? [] : [`${field.name}=${text}`];
@@ -127,8 +132,17 @@ export class LockScript implements Interpreter {
     return [[command.name, codeName(code), ...shown, ...(reply[3] ? ['(replay)'] : [])].join(' ')];
   }
 
-  private format({ type, name }: FieldRow, value: unknown): string {
+  private format({ type, name }: Pick<FieldRow, 'type' | 'name'>, value: unknown): string {
     if (name === 'lock') return describeLock(value);
+    if (name === 'cycle') return JSON.stringify(value);
+    if (name === 'leases') {
+      const rows = (value as [Uint8Array, string[], number, number[]][]).map(
+        ([id, names, , holder]) => {
+          return `(${this.format({ type: 'id', name: '' }, id)} ${names} token=${holder[0]})`;
+        },
+      );
+      return rows.join(',');
+    }
     if (!(value instanceof Uint8Array)) return String(value);
     if (type !== 'id') return Buffer.from(value).toString();
     const known = this.ids.findIndex((id) => hexOf(id) === hexOf(value));
@@ -138,16 +152,28 @@ export class LockScript implements Interpreter {
 
 function describeLock(row: unknown): string {
   const [name, , holder, waiters] = row as [string, number, number[] | null, number];
-  return `(${name} ${holder === null ? 'free' : `held token=${holder[0]}`} waiters=${waiters})`;
+  const state = [name, holder === null ? 'free' : `held token=${holder[0]}`, `waiters=${waiters}`];
+  return `(${[...state, ...describeMap((row as unknown[])[6])].join(' ')})`;
+}
+
+/** The terms of an event or the use of a lock, without times and rows. */
+function describeMap(map: unknown): string[] {
+  return Object.entries(map ?? {}).flatMap(([key, value]) => {
+    if (key === 'holders') return [];
+    return [key === 'unavailable_until' ? key : `${key}=${value}`];
+  });
 }
 
 /** Progress notifications depend on timing, so they are not shown. */
 function describeWatch([events, , locks]: readonly unknown[]): string[] {
   const snapshot = ((locks ?? []) as unknown[]).map((row) => `snapshot ${describeLock(row)}`);
-  const lines = (events as unknown[]).map(eventOf).map((event) => {
+  const lines = (events as unknown[][]).map((row) => {
+    const event = eventOf(row);
     const details = ['fencing_token', 'place', 'cause'].filter((key) => event[key]);
     const head = ['event', event['revision'], event['type'], event['name']].filter(Boolean);
-    return [...head, ...details.map((key) => `${key}=${event[key]}`)].join(' ');
+    return [...head, ...details.map((key) => `${key}=${event[key]}`), ...describeMap(row[8])].join(
+      ' ',
+    );
   });
   return [...snapshot, ...lines];
 }
