@@ -16,6 +16,7 @@ const HOUR_MS = 3_600_000;
 const WAIT_MS = 10_000;
 const READERS = 10_000;
 const READS = 256;
+const SEARCHES = 16;
 const FULL = BATCH_OPERATIONS_MAX;
 const SHARED = { mode: Mode.Shared };
 
@@ -61,11 +62,13 @@ function longQueue(name: string, kind: string, askedAt: (at: number) => Asked): 
       };
       step('an entry of deadlocks', () => node.apply(FULL, (at) => acquire(`d${at}`, closing(at))));
       demand(outcomeOf(node, 'd0').code === OutcomeCode.Deadlock, 'the cycle is found');
-      // A set is not decided by the chain of holders, so each search visits the writer's waiters.
-      const set = (at: number): Asked => ({ ...closing(at), moreNames: [`other/${at}`] });
-      step('deadlock searches of the queue', () =>
-        node.apply(64, (at) => acquire(`s${at}`, set(at))),
-      );
+      // Once the writer waits somewhere, each of its searches visits all that wait for it.
+      const far = (at: number): Asked => ({ name: `far/${at}`, waitMs: WAIT_MS });
+      node.apply(SEARCHES, (at) => acquire(`f${at}`, far(at)));
+      step('deadlock searches give up in the queue', () => {
+        node.apply(SEARCHES, (at) => acquire(`s${at}`, { ...far(at), owner: 'writer' }));
+      });
+      demand(node.machine.counts.waits === count + SEARCHES, 'the writer is queued');
     }
     step('the writer is forced out', () => force(node, 'first'));
     demand(outcomeOf(node, 'w0').token > 0, 'the first waiter is granted');

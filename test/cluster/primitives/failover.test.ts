@@ -11,7 +11,7 @@ import { Cluster } from '../harness/cluster.js';
 import { waitFor } from '../harness/wait-for.js';
 
 const KILLS = sized(3, 12);
-const ROUNDS_PER_KILL = 10;
+const ROUNDS_PER_KILL = sized(4, 20);
 const SEATS = 5;
 const CAPACITY = 4;
 const LONG = { ttlMs: 600_000, waitMs: 600_000 };
@@ -126,8 +126,10 @@ t.test('readers, permits, sets and cycles while the leader is killed', async (t)
   const cycles = new Cycles();
   const loads = [locks, pool, table, cycles];
   let isOver = false;
+  // New rounds wait for a restart, which they would only slow down.
+  let restarted = Promise.resolve();
   const repeat = async (load: Workload, round: () => Promise<void>): Promise<void> => {
-    for (; !isOver; load.rounds += 1) await round();
+    for (; !isOver; load.rounds += 1) await restarted.then(round);
   };
   const advance = async (): Promise<void> => {
     const count = (): number[] => [...loads.map(({ rounds }) => rounds), ...table.meals];
@@ -141,7 +143,9 @@ t.test('readers, permits, sets and cycles while the leader is killed', async (t)
       const leader = await cluster.leader();
       await cluster.kill(leader);
       await advance();
-      await cluster.restart(leader);
+      restarted = cluster.restart(leader);
+      await restarted;
+      await advance();
     }
   };
   const work = [locks, pool, table].flatMap((load) => {

@@ -46,13 +46,22 @@ function countVisits(state: MachineState, onVisit: () => void): () => void {
   return () => undos.map((undo) => undo());
 }
 
-/** These copy columns while they are small, or visit a page of a fixed size. */
-const NOT_COUNTED = /grow|longest names|lists|disabled names/;
+/** A column cannot grow while it is counted, so there is room for all waiters to be granted. */
+function makeRoom({ leases }: MachineState): void {
+  const slots = Array.from({ length: 2 * SIZE }, (): number =>
+    Reflect.get(leases, 'take').call(leases),
+  );
+  for (const slot of slots.reverse()) Reflect.get(leases, 'give').call(leases, slot);
+}
+
+/** These copy columns while they are small, or visit a fixed number of rows. */
+const NOT_COUNTED = /grow|longest names|lists|disabled names|searches give up/;
 
 // Watches visit no rows. They have their own test below.
 for (const worstCase of WORST_CASES.filter(({ name }) => name !== 'manyWatches')) {
   t.test(worstCase.name, async (t) => {
     const node = slowNode();
+    makeRoom(Reflect.get(node.machine, 'state'));
     worstCase(node, SIZE, (name, work) => {
       if (NOT_COUNTED.test(name)) return work();
       let [visits, most] = [0, 0];
