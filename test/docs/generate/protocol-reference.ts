@@ -48,7 +48,7 @@ function yesNo(value: boolean): string {
 }
 
 /** Codes that this release never returns. A test checks the list against the sources. */
-export const NOT_YET: ReadonlySet<string> = new Set(['DEADLOCK', 'MODE_MISMATCH', 'CROSS_SHARD']);
+export const NOT_YET: ReadonlySet<string> = new Set(['CROSS_SHARD']);
 
 function meaningOf({ code, meaning }: ErrorRow): string {
   return NOT_YET.has(code) ? `*Not in this release.* ${meaning}` : meaning;
