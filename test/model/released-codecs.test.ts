@@ -114,6 +114,15 @@ function replyOf(codecs: Codecs, fields: Partial<Outcome>): string {
   return Buffer.from(out.take()).toString('hex');
 }
 
+/** The outcome as it could be below feature level 6, or none. */
+function withoutPrimitives(outcome: Partial<Outcome>): Partial<Outcome>[] {
+  const { code, kind } = outcome;
+  if (code === OutcomeCode.Deadlock || code === OutcomeCode.ModeMismatch) return [];
+  if (code === OutcomeCode.LockBusy) return [{ ...outcome, cause: 0 }];
+  const hasGrant = kind === CommandKind.Acquire || kind === CommandKind.Cancel;
+  return [hasGrant ? { ...outcome, holderSince: 0, holderPrincipal: 0 } : outcome];
+}
+
 function isReleased(rows: readonly CommandRow[], { number }: CommandRow, position = -1): boolean {
   const row = rows.find((each) => each.number === number);
   return row !== undefined && position < row.fields.length;
@@ -161,11 +170,16 @@ async function compare(t: Test): Promise<void> {
         return { ...numbers, ...more, ...each, kind, code };
       }),
     );
+    const known = outcomes.flatMap(withoutPrimitives);
     t.strictSame(
-      outcomes.map((outcome) => replyOf(CURRENT, outcome)),
-      outcomes.map((outcome) => replyOf(released, outcome)),
+      known.map((outcome) => replyOf(CURRENT, outcome)),
+      known.map((outcome) => replyOf(released, outcome)),
       `the replies to ${name}`,
     );
+    // The first byte has the number of elements.
+    const isExtension = (outcome: Partial<Outcome>): boolean =>
+      replyOf(CURRENT, outcome).startsWith(replyOf(released, outcome).slice(2), 2);
+    t.ok(outcomes.every(isExtension), 'primitives only append to them');
   }
 
   const ungated = COMMAND_ROWS.filter((row) => row.isLogged).flatMap((row) => {

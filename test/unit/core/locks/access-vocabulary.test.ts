@@ -23,5 +23,10 @@ t.test('the vocabulary of feature level 4 is fixed', async (t) => {
   );
   t.equal(Object.keys(SETTING_RANGES).length, 18);
   const logged = COMMAND_ROWS.filter(({ isLogged, level }) => isLogged && level <= 4);
-  t.equal(logged.map(({ number }) => reservesOf(number)).join(''), '21100111003333000333333333331');
+  t.equal(logged.map(({ number }) => reservesOf(number)).join(''), '2110111003333000333333333331');
+  const primitives = COMMAND_ROWS.filter(({ isLogged, level }) => isLogged && level === 6);
+  t.strictSame(
+    primitives.map(({ name, number }) => `${name} ${reservesOf(number)}`),
+    ['session_take_over 1', 'upgrade 0', 'downgrade 1', 'policy_set 3'],
+  );
 });

@@ -1,7 +1,8 @@
 /** The lock machine stops on a corrupted state instead of acting on it. */
 
 import t from 'tap';
-import { endOverdueLease, grant } from '../../../../src/core/locks/grants/grant-rules.js';
+import { endOverdueLease } from '../../../../src/core/locks/grants/hand-over.js';
+import { createLease, grantPlain } from '../../../../src/core/locks/grants/lease-rules.js';
 import type { MachineState } from '../../../../src/core/locks/machine-state.js';
 import { NONE } from '../../../../src/core/locks/tables/table.js';
 import { machineWith } from '../../storage/snapshots/snapshot-maker.js';
@@ -11,15 +12,19 @@ function heldState(): MachineState {
   return (machineWith(1) as unknown as { state: MachineState }).state;
 }
 
+function grant(state: MachineState): void {
+  grantPlain(state, createLease(state, 0, NONE, 1, 1_000, 0), 0);
+}
+
 t.test('a held lock is not granted', async (t) => {
-  t.throws(() => grant(heldState(), 0, NONE, 1, 1_000, 0, 0), /I1/);
+  t.throws(() => grant(heldState()), /I1/);
 });
 
 t.test('a token is not issued twice', async (t) => {
   const state = heldState();
   state.locks.holder[0] = NONE;
   state.revision = 0;
-  t.throws(() => grant(state, 0, NONE, 1, 1_000, 0, 0), /I2/);
+  t.throws(() => grant(state), /I2/);
 });
 
 t.test('a lease does not expire before its deadline', async (t) => {

@@ -8,8 +8,8 @@ import { MachineRestorer } from '../../../../src/core/locks/snapshot/restorer.js
 import { RowKind } from '../../../../src/core/locks/snapshot/rows.js';
 import { Replayer } from '../../../../src/replica/snapshot/replay.js';
 import { CommandKind, FEATURE_LEVEL_MAX } from '../../../../src/schema/commands.js';
-import { FEATURE_LEVEL_PRIMITIVES } from '../../../../src/schema/terms.js';
 import { defaultSettings } from '../../../../src/schema/settings.js';
+import { FEATURE_LEVEL_PRIMITIVES } from '../../../../src/schema/terms.js';
 import { EntryWriter } from '../../../../src/wire/disk/entry.js';
 
 const KEY = Uint32Array.of(1, 2, 3, 4);
@@ -70,7 +70,7 @@ t.test('a snapshot of a later level than this build knows is refused in words', 
   const row = chunks[1] as Uint8Array;
   const withLevel = (level: number) => chunks.with(1, Uint8Array.from(row).fill(level, -1));
   t.equal(restorerOf(withLevel(2)).fault, '');
-  t.equal(restorerOf(withLevel(6)).fault, 'is of feature level 6; this build knows up to 5');
+  t.equal(restorerOf(withLevel(7)).fault, 'is of feature level 7; this build knows up to 6');
   t.match(restorerOf(withLevel(1)).fault, /twice, or the first/);
 });
 
@@ -84,6 +84,6 @@ t.test('the table says what needs more than the first level', async (t) => {
   t.equal(fieldAbove(1, command), null, 'the exclusive mode needs no level');
   command.ownerOffset = 3;
   t.equal(fieldAbove(1, command)?.name, 'owner');
-  t.equal(fieldAbove(FEATURE_LEVEL_MAX, command)?.name, 'owner', 'no version knows it');
+  t.equal(fieldAbove(5, command)?.name, 'owner', 'up to the level before its own');
   t.equal(fieldAbove(FEATURE_LEVEL_PRIMITIVES, command), null, 'from its level on');
 });
