@@ -201,8 +201,8 @@ function countRefusals({ meters, command, outcome }: ReplicaState): void {
 }
 
 /**
- * Closes the connection that had the session, so that its client reconnects and learns of the end at
- * once. The gateway's connections serve many callers, and stay.
+ * Closes the connection that had the session, so that its client reconnects and learns of the end
+ * at once. The gateway's connections serve many callers, and stay.
  */
 function closeTakenOver(state: ReplicaState, caller: Connection | null): void {
   const { machine, command, outcome, attachments } = state;

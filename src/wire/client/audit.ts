@@ -3,8 +3,8 @@
  *
  * A row is [revision, kind, name, token, place, cause, principal, cluster_time, log_index, actor,
  * command|nil, request|nil, session|nil, trace|nil, asked_by|nil, reason|nil, refusals|nil], and
- * where there are any [detail|nil, principal_name|nil, actor_name|nil, terms] after these. It has no
- * lease id, secret or token hash, so reading it permits nothing.
+ * where there are any [detail|nil, principal_name|nil, actor_name|nil, terms] after these. It has
+ * no lease id, secret or token hash, so reading it permits nothing.
  */
 import { ID_BYTES } from '../../limits.js';
 import { commandRow } from '../../schema/commands.js';

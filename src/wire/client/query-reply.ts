@@ -130,7 +130,9 @@ function rowOf(lock: LockReading, queue: PackValue): PackValue[] {
   return queue === null ? row : [...row, queue];
 }
 
-/** [name, last_revision, holder|nil, waiters, fencing], and unless the lock is plain, nil and use */
+/**
+ * [name, last_revision, holder|nil, waiters, fencing], and unless the lock is plain, nil and use
+ */
 export function lockRow(lock: LockReading): PackValue[] {
   return rowOf(lock, null);
 }

@@ -1,7 +1,7 @@
 /**
  * Encodes watch messages: [correlation, 2, cluster_time, false, events, revision, locks|nil]. An
- * event row, [revision, kind, name, token, place, cause, principal, cluster_time, terms], is encoded
- * once and copied to each connection.
+ * event row, [revision, kind, name, token, place, cause, principal, cluster_time, terms], is
+ * encoded once and copied to each connection.
  */
 import type { LockReading } from '../../core/locks/queries/lock-state.js';
 import { ErrorCode } from '../../schema/errors.js';

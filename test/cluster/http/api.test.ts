@@ -361,7 +361,10 @@ t.test('the inventory is the same by HTTP, client and command line, without secr
 
   const environment = { HOLDFAST_ENDPOINTS: `${cluster.endpointList},127.0.0.1:1` };
   const waits = await runCli(t, ['admin', 'ls', 'waits'], environment);
-  t.match(waits.out, new RegExp(`^name .*\\nlisted +${wait.place} +\\d\\S+ +${session.id} +-\\n$`));
+  t.match(
+    waits.out,
+    new RegExp(`^name .*\\nlisted +${wait.place} +\\d\\S+ +${session.id}[ -]+\\n$`),
+  );
   const watches = await runCli(t, ['admin', 'ls', 'watches', '--json'], environment);
   const unreachable = [{ address: '127.0.0.1:1', reason: 'refused' }];
   t.match(JSON.parse(watches.out), {

@@ -94,7 +94,8 @@ class Follower {
   }
 
   private onGranted(event: SeenEvent, lock: Lock, demand: Demand): void {
-    const { token, place, stampMs, terms = PLAIN_TERMS } = event;
+    const { token, place, stampMs } = event;
+    const terms: EventTerms = event.terms ?? PLAIN_TERMS;
     const previous = lock.claims.get(terms.previousToken ?? 0);
     lock.claims.delete(terms.previousToken ?? 0);
     if (terms.previousToken !== undefined) {

@@ -64,8 +64,8 @@ export const PRIMITIVE_PLANTS: readonly Plant[] = [
   plant(
     'the end of a set hands over only its first lock',
     LEASES,
-    'else endWithTerms(state, lease, cause, locks, terms);\n  state.marks.push(...locks);',
-    'else endWithTerms(state, lease, cause, locks, terms);\n  state.marks.push(locks[0] as number);',
+    'cause, locks, terms);\n  state.marks.push(...locks);',
+    'cause, locks, terms);\n  state.marks.push(locks[0] as number);',
   ),
   plant(
     'a cycle through a queue is missed',

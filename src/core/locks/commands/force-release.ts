@@ -1,6 +1,7 @@
 /**
  * Ends the named lease of a lock, or all its leases and delays, and hands over in the same entry.
- * The revision of the first end is the barrier token: above every earlier token, and below the next.
+ * The revision of the first end is the barrier token: above every earlier token, and below the
+ * next.
  */
 import { OutcomeCode } from '../../../schema/errors.js';
 import { LeaseEnd } from '../../../schema/events.js';

@@ -31,7 +31,9 @@ export interface WaiterReading {
   readonly terms?: Terms;
 }
 
-/** The state of a lock beyond one plain holder. Counts include what is overdue and not yet swept. */
+/**
+ * The state of a lock beyond one plain holder. Counts include what is overdue and not yet swept.
+ */
 export interface UseReading {
   /** That of the holders or delays, else Semaphore if it has a capacity; null otherwise. */
   readonly mode: number | null;
