@@ -35,6 +35,15 @@ function error<Value extends number>(
 }
 
 const FIELD = [needed('field', 'text', 'the field or the limit concerned', { from: 'blob' })];
+const NAME_INDEX = optional(
+  'name_index',
+  'uint',
+  'the position of that lock in a set; default: 0',
+  {
+    level: FEATURE_LEVEL_PRIMITIVES,
+    from: 'cause',
+  },
+);
 
 /** Decided by the lock machine. CONFLICT has its detail only as the reply to force_release. */
 const MACHINE_ERRORS = {
@@ -44,13 +53,7 @@ const MACHINE_ERRORS = {
     'none',
     409,
     'The lock is held or has waiters, and the request would not wait.',
-    [
-      ...HOLDER,
-      optional('name_index', 'uint', 'the position of that lock in a set; default: 0', {
-        level: FEATURE_LEVEL_PRIMITIVES,
-        from: 'cause',
-      }),
-    ],
+    [...HOLDER, NAME_INDEX],
   ),
   WaitTimeout: error(11, 'retry', 'none', 408, 'The lock was not granted within wait_ms.'),
   Cancelled: error(
@@ -89,7 +92,10 @@ const MACHINE_ERRORS = {
     'none',
     409,
     'The lock is in use with another mode or capacity.',
-    [needed('capacity', 'uint', 'its capacity; 0 when it is no semaphore', { from: 'ttlMs' })],
+    [
+      needed('capacity', 'uint', 'its capacity; 0 when it is no semaphore', { from: 'ttlMs' }),
+      NAME_INDEX,
+    ],
   ),
   SessionExpired: error(
     16,

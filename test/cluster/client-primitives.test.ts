@@ -160,7 +160,8 @@ t.test(
     await Promise.all(
       Array.from({ length: 300 }, (_, at) => other.acquire(`over/${at}`, { session })),
     );
-    await rejected(client.takeOverSession({ id: session.id, secret: session.id }), 'FORBIDDEN');
+    const wrong = client.takeOverSession({ id: session.id, secret: session.id });
+    t.match((await rejected(wrong, 'FORBIDDEN')).message, /secret/);
     const taken = await client.takeOverSession(session);
     t.equal(taken.session.leaseCount, 302);
     const [set, permits] = taken.leases;
@@ -172,6 +173,20 @@ t.test(
     t.equal((await client.get('over/a')).holder, null);
   },
 );
+
+t.test('a client that takes over its own session has lost the old leases at once', async (t) => {
+  const session = await client.openSession();
+  const old = await client.acquire('own/a', { session });
+  const taken = await client.takeOverSession(session);
+  t.strictSame([old.state, taken.leases[0]?.state], ['lost', 'held']);
+  await taken.session.close();
+});
+
+t.test('a mismatch names its lock in a set', async (t) => {
+  await using _permit = await client.acquire('mixed/b', { mode: 'semaphore', capacity: 3 });
+  const { details } = await rejected(client.acquireAll(['mixed/a', 'mixed/b']), 'MODE_MISMATCH');
+  t.match(details, { name: 'mixed/b', capacity: 3 });
+});
 
 t.test('an observer sees only exclusive holders as leaders, and events have terms', async (t) => {
   const views = client.observe('primary')[Symbol.asyncIterator]();

@@ -128,9 +128,12 @@ function refusal(machine: NaiveMachine, asked: Asked, expected = NONE): Fields |
     if (expected !== NONE && isDeleted) machine.note('expected revision against F');
     if (revision > expected) return { code: OutcomeCode.Conflict, revision };
   }
-  const users = names.flatMap((name) => [...machine.takersOf(name), ...machine.waitersOf(name)]);
-  const other = users.find((user) => user.terms.capacity !== terms.capacity);
-  return other && { code: OutcomeCode.ModeMismatch, ttlMs: other.terms.capacity ?? 0 };
+  for (const [cause, name] of names.entries()) {
+    const users = [...machine.takersOf(name), ...machine.waitersOf(name)];
+    const other = users.find((user) => user.terms.capacity !== terms.capacity);
+    if (other) return { code: OutcomeCode.ModeMismatch, ttlMs: other.terms.capacity ?? 0, cause };
+  }
+  return undefined;
 }
 
 function busy(machine: NaiveMachine, names: Names, index: number): Fields {

@@ -102,6 +102,11 @@ function heardWithinMs({ deadlineMs, clusterTimeMs }: ForcedRelease): number {
 export function releasedLines(name: string, forced: ForcedRelease): string[] {
   const { barrierToken, token, principal, metadata } = forced;
   const who = metadata === null ? `principal ${principal}` : decodeText(metadata);
+  if (token === 0)
+    return [
+      `${name}  the delay after the lease of ${who} is ended`,
+      `barrier token  ${barrierToken}`,
+    ];
   const heard = formatDuration(heardWithinMs(forced));
   return [
     `${name}  token ${token} of ${who} is ended`,

@@ -194,7 +194,8 @@ function rowOf(lock: LockSummary): string[] {
   const { holder } = lock;
   return [
     lock.name,
-    describeUse(lock) || (holder === null ? describeDelay(lock) || 'free' : 'held'),
+    [describeUse(lock), describeDelay(lock)].filter(Boolean).join(', ') ||
+      (holder === null ? 'free' : 'held'),
     holder === null ? '-' : String(holder.token),
     String(lock.waiters),
     holder === null ? '' : (describeCaller(holder) ?? ''),

@@ -116,7 +116,7 @@ async function run(input: CommandInput): Promise<number> {
       return commandLeaseOf(lease, lock);
     } catch (error) {
       cancelNote();
-      throw await explainRefusal(error, lock, input, client);
+      throw await explainRefusal(error, lock, input, client, performance.now() - started);
     }
   };
   return runUnderLock({

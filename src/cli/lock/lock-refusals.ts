@@ -12,6 +12,8 @@ import { FLAG_BY_FIELD, type LockArguments } from './lock-arguments.js';
 
 /** Timeout for looking up the current holder. */
 const ASK_MS_MAX = 1_000;
+/** No clock error lets a wait time out within this share of it, so a policy has cut it. */
+const POLICY_CUT_SHARE = 0.9;
 
 /** For example `by "vm pid 7: make" with token 37`. */
 function describeHolder(token: number, metadata: Uint8Array | null): string {
@@ -81,12 +83,13 @@ function explainValue(error: HoldfastError, lock: LockArguments, input: CommandI
   return reworded(explained, `${explained.message}, or the lock has a policy`);
 }
 
-/** Rewords the error of the acquire. `client` is null if none was connected. */
+/** Rewords the error of an acquire that took `tookMs`. `client` is null if none was connected. */
 export async function explainRefusal(
   error: unknown,
   lock: LockArguments,
   input: CommandInput,
   client: Client | null,
+  tookMs: number,
 ): Promise<unknown> {
   if (!(error instanceof HoldfastError)) return error;
   const { name = lock.names[0], capacity = 0 } = error.details;
@@ -95,14 +98,18 @@ export async function explainRefusal(
       return reworded(error, await describeBusy(error, name, client));
     case 'WAIT_TIMEOUT': {
       const [busy, why] = await findObstacle(client, lock.names);
+      if (tookMs < POLICY_CUT_SHARE * (lock.options.waitMs ?? 0)) {
+        return reworded(error, `${busy} was not free within the wait that its policy allows${why}`);
+      }
       const within = `within ${lock.waitText}${why}`;
       return reworded(error, `${busy} was not free ${within}; give a longer --wait`);
     }
     case 'DEADLOCK':
       return reworded(error, `${error.message}; release the outer lock and try again`);
     case 'MODE_MISMATCH': {
+      if (lock.names.length > 1) return error;
       const advice = capacity === 0 ? 'leave out --permits' : `give --permits N/${capacity}`;
-      return reworded(error, `${lock.names.join(', ')}: ${error.message}; ${advice}`);
+      return reworded(error, `${name}: ${error.message}; ${advice}`);
     }
     case 'BAD_REQUEST':
       return explainValue(error, lock, input);

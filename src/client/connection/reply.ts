@@ -184,7 +184,11 @@ function detailsOf(code: number, fields: readonly unknown[], clusterTimeMs: numb
       return { cycle: cycleOf(text), cycleLength: numberAt(fields, 1) };
     }
     case ErrorCode.ModeMismatch:
-      return fields.length === 0 ? {} : { capacity: numberAt(fields, 0) };
+      if (fields.length === 0) return {};
+      return {
+        capacity: numberAt(fields, 0),
+        ...(fields[1] != null && { nameIndex: numberAt(fields, 1) }),
+      };
     case ErrorCode.Conflict:
       return fields.length === 0 ? {} : { holder: busyHolderAt(fields, clusterTimeMs) };
     case ErrorCode.Disabled:
@@ -250,7 +254,8 @@ export function withBusyName(error: unknown, names: readonly string[] | undefine
   if (names === undefined || !(error instanceof HoldfastError)) return error;
   const { nameIndex = 0 } = error.details;
   const name = names[nameIndex];
-  if (error.number !== ErrorCode.LockBusy || name === undefined) return error;
+  const isOfName = error.number === ErrorCode.LockBusy || error.number === ErrorCode.ModeMismatch;
+  if (!isOfName || name === undefined) return error;
   const message = names.length > 1 ? `${name}: ${error.message}` : error.message;
   const details = { ...error.details, name, nameIndex };
   return new HoldfastError(error.number, { message, details, outcome: error.outcome });

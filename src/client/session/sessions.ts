@@ -39,13 +39,29 @@ export class Sessions {
   }
 
   /** Opens the session that replaces `session`. Its leases are not known yet. */
-  takeOver(session: Uint8Array, secret: Uint8Array, deadlineMs: number): Promise<SessionCore> {
+  async takeOver(
+    session: Uint8Array,
+    secret: Uint8Array,
+    deadlineMs: number,
+  ): Promise<SessionCore> {
     const { SessionTakeOver } = Commands;
     const request = this.#dependencies.context.clock.randomId();
     const operation = operationOf(SessionTakeOver, { secret }, { request, session });
-    return this.#begin(operation, deadlineMs).catch((error) =>
-      explainUnknown(error, SessionTakeOver),
-    );
+    // A node closes the old session's connection, unless the take-over came over that one.
+    const old = [...this.#open].find(({ idBytes }) => Buffer.compare(idBytes, session) === 0);
+    const loseOld = (): void => {
+      old?.hold.lose(
+        new HoldfastError(ErrorCode.SessionExpired, { message: 'the session was taken over' }),
+      );
+    };
+    try {
+      const sessionCore = await this.#begin(operation, deadlineMs);
+      loseOld();
+      return sessionCore;
+    } catch (error) {
+      if (error instanceof HoldfastError && error.outcome !== 'none') loseOld();
+      return explainUnknown(error, SessionTakeOver);
+    }
   }
 
   async #begin(operation: PackValue[], deadlineMs: number): Promise<SessionCore> {

@@ -39,7 +39,7 @@ export class Outcome {
   ttlMs = 0;
   /** Queued: waiters ahead, not counting the holder; 0 on a replay. */
   ahead = 0;
-  /** StaleLease: how the lease ended (LeaseEnd). LockBusy: which name of a set. */
+  /** StaleLease: how the lease ended (LeaseEnd). LockBusy, ModeMismatch: which name of a set. */
   cause = 0;
   /**
    * LockBusy: cluster time at which the holder was granted, and its principal's number. A grant:

@@ -9,6 +9,7 @@ import { Commands } from '../../schema/commands.js';
 import { ErrorCode } from '../../schema/errors.js';
 import { hexOf, type Json } from '../../views/event-json.js';
 import { sessionLeasesOf } from '../../views/inventory-json.js';
+import { listAt, lockRowOf } from '../../views/lock-json.js';
 import { operationOf } from '../../wire/client/encode.js';
 import type { Reply } from '../../wire/client/reply-decoder.js';
 import type { PackValue } from '../../wire/msgpack/writer.js';
@@ -30,6 +31,13 @@ export interface ForwardedRequest {
   readonly waitMs: number;
   /** The session that the operation names, with its secret; null for none. */
   readonly session: { readonly id: Uint8Array; readonly secret: Uint8Array } | null;
+}
+
+/** The members of a grant that an explanation of its lease brings up to date. */
+function leaseNowOf({ fields, clusterTimeMs }: Reply): Json {
+  const [state, , token] = listAt(fields, 3);
+  if (state !== 'held') return { held: false };
+  return { held: true, fencing_token: token, mode: lockRowOf(fields[0], clusterTimeMs)['mode'] };
 }
 
 export class Exchange implements Caller {
@@ -139,7 +147,7 @@ export class Exchange implements Caller {
     const body = answerOf(route, reply, asked);
     if (route.command === Commands.SessionTakeOver) this.readLeases(reply, body, [], 0);
     else if (route.answer !== 'Grant') this.succeed(body);
-    else if (reply.isReplay) this.checkHeld(body);
+    else if (reply.isReplay) this.checkHeld(body, reply.fields[0] as Uint8Array);
     else this.succeed({ ...body, held: true });
   }
 
@@ -148,22 +156,19 @@ export class Exchange implements Caller {
     this.done(200);
   }
 
-  /** A replayed grant's lease may have ended, so check it with a linearizable read. */
-  private checkHeld(grant: Json): void {
+  /** A replayed grant's lease may have ended or changed its mode, so read it linearizably. */
+  private checkHeld(grant: Json, lease: Uint8Array): void {
     const { asked, deadlineMs } = this.forwarded;
-    const finish = (held: boolean | null): void => {
+    const finish = (now: Json): void => {
       if (this.call.isOver) this.done(0);
-      else this.succeed({ ...grant, held });
+      else this.succeed({ ...grant, ...now });
     };
     const caller: Caller = {
-      onReply: ({ code, fields }) => finish(code === ErrorCode.Ok ? fields[0] === 'current' : null),
-      onLost: () => finish(null),
+      onReply: (reply) => finish(reply.code === ErrorCode.Ok ? leaseNowOf(reply) : { held: null }),
+      onLost: () => finish({ held: null }),
     };
     this.ticket = 0;
-    const operation = operationOf(Commands.Check, {
-      name: asked.subject,
-      token: Number(grant['fencing_token']),
-    });
+    const operation = operationOf(Commands.Explain, { name: asked.subject, lease });
     this.upstream.send(operation, deadlineMs, 0, FORWARD_SLACK_MS, guarded(this.call, caller));
   }
 

@@ -25,7 +25,7 @@ import { APPLY_READ, type ReplicaState } from '../state.js';
 import { badRequestMessage } from './bad-request.js';
 import type { Listener } from './listener-table.js';
 import type { PendingBatch } from './pending.js';
-import { replyCompletion, replyNotLeader, replyOutcome } from './replies.js';
+import { replyCompletion, replyNotLeader, replyOutcome, replyRefusal } from './replies.js';
 
 /** Far more steps than fit into APPLY_US_MAX. */
 const STEPS_UNLIMITED = 1 << 29;
@@ -177,6 +177,18 @@ function answer(state: ReplicaState, entry: Entry, callers: PendingBatch, positi
     attachOpened(state, connection);
   } else if (command.kind === CommandKind.SessionTakeOver && outcome.code === OutcomeCode.Ok) {
     attachOpened(state, connection);
+  } else if (
+    command.kind === CommandKind.SessionTakeOver &&
+    outcome.code === OutcomeCode.Forbidden
+  ) {
+    replyRefusal(
+      state,
+      connection,
+      correlation,
+      outcome.code,
+      'the secret of the session is wrong',
+    );
+    return;
   } else if (outcome.code === OutcomeCode.BadRequest) {
     const { start, end } = state.applying.reader;
     const field = decodeText(outcome.blob);

@@ -89,7 +89,7 @@ function writersOf(fields: readonly FieldRow[]): Writer[] {
   });
 }
 
-/** The last fields of a grant and of LOCK_BUSY are left out while all of them are 0. */
+/** The last fields of a grant, and a refusal's name_index, are left out while all of them are 0. */
 interface Layout {
   readonly short: readonly Writer[];
   readonly full: readonly Writer[];

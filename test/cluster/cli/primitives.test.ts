@@ -50,7 +50,9 @@ t.test('a minimum hold keeps a second run out until it is forced', async (t) => 
   t.strictSame([second.status, second.out], [ExitCode.Busy, '']);
   t.match(second.err, /cron is delayed for \w+ by a minimum hold/);
   t.match((await holdfast('get cron')).out, /^cron {2}delayed\n/);
-  t.match((await holdfast('admin force-release cron --any --reason r')).out, /no longer delayed/);
+  const { out } = await holdfast('admin force-release cron --any --reason r');
+  t.match(out, /no longer delayed/);
+  t.notMatch(out, /token 0|Its holder/);
   t.equal((await client.get('cron')).delay, undefined);
 });
 
@@ -115,6 +117,13 @@ t.test('policies are set, merged, applied and removed', async (t) => {
   t.equal((await runCli(t, lockWords('jobs/a', 'true'), ENVIRONMENT)).status, 0);
   await holdfast('policy remove jobs/');
   t.strictSame(JSON.parse((await holdfast('policy list --json')).out), { policies: [] });
+});
+
+t.test('a wait that a policy cuts names the policy', async (t) => {
+  await holdfast('policy set cut --wait-max 10ms');
+  await using _held = await client.acquire('cut');
+  const { err } = await runCli(t, lockWords('cut --wait 1h', 'true'), ENVIRONMENT);
+  t.match(err, /cut was not free within the wait that its policy allows/);
 });
 
 t.test('a session is taken over with its leases', async (t) => {

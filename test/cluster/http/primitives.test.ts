@@ -75,6 +75,20 @@ t.test('readers share a lock, and convert without a writer getting in between', 
   t.match(await writer.grant, { mode: 'exclusive' });
 });
 
+t.test('a replayed grant has the present mode and token of its lease', async (t) => {
+  for (const [mode, change, now] of [
+    ['shared', 'upgrade', 'exclusive'],
+    ['exclusive', 'downgrade', 'shared'],
+  ]) {
+    const again = () => acquire('replayed', { mode, request_id: `before-${change}` });
+    const lease = await again();
+    const { fencing_token } = await post(`leases/${lease.lease_id}/${change}`);
+    t.match(await again(), { replay: true, held: true, mode: now, fencing_token });
+    await release(lease);
+    t.match(await again(), { replay: true, held: false });
+  }
+});
+
 t.test('a semaphore shows its permits, and names its capacity to a mismatch', async (t) => {
   const permits = (count: number) => ({ mode: 'semaphore', permits: count, capacity: 10 });
   t.match(await acquire('pool', permits(3)), permits(3));

@@ -106,6 +106,7 @@ function refuseMismatch(
     if (lock === NONE || locks.isIdleAt(lock) || locks.capacity[lock] === capacity) continue;
     outcome.code = OutcomeCode.ModeMismatch;
     outcome.ttlMs = locks.capacity[lock] as number;
+    outcome.cause = at;
     return true;
   }
   return false;

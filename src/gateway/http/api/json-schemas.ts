@@ -69,7 +69,7 @@ const ERROR = object({
       retry_after_ms: COUNT,
       holder: nullable(object(propertiesOf(HOLDER_FIELDS), ['metadata_base64'])),
       name: { ...TEXT, description: 'LOCK_BUSY of an acquire: the lock that is busy' },
-      name_index: { ...COUNT, description: 'LOCK_BUSY of a set: that lock’s position, from 0' },
+      name_index: { ...COUNT, description: 'for a set: that lock’s position, from 0' },
       unavailable_until: { ...TIME, description: 'LOCK_BUSY: the end of a delay or grace period' },
       capacity: { ...COUNT, description: 'MODE_MISMATCH: the lock’s; 0 when it is no semaphore' },
       cycle: {

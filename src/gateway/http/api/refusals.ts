@@ -27,6 +27,9 @@ export function detailOf(reply: Reply, names: readonly string[] = []): Json {
 function errorFieldsOf({ code, fields }: Reply, names: readonly string[]): Json {
   if (code === ErrorCode.Conflict && fields.length === 0) return {};
   if (code === ErrorCode.LockBusy) return busyFieldsOf(fields, names);
+  if (code === ErrorCode.ModeMismatch) {
+    return { capacity: countAt(fields, 0), ...nameFieldsOf(countAt(fields, 1), names) };
+  }
   const { detail } = errorRow(code);
   const json = fieldsJson(detail, fields);
   const first = countAt(fields, 0);
@@ -36,14 +39,19 @@ function errorFieldsOf({ code, fields }: Reply, names: readonly string[]): Json 
   return code === ErrorCode.StaleLease ? { ...json, cause: leaseEndName(first) } : json;
 }
 
+function nameFieldsOf(index: number, names: readonly string[]): Json {
+  return {
+    ...(index < names.length && { name: names[index] }),
+    ...((index > 0 || names.length > 1) && { name_index: index }),
+  };
+}
+
 function busyFieldsOf(fields: readonly unknown[], names: readonly string[]): Json {
-  const index = countAt(fields, BUSY.nameIndex);
   const isHeld = countAt(fields, BUSY.token) > 0;
   const until = countAt(fields, BUSY.deadline);
   return {
     holder: isHeld ? fieldsJson(HOLDER, fields) : null,
-    ...(index < names.length && { name: names[index] }),
-    ...((index > 0 || names.length > 1) && { name_index: index }),
+    ...nameFieldsOf(countAt(fields, BUSY.nameIndex), names),
     ...(!isHeld && until > 0 && { unavailable_until: until }),
   };
 }

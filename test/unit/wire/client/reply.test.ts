@@ -75,7 +75,7 @@ function wantedFields({ outcome, id, secret }: Case): PackValue[] {
   const isForced = kind === CommandKind.ForceRelease;
   if (code === OutcomeCode.LockBusy) return [null, null, ...holder, ...(cause ? [cause] : [])];
   if (code === OutcomeCode.Deadlock) return [null, null, 'ttl_ms', ttlMs];
-  if (code === OutcomeCode.ModeMismatch) return [null, null, ttlMs];
+  if (code === OutcomeCode.ModeMismatch) return [null, null, ttlMs, ...(cause ? [cause] : [])];
   if (code === OutcomeCode.Conflict) return isForced ? [null, null, ...holder] : [null, null];
   if (code === OutcomeCode.Disabled) return [null, null, revision];
   if (code === OutcomeCode.StaleLease) return [null, null, cause, revision];
