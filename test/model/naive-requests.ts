@@ -200,11 +200,11 @@ function known(machine: NaiveMachine, record: RequestRecord, command: ModelComma
   return { ...record.outcome, kind, replay: true, ahead: 0 };
 }
 
-/** A wait that stands is settled with its lock before anybody is told of it. */
+/** A wait that stands is settled with its first lock before anybody is told of it. */
 export function settleRequest(machine: NaiveMachine, record: RequestRecord): void {
   const wait = machine.waits.find((other) => other.request === record);
   if (wait === undefined) return;
-  for (const name of wait.names) expireLockIfDue(machine, name);
+  expireLockIfDue(machine, wait.names[0] ?? '');
   if (!machine.waits.includes(wait)) machine.note('a known wait was settled first');
 }
 
