@@ -10,6 +10,7 @@ import { mayUse } from './naive-access.js';
 import { expireLockIfDue, expireSessionIfDue } from './naive-expiry.js';
 import { freeResultDeadAt } from './naive-grants.js';
 import type { NaiveMachine } from './naive-machine.js';
+import { givenLimits } from './naive-policies.js';
 import type { RequestRecord, SessionRecord } from './naive-records.js';
 
 /** Carries out a command that is new; a wait that it queues finishes `request`. */
@@ -26,7 +27,7 @@ function parametersOf(command: ModelCommand): string {
   const { isPrefix = false, token, mark, refusals, targetSession } = command;
   const admin = [isPrefix, token, mark, refusals, targetSession, command.access, command.graceMs];
   const { holdMsMin, askYield = false, moreNames, secret, policy } = command;
-  const primitives = [holdMsMin, askYield, moreNames, secret, policy];
+  const primitives = [holdMsMin, askYield, moreNames, secret, policy && givenLimits(policy)];
   return JSON.stringify(
     [...first, ...last, ...admin, ...primitives].map((value) =>
       value === undefined ? null : [value],
