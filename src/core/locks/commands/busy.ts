@@ -17,7 +17,7 @@ export function refuseBusy(
 ): void {
   outcome.code = OutcomeCode.LockBusy;
   outcome.cause = nameIndex;
-  if (claim === NONE) outcome.deadline = state.grantsFrom;
+  if (claim === NONE) outcome.deadline = state.now < state.grantsFrom ? state.grantsFrom : 0;
   else showHolder(state, claim, outcome);
 }
 

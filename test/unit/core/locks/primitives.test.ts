@@ -139,3 +139,12 @@ t.test('busy and forced replies say who held, also of readers and delays', async
     { code: OutcomeCode.Conflict, token: 0, blob: '' },
   ]);
 });
+
+t.test('a lock that only a set waits for reports no grace period that is over', async (t) => {
+  const driver = new LockDriver({ expiriesPerEntryMax: 1 }, FEATURE_LEVEL_PRIMITIVES);
+  driver.after(0);
+  driver.machine.restore({ unixSeconds: 0, ageSeconds: 0, revisionFloor: 0, graceMs: 100 });
+  driver.after(0, acquire('a', 'set', { moreNames: ['b', 'c'], ...WAIT }));
+  t.match(driver.answer(0, acquire('a', 'during')), { code: LockBusy, deadline: 100 });
+  t.match(driver.answer(200, acquire('a', 'after')), { code: LockBusy, deadline: 0 });
+});
