@@ -55,7 +55,7 @@ function bytesOf(machine: LockMachine): Buffer {
   return Buffer.concat(chunks);
 }
 
-/** Adds a session that holds, waits and acknowledges, one that has ended, access records and terms. */
+/** Adds sessions that hold, wait, acknowledge and end, access records, and terms. */
 function rowsOfEveryShape(): Uint8Array[] {
   const machine = machineWithRules();
   const inSession = (sequence: number, name: string, mark = 0): ModelCommand => {

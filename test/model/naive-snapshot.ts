@@ -51,7 +51,7 @@ export function snapshotOf(machine: NaiveMachine): string {
   return JSON.stringify([counters, records, rules, machine.policies, access]);
 }
 
-/** What a read of `name` shows of its primitives. Its lists omit what is dead; its counts do not. */
+/** What a read of `name` shows of its primitives. Only its lists omit what is dead. */
 export function useOf(machine: NaiveMachine, name: string): ModelUse {
   const { now } = machine;
   const [takers, waiters] = [machine.takersOf(name), machine.waitersOf(name)];

@@ -1,4 +1,4 @@
-/** Reads the production machine's access state and locks in the model's terms, and recounts its usage. */
+/** Reads the production machine's state in the model's terms, and recounts its usage. */
 
 import type { AccessTable } from '../../src/core/locks/access/access-table.js';
 import type { LockMachine } from '../../src/core/locks/lock-machine.js';
