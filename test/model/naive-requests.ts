@@ -10,6 +10,7 @@ import { mayUse } from './naive-access.js';
 import { expireLockIfDue, expireSessionIfDue } from './naive-expiry.js';
 import { freeResultDeadAt } from './naive-grants.js';
 import type { NaiveMachine } from './naive-machine.js';
+import { givenLimits } from './naive-policies.js';
 import type { RequestRecord, SessionRecord } from './naive-records.js';
 
 /** Carries out a command that is new; a wait that it queues finishes `request`. */
@@ -26,7 +27,7 @@ function parametersOf(command: ModelCommand): string {
   const { isPrefix = false, token, mark, refusals, targetSession } = command;
   const admin = [isPrefix, token, mark, refusals, targetSession, command.access, command.graceMs];
   const { holdMsMin, askYield = false, moreNames, secret, policy } = command;
-  const primitives = [holdMsMin, askYield, moreNames, secret, policy];
+  const primitives = [holdMsMin, askYield, moreNames, secret, policy && givenLimits(policy)];
   return JSON.stringify(
     [...first, ...last, ...admin, ...primitives].map((value) =>
       value === undefined ? null : [value],
@@ -200,11 +201,11 @@ function known(machine: NaiveMachine, record: RequestRecord, command: ModelComma
   return { ...record.outcome, kind, replay: true, ahead: 0 };
 }
 
-/** A wait that stands is settled with its lock before anybody is told of it. */
+/** A wait that stands is settled with its first lock before anybody is told of it. */
 export function settleRequest(machine: NaiveMachine, record: RequestRecord): void {
   const wait = machine.waits.find((other) => other.request === record);
   if (wait === undefined) return;
-  for (const name of wait.names) expireLockIfDue(machine, name);
+  expireLockIfDue(machine, wait.names[0] ?? '');
   if (!machine.waits.includes(wait)) machine.note('a known wait was settled first');
 }
 
