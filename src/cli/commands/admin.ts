@@ -29,7 +29,7 @@ import { holdfastCommand, PLACEHOLDER } from '../../views/shell-quote.js';
 import { decodeText } from '../../wire/msgpack/utf8.js';
 import { ATTRIBUTION_OPTIONS, readAttribution } from '../attribution.js';
 import { describeDelay, describeUse } from '../use-text.js';
-import { holderJson, sharerLines } from './get.js';
+import { sharerLines } from './get.js';
 
 export const ADMIN_OPTIONS: readonly OptionSpec[] = [
   ...ATTRIBUTION_OPTIONS,
@@ -165,7 +165,6 @@ async function forceRelease(input: CommandInput): Promise<number> {
     cluster_time: clusterTimeMs,
     heard_within_ms: heardWithinMs(forced),
     next,
-    holders_before: before?.holders.map((holder) => holderJson(holder, before.clusterTimeMs)),
   };
   const effects = otherEffects(before, forced, selector.any === true);
   input.output.result(json, [...releasedLines(name, forced), ...effects]);

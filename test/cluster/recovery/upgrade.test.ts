@@ -8,6 +8,7 @@ import t, { type Test } from 'tap';
 import { type Client, connect, type Lease } from '../../../src/client/index.js';
 import { compareDigests } from '../../../src/ops/verify/digests.js';
 import { Findings } from '../../../src/ops/verify/finding.js';
+import { FEATURE_LEVEL_MAX } from '../../../src/schema/commands.js';
 import { buildOldCommit, testWithOldBuild } from '../../model/older-build.js';
 import { compiledFile } from '../../repo/paths.js';
 import { sized } from '../acceptance/size.js';
@@ -136,14 +137,15 @@ async function upgradeAndBack(t: Test): Promise<void> {
   t.same(await upgrade.levels(), new Array(NODES).fill(1));
   const refused = await upgrade.run(removal);
   t.match(refused.err, /UNSUPPORTED_VERSION.*needs feature level 2.*held by node 2/s);
-  t.match((await upgrade.run(['status'])).out, /feature level 1: 5 waits for node 2/);
+  t.match((await upgrade.run(['status'])).out, `level 1: ${FEATURE_LEVEL_MAX} waits for node 2`);
 
   t.comment('back to the older build, on the same folders');
   for (const some of GROUPS) await upgrade.change(some, oldProgram);
 
   t.comment('and forth again: with the last node the level rises');
   for (const some of GROUPS) await upgrade.change(some, NEW_PROGRAM);
-  await waitFor('the level to rise', async () => (await upgrade.levels()).every((at) => at === 5));
+  const isNewest = (level: unknown): boolean => level === FEATURE_LEVEL_MAX;
+  await waitFor('the level to rise', async () => (await upgrade.levels()).every(isNewest));
   await upgrade.compare();
   const done = await upgrade.run(removal);
   t.match(done.out, /node 77 is no member/, done.err);
@@ -164,7 +166,7 @@ async function upgradeAndBack(t: Test): Promise<void> {
   await cluster.terminate(CANARY);
   cluster.launchOnly(CANARY);
   // By the others, or by itself when its own snapshot is of the new level already.
-  const refusal = /node 2 has feature level 1, wanted at least 5|which this build does not know/;
+  const refusal = /node 2 has feature level 1, wanted at least \d|which this build does not know/;
   await waitFor('words of the refusal', () => refusal.test(cluster.output(CANARY)));
   await cluster.kill(CANARY);
   programs.set(CANARY, NEW_PROGRAM);

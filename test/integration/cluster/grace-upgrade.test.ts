@@ -1,8 +1,9 @@
-/** A rolling upgrade to feature level 5, during the grace period of a restored cluster. */
+/** A rolling upgrade from feature level 4, during the grace period of a restored cluster. */
 import fs from 'node:fs';
 import path from 'node:path';
 import t, { type Test } from 'tap';
 import { connect } from '../../../src/client/index.js';
+import { FEATURE_LEVEL_MAX } from '../../../src/schema/commands.js';
 import { runInProcess } from '../../cluster/harness/cli-in-process.js';
 import { Cluster } from '../../cluster/harness/cluster.js';
 import { json, memberArguments, scratch } from '../../cluster/harness/restored-cluster.js';
@@ -70,19 +71,19 @@ async function upgrade(t: Test): Promise<void> {
   }
 
   t.comment('the level rises with the last node');
-  await waitFor('level 5', async () => `${[...(await levels())]}` === '5');
+  await waitFor('the level', async () => `${[...(await levels())]}` === `${FEATURE_LEVEL_MAX}`);
   const { revision, graceMsLeft } = await client.admin.shortenGrace(0, WHY);
   t.equal(graceMsLeft, 0);
   t.equal((await waiter).token, revision + 1, 'the waiter of the old version is granted');
-  t.strictSame(await levels(), new Set([5]));
+  t.strictSame(await levels(), new Set([FEATURE_LEVEL_MAX]));
   await client.close();
 
-  t.comment('the older build refuses level 5');
+  t.comment('the older build refuses the new level');
   await cluster.terminate(NODES);
   upgraded.delete(NODES);
   cluster.launchOnly(NODES);
   t.equal(await cluster.ended(NODES), 'status 78');
-  t.match(cluster.output(NODES), /is of feature level 5; this build knows up to 4/);
+  t.match(cluster.output(NODES), `feature level ${FEATURE_LEVEL_MAX}; this build knows up to 4`);
 }
 
-testWithOldBuild(t, 'a restored cluster of feature level 4 moves to level 5', upgrade);
+testWithOldBuild(t, 'a restored cluster of feature level 4 moves to the newest level', upgrade);
