@@ -18,7 +18,7 @@ export class LockEvent {
   position = -1;
   /** For a lease that ended other than by release: its deadline. Used only for metrics. */
   deadline = 0;
-  /** Null unless the event's lease or wait has terms. Immutable, so it may be kept. */
+  /** Null unless the event's lease or wait has terms. */
   terms: EventTerms | null = null;
 }
 

@@ -13,6 +13,7 @@ import {
   WATCH_NAME_BYTES_KEPT,
 } from '../../limits.js';
 import type { EventTerms } from '../../schema/terms.js';
+import { TermsRing } from './terms-ring.js';
 
 /** Bytes of name storage per event slot. */
 const NAME_BYTES_EACH = WATCH_NAME_BYTES_KEPT / WATCH_EVENTS_KEPT;
@@ -35,15 +36,16 @@ export class EventRing {
   /** The entry that has the event, and the position in it of the command that caused it. */
   private indexes = new Float64Array(this.capacity);
   private positions = new Int32Array(this.capacity);
-  /** Allocated at the first event with terms. */
-  private terms: (EventTerms | null)[] | null = null;
+  private readonly terms: TermsRing;
   private names = new Uint8Array(this.nameCapacity);
   private namesView = new DataView(this.names.buffer);
   /** Bytes of names ever written, gaps included, and where in `names` that is. */
   private namesEnd = 0;
   private namesAt = 0;
 
-  constructor(private readonly eventsMax = WATCH_EVENTS_KEPT) {}
+  constructor(private readonly eventsMax = WATCH_EVENTS_KEPT) {
+    this.terms = new TermsRing(Math.max(eventsMax, WATCH_EVENTS_LEAST));
+  }
 
   private get nameCapacity(): number {
     return Math.max(this.capacity * NAME_BYTES_EACH, 2 * NAME_BYTES_MAX);
@@ -53,6 +55,7 @@ export class EventRing {
   begin(revision: number): void {
     this.oldest = revision;
     this.next = revision;
+    this.terms.clear();
   }
 
   /** Takes the events that `machine` holds: those of an entry, or of a part of it. */
@@ -71,8 +74,7 @@ export class EventRing {
       this.stamps[slot] = now;
       this.indexes[slot] = appliedIndex;
       this.positions[slot] = event.position;
-      if (event.terms !== null) this.terms ??= new Array(this.capacity).fill(null);
-      if (this.terms !== null) this.terms[slot] = event.terms;
+      if (event.terms !== null) this.terms.set(event.revision, event.terms);
       this.keepName(slot, machine, event);
       this.next += 1;
     }
@@ -100,7 +102,7 @@ export class EventRing {
   }
 
   termsOf(revision: number): EventTerms | null {
-    return this.terms?.[this.slotOf(revision)] ?? null;
+    return this.terms.get(revision);
   }
 
   /** Log index of the entry. */
@@ -168,7 +170,6 @@ export class EventRing {
     this.nameLengths = new Uint16Array(this.capacity);
     this.indexes = new Float64Array(this.capacity);
     this.positions = new Int32Array(this.capacity);
-    this.terms &&= new Array(this.capacity).fill(null);
     this.names = new Uint8Array(this.nameCapacity);
     this.namesView = new DataView(this.names.buffer);
     this.namesEnd = 0;
@@ -183,7 +184,6 @@ export class EventRing {
       this.stamps[to] = old.stamps[from] as number;
       this.indexes[to] = old.indexes[from] as number;
       this.positions[to] = old.positions[from] as number;
-      if (this.terms !== null) this.terms[to] = old.terms?.[from] ?? null;
       const start = (old.nameStarts[from] as number) % old.names.length;
       const length = old.nameLengths[from] as number;
       this.names.set(old.names.subarray(start, start + length), this.namesEnd);

@@ -1,0 +1,111 @@
+/**
+ * The terms of the newest events, by revision. They are packed into pages, because a full ring of
+ * objects makes each major garbage collection take tens of milliseconds. Plain events cost nothing.
+ */
+import { OWNER_BYTES_MAX } from '../../limits.js';
+import type { EventTerms } from '../../schema/terms.js';
+
+const PAGE_ROWS = 1_024;
+/** The numbers of a row. The last three are ABSENT where the terms have no such field. */
+const Field = {
+  Revision: 0,
+  Mode: 1,
+  Permits: 2,
+  Capacity: 3,
+  SetSize: 4,
+  LockDelayMs: 5,
+  HoldMsMax: 6,
+  HoldMsMin: 7,
+  AsksYield: 8,
+  IsBestEffort: 9,
+  OwnerLength: 10,
+  PreviousToken: 11,
+  UnavailableUntil: 12,
+} as const;
+const FIELDS = Object.keys(Field).length;
+const ABSENT = -1;
+
+interface Page {
+  readonly numbers: Float64Array;
+  /** Allocated at the page's first owner. */
+  owners: Uint8Array | null;
+}
+
+export class TermsRing {
+  private readonly pages = new Map<number, Page>();
+
+  /** Terms are kept until `capacity` more revisions have passed. */
+  constructor(private readonly capacity: number) {}
+
+  clear(): void {
+    this.pages.clear();
+  }
+
+  set(revision: number, terms: EventTerms): void {
+    const page = this.pages.get(this.pageNumberOf(revision)) ?? this.addPage(revision);
+    const { numbers } = page;
+    const row = this.rowOf(revision);
+    const at = row * FIELDS;
+    numbers[at + Field.Revision] = revision;
+    numbers[at + Field.Mode] = terms.mode;
+    numbers[at + Field.Permits] = terms.permits;
+    numbers[at + Field.Capacity] = terms.capacity;
+    numbers[at + Field.SetSize] = terms.setSize;
+    numbers[at + Field.LockDelayMs] = terms.lockDelayMs;
+    numbers[at + Field.HoldMsMax] = terms.holdMsMax;
+    numbers[at + Field.HoldMsMin] = terms.holdMsMin;
+    numbers[at + Field.AsksYield] = Number(terms.asksYield);
+    numbers[at + Field.IsBestEffort] = Number(terms.isBestEffort);
+    numbers[at + Field.OwnerLength] = terms.owner?.length ?? ABSENT;
+    numbers[at + Field.PreviousToken] = terms.previousToken ?? ABSENT;
+    numbers[at + Field.UnavailableUntil] = terms.unavailableUntil ?? ABSENT;
+    if (terms.owner === null) return;
+    page.owners ??= new Uint8Array(PAGE_ROWS * OWNER_BYTES_MAX);
+    page.owners.set(terms.owner, row * OWNER_BYTES_MAX);
+  }
+
+  /** Null if the event of `revision` has no terms. */
+  get(revision: number): EventTerms | null {
+    if (this.pages.size === 0) return null;
+    const page = this.pages.get(this.pageNumberOf(revision));
+    const row = this.rowOf(revision);
+    const isKept = page?.numbers[row * FIELDS + Field.Revision] === revision;
+    return isKept ? termsIn(page, row) : null;
+  }
+
+  private addPage(revision: number): Page {
+    const page = { numbers: new Float64Array(PAGE_ROWS * FIELDS), owners: null };
+    this.pages.set(this.pageNumberOf(revision), page);
+    return page;
+  }
+
+  private pageNumberOf(revision: number): number {
+    return Math.floor((revision % this.capacity) / PAGE_ROWS);
+  }
+
+  private rowOf(revision: number): number {
+    return (revision % this.capacity) % PAGE_ROWS;
+  }
+}
+
+function termsIn({ numbers, owners }: Page, row: number): EventTerms {
+  const read = (field: number): number => numbers[row * FIELDS + field] as number;
+  const ownerAt = row * OWNER_BYTES_MAX;
+  const ownerLength = read(Field.OwnerLength);
+  const previousToken = read(Field.PreviousToken);
+  const unavailableUntil = read(Field.UnavailableUntil);
+  return {
+    mode: read(Field.Mode),
+    permits: read(Field.Permits),
+    capacity: read(Field.Capacity),
+    setSize: read(Field.SetSize),
+    owner: ownerLength === ABSENT ? null : (owners?.slice(ownerAt, ownerAt + ownerLength) ?? null),
+    lockDelayMs: read(Field.LockDelayMs),
+    holdMsMax: read(Field.HoldMsMax),
+    holdMsMin: read(Field.HoldMsMin),
+    asksYield: read(Field.AsksYield) === 1,
+    isBestEffort: read(Field.IsBestEffort) === 1,
+    ...(previousToken !== ABSENT && { previousToken }),
+    ...(unavailableUntil !== ABSENT && { unavailableUntil }),
+  };
+}
