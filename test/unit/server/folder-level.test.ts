@@ -25,7 +25,10 @@ t.test('a log of a later level than this build knows is refused at the start', a
   refuseNewerFolder('data', logOf(1, FEATURE_LEVEL_MAX));
   t.throws(() => refuseNewerFolder('data', logOf(1, FEATURE_LEVEL_MAX + 1)), {
     code: LogErrorCode.FormatUnknown,
-    message: /^data is of feature level 6; this build knows up to 5\. Start the newer build/,
+    message: new RegExp(
+      `^data is of feature level ${FEATURE_LEVEL_MAX + 1}; this build knows up to ` +
+        `${FEATURE_LEVEL_MAX}\\. Start the newer build`,
+    ),
   });
 });
 
