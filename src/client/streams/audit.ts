@@ -14,10 +14,10 @@ import {
 } from '../arguments.js';
 import { checkMs } from '../call-options.js';
 import type { ClientContext } from '../context.js';
-import { badRequest, clientClosed, type HoldfastError } from '../errors.js';
+import { badRequest, clientClosed, type HoldfastError, isHoldfastError } from '../errors.js';
 import { checkPrefix } from '../options.js';
 import { type EventTermsView, termsOf } from '../terms.js';
-import { AuditPages, type AuditPlan, type WirePage } from './audit-pages.js';
+import { AuditPages, type AuditPlan, type PageRequest, type WirePage } from './audit-pages.js';
 import type { EventType } from './watch.js';
 
 /** One committed event, with what caused it. */
@@ -200,7 +200,9 @@ async function* pagesFrom(
   let from = await startOf(pages, options);
   let clusterId = checkpoint?.clusterId;
   for (let isFirst = true; ; isFirst = false) {
-    const page = await pages.page({ prefix, from, limit, waitMs });
+    const request: PageRequest = { prefix, from, limit, waitMs };
+    const isOldest = isFirst && options.from === 'oldest';
+    const page = await (isOldest ? oldestPage(pages, request) : pages.page(request));
     if (page === undefined) return;
     clusterId ??= page.clusterId;
     if (clusterId !== page.clusterId) {
@@ -221,6 +223,17 @@ async function startOf(pages: AuditPages, options: AuditOptions): Promise<number
   if (from !== 'oldest') return from;
   const page = await pages.page({ prefix: '', from: null, limit: 1, waitMs: 0 });
   return page?.oldest ?? null;
+}
+
+/** The first page from 'oldest'. History may have been cut since `request.from` was learned. */
+async function oldestPage(pages: AuditPages, request: PageRequest): Promise<WirePage | undefined> {
+  try {
+    return await pages.page(request);
+  } catch (error) {
+    const from = isHoldfastError(error, 'COMPACTED') ? (error.details.oldestRevision ?? 0) : 0;
+    if (from <= (request.from ?? 0)) throw error;
+    return oldestPage(pages, { ...request, from });
+  }
 }
 
 function pageOf({ events, next, oldest, revision, clusterId }: WirePage, prefix: string) {

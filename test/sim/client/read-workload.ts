@@ -124,7 +124,9 @@ type Consume = (log: StreamLog, signal: AbortSignal) => Promise<void>;
 async function follow(caller: Caller, log: StreamLog, consume: Consume, forMs?: number) {
   const { calls, process, scene } = caller;
   const controller = new AbortController();
-  const ownCodes = (): string[] => (scene.plan.hasFaults ? ['COMPACTED'] : []);
+  // With frequent snapshots an audit stream can fall behind the history without any fault.
+  const isCut = log.what === 'audit' && scene.plan.cluster.compaction !== undefined;
+  const ownCodes = (): string[] => (scene.plan.hasFaults || isCut ? ['COMPACTED'] : []);
   const spec = { what: `end of ${log.what}`, deadlineMs: AMPLE_MS, ownCodes };
   let settle: Settle | undefined;
   if (forMs !== undefined) {

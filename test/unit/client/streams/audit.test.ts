@@ -225,6 +225,19 @@ t.test(
   },
 );
 
+t.test("from 'oldest' begins later if the history is cut before the first page", async (t) => {
+  const { clock, client, history, close } = await fixture();
+  history.newest = 6;
+  const { answer } = history;
+  history.answer = (request, nodeId) => {
+    history.oldest = history.asked.length === 0 ? 1 : 4;
+    return answer.call(history, request, nodeId);
+  };
+  const pages = await advanced(clock, taken(client.audit({ from: 'oldest', follows: false })));
+  t.same(revisionsIn(pages), [4, 5, 6]);
+  await close();
+});
+
 t.test('one that is away may have it: it is waited for, not for ever', async (t) => {
   const { clock, cluster, client, history, close } = await fixture();
   [history.oldest, history.newest] = [5, 6];
