@@ -1,10 +1,11 @@
 /**
- * Serves the HTTP port while a node starts or waits for its cluster: /livez is 200, and everything
- * else 503. The gateway then takes over the same listener, so that no probe is ever refused.
+ * Serves the HTTP port while a node starts or waits for its cluster: /livez is 200, and other
+ * requests 503. The gateway then takes over the same listener, so that no probe is ever refused.
  */
 import { answerError, answerJson } from '../gateway/http/answer.js';
 import type { HttpEngine, HttpHandlers, HttpServer } from '../gateway/http/engines/engine.js';
 import type { HttpCall } from '../gateway/http/http-call.js';
+import { EVENT_STREAM } from '../gateway/http/stream-routes.js';
 import { ErrorCode } from '../schema/errors.js';
 import type { Endpoint } from '../wire/client/transport.js';
 import type { ServeOptions } from './serve-options.js';
@@ -73,6 +74,9 @@ export class StartupPort {
       const { reason } = this;
       const body = { ready: false, node, role: 'follower', leader_id: 0, age_ms: 0, reason };
       answerJson(call, info, 503, body);
+    } else if (call.head.accept === EVENT_STREAM) {
+      // An EventSource retries after a closed connection, but gives up for good at an error status.
+      call.abort();
     } else {
       answerError(call, info, ErrorCode.NoQuorum, 'this node is not serving yet; /readyz says why');
     }

@@ -168,6 +168,9 @@ t.test('a joining node answers probes while it waits', async (t) => {
   await waitFor('the reason', async () => /^503 .*to be added/.test(await probe(at, '/readyz')));
   t.match(await probe(at, '/livez'), /^200/);
   t.match(await probe(at, '/v1/status'), /^503 .*NO_QUORUM/);
+  const events = fetch(`http://${at.http}/v1/watch`, { headers: { accept: 'text/event-stream' } });
+  await t.rejects(events, { cause: { code: 'UND_ERR_SOCKET' } }, 'an EventSource would try again');
+  t.match(await probe(at, '/livez'), /^200/);
   await stop(t, node);
 });
 

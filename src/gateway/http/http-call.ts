@@ -99,12 +99,18 @@ export class HttpCall {
   answer(status: number, headers: Headers, body: string | Uint8Array): void {
     if (this.isOver) return;
     if (this.isStreaming) {
-      this.port.abort();
-      this.disconnected();
+      this.abort();
       return;
     }
     this.port.respond(status, headers, body);
     this.isOver = true;
+  }
+
+  /** Closes the connection without completing the response. */
+  abort(): void {
+    if (this.isOver) return;
+    this.port.abort();
+    this.disconnected();
   }
 
   beginStream(headers: Headers, onWritable: () => void): void {

@@ -19,7 +19,7 @@ import { type EventSink, EventStream, type StreamPlan } from './event-stream.js'
 import type { HttpCall } from './http-call.js';
 import { SocketSink, SseSink } from './sinks.js';
 
-const EVENT_STREAM = 'text/event-stream';
+export const EVENT_STREAM = 'text/event-stream';
 const ACCEPTS_EVENTS = /^$|text\/event-stream|(text|\*)\/\*/i;
 
 /** True when the request is answered with server-sent events. */
