@@ -64,8 +64,11 @@ export class ClusterLeases {
       this.tags.set(outcome.revision, textOf(fields[METADATA_ELEMENT]) ?? '');
     }
     const takenOver = new Set<number>();
+    // The token of a refused upgrade is that of another holder.
     const upgrades = new Set(
-      entry.outcomes.filter(({ kind }) => kind === CommandKind.Upgrade).map(({ token }) => token),
+      entry.outcomes
+        .filter(({ kind, code }) => kind === CommandKind.Upgrade && code === OutcomeCode.Ok)
+        .map(({ token }) => token),
     );
     for (const event of entry.events) {
       const { kind, token, cause, terms } = event;
