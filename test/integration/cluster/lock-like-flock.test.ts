@@ -80,7 +80,8 @@ class Shell {
 }
 
 const ALL_BYTES = Array.from({ length: 255 }, (_, at) => `\\${(at + 1).toString(8)}`).join('');
-const WITHOUT_OWN = `grep -Eavz '^(HOLDFAST_(LOCK|TOKEN|LEASE_ID|OWNER|OWNER_LOCKS)|SHLVL|_)='`;
+const OWN = 'HOLDFAST_(LOCK|LOCKS|MODE|PERMITS|FENCING|TOKEN|LEASE_ID)';
+const WITHOUT_OWN = `grep -Eavz '^(${OWN}|SHLVL|_)='`;
 
 /** The rule, a bash script, and its standard output. */
 const SCRIPTS: readonly (readonly [string, string, string])[] = [
