@@ -2,7 +2,7 @@
 import { CAPACITY_MAX, METADATA_BYTES_MAX, NAME_SET_MAX, OWNER_BYTES_MAX } from '../limits.js';
 import { type CommandDeclaration, type FieldAttributes, needed, optional } from './define.js';
 import { EXPIRY, NAME, REQUEST_BYTES, revisionField, tokenField } from './fields.js';
-import { FEATURE_LEVEL_PRIMITIVES, MODE_NAMES } from './terms.js';
+import { FEATURE_LEVEL_PRIMITIVES, FEATURE_LEVEL_UNFINISHED, MODE_NAMES } from './terms.js';
 
 const PRIMITIVE = { level: FEATURE_LEVEL_PRIMITIVES } as const;
 /** Every version knows these positions. */
@@ -26,6 +26,12 @@ const LEASE_TTL = optional('ttl_ms', 'uint', SESSION_TTL.meaning, {
   range: (settings) => [settings.leaseTtlMsLeast, settings.leaseTtlMsGreatest],
 });
 const LEASE = needed('lease', 'id', 'the lease', { json: 'lease_id' });
+const UNFINISHED = optional(
+  'unfinished',
+  'bool',
+  'true: the work may still be under way, so the lock delay follows as after an expiry',
+  { level: FEATURE_LEVEL_UNFINISHED },
+);
 
 const SESSION_GRANT = [
   needed('session', 'id', 'the session', { from: 'id', json: 'session_id' }),
@@ -52,7 +58,13 @@ const GRANT = [
 const CONVERSION = {
   ...PRIMITIVE,
   request: 'needed',
-  fields: [LEASE],
+  fields: [
+    LEASE,
+    optional('token', 'uint', 'CONFLICT if the mode would change and the lease has another token', {
+      level: FEATURE_LEVEL_UNFINISHED,
+      json: 'fencing_token',
+    }),
+  ],
   replyFields: [
     tokenField('the fencing token of the lease from now on'),
     revisionField('the revision of the change; 0 when the lease had that mode already'),
@@ -93,7 +105,7 @@ export const LOCK_COMMANDS = {
     meaning: 'Ends a session, cancels its waits and releases its leases.',
     session: 'needed',
     priority: 'high',
-    fields: [],
+    fields: [UNFINISHED],
     replyFields: [],
     http: {
       method: 'DELETE',
@@ -203,7 +215,7 @@ export const LOCK_COMMANDS = {
     verb: 'self',
     meaning: 'Ends a lease. A second release of the same lease also succeeds.',
     priority: 'high',
-    fields: [LEASE],
+    fields: [LEASE, UNFINISHED],
     replyFields: [revisionField('the revision of the release')],
     http: {
       method: 'DELETE',

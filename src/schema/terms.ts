@@ -2,6 +2,8 @@
 
 /** The feature level of modes, sets, owners, hold limits, take-over and policies. */
 export const FEATURE_LEVEL_PRIMITIVES = 6;
+/** The feature level of `unfinished` on a release or close, and of a conversion's `token`. */
+export const FEATURE_LEVEL_UNFINISHED = 7;
 
 /** How a lock is held. */
 export const Mode = { Exclusive: 0, Shared: 1, Semaphore: 2 } as const;

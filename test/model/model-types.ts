@@ -82,6 +82,8 @@ export interface ModelCommand {
   readonly holdMsMin?: number | undefined;
   readonly askYield?: boolean | undefined;
   readonly moreNames?: readonly string[] | undefined;
+  /** Release, SessionClose: the lock delay follows. */
+  readonly unfinished?: boolean | undefined;
   /** SessionTakeOver: the number of the session whose secret is given. */
   readonly secret?: number | undefined;
   /** PolicySet: the prefix and its limits. */
@@ -89,7 +91,7 @@ export interface ModelCommand {
   readonly target?: ModelTarget | undefined;
   /** Disable, Enable: the name is a prefix. */
   readonly isPrefix?: boolean | undefined;
-  /** ForceRelease: the token that is meant. ReportRefusal: the one that was refused. */
+  /** ForceRelease, Upgrade, Downgrade: the token that is meant. ReportRefusal: the one that was refused. */
   readonly token?: number | undefined;
   readonly mark?: number | undefined;
   readonly refusals?: number | undefined;

@@ -154,7 +154,7 @@ function closeSession(machine: NaiveMachine, command: ModelCommand): Fields {
   const session = findSession(machine, command);
   if (session?.state === 'closed') return { replay: true };
   if (session?.state !== 'live') return { code: OutcomeCode.SessionExpired };
-  endSessionEarly(machine, session, 'closed');
+  endSessionEarly(machine, session, 'closed', command.unfinished);
   return {};
 }
 

@@ -97,6 +97,7 @@ export function endSessionEarly(
   machine: NaiveMachine,
   session: SessionRecord,
   how: 'closed' | 'expelled',
+  isUnfinished = false,
 ): void {
   const isClosed = how === 'closed';
   const code = isClosed ? OutcomeCode.Cancelled : OutcomeCode.SessionExpired;
@@ -104,7 +105,8 @@ export function endSessionEarly(
   for (const lease of machine.leasesOfSession(session)) {
     const isDead = settleLease(machine, lease);
     machine.note(`${how} over a ${isDead ? 'dead ' : ''}lease`);
-    if (!isDead) endLease(machine, lease, isClosed ? LeaseEnd.SessionClosed : LeaseEnd.Forced);
+    const cause = isClosed ? LeaseEnd.SessionClosed : LeaseEnd.Forced;
+    if (!isDead) endLease(machine, lease, cause, isUnfinished);
     handOver(machine);
   }
   endSession(machine, session, isClosed ? 'closed' : 'expired');

@@ -153,10 +153,17 @@ export function enqueue(
 }
 
 /** Ends a lease and marks its locks. Returns the revision of the end. */
-export function endLease(machine: NaiveMachine, lease: LeaseRecord, cause: number): number {
+export function endLease(
+  machine: NaiveMachine,
+  lease: LeaseRecord,
+  cause: number,
+  isUnfinished = false,
+): number {
   const { now } = machine;
   const { names, principal, terms, token, granted, metadata } = lease;
-  const lockDelayMs = EXPIRIES.includes(cause) ? (terms.lockDelayMs ?? 0) : 0;
+  const lockDelayMs = EXPIRIES.includes(cause) || isUnfinished ? (terms.lockDelayMs ?? 0) : 0;
+  if (isUnfinished && lockDelayMs > 0)
+    machine.note(`unfinished ${cause === LeaseEnd.Released ? 'release' : 'close'}`);
   const until = Math.max(granted + (terms.holdMsMin ?? 0), now + lockDelayMs);
   const isDelayed = cause !== LeaseEnd.Forced && until > now;
   machine.leases = without(machine.leases, lease);

@@ -56,7 +56,7 @@ export function renew(machine: NaiveMachine, command: ModelCommand): Fields {
 export function release(machine: NaiveMachine, command: ModelCommand): Fields {
   const lease = findLease(machine, command);
   if (lease !== undefined) {
-    const revision = endLease(machine, lease, LeaseEnd.Released);
+    const revision = endLease(machine, lease, LeaseEnd.Released, command.unfinished);
     handOver(machine);
     return { revision };
   }
@@ -100,6 +100,9 @@ export function convert(machine: NaiveMachine, command: ModelCommand): Fields {
   if (isUpgrade === (mode === Mode.Exclusive)) {
     machine.note('a lease had that mode already');
     return { token: lease.token };
+  }
+  if ((command.token ?? lease.token) !== lease.token) {
+    return { code: OutcomeCode.Conflict, ...holderFields(lease) };
   }
   return isUpgrade ? upgrade(machine, lease) : downgrade(machine, lease);
 }

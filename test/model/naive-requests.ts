@@ -29,7 +29,7 @@ function parametersOf(command: ModelCommand): string {
   const { holdMsMin, askYield = false, moreNames, secret, policy } = command;
   const primitives = [holdMsMin, askYield, moreNames, secret, policy && givenLimits(policy)];
   return JSON.stringify(
-    [...first, ...last, ...admin, ...primitives].map((value) =>
+    [...first, ...last, ...admin, ...primitives, command.unfinished ?? false].map((value) =>
       value === undefined ? null : [value],
     ),
   );

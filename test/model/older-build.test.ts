@@ -10,7 +10,13 @@ import { checkLogs, runsOr } from './check-logs.js';
 import { Comparison } from './comparison.js';
 import { Coverage } from './coverage.js';
 import { smallSettings } from './drafts.js';
-import { buildOldCommit, LEVEL_5_COMMIT, OLD_COMMIT, testWithOldBuild } from './older-build.js';
+import {
+  buildOldCommit,
+  LEVEL_5_COMMIT,
+  LEVEL_6_COMMIT,
+  OLD_COMMIT,
+  testWithOldBuild,
+} from './older-build.js';
 import { ProductionMachine } from './production-machine.js';
 
 const RUNS_SMOKE = sized(30, 60);
@@ -61,6 +67,7 @@ async function compareBuilds(t: Test, commit: string, level: number): Promise<vo
 for (const [commit, level] of [
   [OLD_COMMIT, 1],
   [LEVEL_5_COMMIT, 5],
+  [LEVEL_6_COMMIT, 6],
 ] as const) {
   const name = `an older build does the same with each entry of level ${level}`;
   testWithOldBuild(t, name, (t) => compareBuilds(t, commit, level));

@@ -39,6 +39,9 @@ export const LEVEL_4_COMMIT = 'e650fc3edf55e3a906b9254cf484ca44867f4ac9';
 /** The last commit without feature level 6. */
 export const LEVEL_5_COMMIT = '3388afb9d8f14089e0efcb92de45286c97a0a7cf';
 
+/** The last commit without feature level 7. */
+export const LEVEL_6_COMMIT = 'cf2fba9a48f48ecbd3d642962ef1224f6dbe0d96';
+
 /** The slice of a tap test that is needed here. */
 interface Declarer {
   test(name: string, extra: object, run: (t: Test) => Promise<void>): unknown;

@@ -1,10 +1,14 @@
 /**
- * Turns drafts into commands of feature level 6, using the model's state. Most are valid and suit
+ * Turns drafts into commands of feature levels 6 and 7, using the model's state. Most are valid and suit
  * the lock that they name; a few combine fields that do not go together.
  */
 
 import { CommandKind } from '../../src/schema/commands.js';
-import { FEATURE_LEVEL_PRIMITIVES, Mode } from '../../src/schema/terms.js';
+import {
+  FEATURE_LEVEL_PRIMITIVES,
+  FEATURE_LEVEL_UNFINISHED,
+  Mode,
+} from '../../src/schema/terms.js';
 import { type Draft, NAMES, OTHER_PRINCIPAL, type Theme } from './drafts.js';
 import type { ModelCommand } from './model-types.js';
 import type { NaiveMachine } from './naive-machine.js';
@@ -136,6 +140,26 @@ function leaseOf(machine: NaiveMachine, dice: Dice, picks: Picks, mode?: number)
   return { lease: lease.id, principal: lease.principal };
 }
 
+function conversionOf(machine: NaiveMachine, dice: Dice, picks: Picks, isUpgrade: boolean): Fields {
+  const kind = isUpgrade ? CommandKind.Upgrade : CommandKind.Downgrade;
+  const named = leaseOf(machine, dice, picks, isUpgrade ? Mode.Shared : Mode.Exclusive);
+  if (machine.featureLevel < FEATURE_LEVEL_UNFINISHED) return { kind, ...named };
+  const own = machine.leases.find(({ id }) => id === named.lease)?.token ?? 1;
+  return { kind, ...named, token: dice.maybe(60, [own, own, own - 1]) };
+}
+
+/** A release, or the close of a session that has a lease with a lock delay. */
+function endOf(machine: NaiveMachine, dice: Dice, picks: Picks): Fields {
+  const release = { kind: CommandKind.Release, ...leaseOf(machine, dice, picks) };
+  if (machine.featureLevel < FEATURE_LEVEL_UNFINISHED || dice.chance(60)) return release;
+  const lease = dice.pick(machine.leases.filter(({ terms }) => terms.lockDelayMs));
+  if (lease === undefined) return { ...release, unfinished: true };
+  const { id, principal, session } = lease;
+  if (!session || dice.chance(40)) return { ...release, lease: id, principal, unfinished: true };
+  const head = { principal, session: session.number, request: { kind: 'none' } as const };
+  return { kind: CommandKind.SessionClose, ...head, unfinished: true };
+}
+
 function takeOverOf(machine: NaiveMachine, dice: Dice, picks: Picks): Fields {
   const overdue = machine.leases.filter((lease) => leaseDeadline(lease) <= machine.now);
   const user = dice.pick(overdue) ?? dice.maybe(80, [...machine.leases, ...machine.waits]);
@@ -177,14 +201,8 @@ export function primitiveCommandOf(
   }
   const roll = dice.below(100);
   if (roll < 62) return { ...base, ...acquireOf(machine, dice, theme, picks) };
-  if (roll < 70) {
-    return { ...base, kind: CommandKind.Upgrade, ...leaseOf(machine, dice, picks, Mode.Shared) };
-  }
-  if (roll < 76) {
-    const lease = leaseOf(machine, dice, picks, Mode.Exclusive);
-    return { ...base, kind: CommandKind.Downgrade, ...lease };
-  }
-  if (roll < 86) return { ...base, kind: CommandKind.Release, ...leaseOf(machine, dice, picks) };
+  if (roll < 76) return { ...base, ...conversionOf(machine, dice, picks, roll < 70) };
+  if (roll < 86) return { ...base, ...endOf(machine, dice, picks) };
   if (roll < 90) {
     const named = leaseOf(machine, dice, picks);
     const own = machine.leases.find(({ id }) => id === named.lease)?.ttlMs;
@@ -207,6 +225,7 @@ export function alterPrimitive(command: ModelCommand, draft: Draft): ModelComman
   if (policy !== undefined) return { ...command, policy: { ...policy, waitersMax: 7 } };
   if (secret !== undefined) return { ...command, session: secret === 1 ? 900_001 : 1 };
   if (kind === CommandKind.Upgrade) return { ...command, kind: CommandKind.Downgrade, lease };
+  if (command.unfinished) return { ...command, unfinished: undefined };
   if (command.acceptsHoldMax === undefined) return undefined;
   const changes: Fields[] = [
     { acceptsHoldMax: !command.acceptsHoldMax },

@@ -1,6 +1,7 @@
 /**
- * Upgrade and downgrade. Both need a request id, because a late duplicate of one would undo the
- * other. An upgrade never waits, so two readers that both upgrade cannot deadlock.
+ * Upgrade and downgrade. A late duplicate of one would undo the other. The request id prevents that
+ * while its result is kept, and the token for ever, because every upgrade replaces it. An upgrade
+ * never waits, so two readers that both upgrade cannot deadlock.
  */
 import { OutcomeCode } from '../../../schema/errors.js';
 import { Mode } from '../../../schema/terms.js';
@@ -12,7 +13,7 @@ import { downgrade, upgrade } from '../grants/lease-rules.js';
 import type { MachineState } from '../machine-state.js';
 import type { Outcome } from '../outcome.js';
 import { NONE } from '../tables/table.js';
-import { refuseBusy } from './busy.js';
+import { refuseBusy, showHolder } from './busy.js';
 import type { Handler } from './handler.js';
 import { answerEnded, findLive } from './lease.js';
 import { enterSession } from './sessions.js';
@@ -29,12 +30,19 @@ function convertTo(mode: Mode, convert: Conversion): Handler {
     else if (leases.mode[lease] === Mode.Semaphore) {
       outcome.code = OutcomeCode.ModeMismatch;
       outcome.ttlMs = leases.capacity[lease] as number;
+    } else if (leases.mode[lease] !== mode && isOutdated(state, command, lease)) {
+      outcome.code = OutcomeCode.Conflict;
+      showHolder(state, lease, outcome);
     } else {
       if (leases.mode[lease] !== mode) convert(state, lease, outcome);
       if (outcome.code === OutcomeCode.Ok) outcome.token = leases.token[lease] as number;
     }
     storeResult(state, command, outcome);
   };
+}
+
+function isOutdated({ leases }: MachineState, { token }: Command, lease: number): boolean {
+  return token !== -1 && token !== leases.token[lease];
 }
 
 /** The oldest holder of the lock other than `lease`, else its oldest delay, else NONE. */

@@ -77,8 +77,8 @@ export function applyRelease(state: MachineState, command: Command, outcome: Out
   enterSession(state, command);
   if (answerKnown(state, command, outcome, expireLockIfDue)) return;
   const lease = findLive(state, command);
-  if (lease !== NONE) outcome.revision = endLease(state, lease, LeaseEnd.Released);
-  else answerReleased(state, command, outcome);
+  if (lease === NONE) answerReleased(state, command, outcome);
+  else outcome.revision = endLease(state, lease, LeaseEnd.Released, command.unfinished);
   storeResult(state, command, outcome);
 }
 

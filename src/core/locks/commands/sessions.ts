@@ -195,7 +195,7 @@ export function applySessionClose(state: MachineState, command: Command, outcome
   if (answerKnown(state, command, outcome, expireLockIfDue)) return;
   const session = state.currentSession;
   const { sessions } = state;
-  if (isSessionLive(state)) state.jobs.after(closeSession(state, session));
+  if (isSessionLive(state)) state.jobs.after(closeSession(state, session, command.unfinished));
   else if (session !== NONE && sessions.state[session] === SessionState.Closed) {
     outcome.replay = true;
   } else {
@@ -204,8 +204,8 @@ export function applySessionClose(state: MachineState, command: Command, outcome
   storeResult(state, command, outcome);
 }
 
-function* closeSession(state: MachineState, session: number): Job {
-  yield* endAll(state, session, OutcomeCode.Cancelled, LeaseEnd.SessionClosed);
+function* closeSession(state: MachineState, session: number, isUnfinished: boolean): Job {
+  yield* endAll(state, session, OutcomeCode.Cancelled, LeaseEnd.SessionClosed, isUnfinished);
   endSession(state, session, SessionState.Closed);
 }
 
@@ -231,14 +231,20 @@ export function* endWaits(state: MachineState, session: number, waitCode: number
 }
 
 /** Ends a session's waits with `waitCode` and its leases with `cause`. Overdue ones expire. */
-function* endAll(state: MachineState, session: number, waitCode: number, cause: number): Job {
+function* endAll(
+  state: MachineState,
+  session: number,
+  waitCode: number,
+  cause: number,
+  isUnfinished = false,
+): Job {
   const { sessions, leases } = state;
   yield* endWaits(state, session, waitCode);
   let lease = sessions.firstLease[session] as number;
   while (lease !== NONE) {
     const next = leases.nextInSession[lease] as number;
     if (leaseDeadline(state, lease) <= state.now) endOverdueLease(state, lease);
-    else endLease(state, lease, cause);
+    else endLease(state, lease, cause, isUnfinished);
     yield;
     lease = next;
   }

@@ -85,11 +85,16 @@ function grantWaiter(state: MachineState, wait: number): void {
 }
 
 /** Ends a lease or a delay and hands its locks over. Returns the revision of the end. */
-export function endLease(state: MachineState, lease: number, cause: number): number {
+export function endLease(
+  state: MachineState,
+  lease: number,
+  cause: number,
+  isUnfinished = false,
+): number {
   const { leases, locks, waits } = state;
   const revision = state.revision + 1;
   if (leases.flags[lease] !== 0) {
-    endClaim(state, lease, cause);
+    endClaim(state, lease, cause, isUnfinished);
     handOver(state);
     return revision;
   }

@@ -181,23 +181,40 @@ export function endPlain(state: MachineState, lease: number, cause: number): voi
   removeLease(state, lease, 1);
 }
 
-/** Ends a lease or a delay, and marks its locks. */
-export function endClaim(state: MachineState, lease: number, cause: number): void {
+/**
+ * Ends a lease or a delay, and marks its locks. `isUnfinished`: the holder gives the lease up while
+ * its work may still be under way.
+ */
+export function endClaim(
+  state: MachineState,
+  lease: number,
+  cause: number,
+  isUnfinished = false,
+): void {
   const { leases } = state;
   const locks = leases.locksOf(lease);
   const terms = leases.termsOf(lease);
   if (terms === null) endPlain(state, lease, cause);
   else if (leases.isDelay(lease)) endDelay(state, lease, cause, locks, terms);
-  else endWithTerms(state, lease, cause, locks, terms);
+  else {
+    const until = delayEndOf(state, lease, cause, isUnfinished);
+    endWithTerms(state, lease, cause, locks, terms, until);
+  }
   state.marks.push(...locks);
 }
 
 /** The cluster time until which the lease keeps its locks after it has ended. */
-function delayEndOf(state: MachineState, lease: number, cause: number, terms: Terms): number {
+function delayEndOf(
+  { leases, now }: MachineState,
+  lease: number,
+  cause: number,
+  isUnfinished: boolean,
+): number {
   if (cause === LeaseEnd.Forced) return 0;
+  const { holdMsMin, lockDelayMs } = leases.termsOf(lease) ?? PLAIN_TERMS;
   const isGivenUp = cause === LeaseEnd.Released || cause === LeaseEnd.SessionClosed;
-  const heldUntil = (state.leases.grantedAt[lease] as number) + terms.holdMsMin;
-  return Math.max(heldUntil, state.now + (isGivenUp ? 0 : terms.lockDelayMs));
+  const heldUntil = (leases.grantedAt[lease] as number) + holdMsMin;
+  return Math.max(heldUntil, now + (isGivenUp && !isUnfinished ? 0 : lockDelayMs));
 }
 
 function endWithTerms(
@@ -206,11 +223,11 @@ function endWithTerms(
   cause: number,
   locks: readonly number[],
   terms: Terms,
+  until: number,
 ): void {
   const { leases } = state;
   const revision = state.revision + 1;
   const deadline = leaseDeadline(state, lease);
-  const until = delayEndOf(state, lease, cause, terms);
   const isDelayed = until > state.now;
   const shown = isDelayed ? { ...terms, unavailableUntil: until } : terms;
   unclaimLocks(state, lease);

@@ -172,9 +172,11 @@ export function routeOperation(
   if (command === undefined) throw new Error(`http: no operation for route ${id}`);
   const subject = command.fields.find(({ json }) => json === names.subjectName);
   if (subject !== undefined) fields[subject.key] = names.subject;
-  for (const { name, field } of route.method === 'GET' ? route.query : route.body) {
+  for (const { name, field } of route.method === 'POST' ? route.body : route.query) {
     const value = values.get(name);
     if (field === undefined || value === undefined) continue;
+    // False is the default, and a cluster below the field's feature level would refuse it.
+    if (value === false && command.isLogged) continue;
     fields[field.key] = field.type === 'bytes' ? UTF8.encode(String(value)) : value;
   }
   // Whoever asks for a maximum hold knows that the lease ends then.

@@ -116,7 +116,7 @@ export function commandRoute(
     carriesSecret: command.fields.some(({ name }) => name === 'secret'),
     isNamed,
     session: sessionPlace(command, takesSession),
-    query: binding.method === 'GET' ? parameters : [],
+    query: binding.method === 'POST' ? [] : parameters,
     body: binding.method === 'POST' ? parameters : [],
   };
 }
