@@ -300,7 +300,6 @@ export function sendAdmin<Row extends CommandRow>(
     operation: operationOf(command, fields, { request }),
     deadlineMs: checkDeadline(options?.deadlineMs),
     isLogged: true,
-    isOwnRequest: options?.requestId === undefined,
   }).result;
 }
 

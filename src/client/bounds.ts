@@ -11,6 +11,9 @@ export const CLOSE_DEADLINE_DEFAULT_MS = 2_000;
 /** An aborted acquire waits this long for the cluster; the rest is done in the background. */
 export const ABORT_WAIT_MS = 1_500;
 
+/** How long acquireInOrder first keeps a lock out of order, after a deadlock. It doubles. */
+export const OUT_OF_ORDER_MS = 250;
+
 /** Requests unanswered on one connection. Full: the next ones wait in the client. */
 export const IN_FLIGHT_MAX = 8_192;
 /** A turn's requests are written in parts of this size, so that the cluster works meanwhile. */
@@ -34,8 +37,10 @@ export const JEOPARDY_MS_MAX = 2_000;
 /** How many of a session's leases are checked after each renewal, in rotation. */
 export const LEASES_CHECKED_MAX = 16;
 
-/** A renewal is unanswered: the node has at least this long to answer a ping. */
+/** A renewal is unanswered: the node has at least this long to answer a ping … */
 export const SUSPECT_MS_MIN = 200;
+/** … and at least this many of the connection's recent round trips. */
+export const SUSPECT_ROUND_TRIPS = 2;
 
 /** Share of first attempts that may be repeated after a refusal, and the floor a second. */
 export const RETRY_SHARE = 0.1;

@@ -5,7 +5,7 @@
  * before anything is sent.
  */
 import { REQUEST_DEADLINE_DEFAULT_MS, REQUEST_DEADLINE_MAX_MS } from '../limits.js';
-import { checkOptions, shown } from './arguments.js';
+import { checkFlag, checkOptions, shown } from './arguments.js';
 import { badRequest } from './errors.js';
 import { optionOfField } from './field-options.js';
 
@@ -38,6 +38,27 @@ export function checkEndDeadline(
   if (value === undefined) return absentMs;
   const isLong = typeof value === 'number' && value > REQUEST_DEADLINE_MAX_MS;
   return isLong ? REQUEST_DEADLINE_MAX_MS : checkDeadline(value);
+}
+
+/** Options of a release. */
+export interface ReleaseOptions extends CallOptions {
+  /** Requests of the work may still be under way, so the lease's `lockDelayMs` follows. */
+  readonly unfinished?: boolean;
+}
+
+/** The deadline of a release as checkEndDeadline gives it, and its flag. Throws BAD_REQUEST. */
+export function checkRelease(
+  given: number | ReleaseOptions | undefined,
+  absentMs: number,
+): { readonly deadlineMs: number; readonly unfinished: boolean } {
+  if (given === undefined || typeof given === 'number') {
+    return { deadlineMs: checkEndDeadline('release', given, absentMs), unfinished: false };
+  }
+  const { unfinished, ...rest } = checkOptions('release', given, [...CALL_OPTIONS, 'unfinished']);
+  return {
+    deadlineMs: checkEndDeadline('release', rest, absentMs),
+    unfinished: checkFlag('unfinished', unfinished),
+  };
 }
 
 /** A number of ms from 1 to `greatest`. Throws BAD_REQUEST `field`. */

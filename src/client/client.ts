@@ -15,10 +15,11 @@ import { type CallOptions, checkEndDeadline } from './call-options.js';
 import type { Counters } from './counters.js';
 import type { ClientDependencies } from './dependencies.js';
 import { type ExplainQuestion, type Explanation, explain } from './explain.js';
+import type { InOrderOptions } from './lease/in-order.js';
 import type { Lease, SemaphoreLease } from './lease/lease.js';
 import type { LeaseSet } from './lease/lease-set.js';
 import type { LockSummary, LockView, LookupView } from './lock-view.js';
-import { type InOrderOptions, Locking, type TakenOver, type Work } from './locking.js';
+import { Locking, type TakenOver, type Work } from './locking.js';
 import { checked, markHandled } from './mark-handled.js';
 import { type AcquireOptions, checkName, checkPrefix, type SemaphoreOptions } from './options.js';
 import {
@@ -143,8 +144,9 @@ export class Client implements AsyncDisposable {
    * Runs `work` under a lock and gives the lock back, whatever happens. An error of the work is
    * thrown as it is; a failed release is added to its `suppressed` and counted. When the lease was
    * lost before the work ended, rejects LEASE_EXPIRED (or why it was lost) with the work's result
-   * in `details.value`. When only the release fails, the result stands: the release is repeated in
-   * the background and counted. Rejects before the work as acquire does.
+   * in `details.value`, also if only the release finds that out. When the release is not answered,
+   * the result stands, and the release is repeated in the background and counted. Rejects before
+   * the work as acquire does.
    *
    * @example
    * const rows = await client.withLock('tables/users', (lease) => migrate(lease.token));
@@ -203,7 +205,8 @@ export class Client implements AsyncDisposable {
   /**
    * Acquires several locks one after the other, in the order of the names' bytes, so that no two
    * callers wait for each other in a circle. `deadlineMs` (1 … 3,600,000, default 10,000) bounds it
-   * all. When one cannot be had, the others are given back and its error is thrown.
+   * all. When one cannot be had or is lost meanwhile, the others are given back and its error is
+   * thrown.
    *
    * @example
    * await using both = await client.acquireInOrder(['accounts/7', 'accounts/3'], {});

@@ -156,7 +156,7 @@ export async function connectWith(
     context,
     leader,
     cleanup,
-    releases: new Releases(leader, cleanup, environment.claims),
+    releases: new Releases(context, leader, cleanup, environment.claims),
     yields: new YieldRequests(context, leader),
   });
   try {

@@ -4,8 +4,8 @@
  */
 
 import { type Link, LinkedList } from '../collections/linked-list.js';
+import type { Sample } from './connection/time-sample.js';
 import { Counters } from './counters.js';
-import type { Sample } from './lease/deadline.js';
 import { AbortWatch } from './time/abort-watch.js';
 import { Alarms } from './time/alarm.js';
 import type { Clock, Timer } from './time/clock.js';

@@ -181,6 +181,16 @@ export function explainUnknown(error: unknown, command: { name: string; level: n
   throw new HoldfastError(ErrorCode.UnsupportedVersion, { message });
 }
 
+/**
+ * True when a node refused a field that is above the cluster's feature level. A node of an earlier
+ * version takes a field that it does not know for one too many.
+ */
+export function isAboveLevel(error: unknown): error is HoldfastError {
+  if (!(error instanceof HoldfastError)) return false;
+  if (error.number === ErrorCode.UnsupportedVersion) return true;
+  return error.number === ErrorCode.BadRequest && error.details.field === 'fields';
+}
+
 /** The client was closed; `outcome` says whether the call may have had an effect. */
 export function clientClosed(outcome: ErrorOutcome): HoldfastError {
   const message = 'close ended this call: the client was closed';

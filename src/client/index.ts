@@ -34,7 +34,7 @@ export type {
   GraceChange,
   RefusalReport,
 } from './admin.js';
-export type { CallOptions } from './call-options.js';
+export type { CallOptions, ReleaseOptions } from './call-options.js';
 export { Client, type CloseOptions } from './client.js';
 export { type ConnectOptions, connect } from './connect.js';
 export type { TlsOptions } from './connection/credential-options.js';
@@ -59,6 +59,7 @@ export type {
   ListedWatch,
 } from './inventory.js';
 export type { HoldState as LeaseState } from './lease/hold.js';
+export type { InOrderOptions } from './lease/in-order.js';
 export { Lease, type Released, SemaphoreLease } from './lease/lease.js';
 export { LeaseSet } from './lease/lease-set.js';
 export type { RenewOptions } from './lease/owned-lease.js';
@@ -71,7 +72,7 @@ export type {
   LookupView,
   WaiterView,
 } from './lock-view.js';
-export type { InOrderOptions, TakenOver, Work } from './locking.js';
+export type { TakenOver, Work } from './locking.js';
 export type { AcquireOptions, SemaphoreOptions } from './options.js';
 export type { GetOptions, ListOptions, RequestName, TokenCheck } from './reads.js';
 export {

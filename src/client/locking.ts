@@ -1,23 +1,23 @@
 /** The ways in which a client acquires locks, and the leases and sessions that it has open. */
-import { REQUEST_DEADLINE_DEFAULT_MS } from '../limits.js';
 import { checkInteger, checkOptions, checkWork, propertyOf, shown } from './arguments.js';
-import { CALL_OPTIONS, type CallOptions, checkDeadline, checkMs } from './call-options.js';
+import { CALL_OPTIONS, type CallOptions, checkDeadline } from './call-options.js';
 import type { ClientDependencies } from './dependencies.js';
-import {
-  asHoldfastError,
-  badRequest,
-  clientClosed,
-  ErrorCode,
-  HoldfastError,
-  suppress,
-} from './errors.js';
+import { asHoldfastError, badRequest, clientClosed, ErrorCode, HoldfastError } from './errors.js';
 import { acquire, type ClaimedPlan } from './lease/acquire.js';
+import { Handle } from './lease/handle.js';
+import {
+  type Acquirer,
+  acquireInOrder,
+  IN_ORDER_OPTIONS,
+  type InOrderOptions,
+} from './lease/in-order.js';
 import { type Asked, Lease, SemaphoreLease } from './lease/lease.js';
-import { inByteOrder, LeaseSet } from './lease/lease-set.js';
+import type { LeaseSet } from './lease/lease-set.js';
 import { runLocked } from './lease/locked-work.js';
 import type { OwnedLease } from './lease/owned-lease.js';
 import { type OwnerScope, Owners } from './lease/owners.js';
 import { Reentrancy } from './lease/reentrancy.js';
+import { checkReentry } from './lease/reentry-checks.js';
 import {
   ACQUIRE_OPTIONS,
   type AcquireOptions,
@@ -44,15 +44,6 @@ export interface TakenOver {
   readonly session: Session;
   readonly leases: readonly Lease[];
 }
-
-/** How to acquire several locks one after the other. */
-export type InOrderOptions = Omit<
-  AcquireOptions,
-  'waitMs' | 'requestId' | 'expectedRevision' | 'notAfterMs' | 'reentrant'
->;
-
-const NOT_IN_ORDER = ['waitMs', 'requestId', 'expectedRevision', 'notAfterMs', 'reentrant'];
-const IN_ORDER_OPTIONS = ACQUIRE_OPTIONS.filter((name) => !NOT_IN_ORDER.includes(name));
 
 export class Locking {
   readonly #dependencies: ClientDependencies;
@@ -90,9 +81,10 @@ export class Locking {
       const options = this.#checkAcquire(call, given, ACQUIRE_OPTIONS);
       const plan = planOf(call, target, options, isSet);
       const reject = (error: unknown): void => result.reject(error);
-      const resolve = (owned: OwnedLease): void => result.resolve(this.#lease(owned, plan));
+      const resolve = (owned: OwnedLease): void =>
+        result.resolve(this.#lease(firstHandle(owned), plan));
       const entered = this.#entered(plan);
-      if (entered !== undefined) resolve(entered);
+      if (entered !== undefined) result.resolve(this.#lease(entered, plan));
       else this.#own(plan, options, undefined, { resolve, reject });
     } catch (error) {
       result.reject(error);
@@ -150,14 +142,19 @@ export class Locking {
       checkWork(call, work);
       const plan = planOf(call, target, options, isSet);
       const scope = this.#owners.scopeFor(options.owner);
-      const run = (owned: OwnedLease): void => {
-        const lease = this.#lease(owned, plan);
+      const run = (handle: Handle): void => {
+        const lease = this.#lease(handle, plan);
         const worked = scope ? () => this.#owners.run(scope, () => work(lease)) : () => work(lease);
-        runLocked(owned, lease, () => this.#reentrancy.run(owned, worked), result);
+        runLocked(handle.ownedLease, lease, () => this.#reentrancy.run(handle, worked), result);
       };
       const entered = this.#entered(plan);
       if (entered !== undefined) run(entered);
-      else this.#owned(plan, options, scope).then(run, (error: unknown) => result.reject(error));
+      else {
+        this.#owned(plan, options, scope).then(
+          (owned) => run(firstHandle(owned)),
+          (error: unknown) => result.reject(error),
+        );
+      }
     } catch (error) {
       result.reject(error);
     }
@@ -166,26 +163,13 @@ export class Locking {
 
   async acquireInOrder(names: readonly string[], given: InOrderOptions): Promise<LeaseSet> {
     const options = this.#checkAcquire('acquireInOrder', given, IN_ORDER_OPTIONS);
-    const timeLeft = new TimeLeft(this.#dependencies.context.clock, checkTotal(options.deadlineMs));
-    const owned: (readonly [OwnedLease, AcquirePlan])[] = [];
-    try {
-      for (const name of inByteOrder(names)) {
-        const plan = planWithin(name, options, timeLeft.ms);
-        owned.push([await this.#owned(plan, options), plan]);
-      }
-      return new LeaseSet(owned.map(([ownedLease, plan]) => this.#lease(ownedLease, plan)));
-    } catch (error) {
-      if (this.#isClosed) throw error; // close() releases them, under its own deadline
-      // All at once and in the time that is left; what is not answered goes on in the background.
-      const disposals = owned.reverse().map(([ownedLease, plan]) => {
-        const deadlineMs = Math.min(plan.deadlineMs, timeLeft.ms);
-        return this.#lease(ownedLease, { ...plan, deadlineMs }).dispose();
-      });
-      for (const failure of await Promise.all(disposals)) {
-        if (failure !== undefined) suppress(error, failure);
-      }
-      throw error;
-    }
+    const acquirer: Acquirer = {
+      context: this.#dependencies.context,
+      acquire: async (plan, each) => this.#lease(firstHandle(await this.#owned(plan, each)), plan),
+      ownerFor: (all, owner) => this.#owners.ownerFor({ name: '', names: all }, owner),
+      isClosed: () => this.#isClosed,
+    };
+    return acquireInOrder(acquirer, names, options);
   }
 
   async openSession(given: SessionOptions): Promise<Session> {
@@ -204,12 +188,14 @@ export class Locking {
     const sessionCore = await this.#sessions.takeOver(id, secret, timeLeft.ms);
     try {
       const owned = await adoptLeases(this.#dependencies, sessionCore, timeLeft);
-      const leases = owned.map((ownedLease) => this.#lease(ownedLease, ownedLease));
+      const leases = owned.map((ownedLease) => this.#lease(firstHandle(ownedLease), ownedLease));
       return { session: new Session(sessionCore, counters), leases };
     } catch (thrown) {
       const { number, message: why } = asHoldfastError(thrown);
       const message = `the session was taken over, but is given up with its leases: ${why}`;
       const error = new HoldfastError(number, { message, outcome: 'applied', retryable: false });
+      // The former process may still work under leases that this one has not read yet.
+      sessionCore.markUnfinished();
       sessionCore.hold.lose(error);
       throw error;
     }
@@ -314,16 +300,24 @@ export class Locking {
     ownedLease.onEnd(() => this.#alone.delete(ownedLease));
   }
 
-  #lease(ownedLease: OwnedLease, plan: Asked & CallOptions): Lease {
+  #lease(handle: Handle, plan: Asked & CallOptions): Lease {
     const { counters } = this.#dependencies.context;
-    return ownedLease.mode === 'semaphore'
-      ? new SemaphoreLease(ownedLease, counters, plan.deadlineMs, plan)
-      : new Lease(ownedLease, counters, plan.deadlineMs, plan);
+    return handle.ownedLease.mode === 'semaphore'
+      ? new SemaphoreLease(handle, counters, plan.deadlineMs, plan)
+      : new Lease(handle, counters, plan.deadlineMs, plan);
   }
 
-  #entered(plan: AcquirePlan): OwnedLease | undefined {
-    return plan.isReentrant ? this.#reentrancy.entered(plan) : undefined;
+  /** A further handle to the lease that a reentrant acquire enters, if its context has one. */
+  #entered(plan: AcquirePlan): Handle | undefined {
+    const enclosing = plan.isReentrant ? this.#reentrancy.enclosing(plan) : undefined;
+    if (enclosing === undefined) return undefined;
+    checkReentry(this.#dependencies.context, enclosing.ownedLease, plan);
+    return new Handle(enclosing.ownedLease, plan.terms.mode === 'exclusive', enclosing);
   }
+}
+
+function firstHandle(ownedLease: OwnedLease): Handle {
+  return new Handle(ownedLease, ownedLease.mode === 'exclusive');
 }
 
 type Target = string | readonly string[];
@@ -337,22 +331,4 @@ function planOf(
   if (!isSet) return planAcquire(target as string, options);
   const names = checkDistinctNames(call, target as readonly string[]);
   return planAcquire(names[0] as string, options, names);
-}
-
-/** The most that acquireInOrder may take altogether: the longest wait that a lock allows. */
-const TOTAL_MS_MAX = 3_600_000;
-
-function checkTotal(value: number | undefined): number {
-  if (value === undefined) return REQUEST_DEADLINE_DEFAULT_MS;
-  return checkMs('deadline_ms', value, TOTAL_MS_MAX);
-}
-
-/** The cluster ends a wait this share of the time earlier than the client would. */
-const WAIT_SHARE = 0.9;
-
-/** An acquire that waits, and settles, within `ms`. */
-function planWithin(name: string, options: InOrderOptions, ms: number): AcquirePlan {
-  const deadlineMs = Math.min(ms, REQUEST_DEADLINE_DEFAULT_MS);
-  const plan = planAcquire(name, { ...options, deadlineMs, waitMs: Math.floor(ms * WAIT_SHARE) });
-  return { ...plan, extensionMs: ms - deadlineMs };
 }

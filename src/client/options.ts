@@ -61,7 +61,7 @@ export interface AcquireOptions {
    * the enclosing withLock or withOwner, if any. null: none.
    */
   readonly owner?: string | null;
-  /** How long the lock stays unavailable after this lease expired. A release has no delay. */
+  /** How long the lock stays unavailable after this lease ends while its work may be under way. */
   readonly lockDelayMs?: number;
   /** The longest hold over all renewals. The lease is lost before it is over. */
   readonly holdMsMax?: number;
@@ -73,7 +73,7 @@ export interface AcquireOptions {
   readonly traceId?: Uint8Array;
   /**
    * True: inside withLock of the same name, in the same async context, enter again and count.
-   * Rejects MODE_MISMATCH unless the held lease covers the mode.
+   * Rejects MODE_MISMATCH unless the held lease covers the mode, holds and lock delay.
    * Absent or false: another acquire of the same name waits for the first, also in one process.
    */
   readonly reentrant?: boolean;

@@ -12,6 +12,8 @@ import { LazyResult } from '../results.js';
 import type { Acknowledgement, Sequences } from '../session/sequences.js';
 import { Alarm } from '../time/alarm.js';
 import type { Instant } from '../time/clock.js';
+import { malformed } from './reply.js';
+import { type OwnRequest, type Sample, sampleOf } from './time-sample.js';
 
 /** The connection that a call was sent on. */
 export interface Carrier {
@@ -61,8 +63,8 @@ export interface CallSpec {
   readonly isRead?: boolean;
   /** Renewals, releases and cancels are sent first and are exempt from the retry budget. */
   readonly isEssential?: boolean;
-  /** This process chose the request id, so a replay answers one of its own attempts. */
-  readonly isOwnRequest?: boolean;
+  /** The operation's request id, if this client made it up. */
+  readonly request?: OwnRequest | undefined;
   /** Background work, such as a renewal. Its span starts a new trace. */
   readonly isOwnWork?: boolean;
   readonly listener?: CallListener;
@@ -74,8 +76,12 @@ export interface CallSpec {
 const ACKNOWLEDGED_ELEMENT = 3;
 
 export class Call {
-  /** When the first attempt was written. The safe deadline is counted from here. */
+  /** When the first attempt was written. */
   firstSentAt: Instant | undefined;
+  /** When the newest attempt was written. */
+  lastSentAt: Instant | undefined;
+  /** What the successful reply proves about time. */
+  sample: Sample | undefined;
   /** The connection on which a reply is awaited. */
   connection: Carrier | undefined;
   correlation = 0;
@@ -150,14 +156,29 @@ export class Call {
   /** Starts an attempt. Returns the operation with the current acknowledgements. */
   encode(sentAt: Instant): PackValue[] {
     this.firstSentAt ??= sentAt;
+    this.lastSentAt = sentAt;
     this.#isAttempting = true;
-    const { sequences, operation } = this.spec;
+    const { sequences, operation, request } = this.spec;
+    if (request !== undefined) request.firstSentAt ??= sentAt;
     if (sequences === undefined) return operation;
     const acknowledgement = sequences.acknowledge();
     this.#acknowledgement = acknowledgement;
     const { mark, singles } = acknowledgement;
     operation[ACKNOWLEDGED_ELEMENT] = singles.length === 0 ? mark : [mark, ...singles];
     return operation;
+  }
+
+  /** Takes the sample of a successful reply, and shares it with the client's other calls. */
+  takeSample(reply: Reply): void {
+    if (!this.spec.isLogged) return;
+    this.sample = sampleOf(reply, this.firstSentAt, this.spec.request);
+    if (this.sample !== undefined) this.#context.observe(this.sample);
+  }
+
+  /** The sample of a call whose success always gives one. Throws BAD_REQUEST `reply`. */
+  get provenSample(): Sample {
+    if (this.sample === undefined) throw malformed('it has no cluster time of its own');
+    return this.sample;
   }
 
   /** The current attempt was answered. `wasApplied` is true when a log entry carried it. */

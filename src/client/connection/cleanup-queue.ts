@@ -21,8 +21,8 @@ export interface CleanupTask {
   readonly binding?: Binding;
   /** The operation succeeded. */
   readonly onDone?: (reply: Reply) => void;
-  /** The operation failed permanently, or the task was dropped. */
-  readonly onDropped?: () => void;
+  /** The operation failed permanently with `error`, or the task was dropped. */
+  readonly onDropped?: (error?: unknown) => void;
 }
 
 export class CleanupQueue {
@@ -112,7 +112,7 @@ export class CleanupQueue {
       this.#context.counters.debtsPaid += 1;
       task.onDropped?.();
     } else {
-      this.#drop(task);
+      this.#drop(task, error);
     }
     this.#end();
   }
@@ -140,9 +140,9 @@ export class CleanupQueue {
     if (this.#count === 0 && this.#expected === 0) this.#onDrained?.();
   }
 
-  #drop(task: CleanupTask): void {
+  #drop(task: CleanupTask, error?: unknown): void {
     this.#context.counters.debtsDropped += 1;
-    task.onDropped?.();
+    task.onDropped?.(error);
   }
 }
 

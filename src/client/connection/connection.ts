@@ -40,6 +40,8 @@ export class Connection {
   hasReplied = false;
   /** Empty until the connection has ended. */
   endReason = '';
+  /** How long recent requests took to be answered, in ms. It rises at once and falls slowly. */
+  roundTripMs = 0;
 
   readonly #context: ClientContext;
   readonly #protocol: ProtocolConnection<Call>;
@@ -58,14 +60,17 @@ export class Connection {
     const { clock, counters } = context;
     let handshake: Handshake | null = null;
     this.#context = context;
-    this.#heardAtMs = clock.nowMs();
+    const dialledAtMs = clock.nowMs();
+    this.#heardAtMs = dialledAtMs;
     this.#protocol = new ProtocolConnection<Call>(options, {
       onHandshake: (reply, decoded) => {
         this.hasReplied = true;
+        this.roundTripMs = clock.nowMs() - dialledAtMs;
         handshake = decoded;
         settleWith(this.#hello, reply);
       },
       onReply: (call, reply) => {
+        this.#measure(call);
         if (reply.code !== ErrorCode.Queued) this.forget(call);
         this.listener.onReply(this, call, reply);
       },
@@ -154,6 +159,13 @@ export class Connection {
     if (this.isClosed) return;
     this.#protocol.close();
     this.#end(reason);
+  }
+
+  /** The time that an acquire has spent in a lock's queue says nothing about the connection. */
+  #measure({ isQueued, lastSentAt }: Call): void {
+    if (isQueued || lastSentAt === undefined) return;
+    const tookMs = this.#heardAtMs - lastSentAt.awakeMs;
+    this.roundTripMs = Math.max(tookMs, (tookMs + this.roundTripMs) / 2);
   }
 
   #flush(): void {

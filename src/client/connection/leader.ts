@@ -183,16 +183,10 @@ export class Leader implements ConnectionListener {
     }
   }
 
-  /**
-   * A committed request of this client is also a sample of cluster time (docs/guide/client.md).
-   * Reads and errors are not, because a node may answer them from state older than the request.
-   */
   #onSuccess(connection: Connection, call: Call, reply: Reply): void {
-    const { firstSentAt, spec } = call;
-    if (connection === this.#tracker.leader && spec.isPinned !== true) this.#tracker.attempts = 0;
-    if (!spec.isLogged || firstSentAt === undefined || reply.clusterTimeMs < 0) return;
-    if (reply.isReplay && spec.isOwnRequest !== true) return;
-    this.#context.observe({ sentAt: firstSentAt, clusterTimeMs: reply.clusterTimeMs });
+    const isLeader = connection === this.#tracker.leader;
+    if (isLeader && call.spec.isPinned !== true) this.#tracker.attempts = 0;
+    call.takeSample(reply);
   }
 
   #onRefusal(connection: Connection, call: Call, reply: Reply): void {

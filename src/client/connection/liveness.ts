@@ -1,6 +1,6 @@
 /** Detects a dead connection to the leader: pings it when replies are overdue, then closes it. */
 import { CommandKind } from '../../schema/commands.js';
-import { LIVENESS_PING_MS, LIVENESS_SILENCE_MS } from '../bounds.js';
+import { LIVENESS_PING_MS, LIVENESS_SILENCE_MS, SUSPECT_ROUND_TRIPS } from '../bounds.js';
 import type { ClientContext } from '../context.js';
 import { ignore } from '../mark-handled.js';
 import type { Timer } from '../time/clock.js';
@@ -26,10 +26,18 @@ export class LivenessMonitor {
     this.#timer?.cancel();
   }
 
-  /** Pings now, and closes the connection if it stays silent for `silentMs`. */
-  suspect(silentMs: number): void {
+  /**
+   * Pings now, and closes the connection if it stays silent for `leastMs`. A slow link gets longer,
+   * because a new connection would be as slow, and the change would cost every lease its renewal.
+   */
+  suspect(leastMs: number): void {
     if (this.#isSuspected) return;
     this.#isSuspected = true;
+    const slowMs = Math.min(
+      this.#connection.roundTripMs * SUSPECT_ROUND_TRIPS,
+      LIVENESS_SILENCE_MS,
+    );
+    const silentMs = Math.max(leastMs, slowMs);
     void this.#ping(silentMs).then(() => {
       this.#isSuspected = false;
       if (this.#connection.silentMs() >= silentMs) this.#giveUp();

@@ -30,7 +30,8 @@ export interface Grant {
   readonly isBestEffort: boolean;
 }
 
-function malformed(what: string): HoldfastError {
+/** The error for a reply that no node would send. */
+export function malformed(what: string): HoldfastError {
   const message = `read a reply: ${what}`;
   return new HoldfastError(ErrorCode.BadRequest, {
     message,

@@ -15,6 +15,7 @@ import { ABORT_WAIT_MS } from '../bounds.js';
 import type { Call, CallListener } from '../connection/call.js';
 import { isOver } from '../connection/cleanup-queue.js';
 import { type Grant, grantAt, numberAt, withBusyName } from '../connection/reply.js';
+import { OwnRequest, type Sample } from '../connection/time-sample.js';
 import type { ClientDependencies } from '../dependencies.js';
 import { ErrorCode, HoldfastError, isBadRequest } from '../errors.js';
 import type { AcquirePlan } from '../options.js';
@@ -23,8 +24,8 @@ import { takeSequence } from '../session/sequence-wait.js';
 import type { SessionCore, SessionWatcher } from '../session/session-core.js';
 import type { Instant } from '../time/clock.js';
 import type { TimeLeft } from '../time/time-left.js';
-import { boundOf, remainingMs, type Sample } from './deadline.js';
-import { OwnedLease, renewOperation } from './owned-lease.js';
+import { boundOf, remainingMs } from './deadline.js';
+import { OwnedLease, periodOf, renewOperation } from './owned-lease.js';
 import type { OwnerClaim } from './owners.js';
 import type { Claimant, LeaseRef } from './releases.js';
 
@@ -61,14 +62,9 @@ export function acquire(
   }
 }
 
-function cancelled(plan: AcquirePlan, outcome: 'none' | 'unknown'): HoldfastError {
+export function cancelled(plan: AcquirePlan, outcome: 'none' | 'unknown'): HoldfastError {
   const message = `the acquire of ${plan.name} was cancelled by its signal`;
   return new HoldfastError(ErrorCode.Cancelled, { message, outcome, cause: plan.signal?.reason });
-}
-
-/** The longest time from a grant to its first deadline. */
-function periodOf({ ttlMs, holdMsMax }: Grant): number {
-  return holdMsMax === 0 ? ttlMs : Math.min(ttlMs, holdMsMax);
 }
 
 class Acquisition implements CallListener, Claimant, SessionWatcher {
@@ -78,8 +74,10 @@ class Acquisition implements CallListener, Claimant, SessionWatcher {
   readonly #request: number | string | Uint8Array;
   readonly #timeLeft: TimeLeft;
   readonly #result: Resolver<OwnedLease>;
-  /** A cluster time that is not after the grant. */
-  #grantedFromMs: number;
+  /** Undefined when the program chose the request id. */
+  readonly #ownRequest: OwnRequest | undefined;
+  /** The cluster time of the grant. */
+  #grantedAtMs = 0;
   #call: Call;
   #acceptsHoldMax: boolean;
   readonly #stopWatching: (() => void) | undefined;
@@ -105,8 +103,7 @@ class Acquisition implements CallListener, Claimant, SessionWatcher {
     this.#request = request;
     this.#timeLeft = timeLeft;
     this.#result = result;
-    this.#grantedFromMs =
-      (plan.requestId === null && dependencies.context.sample?.clusterTimeMs) || 0;
+    this.#ownRequest = plan.requestId === null ? new OwnRequest(request) : undefined;
     this.#acceptsHoldMax = plan.fields.acceptsHoldMax === true;
     this.#call = this.#send(plan.fields);
     this.#sessionLink = sessionCore?.watch(this);
@@ -127,7 +124,7 @@ class Acquisition implements CallListener, Claimant, SessionWatcher {
       deadlineMs: this.#timeLeft.ms,
       waitMs: plan.extensionMs,
       isLogged: true,
-      isOwnRequest: plan.requestId === null,
+      request: this.#ownRequest,
       binding: sessionCore ?? undefined,
       sequences: sessionCore?.sequences,
       listener: this,
@@ -159,10 +156,8 @@ class Acquisition implements CallListener, Claimant, SessionWatcher {
       return;
     }
     this.#settle();
-    // A replay has the time of its own entry. The grant's deadline then tells how early it can be.
-    const earliestMs = grant.deadlineMs - periodOf(grant);
-    const knownMs = reply.isReplay ? this.#grantedFromMs : reply.clusterTimeMs;
-    this.#grantedFromMs = Math.max(earliestMs, knownMs);
+    // A replay, too, has the time of the entry that made the grant.
+    this.#grantedAtMs = reply.clusterTimeMs;
     const now = this.#dependencies.context.clock.read();
     const sample = this.#freshSample(reply, grant, now);
     if (sample !== undefined || this.#isAborted) this.#accept(grant, sample, now);
@@ -253,8 +248,10 @@ class Acquisition implements CallListener, Claimant, SessionWatcher {
   }
 
   #refOf({ leaseId }: Grant): LeaseRef {
-    const { requestId, ownerClaim } = this.#plan;
-    return { leaseId, isReplayable: requestId !== null, ownerClaim };
+    const { requestId, ownerClaim, terms } = this.#plan;
+    // Nobody has worked under this grant, unless an earlier call with the same requestId had it.
+    const owedDelayMs = requestId === null ? 0 : terms.lockDelayMs;
+    return { leaseId, isReplayable: requestId !== null, ownerClaim, owedDelayMs };
   }
 
   /** Gives back a grant in the background, unless a retry under the same request id holds it. */
@@ -328,7 +325,7 @@ class Acquisition implements CallListener, Claimant, SessionWatcher {
       names,
       terms,
       grant,
-      holdUntilMs: grant.holdMsMax === 0 ? 0 : this.#grantedFromMs + grant.holdMsMax,
+      holdUntilMs: grant.holdMsMax === 0 ? 0 : this.#grantedAtMs + grant.holdMsMax,
       ownerClaim,
       sample,
       now,
@@ -378,8 +375,7 @@ class Acquisition implements CallListener, Claimant, SessionWatcher {
   #freshSample(reply: Reply, grant: Grant, now: Instant): Sample | undefined {
     if (reply.isReplay && this.#plan.requestId !== null) return undefined;
     const { clock, loopDelay, sample: newest } = this.#dependencies.context;
-    const { firstSentAt } = this.#call;
-    const own = firstSentAt && { sentAt: firstSentAt, clusterTimeMs: reply.clusterTimeMs };
+    const own = this.#call.sample;
     const leftMs = (sample: Sample | undefined, delayMs: number): number =>
       sample === undefined
         ? Number.NEGATIVE_INFINITY
@@ -416,13 +412,12 @@ class Acquisition implements CallListener, Claimant, SessionWatcher {
     this.#renewal = call;
     try {
       const reply = await call.result;
-      const sentAt = call.firstSentAt ?? this.#dependencies.context.clock.read();
       const deadlineMs = numberAt(reply.fields, 0);
       // An earlier call with this request id may have upgraded the lease.
       const token = this.#plan.terms.mode === 'shared' ? numberAt(reply.fields, 2) : grant.token;
       return {
         grant: { ...grant, token, deadlineMs, ttlMs: numberAt(reply.fields, 1) },
-        sample: { sentAt, clusterTimeMs: reply.clusterTimeMs },
+        sample: call.provenSample,
       };
     } catch (error) {
       if (!isOver(error)) this.#enqueueRelease(grant);

@@ -2,16 +2,23 @@
  * The upgrades and downgrades of one lease, sent one at a time in the order of their calls.
  *
  * Invariant: the lease counts as exclusive only while no downgrade of it can take effect. A request
- * whose outcome is unknown may still be applied, so it is settled before the next is sent.
+ * whose outcome is unknown may still be applied, so it is settled before the next is sent. A
+ * duplicate that arrives still later has an outdated token, so the cluster refuses it.
  */
 import { Commands } from '../../schema/commands.js';
 import { operationOf } from '../../wire/client/encode.js';
-import type { Reply } from '../../wire/client/reply-decoder.js';
 import type { PackValue } from '../../wire/msgpack/writer.js';
 import { isOver } from '../connection/cleanup-queue.js';
 import { numberAt, withBusyName } from '../connection/reply.js';
+import { OwnRequest } from '../connection/time-sample.js';
 import type { ClientDependencies } from '../dependencies.js';
-import { ErrorCode, explainUnknown, HoldfastError, isHoldfastError } from '../errors.js';
+import {
+  ErrorCode,
+  explainUnknown,
+  HoldfastError,
+  isAboveLevel,
+  isHoldfastError,
+} from '../errors.js';
 import { ignore } from '../mark-handled.js';
 import type { LockMode } from '../terms.js';
 import { TimeLeft } from '../time/time-left.js';
@@ -30,13 +37,26 @@ export interface Convertible {
 
 type Command = typeof Commands.Upgrade | typeof Commands.Downgrade;
 
+/** The handle that asks for an upgrade. Both are called in the upgrade's turn. */
+export interface Upgrader {
+  /** Throws if the handle may not upgrade. */
+  check(): void;
+  onExclusive(): void;
+}
+
+/** One conversion as it is sent, and sent again until it is decided. */
+interface Conversion {
+  readonly request: OwnRequest;
+  readonly operation: PackValue[];
+}
+
 export class Conversions {
   readonly #dependencies: ClientDependencies;
   readonly #lease: Convertible;
   /** Resolves when every conversion so far has settled. */
   #last: Promise<unknown> = Promise.resolve();
   #downgradesAsked = 0;
-  #undecided: PackValue[] | undefined;
+  #undecided: Conversion | undefined;
 
   constructor(dependencies: ClientDependencies, lease: Convertible) {
     this.#dependencies = dependencies;
@@ -44,74 +64,104 @@ export class Conversions {
   }
 
   /** Resolves with the new token. */
-  upgrade(deadlineMs: number): Promise<number> {
-    return this.#enqueue(Commands.Upgrade, deadlineMs);
+  upgrade(deadlineMs: number, upgrader: Upgrader): Promise<number> {
+    const downgrades = this.#downgradesAsked;
+    return this.#enqueue(deadlineMs, async (timeLeft) => {
+      upgrader.check();
+      await this.#convert(Commands.Upgrade, timeLeft);
+      const isExclusive = downgrades === this.#downgradesAsked;
+      if (isExclusive) this.#lease.mode = 'exclusive';
+      upgrader.check();
+      if (isExclusive) upgrader.onExclusive();
+      return this.#lease.token;
+    });
   }
 
-  downgrade(deadlineMs: number): Promise<number> {
+  downgrade(deadlineMs: number): Promise<void> {
     this.#downgradesAsked += 1;
     this.#lease.mode = 'shared';
-    return this.#enqueue(Commands.Downgrade, deadlineMs);
+    return this.#enqueue(deadlineMs, (timeLeft) => this.#convert(Commands.Downgrade, timeLeft));
   }
 
-  #enqueue(command: Command, deadlineMs: number): Promise<number> {
+  #enqueue<Value>(
+    deadlineMs: number,
+    turn: (timeLeft: TimeLeft) => Promise<Value>,
+  ): Promise<Value> {
     const { context } = this.#dependencies;
     const timeLeft = new TimeLeft(context.clock, deadlineMs);
-    const downgrades = this.#downgradesAsked;
     const before = this.#last;
     const converted = withinDeadline(context, before, {
       what: `an earlier upgrade or downgrade of ${this.#lease.names[0]}`,
       deadlineMs,
       signal: undefined,
       codeAtDeadline: () => ErrorCode.DeadlinePassed,
-    }).then(() => this.#convert(command, timeLeft, downgrades));
+    }).then(() => turn(timeLeft));
     this.#last = Promise.allSettled([before, converted]).then(ignore);
     return converted;
   }
 
-  async #convert(command: Command, timeLeft: TimeLeft, downgrades: number): Promise<number> {
+  async #convert(command: Command, timeLeft: TimeLeft): Promise<void> {
     const lease = this.#lease;
-    let reply: Reply;
     try {
-      if (this.#undecided !== undefined)
-        await this.#send(this.#undecided, timeLeft).catch(unlessBusy);
-      const request = this.#dependencies.context.clock.randomId();
-      reply = await this.#send(
-        operationOf(command, { lease: lease.leaseId }, { request }),
-        timeLeft,
-      );
+      if (this.#undecided !== undefined) {
+        await this.#send(this.#undecided, timeLeft).catch((error: unknown) => {
+          if (!isDecision(error)) throw error;
+        });
+      }
+      await this.#sendNew(command, timeLeft);
     } catch (error) {
       if (isOver(error)) lease.hold.lose(error);
       explainUnknown(withBusyName(error, lease.names), command);
     }
     this.#checkLive();
-    const token = numberAt(reply.fields, 0);
-    if (token !== lease.token) lease.revision = token;
-    lease.token = token;
-    if (command === Commands.Upgrade && downgrades === this.#downgradesAsked) {
-      lease.mode = 'exclusive';
-    }
-    return token;
   }
 
-  async #send(operation: PackValue[], timeLeft: TimeLeft): Promise<Reply> {
+  async #sendNew(command: Command, timeLeft: TimeLeft): Promise<void> {
+    const lease = this.#lease;
+    for (let token: number | null = lease.token; ; ) {
+      const request = new OwnRequest(this.#dependencies.context.clock.randomId());
+      const operation = operationOf(
+        command,
+        { lease: lease.leaseId, token },
+        { request: request.id },
+      );
+      try {
+        return await this.#send({ request, operation }, timeLeft);
+      } catch (error) {
+        if (token === null) throw error;
+        if (isAboveLevel(error)) token = null;
+        else if (isHoldfastError(error, 'CONFLICT') && lease.token > token) token = lease.token;
+        else throw error;
+      }
+    }
+  }
+
+  async #send(conversion: Conversion, timeLeft: TimeLeft): Promise<void> {
     this.#checkLive();
     const call = this.#dependencies.leader.call({
-      operation,
+      ...conversion,
       deadlineMs: timeLeft.ms,
       isLogged: true,
-      isOwnRequest: true,
-      isEssential: operation[0] === Commands.Downgrade.number,
+      isEssential: conversion.operation[0] === Commands.Downgrade.number,
     });
     try {
-      const reply = await call.result;
+      this.#learnToken(numberAt((await call.result).fields, 0));
       this.#undecided = undefined;
-      return reply;
     } catch (error) {
-      if (isHoldfastError(error, 'LOCK_BUSY')) this.#undecided = undefined;
-      else if (call.mayHaveEffect) this.#undecided = operation;
+      // A late duplicate of an upgrade, or another process, has replaced the token.
+      if (isHoldfastError(error, 'CONFLICT')) this.#learnToken(error.details.holder?.token ?? 0);
+      if (isDecision(error)) this.#undecided = undefined;
+      else if (call.mayHaveEffect) this.#undecided = conversion;
       throw error;
     }
+  }
+
+  /** Only an upgrade replaces a token, and its revision is the new token. */
+  #learnToken(token: number): void {
+    const lease = this.#lease;
+    if (token <= lease.token || !lease.hold.isLive) return;
+    lease.token = token;
+    lease.revision = token;
   }
 
   #checkLive(): void {
@@ -122,6 +172,9 @@ export class Conversions {
   }
 }
 
-function unlessBusy(error: unknown): void {
-  if (!isHoldfastError(error, 'LOCK_BUSY')) throw error;
+/** True for a refusal after which the request needs no further attempt. */
+function isDecision(error: unknown): boolean {
+  return (
+    isHoldfastError(error, 'LOCK_BUSY') || isHoldfastError(error, 'CONFLICT') || isAboveLevel(error)
+  );
 }

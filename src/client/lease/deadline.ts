@@ -3,19 +3,13 @@
  * max(2.5 %, 5 ms) − event loop delay (docs/guide/client.md).
  */
 import { LOOP_DELAY_SHARE_MAX } from '../bounds.js';
+import type { Sample } from '../connection/time-sample.js';
 import { type Clock, elapsedMs, type Instant } from '../time/clock.js';
 
 /** Share of the period that covers clock rates of 1 % at both ends. */
 export const MARGIN_SHARE = 0.025;
 /** The least margin, which covers timer steps. */
 export const MARGIN_MS_MIN = 5;
-
-/** One own committed request: when it was first sent, and the cluster time of its entry. */
-export interface Sample {
-  readonly sentAt: Instant;
-  /** Cluster time C of the entry, ms. */
-  readonly clusterTimeMs: number;
-}
 
 /** A cluster deadline in local time: `periodMs` after `from`. */
 export interface Bound {

@@ -6,12 +6,13 @@
 
 import { AsyncResource } from 'node:async_hooks';
 import type { Link } from '../../collections/linked-list.js';
+import type { Sample } from '../connection/time-sample.js';
 import type { ClientContext, Reviewable } from '../context.js';
 import { ErrorCode, HoldfastError } from '../errors.js';
 import { markHandled } from '../mark-handled.js';
 import { Alarm } from '../time/alarm.js';
 import type { Instant } from '../time/clock.js';
-import { type Bound, boundOf, longerBound, remainingMs, type Sample } from './deadline.js';
+import { type Bound, boundOf, longerBound, remainingMs } from './deadline.js';
 
 /**
  * `held`: safe until the safe deadline. `jeopardy`: a renewal is unanswered or its outcome unknown,
@@ -117,6 +118,11 @@ export class Hold implements Reviewable {
   /** Milliseconds until the safe deadline; 0 when the hold is over. */
   remainingMs(): number {
     return this.isLive ? Math.max(0, this.#remaining()) : 0;
+  }
+
+  /** How long to wait for a renewal: its answer is of use until the safe deadline. */
+  get renewalDeadlineMs(): number {
+    return Math.max(1, this.remainingMs());
   }
 
   /** Resolves once held; rejects with the reason once lost or released. Settles by the deadline. */

@@ -4,6 +4,7 @@
  * decides.
  */
 
+import { REQUEST_DEADLINE_DEFAULT_MS } from '../../limits.js';
 import { Commands } from '../../schema/commands.js';
 import { operationOf } from '../../wire/client/encode.js';
 import type { Reply } from '../../wire/client/reply-decoder.js';
@@ -23,26 +24,26 @@ export class LeaseChecks {
   }
 
   /** Checks the next few leases. An unanswered check is repeated in a later round. */
-  look(deadlineMs: number): void {
+  look(): void {
     const count = Math.min(this.#leases.size, LEASES_CHECKED_MAX);
     for (let looked = 0; looked < count; looked += 1) {
       const ownedLease = this.#leases.rotate();
-      if (ownedLease !== undefined) this.#check(ownedLease, deadlineMs);
+      if (ownedLease !== undefined) this.#check(ownedLease);
     }
   }
 
-  #check(ownedLease: OwnedLease, deadlineMs: number): void {
+  #check(ownedLease: OwnedLease): void {
     const { name, token, hold } = ownedLease;
     const call = this.#dependencies.leader.call({
       operation: operationOf(Commands.Check, { name, token }),
-      deadlineMs,
+      deadlineMs: Math.min(hold.renewalDeadlineMs, REQUEST_DEADLINE_DEFAULT_MS),
       isLogged: false,
       isRead: true,
       isOwnWork: true,
     });
     const onReply = ({ fields }: Reply): void => {
       if (fields[0] === 'current' || !hold.isLive) return;
-      ownedLease.renew(-1, null, deadlineMs, true).catch(ignore); // renew() has updated the hold
+      ownedLease.renewInBackground().catch(() => hold.jeopardize());
     };
     call.result.then(onReply, ignore);
   }

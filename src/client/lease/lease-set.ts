@@ -1,25 +1,41 @@
-/**
- * Several leases, each with its own token, acquired one at a time. Every client uses the byte order
- * of the names, which prevents deadlock.
- */
+/** The leases of one acquireInOrder, each with its own token, and the order of their names. */
 import { shown } from '../arguments.js';
-import { type CallOptions, checkEndDeadline } from '../call-options.js';
+import { checkRelease, type ReleaseOptions } from '../call-options.js';
 import { badRequest } from '../errors.js';
 import { markHandled } from '../mark-handled.js';
 import { checkDistinctNames } from '../options.js';
+import type { HoldState } from './hold.js';
 import { Lease } from './lease.js';
+
+const WORST_FIRST = ['lost', 'released', 'jeopardy'] as const;
 
 /** Leases held together. Released together, the last acquired first. */
 export class LeaseSet implements AsyncDisposable {
   /** In the order of the names' bytes. */
   readonly leases: readonly Lease[];
-  /** Aborts as soon as one of the leases is lost. */
-  readonly signal: AbortSignal;
+  readonly #signal: AbortSignal;
 
   /** Programs call client.acquireInOrder. */
   constructor(leases: readonly Lease[]) {
     this.leases = leases;
-    this.signal = AbortSignal.any(leases.map((lease) => lease.signal));
+    this.#signal = AbortSignal.any(leases.map((lease) => lease.signal));
+  }
+
+  /** Aborts as soon as one of the leases is lost. Reads the clock when it is read. */
+  get signal(): AbortSignal {
+    for (const lease of this.leases) lease.remainingMs();
+    return this.#signal;
+  }
+
+  /** The worst state among the leases: `lost`, `released`, `jeopardy`, then `held`. */
+  get state(): HoldState {
+    const states = this.leases.map((lease) => lease.state);
+    return WORST_FIRST.find((state) => states.includes(state)) ?? 'held';
+  }
+
+  /** Resolves when all leases are held at once. Rejects as Lease.ready does. */
+  ready(): Promise<void> {
+    return markHandled(this.#ready());
   }
 
   /** The lease of `name`. Throws BAD_REQUEST `name` when it is not among them. */
@@ -40,7 +56,7 @@ export class LeaseSet implements AsyncDisposable {
   }
 
   /** Releases all, as Lease.release does. Rejects with the first failure; it has the others. */
-  release(deadline?: number | CallOptions): Promise<void> {
+  release(deadline?: number | ReleaseOptions): Promise<void> {
     return markHandled(this.#release(deadline));
   }
 
@@ -49,8 +65,12 @@ export class LeaseSet implements AsyncDisposable {
     await Promise.all(this.leases.toReversed().map((lease) => lease.dispose()));
   }
 
-  async #release(deadline: number | CallOptions | undefined): Promise<void> {
-    checkEndDeadline('release', deadline, 0);
+  async #ready(): Promise<void> {
+    while (!this.isHeld) await Promise.all(this.leases.map((lease) => lease.ready()));
+  }
+
+  async #release(deadline: number | ReleaseOptions | undefined): Promise<void> {
+    checkRelease(deadline, 0);
     const releases = this.leases
       .toReversed()
       .map((lease) => Lease.counted(lease, lease.release(deadline)));

@@ -16,17 +16,23 @@ export interface LeaseTerms {
   readonly permits: number;
   readonly capacity: number;
   readonly lockDelayMs: number;
+  readonly holdMsMin: number;
 }
 
 /** The options concerned, whose types and ranges have been checked. */
 interface Given extends Partial<Omit<LeaseTerms, 'mode'>> {
   readonly mode?: LockMode | undefined;
   readonly holdMsMax?: number;
-  readonly holdMsMin?: number;
   readonly askYield?: boolean;
 }
 
-const PLAIN: LeaseTerms = { mode: 'exclusive', permits: 0, capacity: 0, lockDelayMs: 0 };
+const PLAIN: LeaseTerms = {
+  mode: 'exclusive',
+  permits: 0,
+  capacity: 0,
+  lockDelayMs: 0,
+  holdMsMin: 0,
+};
 /** What the names of a set may take of an operation, with 3 bytes of framing each. */
 const NAMES_BYTES_MAX = OPERATION_BYTES_MAX - METADATA_BYTES_MAX - OWNER_BYTES_MAX - 1_024;
 
@@ -39,11 +45,11 @@ export function checkMode(mode: unknown): number {
 
 /** Throws BAD_REQUEST for options that contradict each other. */
 export function checkTerms(given: Given, waitMs: number): LeaseTerms {
-  const { mode = 'exclusive', capacity, holdMsMax, holdMsMin, lockDelayMs = 0 } = given;
+  const { mode = 'exclusive', capacity, holdMsMax, holdMsMin = 0, lockDelayMs = 0 } = given;
   if (given.askYield === true && waitMs === 0) {
     throw badRequest('ask_yield', 'askYield needs a wait, because only a waiter can ask');
   }
-  if (holdMsMin !== undefined && holdMsMax !== undefined && holdMsMin > holdMsMax) {
+  if (holdMsMax !== undefined && holdMsMin > holdMsMax) {
     const wanted = `wanted at most holdMsMax, ${holdMsMax}`;
     throw badRequest('hold_ms_min', `holdMsMin is ${holdMsMin}, ${wanted}`);
   }
@@ -52,11 +58,12 @@ export function checkTerms(given: Given, waitMs: number): LeaseTerms {
       const field = given.permits === undefined ? 'capacity' : 'permits';
       throw badRequest(field, `${field} goes with mode 'semaphore' only`);
     }
-    return mode === 'exclusive' && lockDelayMs === 0 ? PLAIN : { ...PLAIN, mode, lockDelayMs };
+    const isPlain = mode === 'exclusive' && lockDelayMs === 0 && holdMsMin === 0;
+    return isPlain ? PLAIN : { ...PLAIN, mode, lockDelayMs, holdMsMin };
   }
   if (capacity === undefined) throw badRequest('capacity', "mode 'semaphore' needs a capacity");
   const { permits = 1 } = given;
-  if (permits <= capacity) return { mode, permits, capacity, lockDelayMs };
+  if (permits <= capacity) return { mode, permits, capacity, lockDelayMs, holdMsMin };
   throw badRequest('permits', `permits is ${permits}, wanted 1 to the capacity, ${capacity}`);
 }
 

@@ -5,17 +5,18 @@ import {
   CALL_OPTIONS,
   type CallOptions,
   checkDeadline,
-  checkEndDeadline,
+  checkRelease,
+  type ReleaseOptions,
 } from '../call-options.js';
 import type { Counters } from '../counters.js';
 import { badRequest, ErrorCode, HoldfastError } from '../errors.js';
 import { checked, markHandled } from '../mark-handled.js';
 import { checkMetadata, checkTtl } from '../options.js';
-import { LazyResult } from '../results.js';
 import type { LockMode } from '../terms.js';
+import type { Handle } from './handle.js';
 import type { HoldState } from './hold.js';
 import type { OwnedLease, RenewOptions } from './owned-lease.js';
-import type { Released } from './releases.js';
+import { Release, type Released } from './releases.js';
 
 export type { Released };
 
@@ -24,7 +25,6 @@ export interface Asked {
   readonly name: string;
   /** Undefined: only `name`. */
   readonly names: readonly string[] | undefined;
-  readonly terms: { readonly mode: LockMode };
 }
 
 /**
@@ -35,28 +35,27 @@ export interface Asked {
  * await writeReport({ fencingToken: lease.token, signal: lease.signal });
  */
 export class Lease implements AsyncDisposable {
+  readonly #handle: Handle;
   readonly #ownedLease: OwnedLease;
   readonly #counters: Counters;
   readonly #deadlineMs: number;
   readonly #name: string;
   #names: readonly string[] | undefined;
-  #isWriter = false;
-  #release: LazyResult<Released> | undefined;
+  #release: Release | undefined;
 
   /** Programs call client.acquire. `deadlineMs` bounds a release that names none. */
   constructor(
-    ownedLease: OwnedLease,
+    handle: Handle,
     counters: Counters,
     deadlineMs = REQUEST_DEADLINE_DEFAULT_MS,
-    asked: Asked = ownedLease,
+    asked: Asked = handle.ownedLease,
   ) {
-    this.#ownedLease = ownedLease;
+    this.#handle = handle;
+    this.#ownedLease = handle.ownedLease;
     this.#counters = counters;
     this.#deadlineMs = deadlineMs;
     this.#name = asked.name;
     this.#names = asked.names;
-    ownedLease.handles += 1;
-    this.#setWriter(asked.terms.mode === 'exclusive');
   }
 
   /** Name of the lock; of a set, its first name. */
@@ -171,8 +170,9 @@ export class Lease implements AsyncDisposable {
 
   /**
    * Makes the lease of the only reader exclusive, and resolves with its new token. It never waits:
-   * beside another reader it rejects LOCK_BUSY. Also rejects MODE_MISMATCH for a semaphore, and as
-   * renew does. After UNKNOWN_OUTCOME the lease counts as shared; upgrade or downgrade it again.
+   * it rejects LOCK_BUSY beside another reader, or when a concurrent reentrant call has upgraded
+   * first. Also rejects MODE_MISMATCH for a semaphore, and as renew does. After UNKNOWN_OUTCOME the
+   * lease counts as shared; upgrade or downgrade it again.
    */
   upgrade(options: CallOptions = {}): Promise<number> {
     return markHandled(this.#upgrade(options));
@@ -190,11 +190,13 @@ export class Lease implements AsyncDisposable {
    * Gives the lock back; the next waiter is granted. Idempotent. Rejects STALE_LEASE or
    * LEASE_EXPIRED at once when the lease is over already, UNKNOWN_OUTCOME or DEADLINE_PASSED when
    * nobody answered; the release is then repeated in the background. `deadline`: ms, 1 … 60,000, as
-   * a number or as `{ deadlineMs }`. After BAD_REQUEST the lease is still held.
+   * a number or as `{ deadlineMs }`. With `{ unfinished: true }` the lock delay follows. After
+   * BAD_REQUEST the lease is still held.
    */
-  release(deadline?: number | CallOptions): Promise<Released> {
+  release(deadline?: number | ReleaseOptions): Promise<Released> {
     return checked(() => {
-      const deadlineMs = checkEndDeadline('release', deadline, this.#deadlineMs);
+      const { deadlineMs, unfinished } = checkRelease(deadline, this.#deadlineMs);
+      if (unfinished && this.#release === undefined) this.#ownedLease.markUnfinished();
       this.#release ??= this.#releaseOnce(deadlineMs);
       return this.#release.promise;
     });
@@ -225,9 +227,15 @@ export class Lease implements AsyncDisposable {
   }
 
   /** dispose() with a callback; for the client only. */
-  static disposeThen(lease: Lease, onDone: (failure?: HoldfastError) => void): void {
+  static disposeThen(
+    lease: Lease,
+    onDone: (failure: HoldfastError | undefined, wasDoneElsewhere: boolean) => void,
+  ): void {
     lease.#release ??= lease.#releaseOnce(lease.#deadlineMs);
-    lease.#release.whenSettled((failure) => onDone(failure && lease.#count(failure)));
+    const release = lease.#release;
+    release.whenSettled((failure) => {
+      onDone(failure && lease.#count(failure), release.wasDoneElsewhere);
+    });
   }
 
   #count(failure: HoldfastError): HoldfastError {
@@ -247,22 +255,31 @@ export class Lease implements AsyncDisposable {
 
   async #upgrade(options: CallOptions): Promise<number> {
     const deadlineMs = this.#checkConversion('upgrade', options);
-    const token = await this.#ownedLease.conversions.upgrade(deadlineMs);
-    this.#setWriter(this.#release === undefined && this.mode === 'exclusive');
-    return token;
+    const handle = this.#handle;
+    const check = (): void => {
+      if (handle.isReleased) throw this.#overError();
+      handle.checkUpgrade();
+    };
+    const onExclusive = (): void => handle.startWriting();
+    handle.upgrades += 1;
+    try {
+      return await this.#ownedLease.conversions.upgrade(deadlineMs, { check, onExclusive });
+    } finally {
+      handle.upgrades -= 1;
+    }
   }
 
   async #downgrade(options: CallOptions): Promise<void> {
     const deadlineMs = this.#checkConversion('downgrade', options);
-    const { writers, isReplayable, terms } = this.#ownedLease;
-    if (writers > Number(this.#isWriter)) {
+    const { isReplayable, terms } = this.#ownedLease;
+    if (this.#handle.hasOtherWriter) {
       throw badRequest('mode', `downgrade: a reentrant call still holds ${this.name} exclusively`);
     }
     if (isReplayable && terms.mode === 'exclusive') {
       const why = 'a retry with its requestId would take it for exclusive';
       throw badRequest('request', `downgrade: the lease of ${this.name} stays as it is, or ${why}`);
     }
-    this.#setWriter(false);
+    this.#handle.stopWriting();
     await this.#ownedLease.conversions.downgrade(deadlineMs);
   }
 
@@ -278,16 +295,10 @@ export class Lease implements AsyncDisposable {
     return deadlineMs;
   }
 
-  #setWriter(isWriter: boolean): void {
-    this.#ownedLease.writers += Number(isWriter) - Number(this.#isWriter);
-    this.#isWriter = isWriter;
-  }
-
-  #releaseOnce(deadlineMs: number): LazyResult<Released> {
-    this.#setWriter(false);
-    this.#ownedLease.handles -= 1;
-    if (this.#ownedLease.handles > 0) return new LazyResult<Released>().settle({ revision: 0 });
-    return this.#ownedLease.release(deadlineMs);
+  #releaseOnce(deadlineMs: number): Release {
+    if (this.#handle.release()) return this.#ownedLease.release(deadlineMs);
+    const { hold } = this.#ownedLease;
+    return new Release().settle(hold.state === 'lost' ? this.#overError() : { revision: 0 });
   }
 
   #overError(): HoldfastError {
@@ -301,9 +312,9 @@ export class SemaphoreLease extends Lease {
   readonly #capacity: number;
 
   /** Programs call client.acquire. */
-  constructor(ownedLease: OwnedLease, counters: Counters, deadlineMs?: number, asked?: Asked) {
-    super(ownedLease, counters, deadlineMs, asked);
-    this.#capacity = ownedLease.terms.capacity;
+  constructor(handle: Handle, counters: Counters, deadlineMs?: number, asked?: Asked) {
+    super(handle, counters, deadlineMs, asked);
+    this.#capacity = handle.ownedLease.terms.capacity;
   }
 
   /** The permits that the semaphore has. */

@@ -2,7 +2,7 @@
  * Runs the work of a withLock and releases its lease afterwards. It uses callbacks, because before
  * Node 24 every promise is slow while an AsyncLocalStorage is enabled.
  */
-import { HoldfastError, suppress } from '../errors.js';
+import { ErrorCode, HoldfastError, type LeaseEnd, suppress } from '../errors.js';
 import type { Resolver } from '../results.js';
 import { Lease } from './lease.js';
 import type { OwnedLease } from './owned-lease.js';
@@ -22,8 +22,9 @@ export function runLocked<Result>(
   };
   const onDone = (value: Result): void => {
     // A lease that close() ended has an error too; one that the work released has none.
-    const lost = ownedLease.hold.isLive ? undefined : ownedLease.hold.error;
-    Lease.disposeThen(lease, () => {
+    const known = ownedLease.hold.isLive ? undefined : ownedLease.hold.error;
+    Lease.disposeThen(lease, (failure, wasDoneElsewhere) => {
+      const lost = known ?? (wasDoneElsewhere ? releasedByAnother() : lossOf(failure, ownedLease));
       if (lost === undefined) result.resolve(value);
       else result.reject(lostDuring(lease.name, lost, value));
     });
@@ -33,6 +34,23 @@ export function runLocked<Result>(
   } catch (error) {
     onThrown(error);
   }
+}
+
+/** These cannot happen before the safe deadline, which the work has kept. */
+const EXPIRIES: readonly (LeaseEnd | undefined)[] = ['expired', 'session_expired', 'max_hold'];
+
+/** The failure of a release, if it shows that the lease may have ended while the work ran. */
+function lossOf(failure: HoldfastError | undefined, lease: OwnedLease): HoldfastError | undefined {
+  if (failure?.number !== ErrorCode.StaleLease) return undefined;
+  const { leaseEnd } = failure.details;
+  // This process closed the session after the work, or the work would have been told.
+  const isOwnClose = leaseEnd === 'session_closed' && lease.isSessionClosedHere;
+  return isOwnClose || EXPIRIES.includes(leaseEnd) ? undefined : failure;
+}
+
+function releasedByAnother(): HoldfastError {
+  const message = 'somebody else has released it by its id';
+  return new HoldfastError(ErrorCode.StaleLease, { message, details: { leaseEnd: 'released' } });
 }
 
 function lostDuring(name: string, lost: HoldfastError, value: unknown): HoldfastError {

@@ -1,7 +1,9 @@
 /**
- * A lease that this client owns: its hold, renewals, release and count of handles. It is renewed by
- * its session, or by its own loop if it has none. If it ends without a confirmed release, a
- * background release is queued, so that its session does not keep it alive.
+ * A lease that this client owns: its hold, its renewals and its end. It is renewed by its session,
+ * or by its own loop if it has none. If it ends without a confirmed release, a background release is
+ * queued, so that its session does not keep it alive.
+ *
+ * Every end passes through #end, which decides whether the lock delay must follow.
  */
 
 import type { Link } from '../../collections/linked-list.js';
@@ -12,19 +14,18 @@ import type { PackValue } from '../../wire/msgpack/writer.js';
 import { SUSPECT_MS_MIN } from '../bounds.js';
 import { isOver } from '../connection/cleanup-queue.js';
 import { type Grant, hexOf, resultOf } from '../connection/reply.js';
+import type { Sample } from '../connection/time-sample.js';
 import type { ClientDependencies } from '../dependencies.js';
 import { ErrorCode, HoldfastError, isBadRequest } from '../errors.js';
-import { LazyResult } from '../results.js';
 import type { LockMode } from '../terms.js';
 import type { Instant } from '../time/clock.js';
 import { TimeLeft } from '../time/time-left.js';
 import { Conversions } from './conversions.js';
-import type { Sample } from './deadline.js';
 import { Hold, type HoldOwner } from './hold.js';
 import type { LeaseTerms } from './lease-terms.js';
 import type { OwnerClaim } from './owners.js';
-import type { Claimant, LeaseRef, Released } from './releases.js';
-import { RenewalLoop, renewalDeadlineMs } from './renewal-loop.js';
+import { type Claimant, type LeaseRef, Release } from './releases.js';
+import { type Renewable, RenewalLoop } from './renewal-loop.js';
 import { YieldSignal } from './yield-signal.js';
 
 const NONE: readonly number[] = [];
@@ -32,10 +33,14 @@ const NONE: readonly number[] = [];
 /** The session that keeps a lease, as the lease sees it. */
 export interface Keeper {
   readonly isLive: boolean;
+  /** True once this process has asked the cluster to close the session. */
+  readonly isClosedHere: boolean;
   /** Raises the shared session's TTL to `ttlMs`. A session that the program opened is unchanged. */
   ensureTtl(ttlMs: number, deadlineMs: number): Promise<void> | undefined;
   /** A lease ended or has another TTL: the pace of renewals may change. */
   onLeaseChanged(ownedLease: OwnedLease): void;
+  /** A lease is owed its lock delay, which the close of the session must not skip. */
+  markUnfinished(): void;
 }
 
 /** What a lease is made of. */
@@ -80,10 +85,7 @@ export class OwnedLease implements Claimant, HoldOwner, LeaseRef {
   mode: LockMode;
   token: number;
   revision: number;
-  /** Handles that are not released: more than 1 only for reentrant acquires. */
-  handles = 0;
-  /** Those of them that rely on exclusivity. */
-  writers = 0;
+  owedDelayMs = 0;
   ttlMs: number;
   /** Kept by SessionLeases: the lease's place there, and the TTL under which it is counted. */
   sessionLink: Link<OwnedLease> | undefined = undefined;
@@ -100,7 +102,7 @@ export class OwnedLease implements Claimant, HoldOwner, LeaseRef {
   #unconfirmedTtlsMs: readonly number[] = NONE;
   /** The shortest TTL of any renewal attempt that was never answered. */
   #lostTtlMs = Number.POSITIVE_INFINITY;
-  #release: LazyResult<Released> | undefined;
+  #release: Release | undefined;
   #onEnd: (() => void) | undefined;
 
   constructor(dependencies: ClientDependencies, init: OwnedLeaseInit) {
@@ -123,7 +125,7 @@ export class OwnedLease implements Claimant, HoldOwner, LeaseRef {
     this.revision = grant.revision;
     this.ttlMs = grant.ttlMs;
     this.hold = new Hold(dependencies.context, this, init.sample, grant.deadlineMs, init.now);
-    if (keeper === null) this.#startLoop();
+    if (keeper === null) this.#startLoop(ttlStartMs(init));
     dependencies.releases.claim(this, this);
   }
 
@@ -160,6 +162,10 @@ export class OwnedLease implements Claimant, HoldOwner, LeaseRef {
 
   get inSession(): boolean {
     return this.#keeper !== null;
+  }
+
+  get isSessionClosedHere(): boolean {
+    return this.#keeper?.isClosedHere === true;
   }
 
   /** `onEnd` is called once the lease is lost, released or abandoned. One listener. */
@@ -203,6 +209,11 @@ export class OwnedLease implements Claimant, HoldOwner, LeaseRef {
     return this.renew(ttlMs, metadata, timeLeft.ms);
   }
 
+  /** A renewal that the program did not ask for. */
+  renewInBackground(): Promise<void> {
+    return this.renew(-1, null, this.hold.renewalDeadlineMs, true);
+  }
+
   /** Renews this lease by its own command. Rejects STALE_LEASE when it has ended. */
   async renew(
     ttlMs: number,
@@ -222,25 +233,29 @@ export class OwnedLease implements Claimant, HoldOwner, LeaseRef {
     try {
       reply = await call.result;
     } catch (error) {
-      this.#onRenewalFailed(error);
+      this.#onRenewalFailed(error, isOwnWork);
       throw error;
     } finally {
       if (ttlMs >= 0) this.#onTtlSettled(ttlMs, call.hasLostAttempt);
     }
-    const sentAt = call.firstSentAt ?? this.#dependencies.context.clock.read();
     this.#dependencies.context.counters.renewals += 1;
     const renewed = resultOf(Commands.Renew, reply);
     this.ttlMs = renewed.ttlMs;
-    this.hold.extend({ sentAt, clusterTimeMs: reply.clusterTimeMs }, renewed.deadline);
+    this.hold.extend(call.provenSample, renewed.deadline);
     this.#loop?.schedule();
     this.#keeper?.onLeaseChanged(this);
+  }
+
+  /** The work may still be under way, so the lock delay must follow the end of the lease. */
+  markUnfinished(): void {
+    this.owedDelayMs = this.terms.lockDelayMs;
   }
 
   /**
    * Releases the lease; every call resolves with the revision of its end. A `reason` aborts the
    * signal.
    */
-  release(deadlineMs: number, reason?: HoldfastError): LazyResult<Released> {
+  release(deadlineMs: number, reason?: HoldfastError): Release {
     this.#release ??= this.#releaseOnce(deadlineMs, reason);
     return this.#release;
   }
@@ -248,42 +263,38 @@ export class OwnedLease implements Claimant, HoldOwner, LeaseRef {
   /** Ends the lease locally because its session or client ended. No release is needed. */
   abandon(error: HoldfastError): void {
     this.hold.release(error);
-    this.#stop();
+    this.#end();
   }
 
-  onLost(): void {
-    this.#dependencies.context.counters.leasesLost += 1;
-    this.#stop();
-    const { error } = this.hold;
-    const isAtHoldMax = error?.details.leaseEnd === 'max_hold';
+  onLost(error: HoldfastError): void {
+    const { context, releases } = this.#dependencies;
+    context.counters.leasesLost += 1;
+    this.#end();
+    const isAtHoldMax = error.details.leaseEnd === 'max_hold';
     if (isOver(error)) return;
     const { ownerClaim, terms } = this;
     if (ownerClaim !== undefined) {
       // The cluster may still have the lease, and would take a retry of its owner for a deadlock.
       ownerClaim.retain();
-      this.#dependencies.context.after(this.ttlMs + terms.lockDelayMs, () => ownerClaim.drop());
+      context.after(this.ttlMs + terms.lockDelayMs, () => ownerClaim.drop());
     }
-    // The cluster ends a lease at its maximum hold by itself, and records that cause.
-    if (isAtHoldMax) return;
-    if (terms.lockDelayMs === 0) this.#enqueueRelease();
-    else this.#releaseAfterDelay();
+    // The cluster ends a lease at its maximum hold or with its session, and records that cause.
+    if (isAtHoldMax || this.#keeper?.isLive === false) return;
+    releases.enqueue(this);
   }
 
-  #releaseOnce(deadlineMs: number, reason?: HoldfastError): LazyResult<Released> {
+  #releaseOnce(deadlineMs: number, reason?: HoldfastError): Release {
     const { hold } = this;
-    if (!hold.release(reason))
-      return new LazyResult<Released>().settle(hold.error as HoldfastError);
-    this.#stop();
+    if (!hold.release(reason)) return new Release().settle(hold.error as HoldfastError);
+    this.#end();
     return this.#dependencies.releases.release(this, deadlineMs);
   }
 
-  #startLoop(): void {
-    this.#loop = new RenewalLoop(
-      this.#dependencies.context,
-      new OwnRenewals(this.#dependencies, this),
-    );
+  #startLoop(startedAtMs: number): void {
+    const { context, leader } = this.#dependencies;
+    this.#loop = new RenewalLoop(context, new OwnRenewals(this.#dependencies, this), startedAtMs);
     this.#loop.schedule();
-    this.#dependencies.leader.watch(this);
+    leader.watch(this);
   }
 
   /**
@@ -294,16 +305,21 @@ export class OwnedLease implements Claimant, HoldOwner, LeaseRef {
     const ttls = this.#unconfirmedTtlsMs;
     this.#unconfirmedTtlsMs = ttls.toSpliced(ttls.indexOf(ttlMs), 1);
     if (hasLostAttempt) this.#lostTtlMs = Math.min(this.#lostTtlMs, ttlMs);
-    if (hasLostAttempt && this.#loop === undefined && this.hold.isLive) this.#startLoop();
+    if (hasLostAttempt && this.#loop === undefined && this.hold.isLive) {
+      this.#startLoop(this.#dependencies.context.clock.nowMs());
+    }
   }
 
-  #onRenewalFailed(error: unknown): void {
+  #onRenewalFailed(error: unknown, isOwnWork: boolean): void {
     this.#dependencies.context.counters.renewalFailures += 1;
     if (isOver(error)) this.hold.lose(error);
-    else if (!isBadRequest(error)) this.hold.jeopardize();
+    else if (!isOwnWork && !isBadRequest(error)) this.hold.jeopardize();
   }
 
-  #stop(): void {
+  /** Only the program's own release leaves the hold without an error, and its signal silent. */
+  #end(): void {
+    if (this.hold.error !== undefined) this.markUnfinished();
+    if (this.owedDelayMs > 0) this.#keeper?.markUnfinished();
     if (this.ownerClaim !== undefined && !this.#isStopped) {
       this.ownerClaim.held = undefined;
       this.ownerClaim.drop();
@@ -316,19 +332,17 @@ export class OwnedLease implements Claimant, HoldOwner, LeaseRef {
     this.#keeper?.onLeaseChanged(this);
     this.#onEnd?.();
   }
+}
 
-  /** A release hands over at once, but the work under a lost lease is owed its lock delay. */
-  #releaseAfterDelay(): void {
-    const { context, releases } = this.#dependencies;
-    context.after(this.terms.lockDelayMs, () => {
-      if (!releases.isClaimed(this)) this.#enqueueRelease();
-    });
-  }
+/** The local time from which the TTL of a new lease runs. */
+function ttlStartMs({ grant, sample }: OwnedLeaseInit): number {
+  const usedMs = periodOf(grant) - (grant.deadlineMs - sample.clusterTimeMs);
+  return sample.sentAt.awakeMs - Math.max(0, usedMs);
+}
 
-  #enqueueRelease(): void {
-    if (this.#keeper?.isLive === false) return; // it ends with its session
-    this.#dependencies.releases.enqueue(this);
-  }
+/** The longest time from a grant to its first deadline. */
+export function periodOf({ ttlMs, holdMsMax }: Grant): number {
+  return holdMsMax === 0 ? ttlMs : Math.min(ttlMs, holdMsMax);
 }
 
 /** [command, request, session, acknowledged, trace, lease, ttl, metadata]. */
@@ -341,7 +355,7 @@ export function renewOperation(
 }
 
 /** The renewals of a lease without a session. */
-class OwnRenewals {
+class OwnRenewals implements Renewable {
   readonly #dependencies: ClientDependencies;
   readonly #ownedLease: OwnedLease;
 
@@ -355,9 +369,11 @@ class OwnRenewals {
   }
 
   renew(): Promise<void> {
-    const { ttlMs, hold } = this.#ownedLease;
-    const deadlineMs = renewalDeadlineMs(ttlMs, hold.remainingMs());
-    return this.#ownedLease.renew(-1, null, deadlineMs, true);
+    return this.#ownedLease.renewInBackground();
+  }
+
+  onFailed(): void {
+    this.#ownedLease.hold.jeopardize();
   }
 
   onUnanswered(timeoutMs: number): void {

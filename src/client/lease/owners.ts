@@ -71,6 +71,11 @@ export class OwnerClaim {
   }
 }
 
+interface Named {
+  readonly name: string;
+  readonly names?: readonly string[] | undefined;
+}
+
 export class Owners {
   /** Created on first use, because before Node 24 each enabled storage slows every promise. */
   #storage: AsyncLocalStorage<OwnerScope> | undefined;
@@ -90,24 +95,30 @@ export class Owners {
     return this.#storage.run(scope, work);
   }
 
+  /** The owner that an acquire sends if it starts now. Undefined `given` inherits, if it may. */
+  ownerFor(plan: Named, given: string | null | undefined): string | null {
+    if (given !== undefined) return given;
+    const current = this.#storage?.getStore();
+    if (current?.owner == null) return null;
+    const names = plan.names ?? [plan.name];
+    for (const claim of this.#claims.get(current.owner) ?? []) {
+      if (!claim.isKeptBy(current, names)) return null;
+    }
+    return current.owner;
+  }
+
   /**
    * The claim of an acquire that starts now; undefined if it sends no owner. `workScope` is that of
    * the work of its withLock.
    */
   claim(
-    plan: { readonly name: string; readonly names?: readonly string[] | undefined },
+    plan: Named,
     given: string | null | undefined,
     workScope: OwnerScope | undefined,
   ): OwnerClaim | undefined {
+    const owner = this.ownerFor(plan, given);
+    if (owner === null) return undefined;
     const current = this.#storage?.getStore();
-    const owner = given === undefined ? current?.owner : given;
-    if (owner == null) return undefined;
-    if (given === undefined && current !== undefined) {
-      const names = plan.names ?? [plan.name];
-      for (const claim of this.#claims.get(owner) ?? []) {
-        if (!claim.isKeptBy(current, names)) return undefined;
-      }
-    }
     return new OwnerClaim(this.#claims, owner, workScope ?? current, workScope !== undefined);
   }
 

@@ -6,13 +6,15 @@
  */
 
 import { Commands } from '../../schema/commands.js';
+import { FEATURE_LEVEL_UNFINISHED } from '../../schema/terms.js';
 import { operationOf } from '../../wire/client/encode.js';
 import type { PackValue } from '../../wire/msgpack/writer.js';
 import type { CallListener } from '../connection/call.js';
 import { type CleanupQueue, isOver } from '../connection/cleanup-queue.js';
 import type { Leader } from '../connection/leader.js';
 import { hexOf, numberAt } from '../connection/reply.js';
-import { ErrorCode, HoldfastError } from '../errors.js';
+import type { ClientContext } from '../context.js';
+import { ErrorCode, HoldfastError, isAboveLevel } from '../errors.js';
 import { LazyResult } from '../results.js';
 import type { OwnerClaim } from './owners.js';
 
@@ -22,11 +24,19 @@ export interface Released {
   readonly revision: number;
 }
 
+/** A release that was asked for. */
+export class Release extends LazyResult<Released> {
+  /** True if somebody else, who knew the lease's id, had released it before. */
+  wasDoneElsewhere = false;
+}
+
 /** A lease that can be released. */
 export interface LeaseRef {
   readonly leaseId: Uint8Array;
   /** True when it was acquired under a request id of the caller. */
   readonly isReplayable: boolean;
+  /** The lock delay that must follow its end, in ms; 0 after finished work. */
+  readonly owedDelayMs: number;
   /** The owner still has the lease until its release is answered. */
   readonly ownerClaim: OwnerClaim | undefined;
 }
@@ -45,12 +55,19 @@ export class Claims {
 }
 
 export class Releases {
+  readonly #context: ClientContext;
   readonly #leader: Leader;
   readonly #cleanup: CleanupQueue;
   readonly #claims: Claims['claimants'];
   readonly #pending: Claims['releasing'];
 
-  constructor(leader: Leader, cleanup: CleanupQueue, claims = new Claims()) {
+  constructor(
+    context: ClientContext,
+    leader: Leader,
+    cleanup: CleanupQueue,
+    claims = new Claims(),
+  ) {
+    this.#context = context;
     this.#leader = leader;
     this.#cleanup = cleanup;
     this.#claims = claims.claimants;
@@ -79,8 +96,8 @@ export class Releases {
   }
 
   /** An unanswered release goes to the cleanup queue. */
-  release(lease: LeaseRef, deadlineMs: number): LazyResult<Released> {
-    const result = new LazyResult<Released>();
+  release(lease: LeaseRef, deadlineMs: number): Release {
+    const result = new Release();
     const listener: CallListener = {
       onResult: (reply) => {
         let revision: number;
@@ -90,27 +107,51 @@ export class Releases {
           listener.onFailure(error as HoldfastError);
           return;
         }
+        result.wasDoneElsewhere = reply.isReplay && !call.hasLostAttempt;
         result.settle({ revision });
         this.#endCall(lease);
       },
       onFailure: (error) => {
-        if (!isOver(error)) this.enqueue(lease);
-        result.settle(error);
+        const isTooNew = isAboveLevel(error);
+        if (isTooNew) this.#enqueueAfterDelay(lease);
+        else if (!isOver(error)) this.enqueue(lease);
+        result.settle(isTooNew ? delayedByClient(error) : error);
         this.#endCall(lease);
       },
     };
     this.#begin(lease);
     this.#cleanup.beginCall();
     const operation = releaseOperation(lease);
-    this.#leader.call({ operation, deadlineMs, isLogged: true, isEssential: true, listener });
+    const call = this.#leader.call({
+      operation,
+      deadlineMs,
+      isLogged: true,
+      isEssential: true,
+      listener,
+    });
     return result;
   }
 
   /** Releases in the background. */
   enqueue(lease: LeaseRef): void {
     const end = (): void => this.#end(lease);
+    const onDropped = (error?: unknown): void => {
+      if (isAboveLevel(error)) this.#enqueueAfterDelay(lease);
+      end();
+    };
     this.#begin(lease);
-    this.#cleanup.enqueue({ operation: releaseOperation(lease), onDone: end, onDropped: end });
+    this.#cleanup.enqueue({ operation: releaseOperation(lease), onDone: end, onDropped });
+  }
+
+  /** A cluster below feature level 7 hands over at once, so the client waits out the delay. */
+  #enqueueAfterDelay(lease: LeaseRef): void {
+    const { leaseId, isReplayable, ownerClaim, owedDelayMs } = lease;
+    if (owedDelayMs === 0) return;
+    this.#begin(lease);
+    this.#context.after(owedDelayMs, () => {
+      this.enqueue({ leaseId, isReplayable, ownerClaim, owedDelayMs: 0 });
+      this.#end(lease);
+    });
   }
 
   #endCall(lease: LeaseRef): void {
@@ -143,7 +184,13 @@ function releasedElsewhere(): HoldfastError {
   return new HoldfastError(ErrorCode.StaleLease, { message, details: { leaseEnd: 'released' } });
 }
 
-/** [command, request, session, acknowledged, trace, lease]: idempotent by the lease it names. */
-function releaseOperation({ leaseId }: LeaseRef): PackValue[] {
-  return operationOf(Commands.Release, { lease: leaseId });
+function delayedByClient(cause: HoldfastError): HoldfastError {
+  const needs = `an unfinished release needs feature level ${FEATURE_LEVEL_UNFINISHED}`;
+  const message = `${needs}; the lease is released after its lock delay, or expires`;
+  return new HoldfastError(ErrorCode.UnsupportedVersion, { message, cause });
+}
+
+/** It needs no request id, because the lease that it names ends only once. */
+function releaseOperation({ leaseId: lease, owedDelayMs }: LeaseRef): PackValue[] {
+  return operationOf(Commands.Release, owedDelayMs > 0 ? { lease, unfinished: true } : { lease });
 }

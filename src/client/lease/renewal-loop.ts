@@ -1,6 +1,7 @@
 /**
- * The jittered renewal loop of a session, or of a lease without one. One renewal is in flight at a
- * time, at intervals of at most a third of the shortest dependent TTL.
+ * The jittered renewal loop of a session, or of a lease without one. A renewal starts at least every
+ * third of the shortest dependent TTL, whether or not the one before has been answered. None is
+ * given up while its answer could still extend a lease.
  */
 
 import {
@@ -12,30 +13,21 @@ import {
 import type { ClientContext } from '../context.js';
 import { Alarm } from '../time/alarm.js';
 
-/** The least pause after a renewal that failed. */
-const PAUSE_MS_MIN = 10;
-
 /** What a loop renews. */
 export interface Renewable {
   /** The shortest TTL that depends on the renewals, ms. */
   readonly shortestTtlMs: number;
-  /** One renewal. Settles when it is answered, refused or past its deadline. */
+  /** One renewal. Settles when it is answered or refused, or when nothing is left to extend. */
   renew(): Promise<void>;
-  /** The renewal in flight is unanswered past its time. Called again at that pace. */
+  /** The newest renewal has failed. */
+  onFailed(): void;
+  /** The newest renewal is unanswered past its time. Called again at that pace. */
   onUnanswered(timeoutMs: number): void;
 }
 
 /** How long a renewal may be unanswered before its leases are in jeopardy, ms. */
 export function renewalTimeoutMs(ttlMs: number): number {
   return Math.min(ttlMs * JEOPARDY_TTL_SHARE, JEOPARDY_MS_MAX);
-}
-
-/**
- * How long one renewal is waited for before another is made, ms: a third of the TTL, so that an
- * answer that never comes costs one renewal and not the lease. Never longer than what is left.
- */
-export function renewalDeadlineMs(ttlMs: number, remainingMs: number): number {
-  return Math.max(1, Math.min(ttlMs * RENEWAL_TTL_SHARE, remainingMs));
 }
 
 export class RenewalLoop {
@@ -46,13 +38,17 @@ export class RenewalLoop {
   #startedAtMs: number;
   /** Share of the interval that jitter leaves, drawn anew for each renewal. */
   #share: number;
+  /** Counts the renewals. Only the newest one decides about jeopardy. */
+  #started = 0;
+  /** True while the newest renewal is unanswered. */
   #isRenewing = false;
   #isStopped = false;
 
-  constructor(context: ClientContext, renewable: Renewable) {
+  /** `startedAtMs` is the local time from which the present TTL runs. */
+  constructor(context: ClientContext, renewable: Renewable, startedAtMs: number) {
     this.#context = context;
     this.#renewable = renewable;
-    this.#startedAtMs = context.clock.nowMs();
+    this.#startedAtMs = startedAtMs;
     this.#share = this.#draw();
     this.#alarm = new Alarm(context.alarms, () => this.#wake());
     this.#lateAlarm = new Alarm(context.alarms, () => this.#onLate());
@@ -60,7 +56,7 @@ export class RenewalLoop {
 
   /** Starts the loop, or makes it look at a TTL that became shorter. */
   schedule(): void {
-    if (!this.#isStopped && !this.#isRenewing) this.#alarm.wakeWithin(this.#dueInMs());
+    if (!this.#isStopped) this.#alarm.wakeWithin(this.#dueInMs());
   }
 
   /** Renews now, unless a renewal is in flight. */
@@ -68,6 +64,7 @@ export class RenewalLoop {
     if (this.#isStopped || this.#isRenewing) return;
     this.#alarm.cancel();
     this.#run();
+    this.schedule();
   }
 
   stop(): void {
@@ -86,28 +83,21 @@ export class RenewalLoop {
   }
 
   #wake(): number {
-    if (this.#isStopped || this.#isRenewing) return Number.POSITIVE_INFINITY;
-    const dueInMs = this.#dueInMs();
-    if (dueInMs > 0) return dueInMs;
-    this.#run();
-    return Number.POSITIVE_INFINITY;
+    if (!this.#isStopped && this.#dueInMs() <= 0) this.#run();
+    return this.#isStopped ? Number.POSITIVE_INFINITY : this.#dueInMs();
   }
 
   #run(): void {
     this.#isRenewing = true;
+    this.#started += 1;
+    const renewal = this.#started;
     this.#startedAtMs = this.#context.clock.nowMs();
     this.#share = this.#draw();
     this.#lateAlarm.wakeWithin(renewalTimeoutMs(this.#renewable.shortestTtlMs));
     this.#renewable.renew().then(
-      () => this.#onDone(0),
-      () => this.#onDone(this.#pauseMs()), // the renewable has counted it and judged its hold
+      () => this.#onDone(renewal, false),
+      () => this.#onDone(renewal, true),
     );
-  }
-
-  /** After a failure: soon again, but never in a tight loop. */
-  #pauseMs(): number {
-    const timeoutMs = renewalTimeoutMs(this.#renewable.shortestTtlMs);
-    return Math.max(PAUSE_MS_MIN, this.#context.clock.random() * timeoutMs);
   }
 
   #onLate(): number {
@@ -117,10 +107,10 @@ export class RenewalLoop {
     return timeoutMs;
   }
 
-  #onDone(pauseMs: number): void {
+  #onDone(renewal: number, hasFailed: boolean): void {
+    if (renewal !== this.#started) return;
     this.#isRenewing = false;
     this.#lateAlarm.cancel();
-    if (this.#isStopped) return;
-    this.#alarm.wakeWithin(Math.max(this.#dueInMs(), pauseMs));
+    if (hasFailed && !this.#isStopped) this.#renewable.onFailed();
   }
 }

@@ -12,13 +12,13 @@ import { SUSPECT_MS_MIN } from '../bounds.js';
 import type { Binding } from '../connection/call.js';
 import { isOpen } from '../connection/cleanup-queue.js';
 import { hexOf, resultOf } from '../connection/reply.js';
+import type { Sample } from '../connection/time-sample.js';
 import type { ClientDependencies } from '../dependencies.js';
-import { ErrorCode, HoldfastError } from '../errors.js';
-import type { Sample } from '../lease/deadline.js';
+import { ErrorCode, HoldfastError, isAboveLevel } from '../errors.js';
 import { Hold, type HoldOwner } from '../lease/hold.js';
 import { LeaseChecks } from '../lease/lease-checks.js';
 import type { Keeper, OwnedLease } from '../lease/owned-lease.js';
-import { type Renewable, RenewalLoop, renewalDeadlineMs } from '../lease/renewal-loop.js';
+import { type Renewable, RenewalLoop } from '../lease/renewal-loop.js';
 import { SessionLeases } from '../lease/session-leases.js';
 import { markHandled } from '../mark-handled.js';
 import { Sequences } from './sequences.js';
@@ -58,6 +58,7 @@ export class SessionCore implements Binding, HoldOwner, Keeper, Renewable {
   readonly secret: Uint8Array;
   /** True for the session that the client opened for itself. */
   isShared = false;
+  isClosedHere = false;
 
   readonly #dependencies: ClientDependencies;
   readonly #idBytes: Uint8Array;
@@ -68,6 +69,7 @@ export class SessionCore implements Binding, HoldOwner, Keeper, Renewable {
   /** Acquires that wait for the window of sequences, in the order they came. */
   readonly #windowWaiters = new LinkedList<WindowWaiter>();
   #ttlMs: number;
+  #isUnfinished = false;
   #close: Promise<void> | undefined;
   #onEnd: (() => void) | undefined;
 
@@ -79,7 +81,7 @@ export class SessionCore implements Binding, HoldOwner, Keeper, Renewable {
     this.key = hexOf(init.id);
     this.hold = new Hold(dependencies.context, this, init.sample, init.deadlineMs);
     this.#checks = new LeaseChecks(dependencies, this.#leases);
-    this.#loop = new RenewalLoop(dependencies.context, this);
+    this.#loop = new RenewalLoop(dependencies.context, this, init.sample.sentAt.awakeMs);
     this.#loop.schedule();
     dependencies.leader.watch(this);
   }
@@ -126,8 +128,7 @@ export class SessionCore implements Binding, HoldOwner, Keeper, Renewable {
 
   /** One renewal of the loop. */
   renew(): Promise<void> {
-    const deadlineMs = renewalDeadlineMs(this.shortestTtlMs, this.hold.remainingMs());
-    return this.renewWith(null, deadlineMs, true);
+    return this.renewWith(null, this.hold.renewalDeadlineMs, true);
   }
 
   /** Renews, with a new TTL when one is given, and extends every lease. */
@@ -144,15 +145,18 @@ export class SessionCore implements Binding, HoldOwner, Keeper, Renewable {
     try {
       reply = await call.result;
     } catch (error) {
-      this.#onRenewalFailed(error, isOwnWork);
+      this.#onRenewalFailed(error);
       throw error;
     }
-    const sentAt = call.firstSentAt ?? this.#dependencies.context.clock.read();
-    this.#onRenewed({ sentAt, clusterTimeMs: reply.clusterTimeMs }, reply);
+    this.#onRenewed(call.provenSample, reply);
   }
 
   ensureTtl(ttlMs: number, deadlineMs: number): Promise<void> | undefined {
     return this.isShared && ttlMs > this.#ttlMs ? this.renewWith(ttlMs, deadlineMs) : undefined;
+  }
+
+  onFailed(): void {
+    this.#jeopardize();
   }
 
   onUnanswered(timeoutMs: number): void {
@@ -198,6 +202,10 @@ export class SessionCore implements Binding, HoldOwner, Keeper, Renewable {
     if (this.#leases.delete(ownedLease) && !ownedLease.hold.hasEnded) this.add(ownedLease);
   }
 
+  markUnfinished(): void {
+    this.#isUnfinished = true;
+  }
+
   /** A sequence is final for its caller: its result may be forgotten. */
   settle(sequence: number): void {
     this.sequences.settle(sequence);
@@ -226,6 +234,18 @@ export class SessionCore implements Binding, HoldOwner, Keeper, Renewable {
     this.hold.release(error);
   }
 
+  /** Ends the session in this process only; see Session.detach. */
+  detach(): void {
+    if (!this.hold.isLive) throw this.hold.error ?? sessionClosed();
+    const message = 'the session was detached, so that another process can take it over';
+    const error = new HoldfastError(ErrorCode.LeaseExpired, { message });
+    this.#stop();
+    this.hold.release();
+    this.#endLeases(error);
+    this.#tellLost(error);
+    this.#dependencies.leader.unbind(this);
+  }
+
   #tellRoom(): void {
     const waiters = this.#windowWaiters;
     while (waiters.first !== undefined && this.sequences.hasCapacity) {
@@ -242,16 +262,14 @@ export class SessionCore implements Binding, HoldOwner, Keeper, Renewable {
     for (const ownedLease of this.#leases.toArray()) {
       ownedLease.onSessionRenewed(sample, deadlineMs);
     }
-    this.#checks.look(renewalDeadlineMs(this.shortestTtlMs, this.hold.remainingMs()));
+    this.#checks.look();
     this.#loop.schedule();
   }
 
-  /** A renewal that one acquire asked for, under its own deadline, does not affect other leases. */
-  #onRenewalFailed(error: unknown, isOwnWork: boolean): void {
+  #onRenewalFailed(error: unknown): void {
     this.#dependencies.context.counters.renewalFailures += 1;
     const isGone = error instanceof HoldfastError && error.number === ErrorCode.SessionExpired;
     if (isGone) this.hold.lose(error);
-    else if (isOwnWork) this.#jeopardize();
   }
 
   #jeopardize(): void {
@@ -262,23 +280,21 @@ export class SessionCore implements Binding, HoldOwner, Keeper, Renewable {
   onLost(error: HoldfastError): void {
     this.#dependencies.context.counters.sessionsLost += 1;
     this.#stop();
-    const leases = this.#leases.toArray();
-    for (const ownedLease of leases) ownedLease.hold.lose(error);
+    for (const ownedLease of this.#leases.toArray()) ownedLease.hold.lose(error);
     this.#tellLost(error);
-    if (error.number === ErrorCode.SessionExpired) {
-      this.#dependencies.leader.unbind(this);
-      return;
-    }
-    // A close hands the locks over at once, but the work under a lost lease is owed its lock delay.
-    const delayMs = leases.reduce((most, { terms }) => Math.max(most, terms.lockDelayMs), 0);
-    if (delayMs === 0) this.#enqueueClose();
-    else this.#dependencies.context.after(delayMs, () => this.#enqueueClose());
+    if (error.number === ErrorCode.SessionExpired) this.#dependencies.leader.unbind(this);
+    else this.#enqueueClose();
   }
 
   #enqueueClose(): void {
-    const done = (): void => this.#dependencies.leader.unbind(this);
-    const operation = this.#closeOperation();
-    this.#dependencies.cleanup.enqueue({ operation, binding: this, onDone: done, onDropped: done });
+    const { cleanup, leader } = this.#dependencies;
+    const done = (): void => leader.unbind(this);
+    cleanup.enqueue({
+      operation: this.#beginClose(),
+      binding: this,
+      onDone: done,
+      onDropped: done,
+    });
   }
 
   async #closeOnce(deadlineMs: number): Promise<void> {
@@ -290,7 +306,7 @@ export class SessionCore implements Binding, HoldOwner, Keeper, Renewable {
     cleanup.beginCall();
     try {
       await leader.call({
-        operation: this.#closeOperation(),
+        operation: this.#beginClose(),
         deadlineMs,
         isLogged: true,
         isEssential: true,
@@ -301,14 +317,17 @@ export class SessionCore implements Binding, HoldOwner, Keeper, Renewable {
       const isGone = error instanceof HoldfastError && error.number === ErrorCode.SessionExpired;
       if (!isGone && isOpen(error)) this.#enqueueClose();
       else leader.unbind(this);
-      if (!isGone) throw error;
+      // Below feature level 7 the session is left to expire, because only that keeps the delay.
+      if (!isGone && !isAboveLevel(error)) throw error;
     } finally {
       cleanup.endCall();
     }
   }
 
-  #closeOperation(): PackValue[] {
-    return operationOf(Commands.SessionClose, {}, { session: this.#idBytes });
+  #beginClose(): PackValue[] {
+    this.isClosedHere = true;
+    const unfinished = this.#isUnfinished || null;
+    return operationOf(Commands.SessionClose, { unfinished }, { session: this.#idBytes });
   }
 
   #stop(): void {

@@ -10,7 +10,7 @@ import type { SessionCore } from './session-core.js';
 
 /**
  * `open`: alive. `jeopardy`: a renewal is unanswered, or there is no leader. `lost`: its leases are
- * gone or may be. `closed`: by close().
+ * gone or may be. `closed`: by close() or detach().
  */
 export type SessionState = 'open' | 'jeopardy' | 'lost' | 'closed';
 
@@ -104,7 +104,18 @@ export class Session implements AsyncDisposable {
   }
 
   /**
-   * Closes the session: its waits are cancelled, its leases end and their signals abort.
+   * Leaves the session and its leases to a successor, and returns what takeOverSession needs. This
+   * process stops renewing, its waits fail and the signals of its leases abort. Nothing is sent, so
+   * the successor has until the leases expire. Throws if the session is lost or closed.
+   */
+  detach(): SessionCredentials {
+    this.#sessionCore.detach();
+    return { id: this.id, secret: this.secret };
+  }
+
+  /**
+   * Closes the session: its waits are cancelled, its leases end and their signals abort. The lock
+   * delay of each lease follows, because its work may still be under way.
    * Idempotent. Resolves when the cluster has answered. Rejects UNKNOWN_OUTCOME or DEADLINE_PASSED
    * after `deadline` (ms or `{ deadlineMs }`, default 2,000); the close is then repeated in the
    * background.

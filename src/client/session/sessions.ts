@@ -10,6 +10,7 @@ import type { PackValue } from '../../wire/msgpack/writer.js';
 import { SHARED_SESSION_TTL_MS } from '../bounds.js';
 import { checkDeadline } from '../call-options.js';
 import { isOpen } from '../connection/cleanup-queue.js';
+import { OwnRequest } from '../connection/time-sample.js';
 import type { ClientDependencies } from '../dependencies.js';
 import { clientClosed, ErrorCode, explainUnknown, HoldfastError, isBadRequest } from '../errors.js';
 import { checkMetadata, checkTtl } from '../options.js';
@@ -33,9 +34,13 @@ export class Sessions {
   async open(options: SessionOptions): Promise<SessionCore> {
     const ttlMs = checkTtl(options.ttlMs);
     const metadata = checkMetadata(options.metadata);
-    const request = this.#dependencies.context.clock.randomId();
-    const operation = operationOf(Commands.SessionOpen, { ttlMs, metadata }, { request });
-    return this.#begin(operation, checkDeadline(options.deadlineMs));
+    const request = new OwnRequest(this.#dependencies.context.clock.randomId());
+    const operation = operationOf(
+      Commands.SessionOpen,
+      { ttlMs, metadata },
+      { request: request.id },
+    );
+    return this.#begin(operation, request, checkDeadline(options.deadlineMs));
   }
 
   /** Opens the session that replaces `session`. Its leases are not known yet. */
@@ -45,8 +50,8 @@ export class Sessions {
     deadlineMs: number,
   ): Promise<SessionCore> {
     const { SessionTakeOver } = Commands;
-    const request = this.#dependencies.context.clock.randomId();
-    const operation = operationOf(SessionTakeOver, { secret }, { request, session });
+    const request = new OwnRequest(this.#dependencies.context.clock.randomId());
+    const operation = operationOf(SessionTakeOver, { secret }, { request: request.id, session });
     // A node closes the old session's connection, unless the take-over came over that one.
     const old = [...this.#open].find(({ idBytes }) => Buffer.compare(idBytes, session) === 0);
     const loseOld = (): void => {
@@ -55,7 +60,7 @@ export class Sessions {
       );
     };
     try {
-      const sessionCore = await this.#begin(operation, deadlineMs);
+      const sessionCore = await this.#begin(operation, request, deadlineMs);
       loseOld();
       return sessionCore;
     } catch (error) {
@@ -64,13 +69,16 @@ export class Sessions {
     }
   }
 
-  async #begin(operation: PackValue[], deadlineMs: number): Promise<SessionCore> {
-    const { context, leader } = this.#dependencies;
-    const call = leader.call({ operation, deadlineMs, isLogged: true, isOwnRequest: true });
+  async #begin(
+    operation: PackValue[],
+    request: OwnRequest,
+    deadlineMs: number,
+  ): Promise<SessionCore> {
+    const { leader } = this.#dependencies;
+    const call = leader.call({ operation, deadlineMs, isLogged: true, request });
     const reply = await call.result;
-    const sentAt = call.firstSentAt ?? context.clock.read();
-    const sample = { sentAt, clusterTimeMs: reply.clusterTimeMs };
-    const sessionCore = new SessionCore(this.#dependencies, sessionInitOf(reply, sample));
+    const init = sessionInitOf(reply, call.provenSample);
+    const sessionCore = new SessionCore(this.#dependencies, init);
     // A replayed open was carried out through an earlier connection. A take-over is attached and
     // then renewed, which also renews its leases.
     const isAttached = !reply.isReplay && operation[0] === Commands.SessionOpen.number;

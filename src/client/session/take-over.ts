@@ -2,9 +2,9 @@
 import { Commands } from '../../schema/commands.js';
 import { operationOf } from '../../wire/client/encode.js';
 import { bytesAt, listAt, numberAt, resultOf } from '../connection/reply.js';
+import type { Sample } from '../connection/time-sample.js';
 import type { ClientDependencies } from '../dependencies.js';
 import { ErrorCode, HoldfastError } from '../errors.js';
-import type { Sample } from '../lease/deadline.js';
 import { OwnedLease, type OwnedLeaseInit } from '../lease/owned-lease.js';
 import { holderOf, nameAt } from '../lock-view.js';
 import type { TimeLeft } from '../time/time-left.js';
@@ -45,12 +45,12 @@ function leaseOf(row: readonly unknown[]): Omit<OwnedLeaseInit, 'keeper' | 'samp
   const names = listAt(row, 1).map((_, at, all) => nameAt(all, at));
   const holder = holderOf(listAt(row, 3));
   const { token, deadlineMs, holdMsMax = 0, bestEffort = false } = holder;
-  const { mode = 'exclusive', permits = 0, capacity = 0, lockDelayMs = 0 } = holder;
+  const { mode = 'exclusive', permits = 0, capacity = 0, lockDelayMs = 0, holdMsMin = 0 } = holder;
   const grant = { leaseId: bytesAt(row, 0), token, revision: token, ttlMs: numberAt(row, 2) };
   return {
     name: nameAt(names, 0),
     names,
-    terms: { mode, permits, capacity, lockDelayMs },
+    terms: { mode, permits, capacity, lockDelayMs, holdMsMin },
     grant: { ...grant, deadlineMs, holdMsMax, isBestEffort: bestEffort },
     holdUntilMs: holdMsMax === 0 ? 0 : holder.sinceMs + holdMsMax,
     ownerClaim: undefined,

@@ -5,9 +5,10 @@
 
 import { REQUEST_DEADLINE_MAX_MS } from '../../limits.js';
 import { decodeText } from '../../wire/msgpack/utf8.js';
-import type { CallOptions } from '../call-options.js';
+import type { ReleaseOptions } from '../call-options.js';
 import type { ClientContext } from '../context.js';
 import { ErrorCode, HoldfastError } from '../errors.js';
+import type { HoldState } from '../lease/hold.js';
 import type { Lease } from '../lease/lease.js';
 import type { HolderView, LockView } from '../lock-view.js';
 import { checked, ignore, markHandled } from '../mark-handled.js';
@@ -35,13 +36,28 @@ export class Leadership implements AsyncDisposable {
     return this.lease.signal;
   }
 
+  /** The state of its lease. Reads the clock. */
+  get state(): HoldState {
+    return this.lease.state;
+  }
+
+  /** Milliseconds until the safe deadline; 0 when leadership is over. */
+  remainingMs(): number {
+    return this.lease.remainingMs();
+  }
+
+  /** Resolves when the lease is held. Rejects as Lease.ready does. */
+  ready(): Promise<void> {
+    return this.lease.ready();
+  }
+
   /** Changes the value that observers read, and renews. Rejects as Lease.renew does. */
   proclaim(value: string): Promise<void> {
     return checked(() => this.lease.renew({ metadata: checkValue(value) }));
   }
 
   /** Steps down: the next candidate leads. */
-  resign(deadline?: number | CallOptions): Promise<void> {
+  resign(deadline?: number | ReleaseOptions): Promise<void> {
     return markHandled(this.lease.release(deadline).then(ignore));
   }
 

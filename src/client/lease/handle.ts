@@ -1,0 +1,78 @@
+/**
+ * One acquire's share of a lease. Reentrant acquires give a lease several handles, which the cluster
+ * cannot tell apart, so the rule that only the sole reader may upgrade is applied to them here.
+ *
+ * A handle that was entered inside another one counts as awaited by it. Any other two handles may
+ * run concurrently.
+ */
+import { ErrorCode, HoldfastError } from '../errors.js';
+import type { OwnedLease } from './owned-lease.js';
+
+const NONE: readonly Handle[] = [];
+
+export class Handle {
+  isReleased = false;
+  /** Its upgrades that have not settled. */
+  upgrades = 0;
+  /** True while it relies on exclusivity. */
+  #isWriter = false;
+  /** True once another handle may have written since this one began to read. */
+  #isOvertaken = false;
+  /** The lease's unreleased handles. Undefined until there is a second one. */
+  #open: Set<Handle> | undefined;
+  readonly #enclosing: readonly Handle[] = NONE;
+
+  /** `parent` is the handle inside whose withLock this one is acquired. */
+  constructor(
+    readonly ownedLease: OwnedLease,
+    isWriter: boolean,
+    parent?: Handle,
+  ) {
+    if (parent !== undefined) {
+      parent.#open ??= new Set([parent]);
+      this.#open = parent.#open.add(this);
+      this.#enclosing = [parent, ...parent.#enclosing.filter(({ isReleased }) => !isReleased)];
+      this.#isOvertaken = this.#beside().some((other) => other.#isWriter);
+    }
+    if (isWriter) this.startWriting();
+  }
+
+  /** True if another handle relies on exclusivity, or is about to. */
+  get hasOtherWriter(): boolean {
+    const isWriting = (other: Handle): boolean => other.#isWriter || other.upgrades > 0;
+    return [...(this.#open ?? NONE)].some((other) => other !== this && isWriting(other));
+  }
+
+  /** Throws LOCK_BUSY unless what this handle has read is still current. */
+  checkUpgrade(): void {
+    if (this.#isWriter) return;
+    if (!this.#isOvertaken && !this.#beside().some((other) => other.#isWriter)) return;
+    const { name } = this.ownedLease;
+    const message = `upgrade: another reentrant call has held ${name} exclusively since this one began`;
+    throw new HoldfastError(ErrorCode.LockBusy, { message, details: { name } });
+  }
+
+  startWriting(): void {
+    this.#isWriter = true;
+    if (this.#open === undefined) return;
+    for (const other of this.#beside()) other.#isOvertaken ||= !other.#isWriter;
+  }
+
+  stopWriting(): void {
+    this.#isWriter = false;
+  }
+
+  /** Returns true if this was the last handle of its lease. */
+  release(): boolean {
+    this.isReleased = true;
+    this.#isWriter = false;
+    this.#open?.delete(this);
+    return (this.#open?.size ?? 0) === 0;
+  }
+
+  /** The other unreleased handles, without those that enclose this one. */
+  #beside(): Handle[] {
+    const others = [...(this.#open ?? NONE)];
+    return others.filter((other) => other !== this && !this.#enclosing.includes(other));
+  }
+}
