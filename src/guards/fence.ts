@@ -2,7 +2,8 @@
  * The fencing rule as pure functions. Semaphore permits and best-effort locks are not fences.
  *
  * I3: once a resource has accepted exclusive token N for a lock, it refuses every token below N and
- * accepts N again. Each guard implements `judge` in its store, atomically with the write.
+ * accepts N again. Once it has accepted shared token N, it refuses every exclusive token below N.
+ * Each guard implements `judgeFence` in its store, atomically with the access.
  */
 import { arrayOf } from '../client/arguments.js';
 import { badRequest } from '../client/errors.js';
@@ -29,6 +30,25 @@ export interface Mark {
   readonly token: number;
   /** The number of refused writes; null if the resource cannot count them. */
   readonly refused: number | null;
+  /** The highest shared token seen; absent for none. Exclusive tokens below it are refused. */
+  readonly sharedToken?: number;
+}
+
+/** The two marks of one lock. Neither ever decreases. */
+export interface Marks {
+  /** The highest exclusive or barrier token seen; 0 for none. */
+  readonly token: number;
+  /** The highest shared token seen; 0 or absent for none. */
+  readonly sharedToken?: number;
+}
+
+/** The result of checking a fence against both marks. */
+export interface FenceVerdict {
+  readonly isAccepted: boolean;
+  /** For a refused token, the highest mark that refuses it. Otherwise the previous `token`. */
+  readonly seen: number;
+  /** The marks after the check. */
+  readonly marks: Required<Marks>;
 }
 
 /** The result of checking a token against a mark. */
@@ -53,20 +73,78 @@ export interface FencedLease {
 }
 
 /**
- * The fencing rule (I3). A token below the mark is stale. An exclusive token raises the mark. A
- * shared token does not, because readers with lower tokens may still hold the lock.
+ * The fencing rule (I3) for the exclusive mark alone. A token below the mark is stale. An exclusive
+ * token raises the mark. A shared token does not, because readers with lower tokens may still hold
+ * the lock. A resource that has readers needs `judgeFence`, which also protects them.
  *
  * Throws BAD_REQUEST for a value that cannot be compared, such as NaN, which would otherwise pass.
  *
  * @param mark 0 if no token was seen yet.
  */
 export function judge(mark: number, token: number, kind: FenceKind): Verdict {
-  if (!Number.isSafeInteger(mark) || mark < 0) {
-    throw wrongArgument('mark', mark, 'a whole number from 0 to 2^53 - 1');
-  }
+  checkMark('mark', mark);
   const isExclusive = checkKind(kind) === 'exclusive';
   if (checkToken(token) < mark) return { isAccepted: false, mark };
   return { isAccepted: true, mark: isExclusive ? token : mark };
+}
+
+/**
+ * The whole fencing rule (I3). A shared token must reach the exclusive mark, and raises the shared
+ * mark. An exclusive token must reach both marks, and raises the exclusive one. A writer below the
+ * shared mark had lost its lease before that reader was granted, or has downgraded since.
+ *
+ * Throws BAD_REQUEST for a value that cannot be compared.
+ */
+export function judgeFence(marks: Marks, token: number, kind: FenceKind): FenceVerdict {
+  const before = checkMarks(marks);
+  const isShared = checkKind(kind) === 'shared';
+  const least = isShared ? before.token : highestMark(before);
+  if (checkToken(token) < least) return { isAccepted: false, seen: least, marks: before };
+  const after = isShared
+    ? { ...before, sharedToken: Math.max(before.sharedToken, token) }
+    : { ...before, token };
+  return { isAccepted: true, seen: before.token, marks: after };
+}
+
+/** The marks after a barrier. It neither consults nor changes the shared mark. */
+export function marksAfterBarrier(marks: Marks, token: number): Required<Marks> {
+  const before = checkMarks(marks);
+  return { ...before, token: Math.max(before.token, checkToken(token)) };
+}
+
+/** The highest token of any kind that the resource has seen. Writers below it are refused. */
+export function highestMark(marks: Marks): number {
+  return Math.max(marks.token, marks.sharedToken ?? 0);
+}
+
+/** False for a shared fence. Older readers pass, so nothing would order two readers' writes. */
+export function mayWrite(kind: FenceKind): boolean {
+  return checkKind(kind) === 'exclusive';
+}
+
+/** Throws BAD_REQUEST `kind` unless the fence may write. `what` names the write. */
+export function checkMayWrite(fence: Required<Fence>, what: string): void {
+  if (mayWrite(fence.kind)) return;
+  const given = `token ${fence.token} of lock ${fence.lock} is shared`;
+  const advice = 'upgrade the lease and take its fence again';
+  throw badRequest('kind', `${what} needs an exclusive fence, but ${given}; ${advice}`);
+}
+
+/** What a guard reports for these marks. */
+export function markOf(lock: string, marks: Marks, refused: number | null): Mark {
+  const { token, sharedToken = 0 } = marks;
+  return sharedToken === 0 ? { lock, token, refused } : { lock, token, refused, sharedToken };
+}
+
+function checkMarks(marks: Marks): Required<Marks> {
+  checkObject('marks', marks);
+  const { token, sharedToken = 0 } = marks;
+  return { token: checkMark('mark', token), sharedToken: checkMark('sharedToken', sharedToken) };
+}
+
+function checkMark(name: string, mark: number): number {
+  if (Number.isSafeInteger(mark) && mark >= 0) return mark;
+  throw wrongArgument(name, mark, 'a whole number from 0 to 2^53 - 1');
 }
 
 /** Throws BAD_REQUEST `token` unless it is a whole number from 1 to 2^53 − 1. */

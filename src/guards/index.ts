@@ -7,10 +7,13 @@ export {
   type Fence,
   type FencedLease,
   type FenceKind,
+  type FenceVerdict,
   fenceOf,
   fencesOf,
   judge,
+  judgeFence,
   type Mark,
+  type Marks,
   type Verdict,
 } from './fence.js';
 export type { Guard } from './guard.js';

@@ -4,8 +4,23 @@
  */
 import { badRequest, suppress } from '../../client/errors.js';
 import { checkName } from '../../client/options.js';
-import { checkFunction, checkMethods, checkObject, checkTimeout } from '../arguments.js';
-import { checkFence, checkToken, type Fence, judge, type Mark } from '../fence.js';
+import {
+  checkBoolean,
+  checkFunction,
+  checkMethods,
+  checkObject,
+  checkTimeout,
+} from '../arguments.js';
+import {
+  checkFence,
+  checkToken,
+  type Fence,
+  type FenceVerdict,
+  judgeFence,
+  type Mark,
+  markOf,
+  mayWrite,
+} from '../fence.js';
 import type { Guard } from '../guard.js';
 import { StaleTokenError } from '../stale-token.js';
 import { type GuardObserver, Tally } from '../tally.js';
@@ -29,6 +44,8 @@ export interface SqliteGuardOptions {
    * `busy_timeout` if that is longer.
    */
   readonly busyMsMax?: number;
+  /** Runs the work of a shared fence with `PRAGMA query_only`, so writes fail. Default false. */
+  readonly refuseSharedWrites?: boolean;
 }
 
 /** The result of `work`, which must not be a promise. */
@@ -49,17 +66,31 @@ const TABLE = `CREATE TABLE IF NOT EXISTS holdfast_marks (
 const READ = 'SELECT token, refused FROM holdfast_marks WHERE lock_name = ?';
 const RAISE = `INSERT INTO holdfast_marks (lock_name, token) VALUES (?, ?)
   ON CONFLICT (lock_name) DO UPDATE SET token = max(token, excluded.token)`;
-const REFUSE = 'UPDATE holdfast_marks SET refused = refused + 1 WHERE lock_name = ?';
+const REFUSE = `INSERT INTO holdfast_marks (lock_name, token, refused) VALUES (?, 0, 1)
+  ON CONFLICT (lock_name) DO UPDATE SET refused = refused + 1`;
+
+/** The first reader creates this table, so that opening an existing file writes nothing. */
+const SHARED_TABLE = `CREATE TABLE IF NOT EXISTS holdfast_shared_marks (
+  lock_name TEXT COLLATE BINARY PRIMARY KEY,
+  token INTEGER NOT NULL
+) WITHOUT ROWID`;
+const FIND_SHARED_TABLE = "SELECT 1 FROM sqlite_master WHERE name = 'holdfast_shared_marks'";
+const READ_SHARED = 'SELECT token FROM holdfast_shared_marks WHERE lock_name = ?';
+const RAISE_SHARED = `INSERT INTO holdfast_shared_marks (lock_name, token) VALUES (?, ?)
+  ON CONFLICT (lock_name) DO UPDATE SET token = max(token, excluded.token)`;
 
 export class SqliteGuard<D extends SqliteDatabase = SqliteDatabase> implements Guard {
   readonly tally: Tally;
   readonly #database: D;
+  readonly #refusesSharedWrites: boolean;
 
   /** @param database an open database. Several processes may share its file. */
   constructor(database: D, options: SqliteGuardOptions = {}) {
     checkMethods('database', database, ['exec', 'prepare']);
     checkObject('options', options);
     this.#database = database;
+    const { refuseSharedWrites = false } = options;
+    this.#refusesSharedWrites = checkBoolean('refuseSharedWrites', refuseSharedWrites);
     this.tally = new Tally(RESOURCE, options.observer);
     const busyMs =
       options.busyMsMax === undefined
@@ -74,7 +105,8 @@ export class SqliteGuard<D extends SqliteDatabase = SqliteDatabase> implements G
 
   /**
    * Runs `work` in a transaction that has passed the check, and commits. Throws StaleTokenError
-   * before `work` is called, or the error of `work` after a rollback.
+   * before `work` is called, or the error of `work` after a rollback. A shared token stays recorded
+   * after a rollback, because the caller may still use what it has read.
    *
    * `work` must be synchronous, because the whole file is locked meanwhile. An `async` function is
    * rejected with BAD_REQUEST and not called. Another function that returns a promise gets
@@ -94,7 +126,8 @@ export class SqliteGuard<D extends SqliteDatabase = SqliteDatabase> implements G
     const seen = this.#begin(checked);
     let result: T;
     try {
-      result = work(database);
+      const isReadOnly = this.#refusesSharedWrites && !mayWrite(checked.kind);
+      result = isReadOnly ? this.#readOnly(work) : work(database);
       if (isThenable(result)) throw refusalOfPromise(result);
       database.exec('COMMIT');
     } catch (error) {
@@ -139,9 +172,26 @@ export class SqliteGuard<D extends SqliteDatabase = SqliteDatabase> implements G
     return Reflect.get(Object(this.#database.prepare(`PRAGMA ${name}`).get()), column);
   }
 
-  #read(lock: string): Mark & { readonly refused: number } {
+  #read(lock: string): Mark {
     const row = this.#database.prepare(READ).get(lock) as Mark | undefined;
-    return { lock, token: Number(row?.token ?? 0), refused: Number(row?.refused ?? 0) };
+    const marks = { token: Number(row?.token ?? 0), sharedToken: this.#readShared(lock) };
+    return markOf(lock, marks, Number(row?.refused ?? 0));
+  }
+
+  #readShared(lock: string): number {
+    if (!this.#database.prepare(FIND_SHARED_TABLE).get()) return 0;
+    const row = this.#database.prepare(READ_SHARED).get(lock) as { token: number } | undefined;
+    return Number(row?.token ?? 0);
+  }
+
+  #readOnly<T>(work: (database: D) => T): T {
+    const former = Number(this.#pragma('query_only'));
+    this.#database.exec('PRAGMA query_only = 1');
+    try {
+      return work(this.#database);
+    } finally {
+      this.#database.exec(`PRAGMA query_only = ${former}`);
+    }
   }
 
   /**
@@ -152,12 +202,9 @@ export class SqliteGuard<D extends SqliteDatabase = SqliteDatabase> implements G
     this.#database.exec('BEGIN IMMEDIATE');
     let seen: number;
     try {
-      seen = this.#read(fence.lock).token;
-      const { isAccepted, mark } = judge(seen, fence.token, fence.kind);
-      if (isAccepted) {
-        if (mark > seen) this.#database.prepare(RAISE).run(fence.lock, mark);
-        return seen;
-      }
+      const verdict = this.#check(fence);
+      seen = verdict.seen;
+      if (verdict.isAccepted) return seen;
       this.#database.prepare(REFUSE).run(fence.lock);
       this.#database.exec('COMMIT');
     } catch (error) {
@@ -166,6 +213,23 @@ export class SqliteGuard<D extends SqliteDatabase = SqliteDatabase> implements G
     }
     this.tally.onRefused(fence, seen);
     throw new StaleTokenError(RESOURCE, fence, seen);
+  }
+
+  /** Judges the fence in the open transaction, and stores the marks that follow. */
+  #check(fence: Required<Fence>): FenceVerdict {
+    const database = this.#database;
+    const before = this.#read(fence.lock);
+    const verdict = judgeFence(before, fence.token, fence.kind);
+    const { token, sharedToken } = verdict.marks;
+    if (token > before.token) database.prepare(RAISE).run(fence.lock, token);
+    if (sharedToken === (before.sharedToken ?? 0)) return verdict;
+    database.exec(SHARED_TABLE);
+    database.prepare(RAISE_SHARED).run(fence.lock, sharedToken);
+    // The shared mark must outlast a rollback of the work. A newer writer may come in between the
+    // two transactions, so the fence is judged again.
+    database.exec('COMMIT');
+    database.exec('BEGIN IMMEDIATE');
+    return judgeFence(this.#read(fence.lock), fence.token, fence.kind);
   }
 
   #rollBack(reason: unknown): void {

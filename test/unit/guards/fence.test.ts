@@ -1,7 +1,15 @@
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import t from 'tap';
 import { HoldfastError, isHoldfastError } from '../../../src/client/errors.js';
-import { checkFence, type Fence, fenceOf, judge } from '../../../src/guards/fence.js';
+import {
+  checkFence,
+  type Fence,
+  fenceOf,
+  judge,
+  judgeFence,
+  marksAfterBarrier,
+  mayWrite,
+} from '../../../src/guards/fence.js';
 import { isStaleToken, StaleTokenError } from '../../../src/guards/stale-token.js';
 import { Tally } from '../../../src/guards/tally.js';
 
@@ -16,6 +24,24 @@ t.test('I3: a shared token passes from the mark on, and does not raise it', asyn
   t.same(judge(41, 41, 'shared'), { isAccepted: true, mark: 41 });
   t.same(judge(41, 99, 'shared'), { isAccepted: true, mark: 41 });
   t.same(judge(41, 40, 'shared'), { isAccepted: false, mark: 41 });
+});
+
+t.test('I3: a reader shuts out older writers, but not older readers', async (t) => {
+  const marks = { token: 5, sharedToken: 8 };
+  t.strictSame(judgeFence({ token: 5 }, 8, 'shared'), { isAccepted: true, seen: 5, marks });
+  t.strictSame(judgeFence(marks, 5, 'exclusive'), { isAccepted: false, seen: 8, marks });
+  t.strictSame(judgeFence(marks, 5, 'shared'), { isAccepted: true, seen: 5, marks }, 'downgraded');
+  t.strictSame(judgeFence(marks, 4, 'shared'), { isAccepted: false, seen: 5, marks });
+  t.strictSame(judgeFence(marks, 8, 'exclusive').marks, { token: 8, sharedToken: 8 });
+  t.strictSame(judgeFence(marks, 9, 'exclusive').marks, { token: 9, sharedToken: 8 }, 'upgraded');
+  const broken = { token: 5, sharedToken: Number.NaN };
+  t.throws(() => judgeFence(broken, 6, 'exclusive'), { code: 'BAD_REQUEST' });
+});
+
+t.test('a barrier ignores the shared mark, and only an exclusive fence may write', async (t) => {
+  t.strictSame(marksAfterBarrier({ token: 5, sharedToken: 8 }, 6), { token: 6, sharedToken: 8 });
+  t.strictSame(marksAfterBarrier({ token: 5 }, 4), { token: 5, sharedToken: 0 });
+  t.strictSame([mayWrite('exclusive'), mayWrite('shared')], [true, false]);
 });
 
 t.test('a fence is complete or refused', async (t) => {
