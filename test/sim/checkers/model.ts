@@ -76,6 +76,10 @@ function numberOf(value: unknown): number | undefined {
   return typeof value === 'number' ? value : undefined;
 }
 
+function flagOf(value: unknown): true | undefined {
+  return value === true || undefined;
+}
+
 /** Which session or lease an id stands for, as the entries decide. */
 class Names {
   private readonly numbers = new Map<string, number>();
@@ -152,8 +156,9 @@ export class Reader {
         return { ...head, ...policyFields(fields) };
       case PRIMITIVE.upgrade:
       case PRIMITIVE.downgrade:
+        return { ...head, lease: this.leases.numberOf(hexOf(first)), token: numberOf(second) };
       case KIND.release:
-        return { ...head, lease: this.leases.numberOf(hexOf(first)) };
+        return { ...head, lease: this.leases.numberOf(hexOf(first)), unfinished: flagOf(second) };
       case KIND.cancel:
         return { ...head, target: targetOf(first) };
       case KIND.open:
@@ -161,7 +166,7 @@ export class Reader {
       case KEEP_WAITS:
         return { ...head, numbers: first as number[] };
       case KIND.close:
-        return head;
+        return { ...head, unfinished: flagOf(first) };
       case ADMIN.forceRelease:
         return {
           ...head,
@@ -240,9 +245,9 @@ function acquireFields(fields: readonly unknown[]): Partial<ModelCommand> {
     notAfter: at(14),
     lockDelayMs: at(15),
     holdMsMax: at(16),
-    acceptsHoldMax: fields[17] === true || undefined,
+    acceptsHoldMax: flagOf(fields[17]),
     holdMsMin: at(18),
-    askYield: fields[19] === true || undefined,
+    askYield: flagOf(fields[19]),
     moreNames: Array.isArray(fields[20]) ? fields[20].map((name) => textOf(name) ?? '') : undefined,
   };
 }

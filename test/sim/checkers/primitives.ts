@@ -1,11 +1,13 @@
 /**
- * I1, I2 and I7 with all primitives, judged by the committed events alone: who may hold a lock
+ * I1, I2 and I7 with all primitives, judged by the committed log alone: who may hold a lock
  * together, that nobody overtakes or is left waiting, that a set is whole, and the limits on holds.
  */
+import { CommandKind } from '../../../src/schema/commands.js';
 import { OutcomeCode } from '../../../src/schema/errors.js';
 import { EventKind, LeaseEnd } from '../../../src/schema/events.js';
 import { type EventTerms, Mode, PLAIN_TERMS } from '../../../src/schema/terms.js';
 import type { LedgerEntry, SeenEvent } from '../ledger.js';
+import { operationsOf } from './logged-operation.js';
 import { Verdict } from './verdict.js';
 
 interface Claim {
@@ -33,14 +35,36 @@ class Lock {
   }
 }
 
+/** By the cause of an end: its command, and the position of `unfinished` among the elements. */
+const GIVING_UP = new Map<number, readonly [command: number, element: number]>([
+  [LeaseEnd.Released, [CommandKind.Release, 6]],
+  [LeaseEnd.SessionClosed, [CommandKind.SessionClose, 5]],
+]);
+
+/**
+ * Whether the lock delay follows an end in the entry `data`. Events do not name their command, so
+ * if the entry has both finished and unfinished ones, the event is believed; the model judges it.
+ */
+function hasLockDelay({ cause, stampMs, terms }: SeenEvent, data: Uint8Array): boolean {
+  const [command, element = 0] = GIVING_UP.get(cause) ?? [];
+  if (command === undefined) return true;
+  const flags = operationsOf(data)
+    .filter(({ fields }) => fields[0] === command)
+    .map(({ fields }) => fields[element] === true);
+  if (!flags.includes(true) || !flags.includes(false)) return flags.includes(true);
+  return terms?.unavailableUntil === stampMs + (terms?.lockDelayMs ?? 0);
+}
+
 class Follower {
   readonly verdict = new Verdict('primitives');
   /** How often each primitive occurred. */
   readonly counts = new Map<string, number>();
   private readonly locks = new Map<string, Lock>();
   private lastToken = 0;
+  private data: Uint8Array = new Uint8Array();
 
-  follow({ events }: LedgerEntry): void {
+  follow({ events, data }: LedgerEntry): void {
+    this.data = data;
     for (let at = 0; at < events.length; ) {
       const first = events[at] as SeenEvent;
       const group = events.slice(at, at + (first.terms?.setSize ?? 1));
@@ -111,12 +135,14 @@ class Follower {
   private onEnded(event: SeenEvent, lock: Lock, claim: Claim, demand: Demand): void {
     const { kind, cause, stampMs, token } = event;
     const { holdMsMax, holdMsMin, lockDelayMs } = claim.terms;
-    const isGivenUp = cause === LeaseEnd.Released || cause === LeaseEnd.SessionClosed;
+    const isGivenUp = GIVING_UP.has(cause);
+    const isDelayed = lockDelayMs > 0 && hasLockDelay(event, this.data);
+    this.count('unfinished ends', isGivenUp && isDelayed);
     const isHeldOut = holdMsMax > 0 && stampMs >= claim.sinceMs + holdMsMax;
     this.count('maximum holds', cause === LeaseEnd.MaxHold);
     demand(!isHeldOut || !isGivenUp, 'it outlasted its maximum hold');
     demand(isHeldOut || cause !== LeaseEnd.MaxHold, 'its maximum hold is not over');
-    const untilMs = Math.max(claim.sinceMs + holdMsMin, stampMs + (isGivenUp ? 0 : lockDelayMs));
+    const untilMs = Math.max(claim.sinceMs + holdMsMin, stampMs + (isDelayed ? lockDelayMs : 0));
     if (cause !== LeaseEnd.Forced && untilMs > stampMs) claim.untilMs = untilMs;
     else lock.claims.delete(token);
     demand((event.terms?.unavailableUntil ?? 0) === claim.untilMs, 'another delay is announced');

@@ -2,12 +2,14 @@
 import type { Client } from '../../../src/client/client.js';
 import type { HoldfastError } from '../../../src/client/errors.js';
 import type { Lease } from '../../../src/client/lease/lease.js';
+import type { AcquireOptions } from '../../../src/client/options.js';
 import type { World } from '../world.js';
 import { LOSS_CODES, TIMEOUT_CODES } from './checkers/calls.js';
-import type { CallRecord } from './history.js';
+import type { CallRecord, Claim } from './history.js';
 import { pick } from './plan.js';
 import type { SimProcess } from './process.js';
 import type { Scene } from './scene.js';
+import { Tenures } from './tenures.js';
 
 /** A healthy cluster answers well within this, and may miss any shorter deadline. */
 export const AMPLE_MS = 1_500;
@@ -23,8 +25,8 @@ export interface CallSpec {
   readonly ownCodes?: () => readonly string[];
 }
 
-/** Ends a recorded call: without an argument as a success. Only the first use counts. */
-export type Settle = (error?: unknown) => void;
+/** Ends a recorded call, without an argument as a success, and returns the code of the first use. */
+export type Settle = (error?: unknown) => string;
 
 /** By name and not by class, because a client with a planted bug has its own copy of the class. */
 function isHoldfastError(error: unknown): error is HoldfastError {
@@ -68,13 +70,14 @@ export class CallRecorder {
     this.open.set(record, startedMs);
     this.note(`calls ${what}`);
     return (error) => {
-      if (!this.open.delete(record) || process.isKilled) return;
+      if (!this.open.delete(record) || process.isKilled) return record.code;
       record.tookMs = process.runningMs() - startedMs;
       record.code = error === undefined ? 'OK' : isHoldfastError(error) ? error.code : 'FOREIGN';
       record.message = error instanceof Error ? error.message : '';
       record.ownCodes = this.ownCodes(ownCodes?.() ?? [], deadlineMs);
       scene.history.calls.push(record);
       this.note(`${record.code} of ${what} ${record.message}`);
+      return record.code;
     };
   }
 
@@ -101,11 +104,13 @@ export class CallRecorder {
   }
 
   private ownCodes(given: readonly string[], deadlineMs: number): string[] {
-    const { hasFaults, hasLargeBurst, hasPrimitives } = this.scene.plan;
+    const { hasFaults, hasLargeBurst, hasPrimitives, slowLinkUs } = this.scene.plan;
     const codes = [...given];
     // Any shared name may be in use as a semaphore; the model judges each refusal.
     if (hasPrimitives) codes.push('MODE_MISMATCH');
     if (deadlineMs < AMPLE_MS) codes.push(...TIMEOUT_CODES);
+    // The checker of renewals judges which leases a slow link may cost.
+    if (slowLinkUs > 0) codes.push(...TIMEOUT_CODES, ...LOSS_CODES);
     if (this.isClosing) codes.push('SHUTTING_DOWN', ...LOSS_CODES);
     // An acquire whose deadline passes while it waits for the session's window says LIMIT.
     const mayTimeOut = hasFaults || codes.includes('DEADLINE_PASSED');
@@ -122,6 +127,7 @@ export class Caller {
   readonly scene: Scene;
   readonly world: World;
   readonly process: SimProcess;
+  readonly tenures: Tenures;
   /** Every tag that this process has put into the metadata of an acquire. */
   readonly tags: string[] = [];
   /** Tags of the acquires that have not settled. */
@@ -136,6 +142,7 @@ export class Caller {
     this.scene = calls.scene;
     this.world = calls.scene.world;
     this.process = calls.process;
+    this.tenures = new Tenures(this.process, this.scene.history.tenures);
   }
 
   /** True while new work is to be started. */
@@ -162,11 +169,29 @@ export class Caller {
     return world.between(1, world.chance(0.7) ? roundTripMs + 2 : 400);
   }
 
-  /** The caller has received `lease`: from now on the checkers read its state. */
-  receive(lease: Lease): void {
+  /** An acquire with the options `asked` has resolved with `lease`. */
+  receive(lease: Lease, asked: AcquireOptions): void {
+    const { mode, holdUntilMs } = lease;
+    const { holdMsMin = 0, lockDelayMs = 0, holdMsMax } = asked;
+    const terms = { mode: asked.mode ?? 'exclusive', holdMsMin, lockDelayMs };
+    const all = { ...terms, ...(holdMsMax !== undefined && { holdMsMax }) };
+    this.claim(lease, { kind: 'acquire', asked: all, mode, holdUntilMs });
+    this.tenures.begin(lease, asked.session?.ttlMs);
+    this.watch(lease);
+  }
+
+  /** From now on the checkers read the state of `lease`. */
+  watch(lease: Lease): void {
     this.calls.note(`has ${lease.name} with token ${lease.token}`);
     this.scene.sampler.add(this.process, lease);
     this.forecast(lease);
+  }
+
+  /** Records that a call about `lease` has resolved. */
+  claim({ token }: Lease, claim: Claim): void {
+    const { process, scene, world } = this;
+    if (process.isKilled) return;
+    scene.history.resolutions.push({ atUs: world.nowUs, processId: process.id, token, claim });
   }
 
   /** Records the safe deadline of `lease` beside the cluster's own deadline for it. */

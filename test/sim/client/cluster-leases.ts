@@ -3,6 +3,7 @@ import { GET_WAITERS_MAX } from '../../../src/limits.js';
 import { CommandKind } from '../../../src/schema/commands.js';
 import { OutcomeCode } from '../../../src/schema/errors.js';
 import { EventKind, LeaseEnd } from '../../../src/schema/events.js';
+import { PLAIN_TERMS } from '../../../src/schema/terms.js';
 import { operationsOf, textOf } from '../checkers/logged-operation.js';
 import type { Ledger, LedgerEntry, SeenEvent } from '../ledger.js';
 import type { SimCluster } from '../sim-cluster.js';
@@ -20,6 +21,8 @@ export class ClusterLeases {
   readonly forcedTags = new Set<string>();
   /** By the revision at which an acquire was granted or queued. */
   private readonly tags = new Map<number, string>();
+  /** Tokens that an upgrade has replaced. */
+  private readonly replaced = new Set<number>();
   private entriesRead = 0;
 
   private readonly ledger: Ledger;
@@ -42,6 +45,17 @@ export class ClusterLeases {
     const holder = (reading?.use?.holders ?? [reading?.holder]).find((at) => at?.token === token);
     if (newest === undefined || !holder) return undefined;
     return newest.madeUs + ((holder.deadline - newest.stampMs) * US_PER_MS) / CLOCK_RATE_MAX;
+  }
+
+  /** The tag of the acquire that was granted or queued at `revision`. */
+  tagOf(revision: number): string {
+    return this.tags.get(revision) ?? '';
+  }
+
+  /** True if `token` is the newest token of a lease that is alive. */
+  isCurrent(token: number): boolean {
+    const lease = this.byToken.get(token);
+    return lease !== undefined && this.alive.has(lease) && !this.replaced.has(token);
   }
 
   get isBehind(): boolean {
@@ -71,28 +85,33 @@ export class ClusterLeases {
         .map(({ token }) => token),
     );
     for (const event of entry.events) {
-      const { kind, token, cause, terms } = event;
+      const { kind, token, cause, terms, stampMs } = event;
       const previous = this.byToken.get(terms?.previousToken ?? 0);
       if (previous !== undefined && upgrades.has(token)) this.byToken.set(token, previous);
       else if (kind === EventKind.Granted) this.onGranted(event, entry, previous);
       if (previous !== undefined && !upgrades.has(token)) takenOver.add(previous.token);
-      const isEnd = kind === EventKind.Ended || kind === EventKind.ShareEnded;
-      if (isEnd) this.end(token, entry, cause === LeaseEnd.Forced, onEnded);
+      if (previous !== undefined) this.replaced.add(terms?.previousToken ?? 0);
+      if (kind !== EventKind.Ended && kind !== EventKind.ShareEnded) continue;
+      const ended = this.byToken.get(token);
+      const freeAtMs = terms?.unavailableUntil || stampMs;
+      if (ended !== undefined) ended.end = { cause, atMs: stampMs, freeAtMs };
+      this.end(token, entry, cause === LeaseEnd.Forced, onEnded);
     }
     for (const token of takenOver) this.end(token, entry, true, onEnded);
   }
 
   private onGranted(
-    { lock, token, place }: SeenEvent,
+    { lock, token, place, stampMs, terms = PLAIN_TERMS }: SeenEvent,
     entry: LedgerEntry,
     previous: ClusterLease | undefined,
   ): void {
     const set = this.byToken.get(token);
     set?.moreLocks?.push(lock);
     if (set !== undefined) return;
-    const tag = previous?.tag ?? this.tags.get(place > 0 ? place : token) ?? '';
+    const tag = previous?.tag ?? this.tagOf(place > 0 ? place : token);
+    const sinceMs = previous?.sinceMs ?? stampMs;
     const times = { grantedUs: entry.appliedUs, endedUs: Number.POSITIVE_INFINITY };
-    const lease = { lock, moreLocks: [], token, tag, ...times, isForced: false };
+    const lease = { lock, moreLocks: [], token, tag, ...times, isForced: false, sinceMs, terms };
     this.byToken.set(token, lease);
     this.alive.add(lease);
   }

@@ -45,6 +45,90 @@ export interface ClusterLease {
   endedUs: number;
   /** It was ended by a forced release, or its session was expired by an operator or taken over. */
   isForced: boolean;
+  /** The cluster time of its grant, which a take-over keeps. */
+  readonly sinceMs: number;
+  readonly terms: Limits;
+  /** The cause and cluster time of its end, and the end of the delay that followed, if any. */
+  end?: { readonly cause: number; readonly atMs: number; readonly freeAtMs: number };
+}
+
+/** The limits on a hold; 0 for none. */
+export interface Limits {
+  readonly holdMsMin: number;
+  readonly holdMsMax: number;
+  readonly lockDelayMs: number;
+}
+
+/** The use of one lease by one process, through all its handles. */
+export interface Tenure {
+  readonly processId: number;
+  readonly token: number;
+  /** The shortest TTL that the lease or its session may have had. */
+  ttlMs: number;
+  /** Its signal aborted, or the program released it as unfinished. */
+  isUnfinished: boolean;
+  /** When the client gave it up because its safe deadline had passed. */
+  unrenewedUs?: number;
+}
+
+/** One access to the guarded resource. */
+export interface Access {
+  readonly atUs: number;
+  readonly processId: number;
+  readonly lock: string;
+  readonly token: number;
+  readonly kind: string;
+  /** For a write, the number of writes that the value had seen when its holder read it. */
+  readonly basedOn: number | undefined;
+  readonly isAccepted: boolean;
+  /** The lease was alive in the log, and had no newer token. */
+  readonly isCurrent: boolean;
+}
+
+/** What a call was asked for, and what its caller saw when it resolved. */
+export type Claim =
+  | {
+      readonly kind: 'acquire';
+      readonly asked: Partial<Limits> & { readonly mode?: string };
+      readonly mode: string;
+      readonly holdUntilMs: number;
+    }
+  | {
+      /** A reentrant acquire was given the lease of its context. */
+      readonly kind: 'reentry';
+      /** It began after the withLock of that context had settled. */
+      readonly isLate?: boolean;
+      readonly isAborted?: boolean;
+      readonly expectedRevision?: number | undefined;
+    }
+  | { readonly kind: 'upgrade'; readonly mode: string }
+  | { readonly kind: 'acquireInOrder'; readonly isExpired: boolean }
+  | {
+      readonly kind: 'withLock';
+      /** How the lease had ended according to the refusal of its release; else ''. */
+      readonly leaseEnd: string;
+    };
+
+/** One call that resolved, for one of its leases. */
+export interface Resolution {
+  readonly atUs: number;
+  readonly processId: number;
+  readonly token: number;
+  readonly claim: Claim;
+}
+
+/** A lease on one lock, or a wait for it. */
+export interface Queued {
+  readonly tag: string;
+  readonly isHolder: boolean;
+  /** It has no owner and is no set, so the cluster cannot tell what else its caller waits for. */
+  readonly isUntracked: boolean;
+}
+
+/** For each of some exclusive locks, its holder and then its waiters. */
+export interface QueueState {
+  readonly atUs: number;
+  readonly queues: readonly (readonly Queued[])[];
 }
 
 /** Until when a client was sure of a lease, and the earliest moment at which it could expire. */
@@ -97,4 +181,7 @@ export class ClientHistory {
   readonly probes: Probe[] = [];
   readonly streams: StreamRecord[] = [];
   readonly leftovers: Leftovers[] = [];
+  readonly tenures: Tenure[] = [];
+  readonly accesses: Access[] = [];
+  readonly resolutions: Resolution[] = [];
 }

@@ -1,9 +1,11 @@
 /** Callers that take, hold, renew and release locks in every way that the public API offers. */
+import type { HoldfastError } from '../../../src/client/errors.js';
 import type { Lease } from '../../../src/client/lease/lease.js';
 import type { AcquireOptions } from '../../../src/client/options.js';
 import type { Session } from '../../../src/client/session/session.js';
 import { AMPLE_MS, type Caller, type CallSpec, type Settle } from './caller.js';
 import { LOSS_CODES, TIMEOUT_CODES } from './checkers/calls.js';
+import { readGuarded, updateGuarded, writeGuarded } from './guarded-work.js';
 import { pick } from './plan.js';
 import { isBelieved } from './sampler.js';
 
@@ -38,6 +40,15 @@ export interface Attempt {
   readonly codes?: readonly string[];
   /** Its lease may have a maximum hold. */
   readonly mayEnd?: boolean;
+  /** For a reentrant acquire, the one whose lease it may be given. */
+  readonly outer?: Attempt;
+}
+
+/** An acquire with ample time, of a lock that nobody else uses unless `name` is given. */
+export function plainAttempt(caller: Caller, name?: string, given: AcquireOptions = {}): Attempt {
+  const tag = caller.newTag();
+  const options = { metadata: tag, ttlMs: 2_500, waitMs: 2_500, deadlineMs: AMPLE_MS, ...given };
+  return { name: name ?? `private/${tag}`, tag, options, mayEnd: given.holdMsMax !== undefined };
 }
 
 export function drawAttempt(caller: Caller, own?: OwnSession): Attempt {
@@ -55,6 +66,8 @@ export function drawAttempt(caller: Caller, own?: OwnSession): Attempt {
     ...(standsAlone ? { session: null } : {}),
     ...(world.chance(0.25) ? { signal: drawSignal(caller) } : {}),
   };
+  // An acquire that arrives again after its result is forgotten gets a lease that nobody knows of.
+  if (standsAlone && caller.scene.plan.lateRequestShare > 0) caller.scene.abandonedTags.add(tag);
   return { name: isPrivate ? `private/${tag}` : caller.sharedLock(), tag, options, own };
 }
 
@@ -68,10 +81,11 @@ function drawSignal({ world, process, scene }: Caller): AbortSignal {
 }
 
 /** The codes with which the lease of `attempt` may end through nobody else's failure. */
-export function lossCodes({ scene }: Caller, { tag, own, mayEnd }: Attempt): readonly string[] {
-  return mayEnd === true || own?.isClosing === true || scene.leases.forcedTags.has(tag)
-    ? LOSS_CODES
-    : [];
+export function lossCodes(caller: Caller, attempt: Attempt): readonly string[] {
+  const { tag, own, mayEnd, outer } = attempt;
+  const isForced = caller.scene.leases.forcedTags.has(tag);
+  if (mayEnd === true || own?.isClosing === true || isForced) return LOSS_CODES;
+  return outer === undefined ? [] : lossCodes(caller, outer);
 }
 
 function specOf(caller: Caller, method: string, attempt: Attempt): CallSpec {
@@ -117,7 +131,7 @@ export async function take(caller: Caller, attempt: Attempt): Promise<Lease | un
     names.length > 1 ? client.acquireAll(names, options) : client[method](name, options),
   );
   if (lease === null || lease === undefined) return undefined;
-  caller.receive(lease);
+  caller.receive(lease, options);
   return lease;
 }
 
@@ -142,6 +156,7 @@ async function renew(
     ...(lease.state === 'released' ? LOSS_CODES : lossCodes(caller, attempt)),
     ...(attempt.codes ?? []),
   ];
+  if (options.ttlMs !== undefined) caller.tenures.askTtl(lease, options.ttlMs);
   await caller.calls.call({ what, deadlineMs, ownCodes }, () => lease.renew(options));
 }
 
@@ -152,9 +167,11 @@ export async function hold(caller: Caller, attempt: Attempt, lease: Lease): Prom
   const label = `${lease.name} token ${lease.token}`;
   const longestMs = pick(world, [10, 10, 200, 200, 1_500, 3_500]);
   const { signal } = lease;
+  const reading = await readGuarded(caller, lease);
   await process.sleep(world.between(0, longestMs / 2));
   while (world.chance(0.3)) void renewSoon(caller, attempt, lease);
   await process.sleep(world.between(0, longestMs));
+  await writeGuarded(caller, lease, reading);
   caller.forecast(lease);
   if (lease.state === 'jeopardy') {
     // The safe deadline moves later by up to a tenth of the TTL as the measured loop delay decays.
@@ -166,12 +183,18 @@ export async function hold(caller: Caller, attempt: Attempt, lease: Lease): Prom
   settle(signal.aborted ? signal.reason : undefined);
 }
 
-export async function release(caller: Caller, attempt: Attempt, lease: Lease): Promise<void> {
+export async function release(
+  caller: Caller,
+  attempt: Attempt,
+  lease: Lease,
+  unfinished = false,
+): Promise<void> {
   const deadlineMs = caller.drawDeadlineMs();
   const what = `release ${lease.name} token ${lease.token} (deadline ${deadlineMs})`;
   const ownCodes = (): readonly string[] => lossCodes(caller, attempt);
   const spec = { what, deadlineMs, ownCodes, joinsClose: true };
-  await caller.calls.call(spec, () => lease.release(deadlineMs));
+  if (unfinished) caller.tenures.giveUp(lease);
+  await caller.calls.call(spec, () => lease.release({ deadlineMs, unfinished }));
 }
 
 export async function acquireAndRelease(
@@ -186,50 +209,72 @@ export async function acquireAndRelease(
 
 /** Holds a lease beyond its first TTL, after a shorter one whose answer may come too late. */
 export async function shortenAndHold(caller: Caller): Promise<void> {
-  const { world, process } = caller;
+  const { world } = caller;
   const drawn = drawAttempt(caller);
   const attempt = { ...drawn, options: { ...drawn.options, ttlMs: 1_500 } };
   const lease = await take(caller, attempt);
   if (lease === undefined) return;
   await renew(caller, attempt, lease, { ttlMs: 300, deadlineMs: world.between(1, 3) });
   for (let steps = world.between(5, 12); steps > 0; steps -= 1) {
-    await process.sleep(300);
+    await updateGuarded(caller, lease, 300);
     caller.forecast(lease);
   }
   await release(caller, attempt, lease);
 }
 
-/** Recorded as two calls, each with a deadline: up to the start of the work, and from its end. */
-export async function withLock(caller: Caller, attempt = drawAttempt(caller)): Promise<void> {
+async function holdAndEnter(caller: Caller, attempt: Attempt, lease: Lease): Promise<void> {
+  await hold(caller, attempt, lease);
+  if (caller.world.chance(0.25) && isBelieved(lease.state)) await enterAgain(caller, attempt);
+}
+
+/**
+ * Recorded as two calls, each with a deadline: up to the start of the work, and from its end.
+ * Resolves with the code of the last.
+ */
+export async function withLock(
+  caller: Caller,
+  attempt = drawAttempt(caller),
+  use = (lease: Lease): Promise<unknown> => holdAndEnter(caller, attempt, lease),
+): Promise<string> {
   const { world, calls, client, process, scene } = caller;
   const { name, names = [], tag, options } = attempt;
   const failure = world.chance(0.3) ? new Error('the work failed') : undefined;
   let settle: Settle = calls.begin(specOf(caller, 'withLock', attempt));
-  const work = async (lease: Lease): Promise<{ atUs: number; token: number }> => {
+  const work = async (lease: Lease): Promise<{ atUs: number; token: number; lease: Lease }> => {
     settle();
     caller.pendingTags.delete(tag);
-    caller.receive(lease);
-    await hold(caller, attempt, lease);
-    if (world.chance(0.25) && isBelieved(lease.state)) await enterAgain(caller, attempt);
+    caller.receive(lease, options);
+    await use(lease);
     const ownCodes = (): readonly string[] => lossCodes(caller, attempt);
     const what = `end of withLock ${name} token ${lease.token}`;
     settle = calls.begin({ what, deadlineMs: options.deadlineMs, ownCodes, joinsClose: true });
     if (failure !== undefined) throw failure;
-    return { atUs: world.nowUs, token: lease.token };
+    return { atUs: world.nowUs, token: lease.token, lease };
   };
   caller.pendingTags.add(tag);
   try {
-    const { atUs, token } = await (names.length > 1
+    const { atUs, token, lease } = await (names.length > 1
       ? client.withLocks(names, options, work)
       : client.withLock(name, options, work));
     settle();
     // A withLock that resolves says that the lease lasted until the work ended.
     const reports = [{ processId: process.id, token, state: 'held' }];
     if (!process.isKilled) scene.history.samples.push({ atUs, lock: name, reports });
+    caller.claim(lease, { kind: 'withLock', leaseEnd: await endLearntByRelease(lease) });
+    return 'OK';
   } catch (error) {
-    settle(error === failure ? undefined : error);
+    return settle(error === failure ? undefined : error);
+  } finally {
+    caller.pendingTags.delete(tag);
   }
-  caller.pendingTags.delete(tag);
+}
+
+/** A second release sends nothing, and has the result of the first. */
+function endLearntByRelease(lease: Lease): Promise<string> {
+  return lease.release().then(
+    () => '',
+    (error: HoldfastError) => error.details.leaseEnd ?? '',
+  );
 }
 
 /** Must run inside the work of the withLock of `outer`. */
@@ -247,8 +292,8 @@ async function enterAgain(caller: Caller, outer: Attempt): Promise<void> {
   const spec = { what: `reentrant withLock ${outer.name}`, deadlineMs: AMPLE_MS, ownCodes };
   await caller.calls.call(spec, () =>
     caller.client.withLock(outer.name, options, (lease) => {
-      caller.receive(lease);
-      return caller.process.sleep(caller.world.between(0, 20));
+      caller.receive(lease, options);
+      return updateGuarded(caller, lease, caller.world.between(0, 20));
     }),
   );
 }
@@ -272,12 +317,19 @@ export async function repeatOwnRequest(
   caller.ownRequests.delete(tag);
 }
 
-export async function acquireInOrder(caller: Caller): Promise<void> {
+export async function acquireInOrder(
+  caller: Caller,
+  attempt = drawAttempt(caller),
+  names = [...new Set([caller.sharedLock(), caller.sharedLock(), attempt.name])],
+  longestMs = 2_000,
+): Promise<void> {
   const { world, client, calls } = caller;
-  const attempt = drawAttempt(caller);
   const { waitMs: _, ...drawn } = attempt.options;
-  const options = { ...drawn, ttlMs: pick(world, TTLS_MS), deadlineMs: world.between(1, 2_000) };
-  const names = [...new Set([caller.sharedLock(), caller.sharedLock(), attempt.name])];
+  const options = {
+    ...drawn,
+    ttlMs: pick(world, TTLS_MS),
+    deadlineMs: world.between(1, longestMs),
+  };
   const single = specOf(caller, 'acquireInOrder', { ...attempt, name: names.join(' ') });
   // The waits use up the one deadline, so the last lock may find no time left.
   const ownCodes = (): string[] => [
@@ -290,8 +342,14 @@ export async function acquireInOrder(caller: Caller): Promise<void> {
   const spec = { what, deadlineMs: options.deadlineMs, ownCodes };
   const set = await attemptCall(caller, spec, attempt, () => client.acquireInOrder(names, options));
   if (set === undefined) return;
-  for (const lease of set.leases) caller.receive(lease);
-  await caller.process.sleep(world.between(0, 300));
+  for (const lease of set.leases) {
+    // An end that the cluster reports may come in the same frame as the last grant.
+    const isExpired = lease.state === 'lost' && lease.signal.reason.code === 'LEASE_EXPIRED';
+    caller.claim(lease, { kind: 'acquireInOrder', isExpired });
+    caller.receive(lease, options);
+  }
+  const workMs = world.between(0, 300);
+  await Promise.all(set.leases.map((lease) => updateGuarded(caller, lease, workMs)));
   const deadlineMs = options.deadlineMs * names.length;
   const releaseCodes = (): string[] => [...TIMEOUT_CODES, ...lossCodes(caller, attempt)];
   const releaseSpec = {
@@ -304,7 +362,10 @@ export async function acquireInOrder(caller: Caller): Promise<void> {
 }
 
 /** Opens a session, uses it for several locks at once, and closes it at any moment. */
-export async function useSession(caller: Caller): Promise<void> {
+export async function useSession(
+  caller: Caller,
+  draw = (own: OwnSession): Attempt => drawAttempt(caller, own),
+): Promise<void> {
   const { world, client, calls, process } = caller;
   const options = { ttlMs: pick(world, TTLS_MS), deadlineMs: caller.drawDeadlineMs() };
   const what = `openSession (ttl ${options.ttlMs} deadline ${options.deadlineMs})`;
@@ -312,7 +373,7 @@ export async function useSession(caller: Caller): Promise<void> {
   if (session === undefined) return;
   const own: OwnSession = { session, isClosing: false };
   const users = Array.from({ length: world.between(1, 3) }, () =>
-    pick(world, [acquireAndRelease, withLock])(caller, drawAttempt(caller, own)),
+    pick(world, [acquireAndRelease, withLock])(caller, draw(own)),
   );
   await (world.chance(0.5) ? Promise.all(users) : process.sleep(world.between(0, 800)));
   own.isClosing = true;
@@ -329,7 +390,7 @@ export async function campaign(caller: Caller): Promise<void> {
   const elect = () => client.elect(attempt.name, attempt.tag, options);
   const leadership = await attemptCall(caller, specOf(caller, 'elect', attempt), attempt, elect);
   if (leadership === undefined) return;
-  caller.receive(leadership.lease);
+  caller.receive(leadership.lease, options);
   const ownCodes = (): readonly string[] => lossCodes(caller, attempt);
   if (world.chance(0.5)) {
     const spec = { what: `proclaim ${attempt.name}`, deadlineMs: DEFAULT_DEADLINE_MS, ownCodes };

@@ -4,23 +4,43 @@
  */
 
 import { Connection } from '../../../src/replica/connection.js';
-import { FRAME_HEADER_BYTES, frameBytesAt } from '../../../src/wire/client/frame.js';
+import { CommandKind } from '../../../src/schema/commands.js';
+import { FRAME_HEADER_BYTES, FrameReader, frameBytesAt } from '../../../src/wire/client/frame.js';
 import { FrameAssembler } from '../../../src/wire/client/frame-assembler.js';
 import type { Dial, Transport, TransportEvents } from '../../../src/wire/client/transport.js';
 import type { SimCluster, SimNode } from '../sim-cluster.js';
 import { pooledCopy } from '../sim-network.js';
+import { SHORT_RETENTION_MS } from './plan.js';
 import type { SimProcess } from './process.js';
 
 const PRINCIPAL = 1;
 const SPLIT_SHARE = 0.05;
 const BACK_PRESSURE_SHARE = 0.02;
+/** Conversions are rare, and a late one does the most harm. */
+const LATE_CONVERSION_SHARE = 0.2;
+const LATE_US_MIN = 1_100 * SHORT_RETENTION_MS;
 
 /** What the networks of all client processes share. */
 export interface NetworkConditions {
   readonly delayUs: readonly [number, number];
   /** Share of a node's writes at which the connection breaks. */
   lostAnswerShare: number;
+  /** Share of a client's writes that are held up while the client's end of the connection breaks. */
+  lateRequestShare: number;
+  /** Added to every delay. */
+  slowLinkUs: number;
   lastConnectionId: number;
+}
+
+/** True if the first frame of `bytes` has an upgrade or a downgrade. */
+function hasConversion(bytes: Uint8Array): boolean {
+  const reader = new FrameReader();
+  reader.open(bytes, FRAME_HEADER_BYTES, frameBytesAt(bytes, 0, bytes.length));
+  while (reader.next()) {
+    const { command } = reader;
+    if (command === CommandKind.Upgrade || command === CommandKind.Downgrade) return true;
+  }
+  return false;
 }
 
 /** The path between the process and one node. Times are true time. */
@@ -62,6 +82,7 @@ export class SimSocket implements Transport {
   private life = 0;
   private dropsRequests = false;
   private dropsAnswers = false;
+  private isStranded = false;
   private lastRequestUs = 0;
   private lastAnswerUs = 0;
 
@@ -77,6 +98,7 @@ export class SimSocket implements Transport {
   write(bytes: Uint8Array): boolean {
     const { world } = this.network.cluster;
     if (!this.network.sockets.has(this)) return true;
+    if (this.drawsLate(bytes)) this.strand();
     this.toNode(() => this.receive(bytes));
     if (!world.chance(BACK_PRESSURE_SHARE)) return true;
     world.after(this.delayUs(), () => this.tell(() => this.events.onDrain()));
@@ -101,6 +123,26 @@ export class SimSocket implements Transport {
   blackHole(dropsRequests: boolean): void {
     this.dropsAnswers = true;
     this.dropsRequests ||= dropsRequests;
+  }
+
+  private drawsLate(bytes: Uint8Array): boolean {
+    const { conditions, cluster } = this.network;
+    if (conditions.lateRequestShare === 0 || this.isStranded) return false;
+    const share = hasConversion(bytes) ? LATE_CONVERSION_SHARE : conditions.lateRequestShare;
+    return cluster.world.chance(share);
+  }
+
+  /**
+   * As behind a proxy that stalls: the client's end breaks, so it resends on a new connection, and
+   * what it writes here reaches the node much later.
+   */
+  private strand(): void {
+    const { world } = this.network.cluster;
+    const lateUs = world.between(LATE_US_MIN, 2 * LATE_US_MIN);
+    this.isStranded = true;
+    this.lastRequestUs = Math.max(this.lastRequestUs, world.nowUs + lateUs);
+    this.endAtClient('ECONNRESET');
+    world.after(2 * lateUs, () => this.closeAtNode());
   }
 
   private get isNodeAlive(): boolean {
@@ -223,6 +265,7 @@ export class SimSocket implements Transport {
   }
 
   private delayUs(): number {
-    return this.network.process.world.between(...this.network.conditions.delayUs);
+    const { process, conditions } = this.network;
+    return process.world.between(...conditions.delayUs) + conditions.slowLinkUs;
   }
 }

@@ -2,6 +2,21 @@
 import type { SimClusterOptions } from '../sim-cluster.js';
 import type { World } from '../world.js';
 
+/**
+ * What a seed with primitives stresses beside the common workload. Their number shares no factor
+ * with the other periods by which seeds differ.
+ */
+const THEMES = [
+  'mixed',
+  'recoveries',
+  'late requests',
+  'reentrancy',
+  'lock order',
+  'slow links',
+  'stale holders',
+] as const;
+export type Theme = (typeof THEMES)[number];
+
 export interface ClientPlan {
   readonly cluster: SimClusterOptions;
   /** False: nothing fails except what callers cause by aborts, short deadlines and bad values. */
@@ -26,10 +41,23 @@ export interface ClientPlan {
   readonly hasLargeBurst: boolean;
   /** Callers also use modes, sets, owners, hold limits, take-over and policies. */
   readonly hasPrimitives: boolean;
+  readonly theme: Theme;
+  /** Added to the delay in each direction while the workload is on. */
+  readonly slowLinkUs: number;
+  /** Share of a client's writes that reach the node only after their results are forgotten. */
+  readonly lateRequestShare: number;
 }
 
 /** Every shared lock, and every lock that streams follow, has this prefix. */
 export const LOCK_PREFIX = 'lock/';
+/** Only acquireInOrder and acquireAll take these locks, and only exclusively. */
+export const ORDERED_PREFIX = `${LOCK_PREFIX}ordered/`;
+/** Readers that upgrade meet stale writers at this lock. */
+export const CONTENDED_LOCK = `${LOCK_PREFIX}contended`;
+/** More than ten round trips of the slowest link. */
+export const LONG_LEASE_MS = 4_500;
+/** The shortest retention of results that a cluster allows. */
+export const SHORT_RETENTION_MS = 1_000;
 const CLOCK_RATE_MIN = 0.99;
 export const CLOCK_RATE_MAX = 1.01;
 const FAULTLESS_EVERY = 4;
@@ -50,7 +78,10 @@ export function drawClockRate(world: World): number {
 }
 
 export function drawClientPlan(seed: number, world: World): ClientPlan {
-  const hasFaults = seed % FAULTLESS_EVERY !== 0;
+  return drawPlainPlan(seed, world, seed % FAULTLESS_EVERY !== 0);
+}
+
+function drawPlainPlan(seed: number, world: World, hasFaults: boolean): ClientPlan {
   const outageMs = hasFaults && world.chance(0.1) ? pick(world, [11_000, 16_000, 32_000]) : 0;
   const compaction = { entries: 120, logBytes: 1 << 20, tailEntries: 10 };
   return {
@@ -71,12 +102,42 @@ export function drawClientPlan(seed: number, world: World): ClientPlan {
     lostAnswerShare: hasFaults ? pick(world, [0, 0, 0.01, 0.05]) : 0,
     hasLargeBurst: seed % LARGE_BURST_EVERY === 0,
     hasPrimitives: false,
+    theme: 'mixed',
+    slowLinkUs: 0,
+    lateRequestShare: 0,
   };
+}
+
+export function themeOf(seed: number): Theme {
+  return THEMES[seed % THEMES.length] as Theme;
+}
+
+/** Late requests are faults. The checkers of renewals and deadlocks need seeds without any. */
+function hasFaultsWithPrimitives(seed: number): boolean {
+  const theme = themeOf(seed);
+  if (theme === 'slow links' || theme === 'lock order') return seed % FAULTLESS_EVERY === 1;
+  return theme === 'late requests' || seed % FAULTLESS_EVERY !== 0;
+}
+
+/** What a theme changes in `plan`. */
+function drawThemed(plan: ClientPlan, world: World): Partial<ClientPlan> {
+  const { cluster, theme, hasFaults, outageMs } = plan;
+  if (theme === 'slow links') {
+    const slowLinkUs = world.between(100_000, 200_000);
+    return { slowLinkUs, workloadMs: LONG_LEASE_MS + 2_000 + outageMs };
+  }
+  if (theme === 'late requests') {
+    const settings = { ...cluster.settings, resultRetentionMs: SHORT_RETENTION_MS };
+    return { cluster: { ...cluster, settings }, lateRequestShare: pick(world, [0.005, 0.02]) };
+  }
+  if (theme !== 'recoveries' || !hasFaults) return {};
+  // Replays need lost answers, and a wrong sample of time lasts for about a round trip.
+  return { lostAnswerShare: pick(world, [0.01, 0.05]), delayUs: [100, 25_000] };
 }
 
 /** Busier and shorter, with frequent snapshots, paused entries and backlogs of expiries. */
 export function drawPrimitivesPlan(seed: number, world: World): ClientPlan {
-  const plan = drawClientPlan(seed, world);
+  const plan = drawPlainPlan(seed, world, hasFaultsWithPrimitives(seed));
   const compaction = { entries: pick(world, [20, 60]), logBytes: 1 << 20, tailEntries: 5 };
   const cluster = {
     nodes: 3,
@@ -88,7 +149,7 @@ export function drawPrimitivesPlan(seed: number, world: World): ClientPlan {
     ...(world.chance(0.2) && { applyStepsMax: world.between(1, 4) }),
   };
   const outageMs = Math.min(plan.outageMs, 4_000);
-  return {
+  const common = {
     ...plan,
     cluster,
     callers: plan.callers + 1,
@@ -98,5 +159,7 @@ export function drawPrimitivesPlan(seed: number, world: World): ClientPlan {
     outageMs,
     hasLargeBurst: false,
     hasPrimitives: true,
+    theme: themeOf(seed),
   };
+  return { ...common, ...drawThemed(common, world) };
 }

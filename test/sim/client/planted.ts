@@ -1,6 +1,6 @@
 /**
- * Runs seeds against clients with planted bugs. A seed counts only if it passes with the shipped
- * client, and a bug is caught only by the checker that it names.
+ * Runs seeds against clients and guards with planted bugs. A seed counts only if it passes with the
+ * shipped library, and a bug is caught only by the checker that it names.
  */
 import { rmSync } from 'node:fs';
 import path from 'node:path';
@@ -9,69 +9,66 @@ import { buildClientImage } from '../planted/image.js';
 import { patchesOf } from '../planted/plants.js';
 import { TypeCheck } from '../planted/type-check.js';
 import type { Range } from '../sweep.js';
+import { themeOf } from './plan.js';
 import { CLIENT_PLANTS, type ClientPlant } from './plants.js';
-import type { Connect } from './program.js';
-import { runClientSeed } from './run.js';
+import { type Library, runClientSeed, runPrimitivesSeed } from './run.js';
 
 export class ClientHunt {
   private images = 0;
+  private readonly isCleanByPrimitivesSeed = new Map<number, boolean>();
 
-  /** `isCleanBySeed`: what is known already about the shipped client's seeds. */
-  constructor(private readonly isCleanBySeed = new Map<number, boolean>()) {}
+  /** `isCleanByPlainSeed`: what is known already about the shipped library's plain seeds. */
+  constructor(private readonly isCleanByPlainSeed = new Map<number, boolean>()) {}
 
   /** The first seed that catches `plant`: its own, or one of `range`. Undefined: not caught. */
   async firstCatch(plant: ClientPlant, range: Range): Promise<number | undefined> {
-    const connect = await this.load(plant);
-    for (const seed of [plant.seed, ...seedsOf(plant, range)]) {
-      if ((await this.complaints(seed, connect)).has(plant.checker)) return seed;
+    const library = await this.load(plant);
+    const isPlain = plant.theme === undefined;
+    const run = isPlain ? runClientSeed : runPrimitivesSeed;
+    const isClean = isPlain ? this.isCleanByPlainSeed : this.isCleanByPrimitivesSeed;
+    for (const seed of new Set([plant.seed, ...seedsOf(plant, range)])) {
+      const { problems } = await run(seed, library);
+      if (!problems.some((problem) => problem.startsWith(`${plant.checker}:`))) continue;
+      if (!isClean.has(seed)) isClean.set(seed, (await run(seed)).problems.length === 0);
+      if (isClean.get(seed) === true) return seed;
     }
     return undefined;
   }
 
-  /** For each checker, the seeds on which it complains about `plant`. */
-  async catches(plant: ClientPlant, seeds: readonly number[]): Promise<Map<string, number[]>> {
-    const connect = await this.load(plant);
-    const catches = new Map<string, number[]>();
-    for (const seed of seeds) {
-      for (const checker of await this.complaints(seed, connect)) {
-        catches.set(checker, [...(catches.get(checker) ?? []), seed]);
-      }
-    }
-    return catches;
-  }
-
-  private async complaints(seed: number, connect: Connect): Promise<Set<string>> {
-    const { problems } = await runClientSeed(seed, connect);
-    if (problems.length === 0 || !(await this.isClean(seed))) return new Set();
-    return new Set(problems.map((problem) => problem.split(':')[0] ?? ''));
-  }
-
-  private async isClean(seed: number): Promise<boolean> {
-    const isClean =
-      this.isCleanBySeed.get(seed) ?? (await runClientSeed(seed)).problems.length === 0;
-    this.isCleanBySeed.set(seed, isClean);
-    return isClean;
-  }
-
-  private async load(plant: ClientPlant): Promise<Connect> {
+  private async load(plant: ClientPlant): Promise<Library> {
     this.images += 1;
     const image = buildClientImage(`client-${process.pid}-${this.images}`, patchesOf(plant));
+    const load = (file: string) => import(pathToFileURL(path.join(image, 'src', file)).href);
     try {
-      const url = pathToFileURL(path.join(image, 'src/client/connect.js')).href;
-      return ((await import(url)) as { connectWith: Connect }).connectWith;
+      const { connectWith } = await load('client/connect.js');
+      return { connect: connectWith, rule: await load('guards/fence.js') };
     } finally {
       rmSync(image, { recursive: true, force: true });
     }
   }
 }
 
-function seedsOf({ every = 1 }: ClientPlant, { first, count }: Range): number[] {
-  return Array.from({ length: count }, (_, at) => first + at).filter((seed) => seed % every === 0);
+/** The first `count` seeds from `first` on that have what the bug needs. */
+function seedsOf({ every = 1, theme }: ClientPlant, { first, count }: Range): number[] {
+  const seeds: number[] = [];
+  for (let seed = first; seeds.length < count; seed += 1) {
+    if (seed % every === 0 && (theme === undefined || themeOf(seed) === theme)) seeds.push(seed);
+  }
+  return seeds;
+}
+
+/** Why `plant` cannot be tried: its text does not match the source, or does not compile. */
+function faultOf(plant: ClientPlant, types: TypeCheck): string | undefined {
+  try {
+    return types.faultsOf(patchesOf(plant))[0];
+  } catch (error) {
+    return error instanceof Error ? error.message : String(error);
+  }
 }
 
 /**
- * Runs `range` against each bug whose name contains one of `words`, or against all, and says how
- * often each checker catches it. Resolves with the exit code.
+ * Hunts each bug whose name contains one of `words`, or all of them: with its recorded seed, and
+ * then in `range`. Resolves with the exit code.
  */
 export async function runClientPlants(
   words: readonly string[],
@@ -85,18 +82,15 @@ export async function runClientPlants(
   const hunt = new ClientHunt();
   let caught = 0;
   for (const plant of plants) {
-    const [fault] = types.faultsOf(patchesOf(plant));
-    if (fault !== undefined) {
-      say(`${plant.name}: BROKEN: ${fault}`);
+    const fault = faultOf(plant, types);
+    const seed = fault === undefined ? await hunt.firstCatch(plant, range) : undefined;
+    if (seed === undefined) {
+      say(`${plant.name}: ${fault === undefined ? 'NOT CAUGHT' : `BROKEN: ${fault}`}`);
       continue;
     }
-    const seeds = seedsOf(plant, range);
-    const catches = await hunt.catches(plant, seeds);
-    const first = catches.get(plant.checker)?.[0];
-    if (first !== undefined) caught += 1;
-    say(`${plant.name}: ${first === undefined ? 'NOT CAUGHT' : `seed ${first}`}`);
-    for (const [checker, { length }] of catches)
-      say(`    ${checker}: ${length} of ${seeds.length}`);
+    caught += 1;
+    const advice = seed === plant.seed ? '' : `; record it in place of seed ${plant.seed}`;
+    say(`${plant.name}: ${plant.checker}, seed ${seed}${advice}`);
   }
   say(`${caught} of ${plants.length} caught`);
   return caught === plants.length && caught > 0 ? 0 : 1;

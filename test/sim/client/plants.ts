@@ -1,13 +1,17 @@
 /** Bugs to plant in the client, one at a time. Each names the checker that must catch it. */
 import type { Plant } from '../planted/plants.js';
+import { HOLDER_PLANTS } from './holder-plants.js';
+import type { Theme } from './plan.js';
 
 export interface ClientPlant extends Plant {
   readonly checker: string;
   /** A seed that catches it. The quick test tries others only if this one no longer does. */
   readonly seed: number;
+  /** It is hunted in the seeds with primitives that have this theme. Absent: in plain seeds. */
+  readonly theme?: Theme;
 }
 
-export const CLIENT_PLANTS: readonly ClientPlant[] = [
+const PLAIN_PLANTS: readonly ClientPlant[] = [
   {
     name: 'a replayed grant is believed without a renewal',
     checker: 'one holder',
@@ -15,14 +19,6 @@ export const CLIENT_PLANTS: readonly ClientPlant[] = [
     file: 'client/lease/acquire.ts',
     find: 'if (reply.isReplay && this.#plan.requestId !== null) return undefined;',
     replace: '',
-    also: [
-      {
-        file: 'client/lease/acquire.ts',
-        find: 'const own = firstSentAt && {',
-        replace:
-          'const own = reply.isReplay && this.#plan.requestId ? undefined : firstSentAt && {',
-      },
-    ],
   },
   {
     name: 'a shorter TTL is taken only when its renewal succeeds',
@@ -44,24 +40,25 @@ export const CLIENT_PLANTS: readonly ClientPlant[] = [
     checker: 'safe deadline',
     seed: 1,
     file: 'client/lease/owned-lease.ts',
-    find: 'call.firstSentAt ?? this.#dependencies.context.clock.read();',
-    replace: 'this.#dependencies.context.clock.read();',
+    find: 'extend(call.provenSample,',
+    replace: 'extend({ ...call.provenSample, sentAt: this.#dependencies.context.clock.read() },',
   },
   {
     name: "a session's renewal is counted from its reply",
     checker: 'safe deadline',
     seed: 1,
     file: 'client/session/session-core.ts',
-    find: 'call.firstSentAt ?? this.#dependencies.context.clock.read();',
-    replace: 'this.#dependencies.context.clock.read();',
+    find: 'this.#onRenewed(call.provenSample,',
+    replace:
+      'this.#onRenewed({ ...call.provenSample, sentAt: this.#dependencies.context.clock.read() },',
   },
   {
     name: 'a grant is counted from its reply',
     checker: 'safe deadline',
     seed: 1,
     file: 'client/lease/acquire.ts',
-    find: 'firstSentAt && { sentAt: firstSentAt,',
-    replace: 'firstSentAt && { sentAt: now,',
+    find: 'const own = this.#call.sample;',
+    replace: 'const own = this.#call.sample && { ...this.#call.sample, sentAt: now };',
   },
   {
     name: 'a suspend is not detected',
@@ -125,9 +122,9 @@ export const CLIENT_PLANTS: readonly ClientPlant[] = [
     name: 'acquireInOrder gives its locks back under a new deadline',
     checker: 'call deadlines',
     seed: 1,
-    file: 'client/locking.ts',
-    find: 'Math.min(plan.deadlineMs, timeLeft.ms);',
-    replace: 'plan.deadlineMs;',
+    file: 'client/lease/in-order.ts',
+    find: 'Math.min(this.timeLeft.ms, REQUEST_DEADLINE_DEFAULT_MS);',
+    replace: 'REQUEST_DEADLINE_DEFAULT_MS;',
   },
   {
     name: "one acquire's deadline ends the opening of the shared session for all",
@@ -177,3 +174,5 @@ export const CLIENT_PLANTS: readonly ClientPlant[] = [
     replace: '',
   },
 ];
+
+export const CLIENT_PLANTS: readonly ClientPlant[] = [...PLAIN_PLANTS, ...HOLDER_PLANTS];

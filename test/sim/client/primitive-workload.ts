@@ -1,8 +1,9 @@
 /** Callers that use modes, sets, owners, hold limits, yield requests, take-over and policies. */
 import type { Lease } from '../../../src/client/lease/lease.js';
 import type { AcquireOptions } from '../../../src/client/options.js';
-import type { Caller } from './caller.js';
+import { AMPLE_MS, type Caller } from './caller.js';
 import { LOSS_CODES } from './checkers/calls.js';
+import { updateGuarded } from './guarded-work.js';
 import {
   type Attempt,
   drawAttempt,
@@ -19,6 +20,8 @@ import { OPERATOR } from './read-workload.js';
 const POLICY_PREFIX = `${LOCK_PREFIX}policy/`;
 const SEMAPHORES = [`${LOCK_PREFIX}pool/0`, `${POLICY_PREFIX}pool`];
 const CAPACITY = 4;
+/** By handle, the number of upgrades and downgrades that were called. */
+const conversionsAsked = new WeakMap<Lease, number>();
 
 function drawName(caller: Caller): string {
   return caller.world.chance(0.2) ? `${POLICY_PREFIX}0` : caller.sharedLock();
@@ -64,20 +67,35 @@ function drawPrimitive(caller: Caller, own?: OwnSession, owner?: string): Attemp
   return { name: names[0] as string, names, tag: plain.tag, options, own, codes, mayEnd };
 }
 
-/** Conversions are not awaited now and then, so that they overlap each other and the release. */
-async function convert(caller: Caller, attempt: Attempt, lease: Lease): Promise<void> {
-  const { world, calls } = caller;
-  const method = lease.mode === 'shared' || world.chance(0.2) ? 'upgrade' : 'downgrade';
-  const deadlineMs = caller.drawDeadlineMs();
+/** Resolves with the code of the call. */
+export async function convert(
+  caller: Caller,
+  attempt: Attempt,
+  lease: Lease,
+  method: 'upgrade' | 'downgrade',
+  deadlineMs = AMPLE_MS,
+): Promise<string> {
   const ownCodes = (): string[] => [
     ...(method === 'upgrade' ? ['LOCK_BUSY'] : []),
+    // Another reentrant handle may rely on exclusivity.
+    ...(method === 'downgrade' && attempt.outer !== undefined ? ['BAD_REQUEST'] : []),
     ...(lease.state === 'released' ? LOSS_CODES : lossCodes(caller, attempt)),
   ];
   const what = `${method} ${lease.name} token ${lease.token} (deadline ${deadlineMs})`;
-  const done = calls
-    .call({ what, deadlineMs, ownCodes }, async () => lease[method]({ deadlineMs }))
-    .then(() => caller.receive(lease));
-  if (world.chance(0.8)) await done;
+  const settle = caller.calls.begin({ what, deadlineMs, ownCodes });
+  const calls = (conversionsAsked.get(lease) ?? 0) + 1;
+  conversionsAsked.set(lease, calls);
+  try {
+    await lease[method]({ deadlineMs });
+    // A later downgrade of the same handle makes the lease shared at once.
+    const isLast = conversionsAsked.get(lease) === calls;
+    if (method === 'upgrade' && isLast) caller.claim(lease, { kind: 'upgrade', mode: lease.mode });
+    return settle();
+  } catch (error) {
+    return settle(error);
+  } finally {
+    caller.watch(lease);
+  }
 }
 
 async function use(caller: Caller, attempt: Attempt, lease: Lease): Promise<void> {
@@ -89,7 +107,10 @@ async function use(caller: Caller, attempt: Attempt, lease: Lease): Promise<void
   }
   while (lease.mode !== 'semaphore' && world.chance(0.35)) {
     await caller.process.sleep(world.between(0, 60));
-    await convert(caller, attempt, lease);
+    const method = lease.mode === 'shared' || world.chance(0.2) ? 'upgrade' : 'downgrade';
+    const done = convert(caller, attempt, lease, method, caller.drawDeadlineMs());
+    // Now and then conversions overlap each other and the release.
+    if (world.chance(0.8)) await done;
   }
   await hold(caller, attempt, lease);
   await release(caller, attempt, lease);
@@ -100,7 +121,7 @@ export async function usePrimitive(caller: Caller, attempt = drawPrimitive(calle
   if (lease !== undefined) await use(caller, attempt, lease);
 }
 
-export function withPrimitive(caller: Caller): Promise<void> {
+export function withPrimitive(caller: Caller): Promise<unknown> {
   return withLock(caller, drawPrimitive(caller));
 }
 
@@ -118,10 +139,11 @@ export async function riskDeadlock(caller: Caller): Promise<void> {
     await (world.chance(0.2) ? Promise.all([takeOne(), takeOne()]) : takeOne());
     await caller.process.sleep(world.between(0, 150));
   }
+  await Promise.all(held.map(([, lease]) => updateGuarded(caller, lease, 0)));
   await Promise.all(held.map(([attempt, lease]) => release(caller, attempt, lease)));
 }
 
-/** Uses a session, and meanwhile lets any process take it over. */
+/** Uses a session, and lets any process take it over, meanwhile or after it is detached. */
 export async function offerSession(caller: Caller): Promise<void> {
   const { world, client, calls, scene } = caller;
   const options = { ttlMs: pick(world, [1_000, 2_500]), deadlineMs: caller.drawDeadlineMs() };
@@ -136,8 +158,11 @@ export async function offerSession(caller: Caller): Promise<void> {
   own.isClosing = true;
   // After a take-over whose answer is lost, nobody can release them.
   for (const { tag } of attempts) scene.abandonedTags.add(tag);
+  const isDetached = world.chance(0.4) && session.remainingMs() > 0;
+  if (isDetached) session.detach();
   scene.offeredSessions.push({ id: session.id, secret: session.secret });
   await Promise.all(users);
+  if (isDetached) return;
   const spec = { what: `close of session ${session.id}`, ...options, joinsClose: true };
   await calls.call({ ...spec, ownCodes: () => LOSS_CODES }, () => session.close(spec.deadlineMs));
 }
@@ -153,8 +178,10 @@ export async function takeOver(caller: Caller): Promise<void> {
   );
   if (taken === undefined) return;
   const { session, leases } = taken;
-  for (const lease of leases) caller.receive(lease);
-  await caller.process.sleep(pick(world, [10, 300, 1_500]));
+  for (const lease of leases)
+    caller.receive(lease, { session, mode: lease.mode } as AcquireOptions);
+  const workMs = pick(world, [10, 300, 1_500]);
+  await Promise.all(leases.map((lease) => updateGuarded(caller, lease, workMs)));
   for (const lease of leases) caller.forecast(lease);
   const what = `close of session ${session.id}`;
   await calls.call({ ...spec, what, joinsClose: true }, () => session.close(deadlineMs));

@@ -1,75 +1,19 @@
 /** The life of one client process: it connects, runs its callers, and is closed or killed. */
 import type { connectWith } from '../../../src/client/connect.js';
+import { type Action, actionsOf } from './actions.js';
 import { AMPLE_MS, Caller, CallRecorder } from './caller.js';
 import type { Probe } from './history.js';
-import {
-  acquireAndRelease,
-  acquireInOrder,
-  burst,
-  campaign,
-  cycleFreeLock,
-  largeBurst,
-  repeatOwnRequest,
-  shortenAndHold,
-  standBy,
-  useSession,
-  withLock,
-} from './lock-workload.js';
+import { cycleFreeLock, largeBurst, repeatOwnRequest, standBy } from './lock-workload.js';
 import { ProcessNetwork } from './network.js';
 import { LOCK_PREFIX, pick } from './plan.js';
-import {
-  changePolicy,
-  offerSession,
-  riskDeadlock,
-  takeOver,
-  usePrimitive,
-  withPrimitive,
-} from './primitive-workload.js';
 import type { SimProcess } from './process.js';
-import {
-  administer,
-  forceRelease,
-  list,
-  read,
-  type StreamLog,
-  startStream,
-} from './read-workload.js';
+import { type StreamLog, startStream } from './read-workload.js';
 import type { Scene } from './scene.js';
+import { holdLongLease } from './slow-link-workload.js';
 
 /** The entry to the client under test: the shipped one, or a copy with a planted bug. */
 export type Connect = typeof connectWith;
 
-type Action = (caller: Caller) => Promise<unknown>;
-
-const WEIGHTED_ACTIONS: readonly (readonly [number, Action])[] = [
-  [12, acquireAndRelease],
-  [8, withLock],
-  [4, repeatOwnRequest],
-  [4, useSession],
-  [2, acquireInOrder],
-  [2, campaign],
-  [2, shortenAndHold],
-  [1, burst],
-  [4, read],
-  [1, list],
-  [1, forceRelease],
-  [1, administer],
-  [1, async (caller) => startStream(caller, caller.world.between(0, 2_000))],
-];
-const WEIGHTED_PRIMITIVES: typeof WEIGHTED_ACTIONS = [
-  [30, usePrimitive],
-  [10, withPrimitive],
-  [25, riskDeadlock],
-  [8, offerSession],
-  [30, takeOver],
-  [4, changePolicy],
-  [2, forceRelease],
-];
-const ACTIONS = repeated(WEIGHTED_ACTIONS);
-const ACTIONS_WITH_PRIMITIVES = repeated([
-  ...WEIGHTED_ACTIONS.filter(([, action]) => action !== burst),
-  ...WEIGHTED_PRIMITIVES,
-]);
 /** In the order in which they are made. */
 const PROBES = [
   'read a lock',
@@ -80,10 +24,6 @@ const PROBES = [
 const RETRY_MS = 200;
 /** Enough for a healthy cluster, and less than the client needs to find a connection silent. */
 const POLL_DEADLINE_MS = 400;
-
-function repeated(weighted: typeof WEIGHTED_ACTIONS): Action[] {
-  return weighted.flatMap(([weight, action]) => Array<Action>(weight).fill(action));
-}
 
 function poll({ client, calls }: Caller): Promise<unknown> {
   const deadlineMs = POLL_DEADLINE_MS;
@@ -195,8 +135,9 @@ export class Program {
     const standbyOptions = world.chance(0.5) ? { session: null } : {};
     if (world.chance(0.2)) this.spawn(() => standBy(caller, standbyOptions));
     if (plan.hasLargeBurst && this.process.id === 1) this.spawn(largeBurst);
+    if (plan.theme === 'slow links') this.spawn(holdLongLease);
     for (const request of inherited) this.spawn(() => repeatOwnRequest(caller, request));
-    const actions = plan.hasPrimitives ? ACTIONS_WITH_PRIMITIVES : ACTIONS;
+    const actions = actionsOf(plan);
     for (let count = 0; count < plan.callers; count += 1) this.startCaller(actions, 150);
   }
 

@@ -57,13 +57,16 @@ export async function list(caller: Caller): Promise<void> {
   await collect(caller, what, open);
 }
 
-export async function forceRelease(caller: Caller): Promise<void> {
-  const { client, calls } = caller;
-  const name = caller.sharedLock();
+/** Frees a lock as the runbook says: a forced release, and then a barrier at the resource. */
+export async function forceRelease(caller: Caller, name = caller.sharedLock()): Promise<void> {
+  const { client, calls, scene } = caller;
   const deadlineMs = caller.drawDeadlineMs();
   const spec = { what: `forceRelease ${name}`, deadlineMs, ownCodes: () => ['CONFLICT'] };
   const options = { ...OPERATOR, deadlineMs };
-  await calls.call(spec, () => client.admin.forceRelease(name, { any: true }, options));
+  const forced = await calls.call(spec, () =>
+    client.admin.forceRelease(name, { any: true }, options),
+  );
+  if (forced !== undefined) scene.resource.raiseBarrier(name, forced.barrierToken);
 }
 
 /** Operator commands. Those that disturb other callers count as faults. */

@@ -4,7 +4,8 @@
  */
 import { crc32 } from 'node:zlib';
 import { connectWith } from '../../../src/client/connect.js';
-import { FEATURE_LEVEL_PRIMITIVES } from '../../../src/schema/terms.js';
+import * as fencing from '../../../src/guards/fence.js';
+import { FEATURE_LEVEL_UNFINISHED } from '../../../src/schema/terms.js';
 import { checkEventStream } from '../checkers/event-stream.js';
 import { checkExclusion } from '../checkers/exclusion.js';
 import { checkModel } from '../checkers/model.js';
@@ -16,6 +17,7 @@ import { traceOf } from '../trace.js';
 import { forbidWallClock } from '../wall-clock.js';
 import { AMPLE_MS } from './caller.js';
 import { checkCallDeadlines, checkIndependence, checkProgress } from './checkers/calls.js';
+import { checkDeadlocks } from './checkers/deadlocks.js';
 import {
   checkHeldIsAlive,
   checkOneHolder,
@@ -24,11 +26,16 @@ import {
   isOrphan,
 } from './checkers/leases.js';
 import { checkLeftovers } from './checkers/leftovers.js';
+import { checkPromises } from './checkers/promises.js';
 import { checkStreams } from './checkers/streams.js';
+import { checkLockDelays, checkRenewals } from './checkers/tenures.js';
+import { checkGuardedUpdates } from './checkers/updates.js';
 import { ClientFaults, type Programs } from './faults.js';
 import type { LeaseCensus } from './history.js';
-import { drawClientPlan, drawPrimitivesPlan, pick } from './plan.js';
+import { drawClientPlan, drawPrimitivesPlan, ORDERED_PREFIX, pick } from './plan.js';
 import { type Connect, Program } from './program.js';
+import { queueStatesOf } from './queue-states.js';
+import type { GuardRule } from './resource.js';
 import { Scene } from './scene.js';
 
 const US_PER_MS = 1_000;
@@ -42,15 +49,25 @@ const CLOSE_MS_MAX = 5_000;
 /** Renewals are at most 1 s apart, and each checks 16 leases of the up to 30 of a burst. */
 const FORCED_US_MAX = 2_500_000;
 const CENSUS_EVERY_MS = 250;
+/** More than a healthy cluster needs to commit a request. */
+const COMMIT_MS_MAX = 20;
+
+/** The code under test that runs outside the nodes. */
+export interface Library {
+  readonly connect: Connect;
+  readonly rule: GuardRule;
+}
+
+export const SHIPPED: Library = { connect: connectWith, rule: fencing };
 
 /** Runs one seed. Only one may run in a process at a time. */
 export async function runClientSeed(
   seed: number,
-  connect: Connect = connectWith,
+  library = SHIPPED,
   drawPlan = drawClientPlan,
 ): Promise<SeedResult> {
   const allowWallClock = forbidWallClock();
-  const run = new ClientRun(seed, connect, drawPlan);
+  const run = new ClientRun(seed, library, drawPlan);
   const onError = (error: unknown): void => run.noteDeath(error);
   process.on('unhandledRejection', onError).on('uncaughtException', onError);
   try {
@@ -62,8 +79,8 @@ export async function runClientSeed(
   }
 }
 
-export function runPrimitivesSeed(seed: number): Promise<SeedResult> {
-  return runClientSeed(seed, connectWith, drawPrimitivesPlan);
+export function runPrimitivesSeed(seed: number, library = SHIPPED): Promise<SeedResult> {
+  return runClientSeed(seed, library, drawPrimitivesPlan);
 }
 
 class ClientRun implements Programs {
@@ -75,10 +92,10 @@ class ClientRun implements Programs {
 
   constructor(
     private readonly seed: number,
-    private readonly connect: Connect,
+    private readonly library: Library,
     drawPlan: typeof drawClientPlan,
   ) {
-    this.scene = new Scene(seed, drawPlan);
+    this.scene = new Scene(seed, drawPlan, library.rule);
     this.faults = new ClientFaults(this.scene, this);
   }
 
@@ -99,13 +116,12 @@ class ClientRun implements Programs {
     await scene.run(ELECTION_MS_MAX, isServing);
     const level = (): number => cluster.serving()?.parts?.machine.featureLevel ?? 0;
     if (plan.hasPrimitives)
-      await scene.run(ELECTION_MS_MAX, () => level() >= FEATURE_LEVEL_PRIMITIVES);
+      await scene.run(ELECTION_MS_MAX, () => level() >= FEATURE_LEVEL_UNFINISHED);
     for (let count = 0; count < plan.processes; count += 1) this.startProgram(false);
     if (plan.hasPoller) this.startProgram(true);
     if (plan.hasFaults) faults.start();
     await (this.isUndisturbed ? this.runWithCensuses(plan.workloadMs) : scene.run(plan.workloadMs));
-    scene.isWorkloadOn = false;
-    scene.conditions.lostAnswerShare = 0;
+    scene.endWorkload();
     if (!(await scene.run(FAULTS_END_MS_MAX, () => faults.areOver && isServing()))) {
       this.problems.push('liveness: a healed cluster has no leader');
     }
@@ -133,7 +149,7 @@ class ClientRun implements Programs {
       ...this.verdicts(),
       ...(primitives === null
         ? [checkExclusion(ledger.entries.flatMap(({ events }) => events))]
-        : [primitives.verdict, checkModel(ledger.entries, cluster.settings)]),
+        : [primitives.verdict, ...this.primitiveVerdicts()]),
     ];
     const problems = [...this.problems, ...ledger.problems, ...network.problems];
     problems.push(...cluster.problems, ...verdicts.flatMap((verdict) => verdict.problems));
@@ -156,7 +172,8 @@ class ClientRun implements Programs {
 
   /** Nothing delays what a client does in the background. */
   private get isUndisturbed(): boolean {
-    return !this.scene.plan.hasFaults && !this.scene.plan.hasLargeBurst;
+    const { hasFaults, hasLargeBurst, slowLinkUs } = this.scene.plan;
+    return !hasFaults && !hasLargeBurst && slowLinkUs === 0;
   }
 
   private verdicts(): Verdict[] {
@@ -174,6 +191,24 @@ class ClientRun implements Programs {
       checkStreams(history.streams, events),
       checkLeftovers(history.leftovers),
       checkEventStream(events),
+      checkPromises(history.resolutions, leases.byToken),
+    ];
+  }
+
+  private primitiveVerdicts(): Verdict[] {
+    const { cluster, history, leases, plan } = this.scene;
+    const { entries } = cluster.ledger;
+    const roundTripMs = Math.ceil((2 * (plan.delayUs[1] + plan.slowLinkUs)) / US_PER_MS);
+    const answerMsMax = plan.hasFaults ? Number.POSITIVE_INFINITY : roundTripMs + COMMIT_MS_MAX;
+    // Under faults, a lock that was given back can stay taken while its caller waits again.
+    const calm = plan.hasFaults ? [] : entries;
+    const queues = queueStatesOf(calm, ORDERED_PREFIX, (revision) => leases.tagOf(revision));
+    return [
+      checkModel(entries, cluster.settings),
+      checkGuardedUpdates(history.accesses),
+      checkRenewals(history.tenures, leases.byToken, answerMsMax),
+      checkLockDelays(history.tenures, leases.byToken),
+      checkDeadlocks(queues, this.leftToExpire()),
     ];
   }
 
@@ -181,13 +216,16 @@ class ClientRun implements Programs {
   private startProgram(isPoller: boolean, inherited?: ReadonlyMap<string, string>): void {
     const { scene } = this;
     const { world, plan } = scene;
-    const program = new Program(scene, this.connect, isPoller, inherited);
+    const program = new Program(scene, this.library.connect, isPoller, inherited);
     this.all.push(program);
     this.live.push(program);
     if (!world.chance(0.3)) return;
     world.after(world.between(0, plan.workloadMs * US_PER_MS), () => {
       if (!scene.isWorkloadOn || !this.live.includes(program)) return;
-      program.close(pick(world, [1, 20, 2 * AMPLE_MS, 2 * AMPLE_MS]), !plan.hasFaults);
+      program.close(
+        pick(world, [1, 20, 2 * AMPLE_MS, 2 * AMPLE_MS]),
+        !plan.hasFaults && plan.slowLinkUs === 0,
+      );
       this.replace(program);
     });
   }
@@ -229,9 +267,15 @@ class ClientRun implements Programs {
     for (const { tag, token } of leases.alive) {
       if (this.live.some(({ caller }) => caller?.pendingTags.has(tag))) held.add(token);
     }
+    return { fromUs: world.nowUs, atUs: world.nowUs, held, leftToExpire: this.leftToExpire() };
+  }
+
+  /** The tags of acquires whose leases nobody can be expected to release. */
+  private leftToExpire(): Set<string> {
     const gone = this.all.filter(({ leavesLeasesToExpire }) => leavesLeasesToExpire);
-    const leftToExpire = new Set(gone.flatMap(({ caller }) => caller?.tags ?? []));
-    for (const tag of this.scene.abandonedTags) leftToExpire.add(tag);
-    return { fromUs: world.nowUs, atUs: world.nowUs, held, leftToExpire };
+    return new Set([
+      ...gone.flatMap(({ caller }) => caller?.tags ?? []),
+      ...this.scene.abandonedTags,
+    ]);
   }
 }

@@ -9,8 +9,9 @@ import { World } from '../world.js';
 import { ClusterLeases } from './cluster-leases.js';
 import { ClientHistory } from './history.js';
 import type { NetworkConditions } from './network.js';
-import { type ClientPlan, drawClientPlan, drawClockRate } from './plan.js';
+import { type ClientPlan, type drawClientPlan, drawClockRate } from './plan.js';
 import { SimProcess } from './process.js';
+import { GuardedResource, type GuardRule } from './resource.js';
 import { Sampler } from './sampler.js';
 
 const US_PER_MS = 1_000;
@@ -24,6 +25,7 @@ export class Scene {
   readonly conditions: NetworkConditions;
   readonly leases: ClusterLeases;
   readonly sampler: Sampler;
+  readonly resource: GuardedResource;
   readonly history = new ClientHistory();
   readonly notes: TraceNote[] = [];
   /** Sessions that any process may take over, and the tags of their acquires. */
@@ -34,17 +36,25 @@ export class Scene {
   private lastProcessId = 0;
   private hasClientRun = false;
 
-  constructor(seed: number, drawPlan = drawClientPlan) {
+  constructor(seed: number, drawPlan: typeof drawClientPlan, rule: GuardRule) {
     this.world = new World(seed);
     this.world.eventsMax = EVENTS_MAX;
     this.plan = drawPlan(seed, this.world);
     this.cluster = new SimCluster(this.world, this.plan.cluster);
     this.cluster.onNote = (text) => this.note(text);
     for (const node of this.cluster.nodes) node.clockRate = drawClockRate(this.world);
-    const { delayUs, lostAnswerShare } = this.plan;
-    this.conditions = { delayUs, lostAnswerShare, lastConnectionId: 0 };
+    const { delayUs, lostAnswerShare, lateRequestShare, slowLinkUs } = this.plan;
+    const troubles = { lostAnswerShare, lateRequestShare, slowLinkUs };
+    this.conditions = { delayUs, ...troubles, lastConnectionId: 0 };
     this.leases = new ClusterLeases(this.cluster);
     this.sampler = new Sampler(this.leases, this.history.samples);
+    this.resource = new GuardedResource(this.world, rule, this.leases, this.history.accesses);
+  }
+
+  /** Callers begin no new work, and the network behaves from now on. */
+  endWorkload(): void {
+    this.isWorkloadOn = false;
+    Object.assign(this.conditions, { lostAnswerShare: 0, lateRequestShare: 0, slowLinkUs: 0 });
   }
 
   /** Adds a line to the trace. */

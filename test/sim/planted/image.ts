@@ -25,6 +25,8 @@ export interface Patch {
 }
 
 const COPIED = ['src', 'test/sim', 'test/model'];
+/** The folders below src that run in the programs of the client simulation. */
+const LIBRARY = ['client', 'guards'];
 
 /**
  * Bounds so small that windows close, appends split, entries leave memory and tables grow, which
@@ -92,7 +94,7 @@ export function buildImage(name: string, patches: readonly Patch[]): string {
 }
 
 /**
- * Builds an image in which only src/client is a copy. The rest links to the compiled product, so
+ * Builds an image in which only the library is a copy. The rest links to the compiled product, so
  * that several clients can be loaded into one process beside one simulator. Returns its folder.
  */
 export function buildClientImage(name: string, patches: readonly Patch[]): string {
@@ -102,11 +104,11 @@ export function buildClientImage(name: string, patches: readonly Patch[]): strin
   mkdirSync(path.join(folder, 'src'), { recursive: true });
   for (const part of readdirSync(compiled)) {
     const [from, to] = [path.join(compiled, part), path.join(folder, 'src', part)];
-    if (part === 'client') cpSync(from, to, { recursive: true });
+    if (LIBRARY.includes(part)) cpSync(from, to, { recursive: true });
     else symlinkSync(from, to);
   }
-  const outside = patches.find(({ file }) => !file.startsWith('client/'));
-  if (outside !== undefined) throw new Error(`src/${outside.file} is not part of the client`);
+  const outside = patches.find(({ file }) => !LIBRARY.includes(file.split('/')[0] ?? ''));
+  if (outside !== undefined) throw new Error(`src/${outside.file} is not part of the library`);
   writeChanged(folder, patches);
   return folder;
 }

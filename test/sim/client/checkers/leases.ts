@@ -2,9 +2,9 @@
 import { Verdict } from '../../checkers/verdict.js';
 import type { ClusterLease, Forecast, LeaseCensus, Sample } from '../history.js';
 
-type Leases = ReadonlyMap<number, ClusterLease>;
+export type Leases = ReadonlyMap<number, ClusterLease>;
 
-function inMs(atUs: number): string {
+export function inMs(atUs: number): string {
   return `${(atUs / 1_000).toFixed(1)} ms`;
 }
 

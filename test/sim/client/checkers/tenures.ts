@@ -1,0 +1,54 @@
+/** Checks how leases ended: that none was lost needlessly, and which ends had a lock delay. */
+import { LeaseEnd } from '../../../../src/schema/events.js';
+import { Verdict } from '../../checkers/verdict.js';
+import type { Tenure } from '../history.js';
+import { inMs, type Leases } from './leases.js';
+
+/** A TTL of this many round trips leaves time for a renewal even after a new connection. */
+const ROUND_TRIPS_PER_TTL = 10;
+
+/**
+ * A lease whose renewals are all answered in time is not lost, whatever other leases its client
+ * has. `answerMsMax` bounds the time to any answer; it is Infinity in a run with faults.
+ */
+export function checkRenewals(
+  tenures: readonly Tenure[],
+  leases: Leases,
+  answerMsMax: number,
+): Verdict {
+  const verdict = new Verdict('renewals');
+  for (const { processId, token, ttlMs, unrenewedUs } of tenures) {
+    if (ttlMs < ROUND_TRIPS_PER_TTL * answerMsMax) continue;
+    const lease = leases.get(token);
+    const wasForced = lease?.isForced === true && lease.endedUs <= (unrenewedUs ?? 0);
+    verdict.demand(unrenewedUs === undefined || wasForced, () => {
+      const loss = `client ${processId} lost token ${token} with a TTL of ${ttlMs} ms`;
+      return `at ${inMs(unrenewedUs ?? 0)} ${loss}, though answers take at most ${answerMsMax} ms`;
+    });
+  }
+  return verdict;
+}
+
+/**
+ * The lock delay follows the end of a lease whose work was cut short or given up, unless an
+ * operator or a take-over ended it. It does not follow a release after finished work.
+ */
+export function checkLockDelays(tenures: readonly Tenure[], leases: Leases): Verdict {
+  const verdict = new Verdict('lock delays');
+  for (const { processId, token, isUnfinished } of tenures) {
+    const lease = leases.get(token);
+    if (lease?.end === undefined || lease.isForced || lease.terms.lockDelayMs === 0) continue;
+    const { lock, endedUs, terms, sinceMs } = lease;
+    const { cause, atMs, freeAtMs } = lease.end;
+    const about = (work: string): string =>
+      `at ${inMs(endedUs)} ${lock} token ${token} ended with client ${processId}'s work ${work}, ` +
+      `and is free after ${freeAtMs - atMs} ms; its lock delay is ${terms.lockDelayMs} ms`;
+    if (isUnfinished) {
+      verdict.demand(freeAtMs >= atMs + terms.lockDelayMs, () => about('unfinished'));
+    } else if (cause === LeaseEnd.Released) {
+      const dueMs = Math.max(atMs, sinceMs + terms.holdMsMin);
+      verdict.demand(freeAtMs <= dueMs, () => about('finished'));
+    }
+  }
+  return verdict;
+}

@@ -1,0 +1,215 @@
+/** Bugs that break the promise of one holder where features meet, in the client and the guards. */
+import type { ClientPlant } from './plants.js';
+
+const TIME_PLANTS: readonly ClientPlant[] = [
+  {
+    name: 'a repeated conversion pairs a new local time with an old cluster time',
+    checker: 'safe deadline',
+    theme: 'recoveries',
+    seed: 1,
+    file: 'client/connection/call.ts',
+    find: 'request.firstSentAt ??= sentAt;',
+    replace: 'request.firstSentAt = this.firstSentAt;',
+  },
+  {
+    name: 'a replayed grant cuts the maximum hold short',
+    checker: 'promises',
+    theme: 'recoveries',
+    seed: 1,
+    file: 'client/lease/acquire.ts',
+    find: 'this.#grantedAtMs = reply.clusterTimeMs;',
+    replace:
+      'this.#grantedAtMs = reply.isReplay ? grant.deadlineMs - periodOf(grant) : reply.clusterTimeMs;',
+  },
+  {
+    name: "a session's renewal is given up after a third of the shortest TTL",
+    checker: 'renewals',
+    theme: 'slow links',
+    seed: 12,
+    file: 'client/session/session-core.ts',
+    find: 'this.renewWith(null, this.hold.renewalDeadlineMs, true);',
+    replace: 'this.renewWith(null, this.shortestTtlMs / 3, true);',
+  },
+  {
+    name: 'a late duplicate of a downgrade undoes an upgrade',
+    checker: 'one holder',
+    theme: 'late requests',
+    seed: 2,
+    file: 'client/lease/conversions.ts',
+    find: '{ lease: lease.leaseId, token },',
+    replace: '{ lease: lease.leaseId },',
+  },
+];
+
+const GUARD_PLANTS: readonly ClientPlant[] = [
+  {
+    name: 'a shared token leaves no mark at a guard',
+    checker: 'guarded updates',
+    theme: 'stale holders',
+    seed: 6,
+    file: 'guards/fence.ts',
+    find: 'Math.max(before.sharedToken, token)',
+    replace: 'before.sharedToken',
+  },
+  {
+    name: 'a guard lets a shared token write',
+    checker: 'guarded updates',
+    theme: 'mixed',
+    seed: 7,
+    file: 'guards/fence.ts',
+    find: "return checkKind(kind) === 'exclusive';",
+    replace: 'return true;',
+  },
+  {
+    name: 'a guard refuses a reader after a newer one',
+    checker: 'guarded updates',
+    theme: 'stale holders',
+    seed: 6,
+    file: 'guards/fence.ts',
+    find: 'isShared ? before.token : highestMark(before);',
+    replace: 'highestMark(before);',
+  },
+];
+
+const RESULT_PLANTS: readonly ClientPlant[] = [
+  {
+    name: 'withLock resolves although its release finds the lease forced',
+    checker: 'promises',
+    theme: 'stale holders',
+    seed: 6,
+    file: 'client/lease/locked-work.ts',
+    find: 'EXPIRIES.includes(leaseEnd) ? undefined : failure;',
+    replace: 'EXPIRIES.includes(leaseEnd) ? undefined : undefined;',
+  },
+  {
+    name: 'acquireInOrder resolves with a lock that it has lost',
+    checker: 'promises',
+    theme: 'lock order',
+    seed: 4,
+    file: 'client/lease/in-order.ts',
+    find: 'if (this.acquirer.isClosed() && this.#leases.includes(undefined)) return;',
+    replace: 'if (signal.aborted) return;',
+  },
+  {
+    name: 'acquireInOrder sends no owner, and deadlocks with a set',
+    checker: 'deadlocks in order',
+    theme: 'lock order',
+    seed: 4,
+    file: 'client/lease/in-order.ts',
+    find: 'this.#owner ?? (names.length > 1 ? madeUp() : null);',
+    replace: 'this.#owner;',
+  },
+];
+
+const REENTRANCY_PLANTS: readonly ClientPlant[] = [
+  {
+    name: 'reentrancy outlives withLock',
+    checker: 'promises',
+    theme: 'reentrancy',
+    seed: 10,
+    file: 'client/lease/reentrancy.ts',
+    find: '!handle.isReleased && ',
+    replace: '',
+  },
+  {
+    name: 'concurrent reentrant readers both upgrade',
+    checker: 'guarded updates',
+    theme: 'reentrancy',
+    seed: 3,
+    file: 'client/lease/lease.ts',
+    find: 'handle.checkUpgrade();',
+    replace: '',
+  },
+  {
+    name: "a reentrant downgrade makes another's upgrade resolve while the lease is shared",
+    checker: 'promises',
+    theme: 'reentrancy',
+    seed: 3,
+    file: 'client/lease/handle.ts',
+    find: ' || other.upgrades > 0;',
+    replace: ';',
+  },
+  {
+    name: 'a reentrant acquire ignores its holds and its lock delay',
+    checker: 'promises',
+    theme: 'reentrancy',
+    seed: 3,
+    file: 'client/lease/reentry-checks.ts',
+    find: '  checkTimes(lease, plan);',
+    replace: '',
+  },
+  {
+    name: 'a reentrant acquire ignores its expected revision',
+    checker: 'promises',
+    theme: 'reentrancy',
+    seed: 3,
+    file: 'client/lease/reentry-checks.ts',
+    find: 'if (expectedRevision != null) checkRevision(lease, names, expectedRevision);',
+    replace: '',
+  },
+  {
+    name: 'a reentrant acquire ignores an aborted signal',
+    checker: 'promises',
+    theme: 'reentrancy',
+    seed: 3,
+    file: 'client/lease/reentry-checks.ts',
+    find: "if (plan.signal?.aborted === true) throw cancelled(plan, 'none');",
+    replace: '',
+  },
+];
+
+const DELAY_PLANTS: readonly ClientPlant[] = [
+  {
+    name: 'the release of a lost lease skips the lock delay',
+    checker: 'lock delays',
+    theme: 'stale holders',
+    seed: 6,
+    file: 'client/lease/owned-lease.ts',
+    find: 'this.#keeper?.isLive === false) return;',
+    replace: 'this.#keeper?.isLive === false) return;\n    this.owedDelayMs = 0;',
+  },
+  {
+    name: 'the close of a lost session skips the lock delay',
+    checker: 'lock delays',
+    theme: 'stale holders',
+    seed: 6,
+    file: 'client/session/session-core.ts',
+    find: 'this.#tellLost(error);\n    if (error.number',
+    replace: 'this.#tellLost(error);\n    this.#isUnfinished = false;\n    if (error.number',
+  },
+  {
+    name: 'closing a session under its work skips the lock delay',
+    checker: 'lock delays',
+    theme: 'stale holders',
+    seed: 6,
+    file: 'client/lease/owned-lease.ts',
+    find: 'if (this.hold.error !== undefined) this.markUnfinished();',
+    replace: "if (this.hold.state === 'lost') this.markUnfinished();",
+  },
+  {
+    name: 'an unfinished release skips the lock delay',
+    checker: 'lock delays',
+    theme: 'stale holders',
+    seed: 6,
+    file: 'client/lease/lease.ts',
+    find: 'if (unfinished && this.#release === undefined) this.#ownedLease.markUnfinished();',
+    replace: '',
+  },
+  {
+    name: 'the lock delay follows finished work',
+    checker: 'lock delays',
+    theme: 'stale holders',
+    seed: 6,
+    file: 'client/lease/owned-lease.ts',
+    find: 'if (this.hold.error !== undefined) this.markUnfinished();',
+    replace: 'this.markUnfinished();',
+  },
+];
+
+export const HOLDER_PLANTS: readonly ClientPlant[] = [
+  ...TIME_PLANTS,
+  ...GUARD_PLANTS,
+  ...RESULT_PLANTS,
+  ...REENTRANCY_PLANTS,
+  ...DELAY_PLANTS,
+];
