@@ -72,7 +72,7 @@ const THEMED: Readonly<Record<Theme, Weighted>> = {
   ],
   'late requests': [...PRIMITIVES, [60, convertBackAndForth], [20, settleConversions]],
   reentrancy: [...PRIMITIVES, [50, branchAndUpgrade], [30, outliveContext], [30, enterWithTerms]],
-  'lock order': [...PRIMITIVES, [100, takeInOrder], [60, holdSet]],
+  'lock order': [...PRIMITIVES, [300, takeInOrder], [200, holdSet]],
   // Nothing here closes a connection, as a take-over does, so the link answers every request.
   'slow links': [
     [1, holdLongLease],

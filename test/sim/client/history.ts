@@ -117,18 +117,10 @@ export interface Resolution {
   readonly claim: Claim;
 }
 
-/** A lease on one lock, or a wait for it. */
-export interface Queued {
-  readonly tag: string;
-  readonly isHolder: boolean;
-  /** It has no owner and is no set, so the cluster cannot tell what else its caller waits for. */
-  readonly isUntracked: boolean;
-}
-
-/** For each of some exclusive locks, its holder and then its waiters. */
+/** For each of some exclusive locks, the tags of its holder and then of its waiters. */
 export interface QueueState {
   readonly atUs: number;
-  readonly queues: readonly (readonly Queued[])[];
+  readonly queues: readonly (readonly string[])[];
 }
 
 /** Until when a client was sure of a lease, and the earliest moment at which it could expire. */

@@ -6,7 +6,7 @@ import { checkDeadlocks } from './checkers/deadlocks.js';
 import { checkPromises } from './checkers/promises.js';
 import { checkLockDelays, checkRenewals } from './checkers/tenures.js';
 import { checkGuardedUpdates } from './checkers/updates.js';
-import type { Access, Claim, ClusterLease, Queued, Tenure } from './history.js';
+import type { Access, Claim, ClusterLease, Tenure } from './history.js';
 
 const TERMS = { holdMsMin: 0, holdMsMax: 0, lockDelayMs: 0 };
 
@@ -95,21 +95,13 @@ t.test('promises', async (t) => {
 });
 
 t.test('deadlocks in order', async (t) => {
-  // A letter is a caller, and a capital one holds the lock. u has no owner, and z is left to expire.
-  const queuedOf = (letter: string): Queued => {
-    const tag = letter.toLowerCase();
-    return { tag, isHolder: tag !== letter, isUntracked: tag === 'u' };
+  // Each letter is a caller, and the first of a queue holds the lock.
+  const check = (forMs: number, ...queues: string[]): number => {
+    const first = { atUs: 0, queues: queues.map((queue) => [...queue]) };
+    return found(checkDeadlocks([first, { atUs: forMs * 1_000, queues: [] }]));
   };
-  const check = (forMs: number, ...letters: string[]): number => {
-    const queues = letters.map((queue) => [...queue].map(queuedOf));
-    const states = [0, 0.5, 1].map((share) => ({ atUs: share * forMs * 1_000, queues }));
-    return Math.sign(found(checkDeadlocks(states, new Set('z'))));
-  };
-  t.equal(check(1_000, 'Xs', 'sx'), 1, 'x has one lock, and waits behind the set s');
-  t.equal(check(100, 'Xs', 'sx'), 0, 'for a few round trips');
-  t.equal(check(1_000, 'Xs', 'Yxs'), 0, 'x is ahead of the set in both queues');
-  t.equal(check(1_000, 'Xy', 'Yw', 'Wx'), 1, 'a cycle of three');
-  t.equal(check(440, 'Ux', 'Xu'), 0, 'a caller without an owner may wait a little');
-  t.equal(check(1_000, 'Ux', 'Xu'), 1, 'but then has to give way');
-  t.equal(check(1_000, 'Zx', 'Xz'), 0, 'the client of one is gone');
+  t.equal(check(1_000, 'xs', 'sx'), 1, 'x has one lock, and waits behind the set s');
+  t.equal(check(100, 'xs', 'sx'), 0, 'until an overdue lease is ended');
+  t.equal(check(1_000, 'xs', 'yxs'), 0, 'x is ahead of the set in both queues');
+  t.equal(check(1_000, 'xy', 'yz', 'zx'), 1, 'a cycle of three');
 });

@@ -348,7 +348,7 @@ export async function acquireInOrder(
     caller.claim(lease, { kind: 'acquireInOrder', isExpired });
     caller.receive(lease, options);
   }
-  const workMs = world.between(0, 300);
+  const workMs = world.between(0, pick(world, [20, 20, 20, 300]));
   await Promise.all(set.leases.map((lease) => updateGuarded(caller, lease, workMs)));
   const deadlineMs = options.deadlineMs * names.length;
   const releaseCodes = (): string[] => [...TIMEOUT_CODES, ...lossCodes(caller, attempt)];

@@ -4,17 +4,16 @@ import { updateGuarded } from './guarded-work.js';
 import { acquireInOrder, plainAttempt, release, take } from './lock-workload.js';
 import { ORDERED_PREFIX, pick } from './plan.js';
 
-const LOCKS = ['a', 'b', 'c', 'd'].map((name) => `${ORDERED_PREFIX}${name}`);
+const LOCKS = ['a', 'b', 'c'].map((name) => `${ORDERED_PREFIX}${name}`);
 
 function drawNames({ world }: Caller): string[] {
-  const names = new Set<string>();
-  for (const count = world.between(2, 3); names.size < count; ) names.add(pick(world, LOCKS));
-  return [...names];
+  const omitted = world.chance(0.85) ? pick(world, LOCKS) : undefined;
+  return LOCKS.filter((name) => name !== omitted);
 }
 
 /** With a maximum hold, the first lock is often lost during the wait for the next. */
 export function takeInOrder(caller: Caller): Promise<void> {
-  const mayEnd = caller.world.chance(0.3);
+  const mayEnd = caller.world.chance(0.2);
   const names = drawNames(caller);
   const attempt = plainAttempt(caller, names[0] as string, mayEnd ? { holdMsMax: 250 } : {});
   return acquireInOrder(caller, attempt, names, 4_000);
@@ -22,10 +21,10 @@ export function takeInOrder(caller: Caller): Promise<void> {
 
 export async function holdSet(caller: Caller): Promise<void> {
   const { world } = caller;
-  const names = drawNames(caller).slice(world.between(0, 1));
+  const names = drawNames(caller).slice(world.chance(0.2) ? 1 : 0);
   const attempt = { ...plainAttempt(caller, names[0] as string), names };
   const lease = await take(caller, attempt);
   if (lease === undefined) return;
-  await updateGuarded(caller, lease, pick(world, [5, 30, 400]));
+  await updateGuarded(caller, lease, pick(world, [5, 5, 5, 30, 30, 30, 30, 300]));
   await release(caller, attempt, lease);
 }

@@ -208,7 +208,7 @@ class ClientRun implements Programs {
       checkGuardedUpdates(history.accesses),
       checkRenewals(history.tenures, leases.byToken, answerMsMax),
       checkLockDelays(history.tenures, leases.byToken),
-      checkDeadlocks(queues, this.leftToExpire()),
+      checkDeadlocks(queues),
     ];
   }
 
