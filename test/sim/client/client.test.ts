@@ -1,4 +1,4 @@
-/** A few seeds of the client simulation, their replay, and one catch of every planted bug. */
+/** A few seeds of the client simulation, their replay, and a catch of each bug planted there. */
 import { execFile } from 'node:child_process';
 import { promisify } from 'node:util';
 import t from 'tap';
@@ -8,6 +8,8 @@ import type { QuickResults } from './quick-worker.js';
 
 /** With faults (1, 2, 3), without (4), and with a burst beyond the session's window (100). */
 const SEEDS = [1, 2, 3, 4, 100];
+
+const PLANTS = CLIENT_PLANTS.filter(({ theme }) => theme === undefined);
 
 // The runner bounds the time of a file.
 t.setTimeout(0);
@@ -26,7 +28,7 @@ t.test('the shipped client breaks no rule, and every checker has work', async (t
     SEEDS.map((seed) => [seed, []]),
   );
   t.ok(runs.reduce((sum, { faults }) => sum + faults, 0) > SEEDS.length, 'faults were injected');
-  for (const checker of new Set(CLIENT_PLANTS.map((plant) => plant.checker))) {
+  for (const checker of new Set(PLANTS.map((plant) => plant.checker))) {
     const count = runs.reduce((sum, { seen }) => sum + (seen[checker] ?? 0), 0);
     t.ok(count > SEEDS.length, `${checker} looked at ${count} things`);
   }
@@ -39,7 +41,7 @@ t.test('a seed gives the same trace in another process and after other seeds', a
 });
 
 t.test('every planted bug is caught by its checker', async (t) => {
-  for (const { name, checker } of CLIENT_PLANTS) {
+  for (const { name, checker } of PLANTS) {
     t.type(catches[name], 'number', `${name}: ${checker}, seed ${catches[name]}`);
   }
 });

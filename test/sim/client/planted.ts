@@ -15,17 +15,23 @@ import { type Library, runClientSeed, runPrimitivesSeed } from './run.js';
 
 export class ClientHunt {
   private images = 0;
-  private readonly isCleanByPrimitivesSeed = new Map<number, boolean>();
+  /** By kind of run and seed: whether it passes with the shipped library. */
+  private readonly cleanSeeds = {
+    plain: new Map<number, boolean>(),
+    primitives: new Map<number, boolean>(),
+  };
 
-  /** `isCleanByPlainSeed`: what is known already about the shipped library's plain seeds. */
-  constructor(private readonly isCleanByPlainSeed = new Map<number, boolean>()) {}
+  /** Saves running a seed of the shipped library again. */
+  know(hasPrimitives: boolean, seed: number, isClean: boolean): void {
+    this.cleanSeeds[hasPrimitives ? 'primitives' : 'plain'].set(seed, isClean);
+  }
 
   /** The first seed that catches `plant`: its own, or one of `range`. Undefined: not caught. */
   async firstCatch(plant: ClientPlant, range: Range): Promise<number | undefined> {
     const library = await this.load(plant);
     const isPlain = plant.theme === undefined;
     const run = isPlain ? runClientSeed : runPrimitivesSeed;
-    const isClean = isPlain ? this.isCleanByPlainSeed : this.isCleanByPrimitivesSeed;
+    const isClean = this.cleanSeeds[isPlain ? 'plain' : 'primitives'];
     for (const seed of new Set([plant.seed, ...seedsOf(plant, range)])) {
       const { problems } = await run(seed, library);
       if (!problems.some((problem) => problem.startsWith(`${plant.checker}:`))) continue;

@@ -2,7 +2,7 @@
  * Runs the seeds of client.test.ts and prints their results as JSON. It is a process of its own,
  * because a run forbids the wall clock and takes over unhandled rejections, and tap needs both.
  * Arguments: the seeds to run with the shipped client, `primitives` for that workload, and
- * `planted` to hunt every planted bug.
+ * `planted` to hunt the planted bugs of that workload.
  */
 import { runClientSeed, runPrimitivesSeed } from './run.js';
 
@@ -21,7 +21,8 @@ export interface QuickResults {
 const FALLBACK_SEEDS = { first: 1, count: 1_000 };
 const words = process.argv.slice(2);
 const results: QuickResults = { runs: [], catches: {} };
-const runSeed = words.includes('primitives') ? runPrimitivesSeed : runClientSeed;
+const hasPrimitives = words.includes('primitives');
+const runSeed = hasPrimitives ? runPrimitivesSeed : runClientSeed;
 for (const word of words.filter((each) => /^\d+$/.test(each))) {
   const { seed, problems, digest, faults, seen } = await runSeed(Number(word));
   results.runs.push({ seed, problems, digest, faults, seen: Object.fromEntries(seen) });
@@ -30,9 +31,12 @@ if (words.includes('planted')) {
   // Loaded only now, because it brings the TypeScript compiler.
   const { ClientHunt } = await import('./planted.js');
   const { CLIENT_PLANTS } = await import('./plants.js');
-  const known = new Map(results.runs.map(({ seed, problems }) => [seed, problems.length === 0]));
-  const hunt = new ClientHunt(known);
-  for (const plant of CLIENT_PLANTS) {
+  const hunt = new ClientHunt();
+  for (const { seed, problems } of results.runs)
+    hunt.know(hasPrimitives, seed, problems.length === 0);
+  for (const plant of CLIENT_PLANTS.filter(
+    ({ theme }) => (theme !== undefined) === hasPrimitives,
+  )) {
     results.catches[plant.name] = (await hunt.firstCatch(plant, FALLBACK_SEEDS)) ?? null;
   }
 }
