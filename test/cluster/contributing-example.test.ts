@@ -54,7 +54,7 @@ t.test('each example touches at most four files, and compiles', async (t) => {
 
 t.test('the field and the command work', async (t) => {
   const program = buildNodeImage(t, 'contributing', [...field, ...command]);
-  let flags = ['--feature-level-max', '6'];
+  let flags = ['--feature-level-max', '7'];
   const cluster = await Cluster.start({
     test: t,
     nodes: 1,
@@ -73,7 +73,7 @@ t.test('the field and the command work', async (t) => {
   await t.rejects(client.admin.clearQueue('jobs', why), unsupported);
   flags = [];
   await cluster.restart(1);
-  await waitFor('the new level', async () => (await cluster.status(1)).featureLevel === 7);
+  await waitFor('the new level', async () => (await cluster.status(1)).featureLevel === 8);
 
   const http = new HttpClient();
   t.teardown(() => http.close());

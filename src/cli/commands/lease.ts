@@ -1,7 +1,7 @@
 /** `holdfast lease upgrade | downgrade`: changes the mode of a lease, as from inside `lock`. */
 import { randomUUID } from 'node:crypto';
 import { resultOf } from '../../client/connection/reply.js';
-import { explainUnknown } from '../../client/errors.js';
+import { explainUnknown, isAboveLevel, isHoldfastError } from '../../client/errors.js';
 import { readClusterOptions, readId } from '../../ops/cluster/cluster-options.js';
 import { withLeader } from '../../ops/cluster/leader-call.js';
 import {
@@ -13,6 +13,7 @@ import { ExitCode } from '../../ops/terminal/exit-codes.js';
 import { Commands } from '../../schema/commands.js';
 import { OptionError } from '../../server/option-error.js';
 import { operationOf } from '../../wire/client/encode.js';
+import type { Reply } from '../../wire/client/reply-decoder.js';
 
 const LEASE_VARIABLE = 'HOLDFAST_LEASE_ID';
 const LEASE = { name: 'LEASE', summary: `its id (or ${LEASE_VARIABLE})`, isRequired: false };
@@ -21,15 +22,21 @@ async function convert(input: CommandInput, mode: 'exclusive' | 'shared'): Promi
   const given = input.args[0] ?? process.env[LEASE_VARIABLE];
   if (given === undefined) throw new OptionError('LEASE', `is required (or ${LEASE_VARIABLE})`);
   const command = mode === 'exclusive' ? Commands.Upgrade : Commands.Downgrade;
-  // All attempts share one request id, so a retry after a lost reply has no second effect.
-  const operation = operationOf(
-    command,
-    { lease: readId('LEASE', given) },
-    { request: randomUUID() },
-  );
-  const reply = await withLeader(readClusterOptions(input), (call) =>
-    call.request(operation),
-  ).catch((error) => explainUnknown(error, command));
+  const lease = readId('LEASE', given);
+  const options = readClusterOptions(input);
+  const send = (token: number | null): Promise<Reply> => {
+    // All attempts share one request id, so a retry after a lost reply has no second effect.
+    const operation = operationOf(command, { lease, token }, { request: randomUUID() });
+    return withLeader(options, (call) => call.request(operation));
+  };
+  // The token makes a late duplicate harmless. No lease has the token 0, so CONFLICT tells it.
+  const reply = await send(0)
+    .catch((error: unknown) => {
+      if (isAboveLevel(error)) return send(null);
+      if (isHoldfastError(error, 'CONFLICT')) return send(error.details.holder?.token ?? 0);
+      throw error;
+    })
+    .catch((error: unknown) => explainUnknown(error, command));
   const { token, revision } = resultOf(command, reply);
   input.output.result({ mode, fencing_token: token, revision }, [String(token)]);
   return ExitCode.Ok;

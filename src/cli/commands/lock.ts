@@ -18,14 +18,10 @@ import {
 import { formatDuration } from '../../ops/terminal/duration.js';
 import { endAbruptly } from '../../ops/terminal/shutdown.js';
 import { formatEndpoint } from '../../wire/client/transport.js';
-import {
-  LOCK_OPTIONS,
-  type LockArguments,
-  ownerVariables,
-  readLockArguments,
-} from '../lock/lock-arguments.js';
+import { LOCK_OPTIONS, type LockArguments, readLockArguments } from '../lock/lock-arguments.js';
 import { explainRefusal, findObstacle } from '../lock/lock-refusals.js';
 import { type CommandLease, runUnderLock } from '../lock/lock-run.js';
+import { type OwnerTurn, takeOwnerTurn } from '../lock/owner-turn.js';
 import { readProcess } from '../watchdog/process-table.js';
 
 /** How long to wait for the release after the command has exited. */
@@ -52,6 +48,7 @@ function scheduleWaitNote(client: Client, lock: LockArguments, output: Output): 
 /**
  * True if the cycle returns to an inherited owner through a lock that no enclosing command holds.
  * A command that runs beside this one holds it then, and will release it without waiting for this.
+ * That happens where the two cannot take turns (owner-turn.ts), as on different machines.
  */
 function isSiblingInWay(error: unknown, { enclosing }: LockArguments): boolean {
   if (enclosing === undefined || !isHoldfastError(error, 'DEADLOCK')) return false;
@@ -71,7 +68,7 @@ async function acquire(client: Client, lock: LockArguments, more: AcquireOptions
   }
 }
 
-function commandLeaseOf(lease: Lease, lock: LockArguments): CommandLease {
+function commandLeaseOf(lease: Lease, lock: LockArguments, turn: OwnerTurn): CommandLease {
   const { yieldSignal: signal } = lock;
   return {
     token: lease.token,
@@ -82,14 +79,14 @@ function commandLeaseOf(lease: Lease, lock: LockArguments): CommandLease {
       HOLDFAST_MODE: lease.mode,
       HOLDFAST_PERMITS: String(lease.permits),
       HOLDFAST_FENCING: lease.fencing,
-      ...ownerVariables(lock),
+      ...turn.variables,
     },
     remainingMs: () => lease.remainingMs(),
     holdMsReached: () => (lease.deadlineMs === lease.holdUntilMs ? lease.holdMsMax : 0),
     lost: lease.signal,
     ...(signal !== undefined && { onYield: { asked: lease.yieldSignal, signal } }),
-    release: async () => {
-      await lease.release(RELEASE_MS_MAX);
+    release: async (unfinished) => {
+      await lease.release({ deadlineMs: RELEASE_MS_MAX, unfinished });
     },
   };
 }
@@ -101,19 +98,21 @@ async function run(input: CommandInput): Promise<number> {
   // The client is imported lazily, so that a node process does not load it.
   const { ClientHolder } = await import('../../ops/cluster/client-holder.js');
   const connections = new ClientHolder(options);
+  const turn = await takeOwnerTurn(lock);
   const acquireLease = async (signal: AbortSignal): Promise<CommandLease> => {
     let client: Client | null = null;
     let cancelNote = (): void => undefined;
     try {
       client = await connections.connect(signal);
       cancelNote = scheduleWaitNote(client, lock, input.output);
-      const lease = await acquire(client, lock, { deadlineMs: options.timeoutMs, signal });
+      const more = { deadlineMs: options.timeoutMs, signal, owner: turn.owner };
+      const lease = await acquire(client, lock, more);
       cancelNote();
       const waitedMs = performance.now() - started;
       if (waitedMs > WAIT_NOTE_MS) {
         input.output.note(`got ${lock.names.join(', ')} after ${formatDuration(waitedMs)}`);
       }
-      return commandLeaseOf(lease, lock);
+      return commandLeaseOf(lease, lock, turn);
     } catch (error) {
       cancelNote();
       throw await explainRefusal(error, lock, input, client, performance.now() - started);
@@ -129,7 +128,7 @@ async function run(input: CommandInput): Promise<number> {
     ignoresHangUp: input.flag('ignore-hup'),
     endpoints: options.endpoints.map(formatEndpoint).join(','),
     acquire: acquireLease,
-    close: () => connections.close(),
+    close: () => connections.close().then(turn.end),
     onSignalled: endAbruptly,
     say: (text) => input.output.note(text),
     fail: (code, text) => input.output.failure(code, text, {}),

@@ -36,6 +36,13 @@ const SECRET_OPTION: OptionSpec = {
   summary: `the session’s secret (or ${SECRET_VARIABLE}, which other users cannot see)`,
 };
 
+const UNFINISHED_OPTION: OptionSpec = {
+  name: 'unfinished',
+  kind: 'flag',
+  value: '',
+  summary: 'the work may still be under way, so the lock delay of each lease follows',
+};
+
 const TTL_OPTION: OptionSpec = {
   name: 'ttl',
   kind: 'text',
@@ -180,9 +187,10 @@ async function takeOver(input: CommandInput): Promise<number> {
 
 async function close(input: CommandInput): Promise<number> {
   const named = readSession(input);
+  const unfinished = input.flag('unfinished') || null;
   await atLeader(input, async (call) => {
     await attach(call, named);
-    return call.request(operationOf(Commands.SessionClose, {}, named));
+    return call.request(operationOf(Commands.SessionClose, { unfinished }, named));
   });
   const session = hexOf(named.session);
   input.output.result({ session, closed: true }, [`session ${session} closed`]);
@@ -233,7 +241,7 @@ export const sessionCommands: readonly CommandSpec[] = [
     path: ['session', 'close'],
     summary: 'close a session: its leases end, its waits are cancelled',
     arguments: [SESSION_ARGUMENT],
-    options: [SECRET_OPTION, ...CLUSTER_OPTIONS],
+    options: [SECRET_OPTION, UNFINISHED_OPTION, ...CLUSTER_OPTIONS],
     examples: [
       {
         args: 'session close 5b3f0a6c2d1e4f708192a3b4c5d6e7f8',

@@ -8,9 +8,9 @@ import { OptionError } from '../../server/option-error.js';
 import { ENDING_SIGNALS } from '../watchdog/signals.js';
 
 const WAIT_DEFAULT = '10s';
-const OWNER_VARIABLE = 'HOLDFAST_OWNER';
+export const OWNER_VARIABLE = 'HOLDFAST_OWNER';
 /** The locks that the enclosing commands hold under that owner, one a line. */
-const OWNED_VARIABLE = 'HOLDFAST_OWNER_LOCKS';
+export const OWNED_VARIABLE = 'HOLDFAST_OWNER_LOCKS';
 
 export interface LockArguments {
   /** Distinct; the first is NAME. */
@@ -41,7 +41,7 @@ export const LOCK_OPTIONS: readonly OptionSpec[] = [
   text('permits', 'N/CAPACITY', 'take N permits of a semaphore, as in 3/10'),
   text('hold-at-least', 'TIME', 'keep the lock this long, even if the command ends earlier'),
   text('hold-at-most', 'TIME', 'end the command before it has held the lock this long'),
-  text('lock-delay', 'TIME', 'keep the lock unavailable this long if the lease expires'),
+  text('lock-delay', 'TIME', 'keep the lock unavailable this long if the job is cut short'),
   text('owner', 'TEXT', `who acquires, for deadlock detection (or ${OWNER_VARIABLE})`),
   flag('ask-yield', 'while waiting, ask the holders to give way'),
   text('on-yield', 'SIGNAL', 'send this signal to the command when a waiter asks for the lock'),
@@ -132,12 +132,4 @@ export function readLockArguments(input: CommandInput): LockArguments {
     yieldSignal: readSignal(input.text('on-yield')),
     waitText,
   };
-}
-
-/** The variables through which a nested `holdfast lock` inherits the owner, or none. */
-export function ownerVariables(lock: LockArguments): Record<string, string> {
-  const { owner } = lock.options;
-  if (owner == null) return process.env[OWNER_VARIABLE] ? { [OWNER_VARIABLE]: '' } : {};
-  const owned = [...(lock.enclosing ?? []), ...lock.names];
-  return { [OWNER_VARIABLE]: owner, [OWNED_VARIABLE]: owned.join('\n') };
 }

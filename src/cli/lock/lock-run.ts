@@ -35,8 +35,8 @@ export interface CommandLease {
   remainingMs(): number;
   /** Aborts when the lease is lost. */
   readonly lost: AbortSignal;
-  /** Resolves when the cluster has released the lease. */
-  release(): Promise<void>;
+  /** Resolves when the cluster has released the lease. `unfinished`: its lock delay follows. */
+  release(unfinished: boolean): Promise<void>;
 }
 
 export interface LockRun extends WatchdogOptions {
@@ -122,7 +122,9 @@ async function acquireAndRun(
     stopFeeding();
     stopYielding();
   }
-  const lostTo = await release(run, lease, end, signals);
+  const wasSignalled = signals.aborted.aborted || lease.onYield?.asked.aborted === true;
+  const unfinished = watchdog.hasEndedLeftovers || (end !== null && isCutShort(end, wasSignalled));
+  const lostTo = await release(run, lease, end, unfinished, signals);
   if (end === null || (end.kind === 'refused' && signals.aborted.aborted)) return statusOfSignal();
   if (lostTo !== null && end.kind !== 'lost') {
     const message = `the lease of ${run.name} had ended while the command ran (${lostTo})`;
@@ -130,6 +132,13 @@ async function acquireAndRun(
     return ExitCode.Lost;
   }
   return exitCodeOfEnd(run, end, lease.holdMsReached?.() ?? 0);
+}
+
+/** True if the command started and did not come to its own end, so its requests may be under way. */
+function isCutShort(end: CommandEnd, wasSignalled: boolean): boolean {
+  if (end.kind !== 'exited') return end.kind !== 'refused' && end.kind !== 'failed';
+  // A shell reports a command that a signal has ended as 128 + n.
+  return end.status > EXIT_SIGNAL_BASE || (wasSignalled && end.status !== 0);
 }
 
 function startCommand(
@@ -191,11 +200,12 @@ async function release(
   run: LockRun,
   lease: CommandLease,
   end: CommandEnd | null,
+  unfinished: boolean,
   signals: LockSignals,
 ): Promise<string | null> {
   let reason = 'the cluster did not answer';
   try {
-    if (await signals.bounded(lease.release().then(() => true))) return null;
+    if (await signals.bounded(lease.release(unfinished).then(() => true))) return null;
   } catch (error) {
     if (end?.kind === 'lost') return null;
     const { code, details } = Object(error) as { code?: string; details?: { leaseEnd?: string } };

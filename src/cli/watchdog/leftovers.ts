@@ -49,14 +49,16 @@ export class Leftovers {
   /** When SIGKILL starts to count down; null while filters may still run. */
   terminatedAt: Instant | null;
 
-  /** Sends SIGTERM to every process of the job that is not a filter. */
+  /** Sends SIGTERM to every process of the job that is not a filter. `onCutShort` precedes that. */
   constructor(
     private readonly job: JobProcesses,
     private readonly exitedAt: Instant,
+    private readonly onCutShort: () => void,
   ) {
     const processes = job.find();
     const filters = filtersAmong(processes);
     this.terminatedAt = filters.size === 0 ? exitedAt : null;
+    if (processes.length > filters.size) onCutShort();
     for (const { pid, isNested } of processes) {
       if (!filters.has(pid) && !isNested) signalProcess(pid, 'SIGTERM');
       signalProcess(pid, 'SIGCONT');
@@ -67,6 +69,7 @@ export class Leftovers {
   check(now: Instant): void {
     if (this.terminatedAt !== null || elapsedBetween(this.exitedAt, now) < FILTER_MS) return;
     this.terminatedAt = now;
+    this.onCutShort();
     this.job.signal('SIGTERM');
   }
 }

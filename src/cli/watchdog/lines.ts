@@ -57,6 +57,8 @@ export type Report =
   | { readonly kind: 'refused'; readonly reason: string }
   /** The operating system could not start the command, for example with ENOENT. */
   | { readonly kind: 'failed'; readonly code: string; readonly message: string }
+  /** Processes that the command has left behind get SIGTERM. */
+  | { readonly kind: 'cut short' }
   | { readonly kind: 'terminating'; readonly reason: EndReason }
   | {
       readonly kind: 'ended';

@@ -19,7 +19,7 @@ import {
   whatIsDue,
 } from './deadline.js';
 import { JobProcesses, type JobScope, WATCHDOG_TITLE } from './job-processes.js';
-import { startJob } from './job-start.js';
+import { type CommandExit, JobStarter } from './job-start.js';
 import { Leftovers } from './leftovers.js';
 import {
   type EndReason,
@@ -59,7 +59,10 @@ class Watchdog {
   private leftovers: Leftovers | null = null;
   private callerGone = false;
 
-  constructor(private readonly setup: WatchdogSetup) {
+  constructor(
+    private readonly setup: WatchdogSetup,
+    private readonly starter: JobStarter,
+  ) {
     const scope = scopeOf(setup, process.pid);
     this.job = new JobProcesses(scope);
     this.backstop = setup.marker === null ? null : startBackstop(scope);
@@ -110,21 +113,8 @@ class Watchdog {
     if (remainingUntil(deadline, readInstant()) <= deadline.terminateLeadMs) {
       this.exit({ kind: 'refused', reason: 'the lease is ending' });
     }
-    const onError = (error: unknown): never => {
-      const { code = 'UNKNOWN', message } = error as NodeJS.ErrnoException;
-      return this.exit({ kind: 'failed', code, message });
-    };
-    let child: ChildProcess;
-    try {
-      child = startJob(job, this.setup);
-    } catch (error) {
-      child = onError(error);
-    }
-    if (child.pid === undefined) {
-      child.once('error', onError);
-      return;
-    }
-    child.once('exit', (status, signal) => this.onExit(status, signal));
+    const child = this.starter.start(job, (exit) => this.onExit(exit));
+    if (!('pid' in child)) this.exit({ kind: 'failed', ...child });
     this.phase = 'running';
     this.job.command = readProcess(child.pid);
     this.setDeadline(deadline);
@@ -132,14 +122,17 @@ class Watchdog {
     this.checkRepeatedly();
   }
 
-  private onExit(status: number | null, signal: NodeJS.Signals | null): void {
+  private onExit({ status, signal }: CommandExit): void {
     this.phase = 'exited';
     this.job.command = null;
     this.report({ kind: 'ended', status, signal });
     // The backstop may have killed the command while this process was stopped.
     if (signal === 'SIGKILL') this.checkDeadline(readInstant());
     if (this.job.find().length === 0) this.kill();
-    if (this.terminatedAt === null) this.leftovers = new Leftovers(this.job, readInstant());
+    if (this.terminatedAt !== null) return;
+    this.leftovers = new Leftovers(this.job, readInstant(), () =>
+      this.report({ kind: 'cut short' }),
+    );
   }
 
   private forward(signal: NodeJS.Signals): void {
@@ -213,12 +206,14 @@ class Watchdog {
 const setup = JSON.parse(process.argv[2] ?? '') as WatchdogSetup;
 // The title has neither "node" nor "holdfast" in it, so killing those by name spares the watchdog.
 process.title = `${WATCHDOG_TITLE} ${setup.callerSession}`;
-const watchdog = new Watchdog(setup);
+const starter = new JobStarter(setup);
+const watchdog = new Watchdog(setup, starter);
 const splitter = new LineSplitter();
 process.on('uncaughtException', (error) => watchdog.onFault(error));
 for (const signal of [...ENDING_SIGNALS, 'SIGWINCH', 'SIGTSTP', 'SIGTTIN', 'SIGTTOU'] as const) {
   process.on(signal, () => watchdog.onSignal(signal));
 }
+await starter.ready;
 const instructions = new Socket({ fd: setup.instructionsFd, readable: true, writable: false });
 instructions.setEncoding('utf8');
 instructions.on('data', (text: string) => {

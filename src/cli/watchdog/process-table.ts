@@ -50,6 +50,13 @@ export function readProcess(pid: number): ProcessRow | null {
   };
 }
 
+/** The number of the signal that has ended a zombie; 0 if none has, or if /proc withholds it. */
+export function readFatalSignal(pid: number): number {
+  const stat = readProcFile(pid, 'stat');
+  const waitStatus = stat.slice(stat.lastIndexOf(')') + 2).split(' ')[49];
+  return Number(waitStatus ?? 0) & 0x7f;
+}
+
 /** The process table as ps(1) reports it, without zombies and without ps itself. */
 export function listWithPs(): ProcessRow[] {
   const columns = ['pid=', 'ppid=', 'pgid=', 'stat='].flatMap((column) => ['-o', column]);

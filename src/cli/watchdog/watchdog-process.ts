@@ -83,6 +83,8 @@ function spawnWatchdog(setup: WatchdogSetup): ChildProcess {
 export class WatchdogProcess {
   /** Resolves once the watchdog, and with it the job, is gone. */
   readonly ended: Promise<CommandEnd>;
+  /** True once processes that the command left behind were ended. */
+  hasEndedLeftovers = false;
   private readonly child: ChildProcess;
   private readonly job: JobProcesses;
   /** Two pipes, so that a failed write to a dead watchdog cannot discard its last messages. */
@@ -133,6 +135,7 @@ export class WatchdogProcess {
 
   private onReport(report: Report): void {
     if (report.kind === 'started') this.job.command = report.command;
+    else if (report.kind === 'cut short') this.hasEndedLeftovers = true;
     else if (report.kind === 'terminating') this.terminated ??= report.reason;
     else this.end ??= report.kind === 'ended' ? endOf(report) : report;
     if (this.end !== null) this.job.command = null;

@@ -15,7 +15,7 @@ import type { Reply } from '../../wire/client/reply-decoder.js';
 import { WRITE_REQUESTS_MAX } from '../bounds.js';
 import type { ClientContext } from '../context.js';
 import { ErrorCode, HoldfastError } from '../errors.js';
-import { atEndOfTurn } from '../time/clock.js';
+import { atEndOfTurn, type Instant } from '../time/clock.js';
 import { Call } from './call.js';
 import { errorOf } from './reply.js';
 import { reasonOf } from './unreachable.js';
@@ -49,6 +49,8 @@ export class Connection {
   readonly #hello: Call;
   #batch: Call[] = [];
   #heardAtMs: number;
+  /** When the first call was sent that the bytes being read have answered. */
+  #answeredSentAt: Instant | undefined;
   #isFlushScheduled = false;
   #isAnswerDue = false;
 
@@ -70,7 +72,8 @@ export class Connection {
         settleWith(this.#hello, reply);
       },
       onReply: (call, reply) => {
-        this.#measure(call);
+        // The time that an acquire has spent in a lock's queue says nothing about the connection.
+        if (!call.isQueued) this.#answeredSentAt ??= call.lastSentAt;
         if (reply.code !== ErrorCode.Queued) this.forget(call);
         this.listener.onReply(this, call, reply);
       },
@@ -84,6 +87,7 @@ export class Connection {
       onReceived: () => {
         this.#heardAtMs = clock.nowMs();
         this.#isAnswerDue = false;
+        this.#measure();
       },
       onWritable: () => this.#flush(),
       onClose: (error) => {
@@ -161,10 +165,10 @@ export class Connection {
     this.#end(reason);
   }
 
-  /** The time that an acquire has spent in a lock's queue says nothing about the connection. */
-  #measure({ isQueued, lastSentAt }: Call): void {
-    if (isQueued || lastSentAt === undefined) return;
-    const tookMs = this.#heardAtMs - lastSentAt.awakeMs;
+  #measure(): void {
+    if (this.#answeredSentAt === undefined) return;
+    const tookMs = this.#heardAtMs - this.#answeredSentAt.awakeMs;
+    this.#answeredSentAt = undefined;
     this.roundTripMs = Math.max(tookMs, (tookMs + this.roundTripMs) / 2);
   }
 

@@ -35,6 +35,7 @@ export interface Keeper {
   readonly isLive: boolean;
   /** True once this process has asked the cluster to close the session. */
   readonly isClosedHere: boolean;
+  readonly isDetached: boolean;
   /** Raises the shared session's TTL to `ttlMs`. A session that the program opened is unchanged. */
   ensureTtl(ttlMs: number, deadlineMs: number): Promise<void> | undefined;
   /** A lease ended or has another TTL: the pace of renewals may change. */
@@ -287,6 +288,8 @@ export class OwnedLease implements Claimant, HoldOwner, LeaseRef {
     const { hold } = this;
     if (!hold.release(reason)) return new Release().settle(hold.error as HoldfastError);
     this.#end();
+    // A detached lease belongs to the successor now.
+    if (this.#keeper?.isDetached === true) return new Release().settle({ revision: 0 });
     return this.#dependencies.releases.release(this, deadlineMs);
   }
 

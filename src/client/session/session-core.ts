@@ -59,6 +59,7 @@ export class SessionCore implements Binding, HoldOwner, Keeper, Renewable {
   /** True for the session that the client opened for itself. */
   isShared = false;
   isClosedHere = false;
+  isDetached = false;
 
   readonly #dependencies: ClientDependencies;
   readonly #idBytes: Uint8Array;
@@ -237,6 +238,7 @@ export class SessionCore implements Binding, HoldOwner, Keeper, Renewable {
   /** Ends the session in this process only; see Session.detach. */
   detach(): void {
     if (!this.hold.isLive) throw this.hold.error ?? sessionClosed();
+    this.isDetached = true;
     const message = 'the session was detached, so that another process can take it over';
     const error = new HoldfastError(ErrorCode.LeaseExpired, { message });
     this.#stop();

@@ -90,7 +90,7 @@ function delaySentences(lock: LockFacts, now: number): string[] {
   if (delay === undefined) return [];
   const which =
     delay === 'lock_delay'
-      ? 'the lock delay of a lease that ran out'
+      ? 'the lock delay of a lease whose work may not have finished'
       : 'the minimum hold of a lease that has ended';
   const effects = { shared: 'keeps writers out', semaphore: 'keeps its permits taken' };
   const effect = mode === 'shared' || mode === 'semaphore' ? effects[mode] : 'allows no grant';

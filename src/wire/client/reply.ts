@@ -100,6 +100,12 @@ function layoutOf(head: readonly Writer[], fields: readonly FieldRow[]): Layout 
   return { short: [...head, ...writersOf(first)], full: [...head, ...writersOf(fields)] };
 }
 
+/** The commands whose CONFLICT has the holder. */
+const SHOWS_HOLDER: readonly number[] = [
+  CommandKind.ForceRelease,
+  CommandKind.Upgrade,
+  CommandKind.Downgrade,
+];
 /** The message and the retry time of a rejection by the lock machine are nil. */
 const NO_DETAIL_WRITERS: readonly Writer[] = [putNil, putNil];
 const NO_WRITERS: readonly Writer[] = [];
@@ -118,7 +124,7 @@ for (const code of Object.values(OutcomeCode)) {
 function writersFor(outcome: Outcome): readonly Writer[] {
   const { code, kind, cause, token } = outcome;
   if (code === OutcomeCode.Queued) return QUEUED_WRITERS;
-  if (code === OutcomeCode.Conflict && kind !== CommandKind.ForceRelease) return NO_DETAIL_WRITERS;
+  if (code === OutcomeCode.Conflict && !SHOWS_HOLDER.includes(kind)) return NO_DETAIL_WRITERS;
   const isOk = code === OutcomeCode.Ok;
   // A cancel returns the fields of a grant only when its target had been granted.
   const isGranted = cause === OutcomeCode.Ok && token !== 0;

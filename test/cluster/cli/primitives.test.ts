@@ -1,4 +1,6 @@
 /** The flags and commands for modes, sets, holds, owners, yielding, take-over and policies. */
+import { writeFileSync } from 'node:fs';
+import path from 'node:path';
 import t from 'tap';
 import { connect } from '../../../src/client/index.js';
 import { ExitCode } from '../../../src/ops/terminal/exit-codes.js';
@@ -90,6 +92,37 @@ t.test('a nested command inherits the owner, and a sibling is no deadlock', asyn
   await waitFor('the wait', async () => (await client.get('inner')).waiters === 1);
   await sibling.release();
   t.equal((await waiting).status, 0);
+});
+
+t.test('commands that a job starts side by side take their permits in turn', async (t) => {
+  const folder = t.testdir();
+  const inner = `${HOLDFAST} lock builds --permits 1/2 --wait 2m --`;
+  const until = (file: string) => `until [ -e "${folder}/${file}" ]; do sleep 0.1; done`;
+  const first = `${inner} sh -c ': > "${folder}/first"; ${until('go')}'`;
+  const script = `${first} & ${until('first')}; ${inner} true; echo $?; wait`;
+  const job = new Cli(t, lockWords('builds --permits 1/2 --owner deploy', script), ENVIRONMENT);
+  await waitFor(
+    'the second',
+    async () => job.out !== '' || (await client.get('builds')).waiters > 0,
+  );
+  writeFileSync(path.join(folder, 'go'), '');
+  await job.ended;
+  t.equal(job.out, '0\n');
+});
+
+t.test('the lock delay follows a job that was cut short, and no other', async (t) => {
+  const cases = [
+    ['exit 3', '', 3, undefined],
+    ['kill -34 $$', '', 162, 'lock_delay'],
+    ['kill -KILL $$', '', 137, 'lock_delay'],
+    ['sleep 600 &', '', 0, 'lock_delay'],
+    ['trap "exit 0" TERM; sleep 600 & wait', ' --hold-at-most 3s', ExitCode.Lost, 'lock_delay'],
+  ] as const;
+  for (const [at, [script, flags, status, delay]] of cases.entries()) {
+    const words = lockWords(`delay/${at} --lock-delay 1h${flags}`, script);
+    t.equal((await runCli(t, words, ENVIRONMENT)).status, status, script);
+    t.equal((await client.get(`delay/${at}`)).delay, delay, script);
+  }
 });
 
 t.test('a yield request reaches the command as a signal', async (t) => {

@@ -1,7 +1,8 @@
-/** Rolling upgrades to feature level 6, from the released version and from level 5. */
+/** Rolling upgrades to the newest feature level, from levels 3, 5 and 6. */
 import path from 'node:path';
 import t, { type Test } from 'tap';
 import { type Client, connect } from '../../../src/client/index.js';
+import { FEATURE_LEVEL_MAX } from '../../../src/schema/commands.js';
 import { runInProcess } from '../../cluster/harness/cli-in-process.js';
 import { Cluster } from '../../cluster/harness/cluster.js';
 import {
@@ -14,6 +15,7 @@ import { waitFor } from '../../cluster/harness/wait-for.js';
 import {
   buildOldCommit,
   LEVEL_5_COMMIT,
+  LEVEL_6_COMMIT,
   RELEASED_COMMIT,
   testWithOldBuild,
 } from '../../model/older-build.js';
@@ -23,6 +25,8 @@ const LONG = { ttlMs: 600_000 };
 const WAIT = { ...LONG, waitMs: 600_000 };
 const PERMITS = { mode: 'semaphore', capacity: 3, permits: 2 } as const;
 const WHY = { actor: 'test', reason: 'upgrade' };
+const NEWEST = Array(3).fill(FEATURE_LEVEL_MAX).join();
+const DELAYED = { ...LONG, lockDelayMs: 600_000 };
 
 t.setTimeout(0);
 
@@ -65,6 +69,27 @@ async function checkBackup(t: Test, cluster: Cluster, client: Client): Promise<v
   await t.rejects(second.acquire('short/job', LONG), { code: 'BAD_REQUEST' }, 'the policy stays');
 }
 
+async function checkRefusals(t: Test, client: Client, nodeId: number): Promise<void> {
+  const code = nodeId > 1 ? /^UNSUPPORTED_VERSION$/ : /^(UNSUPPORTED_VERSION|BAD_REQUEST)$/;
+  for (const [name, use] of Object.entries(primitives(client))) {
+    await t.rejects(use(), { code }, `${name}, with ${nodeId - 1} new nodes`);
+  }
+}
+
+/** Conversions do without their token, and no end skips the lock delay. */
+async function checkLevel6(t: Test, cluster: Cluster, client: Client, nodeId: number) {
+  const lease = await client.acquire(`given/${nodeId}`, DELAYED);
+  await lease.downgrade();
+  const { status } = await runInProcess(['lease', 'upgrade', lease.leaseId], cluster.endpointList);
+  t.equal(status, 0);
+  await t.rejects(lease.release({ unfinished: true }), { code: 'UNSUPPORTED_VERSION' });
+  const session = await client.openSession(LONG);
+  await client.acquire(`closed/${nodeId}`, { ...DELAYED, session });
+  await session.close(60_000);
+  for (const name of ['given', 'closed'])
+    t.equal(await client.tryAcquire(`${name}/${nodeId}`), null);
+}
+
 async function upgrade(t: Test, commit: string, level: number): Promise<void> {
   const oldProgram = path.join(buildOldCommit('whole', commit), 'src/cli/main.js');
   const upgraded = new Set<number>();
@@ -84,13 +109,11 @@ async function upgrade(t: Test, commit: string, level: number): Promise<void> {
   const waiter = client.acquire('old', { ...WAIT, session });
   await waitFor('the waiter', async () => (await client.get('old')).waiters === 1);
 
-  t.comment('old and mixed clusters have one digest, keep their level and refuse the primitives');
+  t.comment('old and mixed clusters have one digest, keep their level and refuse what is new');
   for (const nodeId of cluster.nodeIds) {
     if (nodeId > 1) await lead(cluster, 1);
-    const code = nodeId > 1 ? /^UNSUPPORTED_VERSION$/ : /^(UNSUPPORTED_VERSION|BAD_REQUEST)$/;
-    for (const [name, use] of Object.entries(primitives(client))) {
-      await t.rejects(use(), { code }, `${name}, with ${nodeId - 1} new nodes`);
-    }
+    await (level < 6 ? checkRefusals(t, client, nodeId) : checkLevel6(t, cluster, client, nodeId));
+    await (await client.acquireInOrder(['order/1', 'order/2'], LONG)).release();
     t.equal(await levels(), `${level},${level},${level}`);
     t.equal(await cluster.terminate(nodeId), 'status 0');
     upgraded.add(nodeId);
@@ -98,19 +121,21 @@ async function upgrade(t: Test, commit: string, level: number): Promise<void> {
   }
 
   t.comment('the level rises with the last node');
-  await waitFor('level 6', async () => (await levels()) === '6,6,6');
+  await waitFor('the newest level', async () => (await levels()) === NEWEST);
   for (const use of Object.values(primitives(client))) await use();
   t.match(await client.get('pool'), { capacity: 3, permitsTaken: 2 });
   t.match(await client.get('kept'), { holder: null, delay: 'hold_ms_min' });
   t.equal((await client.get('old')).holder?.token, held.token, 'the old lease is still held');
+  await (await client.acquire('cut', DELAYED)).release({ unfinished: true });
+  t.equal((await client.get('cut')).delay, 'lock_delay');
   await alone.downgrade();
   await client.acquire('alone', { ...LONG, mode: 'shared', waitMs: 0 });
   await held.release();
   t.ok((await waiter).token > alone.token, 'the old waiter is granted');
   await checkBackup(t, cluster, client);
-  t.equal(await levels(), '6,6,6');
+  t.equal(await levels(), NEWEST);
 
-  t.comment('the older build refuses level 6');
+  t.comment('the older build refuses the newest level');
   await client.close();
   await cluster.terminate(3);
   upgraded.delete(3);
@@ -120,3 +145,4 @@ async function upgrade(t: Test, commit: string, level: number): Promise<void> {
 
 testWithOldBuild(t, 'from the released version', (t) => upgrade(t, RELEASED_COMMIT, 3));
 testWithOldBuild(t, 'from feature level 5', (t) => upgrade(t, LEVEL_5_COMMIT, 5));
+testWithOldBuild(t, 'from feature level 6', (t) => upgrade(t, LEVEL_6_COMMIT, 6));

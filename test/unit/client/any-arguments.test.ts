@@ -71,15 +71,15 @@ const CALLS: Record<string, Record<string, unknown[]>> = {
   Lease: {
     ready: [undefined],
     renew: [{ ttlMs: 5_000, metadata: 'm', ...CALL }],
-    release: [CALL],
+    release: [{ unfinished: true, ...CALL }],
     upgrade: [CALL],
     downgrade: [CALL],
     dispose: [undefined],
     remainingMs: [undefined],
   },
-  Session: { ready: [undefined], close: [CALL], remainingMs: [undefined] },
-  Leadership: { proclaim: ['me'], resign: [CALL] },
-  LeaseSet: { get: ['held'], release: [CALL], remainingMs: [undefined] },
+  Session: { ready: [undefined], close: [CALL], detach: [undefined], remainingMs: [undefined] },
+  Leadership: { proclaim: ['me'], resign: [CALL], ready: [undefined], remainingMs: [undefined] },
+  LeaseSet: { get: ['held'], release: [CALL], ready: [undefined], remainingMs: [undefined] },
 };
 
 const OWNERS: Record<string, (client: api.Client) => Promise<object>> = {

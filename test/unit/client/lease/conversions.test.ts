@@ -1,6 +1,8 @@
 /** A lease never claims an exclusivity that a downgrade may have taken, whatever is answered. */
 import t from 'tap';
 import { CommandKind } from '../../../../src/schema/commands.js';
+import { ErrorCode } from '../../../../src/schema/errors.js';
+import { refusal } from '../fake-cluster.js';
 import { advanced, connected, rejected } from '../fixture.js';
 
 const NAMES = new Map<number, string>([
@@ -40,6 +42,22 @@ t.test('an upgrade waits until an unanswered downgrade is decided', async (t) =>
   t.equal(await advanced(clock, lease.upgrade()), 501);
   t.strictSame([lease.mode, lease.token], ['exclusive', 501]);
   t.strictSame(script.sent, ['down 0', 'down 0', 'down 0', 'up 1']);
+  await advanced(clock, client.close());
+});
+
+t.test('a conversion has the token that it is meant for, if the cluster takes it', async (t) => {
+  const { clock, cluster, client } = await converting();
+  const lease = await advanced(clock, client.acquire('a'));
+  const { token } = lease;
+  await advanced(clock, Promise.all([lease.downgrade(), lease.upgrade()]));
+  const { interfere } = cluster;
+  cluster.interfere = (request, node) =>
+    request.elements[6]
+      ? { reply: refusal(ErrorCode.BadRequest, ['fields']) }
+      : interfere(request, node);
+  await advanced(clock, lease.downgrade());
+  const tokens = cluster.seen(CommandKind.Downgrade).map(({ elements }) => elements[6]);
+  t.strictSame(tokens, [token, 501, undefined]);
   await advanced(clock, client.close());
 });
 

@@ -1,4 +1,4 @@
-/** The maximum hold bounds the safe deadline, and a lost lease keeps its lock delay. */
+/** The maximum hold bounds the safe deadline. */
 import t from 'tap';
 import { CommandKind, Commands } from '../../../../src/schema/commands.js';
 import { ErrorCode } from '../../../../src/schema/errors.js';
@@ -68,22 +68,6 @@ t.test('a maximum hold is accepted only when it is asked for or demanded', async
   t.strictSame(sent.map(accepts), [false, true, false, true]);
   t.equal(sent[0]?.elements.length, 8, 'a plain acquire ends with its wait');
   t.equal(sent[2]?.elements[1], sent[3]?.elements[1], 'the request id stays');
-  await advanced(clock, client.close());
-});
-
-t.test('a lease that is lost locally is not released within its lock delay', async (t) => {
-  const { clock, cluster, client } = await connected();
-  const options = { ttlMs: 3_000, lockDelayMs: 8_000 };
-  const lease = await advanced(clock, client.acquire('a', options));
-  cluster.interfere = ({ command }) =>
-    command === CommandKind.SessionRenew ? 'lose-reply' : undefined;
-  await clock.advance(3_000);
-  t.equal(lease.state, 'lost');
-  cluster.interfere = () => undefined;
-  await clock.advance(7_000);
-  t.equal(cluster.seen(CommandKind.Release).length, 0);
-  await clock.advance(2_000);
-  t.equal(cluster.seen(CommandKind.Release).length, 1);
   await advanced(clock, client.close());
 });
 

@@ -18,6 +18,12 @@ import type { PackValue } from '../../../../src/wire/msgpack/writer.js';
 import { fc } from '../../../repo/fast-check.js';
 import { bitFlips, bytesOf, holds, ids, integers, metadata, unpackOracle } from '../oracle.js';
 
+const NAMES_A_LEASE: number[] = [
+  CommandKind.ForceRelease,
+  CommandKind.Upgrade,
+  CommandKind.Downgrade,
+];
+
 function wordsOf(id: Uint8Array): [number, number, number, number] {
   const view = new DataView(id.buffer, id.byteOffset);
   return [view.getUint32(0), view.getUint32(4), view.getUint32(8), view.getUint32(12)];
@@ -72,11 +78,11 @@ function wantedFields({ outcome, id, secret }: Case): PackValue[] {
   const limits = holderSince + holderPrincipal > 0 ? [holderSince, holderPrincipal] : [];
   const grant = [id, token, revision, deadline, ttlMs, ...limits];
   const holder = [token, holderSince, deadline, holderPrincipal, new Uint8Array(blob)];
-  const isForced = kind === CommandKind.ForceRelease;
+  const showsHolder = NAMES_A_LEASE.includes(kind);
   if (code === OutcomeCode.LockBusy) return [null, null, ...holder, ...(cause ? [cause] : [])];
   if (code === OutcomeCode.Deadlock) return [null, null, 'ttl_ms', ttlMs];
   if (code === OutcomeCode.ModeMismatch) return [null, null, ttlMs, ...(cause ? [cause] : [])];
-  if (code === OutcomeCode.Conflict) return isForced ? [null, null, ...holder] : [null, null];
+  if (code === OutcomeCode.Conflict) return showsHolder ? [null, null, ...holder] : [null, null];
   if (code === OutcomeCode.Disabled) return [null, null, revision];
   if (code === OutcomeCode.StaleLease) return [null, null, cause, revision];
   if (code === OutcomeCode.BadRequest || code === OutcomeCode.Limit) return [null, null, 'ttl_ms'];
@@ -154,7 +160,7 @@ t.test('an Ok has as many fields as the table of commands says', async (t) => {
   }
 });
 
-t.test('a CONFLICT shows a holder only to who would have removed it', async (t) => {
+t.test('a CONFLICT shows a holder only to a command that names a lease', async (t) => {
   const fieldsOf = (kind: number): number => {
     const out = new OutBuffer();
     const outcome = Object.assign(new Outcome(), { kind, code: OutcomeCode.Conflict, token: 5 });
@@ -163,7 +169,7 @@ t.test('a CONFLICT shows a holder only to who would have removed it', async (t) 
     return (unpackOracle(out.bytes.slice(0, out.length)) as unknown[]).length - 4;
   };
   for (const { number, name } of COMMAND_ROWS.filter((row) => row.isLogged)) {
-    t.equal(fieldsOf(number), number === CommandKind.ForceRelease ? 7 : 2, name);
+    t.equal(fieldsOf(number), NAMES_A_LEASE.includes(number) ? 7 : 2, name);
   }
 });
 
