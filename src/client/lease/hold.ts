@@ -6,6 +6,8 @@
 
 import { AsyncResource } from 'node:async_hooks';
 import type { Link } from '../../collections/linked-list.js';
+import type { Reply } from '../../wire/client/reply-decoder.js';
+import type { Call } from '../connection/call.js';
 import type { Sample } from '../connection/time-sample.js';
 import type { ClientContext, Reviewable } from '../context.js';
 import { ErrorCode, HoldfastError } from '../errors.js';
@@ -57,6 +59,7 @@ export class Hold implements Reviewable {
   #deadlineMs: number;
   #error: HoldfastError | undefined;
   #waiters: Waiter[] | undefined;
+  #renewals: Set<Call> | undefined;
 
   /**
    * `deadlineMs` is in cluster time, and `sample` an own committed request. A hold whose safe
@@ -120,9 +123,15 @@ export class Hold implements Reviewable {
     return this.isLive ? Math.max(0, this.#remaining()) : 0;
   }
 
-  /** How long to wait for a renewal: its answer is of use until the safe deadline. */
-  get renewalDeadlineMs(): number {
-    return Math.max(1, this.remainingMs());
+  /** The reply to a renewal in the background. The call ends early if the hold is lost. */
+  async awaitRenewal(call: Call): Promise<Reply> {
+    this.#renewals ??= new Set();
+    this.#renewals.add(call);
+    try {
+      return await call.result;
+    } finally {
+      this.#renewals.delete(call);
+    }
   }
 
   /** Resolves once held; rejects with the reason once lost or released. Settles by the deadline. */
@@ -154,6 +163,7 @@ export class Hold implements Reviewable {
   lose(error: HoldfastError): void {
     if (this.hasEnded) return;
     this.#end('lost', error);
+    for (const call of this.#renewals ?? []) call.fail(error);
     this.#owner.onLost(error);
   }
 

@@ -36,7 +36,7 @@ export class LeaseChecks {
     const { name, token, hold } = ownedLease;
     const call = this.#dependencies.leader.call({
       operation: operationOf(Commands.Check, { name, token }),
-      deadlineMs: Math.min(hold.renewalDeadlineMs, REQUEST_DEADLINE_DEFAULT_MS),
+      deadlineMs: Math.min(ownedLease.ttlMs, REQUEST_DEADLINE_DEFAULT_MS),
       isLogged: false,
       isRead: true,
       isOwnWork: true,

@@ -210,9 +210,9 @@ export class OwnedLease implements Claimant, HoldOwner, LeaseRef {
     return this.renew(ttlMs, metadata, timeLeft.ms);
   }
 
-  /** A renewal that the program did not ask for. */
+  /** A renewal that the program did not ask for. Its answer is of use for a whole TTL. */
   renewInBackground(): Promise<void> {
-    return this.renew(-1, null, this.hold.renewalDeadlineMs, true);
+    return this.renew(-1, null, this.ttlMs, true);
   }
 
   /** Renews this lease by its own command. Rejects STALE_LEASE when it has ended. */
@@ -232,7 +232,7 @@ export class OwnedLease implements Claimant, HoldOwner, LeaseRef {
     if (ttlMs >= 0) this.#unconfirmedTtlsMs = [...this.#unconfirmedTtlsMs, ttlMs];
     let reply: Reply;
     try {
-      reply = await call.result;
+      reply = await (isOwnWork ? this.hold.awaitRenewal(call) : call.result);
     } catch (error) {
       this.#onRenewalFailed(error, isOwnWork);
       throw error;

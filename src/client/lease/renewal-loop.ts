@@ -17,7 +17,7 @@ import { Alarm } from '../time/alarm.js';
 export interface Renewable {
   /** The shortest TTL that depends on the renewals, ms. */
   readonly shortestTtlMs: number;
-  /** One renewal. Settles when it is answered or refused, or when nothing is left to extend. */
+  /** One renewal. Settles when it is answered or refused, after a TTL, or at the loss. */
   renew(): Promise<void>;
   /** The newest renewal has failed. */
   onFailed(): void;

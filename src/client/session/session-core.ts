@@ -127,9 +127,9 @@ export class SessionCore implements Binding, HoldOwner, Keeper, Renewable {
     return Math.min(this.#ttlMs, this.#leases.shortestTtlMs);
   }
 
-  /** One renewal of the loop. */
+  /** One renewal of the loop. Its answer is of use for a whole TTL. */
   renew(): Promise<void> {
-    return this.renewWith(null, this.hold.renewalDeadlineMs, true);
+    return this.renewWith(null, this.#ttlMs, true);
   }
 
   /** Renews, with a new TTL when one is given, and extends every lease. */
@@ -144,7 +144,7 @@ export class SessionCore implements Binding, HoldOwner, Keeper, Renewable {
     });
     let reply: Reply;
     try {
-      reply = await call.result;
+      reply = await (isOwnWork ? this.hold.awaitRenewal(call) : call.result);
     } catch (error) {
       this.#onRenewalFailed(error);
       throw error;
