@@ -35,6 +35,7 @@ export interface Keeper {
   readonly isLive: boolean;
   /** True once this process has asked the cluster to close the session. */
   readonly isClosedHere: boolean;
+  readonly isDetached: boolean;
   /** Raises the shared session's TTL to `ttlMs`. A session that the program opened is unchanged. */
   ensureTtl(ttlMs: number, deadlineMs: number): Promise<void> | undefined;
   /** A lease ended or has another TTL: the pace of renewals may change. */
@@ -209,9 +210,9 @@ export class OwnedLease implements Claimant, HoldOwner, LeaseRef {
     return this.renew(ttlMs, metadata, timeLeft.ms);
   }
 
-  /** A renewal that the program did not ask for. */
+  /** A renewal that the program did not ask for. Its answer is of use for a whole TTL. */
   renewInBackground(): Promise<void> {
-    return this.renew(-1, null, this.hold.renewalDeadlineMs, true);
+    return this.renew(-1, null, this.ttlMs, true);
   }
 
   /** Renews this lease by its own command. Rejects STALE_LEASE when it has ended. */
@@ -231,7 +232,7 @@ export class OwnedLease implements Claimant, HoldOwner, LeaseRef {
     if (ttlMs >= 0) this.#unconfirmedTtlsMs = [...this.#unconfirmedTtlsMs, ttlMs];
     let reply: Reply;
     try {
-      reply = await call.result;
+      reply = await (isOwnWork ? this.hold.awaitRenewal(call) : call.result);
     } catch (error) {
       this.#onRenewalFailed(error, isOwnWork);
       throw error;
@@ -287,6 +288,8 @@ export class OwnedLease implements Claimant, HoldOwner, LeaseRef {
     const { hold } = this;
     if (!hold.release(reason)) return new Release().settle(hold.error as HoldfastError);
     this.#end();
+    // A detached lease belongs to the successor now.
+    if (this.#keeper?.isDetached === true) return new Release().settle({ revision: 0 });
     return this.#dependencies.releases.release(this, deadlineMs);
   }
 

@@ -59,6 +59,7 @@ export class SessionCore implements Binding, HoldOwner, Keeper, Renewable {
   /** True for the session that the client opened for itself. */
   isShared = false;
   isClosedHere = false;
+  isDetached = false;
 
   readonly #dependencies: ClientDependencies;
   readonly #idBytes: Uint8Array;
@@ -126,9 +127,9 @@ export class SessionCore implements Binding, HoldOwner, Keeper, Renewable {
     return Math.min(this.#ttlMs, this.#leases.shortestTtlMs);
   }
 
-  /** One renewal of the loop. */
+  /** One renewal of the loop. Its answer is of use for a whole TTL. */
   renew(): Promise<void> {
-    return this.renewWith(null, this.hold.renewalDeadlineMs, true);
+    return this.renewWith(null, this.#ttlMs, true);
   }
 
   /** Renews, with a new TTL when one is given, and extends every lease. */
@@ -143,7 +144,7 @@ export class SessionCore implements Binding, HoldOwner, Keeper, Renewable {
     });
     let reply: Reply;
     try {
-      reply = await call.result;
+      reply = await (isOwnWork ? this.hold.awaitRenewal(call) : call.result);
     } catch (error) {
       this.#onRenewalFailed(error);
       throw error;
@@ -237,6 +238,7 @@ export class SessionCore implements Binding, HoldOwner, Keeper, Renewable {
   /** Ends the session in this process only; see Session.detach. */
   detach(): void {
     if (!this.hold.isLive) throw this.hold.error ?? sessionClosed();
+    this.isDetached = true;
     const message = 'the session was detached, so that another process can take it over';
     const error = new HoldfastError(ErrorCode.LeaseExpired, { message });
     this.#stop();
