@@ -5,8 +5,9 @@
 import type { Test } from 'tap';
 import { isHoldfastError } from '../../src/client/errors.js';
 import { Prng } from '../../src/collections/prng.js';
-import { type Fence, type FenceKind, judge } from '../../src/guards/fence.js';
+import { type Fence, type FenceKind, judgeFence, type Marks } from '../../src/guards/fence.js';
 import { isStaleToken, type StaleTokenError } from '../../src/guards/stale-token.js';
+import { READER_CASES } from './reader-cases.js';
 import type { Resource, ResourceAccess } from './resource.js';
 import { openAccess } from './resources/open.js';
 
@@ -54,7 +55,7 @@ async function takesSharedTokens(t: Test, { access, lock }: Stage): Promise<void
   t.equal((await access.guard.mark(lock)).token, 10, 'a shared token does not raise the mark');
   const stale = await refusalOf(access.claim({ lock, token: 9, kind: 'shared' }));
   t.match(stale, { seen: 10, offered: 9 });
-  await access.write({ lock, token: 11 }, 'next writer');
+  await access.write({ lock, token: 13 }, 'next writer');
   t.ok(await refusalOf(access.claim({ lock, token: 10, kind: 'shared' })), 'the mark was raised');
 }
 
@@ -126,18 +127,22 @@ export async function differencesFromTheRule(
   lock: string,
 ): Promise<string[]> {
   const prng = new Prng(7);
-  let mark = 0;
+  let marks: Required<Marks> = { token: 0, sharedToken: 0 };
   let value = '';
   const differences: string[] = [];
   for (let step = 1; step <= 40; step += 1) {
-    const token = 1 + prng.below(12);
+    const token = 1 + Math.floor(step / 2) + prng.below(6);
     const kind: FenceKind = prng.below(3) === 0 ? 'shared' : 'exclusive';
-    const wanted = judge(mark, token, kind);
-    const refusal = await refusalOf(access.write({ lock, token, kind }, `step ${step}`));
-    mark = wanted.mark;
-    if (wanted.isAccepted) value = `step ${step}`;
-    const found = [refusal === null, await access.read(), (await access.guard.mark(lock)).token];
-    const should = [wanted.isAccepted, value, mark];
+    const wanted = judgeFence(marks, token, kind);
+    const fence = { lock, token, kind };
+    const refusal = await refusalOf(
+      kind === 'shared' ? access.claim(fence) : access.write(fence, `step ${step}`),
+    );
+    marks = wanted.marks;
+    if (wanted.isAccepted && kind === 'exclusive') value = `step ${step}`;
+    const mark = await access.guard.mark(lock);
+    const found = [refusal === null, await access.read(), mark.token, mark.sharedToken ?? 0];
+    const should = [wanted.isAccepted, value, marks.token, marks.sharedToken];
     if (String(found) !== String(should)) differences.push(`${step}: ${found}, not ${should}`);
   }
   return differences;
@@ -197,6 +202,7 @@ const CASES: readonly (readonly [string, Case])[] = [
   ['forty random tokens are judged as the rule says', agreesWithTheRule],
   ['writers at the same time end with the newest', ordersConcurrentWriters],
   ['refusals are counted and can be seen', countsRefusals],
+  ...READER_CASES,
 ];
 
 /** Runs every case as a subtest. */

@@ -22,14 +22,16 @@ import { connectRedis } from './servers/redis-server.js';
 type Fault = readonly [name: string, find: string, put: string];
 
 const IN_REDIS: readonly Fault[] = [
-  ['tokens compared as text', 'offered < tonumber(seen)', 'ARGV[1] < seen'],
+  ['tokens compared as text', 'offered < tonumber(least)', 'ARGV[1] < least'],
   ['shared tokens raise the mark', "ARGV[2] ~= 'shared' and", ''],
   ['the mark is never raised', "redis.call('HSET', KEYS[1], 'token', ARGV[1])", ''],
-  ['the mark itself is refused', 'offered < tonumber(seen)', 'offered <= tonumber(seen)'],
+  ['the mark itself is refused', 'offered < tonumber(least)', 'offered <= tonumber(least)'],
+  ['writers ignore the shared mark', 'least = shared', ''],
 ];
 const IN_POSTGRES: readonly Fault[] = [
   ['everything passes', 'is_accepted := p_token >= seen', 'is_accepted := true'],
   ['shared tokens raise the mark', "p_kind = 'exclusive' AND p_token > seen", 'p_token > seen'],
+  ['writers ignore the shared mark', 'p_token < shared_mark', 'false'],
 ];
 const IN_SQLITE: readonly Fault[] = [
   ['the mark follows every token', 'max(token, excluded.token)', '1'],
@@ -46,8 +48,13 @@ function accessOf(
   guard: ResourceAccess['guard'],
   write: ResourceAccess['write'],
   read: ResourceAccess['read'],
+  check: (fence: Fence) => unknown,
 ): ResourceAccess {
-  return { guard, write, read, claim: () => read(), close: async () => undefined };
+  const claim = async (fence: Fence): Promise<string> => {
+    await check(fence);
+    return read();
+  };
+  return { guard, write, read, claim, close: async () => undefined };
 }
 
 async function redisFaults(t: Test, { place }: Resource): Promise<void> {
@@ -65,7 +72,8 @@ async function redisFaults(t: Test, { place }: Resource): Promise<void> {
     const write = async (fence: Fence, value: string): Promise<void> => {
       await guard.write(fence, { keys: [key], commands: [['SET', key, value]] });
     };
-    const access = accessOf(guard, write, async () => (await client.get(key)) ?? '');
+    const check = (fence: Fence) => guard.read(fence, { keys: [], commands: [] });
+    const access = accessOf(guard, write, async () => (await client.get(key)) ?? '', check);
     t.not((await differencesFromTheRule(access, 'planted')).length, 0, `redis: ${fault[0]}`);
   }
   client.destroy();
@@ -88,7 +96,7 @@ async function postgresFaults(t: Test, { place }: Resource): Promise<void> {
       );
     };
     const read = async () => (await pool.query('SELECT value FROM cell')).rows[0].value;
-    const access = accessOf(guard, write, read);
+    const access = accessOf(guard, write, read, (fence) => guard.transaction(fence, read));
     t.not((await differencesFromTheRule(access, 'planted')).length, 0, `postgres: ${fault[0]}`);
     await pool.end();
   }
@@ -111,7 +119,8 @@ async function sqliteFaults(t: Test): Promise<void> {
         present = value;
       });
     };
-    const access = accessOf(guard, write, async () => present);
+    const check = (fence: Fence) => guard.transaction(fence, () => undefined);
+    const access = accessOf(guard, write, async () => present, check);
     t.not((await differencesFromTheRule(access, 'planted')).length, 0, `sqlite: ${fault[0]}`);
     inner.close();
   }

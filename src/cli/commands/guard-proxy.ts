@@ -4,6 +4,7 @@ import { setTimeout as delay } from 'node:timers/promises';
 import type { Client } from '../../client/client.js';
 import { type HoldfastError, isHoldfastError } from '../../client/errors.js';
 import type { Deadline } from '../../guards/deadline.js';
+import { highestMark } from '../../guards/fence.js';
 import { openDatabase } from '../../guards/open-guard.js';
 import type { RefusalBatches } from '../../guards/refusals.js';
 import type { GuardObserver } from '../../guards/tally.js';
@@ -125,7 +126,9 @@ async function proxy(input: CommandInput): Promise<number> {
   try {
     database = await openMarks(file);
     const stopped = untilStopped();
-    const options = { upstream, database, upstreamMsMax, observer: observerOf(input, reporting) };
+    const refuseSharedWrites = input.flag('refuse-shared-writes');
+    const observer = observerOf(input, reporting);
+    const options = { upstream, database, upstreamMsMax, refuseSharedWrites, observer };
     const running = await WriteProxy.start(options, host, port);
     const listen = `${host}:${running.port}`;
     const quarantined = running.flights.list().map(({ lock }) => lock);
@@ -156,7 +159,7 @@ async function lift(input: CommandInput, deadline: Deadline): Promise<number> {
     requireFile(file);
     database = await openMarks(file);
     const flights = new FlightLog(boundedDatabase(database, deadline));
-    const hadMark = (await flights.mark(name)).token > 0;
+    const hadMark = highestMark(await flights.mark(name)) > 0;
     const lifted = await flights.lift(name, token);
     const mark = (await flights.mark(name)).token;
     const location = locateMarks(file);
@@ -183,7 +186,8 @@ export const guardProxyCommands: readonly CommandSpec[] = [
     summary: 'run a fencing proxy in front of an HTTP service, one write per lock at a time',
     details:
       'This is the weakest guard, because it checks only the requests that pass through it. A ' +
-      'write needs the headers holdfast-lock (percent-encoded) and holdfast-token. If the ' +
+      'write needs the headers holdfast-lock (percent-encoded) and holdfast-token. A ' +
+      'reader adds holdfast-kind: shared, and its GET is then checked too. If the ' +
       'service does not answer a write, the lock is quarantined until `guard lift`. Runs until ' +
       'SIGINT or SIGTERM.',
     arguments: [],
@@ -203,6 +207,12 @@ export const guardProxyCommands: readonly CommandSpec[] = [
         value: 'TIME',
         summary: 'how long the service may take to answer',
         defaultText: UPSTREAM_TIMEOUT_DEFAULT,
+      },
+      {
+        name: 'refuse-shared-writes',
+        kind: 'flag',
+        value: '',
+        summary: 'answer 400 to a write that has holdfast-kind: shared',
       },
       {
         name: 'report',

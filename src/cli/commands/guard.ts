@@ -6,7 +6,7 @@
  * where the program keeps its marks. Without `--token`, the cluster supplies the barrier token.
  */
 import type { Deadline } from '../../guards/deadline.js';
-import type { Mark } from '../../guards/fence.js';
+import { highestMark, type Mark } from '../../guards/fence.js';
 import type { OpenGuard } from '../../guards/open/opened.js';
 import { readClusterOptions } from '../../ops/cluster/cluster-options.js';
 import {
@@ -38,13 +38,23 @@ function weaknessesOf(opened: OpenGuard): Promise<string[]> {
     .catch((error: Error) => [`the store was not checked: ${error.message}`]);
 }
 
+function describeRefusals({ token, sharedToken = 0 }: Mark): string {
+  const parts: string[] = [];
+  if (token > 0) parts.push(`tokens below ${token} are refused`);
+  if (sharedToken > token) parts.push(`exclusive tokens below ${sharedToken} are refused`);
+  return parts.length === 0 ? 'no token was seen yet' : parts.join('; ');
+}
+
 function printMark(input: CommandInput, { mark, hadMark, location, weaknesses }: Finding): void {
   const { output } = input;
-  const { lock, token, refused } = mark;
-  const seen = token === 0 ? 'no token was seen yet' : `tokens below ${token} are refused`;
+  const { lock, token, refused, sharedToken = 0 } = mark;
+  const highest = highestMark(mark);
   const count = refused === null ? '' : `; ${refused} refused so far`;
-  const json = { lock, fencing_token: token, refused, location, had_mark: hadMark, weaknesses };
-  output.result(json, [`${lock}  ${seen}${count}`, `mark  ${location}`]);
+  const tokens = { fencing_token: token, shared_token: sharedToken, highest_token: highest };
+  const json = { lock, ...tokens, refused, location, had_mark: hadMark, weaknesses };
+  const lines = [`${lock}  ${describeRefusals(mark)}${count}`, `mark  ${location}`];
+  if (sharedToken > 0) lines.push(`shared mark  ${sharedToken}; the highest token is ${highest}`);
+  output.result(json, lines);
   if (!output.isJson) for (const each of weaknesses) output.note(each);
 }
 
@@ -54,7 +64,12 @@ async function show(input: CommandInput): Promise<number> {
     withGuard(input, deadline, async (opened): Promise<Finding> => {
       const mark = await opened.guard.mark(name);
       const location = opened.locate(name);
-      return { mark, hadMark: mark.token > 0, location, weaknesses: await weaknessesOf(opened) };
+      return {
+        mark,
+        hadMark: highestMark(mark) > 0,
+        location,
+        weaknesses: await weaknessesOf(opened),
+      };
     }),
   );
   printMark(input, finding);
@@ -82,7 +97,7 @@ async function raise(input: CommandInput, deadline: Deadline): Promise<number> {
       ? await barrierOf(input, name, deadline)
       : parseWhole('--token', given, 1, Number.MAX_SAFE_INTEGER);
   const finding = await withGuard(input, deadline, async (opened): Promise<Finding> => {
-    const hadMark = (await opened.guard.mark(name)).token > 0;
+    const hadMark = highestMark(await opened.guard.mark(name)) > 0;
     const mark = await opened.guard.raise(name, token);
     return { mark, hadMark, location: opened.locate(name), weaknesses: await weaknessesOf(opened) };
   });
@@ -116,7 +131,10 @@ export const guardCommands: readonly CommandSpec[] = [
   {
     path: ['guard', 'show'],
     summary: 'show a lock’s fencing mark at a resource, and any risks of losing the mark',
-    details: 'An S3 store is probed with a temporary object beside the guarded one.',
+    details:
+      'It also shows the shared mark, the highest token of a reader. When you restore a cluster, ' +
+      '--revision-floor must reach both marks; --json gives the larger as highest_token. An S3 ' +
+      'store is probed with a temporary object beside the guarded one.',
     arguments: [NAME_ARGUMENT],
     options: [...STORE_OPTIONS],
     examples: [

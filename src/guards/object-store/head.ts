@@ -12,6 +12,8 @@ export interface Head {
   readonly lock: string;
   /** Highest exclusive or barrier token. */
   readonly token: number;
+  /** Highest shared token; 0 for none. Earlier versions ignore it, and drop it when they write. */
+  readonly sharedToken: number;
   readonly nonce: string;
   /** The key of the data object; null before the first write and after a removal. */
   readonly data: string | null;
@@ -20,7 +22,10 @@ export interface Head {
 
 export function encodeHead(head: Head): Uint8Array {
   assert(Number.isSafeInteger(head.token) && head.token >= 0, `token is ${head.token}`);
-  return new TextEncoder().encode(JSON.stringify({ holdfast: VERSION, ...head }));
+  const { sharedToken, ...rest } = head;
+  assert(Number.isSafeInteger(sharedToken) && sharedToken >= 0, `sharedToken is ${sharedToken}`);
+  const fields = sharedToken === 0 ? rest : head;
+  return new TextEncoder().encode(JSON.stringify({ holdfast: VERSION, ...fields }));
 }
 
 /** Returns null if the bytes are not a head, such as an unguarded object or a later version. */
@@ -32,14 +37,23 @@ export function decodeHead(body: Uint8Array): Head | null {
     return null; // not JSON
   }
   if (typeof value !== 'object' || value === null) return null;
-  const { holdfast, lock, token, nonce, data, contentType } = value as Record<string, unknown>;
+  const fields = value as Record<string, unknown>;
+  const { holdfast, lock, token, sharedToken = 0, nonce, data, contentType } = fields;
   const isHead =
     holdfast === VERSION &&
     typeof lock === 'string' &&
     Number.isSafeInteger(token) &&
+    Number.isSafeInteger(sharedToken) &&
     typeof nonce === 'string' &&
     (data === null || typeof data === 'string') &&
     typeof contentType === 'string';
   if (!isHead) return null;
-  return { lock, token: token as number, nonce, data, contentType };
+  return {
+    lock,
+    token: token as number,
+    sharedToken: sharedToken as number,
+    nonce,
+    data,
+    contentType,
+  };
 }

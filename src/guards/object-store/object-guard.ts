@@ -10,7 +10,17 @@ import { badRequest, ErrorCode, HoldfastError, suppress } from '../../client/err
 import { checkName } from '../../client/options.js';
 import type { ErrorOutcome } from '../../schema/errors.js';
 import { checkBoolean, checkMethods, checkObject, checkString } from '../arguments.js';
-import { checkFence, checkToken, type Fence, judge, type Mark } from '../fence.js';
+import {
+  checkFence,
+  checkMayWrite,
+  checkToken,
+  type Fence,
+  judgeFence,
+  type Mark,
+  type Marks,
+  markOf,
+  marksAfterBarrier,
+} from '../fence.js';
 import type { Guard } from '../guard.js';
 import { otherLock, StaleTokenError, unknownWrite } from '../stale-token.js';
 import { type GuardObserver, Tally } from '../tally.js';
@@ -59,6 +69,7 @@ const NONCE_BYTES = 12;
 const TOKEN_DIGITS = 16;
 /** What a data key adds to the guarded key: a dot, the token, a dash and the nonce. */
 const SUFFIX_BYTES = 2 + TOKEN_DIGITS + 2 * NONCE_BYTES;
+const NO_MARKS: Marks = { token: 0 };
 const TYPE_DEFAULT = 'application/octet-stream';
 
 /** A store is probed once, however many guards use it. */
@@ -90,9 +101,11 @@ export class ObjectGuard implements Guard {
    * - CONFLICT: another lock guards the object.
    * - UNKNOWN_OUTCOME: the store gave no definite answer. Retrying is safe.
    * - BAD_REQUEST `store`: the store does not enforce conditional writes.
+   * - BAD_REQUEST `kind`: the fence is shared.
    */
   async write(fence: Fence, body: Uint8Array, contentType: string = TYPE_DEFAULT): Promise<void> {
     const checked = checkFence(fence);
+    checkMayWrite(checked, 'write');
     const bytes = checkBody(body);
     checkHeaderValue('contentType', contentType);
     const found = await this.#find();
@@ -103,8 +116,9 @@ export class ObjectGuard implements Guard {
   }
 
   /**
-   * Records the token and returns the object; call it before the first write. Older tokens are then
-   * refused, so only this holder or a newer one can replace what was read. Rejects as `write` does.
+   * Records the token and returns the object; call it before the first write. Older writers are then
+   * refused, so only this holder or a newer one can replace what was read. With a shared fence this
+   * is the guarded read, and older readers still pass. Otherwise it rejects as `write` does.
    */
   async claim(fence: Fence): Promise<GuardedObject | null> {
     const checked = checkFence(fence);
@@ -117,6 +131,7 @@ export class ObjectGuard implements Guard {
   /** Removes the object, but keeps the head with the mark. Rejects as `write` does. */
   async remove(fence: Fence): Promise<void> {
     const checked = checkFence(fence);
+    checkMayWrite(checked, 'remove');
     const found = await this.#find();
     await this.#requireSafeStore(checked);
     await this.#replace(checked, found, { nonce: newNonce(), data: null, contentType: '' });
@@ -143,7 +158,8 @@ export class ObjectGuard implements Guard {
       await this.#requireSafeStore(fence);
       if (head !== null && head.token >= token) break;
       const { data, contentType } = head ?? { data: null, contentType: '' };
-      const bytes = encodeHead({ lock, token, nonce: newNonce(), data, contentType });
+      const marks = marksAfterBarrier(head ?? NO_MARKS, token);
+      const bytes = encodeHead({ lock, ...marks, nonce: newNonce(), data, contentType });
       // If an unanswered PUT was applied, its retry fails the condition and the next read sees it.
       if (await withRetries(() => this.#store.put(this.#key, bytes, { condition: etag }))) break;
       await backOff(attempt, FIRST_PAUSE_MS);
@@ -158,7 +174,7 @@ export class ObjectGuard implements Guard {
     checkName(lock);
     const { head } = await this.#find();
     if (head !== null && head.lock !== lock) throw this.#otherLock(head);
-    return { lock, token: head?.token ?? 0, refused: null };
+    return markOf(lock, head ?? NO_MARKS, null);
   }
 
   /**
@@ -225,12 +241,11 @@ export class ObjectGuard implements Guard {
     return { ...head, data: this.#key + head.data.slice(-SUFFIX_BYTES) };
   }
 
-  /** Returns the new mark. Throws StaleTokenError, or CONFLICT for another lock. */
-  #judge(fence: Required<Fence>, head: Head | null, outcome: ErrorOutcome): number {
+  /** Returns the new marks. Throws StaleTokenError, or CONFLICT for another lock. */
+  #judge(fence: Required<Fence>, head: Head | null, outcome: ErrorOutcome): Required<Marks> {
     this.#checkLock(fence, head);
-    const seen = head?.token ?? 0;
-    const { isAccepted, mark } = judge(seen, fence.token, fence.kind);
-    if (isAccepted) return mark;
+    const { isAccepted, seen, marks } = judgeFence(head ?? NO_MARKS, fence.token, fence.kind);
+    if (isAccepted) return marks;
     this.tally.onRefused(fence, seen);
     throw new StaleTokenError(RESOURCE, fence, seen, outcome);
   }
@@ -273,7 +288,10 @@ export class ObjectGuard implements Guard {
     let isOvertaken = false;
     for (let attempt = 0; attempt < ATTEMPTS_MAX && timeouts < TIMEOUTS_MAX; attempt += 1) {
       const seen = found.head?.token ?? 0;
-      const token = await this.#judgeOrClean(fence, found.head, data, outcome);
+      const marks = await this.#judgeOrClean(fence, found.head, data, outcome);
+      // A reader that the shared mark already covers stores nothing, so readers do not contend.
+      const isCovered = fence.kind === 'shared' && marks.sharedToken === found.head?.sharedToken;
+      if (isCovered) return this.tally.onAccepted(fence, seen);
       if (isOvertaken && data !== null) {
         // Our head may have been stored and then replaced by a writer that deleted its data, so no
         // head may refer to that data again.
@@ -284,7 +302,7 @@ export class ObjectGuard implements Guard {
       const { data: keptData, contentType } = kept;
       const bytes = encodeHead({
         lock: fence.lock,
-        token,
+        ...marks,
         data: keptData,
         contentType,
         ...next,
@@ -327,7 +345,7 @@ export class ObjectGuard implements Guard {
     head: Head | null,
     data: string | null,
     outcome: ErrorOutcome,
-  ): Promise<number> {
+  ): Promise<Required<Marks>> {
     try {
       return this.#judge(fence, head, outcome);
     } catch (error) {

@@ -111,7 +111,7 @@ async function probe(guard: RedisGuard): Promise<void> {
   const key = guard.keyOf(lock);
   const remove = ['HDEL', key, 'token', 'refused'];
   const commands = [remove, ['HSET', key, 'token', '1'], ['HINCRBY', key, 'refused', '1'], remove];
-  await guard.write({ lock, token: 1, kind: 'shared' }, { keys: [], commands });
+  await guard.write({ lock, token: 1 }, { keys: [], commands });
 }
 
 export function openRedis(address: string, prefix: string | undefined): OpenGuard {

@@ -1,10 +1,11 @@
--- What a PostgreSQL database needs to check fencing tokens: one table and a few functions, all in
+-- What a PostgreSQL database needs to check fencing tokens: two tables and a few functions, all in
 -- the schema holdfast. Running it again changes nothing. It is one transaction.
 --
 -- The rule: in the same transaction as the write, and before it,
 --     SELECT holdfast.guard('lock name', 41);
 -- It locks the mark of the lock until the transaction ends, so no newer token can come in between,
--- and raises SQLSTATE HF001 when a newer one was seen.
+-- and raises SQLSTATE HF001 when a newer one was seen. A shared lease says so, and commits:
+--     SELECT holdfast.guard('lock name', 41, 'shared');
 --
 -- A role other than the owner needs:
 --     GRANT USAGE ON SCHEMA holdfast TO app;
@@ -26,9 +27,34 @@ CREATE TABLE IF NOT EXISTS holdfast.marks (
   refused_at timestamptz
 );
 
--- Locks the mark until the transaction ends and judges the token. Counts a refusal instead of
--- raising an error, so that the count stays when the caller commits.
-CREATE OR REPLACE FUNCTION holdfast.admit(
+-- Accepted tokens that did not change holdfast.marks. Readers hold the mark FOR SHARE and would
+-- deadlock if they updated it, so transactions that overlap write to different slots here.
+CREATE TABLE IF NOT EXISTS holdfast.admission_slots (
+  lock_name text COLLATE "C",
+  kind text CHECK (kind IN ('exclusive', 'shared')),
+  slot integer,
+  token bigint NOT NULL CHECK (token BETWEEN 0 AND 9007199254740991),
+  PRIMARY KEY (lock_name, kind, slot)
+);
+-- last_value >= every committed slot. Unlike a row, a sequence is current in any snapshot.
+CREATE SEQUENCE IF NOT EXISTS holdfast.last_slot MINVALUE 0;
+
+-- These views give each role the access that it has to holdfast.marks, so it needs no other grant.
+CREATE OR REPLACE VIEW holdfast.admissions AS
+  SELECT lock_name, kind, slot, token FROM holdfast.admission_slots
+  WHERE has_any_column_privilege('holdfast.marks', 'UPDATE') WITH CHECK OPTION;
+-- Highest shared token that was seen.
+CREATE OR REPLACE VIEW holdfast.shared_marks AS
+  SELECT lock_name, max(token) AS token FROM holdfast.admission_slots
+  WHERE kind = 'shared' AND has_any_column_privilege('holdfast.marks', 'SELECT')
+  GROUP BY lock_name;
+
+-- Locks the mark until the transaction ends and judges the token by the exclusive mark alone.
+--
+-- Do not edit the bodies of admit_mark, guard, raise_mark, require_guard and the protect with two
+-- arguments. Earlier versions look for each of them, under any name, and run their own script if
+-- one is missing.
+CREATE OR REPLACE FUNCTION holdfast.admit_mark(
   p_lock text, p_token bigint, p_kind text DEFAULT 'exclusive',
   OUT is_accepted boolean, OUT seen bigint
 ) LANGUAGE plpgsql AS $$
@@ -78,6 +104,109 @@ BEGIN
   PERFORM set_config('holdfast.admitted',
     coalesce(nullif(current_setting('holdfast.admitted', true), ''), ',')
       || encode(convert_to(p_lock, 'UTF8'), 'hex') || ',', true);
+END $$;
+
+-- Stores an accepted token in the first slot that needs no wait. The caller has locked the mark.
+CREATE OR REPLACE FUNCTION holdfast.record_admission(p_lock text, p_token bigint, p_kind text)
+RETURNS void LANGUAGE plpgsql AS $$
+DECLARE
+  free_slot integer := 0;
+BEGIN
+  LOOP
+    free_slot := free_slot + 1;
+    BEGIN
+      -- A writer is alone. A reader reserves the slot until its transaction ends.
+      CONTINUE WHEN p_kind = 'shared' AND NOT pg_try_advisory_xact_lock(1213160532, free_slot);
+      -- A writer's row changes even for the same token, for require_fresh_snapshot to find.
+      INSERT INTO holdfast.admissions AS a VALUES (p_lock, p_kind, free_slot, p_token)
+        ON CONFLICT (lock_name, kind, slot) DO UPDATE SET token = excluded.token
+        WHERE a.token < excluded.token OR p_kind = 'exclusive';
+      EXIT;
+    EXCEPTION WHEN serialization_failure THEN
+      -- The slot changed after this snapshot. For a slot that was never used, the cause is another.
+      IF free_slot > (SELECT last_value FROM holdfast.last_slot) THEN
+        RAISE;
+      END IF;
+    END;
+  END LOOP;
+  WHILE free_slot > (SELECT last_value FROM holdfast.last_slot) LOOP
+    PERFORM nextval('holdfast.last_slot');
+  END LOOP;
+END $$;
+
+-- From REPEATABLE READ up, raises 40001 if a token of this kind was recorded after the snapshot.
+-- No SELECT can see such a row, but ON CONFLICT fails on it. The inserts are undone.
+CREATE OR REPLACE FUNCTION holdfast.require_fresh_snapshot(p_lock text, p_kind text)
+RETURNS void LANGUAGE plpgsql AS $$
+BEGIN
+  IF current_setting('transaction_isolation') NOT IN ('repeatable read', 'serializable') THEN
+    RETURN;
+  END IF;
+  BEGIN
+    INSERT INTO holdfast.admissions
+      SELECT p_lock, p_kind, generate_series(1, last_value), 0 FROM holdfast.last_slot
+      ON CONFLICT DO NOTHING;
+    RAISE SQLSTATE 'HF003';
+  EXCEPTION WHEN SQLSTATE 'HF003' THEN
+    RETURN;
+  END;
+END $$;
+
+-- The whole rule: an exclusive token must also reach the shared mark. With p_raises, a refusal is
+-- SQLSTATE HF001. PostgresGuard calls this directly, since an earlier script may replace admit.
+CREATE OR REPLACE FUNCTION holdfast.admit_fence(
+  p_lock text, p_token bigint, p_kind text, p_raises boolean,
+  OUT is_accepted boolean, OUT seen bigint
+) LANGUAGE plpgsql AS $$
+DECLARE
+  admitted_before text := coalesce(current_setting('holdfast.admitted', true), '');
+  shared_mark bigint;
+BEGIN
+  SELECT * INTO is_accepted, seen FROM holdfast.admit_mark(p_lock, p_token, p_kind);
+  IF p_kind = 'exclusive' THEN
+    -- This transaction has the mark FOR UPDATE, so every earlier reader has ended.
+    SELECT token INTO shared_mark FROM holdfast.shared_marks WHERE lock_name = p_lock;
+    IF is_accepted AND p_token < shared_mark THEN
+      -- Undoes what admit_mark did for an accepted token, and counts the refusal.
+      is_accepted := false;
+      PERFORM set_config('holdfast.admitted', admitted_before, true);
+      UPDATE holdfast.marks SET token = seen,
+        refused = refused + 1, refused_token = p_token, refused_at = clock_timestamp()
+        WHERE lock_name = p_lock;
+    END IF;
+  END IF;
+  IF NOT is_accepted THEN
+    seen := greatest(seen, shared_mark);
+    IF p_raises THEN
+      RAISE EXCEPTION 'STALE_TOKEN: token % of lock % is stale, % was seen', p_token, p_lock, seen
+        USING ERRCODE = 'HF001', HINT = 'The lease was lost. Stop, and acquire the lock anew.';
+    END IF;
+    RETURN;
+  END IF;
+  -- A reader or a new writer must not work on a snapshot from before the last write.
+  IF p_kind = 'shared' OR p_token > seen THEN
+    PERFORM holdfast.require_fresh_snapshot(p_lock, 'exclusive');
+  END IF;
+  IF p_kind = 'exclusive' THEN
+    PERFORM holdfast.require_fresh_snapshot(p_lock, 'shared');
+    -- For holdfast.require_exclusive; forgotten when the transaction ends.
+    PERFORM set_config('holdfast.admitted_exclusive',
+      coalesce(nullif(current_setting('holdfast.admitted_exclusive', true), ''), ',')
+        || encode(convert_to(p_lock, 'UTF8'), 'hex') || ',', true);
+  END IF;
+  IF p_kind = 'shared' OR p_token = seen THEN
+    PERFORM holdfast.record_admission(p_lock, p_token, p_kind);
+  END IF;
+END $$;
+
+-- Locks the mark until the transaction ends and judges the token. Counts a refusal instead of
+-- raising an error, so that the count stays when the caller commits.
+CREATE OR REPLACE FUNCTION holdfast.admit(
+  p_lock text, p_token bigint, p_kind text DEFAULT 'exclusive',
+  OUT is_accepted boolean, OUT seen bigint
+) LANGUAGE plpgsql AS $$
+BEGIN
+  SELECT * INTO is_accepted, seen FROM holdfast.admit_fence(p_lock, p_token, p_kind, false);
 END $$;
 
 -- For plain SQL: the mark, or an error that ends the transaction.
@@ -151,5 +280,59 @@ BEGIN
       ' ON %s FOR EACH ROW EXECUTE FUNCTION holdfast.require_guard(%L)', p_table, p_lock);
   END IF;
 END $$;
+
+-- As a trigger it refuses writes that came without an exclusive token.
+CREATE OR REPLACE FUNCTION holdfast.require_exclusive() RETURNS trigger LANGUAGE plpgsql AS $$
+BEGIN
+  IF position(',' || encode(convert_to(TG_ARGV[0], 'UTF8'), 'hex') || ','
+      IN coalesce(current_setting('holdfast.admitted_exclusive', true), '')) = 0 THEN
+    RAISE EXCEPTION 'holdfast: write to %.% without an exclusive token of lock %',
+      TG_TABLE_SCHEMA, TG_TABLE_NAME, quote_literal(TG_ARGV[0]) USING ERRCODE = 'HF002';
+  END IF;
+  IF TG_OP = 'DELETE' THEN
+    RETURN OLD;
+  END IF;
+  RETURN NEW;
+END $$;
+
+-- Protects a table as above, and installs or removes that trigger too:
+--     SELECT holdfast.protect('accounts', 'lock name', refuse_shared => true);
+CREATE OR REPLACE FUNCTION holdfast.protect(p_table regclass, p_lock text, refuse_shared boolean)
+RETURNS void LANGUAGE plpgsql AS $$
+DECLARE
+  member regclass;
+BEGIN
+  IF refuse_shared IS NULL THEN
+    RAISE EXCEPTION 'holdfast: give refuse_shared as true or false' USING ERRCODE = '22023';
+  END IF;
+  PERFORM holdfast.protect(p_table, p_lock);
+  FOR member IN
+    WITH RECURSIVE tree (id) AS (
+      SELECT p_table::oid UNION SELECT inhrelid FROM pg_inherits JOIN tree ON inhparent = id
+    ) SELECT id FROM tree
+  LOOP
+    EXECUTE format('DROP TRIGGER IF EXISTS holdfast_guard_exclusive ON %s', member);
+    CONTINUE WHEN NOT refuse_shared;
+    EXECUTE format('CREATE TRIGGER holdfast_guard_exclusive'
+      ' BEFORE INSERT OR UPDATE OR DELETE OR TRUNCATE ON %s'
+      ' FOR EACH STATEMENT EXECUTE FUNCTION holdfast.require_exclusive(%L)', member, p_lock);
+  END LOOP;
+  IF (SELECT relkind FROM pg_class WHERE oid = p_table) <> 'p' THEN
+    RETURN;
+  END IF;
+  EXECUTE format('DROP TRIGGER IF EXISTS holdfast_guard_rows_exclusive ON %s', p_table);
+  IF refuse_shared THEN
+    EXECUTE format('CREATE TRIGGER holdfast_guard_rows_exclusive AFTER INSERT OR UPDATE OR DELETE'
+      ' ON %s FOR EACH ROW EXECUTE FUNCTION holdfast.require_exclusive(%L)', p_table, p_lock);
+  END IF;
+END $$;
+
+-- The grants on the schema and on holdfast.marks decide who can use these. The functions run with
+-- the privileges of their caller.
+GRANT SELECT ON holdfast.shared_marks TO PUBLIC;
+GRANT SELECT, INSERT, UPDATE ON holdfast.admissions TO PUBLIC;
+GRANT SELECT, USAGE ON SEQUENCE holdfast.last_slot TO PUBLIC;
+GRANT EXECUTE ON FUNCTION holdfast.admit_mark, holdfast.admit_fence, holdfast.record_admission,
+  holdfast.require_fresh_snapshot TO PUBLIC;
 
 COMMIT;

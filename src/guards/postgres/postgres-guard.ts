@@ -7,6 +7,7 @@ import { randomUUID } from 'node:crypto';
 import { badRequest, ErrorCode, HoldfastError, suppress } from '../../client/errors.js';
 import { checkName } from '../../client/options.js';
 import {
+  checkBoolean,
   checkFunction,
   checkMethods,
   checkObject,
@@ -14,7 +15,7 @@ import {
   TIMEOUT_MS_MAX,
   wrongArgument,
 } from '../arguments.js';
-import { checkFence, checkToken, type Fence, type Mark } from '../fence.js';
+import { checkFence, checkToken, type Fence, type Mark, markOf, mayWrite } from '../fence.js';
 import type { Guard } from '../guard.js';
 import { StaleTokenError, unknownWrite } from '../stale-token.js';
 import { type GuardObserver, Tally } from '../tally.js';
@@ -23,10 +24,11 @@ import {
   type Loan,
   type PostgresClient,
   type PostgresPool,
+  type PostgresResult,
   stateOf,
   withLoan,
 } from './connection.js';
-import { explainSetupError, grantsSql, isSchemaCurrent, marksSql } from './schema.js';
+import { explainSetupError, grantsSql, marksSql, updateSchema } from './schema.js';
 import { findWeaknesses } from './weaknesses.js';
 
 export { marksSql };
@@ -40,6 +42,8 @@ export interface PostgresGuardOptions {
   readonly stallMsMax?: number;
   /** How long to wait for a mark that another transaction holds, ms. Default: 2 × `stallMsMax`. */
   readonly waitMsMax?: number;
+  /** Makes `transaction` READ ONLY for a shared fence, so writes fail with 25006. Default false. */
+  readonly refuseSharedWrites?: boolean;
 }
 
 export interface PostgresTransactionOptions {
@@ -71,9 +75,22 @@ const ISOLATIONS: readonly unknown[] = ['read committed', 'repeatable read', 'se
 const BOUND = `SELECT former, set_config('idle_in_transaction_session_timeout', $1, true),
   set_config('lock_timeout', $2, true)
   FROM (SELECT current_setting('lock_timeout') AS former OFFSET 0) AS own`;
+/** False for a schema from before the shared mark, on which the guard works without it. */
+const HAS_SHARED_MARKS = "to_regproc('holdfast.admit_fence') IS NOT NULL AS has_shared_marks";
+const BOUND_AND_INSPECT = `SELECT former, ${HAS_SHARED_MARKS} FROM (${BOUND}) AS bounds`;
 /** Restores the caller's lock_timeout after the check. */
-const ADMIT = `SELECT is_accepted, seen, set_config('lock_timeout', $4, true)
-  FROM holdfast.admit($1, $2, $3)`;
+const ADMIT_FROM = "SELECT is_accepted, seen, set_config('lock_timeout', $4, true) FROM";
+const STATEMENTS = {
+  admit: `${ADMIT_FROM} holdfast.admit_fence($1, $2, $3, false)`,
+  guard: 'SELECT seen FROM holdfast.admit_fence($1, $2, $3, true)',
+  mark: `SELECT m.token, refused, (SELECT token FROM holdfast.shared_marks WHERE lock_name = $1)
+    AS shared_token FROM (SELECT) AS one LEFT JOIN holdfast.marks m ON lock_name = $1`,
+};
+const STATEMENTS_WITHOUT_SHARED_MARKS: typeof STATEMENTS = {
+  admit: `${ADMIT_FROM} holdfast.admit($1, $2, $3)`,
+  guard: 'SELECT holdfast.guard($1, $2, $3) AS seen',
+  mark: 'SELECT token, refused FROM holdfast.marks WHERE lock_name = $1',
+};
 
 /** Fails outside a transaction block. Its lock is the one that every SELECT takes. */
 const REQUIRE_TRANSACTION = 'LOCK TABLE holdfast.marks IN ACCESS SHARE MODE';
@@ -83,7 +100,6 @@ const COMMIT_DURABLY = `SELECT set_config('synchronous_commit', 'on', true)
 /** The advisory lock that marks.sql takes, because concurrent grants on one object fail. */
 const MIGRATE_ALONE = 'SELECT pg_advisory_xact_lock(5210838291736)';
 const RAISE = 'SELECT holdfast.raise_mark($1, $2)';
-const READ = 'SELECT token, refused FROM holdfast.marks WHERE lock_name = $1';
 
 interface Admission {
   readonly is_accepted: boolean;
@@ -96,6 +112,7 @@ export class PostgresGuard<C extends PostgresClient = PostgresClient> implements
   readonly #pool: PostgresPool<C>;
   readonly #stallMsMax: number;
   readonly #waitMsMax: number;
+  readonly #refusesSharedWrites: boolean;
 
   /** @param pool connects to a database that has the schema of marks.sql. */
   constructor(pool: PostgresPool<C>, options: PostgresGuardOptions = {}) {
@@ -105,21 +122,22 @@ export class PostgresGuard<C extends PostgresClient = PostgresClient> implements
     this.#stallMsMax = checkTimeout('stallMsMax', options.stallMsMax ?? STALL_MS_DEFAULT);
     const waitMs = Math.min(WAIT_STALLS * this.#stallMsMax, TIMEOUT_MS_MAX);
     this.#waitMsMax = checkTimeout('waitMsMax', options.waitMsMax ?? waitMs);
+    const { refuseSharedWrites = false } = options;
+    this.#refusesSharedWrites = checkBoolean('refuseSharedWrites', refuseSharedWrites);
     this.tally = new Tally(RESOURCE, options.observer);
     ignoreIdleErrors(pool);
   }
 
   /**
-   * Creates or updates the schema `holdfast`, and checks that this role can use it. A schema that
-   * is up to date is left alone, so a role that does not own it may call this too.
+   * Creates or updates the schema `holdfast`, and checks that this role can use it. A role that
+   * does not own the schema may call this too: it changes nothing, and `weaknesses` says whether
+   * the schema is outdated.
    */
   async migrate(options: PostgresMigrateOptions = {}): Promise<void> {
     checkObject('options', options);
     const grants = grantsSql(options.grantTo ?? []);
     await this.#bounded('the schema holdfast', async (client) => {
-      // The script's own BEGIN and COMMIT are for psql; here it is part of this transaction.
-      const script = marksSql().replace(/^(BEGIN|COMMIT);$/gm, '');
-      if (!(await isSchemaCurrent(client))) await client.query(script);
+      await updateSchema(client);
       if (grants !== '') await client.query(`${MIGRATE_ALONE}; ${grants}`);
       await client.query('SAVEPOINT probe');
       await client.query('SELECT holdfast.guard($1, 1)', [`holdfast/probe/${randomUUID()}`]);
@@ -149,10 +167,13 @@ export class PostgresGuard<C extends PostgresClient = PostgresClient> implements
     checkFunction('work', work);
     const begin = beginOf(options);
     return withLoan(this.#pool, async (loan) => {
+      if (checked.kind === 'shared') await this.#recordReader(loan, checked);
       await loan.client.query(begin);
       const seen = await this.#admit(loan, checked);
       let result: T;
       try {
+        const isReadOnly = this.#refusesSharedWrites && !mayWrite(checked.kind);
+        if (isReadOnly) await loan.client.query('SET TRANSACTION READ ONLY');
         result = await work(loan.client);
       } catch (error) {
         await loan.rollBack(error);
@@ -168,7 +189,7 @@ export class PostgresGuard<C extends PostgresClient = PostgresClient> implements
    * Runs only the check, in a transaction that the caller manages. Call it before the first write.
    * Rejects with StaleTokenError; the caller must then roll back, which also undoes the table's
    * count of the refusal. Rejects with BAD_REQUEST outside a transaction, where the check would not
-   * hold until the write.
+   * hold until the write. A reader must commit, since a rollback also undoes its shared mark.
    */
   async admit(client: PostgresClient, fence: Fence): Promise<void> {
     const checked = checkFence(fence);
@@ -176,7 +197,7 @@ export class PostgresGuard<C extends PostgresClient = PostgresClient> implements
     const values = [checked.lock, checked.token, checked.kind];
     try {
       await client.query(REQUIRE_TRANSACTION);
-      const { rows } = await client.query('SELECT holdfast.guard($1, $2, $3) AS seen', values);
+      const { rows } = await client.query((await findStatements(client)).guard, values);
       this.tally.onAccepted(checked, Number((rows[0] as { seen: string }).seen));
     } catch (error) {
       if (stateOf(error) === NO_TRANSACTION_STATE) {
@@ -236,13 +257,29 @@ export class PostgresGuard<C extends PostgresClient = PostgresClient> implements
     return new HoldfastError(ErrorCode.Overloaded, { message, outcome: 'none', cause: error });
   }
 
+  /**
+   * Commits the shared mark before the reader's own transaction. The mark then outlasts a rollback,
+   * the reader's snapshot follows every older write, and other readers of a new lock need not wait
+   * for the work to end before they can see the mark's row.
+   */
+  async #recordReader(loan: Loan<C>, fence: Required<Fence>): Promise<void> {
+    await loan.client.query('BEGIN ISOLATION LEVEL READ COMMITTED');
+    await this.#admit(loan, fence);
+    await loan.client.query('COMMIT').catch((error: unknown) => {
+      loan.isBroken = true;
+      throw error;
+    });
+  }
+
   async #admit(loan: Loan<C>, fence: Required<Fence>): Promise<number> {
     const { client } = loan;
     let admission: Admission;
     try {
-      const bounds = await client.query(BOUND, [String(this.#stallMsMax), String(this.#waitMsMax)]);
+      const limits = [String(this.#stallMsMax), String(this.#waitMsMax)];
+      const bounds = await client.query(BOUND_AND_INSPECT, limits);
       const { former } = bounds.rows[0] as { former: string };
-      const { rows } = await client.query(ADMIT, [fence.lock, fence.token, fence.kind, former]);
+      const { admit } = statementsOf(bounds);
+      const { rows } = await client.query(admit, [fence.lock, fence.token, fence.kind, former]);
       admission = rows[0] as Admission;
     } catch (error) {
       await loan.rollBack(error);
@@ -280,9 +317,20 @@ export class PostgresGuard<C extends PostgresClient = PostgresClient> implements
 }
 
 async function readMark(client: PostgresClient, lock: string): Promise<Mark> {
-  const { rows } = await client.query(READ, [lock]);
-  const row = rows[0] as { token: string; refused: string } | undefined;
-  return { lock, token: Number(row?.token ?? 0), refused: Number(row?.refused ?? 0) };
+  const { rows } = await client.query((await findStatements(client)).mark, [lock]);
+  const numberOf = (column: string): number => Number(Reflect.get(Object(rows[0]), column) ?? 0);
+  const marks = { token: numberOf('token'), sharedToken: numberOf('shared_token') };
+  return markOf(lock, marks, numberOf('refused'));
+}
+
+/** Not cached, because the schema may be migrated while the program runs. */
+async function findStatements(client: PostgresClient): Promise<typeof STATEMENTS> {
+  return statementsOf(await client.query(`SELECT ${HAS_SHARED_MARKS}`));
+}
+
+function statementsOf({ rows }: PostgresResult): typeof STATEMENTS {
+  const { has_shared_marks: hasSharedMarks } = rows[0] as { has_shared_marks: boolean };
+  return hasSharedMarks ? STATEMENTS : STATEMENTS_WITHOUT_SHARED_MARKS;
 }
 
 function beginOf(options: PostgresTransactionOptions): string {

@@ -13,11 +13,12 @@ const ROLE_BYTES_MAX = 63;
 const FUNCTION_BODIES = `SELECT prosrc FROM pg_proc JOIN pg_namespace n ON n.oid = pronamespace
   WHERE nspname = 'holdfast'
   AND EXISTS (SELECT FROM pg_class WHERE relnamespace = n.oid AND relname = 'marks')`;
+const NO_PRIVILEGE_STATE = '42501';
 const NOT_MIGRATED = 'create the schema with holdfast guard migrate';
 /** Advice by SQLSTATE: no privilege; no such schema, table or function. */
 const ADVICE: ReadonlyMap<unknown, string> = new Map([
   [
-    '42501',
+    NO_PRIVILEGE_STATE,
     'a guard needs USAGE on schema holdfast and SELECT, INSERT, UPDATE on holdfast.marks; ' +
       'run holdfast guard migrate --grant ROLE as the owner of the schema',
   ],
@@ -50,14 +51,34 @@ function quoteRole(role: unknown): string {
   throw wrongArgument('role', role, `a name of 1 to ${ROLE_BYTES_MAX} bytes`);
 }
 
-/** True when the table exists, and every function has the body that the script gives it. */
-export async function isSchemaCurrent(client: PostgresClient): Promise<boolean> {
+/** `outdated`: the table exists, but a function lacks the body that the script gives it. */
+export async function schemaState(
+  client: PostgresClient,
+): Promise<'absent' | 'outdated' | 'current'> {
   const { rows } = await client.query(FUNCTION_BODIES);
+  if (rows.length === 0) return 'absent';
   const installed = new Set(rows.map((row) => (row as { prosrc: string }).prosrc));
   const bodies = marksSql()
     .split('$$')
     .filter((_, at) => at % 2 === 1);
-  return bodies.every((body) => installed.has(body));
+  return bodies.every((body) => installed.has(body)) ? 'current' : 'outdated';
+}
+
+/**
+ * Creates or updates the schema in the open transaction. A role that may not update an outdated
+ * schema leaves it, so that a program can be deployed before the schema's owner has migrated.
+ */
+export async function updateSchema(client: PostgresClient): Promise<void> {
+  const state = await schemaState(client);
+  if (state === 'current') return;
+  await client.query('SAVEPOINT script');
+  try {
+    // The script's own BEGIN and COMMIT are for psql.
+    await client.query(marksSql().replace(/^(BEGIN|COMMIT);$/gm, ''));
+  } catch (error) {
+    if (state === 'absent' || stateOf(error) !== NO_PRIVILEGE_STATE) throw error;
+    await client.query('ROLLBACK TO script');
+  }
 }
 
 /** Adds advice to the driver's error for a missing schema or grant, and returns the same error. */

@@ -4,6 +4,7 @@
  * guard's own connection; another session may have changed its own.
  */
 import type { PostgresClient } from './connection.js';
+import { schemaState } from './schema.js';
 
 /** `sync_state` is null for a role without pg_read_all_stats. */
 const SETTINGS = `SELECT
@@ -27,11 +28,11 @@ const ASYNCHRONOUS_ROLES = `SELECT DISTINCT rolname AS name
   ORDER BY 1`;
 
 const UNGUARDED_CHILDREN = `WITH guarded AS (
-    SELECT tgrelid FROM pg_trigger JOIN pg_proc p ON p.oid = tgfoid
+    SELECT tgrelid, tgfoid FROM pg_trigger JOIN pg_proc p ON p.oid = tgfoid
     JOIN pg_namespace n ON n.oid = pronamespace
-    WHERE nspname = 'holdfast' AND proname = 'require_guard'
+    WHERE nspname = 'holdfast' AND proname IN ('require_guard', 'require_exclusive')
   ) SELECT DISTINCT inhparent::regclass::text AS name FROM pg_inherits
-  WHERE inhparent IN (SELECT * FROM guarded) AND inhrelid NOT IN (SELECT * FROM guarded)
+  JOIN guarded ON tgrelid = inhparent WHERE (inhrelid, tgfoid) NOT IN (SELECT * FROM guarded)
   ORDER BY 1`;
 
 interface Settings {
@@ -60,6 +61,10 @@ export async function findWeaknesses(client: PostgresClient): Promise<string[]> 
   for (const table of await namesOf(UNGUARDED_CHILDREN)) {
     const harm = 'writes that name a partition or child table need no token';
     found.push(`the trigger on ${table} is incomplete: ${harm}; install it with holdfast.protect`);
+  }
+  if ((await schemaState(client)) === 'outdated') {
+    const advice = 'run holdfast guard migrate as its owner';
+    found.push(`the schema holdfast is outdated: readers are not protected; ${advice}`);
   }
   return found;
 }

@@ -67,6 +67,13 @@ export class FlightLog {
     return null;
   }
 
+  /** Checks and records a reader's token, as `start` does, but records no write in flight. */
+  admitRead(fence: Fence): Quarantine | null {
+    const quarantine = this.find(checkFence(fence).lock);
+    if (quarantine === null) this.guard.transaction(fence, () => undefined);
+    return quarantine;
+  }
+
   /** Call when the upstream has answered or was never reached. */
   end(lock: string): void {
     this.#database.prepare('DELETE FROM holdfast_flights WHERE lock_name = ?').run(checkName(lock));

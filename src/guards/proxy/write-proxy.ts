@@ -1,6 +1,6 @@
 /**
  * A fencing proxy for an HTTP service that cannot check tokens itself. It forwards one write per
- * lock at a time and refuses stale tokens.
+ * lock at a time and refuses stale tokens. A read is checked only if its fence is shared.
  *
  * It is weaker than a guard at the resource: it sees only the writes sent through it, and an
  * unanswered write may still arrive later, so it quarantines the lock.
@@ -11,8 +11,14 @@ import type { AddressInfo } from 'node:net';
 import type { Duplex } from 'node:stream';
 import { badRequest, HoldfastError } from '../../client/errors.js';
 import { PROXY_REQUESTS_MAX } from '../../limits.js';
-import { checkObject, checkString, checkTimeout, wrongArgument } from '../arguments.js';
-import { checkFence, type Fence, type FenceKind } from '../fence.js';
+import {
+  checkBoolean,
+  checkObject,
+  checkString,
+  checkTimeout,
+  wrongArgument,
+} from '../arguments.js';
+import { checkFence, checkMayWrite, type Fence, type FenceKind } from '../fence.js';
 import type { SqliteDatabase } from '../sqlite/sqlite-guard.js';
 import { StaleTokenError } from '../stale-token.js';
 import { type GuardObserver, Tally } from '../tally.js';
@@ -33,7 +39,7 @@ import {
 export const LOCK_HEADER = 'holdfast-lock';
 /** The fencing token, in decimal. */
 export const TOKEN_HEADER = 'holdfast-token';
-/** `exclusive` (default) or `shared`. */
+/** `exclusive` (default) or `shared`. With `shared`, a GET, HEAD or OPTIONS is checked too. */
 export const KIND_HEADER = 'holdfast-kind';
 
 export interface WriteProxyOptions {
@@ -43,6 +49,8 @@ export interface WriteProxyOptions {
   readonly database: SqliteDatabase;
   /** How long the upstream may take to answer a write, ms. Default 30,000. */
   readonly upstreamMsMax?: number;
+  /** Answers 400 to a write with a shared fence. Default false, since a POST may only read. */
+  readonly refuseSharedWrites?: boolean;
   readonly observer?: GuardObserver;
 }
 
@@ -67,6 +75,7 @@ export class WriteProxy {
   readonly flights: FlightLog;
   readonly #upstream: URL;
   readonly #upstreamMsMax: number;
+  readonly #refusesSharedWrites: boolean;
   readonly #server: Server;
   readonly #queue = new LockQueue();
   readonly #ended = new AbortController();
@@ -77,7 +86,8 @@ export class WriteProxy {
 
   private constructor(options: WriteProxyOptions) {
     this.#upstream = parseUpstream(options.upstream);
-    const { upstreamMsMax = UPSTREAM_MS_DEFAULT } = options;
+    const { upstreamMsMax = UPSTREAM_MS_DEFAULT, refuseSharedWrites = false } = options;
+    this.#refusesSharedWrites = checkBoolean('refuseSharedWrites', refuseSharedWrites);
     this.#upstreamMsMax = checkTimeout('upstreamMsMax', upstreamMsMax);
     this.tally = new Tally(RESOURCE, options.observer);
     this.flights = new FlightLog(options.database);
@@ -148,11 +158,27 @@ export class WriteProxy {
     // Read the whole body before queueing, so that a slow client blocks no other write.
     const body = await readBody(request);
     if (body === null) return answer(response, TOO_LARGE);
-    if (isRead(request)) return pass(response, await this.#forward(request, body), 'none');
+    if (isRead(request)) return this.#read(request, response, body);
     const fence = fenceOfHeaders(request);
+    if (this.#refusesSharedWrites) checkMayWrite(fence, `${request.method}`);
     const turn = this.#queue.run(fence.lock, () => this.#write(fence, request, response, body));
     if (turn === false) return answer(response, OVERLOADED);
     return turn;
+  }
+
+  async #read(request: IncomingMessage, response: ServerResponse, body: Uint8Array): Promise<void> {
+    if (request.headersDistinct[KIND_HEADER]?.includes('shared')) {
+      const fence = fenceOfHeaders(request);
+      // Only the check takes a turn: it follows the write in flight, and holds up no other reader.
+      const turn = this.#queue.run(fence.lock, async () => {
+        const seen = await this.#admit(fence, response, () => this.flights.admitRead(fence));
+        if (seen !== null) this.tally.onAccepted(fence, seen);
+      });
+      if (turn === false) return answer(response, OVERLOADED);
+      await turn;
+      if (response.headersSent) return;
+    }
+    pass(response, await this.#forward(request, body), 'none');
   }
 
   async #write(
@@ -164,7 +190,7 @@ export class WriteProxy {
     // Skip the write if its client disconnected while queued: it could not learn the outcome.
     if (response.destroyed) return;
     const what = `${request.method} ${request.url}`;
-    const seen = await this.#start(fence, what, response);
+    const seen = await this.#admit(fence, response, () => this.flights.start(fence, what));
     if (seen === null) return;
     try {
       const reply = await this.#forward(request, body);
@@ -190,15 +216,15 @@ export class WriteProxy {
     return forward(this.#upstream, request, body, this.#upstreamMsMax, this.#ended.signal);
   }
 
-  /** Returns the mark before this write, or null after responding with a refusal. */
-  async #start(
+  /** Returns the mark before this request, or null after responding with a refusal. */
+  async #admit(
     fence: Required<Fence>,
-    what: string,
     response: ServerResponse,
+    check: () => Quarantine | null,
   ): Promise<number | null> {
     const { token: seen } = await this.flights.mark(fence.lock);
     try {
-      const quarantine = this.flights.start(fence, what);
+      const quarantine = check();
       if (quarantine === null) return seen;
       answer(response, refusalOfQuarantine(quarantine));
     } catch (error) {
@@ -282,7 +308,7 @@ function refusalOfQuarantine({ lock, token, what, reason }: Quarantine): Refusal
   };
 }
 
-/** Reads the headers of a write. Throws BAD_REQUEST. */
+/** Reads the headers of a write or a guarded read. Throws BAD_REQUEST. */
 function fenceOfHeaders({ headers, headersDistinct }: IncomingMessage): Required<Fence> {
   const { [LOCK_HEADER]: lock, [TOKEN_HEADER]: token, [KIND_HEADER]: kind } = headers;
   for (const name of [LOCK_HEADER, TOKEN_HEADER, KIND_HEADER]) {
@@ -290,7 +316,10 @@ function fenceOfHeaders({ headers, headersDistinct }: IncomingMessage): Required
     if (times > 1) throw badRequest('headers', `give ${name} once, not ${times} times`);
   }
   if (typeof lock !== 'string' || typeof token !== 'string') {
-    throw badRequest('headers', `a write needs the headers ${LOCK_HEADER} and ${TOKEN_HEADER}`);
+    throw badRequest(
+      'headers',
+      `a write or a guarded read needs the headers ${LOCK_HEADER} and ${TOKEN_HEADER}`,
+    );
   }
   if (!/^[0-9]{1,16}$/.test(token)) throw badRequest('token', `${TOKEN_HEADER} is ${token}`);
   let name: string;

@@ -1,11 +1,18 @@
 -- One atomic step: compare the token with the mark, then carry out the commands or nothing.
 -- KEYS[1] the mark, a hash; KEYS[2 …] the keys of the commands.
 -- ARGV: token, kind (exclusive, shared, or barrier: raises and is never refused), number of commands, then for each its number of words and the words.
--- Answers {1, mark, refused, replies …} or {0, mark, refused}.
+-- Answers {1, mark, refused, replies …} or {0, the mark that refuses, refused}.
 local offered = tonumber(ARGV[1])
-local held = redis.call('HMGET', KEYS[1], 'token', 'refused')
+local held = redis.call('HMGET', KEYS[1], 'token', 'refused', 'shared_token')
 local seen = held[1] or '0'
 local refused = held[2] or '0'
+local shared = held[3] or '0'
+
+-- An exclusive token must reach both marks, a shared token only the exclusive one.
+local least = seen
+if ARGV[2] == 'exclusive' and tonumber(shared) > tonumber(seen) then
+  least = shared
+end
 
 -- At maxmemory Redis refuses a script's first write if it can use memory, but lets a script that
 -- has begun to write go on. HDEL uses none, and the field does not exist.
@@ -15,17 +22,23 @@ end
 
 if ARGV[2] == 'barrier' then
   allow_out_of_memory()
-elseif offered < tonumber(seen) then
+elseif offered < tonumber(least) then
   -- The token is refused also when the refusal cannot be counted.
   allow_out_of_memory()
   local counted = redis.pcall('HINCRBY', KEYS[1], 'refused', 1)
   redis.pcall('HSET', KEYS[1], 'refused_token', ARGV[1])
-  return {0, seen, type(counted) == 'number' and counted or refused}
+  return {0, least, type(counted) == 'number' and counted or refused}
 end
 
 -- The text of the token is stored as it came: Lua would write a large number as 9.007e+15.
 if ARGV[2] ~= 'shared' and offered > tonumber(seen) then
   redis.call('HSET', KEYS[1], 'token', ARGV[1])
+end
+
+if ARGV[2] == 'shared' and offered > tonumber(shared) then
+  -- Redis serves reads at maxmemory, and a shared token comes with no writing command.
+  allow_out_of_memory()
+  redis.call('HSET', KEYS[1], 'shared_token', ARGV[1])
 end
 
 local replies = {1, seen, refused}

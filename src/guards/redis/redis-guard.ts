@@ -9,12 +9,21 @@ import { readFileSync } from 'node:fs';
 import { badRequest } from '../../client/errors.js';
 import { checkName } from '../../client/options.js';
 import { checkFunction, checkObject, checkString, describe, wrongArgument } from '../arguments.js';
-import { checkFence, type Fence, type FenceKind, type Mark } from '../fence.js';
+import {
+  checkFence,
+  checkMayWrite,
+  type Fence,
+  type FenceKind,
+  type Mark,
+  markOf,
+  mayWrite,
+} from '../fence.js';
 import type { Guard } from '../guard.js';
 import { StaleTokenError, unknownWrite } from '../stale-token.js';
 import { type GuardObserver, Tally } from '../tally.js';
 import { isReply, messageOf, type RedisCall } from './redis-call.js';
 import { findWeaknesses } from './weaknesses.js';
+import { WritingCommands } from './writing-commands.js';
 
 export interface RedisGuardOptions {
   readonly observer?: GuardObserver;
@@ -50,12 +59,14 @@ export class RedisGuard implements Guard {
   readonly tally: Tally;
   readonly #call: RedisCall;
   readonly #prefix: string;
+  readonly #writing: WritingCommands;
   readonly #script = readScript();
 
   constructor(call: RedisCall, options: RedisGuardOptions = {}) {
     checkFunction('call', call);
     checkObject('options', options);
     this.#call = call;
+    this.#writing = new WritingCommands(call);
     this.#prefix = checkString('prefix', options.prefix ?? PREFIX_DEFAULT);
     this.tally = new Tally(RESOURCE, options.observer);
   }
@@ -65,14 +76,39 @@ export class RedisGuard implements Guard {
    * script, a failing command does not undo the earlier ones. Rejects with:
    * - StaleTokenError: nothing was executed.
    * - UNKNOWN_OUTCOME: the connection broke.
-   * - BAD_REQUEST: a command has more than 7,999 elements.
+   * - BAD_REQUEST: a command has more than 7,999 elements, or it writes and the fence is shared.
    *
    * @example
    * await guard.write(fenceOf(lease), { keys: ['cursor'], commands: [['SET', 'cursor', '700']] });
    */
   async write(fence: Fence, write: RedisWrite): Promise<unknown[]> {
     const checked = checkFence(fence);
-    const reply = await this.#run(checked, checked.kind, checkWrite(write));
+    const batch = checkWrite(write);
+    if (!mayWrite(checked.kind)) {
+      const writing = await this.#writing.find(batch.commands);
+      if (writing !== null) checkMayWrite(checked, writing);
+    }
+    return this.#execute(checked, batch);
+  }
+
+  /**
+   * Executes commands that only read, atomically with the check, and returns their replies. Older
+   * writers are refused from then on. Rejects as `write` does, and with BAD_REQUEST for a command
+   * that writes, whatever the fence.
+   *
+   * @example
+   * const [cursor] = await guard.read(fence, { keys: ['cursor'], commands: [['GET', 'cursor']] });
+   */
+  async read(fence: Fence, read: RedisWrite): Promise<unknown[]> {
+    const checked = checkFence(fence);
+    const batch = checkWrite(read);
+    const writing = await this.#writing.find(batch.commands);
+    if (writing === null) return this.#execute(checked, batch);
+    throw badRequest('commands', `${writing} writes: pass it to write(), with an exclusive fence`);
+  }
+
+  async #execute(checked: Required<Fence>, batch: RedisWrite): Promise<unknown[]> {
+    const reply = await this.#run(checked, checked.kind, batch);
     const [isAccepted, mark, , ...replies] = reply;
     const seen = Number(mark);
     if (Number(isAccepted) !== 1) {
@@ -92,9 +128,10 @@ export class RedisGuard implements Guard {
   }
 
   async mark(lock: string): Promise<Mark> {
-    const reply = await this.#call(['HMGET', this.keyOf(lock), 'token', 'refused']);
-    const [token, refused] = reply as (string | null)[];
-    return { lock, token: Number(token ?? 0), refused: Number(refused ?? 0) };
+    const reply = await this.#call(['HMGET', this.keyOf(lock), 'token', 'refused', 'shared_token']);
+    const [token, refused, shared] = reply as (string | null)[];
+    const marks = { token: Number(token ?? 0), sharedToken: Number(shared ?? 0) };
+    return markOf(lock, marks, Number(refused ?? 0));
   }
 
   /** The key of the hash that holds the mark of a lock. */
