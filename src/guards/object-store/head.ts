@@ -12,8 +12,8 @@ export interface Head {
   readonly lock: string;
   /** Highest exclusive or barrier token. */
   readonly token: number;
-  /** Highest shared token; 0 for none. Earlier versions ignore it, and drop it when they write. */
-  readonly sharedToken: number;
+  /** Highest shared token; absent or 0 for none. Earlier versions drop it when they write. */
+  readonly sharedToken?: number;
   readonly nonce: string;
   /** The key of the data object; null before the first write and after a removal. */
   readonly data: string | null;
@@ -22,7 +22,7 @@ export interface Head {
 
 export function encodeHead(head: Head): Uint8Array {
   assert(Number.isSafeInteger(head.token) && head.token >= 0, `token is ${head.token}`);
-  const { sharedToken, ...rest } = head;
+  const { sharedToken = 0, ...rest } = head;
   assert(Number.isSafeInteger(sharedToken) && sharedToken >= 0, `sharedToken is ${sharedToken}`);
   const fields = sharedToken === 0 ? rest : head;
   return new TextEncoder().encode(JSON.stringify({ holdfast: VERSION, ...fields }));
@@ -48,12 +48,6 @@ export function decodeHead(body: Uint8Array): Head | null {
     (data === null || typeof data === 'string') &&
     typeof contentType === 'string';
   if (!isHead) return null;
-  return {
-    lock,
-    token: token as number,
-    sharedToken: sharedToken as number,
-    nonce,
-    data,
-    contentType,
-  };
+  const head = { lock, token: token as number, nonce, data, contentType };
+  return sharedToken === 0 ? head : { ...head, sharedToken: sharedToken as number };
 }

@@ -6,7 +6,7 @@ import { writeFileSync } from 'node:fs';
 import path from 'node:path';
 import t, { type Test } from 'tap';
 import { connect } from '../../../src/client/index.js';
-import { LOCK_HEADER, TOKEN_HEADER } from '../../../src/guards/proxy/write-proxy.js';
+import { KIND_HEADER, LOCK_HEADER, TOKEN_HEADER } from '../../../src/guards/proxy/write-proxy.js';
 import { startCluster } from '../../../src/testing/index.js';
 import { HoldingRelay } from '../../guards/holding-relay.js';
 import { PlainService } from '../../guards/resources/proxy-resource.js';
@@ -33,6 +33,7 @@ async function startService(t: Test) {
 /** A running command, and what it said at its start. */
 interface Running {
   readonly cli: Cli;
+  readonly listen: string;
   readonly quarantined: readonly string[];
   put(lock: string, token: number, body: string): Promise<{ status: number; error: object }>;
 }
@@ -56,7 +57,7 @@ async function startProxy(
     const error = response.status === 200 ? {} : JSON.parse(text).error;
     return { status: response.status, error };
   };
-  return { cli, quarantined, put };
+  return { cli, listen, quarantined, put };
 }
 
 t.test('with --report the cluster is told of every stale write, to the last', async (t) => {
@@ -93,6 +94,16 @@ t.test('with --report the cluster is told of every stale write, to the last', as
     fenced.reduce((sum, { refusals }) => sum + refusals, 0),
     3,
   );
+});
+
+t.test('with --refuse-shared-writes a reader can read but not write', async (t) => {
+  const { listen, put } = await startProxy(t, await startService(t), ['--refuse-shared-writes']);
+  const headers = { [LOCK_HEADER]: 'a', [TOKEN_HEADER]: '8', [KIND_HEADER]: 'shared' };
+  const send = (method: string) => fetch(`http://${listen}/value`, { method, headers });
+  await put('a', 5, 'by the writer');
+  t.equal((await send('PUT')).status, 400);
+  t.equal(await (await send('GET')).text(), 'by the writer');
+  t.match(await put('a', 5, 'late'), { status: 410, error: { seen: 8 } });
 });
 
 t.test('killed during a write, it starts with that lock in quarantine', async (t) => {
