@@ -26,6 +26,9 @@ const server = await PostgresServer.start(path.join(scratch, 'server'));
 const admin = new pg.Client(addressOf(server.port));
 await admin.connect();
 await admin.query('CREATE ROLE app LOGIN; CREATE ROLE viewer LOGIN');
+// A vacuum's locks would fail the transactions that must not wait.
+await admin.query('ALTER SYSTEM SET autovacuum = off');
+await admin.query('SELECT pg_reload_conf()');
 t.teardown(async () => {
   await admin.end();
   await server.close();
