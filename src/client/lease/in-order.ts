@@ -4,7 +4,9 @@
  * Byte order keeps such callers from waiting for each other, but a set can queue between two of
  * their acquires and close a cycle. The acquires therefore have an owner, so that the cluster reports
  * the cycle. The call then gives its locks back and joins all queues at once, which no later set can
- * come between. That may grant a lock out of order, and such a lock is kept only for a short time.
+ * come between. These acquires have an owner too, or the cluster would miss every cycle through
+ * them. A lock may then be granted out of order, and a caller without an owner may need it, so such
+ * a lock is kept only for a short time.
  */
 import { REQUEST_DEADLINE_DEFAULT_MS } from '../../limits.js';
 import { OUT_OF_ORDER_MS } from '../bounds.js';
@@ -86,9 +88,8 @@ class Attempt {
   }
 
   oneByOne(): Promise<LeaseSet | undefined> {
-    const { names, acquirer } = this;
-    const madeUp = (): string => `in-order-${hexOf(acquirer.context.clock.randomId())}`;
-    let owner = this.#owner ?? (names.length > 1 ? madeUp() : null);
+    const { names } = this;
+    let owner = this.#owner ?? (names.length > 1 ? this.#madeUpOwner() : null);
     return this.#run(async () => {
       for (let at = 0; at < names.length && this.#end === undefined; ) {
         try {
@@ -113,14 +114,21 @@ class Attempt {
         if (missing >= 0 && this.#leases.slice(missing).some(Boolean)) this.#stop('again');
       });
     };
-    const onRefused = (error: unknown): void => this.#stop({ error });
+    const owner = this.#owner ?? this.#madeUpOwner();
+    // Only the program's own owner can have other locks, which starting again would not give back.
+    const onRefused = (error: unknown): void =>
+      this.#stop(owner !== this.#owner && isHoldfastError(error, 'DEADLOCK') ? 'again' : { error });
     return this.#run(async () => {
       const { names } = this;
       await Promise.all(
-        names.map((_, at) => this.#acquire(at, this.#owner).then(onGranted, onRefused)),
+        names.map((_, at) => this.#acquire(at, owner).then(onGranted, onRefused)),
       );
       timer?.cancel();
     });
+  }
+
+  #madeUpOwner(): string {
+    return `in-order-${hexOf(this.acquirer.context.clock.randomId())}`;
   }
 
   async #run(acquireAll: () => Promise<void>): Promise<LeaseSet | undefined> {

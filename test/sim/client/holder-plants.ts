@@ -96,8 +96,17 @@ const RESULT_PLANTS: readonly ClientPlant[] = [
     theme: 'lock order',
     seed: 4,
     file: 'client/lease/in-order.ts',
-    find: 'this.#owner ?? (names.length > 1 ? madeUp() : null);',
+    find: 'this.#owner ?? (names.length > 1 ? this.#madeUpOwner() : null);',
     replace: 'this.#owner;',
+  },
+  {
+    name: 'acquireInOrder joins all queues without an owner, which hides cycles through it',
+    checker: 'deadlocks in order',
+    theme: 'lock order',
+    seed: 4,
+    file: 'client/lease/in-order.ts',
+    find: 'const owner = this.#owner ?? this.#madeUpOwner();',
+    replace: 'const owner = this.#owner;',
   },
 ];
 
