@@ -42,13 +42,14 @@ function sample({ name, type, min }: FieldRow): PackValue {
   if (name === 'node_id') return NO_NODE;
   if (name === 'action') return 2;
   if (type === 'uint') return Math.max(1, min);
+  if (type === 'bool') return true;
   if (type === 'id') return UNKNOWN_ID;
   if (type === 'array') return name === 'settings' ? [[1, 1]] : [1];
   return 'x'.repeat(Math.max(1, min));
 }
 
 function operationFor(command: CommandRow, caller: MatrixCaller, field: string, place: Place) {
-  const needed = command.fields.filter(({ isNeeded }) => isNeeded);
+  const needed = command.fields.filter(({ isNeeded, name }) => isNeeded || name === 'unfinished');
   const fields = Object.fromEntries(needed.map((each) => [each.key, sample(each)]));
   if (field !== '') fields[field] = field === 'lease' ? caller.leases[place] : `${place}x`;
   if (command === Commands.Hello) fields['credential'] = caller.token;

@@ -76,6 +76,15 @@ t.test('a set that has lost the verb on one name is neither renewed nor upgraded
   t.match(await lockOf('d/1'), { mode: 'shared', holder: { fencing_token: json.fencing_token } });
 });
 
+t.test('another principal can neither delay a lock nor learn of it from a token', async (t) => {
+  const { json } = await alice.acquire('a/delayed', { lock_delay_ms: 600_000 });
+  const lease = `leases/${json.lease_id}`;
+  const converted = await bob.post(`${lease}/downgrade`, { fencing_token: 0 });
+  const released = await client.delete(`${base}/${lease}?unfinished=true`, bob.own);
+  for (const answer of [converted, released]) t.equal(answer.json.error.code, 'STALE_LEASE');
+  t.match(await lockOf('a/delayed'), { mode: 'exclusive', holder_count: 1 });
+});
+
 t.test('forcing one name ends the set, and nothing shows its other names', async (t) => {
   const live = new SseClient(`${base}/watch?snapshot=true`, alice.own);
   t.teardown(() => live.close());

@@ -1,7 +1,7 @@
 /**
- * One tenant sends ten times its rate, and two never acknowledge their results, while a fourth
- * stays in its quota. The full size goes on for two minutes after all three were refused, with
- * the default bounds.
+ * One tenant sends ten times its rate, two never acknowledge their results and one leaves lock
+ * delays behind, while another stays in its quota. The full size goes on for two minutes after all
+ * four were refused, with the default bounds.
  */
 import { setTimeout as delay } from 'node:timers/promises';
 import t from 'tap';
@@ -19,6 +19,7 @@ import { Wire } from './wire.js';
 const RUN_MS = sized(2_000, 120_000);
 const RATE = sized(100, 2_000);
 const TICK_MS = 20;
+const DELAYS_QUOTA = 10;
 const RESULTS_QUOTA = sized(1_000, 50_000);
 const SESSION_RESULTS_MAX = sized(10_000, 1_000_000);
 /** Each stored refusal holds this much of the holder's metadata, and so counts five times. */
@@ -80,17 +81,32 @@ async function hoard(abuser: Abuser, name: string, quota: object): Promise<void>
   }
 }
 
+/** Releases each lease as unfinished, so that its delay stays. */
+async function linger(abuser: Abuser): Promise<void> {
+  const { wire } = abuser;
+  await wire.hello(await tenant('linger', { leases: DELAYS_QUOTA }));
+  for (let round = 0; !isOver; round += 1, await delay(TICK_MS)) {
+    const fields = { name: `linger/${round}`, ttlMs: 600_000, lockDelayMs: 600_000 };
+    const reply = wire.call(operationOf(Commands.Acquire, fields, { request: `l-${round}` }));
+    const [lease] = (await reply).fields;
+    if (lease instanceof Uint8Array)
+      await wire.call(operationOf(Commands.Release, { lease, unfinished: true }));
+    await abuser.count([reply]);
+  }
+}
+
 t.test('a tenant in its quota gets no refusal and loses no lease', async (t) => {
   const authToken = await tenant('polite', { rate: 1_000, leases: 200, results: 1_000 });
   await using client = await connect({ endpoints: cluster.endpoints, authToken });
   const held = [await client.acquire('busy', { metadata: METADATA })];
   for (let at = 0; at < 100; at += 1)
     held.push(await client.acquire(`held/${at}`, sized({}, { ttlMs: 5_000 })));
-  const abusers = [new Abuser(), new Abuser(), new Abuser()] as const;
+  const abusers = [new Abuser(), new Abuser(), new Abuser(), new Abuser()] as const;
   const running = Promise.all([
     flood(abusers[0]),
     hoard(abusers[1], 'with-quota', { results: RESULTS_QUOTA }),
     hoard(abusers[2], 'without-quota', {}),
+    linger(abusers[3]),
   ]);
   const memoryMib: number[] = [];
   let rounds = 0;
@@ -109,6 +125,7 @@ t.test('a tenant in its quota gets no refusal and loses no lease', async (t) => 
 
   t.equal(client.counters.retries, 0, `no refusal in ${rounds} rounds`);
   t.equal(held.filter(({ signal }) => signal.aborted).length, 0);
+  t.equal(abusers[3].served, DELAYS_QUOTA, 'a delay counts as a lease');
   await Promise.all(held.map((lease) => lease.renew()));
   const { principals } = (await operator.get('/v1/auth/principals', leader)).json;
   const results = (name: string) =>
