@@ -241,8 +241,10 @@ export const FORWARD_LINGER_MS = 2_000;
 export const FORWARD_SILENCE_MS = 300;
 /** A forwarded request is abandoned this long after its own deadline. */
 export const FORWARD_SLACK_MS = 1_000;
-/** /readyz requires contact with a leader within this time. */
+/** /readyz requires that a follower has applied what the leader had committed this long ago. */
 export const READY_AGE_MS_MAX = 1_500;
+/** The `age_ms` of a node that has not caught up with a leader since it started. */
+export const AGE_MS_UNKNOWN = 2 ** 31 - 1;
 /** Cluster health: a member's time to answer, and how long a result and a connection are kept. */
 export const MEMBER_POLL_MS_MAX = 2_000;
 export const MEMBER_POLL_REUSE_MS = 500;

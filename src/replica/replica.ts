@@ -10,6 +10,7 @@ import { NOBODY } from './access/identity.js';
 import { bind } from './access/review.js';
 import type { Connection } from './connection.js';
 import { onHistory } from './events/audit.js';
+import { carriesCommit } from './freshness.js';
 import { type HotSpots, readHotSpots } from './hot-spots.js';
 import type { CommittedMembers } from './members/members.js';
 import type { NewestMembers } from './members/membership-view.js';
@@ -171,15 +172,17 @@ export class Replica implements LogEvents, SnapshotEvents, HistoryEvents {
       state.counters.appends_dropped += 1;
       return;
     }
-    const carriesCommit =
-      message.kind === MessageKind.Append || message.kind === MessageKind.Heartbeat;
     if (message.kind === MessageKind.HeartbeatReply) {
       state.freeSpace.onReport(message.from, message.freeMiB);
     }
     state.raft.step(message);
+    const isOfTerm = message.term === state.raft.term;
     // A node that drops entries falls behind, however often it hears the leader.
-    if (carriesCommit && message.term === state.raft.term && !isDiskBehind(state)) {
+    if (isOfTerm && carriesCommit(message) && !isDiskBehind(state)) {
       state.lastCommitUs = state.options.clock.nowUs();
+      state.freshness.onLeaderMessage(message, state.appliedIndex, state.lastCommitUs);
+    } else if (isOfTerm && message.kind === MessageKind.SnapshotOffer) {
+      state.freshness.onOffer(message, state.appliedIndex);
     }
     state.options.turn.soon();
   }

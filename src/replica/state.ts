@@ -21,6 +21,7 @@ import { Counters } from './counters.js';
 import { AuditReads } from './events/audit-reads.js';
 import { EventRing } from './events/event-ring.js';
 import { Watches } from './events/watch-table.js';
+import { Freshness } from './freshness.js';
 import { knownMembers, membersInEntry, membersOfState } from './members/members.js';
 import { MembershipView, type NewestMembers } from './members/membership-view.js';
 import { ReplicaMetrics } from './metrics.js';
@@ -159,9 +160,10 @@ export class ReplicaState {
   lastProposedUs = 0;
   lastKeptUs = 0;
   lastTickUs = 0;
-  /** When this node last learnt a commit index: the age of a stale read. */
+  /** When this node last heard the leader or saw its commit index move, even while far behind. */
   lastCommitUs = 0;
   lastCommitIndex = 0;
+  readonly freshness = new Freshness();
 
   /** A leader's: the feature level of its newest entry, which is in force once that is applied. */
   loggedLevel = 0;

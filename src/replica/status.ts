@@ -4,6 +4,7 @@ import { Role } from '../core/raft/effects.js';
 import type { MemberRow, StatusReply } from '../wire/client/query-reply.js';
 import { oldestAudited } from './events/audit.js';
 import { announcedLevel } from './members/feature-level.js';
+import { Phase } from './snapshot/compaction-state.js';
 import { isServing, newestMembers, type ReplicaState, reachableMembers } from './state.js';
 import { isDiskBehind } from './write/batching.js';
 
@@ -52,19 +53,24 @@ export interface Health {
   readonly isShuttingDown: boolean;
   /** Its disk has so many appends waiting that it takes no more entries. */
   readonly isDiskBehind: boolean;
-  /** Ms since this node last learnt a commit index. */
+  /** Ms since this node had last applied all that the leader had committed, or AGE_MS_UNKNOWN. */
   readonly ageMs: number;
+  /** Ms since this node last heard the leader. It stays low while the node catches up. */
+  readonly silenceMs: number;
+  readonly isFetchingSnapshot: boolean;
 }
 
 export function readHealth(state: ReplicaState): Health {
-  const sinceUs = state.options.clock.nowUs() - state.lastCommitUs;
+  const nowUs = state.options.clock.nowUs();
   return {
     role: ROLE_NAMES[state.raft.role] ?? 'follower',
     leaderId: state.raft.leaderId,
     isServing: isServing(state),
     isShuttingDown: state.isShuttingDown,
     isDiskBehind: isDiskBehind(state),
-    ageMs: Math.max(0, Math.round(sinceUs / US_PER_MS)),
+    ageMs: state.freshness.ageMs(state.appliedIndex, nowUs),
+    silenceMs: Math.max(0, Math.round((nowUs - state.lastCommitUs) / US_PER_MS)),
+    isFetchingSnapshot: state.compaction.phase === Phase.Fetching,
   };
 }
 

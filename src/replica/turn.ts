@@ -16,6 +16,7 @@ import { levelIn, stampOf } from '../wire/disk/entry.js';
 import { followAccess } from './access/review.js';
 import { answerAudits } from './events/audit.js';
 import { deliverToWatches } from './events/watch-delivery.js';
+import { carriesCommit, committedBound } from './freshness.js';
 import { answerReads, beginReadRound } from './read/reads.js';
 import { compactWhenDue } from './snapshot/compaction.js';
 import { onOffer } from './snapshot/install.js';
@@ -114,10 +115,12 @@ function notifyLevel(state: ReplicaState): void {
 
 /** A leader learns a commit index when it moves; for followers see replica.ts. */
 function noteCommit(state: ReplicaState): void {
-  const { commitIndex } = state.raft;
+  const { commitIndex, role, term, isTermCommitted } = state.raft;
   if (commitIndex === state.lastCommitIndex) return;
   state.lastCommitUs = state.nowUs;
   state.lastCommitIndex = commitIndex;
+  if (role !== Role.Leader || !isTermCommitted) return;
+  state.freshness.onCommitted(term, commitIndex, state.appliedIndex, state.nowUs);
 }
 
 function carryOutEffects(state: ReplicaState): void {
@@ -126,6 +129,7 @@ function carryOutEffects(state: ReplicaState): void {
   for (let i = 0; i < effects.messages.length; i += 1) {
     const message = effects.messages[i] as Message;
     if (message.kind === MessageKind.HeartbeatReply) message.freeMiB = state.freeSpace.ownMib;
+    else if (carriesCommit(message)) message.hintIndex = committedBound(raft);
     options.peers.send(message);
   }
   if (effects.hasAppend) handToLog(state);

@@ -60,7 +60,7 @@ const READ_POINT = [
   revisionField('the last revision that the answer includes'),
   needed('applied_index', 'uint', 'the last log entry that the answer includes'),
 ] as const;
-const AGE = optional('age_ms', 'uint', 'stale reads: time since the node learnt a commit index');
+const AGE = optional('age_ms', 'uint', 'stale reads: time since the node was last up to date');
 const LOCK = optional(
   'lock',
   'array',

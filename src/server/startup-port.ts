@@ -6,6 +6,7 @@ import { answerError, answerJson } from '../gateway/http/answer.js';
 import type { HttpEngine, HttpHandlers, HttpServer } from '../gateway/http/engines/engine.js';
 import type { HttpCall } from '../gateway/http/http-call.js';
 import { EVENT_STREAM } from '../gateway/http/stream-routes.js';
+import { AGE_MS_UNKNOWN } from '../limits.js';
 import { ErrorCode } from '../schema/errors.js';
 import type { Endpoint } from '../wire/client/transport.js';
 import type { ServeOptions } from './serve-options.js';
@@ -72,8 +73,8 @@ export class StartupPort {
       answerJson(call, info, 200, { live: true, node });
     } else if (path === '/readyz' || path === `${httpPrefix}/readyz`) {
       const { reason } = this;
-      const body = { ready: false, node, role: 'follower', leader_id: 0, age_ms: 0, reason };
-      answerJson(call, info, 503, body);
+      const state = { role: 'follower', leader_id: 0, age_ms: AGE_MS_UNKNOWN };
+      answerJson(call, info, 503, { ready: false, node, ...state, reason });
     } else if (call.head.accept === EVENT_STREAM) {
       // An EventSource retries after a closed connection, but gives up for good at an error status.
       call.abort();

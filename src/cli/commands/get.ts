@@ -11,6 +11,7 @@ import type {
   WaiterView,
 } from '../../client/lock-view.js';
 import { termsJsonOf } from '../../client/terms.js';
+import { AGE_MS_UNKNOWN } from '../../limits.js';
 import { readClusterOptions } from '../../ops/cluster/cluster-options.js';
 import {
   CLUSTER_OPTIONS,
@@ -161,7 +162,9 @@ export function lockLines(lock: LockView): string[] {
   if (lock.disabled !== null) lines.push(disabledLine(lock.disabled));
   if (lock.graceMsLeft !== undefined) lines.push(`grace     ${describeGrace(lock.graceMsLeft)}`);
   if (lock.revision > 0) lines.push(`revision  ${lock.revision}`);
-  if (lock.ageMs !== null)
+  if (lock.ageMs === AGE_MS_UNKNOWN)
+    lines.push('age       unknown: this node has not caught up since it started');
+  else if (lock.ageMs !== null)
     lines.push(`age       ${formatDuration(lock.ageMs)}, by this node alone`);
   return lines;
 }

@@ -13,6 +13,7 @@ import type { ViewProps } from '../view.js';
 import { ForceRelease } from './force.js';
 import { OwnerName, TermsBadge } from './owner.js';
 import {
+  ageText,
   explainLock,
   type Holder,
   hasPath,
@@ -142,8 +143,8 @@ function Details({ lock, ...shown }: ViewProps & { lock: LockDetails }) {
     clients,
     [...holders, ...queue].map((owner) => owner.session_id),
   );
-  const age = formatDuration(lock.age_ms);
-  return html`${isStale(lock) && html`<p class="notice warning">This state is ${age} old.</p>`}
+  const age = ageText(lock.age_ms);
+  return html`${isStale(lock) && html`<p class="notice warning">${age}</p>`}
     ${disabled && html`<${Disabled} rule=${disabled} />`}
     <${Delay} lock=${lock} />
     <${Holders} lock=${lock} clients=${clients} />

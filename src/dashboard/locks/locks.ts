@@ -2,7 +2,7 @@
 import { useLayoutEffect, useMemo, useRef } from 'preact/hooks';
 import { linkWith } from '../address.js';
 import { browser, type Element } from '../browser.js';
-import { formatCount, formatDuration } from '../format.js';
+import { formatCount } from '../format.js';
 import { html } from '../markup.js';
 import { Pager, Problem, SearchBox, UserText } from '../parts.js';
 import { usePolled } from '../poll.js';
@@ -11,7 +11,7 @@ import { useClients } from '../sessions/client-names.js';
 import type { ViewProps } from '../view.js';
 import { LockPanel } from './lock-panel.js';
 import { FIRST_PAGE, LockTable, orderOf } from './lock-table.js';
-import { isStale, type LockPage, searchLocks } from './requests.js';
+import { ageText, isStale, type LockPage, searchLocks } from './requests.js';
 
 /** As in styles/locks.css: the panel takes the place of the list. */
 const NARROW = '(max-width: 1100px)';
@@ -51,8 +51,7 @@ function LockList({ caller, address, clients }: ViewProps) {
     href=${linkWith(address, { ...FIRST_PAGE, session: null })}>
     held by <${UserText} text=${holder} /> ×</a>`;
   const stale = html`<p class="notice warning" id="outdated">
-    This node has not heard from a leader for ${formatDuration(page?.age_ms ?? 0)}. The locks may
-    have changed since.
+    ${ageText(page?.age_ms ?? 0)} The locks may have changed since.
   </p>`;
   return html`<section class="card lock-list" aria-label="Locks">
     <div class="toolbar">

@@ -1,6 +1,7 @@
 /** The requests about locks. Searches read the serving node's own state, and need no leader. */
 import type { TermsJson } from '../../views/terms-json.js';
 import type { ClusterEvent } from '../events/event-text.js';
+import { formatDuration } from '../format.js';
 import { type Parameters, post, read } from '../node.js';
 import type { Usage } from './terms.js';
 
@@ -75,12 +76,20 @@ export interface Forced {
   readonly fencing_token: number;
 }
 
-/** Heartbeats come many times in this time, so an older state means that they have stopped. */
+/** Heartbeats come many times in this time, so an older state means a node that is not in step. */
 const FRESH_MS_MAX = 1_500;
+/** The age that a node reports until it has caught up after its start. */
+const AGE_MS_UNKNOWN = 2 ** 31 - 1;
 const SEARCH_DEADLINE_MS = 10_000;
 
 export function isStale({ age_ms: ageMs }: ReadPoint): boolean {
   return ageMs > FRESH_MS_MAX;
+}
+
+/** A sentence on the age of a stale state. */
+export function ageText(ageMs: number): string {
+  if (ageMs === AGE_MS_UNKNOWN) return 'This node has not caught up since it started.';
+  return `This state is ${formatDuration(ageMs)} old.`;
 }
 
 /** A browser removes the segments `.` and `..` from a path, even if they are escaped. */

@@ -1,7 +1,6 @@
 /** The waits view: who waits for whom, among the locks with the longest queues. */
 import { useMemo } from 'preact/hooks';
-import { formatDuration } from '../format.js';
-import { isStale, type Lock, type LockPage, searchLocks } from '../locks/requests.js';
+import { ageText, isStale, type Lock, type LockPage, searchLocks } from '../locks/requests.js';
 import { html } from '../markup.js';
 import { Problem, SearchBox } from '../parts.js';
 import { usePolled } from '../poll.js';
@@ -49,9 +48,7 @@ async function readContention(contains: string): Promise<Contention> {
 }
 
 function Notices({ contention: { page, isCut } }: { contention: Contention }) {
-  const stale = html`<p class="notice warning">
-    This state is ${formatDuration(page.age_ms)} old.
-  </p>`;
+  const stale = html`<p class="notice warning">${ageText(page.age_ms)}</p>`;
   const cut = html`<p class="notice info" id="cut">
     Only the ${LOCKS_READ_MAX} locks with the longest queues are drawn, so a chain or cycle may be
     incomplete. Search to see others.

@@ -36,8 +36,8 @@ interface View extends Round {
   readonly newest: MemberReport;
 }
 
-function hearsLeader({ leader_id: leaderId, age_ms: ageMs = 0 }: MemberReport): boolean {
-  return leaderId !== 0 && ageMs <= READY_AGE_MS_MAX;
+function hearsLeader(report: MemberReport): boolean {
+  return report.leader_id !== 0 && (report.silence_ms ?? report.age_ms ?? 0) <= READY_AGE_MS_MAX;
 }
 
 function viewOf(round: Round): View {
@@ -59,7 +59,10 @@ function lagOf({ newest }: View, report: MemberReport): number {
 function stateOf(view: View, { report }: MemberState): (typeof MEMBER_STATES)[number] {
   if (report === null) return 'down';
   if (report.disk_behind === true) return 'behind';
-  if (view.leaderId !== null && report !== view.leader && !hearsLeader(report)) return 'cut_off';
+  if (view.leaderId !== null && report !== view.leader) {
+    if (!hearsLeader(report)) return 'cut_off';
+    if ((report.age_ms ?? 0) > READY_AGE_MS_MAX) return 'behind';
+  }
   return lagOf(view, report) > MEMBER_LAG_ENTRIES_MAX ? 'behind' : 'up';
 }
 

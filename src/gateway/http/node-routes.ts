@@ -125,17 +125,25 @@ export class NodeRoutes {
 
   private answerReady(call: HttpCall): void {
     const health = this.options.replica.health();
-    const { role, leaderId, isServing, isShuttingDown, isDiskBehind, ageMs } = health;
-    let reason = '';
-    if (isShuttingDown) reason = 'the node is stopping';
-    else if (leaderId === 0) reason = 'no leader is known';
-    else if (role === 'leader' && !isServing)
-      reason = 'this node is the leader but is not ready yet';
-    else if (role !== 'leader' && ageMs > READY_AGE_MS_MAX)
-      reason = isDiskBehind ? 'the disk of this node is too slow' : 'the leader is silent';
+    const { role, leaderId, ageMs } = health;
+    const reason = whyNotReady(health);
     const ready = reason === '';
     const node = this.options.nodeId;
     const body = { ready, node, role, leader_id: leaderId, age_ms: ageMs, reason };
     answerJson(call, this.nodeInfo(), ready ? 200 : 503, body);
   }
+}
+
+/** The reason for a 503 of /readyz; '' if the node is ready. */
+export function whyNotReady(health: Health): string {
+  if (health.isShuttingDown) return 'the node is stopping';
+  if (health.leaderId === 0) return 'no leader is known';
+  if (health.role === 'leader') {
+    return health.isServing ? '' : 'this node is the leader but is not ready yet';
+  }
+  if (health.isFetchingSnapshot) return 'this node is fetching a snapshot';
+  if (health.ageMs <= READY_AGE_MS_MAX) return '';
+  if (health.isDiskBehind) return 'the disk of this node is too slow';
+  const isSilent = health.silenceMs > READY_AGE_MS_MAX;
+  return isSilent ? 'the leader is silent' : 'this node is catching up with the leader';
 }

@@ -41,8 +41,10 @@ export type StatusFacts = {
 export type NodeReport = StatusFacts & {
   readonly version: string | null;
   readonly disk_free_mib: number | null;
-  /** Time since the node learnt a commit index. */
+  /** Time since the node had applied all that the leader had committed. */
   readonly age_ms: number;
+  /** Time since the node heard the leader. Earlier releases report this as `age_ms`. */
+  readonly silence_ms: number;
   /** Cluster time now. On a leader it advances even while no entry is written. */
   readonly clock_ms: number;
   /** True while the node drops entries because its disk is too slow. */
@@ -60,7 +62,7 @@ function sumOf(histograms: readonly (Buckets | null)[]): number[] {
 export function readReport(state: ReplicaState): NodeReport {
   const { machine, meters, options, raft, ledTerm } = state;
   const summary = readSummary(state);
-  const { ageMs, isDiskBehind } = readHealth(state);
+  const { ageMs, silenceMs, isDiskBehind } = readHealth(state);
   const isClockRunning = raft.role === Role.Leader && ledTerm === raft.term;
   return {
     node_id: summary.nodeId,
@@ -77,6 +79,7 @@ export function readReport(state: ReplicaState): NodeReport {
     version: options.version ?? null,
     disk_free_mib: state.freeSpace.ownMib || null,
     age_ms: ageMs,
+    silence_ms: silenceMs,
     clock_ms: isClockRunning ? state.clusterClock.nowMs : machine.now,
     disk_behind: isDiskBehind,
     latencies: {

@@ -2,7 +2,6 @@
  * Answers reads on any node once their read index is applied (thesis §6.4). One ReadIndex round
  * serves all reads of a turn.
  */
-import { US_PER_MS } from '../../collections/units.js';
 import type { LookupState } from '../../core/locks/queries/lookups.js';
 import {
   CONNECTION_OUT_BYTES_MAX,
@@ -151,12 +150,12 @@ function answerMembers(state: ReplicaState, read: PendingRead): void {
 
 function readPoint(state: ReplicaState, isStale: boolean): ReadPoint {
   const { machine } = state;
-  const sinceUs = state.options.clock.nowUs() - state.lastCommitUs;
+  const nowUs = state.options.clock.nowUs();
   return {
     clusterTime: machine.now,
     revision: machine.revision,
     appliedIndex: state.appliedIndex,
-    ageMs: isStale ? Math.max(0, Math.round(sinceUs / US_PER_MS)) : -1,
+    ageMs: isStale ? state.freshness.ageMs(state.appliedIndex, nowUs) : -1,
   };
 }
 

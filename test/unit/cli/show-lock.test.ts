@@ -82,6 +82,7 @@ t.test('a disabled lock says since when, by which rule, by whom and why', async 
 
 t.test('a stale reading says how old it is', async (t) => {
   t.same(lockLines({ ...FREE, ageMs: 1_500 }).at(-1), 'age       1.5s, by this node alone');
+  t.match(lockLines({ ...FREE, ageMs: 2 ** 31 - 1 }).at(-1), /^age +unknown/);
 });
 
 function status(nodeId: number, leaderId: number, isServing = false): NodeStatus {

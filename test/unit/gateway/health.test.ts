@@ -69,6 +69,7 @@ t.test('states and warnings follow from the reports', async (t) => {
       'Node 2 was last heard as leader, but does not answer node 1.',
     ],
     [[{}, {}, { age_ms: 9_000 }], '3 up, leader 2: up,up,cut_off member_cut_off'],
+    [[{}, {}, { age_ms: 9_000, silence_ms: 40 }], '3 up, leader 2: up,up,behind member_behind'],
     [
       [{}, {}, { age_ms: 9_000, disk_behind: true }],
       '3 up, leader 2: up,up,behind member_behind,disk_slow',
