@@ -11,6 +11,7 @@ import { type MemberAddress, parseWhole } from '../server/options.js';
 const GRACE_MS_MAX = 24 * 3_600_000;
 /** The reason must fit into one audit event, together with the text that the command adds. */
 const REASON_BYTES_MAX = 512;
+const MINIMUM_HOLDS = 'minimum holds are not kept, so a job that relies on one may run again';
 
 export const NEW_CLUSTER_OPTIONS: readonly OptionSpec[] = [
   {
@@ -38,7 +39,7 @@ export const NEW_CLUSTER_OPTIONS: readonly OptionSpec[] = [
     kind: 'text',
     value: 'TIME',
     summary: 'how long the new cluster grants no locks, at most 24h',
-    defaultText: 'the largest TTL in the state',
+    defaultText: 'the largest TTL plus lock delay in the state',
   },
   {
     name: 'revision-floor',
@@ -94,6 +95,8 @@ export function newClusterJson(cluster: NewCluster): Record<string, unknown> {
     grace_ms: cluster.graceMs,
     digest: cluster.digest,
     folders: cluster.folders,
+    warnings: cluster.warnings,
+    notes: [MINIMUM_HOLDS],
   };
 }
 
@@ -104,7 +107,9 @@ export function newClusterLines(cluster: NewCluster): string[] {
     `tokens     above ${revision}; the restored state had ${revisionBefore}`,
     '           a column that stores them needs 64 bits, such as bigint',
     `grace      nothing is granted for ${formatDuration(graceMs)} after the start`,
+    `           ${MINIMUM_HOLDS}`,
     ...folders.map((folder) => `folder     ${folder}`),
+    ...cluster.warnings.map((warning) => `warning    ${warning}`),
     'Move each folder to its node, do not copy it, and start the nodes without --bootstrap.',
     'Nodes of the old cluster must never run again: what they grant is not known here.',
   ];

@@ -34,7 +34,8 @@ export const restoreCommand: CommandSpec = {
     'Checks the backup, writes a data directory for each member, reads them back, and publishes ' +
     'them all with one rename. An interrupted restore leaves nothing that a node would start ' +
     'from. The new cluster has a new cluster id and new disk ids, so it refuses nodes of the old ' +
-    'cluster or of another restore. Its tokens are larger than all earlier ones. All leases, ' +
+    'cluster or of another restore. Its tokens are larger than all earlier ones, unless an ' +
+    'earlier restore put them ahead of the clock; then pass --revision-floor. All leases, ' +
     'sessions and request ids are dropped, and no lock is granted during a grace period ' +
     '(docs/reference/semantics.md, After a restore). The audit stream starts with an event that ' +
     'records what was restored, by whom and why. With a key, the new directories are encrypted.',

@@ -41,6 +41,7 @@ import { EntryWriter } from '../../wire/disk/entry.js';
 import type { SnapshotManifest } from '../../wire/disk/snapshot-manifest.js';
 import { OutBuffer } from '../../wire/msgpack/out-buffer.js';
 import { writeValue } from '../../wire/msgpack/writer.js';
+import { floorWarnings } from './floor-warnings.js';
 import { RestoreRefused } from './restore-refused.js';
 
 /** The snapshot chunk size. A restored state is small, because it has no leases. */
@@ -53,8 +54,8 @@ export interface NewClusterPlan {
   /** The old state, and the term of its last entry. */
   readonly machine: LockMachine;
   readonly term: number;
-  /** Seconds since the state was saved, or 0 if unknown. */
-  readonly ageSeconds: number;
+  /** When the state was saved, in seconds since 1970. */
+  readonly savedAt: number;
   readonly revisionFloor: number;
   /** Null means the largest TTL in the restored state. */
   readonly graceMs: number | null;
@@ -71,6 +72,8 @@ export interface NewCluster {
   readonly revisionBefore: number;
   /** The revision after the bump. Every new token is larger. */
   readonly revision: number;
+  /** When the operator must pass --revision-floor, in sentences. Empty if the clock is enough. */
+  readonly warnings: readonly string[];
   readonly graceMs: number;
   /** The digest of the restored state. */
   readonly digest: string;
@@ -116,10 +119,14 @@ export async function writeWhole(
   }
 }
 
-function termsOf(plan: NewClusterPlan): RestoreTerms {
-  const { ageSeconds, revisionFloor, machine } = plan;
+async function termsOf(plan: NewClusterPlan): Promise<RestoreTerms> {
+  const { savedAt, revisionFloor, machine } = plan;
   const graceMs = plan.graceMs ?? machine.greatestTtlMs;
-  const unixSeconds = Math.floor(Date.now() / MS_PER_S);
+  const secondsNow = (): number => Math.floor(Date.now() / MS_PER_S);
+  // Within the second in which the state was saved, a right clock would look like one that is slow.
+  if (secondsNow() === savedAt) await delay(MS_PER_S);
+  const unixSeconds = secondsNow();
+  const ageSeconds = Math.max(0, unixSeconds - savedAt);
   const terms = { unixSeconds, ageSeconds, revisionFloor, graceMs };
   const revision = revisionBumpOf(machine.revision, terms);
   if (revision <= RESTORED_REVISION_MAX) return terms;
@@ -226,7 +233,7 @@ function demandSound(
 export async function writeNewCluster(plan: NewClusterPlan): Promise<NewCluster> {
   const { folder, members, term, reason, masterKeys = null } = plan;
   demandEmpty('--to', folder);
-  const terms = termsOf(plan);
+  const terms = await termsOf(plan);
   const record = newBootstrapRecord(plan);
   const machine = plan.machine.restored(terms, wordsOf(record.clusterId));
   const entry = announcement(machine, term, reason);
@@ -257,6 +264,7 @@ export async function writeNewCluster(plan: NewClusterPlan): Promise<NewCluster>
     index: machine.appliedIndex,
     revisionBefore: plan.machine.revision,
     revision: machine.revision,
+    warnings: floorWarnings(plan.machine.revision, terms),
     graceMs: terms.graceMs,
     digest: machine.digest(),
     folders: nodeIds.map((nodeId) => memberFolder(folder, nodeId)),

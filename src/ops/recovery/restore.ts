@@ -1,7 +1,6 @@
 /** Validates a backup and creates the data directories of a new cluster from it. */
 
 import { hostname, userInfo } from 'node:os';
-import { MS_PER_S } from '../../collections/units.js';
 import { OptionError } from '../../server/option-error.js';
 import type { MemberAddress } from '../../server/options.js';
 import { checkBackup, isBackup } from '../../storage/backup/backup-folder.js';
@@ -67,10 +66,9 @@ export async function restoreBackup(
       '`holdfast verify --backup` names every fault.';
     throw new RestoreRefused('BACKUP_DAMAGED', message);
   }
-  const { clusterId, index, term, revision, takenAt } = record;
-  const ageSeconds = Math.max(0, Math.floor(Date.now() / MS_PER_S) - takenAt);
+  const { clusterId, index, term, revision, takenAt: savedAt } = record;
   const what = `from a backup of cluster ${clusterId} at index ${index}, revision ${revision}`;
   const reason = reasonOf(what, plan.reason);
-  const rest = { machine, term, ageSeconds, revisionFloor, graceMs, reason, masterKeys };
+  const rest = { machine, term, savedAt, revisionFloor, graceMs, reason, masterKeys };
   return { record, cluster: await writeNewCluster({ folder: to, members, onProgress, ...rest }) };
 }

@@ -7,16 +7,19 @@
 
 import fs from 'node:fs';
 import { hexOf } from '../../collections/bytes.js';
+import { MS_PER_S } from '../../collections/units.js';
 import type { LockMachine } from '../../core/locks/lock-machine.js';
 import type { MembersReading } from '../../core/locks/machine-state.js';
 import { OptionError } from '../../server/option-error.js';
 import type { MemberAddress } from '../../server/options.js';
 import { unlockFolder } from '../../storage/encryption/folder-keys.js';
 import type { MasterKeys } from '../../storage/encryption/master-key.js';
+import { dataFile } from '../../storage/log/environment.js';
 import { FolderLock } from '../../storage/log/folder-lock.js';
 import type { OnProgress } from '../../storage/progress.js';
 import { FaultKind } from '../../storage/scrub/fault.js';
 import { checkFolder, type FolderReport } from '../../storage/scrub/folder-check.js';
+import { listLog } from '../../storage/scrub/paths.js';
 import type { BootstrapRecord } from '../../wire/disk/bootstrap-record.js';
 import { decodeMembers } from '../../wire/disk/membership-record.js';
 import { demandEmpty, type NewCluster, writeNewCluster } from './new-cluster.js';
@@ -179,8 +182,15 @@ async function recoverLocked(plan: RecoverPlan) {
     `unsafely from node ${nodeId} of cluster ${clusterId} at index ${index}, revision ` +
     `${revision}; nodes ${missing.join(', ')} are lost`;
   const reason = reasonOf(what, plan.reason);
-  const rest = { machine, term, ageSeconds: 0, revisionFloor, graceMs, reason, masterKeys };
+  const savedAt = Math.max(...folders.map(lastWrittenAt));
+  const rest = { machine, term, savedAt, revisionFloor, graceMs, reason, masterKeys };
   return { survey, cluster: await writeNewCluster({ folder: to, members, onProgress, ...rest }) };
+}
+
+/** When the log of a data directory was last written, in seconds since 1970. */
+function lastWrittenAt(dataFolder: string): number {
+  const times = listLog(dataFolder).map(({ folder }) => fs.statSync(dataFile(folder)).mtimeMs);
+  return Math.floor(Math.max(0, ...times) / MS_PER_S);
 }
 
 function survivorOf({ folder, nodeId, term, index, committedIndex }: Looked): Survivor {

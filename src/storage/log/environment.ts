@@ -35,7 +35,7 @@ const META_MAGIC = 0xbeefc0de;
 const META_FORMAT = 2;
 const ROOT_EMPTY = 0xffff_ffff_ffff_ffffn;
 
-function dataFile(folder: string): string {
+export function dataFile(folder: string): string {
   return path.join(folder, 'data.mdb');
 }
 

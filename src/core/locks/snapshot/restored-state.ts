@@ -17,7 +17,7 @@ import type { Outcome } from '../outcome.js';
 
 const TAG_GRACE = 12;
 
-/** The smallest revision bump. */
+/** The smallest revision bump where the clock cannot be relied on. */
 export const RESTORE_REVISION_BUMP = 2 ** 40;
 /** Revisions for each second of the wall clock: no cluster grants faster. */
 export const REVISIONS_PER_SECOND = 2 ** 20;
@@ -26,7 +26,7 @@ export const REVISIONS_PER_SECOND = 2 ** 20;
 export interface RestoreTerms {
   /** Wall clock in seconds. The state machine uses it nowhere else. */
   readonly unixSeconds: number;
-  /** Seconds since the state was saved, 0 where that is not known. */
+  /** Seconds since the state was saved; 0 if the clock is not past that time. */
   readonly ageSeconds: number;
   /** The counter becomes at least this. */
   readonly revisionFloor: number;
@@ -35,18 +35,31 @@ export interface RestoreTerms {
 }
 
 /**
- * The counter after a restore. It grows with the age, so that a later restore of the same state
- * begins above what an earlier one has granted meanwhile.
+ * True when the clock is past the time of the state, and the counter was below the clock's floor
+ * then. One that the clock has overtaken only since may have grown on, or been bumped by a restore.
  */
-export function revisionBumpOf(revision: number, terms: RestoreTerms): number {
-  const { unixSeconds, ageSeconds, revisionFloor } = terms;
-  const bumped = revision + RESTORE_REVISION_BUMP + ageSeconds * REVISIONS_PER_SECOND;
-  return Math.max(bumped, unixSeconds * REVISIONS_PER_SECOND, revisionFloor);
+function isBelowClock(revision: number, { unixSeconds, ageSeconds }: RestoreTerms): boolean {
+  const savedBefore = unixSeconds - ageSeconds + 1;
+  return ageSeconds > 0 && revision < savedBefore * REVISIONS_PER_SECOND;
 }
 
 /**
- * The largest TTL in ms among leases, waits, sessions and the defaults, with lock delays and
- * minimum holds. It estimates how long a lease granted after the backup can keep its lock.
+ * The counter after a restore. A counter that begins at the clock's floor never overtakes it, so a
+ * later restore of any backup begins higher. Where that floor is not enough, the counter is bumped,
+ * and the bump grows with the age, so that a later restore of the same state begins higher.
+ */
+export function revisionBumpOf(revision: number, terms: RestoreTerms): number {
+  const { unixSeconds, ageSeconds, revisionFloor } = terms;
+  const floor = Math.max(unixSeconds * REVISIONS_PER_SECOND, revisionFloor);
+  if (isBelowClock(revision, terms)) return floor;
+  const bumped = revision + RESTORE_REVISION_BUMP + ageSeconds * REVISIONS_PER_SECOND;
+  return Math.max(bumped, floor);
+}
+
+/**
+ * The largest TTL in ms among leases, waits, sessions and the defaults, with lock delays. It
+ * estimates how long the holder of a lease granted after the backup can still be at work. A minimum
+ * hold is left out, because it protects no holder and would stop all other locks for as long.
  */
 export function greatestTtl(state: MachineState): number {
   const { leases, waits, sessions, settings } = state;
@@ -61,7 +74,7 @@ export function greatestTtl(state: MachineState): number {
     for (let slot = 0; slot <= claims.slots.highest; slot += 1) {
       if (!claims.isLive(slot) || claims.isMember(slot)) continue;
       const delayedMs = (claims.ttlMs[slot] as number) + (claims.lockDelayMs[slot] as number);
-      greatest = Math.max(greatest, delayedMs, claims.holdMsMin[slot] as number);
+      greatest = Math.max(greatest, delayedMs);
     }
   }
   return greatest;

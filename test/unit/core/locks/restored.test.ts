@@ -13,6 +13,7 @@ import { CommandKind } from '../../../../src/schema/commands.js';
 import { OutcomeCode } from '../../../../src/schema/errors.js';
 import { EventKind, LeaseEnd } from '../../../../src/schema/events.js';
 import type { Settings } from '../../../../src/schema/settings.js';
+import { FEATURE_LEVEL_PRIMITIVES } from '../../../../src/schema/terms.js';
 import { matchExactly } from '../../../repo/match-exactly.js';
 import {
   acquire,
@@ -75,6 +76,28 @@ t.test('the counter is bumped past all that may have been granted since', async 
     });
     t.ok(second! - first! >= REVISIONS_PER_SECOND, 'a second restore begins above the first');
   }
+});
+
+t.test('a counter below the clock’s floor gets that floor alone', async (t) => {
+  const clock = TERMS.unixSeconds * REVISIONS_PER_SECOND;
+  const restoredBefore = clock - 3_600 * REVISIONS_PER_SECOND;
+  t.equal(revisionBumpOf(restoredBefore, TERMS), clock);
+  t.equal(revisionBumpOf(clock - 60 * REVISIONS_PER_SECOND, TERMS), clock);
+  t.equal(revisionBumpOf(restoredBefore, { ...TERMS, revisionFloor: clock + 5 }), clock + 5);
+  t.equal(
+    revisionBumpOf(restoredBefore, { ...TERMS, ageSeconds: 0 }),
+    restoredBefore + RESTORE_REVISION_BUMP,
+    'but not from a clock that is not past the backup',
+  );
+});
+
+t.test('the default grace has the TTL and the lock delay, but no minimum hold', async (t) => {
+  const log = new LockDriver({}, FEATURE_LEVEL_PRIMITIVES);
+  log.after(0, acquire('held', 'held', { ttlMs: 40_000, lockDelayMs: 5_000, holdMsMin: 900_000 }));
+  log.after(0, acquire('held', 'waits', { ttlMs: 1_000, waitMs: 9_000, holdMsMin: 1_200_000 }));
+  const done = log.answer(0, acquire('done', 'done', { ttlMs: 1_000, holdMsMin: 1_500_000 }));
+  log.after(10, release(done.token));
+  t.equal(log.machine.machine.greatestTtlMs, 45_000);
 });
 
 t.test('sessions, leases, waits, results and lock records are gone; settings stay', async (t) => {
