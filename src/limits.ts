@@ -220,6 +220,9 @@ export const HTTP_RECEIVE_MS_MAX = 60_000;
 export const HTTP_PIPELINED_MAX = 1_024;
 /** Connections of the node:http engine. Full: the new one is closed. */
 export const HTTP_CONNECTIONS_MAX = 40_000;
+/** Refused HTTP connections whose request is awaited, and for how long. Full: the oldest closes. */
+export const REFUSED_WAITING_MAX = 256;
+export const REFUSED_WAIT_MS = 1_000;
 /** An idle connection stays open this long: a load balancer (60 to 600 s) must close it first. */
 export const HTTP_KEEP_ALIVE_MS = 620_000;
 /** HTTP requests that one node has not answered, waits included. Full: OVERLOADED. */

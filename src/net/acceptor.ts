@@ -8,6 +8,7 @@
 import type { Socket } from 'node:net';
 import type { Duplex } from 'node:stream';
 import { CLOSE_LINGER_MS, TLS_HANDSHAKE_MS_MAX } from '../limits.js';
+import { LateFarewells } from './late-farewells.js';
 import type { OpenPort, PortName, PortPolicy, Refusal } from './port-policy.js';
 import { addressOf, originOf, type SocketOrigin, setOrigin } from './socket-origin.js';
 import { TlsHandshakes } from './tls/tls-handshakes.js';
@@ -32,7 +33,9 @@ export interface AcceptorOptions {
   readonly screensPlainText?: boolean;
   serve(socket: Socket): void;
   /** The last bytes for a refused caller, in the port's protocol. */
-  farewell(refusal: ToldRefusal): Uint8Array | string;
+  farewell(refusal: ToldRefusal, head?: string): Uint8Array | string;
+  /** True if the farewell of a connection beyond a bound needs the head of its HTTP request. */
+  readonly readsHead?: boolean;
   /** A served connection will be closed shortly, because TLS has become required. */
   onPlainTextEnded?(socket: Socket): void;
 }
@@ -62,6 +65,7 @@ export class Acceptor implements OpenPort {
   private readonly unproven = new Set<Accepted>();
   private readonly sources = new Map<string, Source>();
   private readonly handshakes: TlsHandshakes;
+  private readonly farewells = new LateFarewells();
 
   constructor(private readonly options: AcceptorOptions) {
     const { policy, port } = options;
@@ -166,6 +170,7 @@ export class Acceptor implements OpenPort {
   /** Closes the connections that were not handed over. */
   close(): void {
     for (const { socket, isServed } of this.accepted.values()) if (!isServed) socket.destroy();
+    this.farewells.close();
   }
 
   /** Null after it has refused the connection. */
@@ -196,7 +201,13 @@ export class Acceptor implements OpenPort {
   /** A node with TLS says nothing, because the caller might take plain text for a lack of TLS. */
   private turnAway(socket: Socket, refusal: ToldRefusal): null {
     this.count(socket, refusal);
-    if (this.options.policy.certificate === null) socket.write(this.options.farewell(refusal));
+    const { options } = this;
+    const isPlain = options.policy.certificate === null;
+    if (isPlain && options.readsHead === true) {
+      this.farewells.add(socket, (head) => options.farewell(refusal, head));
+      return null;
+    }
+    if (isPlain) socket.write(options.farewell(refusal));
     socket.destroySoon();
     return null;
   }

@@ -4,8 +4,8 @@
  */
 import { answerError, answerJson } from '../gateway/http/answer.js';
 import type { HttpEngine, HttpHandlers, HttpServer } from '../gateway/http/engines/engine.js';
+import { isEventSource } from '../gateway/http/event-source.js';
 import type { HttpCall } from '../gateway/http/http-call.js';
-import { EVENT_STREAM } from '../gateway/http/stream-routes.js';
 import { AGE_MS_UNKNOWN } from '../limits.js';
 import { ErrorCode } from '../schema/errors.js';
 import type { Endpoint } from '../wire/client/transport.js';
@@ -75,8 +75,9 @@ export class StartupPort {
       const { reason } = this;
       const state = { role: 'follower', leader_id: 0, age_ms: AGE_MS_UNKNOWN };
       answerJson(call, info, 503, { ready: false, node, ...state, reason });
-    } else if (call.head.accept === EVENT_STREAM) {
+    } else if (isEventSource(call.head)) {
       // An EventSource retries after a closed connection, but gives up for good at an error status.
+      // A closed connection also makes a load balancer try a node that is not starting.
       call.abort();
     } else {
       answerError(call, info, ErrorCode.NoQuorum, 'this node is not serving yet; /readyz says why');

@@ -63,7 +63,8 @@ export class LiveEvents {
   }
 
   private async readStream(url: string): Promise<void> {
-    const headers = { accept: 'text/event-stream', ...tokenHeaders() };
+    // Unlike an EventSource it accepts JSON too, so that a refusal keeps its status.
+    const headers = { accept: 'text/event-stream, application/json', ...tokenHeaders() };
     const { ok, body } = await fetch(url, { headers, signal: this.closing.signal });
     if (!ok || body === null) return;
     this.onLive(true);

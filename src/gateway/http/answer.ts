@@ -4,6 +4,7 @@ import { ErrorCode, errorRow } from '../../schema/errors.js';
 import type { Json } from '../../views/event-json.js';
 import type { Reply } from '../../wire/client/reply-decoder.js';
 import { detailOf, messageOf } from './api/refusals.js';
+import { isTemporary, retryStream } from './event-source.js';
 import type { Headers, HttpCall } from './http-call.js';
 
 const JSON_TYPE = ['content-type', 'application/json'] as const;
@@ -38,6 +39,11 @@ export function answerJson(
   body: Json,
   more: Headers = [],
 ): void {
+  if (call.isEventSource && isTemporary(status)) {
+    const stream = retryStream(body);
+    call.answer(200, [...stream.headers, NO_SNIFF, ...nodeHeaders(node)], stream.body);
+    return;
+  }
   const headers = [JSON_TYPE, NO_STORE, NO_SNIFF, ...nodeHeaders(node), ...more];
   const { drawnKey } = call;
   if (drawnKey === '') {

@@ -43,6 +43,8 @@ export class HttpCall {
   };
   /** False once the answer can no longer wait for a check of the caller's credentials. */
   mayWait = true;
+  /** True for an EventSource on a route that streams. A temporary error must not end it. */
+  isEventSource = false;
   private isStreaming = false;
   private heldBody: Promise<Buffer | null> | null = null;
 

@@ -22,6 +22,7 @@ import { BadParameter, readBody, type Values } from './api/requests.js';
 import { pathParameter, type Route, WEBSOCKET_PATH } from './api/route.js';
 import { Authentication, type GatedReplica, type HttpCaller, tokenOf } from './authentication.js';
 import type { HttpServer, SocketListener } from './engines/engine.js';
+import { isEventSource } from './event-source.js';
 import { FrameSocket } from './frame-socket.js';
 import { HelloTimeouts } from './hello-timeouts.js';
 import type { Headers, HttpCall } from './http-call.js';
@@ -169,6 +170,7 @@ export class HttpGateway {
       this.answerOwn(call, route, NO_VALUES);
       return;
     }
+    call.isEventSource = route !== null && isStreamed(call, route) && isEventSource(call.head);
     const caller = this.authentication.authenticate(call);
     if (caller === null) return;
     if (path === WEBSOCKET_PATH) answerBad(call, this.nodeInfo(), 'upgrade', WEBSOCKET_ADVICE);

@@ -17,7 +17,7 @@ import type { PackValue } from '../../wire/msgpack/writer.js';
 import { CallerPools } from '../upstream/caller-pools.js';
 import type { Forwarding } from '../upstream/leader-upstream.js';
 import { ANONYMOUS_CALLER } from '../upstream/upstream-caller.js';
-import type { LeaderAwareReplica } from '../upstream/upstream-pool.js';
+import type { LeaderAwareReplica, UpstreamPool } from '../upstream/upstream-pool.js';
 import { answerBad, answerError, answerOverloaded, type NodeInfo } from './answer.js';
 import {
   askedTerms,
@@ -30,25 +30,41 @@ import {
 } from './api/requests.js';
 import { bytesOfHex } from './api/responses.js';
 import { HttpHeader, pathParameter, type Route } from './api/route.js';
-import type { HttpCaller } from './authentication.js';
+import type { GatedReplica, HttpCaller } from './authentication.js';
 import type { HttpEngine } from './engines/engine.js';
 import { Exchange } from './exchange.js';
 import { ExplainExchange } from './explain-exchange.js';
 import type { HttpCall } from './http-call.js';
 import { keyFault } from './idempotency-key.js';
+import { LeaseNameCheck } from './lease-name-check.js';
 import { deadlineOf } from './request-head.js';
 import { sampledTraceId } from './traceparent.js';
 
 export interface OperationRoutesOptions extends Forwarding {
   readonly nodeId: number;
   readonly engine: HttpEngine;
-  readonly replica: LeaderAwareReplica;
+  readonly replica: LeaderAwareReplica & GatedReplica;
   readonly meter: OperationMeter;
 }
 
 export interface OperationMeter {
   /** `seconds` are counted from the start of the exchange. */
   onAnswered(routeId: string, status: number, seconds: number): void;
+}
+
+/** An operation's request id and session. */
+interface Named {
+  readonly names: Names;
+  readonly session: { id: Uint8Array; secret: Uint8Array } | null;
+}
+
+/** A request whose parameters are valid. */
+interface ValidRequest {
+  readonly route: Route;
+  readonly subject: string;
+  readonly values: Values;
+  readonly named: Named;
+  readonly deadlineMs: number;
 }
 
 /** The steps of an explain route that has no lock name; null for every other route. */
@@ -102,8 +118,7 @@ export class OperationRoutes {
     }
     const sender = caller.isPrincipal ? caller : ANONYMOUS_CALLER;
     const pool = this.upstreams.take(sender, caller.identity, route.command?.priority === 'high');
-    const upstream = route.kind === 'read' ? pool?.local : pool?.toLeader();
-    if (upstream === undefined || upstream === null) {
+    if (pool === null) {
       answerOverloaded(call, this.nodeInfo());
       return;
     }
@@ -112,7 +127,32 @@ export class OperationRoutes {
       const seconds = (performance.now() - startedMs) / MS_PER_S;
       this.options.meter.onAnswered(route.id, status, seconds);
     };
+    const request = { route, subject, values, named, deadlineMs };
+    const lease = values.get('lease_id');
+    if (!route.checksLeaseName || !(lease instanceof Uint8Array)) {
+      this.send(call, pool, request, done);
+      return;
+    }
+    const asked = { route, caller, name: subject, lease };
+    const check = new LeaseNameCheck(call, this.options.replica.access, asked, this.nodeInfo, done);
+    check.start(pool.local, deadlineMs, () => {
+      const leftMs = Math.max(1, deadlineMs - Math.floor(performance.now() - startedMs));
+      this.send(call, pool, { ...request, deadlineMs: leftMs }, done);
+    });
+  }
+
+  private send(
+    call: HttpCall,
+    pool: UpstreamPool,
+    { route, subject, values, named, deadlineMs }: ValidRequest,
+    done: (status: number) => void,
+  ): void {
     const { nodeInfo } = this;
+    const upstream = route.kind === 'read' ? pool.local : pool.toLeader();
+    if (upstream === null) {
+      answerOverloaded(call, nodeInfo());
+      return;
+    }
     const steps = explainStepsOf(route, named.names);
     if (steps !== null) {
       new ExplainExchange(call, upstream, steps, deadlineMs, nodeInfo, done).start();
@@ -142,15 +182,7 @@ export class OperationRoutes {
   }
 
   /** The operation's request id and session. Null if the call was rejected. */
-  private namesOf(
-    call: HttpCall,
-    route: Route,
-    subject: string,
-    values: Values,
-  ): {
-    readonly names: Names;
-    readonly session: { id: Uint8Array; secret: Uint8Array } | null;
-  } | null {
+  private namesOf(call: HttpCall, route: Route, subject: string, values: Values): Named | null {
     const { head } = call;
     const parameter = pathParameter(route.path);
     const isId = parameter === 'lease_id' || parameter === 'session_id';

@@ -15,11 +15,11 @@ import { BadParameter, readQuery } from './api/requests.js';
 import type { Route } from './api/route.js';
 import type { Authentication, HttpCaller } from './authentication.js';
 import type { SocketListener } from './engines/engine.js';
+import { EVENT_STREAM } from './event-source.js';
 import { type EventSink, EventStream, type StreamPlan } from './event-stream.js';
 import type { HttpCall } from './http-call.js';
 import { SocketSink, SseSink } from './sinks.js';
 
-export const EVENT_STREAM = 'text/event-stream';
 const ACCEPTS_EVENTS = /^$|text\/event-stream|(text|\*)\/\*/i;
 
 /** True when the request is answered with server-sent events. */

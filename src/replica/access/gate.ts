@@ -1,4 +1,5 @@
 /** Authentication and authorization for what does not arrive as a command: routes and backups. */
+import { wordsOf } from '../../collections/bytes.js';
 import type { Verb } from '../../schema/verbs.js';
 import { addressRetryMs } from '../quotas/limits.js';
 import { needsConfirmation } from '../read/confirm.js';
@@ -39,6 +40,14 @@ export class AccessGate implements AccessPolicy {
 
   knows(credential: Credential): boolean {
     return this.state.access.directory.knows(credential);
+  }
+
+  /** The names of a lease that `identity` may use: none if it has ended, null if it is unknown. */
+  namesOfLease({ principal }: Identity, id: Uint8Array): readonly Uint8Array[] | null {
+    const [id0 = 0, id1 = 0, id2 = 0, id3 = 0] = Int32Array.from(wordsOf(id));
+    const lease = this.state.machine.readLease(principal, id0, id1, id2, id3);
+    if (lease.name !== null) return [lease.name, ...(lease.moreNames ?? [])];
+    return lease.state === 'ended' ? [] : null;
   }
 
   /** Counts, logs and audits a refusal. Returns what the caller is told. */

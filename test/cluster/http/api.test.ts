@@ -418,6 +418,31 @@ t.test('elections: campaign, proclaim, resign, and who observes hears of no lead
   t.equal(events.events[3]?.data.leader.value, 'b:1');
 });
 
+t.test('proclaim and resign refuse the lease of another election', async (t) => {
+  for (const [at, base] of [leader, follower].entries()) {
+    const [own, other] = [`${base}/v1/elections/own-${at}`, `${base}/v1/elections/other-${at}`];
+    await client.post(`${other}/campaign`, { value: 'theirs' }, key());
+    // Granted at the leader, so that the follower may not have applied it yet.
+    const campaign = `${leader}/v1/elections/own-${at}/campaign`;
+    const { lease_id } = (await client.post(campaign, { value: 'a', ttl_ms: 600_000 }, key())).json;
+    const conflict = { status: 409, json: { error: { code: 'CONFLICT', outcome: 'none' } } };
+    for (const wrong of [other, `${base}/v1/elections/nobody`]) {
+      t.match(await client.post(`${wrong}/resign`, { lease_id }), conflict);
+      t.match(await client.post(`${wrong}/proclaim`, { lease_id, value: 'b' }), conflict);
+    }
+    t.match((await client.get(own)).json, { leader: { value: 'a' } }, 'nothing has changed');
+    const once = key();
+    t.match((await client.post(`${own}/resign`, { lease_id }, once)).json, { released: true });
+    t.match((await client.post(`${own}/resign`, { lease_id }, once)).json, { replay: true });
+    const unknown = await client.post(`${own}/proclaim`, { lease_id: '7'.repeat(32), value: 'b' });
+    t.match(unknown.json, { error: { code: 'STALE_LEASE' } });
+  }
+  const set = await client.post(`${leader}/v1/locks/set-1/acquire`, { more_names: ['set-2'] });
+  const body = { lease_id: set.json.lease_id };
+  const resigned = await client.post(`${follower}/v1/elections/set-2/resign`, body);
+  t.equal(resigned.status, 200, 'any name of a set will do');
+});
+
 /** What an operator's command lacks. */
 function adminCases(): [number, string, string, string, string, object][] {
   const json = { 'content-type': 'application/json' };

@@ -26,6 +26,8 @@ export interface Route extends Omit<HttpBinding, 'answer'> {
   readonly command?: CommandRow;
   /** True when that command has the session's secret as a field, and needs no attachment. */
   readonly carriesSecret?: boolean;
+  /** True when the command takes no name, so the gateway checks the path against the lease. */
+  readonly checksLeaseName?: boolean;
   /** True when the operation has a request id: Idempotency-Key, request_id, or a random one. */
   readonly isNamed: boolean;
   /** Where the request may give a session id whose secret comes in a header. */

@@ -95,7 +95,9 @@ function election(id: string, command: CommandRow, meaning: string): Route {
   const parameters = parametersOf(command, path)
     .filter(({ name }) => !NOT_IN_ELECTIONS.includes(name))
     .map((parameter) => (parameter.name === 'metadata' ? { ...parameter, ...value } : parameter));
-  return { ...commandRoute(command, { ...binding, path }, parameters), id, meaning };
+  const checksLeaseName = !command.fields.some(({ name }) => name === 'name');
+  const plain = commandRoute(command, { ...binding, path }, parameters);
+  return { ...plain, id, meaning, checksLeaseName };
 }
 
 const ELECTIONS = [

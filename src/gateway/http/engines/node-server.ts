@@ -80,7 +80,9 @@ class NodeResponsePort implements ResponsePort {
     const { request, response, acceptor } = this;
     const { socket } = request;
     // Probes and the dashboard's files are public, so they prove nothing about the caller.
-    if (!ANONYMOUS_STATUSES.has(status) && this.path.includes('/v1/')) acceptor.prove(socket);
+    // Nor does the refusal of an EventSource, which has status 200 and Retry-After.
+    const isRefusal = ANONYMOUS_STATUSES.has(status) || fields.includes('retry-after');
+    if (!isRefusal && this.path.includes('/v1/')) acceptor.prove(socket);
     response.writeHead(status, fields).end(body);
     // A TLS socket always completes a write later, so a small backlog says nothing.
     if (socket.writableLength <= (originOf(socket).isTls ? SMALL_RESPONSE_BYTES : 0)) return;
@@ -170,6 +172,7 @@ export class NodeServer implements HttpServer {
       screensPlainText: true,
       serve: this.parse,
       farewell: refusalResponse,
+      readsHead: true,
     });
     server.removeAllListeners('connection');
     server.on('connection', (socket) => this.acceptor.accept(socket));

@@ -4,6 +4,7 @@ import type { ToldRefusal } from '../../../net/acceptor.js';
 import type { PortPolicy } from '../../../net/port-policy.js';
 import { ErrorCode, errorRow } from '../../../schema/errors.js';
 import { errorBody } from '../answer.js';
+import { isEventSource, isTemporary, retryStream } from '../event-source.js';
 import type { Headers, HttpCall } from '../http-call.js';
 import type { HttpEngine } from './engine.js';
 
@@ -16,21 +17,31 @@ const ERRORS: Readonly<Record<ToldRefusal, readonly [number, string]>> = {
     'the client certificate was not accepted; the log of the node says why',
   ],
 };
-const HEADERS: Headers = [
-  ['content-type', 'application/json'],
-  ['connection', 'close'],
-];
+const CLOSE = ['connection', 'close'] as const;
+const API_REQUEST = /^(\w+) \S*\/v1\//;
+const ACCEPT = /\r\naccept:([^\r]*)/i;
 const PROBES = ['/livez', '/readyz'];
 
-function answerOf(refusal: ToldRefusal): { readonly status: number; readonly body: string } {
-  const [code, message] = ERRORS[refusal];
-  return { status: errorRow(code).status, body: JSON.stringify(errorBody(code, message, {})) };
+interface Answer {
+  readonly status: number;
+  readonly headers: Headers;
+  readonly body: string;
 }
 
-/** A whole response, for a connection that is closed without reading a request. */
-export function refusalResponse(refusal: ToldRefusal): string {
-  const { status, body } = answerOf(refusal);
-  const headers = [...HEADERS, ['content-length', Buffer.byteLength(body)]];
+function answerOf(refusal: ToldRefusal, wantsEvents = false): Answer {
+  const [code, message] = ERRORS[refusal];
+  const { status } = errorRow(code);
+  const error = errorBody(code, message, {});
+  if (wantsEvents && isTemporary(status)) return { status: 200, ...retryStream(error) };
+  return { status, headers: [['content-type', 'application/json']], body: JSON.stringify(error) };
+}
+
+/** A whole response, for a connection that never reaches the parser. `head` is what it has sent. */
+export function refusalResponse(refusal: ToldRefusal, head = ''): string {
+  const method = API_REQUEST.exec(head)?.[1] ?? '';
+  const accept = ACCEPT.exec(head)?.[1] ?? '';
+  const { status, body, ...answer } = answerOf(refusal, isEventSource({ method, accept }));
+  const headers = [...answer.headers, CLOSE, ['content-length', Buffer.byteLength(body)]];
   const lines = headers.map(([name, value]) => `${name}: ${value}\r\n`).join('');
   return `HTTP/1.1 ${status} ${STATUS_CODES[status]}\r\n${lines}\r\n${body}`;
 }
@@ -46,8 +57,8 @@ export function withPolicy(engine: HttpEngine, policy: PortPolicy, prefix: strin
     const { peer, path } = call.head;
     if (!policy.isTlsRequired || peer.isTls || probes.has(path)) return false;
     policy.onRefused('http', 'plain_text', peer.address);
-    const { status, body } = answerOf('plain_text');
-    call.answer(status, HEADERS, body);
+    const { status, headers, body } = answerOf('plain_text');
+    call.answer(status, [...headers, CLOSE], body);
     return true;
   };
   return {
