@@ -78,7 +78,7 @@ export class LeaseNameCheck {
       const { code, message } = access.deny(attempt, caller.credential, peer);
       this.refuse(code, message);
     } else {
-      const message = `lease_id is not a lease of ${JSON.stringify(name)}; check the name in the path`;
+      const message = `lease_id is not a lease of ${JSON.stringify(name)}; check the path`;
       this.refuse(ErrorCode.Conflict, message);
     }
   }
