@@ -116,9 +116,9 @@ export class ObjectGuard implements Guard {
   }
 
   /**
-   * Records the token and returns the object; call it before the first write. Older writers are then
-   * refused, so only this holder or a newer one can replace what was read. With a shared fence this
-   * is the guarded read, and older readers still pass. Otherwise it rejects as `write` does.
+   * Records the token and returns the object; call it before the first write. Older writers are
+   * then refused, so only this holder or a newer one can replace what was read. With a shared fence
+   * this is the guarded read, and older readers still pass. Otherwise it rejects as `write` does.
    */
   async claim(fence: Fence): Promise<GuardedObject | null> {
     const checked = checkFence(fence);
