@@ -80,7 +80,7 @@ t.test('another principal can neither delay a lock nor learn of it from a token'
   const { json } = await alice.acquire('a/delayed', { lock_delay_ms: 600_000 });
   const lease = `leases/${json.lease_id}`;
   const converted = await bob.post(`${lease}/downgrade`, { fencing_token: 0 });
-  const released = await client.delete(`${base}/${lease}?unfinished=true`, bob.own);
+  const released = await operator.http.delete(`${base}/${lease}?unfinished=true`, bob.own);
   for (const answer of [converted, released]) t.equal(answer.json.error.code, 'STALE_LEASE');
   t.match(await lockOf('a/delayed'), { mode: 'exclusive', holder_count: 1 });
 });
