@@ -123,15 +123,16 @@ export class Hold implements Reviewable {
     return this.isLive ? Math.max(0, this.#remaining()) : 0;
   }
 
-  /** The reply to a renewal in the background. The call ends early if the hold is lost. */
-  async awaitRenewal(call: Call): Promise<Reply> {
+  /**
+   * The reply to a renewal in the background. The call ends early if the hold is lost. This is the
+   * call's own promise: a derived one would settle after later replies, and undo a TTL that they set.
+   */
+  awaitRenewal(call: Call): Promise<Reply> {
     this.#renewals ??= new Set();
     this.#renewals.add(call);
-    try {
-      return await call.result;
-    } finally {
-      this.#renewals.delete(call);
-    }
+    const forget = (): void => void this.#renewals?.delete(call);
+    call.result.then(forget, forget);
+    return call.result;
   }
 
   /** Resolves once held; rejects with the reason once lost or released. Settles by the deadline. */
