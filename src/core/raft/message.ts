@@ -63,7 +63,10 @@ export class Message {
   /** Leader's commit index, as far as this follower may know it. */
   commit = 0;
   reject = false;
-  /** AppendReply that rejects: the highest index that may match, and the term there. */
+  /**
+   * AppendReply that rejects: the highest index that may match, and the term there. Append,
+   * Heartbeat: the leader's uncapped commit index, which Raft only carries.
+   */
   hintIndex = 0;
   hintTerm = 0;
   /** Heartbeat, ReadIndex: number of the read round. Vote: 1 when it comes from a transfer. */
