@@ -3,6 +3,7 @@
  * may use all, and whatever alice must not learn contains the word `secret`.
  */
 import t from 'tap';
+import { connect } from '../../../src/client/index.js';
 import { Cluster } from '../harness/cluster.js';
 import { SseClient } from '../harness/http-client.js';
 import { waitFor } from '../harness/wait-for.js';
@@ -83,6 +84,21 @@ t.test('another principal can neither delay a lock nor learn of it from a token'
   const released = await operator.http.delete(`${base}/${lease}?unfinished=true`, bob.own);
   for (const answer of [converted, released]) t.equal(answer.json.error.code, 'STALE_LEASE');
   t.match(await lockOf('a/delayed'), { mode: 'exclusive', holder_count: 1 });
+});
+
+t.test('a client that has lost its verb is in jeopardy, and its lock delay follows', async (t) => {
+  await operator.grant('dave', 'lock', 'e/');
+  const authToken = await operator.principal('dave', 'dave');
+  const client = await connect({ endpoints: cluster.endpoints, authToken, deadlineMs: 60_000 });
+  const terms = { ttlMs: 600_000, lockDelayMs: 600_000, mode: 'shared', session: null } as const;
+  const lease = await client.acquire('e/1', terms);
+  const { deadlineMs } = lease;
+  await operator.change('/v1/auth/roles/dave/revoke', { prefix: 'e/' });
+  await t.rejects(lease.upgrade(), { code: 'FORBIDDEN' });
+  await t.rejects(lease.renew(), { code: 'FORBIDDEN' });
+  t.strictSame([lease.state, lease.mode, lease.deadlineMs], ['jeopardy', 'shared', deadlineMs]);
+  await client.close(60_000);
+  t.match(await lockOf('e/1'), { holder_count: 0, delay: 'lock_delay' });
 });
 
 t.test('forcing one name ends the set, and nothing shows its other names', async (t) => {

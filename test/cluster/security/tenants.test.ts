@@ -9,6 +9,7 @@ import { anonymousMibOf } from '../../../loadtest/gauges.js';
 import { connect } from '../../../src/client/index.js';
 import { Commands } from '../../../src/schema/commands.js';
 import { ErrorCode } from '../../../src/schema/errors.js';
+import { Mode } from '../../../src/schema/terms.js';
 import { operationOf } from '../../../src/wire/client/encode.js';
 import type { Reply } from '../../../src/wire/client/reply-decoder.js';
 import { sized } from '../../repo/size.js';
@@ -81,16 +82,29 @@ async function hoard(abuser: Abuser, name: string, quota: object): Promise<void>
   }
 }
 
-/** Releases each lease as unfinished, so that its delay stays. */
+const PRIMITIVES = [
+  { mode: Mode.Shared, owner: 'linger' },
+  { mode: Mode.Semaphore, capacity: 2, holdMsMin: 600_000 },
+  { moreNames: ['linger/other'], holdMsMax: 600_000, acceptsHoldMax: true },
+];
+
+/** Takes locks with each primitive, and releases them as unfinished so that their delays stay. */
 async function linger(abuser: Abuser): Promise<void> {
   const { wire } = abuser;
   await wire.hello(await tenant('linger', { leases: DELAYS_QUOTA }));
   for (let round = 0; !isOver; round += 1, await delay(TICK_MS)) {
-    const fields = { name: `linger/${round}`, ttlMs: 600_000, lockDelayMs: 600_000 };
+    const fields = {
+      name: `linger/${round}`,
+      ttlMs: 600_000,
+      lockDelayMs: 600_000,
+      ...PRIMITIVES[round],
+    };
     const reply = wire.call(operationOf(Commands.Acquire, fields, { request: `l-${round}` }));
     const [lease] = (await reply).fields;
-    if (lease instanceof Uint8Array)
+    if (lease instanceof Uint8Array) {
+      await wire.call(operationOf(Commands.Upgrade, { lease }, { request: `u-${round}` }));
       await wire.call(operationOf(Commands.Release, { lease, unfinished: true }));
+    }
     await abuser.count([reply]);
   }
 }
@@ -125,7 +139,7 @@ t.test('a tenant in its quota gets no refusal and loses no lease', async (t) => 
 
   t.equal(client.counters.retries, 0, `no refusal in ${rounds} rounds`);
   t.equal(held.filter(({ signal }) => signal.aborted).length, 0);
-  t.equal(abusers[3].served, DELAYS_QUOTA, 'a delay counts as a lease');
+  t.equal(abusers[3].served, DELAYS_QUOTA - 1, 'each name of a delay counts as a lease');
   await Promise.all(held.map((lease) => lease.renew()));
   const { principals } = (await operator.get('/v1/auth/principals', leader)).json;
   const results = (name: string) =>
