@@ -120,9 +120,7 @@ class Attempt {
       this.#stop(owner !== this.#owner && isHoldfastError(error, 'DEADLOCK') ? 'again' : { error });
     return this.#run(async () => {
       const { names } = this;
-      await Promise.all(
-        names.map((_, at) => this.#acquire(at, owner).then(onGranted, onRefused)),
-      );
+      await Promise.all(names.map((_, at) => this.#acquire(at, owner).then(onGranted, onRefused)));
       timer?.cancel();
     });
   }

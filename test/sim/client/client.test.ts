@@ -6,8 +6,8 @@ import { compiledFile } from '../../repo/paths.js';
 import { CLIENT_PLANTS } from './plants.js';
 import type { QuickResults } from './quick-worker.js';
 
-/** With faults (1, 2, 3), without (4), and with a burst beyond the session's window (100). */
-const SEEDS = [1, 2, 3, 4, 100];
+/** With faults (1, 2, 3), without (4), and with a burst beyond the session's window (300). */
+const SEEDS = [1, 2, 3, 4, 300];
 
 const PLANTS = CLIENT_PLANTS.filter(({ theme }) => theme === undefined);
 

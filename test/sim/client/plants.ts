@@ -15,7 +15,7 @@ const PLAIN_PLANTS: readonly ClientPlant[] = [
   {
     name: 'a replayed grant is believed without a renewal',
     checker: 'one holder',
-    seed: 2,
+    seed: 1,
     file: 'client/lease/acquire.ts',
     find: 'if (reply.isReplay && this.#plan.requestId !== null) return undefined;',
     replace: '',
@@ -23,7 +23,7 @@ const PLAIN_PLANTS: readonly ClientPlant[] = [
   {
     name: 'a shorter TTL is taken only when its renewal succeeds',
     checker: 'held is alive',
-    seed: 3,
+    seed: 1,
     file: 'client/lease/owned-lease.ts',
     find: 'Math.min(this.ttlMs, this.#lostTtlMs, ...this.#unconfirmedTtlsMs);',
     replace: 'this.ttlMs;',
@@ -63,7 +63,7 @@ const PLAIN_PLANTS: readonly ClientPlant[] = [
   {
     name: 'a suspend is not detected',
     checker: 'held is alive',
-    seed: 3,
+    seed: 6,
     file: 'client/time/clock.ts',
     find: 'return uptime > awake + quantum ? uptime + quantum : awake;',
     replace: 'return awake;',
@@ -79,7 +79,7 @@ const PLAIN_PLANTS: readonly ClientPlant[] = [
   {
     name: 'a session never checks for a forced release',
     checker: 'held is alive',
-    seed: 8,
+    seed: 56,
     every: 4,
     file: 'client/lease/lease-checks.ts',
     find: 'Math.min(this.#leases.size, LEASES_CHECKED_MAX);',
@@ -88,7 +88,7 @@ const PLAIN_PLANTS: readonly ClientPlant[] = [
   {
     name: 'the window stays full beside a waiting acquire',
     checker: 'independence',
-    seed: 100,
+    seed: 300,
     every: 25,
     file: 'client/session/sequences.ts',
     find: 'Math.max(0, this.#unsent.size - ACKNOWLEDGED_SINGLES_MAX);',
@@ -113,7 +113,7 @@ const PLAIN_PLANTS: readonly ClientPlant[] = [
   {
     name: 'each queued reply adds the wait to the deadline again',
     checker: 'call deadlines',
-    seed: 33,
+    seed: 9,
     file: 'client/connection/call.ts',
     find: 'if (!this.isQueued) this.#deadlineAtMs +=',
     replace: 'this.#deadlineAtMs +=',
@@ -121,7 +121,7 @@ const PLAIN_PLANTS: readonly ClientPlant[] = [
   {
     name: 'acquireInOrder gives its locks back under a new deadline',
     checker: 'call deadlines',
-    seed: 1,
+    seed: 5,
     file: 'client/lease/in-order.ts',
     find: 'Math.min(this.timeLeft.ms, REQUEST_DEADLINE_DEFAULT_MS);',
     replace: 'REQUEST_DEADLINE_DEFAULT_MS;',
@@ -129,7 +129,7 @@ const PLAIN_PLANTS: readonly ClientPlant[] = [
   {
     name: "one acquire's deadline ends the opening of the shared session for all",
     checker: 'independence',
-    seed: 7,
+    seed: 32,
     file: 'client/session/sessions.ts',
     find: 'Math.max(timeLeft.ms, REQUEST_DEADLINE_DEFAULT_MS);',
     replace: 'timeLeft.ms;',
@@ -144,7 +144,7 @@ const PLAIN_PLANTS: readonly ClientPlant[] = [
   {
     name: 'calls with short deadlines hide a dead connection',
     checker: 'progress',
-    seed: 7,
+    seed: 5,
     file: 'client/connection/connection.ts',
     find: 'this.#isAnswerDue = true;',
     replace: '',
@@ -152,7 +152,7 @@ const PLAIN_PLANTS: readonly ClientPlant[] = [
   {
     name: 'a client that only reads never leaves a follower',
     checker: 'progress',
-    seed: 2,
+    seed: 10,
     file: 'client/connection/leader.ts',
     find: 'would never leave it.\n        this.#tracker.seekLater();',
     replace: '',
@@ -160,7 +160,7 @@ const PLAIN_PLANTS: readonly ClientPlant[] = [
   {
     name: 'a watch resumes one revision late',
     checker: 'streams',
-    seed: 2,
+    seed: 9,
     file: 'client/streams/watch.ts',
     find: 'this.#next = revision + 1;',
     replace: 'this.#next = revision + 2;',
