@@ -165,7 +165,10 @@ export class Locking {
     const options = this.#checkAcquire('acquireInOrder', given, IN_ORDER_OPTIONS);
     const acquirer: Acquirer = {
       context: this.#dependencies.context,
-      acquire: async (plan, each) => this.#lease(firstHandle(await this.#owned(plan, each)), plan),
+      acquire: async (plan, each) => {
+        const ownedLease = await this.#owned(plan, each);
+        return [this.#lease(firstHandle(ownedLease), plan), ownedLease];
+      },
       ownerFor: (all, owner) => this.#owners.ownerFor({ name: '', names: all }, owner),
       isClosed: () => this.#isClosed,
     };

@@ -167,10 +167,15 @@ export const LOCK_COMMANDS = {
         option: 'notAfterMs',
         range: (settings, nowMs) => [0, nowMs + settings.notAfterMsAhead],
       }),
-      optional('lock_delay_ms', 'uint', 'how long the lock stays unavailable after an expiry', {
-        ...RESERVED,
-        ...UP_TO_GREATEST_TTL,
-      }),
+      optional(
+        'lock_delay_ms',
+        'uint',
+        'how long the lock stays unavailable after an expiry or unfinished end',
+        {
+          ...RESERVED,
+          ...UP_TO_GREATEST_TTL,
+        },
+      ),
       optional('hold_ms_max', 'uint', 'the longest hold, over all renewals', {
         ...RESERVED,
         range: () => [1, 2 ** 32 - 1],
@@ -215,7 +220,13 @@ export const LOCK_COMMANDS = {
     verb: 'self',
     meaning: 'Ends a lease. A second release of the same lease also succeeds.',
     priority: 'high',
-    fields: [LEASE, UNFINISHED],
+    fields: [
+      LEASE,
+      UNFINISHED,
+      optional('unused', 'bool', 'true: no work was started, so the minimum hold does not apply', {
+        level: FEATURE_LEVEL_UNFINISHED,
+      }),
+    ],
     replyFields: [revisionField('the revision of the release')],
     http: {
       method: 'DELETE',

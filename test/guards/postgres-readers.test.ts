@@ -263,3 +263,16 @@ t.test('access to the shared marks follows the grants on holdfast.marks', async 
   await t.rejects(viewer.query(insert), { code: '44000' });
   t.equal((await viewer.query('UPDATE holdfast.admissions SET token = 0')).rowCount, 0);
 });
+
+t.test('writers of different locks do not abort each other at SERIALIZABLE', async (t) => {
+  const { pool, begin, guard } = await start(t);
+  const fences = [writer(9), writer(9, 'other')];
+  await read(guard, reader(8));
+  for (const fence of [...fences, ...fences]) await add(guard, fence);
+  await pool.query('ANALYZE');
+  const clients = [await begin('serializable'), await begin('serializable')];
+  for (const [at, client] of clients.entries()) await check(client, fences[at]!);
+  for (const client of clients) t.equal((await client.query('COMMIT')).command, 'COMMIT');
+  await read(guard, reader(12));
+  await t.rejects(check(await begin('serializable'), writer(11)), { code: 'HF001' });
+});

@@ -118,6 +118,7 @@ function fillNumbers(target: Command, command: ModelCommand, ranges: Ranges): vo
   target.holdMsMin = command.holdMsMin ?? -1;
   target.askYield = command.askYield ?? false;
   target.unfinished = command.unfinished ?? false;
+  target.unused = command.unused ?? false;
   target.token = command.token ?? -1;
   target.mark = command.mark ?? -1;
   target.refusals = command.refusals ?? -1;

@@ -84,6 +84,8 @@ export interface ModelCommand {
   readonly moreNames?: readonly string[] | undefined;
   /** Release, SessionClose: the lock delay follows. */
   readonly unfinished?: boolean | undefined;
+  /** Release: the minimum hold does not apply. */
+  readonly unused?: boolean | undefined;
   /** SessionTakeOver: the number of the session whose secret is given. */
   readonly secret?: number | undefined;
   /** PolicySet: the prefix and its limits. */

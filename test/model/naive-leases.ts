@@ -56,6 +56,11 @@ export function renew(machine: NaiveMachine, command: ModelCommand): Fields {
 export function release(machine: NaiveMachine, command: ModelCommand): Fields {
   const lease = findLease(machine, command);
   if (lease !== undefined) {
+    if (command.unused) {
+      const { holdMsMin, ...others } = lease.terms;
+      if (holdMsMin) machine.note('an unused lease had a minimum hold');
+      lease.terms = others;
+    }
     const revision = endLease(machine, lease, LeaseEnd.Released, command.unfinished);
     handOver(machine);
     return { revision };

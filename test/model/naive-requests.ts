@@ -29,8 +29,8 @@ function parametersOf(command: ModelCommand): string {
   const { holdMsMin, askYield = false, moreNames, secret, policy } = command;
   const primitives = [holdMsMin, askYield, moreNames, secret, policy && givenLimits(policy)];
   return JSON.stringify(
-    [...first, ...last, ...admin, ...primitives, command.unfinished ?? false].map((value) =>
-      value === undefined ? null : [value],
+    [...first, ...last, ...admin, ...primitives, !!command.unfinished, !!command.unused].map(
+      (value) => (value === undefined ? null : [value]),
     ),
   );
 }

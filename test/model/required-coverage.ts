@@ -319,6 +319,7 @@ export const REQUIRED_FOR_PRIMITIVES: readonly string[] = [
   ...each('hand-over', 'beside others in mode 1', 'beside others in mode 2', 'to a set'),
   ...each('taken over a', 'lease', 'dead lease', 'wait'),
   ...each('unfinished', 'release', 'close'),
+  'an unused lease had a minimum hold',
   'Upgrade Conflict',
   'Downgrade Conflict',
   ...each('upgraded', 'alone', 'before waiters'),

@@ -151,7 +151,8 @@ function conversionOf(machine: NaiveMachine, dice: Dice, picks: Picks, isUpgrade
 /** A release, or the close of a session that has a lease with a lock delay. */
 function endOf(machine: NaiveMachine, dice: Dice, picks: Picks): Fields {
   const release = { kind: CommandKind.Release, ...leaseOf(machine, dice, picks) };
-  if (machine.featureLevel < FEATURE_LEVEL_UNFINISHED || dice.chance(60)) return release;
+  if (machine.featureLevel < FEATURE_LEVEL_UNFINISHED || dice.chance(45)) return release;
+  if (dice.chance(30)) return { ...release, unused: true, unfinished: dice.maybe(30, [true]) };
   const lease = dice.pick(machine.leases.filter(({ terms }) => terms.lockDelayMs));
   if (lease === undefined) return { ...release, unfinished: true };
   const { id, principal, session } = lease;

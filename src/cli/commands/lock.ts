@@ -68,7 +68,12 @@ async function acquire(client: Client, lock: LockArguments, more: AcquireOptions
   }
 }
 
-function commandLeaseOf(lease: Lease, lock: LockArguments, turn: OwnerTurn): CommandLease {
+function commandLeaseOf(
+  lease: Lease,
+  lock: LockArguments,
+  turn: OwnerTurn,
+  output: Output,
+): CommandLease {
   const { yieldSignal: signal } = lock;
   return {
     token: lease.token,
@@ -86,7 +91,9 @@ function commandLeaseOf(lease: Lease, lock: LockArguments, turn: OwnerTurn): Com
     lost: lease.signal,
     ...(signal !== undefined && { onYield: { asked: lease.yieldSignal, signal } }),
     release: async (unfinished) => {
-      await lease.release({ deadlineMs: RELEASE_MS_MAX, unfinished });
+      const released = await lease.release({ deadlineMs: RELEASE_MS_MAX, unfinished });
+      if (released.wasDoneElsewhere)
+        output.note(`${lease.name} was released by its id while the command ran`);
     },
   };
 }
@@ -112,7 +119,7 @@ async function run(input: CommandInput): Promise<number> {
       if (waitedMs > WAIT_NOTE_MS) {
         input.output.note(`got ${lock.names.join(', ')} after ${formatDuration(waitedMs)}`);
       }
-      return commandLeaseOf(lease, lock, turn);
+      return commandLeaseOf(lease, lock, turn, input.output);
     } catch (error) {
       cancelNote();
       throw await explainRefusal(error, lock, input, client, performance.now() - started);

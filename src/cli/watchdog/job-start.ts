@@ -6,7 +6,10 @@
  *
  * Node reports a command that a real-time signal has ended as if it had exited with 0. A thread of
  * its own therefore starts the command, and collects it only after its status was read from /proc.
+ * Where no thread can run, the watchdog starts the command itself.
  */
+import { spawn } from 'node:child_process';
+import { once } from 'node:events';
 import { closeSync, openSync, unlinkSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
@@ -17,7 +20,7 @@ import {
   Worker,
 } from 'node:worker_threads';
 import type { JobCommand, WatchdogSetup } from './lines.js';
-import { readFatalSignal, readProcess } from './process-table.js';
+import { readFatalSignal, readProcess, readProcFile } from './process-table.js';
 
 /** Positions in the memory that the two threads share. */
 export const Flag = { Answered: 0, MayCollect: 1 } as const;
@@ -44,6 +47,8 @@ export interface CommandExit {
   readonly signal: NodeJS.Signals | null;
 }
 
+/** With the thread, the watchdog reserves about 1.4 GiB. */
+const THREAD_ADDRESS_BYTES_MIN = 2 * 2 ** 30;
 /** A shell reports signal n as this plus n. */
 const SIGNAL_STATUS_BASE = 128;
 
@@ -64,32 +69,74 @@ function openMarkerFile(marker: string): number | null {
   }
 }
 
+/** Calls `onResult` once: at once if the command has started, else perhaps in the next tick. */
+export function spawnCommand(
+  { file, args, stdio, env }: SpawnRequest,
+  onResult: (result: SpawnResult) => void,
+  onExit: (exit: CommandExit) => void,
+): void {
+  const onError = ({ code = 'UNKNOWN', message }: NodeJS.ErrnoException): void =>
+    onResult({ code, message });
+  let pid: number | undefined;
+  try {
+    const child = spawn(file, args, { stdio, env });
+    pid = child.pid;
+    if (pid === undefined) child.once('error', onError);
+    else child.once('exit', (status, signal) => onExit({ status, signal }));
+  } catch (error) {
+    onError(error as NodeJS.ErrnoException);
+  }
+  if (pid !== undefined) onResult({ pid });
+}
+
+/** V8 ends the whole process if it cannot reserve the address space for a thread. */
+function hasRoomForThread(): boolean {
+  const [, limit] = /^Max address space +(\d+)/m.exec(readProcFile(process.pid, 'limits')) ?? [];
+  return limit === undefined || Number(limit) >= THREAD_ADDRESS_BYTES_MIN;
+}
+
 /** Starts one command. */
 export class JobStarter {
   /** Resolves when start() will not have to wait for the thread. */
-  readonly ready: Promise<unknown>;
+  readonly ready: Promise<void>;
   private readonly flags = new Int32Array(new SharedArrayBuffer(8));
   private readonly channel = new MessageChannel();
-  private readonly thread: Worker;
+  private thread: Worker | null = null;
 
   constructor(private readonly setup: WatchdogSetup) {
+    // A thread cannot start in a working directory that was deleted, for example.
+    this.ready = this.startThread().catch(() => undefined);
+  }
+
+  start(
+    job: JobCommand,
+    onResult: (result: SpawnResult) => void,
+    onExit: (exit: CommandExit) => void,
+  ): void {
+    const { thread } = this;
+    withDescriptors(job, this.setup, (request) => {
+      if (thread === null) {
+        spawnCommand(request, onResult, onExit);
+        return;
+      }
+      thread.postMessage(request);
+      Atomics.wait(this.flags, Flag.Answered, 0);
+      const result = receiveMessageOnPort(this.channel.port1)?.message as SpawnResult;
+      if ('pid' in result) this.follow(thread, result.pid, onExit);
+      onResult(result);
+    });
+  }
+
+  private async startThread(): Promise<void> {
+    if (!hasRoomForThread()) return;
     const workerData: ThreadSetup = { flags: this.flags, results: this.channel.port2 };
     const script = new URL('./job-thread.js', import.meta.url);
-    this.thread = new Worker(script, { workerData, transferList: [workerData.results] });
-    this.ready = new Promise((resolve) => this.thread.once('message', resolve));
+    const thread = new Worker(script, { workerData, transferList: [workerData.results] });
+    await once(thread, 'message');
+    this.thread = thread;
   }
 
-  start(job: JobCommand, onExit: (exit: CommandExit) => void): SpawnResult {
-    const result = withDescriptors(job, this.setup, (request) => {
-      this.thread.postMessage(request);
-      Atomics.wait(this.flags, Flag.Answered, 0);
-      return receiveMessageOnPort(this.channel.port1)?.message as SpawnResult;
-    });
-    if ('pid' in result) this.follow(result.pid, onExit);
-    return result;
-  }
-
-  private follow(pid: number, onExit: (exit: CommandExit) => void): void {
+  private follow(thread: Worker, pid: number, onExit: (exit: CommandExit) => void): void {
     let signal = 0;
     const look = (): void => {
       if (readProcess(pid) !== null) return;
@@ -98,7 +145,7 @@ export class JobStarter {
       Atomics.store(this.flags, Flag.MayCollect, 1);
       Atomics.notify(this.flags, Flag.MayCollect);
     };
-    this.thread.once('message', (exit: CommandExit) => {
+    thread.once('message', (exit: CommandExit) => {
       const isMisreported = exit.status === 0 && signal !== 0;
       onExit(isMisreported ? { status: SIGNAL_STATUS_BASE + signal, signal: null } : exit);
     });
@@ -110,8 +157,8 @@ export class JobStarter {
 function withDescriptors(
   job: JobCommand,
   setup: WatchdogSetup,
-  spawn: (request: SpawnRequest) => SpawnResult,
-): SpawnResult {
+  start: (request: SpawnRequest) => void,
+): void {
   const { standardFds, inheritedFds, marker } = setup;
   const env = { ...job.environment };
   const stdio: (number | undefined)[] = [...standardFds];
@@ -124,7 +171,7 @@ function withDescriptors(
     stdio[fd] = markerFd;
   }
   try {
-    return spawn({
+    start({
       file: job.file,
       args: job.args,
       stdio: Array.from(stdio, (fd) => fd ?? 'ignore'),

@@ -4,9 +4,14 @@
  * It stands still while the command runs, so the command stays a zombie after its end until the
  * watchdog has looked at it (job-start.ts).
  */
-import { spawn } from 'node:child_process';
 import { type MessagePort, parentPort, workerData } from 'node:worker_threads';
-import { Flag, type SpawnRequest, type SpawnResult, type ThreadSetup } from './job-start.js';
+import {
+  Flag,
+  type SpawnRequest,
+  type SpawnResult,
+  spawnCommand,
+  type ThreadSetup,
+} from './job-start.js';
 
 const { flags, results } = workerData as ThreadSetup;
 const watchdog = parentPort as MessagePort;
@@ -15,24 +20,10 @@ function answer(result: SpawnResult): void {
   results.postMessage(result);
   Atomics.store(flags, Flag.Answered, 1);
   Atomics.notify(flags, Flag.Answered);
+  if ('pid' in result) Atomics.wait(flags, Flag.MayCollect, 0);
 }
 
-function onError({ code = 'UNKNOWN', message }: NodeJS.ErrnoException): void {
-  answer({ code, message });
-}
-
-watchdog.once('message', ({ file, args, stdio, env }: SpawnRequest) => {
-  try {
-    const child = spawn(file, args, { stdio, env });
-    if (child.pid === undefined) {
-      child.once('error', onError);
-      return;
-    }
-    child.once('exit', (status, signal) => watchdog.postMessage({ status, signal }));
-    answer({ pid: child.pid });
-    Atomics.wait(flags, Flag.MayCollect, 0);
-  } catch (error) {
-    onError(error as NodeJS.ErrnoException);
-  }
+watchdog.once('message', (request: SpawnRequest) => {
+  spawnCommand(request, answer, (exit) => watchdog.postMessage(exit));
 });
 watchdog.postMessage('ready');

@@ -19,7 +19,7 @@ import {
   whatIsDue,
 } from './deadline.js';
 import { JobProcesses, type JobScope, WATCHDOG_TITLE } from './job-processes.js';
-import { type CommandExit, JobStarter } from './job-start.js';
+import { type CommandExit, JobStarter, type SpawnResult } from './job-start.js';
 import { Leftovers } from './leftovers.js';
 import {
   type EndReason,
@@ -113,7 +113,14 @@ class Watchdog {
     if (remainingUntil(deadline, readInstant()) <= deadline.terminateLeadMs) {
       this.exit({ kind: 'refused', reason: 'the lease is ending' });
     }
-    const child = this.starter.start(job, (exit) => this.onExit(exit));
+    this.starter.start(
+      job,
+      (child) => this.onStarted(child, deadline),
+      (exit) => this.onExit(exit),
+    );
+  }
+
+  private onStarted(child: SpawnResult, deadline: SafeDeadline): void {
     if (!('pid' in child)) this.exit({ kind: 'failed', ...child });
     this.phase = 'running';
     this.job.command = readProcess(child.pid);

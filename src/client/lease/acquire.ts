@@ -21,7 +21,7 @@ import { ErrorCode, HoldfastError, isBadRequest } from '../errors.js';
 import type { AcquirePlan } from '../options.js';
 import type { Resolver } from '../results.js';
 import { takeSequence } from '../session/sequence-wait.js';
-import type { SessionCore, SessionWatcher } from '../session/session-core.js';
+import type { SessionCore, SessionRequest } from '../session/session-core.js';
 import type { Instant } from '../time/clock.js';
 import type { TimeLeft } from '../time/time-left.js';
 import { boundOf, remainingMs } from './deadline.js';
@@ -67,7 +67,7 @@ export function cancelled(plan: AcquirePlan, outcome: 'none' | 'unknown'): Holdf
   return new HoldfastError(ErrorCode.Cancelled, { message, outcome, cause: plan.signal?.reason });
 }
 
-class Acquisition implements CallListener, Claimant, SessionWatcher {
+class Acquisition implements CallListener, Claimant, SessionRequest {
   readonly #dependencies: ClientDependencies;
   readonly #plan: ClaimedPlan;
   readonly #sessionCore: SessionCore | null;
@@ -81,7 +81,7 @@ class Acquisition implements CallListener, Claimant, SessionWatcher {
   #call: Call;
   #acceptsHoldMax: boolean;
   readonly #stopWatching: (() => void) | undefined;
-  readonly #sessionLink: Link<SessionWatcher> | undefined;
+  readonly #sessionLink: Link<SessionRequest> | undefined;
   #isQueued = false;
   #isAborted = false;
   /** The renewal that confirms a grant. */
@@ -221,22 +221,30 @@ class Acquisition implements CallListener, Claimant, SessionWatcher {
       this.#settle();
       return;
     }
+    void this.cancel();
+  }
+
+  /** Cancels the request in the background, and gives back its grant if there is one. */
+  cancel(): Promise<void> {
     const { ownerClaim } = this.#plan;
-    const settle = (): void => {
-      this.#settle();
-      ownerClaim?.drop();
-    };
     ownerClaim?.retain();
-    this.#dependencies.cleanup.enqueue({
-      operation: this.#cancelOperation(),
-      ...(this.#sessionCore === null ? {} : { binding: this.#sessionCore }),
-      onDone: (reply) => {
-        settle();
-        if (reply.fields[0] !== ErrorCode.Ok || reply.fields.length === 1) return;
-        this.#dependencies.context.counters.grantsReturned += 1;
-        this.#enqueueRelease(grantAt(reply.fields, 1));
-      },
-      onDropped: settle,
+    return new Promise((resolve) => {
+      const settle = (): void => {
+        this.#settle();
+        ownerClaim?.drop();
+        resolve();
+      };
+      this.#dependencies.cleanup.enqueue({
+        operation: this.#cancelOperation(),
+        ...(this.#sessionCore === null ? {} : { binding: this.#sessionCore }),
+        onDone: (reply) => {
+          settle();
+          if (reply.fields[0] !== ErrorCode.Ok || reply.fields.length === 1) return;
+          this.#dependencies.context.counters.grantsReturned += 1;
+          this.#enqueueRelease(grantAt(reply.fields, 1));
+        },
+        onDropped: settle,
+      });
     });
   }
 
@@ -250,8 +258,10 @@ class Acquisition implements CallListener, Claimant, SessionWatcher {
   #refOf({ leaseId }: Grant): LeaseRef {
     const { requestId, ownerClaim, terms } = this.#plan;
     // Nobody has worked under this grant, unless an earlier call with the same requestId had it.
-    const owedDelayMs = requestId === null ? 0 : terms.lockDelayMs;
-    return { leaseId, isReplayable: requestId !== null, ownerClaim, owedDelayMs };
+    const isReplayable = requestId !== null;
+    const owedDelayMs = isReplayable ? terms.lockDelayMs : 0;
+    const waivesHold = !isReplayable && terms.holdMsMin > 0;
+    return { leaseId, isReplayable, ownerClaim, owedDelayMs, waivesHold };
   }
 
   /** Gives back a grant in the background, unless a retry under the same request id holds it. */

@@ -16,6 +16,8 @@ export class Handle {
   upgrades = 0;
   /** True while it relies on exclusivity. */
   #isWriter = false;
+  /** True while it relies on an exclusivity that it has got by an upgrade. */
+  #hasUpgraded = false;
   /** True once another handle may have written since this one began to read. */
   #isOvertaken = false;
   /** The lease's unreleased handles. Undefined until there is a second one. */
@@ -28,13 +30,16 @@ export class Handle {
     isWriter: boolean,
     parent?: Handle,
   ) {
-    if (parent !== undefined) {
-      parent.#open ??= new Set([parent]);
-      this.#open = parent.#open.add(this);
-      this.#enclosing = [parent, ...parent.#enclosing.filter(({ isReleased }) => !isReleased)];
-      this.#isOvertaken = this.#beside().some((other) => other.#isWriter);
-    }
-    if (isWriter) this.startWriting();
+    this.#isWriter = isWriter;
+    if (parent === undefined) return;
+    this.#enclosing = [parent, ...parent.#enclosing.filter(({ isReleased }) => !isReleased)];
+    // Under a lease that was acquired to read, asking for exclusivity is as good as an upgrade.
+    const upgrades = isWriter && ownedLease.terms.mode === 'shared';
+    if (upgrades) this.#checkEnclosing();
+    parent.#open ??= new Set([parent]);
+    this.#open = parent.#open.add(this);
+    if (upgrades) this.startWriting();
+    else if (!isWriter) this.#isOvertaken = this.#beside().some((other) => other.#hasUpgraded);
   }
 
   /** True if another handle relies on exclusivity, or is about to. */
@@ -46,28 +51,37 @@ export class Handle {
   /** Throws LOCK_BUSY unless what this handle has read is still current. */
   checkUpgrade(): void {
     if (this.#isWriter) return;
-    if (!this.#isOvertaken && !this.#beside().some((other) => other.#isWriter)) return;
-    const { name } = this.ownedLease;
-    const message = `upgrade: another reentrant call has held ${name} exclusively since this one began`;
-    throw new HoldfastError(ErrorCode.LockBusy, { message, details: { name } });
+    this.#checkEnclosing();
+    if (this.#isOvertaken || this.#beside().some((other) => other.#hasUpgraded)) this.#refuse();
   }
 
   startWriting(): void {
-    this.#isWriter = true;
-    if (this.#open === undefined) return;
+    if (this.#isWriter && this.ownedLease.terms.mode === 'exclusive') return;
+    this.#isWriter = this.#hasUpgraded = true;
     for (const other of this.#beside()) other.#isOvertaken ||= !other.#isWriter;
   }
 
   stopWriting(): void {
-    this.#isWriter = false;
+    this.#isWriter = this.#hasUpgraded = false;
   }
 
   /** Returns true if this was the last handle of its lease. */
   release(): boolean {
     this.isReleased = true;
-    this.#isWriter = false;
+    this.stopWriting();
     this.#open?.delete(this);
     return (this.#open?.size ?? 0) === 0;
+  }
+
+  /** A nested call may write what an enclosing one has read. */
+  #checkEnclosing(): void {
+    if (this.#enclosing.some((other) => other.#isOvertaken && !other.isReleased)) this.#refuse();
+  }
+
+  #refuse(): never {
+    const { name } = this.ownedLease;
+    const message = `a concurrent reentrant call has upgraded ${name} since this one began to read`;
+    throw new HoldfastError(ErrorCode.LockBusy, { message, details: { name } });
   }
 
   /** The other unreleased handles, without those that enclose this one. */

@@ -19,6 +19,7 @@ import type { Timer } from '../time/clock.js';
 import { TimeLeft } from '../time/time-left.js';
 import { Lease } from './lease.js';
 import { inByteOrder, LeaseSet } from './lease-set.js';
+import type { OwnedLease } from './owned-lease.js';
 
 /** How to acquire several locks one after the other. */
 export type InOrderOptions = Omit<
@@ -37,7 +38,7 @@ const WAIT_SHARE = 0.9;
 /** What the call needs of its client. */
 export interface Acquirer {
   readonly context: ClientContext;
-  acquire(plan: AcquirePlan, options: AcquireOptions): Promise<Lease>;
+  acquire(plan: AcquirePlan, options: AcquireOptions): Promise<readonly [Lease, OwnedLease]>;
   /** The owner that an acquire of `names` would send now. */
   ownerFor(names: readonly string[], given: string | null | undefined): string | null;
   isClosed(): boolean;
@@ -71,6 +72,7 @@ function planWithin(name: string, options: InOrderOptions, ms: number): AcquireP
 class Attempt {
   /** By the position of their names. */
   readonly #leases: (Lease | undefined)[];
+  readonly #owned: OwnedLease[] = [];
   /** Ends the waits of this attempt. */
   readonly #controller = new AbortController();
   readonly #owner: string | null;
@@ -116,8 +118,12 @@ class Attempt {
     };
     const owner = this.#owner ?? this.#madeUpOwner();
     // Only the program's own owner can have other locks, which starting again would not give back.
+    // A quota may allow only one wait at a time.
+    const mayPassLater = (error: unknown): boolean =>
+      isHoldfastError(error, 'LIMIT') ||
+      (owner !== this.#owner && isHoldfastError(error, 'DEADLOCK'));
     const onRefused = (error: unknown): void =>
-      this.#stop(owner !== this.#owner && isHoldfastError(error, 'DEADLOCK') ? 'again' : { error });
+      this.#stop(mayPassLater(error) ? 'again' : { error });
     return this.#run(async () => {
       const { names } = this;
       await Promise.all(names.map((_, at) => this.#acquire(at, owner).then(onGranted, onRefused)));
@@ -140,7 +146,10 @@ class Attempt {
     // Reading the signal reads the clock, so a loss whose timer is late is found too.
     for (const lease of leases) if (lease.signal.aborted) this.#onLost(lease);
     const end = this.#end;
-    if (end === undefined) return new LeaseSet(leases);
+    if (end === undefined) {
+      for (const ownedLease of this.#owned) ownedLease.isUnused = false;
+      return new LeaseSet(leases);
+    }
     const failures = await this.#giveBack(leases);
     if (end === 'again') return undefined;
     for (const failure of failures) if (failure !== undefined) suppress(end.error, failure);
@@ -150,7 +159,9 @@ class Attempt {
   async #acquire(at: number, owner: string | null): Promise<void> {
     const options = { ...this.options, owner, signal: this.#controller.signal };
     const plan = planWithin(this.names[at] as string, options, this.timeLeft.ms);
-    const lease = await this.acquirer.acquire(plan, options);
+    const [lease, ownedLease] = await this.acquirer.acquire(plan, options);
+    ownedLease.isUnused = true;
+    this.#owned.push(ownedLease);
     this.#leases[at] = lease;
     if (lease.signal.aborted) this.#onLost(lease);
     else lease.signal.addEventListener('abort', () => this.#onLost(lease), { once: true });

@@ -87,6 +87,8 @@ export class OwnedLease implements Claimant, HoldOwner, LeaseRef {
   token: number;
   revision: number;
   owedDelayMs = 0;
+  /** True while acquireInOrder has the lease, which the program has not seen yet. */
+  isUnused = false;
   ttlMs: number;
   /** Kept by SessionLeases: the lease's place there, and the TTL under which it is counted. */
   sessionLink: Link<OwnedLease> | undefined = undefined;
@@ -163,6 +165,10 @@ export class OwnedLease implements Claimant, HoldOwner, LeaseRef {
 
   get inSession(): boolean {
     return this.#keeper !== null;
+  }
+
+  get waivesHold(): boolean {
+    return this.isUnused && this.terms.holdMsMin > 0;
   }
 
   get isSessionClosedHere(): boolean {
@@ -249,7 +255,7 @@ export class OwnedLease implements Claimant, HoldOwner, LeaseRef {
 
   /** The work may still be under way, so the lock delay must follow the end of the lease. */
   markUnfinished(): void {
-    this.owedDelayMs = this.terms.lockDelayMs;
+    if (!this.isUnused) this.owedDelayMs = this.terms.lockDelayMs;
   }
 
   /**

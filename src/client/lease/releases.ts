@@ -22,6 +22,8 @@ import type { OwnerClaim } from './owners.js';
 export interface Released {
   /** Revision of the event that ended the lease; 0 for a reentrant inner release. */
   readonly revision: number;
+  /** Present if somebody else, who knew the lease's id, had released it before. */
+  readonly wasDoneElsewhere?: true;
 }
 
 /** A release that was asked for. */
@@ -37,6 +39,8 @@ export interface LeaseRef {
   readonly isReplayable: boolean;
   /** The lock delay that must follow its end, in ms; 0 after finished work. */
   readonly owedDelayMs: number;
+  /** True if it has a minimum hold, which does not apply because no work was started. */
+  readonly waivesHold: boolean;
   /** The owner still has the lease until its release is answered. */
   readonly ownerClaim: OwnerClaim | undefined;
 }
@@ -108,14 +112,16 @@ export class Releases {
           return;
         }
         result.wasDoneElsewhere = reply.isReplay && !call.hasLostAttempt;
-        result.settle({ revision });
+        result.settle(
+          result.wasDoneElsewhere ? { revision, wasDoneElsewhere: true } : { revision },
+        );
         this.#endCall(lease);
       },
       onFailure: (error) => {
         const isTooNew = isAboveLevel(error);
         if (isTooNew) this.#enqueueAfterDelay(lease);
         else if (!isOver(error)) this.enqueue(lease);
-        result.settle(isTooNew ? delayedByClient(error) : error);
+        result.settle(isTooNew && lease.owedDelayMs > 0 ? delayedByClient(error) : error);
         this.#endCall(lease);
       },
     };
@@ -143,13 +149,17 @@ export class Releases {
     this.#cleanup.enqueue({ operation: releaseOperation(lease), onDone: end, onDropped });
   }
 
-  /** A cluster below feature level 7 hands over at once, so the client waits out the delay. */
+  /** A cluster below feature level 7 knows neither flag, so the client waits out the delay. */
   #enqueueAfterDelay(lease: LeaseRef): void {
-    const { leaseId, isReplayable, ownerClaim, owedDelayMs } = lease;
-    if (owedDelayMs === 0) return;
+    const { leaseId, isReplayable, ownerClaim, owedDelayMs, waivesHold } = lease;
+    const plain = { leaseId, isReplayable, ownerClaim, owedDelayMs: 0, waivesHold: false };
+    if (owedDelayMs === 0) {
+      if (waivesHold) this.enqueue(plain);
+      return;
+    }
     this.#begin(lease);
     this.#context.after(owedDelayMs, () => {
-      this.enqueue({ leaseId, isReplayable, ownerClaim, owedDelayMs: 0 });
+      this.enqueue(plain);
       this.#end(lease);
     });
   }
@@ -191,6 +201,7 @@ function delayedByClient(cause: HoldfastError): HoldfastError {
 }
 
 /** It needs no request id, because the lease that it names ends only once. */
-function releaseOperation({ leaseId: lease, owedDelayMs }: LeaseRef): PackValue[] {
-  return operationOf(Commands.Release, owedDelayMs > 0 ? { lease, unfinished: true } : { lease });
+function releaseOperation({ leaseId: lease, owedDelayMs, waivesHold }: LeaseRef): PackValue[] {
+  if (owedDelayMs > 0) return operationOf(Commands.Release, { lease, unfinished: true });
+  return operationOf(Commands.Release, waivesHold ? { lease, unused: true } : { lease });
 }

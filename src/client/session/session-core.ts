@@ -21,6 +21,8 @@ import type { Keeper, OwnedLease } from '../lease/owned-lease.js';
 import { type Renewable, RenewalLoop } from '../lease/renewal-loop.js';
 import { SessionLeases } from '../lease/session-leases.js';
 import { markHandled } from '../mark-handled.js';
+import { TimeLeft } from '../time/time-left.js';
+import { withinDeadline } from '../time/within-deadline.js';
 import { Sequences } from './sequences.js';
 
 /** The reply to a session open. */
@@ -41,6 +43,12 @@ export function sessionInitOf(reply: Reply, sample: Sample): SessionInit {
 /** Is notified when the session is lost. */
 export interface SessionWatcher {
   onLost(error: HoldfastError): void;
+}
+
+/** An acquire that has its sequence. */
+export interface SessionRequest extends SessionWatcher {
+  /** Resolves when the cluster has answered the cancel, or it was given up. */
+  cancel(): Promise<void>;
 }
 
 /** An acquire that waits for the window of sequences. */
@@ -66,7 +74,7 @@ export class SessionCore implements Binding, HoldOwner, Keeper, Renewable {
   readonly #loop: RenewalLoop;
   readonly #leases = new SessionLeases();
   readonly #checks: LeaseChecks;
-  readonly #watchers = new LinkedList<SessionWatcher>();
+  readonly #watchers = new LinkedList<SessionRequest>();
   /** Acquires that wait for the window of sequences, in the order they came. */
   readonly #windowWaiters = new LinkedList<WindowWaiter>();
   #ttlMs: number;
@@ -219,7 +227,7 @@ export class SessionCore implements Binding, HoldOwner, Keeper, Renewable {
   }
 
   /** Notifies `watcher` when the session is lost, unless the link is removed before. */
-  watch(watcher: SessionWatcher): Link<SessionWatcher> {
+  watch(watcher: SessionRequest): Link<SessionRequest> {
     return this.#watchers.add(watcher);
   }
 
@@ -303,10 +311,15 @@ export class SessionCore implements Binding, HoldOwner, Keeper, Renewable {
     if (!this.hold.isLive) return;
     this.#stop();
     this.hold.release();
+    const [leases, requests] = [this.#leases.toArray(), this.#watchers.toArray()];
     this.#endLeases(sessionClosed());
-    const { leader, cleanup } = this.#dependencies;
+    const { leader, cleanup, releases, context } = this.#dependencies;
+    const timeLeft = new TimeLeft(context.clock, deadlineMs);
     cleanup.beginCall();
     try {
+      for (const lease of leases) if (lease.isUnused) releases.enqueue(lease);
+      // The flag applies to all leases, so releases that client.close() has interrupted go first.
+      if (this.#isUnfinished) await Promise.resolve();
       await leader.call({
         operation: this.#beginClose(),
         deadlineMs,
@@ -317,13 +330,34 @@ export class SessionCore implements Binding, HoldOwner, Keeper, Renewable {
       leader.unbind(this);
     } catch (error) {
       const isGone = error instanceof HoldfastError && error.number === ErrorCode.SessionExpired;
+      if (isAboveLevel(error)) return await this.#endEach(leases, requests, timeLeft);
       if (!isGone && isOpen(error)) this.#enqueueClose();
       else leader.unbind(this);
-      // Below feature level 7 the session is left to expire, because only that keeps the delay.
-      if (!isGone && !isAboveLevel(error)) throw error;
+      if (!isGone) throw error;
     } finally {
       cleanup.endCall();
     }
+  }
+
+  /**
+   * Below feature level 7 a close would skip the lock delays. The waits and leases are therefore
+   * ended one by one, and the session is left to expire.
+   */
+  async #endEach(
+    leases: readonly OwnedLease[],
+    requests: readonly SessionRequest[],
+    timeLeft: TimeLeft,
+  ): Promise<void> {
+    const { leader, releases, context } = this.#dependencies;
+    const cancelled = Promise.all(requests.map((request) => request.cancel()));
+    void cancelled.then(() => leader.unbind(this));
+    const released = leases.map((lease) => releases.release(lease, timeLeft.ms).promise);
+    await withinDeadline(context, Promise.allSettled([cancelled, ...released]), {
+      what: 'the close of the session',
+      deadlineMs: timeLeft.ms,
+      signal: undefined,
+      codeAtDeadline: () => ErrorCode.UnknownOutcome,
+    });
   }
 
   #beginClose(): PackValue[] {

@@ -152,6 +152,29 @@ BEGIN
   END;
 END $$;
 
+-- The shared mark for a writer that has the mark FOR UPDATE. At SERIALIZABLE, a SELECT would take a
+-- predicate lock on the rows of other locks too, and their writers would abort each other. ON
+-- CONFLICT takes none, so it reads the rows there, and its changes are undone.
+CREATE OR REPLACE FUNCTION holdfast.shared_mark_of(p_lock text, OUT mark bigint)
+LANGUAGE plpgsql AS $$
+BEGIN
+  IF current_setting('transaction_isolation') <> 'serializable' THEN
+    SELECT token INTO mark FROM holdfast.shared_marks WHERE lock_name = p_lock;
+    RETURN;
+  END IF;
+  BEGIN
+    WITH slots AS (
+      INSERT INTO holdfast.admissions AS a
+        SELECT p_lock, 'shared', generate_series(1, last_value), 0 FROM holdfast.last_slot
+        ON CONFLICT (lock_name, kind, slot) DO UPDATE SET token = a.token RETURNING token
+    )
+    SELECT max(token) INTO mark FROM slots;
+    RAISE SQLSTATE 'HF003';
+  EXCEPTION WHEN SQLSTATE 'HF003' THEN
+    RETURN;
+  END;
+END $$;
+
 -- The whole rule: an exclusive token must also reach the shared mark. With p_raises, a refusal is
 -- SQLSTATE HF001. PostgresGuard calls this directly, since an earlier script may replace admit.
 CREATE OR REPLACE FUNCTION holdfast.admit_fence(
@@ -165,7 +188,7 @@ BEGIN
   SELECT * INTO is_accepted, seen FROM holdfast.admit_mark(p_lock, p_token, p_kind);
   IF p_kind = 'exclusive' THEN
     -- This transaction has the mark FOR UPDATE, so every earlier reader has ended.
-    SELECT token INTO shared_mark FROM holdfast.shared_marks WHERE lock_name = p_lock;
+    shared_mark := holdfast.shared_mark_of(p_lock);
     IF is_accepted AND p_token < shared_mark THEN
       -- Undoes what admit_mark did for an accepted token, and counts the refusal.
       is_accepted := false;
@@ -333,6 +356,6 @@ GRANT SELECT ON holdfast.shared_marks TO PUBLIC;
 GRANT SELECT, INSERT, UPDATE ON holdfast.admissions TO PUBLIC;
 GRANT SELECT, USAGE ON SEQUENCE holdfast.last_slot TO PUBLIC;
 GRANT EXECUTE ON FUNCTION holdfast.admit_mark, holdfast.admit_fence, holdfast.record_admission,
-  holdfast.require_fresh_snapshot TO PUBLIC;
+  holdfast.require_fresh_snapshot, holdfast.shared_mark_of TO PUBLIC;
 
 COMMIT;

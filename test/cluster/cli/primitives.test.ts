@@ -125,6 +125,22 @@ t.test('the lock delay follows a job that was cut short, and no other', async (t
   }
 });
 
+t.test('a job runs where the watchdog can start no thread', async (t) => {
+  const gone = path.join(t.testdir(), 'gone');
+  for (const before of [`mkdir "${gone}"; cd "${gone}"; rmdir "${gone}"`, 'ulimit -v 1300000']) {
+    const script = `${before}; ${HOLDFAST} lock threadless -- sh -c 'exit 3'`;
+    const { status, err } = await runCli(t, lockWords('around', script), ENVIRONMENT);
+    t.equal(status, 3, `${before}: ${err}`);
+  }
+});
+
+t.test('a job is told when its lease was released by its id', async (t) => {
+  const url = `${cluster.httpUrl(1)}/v1/leases/`;
+  const release = `fetch("${url}" + process.env.HOLDFAST_LEASE_ID, { method: "DELETE" })`;
+  const words = ['lock', 'by-id', '--ttl', '1h', '--', process.execPath, '-e', release];
+  t.match(await runCli(t, words, ENVIRONMENT), { status: 0, err: /released by its id/ });
+});
+
 t.test('a yield request reaches the command as a signal', async (t) => {
   const script = 'trap "exit 3" USR1; echo ready; while :; do sleep 0.1; done';
   const holder = new Cli(t, lockWords('gpu --on-yield usr1', script), ENVIRONMENT);

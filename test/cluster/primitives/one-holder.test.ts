@@ -68,6 +68,18 @@ t.test('acquireInOrder gives back a lock that it got out of order', async (t) =>
   t.equal((await inOrder).leases.length, 2);
 });
 
+t.test('a lock that is given back unused keeps no minimum hold', async (t) => {
+  const first = await z.acquire('m/a', LONG);
+  const inOrder = x.acquireInOrder(['m/a', 'm/b'], { ...IN_ORDER, holdMsMin: LONG_MS });
+  await waiters('m/a', 1);
+  const set = y.withLocks(['m/a', 'm/b'], WAIT, () => 'ran');
+  await waiters('m/a', 2);
+  await first.release();
+  t.equal(await set, 'ran');
+  await (await inOrder).release();
+  t.equal((await z.get('m/a')).delay, 'hold_ms_min', 'one that was used keeps it');
+});
+
 t.test('acquireInOrder still reports a cycle through other locks of its owner', async (t) => {
   await x.acquire('d/held', { ...LONG, owner: 'x' });
   await y.acquire('d/b', { ...LONG, owner: 'y' });

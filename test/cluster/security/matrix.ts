@@ -49,7 +49,9 @@ function sample({ name, type, min }: FieldRow): PackValue {
 }
 
 function operationFor(command: CommandRow, caller: MatrixCaller, field: string, place: Place) {
-  const needed = command.fields.filter(({ isNeeded, name }) => isNeeded || name === 'unfinished');
+  const needed = command.fields.filter(
+    ({ isNeeded, name }) => isNeeded || name === 'unfinished' || name === 'unused',
+  );
   const fields = Object.fromEntries(needed.map((each) => [each.key, sample(each)]));
   if (field !== '') fields[field] = field === 'lease' ? caller.leases[place] : `${place}x`;
   if (command === Commands.Hello) fields['credential'] = caller.token;

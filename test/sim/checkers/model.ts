@@ -158,7 +158,12 @@ export class Reader {
       case PRIMITIVE.downgrade:
         return { ...head, lease: this.leases.numberOf(hexOf(first)), token: numberOf(second) };
       case KIND.release:
-        return { ...head, lease: this.leases.numberOf(hexOf(first)), unfinished: flagOf(second) };
+        return {
+          ...head,
+          lease: this.leases.numberOf(hexOf(first)),
+          unfinished: flagOf(second),
+          unused: flagOf(fields[7]),
+        };
       case KIND.cancel:
         return { ...head, target: targetOf(first) };
       case KIND.open:

@@ -55,6 +55,14 @@ function hasLockDelay({ cause, stampMs, terms }: SeenEvent, data: Uint8Array): b
   return terms?.unavailableUntil === stampMs + (terms?.lockDelayMs ?? 0);
 }
 
+/** Whether the end is a release that waives the minimum hold, as one in the entry `data` does. */
+function isUnused({ cause, terms }: SeenEvent, data: Uint8Array): boolean {
+  if (cause !== LeaseEnd.Released || terms?.holdMsMin) return false;
+  return operationsOf(data).some(
+    ({ fields }) => fields[0] === CommandKind.Release && fields[7] === true,
+  );
+}
+
 class Follower {
   readonly verdict = new Verdict('primitives');
   /** How often each primitive occurred. */
@@ -134,7 +142,9 @@ class Follower {
 
   private onEnded(event: SeenEvent, lock: Lock, claim: Claim, demand: Demand): void {
     const { kind, cause, stampMs, token } = event;
-    const { holdMsMax, holdMsMin, lockDelayMs } = claim.terms;
+    const { holdMsMax, lockDelayMs } = claim.terms;
+    const holdMsMin =
+      claim.terms.holdMsMin > 0 && isUnused(event, this.data) ? 0 : claim.terms.holdMsMin;
     const isGivenUp = GIVING_UP.has(cause);
     const isDelayed = lockDelayMs > 0 && hasLockDelay(event, this.data);
     this.count('unfinished ends', isGivenUp && isDelayed);

@@ -77,9 +77,15 @@ export function applyRelease(state: MachineState, command: Command, outcome: Out
   enterSession(state, command);
   if (answerKnown(state, command, outcome, expireLockIfDue)) return;
   const lease = findLive(state, command);
+  if (lease !== NONE && command.unused) dropMinimumHold(state, lease);
   if (lease === NONE) answerReleased(state, command, outcome);
   else outcome.revision = endLease(state, lease, LeaseEnd.Released, command.unfinished);
   storeResult(state, command, outcome);
+}
+
+function dropMinimumHold({ leases }: MachineState, lease: number): void {
+  leases.digest.touch(lease);
+  leases.holdMsMin[lease] = 0;
 }
 
 /** Releasing a released lease succeeds, whatever the request id (compare etcd#22082). */

@@ -229,7 +229,7 @@ function endWithTerms(
   const revision = state.revision + 1;
   const deadline = leaseDeadline(state, lease);
   const isDelayed = until > state.now;
-  const shown = isDelayed ? { ...terms, unavailableUntil: until } : terms;
+  const shown = isDelayed ? { ...terms, unavailableUntil: until } : termsOrNull(terms);
   unclaimLocks(state, lease);
   for (const lock of locks) {
     // An older watcher takes Ended to mean that the lock has no holder.

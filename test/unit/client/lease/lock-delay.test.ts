@@ -71,6 +71,17 @@ t.test('close() ends held leases as unfinished', async (t) => {
   t.strictSame(ends(cluster), ['unfinished release', 'unfinished close']);
 });
 
+t.test('an unfinished close comes after the releases that are owed no delay', async (t) => {
+  const { clock, cluster, client } = await connected();
+  await advanced(clock, client.acquire('held', DELAYED));
+  const finished = await advanced(clock, client.acquire('finished', DELAYED));
+  void client.acquireInOrder(['first', 'held'], DELAYED);
+  await clock.advance(10);
+  void finished.release();
+  await advanced(clock, client.close());
+  t.strictSame(ends(cluster), ['release', 'release', 'unfinished close']);
+});
+
 t.test('the program can say so through everything that wraps a lease', async (t) => {
   const { clock, cluster, client } = await connected();
   const unfinished = { unfinished: true };
@@ -104,8 +115,12 @@ for (const [node, reply] of [
     await clock.advance(7_000);
     t.strictSame(ends(cluster), ['unfinished release', 'unfinished release']);
     await clock.advance(2_000);
+    t.strictSame(ends(cluster).slice(2), ['release', 'release']);
+    await advanced(clock, client.acquire('plain'));
+    void client.acquire('held');
+    await clock.advance(10);
     await advanced(clock, client.close());
-    t.strictSame(ends(cluster).slice(2), ['release', 'release', 'unfinished close']);
+    t.equal(cluster.waits.length, 0);
     t.strictSame(
       cluster.live.map(({ name }) => name),
       ['held'],

@@ -91,6 +91,35 @@ t.test('a reader that enters beside a writer cannot upgrade after it', async (t)
   await advanced(clock, client.close());
 });
 
+t.test('a branch that was overtaken does not write through a nested call', async (t) => {
+  const { clock, client } = await converting();
+  const upgrade = () => client.withLock('a', READ, (lease) => lease.upgrade());
+  const working = client.withLock('a', { mode: 'shared' }, async () => {
+    const first = client.withLock('a', READ, upgrade);
+    await client.withLock('a', READ, async () => {
+      await first;
+      await rejected(upgrade(), 'LOCK_BUSY');
+      await rejected(client.acquire('a', AGAIN), 'LOCK_BUSY');
+    });
+    t.ok(await upgrade());
+  });
+  await advanced(clock, working);
+  await advanced(clock, client.close());
+});
+
+t.test(
+  'under an exclusive lease, a handle from acquire keeps no helper from upgrading',
+  async (t) => {
+    const { clock, client } = await converting();
+    const working = client.withLock('a', async () => {
+      await using _again = await client.acquire('a', AGAIN);
+      t.ok(await client.withLock('a', READ, (lease) => lease.upgrade()));
+    });
+    await advanced(clock, working);
+    await advanced(clock, client.close());
+  },
+);
+
 t.test('no handle downgrades under the upgrade of another', async (t) => {
   const { clock, client } = await converting();
   const working = client.withLock('a', { mode: 'shared' }, async (outer) => {
