@@ -125,7 +125,7 @@ export class Hold implements Reviewable {
 
   /**
    * The reply to a renewal in the background. The call ends early if the hold is lost. This is the
-   * call's own promise: a derived one would settle after later replies, and undo a TTL that they set.
+   * call's own promise, because a derived one would settle after later replies and undo their TTL.
    */
   awaitRenewal(call: Call): Promise<Reply> {
     this.#renewals ??= new Set();

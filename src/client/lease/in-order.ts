@@ -2,11 +2,11 @@
  * acquireInOrder: takes one lease for each name, all or none.
  *
  * Byte order keeps such callers from waiting for each other, but a set can queue between two of
- * their acquires and close a cycle. The acquires therefore have an owner, so that the cluster reports
- * the cycle. The call then gives its locks back and joins all queues at once, which no later set can
- * come between. These acquires have an owner too, or the cluster would miss every cycle through
- * them. A lock may then be granted out of order, and a caller without an owner may need it, so such
- * a lock is kept only for a short time.
+ * their acquires and close a cycle. The acquires therefore have an owner, so that the cluster
+ * reports the cycle. The call then gives its locks back and joins all queues at once, which no
+ * later set can come between. These acquires have an owner too, or the cluster would miss every
+ * cycle through them. A lock may then be granted out of order, and a caller without an owner may
+ * need it, so such a lock is kept only for a short time.
  */
 import { REQUEST_DEADLINE_DEFAULT_MS } from '../../limits.js';
 import { OUT_OF_ORDER_MS } from '../bounds.js';

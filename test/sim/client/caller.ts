@@ -25,7 +25,7 @@ export interface CallSpec {
   readonly ownCodes?: () => readonly string[];
 }
 
-/** Ends a recorded call, without an argument as a success, and returns the code of the first use. */
+/** Ends a recorded call, without an argument as a success. Returns the code of the first use. */
 export type Settle = (error?: unknown) => string;
 
 /** By name and not by class, because a client with a planted bug has its own copy of the class. */

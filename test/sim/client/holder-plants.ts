@@ -19,7 +19,8 @@ const TIME_PLANTS: readonly ClientPlant[] = [
     file: 'client/lease/acquire.ts',
     find: 'this.#grantedAtMs = reply.clusterTimeMs;',
     replace:
-      'this.#grantedAtMs = reply.isReplay ? grant.deadlineMs - periodOf(grant) : reply.clusterTimeMs;',
+      'this.#grantedAtMs = reply.isReplay ? ' +
+      'grant.deadlineMs - periodOf(grant) : reply.clusterTimeMs;',
   },
   {
     name: "a session's renewal is given up after a third of the shortest TTL",

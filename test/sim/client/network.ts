@@ -25,7 +25,7 @@ export interface NetworkConditions {
   readonly delayUs: readonly [number, number];
   /** Share of a node's writes at which the connection breaks. */
   lostAnswerShare: number;
-  /** Share of a client's writes that are held up while the client's end of the connection breaks. */
+  /** Share of a client's writes that are held up while its end of the connection breaks. */
   lateRequestShare: number;
   /** Added to every delay. */
   slowLinkUs: number;

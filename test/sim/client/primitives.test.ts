@@ -1,4 +1,4 @@
-/** A few seeds of the client simulation with all primitives, and the bugs that are planted there. */
+/** A few seeds of the client simulation with all primitives, and the bugs planted there. */
 import { execFile } from 'node:child_process';
 import { promisify } from 'node:util';
 import t from 'tap';
