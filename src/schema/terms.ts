@@ -2,7 +2,9 @@
 
 /** The feature level of modes, sets, owners, hold limits, take-over and policies. */
 export const FEATURE_LEVEL_PRIMITIVES = 6;
-/** The feature level of `unfinished` and `unused` at the end of a lease, and a conversion's `token`. */
+/**
+ * The feature level of `unfinished` and `unused` at the end of a lease, and a conversion's `token`.
+ */
 export const FEATURE_LEVEL_UNFINISHED = 7;
 
 /** How a lock is held. */

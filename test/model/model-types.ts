@@ -93,7 +93,10 @@ export interface ModelCommand {
   readonly target?: ModelTarget | undefined;
   /** Disable, Enable: the name is a prefix. */
   readonly isPrefix?: boolean | undefined;
-  /** ForceRelease, Upgrade, Downgrade: the token that is meant. ReportRefusal: the one that was refused. */
+  /**
+   * ForceRelease, Upgrade, Downgrade: the token that is meant. ReportRefusal: the one that was
+   * refused.
+   */
   readonly token?: number | undefined;
   readonly mark?: number | undefined;
   readonly refusals?: number | undefined;

@@ -1,6 +1,6 @@
 /**
- * Turns drafts into commands of feature levels 6 and 7, using the model's state. Most are valid and suit
- * the lock that they name; a few combine fields that do not go together.
+ * Turns drafts into commands of feature levels 6 and 7, using the model's state. Most are valid and
+ * suit the lock that they name; a few combine fields that do not go together.
  */
 
 import { CommandKind } from '../../src/schema/commands.js';

@@ -134,7 +134,9 @@ async function acquireAndRun(
   return exitCodeOfEnd(run, end, lease.holdMsReached?.() ?? 0);
 }
 
-/** True if the command started and did not come to its own end, so its requests may be under way. */
+/**
+ * True if the command started and did not come to its own end, so its requests may be under way.
+ */
 function isCutShort(end: CommandEnd, wasSignalled: boolean): boolean {
   if (end.kind !== 'exited') return end.kind !== 'refused' && end.kind !== 'failed';
   // A shell reports a command that a signal has ended as 128 + n.

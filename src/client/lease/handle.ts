@@ -1,6 +1,7 @@
 /**
- * One acquire's share of a lease. Reentrant acquires give a lease several handles, which the cluster
- * cannot tell apart, so the rule that only the sole reader may upgrade is applied to them here.
+ * One acquire's share of a lease. Reentrant acquires give a lease several handles, which the
+ * cluster cannot tell apart, so the rule that only the sole reader may upgrade is applied to them
+ * here.
  *
  * A handle that was entered inside another one counts as awaited by it. Any other two handles may
  * run concurrently.

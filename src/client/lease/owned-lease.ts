@@ -1,7 +1,7 @@
 /**
  * A lease that this client owns: its hold, its renewals and its end. It is renewed by its session,
- * or by its own loop if it has none. If it ends without a confirmed release, a background release is
- * queued, so that its session does not keep it alive.
+ * or by its own loop if it has none. If it ends without a confirmed release, a background release
+ * is queued, so that its session does not keep it alive.
  *
  * Every end passes through #end, which decides whether the lock delay must follow.
  */

@@ -1,7 +1,7 @@
 /**
- * The jittered renewal loop of a session, or of a lease without one. A renewal starts at least every
- * third of the shortest dependent TTL, whether or not the one before has been answered. None is
- * given up while its answer could still extend a lease.
+ * The jittered renewal loop of a session, or of a lease without one. A renewal starts at least
+ * every third of the shortest dependent TTL, whether or not the one before has been answered. None
+ * is given up while its answer could still extend a lease.
  */
 
 import {

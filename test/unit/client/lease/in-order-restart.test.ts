@@ -29,3 +29,17 @@ t.test('it joins all queues under one owner, so that cycles through it are found
 t.test('it starts again if joining all queues closes a cycle', async (t) => {
   t.equal((await ownersSent(2, 4)).length, 6);
 });
+
+t.test('it goes on one by one if a quota does not allow all its waits', async (t) => {
+  const { clock, cluster, client } = await connected();
+  const refusals = new Map([
+    [2, refusal(ErrorCode.Deadlock, ['', 0])],
+    [4, refusal(ErrorCode.Limit, ['waits'])],
+  ]);
+  cluster.interfere = ({ command }) => {
+    const reply = command === CommandKind.Acquire && refusals.get(cluster.seen(command).length);
+    return reply ? { reply } : undefined;
+  };
+  t.equal((await advanced(clock, client.acquireInOrder(['a', 'b']))).state, 'held');
+  await advanced(clock, client.close());
+});

@@ -24,7 +24,10 @@ for (const session of [undefined, null]) {
   t.test(`a lease ${where} lives on a round trip of 0.45 TTL`, async (t) => {
     const { clock, cluster, client } = await connected(1);
     cluster.network.latencyMs = 225;
-    const lease = await advanced(clock, client.acquire('a', { ttlMs: 1_000, session }));
+    const lease = await advanced(
+      clock,
+      client.acquire('a', { ttlMs: 1_000, ...(session === null && { session }) }),
+    );
     await clock.advance(10_000);
     t.match(lease.state, /held|jeopardy/);
     t.equal(client.counters.renewalFailures, 0);
@@ -33,7 +36,10 @@ for (const session of [undefined, null]) {
 
   t.test(`one unanswered renewal ${where} causes no jeopardy after later ones`, async (t) => {
     const { clock, cluster, client } = await connected(1);
-    const lease = await advanced(clock, client.acquire('a', { ttlMs: 3_000, session }));
+    const lease = await advanced(
+      clock,
+      client.acquire('a', { ttlMs: 3_000, ...(session === null && { session }) }),
+    );
     const renewal = session === null ? CommandKind.Renew : CommandKind.SessionRenew;
     cluster.interfere = ({ command }) =>
       command === renewal && cluster.seen(renewal).length === 1 ? 'lose-reply' : undefined;
