@@ -22,7 +22,7 @@ export class StaleTokenError extends HoldfastError {
   /** @param outcome `unknown` when an earlier attempt at the same write may have been done. */
   constructor(resource: string, fence: Fence, seen: number, outcome: ErrorOutcome = 'none') {
     const { lock, token } = fence;
-    const summary = `${resource} refused a write under lock ${lock}`;
+    const summary = `${resource} refused an access under lock ${lock}`;
     const message = `${summary}: its token is ${token}, ${seen} was seen`;
     super(ErrorCode.StaleToken, { message, outcome });
     this.lock = lock;

@@ -128,8 +128,8 @@ const MACHINE_ERRORS = {
     'final',
     'none',
     409,
-    'The lock changed after the expected revision, or is held by another lease than the one ' +
-      'named.',
+    'The lock changed after the expected revision, or is held by another lease or under another ' +
+      'fencing token than the one named.',
     HOLDER,
   ),
   Limit: error(21, 'retry', 'none', 429, 'A limit was reached; the field says which.', FIELD),

@@ -60,7 +60,7 @@ const CONVERSION = {
   request: 'needed',
   fields: [
     LEASE,
-    optional('token', 'uint', 'CONFLICT if the mode would change and the lease has another token', {
+    optional('token', 'uint', 'the lease’s present token, so that a late duplicate gets CONFLICT', {
       level: FEATURE_LEVEL_UNFINISHED,
       json: 'fencing_token',
     }),

@@ -46,7 +46,8 @@ t.test('a GET with a shared fence is checked and shuts out older writers', async
   t.match(await send('PUT', writer(5)), /^410 .*"seen":8/);
   t.equal(await send('GET', reader(7)), '200 1');
   t.match(await send('GET', reader(4)), /^410 .*"seen":5/);
-  t.equal(await send('GET', writer(4)), '200 1', 'any other GET is not checked');
+  t.equal(await send('GET', writer(4)), '200 1', 'an exclusive GET is not checked');
+  t.match(await send('GET', { ...reader(8), kind: 'Shared' as 'shared' }), /^400 /);
   t.equal(await send('PUT', writer(9)), '200 2');
 });
 

@@ -18,6 +18,9 @@ import {
 import { planJob } from './job-command.js';
 import { LockSignals } from './lock-signals.js';
 
+/** The exit code of timeout(1) when it has ended its command. */
+const EXIT_TIMEOUT = 124;
+
 /** The parts of a lease that running a command needs. */
 export interface CommandLease {
   /** Fencing token. */
@@ -140,7 +143,11 @@ async function acquireAndRun(
 function isCutShort(end: CommandEnd, wasSignalled: boolean): boolean {
   if (end.kind !== 'exited') return end.kind !== 'refused' && end.kind !== 'failed';
   // A shell reports a command that a signal has ended as 128 + n.
-  return end.status > EXIT_SIGNAL_BASE || (wasSignalled && end.status !== 0);
+  return (
+    end.status > EXIT_SIGNAL_BASE ||
+    end.status === EXIT_TIMEOUT ||
+    (wasSignalled && end.status !== 0)
+  );
 }
 
 function startCommand(

@@ -67,7 +67,15 @@ export class Conversions {
   upgrade(deadlineMs: number, upgrader: Upgrader): Promise<number> {
     const downgrades = this.#downgradesAsked;
     return this.#enqueue(deadlineMs, async (timeLeft) => {
-      upgrader.check();
+      try {
+        upgrader.check();
+      } catch (error) {
+        // A caller that tries again at once must not keep the writer's timers from running.
+        await new Promise<void>((resolve) =>
+          this.#dependencies.context.clock.startTimer(1, resolve),
+        );
+        throw error;
+      }
       await this.#convert(Commands.Upgrade, timeLeft);
       const isExclusive = downgrades === this.#downgradesAsked;
       if (isExclusive) this.#lease.mode = 'exclusive';

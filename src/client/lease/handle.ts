@@ -36,7 +36,10 @@ export class Handle {
     this.#enclosing = [parent, ...parent.#enclosing.filter(({ isReleased }) => !isReleased)];
     // Under a lease that was acquired to read, asking for exclusivity is as good as an upgrade.
     const upgrades = isWriter && ownedLease.terms.mode === 'shared';
-    if (upgrades) this.#checkEnclosing();
+    if (upgrades && this.#isOutdated) {
+      const message = `${this.#refusal}, so the lease does not cover exclusive here`;
+      throw new HoldfastError(ErrorCode.ModeMismatch, { message, details: { capacity: 0 } });
+    }
     parent.#open ??= new Set([parent]);
     this.#open = parent.#open.add(this);
     if (upgrades) this.startWriting();
@@ -45,15 +48,17 @@ export class Handle {
 
   /** True if another handle relies on exclusivity, or is about to. */
   get hasOtherWriter(): boolean {
-    const isWriting = (other: Handle): boolean => other.#isWriter || other.upgrades > 0;
+    const isWriting = (other: Handle): boolean =>
+      other.#isWriter || (other.upgrades > 0 && !other.#isOutdated);
     return [...(this.#open ?? NONE)].some((other) => other !== this && isWriting(other));
   }
 
   /** Throws LOCK_BUSY unless what this handle has read is still current. */
   checkUpgrade(): void {
     if (this.#isWriter) return;
-    this.#checkEnclosing();
-    if (this.#isOvertaken || this.#beside().some((other) => other.#hasUpgraded)) this.#refuse();
+    if (!this.#isOutdated && !this.#beside().some((other) => other.#hasUpgraded)) return;
+    const details = { name: this.ownedLease.name };
+    throw new HoldfastError(ErrorCode.LockBusy, { message: this.#refusal, details });
   }
 
   startWriting(): void {
@@ -74,15 +79,13 @@ export class Handle {
     return (this.#open?.size ?? 0) === 0;
   }
 
-  /** A nested call may write what an enclosing one has read. */
-  #checkEnclosing(): void {
-    if (this.#enclosing.some((other) => other.#isOvertaken && !other.isReleased)) this.#refuse();
+  /** The enclosing handles count too, because a nested call may write what they have read. */
+  get #isOutdated(): boolean {
+    return [this, ...this.#enclosing].some((each) => each.#isOvertaken && !each.isReleased);
   }
 
-  #refuse(): never {
-    const { name } = this.ownedLease;
-    const message = `a concurrent reentrant call has upgraded ${name} since this one began to read`;
-    throw new HoldfastError(ErrorCode.LockBusy, { message, details: { name } });
+  get #refusal(): string {
+    return `a concurrent reentrant call has upgraded ${this.ownedLease.name} since this one began`;
   }
 
   /** The other unreleased handles, without those that enclose this one. */

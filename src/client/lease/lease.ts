@@ -42,6 +42,8 @@ export class Lease implements AsyncDisposable {
   readonly #name: string;
   #names: readonly string[] | undefined;
   #release: Release | undefined;
+  /** Set by the release. The lease itself may live on, for its other handles. */
+  #finalState: HoldState | undefined;
 
   /** Programs call client.acquire. `deadlineMs` bounds a release that names none. */
   constructor(
@@ -124,7 +126,7 @@ export class Lease implements AsyncDisposable {
    * Reads the clock: never `held` past the safe deadline, however late timers fire.
    */
   get state(): HoldState {
-    return this.#release === undefined ? this.#ownedLease.hold.state : 'released';
+    return this.#finalState ?? this.#ownedLease.hold.state;
   }
 
   /**
@@ -296,9 +298,13 @@ export class Lease implements AsyncDisposable {
   }
 
   #releaseOnce(deadlineMs: number): Release {
-    if (this.#handle.release()) return this.#ownedLease.release(deadlineMs);
     const { hold } = this.#ownedLease;
-    return new Release().settle(hold.state === 'lost' ? this.#overError() : { revision: 0 });
+    const last = this.#handle.release() ? this.#ownedLease.release(deadlineMs) : undefined;
+    this.#finalState = hold.state === 'lost' ? 'lost' : 'released';
+    return (
+      last ??
+      new Release().settle(this.#finalState === 'lost' ? this.#overError() : { revision: 0 })
+    );
   }
 
   #overError(): HoldfastError {

@@ -54,8 +54,9 @@ function releasedByAnother(): HoldfastError {
 }
 
 function lostDuring(name: string, lost: HoldfastError, value: unknown): HoldfastError {
+  const cause = lost.details.leaseEnd === undefined ? '' : ` (${lost.details.leaseEnd})`;
   return new HoldfastError(lost.number, {
-    message: `the lease of ${name} was lost before the work under it ended: ${lost.message}`,
+    message: `the lease of ${name} was lost before the work under it ended${cause}: ${lost.message}`,
     outcome: 'unknown',
     details: { ...lost.details, value },
     cause: lost,

@@ -245,6 +245,7 @@ export class SessionCore implements Binding, HoldOwner, Keeper, Renewable {
 
   /** Ends the session in this process only; see Session.detach. */
   detach(): void {
+    if (this.isDetached) return;
     if (!this.hold.isLive) throw this.hold.error ?? sessionClosed();
     this.isDetached = true;
     const message = 'the session was detached, so that another process can take it over';

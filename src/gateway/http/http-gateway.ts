@@ -18,7 +18,7 @@ import {
   answerOverloaded,
   type NodeInfo,
 } from './answer.js';
-import { BadParameter, readBody, type Values } from './api/requests.js';
+import { BadParameter, readBody, readKnownMembers, type Values } from './api/requests.js';
 import { pathParameter, type Route, WEBSOCKET_PATH } from './api/route.js';
 import { Authentication, type GatedReplica, type HttpCaller, tokenOf } from './authentication.js';
 import type { HttpServer, SocketListener } from './engines/engine.js';
@@ -179,6 +179,7 @@ export class HttpGateway {
     else if (isStreamed(call, route)) this.streams.openSse(call, caller, route, subject);
     else if (!this.isAdmitted(call, caller, route)) return;
     else if (route.method === 'POST') this.onPost(call, caller, route, subject);
+    else if (route.method === 'DELETE' && isJson(call)) this.onDelete(call, caller, route, subject);
     else this.dispatch(call, caller, route, subject, NO_VALUES);
   }
 
@@ -202,8 +203,7 @@ export class HttpGateway {
   }
 
   private onPost(call: HttpCall, caller: HttpCaller, route: Route, subject: string): void {
-    const type = call.head.contentType.split(';')[0]?.trim().toLowerCase();
-    if (type !== 'application/json') {
+    if (!isJson(call)) {
       answerBad(call, this.nodeInfo(), 'content-type', 'send application/json');
       return;
     }
@@ -220,6 +220,16 @@ export class HttpGateway {
     });
   }
 
+  /** A flag such as `unfinished` must not be lost for being in the body instead of the query. */
+  private onDelete(call: HttpCall, caller: HttpCaller, route: Route, subject: string): void {
+    call.readBody((body) => {
+      const values = readKnownMembers(body && parseJson(body), route.query);
+      if (values instanceof BadParameter)
+        answerBad(call, this.nodeInfo(), values.field, values.message);
+      else this.dispatch(call, caller, route, subject, values);
+    });
+  }
+
   private dispatch(
     call: HttpCall,
     given: HttpCaller,
@@ -228,7 +238,7 @@ export class HttpGateway {
     body: Values,
   ): void {
     // The credential may have been revoked while the body arrived.
-    const caller = route.method === 'POST' ? this.authentication.recheck(call, given) : given;
+    const caller = body === NO_VALUES ? given : this.authentication.recheck(call, given);
     if (caller === null) return;
     if (route.kind !== 'own') this.operations.start(call, caller, route, subject, body);
     else if (caller === given || this.isAdmitted(call, caller, route))
@@ -303,4 +313,8 @@ function parseJson(body: Buffer): unknown {
   } catch (error) {
     return new BadParameter('body', `is not JSON: ${(error as SyntaxError).message}`);
   }
+}
+
+function isJson({ head }: HttpCall): boolean {
+  return head.contentType.split(';')[0]?.trim().toLowerCase() === 'application/json';
 }

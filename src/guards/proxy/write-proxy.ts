@@ -167,7 +167,8 @@ export class WriteProxy {
   }
 
   async #read(request: IncomingMessage, response: ServerResponse, body: Uint8Array): Promise<void> {
-    if (request.headersDistinct[KIND_HEADER]?.includes('shared')) {
+    // A misspelt kind is refused here, because its reader would otherwise go unprotected.
+    if (request.headersDistinct[KIND_HEADER]?.some((kind) => kind !== 'exclusive')) {
       const fence = fenceOfHeaders(request);
       // Only the check takes a turn: it follows the write in flight, and holds up no other reader.
       const turn = this.#queue.run(fence.lock, async () => {

@@ -115,6 +115,7 @@ t.test('the lock delay follows a job that was cut short, and no other', async (t
     ['exit 3', '', 3, undefined],
     ['kill -34 $$', '', 162, 'lock_delay'],
     ['kill -KILL $$', '', 137, 'lock_delay'],
+    ['timeout 0.1 sleep 600', '', 124, 'lock_delay'],
     ['sleep 600 &', '', 0, 'lock_delay'],
     ['trap "exit 0" TERM; sleep 600 & wait', ' --hold-at-most 3s', ExitCode.Lost, 'lock_delay'],
   ] as const;

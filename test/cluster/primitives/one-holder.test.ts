@@ -120,6 +120,10 @@ t.test('the lock delay follows an unfinished end only', async (t) => {
     const { json } = await http.post(`${base}/locks/http-${flag}/acquire`, body);
     await http.delete(`${base}/leases/${json.lease_id}?unfinished=${flag}`);
   }
+  const inBody = (await http.post(`${base}/locks/http-body/acquire`, body)).json;
+  await http.ask('DELETE', `${base}/leases/${inBody.lease_id}`, {
+    body: { unfinished: true, other: 1 },
+  });
   const { json } = await http.post(`${base}/sessions`, { ttl_ms: LONG_MS });
   await http.post(
     `${base}/locks/http-session/acquire`,
@@ -134,6 +138,7 @@ t.test('the lock delay follows an unfinished end only', async (t) => {
     'end/closed',
     'end/closed-alone',
     'http-true',
+    'http-body',
     'http-session',
   ]) {
     t.equal((await z.get(name)).delay, 'lock_delay', name);

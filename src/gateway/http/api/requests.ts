@@ -46,6 +46,16 @@ export function readBody(body: unknown, parameters: readonly Parameter[]): Value
   return missing(values, parameters) ?? values;
 }
 
+/** As readBody, for a body that is optional. Whatever is no parameter is ignored. */
+export function readKnownMembers(
+  body: unknown,
+  parameters: readonly Parameter[],
+): Values | BadParameter {
+  const members = Object.entries(body instanceof BadParameter ? {} : Object(body));
+  const known = members.filter(([name]) => parameters.some((each) => each.name === name));
+  return readBody(Object.fromEntries(known), parameters);
+}
+
 export function readQuery(
   query: URLSearchParams,
   parameters: readonly Parameter[],

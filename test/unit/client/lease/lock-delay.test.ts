@@ -137,7 +137,7 @@ t.test('a detached session is neither renewed nor closed', async (t) => {
   t.strictSame(session.detach(), { id: session.id, secret: session.secret });
   t.strictSame([session.state, lease.state, lease.signal.aborted], ['closed', 'released', true]);
   await rejected(waiting, 'SESSION_EXPIRED');
-  t.throws(() => session.detach(), { code: 'LEASE_EXPIRED' });
+  t.equal(session.detach().id, session.id, 'a second call changes nothing');
   await advanced(clock, lease.release());
   await clock.advance(15_000);
   await advanced(clock, Promise.all([session.close(), client.close()]));

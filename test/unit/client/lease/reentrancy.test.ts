@@ -99,7 +99,7 @@ t.test('a branch that was overtaken does not write through a nested call', async
     await client.withLock('a', READ, async () => {
       await first;
       await rejected(upgrade(), 'LOCK_BUSY');
-      await rejected(client.acquire('a', AGAIN), 'LOCK_BUSY');
+      await rejected(client.acquire('a', AGAIN), 'MODE_MISMATCH');
     });
     t.ok(await upgrade());
   });
@@ -119,6 +119,30 @@ t.test(
     await advanced(clock, client.close());
   },
 );
+
+t.test('a reader that tries again at once lets the writer finish and downgrade', async (t) => {
+  const { clock, client } = await converting();
+  let [counter, tries] = [0, 0];
+  const increment = async (): Promise<void> => {
+    tries += 1;
+    if (tries > 1_000) throw new Error('no timer has run');
+    await client
+      .withLock('a', READ, async (lease) => {
+        const seen = counter;
+        await lease.upgrade();
+        await new Promise((resolve) => clock.later(50, () => resolve(0)));
+        counter = seen + 1;
+        await lease.downgrade();
+      })
+      .catch((error) => (error.code === 'LOCK_BUSY' ? increment() : Promise.reject(error)));
+  };
+  await advanced(
+    clock,
+    client.withLock('a', READ, () => Promise.all([increment(), increment()])),
+  );
+  t.equal(counter, 2);
+  await advanced(clock, client.close());
+});
 
 t.test('no handle downgrades under the upgrade of another', async (t) => {
   const { clock, client } = await converting();

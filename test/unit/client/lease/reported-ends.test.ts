@@ -67,5 +67,7 @@ t.test('a set and a leadership read the clock, as a lease does', async (t) => {
   t.strictSame([set.signal.aborted, leadership.signal.aborted], [true, true]);
   t.strictSame([set.state, leadership.state, leadership.remainingMs()], ['lost', 'lost', 0]);
   await rejected(set.ready(), 'LEASE_EXPIRED');
+  await Promise.allSettled([set.release(), leadership.resign()]);
+  t.strictSame([set.state, leadership.state], ['lost', 'lost'], 'that is final');
   await advanced(clock, client.close());
 });
