@@ -8,22 +8,18 @@ import { availableParallelism } from 'node:os';
 import { parseArgs } from 'node:util';
 import { compiledFile } from '../repo/paths.js';
 import { runClientPlants } from './client/planted.js';
+import { SEEDS_MAX } from './planted/hunt.js';
 import { withTightImage } from './planted/image.js';
-import { runPlanted } from './planted/planted.js';
+import { runPlanted, selectPlants } from './planted/planted.js';
 import { openScenario } from './run-seed.js';
 import { addTotals, noTotals, type Range, runRange, type Totals } from './sweep.js';
+import { WORKER_FLAGS } from './worker-flags.js';
 
+const SEEDS_DEFAULT = '100';
 const REPORT_MS = 10_000;
 /** Seeds that a process gets at once, and below which one process does all. */
 const SHARE = 10;
 const ALONE_MAX = 20;
-/** Nearly everything that a seed allocates dies with it, so collections should be rare. */
-const WORKER_FLAGS = [
-  '--min-semi-space-size=32',
-  '--max-semi-space-size=32',
-  '--heap-growing-percent=400',
-  '--single-threaded-gc',
-];
 
 const { values, positionals } = parseArgs({
   allowPositionals: true,
@@ -31,7 +27,8 @@ const { values, positionals } = parseArgs({
     client: { type: 'boolean', default: false },
     primitives: { type: 'boolean', default: false },
     planted: { type: 'boolean', default: false },
-    seeds: { type: 'string', default: '100' },
+    record: { type: 'boolean', default: false },
+    seeds: { type: 'string' },
     seed: { type: 'string', default: '1' },
     jobs: { type: 'string', default: String(availableParallelism()) },
     trace: { type: 'boolean', default: false },
@@ -46,7 +43,7 @@ function say(line: string): void {
 
 /** The requested seeds, or null if the arguments are invalid. */
 function readRange(): Range | null {
-  const [from, to] = values.seeds.split('..').map(Number);
+  const [from, to] = (values.seeds ?? SEEDS_DEFAULT).split('..').map(Number);
   const first = to === undefined ? Number(values.seed) : (from as number);
   const count = to === undefined ? (from as number) : to - first + 1;
   const isSound = Number.isSafeInteger(first) && Number.isSafeInteger(count);
@@ -123,12 +120,17 @@ async function main(range: Range, jobs: number): Promise<void> {
   process.exitCode = totals.failed === 0 && totals.seeds === range.count ? 0 : 1;
 }
 
+/** Resolves with the exit code. */
+async function huntPlants(range: Range, jobs: number): Promise<number> {
+  if (values.client) return runClientPlants(positionals, range, say);
+  const seedsMax = values.seeds === undefined ? SEEDS_MAX : range.count;
+  return runPlanted(selectPlants(positionals), { jobs, seedsMax, records: values.record, say });
+}
+
 const range = readRange();
 const jobs = Number(values.jobs);
 if (range === null || !Number.isSafeInteger(jobs) || jobs < 1) {
   process.stderr.write('sim: --seeds takes a count or A..B, --seed and --jobs whole numbers\n');
   process.exitCode = 64;
-} else if (values.planted && values.client) {
-  process.exitCode = await runClientPlants(positionals, range, say);
-} else if (values.planted) process.exitCode = await runPlanted(positionals, jobs);
+} else if (values.planted) process.exitCode = await huntPlants(range, jobs);
 else await main(range, jobs);

@@ -1,24 +1,45 @@
 /** What counts as the catch of a planted bug, over images that only pretend to simulate. */
-import { existsSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import t from 'tap';
 import { waitFor } from '../../cluster/harness/wait-for.js';
 import { useVirtualTime } from '../../unit/virtual-time.js';
-import { compare } from './planted.js';
+import { Comparison } from './compare.js';
 
 function imageOf(body: string): string {
   const folder = mkdtempSync(path.join(tmpdir(), 'holdfast-image-'));
   t.teardown(() => rmSync(folder, { recursive: true }));
   mkdirSync(path.join(folder, 'test/sim'), { recursive: true });
-  writeFileSync(path.join(folder, 'test/sim/chaos.js'), `exports.runChaos = () => { ${body} };`);
+  writeFileSync(
+    path.join(folder, 'test/sim/chaos.js'),
+    `exports.runChaos = (seed) => { ${body} };`,
+  );
   return folder;
 }
+
+function compare(image: string, untouched: string, msMax?: number) {
+  return new Comparison(untouched, 'cluster', msMax).firstCatch(image, [1]);
+}
+
+t.test('a seed that fails without the bug is passed over, and its control runs once', async (t) => {
+  const failing = imageOf("return { problems: ['fifo: overtaken'] };");
+  const untouched = imageOf(
+    "require('node:fs').appendFileSync(__dirname + '/ran', seed + ' ');" +
+      "return { problems: seed === 7 ? ['fifo: overtaken'] : [] };",
+  );
+  const comparison = new Comparison(untouched);
+  await comparison.prepare([5, 7, 3]);
+  t.match(await comparison.firstCatch(failing, [7, 3, 5]), { seed: 3 });
+  t.match(await comparison.firstCatch(failing, [5, 3]), { seed: 5 });
+  t.equal(await comparison.firstCatch(failing, [7]), null);
+  t.equal(readFileSync(path.join(untouched, 'test/sim/ran'), 'utf8'), '5 7 3 ');
+});
 
 t.test('a crash is no catch', async (t) => {
   const failing = imageOf("return { problems: ['fifo: overtaken'] };");
   const clean = imageOf('return { problems: [] };');
-  t.match(await compare(failing, clean), { seeds: 1, checker: 'fifo' });
+  t.match(await compare(failing, clean), { seed: 1, checker: 'fifo' });
   await t.rejects(compare(imageOf('throw new Error();'), clean), /ended with 1/);
   await t.rejects(compare(failing, imageOf('process.kill(process.pid, 9);')), /with SIGKILL/);
 });

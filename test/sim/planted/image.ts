@@ -117,6 +117,24 @@ function writeChanged(folder: string, patches: readonly Patch[]): void {
   }
 }
 
+/** Adds `patches` to an image that was built with `base`, until `use` has settled. */
+export async function withPatches<T>(
+  image: string,
+  base: readonly Patch[],
+  patches: readonly Patch[],
+  use: () => Promise<T>,
+): Promise<T> {
+  const files = new Set(patches.map(({ file }) => file));
+  const outputs = [...files].map((file) => path.join(image, 'src', file.replace(/\.ts$/, '.js')));
+  const originals = outputs.map((output) => ({ output, bytes: readFileSync(output) }));
+  try {
+    writeChanged(image, [...base.filter(({ file }) => files.has(file)), ...patches]);
+    return await use();
+  } finally {
+    for (const { output, bytes } of originals) writeFileSync(output, bytes);
+  }
+}
+
 /** What `use` makes of an image with TIGHT_LIMITS, which is gone afterwards. */
 export async function withTightImage<T>(use: (image: string) => Promise<T>): Promise<T> {
   const image = buildImage(`tight-${process.pid}`, TIGHT_LIMITS);

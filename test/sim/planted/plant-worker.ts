@@ -1,20 +1,19 @@
 /**
- * Runs seeds on one image until one fails: `plant-worker.js IMAGE FIRST SEEDS EVERY SCENARIO`.
- * Prints { seed, problem } or { seed: 0 } as JSON. It is a separate process because a planted bug
- * may loop forever.
+ * Runs seeds on one image until one fails: `plant-worker.js IMAGE SCENARIO SEED…`. Prints
+ * { seed, problem } or { seed: 0 } as JSON. It is a separate process because a planted bug may loop
+ * forever.
  */
 import path from 'node:path';
 import { pathToFileURL } from 'node:url';
 import type { Scenario } from '../sweep.js';
 
-const [image = '', first = '1', seeds = '100', every = '1', scenario] = process.argv.slice(2);
+const [image = '', scenario, ...seeds] = process.argv.slice(2);
 const [file, name] =
   scenario === 'primitives' ? ['client/run.js', 'runPrimitivesSeed'] : ['chaos.js', 'runChaos'];
 const loaded = await import(pathToFileURL(path.join(image, 'test/sim', file)).href);
 const runSeed: Scenario['runSeed'] = loaded[name];
 let found = { seed: 0, problem: '' };
-for (let seed = Number(first); seed < Number(first) + Number(seeds); seed += 1) {
-  if (seed % Number(every) !== 0) continue;
+for (const seed of seeds.map(Number)) {
   const [problem] = (await runSeed(seed)).problems;
   if (problem === undefined) continue;
   found = { seed, problem };

@@ -4,9 +4,10 @@
  */
 import t from 'tap';
 import { sized } from '../../repo/size.js';
+import { Hunt } from './hunt.js';
 import { changedSources, TIGHT_LIMITS } from './image.js';
-import { hunt } from './planted.js';
 import { PLANTS, type Plant, patchesOf } from './plants.js';
+import { readSeeds } from './recorded-seeds.js';
 import { TypeCheck } from './type-check.js';
 
 const LEAST = 30;
@@ -33,6 +34,12 @@ t.test('every bug of the list can be planted', (t) => {
   t.end();
 });
 
+t.test('every bug has a recorded seed, and every recorded seed a bug', (t) => {
+  const names = PLANTS.map(({ name }) => name);
+  t.strictSame([...readSeeds().keys()], names, 'npm run sim -- --planted --record writes them');
+  t.end();
+});
+
 t.test('a patch that does not compile is told from a bug', (t) => {
   const types = new TypeCheck();
   const [first] = PLANTS as [Plant];
@@ -41,13 +48,17 @@ t.test('a patch that does not compile is told from a bug', (t) => {
   const broken = patches.map((patch) => ({ ...patch, replace: `${patch.replace} nowhere.at();` }));
   t.match(types.faultsOf(broken), [/./]);
   t.same(types.faultsOf(patches), [], 'the one before leaves nothing');
+  const unfit = [{ ...first, find: 'nowhere.at();' }];
+  const counts = types.faultsOfEach([patches, broken, unfit]).map(({ length }) => length > 0);
+  t.strictSame(counts, [false, true, true], 'also when they are checked together');
   t.end();
 });
 
-for (const [at, name] of HUNTED.entries()) {
-  t.test(`caught: ${name}`, async (t) => {
-    const plant = PLANTS.find((each) => each.name === name) as Plant;
-    const found = await hunt(plant, `gate-${process.pid}-${at}`);
-    t.ok(found, `${found?.checker} after ${found?.seeds} seeds: ${found?.said}`);
-  });
-}
+t.test('a sample of the bugs is caught', async (t) => {
+  const hunt = new Hunt(readSeeds());
+  t.teardown(() => hunt.close());
+  for (const name of HUNTED) {
+    const found = await hunt.firstCatch(PLANTS.find((each) => each.name === name) as Plant);
+    t.ok(found, `${name}: ${found?.checker} at seed ${found?.seed}: ${found?.said}`);
+  }
+});
