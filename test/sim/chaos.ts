@@ -3,6 +3,7 @@
  * site. A run is determined by its seed, so nothing may use the wall clock or unseeded
  * randomness.
  */
+import { injectAimed } from './aimed-faults.js';
 import { checkRun, type FinishedRun } from './checkers/check-run.js';
 import type { Verdict } from './checkers/verdict.js';
 import { Faults } from './faults.js';
@@ -102,28 +103,35 @@ class ChaosRun {
     const { world, cluster, faults, workers } = this;
     for (const worker of workers) worker.start();
     faults.start();
+    if (this.plan.aim !== null) injectAimed(faults, this.plan.aim);
     world.run(this.plan.chaosMs * US_PER_MS, () => this.isBroken);
     faults.stop();
     const healedUs = world.nowUs;
     if (this.isBroken) return healedUs;
     const isServing = (): boolean => cluster.serving() !== undefined;
-    if (!world.run(healedUs + SERVES_US_MAX, isServing)) {
+    if (!this.runUntil(SERVES_US_MAX, isServing)) {
       this.problems.push('liveness: a healed cluster has no leader after 5 s');
       return healedUs;
     }
     const servedUs = world.nowUs;
     for (const worker of workers) worker.stop();
     const isQuiet = (): boolean => workers.every((worker) => worker.isIdle);
-    if (!world.run(servedUs + ANSWERS_US_MAX, isQuiet)) {
+    if (!this.runUntil(ANSWERS_US_MAX, isQuiet)) {
       this.problems.push('liveness: a request is not answered 20 s after healing');
     }
-    world.run(world.nowUs + SECOND_US / 2);
-    if (!world.run(world.nowUs + AGREES_US_MAX, () => this.isAgreed())) {
+    this.runUntil(SECOND_US / 2, () => false);
+    if (!this.runUntil(AGREES_US_MAX, () => this.isAgreed())) {
       this.problems.push('liveness: nodes do not agree on an index 5 s after the last request');
     }
-    const site = this.problems.length === 0 ? SITES[this.seed % SITES_EVERY] : undefined;
+    const isSound = this.problems.length === 0 && !this.isBroken;
+    const site = isSound ? SITES[this.seed % SITES_EVERY] : undefined;
     if (site !== undefined) this.problems.push(...checkSite(cluster, site));
     return servedUs;
+  }
+
+  /** False if `usMax` passed first. A violation also ends the wait, and is reported instead. */
+  private runUntil(usMax: number, isDone: () => boolean): boolean {
+    return this.world.run(this.world.nowUs + usMax, () => this.isBroken || isDone());
   }
 
   /** A violation was already found, and continuing would only obscure it. */
@@ -136,9 +144,9 @@ class ChaosRun {
   /** Every node with a sound disk has applied the same entries. */
   private isAgreed(): boolean {
     const indices = new Set<number>();
-    for (const { replica } of this.cluster.sound) {
-      if (replica === null) return false;
-      indices.add(replica.status().appliedIndex);
+    for (const { replica, parts } of this.cluster.sound) {
+      if (replica === null || parts === null) return false;
+      indices.add(parts.appliedIndex);
     }
     return indices.size === 1;
   }
@@ -194,6 +202,7 @@ class ChaosRun {
       waitMsMax: plan.waitMsMax,
       paceUs: plan.paceUs,
       usesSessions: world.prng.below(10) < plan.sessionTenths,
+      aim: plan.aim,
       clockRate: this.drawRate(),
       delayUs: plan.clientDelayUs,
       notAfter: plan.notAfter,

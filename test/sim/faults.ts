@@ -105,7 +105,8 @@ export class Faults {
   readonly counts = new Map<string, number>();
   readonly stalls: Stall[] = [];
   readonly problems: string[] = [];
-  private isOn = false;
+  /** True from start() until stop(). */
+  isOn = false;
   private huntsOn = 0;
 
   constructor(
@@ -150,6 +151,11 @@ export class Faults {
       node.disk.media.clearFaults();
       this.restart(node);
     }
+  }
+
+  /** Counts a fault for the report of a run. */
+  tally(name: string): void {
+    this.counts.set(name, (this.counts.get(name) ?? 0) + 1);
   }
 
   /** A node that one of the others says is up again, unless its disk is damaged. */
@@ -250,7 +256,7 @@ export class Faults {
     const { world, cluster } = this;
     const share = world.prng.nextDouble();
     for (const node of cluster.nodes) node.freeMib = world.chance(share) ? 1 : ROOMY_MIB;
-    this.counts.set('disks filled', (this.counts.get('disks filled') ?? 0) + 1);
+    this.tally('disks filled');
     world.after(world.between(...FILL_GAP_US), () => this.isOn && this.fillDisks());
   }
 
@@ -330,15 +336,18 @@ export class Faults {
     };
   }
 
-  /** Damage on a disk is found at the start; the node stays out until its disk is as it was. */
-  damage(victim: SimNode): Undo | null {
+  /**
+   * Damage on a disk is found at the start; the node stays out until its disk is as it was. `harm`
+   * does the damage and describes it, and `lastingShare` of it is never repaired.
+   */
+  damage(victim: SimNode, harm = () => this.harm(victim), lastingShare = 0.3): Undo | null {
     const { cluster, world } = this;
     if (!this.mayRuin(victim)) return null;
     cluster.crash(victim);
     const { disk, diskId } = victim;
     const backup = copyOf(disk.media.environments);
     const files = disk.media.files.backup();
-    const what = world.chance(0.5) ? disk.flipBit(world) : disk.damage(world);
+    const what = harm();
     if (what === '') return () => this.restart(victim);
     cluster.onNote(`node ${victim.nodeId}: ${what}`);
     victim.isDamaged = true;
@@ -351,7 +360,7 @@ export class Faults {
     if (victim.refusal === '') {
       this.problems.push(`storage: node ${victim.nodeId} started with ${what}`);
     }
-    const isForGood = world.chance(0.3);
+    const isForGood = world.chance(lastingShare);
     return () => {
       // It has another disk by now: an operator has replaced it.
       if (isForGood || victim.diskId !== diskId) return;
@@ -362,6 +371,11 @@ export class Faults {
       victim.isDamaged = false;
       cluster.start(victim);
     };
+  }
+
+  private harm({ disk }: SimNode): string {
+    const { world } = this;
+    return world.chance(0.5) ? disk.flipBit(world) : disk.damage(world);
   }
 
   /**
@@ -383,8 +397,9 @@ export class Faults {
     cluster.start(victim);
     const hasStarted = victim.replica !== null;
     if (hasStarted) victim.isDamaged = false;
-    if (hasStarted && victim.startedFrom === index) {
-      this.problems.push(`storage: node ${victim.nodeId} took a damaged snapshot ${index}`);
+    // Also if the digest then stops the start: the checksums let a node fall back instead.
+    if (victim.chosenSnapshot === index) {
+      this.problems.push(`storage: node ${victim.nodeId} chose the damaged snapshot ${index}`);
     }
     return () => {
       if (hasStarted || victim.diskId !== diskId) return;
@@ -565,7 +580,7 @@ export class Faults {
     const undo = fault.inject(this, victim);
     if (undo === null) return;
     this.count += 1;
-    this.counts.set(fault.name, (this.counts.get(fault.name) ?? 0) + 1);
+    this.tally(fault.name);
     const whiles = `${Math.round(lastsUs / 1000)} ms`;
     cluster.onNote(`${fault.name} at node ${victim.nodeId} for ${whiles}`);
     world.after(lastsUs, () => {

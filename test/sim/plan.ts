@@ -7,7 +7,20 @@ import type { CompactionPolicy } from '../../src/replica/snapshot/compaction-sta
 import { defaultSettings, type Settings } from '../../src/schema/settings.js';
 import type { World } from './world.js';
 
+/**
+ * The multiples of each number aim at a situation that drawn faults and requests reach too rarely.
+ * They are primes, so that these seeds meet every other kind. The first that fits counts.
+ */
+export const AIM_EVERY = {
+  'damaged data': 17,
+  'late renewals': 19,
+  'stale reads': 23,
+  'reused ids': 29,
+} as const;
+export type Aim = keyof typeof AIM_EVERY;
+
 export interface Plan {
+  readonly aim: Aim | null;
   readonly settings: Settings;
   /** Clocks outside of the assumed rates: only what needs no clock is asserted. */
   readonly areClocksWild: boolean;
@@ -79,6 +92,8 @@ const NEAR_NOT_AFTER: NotAfterPlan = {
   lateShare: 0,
   lateUs: [0, 0],
 };
+/** About as far ahead as a request takes, so that some arrive in that very millisecond. */
+const CLOSE_NOT_AFTER: NotAfterPlan = { ...NEAR_NOT_AFTER, share: 0.5, aheadMs: [1, 60] };
 const FAR_RETENTION_MS = 1_000;
 
 const WILD_EVERY = 10;
@@ -147,6 +162,35 @@ function drawShortLog(world: World): LogPlan {
 
 /** Draws the plan of `seed`. */
 export function drawPlan(seed: number, world: World): Plan {
+  const plan = drawMix(seed, world);
+  const aim = (Object.keys(AIM_EVERY) as Aim[]).find((each) => seed % AIM_EVERY[each] === 0);
+  return aim === undefined ? plan : { ...plan, ...needsOf(aim, plan), aim };
+}
+
+/** What a run must have to reach its aim. */
+function needsOf(aim: Aim, { settings }: Plan): Partial<Plan> {
+  switch (aim) {
+    case 'damaged data':
+      return { compaction: { entries: 40, logBytes: 1 << 20, tailEntries: 1 }, chunkBytes: 400 };
+    case 'late renewals':
+      return {
+        settings: { ...settings, expiriesPerEntryMax: 1, leasesPerPrincipalMax: 2_000_000 },
+        sessionTenths: 10,
+        hasManyLocks: true,
+        ttlMs: [100, 180],
+      };
+    case 'stale reads':
+      return { huntsLeaders: false };
+    case 'reused ids':
+      return {
+        settings: { ...settings, sessionWindow: 1_024 },
+        sessionTenths: 8,
+        notAfter: CLOSE_NOT_AFTER,
+      };
+  }
+}
+
+function drawMix(seed: number, world: World): Plan {
   const huntsTails = seed % TAILS_EVERY === TAILS_EVERY - 1 || seed % MEMBER_TAILS_EVERY === 0;
   const areClocksWild = seed % WILD_EVERY === WILD_EVERY - 1;
   const hasAccess = seed % ACCESS_EVERY === 0;
@@ -155,6 +199,7 @@ export function drawPlan(seed: number, world: World): Plan {
   const hasShortTtl = world.chance(0.25);
   const isNotAfterFar = world.chance(0.3);
   return {
+    aim: null,
     settings: drawSettings(world, isNotAfterFar),
     areClocksWild,
     rates: areClocksWild ? [0.95, 1.05] : [0.99, 1.01],

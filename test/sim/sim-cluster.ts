@@ -45,6 +45,7 @@ const CLUSTER_ID = new Uint8Array(16).fill(7);
 /** The private parts of a replica that the simulator listens to. */
 interface ReplicaParts {
   readonly machine: LockMachine;
+  readonly appliedIndex: number;
   readonly raft: {
     readonly role: number;
     readonly term: number;
@@ -68,6 +69,8 @@ export class SimNode {
   snapshotSender: SimSnapshotSender | null = null;
   /** Index of the snapshot that its last start went on from, 0 for none. */
   startedFrom = 0;
+  /** Index of the snapshot that its last start took for intact, 0 for none. */
+  chosenSnapshot = 0;
   /** Incremented at each start, so that callbacks of an earlier process are dropped. */
   life = 0;
   isPaused = false;
@@ -350,6 +353,7 @@ export class SimCluster {
     const { folder } = node.disk;
     const note = (text: string): void => this.onNote(`node ${node.nodeId}: ${text}`);
     const snapshot = openSnapshots(folder, note);
+    node.chosenSnapshot = snapshot?.index ?? 0;
     const opened = openSimLog(world, node.disk, node.nodeId, snapshot);
     const { firstIndex } = opened.state;
     const from = { dataFolder: folder, snapshot, firstIndex, hashSeeds: this.drawSeeds() };

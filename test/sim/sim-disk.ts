@@ -61,14 +61,13 @@ export class SimDisk {
     return new Entry(index, termIn(record), kind, record.subarray(KIND_OFFSET + 1));
   }
 
-  /** Flips one bit of what is stored. Returns where, '' when nothing is. */
-  flipBit(world: World): string {
+  /** Flips one stored bit, of term and vote or of the log. Returns where, '' when there is none. */
+  flipBit(world: World, isState = world.chance(0.2)): string {
     this.isCovered = false;
     const found: { place: string; stored: StoredEnvironment; key: number }[] = [];
     for (const [place, stored] of this.media.environments) {
       for (const key of stored.values.keys()) found.push({ place, stored, key });
     }
-    const isState = world.chance(0.2);
     const kind = found.filter(({ place }) => place.endsWith('/state') === isState);
     const from = kind.length > 0 ? kind : found;
     if (from.length === 0) return '';

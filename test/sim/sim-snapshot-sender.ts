@@ -31,6 +31,11 @@ export class SimSnapshotSender extends SnapshotSender {
   /** The feature level of the snapshot of `levelIndex`. */
   private level = 0;
   private levelIndex = 0;
+  /**
+   * The one chunk of that snapshot that is altered. With several, one of them would nearly always
+   * fail to decode, and the digest would not be asked. The first chunk has the head, and stays.
+   */
+  private rottenPosition = 1;
 
   /** The frame that answers `frame`; null when the connection would be ended. */
   answer(media: Media, frame: Uint8Array): Uint8Array | null {
@@ -50,7 +55,7 @@ export class SimSnapshotSender extends SnapshotSender {
     } else if (name !== null) {
       const file = this.serveChunk(name);
       const bytes = file === '' ? NOTHING : bytesOf(media, file);
-      const isChanged = name.position > 0 && this.isRotting(media);
+      const isChanged = this.isRotting(media) && name.position === this.rottenPosition;
       encodeChunkResponse(out, name, isChanged ? rotten(bytes, this.index) : bytes, checksum);
     } else return null;
     return out.bytes.slice(0, out.length);
@@ -61,33 +66,44 @@ export class SimSnapshotSender extends SnapshotSender {
     if (!this.isRotten()) return false;
     if (this.levelIndex !== this.index) {
       this.levelIndex = this.index;
-      this.level = this.readLevel(media);
+      const chunks = this.readChunks(media);
+      this.level = levelOf(chunks);
+      this.rottenPosition = 1 + (this.index % Math.max(1, chunks.length - 1));
     }
     return this.level >= FEATURE_LEVEL_WHOLE_DIGEST;
   }
 
-  /** 0 when the snapshot is absent or damaged. */
-  private readLevel(media: Media): number {
-    const restorer = new MachineRestorer(new Uint32Array(4), new Uint32Array(2));
-    for (let position = 0; ; position += 1) {
-      const chunk = bytesOf(media, chunkFile(snapshotPath(this.dataFolder, this.index), position));
-      if (chunk.length === 0) return restorer.finish()?.featureLevel ?? 0;
-      restorer.add(chunk);
-      restorer.step(Number.POSITIVE_INFINITY);
+  private readChunks(media: Media): Uint8Array[] {
+    const folder = snapshotPath(this.dataFolder, this.index);
+    const chunks: Uint8Array[] = [];
+    for (;;) {
+      const chunk = bytesOf(media, chunkFile(folder, chunks.length));
+      if (chunk.length === 0) return chunks;
+      chunks.push(chunk);
     }
   }
 
-  /** Only its digest tells it from a sound one. The first chunk has the head, and stays. */
+  /** Only its digest tells it from a sound one. */
   private rottenManifest(media: Media, body: Uint8Array): Uint8Array {
     const manifest = decodeManifest(body);
     if (typeof manifest === 'string') return body;
     const chunks = manifest.chunks.map((chunk, position) => {
-      if (position === 0) return chunk;
+      if (position !== this.rottenPosition) return chunk;
       const file = this.serveChunk({ index: this.index, position });
       return { ...chunk, crc: crc32(rotten(bytesOf(media, file), this.index)) };
     });
     return encodeManifest({ ...manifest, chunks });
   }
+}
+
+/** The feature level of a snapshot; 0 when it is absent or damaged. */
+function levelOf(chunks: readonly Uint8Array[]): number {
+  const restorer = new MachineRestorer(new Uint32Array(4), new Uint32Array(2));
+  for (const chunk of chunks) {
+    restorer.add(chunk);
+    restorer.step(Number.POSITIVE_INFINITY);
+  }
+  return restorer.finish()?.featureLevel ?? 0;
 }
 
 /** The chunk as a bad memory would have written it. */

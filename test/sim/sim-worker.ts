@@ -8,17 +8,20 @@ import { ErrorCode, OutcomeCode } from '../../src/schema/errors.js';
 import { idWith } from './checkers/logged-operation.js';
 import { type History, isStored, type Operation } from './history.js';
 import { withOtherParameter } from './other-parameter.js';
-import type { NotAfterPlan } from './plan.js';
+import type { Aim, NotAfterPlan } from './plan.js';
 import { answerOf, type Call, isDecided, KIND_NAMES, type SessionKey } from './sim-call.js';
 import { type Reply, SimClient } from './sim-client.js';
 import type { SimCluster, SimNode } from './sim-cluster.js';
 import { WorkerBeliefs } from './worker-beliefs.js';
 import { WorkerSession } from './worker-session.js';
 
+const US_PER_MS = 1_000;
 const RETRY_US = 25_000;
 const PATIENCE_US = 400_000;
 const QUEUED_PATIENCE_US = 1_500_000;
 const DEADLINE_MS = 2_000;
+/** How long after the deadline of its leases a late renewal is sent, least and most. */
+const LATE_RENEWAL_US = [-1_000, 3_000] as const;
 /** A cancel that comes late means one of so many. */
 const LATE_OPERATIONS = 60;
 /** Leases that a user holds at once: of few locks, of many. */
@@ -48,6 +51,7 @@ export interface WorkerOptions {
   readonly paceUs: readonly [number, number];
   /** Uses sessions and sequences; else free-form ids. */
   readonly usesSessions: boolean;
+  readonly aim?: Aim | null;
   readonly clockRate: number;
   readonly delayUs: readonly [number, number];
   readonly notAfter: NotAfterPlan;
@@ -114,6 +118,11 @@ export class SimWorker {
     return `${this.id}.${this.incarnation}`;
   }
 
+  /** It renews its session just when the leases in it expire, and at no other time. */
+  private get renewsLate(): boolean {
+    return this.options.aim === 'late renewals';
+  }
+
   private step(): void {
     const { world } = this.cluster;
     world.after(world.between(...this.options.paceUs), () => {
@@ -131,12 +140,13 @@ export class SimWorker {
       if (!session.isOpening) this.open();
       return;
     }
+    if (options.aim === 'reused ids' && session.isOpen) this.reuseIds();
     if (this.calls.filter(({ restsUntilUs }) => restsUntilUs === 0).length >= 4) return;
     const roll = world.prng.below(100);
     if (roll < 40 && held.length > 0) this.release(held.shift() as Held);
     else if (roll < 52 && held.length > 0) this.renew(held[world.prng.below(held.length)] as Held);
     else if (roll < 60) this.read();
-    else if (roll < 64 && session.isOpen) this.renewSession();
+    else if (roll < 64 && session.isOpen && !this.renewsLate) this.renewSession();
     else if (roll < 68) this.cancel();
     else if (roll < 69) this.vanish();
     else if (roll < 70) this.misuse();
@@ -223,6 +233,7 @@ export class SimWorker {
       if (reply[1] === OutcomeCode.Ok) {
         session.onOpened(reply[4] as Uint8Array, reply[5] as Uint8Array);
         if (reply[3]) this.attach(session.key);
+        if (this.renewsLate) this.renewLate(session.key);
       }
     });
   }
@@ -230,6 +241,18 @@ export class SimWorker {
   private renewSession(): void {
     const [ttlMs = null] = this.drawRenewedTtl(2);
     this.begin(CommandKind.SessionRenew, [ttlMs], {}, () => undefined);
+  }
+
+  /**
+   * A renewal gives all leases of the session one deadline, a lease's TTL later. The next renewal
+   * arrives about then, while a bounded sweep has ended only some of them.
+   */
+  private renewLate(key: SessionKey | null): void {
+    const { world } = this.cluster;
+    if (this.isStopping || key !== this.session.key) return;
+    this.begin(CommandKind.SessionRenew, [null], {}, () => undefined);
+    const afterUs = this.options.ttlMs * US_PER_MS + world.between(...LATE_RENEWAL_US);
+    world.after(afterUs, () => this.renewLate(key));
   }
 
   private close(): void {
@@ -307,6 +330,14 @@ export class SimWorker {
     if (operation === null) return;
     call.copies += 1;
     this.client.send(operation, DEADLINE_MS);
+  }
+
+  /** Behind a sequence that is never sent, acknowledged results stay in the table as such. */
+  private reuseIds(): void {
+    const { world } = this.cluster;
+    if (world.chance(0.03)) this.session.nextSequence();
+    if (world.chance(0.5)) this.misuseOther();
+    if (world.chance(0.1)) this.cancelLate();
   }
 
   /** The same id with other parameters: it must be refused, and do nothing. */

@@ -1,4 +1,5 @@
 /** Bugs to plant in locks, request results and events. */
+import { AIM_EVERY } from '../plan.js';
 import type { Plant } from './plants.js';
 
 export const LOCK_PLANTS: readonly Plant[] = [
@@ -40,6 +41,7 @@ export const LOCK_PLANTS: readonly Plant[] = [
   },
   {
     name: 'locks: who renews its session keeps what was overdue',
+    every: AIM_EVERY['late renewals'],
     file: 'core/locks/commands/sessions.ts',
     find: 'if (!state.isDrained) expireLeasesOnce(state, session);\n  sessions.digest',
     replace: 'sessions.digest',
@@ -108,6 +110,7 @@ export const LOCK_PLANTS: readonly Plant[] = [
   },
   {
     name: 'results: a first arrival at its not_after is carried out',
+    every: AIM_EVERY['reused ids'],
     file: 'core/locks/dedup/requests.ts',
     find: 'command.notAfter >= 0 && now >= command.notAfter',
     replace: 'command.notAfter >= 0 && now > command.notAfter',
@@ -136,18 +139,21 @@ export const LOCK_PLANTS: readonly Plant[] = [
   },
   {
     name: 'results: a cancel of what was acknowledged is answered all the same',
+    every: AIM_EVERY['reused ids'],
     file: 'core/locks/commands/cancel.ts',
     find: 'if (results.state[target] === ResultState.Acknowledged) {',
     replace: 'if (results.state[target] === ResultState.Acknowledged && target < 0) {',
   },
   {
     name: 'results: an id on another lock gets the result of the first',
+    every: AIM_EVERY['reused ids'],
     file: 'core/locks/dedup/parameters.ts',
     find: 'hash.bytes(bytes, command.nameOffset, command.nameBytes);',
     replace: 'hash.bytes(bytes, command.nameOffset, 0);',
   },
   {
     name: 'results: a plain acquire of another lock gets the result of the first',
+    every: AIM_EVERY['reused ids'],
     file: 'core/locks/dedup/parameters.ts',
     find: 'hash.bytes(command.bytes, command.nameOffset, command.nameBytes);',
     replace: 'hash.bytes(command.bytes, command.nameOffset, 0);',

@@ -1,4 +1,5 @@
 /** Bugs to plant in consensus. */
+import { AIM_EVERY } from '../plan.js';
 import type { Plant } from './plants.js';
 
 export const RAFT_PLANTS: readonly Plant[] = [
@@ -60,6 +61,7 @@ export const RAFT_PLANTS: readonly Plant[] = [
   },
   {
     name: 'raft: reads are answered without asking a majority',
+    every: AIM_EVERY['stale reads'],
     file: 'core/raft/read-index.ts',
     find: 'return confirmed >= majorityOf(state.members.voters.length);',
     replace: 'return true;',

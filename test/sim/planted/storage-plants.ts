@@ -1,4 +1,5 @@
 /** Bugs to plant in the log, snapshots and wire formats. */
+import { AIM_EVERY } from '../plan.js';
 import type { Plant } from './plants.js';
 
 export const STORAGE_PLANTS: readonly Plant[] = [
@@ -34,6 +35,7 @@ export const STORAGE_PLANTS: readonly Plant[] = [
   },
   {
     name: 'storage: the checksum of term and vote is not looked at',
+    every: AIM_EVERY['damaged data'],
     file: 'storage/log/state-record.ts',
     find: "if (crc32(bytes.subarray(4)) !== view.getUint32(0)) return 'has a wrong checksum';",
     replace: '',
@@ -92,12 +94,14 @@ export const STORAGE_PLANTS: readonly Plant[] = [
   },
   {
     name: 'snapshots: one is taken whatever its digest is',
+    every: AIM_EVERY['damaged data'],
     file: 'storage/snapshots/restore.ts',
     find: 'return digest === manifest.digest ?',
     replace: 'return digest.length > 0 ?',
   },
   {
     name: 'snapshots: the checksum of a chunk is not looked at',
+    every: AIM_EVERY['damaged data'],
     file: 'storage/snapshots/snapshot-files.ts',
     find: 'return crc32(bytes) === chunk.crc ? null',
     replace: 'return crc32(bytes) >= 0 ? null',
@@ -122,6 +126,7 @@ export const STORAGE_PLANTS: readonly Plant[] = [
   },
   {
     name: 'snapshots: a start keeps a log that ends before its snapshot',
+    every: AIM_EVERY['damaged data'],
     file: 'storage/log/verify.ts',
     find: 'log.reset(baseIndex);\n  return',
     replace: 'return',

@@ -1,0 +1,108 @@
+/**
+ * Faults that build one rare situation on purpose. Only the seeds whose plan has an aim get them, in
+ * addition to the drawn faults, so a new aim leaves the course of every other seed as it is.
+ */
+import type { Faults } from './faults.js';
+import type { Aim } from './plan.js';
+import type { SimNode } from './sim-cluster.js';
+
+/** µs between the end of one aimed fault and the next, least and most. */
+const GAP_US = [50_000, 250_000] as const;
+const LOOK_US = 1_000;
+const WAIT_US_MAX = 1_000_000;
+
+/** Injects a fault, and calls `done` when it is over. */
+type AimedFault = (faults: Faults, done: () => void) => void;
+
+const AIMED_FAULTS: Partial<Record<Aim, Readonly<Record<string, AimedFault>>>> = {
+  'damaged data': {
+    'damaged term and vote': damageState,
+    'damaged snapshot': damageSnapshot,
+    'altered snapshot fetched': serveAlteredSnapshot,
+  },
+  'stale reads': { 'deposed leader': deposeLeader },
+};
+
+/** Injects the faults of `aim` in turn, one at a time, until the cluster is healed. */
+export function injectAimed(faults: Faults, aim: Aim, turn = 0): void {
+  const kinds = Object.entries(AIMED_FAULTS[aim] ?? {});
+  if (kinds.length === 0) return;
+  const [name, inject] = kinds[turn % kinds.length] as [string, AimedFault];
+  later(faults, GAP_US, () => {
+    faults.tally(name);
+    faults.cluster.onNote(`aimed fault: ${name}`);
+    inject(faults, () => injectAimed(faults, aim, turn + 1));
+  });
+}
+
+function damageState(faults: Faults, done: () => void): void {
+  const victim = drawFollower(faults);
+  const undo = faults.damage(victim, () => victim.disk.flipBit(faults.world, true), 0);
+  undoSoon(faults, undo, done);
+}
+
+function damageSnapshot(faults: Faults, done: () => void): void {
+  undoSoon(faults, faults.damageSnapshot(drawFollower(faults)), done);
+}
+
+/** A follower misses so much that it needs a snapshot, and at first gets only altered ones. */
+function serveAlteredSnapshot(faults: Faults, done: () => void): void {
+  const restart = faults.crash([drawFollower(faults)]);
+  later(faults, [150_000, 300_000], () => {
+    const undo = faults.rot();
+    restart();
+    later(faults, [200_000, 400_000], () => {
+      undo();
+      done();
+    });
+  });
+}
+
+/**
+ * A leader sleeps through the election of its successor, and wakes up cut off. Until its timers tell
+ * it so, it takes itself for the leader, and clients still reach it (Raft §8).
+ */
+function deposeLeader(faults: Faults, done: () => void): void {
+  const { cluster, world } = faults;
+  const leader = cluster.serving();
+  if (leader === undefined) {
+    done();
+    return;
+  }
+  const wake = faults.pause(leader);
+  const reconnect = faults.isolate([leader]);
+  const untilUs = world.nowUs + WAIT_US_MAX;
+  const look = (): void => {
+    if (cluster.serving() === undefined && world.nowUs < untilUs) {
+      later(faults, [LOOK_US, LOOK_US], look);
+      return;
+    }
+    later(faults, [20_000, 200_000], () => {
+      wake();
+      later(faults, [300_000, 600_000], () => {
+        reconnect();
+        done();
+      });
+    });
+  };
+  look();
+}
+
+function drawFollower({ cluster, world }: Faults): SimNode {
+  const leader = cluster.serving();
+  const others = cluster.sound.filter((node) => node !== leader);
+  return others[world.prng.below(others.length)] as SimNode;
+}
+
+function undoSoon(faults: Faults, undo: (() => void) | null, done: () => void): void {
+  later(faults, [10_000, 50_000], () => {
+    undo?.();
+    done();
+  });
+}
+
+/** Runs `run` after a drawn time, unless the cluster is healed by then. */
+function later(faults: Faults, us: readonly [number, number], run: () => void): void {
+  const { world } = faults;
+  world.after(world.between(...us), () => faults.isOn && run());
+}
