@@ -20,6 +20,7 @@ const AIMED_FAULTS: Partial<Record<Aim, Readonly<Record<string, AimedFault>>>> =
     'damaged snapshot': damageSnapshot,
     'altered snapshot fetched': serveAlteredSnapshot,
   },
+  'overdue leases': { 'stalled leader': stallLeader },
   'stale reads': { 'deposed leader': deposeLeader },
 };
 
@@ -55,6 +56,19 @@ function serveAlteredSnapshot(faults: Faults, done: () => void): void {
       undo();
       done();
     });
+  });
+}
+
+/**
+ * A leader sleeps for longer than a TTL, but not for an election timeout. The requests that have
+ * waited for it then share an entry with more overdue leases than one sweep ends.
+ */
+function stallLeader(faults: Faults, done: () => void): void {
+  const leader = faults.cluster.serving();
+  const wake = leader === undefined ? undefined : faults.pause(leader);
+  later(faults, [120_000, 240_000], () => {
+    wake?.();
+    done();
   });
 }
 

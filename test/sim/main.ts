@@ -1,16 +1,18 @@
 /**
  * `npm run sim -- --seeds N [--seed S]` or `--seeds A..B`: runs seeds in several processes and
  * continues after failures. --client selects the client simulation (client/run.ts), and
- * --primitives the same with all lock primitives.
+ * --primitives the same with all lock primitives. --planted checks that planted bugs are caught.
  */
 import { fork } from 'node:child_process';
 import { availableParallelism } from 'node:os';
 import { parseArgs } from 'node:util';
 import { compiledFile } from '../repo/paths.js';
 import { runClientPlants } from './client/planted.js';
+import { CLIENT_PLANTS } from './client/plants.js';
 import { SEEDS_MAX } from './planted/hunt.js';
 import { withTightImage } from './planted/image.js';
-import { runPlanted, selectPlants } from './planted/planted.js';
+import { runPlanted } from './planted/planted.js';
+import { PLANTS, selectPlants } from './planted/plants.js';
 import { openScenario } from './run-seed.js';
 import { addTotals, noTotals, type Range, runRange, type Totals } from './sweep.js';
 import { WORKER_FLAGS } from './worker-flags.js';
@@ -120,11 +122,23 @@ async function main(range: Range, jobs: number): Promise<void> {
   process.exitCode = totals.failed === 0 && totals.seeds === range.count ? 0 : 1;
 }
 
-/** Resolves with the exit code. */
+/** Hunts the selected bugs of the cluster, then those of the client. Resolves with the exit code. */
 async function huntPlants(range: Range, jobs: number): Promise<number> {
   if (values.client) return runClientPlants(positionals, range, say);
+  const startedMs = performance.now();
   const seedsMax = values.seeds === undefined ? SEEDS_MAX : range.count;
-  return runPlanted(selectPlants(positionals), { jobs, seedsMax, records: values.record, say });
+  const ofCluster = selectPlants(PLANTS, positionals);
+  const ofClient = selectPlants(CLIENT_PLANTS, positionals);
+  const codes: number[] = [];
+  if (ofCluster.length > 0) {
+    codes.push(await runPlanted(ofCluster, { jobs, seedsMax, records: values.record, say }));
+  }
+  if (ofClient.length > 0) codes.push(await runClientPlants(positionals, range, say));
+  const isSound = codes.length > 0 && codes.every((code) => code === 0);
+  const bugs = `${ofCluster.length} bugs in the cluster and ${ofClient.length} in the client`;
+  const seconds = ((performance.now() - startedMs) / 1000).toFixed(0);
+  say(`${bugs}, ${seconds} s: ${isSound ? 'all caught' : 'FAILED'}`);
+  return isSound ? 0 : 1;
 }
 
 const range = readRange();

@@ -13,7 +13,7 @@ import type { World } from './world.js';
  */
 export const AIM_EVERY = {
   'damaged data': 17,
-  'late renewals': 19,
+  'overdue leases': 19,
   'stale reads': 23,
   'reused ids': 29,
 } as const;
@@ -59,6 +59,8 @@ export interface Plan {
   readonly notAfter: NotAfterPlan;
   /** An operator forces, disables and expels, and a guard reports. */
   readonly hasOperator: boolean;
+  /** The operator disables a second and a third name before it enables the first again. */
+  readonly hasManyRules: boolean;
   /** An administrator turns authentication on and changes it, and tenants present tokens. */
   readonly hasAccess: boolean;
   /** An operator adds, promotes and removes members; so many nodes wait to be added. */
@@ -100,6 +102,8 @@ const WILD_EVERY = 10;
 const HUNT_EVERY = 4;
 /** Not random, so that seeds without operators consume the same random numbers. */
 const OPERATOR_EVERY = 3;
+/** Some of those with an operator. */
+export const MANY_RULES_EVERY = 15;
 const TAILS_EVERY = 9;
 /** Some of those in which members change as well. */
 const MEMBER_TAILS_EVERY = 12;
@@ -172,11 +176,12 @@ function needsOf(aim: Aim, { settings }: Plan): Partial<Plan> {
   switch (aim) {
     case 'damaged data':
       return { compaction: { entries: 40, logBytes: 1 << 20, tailEntries: 1 }, chunkBytes: 400 };
-    case 'late renewals':
+    case 'overdue leases':
       return {
         settings: { ...settings, expiriesPerEntryMax: 1, leasesPerPrincipalMax: 2_000_000 },
         sessionTenths: 10,
         hasManyLocks: true,
+        hasOperator: true,
         ttlMs: [100, 180],
       };
     case 'stale reads':
@@ -226,6 +231,7 @@ function drawMix(seed: number, world: World): Plan {
     principals: world.chance(0.5) && !hasAccess ? 2 : 1,
     notAfter: isNotAfterFar ? FAR_NOT_AFTER : NEAR_NOT_AFTER,
     hasOperator: seed % OPERATOR_EVERY === 0,
+    hasManyRules: seed % MANY_RULES_EVERY === 0,
     hasAccess,
     spares: seed % MEMBERS_EVERY === 0 ? SPARES : 0,
     upgrades: seed % UPGRADE_EVERY === 1 && !hasAccess,

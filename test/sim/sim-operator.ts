@@ -46,6 +46,8 @@ export class SimOperator {
   private rules: Rule[] = [];
   private lastRequest = 0;
   private isStopping = false;
+  /** Rules that it keeps in force at once. */
+  private readonly rulesMax: number;
 
   constructor(
     private readonly cluster: SimCluster,
@@ -53,6 +55,7 @@ export class SimOperator {
     private readonly id: number,
     plan: Plan,
   ) {
+    this.rulesMax = plan.hasManyRules ? 3 : 1;
     this.client = new SimClient(cluster, id);
     this.client.delayUs = plan.clientDelayUs;
     this.client.onReply = (reply) => this.onReply(reply);
@@ -82,6 +85,7 @@ export class SimOperator {
     if (roll < 15) this.forceWhoever();
     else if (roll < 45) this.forceAfterRead();
     else if (roll < 52) this.forceTold();
+    else if (roll < 62 && this.rules.length < this.rulesMax) this.disable();
     // What is disabled does not stay so for long, or the run would have no contention.
     else if (roll < 80 && this.rules.length > 0) this.enable();
     else if (roll < 70) this.disable();

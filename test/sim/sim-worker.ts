@@ -120,7 +120,7 @@ export class SimWorker {
 
   /** It renews its session just when the leases in it expire, and at no other time. */
   private get renewsLate(): boolean {
-    return this.options.aim === 'late renewals';
+    return this.options.aim === 'overdue leases';
   }
 
   private step(): void {

@@ -6,10 +6,9 @@ import { rmSync } from 'node:fs';
 import path from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { buildClientImage } from '../planted/image.js';
-import { patchesOf } from '../planted/plants.js';
+import { patchesOf, seedsOf, selectPlants } from '../planted/plants.js';
 import { TypeCheck } from '../planted/type-check.js';
 import type { Range } from '../sweep.js';
-import { themeOf } from './plan.js';
 import { CLIENT_PLANTS, type ClientPlant } from './plants.js';
 import { type Library, runClientSeed, runPrimitivesSeed } from './run.js';
 
@@ -54,24 +53,6 @@ export class ClientHunt {
   }
 }
 
-/** The first `count` seeds from `first` on that have what the bug needs. */
-function seedsOf({ every = 1, theme }: ClientPlant, { first, count }: Range): number[] {
-  const seeds: number[] = [];
-  for (let seed = first; seeds.length < count; seed += 1) {
-    if (seed % every === 0 && (theme === undefined || themeOf(seed) === theme)) seeds.push(seed);
-  }
-  return seeds;
-}
-
-/** Why `plant` cannot be tried: its text does not match the source, or does not compile. */
-function faultOf(plant: ClientPlant, types: TypeCheck): string | undefined {
-  try {
-    return types.faultsOf(patchesOf(plant))[0];
-  } catch (error) {
-    return error instanceof Error ? error.message : String(error);
-  }
-}
-
 /**
  * Hunts each bug whose name contains one of `words`, or all of them: with its recorded seed, and
  * then in `range`. Resolves with the exit code.
@@ -81,14 +62,12 @@ export async function runClientPlants(
   range: Range,
   say: (line: string) => void,
 ): Promise<number> {
-  const plants = CLIENT_PLANTS.filter(
-    ({ name }) => words.length === 0 || words.some((word) => name.includes(word)),
-  );
-  const types = new TypeCheck();
+  const plants = selectPlants(CLIENT_PLANTS, words);
+  const faults = new TypeCheck().faultsOfEach(plants.map(patchesOf));
   const hunt = new ClientHunt();
   let caught = 0;
-  for (const plant of plants) {
-    const fault = faultOf(plant, types);
+  for (const [at, plant] of plants.entries()) {
+    const fault = faults[at]?.[0];
     const seed = fault === undefined ? await hunt.firstCatch(plant, range) : undefined;
     if (seed === undefined) {
       say(`${plant.name}: ${fault === undefined ? 'NOT CAUGHT' : `BROKEN: ${fault}`}`);

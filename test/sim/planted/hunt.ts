@@ -5,7 +5,7 @@
 import { rmSync } from 'node:fs';
 import { type Catch, Comparison } from './compare.js';
 import { buildImage, TIGHT_LIMITS, withPatches } from './image.js';
-import { type Plant, patchesOf } from './plants.js';
+import { type Plant, patchesOf, seedsOf } from './plants.js';
 
 /** Seeds that a bug may survive before it counts as not caught. */
 export const SEEDS_MAX = 2_000;
@@ -33,7 +33,7 @@ export class Hunt {
 
   /** Tries the recorded seed, then `count` seeds that have what the bug needs. Null: not caught. */
   async firstCatch(plant: Plant, count = SEEDS_MAX): Promise<Catch | null> {
-    const searched = Array.from({ length: count }, (_, at) => (at + 1) * (plant.every ?? 1));
+    const searched = seedsOf(plant, { first: 1, count });
     const recorded = this.recorded.get(plant.name);
     const seeds = [...new Set(recorded === undefined ? searched : [recorded, ...searched])];
     const image = this.idleImages.pop() ?? this.addImage();

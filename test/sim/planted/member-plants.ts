@@ -1,7 +1,8 @@
 /** Bugs to plant in membership changes. */
+import { MEMBERS_EVERY } from '../plan.js';
 import type { Plant } from './plants.js';
 
-export const MEMBER_PLANTS: readonly Plant[] = [
+const BUGS: readonly Plant[] = [
   {
     name: 'members: a change that was cut from the log stays in force',
     file: 'core/raft/membership.ts',
@@ -10,7 +11,6 @@ export const MEMBER_PLANTS: readonly Plant[] = [
   },
   {
     name: 'members: a snapshot leaves those in force that were',
-    every: 4,
     file: 'core/raft/membership.ts',
     find: 'state.memberships.push({ index, members });',
     replace: 'state.memberships.push({ index, members: state.members });',
@@ -61,16 +61,16 @@ export const MEMBER_PLANTS: readonly Plant[] = [
   },
   {
     name: 'members: who was away believes its own record',
-    every: 4,
     file: 'net/peers/membership.ts',
     find: 'announced.index <= membership.membersIndex',
     replace: 'announced.index > 0',
   },
   {
     name: 'members: a node that joins takes the members of its log for the newest',
-    every: 4,
     file: 'replica/members/members.ts',
     find: 'if (reading === null || reading.index < membersIndex) return { members, membersIndex };',
     replace: 'if (reading === null) return { members, membersIndex };',
   },
 ];
+
+export const MEMBER_PLANTS = BUGS.map((plant): Plant => ({ every: MEMBERS_EVERY, ...plant }));

@@ -1,4 +1,5 @@
 /** Bugs to plant in the commands of operators and guards. */
+import { AIM_EVERY, MANY_RULES_EVERY } from '../plan.js';
 import type { Plant } from './plants.js';
 
 const FORCE = 'core/locks/commands/force-release.ts';
@@ -32,6 +33,7 @@ export const OPERATOR_PLANTS: readonly Plant[] = [
   },
   {
     name: 'operators: a force-release looks at a lock that is not settled',
+    every: AIM_EVERY['overdue leases'],
     file: FORCE,
     find: 'if (lock !== NONE) expireLockIfDue(state, lock);',
     replace: 'if (lock < NONE) expireLockIfDue(state, lock);',
@@ -52,6 +54,7 @@ export const OPERATOR_PLANTS: readonly Plant[] = [
   },
   {
     name: 'operators: enabling takes away the wrong rule',
+    every: MANY_RULES_EVERY,
     file: 'core/locks/commands/admin.ts',
     find: 'disabled.remove(rule);',
     replace: 'disabled.remove(disabled.at(0));',
@@ -76,6 +79,7 @@ export const OPERATOR_PLANTS: readonly Plant[] = [
   },
   {
     name: 'operators: rules are not in the digest, and one is lost by a snapshot',
+    every: MANY_RULES_EVERY,
     file: 'core/locks/snapshot/writer.ts',
     find: 'let position = 0; position < disabled.count;',
     replace: 'let position = 1; position < disabled.count;',

@@ -4,7 +4,7 @@
  * compile, crashes or times out is reported as BROKEN.
  */
 import { Hunt } from './hunt.js';
-import { PLANTS, type Plant, patchesOf } from './plants.js';
+import { type Plant, patchesOf } from './plants.js';
 import { readSeeds, recordSeed } from './recorded-seeds.js';
 import { TypeCheck } from './type-check.js';
 
@@ -18,13 +18,6 @@ export interface PlantedOptions {
   /** Write each catching seed to seeds.json. */
   readonly records: boolean;
   readonly say: (line: string) => void;
-}
-
-/** The plants whose names contain one of `words`, or all. */
-export function selectPlants(words: readonly string[]): Plant[] {
-  return PLANTS.filter(
-    ({ name }) => words.length === 0 || words.some((word) => name.includes(word)),
-  );
 }
 
 /** Prints the rows of one bug. True: caught. */

@@ -2,6 +2,8 @@
  * All bugs to plant in the product, one at a time. If one is not caught, fix the simulator and keep
  * the bug.
  */
+import { type Theme, themeOf } from '../client/plan.js';
+import type { Range } from '../sweep.js';
 import { ACCESS_PLANTS } from './access-plants.js';
 import type { Patch } from './image.js';
 import { LOCK_PLANTS } from './lock-plants.js';
@@ -19,11 +21,29 @@ export interface Plant extends Patch {
   readonly every?: number;
   /** The simulation that hunts it; absent for that of the cluster. */
   readonly scenario?: 'primitives';
+  /** With primitives, only the seeds of this theme are tried. */
+  readonly theme?: Theme;
 }
 
 /** Everything that a bug changes. */
 export function patchesOf(plant: Plant): readonly Patch[] {
   return [plant, ...(plant.also ?? [])];
+}
+
+/** The first `count` seeds from `first` on that have what the bug needs. */
+export function seedsOf({ every = 1, theme }: Plant, { first, count }: Range): number[] {
+  const seeds: number[] = [];
+  for (let seed = first; seeds.length < count; seed += 1) {
+    if (seed % every === 0 && (theme === undefined || themeOf(seed) === theme)) seeds.push(seed);
+  }
+  return seeds;
+}
+
+/** Those of `plants` whose names contain one of `words`; all if there are no words. */
+export function selectPlants<T extends Plant>(plants: readonly T[], words: readonly string[]): T[] {
+  return plants.filter(
+    ({ name }) => words.length === 0 || words.some((word) => name.includes(word)),
+  );
 }
 
 export const PLANTS: readonly Plant[] = [

@@ -1,4 +1,5 @@
 /** Bugs to plant in each lock primitive. The simulation with the shipped client hunts them. */
+import type { Theme } from '../client/plan.js';
 import type { Plant } from './plants.js';
 
 const HOLDERS = 'core/locks/grants/holders.ts';
@@ -6,9 +7,11 @@ const LEASES = 'core/locks/grants/lease-rules.ts';
 const QUEUES = 'core/locks/grants/queue-rules.ts';
 const HAND_OVER = 'core/locks/grants/hand-over.ts';
 const ACQUIRE = 'core/locks/commands/acquire.ts';
+const DELAY = '(isGivenUp && !isUnfinished ? 0 : lockDelayMs)';
 
-function plant(name: string, file: string, find: string, replace: string): Plant {
-  return { name: `primitives: ${name}`, file, find, replace, scenario: 'primitives' };
+function plant(name: string, file: string, find: string, replace: string, theme?: Theme): Plant {
+  const patch = { file, find, replace };
+  return { name: `primitives: ${name}`, ...patch, scenario: 'primitives', ...(theme && { theme }) };
 }
 
 export const PRIMITIVE_PLANTS: readonly Plant[] = [
@@ -64,8 +67,8 @@ export const PRIMITIVE_PLANTS: readonly Plant[] = [
   plant(
     'the end of a set hands over only its first lock',
     LEASES,
-    'cause, locks, terms);\n  state.marks.push(...locks);',
-    'cause, locks, terms);\n  state.marks.push(locks[0] as number);',
+    'terms, until);\n  }\n  state.marks.push(...locks);',
+    'terms, until);\n  }\n  state.marks.push(locks[0] as number);',
   ),
   plant(
     'a cycle through a queue is missed',
@@ -82,14 +85,35 @@ export const PRIMITIVE_PLANTS: readonly Plant[] = [
   plant(
     'a release is followed by the lock delay',
     LEASES,
-    '(isGivenUp ? 0 : terms.lockDelayMs)',
-    '(isGivenUp && lease < 0 ? 0 : terms.lockDelayMs)',
+    DELAY,
+    '(isGivenUp && lease < 0 ? 0 : lockDelayMs)',
   ),
   plant(
     'an expiry has no lock delay',
     LEASES,
-    '(isGivenUp ? 0 : terms.lockDelayMs)',
-    '(isGivenUp ? 0 : 0 * terms.lockDelayMs)',
+    DELAY,
+    '(isGivenUp && isUnfinished ? lockDelayMs : 0)',
+  ),
+  plant(
+    'an unfinished release has no lock delay',
+    'core/locks/commands/lease.ts',
+    'LeaseEnd.Released, command.unfinished);',
+    'LeaseEnd.Released);',
+    'stale holders',
+  ),
+  plant(
+    'the unfinished close of a session has no lock delay',
+    'core/locks/commands/sessions.ts',
+    'closeSession(state, session, command.unfinished)',
+    'closeSession(state, session, false)',
+    'stale holders',
+  ),
+  plant(
+    'a conversion ignores its token',
+    'core/locks/commands/convert.ts',
+    'return token !== -1 && token !== leases.token[lease];',
+    'return false;',
+    'late requests',
   ),
   plant(
     'renewals extend the maximum hold',
@@ -106,8 +130,8 @@ export const PRIMITIVE_PLANTS: readonly Plant[] = [
   plant(
     'a minimum hold counts from the release',
     LEASES,
-    '(state.leases.grantedAt[lease] as number) + terms.holdMsMin;',
-    'state.now + terms.holdMsMin + 0 * lease;',
+    '(leases.grantedAt[lease] as number) + holdMsMin;',
+    'now + holdMsMin;',
   ),
   plant(
     'a yield request has no event',
