@@ -19,6 +19,7 @@ const AIMED_FAULTS: Partial<Record<Aim, Readonly<Record<string, AimedFault>>>> =
     'damaged term and vote': damageState,
     'damaged snapshot': damageSnapshot,
     'altered snapshot fetched': serveAlteredSnapshot,
+    'crash between snapshot and log': interruptInstall,
   },
   'overdue leases': { 'stalled leader': stallLeader },
   'stale reads': { 'deposed leader': deposeLeader },
@@ -48,12 +49,39 @@ function damageSnapshot(faults: Faults, done: () => void): void {
 
 /** A follower misses so much that it needs a snapshot, and at first gets only altered ones. */
 function serveAlteredSnapshot(faults: Faults, done: () => void): void {
-  const restart = faults.crash([drawFollower(faults)]);
-  later(faults, [150_000, 300_000], () => {
+  leaveBehind(faults, drawFollower(faults), (restart) => {
     const undo = faults.rot();
     restart();
     later(faults, [200_000, 400_000], () => {
       undo();
+      done();
+    });
+  });
+}
+
+/** A follower crashes when a fetched snapshot is in place, and its log is still the old one. */
+function interruptInstall(faults: Faults, done: () => void): void {
+  const { cluster } = faults;
+  const victim = drawFollower(faults);
+  const { onSnapshotStep } = cluster;
+  let isRestored = false;
+  cluster.onSnapshotStep = (node, kind) => {
+    onSnapshotStep(node, kind);
+    if (node !== victim || !faults.isOn) return;
+    // The step after a restore publishes the snapshot. A paused node does not hear of its end.
+    if (isRestored && kind === 'folder') {
+      const wake = faults.pause(victim);
+      later(faults, [5_000, 5_000], () => {
+        faults.crash([victim])();
+        wake();
+      });
+    }
+    isRestored = kind === 'rest';
+  };
+  leaveBehind(faults, victim, (restart) => {
+    restart();
+    later(faults, [200_000, 400_000], () => {
+      cluster.onSnapshotStep = onSnapshotStep;
       done();
     });
   });
@@ -77,7 +105,7 @@ function stallLeader(faults: Faults, done: () => void): void {
  * it so, it takes itself for the leader, and clients still reach it (Raft §8).
  */
 function deposeLeader(faults: Faults, done: () => void): void {
-  const { cluster, world } = faults;
+  const { cluster } = faults;
   const leader = cluster.serving();
   if (leader === undefined) {
     done();
@@ -85,12 +113,8 @@ function deposeLeader(faults: Faults, done: () => void): void {
   }
   const wake = faults.pause(leader);
   const reconnect = faults.isolate([leader]);
-  const untilUs = world.nowUs + WAIT_US_MAX;
-  const look = (): void => {
-    if (cluster.serving() === undefined && world.nowUs < untilUs) {
-      later(faults, [LOOK_US, LOOK_US], look);
-      return;
-    }
+  const isReplaced = (): boolean => cluster.serving() !== undefined;
+  when(faults, isReplaced, () => {
     later(faults, [20_000, 200_000], () => {
       wake();
       later(faults, [300_000, 600_000], () => {
@@ -98,8 +122,16 @@ function deposeLeader(faults: Faults, done: () => void): void {
         done();
       });
     });
-  };
-  look();
+  });
+}
+
+/** Crashes `victim`, and calls `run` once the leader has dropped the entries that it lacks. */
+function leaveBehind(faults: Faults, victim: SimNode, run: (restart: () => void) => void): void {
+  const lastIndex = victim.parts?.raft.lastIndex ?? 0;
+  const restart = faults.crash([victim]);
+  const isBehind = (): boolean =>
+    (faults.cluster.serving()?.parts?.raft.baseIndex ?? 0) > lastIndex;
+  when(faults, isBehind, () => run(restart));
 }
 
 function drawFollower({ cluster, world }: Faults): SimNode {
@@ -119,4 +151,15 @@ function undoSoon(faults: Faults, undo: (() => void) | null, done: () => void): 
 function later(faults: Faults, us: readonly [number, number], run: () => void): void {
   const { world } = faults;
   world.after(world.between(...us), () => faults.isOn && run());
+}
+
+/** Runs `run` as soon as `isReady`, or at `untilUs` at the latest. */
+function when(
+  faults: Faults,
+  isReady: () => boolean,
+  run: () => void,
+  untilUs = faults.world.nowUs + WAIT_US_MAX,
+): void {
+  if (isReady() || faults.world.nowUs >= untilUs) run();
+  else later(faults, [LOOK_US, LOOK_US], () => when(faults, isReady, run, untilUs));
 }

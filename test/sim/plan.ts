@@ -175,7 +175,15 @@ export function drawPlan(seed: number, world: World): Plan {
 function needsOf(aim: Aim, { settings }: Plan): Partial<Plan> {
   switch (aim) {
     case 'damaged data':
-      return { compaction: { entries: 40, logBytes: 1 << 20, tailEntries: 1 }, chunkBytes: 400 };
+      return {
+        compaction: { entries: 20, logBytes: 1 << 20, tailEntries: 1 },
+        chunkBytes: 400,
+        chaosMs: 5_500,
+        // Drawn faults would mostly interrupt the fetches.
+        huntsLeaders: false,
+        huntsSnapshots: false,
+        faultGapUs: [1_000_000, 2_500_000],
+      };
     case 'overdue leases':
       return {
         settings: { ...settings, expiriesPerEntryMax: 1, leasesPerPrincipalMax: 2_000_000 },

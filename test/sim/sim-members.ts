@@ -24,7 +24,12 @@ export class Acquaintance {
   /** … and its index: an install that wrongly keeps the members moves only this. */
   inForceSince = -1;
 
-  constructor(public newest: NewestMembers) {}
+  /** Index of the newest committed members that it started with or that a peer announced. */
+  heardIndex: number;
+
+  constructor(public newest: NewestMembers) {
+    this.heardIndex = newest.committed.membersIndex;
+  }
 
   change(newest: NewestMembers): void {
     this.newest = newest;
@@ -164,11 +169,17 @@ export class SimMembers {
 
   /**
    * What is wrong with the members that a node's raft has in force: they are those of the newest
-   * change in its log, or of what stands for the log (thesis §4.1).
+   * change in its log, or of what stands for the log (thesis §4.1). Its handshakes must go by the
+   * newest committed members that it has heard of, or it would refuse those who joined since.
    */
   faultsIn(node: SimNode): string[] {
     const { parts, replica, known } = node;
     if (replica === null || parts === null || known === null) return [];
+    const { membersIndex } = known.newest.committed;
+    if (membersIndex < known.heardIndex) {
+      const what = `goes by the members at ${membersIndex}, and heard of ${known.heardIndex}`;
+      return [`members: node ${node.nodeId} ${what}`];
+    }
     const { members, membershipIndex: index, lastIndex, baseIndex } = parts.raft;
     const isJudged = members === known.inForce && index === known.inForceSince;
     if (isJudged && index <= lastIndex) return [];
@@ -178,6 +189,8 @@ export class SimMembers {
     if (index > lastIndex) return [`${who} a change at ${index}, its log ends at ${lastIndex}`];
     const onDisk = index > baseIndex ? node.disk.storedEntry(index) : undefined;
     const wanted = this.wantedOf(node, index, parts.raft.entryAt(index) ?? onDisk);
+    const voting = wanted?.find((each) => each.isLearner && members.voters.includes(each.nodeId));
+    if (voting !== undefined) return [`${who} the learner ${voting.nodeId} as a voter`];
     const isSame = wanted === null || idsOf(wanted) === idsOf((members as KnownMembers).records);
     return isSame ? [] : [`${who} others than its log at ${index}`];
   }
@@ -216,7 +229,11 @@ export class SimMembers {
 
   private tell(from: SimNode, to: SimNode): void {
     if (to.replica === null || to.isPaused) return;
-    const told = newerMembers(this.helloOf(from), this.membershipOf(to));
+    const hello = this.helloOf(from);
+    if (to.known !== null) {
+      to.known.heardIndex = Math.max(to.known.heardIndex, hello.members?.index ?? 0);
+    }
+    const told = newerMembers(hello, this.membershipOf(to));
     if (told === null) return;
     to.replica.learnMembers(told);
     const { life } = to;

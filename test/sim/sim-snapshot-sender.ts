@@ -36,6 +36,8 @@ export class SimSnapshotSender extends SnapshotSender {
    * fail to decode, and the digest would not be asked. The first chunk has the head, and stays.
    */
   private rottenPosition = 1;
+  /** Manifests that it has sent. Each fetch gets another bit altered. */
+  private fetches = 0;
 
   /** The frame that answers `frame`; null when the connection would be ended. */
   answer(media: Media, frame: Uint8Array): Uint8Array | null {
@@ -44,6 +46,7 @@ export class SimSnapshotSender extends SnapshotSender {
     const leastIndex = decodeSnapshotRequest(frame, PEER_HEADER_BYTES, frame.length);
     const name = decodeChunkRequest(frame, PEER_HEADER_BYTES, frame.length);
     if (leastIndex >= 0) {
+      this.fetches += 1;
       const folder = this.serveManifest(leastIndex);
       const bytes = folder === '' ? NOTHING : bytesOf(media, `${folder}/MANIFEST`);
       const body = bytes.subarray(CRC_BYTES);
@@ -56,7 +59,7 @@ export class SimSnapshotSender extends SnapshotSender {
       const file = this.serveChunk(name);
       const bytes = file === '' ? NOTHING : bytesOf(media, file);
       const isChanged = this.isRotting(media) && name.position === this.rottenPosition;
-      encodeChunkResponse(out, name, isChanged ? rotten(bytes, this.index) : bytes, checksum);
+      encodeChunkResponse(out, name, isChanged ? this.rotten(bytes) : bytes, checksum);
     } else return null;
     return out.bytes.slice(0, out.length);
   }
@@ -90,9 +93,18 @@ export class SimSnapshotSender extends SnapshotSender {
     const chunks = manifest.chunks.map((chunk, position) => {
       if (position !== this.rottenPosition) return chunk;
       const file = this.serveChunk({ index: this.index, position });
-      return { ...chunk, crc: crc32(rotten(bytesOf(media, file), this.index)) };
+      return { ...chunk, crc: crc32(this.rotten(bytesOf(media, file))) };
     });
     return encodeManifest({ ...manifest, chunks });
+  }
+
+  /** The chunk as a bad memory would have written it. */
+  private rotten(bytes: Uint8Array): Uint8Array {
+    if (bytes.length === 0) return bytes;
+    const changed = bytes.slice();
+    const bit = ((this.index + this.fetches) * PRIME) % (bytes.length * 8);
+    changed[bit >>> 3] = (changed[bit >>> 3] as number) ^ (1 << (bit & 7));
+    return changed;
   }
 }
 
@@ -104,15 +116,6 @@ function levelOf(chunks: readonly Uint8Array[]): number {
     restorer.step(Number.POSITIVE_INFINITY);
   }
   return restorer.finish()?.featureLevel ?? 0;
-}
-
-/** The chunk as a bad memory would have written it. */
-function rotten(bytes: Uint8Array, index: number): Uint8Array {
-  if (bytes.length === 0) return bytes;
-  const changed = bytes.slice();
-  const bit = (index * PRIME) % (bytes.length * 8);
-  changed[bit >>> 3] = (changed[bit >>> 3] as number) ^ (1 << (bit & 7));
-  return changed;
 }
 
 /** Nothing when the file is gone: its snapshot was replaced. */
