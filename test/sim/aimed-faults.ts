@@ -52,7 +52,7 @@ function serveAlteredSnapshot(faults: Faults, done: () => void): void {
   leaveBehind(faults, drawFollower(faults), (restart) => {
     const undo = faults.rot();
     restart();
-    later(faults, [200_000, 400_000], () => {
+    later(faults, [400_000, 700_000], () => {
       undo();
       done();
     });
@@ -80,7 +80,9 @@ function interruptInstall(faults: Faults, done: () => void): void {
   };
   leaveBehind(faults, victim, (restart) => {
     restart();
-    later(faults, [200_000, 400_000], () => {
+    const { life } = victim;
+    const isOver = (): boolean => victim.life !== life;
+    when(faults, isOver, () => {
       cluster.onSnapshotStep = onSnapshotStep;
       done();
     });

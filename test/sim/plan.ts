@@ -177,7 +177,7 @@ function needsOf(aim: Aim, { settings }: Plan): Partial<Plan> {
     case 'damaged data':
       return {
         compaction: { entries: 20, logBytes: 1 << 20, tailEntries: 1 },
-        chunkBytes: 400,
+        chunkBytes: 2_000,
         chaosMs: 5_500,
         // Drawn faults would mostly interrupt the fetches.
         huntsLeaders: false,

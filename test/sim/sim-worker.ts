@@ -250,7 +250,9 @@ export class SimWorker {
   private renewLate(key: SessionKey | null): void {
     const { world } = this.cluster;
     if (this.isStopping || key !== this.session.key) return;
-    this.begin(CommandKind.SessionRenew, [null], {}, () => undefined);
+    // Calls that pile up would keep breaking each other's connection with their retries.
+    const isUnderWay = this.calls.some(({ command }) => command === CommandKind.SessionRenew);
+    if (!isUnderWay) this.begin(CommandKind.SessionRenew, [null], {}, () => undefined);
     const afterUs = this.options.ttlMs * US_PER_MS + world.between(...LATE_RENEWAL_US);
     world.after(afterUs, () => this.renewLate(key));
   }

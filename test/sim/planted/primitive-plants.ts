@@ -134,6 +134,12 @@ export const PRIMITIVE_PLANTS: readonly Plant[] = [
     'now + holdMsMin;',
   ),
   plant(
+    'the release of an unused lease keeps its minimum hold',
+    'core/locks/commands/lease.ts',
+    'if (lease !== NONE && command.unused) dropMinimumHold(state, lease);',
+    '',
+  ),
+  plant(
     'a yield request has no event',
     QUEUES,
     'if (terms?.asksYield !== true) return;',
