@@ -20,6 +20,7 @@ const AIMED_FAULTS: Partial<Record<Aim, Readonly<Record<string, AimedFault>>>> =
     'damaged snapshot': damageSnapshot,
     'altered snapshot fetched': serveAlteredSnapshot,
     'crash between snapshot and log': interruptInstall,
+    'misplaced record': misplaceRecord,
   },
   'overdue leases': { 'stalled leader': stallLeader },
   'stale reads': { 'deposed leader': deposeLeader },
@@ -40,6 +41,12 @@ export function injectAimed(faults: Faults, aim: Aim, turn = 0): void {
 function damageState(faults: Faults, done: () => void): void {
   const victim = drawFollower(faults);
   const undo = faults.damage(victim, () => victim.disk.flipBit(faults.world, true), 0);
+  undoSoon(faults, undo, done);
+}
+
+function misplaceRecord(faults: Faults, done: () => void): void {
+  const victim = drawFollower(faults);
+  const undo = faults.damage(victim, () => victim.disk.damage(faults.world, 'misplaced record'), 0);
   undoSoon(faults, undo, done);
 }
 

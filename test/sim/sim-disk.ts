@@ -15,6 +15,7 @@ const SILENCE_US_MAX = 20_000_000;
 /** Offsets in a stored record: term, kind, then the entry's data. */
 const TERM_OFFSET = 8;
 const KIND_OFFSET = 24;
+const DAMAGES = ['cut file', 'lost record', 'misplaced record'] as const;
 
 /** What survives a crash. */
 export class SimDisk {
@@ -102,7 +103,7 @@ export class SimDisk {
   }
 
   /** Damages more than a bit: a record lost or out of place, a file cut. '' when nothing fits. */
-  damage(world: World): string {
+  damage(world: World, kind?: (typeof DAMAGES)[number]): string {
     this.isCovered = false;
     const segments = [...this.media.environments].filter(([place]) =>
       place.startsWith(this.logFolder),
@@ -111,12 +112,12 @@ export class SimDisk {
     if (place === undefined || stored === undefined) return '';
     const keys = [...stored.values.keys()].sort((left, right) => left - right);
     const where = place.slice(this.media.root.length);
-    switch (world.prng.below(3)) {
-      case 0: {
+    switch (kind ?? DAMAGES[world.prng.below(DAMAGES.length)]) {
+      case 'cut file': {
         stored.missingBytes = 1 + world.prng.below(8_192);
         return `${stored.missingBytes} bytes cut off ${where}`;
       }
-      case 1: {
+      case 'lost record': {
         // Not the last: a log that ends earlier cannot be told from one that never had it.
         const isNewest = segments.every(([other]) => other <= place);
         const last = isNewest ? keys.length - 1 : keys.length;

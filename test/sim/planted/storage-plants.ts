@@ -11,6 +11,7 @@ export const STORAGE_PLANTS: readonly Plant[] = [
   },
   {
     name: 'storage: the chain of records is not looked at',
+    every: AIM_EVERY['damaged data'],
     file: 'storage/log/verify.ts',
     find: 'if (this.anchored && this.header.predecessorCrc !== this.lastCrc) {',
     replace: 'if (this.anchored && this.header.predecessorCrc < 0) {',
