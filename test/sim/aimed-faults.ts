@@ -1,6 +1,6 @@
 /**
- * Faults that build one rare situation on purpose. Only the seeds whose plan has an aim get them, in
- * addition to the drawn faults, so a new aim leaves the course of every other seed as it is.
+ * Faults that build one rare situation on purpose. Only the seeds whose plan has an aim get them,
+ * in addition to the drawn faults, so a new aim leaves the course of every other seed as it is.
  */
 import type { Faults } from './faults.js';
 import type { Aim } from './plan.js';
@@ -110,8 +110,8 @@ function stallLeader(faults: Faults, done: () => void): void {
 }
 
 /**
- * A leader sleeps through the election of its successor, and wakes up cut off. Until its timers tell
- * it so, it takes itself for the leader, and clients still reach it (Raft §8).
+ * A leader sleeps through the election of its successor, and wakes up cut off. Until its timers
+ * tell it so, it takes itself for the leader, and clients still reach it (Raft §8).
  */
 function deposeLeader(faults: Faults, done: () => void): void {
   const { cluster } = faults;

@@ -122,7 +122,7 @@ async function main(range: Range, jobs: number): Promise<void> {
   process.exitCode = totals.failed === 0 && totals.seeds === range.count ? 0 : 1;
 }
 
-/** Hunts the selected bugs of the cluster, then those of the client. Resolves with the exit code. */
+/** Hunts the selected bugs of the cluster, then the client's. Resolves with the exit code. */
 async function huntPlants(range: Range, jobs: number): Promise<number> {
   if (values.client) return runClientPlants(positionals, range, say);
   const startedMs = performance.now();
