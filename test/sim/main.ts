@@ -1,29 +1,27 @@
 /**
  * `npm run sim -- --seeds N [--seed S]` or `--seeds A..B`: runs seeds in several processes and
  * continues after failures. --client selects the client simulation (client/run.ts), and
- * --primitives the same with all lock primitives.
+ * --primitives the same with all lock primitives. --planted checks that planted bugs are caught.
  */
 import { fork } from 'node:child_process';
 import { availableParallelism } from 'node:os';
 import { parseArgs } from 'node:util';
 import { compiledFile } from '../repo/paths.js';
 import { runClientPlants } from './client/planted.js';
+import { CLIENT_PLANTS } from './client/plants.js';
+import { SEEDS_MAX } from './planted/hunt.js';
 import { withTightImage } from './planted/image.js';
 import { runPlanted } from './planted/planted.js';
+import { PLANTS, selectPlants } from './planted/plants.js';
 import { openScenario } from './run-seed.js';
 import { addTotals, noTotals, type Range, runRange, type Totals } from './sweep.js';
+import { WORKER_FLAGS } from './worker-flags.js';
 
+const SEEDS_DEFAULT = '100';
 const REPORT_MS = 10_000;
 /** Seeds that a process gets at once, and below which one process does all. */
 const SHARE = 10;
 const ALONE_MAX = 20;
-/** Nearly everything that a seed allocates dies with it, so collections should be rare. */
-const WORKER_FLAGS = [
-  '--min-semi-space-size=32',
-  '--max-semi-space-size=32',
-  '--heap-growing-percent=400',
-  '--single-threaded-gc',
-];
 
 const { values, positionals } = parseArgs({
   allowPositionals: true,
@@ -31,7 +29,8 @@ const { values, positionals } = parseArgs({
     client: { type: 'boolean', default: false },
     primitives: { type: 'boolean', default: false },
     planted: { type: 'boolean', default: false },
-    seeds: { type: 'string', default: '100' },
+    record: { type: 'boolean', default: false },
+    seeds: { type: 'string' },
     seed: { type: 'string', default: '1' },
     jobs: { type: 'string', default: String(availableParallelism()) },
     trace: { type: 'boolean', default: false },
@@ -46,7 +45,7 @@ function say(line: string): void {
 
 /** The requested seeds, or null if the arguments are invalid. */
 function readRange(): Range | null {
-  const [from, to] = values.seeds.split('..').map(Number);
+  const [from, to] = (values.seeds ?? SEEDS_DEFAULT).split('..').map(Number);
   const first = to === undefined ? Number(values.seed) : (from as number);
   const count = to === undefined ? (from as number) : to - first + 1;
   const isSound = Number.isSafeInteger(first) && Number.isSafeInteger(count);
@@ -123,12 +122,29 @@ async function main(range: Range, jobs: number): Promise<void> {
   process.exitCode = totals.failed === 0 && totals.seeds === range.count ? 0 : 1;
 }
 
+/** Hunts the selected bugs of the cluster, then the client's. Resolves with the exit code. */
+async function huntPlants(range: Range, jobs: number): Promise<number> {
+  if (values.client) return runClientPlants(positionals, range, say);
+  const startedMs = performance.now();
+  const seedsMax = values.seeds === undefined ? SEEDS_MAX : range.count;
+  const ofCluster = selectPlants(PLANTS, positionals);
+  const ofClient = selectPlants(CLIENT_PLANTS, positionals);
+  const codes: number[] = [];
+  if (ofCluster.length > 0) {
+    codes.push(await runPlanted(ofCluster, { jobs, seedsMax, records: values.record, say }));
+  }
+  if (ofClient.length > 0) codes.push(await runClientPlants(positionals, range, say));
+  const isSound = codes.length > 0 && codes.every((code) => code === 0);
+  const bugs = `${ofCluster.length} bugs in the cluster and ${ofClient.length} in the client`;
+  const seconds = ((performance.now() - startedMs) / 1000).toFixed(0);
+  say(`${bugs}, ${seconds} s: ${isSound ? 'all caught' : 'FAILED'}`);
+  return isSound ? 0 : 1;
+}
+
 const range = readRange();
 const jobs = Number(values.jobs);
 if (range === null || !Number.isSafeInteger(jobs) || jobs < 1) {
   process.stderr.write('sim: --seeds takes a count or A..B, --seed and --jobs whole numbers\n');
   process.exitCode = 64;
-} else if (values.planted && values.client) {
-  process.exitCode = await runClientPlants(positionals, range, say);
-} else if (values.planted) process.exitCode = await runPlanted(positionals, jobs);
+} else if (values.planted) process.exitCode = await huntPlants(range, jobs);
 else await main(range, jobs);

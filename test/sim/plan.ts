@@ -7,7 +7,20 @@ import type { CompactionPolicy } from '../../src/replica/snapshot/compaction-sta
 import { defaultSettings, type Settings } from '../../src/schema/settings.js';
 import type { World } from './world.js';
 
+/**
+ * The multiples of each number aim at a situation that drawn faults and requests reach too rarely.
+ * They are primes, so that these seeds meet every other kind. The first that fits counts.
+ */
+export const AIM_EVERY = {
+  'damaged data': 17,
+  'overdue leases': 19,
+  'stale reads': 23,
+  'reused ids': 29,
+} as const;
+export type Aim = keyof typeof AIM_EVERY;
+
 export interface Plan {
+  readonly aim: Aim | null;
   readonly settings: Settings;
   /** Clocks outside of the assumed rates: only what needs no clock is asserted. */
   readonly areClocksWild: boolean;
@@ -46,6 +59,8 @@ export interface Plan {
   readonly notAfter: NotAfterPlan;
   /** An operator forces, disables and expels, and a guard reports. */
   readonly hasOperator: boolean;
+  /** The operator disables a second and a third name before it enables the first again. */
+  readonly hasManyRules: boolean;
   /** An administrator turns authentication on and changes it, and tenants present tokens. */
   readonly hasAccess: boolean;
   /** An operator adds, promotes and removes members; so many nodes wait to be added. */
@@ -79,12 +94,16 @@ const NEAR_NOT_AFTER: NotAfterPlan = {
   lateShare: 0,
   lateUs: [0, 0],
 };
+/** About as far ahead as a request takes, so that some arrive in that very millisecond. */
+const CLOSE_NOT_AFTER: NotAfterPlan = { ...NEAR_NOT_AFTER, share: 0.5, aheadMs: [1, 60] };
 const FAR_RETENTION_MS = 1_000;
 
 const WILD_EVERY = 10;
 const HUNT_EVERY = 4;
 /** Not random, so that seeds without operators consume the same random numbers. */
 const OPERATOR_EVERY = 3;
+/** Some of those with an operator. */
+export const MANY_RULES_EVERY = 15;
 const TAILS_EVERY = 9;
 /** Some of those in which members change as well. */
 const MEMBER_TAILS_EVERY = 12;
@@ -147,6 +166,44 @@ function drawShortLog(world: World): LogPlan {
 
 /** Draws the plan of `seed`. */
 export function drawPlan(seed: number, world: World): Plan {
+  const plan = drawMix(seed, world);
+  const aim = (Object.keys(AIM_EVERY) as Aim[]).find((each) => seed % AIM_EVERY[each] === 0);
+  return aim === undefined ? plan : { ...plan, ...needsOf(aim, plan), aim };
+}
+
+/** What a run must have to reach its aim. */
+function needsOf(aim: Aim, { settings }: Plan): Partial<Plan> {
+  switch (aim) {
+    case 'damaged data':
+      return {
+        compaction: { entries: 20, logBytes: 1 << 20, tailEntries: 1 },
+        chunkBytes: 2_000,
+        chaosMs: 5_500,
+        // Drawn faults would mostly interrupt the fetches.
+        huntsLeaders: false,
+        huntsSnapshots: false,
+        faultGapUs: [1_000_000, 2_500_000],
+      };
+    case 'overdue leases':
+      return {
+        settings: { ...settings, expiriesPerEntryMax: 1, leasesPerPrincipalMax: 2_000_000 },
+        sessionTenths: 10,
+        hasManyLocks: true,
+        hasOperator: true,
+        ttlMs: [100, 180],
+      };
+    case 'stale reads':
+      return { huntsLeaders: false };
+    case 'reused ids':
+      return {
+        settings: { ...settings, sessionWindow: 1_024 },
+        sessionTenths: 8,
+        notAfter: CLOSE_NOT_AFTER,
+      };
+  }
+}
+
+function drawMix(seed: number, world: World): Plan {
   const huntsTails = seed % TAILS_EVERY === TAILS_EVERY - 1 || seed % MEMBER_TAILS_EVERY === 0;
   const areClocksWild = seed % WILD_EVERY === WILD_EVERY - 1;
   const hasAccess = seed % ACCESS_EVERY === 0;
@@ -155,6 +212,7 @@ export function drawPlan(seed: number, world: World): Plan {
   const hasShortTtl = world.chance(0.25);
   const isNotAfterFar = world.chance(0.3);
   return {
+    aim: null,
     settings: drawSettings(world, isNotAfterFar),
     areClocksWild,
     rates: areClocksWild ? [0.95, 1.05] : [0.99, 1.01],
@@ -181,6 +239,7 @@ export function drawPlan(seed: number, world: World): Plan {
     principals: world.chance(0.5) && !hasAccess ? 2 : 1,
     notAfter: isNotAfterFar ? FAR_NOT_AFTER : NEAR_NOT_AFTER,
     hasOperator: seed % OPERATOR_EVERY === 0,
+    hasManyRules: seed % MANY_RULES_EVERY === 0,
     hasAccess,
     spares: seed % MEMBERS_EVERY === 0 ? SPARES : 0,
     upgrades: seed % UPGRADE_EVERY === 1 && !hasAccess,
