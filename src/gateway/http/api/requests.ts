@@ -5,7 +5,7 @@
 
 import { NAME_BYTES_MAX } from '../../../limits.js';
 import { Commands } from '../../../schema/commands.js';
-import { MODE_NAMES, Mode } from '../../../schema/terms.js';
+import { FEATURE_LEVEL_UNFINISHED, MODE_NAMES, Mode } from '../../../schema/terms.js';
 import type { Json } from '../../../views/event-json.js';
 import { defaultRangeNote } from '../../../views/range-message.js';
 import { operationOf } from '../../../wire/client/encode.js';
@@ -186,7 +186,7 @@ export function routeOperation(
     const value = values.get(name);
     if (field === undefined || value === undefined) continue;
     // False is the default, and a cluster below the field's feature level would refuse it.
-    if (value === false && command.isLogged) continue;
+    if (value === false && field.level >= FEATURE_LEVEL_UNFINISHED) continue;
     fields[field.key] = field.type === 'bytes' ? UTF8.encode(String(value)) : value;
   }
   // Whoever asks for a maximum hold knows that the lease ends then.
