@@ -136,7 +136,7 @@ const REENTRANCY_PLANTS: readonly ClientPlant[] = [
     theme: 'reentrancy',
     seed: 10,
     file: 'client/lease/handle.ts',
-    find: ' || other.upgrades > 0;',
+    find: ' || (other.upgrades > 0 && !other.#isOutdated);',
     replace: ';',
   },
   {
@@ -182,7 +182,7 @@ const DELAY_PLANTS: readonly ClientPlant[] = [
     name: 'the close of a lost session skips the lock delay',
     checker: 'lock delays',
     theme: 'stale holders',
-    seed: 13,
+    seed: 454,
     file: 'client/session/session-core.ts',
     find: 'this.#tellLost(error);\n    if (error.number',
     replace: 'this.#tellLost(error);\n    this.#isUnfinished = false;\n    if (error.number',
