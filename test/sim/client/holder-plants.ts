@@ -136,7 +136,7 @@ const REENTRANCY_PLANTS: readonly ClientPlant[] = [
     theme: 'reentrancy',
     seed: 10,
     file: 'client/lease/handle.ts',
-    find: ' || other.upgrades > 0;',
+    find: ' || (other.upgrades > 0 && !other.#isOutdated);',
     replace: ';',
   },
   {
