@@ -54,9 +54,10 @@ function releasedByAnother(): HoldfastError {
 }
 
 function lostDuring(name: string, lost: HoldfastError, value: unknown): HoldfastError {
+  const what = `the lease of ${name} was lost before the work under it ended`;
   const cause = lost.details.leaseEnd === undefined ? '' : ` (${lost.details.leaseEnd})`;
   return new HoldfastError(lost.number, {
-    message: `the lease of ${name} was lost before the work under it ended${cause}: ${lost.message}`,
+    message: `${what}${cause}: ${lost.message}`,
     outcome: 'unknown',
     details: { ...lost.details, value },
     cause: lost,
