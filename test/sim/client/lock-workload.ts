@@ -277,7 +277,7 @@ function endLearntByRelease(lease: Lease): Promise<string> {
   );
 }
 
-/** Must run inside the work of the withLock of `outer`. */
+/** Must run inside the work of the withLock of `outer`. No deadline covers its own work. */
 async function enterAgain(caller: Caller, outer: Attempt): Promise<void> {
   const { mode, permits, capacity } = outer.options;
   const held = mode === 'semaphore' ? { mode, permits, capacity } : { mode };
@@ -290,12 +290,19 @@ async function enterAgain(caller: Caller, outer: Attempt): Promise<void> {
   };
   const ownCodes = (): readonly string[] => lossCodes(caller, outer);
   const spec = { what: `reentrant withLock ${outer.name}`, deadlineMs: AMPLE_MS, ownCodes };
-  await caller.calls.call(spec, () =>
-    caller.client.withLock(outer.name, options, (lease) => {
+  let settle = caller.calls.begin(spec);
+  try {
+    await caller.client.withLock(outer.name, options, async (lease) => {
+      settle();
       caller.receive(lease, options);
-      return updateGuarded(caller, lease, caller.world.between(0, 20));
-    }),
-  );
+      await updateGuarded(caller, lease, caller.world.between(0, 20));
+      settle = caller.calls.begin({ ...spec, what: `end of ${spec.what}` });
+    });
+    settle();
+  } catch (error) {
+    // An error of the work itself comes after the first record has ended.
+    if (settle(error) === 'OK') throw error;
+  }
 }
 
 /** A job under its own request id, which is tried again whatever became of the attempt before. */
