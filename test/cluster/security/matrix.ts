@@ -178,7 +178,7 @@ function statusVerdict(route: Route, status: number, text: string): Verdict | st
 function requestFor(route: Route, caller: MatrixCaller, field: string, place: Place) {
   const isOfOwn = field === 'lease' || route.command === Commands.SessionRenew;
   const known: Record<string, unknown> = {
-    name: `${place}x`,
+    name: field === 'lease' ? place + caller.name : `${place}x`,
     prefix: `${place}x`,
     lease_id: hex(isOfOwn ? caller.leases[place] : UNKNOWN_ID),
     session_id: hex(isOfOwn ? caller.session : UNKNOWN_ID),
