@@ -2,7 +2,7 @@
  * The `connections` profile: the leader's CPU per operation and its memory as connections are
  * added. Each connection has a session and one request in flight.
  */
-import { CONNECTIONS_MAX } from '../src/limits.js';
+import { CONNECTIONS_MAX } from '../src/replica/limits.js';
 import { anonymousMibOf } from './gauges.js';
 import type { Latency } from './latency.js';
 import type { BenchOptions } from './options.js';

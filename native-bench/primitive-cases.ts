@@ -1,7 +1,7 @@
 /** The worst cases of one lock with the longest queue that is allowed, or with many readers. */
 
 import { Outcome } from '../src/core/locks/outcome.js';
-import { BATCH_OPERATIONS_MAX } from '../src/limits.js';
+import { BATCH_OPERATIONS_MAX } from '../src/replica/limits.js';
 import { CommandKind, Commands } from '../src/schema/commands.js';
 import { OutcomeCode } from '../src/schema/errors.js';
 import { defaultSettings } from '../src/schema/settings.js';

@@ -5,13 +5,8 @@
 
 import { ACCESS_RECORDS_MAX } from '../src/core/locks/access/records.js';
 import { DISABLED_NAMES_MAX } from '../src/core/locks/commands/admin.js';
-import {
-  BATCH_OPERATIONS_MAX,
-  LIST_ROWS_MAX,
-  METADATA_BYTES_MAX,
-  NAME_BYTES_MAX,
-  WATCHES_MAX,
-} from '../src/limits.js';
+import { LIST_ROWS_MAX, METADATA_BYTES_MAX, NAME_BYTES_MAX } from '../src/limits.js';
+import { BATCH_OPERATIONS_MAX, WATCHES_MAX } from '../src/replica/limits.js';
 import { CommandKind, Commands, FEATURE_LEVEL_MAX } from '../src/schema/commands.js';
 import type { CommandRow } from '../src/schema/define.js';
 import { defaultSettings } from '../src/schema/settings.js';

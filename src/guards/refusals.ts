@@ -3,8 +3,8 @@
  * from a timer, outside the guarded write, and failures are counted.
  */
 import { type Clock, SystemClock } from '../client/time/clock.js';
-import { REFUSAL_REPORT_MS, REFUSED_LOCKS_MAX } from '../limits.js';
 import { checkMethods } from './arguments.js';
+import { REFUSAL_REPORT_MS, REFUSED_LOCKS_MAX } from './limits.js';
 import type { GuardEvent, GuardObserver } from './tally.js';
 
 /** The writes that one kind of guard refused for one lock since the last report. */

@@ -7,8 +7,8 @@
  */
 import type { Socket } from 'node:net';
 import type { Duplex } from 'node:stream';
-import { CLOSE_LINGER_MS, TLS_HANDSHAKE_MS_MAX } from '../limits.js';
 import { LateFarewells } from './late-farewells.js';
+import { CLOSE_LINGER_MS, TLS_HANDSHAKE_MS_MAX } from './limits.js';
 import type { OpenPort, PortName, PortPolicy, Refusal } from './port-policy.js';
 import { addressOf, originOf, type SocketOrigin, setOrigin } from './socket-origin.js';
 import { TlsHandshakes } from './tls/tls-handshakes.js';

@@ -3,8 +3,8 @@
  * applies back-pressure in both directions.
  */
 import type { Socket } from 'node:net';
-import { CONNECTION_OUT_BYTES_MAX } from '../limits.js';
 import { Connection } from '../replica/connection.js';
+import { CONNECTION_OUT_BYTES_MAX } from '../replica/limits.js';
 import type { Transport } from '../replica/ports.js';
 import { ErrorCode } from '../schema/errors.js';
 import { FRAME_HEADER_BYTES, frameBytesAt } from '../wire/client/frame.js';

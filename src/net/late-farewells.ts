@@ -3,7 +3,7 @@
  * depends on the request. Their number, time and bytes are bounded.
  */
 import type { Socket } from 'node:net';
-import { HTTP_HEADER_BYTES_MAX, REFUSED_WAIT_MS, REFUSED_WAITING_MAX } from '../limits.js';
+import { HTTP_HEADER_BYTES_MAX, REFUSED_WAIT_MS, REFUSED_WAITING_MAX } from './limits.js';
 
 const HEAD_END = '\r\n\r\n';
 

@@ -5,21 +5,21 @@
  */
 import net from 'node:net';
 import { setTimeout as delay } from 'node:timers/promises';
-import {
-  CLOSE_LINGER_MS,
-  CONNECTIONS_MAX,
-  EARLY_FRAME_BYTES,
-  EARLY_FRAMES_MAX,
-  FRAME_TIMEOUT_MS,
-  KEEPALIVE_MS,
-  UNREAD_MS_MAX,
-} from '../limits.js';
+import { CONNECTIONS_MAX } from '../replica/limits.js';
 import { ErrorCode } from '../schema/errors.js';
 import { beginFrame, endFrame } from '../wire/client/frame.js';
 import { encodeRefusal } from '../wire/client/reply.js';
 import { OutBuffer } from '../wire/msgpack/out-buffer.js';
 import { Acceptor, type ToldRefusal } from './acceptor.js';
 import { ClientSocket, type ConnectionHandlers } from './client-socket.js';
+import {
+  CLOSE_LINGER_MS,
+  EARLY_FRAME_BYTES,
+  EARLY_FRAMES_MAX,
+  FRAME_TIMEOUT_MS,
+  KEEPALIVE_MS,
+  UNREAD_MS_MAX,
+} from './limits.js';
 import { OPEN_POLICY, type PortPolicy } from './port-policy.js';
 
 const BACKLOG = 1_024;

@@ -6,7 +6,7 @@
 
 import { assert } from '../collections/assert.js';
 import { US_PER_MS } from '../collections/units.js';
-import { CLOCK_STEP_MS_MAX } from '../limits.js';
+import { CLOCK_STEP_MS_MAX } from './limits.js';
 
 export class ClusterClock {
   private runningMs = 0;

@@ -3,8 +3,8 @@
  * scrape, so it costs the hot path nothing, and it reveals no names.
  */
 import { hashBytes } from '../collections/hash-index.js';
-import { HOT_EVENTS_MAX, HOT_RANKS_MAX } from '../limits.js';
 import type { EventRing } from './events/event-ring.js';
+import { HOT_EVENTS_MAX, HOT_RANKS_MAX } from './limits.js';
 
 /** Shares of the newest HOT_EVENTS_MAX events, 0 to 1, the greatest HOT_RANKS_MAX first. */
 export interface HotSpots {

@@ -5,13 +5,14 @@
 import { US_PER_MS } from '../collections/units.js';
 import { OPERATION_VERSION, PRINCIPAL_CLUSTER } from '../core/locks/command.js';
 import { Role } from '../core/raft/effects.js';
-import { KEEP_WAITS_MS, KEEP_WAITS_PLACES_MAX, TICK_MS } from '../limits.js';
+import { TICK_MS } from '../limits.js';
 import { CommandKind } from '../schema/commands.js';
 import { ErrorCode, OutcomeCode } from '../schema/errors.js';
 import { OutBuffer } from '../wire/msgpack/out-buffer.js';
 import { writeValue } from '../wire/msgpack/writer.js';
 import { onAccessTick } from './access/review.js';
 import type { Connection } from './connection.js';
+import { KEEP_WAITS_MS, KEEP_WAITS_PLACES_MAX } from './limits.js';
 import { raiseWhenAnnounced } from './members/feature-level.js';
 import { isServing, type ReplicaState } from './state.js';
 import { closeIfFull, isLogBehind, pulseDueUs, refuseOverdue } from './write/batching.js';

@@ -5,18 +5,13 @@
 import { assert } from '../collections/assert.js';
 import { Role } from '../core/raft/effects.js';
 import { type Message, MessageKind } from '../core/raft/message.js';
-import {
-  APPEND_BYTES_MAX,
-  APPLY_PUT_OFF_ENTRIES_MAX,
-  APPLY_PUT_OFF_US_MAX,
-  LOG_WINDOW_BYTES,
-  LOG_WINDOW_ENTRIES,
-} from '../limits.js';
+import { APPEND_BYTES_MAX, LOG_WINDOW_BYTES, LOG_WINDOW_ENTRIES } from '../limits.js';
 import { levelIn, stampOf } from '../wire/disk/entry.js';
 import { followAccess } from './access/review.js';
 import { answerAudits } from './events/audit.js';
 import { deliverToWatches } from './events/watch-delivery.js';
 import { carriesCommit, committedBound } from './freshness.js';
+import { APPLY_PUT_OFF_ENTRIES_MAX, APPLY_PUT_OFF_US_MAX } from './limits.js';
 import { answerReads, beginReadRound } from './read/reads.js';
 import { compactWhenDue } from './snapshot/compaction.js';
 import { onOffer } from './snapshot/install.js';

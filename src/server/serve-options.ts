@@ -4,13 +4,7 @@
 import { assert } from '../collections/assert.js';
 import { MIB, MS_PER_S } from '../collections/units.js';
 import type { RaftTimers } from '../core/raft/state.js';
-import {
-  HISTORY_BYTES_KEPT,
-  LOG_TAIL_ENTRIES,
-  SCRUB_BYTES_PER_SECOND,
-  SCRUB_PAUSE_MS,
-  SNAPSHOT_ENTRIES,
-} from '../limits.js';
+import { LOG_TAIL_ENTRIES, SNAPSHOT_ENTRIES } from '../limits.js';
 import { isLogLevel, LOG_LEVELS, type LogLevel } from '../observe/logger.js';
 import type { CompactionPolicy } from '../replica/snapshot/compaction-state.js';
 import { FEATURE_LEVEL_MAX } from '../schema/commands.js';
@@ -19,6 +13,7 @@ import type { Settings } from '../schema/settings.js';
 import type { KeySources } from '../storage/encryption/key-source.js';
 import { formatEndpoint } from '../wire/client/transport.js';
 import { type HttpFlags, type HttpOptions, readHttpOptions } from './http-options.js';
+import { HISTORY_BYTES_KEPT, SCRUB_BYTES_PER_SECOND, SCRUB_PAUSE_MS } from './limits.js';
 import {
   type AddressFlags,
   isWildcard,

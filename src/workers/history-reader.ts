@@ -5,7 +5,6 @@
 import { wordsOf } from '../collections/bytes.js';
 import { LockMachine } from '../core/locks/lock-machine.js';
 import { DigestMode } from '../core/locks/tables/digest-column.js';
-import { HISTORY_CURSORS_MAX, HISTORY_SLICE_MS } from '../limits.js';
 import { hasPrefix } from '../replica/access/rights.js';
 import { Replayer } from '../replica/snapshot/replay.js';
 import type { Settings } from '../schema/settings.js';
@@ -20,6 +19,7 @@ import { restoreNow } from '../storage/snapshots/restore.js';
 import { readManifest } from '../storage/snapshots/snapshot-files.js';
 import type { AuditRow } from '../wire/client/audit.js';
 import { AuditRows } from '../wire/client/audit-rows.js';
+import { HISTORY_CURSORS_MAX, HISTORY_SLICE_MS } from './limits.js';
 
 /** Entries between two checks of the clock. */
 const ENTRIES_PER_CLOCK_CHECK = 16;

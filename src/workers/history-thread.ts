@@ -1,13 +1,13 @@
 /** The history thread: answers read requests in order, and reports disk damage as a message. */
 
 import { parentPort, workerData } from 'node:worker_threads';
-import { HISTORY_REST_MS } from '../limits.js';
 import {
   type HistoryAnswer,
   type HistoryAsk,
   HistoryReader,
   type HistoryReaderOptions,
 } from './history-reader.js';
+import { HISTORY_REST_MS } from './limits.js';
 import { lowerThreadPriority } from './thread-priority.js';
 
 export interface HistoryQuestion {

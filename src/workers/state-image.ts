@@ -12,8 +12,8 @@ import { CompletionBatch } from '../core/locks/grants/completion.js';
 import { LockMachine } from '../core/locks/lock-machine.js';
 import { DigestColumn } from '../core/locks/tables/digest-column.js';
 import { Table } from '../core/locks/tables/table.js';
-import { STATE_IMAGE_BYTES_MAX } from '../limits.js';
 import { defaultSettings } from '../schema/settings.js';
+import { STATE_IMAGE_BYTES_MAX } from './limits.js';
 
 /** A machine's fields without their classes: what postMessage can carry. */
 export type StateImage = Record<string, unknown>;

@@ -11,7 +11,7 @@ import type { Raft } from '../../src/core/raft/raft.js';
 import { projectFile } from '../repo/paths.js';
 
 const RAFT_FOLDER = 'core/raft';
-const NEEDED = ['limits.ts', 'collections/assert.ts', 'collections/prng.ts'];
+const NEEDED = ['limits.ts', 'core/limits.ts', 'collections/assert.ts', 'collections/prng.ts'];
 
 export interface Plant {
   readonly name: string;
@@ -197,10 +197,13 @@ export const TIGHT_LIMITS: Readonly<Record<string, number>> = {
   APPEND_ENTRIES_MAX: 1,
 };
 
-function tighten(text: string, limits: Readonly<Record<string, number>>): string {
+/** Applies the limits that `text` declares, and removes them from `limits`. */
+function tighten(text: string, limits: Map<string, number>): string {
   let tight = text;
-  for (const [name, value] of Object.entries(limits)) {
-    const found = new RegExp(`export const ${name} = .*;`).exec(tight)?.[0] ?? name;
+  for (const [name, value] of limits) {
+    const found = new RegExp(`export const ${name} = .*;`).exec(tight)?.[0];
+    if (found === undefined) continue;
+    limits.delete(name);
     tight = replaceOnce(tight, found, `export const ${name} = ${value};`, name);
   }
   return tight;
@@ -217,9 +220,10 @@ export async function buildRaft(
     const raftFiles = readdirSync(projectFile(`src/${RAFT_FOLDER}`)).filter((name) =>
       name.endsWith('.ts'),
     );
+    const unapplied = new Map(Object.entries(limits));
     for (const name of [...NEEDED, ...raftFiles.map((file) => `${RAFT_FOLDER}/${file}`)]) {
       let text = readFileSync(projectFile(`src/${name}`), 'utf8');
-      if (name === 'limits.ts') text = tighten(text, limits);
+      text = tighten(text, unapplied);
       if (plant !== undefined && name === `${RAFT_FOLDER}/${plant.file}`) {
         text = replaceOnce(text, plant.find, plant.replace, plant.name);
       }
@@ -227,6 +231,7 @@ export async function buildRaft(
       mkdirSync(path.dirname(target), { recursive: true });
       writeFileSync(target, transpile(text));
     }
+    if (unapplied.size > 0) throw new Error(`no such limit: ${[...unapplied.keys()]}`);
     const url = pathToFileURL(path.join(folder, RAFT_FOLDER, 'raft.js')).href;
     const module = (await import(url)) as { Raft: typeof Raft };
     return module.Raft;

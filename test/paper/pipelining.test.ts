@@ -2,14 +2,10 @@
  * Thesis §10.2.1: appends are pipelined within windows of count and bytes, whatever is lost.
  */
 import t from 'tap';
+import { INFLIGHT_APPENDS_MAX, INFLIGHT_BYTES_MAX } from '../../src/core/limits.js';
 import { EntryKind, type Message, MessageKind } from '../../src/core/raft/message.js';
 import type { Raft } from '../../src/core/raft/raft.js';
-import {
-  APPEND_BYTES_MAX,
-  APPEND_ENTRIES_MAX,
-  INFLIGHT_APPENDS_MAX,
-  INFLIGHT_BYTES_MAX,
-} from '../../src/limits.js';
+import { APPEND_BYTES_MAX, APPEND_ENTRIES_MAX } from '../../src/limits.js';
 import {
   leaderWith,
   messageOf,

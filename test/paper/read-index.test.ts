@@ -2,14 +2,10 @@
  * Thesis §6.4: reads without a log entry, which never see less than was committed before them.
  */
 import t from 'tap';
+import { SLOW_EXCHANGE_TIMEOUTS_MAX } from '../../src/core/limits.js';
 import { Role } from '../../src/core/raft/effects.js';
 import { EntryKind, MessageKind } from '../../src/core/raft/message.js';
-import {
-  ELECTION_TICKS_MAX,
-  ELECTION_TICKS_MIN,
-  HEARTBEAT_TICKS,
-  SLOW_EXCHANGE_TIMEOUTS_MAX,
-} from '../../src/limits.js';
+import { ELECTION_TICKS_MAX, ELECTION_TICKS_MIN, HEARTBEAT_TICKS } from '../../src/limits.js';
 import { Cluster, membersData } from './cluster.js';
 import { leaderWith, messageOf, raftWith, take, takeDurable } from './single.js';
 

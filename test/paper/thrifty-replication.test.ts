@@ -1,8 +1,8 @@
 /** Thrifty replication: which followers are deferred, and that none is for long. */
 import t from 'tap';
+import { DEFERRED_BYTES_MAX, DEFERRED_TICKS_MAX } from '../../src/core/limits.js';
 import { EntryKind, MessageKind } from '../../src/core/raft/message.js';
 import type { Raft } from '../../src/core/raft/raft.js';
-import { DEFERRED_BYTES_MAX, DEFERRED_TICKS_MAX } from '../../src/limits.js';
 import { leaderWith, messageOf, take, takeDurable } from './single.js';
 
 const SMALL = new Uint8Array(100);

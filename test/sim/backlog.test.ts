@@ -1,6 +1,6 @@
 /** Work that is more than one entry or one turn may do is spread, and is not left lying. */
 import t, { type Test } from 'tap';
-import { DIGEST_TURNS_MAX, PULSE_MS } from '../../src/limits.js';
+import { DIGEST_TURNS_MAX, PULSE_MS } from '../../src/replica/limits.js';
 import { CommandKind } from '../../src/schema/commands.js';
 import { SimClient } from './sim-client.js';
 import { SimCluster, type SimNode } from './sim-cluster.js';

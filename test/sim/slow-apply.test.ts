@@ -3,7 +3,7 @@
  * as in operations. Else a burst on a busy machine costs the leader its place (thesis §6.2).
  */
 import t from 'tap';
-import { APPLY_US_MAX } from '../../src/limits.js';
+import { APPLY_US_MAX } from '../../src/replica/limits.js';
 import { CommandKind } from '../../src/schema/commands.js';
 import { SimClient } from './sim-client.js';
 import { SimCluster, type SimNode } from './sim-cluster.js';

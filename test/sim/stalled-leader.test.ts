@@ -3,7 +3,7 @@
  * not with that of the last turn: who asked during the stall counts its TTL from then.
  */
 import t from 'tap';
-import { BATCH_OPERATIONS_MAX } from '../../src/limits.js';
+import { BATCH_OPERATIONS_MAX } from '../../src/replica/limits.js';
 import { EventKind } from '../../src/schema/events.js';
 import { SimClient } from './sim-client.js';
 import { SimCluster, type SimNode } from './sim-cluster.js';

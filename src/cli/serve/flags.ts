@@ -3,15 +3,10 @@
  * variable, a line of the help and, in camel case, a property of ServeArguments. The placeholders
  * FILE and DIR mark a path, N a whole number, and CMD a value that is never printed.
  */
-import {
-  HISTORY_BYTES_KEPT,
-  LOG_TAIL_ENTRIES,
-  SCRUB_BYTES_PER_SECOND,
-  SCRUB_PAUSE_MS,
-  SNAPSHOT_ENTRIES,
-} from '../../limits.js';
+import { LOG_TAIL_ENTRIES, SNAPSHOT_ENTRIES } from '../../limits.js';
 import { LOG_LEVELS } from '../../observe/logger.js';
 import type { OptionSpec } from '../../ops/terminal/command.js';
+import { HISTORY_BYTES_KEPT, SCRUB_BYTES_PER_SECOND, SCRUB_PAUSE_MS } from '../../server/limits.js';
 import { ENCRYPTION_FLAGS, variableOf } from '../encryption-flags.js';
 import { HTTP_FLAGS } from '../http-flags.js';
 import { TIMER_FLAGS } from '../timer-flags.js';

@@ -1,6 +1,6 @@
 /** A leader's replication progress and flow control for one follower. */
 import { assert } from '../../collections/assert.js';
-import { INFLIGHT_APPENDS_MAX, INFLIGHT_BYTES_MAX } from '../../limits.js';
+import { INFLIGHT_APPENDS_MAX, INFLIGHT_BYTES_MAX } from '../limits.js';
 
 /**
  * Probe: the follower's end is unknown, one append at a time (nextIndex moves on answers only).

@@ -3,7 +3,7 @@
  * confirms leadership by a heartbeat exchange with a majority. There are no leader leases, so no
  * clock is trusted.
  */
-import { LEADER_READ_ROUNDS_MAX, SLOW_EXCHANGE_TIMEOUTS_MAX } from '../../limits.js';
+import { LEADER_READ_ROUNDS_MAX, SLOW_EXCHANGE_TIMEOUTS_MAX } from '../limits.js';
 import { Role } from './effects.js';
 import { majorityOf } from './members.js';
 import { type Message, MessageKind } from './message.js';

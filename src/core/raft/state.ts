@@ -1,11 +1,7 @@
 /** The mutable state of Raft. The rules are functions in the other files of this folder. */
 import type { Prng } from '../../collections/prng.js';
-import {
-  ELECTION_DOUBLINGS_MAX,
-  ELECTION_TICKS_MIN,
-  HEARTBEAT_TICKS,
-  MEMBERS_MAX,
-} from '../../limits.js';
+import { ELECTION_TICKS_MIN, HEARTBEAT_TICKS, MEMBERS_MAX } from '../../limits.js';
+import { ELECTION_DOUBLINGS_MAX } from '../limits.js';
 import { Effects, Role } from './effects.js';
 import { Lag } from './lag.js';
 import type { RaftLog } from './log.js';

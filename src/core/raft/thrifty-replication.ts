@@ -4,7 +4,7 @@
  * Kaminsky, "There Is More Consensus in Egalitarian Parliaments", 2013). To Raft, a deferred
  * follower is only a follower with slow messages.
  */
-import { DEFERRED_BYTES_MAX } from '../../limits.js';
+import { DEFERRED_BYTES_MAX } from '../limits.js';
 import { majorityOf } from './members.js';
 import { type Progress, ProgressState } from './progress.js';
 import type { RaftState } from './state.js';

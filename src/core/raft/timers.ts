@@ -2,7 +2,7 @@
  * What a tick does: election timeouts, CheckQuorum, heartbeats and the end of a transfer (Raft
  * §5.2; thesis §3.10, §6.2).
  */
-import { DEFERRED_TICKS_MAX, SLOW_EXCHANGE_TIMEOUTS_MAX } from '../../limits.js';
+import { DEFERRED_TICKS_MAX, SLOW_EXCHANGE_TIMEOUTS_MAX } from '../limits.js';
 import { Role } from './effects.js';
 import { becomeFollower, campaignPreVote, checkQuorum } from './election.js';
 import { mayCampaign } from './membership.js';

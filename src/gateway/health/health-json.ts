@@ -1,7 +1,7 @@
 /** The JSON of /v1/cluster/health and /v1/cluster/traffic, from one round of member reports. */
 import { MIB } from '../../collections/units.js';
-import { MEMBER_LAG_ENTRIES_MAX, READY_AGE_MS_MAX } from '../../limits.js';
 import type { Json } from '../../views/event-json.js';
+import { MEMBER_LAG_ENTRIES_MAX, READY_AGE_MS_MAX } from '../limits.js';
 import type { MemberReport, MemberState, Round } from './member-poll.js';
 
 export const MEMBER_STATES = ['up', 'behind', 'cut_off', 'down'] as const;

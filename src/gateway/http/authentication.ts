@@ -2,12 +2,7 @@
  * Authenticates HTTP requests, and authorizes those that the gateway answers itself. A request that
  * becomes a command is authorized by the replica that runs it.
  */
-import {
-  CREDENTIAL_BYTES_MAX,
-  FORWARD_SLACK_MS,
-  HTTP_CONFIRMING_MAX,
-  REQUEST_DEADLINE_DEFAULT_MS,
-} from '../../limits.js';
+import { CREDENTIAL_BYTES_MAX, REQUEST_DEADLINE_DEFAULT_MS } from '../../limits.js';
 import { hasVerb } from '../../replica/access/authorize.js';
 import type { AccessGate } from '../../replica/access/gate.js';
 import { type Identity, NOBODY } from '../../replica/access/identity.js';
@@ -15,6 +10,7 @@ import { Commands } from '../../schema/commands.js';
 import { ErrorCode } from '../../schema/errors.js';
 import type { Verb } from '../../schema/verbs.js';
 import { operationOf } from '../../wire/client/encode.js';
+import { FORWARD_SLACK_MS, HTTP_CONFIRMING_MAX } from '../limits.js';
 import { type LocalReplica, LocalUpstream } from '../upstream/local-upstream.js';
 import { NODE_CALLER, type UpstreamCaller } from '../upstream/upstream-caller.js';
 import { answerError, answerOverloaded, type NodeInfo } from './answer.js';

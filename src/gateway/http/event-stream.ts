@@ -3,9 +3,10 @@
  * connection to the replica, so a slow reader delays only itself.
  */
 
-import { REQUEST_DEADLINE_MAX_MS, WATCH_OUT_BYTES_MAX } from '../../limits.js';
+import { REQUEST_DEADLINE_MAX_MS } from '../../limits.js';
 import type { Credential } from '../../replica/access/identity.js';
 import type { Origin } from '../../replica/access/origin.js';
+import { WATCH_OUT_BYTES_MAX } from '../../replica/limits.js';
 import { Commands } from '../../schema/commands.js';
 import { ErrorCode } from '../../schema/errors.js';
 import { eventOf, type Json } from '../../views/event-json.js';

@@ -4,7 +4,6 @@
  * case it was rejected before it reached the log.
  */
 
-import { FORWARD_SLACK_MS } from '../../limits.js';
 import { Commands } from '../../schema/commands.js';
 import { ErrorCode } from '../../schema/errors.js';
 import { hexOf, type Json } from '../../views/event-json.js';
@@ -13,6 +12,7 @@ import { listAt, lockRowOf } from '../../views/lock-json.js';
 import { operationOf } from '../../wire/client/encode.js';
 import type { Reply } from '../../wire/client/reply-decoder.js';
 import type { PackValue } from '../../wire/msgpack/writer.js';
+import { FORWARD_SLACK_MS } from '../limits.js';
 import { type Caller, guarded, type Upstream } from '../upstream/upstream.js';
 import { answerError, answerJson, answerRefusal, type NodeInfo } from './answer.js';
 import { type Asked, answerOf } from './api/responses.js';

@@ -2,7 +2,7 @@
  * Runs an explain request without a lock name, which takes several reads. Reads have no effect, so
  * a disconnect needs no cleanup.
  */
-import { FORWARD_SLACK_MS } from '../../limits.js';
+
 import { ERROR_CODE_MIN, ErrorCode } from '../../schema/errors.js';
 import {
   type ExplainStep,
@@ -10,6 +10,7 @@ import {
   isUnavailable,
 } from '../../views/explain/question.js';
 import type { Reply } from '../../wire/client/reply-decoder.js';
+import { FORWARD_SLACK_MS } from '../limits.js';
 import { type Caller, guarded, type Upstream } from '../upstream/upstream.js';
 import { answerError, answerJson, answerRefusal, type NodeInfo } from './answer.js';
 import type { HttpCall } from './http-call.js';

@@ -2,7 +2,7 @@
  * Closes WebSockets that send no acceptable hello, so that callers without credentials cannot use
  * up a node's WebSockets. While many wait, each gets less time.
  */
-import { FRAME_TIMEOUT_MS } from '../../limits.js';
+import { FRAME_TIMEOUT_MS } from '../../net/limits.js';
 
 const CROWD = 256;
 const CROWDED_MS = 1_000;

@@ -4,7 +4,7 @@
  * A call is answered at most once, and nothing is written after the client has gone.
  * An exception inside `guard` ends this call only.
  */
-import { HTTP_BODY_BYTES_MAX } from '../../limits.js';
+import { HTTP_BODY_BYTES_MAX } from '../limits.js';
 import type { RequestHead } from './request-head.js';
 
 export type Headers = readonly (readonly [string, string])[];

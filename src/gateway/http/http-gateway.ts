@@ -6,9 +6,9 @@
  * served both with and without the configured prefix.
  */
 import { isUtf8 } from 'node:buffer';
-import { CONNECTIONS_MAX } from '../../limits.js';
 import type { ConnectionHandlers } from '../../net/client-socket.js';
 import type { Logger } from '../../observe/logger.js';
+import { CONNECTIONS_MAX } from '../../replica/limits.js';
 import { ErrorCode } from '../../schema/errors.js';
 import type { LeaderAwareReplica } from '../upstream/upstream-pool.js';
 import {

@@ -2,11 +2,12 @@
  * Checks that the lease in a request's body holds the name in its path, for routes whose command
  * takes no name. The names of a lease never change, so the check need not be in the log.
  */
-import { FORWARD_SLACK_MS } from '../../limits.js';
+
 import type { AccessGate } from '../../replica/access/gate.js';
 import { Commands } from '../../schema/commands.js';
 import { ErrorCode } from '../../schema/errors.js';
 import { operationOf } from '../../wire/client/encode.js';
+import { FORWARD_SLACK_MS } from '../limits.js';
 import { guarded, type Upstream } from '../upstream/upstream.js';
 import { answerError, answerRefusal, type NodeInfo } from './answer.js';
 import type { Route } from './api/route.js';

@@ -4,12 +4,13 @@
  * None of them goes through the log or to the leader, so they are answered without a quorum
  * and under overload.
  */
-import { METADATA_BYTES_MAX, OWNER_BYTES_MAX, READY_AGE_MS_MAX } from '../../limits.js';
+import { METADATA_BYTES_MAX, OWNER_BYTES_MAX } from '../../limits.js';
 import type { Health } from '../../replica/status.js';
 import { type ScrubService, scrubJson } from '../../storage/scrub/scrub-status.js';
 import type { StatusReply } from '../../wire/client/query-reply.js';
 import { healthJson, trafficJson } from '../health/health-json.js';
 import type { MemberPoll } from '../health/member-poll.js';
+import { READY_AGE_MS_MAX } from '../limits.js';
 import { answerBad, answerJson, type NodeInfo } from './answer.js';
 import { openApiOf } from './api/openapi.js';
 import type { Values } from './api/requests.js';

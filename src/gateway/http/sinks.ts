@@ -1,5 +1,5 @@
 /** Formats stream messages as server-sent events or as WebSocket JSON. */
-import { WATCH_OUT_BYTES_MAX } from '../../limits.js';
+import { WATCH_OUT_BYTES_MAX } from '../../replica/limits.js';
 import type { Json } from '../../views/event-json.js';
 import { CloseCode, type SocketHandle } from './engines/engine.js';
 import type { EventSink } from './event-stream.js';

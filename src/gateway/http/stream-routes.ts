@@ -5,9 +5,10 @@
  * event-stream.ts produces the events.
  */
 
-import { HTTP_STREAMS_MAX, NAME_BYTES_MAX } from '../../limits.js';
+import { NAME_BYTES_MAX } from '../../limits.js';
 import { isBeyondShare } from '../../replica/quotas/share.js';
 import { isPrintable } from '../../wire/msgpack/utf8.js';
+import { HTTP_STREAMS_MAX } from '../limits.js';
 import { tenantKeyOf } from '../upstream/caller-pools.js';
 import type { LocalReplica } from '../upstream/local-upstream.js';
 import { answerBad, answerOverloaded, type NodeInfo, nodeHeaders } from './answer.js';

@@ -2,14 +2,15 @@
  * The upstreams of the HTTP gateway, one pool for each credential. A connection to a replica acts
  * for one principal, so requests of different callers never share one.
  */
+
+import type { Identity } from '../../replica/access/identity.js';
+import { isBeyondShare } from '../../replica/quotas/share.js';
 import {
   HTTP_CALLER_IDLE_MS,
   HTTP_CALLERS_MAX,
   HTTP_CALLS_MAX,
   HTTP_CALLS_RESERVE,
-} from '../../limits.js';
-import type { Identity } from '../../replica/access/identity.js';
-import { isBeyondShare } from '../../replica/quotas/share.js';
+} from '../limits.js';
 import type { Forwarding } from './leader-upstream.js';
 import type { UpstreamCaller } from './upstream-caller.js';
 import { type LeaderAwareReplica, UpstreamPool } from './upstream-pool.js';

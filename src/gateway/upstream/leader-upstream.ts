@@ -3,13 +3,13 @@
  * turn. It never resends: callers learn whether a lost request may have taken effect.
  */
 import type { Socket } from 'node:net';
-import { CONNECTION_OUT_BYTES_MAX } from '../../limits.js';
 import { SocketTransport } from '../../net/dial.js';
 import {
   NO_CREDENTIALS,
   openNodeSocket,
   type PeerCredentials,
 } from '../../net/peers/node-socket.js';
+import { CONNECTION_OUT_BYTES_MAX } from '../../replica/limits.js';
 import type { Handshake } from '../../wire/client/handshake.js';
 import { type ConnectionOwner, ProtocolConnection } from '../../wire/client/protocol-connection.js';
 import type { Reply } from '../../wire/client/reply-decoder.js';

@@ -3,8 +3,8 @@
  * leader. Connections to former leaders stay open for a while to receive their last replies.
  */
 
-import { FORWARD_LINGER_MS, FORWARD_SILENCE_MS } from '../../limits.js';
 import type { Endpoint } from '../../wire/client/transport.js';
+import { FORWARD_LINGER_MS, FORWARD_SILENCE_MS } from '../limits.js';
 import { type Forwarding, LeaderUpstream } from './leader-upstream.js';
 import { type LocalReplica, LocalUpstream } from './local-upstream.js';
 import type { Upstream } from './upstream.js';

@@ -3,13 +3,14 @@
  * requests and their timeouts, and the sessions that are attached to the connection.
  */
 
-import { FORWARD_SLACK_MS, HTTP_ATTACHED_MAX, REQUEST_DEADLINE_DEFAULT_MS } from '../../limits.js';
+import { REQUEST_DEADLINE_DEFAULT_MS } from '../../limits.js';
 import { CommandKind } from '../../schema/commands.js';
 import { ErrorCode } from '../../schema/errors.js';
 import { PendingRequests, type ReplyHandler } from '../../wire/client/pending-requests.js';
 import type { Reply } from '../../wire/client/reply-decoder.js';
 import type { PackValue } from '../../wire/msgpack/writer.js';
 import type { HttpCall } from '../http/http-call.js';
+import { FORWARD_SLACK_MS, HTTP_ATTACHED_MAX } from '../limits.js';
 
 /** The receiver of a request's replies. */
 export interface Caller {

@@ -10,7 +10,6 @@ import { createServer, type IncomingMessage, type Server, type ServerResponse } 
 import type { AddressInfo } from 'node:net';
 import type { Duplex } from 'node:stream';
 import { badRequest, HoldfastError } from '../../client/errors.js';
-import { PROXY_REQUESTS_MAX } from '../../limits.js';
 import {
   checkBoolean,
   checkObject,
@@ -19,6 +18,7 @@ import {
   wrongArgument,
 } from '../arguments.js';
 import { checkFence, checkMayWrite, type Fence, type FenceKind } from '../fence.js';
+import { PROXY_REQUESTS_MAX } from '../limits.js';
 import type { SqliteDatabase } from '../sqlite/sqlite-guard.js';
 import { StaleTokenError } from '../stale-token.js';
 import { type GuardObserver, Tally } from '../tally.js';

@@ -3,7 +3,6 @@
  * request has its own connection and is not retried here.
  */
 
-import { PEER_HANDSHAKE_MS_MAX } from '../../limits.js';
 import { decodeBootstrap } from '../../wire/disk/bootstrap-record.js';
 import { encodeMembers } from '../../wire/disk/membership-record.js';
 import { copyOf } from '../../wire/msgpack/copy.js';
@@ -16,6 +15,7 @@ import {
   encodeBootstrapRequest,
 } from '../../wire/peer/bootstrap.js';
 import { PEER_VERSION, type PeerHello } from '../../wire/peer/messages.js';
+import { PEER_HANDSHAKE_MS_MAX } from '../limits.js';
 import { NO_CREDENTIALS, type NodeEndpoint, type PeerCredentials } from './node-socket.js';
 import { type Decode, PeerCall } from './peer-call.js';
 import { checksum } from './peer-socket.js';

@@ -6,7 +6,6 @@
  */
 
 import type net from 'node:net';
-import { PEER_HANDSHAKE_MS_MAX } from '../../limits.js';
 import {
   decodePeerHelloReply,
   encodePeerHello,
@@ -14,6 +13,7 @@ import {
   PeerKind,
   PeerVerdict,
 } from '../../wire/peer/messages.js';
+import { PEER_HANDSHAKE_MS_MAX } from '../limits.js';
 import { type NodeEndpoint, openNodeSocket, type PeerCredentials } from './node-socket.js';
 import { checksum, PeerSocket } from './peer-socket.js';
 

@@ -1,7 +1,6 @@
 /** One accepted connection of the peer port: decodes its frames and answers its requests. */
 import type net from 'node:net';
 import type { Message } from '../../core/raft/message.js';
-import { PEER_HANDSHAKE_BYTES_MAX, PEER_OUT_BYTES_MAX } from '../../limits.js';
 import type { SnapshotSender } from '../../storage/snapshots/snapshot-sender.js';
 import { type Addresses, decodeAddresses } from '../../wire/peer/addresses.js';
 import {
@@ -30,6 +29,7 @@ import {
   encodeSnapshotResponse,
 } from '../../wire/peer/snapshot-transfer.js';
 import type { Acceptor } from '../acceptor.js';
+import { PEER_HANDSHAKE_BYTES_MAX, PEER_OUT_BYTES_MAX } from '../limits.js';
 import type { PeerAccess } from './peer-access.js';
 import { checksum, PeerSocket, type PeerSocketOwner } from './peer-socket.js';
 

@@ -4,10 +4,10 @@
  */
 import type { Socket } from 'node:net';
 import tls from 'node:tls';
-import { KEEPALIVE_MS } from '../../limits.js';
 import { TlsFault, tlsFaultOf } from '../../wire/client/tls-faults.js';
 import type { Endpoint } from '../../wire/client/transport.js';
 import { type DialTls, dialSocket, TLS_VERSION_MIN } from '../dial.js';
+import { KEEPALIVE_MS } from '../limits.js';
 import { lookupHost } from '../name-lookup.js';
 import { nodeIdIn } from '../tls/node-identity.js';
 

@@ -7,14 +7,6 @@
 
 import { TLSSocket } from 'node:tls';
 import type { Message } from '../../core/raft/message.js';
-import {
-  PEER_BACKOFF_MS_MAX,
-  PEER_BACKOFF_MS_MIN,
-  PEER_HANDSHAKE_MS_MAX,
-  PEER_OUT_BYTES_MAX,
-  PEER_PROBE_MS,
-  PEER_PROBES_LOST_MAX,
-} from '../../limits.js';
 import { type Endpoint, formatEndpoint } from '../../wire/client/transport.js';
 import { ADDRESSES_LEVEL, type Addresses, encodeAddresses } from '../../wire/peer/addresses.js';
 import {
@@ -26,6 +18,14 @@ import {
   PeerKind,
   PeerVerdict,
 } from '../../wire/peer/messages.js';
+import {
+  PEER_BACKOFF_MS_MAX,
+  PEER_BACKOFF_MS_MIN,
+  PEER_HANDSHAKE_MS_MAX,
+  PEER_OUT_BYTES_MAX,
+  PEER_PROBE_MS,
+  PEER_PROBES_LOST_MAX,
+} from '../limits.js';
 import { AddressSearch, type SearchPlan } from './address-search.js';
 import { judgeHello, type Membership, type PeerMember } from './membership.js';
 import { openNodeSocket, type PeerCredentials } from './node-socket.js';

@@ -7,7 +7,6 @@
  */
 
 import type { Message } from '../../core/raft/message.js';
-import { PEER_PROBE_MS } from '../../limits.js';
 import type { PeerPort } from '../../replica/ports.js';
 import { FEATURE_LEVEL_FIRST } from '../../schema/define.js';
 import { type Endpoint, formatEndpoint } from '../../wire/client/transport.js';
@@ -19,6 +18,7 @@ import {
   type PeerHelloReply,
   PeerVerdict,
 } from '../../wire/peer/messages.js';
+import { PEER_PROBE_MS } from '../limits.js';
 import { askHello } from './bootstrap-client.js';
 import {
   isSameId,

@@ -7,7 +7,6 @@
  */
 import net from 'node:net';
 import type { Message } from '../../core/raft/message.js';
-import { KEEPALIVE_MS, PEER_CONNECTIONS_MAX, PEER_HANDSHAKE_MS_MAX } from '../../limits.js';
 import type { SnapshotSender } from '../../storage/snapshots/snapshot-sender.js';
 import { OutBuffer } from '../../wire/msgpack/out-buffer.js';
 import type { Addresses } from '../../wire/peer/addresses.js';
@@ -21,6 +20,7 @@ import {
   PeerVerdict,
 } from '../../wire/peer/messages.js';
 import { Acceptor, type ToldRefusal } from '../acceptor.js';
+import { KEEPALIVE_MS, PEER_CONNECTIONS_MAX, PEER_HANDSHAKE_MS_MAX } from '../limits.js';
 import { OPEN_POLICY, type PortPolicy } from '../port-policy.js';
 import { originOf, setOrigin } from '../socket-origin.js';
 import { BACKUP_NODE_ID, InboundPeer, type InboundPeerOwner } from './inbound-peer.js';

@@ -4,7 +4,8 @@
  */
 import type { Socket } from 'node:net';
 import { crc32 } from 'node:zlib';
-import { BATCH_BYTES_MAX, PEER_FRAME_BYTES_MAX, PEER_HANDSHAKE_BYTES_MAX } from '../../limits.js';
+import { PEER_FRAME_BYTES_MAX } from '../../limits.js';
+import { BATCH_BYTES_MAX } from '../../replica/limits.js';
 import { FrameAssembler } from '../../wire/client/frame-assembler.js';
 import { OutBuffer } from '../../wire/msgpack/out-buffer.js';
 import { INVALID } from '../../wire/msgpack/reader.js';
@@ -13,6 +14,7 @@ import {
   PEER_HEADER_BYTES,
   peerFrameBytesAt,
 } from '../../wire/peer/messages.js';
+import { PEER_HANDSHAKE_BYTES_MAX } from '../limits.js';
 import { writeOut } from '../socket-writer.js';
 
 /** The checksum of peer frames. */

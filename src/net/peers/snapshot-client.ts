@@ -3,7 +3,6 @@
  * thread, so that checksums and fsync do not block its event loop.
  */
 
-import { SNAPSHOT_ANSWER_MS_MAX } from '../../limits.js';
 import type { OptionalKeys } from '../../storage/encryption/cipher.js';
 import type { OnProgress } from '../../storage/progress.js';
 import type { SnapshotManifest } from '../../wire/disk/snapshot-manifest.js';
@@ -14,6 +13,7 @@ import {
   PeerKind,
   PeerVerdict,
 } from '../../wire/peer/messages.js';
+import { SNAPSHOT_ANSWER_MS_MAX } from '../limits.js';
 import { NO_CREDENTIALS, type NodeEndpoint, type PeerCredentials } from './node-socket.js';
 import { PeerCall } from './peer-call.js';
 import { checksum } from './peer-socket.js';

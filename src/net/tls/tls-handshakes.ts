@@ -4,7 +4,7 @@
  */
 import type { Socket } from 'node:net';
 import tls from 'node:tls';
-import { TLS_HANDSHAKES_MAX, TLS_HANDSHAKES_PER_TURN } from '../../limits.js';
+import { TLS_HANDSHAKES_MAX, TLS_HANDSHAKES_PER_TURN } from '../limits.js';
 import type { PortPolicy } from '../port-policy.js';
 import { addressOf, type SocketOrigin } from '../socket-origin.js';
 import { type NodeCertificate, serverOptionsOf } from './node-certificate.js';

@@ -1,10 +1,10 @@
 /** Asks a running node to take a snapshot, and polls until it has one that is new enough. */
 
 import { setTimeout as delay } from 'node:timers/promises';
-import { BACKUP_ROUND_MS } from '../../limits.js';
 import type { PeerCredentials } from '../../net/peers/node-socket.js';
 import { fetchManifest } from '../../net/peers/snapshot-client.js';
 import { NoSnapshotYet } from '../../net/peers/snapshot-fetch.js';
+import { BACKUP_ROUND_MS } from '../../storage/limits.js';
 import { type Endpoint, formatEndpoint } from '../../wire/client/transport.js';
 import { storingNoPlainText } from '../../wire/peer/backup-hello.js';
 import { identifyPeer } from './backup.js';

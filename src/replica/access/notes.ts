@@ -3,10 +3,10 @@
  * merged, so that a caller can neither flood the log nor push out the notes about another.
  */
 import { US_PER_MS } from '../../collections/units.js';
-import { NOTE_NAMES_MAX, NOTE_READ_MS, NOTE_REFUSAL_MS } from '../../limits.js';
 import { Commands } from '../../schema/commands.js';
 import { operationOf } from '../../wire/client/encode.js';
 import type { PackValue } from '../../wire/msgpack/writer.js';
+import { NOTE_NAMES_MAX, NOTE_READ_MS, NOTE_REFUSAL_MS } from '../limits.js';
 
 export interface Note {
   readonly caller: number;

@@ -1,9 +1,9 @@
 /** Pending requests for audit pages, which wait either for an event or for a history read. */
 
-import { AUDIT_READS_MAX } from '../../limits.js';
 import { AuditRows } from '../../wire/client/audit-rows.js';
 import type { Query } from '../../wire/client/query.js';
 import type { Connection } from '../connection.js';
+import { AUDIT_READS_MAX } from '../limits.js';
 import { ReadShares } from '../quotas/read-shares.js';
 
 export class AuditRead {

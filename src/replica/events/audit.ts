@@ -4,7 +4,6 @@
  * keep their own position, so a slow reader costs the node nothing.
  */
 import { US_PER_MS } from '../../collections/units.js';
-import { AUDIT_READS_MAX, AUDIT_VISITS_MAX } from '../../limits.js';
 import { ErrorCode } from '../../schema/errors.js';
 import type { AuditRow } from '../../wire/client/audit.js';
 import type { Query } from '../../wire/client/query.js';
@@ -14,6 +13,7 @@ import { rightsOf } from '../access/authorize.js';
 import { followAccess } from '../access/review.js';
 import { hasPrefix } from '../access/rights.js';
 import type { Connection } from '../connection.js';
+import { AUDIT_READS_MAX, AUDIT_VISITS_MAX } from '../limits.js';
 import type { HistoryPage } from '../ports.js';
 import { replyLimit } from '../quotas/limits.js';
 import type { ReplicaState } from '../state.js';

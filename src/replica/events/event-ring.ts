@@ -6,13 +6,9 @@
 import { assert } from '../../collections/assert.js';
 import type { LockEvent } from '../../core/locks/event.js';
 import type { LockMachine } from '../../core/locks/lock-machine.js';
-import {
-  NAME_BYTES_MAX,
-  WATCH_EVENTS_KEPT,
-  WATCH_EVENTS_LEAST,
-  WATCH_NAME_BYTES_KEPT,
-} from '../../limits.js';
+import { NAME_BYTES_MAX } from '../../limits.js';
 import type { EventTerms } from '../../schema/terms.js';
+import { WATCH_EVENTS_KEPT, WATCH_EVENTS_LEAST, WATCH_NAME_BYTES_KEPT } from '../limits.js';
 import { TermsRing } from './terms-ring.js';
 
 /** Bytes of name storage per event slot. */

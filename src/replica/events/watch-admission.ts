@@ -1,5 +1,5 @@
 /** Begins and ends watches. A watch covers only the names that its principal may watch. */
-import { CONNECTION_WATCHES_MAX, WATCHES_MAX } from '../../limits.js';
+
 import { ErrorCode, OutcomeCode } from '../../schema/errors.js';
 import { encodePong } from '../../wire/client/query-reply.js';
 import { encodeRefusal } from '../../wire/client/reply.js';
@@ -7,6 +7,7 @@ import { encodeEvents } from '../../wire/client/watch.js';
 import { OutBuffer } from '../../wire/msgpack/out-buffer.js';
 import { ALL_RIGHTS, type Rights } from '../access/rights.js';
 import type { Connection } from '../connection.js';
+import { CONNECTION_WATCHES_MAX, WATCHES_MAX } from '../limits.js';
 import { fullOfWatches, RETRY_LIMIT_MS, replyLimit } from '../quotas/limits.js';
 import type { PendingRead } from '../read/pending-reads.js';
 import type { ReplicaState } from '../state.js';

@@ -4,18 +4,7 @@
  * exceed WATCH_OUT_BYTES_MAX by at most one message.
  */
 import { US_PER_MS } from '../../collections/units.js';
-import {
-  GET_WAITERS_MAX,
-  LIST_ROWS_MAX,
-  LIST_VISITS_MAX,
-  READ_US_MAX,
-  WATCH_BYTES_LEAST,
-  WATCH_BYTES_PER_TURN,
-  WATCH_CATCH_UP_MAX,
-  WATCH_OUT_BYTES_MAX,
-  WATCH_PROGRESS_MS,
-  WATCH_ROWS_MAX,
-} from '../../limits.js';
+import { LIST_ROWS_MAX, WATCH_PROGRESS_MS } from '../../limits.js';
 import {
   encodeCompacted,
   encodeEvents,
@@ -24,6 +13,16 @@ import {
 } from '../../wire/client/watch.js';
 import { OutBuffer } from '../../wire/msgpack/out-buffer.js';
 import type { Connection } from '../connection.js';
+import {
+  GET_WAITERS_MAX,
+  LIST_VISITS_MAX,
+  READ_US_MAX,
+  WATCH_BYTES_LEAST,
+  WATCH_BYTES_PER_TURN,
+  WATCH_CATCH_UP_MAX,
+  WATCH_OUT_BYTES_MAX,
+  WATCH_ROWS_MAX,
+} from '../limits.js';
 import type { ReplicaState } from '../state.js';
 import { markDirty } from '../write/replies.js';
 import { isInSnapshot, isPassed, keyOf, type Topic, type Watch } from './watch-table.js';

@@ -7,7 +7,7 @@ import { levelOfCommand } from '../../core/locks/feature-levels.js';
 import { type Members, majorityOf } from '../../core/raft/members.js';
 import { ChangeRefusal } from '../../core/raft/membership.js';
 import { EntryKind } from '../../core/raft/message.js';
-import { MEMBERS_MAX, PROMOTE_BEHIND_ENTRIES_MAX } from '../../limits.js';
+import { MEMBERS_MAX } from '../../limits.js';
 import { CommandKind } from '../../schema/commands.js';
 import { ErrorCode, OutcomeCode } from '../../schema/errors.js';
 import { MembersAction } from '../../schema/events.js';
@@ -18,6 +18,7 @@ import {
   isSameBytes,
   type MemberRecord,
 } from '../../wire/disk/membership-record.js';
+import { PROMOTE_BEHIND_ENTRIES_MAX } from '../limits.js';
 import { isServing, type ReplicaState } from '../state.js';
 import { handOver } from '../timers.js';
 import { type Caller, proposeAlone } from '../write/batching.js';

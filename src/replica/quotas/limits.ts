@@ -2,14 +2,15 @@
  * Rate limits, and the quotas on connections and watches. They hold for each node by itself. Only
  * the leader takes operations, so for those they hold for the cluster.
  */
+
+import { OutcomeCode } from '../../schema/errors.js';
+import type { Connection } from '../connection.js';
 import {
   CONNECTIONS_MAX,
   PRIORITY_RATE_FACTOR,
   PRIORITY_RATE_LEAST,
   WATCHES_MAX,
-} from '../../limits.js';
-import { OutcomeCode } from '../../schema/errors.js';
-import type { Connection } from '../connection.js';
+} from '../limits.js';
 import type { ReplicaState } from '../state.js';
 import { replyRefusal } from '../write/replies.js';
 import { isBeyondShare } from './share.js';

@@ -11,7 +11,6 @@ import {
   type TokenRecord,
   textBytes,
 } from '../../core/locks/access/records.js';
-import { ACCESS_PAGE_BYTES } from '../../limits.js';
 import { CommandKind } from '../../schema/commands.js';
 import { snakeCase } from '../../schema/define.js';
 import { OutcomeCode } from '../../schema/errors.js';
@@ -21,6 +20,7 @@ import { encodeFields } from '../../wire/client/reply.js';
 import { decodeText } from '../../wire/msgpack/utf8.js';
 import type { PackValue } from '../../wire/msgpack/writer.js';
 import { ADMIN_RULES } from '../access/rights.js';
+import { ACCESS_PAGE_BYTES } from '../limits.js';
 import type { ReplicaState } from '../state.js';
 import { finishReply } from '../write/replies.js';
 import type { PendingRead } from './pending-reads.js';

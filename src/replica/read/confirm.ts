@@ -2,8 +2,9 @@
  * Delays a refusal until a linearizable read has confirmed it. A follower may not yet have applied
  * the token or the grant that the caller has just been given.
  */
-import { PENDING_READS_MAX } from '../../limits.js';
+
 import { ErrorCode } from '../../schema/errors.js';
+import { PENDING_READS_MAX } from '../limits.js';
 import { isServing, type ReplicaState } from '../state.js';
 import { replyRefusal } from '../write/replies.js';
 import type { PendingRead } from './pending-reads.js';

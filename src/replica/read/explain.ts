@@ -5,7 +5,7 @@
  */
 
 import type { LeaseReading } from '../../core/locks/queries/lookups.js';
-import { EXPLAIN_EVENTS_MAX, EXPLAIN_VISITS_MAX, GET_WAITERS_MAX } from '../../limits.js';
+import { EXPLAIN_EVENTS_MAX, EXPLAIN_VISITS_MAX } from '../../limits.js';
 import { CommandKind } from '../../schema/commands.js';
 import { OutcomeCode } from '../../schema/errors.js';
 import { EventKind, LeaseEnd } from '../../schema/events.js';
@@ -18,6 +18,7 @@ import { decodeText } from '../../wire/msgpack/utf8.js';
 import type { PackValue } from '../../wire/msgpack/writer.js';
 import { rightsOf } from '../access/authorize.js';
 import { auditedRow } from '../events/audit.js';
+import { GET_WAITERS_MAX } from '../limits.js';
 import type { ReplicaState } from '../state.js';
 import { finishReply } from '../write/replies.js';
 import { readableSession } from './own-session.js';

@@ -5,7 +5,6 @@
  */
 
 import type { Page } from '../../core/locks/queries/inventory.js';
-import { LIST_VISIT_BYTES, LIST_VISITS_MAX } from '../../limits.js';
 import { OutcomeCode } from '../../schema/errors.js';
 import {
   connectionRow,
@@ -21,6 +20,7 @@ import { encodeFields } from '../../wire/client/reply.js';
 import type { PackValue } from '../../wire/msgpack/writer.js';
 import { rightsOf } from '../access/authorize.js';
 import type { Rights } from '../access/rights.js';
+import { LIST_VISIT_BYTES, LIST_VISITS_MAX } from '../limits.js';
 import type { ReplicaState } from '../state.js';
 import { finishReply, replyRefusal } from '../write/replies.js';
 import type { PendingRead } from './pending-reads.js';

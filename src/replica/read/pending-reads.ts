@@ -3,9 +3,9 @@
  * applied. All reads that arrive in one turn share a round.
  */
 import { US_PER_MS } from '../../collections/units.js';
-import { PENDING_READS_MAX, READ_ROUND_MS_MAX, READ_ROUNDS_MAX } from '../../limits.js';
 import type { Query } from '../../wire/client/query.js';
 import type { Connection } from '../connection.js';
+import { PENDING_READS_MAX, READ_ROUND_MS_MAX, READ_ROUNDS_MAX } from '../limits.js';
 import { ReadShares } from '../quotas/read-shares.js';
 
 const ROUND_US_LEAST = READ_ROUND_MS_MAX * US_PER_MS;

@@ -3,7 +3,6 @@
  * that need a read point.
  */
 import { assert } from '../../collections/assert.js';
-import { PENDING_READS_MAX } from '../../limits.js';
 import type { QueryCommands } from '../../schema/commands.js';
 import { CommandKind, commandRow } from '../../schema/commands.js';
 import type { CommandRow } from '../../schema/define.js';
@@ -18,6 +17,7 @@ import { unsafeMember } from '../access/safe-changes.js';
 import type { Connection } from '../connection.js';
 import { admitAudit } from '../events/audit.js';
 import { admitUnwatch, admitWatch } from '../events/watch-admission.js';
+import { PENDING_READS_MAX } from '../limits.js';
 import { changeMembers } from '../members/change-members.js';
 import { refuseOverRate, replyLimit } from '../quotas/limits.js';
 import type { ReplicaState } from '../state.js';

@@ -3,15 +3,6 @@
  * serves all reads of a turn.
  */
 import type { LookupState } from '../../core/locks/queries/lookups.js';
-import {
-  CONNECTION_OUT_BYTES_MAX,
-  GET_WAITERS_MAX,
-  LIST_VISIT_BYTES,
-  LIST_VISITS_MAX,
-  READ_BYTES_LEAST,
-  READ_BYTES_PER_TURN,
-  READ_US_MAX,
-} from '../../limits.js';
 import { CommandKind, commandRow } from '../../schema/commands.js';
 import type { CommandRow } from '../../schema/define.js';
 import { ErrorCode, OutcomeCode } from '../../schema/errors.js';
@@ -28,6 +19,15 @@ import {
 import { encodeLookup } from '../../wire/client/reply.js';
 import { mayRunQuery, replyDenied, rightsOf } from '../access/authorize.js';
 import { followAccess } from '../access/review.js';
+import {
+  CONNECTION_OUT_BYTES_MAX,
+  GET_WAITERS_MAX,
+  LIST_VISIT_BYTES,
+  LIST_VISITS_MAX,
+  READ_BYTES_LEAST,
+  READ_BYTES_PER_TURN,
+  READ_US_MAX,
+} from '../limits.js';
 import type { ReplicaState } from '../state.js';
 import { memberRows, readStatus } from '../status.js';
 import { finishReply, replyRefusal } from '../write/replies.js';

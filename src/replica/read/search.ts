@@ -11,12 +11,7 @@ import {
   type SearchTerms,
 } from '../../core/locks/queries/lock-search.js';
 import type { LockReading } from '../../core/locks/queries/lock-state.js';
-import {
-  GET_WAITERS_MAX,
-  SEARCH_ROWS_DEFAULT,
-  SEARCH_WORK_BYTES,
-  SEARCH_WORK_MAX,
-} from '../../limits.js';
+import { SEARCH_ROWS_DEFAULT } from '../../limits.js';
 import { OutcomeCode } from '../../schema/errors.js';
 import { idOf } from '../../wire/client/audit.js';
 import type { Query } from '../../wire/client/query.js';
@@ -26,6 +21,7 @@ import { decodeText } from '../../wire/msgpack/utf8.js';
 import type { PackValue } from '../../wire/msgpack/writer.js';
 import { rightsOf } from '../access/authorize.js';
 import type { Rights } from '../access/rights.js';
+import { GET_WAITERS_MAX, SEARCH_WORK_BYTES, SEARCH_WORK_MAX } from '../limits.js';
 import type { ReplicaState } from '../state.js';
 import { readHealth } from '../status.js';
 import { finishReply, replyRefusal } from '../write/replies.js';

@@ -3,7 +3,7 @@
  * would stall the node for tenths of a second.
  */
 import type { LockMachine } from '../../core/locks/lock-machine.js';
-import { DIGEST_RECORDS_STEP, DIGEST_TURNS_MAX, DIGEST_US_MAX } from '../../limits.js';
+import { DIGEST_RECORDS_STEP, DIGEST_TURNS_MAX, DIGEST_US_MAX } from '../limits.js';
 import type { ClockPort } from '../ports.js';
 
 export class DigestWork {

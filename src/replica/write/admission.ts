@@ -6,14 +6,7 @@
 import { type Command, OPERATION_VERSION } from '../../core/locks/command.js';
 import { fieldAbove } from '../../core/locks/feature-levels.js';
 import { Role } from '../../core/raft/effects.js';
-import {
-  BATCH_BYTES_MAX,
-  BATCH_OPERATIONS_MAX,
-  CONNECTION_REQUESTS_MAX,
-  CONNECTION_WAITS_MAX,
-  PENDING_REQUESTS_MAX,
-  PENDING_RESERVE,
-} from '../../limits.js';
+import { CONNECTION_REQUESTS_MAX, PENDING_REQUESTS_MAX, PENDING_RESERVE } from '../../limits.js';
 import { CommandKind, commandRow } from '../../schema/commands.js';
 import type { CommandRow } from '../../schema/define.js';
 import { LOGGED_COMMAND_MIN } from '../../schema/define.js';
@@ -24,6 +17,7 @@ import { mayRunCommand, replyDenied } from '../access/authorize.js';
 import { followAccess } from '../access/review.js';
 import { unsafeChange } from '../access/safe-changes.js';
 import type { Connection } from '../connection.js';
+import { BATCH_BYTES_MAX, BATCH_OPERATIONS_MAX, CONNECTION_WAITS_MAX } from '../limits.js';
 import { describeLevel, refuseCommand } from '../members/feature-level.js';
 import { RETRY_LIMIT_MS, refuseOverRate } from '../quotas/limits.js';
 import { tryCharge } from '../quotas/operation-quotas.js';

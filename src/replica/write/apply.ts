@@ -7,18 +7,18 @@ import { US_PER_MS } from '../../collections/units.js';
 import { textBytes } from '../../core/locks/access/records.js';
 import type { Outcome } from '../../core/locks/outcome.js';
 import type { Entry } from '../../core/raft/message.js';
-import {
-  APPEND_BYTES_MAX,
-  APPLY_EVENTS_MAX,
-  APPLY_OPERATIONS_MAX,
-  APPLY_SLICE_STEPS,
-  APPLY_US_MAX,
-} from '../../limits.js';
+import { APPEND_BYTES_MAX } from '../../limits.js';
 import { CommandKind } from '../../schema/commands.js';
 import { OutcomeCode } from '../../schema/errors.js';
 import { FORWARDER_NAME } from '../../wire/client/handshake.js';
 import { decodeText } from '../../wire/msgpack/utf8.js';
 import type { Connection } from '../connection.js';
+import {
+  APPLY_EVENTS_MAX,
+  APPLY_OPERATIONS_MAX,
+  APPLY_SLICE_STEPS,
+  APPLY_US_MAX,
+} from '../limits.js';
 import { RETRY_LIMIT_MS } from '../quotas/limits.js';
 import { beginEntry, decodeLogged } from '../snapshot/replay.js';
 import { APPLY_READ, type ReplicaState } from '../state.js';

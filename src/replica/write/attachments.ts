@@ -2,8 +2,9 @@
  * Maps sessions to connections, and queue places to the callers that wait on them. Neither map is
  * replicated: after a failover a client attaches again, and the newest attachment wins.
  */
-import { KEEP_WAITS_VISITS_MAX } from '../../limits.js';
+
 import type { Connection } from '../connection.js';
+import { KEEP_WAITS_VISITS_MAX } from '../limits.js';
 import { type Listener, ListenerTable } from './listener-table.js';
 
 export class Attachments {

@@ -7,17 +7,17 @@ import { assert } from '../../collections/assert.js';
 import { US_PER_MS } from '../../collections/units.js';
 import { OPERATION_VERSION } from '../../core/locks/command.js';
 import { EntryKind } from '../../core/raft/message.js';
+import { LOG_APPENDS_PAUSE } from '../../limits.js';
+import { ErrorCode, OutcomeCode } from '../../schema/errors.js';
+import type { Connection } from '../connection.js';
 import {
   BATCH_BYTES_MAX,
   BATCH_OPERATIONS_MAX,
   BATCHES_IN_FLIGHT_MAX,
-  LOG_APPENDS_PAUSE,
   PULSE_MS,
   SWEEPS_IN_FLIGHT_MAX,
   THRIFTY_GAP_US_MAX,
-} from '../../limits.js';
-import { ErrorCode, OutcomeCode } from '../../schema/errors.js';
-import type { Connection } from '../connection.js';
+} from '../limits.js';
 import type { ReplicaState } from '../state.js';
 import { replyNotLeader, replyRefusal } from './replies.js';
 

@@ -1,5 +1,5 @@
 /** The free disk space of this node, and that of the voters as reported in heartbeat replies. */
-import { SPACE_REPORT_TICKS_MAX } from '../../limits.js';
+import { SPACE_REPORT_TICKS_MAX } from '../limits.js';
 
 interface SpaceReport {
   /** 0 if the node does not report it, which counts as enough. */

@@ -4,8 +4,9 @@
  */
 import type { Command } from '../../core/locks/command.js';
 import { Role } from '../../core/raft/effects.js';
-import { LOG_FREE_BYTES_LOW, LOG_FREE_BYTES_RECOVERED, LOW_HAND_OVER_TICKS } from '../../limits.js';
+import { LOG_FREE_BYTES_LOW, LOG_FREE_BYTES_RECOVERED } from '../../limits.js';
 import { RequestKind } from '../../schema/slots.js';
+import { LOW_HAND_OVER_TICKS } from '../limits.js';
 import { isServing, type ReplicaState } from '../state.js';
 
 const MIB = 1 << 20;

@@ -3,7 +3,7 @@
  * load. A commit costs five nodes as much CPU as a few hundred operations, so a busy leader that
  * closed every batch at once would spend its time on commits.
  */
-import { BATCH_BUSY_GAP_US_MAX, BATCH_GAP_US_MAX } from '../../limits.js';
+import { BATCH_BUSY_GAP_US_MAX, BATCH_GAP_US_MAX } from '../limits.js';
 
 /** The rate is an average over about this long. */
 const RATE_WINDOW_US = 20_000;

@@ -1,6 +1,6 @@
 /** Encodes replies into connection buffers, which are flushed once per turn. */
 import type { Outcome } from '../../core/locks/outcome.js';
-import { CONNECTION_REQUESTS_MAX, FLUSH_US_MAX } from '../../limits.js';
+import { CONNECTION_REQUESTS_MAX } from '../../limits.js';
 import { ErrorCode } from '../../schema/errors.js';
 import {
   encodeFieldRefusal,
@@ -10,6 +10,7 @@ import {
   encodeRefusal,
 } from '../../wire/client/reply.js';
 import type { Connection } from '../connection.js';
+import { FLUSH_US_MAX } from '../limits.js';
 import { leaderAddress, type ReplicaState } from '../state.js';
 
 const WRITES_PER_CLOCK_READ = 16;

@@ -3,13 +3,15 @@
  * lost reply an audit note can therefore appear twice.
  */
 import { setTimeout as delay } from 'node:timers/promises';
+import { FORWARD_SLACK_MS } from '../../gateway/limits.js';
 import type { Forwarding } from '../../gateway/upstream/leader-upstream.js';
 import { NODE_CALLER } from '../../gateway/upstream/upstream-caller.js';
 import { type LeaderAwareReplica, UpstreamPool } from '../../gateway/upstream/upstream-pool.js';
-import { FORWARD_SLACK_MS, NOTES_WAITING_MAX, REQUEST_DEADLINE_DEFAULT_MS } from '../../limits.js';
+import { REQUEST_DEADLINE_DEFAULT_MS } from '../../limits.js';
 import { ErrorCode, errorRow } from '../../schema/errors.js';
 import type { Reply } from '../../wire/client/reply-decoder.js';
 import type { PackValue } from '../../wire/msgpack/writer.js';
+import { NOTES_WAITING_MAX } from '../limits.js';
 
 const RETRY_MS = 250;
 

@@ -1,5 +1,5 @@
 /** The flags of `holdfast serve` for TLS and for the bound on connections. No file is read here. */
-import { HTTP_CONNECTIONS_MAX } from '../../limits.js';
+import { HTTP_CONNECTIONS_MAX } from '../../gateway/limits.js';
 import type { TlsParts } from '../../net/tls/node-certificate.js';
 import type { OptionErrors } from '../option-error.js';
 import { parseWhole } from '../options.js';

@@ -5,17 +5,15 @@
  */
 
 import { MIB } from '../../collections/units.js';
+import { LOG_FREE_BYTES_LOW, LOG_FREE_BYTES_RECOVERED, SEGMENT_BYTES_MAX } from '../../limits.js';
+import type { Logger } from '../../observe/logger.js';
+import { giveBallastBack, growBallast, readSpace, type Space } from '../../storage/log/ballast.js';
 import {
   BALLAST_PAUSE_MS,
-  LOG_FREE_BYTES_LOW,
-  LOG_FREE_BYTES_RECOVERED,
-  SEGMENT_BYTES_MAX,
   SPACE_AMPLE_BYTES,
   SPACE_POLL_AMPLE_MS,
   SPACE_POLL_MS,
-} from '../../limits.js';
-import type { Logger } from '../../observe/logger.js';
-import { giveBallastBack, growBallast, readSpace, type Space } from '../../storage/log/ballast.js';
+} from '../limits.js';
 
 const SPACE_IS_OK = 'the disk has enough free space';
 

@@ -4,7 +4,6 @@
  * is logged, discarded and started again.
  */
 import { Worker } from 'node:worker_threads';
-import { HISTORY_IDLE_MS } from '../../limits.js';
 import type { Logger } from '../../observe/logger.js';
 import type { HistoryEvents, HistoryPort, HistoryRequest } from '../../replica/ports.js';
 import type { Settings } from '../../schema/settings.js';
@@ -19,6 +18,7 @@ import type { RepairRequest } from '../../storage/scrub/scrub-status.js';
 import type { HistoryReaderOptions } from '../../workers/history-reader.js';
 import type { HistoryQuestion, HistoryReport } from '../../workers/history-thread.js';
 import type { WorkerPool } from '../../workers/pool.js';
+import { HISTORY_IDLE_MS } from '../limits.js';
 
 export interface NodeHistoryOptions {
   readonly dataFolder: string;

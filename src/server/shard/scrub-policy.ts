@@ -1,13 +1,14 @@
 /** When the disk scrub first runs, and when it yields to the node's own work. */
+
+import { READY_AGE_MS_MAX } from '../../gateway/limits.js';
+import { MEMBERS_MAX } from '../../limits.js';
+import type { Replica } from '../../replica/replica.js';
 import {
-  MEMBERS_MAX,
-  READY_AGE_MS_MAX,
   SCRUB_BEHIND_ENTRIES,
   SCRUB_BEHIND_MS,
   SCRUB_STAGGER_MS,
   SCRUB_START_MS,
-} from '../../limits.js';
-import type { Replica } from '../../replica/replica.js';
+} from '../limits.js';
 
 /** Staggered by node id, so that a majority does not seal a segment at the same time. */
 export function firstScrubDelayMs(nodeId: number): number {

@@ -5,13 +5,6 @@
  */
 
 import { Worker } from 'node:worker_threads';
-import {
-  SCRUB_FAULTS_KEPT,
-  SCRUB_POLL_MS,
-  SCRUB_REST_MS,
-  SCRUB_SPACING_MS,
-  SCRUB_START_MS,
-} from '../../limits.js';
 import type { Logger } from '../../observe/logger.js';
 import type { OptionalKeys } from '../../storage/encryption/cipher.js';
 import { condemnedBy } from '../../storage/history/history-folder.js';
@@ -19,6 +12,13 @@ import { FAULT_ROWS, FaultKind, type ScrubFault } from '../../storage/scrub/faul
 import type { ScrubResult } from '../../storage/scrub/scrub-pass.js';
 import type { RepairRequest, ScrubService, ScrubStatus } from '../../storage/scrub/scrub-status.js';
 import type { ScrubControl, ScrubReport, ScrubTask } from '../../workers/scrub-thread.js';
+import {
+  SCRUB_FAULTS_KEPT,
+  SCRUB_POLL_MS,
+  SCRUB_REST_MS,
+  SCRUB_SPACING_MS,
+  SCRUB_START_MS,
+} from '../limits.js';
 
 export interface NodeScrubOptions {
   readonly dataFolder: string;

@@ -5,8 +5,9 @@
  */
 import { assert } from '../../collections/assert.js';
 import type { Entry } from '../../core/raft/message.js';
-import { LOG_GROUP_BYTES_MAX, LOG_WINDOW_BYTES, LOG_WINDOW_ENTRIES } from '../../limits.js';
+import { LOG_WINDOW_BYTES, LOG_WINDOW_ENTRIES } from '../../limits.js';
 import type { OptionalKeys } from '../encryption/cipher.js';
+import { LOG_GROUP_BYTES_MAX } from '../limits.js';
 import { corruptLog } from './log-error.js';
 import { type LogRequest, type PackedRecords, packRecords, RequestReader } from './protocol.js';
 import { listSegments } from './segment-files.js';

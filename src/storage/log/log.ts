@@ -6,17 +6,13 @@
 import { Worker } from 'node:worker_threads';
 import { assert } from '../../collections/assert.js';
 import { Entry } from '../../core/raft/message.js';
-import {
-  LOG_APPENDS_MAX,
-  LOG_SILENCE_MS_MAX,
-  LOG_THREAD_HEAP_MIB_MAX,
-  SEGMENT_BYTES_MAX,
-} from '../../limits.js';
+import { LOG_APPENDS_MAX, SEGMENT_BYTES_MAX } from '../../limits.js';
 import type { AppendRequest, LogEvents, LogPort, LogState } from '../../replica/ports.js';
 import type { SnapshotManifest } from '../../wire/disk/snapshot-manifest.js';
 import type { DataKeys } from '../encryption/cipher.js';
 import { planKeys, unlockFolder } from '../encryption/folder-keys.js';
 import type { MasterKeys } from '../encryption/master-key.js';
+import { LOG_SILENCE_MS_MAX, LOG_THREAD_HEAP_MIB_MAX } from '../limits.js';
 import { openSnapshots } from '../snapshots/snapshot-folder.js';
 import { FolderLock } from './folder-lock.js';
 import { isUnfinished, makeFolders } from './folders.js';

@@ -7,7 +7,8 @@
  * wake-up is lost, because Atomics.wait returns at once if the position has changed.
  */
 import { assert } from '../../collections/assert.js';
-import { LOG_APPENDS_MAX, LOG_RING_BYTES } from '../../limits.js';
+import { LOG_APPENDS_MAX } from '../../limits.js';
+import { LOG_RING_BYTES } from '../limits.js';
 
 const WRITTEN = 0;
 const READ = 1;

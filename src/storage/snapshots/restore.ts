@@ -4,9 +4,10 @@ import { wordsOf } from '../../collections/bytes.js';
 import type { LockMachine } from '../../core/locks/lock-machine.js';
 import { MachineRestorer } from '../../core/locks/snapshot/restorer.js';
 import type { DigestMode } from '../../core/locks/tables/digest-column.js';
-import { SNAPSHOT_CHUNK_BYTES_MAX, SNAPSHOT_ROWS_AT_ONCE } from '../../limits.js';
+import { SNAPSHOT_CHUNK_BYTES_MAX } from '../../limits.js';
 import { bytesOfChunks, type SnapshotManifest } from '../../wire/disk/snapshot-manifest.js';
 import { ENVELOPE_BYTES, type OptionalKeys } from '../encryption/cipher.js';
+import { SNAPSHOT_ROWS_AT_ONCE } from '../limits.js';
 import type { OnProgress } from '../progress.js';
 import { readChunk } from './snapshot-files.js';
 

@@ -4,9 +4,9 @@
  * each node has its own keys; a missing or damaged one is sent as empty.
  */
 import fs from 'node:fs/promises';
-import { SNAPSHOT_PINNED_MS } from '../../limits.js';
 import type { ChunkName } from '../../wire/peer/snapshot-transfer.js';
 import { decrypt, type OptionalKeys, Purpose } from '../encryption/cipher.js';
+import { SNAPSHOT_PINNED_MS } from '../limits.js';
 import { chunkFile, manifestBody } from './snapshot-files.js';
 import { snapshotPath } from './snapshot-folder.js';
 

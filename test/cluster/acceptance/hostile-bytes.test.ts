@@ -2,7 +2,7 @@ import { readFileSync } from 'node:fs';
 import t, { type Test } from 'tap';
 import { connect } from '../../../src/client/index.js';
 import { Prng } from '../../../src/collections/prng.js';
-import { FRAME_TIMEOUT_MS, PEER_CONNECTIONS_MAX } from '../../../src/limits.js';
+import { FRAME_TIMEOUT_MS, PEER_CONNECTIONS_MAX } from '../../../src/net/limits.js';
 import { CommandKind } from '../../../src/schema/commands.js';
 import { ErrorCode } from '../../../src/schema/errors.js';
 import { decodeReplies } from '../../../src/wire/client/reply-decoder.js';

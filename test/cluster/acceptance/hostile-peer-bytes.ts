@@ -4,7 +4,8 @@
  */
 import type { Prng } from '../../../src/collections/prng.js';
 import { Message, MessageKind } from '../../../src/core/raft/message.js';
-import { PEER_FRAME_BYTES_MAX, PEER_HANDSHAKE_BYTES_MAX } from '../../../src/limits.js';
+import { PEER_FRAME_BYTES_MAX } from '../../../src/limits.js';
+import { PEER_HANDSHAKE_BYTES_MAX } from '../../../src/net/limits.js';
 import { checksum } from '../../../src/net/peers/peer-socket.js';
 import { defaultSettings } from '../../../src/schema/settings.js';
 import { encodeBootstrap } from '../../../src/wire/disk/bootstrap-record.js';

@@ -2,7 +2,7 @@
 
 import http from 'node:http';
 import t, { type Test } from 'tap';
-import { HTTP_CALLS_MAX } from '../../../src/limits.js';
+import { HTTP_CALLS_MAX } from '../../../src/gateway/limits.js';
 import { ErrorCode } from '../../../src/schema/errors.js';
 import { Cluster } from '../harness/cluster.js';
 import { type HttpAnswer, HttpClient } from '../harness/http-client.js';
@@ -21,7 +21,7 @@ const BOUND = isFull ? HTTP_CALLS_MAX : LOW_BOUND;
 const FILL_MS_MAX = 120_000;
 
 const low = {
-  file: 'limits.ts',
+  file: 'gateway/limits.ts',
   find: 'export const HTTP_CALLS_MAX = 8_192;',
   replace: `export const HTTP_CALLS_MAX = ${LOW_BOUND};`,
 };

@@ -6,7 +6,7 @@
  */
 import assert from 'node:assert/strict';
 import { randomUUID } from 'node:crypto';
-import { HTTP_PIPELINED_MAX } from '../../../src/limits.js';
+import { HTTP_PIPELINED_MAX } from '../../../src/gateway/limits.js';
 import type { RawHttp, RawResponse } from '../harness/raw-http.js';
 import { upgradeTo } from './hostile-http-bytes.js';
 

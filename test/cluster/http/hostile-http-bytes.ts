@@ -3,7 +3,7 @@
  * §5.2).
  */
 import type { Prng } from '../../../src/collections/prng.js';
-import { HTTP_BODY_BYTES_MAX } from '../../../src/limits.js';
+import { HTTP_BODY_BYTES_MAX } from '../../../src/gateway/limits.js';
 
 const HEAD = 'Host: 127.0.0.1\r\nContent-Type: application/json\r\n';
 const ACQUIRE = '/v1/locks/hostile/acquire';

@@ -1,9 +1,10 @@
 /** Readers of the audit stream beyond its bounds: more places than are kept, too many pages. */
 
 import t from 'tap';
-import { AUDIT_READS_MAX, HISTORY_CURSORS_MAX } from '../../../src/limits.js';
+import { AUDIT_READS_MAX } from '../../../src/replica/limits.js';
 import { CommandKind } from '../../../src/schema/commands.js';
 import { ErrorCode } from '../../../src/schema/errors.js';
+import { HISTORY_CURSORS_MAX } from '../../../src/workers/limits.js';
 import { acquireOperation, grantIn } from '../acceptance/operations.js';
 import { RawConnection } from '../acceptance/raw-connection.js';
 import { readEvents, readPage } from '../harness/audit-pages.js';

@@ -3,7 +3,6 @@ import { readFileSync } from 'node:fs';
 import ts from 'typescript';
 import { OPERATION_VERSION } from '../../../src/core/locks/command.js';
 import { EntryKind, MessageKind } from '../../../src/core/raft/message.js';
-import * as limits from '../../../src/limits.js';
 import { EVENT_FIELDS, EVENT_ROWS, LeaseEnd } from '../../../src/schema/events.js';
 import { faultField } from '../../../src/schema/faults.js';
 import {
@@ -64,6 +63,13 @@ const FAULTS_MAX = 256;
 const SOURCES = filesBelow('src')
   .filter((file) => file.endsWith('.ts'))
   .map((file) => ({ file, text: readFileSync(projectFile(file), 'utf8') }));
+
+/** The exports of the shared limits.ts, and then those of each part's own. */
+const LIMITS = new Map<string, Readonly<Record<string, unknown>>>([['src/limits.ts', {}]]);
+for (const { file } of SOURCES) {
+  if (!/^src\/(\w+\/)?limits\.ts$/.test(file)) continue;
+  LIMITS.set(file, await import(`../../../${file.replace(/ts$/, 'js')}`));
+}
 
 function sourceOf(name: string): ts.SourceFile {
   const declaration = new RegExp(`^export const ${name}\\b`, 'm');
@@ -132,10 +138,11 @@ function settingsTable(): string {
 }
 
 /** A limit without a comment shares the row, and so the comment, of the limit before it. */
-function limitsTable(): string {
-  const values: Readonly<Record<string, unknown>> = limits;
+function limitsTable(file: string, values: Readonly<Record<string, unknown>>): string {
+  const text = readFileSync(projectFile(file), 'utf8');
+  const source = ts.createSourceFile(file, text, ts.ScriptTarget.Latest, true);
   const rows: { limits: string[]; comment: string }[] = [];
-  for (const declaration of declarations(sourceOf('FRAME_BYTES_MAX'))) {
+  for (const declaration of declarations(source)) {
     const name = declaration.name.getText();
     const value = values[name];
     if (typeof value !== 'number') continue;
@@ -164,8 +171,8 @@ export function constantsPage(): string[] {
       '[`sessionResultsMax`](../operations/quotas.md#without-quotas).',
     settingsTable(),
     '## Limits',
-    'These are the limits in `src/limits.ts`. They are fixed in each version.',
-    limitsTable(),
+    'Limits are fixed in each version. Those of the protocol come first, then those of each part.',
+    ...[...LIMITS].flatMap(([file, values]) => [`### \`${file}\``, limitsTable(file, values)]),
     '## Numbers on the wire and on disk',
     'These never change. See also [Commands](commands.md) and [Errors](errors.md).',
     '### Events',

@@ -1,25 +1,26 @@
 /**
- * What a node does when each of its dependencies fails. The numbers come from limits.ts, and each
+ * What a node does when each of its dependencies fails. The numbers come from the limits, and each
  * row names the file that implements the behaviour and the test that provokes it.
  */
+
+import { FORWARD_SLACK_MS } from '../../../src/gateway/limits.js';
 import {
   ELECTION_TICKS_MAX,
-  FORWARD_SLACK_MS,
-  HISTORY_SLICE_MS,
   LOG_FREE_BYTES_LOW,
   LOG_FREE_BYTES_MIN,
   LOG_FREE_BYTES_RECOVERED,
-  LOG_SILENCE_MS_MAX,
-  LOW_HAND_OVER_TICKS,
+  TICK_MS,
+} from '../../../src/limits.js';
+import {
   PEER_BACKOFF_MS_MAX,
   PEER_PROBE_MS,
   PEER_PROBES_LOST_MAX,
-  SCRUB_BYTES_PER_SECOND,
-  SCRUB_PAUSE_MS,
   SNAPSHOT_ANSWER_MS_MAX,
-  TICK_MS,
-  WATCH_OUT_BYTES_MAX,
-} from '../../../src/limits.js';
+} from '../../../src/net/limits.js';
+import { LOW_HAND_OVER_TICKS, WATCH_OUT_BYTES_MAX } from '../../../src/replica/limits.js';
+import { SCRUB_BYTES_PER_SECOND, SCRUB_PAUSE_MS } from '../../../src/server/limits.js';
+import { LOG_SILENCE_MS_MAX } from '../../../src/storage/limits.js';
+import { HISTORY_SLICE_MS } from '../../../src/workers/limits.js';
 import { table } from './markdown-table.js';
 
 /** How the node behaves without the dependency. */

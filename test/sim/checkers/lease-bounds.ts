@@ -4,7 +4,7 @@
  * client received. Cluster time follows true time within the clock rate bound, apart from
  * leaderless gaps and leader stalls.
  */
-import { BATCH_OPERATIONS_MAX } from '../../../src/limits.js';
+import { BATCH_OPERATIONS_MAX } from '../../../src/replica/limits.js';
 import type { Belief, History } from '../history.js';
 import type { LedgerEntry, SeenEvent } from '../ledger.js';
 import type { ForcedEnd } from './operators.js';

@@ -1,5 +1,5 @@
 /** Follows the committed log and keeps every lease that the cluster granted, with its end. */
-import { GET_WAITERS_MAX } from '../../../src/limits.js';
+import { GET_WAITERS_MAX } from '../../../src/replica/limits.js';
 import { CommandKind } from '../../../src/schema/commands.js';
 import { OutcomeCode } from '../../../src/schema/errors.js';
 import { EventKind, LeaseEnd } from '../../../src/schema/events.js';

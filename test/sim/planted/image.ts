@@ -33,14 +33,14 @@ const LIBRARY = ['client', 'guards'];
  * takes hours and gigabytes otherwise.
  */
 export const TIGHT_LIMITS: readonly Patch[] = [
-  limit('INFLIGHT_APPENDS_MAX', '64', '3'),
+  limit('INFLIGHT_APPENDS_MAX', '64', '3', 'core/limits.ts'),
   limit('APPEND_ENTRIES_MAX', '256', '4'),
   limit('LOG_WINDOW_ENTRIES', '4_096', '24'),
-  limit('BATCHES_IN_FLIGHT_MAX', '64', '12'),
-  limit('BATCH_OPERATIONS_MAX', '4_096', '6'),
-  limit('APPLY_OPERATIONS_MAX', '16_384', '8'),
-  limit('APPLY_EVENTS_MAX', '32', '2'),
-  limit('READ_ROUNDS_MAX', '64', '2'),
+  limit('BATCHES_IN_FLIGHT_MAX', '64', '12', 'replica/limits.ts'),
+  limit('BATCH_OPERATIONS_MAX', '4_096', '6', 'replica/limits.ts'),
+  limit('APPLY_OPERATIONS_MAX', '16_384', '8', 'replica/limits.ts'),
+  limit('APPLY_EVENTS_MAX', '32', '2', 'replica/limits.ts'),
+  limit('READ_ROUNDS_MAX', '64', '2', 'replica/limits.ts'),
   limit('CAPACITY_INITIAL', '1_024', '4', 'core/locks/tables/table.ts'),
   limit('PAGE_BYTES', '1 << 18', '1 << 13', 'collections/byte-store.ts'),
 ];

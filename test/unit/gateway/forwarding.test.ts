@@ -2,9 +2,9 @@
 
 import net from 'node:net';
 import t from 'tap';
+import { FORWARD_SILENCE_MS } from '../../../src/gateway/limits.js';
 import { ANONYMOUS_CALLER } from '../../../src/gateway/upstream/upstream-caller.js';
 import { UpstreamPool } from '../../../src/gateway/upstream/upstream-pool.js';
-import { FORWARD_SILENCE_MS } from '../../../src/limits.js';
 import { CommandKind } from '../../../src/schema/commands.js';
 import { beginFrame, endFrame } from '../../../src/wire/client/frame.js';
 import { encodeFields } from '../../../src/wire/client/reply.js';

@@ -3,7 +3,7 @@ import net from 'node:net';
 import t, { type Test } from 'tap';
 import { healthJson } from '../../../src/gateway/health/health-json.js';
 import { MemberPoll, type MemberReport } from '../../../src/gateway/health/member-poll.js';
-import { MEMBER_LAG_ENTRIES_MAX } from '../../../src/limits.js';
+import { MEMBER_LAG_ENTRIES_MAX } from '../../../src/gateway/limits.js';
 import type { NodeReport } from '../../../src/replica/read/node-report.js';
 import { CommandKind } from '../../../src/schema/commands.js';
 import { ErrorCode } from '../../../src/schema/errors.js';

@@ -1,5 +1,6 @@
 import { DatabaseSync } from '@photostructure/sqlite';
 import t from 'tap';
+import { REFUSAL_REPORT_MS, REFUSED_LOCKS_MAX } from '../../../src/guards/limits.js';
 import {
   type Refusal,
   RefusalBatches,
@@ -7,7 +8,6 @@ import {
 } from '../../../src/guards/refusals.js';
 import { SqliteGuard } from '../../../src/guards/sqlite/sqlite-guard.js';
 import { isStaleToken } from '../../../src/guards/stale-token.js';
-import { REFUSAL_REPORT_MS, REFUSED_LOCKS_MAX } from '../../../src/limits.js';
 import { FakeClock, settle } from '../client/fake-clock.js';
 
 /** Batches over a clock that is moved by hand, and what their reporter was told. */

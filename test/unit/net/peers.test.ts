@@ -3,16 +3,16 @@
 import net from 'node:net';
 import t, { type Test } from 'tap';
 import { Entry, EntryKind, Message, MessageKind } from '../../../src/core/raft/message.js';
+import { PEER_FRAME_BYTES_MAX } from '../../../src/limits.js';
 import {
   PEER_BACKOFF_MS_MAX,
   PEER_CONNECTIONS_MAX,
-  PEER_FRAME_BYTES_MAX,
   PEER_HANDSHAKE_BYTES_MAX,
   PEER_HANDSHAKE_MS_MAX,
   PEER_OUT_BYTES_MAX,
   PEER_PROBE_MS,
   PEER_PROBES_LOST_MAX,
-} from '../../../src/limits.js';
+} from '../../../src/net/limits.js';
 import { askIdentity, offerBootstrapRecord } from '../../../src/net/peers/bootstrap-client.js';
 import type { PeerMember } from '../../../src/net/peers/membership.js';
 import { PeerLinks, type PeerLinksOptions } from '../../../src/net/peers/peer-links.js';

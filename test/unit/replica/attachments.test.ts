@@ -1,7 +1,7 @@
 /** The callers of very many waits are visited in parts, and none is missed. */
 import t from 'tap';
-import { KEEP_WAITS_VISITS_MAX } from '../../../src/limits.js';
 import type { Connection } from '../../../src/replica/connection.js';
+import { KEEP_WAITS_VISITS_MAX } from '../../../src/replica/limits.js';
 import { Attachments } from '../../../src/replica/write/attachments.js';
 
 t.test('keep-alives reach every implicit wait, a bounded number at a time', async (t) => {

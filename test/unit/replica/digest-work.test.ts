@@ -1,7 +1,11 @@
 /** The digest is brought up to date in shares, and comes whatever the load. */
 import t from 'tap';
 import type { LockMachine } from '../../../src/core/locks/lock-machine.js';
-import { DIGEST_RECORDS_STEP, DIGEST_TURNS_MAX, DIGEST_US_MAX } from '../../../src/limits.js';
+import {
+  DIGEST_RECORDS_STEP,
+  DIGEST_TURNS_MAX,
+  DIGEST_US_MAX,
+} from '../../../src/replica/limits.js';
 import { DigestWork } from '../../../src/replica/snapshot/digest-work.js';
 
 /** The shares until the digest is due, with two who wait. All counts are in DIGEST_RECORDS_STEP. */

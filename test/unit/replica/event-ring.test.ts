@@ -2,8 +2,9 @@
 import assert from 'node:assert/strict';
 import t from 'tap';
 import { Prng } from '../../../src/collections/prng.js';
-import { NAME_BYTES_MAX, WATCH_EVENTS_LEAST } from '../../../src/limits.js';
+import { NAME_BYTES_MAX } from '../../../src/limits.js';
 import { EventRing } from '../../../src/replica/events/event-ring.js';
+import { WATCH_EVENTS_LEAST } from '../../../src/replica/limits.js';
 import { acquire, LockDriver } from '../core/locks/lock-driver.js';
 
 const EVENTS_MAX = 2 * WATCH_EVENTS_LEAST;

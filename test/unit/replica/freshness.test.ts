@@ -2,7 +2,8 @@
 import t, { type Test } from 'tap';
 import { MessageKind } from '../../../src/core/raft/message.js';
 import { whyNotReady } from '../../../src/gateway/http/node-routes.js';
-import { READY_AGE_MS_MAX, AGE_MS_UNKNOWN as UNKNOWN } from '../../../src/limits.js';
+import { READY_AGE_MS_MAX } from '../../../src/gateway/limits.js';
+import { AGE_MS_UNKNOWN as UNKNOWN } from '../../../src/limits.js';
 import { CommandKind } from '../../../src/schema/commands.js';
 import { SimClient } from '../../sim/sim-client.js';
 import { SimCluster, type SimNode } from '../../sim/sim-cluster.js';

@@ -3,7 +3,8 @@
 import t, { type Test } from 'tap';
 import { InnerConnection } from '../../../src/gateway/upstream/local-upstream.js';
 import { ANONYMOUS_CALLER } from '../../../src/gateway/upstream/upstream-caller.js';
-import { LIST_ROWS_MAX, WATCH_OUT_BYTES_MAX } from '../../../src/limits.js';
+import { LIST_ROWS_MAX } from '../../../src/limits.js';
+import { WATCH_OUT_BYTES_MAX } from '../../../src/replica/limits.js';
 import { DEFAULT_POLICY } from '../../../src/replica/snapshot/compaction-state.js';
 import { CommandKind } from '../../../src/schema/commands.js';
 import { ErrorCode } from '../../../src/schema/errors.js';

@@ -3,7 +3,11 @@ import t from 'tap';
 import { FedReplica } from '../../../native-bench/fed-replica.js';
 import { WORST_CASES } from '../../../native-bench/worst-cases.js';
 import type { MachineState } from '../../../src/core/locks/machine-state.js';
-import { APPLY_US_MAX, WATCH_BYTES_PER_TURN, WATCH_CATCH_UP_MAX } from '../../../src/limits.js';
+import {
+  APPLY_US_MAX,
+  WATCH_BYTES_PER_TURN,
+  WATCH_CATCH_UP_MAX,
+} from '../../../src/replica/limits.js';
 import { CommandKind } from '../../../src/schema/commands.js';
 import { FRAME_HEADER_BYTES, frameBytesAt } from '../../../src/wire/client/frame.js';
 import { decodeReplies } from '../../../src/wire/client/reply-decoder.js';

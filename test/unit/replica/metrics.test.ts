@@ -1,6 +1,6 @@
 /** What a replica measures of its locks: how late they expire, and which are hot. */
 import t from 'tap';
-import { PULSE_MS } from '../../../src/limits.js';
+import { PULSE_MS } from '../../../src/replica/limits.js';
 import { CommandKind } from '../../../src/schema/commands.js';
 import { SimClient } from '../../sim/sim-client.js';
 import { SimCluster, type SimNode } from '../../sim/sim-cluster.js';

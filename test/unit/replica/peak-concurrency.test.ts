@@ -9,8 +9,8 @@ import {
   FRAME_BYTES_MAX,
   FRAME_OPERATIONS_MAX,
   NAME_BYTES_MAX,
-  WATCH_CATCH_UP_MAX,
 } from '../../../src/limits.js';
+import { WATCH_CATCH_UP_MAX } from '../../../src/replica/limits.js';
 import { CommandKind } from '../../../src/schema/commands.js';
 import type { PackValue } from '../../../src/wire/msgpack/writer.js';
 import { SimCluster, type SimNode } from '../../sim/sim-cluster.js';

@@ -1,6 +1,7 @@
 /** The search over all locks, the clients of sessions, and a node's report. */
 import t from 'tap';
-import { NAME_BYTES_MAX, SEARCH_WORK_MAX } from '../../../src/limits.js';
+import { NAME_BYTES_MAX } from '../../../src/limits.js';
+import { SEARCH_WORK_MAX } from '../../../src/replica/limits.js';
 import type { NodeReport } from '../../../src/replica/read/node-report.js';
 import { Commands } from '../../../src/schema/commands.js';
 import { hexOf } from '../../../src/views/event-json.js';

@@ -1,7 +1,7 @@
 /** The order of a follower's work. */
 import t from 'tap';
 import { Entry, EntryKind, MessageKind } from '../../../src/core/raft/message.js';
-import { APPLY_PUT_OFF_ENTRIES_MAX, APPLY_PUT_OFF_US_MAX } from '../../../src/limits.js';
+import { APPLY_PUT_OFF_ENTRIES_MAX, APPLY_PUT_OFF_US_MAX } from '../../../src/replica/limits.js';
 import { EntryWriter } from '../../../src/wire/disk/entry.js';
 import { entries, Follower } from './follower.js';
 

@@ -1,5 +1,5 @@
 import t from 'tap';
-import { WATCH_ROWS_MAX } from '../../../src/limits.js';
+import { WATCH_ROWS_MAX } from '../../../src/replica/limits.js';
 import { SimClient } from '../../sim/sim-client.js';
 import { SimCluster, type SimNode } from '../../sim/sim-cluster.js';
 import { World } from '../../sim/world.js';

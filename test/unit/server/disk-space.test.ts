@@ -4,11 +4,11 @@ import fs from 'node:fs';
 import path from 'node:path';
 import t, { type Test } from 'tap';
 import {
-  BALLAST_PAUSE_MS,
   LOG_FREE_BYTES_LOW,
   LOG_FREE_BYTES_RECOVERED,
   SEGMENT_BYTES_MAX,
 } from '../../../src/limits.js';
+import { BALLAST_PAUSE_MS } from '../../../src/server/limits.js';
 import { ballastFor, DiskSpace, spaceDevice } from '../../../src/server/shard/disk-space.js';
 import { giveBallastBack, readSpace, writeBallast } from '../../../src/storage/log/ballast.js';
 

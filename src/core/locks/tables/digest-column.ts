@@ -5,7 +5,7 @@
 import { assert } from '../../../collections/assert.js';
 import { type RecordHash, StateDigest } from '../../../collections/digest.js';
 import { FloatRing } from '../../../collections/ring.js';
-import { DIGEST_LEFT_MAX } from '../../../limits.js';
+import { DIGEST_LEFT_MAX } from '../../limits.js';
 
 /**
  * Incremental keeps each record's hash, 17 bytes a row. OnDemand keeps nothing and hashes every

@@ -7,19 +7,17 @@
 import http, { IncomingMessage, ServerResponse } from 'node:http';
 import type { AddressInfo, Socket } from 'node:net';
 import type { Duplex } from 'node:stream';
-import {
-  HTTP_CONNECTIONS_MAX,
-  HTTP_HEADER_BYTES_MAX,
-  HTTP_KEEP_ALIVE_MS,
-  HTTP_PIPELINED_MAX,
-  HTTP_RECEIVE_MS_MAX,
-  KEEPALIVE_MS,
-  UNREAD_MS_MAX,
-} from '../../../limits.js';
 import { Acceptor } from '../../../net/acceptor.js';
+import { HTTP_HEADER_BYTES_MAX, KEEPALIVE_MS, UNREAD_MS_MAX } from '../../../net/limits.js';
 import { OPEN_POLICY } from '../../../net/port-policy.js';
 import { originOf, setOrigin } from '../../../net/socket-origin.js';
 import { ErrorCode } from '../../../schema/errors.js';
+import {
+  HTTP_CONNECTIONS_MAX,
+  HTTP_KEEP_ALIVE_MS,
+  HTTP_PIPELINED_MAX,
+  HTTP_RECEIVE_MS_MAX,
+} from '../../limits.js';
 import { errorBody } from '../answer.js';
 import { type Headers, HttpCall, type ResponsePort, SSE_COMMENT } from '../http-call.js';
 import { RequestHead } from '../request-head.js';

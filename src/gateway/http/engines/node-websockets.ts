@@ -7,7 +7,9 @@
 import type { IncomingMessage } from 'node:http';
 import type { Duplex } from 'node:stream';
 import { type WebSocket, WebSocketServer } from 'ws';
-import { CLOSE_LINGER_MS, CONNECTION_OUT_BYTES_MAX, FRAME_BYTES_MAX } from '../../../limits.js';
+import { FRAME_BYTES_MAX } from '../../../limits.js';
+import { CLOSE_LINGER_MS } from '../../../net/limits.js';
+import { CONNECTION_OUT_BYTES_MAX } from '../../../replica/limits.js';
 import {
   CloseCode,
   type SocketHandle,

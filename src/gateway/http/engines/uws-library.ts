@@ -8,7 +8,7 @@
 import { existsSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import path from 'node:path';
-import { HTTP_HEADER_BYTES_MAX } from '../../../limits.js';
+import { HTTP_HEADER_BYTES_MAX } from '../../../net/limits.js';
 
 export interface UwsRequest {
   getMethod(): string;

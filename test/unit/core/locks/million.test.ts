@@ -3,10 +3,10 @@
 import t from 'tap';
 import { ByteStore } from '../../../../src/collections/byte-store.js';
 import { RecordHash } from '../../../../src/collections/digest.js';
+import { DIGEST_LEFT_MAX } from '../../../../src/core/limits.js';
 import { OPERATION_VERSION } from '../../../../src/core/locks/command.js';
 import { LockMachine } from '../../../../src/core/locks/lock-machine.js';
 import { LeaseTable } from '../../../../src/core/locks/tables/lease-table.js';
-import { DIGEST_LEFT_MAX } from '../../../../src/limits.js';
 import { Replayer } from '../../../../src/replica/snapshot/replay.js';
 import { CommandKind } from '../../../../src/schema/commands.js';
 import { defaultSettings } from '../../../../src/schema/settings.js';

@@ -3,8 +3,8 @@
  */
 
 import t from 'tap';
+import { INFLIGHT_APPENDS_MAX, INFLIGHT_BYTES_MAX } from '../../../../src/core/limits.js';
 import { Progress, ProgressState } from '../../../../src/core/raft/progress.js';
-import { INFLIGHT_APPENDS_MAX, INFLIGHT_BYTES_MAX } from '../../../../src/limits.js';
 import { fc } from '../../../repo/fast-check.js';
 
 function replicating(matchIndex: number): Progress {

@@ -1,7 +1,7 @@
 /** Tokens, certificates, the migration to authentication, restarts and audit notes. */
 import t from 'tap';
-import { NOTE_NAMES_MAX, NOTE_READ_MS, NOTE_REFUSAL_MS } from '../../../../src/limits.js';
 import { newToken } from '../../../../src/net/bearer-token.js';
+import { NOTE_NAMES_MAX, NOTE_READ_MS, NOTE_REFUSAL_MS } from '../../../../src/replica/limits.js';
 import { Commands } from '../../../../src/schema/commands.js';
 import { operationOf } from '../../../../src/wire/client/encode.js';
 import { LoneLeader, outcomeOf, times } from './lone-leader.js';

@@ -1,6 +1,6 @@
 /** Rate limits, quotas, shares and the bounds on stored results. */
 import t from 'tap';
-import { AUDIT_READS_MAX, PENDING_READS_MAX } from '../../../../src/limits.js';
+import { AUDIT_READS_MAX, PENDING_READS_MAX } from '../../../../src/replica/limits.js';
 import { Commands } from '../../../../src/schema/commands.js';
 import { operationOf } from '../../../../src/wire/client/encode.js';
 import type { PackValue } from '../../../../src/wire/msgpack/writer.js';

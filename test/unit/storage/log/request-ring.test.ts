@@ -2,7 +2,7 @@
 
 import { Worker } from 'node:worker_threads';
 import t from 'tap';
-import { LOG_RING_BYTES } from '../../../../src/limits.js';
+import { LOG_RING_BYTES } from '../../../../src/storage/limits.js';
 import { makeRing, RingReader, RingWriter } from '../../../../src/storage/log/request-ring.js';
 import { fc } from '../../../repo/fast-check.js';
 

@@ -1,0 +1,51 @@
+/** The limits of the HTTP gateway, forwarding and the health report. */
+import { assertLimit, CONNECTION_REQUESTS_MAX, OPERATION_BYTES_MAX } from '../limits.js';
+import { CONNECTIONS_MAX } from '../replica/limits.js';
+
+/** Body bytes of one HTTP request. */
+export const HTTP_BODY_BYTES_MAX = 64 * 1_024;
+/** A request that has not arrived completely after this long gets status 408. */
+export const HTTP_RECEIVE_MS_MAX = 60_000;
+/** Pipelined requests that wait on one connection. Further ones: OVERLOADED. */
+export const HTTP_PIPELINED_MAX = 1_024;
+/** Connections of the node:http engine. Full: the new one is closed. */
+export const HTTP_CONNECTIONS_MAX = 40_000;
+/** An idle connection stays open this long: a load balancer (60 to 600 s) must close it first. */
+export const HTTP_KEEP_ALIVE_MS = 620_000;
+/** HTTP requests that one node has not answered, waits included. Full: OVERLOADED. */
+export const HTTP_CALLS_MAX = 8_192;
+/** Extra capacity above that bound for renewals and releases. */
+export const HTTP_CALLS_RESERVE = 2_048;
+/** Credentials for which a gateway keeps upstreams. Full: idle ones are closed, else OVERLOADED. */
+export const HTTP_CALLERS_MAX = 1_024;
+export const HTTP_CALLER_IDLE_MS = 60_000;
+/** HTTP requests whose refusal waits for a linearizable read. Full: OVERLOADED. */
+export const HTTP_CONFIRMING_MAX = 1_024;
+/** Attached sessions that a gateway upstream remembers. Full: all are attached again. */
+export const HTTP_ATTACHED_MAX = 10_000;
+/** Streams of events that one node serves over HTTP. Full: OVERLOADED. */
+export const HTTP_STREAMS_MAX = 10_000;
+/** How long a former leader may still answer forwarded requests. */
+export const FORWARD_LINGER_MS = 2_000;
+/** Once another node leads, requests to a silent former leader are abandoned after this long. */
+export const FORWARD_SILENCE_MS = 300;
+/** A forwarded request is abandoned this long after its own deadline. */
+export const FORWARD_SLACK_MS = 1_000;
+/** /readyz requires that a follower has applied what the leader had committed this long ago. */
+export const READY_AGE_MS_MAX = 1_500;
+/** Cluster health: a member's time to answer, and how long a result and a connection are kept. */
+export const MEMBER_POLL_MS_MAX = 2_000;
+export const MEMBER_POLL_REUSE_MS = 500;
+export const MEMBER_POLL_IDLE_MS = 30_000;
+/** A member with more committed entries to apply is shown as behind. */
+export const MEMBER_LAG_ENTRIES_MAX = 5_000;
+
+assertLimit(
+  HTTP_CALLS_MAX + HTTP_CALLS_RESERVE < CONNECTION_REQUESTS_MAX,
+  'the HTTP gateway never reaches the request limit of its connection',
+);
+assertLimit(
+  HTTP_CALLS_MAX + HTTP_CALLS_RESERVE + HTTP_STREAMS_MAX + CONNECTIONS_MAX < HTTP_CONNECTIONS_MAX,
+  'requests, streams and WebSockets are refused with an answer before connections are dropped',
+);
+assertLimit(HTTP_BODY_BYTES_MAX > OPERATION_BYTES_MAX, 'an operation fits a body');

@@ -1,0 +1,49 @@
+/** The limits of sockets, TLS handshakes and peer links. */
+import { assertLimit } from '../limits.js';
+import { SNAPSHOT_PINNED_MS } from '../storage/limits.js';
+
+/** Bytes of the request line and all headers, on the node:http engine. More: status 431. */
+export const HTTP_HEADER_BYTES_MAX = 64 * 1_024;
+/** Refused HTTP connections whose request is awaited, and for how long. Full: the oldest closes. */
+export const REFUSED_WAITING_MAX = 256;
+export const REFUSED_WAIT_MS = 1_000;
+/** A frame must be complete this long after its first byte, or the connection is closed. */
+export const FRAME_TIMEOUT_MS = 30_000;
+/** A client that leaves its replies unread this long, past the bound on them, is disconnected. */
+export const UNREAD_MS_MAX = 120_000;
+/** Connections that may each hold a large incomplete frame before their hello was accepted. */
+export const EARLY_FRAMES_MAX = 32;
+/** From this size on, such a frame counts as large. A hello is smaller. */
+export const EARLY_FRAME_BYTES = 4_096;
+/** The time from accepting a connection to the end of its TLS handshake. */
+export const TLS_HANDSHAKE_MS_MAX = 10_000;
+/** Unfinished TLS handshakes on one port. Full: an older one is closed. */
+export const TLS_HANDSHAKES_MAX = 512;
+/** TLS handshakes that one port starts between two turns, since each takes about 1 ms of CPU. */
+export const TLS_HANDSHAKES_PER_TURN = 4;
+/** A connection closed by the node is read to its end this long, so that a last reply arrives. */
+export const CLOSE_LINGER_MS = 2_000;
+/** An idle connection is probed by TCP after this long: half-open ones go away. */
+export const KEEPALIVE_MS = 30_000;
+
+/** Bytes queued for one peer. Past it messages are dropped; raft sends again. */
+export const PEER_OUT_BYTES_MAX = 32 << 20;
+/** Connections on the peer port at once, and body bytes of one frame before its hello passed. */
+export const PEER_CONNECTIONS_MAX = 64;
+export const PEER_HANDSHAKE_BYTES_MAX = 64 * 1_024;
+/** Timeout of a connect, a hello or a bootstrap reply. */
+export const PEER_HANDSHAKE_MS_MAX = 2_000;
+/** Pause before a peer is dialled again: doubled from the least to the greatest, with jitter. */
+export const PEER_BACKOFF_MS_MIN = 20;
+export const PEER_BACKOFF_MS_MAX = 500;
+/** Probe interval of a peer link, and the unanswered probes after which it reconnects. */
+export const PEER_PROBE_MS = 1_000;
+export const PEER_PROBES_LOST_MAX = 3;
+
+/** Timeout for one chunk of a snapshot transfer. */
+export const SNAPSHOT_ANSWER_MS_MAX = 10_000;
+
+assertLimit(
+  SNAPSHOT_ANSWER_MS_MAX < SNAPSHOT_PINNED_MS,
+  'a snapshot is not replaced under a node that still fetches it',
+);

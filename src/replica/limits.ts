@@ -1,0 +1,157 @@
+/** The limits of a replica: batches, the work of one turn, reads, watches and waits. */
+import {
+  APPEND_BYTES_MAX,
+  assertLimit,
+  ELECTION_TICKS_MAX,
+  FRAME_BYTES_MAX,
+  LOG_APPENDS_PAUSE,
+  NAME_BYTES_MAX,
+  OPERATION_BYTES_MAX,
+} from '../limits.js';
+
+/** Operations and bytes after which an open batch is closed without waiting for its gap. */
+export const BATCH_OPERATIONS_MAX = 4_096;
+export const BATCH_BYTES_MAX = 1 << 20;
+/** Batches that a leader proposes before the oldest of them is applied. Full: stop reading. */
+export const BATCHES_IN_FLIGHT_MAX = 64;
+/** Operations after which a turn begins no further entry, and yields to sockets and timers. */
+export const APPLY_OPERATIONS_MAX = 16_384;
+/**
+ * Time after which a turn stops applying, even inside an entry, so that heartbeats are answered.
+ */
+export const APPLY_US_MAX = 10_000;
+/** Steps of the lock machine (commands, or records in a loop) between two reads of the clock. */
+export const APPLY_SLICE_STEPS = 64;
+/** Events buffered before the replica records them; few enough to stay in the CPU cache. */
+export const APPLY_EVENTS_MAX = 32;
+/** Committed entries that a follower may leave unapplied until its acknowledgement is sent. */
+export const APPLY_PUT_OFF_ENTRIES_MAX = 2;
+/** … and for how long. */
+export const APPLY_PUT_OFF_US_MAX = 10_000;
+/** The longest that an open batch waits for more operations under load. */
+export const BATCH_GAP_US_MAX = 5_000;
+/** … and while a large batch is in flight, which keeps the nodes busy meanwhile. */
+export const BATCH_BUSY_GAP_US_MAX = 15_000;
+
+/** Client connections a node accepts. Full: the new one is closed with OVERLOADED. */
+export const CONNECTIONS_MAX = 10_000;
+/** Bytes of unsent replies on one connection. Past it: stop reading; past twice it: close. */
+export const CONNECTION_OUT_BYTES_MAX = 8 << 20;
+/** Queued acquires awaiting a result on one connection. Full: LIMIT `waits`. */
+export const CONNECTION_WAITS_MAX = 16_384;
+/** Reads waiting for their read point on one node. Full: OVERLOADED. */
+export const PENDING_READS_MAX = 16_384;
+/** Requests of high priority have a bucket of this multiple of a rate, and of at least so many. */
+export const PRIORITY_RATE_FACTOR = 4;
+export const PRIORITY_RATE_LEAST = 1_000;
+/** Buckets of rate limits that a node starts within a second. Full: the older ones are refilled. */
+export const RATE_BUCKETS_MAX = 100_000;
+/** A session with fewer stored results may use the reserve above `sessionResultsMax`. */
+export const LIGHT_SESSION_RESULTS_MAX = 16;
+/** Bytes of records after which a page of principals, roles or quotas ends. */
+export const ACCESS_PAGE_BYTES = 32 * 1_024;
+/** Equal refusals, and equal privileged reads, make one audit event in this time on each node. */
+export const NOTE_REFUSAL_MS = 1_000;
+export const NOTE_READ_MS = 60_000;
+/** Different audit notes of one principal in that time. More: merged without name and address. */
+export const NOTE_NAMES_MAX = 32;
+/** Names or slots that one page visits, and the cost of each against the turn's byte budget. */
+export const LIST_VISITS_MAX = 10_000;
+export const LIST_VISIT_BYTES = 64;
+/** Work that a search does in one turn, and the cost of a unit against the turn's byte budget. */
+export const SEARCH_WORK_MAX = 32_768;
+export const SEARCH_WORK_BYTES = 8;
+/** Bytes of read replies that one turn encodes, and the minimum cost of a reply. */
+export const READ_BYTES_PER_TURN = 512 * 1_024;
+export const READ_BYTES_LEAST = 4_096;
+/** Time after which a turn answers no further read; likewise for the events of watches. */
+export const READ_US_MAX = 5_000;
+/** Time after which a turn writes to no further connection. The next turn continues. */
+export const FLUSH_US_MAX = 10_000;
+/** Read rounds of one node that are not confirmed. Full: reads gather for the next one. */
+export const READ_ROUNDS_MAX = 64;
+/** A read round is repeated after this long, or longer on slow links: a message may be lost. */
+export const READ_ROUND_MS_MAX = 250;
+/** Waiters that a get shows. */
+export const GET_WAITERS_MAX = 100;
+/** Events that a node keeps for watches, bytes of their names, and how many it starts with. */
+export const WATCH_EVENTS_KEPT = 131_072;
+export const WATCH_NAME_BYTES_KEPT = 8 << 20;
+export const WATCH_EVENTS_LEAST = 1_024;
+/** Watches of one connection and of one node. Full: LIMIT `watches`. */
+export const CONNECTION_WATCHES_MAX = 1_024;
+export const WATCHES_MAX = 50_000;
+/** Unread bytes at which delivery to a watcher pauses. */
+export const WATCH_OUT_BYTES_MAX = 1 << 20;
+/** Event rows in one part of a watch. */
+export const WATCH_ROWS_MAX = 512;
+/** Events and snapshot rows that one turn visits for watches that are catching up. */
+export const WATCH_CATCH_UP_MAX = 16_384;
+/** Bytes that a turn copies to live watches, and the least for one message. The rest catch up. */
+export const WATCH_BYTES_PER_TURN = 2 << 20;
+export const WATCH_BYTES_LEAST = 128;
+/** Pages of the audit stream that one node has not answered. Full: OVERLOADED. */
+export const AUDIT_READS_MAX = 1_024;
+/** Events that one turn visits for audit pages. */
+export const AUDIT_VISITS_MAX = 8_192;
+/** Newest events sampled for hot locks and principals, and how many ranks are reported. */
+export const HOT_EVENTS_MAX = 1_024;
+export const HOT_RANKS_MAX = 3;
+/** A digest flush hashes this many more records each turn, and all the rest after so many turns. */
+export const DIGEST_RECORDS_STEP = 1_024;
+export const DIGEST_TURNS_MAX = 128;
+/** Time after which a turn hashes no further records for it. */
+export const DIGEST_US_MAX = 15_000;
+
+/** A learner that lacks more entries is not made a voter: a majority would wait for it. */
+export const PROMOTE_BEHIND_ENTRIES_MAX = 1_000;
+/** Thrifty replication is on while batches are at most this far apart. */
+export const THRIFTY_GAP_US_MAX = 20_000;
+
+/** How long a voter's report of its free space is valid. */
+export const SPACE_REPORT_TICKS_MAX = 100;
+/** Interval between a low leader's attempts to transfer leadership. */
+export const LOW_HAND_OVER_TICKS = 1_000;
+
+/**
+ * Cluster time that one turn may add, so that a stalled leader does not expire leases on waking.
+ */
+export const CLOCK_STEP_MS_MAX = 1_000;
+/** While a record has a deadline, an idle leader appends at least this often. */
+export const PULSE_MS = 200;
+/** Entries that a leader keeps in flight while more leases are overdue than one entry expires. */
+export const SWEEPS_IN_FLIGHT_MAX = 4;
+/** How often a node renews the implicit sessions of its waiting connections. */
+export const KEEP_WAITS_MS = 3_000;
+/** Waits that one keep-alive names: it must fit an operation. */
+export const KEEP_WAITS_PLACES_MAX = 2_000;
+/** Waits that one tick visits for keep-alives; the next tick continues. */
+export const KEEP_WAITS_VISITS_MAX = 32_768;
+
+assertLimit(
+  BATCH_BYTES_MAX + OPERATION_BYTES_MAX < APPEND_BYTES_MAX,
+  'a full batch fits an append message',
+);
+assertLimit(
+  SPACE_REPORT_TICKS_MAX > ELECTION_TICKS_MAX,
+  'a lost quorum is not mistaken for full disks',
+);
+assertLimit(
+  (WATCH_EVENTS_KEPT & (WATCH_EVENTS_KEPT - 1)) === 0,
+  'the event capacity is a power of two',
+);
+assertLimit(
+  (WATCH_EVENTS_LEAST & (WATCH_EVENTS_LEAST - 1)) === 0,
+  'the initial event capacity is a power of two',
+);
+assertLimit(
+  WATCH_NAME_BYTES_KEPT % WATCH_EVENTS_KEPT === 0,
+  'the names kept are a whole number of bytes an event',
+);
+assertLimit(
+  WATCH_ROWS_MAX * (NAME_BYTES_MAX + 64) < FRAME_BYTES_MAX / 2,
+  'a part of a watch is at most half a frame',
+);
+assertLimit(BATCH_BUSY_GAP_US_MAX < PULSE_MS * 1_000, 'a batch that waits delays no pulse');
+assertLimit(PULSE_MS < CLOCK_STEP_MS_MAX, 'a pulse never runs into the clock cap');
+assertLimit(BATCHES_IN_FLIGHT_MAX < LOG_APPENDS_PAUSE, 'the log queue holds every batch in flight');

@@ -1,0 +1,35 @@
+/** The limits of a node's background work: history, scrubs and checks of free space. */
+
+/** Audit notes that a node keeps until the leader has logged them. Full: counted as dropped. */
+export const NOTES_WAITING_MAX = 4_096;
+/** Older segments and snapshots that a node retains for the audit stream. */
+export const HISTORY_BYTES_KEPT = 512 << 20;
+/** The history thread exits after being idle this long. */
+export const HISTORY_IDLE_MS = 30_000;
+/** Slots that the memory scrub rehashes per tick. */
+export const MEMORY_SCRUB_SLOTS_PER_TICK = 16;
+/** Default read rate of the disk scrub. */
+export const SCRUB_BYTES_PER_SECOND = 4 << 20;
+/** Pause between scrub passes, and delay before the first. */
+export const SCRUB_PAUSE_MS = 3_600_000;
+export const SCRUB_START_MS = 60_000;
+/** Extra delay per node id. A pass seals a segment, which a majority should not do at once. */
+export const SCRUB_STAGGER_MS = 10_000;
+/** Minimum time between the starts of two passes, also for requested ones. */
+export const SCRUB_SPACING_MS = 2_000;
+/** How often a pass checks whether the node is behind, and the threshold in entries. */
+export const SCRUB_POLL_MS = 2_000;
+export const SCRUB_BEHIND_ENTRIES = 1_024;
+/** The node also counts as behind when an operation is undecided for this long. */
+export const SCRUB_BEHIND_MS = 500;
+/** Delay before suspected damage is read again. */
+export const SCRUB_REST_MS = 1_000;
+/** Scrub faults that a node keeps in memory. Further ones are only logged. */
+export const SCRUB_FAULTS_KEPT = 64;
+
+/** Interval of free space checks, and the pause after a failure to create the ballast. */
+export const SPACE_POLL_MS = 250;
+/** The same interval while at least this many bytes are free. */
+export const SPACE_POLL_AMPLE_MS = 2_000;
+export const SPACE_AMPLE_BYTES = 8 * 2 ** 30;
+export const BALLAST_PAUSE_MS = 60_000;
