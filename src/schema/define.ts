@@ -35,6 +35,11 @@ export type OutcomeSource =
   | 'cause'
   | 'holderSince'
   | 'holderPrincipal'
+  | 'capacity'
+  | 'cycleLength'
+  | 'nameIndex'
+  | 'holdMsMax'
+  | 'isBestEffort'
   | 'blob';
 
 export type Range = readonly [least: number, greatest: number];

@@ -41,7 +41,7 @@ const NAME_INDEX = optional(
   'the position of that lock in a set; default: 0',
   {
     level: FEATURE_LEVEL_PRIMITIVES,
-    from: 'cause',
+    from: 'nameIndex',
   },
 );
 
@@ -74,7 +74,7 @@ const MACHINE_ERRORS = {
         from: 'blob',
       }),
       needed('cycle_length', 'uint', 'the number of steps, which may exceed the lines', {
-        from: 'ttlMs',
+        from: 'cycleLength',
       }),
     ],
   ),
@@ -93,7 +93,7 @@ const MACHINE_ERRORS = {
     409,
     'The lock is in use with another mode or capacity.',
     [
-      needed('capacity', 'uint', 'its capacity; 0 when it is no semaphore', { from: 'ttlMs' }),
+      needed('capacity', 'uint', 'its capacity; 0 when it is no semaphore', { from: 'capacity' }),
       NAME_INDEX,
     ],
   ),

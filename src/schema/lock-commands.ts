@@ -46,11 +46,11 @@ const GRANT = [
   ...EXPIRY,
   optional('hold_ms_max', 'uint', 'the lease ends this long after the grant; 0 for never', {
     ...PRIMITIVE,
-    from: 'holderSince',
+    from: 'holdMsMax',
   }),
   optional('best_effort', 'uint', '1 under a policy with best-effort fencing', {
     ...PRIMITIVE,
-    from: 'holderPrincipal',
+    from: 'isBestEffort',
     json: null,
   }),
 ] as const;

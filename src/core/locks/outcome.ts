@@ -4,7 +4,8 @@ const NO_BYTES = new Uint8Array(0);
 
 /**
  * The result of a command or a wait. The record is reused, so read it before the next call. Numbers
- * that do not apply are 0, and `blob` is then empty.
+ * that do not apply are 0, and `blob` is then empty. Results are stored, so the set of fields is
+ * fixed: each accessor keeps its value in a field that its kind of result does not otherwise use.
  */
 export class Outcome {
   code = 0;
@@ -35,22 +36,59 @@ export class Outcome {
   revision = 0;
   /** Deadline in cluster time, ms; for LockBusy the holder's. */
   deadline = 0;
-  /** Granted TTL in ms. ModeMismatch: the capacity. Deadlock: the length of the cycle. */
+  /** Granted TTL in ms. ShortenGrace: the time that the grace period still lasts. */
   ttlMs = 0;
   /** Queued: waiters ahead, not counting the holder; 0 on a replay. */
   ahead = 0;
-  /** StaleLease: how the lease ended (LeaseEnd). LockBusy, ModeMismatch: which name of a set. */
+  /** StaleLease: how the lease ended (LeaseEnd). Cancel: its target's result code. */
   cause = 0;
-  /**
-   * LockBusy: cluster time at which the holder was granted, and its principal's number. A grant:
-   * its maximum hold in ms, and 1 if it is best-effort.
-   */
+  /** LockBusy: cluster time at which the holder was granted, and its principal's number. */
   holderSince = 0;
   holderPrincipal = 0;
   /** LockBusy: the holder's metadata. BadRequest, Limit: the field's name. Deadlock: the cycle. */
   blob: Uint8Array = NO_BYTES;
   /** Explains a BadRequest or Limit. It is not stored, so a replay has none. */
   message = '';
+
+  /** ModeMismatch: the lock's capacity, 0 if it is not a semaphore. */
+  get capacity(): number {
+    return this.ttlMs;
+  }
+  set capacity(value: number) {
+    this.ttlMs = value;
+  }
+
+  /** Deadlock: the number of owners in the cycle. */
+  get cycleLength(): number {
+    return this.ttlMs;
+  }
+  set cycleLength(value: number) {
+    this.ttlMs = value;
+  }
+
+  /** LockBusy, ModeMismatch: which name of a set caused the refusal. */
+  get nameIndex(): number {
+    return this.cause;
+  }
+  set nameIndex(value: number) {
+    this.cause = value;
+  }
+
+  /** A grant: the lease ends this many ms after it, 0 for never. */
+  get holdMsMax(): number {
+    return this.holderSince;
+  }
+  set holdMsMax(value: number) {
+    this.holderSince = value;
+  }
+
+  /** A grant: true under a policy with best-effort fencing. */
+  get isBestEffort(): boolean {
+    return this.holderPrincipal !== 0;
+  }
+  set isBestEffort(value: boolean) {
+    this.holderPrincipal = value ? 1 : 0;
+  }
 
   reset(): void {
     this.code = 0;

@@ -18,7 +18,7 @@ const ID_HEADER = 0xc4_10;
 /** True for an outcome that putFastOutcome can write. */
 export function isFastOutcome(outcome: Outcome): boolean {
   const { code, kind, replay } = outcome;
-  if (outcome.holderSince !== 0 || outcome.holderPrincipal !== 0) return false;
+  if (outcome.holdMsMax !== 0 || outcome.isBestEffort) return false;
   const isLease = kind === CommandKind.Acquire || kind === CommandKind.Release;
   return isLease && code === OutcomeCode.Ok && !replay;
 }

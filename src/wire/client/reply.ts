@@ -79,6 +79,11 @@ const WRITERS: Record<OutcomeSource, Writer> = {
   ahead: (bytes, at, outcome) => putUnsigned(bytes, at, outcome.ahead),
   cause: (bytes, at, outcome) => putUnsigned(bytes, at, outcome.cause),
   holderPrincipal: (bytes, at, outcome) => putUnsigned(bytes, at, outcome.holderPrincipal),
+  capacity: (bytes, at, outcome) => putUnsigned(bytes, at, outcome.capacity),
+  cycleLength: (bytes, at, outcome) => putUnsigned(bytes, at, outcome.cycleLength),
+  nameIndex: (bytes, at, outcome) => putUnsigned(bytes, at, outcome.nameIndex),
+  holdMsMax: putSince,
+  isBestEffort: (bytes, at, outcome) => putUnsigned(bytes, at, outcome.isBestEffort ? 1 : 0),
   blob: (bytes, at, outcome) => putBinary(bytes, at, outcome.blob),
 };
 
@@ -131,7 +136,7 @@ function writersFor(outcome: Outcome): readonly Writer[] {
   if (isOk && kind === CommandKind.Cancel && !isGranted) return CAUSE_WRITERS;
   const layout = isOk ? SUCCESS_LAYOUTS[kind] : ERROR_LAYOUTS[code];
   if (layout === undefined) return isOk ? NO_WRITERS : NO_DETAIL_WRITERS;
-  const isFull = isOk ? outcome.holderSince !== 0 || outcome.holderPrincipal !== 0 : cause !== 0;
+  const isFull = isOk ? outcome.holdMsMax !== 0 || outcome.isBestEffort : outcome.nameIndex !== 0;
   return isFull ? layout.full : layout.short;
 }
 

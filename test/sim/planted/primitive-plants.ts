@@ -124,7 +124,7 @@ export const PRIMITIVE_PLANTS: readonly Plant[] = [
   plant(
     'the client is not told of the maximum hold',
     'wire/client/fast-reply.ts',
-    'if (outcome.holderSince !== 0 || outcome.holderPrincipal !== 0) return false;',
+    'if (outcome.holdMsMax !== 0 || outcome.isBestEffort) return false;',
     '',
   ),
   plant(

@@ -105,8 +105,8 @@ function refuseMismatch(
     const lock = acquire.locks[at] as number;
     if (lock === NONE || locks.isIdleAt(lock) || locks.capacity[lock] === capacity) continue;
     outcome.code = OutcomeCode.ModeMismatch;
-    outcome.ttlMs = locks.capacity[lock] as number;
-    outcome.cause = at;
+    outcome.capacity = locks.capacity[lock] as number;
+    outcome.nameIndex = at;
     return true;
   }
   return false;
@@ -176,7 +176,7 @@ function mayQueue(state: MachineState, command: Command, outcome: Outcome): bool
   if (cycle === null) return true;
   outcome.code = OutcomeCode.Deadlock;
   outcome.blob = describeCycle(state, principal, cycle);
-  outcome.ttlMs = cycle.length;
+  outcome.cycleLength = cycle.length;
   return false;
 }
 

@@ -16,7 +16,7 @@ export function refuseBusy(
   outcome: Outcome,
 ): void {
   outcome.code = OutcomeCode.LockBusy;
-  outcome.cause = nameIndex;
+  outcome.nameIndex = nameIndex;
   if (claim === NONE) outcome.deadline = state.now < state.grantsFrom ? state.grantsFrom : 0;
   else showHolder(state, claim, outcome);
 }

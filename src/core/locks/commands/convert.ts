@@ -29,7 +29,7 @@ function convertTo(mode: Mode, convert: Conversion): Handler {
     if (lease === NONE) answerEnded(state, command, outcome);
     else if (leases.mode[lease] === Mode.Semaphore) {
       outcome.code = OutcomeCode.ModeMismatch;
-      outcome.ttlMs = leases.capacity[lease] as number;
+      outcome.capacity = leases.capacity[lease] as number;
     } else if (leases.mode[lease] !== mode && isOutdated(state, command, lease)) {
       outcome.code = OutcomeCode.Conflict;
       showHolder(state, lease, outcome);

@@ -92,8 +92,8 @@ export function showGrant(state: MachineState, lease: number, outcome: Outcome):
   outcome.ttlMs = leases.ttlMs[lease] as number;
   const flags = leases.flags[lease] as number;
   if (flags === 0) return;
-  outcome.holderSince = leases.holdMsMax[lease] as number;
-  outcome.holderPrincipal = (flags & ClaimFlag.BestEffort) === 0 ? 0 : 1;
+  outcome.holdMsMax = leases.holdMsMax[lease] as number;
+  outcome.isBestEffort = (flags & ClaimFlag.BestEffort) !== 0;
 }
 
 /** Emits an event, which becomes the lock's last revision. */

@@ -4,7 +4,7 @@ import t from 'tap';
 import { OutcomeCode } from '../../../../src/schema/errors.js';
 import { FEATURE_LEVEL_PRIMITIVES, Mode } from '../../../../src/schema/terms.js';
 import type { ModelCommand, ModelOutcome } from '../../../model/model-types.js';
-import { acquire, LockDriver } from './lock-driver.js';
+import { acquire, type DetailedOutcome, LockDriver, withDetails } from './lock-driver.js';
 
 const { Ok, Queued, Deadlock } = OutcomeCode;
 const SHARED = { mode: Mode.Shared };
@@ -15,10 +15,10 @@ class Owners {
   readonly driver = new LockDriver({}, FEATURE_LEVEL_PRIMITIVES);
   private requests = 0;
 
-  ask(owner: string | undefined, name: string, fields: Fields = {}): ModelOutcome {
+  ask(owner: string | undefined, name: string, fields: Fields = {}): DetailedOutcome {
     this.requests += 1;
     const asked = { owner, waitMs: 5_000, ...fields };
-    return this.driver.answer(0, acquire(name, `r${this.requests}`, asked));
+    return withDetails(this.driver.answer(0, acquire(name, `r${this.requests}`, asked)));
   }
 
   /** The distinct codes of `count` acquires. */
@@ -32,8 +32,8 @@ t.test('the acquire that closes a cycle is refused, names it, and changes nothin
   owners.ask('p', 'a');
   owners.ask('q', 'b');
   const { revision } = owners.ask('p', 'b');
-  const { code, blob, ttlMs } = owners.ask('q', 'a');
-  t.strictSame([code, blob.trimEnd(), ttlMs], [Deadlock, 'q\ta\np\tb', 2]);
+  const { code, blob, cycleLength } = owners.ask('q', 'a');
+  t.strictSame([code, blob.trimEnd(), cycleLength], [Deadlock, 'q\ta\np\tb', 2]);
   t.strictSame([owners.driver.get('a').places, owners.driver.get('b').places], [[], [revision]]);
 });
 
@@ -78,8 +78,8 @@ t.test('a chain of 1,000 owners queues, and only the step that closes it is refu
     owners.askMany(999, (at) => owners.ask(`o${at + 1}`, `n${at}`)),
     [Queued],
   );
-  const { code, blob, ttlMs } = owners.ask('o0', 'n999');
-  t.strictSame([code, ttlMs], [Deadlock, 1_000]);
+  const { code, blob, cycleLength } = owners.ask('o0', 'n999');
+  t.strictSame([code, cycleLength], [Deadlock, 1_000]);
   t.match(blob, /^o0\tn999\no999\tn998\n/);
   t.ok(blob.length <= 2_048);
 });
@@ -91,7 +91,7 @@ t.test('a cycle behind 20,000 waiters is found', async (t) => {
   const crowd = (at: number): ModelOutcome => owners.ask(`w${at}`, at % 2 === 0 ? 'a' : 'b');
   t.strictSame(owners.askMany(40_000, crowd), [Queued]);
   t.equal(owners.ask('p', 'b').code, Queued);
-  t.match(owners.ask('q', 'a'), { code: Deadlock, ttlMs: 2 });
+  t.match(owners.ask('q', 'a'), { code: Deadlock, cycleLength: 2 });
 });
 
 t.test('a cycle through one of 10,000 readers is found', async (t) => {
@@ -104,7 +104,7 @@ t.test('a cycle through one of 10,000 readers is found', async (t) => {
     owners.ask('writer', 'b');
     owners.ask('other', 'c');
     t.equal(owners.ask(reader, 'b').code, Queued);
-    t.match(owners.ask('writer', 'a'), { code: Deadlock, ttlMs: 2 });
+    t.match(owners.ask('writer', 'a'), { code: Deadlock, cycleLength: 2 });
     t.equal(owners.ask('other', 'a').code, Queued, 'no reader waits for this writer');
     t.equal(owners.ask('r1', 'c').code, Deadlock, 'and none may begin to');
   }

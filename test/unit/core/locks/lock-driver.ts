@@ -1,6 +1,7 @@
 /** Shorthand for tests of the lock machine: one line per log entry. */
 
 import { PRINCIPAL_CLUSTER } from '../../../../src/core/locks/command.js';
+import { Outcome } from '../../../../src/core/locks/outcome.js';
 import { CommandKind } from '../../../../src/schema/commands.js';
 import { EventKind } from '../../../../src/schema/events.js';
 import { defaultSettings, type Settings } from '../../../../src/schema/settings.js';
@@ -157,6 +158,15 @@ export function answerAt(step: ModelStep, index: number): ModelOutcome {
   if (outcome === undefined) throw new Error(`no answer ${index} in ${JSON.stringify(step)}`);
   return outcome;
 }
+
+/** Adds the values that a refusal keeps in reused fields, under the names of Outcome's accessors. */
+export function withDetails(answer: ModelOutcome): DetailedOutcome {
+  const { capacity, cycleLength, nameIndex } = Object.assign(new Outcome(), answer);
+  return { ...answer, capacity, cycleLength, nameIndex };
+}
+
+export type DetailedOutcome = ModelOutcome &
+  Pick<Outcome, 'capacity' | 'cycleLength' | 'nameIndex'>;
 
 /** The final result of the wait at `place`, which the entry gave. */
 export function completionOf(step: ModelStep, place: number): ModelOutcome {

@@ -17,6 +17,7 @@ import {
   release,
   takeOver,
   upgrade,
+  withDetails,
 } from './lock-driver.js';
 
 const { Ok, Queued, LockBusy, WaitTimeout, StaleLease } = OutcomeCode;
@@ -94,7 +95,10 @@ t.test('a set that is refused, times out or is cancelled leaves nothing behind',
   const set = { moreNames: ['b', 'c'] };
   driver.after(0, acquire('c', 'holder'));
   const isClean = (): boolean => driver.machine.list('', 10).join() === 'c';
-  t.match(driver.answer(0, acquire('a', 'try', set)), { code: LockBusy, cause: 2 });
+  t.match(withDetails(driver.answer(0, acquire('a', 'try', set))), {
+    code: LockBusy,
+    nameIndex: 2,
+  });
   t.ok(isClean());
   t.equal(driver.answer(0, acquire('a', 'brief', { ...set, waitMs: 100 })).code, Queued);
   t.equal(driver.get('a').token, 0, 'a waiting set holds none of its locks');

@@ -74,14 +74,15 @@ const cases: fc.Arbitrary<Case> = fc
 function wantedFields({ outcome, id, secret }: Case): PackValue[] {
   const { code, kind, token, revision, deadline, ttlMs, cause } = outcome;
   if (code === OutcomeCode.Queued) return [revision, outcome.ahead];
-  const { holderSince, holderPrincipal, blob } = outcome;
-  const limits = holderSince + holderPrincipal > 0 ? [holderSince, holderPrincipal] : [];
+  const { holderSince, holderPrincipal, blob, holdMsMax, isBestEffort, nameIndex } = outcome;
+  const limits = holdMsMax > 0 || isBestEffort ? [holdMsMax, Number(isBestEffort)] : [];
   const grant = [id, token, revision, deadline, ttlMs, ...limits];
   const holder = [token, holderSince, deadline, holderPrincipal, new Uint8Array(blob)];
+  const which = nameIndex === 0 ? [] : [nameIndex];
   const showsHolder = NAMES_A_LEASE.includes(kind);
-  if (code === OutcomeCode.LockBusy) return [null, null, ...holder, ...(cause ? [cause] : [])];
-  if (code === OutcomeCode.Deadlock) return [null, null, 'ttl_ms', ttlMs];
-  if (code === OutcomeCode.ModeMismatch) return [null, null, ttlMs, ...(cause ? [cause] : [])];
+  if (code === OutcomeCode.LockBusy) return [null, null, ...holder, ...which];
+  if (code === OutcomeCode.Deadlock) return [null, null, 'ttl_ms', outcome.cycleLength];
+  if (code === OutcomeCode.ModeMismatch) return [null, null, outcome.capacity, ...which];
   if (code === OutcomeCode.Conflict) return showsHolder ? [null, null, ...holder] : [null, null];
   if (code === OutcomeCode.Disabled) return [null, null, revision];
   if (code === OutcomeCode.StaleLease) return [null, null, cause, revision];
