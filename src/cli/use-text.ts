@@ -1,8 +1,8 @@
 /** Describes how a lock is used: its mode, holders, permits and delay, as text and as JSON. */
 import type { LockSummary } from '../client/lock-view.js';
-import { type TermsView, termsJsonOf } from '../client/terms.js';
+import { optionsJsonOf, type TermsView } from '../client/terms.js';
 import { formatDuration } from '../ops/terminal/duration.js';
-import { termsText } from '../views/terms-json.js';
+import { optionsText } from '../views/terms-json.js';
 
 /** `shared, 3 holders` or `7 of 10 permits taken, 2 holders`; '' for an exclusive lock. */
 export function describeUse({ mode, holderCount, capacity, permitsTaken }: LockSummary): string {
@@ -19,15 +19,15 @@ export function describeDelay({ delay, unavailableUntilMs, clusterTimeMs }: Lock
 }
 
 /** `shared, owner "job-7", at most 1h`; '' for a plain exclusive lease or wait. */
-export function describeTerms(terms: TermsView): string {
-  const { holdMsMin, holdMsMax, lockDelayMs } = terms;
+export function describeOptions(options: TermsView): string {
+  const { holdMsMin, holdMsMax, lockDelayMs } = options;
   const parts = [
-    termsText(termsJsonOf(terms)),
+    optionsText(optionsJsonOf(options)),
     holdMsMin && `at least ${formatDuration(holdMsMin)}`,
     holdMsMax && `at most ${formatDuration(holdMsMax)}`,
     lockDelayMs && `lock delay ${formatDuration(lockDelayMs)}`,
-    terms.askYield && 'asks to yield',
-    terms.bestEffort && 'best-effort',
+    options.askYield && 'asks to yield',
+    options.bestEffort && 'best-effort',
   ];
   return parts.filter(Boolean).join(', ');
 }

@@ -12,7 +12,7 @@ import { checkInteger } from './arguments.js';
 import type { CallOptions } from './call-options.js';
 import { hexAt, numberAt, textAt } from './connection/reply.js';
 import { optionalBytesAt, type WaiterView } from './lock-view.js';
-import { termsAt } from './terms.js';
+import { optionsAt } from './terms.js';
 
 /** How to list. `deadlineMs` is that of each page. */
 export interface InventoryOptions extends CallOptions {
@@ -118,7 +118,7 @@ export function waitOf(row: Row, { clusterTimeMs }: Reply): ListedWait {
     principal: numberAt(row, 5),
     metadata: optionalBytesAt(row, 6),
     clusterTimeMs,
-    ...termsAt(row, 7),
+    ...optionsAt(row, 7),
   };
 }
 

@@ -4,7 +4,7 @@ import type { Reply } from '../wire/client/reply-decoder.js';
 import { decodeText } from '../wire/msgpack/utf8.js';
 import { bytesAt, errorOf, grantAt, listAt, numberAt, textAt } from './connection/reply.js';
 import { ErrorCode, type HoldfastError } from './errors.js';
-import { type LockMode, mapAt, type TermsView, termsAt } from './terms.js';
+import { type LockMode, mapAt, optionsAt, type TermsView } from './terms.js';
 
 /** A lock's holder. Times are cluster time in ms. */
 export interface HolderView extends TermsView {
@@ -127,7 +127,7 @@ export function holderOf(row: readonly unknown[]): HolderView {
     principal: numberAt(row, 4),
     inSession: row[5] === true,
     metadata: optionalBytesAt(row, 6),
-    ...termsAt(row, 7),
+    ...optionsAt(row, 7),
   };
 }
 
@@ -180,7 +180,7 @@ function waiterOf(row: readonly unknown[]): WaiterView {
     untilMs: numberAt(row, 2),
     principal: numberAt(row, 3),
     metadata: optionalBytesAt(row, 4),
-    ...termsAt(row, 5),
+    ...optionsAt(row, 5),
   };
 }
 

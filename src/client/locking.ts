@@ -315,7 +315,7 @@ export class Locking {
     const enclosing = plan.isReentrant ? this.#reentrancy.enclosing(plan) : undefined;
     if (enclosing === undefined) return undefined;
     checkReentry(this.#dependencies.context, enclosing.ownedLease, plan);
-    return new Handle(enclosing.ownedLease, plan.terms.mode === 'exclusive', enclosing);
+    return new Handle(enclosing.ownedLease, plan.keptOptions.mode === 'exclusive', enclosing);
   }
 }
 

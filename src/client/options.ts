@@ -22,7 +22,7 @@ import { WAIT_DEFAULT_MS } from './bounds.js';
 import { checkDeadline } from './call-options.js';
 import { badRequest } from './errors.js';
 import { optionOfField } from './field-options.js';
-import { checkMode, checkSet, checkTerms, type LeaseTerms } from './lease/lease-terms.js';
+import { checkCombination, checkMode, checkSet, type KeptOptions } from './lease/kept-options.js';
 import type { Session } from './session/session.js';
 import type { LockMode } from './terms.js';
 
@@ -92,7 +92,7 @@ export interface AcquirePlan {
   readonly name: string;
   /** The distinct names of acquireAll or withLocks. The first is `name`. */
   readonly names: readonly string[] | undefined;
-  readonly terms: LeaseTerms;
+  readonly keptOptions: KeptOptions;
   readonly ttlMs: number | null;
   readonly waitMs: number;
   readonly deadlineMs: number;
@@ -280,16 +280,16 @@ export function planAcquire(
   if (expectedRevision !== null && waitMs > 0) {
     throw badRequest('expected_revision', 'expectedRevision goes with waitMs 0 only');
   }
-  const terms = checkTerms(options, waitMs);
+  const keptOptions = checkCombination(options, waitMs);
   if (options.holdMsMax !== undefined) given['acceptsHoldMax'] = true;
   if (names !== undefined && names.length > 1) {
-    checkSet(names, terms.mode);
+    checkSet(names, keptOptions.mode);
     given['moreNames'] = names.slice(1);
   }
   return {
     name,
     names,
-    terms,
+    keptOptions,
     ttlMs: options.ttlMs ?? null,
     waitMs,
     deadlineMs: checkDeadline(options.deadlineMs),

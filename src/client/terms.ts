@@ -1,5 +1,5 @@
 /** What a lease, a wait or an event has beyond a plain exclusive lock, and its decoding. */
-import type { TermsJson } from '../views/terms-json.js';
+import type { OptionsJson } from '../views/terms-json.js';
 
 /** `exclusive`: one holder. `shared`: any number of readers. `semaphore`: permits of a capacity. */
 export type LockMode = 'exclusive' | 'shared' | 'semaphore';
@@ -21,7 +21,7 @@ export interface TermsView {
   readonly bestEffort?: boolean;
 }
 
-/** The terms of the lease or wait that an event concerns. */
+/** The options of the lease or wait that an event concerns. */
 export interface EventTermsView extends TermsView {
   /** granted: the token that an upgrade or a take-over replaces. */
   readonly previousToken?: number;
@@ -29,7 +29,7 @@ export interface EventTermsView extends TermsView {
   readonly unavailableUntilMs?: number;
 }
 
-const KEYS: Readonly<Record<keyof TermsJson, keyof EventTermsView>> = {
+const KEYS: Readonly<Record<keyof OptionsJson, keyof EventTermsView>> = {
   mode: 'mode',
   permits: 'permits',
   capacity: 'capacity',
@@ -51,23 +51,23 @@ export function mapAt(row: unknown, index: number): Readonly<Record<string, unkn
   return value as Record<string, unknown>;
 }
 
-/** Reads the terms among the members of `map`. */
-export function termsOf(map: Readonly<Record<string, unknown>>): EventTermsView {
-  const terms: Record<string, unknown> = {};
+/** Reads the options among the members of `map`. */
+export function optionsOf(map: Readonly<Record<string, unknown>>): EventTermsView {
+  const options: Record<string, unknown> = {};
   for (const name in KEYS) {
-    if (map[name] != null) terms[KEYS[name as keyof TermsJson]] = map[name];
+    if (map[name] != null) options[KEYS[name as keyof OptionsJson]] = map[name];
   }
-  return terms;
+  return options;
 }
 
-/** Reads the terms map that may end a row. */
-export function termsAt(row: unknown, index: number): EventTermsView | undefined {
+/** Reads the options map that may end a row. */
+export function optionsAt(row: unknown, index: number): EventTermsView | undefined {
   const map = mapAt(row, index);
-  return map && termsOf(map);
+  return map && optionsOf(map);
 }
 
-/** The terms of `view` under their names in JSON. */
-export function termsJsonOf(view: EventTermsView): TermsJson {
+/** The options of `view` under their names in JSON. */
+export function optionsJsonOf(view: EventTermsView): OptionsJson {
   const set = Object.entries(KEYS).filter(([, key]) => view[key] !== undefined);
   return Object.fromEntries(set.map(([name, key]) => [name, view[key]]));
 }

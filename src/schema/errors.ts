@@ -1,7 +1,7 @@
 /** All error codes. Their numbers, names and detail fields are on the wire for ever. */
 import { type FieldRow, needed, numbersOf, optional, snakeCase } from './define.js';
 import { HOLDER, revisionField } from './fields.js';
-import { FEATURE_LEVEL_PRIMITIVES } from './terms.js';
+import { FEATURE_LEVEL_PRIMITIVES } from './primitives.js';
 
 /** The lowest number that is an error. */
 export const ERROR_CODE_MIN = 10;

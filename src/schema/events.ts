@@ -96,5 +96,5 @@ export const EVENT_FIELDS = [
   needed('cause', 'uint', 'why it happened, or 0'),
   needed('principal', 'uint', 'the owner of the lease or the wait'),
   needed('cluster_time', 'uint', 'cluster time of the entry, ms'),
-  optional('terms', 'map', 'absent for a plain exclusive lease or wait'),
+  optional('options', 'map', 'absent for a plain exclusive lease or wait'),
 ] as const;

@@ -2,7 +2,7 @@
 import { CAPACITY_MAX, METADATA_BYTES_MAX, NAME_SET_MAX, OWNER_BYTES_MAX } from '../limits.js';
 import { type CommandDeclaration, type FieldAttributes, needed, optional } from './define.js';
 import { EXPIRY, NAME, REQUEST_BYTES, revisionField, tokenField } from './fields.js';
-import { FEATURE_LEVEL_PRIMITIVES, FEATURE_LEVEL_UNFINISHED, MODE_NAMES } from './terms.js';
+import { FEATURE_LEVEL_PRIMITIVES, FEATURE_LEVEL_UNFINISHED, MODE_NAMES } from './primitives.js';
 
 const PRIMITIVE = { level: FEATURE_LEVEL_PRIMITIVES } as const;
 /** Every version knows these positions. */

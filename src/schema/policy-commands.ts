@@ -2,8 +2,8 @@
 import { NAME_BYTES_MAX } from '../limits.js';
 import { type CommandDeclaration, needed, optional } from './define.js';
 import { ATTRIBUTION, revisionField } from './fields.js';
+import { FEATURE_LEVEL_PRIMITIVES } from './primitives.js';
 import { SETTING_RANGES } from './settings.js';
-import { FEATURE_LEVEL_PRIMITIVES } from './terms.js';
 
 const { leaseTtlMsDefault, waitMsGreatest, waitersPerLockMax } = SETTING_RANGES;
 const TTL = { min: leaseTtlMsDefault.least, max: leaseTtlMsDefault.greatest };

@@ -4,7 +4,7 @@ import { hexOf as hexOfBytes } from '../collections/bytes.js';
 import { snakeCase } from '../schema/define.js';
 import { ErrorCode, errorRow } from '../schema/errors.js';
 import { EVENT_ROWS, LeaseEnd } from '../schema/events.js';
-import { termsJson } from './terms-json.js';
+import { optionsJson } from './terms-json.js';
 
 export type Json = { readonly [name: string]: unknown };
 
@@ -36,8 +36,8 @@ export function leaseEndName(cause: number): string {
   return nameIn(LeaseEnd, cause);
 }
 
-/** Where an event row and an audit row have their terms. */
-const [TERMS_AT, AUDIT_TERMS_AT] = [8, 20];
+/** Where an event row and an audit row have their options. */
+const [OPTIONS_AT, AUDIT_OPTIONS_AT] = [8, 20];
 
 /** An event row (EVENT_FIELDS), or the event of an audit row, as JSON. */
 export function eventOf(row: unknown): Json {
@@ -56,6 +56,6 @@ export function eventOf(row: unknown): Json {
     cause: causes === undefined ? code : nameIn(causes, cause),
     principal: countAt(fields, 6),
     cluster_time: countAt(fields, 7),
-    ...termsJson(fields[AUDIT_TERMS_AT] ?? fields[TERMS_AT]),
+    ...optionsJson(fields[AUDIT_OPTIONS_AT] ?? fields[OPTIONS_AT]),
   };
 }

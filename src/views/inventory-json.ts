@@ -4,7 +4,7 @@ import type { InventoryKind } from '../wire/client/inventory.js';
 import type { Reply } from '../wire/client/reply-decoder.js';
 import { hexOf, type Json } from './event-json.js';
 import { countAt, holderOf, listAt, textOrBytes } from './lock-json.js';
-import { termsWithMode } from './terms-json.js';
+import { optionsWithMode } from './terms-json.js';
 
 type Row = readonly unknown[];
 
@@ -31,7 +31,7 @@ function waitJson(row: Row, { clusterTimeMs }: Reply): Json {
     session_id: row[4] === null ? null : hexOf(row[4]),
     principal: countAt(row, 5),
     ...textOrBytes('metadata', row[6]),
-    ...termsWithMode(row[7]),
+    ...optionsWithMode(row[7]),
   };
 }
 

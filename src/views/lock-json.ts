@@ -3,7 +3,7 @@
  * in metadata_base64.
  */
 import type { Json } from './event-json.js';
-import { membersOf, termsWithMode } from './terms-json.js';
+import { membersOf, optionsWithMode } from './terms-json.js';
 
 const STRICT = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true });
 
@@ -44,7 +44,7 @@ export function holderOf(row: unknown, now: number): Json | null {
     principal: countAt(row, 4),
     in_session: row[5] === true,
     ...textOrBytes('metadata', row[6]),
-    ...termsWithMode(row[7]),
+    ...optionsWithMode(row[7]),
   };
 }
 
@@ -58,7 +58,7 @@ function waiterOf(row: unknown, at: number): Json {
     until: countAt(fields, 2),
     principal: countAt(fields, 3),
     ...textOrBytes('metadata', fields[4]),
-    ...termsWithMode(fields[5]),
+    ...optionsWithMode(fields[5]),
   };
 }
 

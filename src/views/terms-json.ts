@@ -1,10 +1,10 @@
-/** The JSON of the terms of a lease or wait: further members of its holder, waiter or event. */
-import type { MODE_NAMES } from '../schema/terms.js';
+/** The JSON of the options of a lease or wait: further members of its holder, waiter or event. */
+import type { MODE_NAMES } from '../schema/primitives.js';
 
 export type ModeName = (typeof MODE_NAMES)[number];
 
 /** A member is absent where it does not apply. Times are in ms. */
-export interface TermsJson {
+export interface OptionsJson {
   readonly mode?: ModeName;
   readonly permits?: number;
   readonly capacity?: number;
@@ -33,7 +33,7 @@ const TERM_NAMES = [
   'best_effort',
   'previous_token',
   'unavailable_until',
-] as const satisfies readonly (keyof TermsJson)[];
+] as const satisfies readonly (keyof OptionsJson)[];
 
 /** The members of a wire map that are among `names`. A later version may send others. */
 export function membersOf(map: unknown, names: readonly string[]): Record<string, unknown> {
@@ -47,17 +47,23 @@ export function membersOf(map: unknown, names: readonly string[]): Record<string
 }
 
 /** For an event: no member at all if its lease or wait is plain and exclusive. */
-export function termsJson(map: unknown): TermsJson {
+export function optionsJson(map: unknown): OptionsJson {
   return membersOf(map, TERM_NAMES);
 }
 
 /** For a holder or waiter, which always shows its mode. */
-export function termsWithMode(map: unknown): TermsJson {
-  return { mode: 'exclusive', ...termsJson(map) };
+export function optionsWithMode(map: unknown): OptionsJson {
+  return { mode: 'exclusive', ...optionsJson(map) };
 }
 
 /** `shared, set of 3, owner "job-7"`; '' for a plain exclusive lease or wait. */
-export function termsText({ mode, permits, capacity, set_size: size, owner }: TermsJson): string {
+export function optionsText({
+  mode,
+  permits,
+  capacity,
+  set_size: size,
+  owner,
+}: OptionsJson): string {
   const parts = [
     mode === 'shared' && mode,
     mode === 'semaphore' && `${permits} of ${capacity} permits`,

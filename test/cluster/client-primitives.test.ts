@@ -151,7 +151,7 @@ t.test(
 );
 
 t.test(
-  'a take-over moves every lease with its terms, and the old process loses them',
+  'a take-over moves every lease with its options, and the old process loses them',
   async (t) => {
     const other = await connected(t);
     const session = await other.openSession();
@@ -188,7 +188,7 @@ t.test('a mismatch names its lock in a set', async (t) => {
   t.match(details, { name: 'mixed/b', capacity: 3 });
 });
 
-t.test('an observer sees only exclusive holders as leaders, and events have terms', async (t) => {
+t.test('an observer sees only exclusive holders as leaders, and events have options', async (t) => {
   const views = client.observe('primary')[Symbol.asyncIterator]();
   const next = async (): Promise<unknown> => (await views.next()).value;
   t.strictSame(await next(), { type: 'no-leader' });

@@ -156,7 +156,7 @@ function describeLock(row: unknown): string {
   return `(${[...state, ...describeMap((row as unknown[])[6])].join(' ')})`;
 }
 
-/** The terms of an event or the use of a lock, without times and rows. */
+/** The options of an event or the use of a lock, without times and rows. */
 function describeMap(map: unknown): string[] {
   return Object.entries(map ?? {}).flatMap(([key, value]) => {
     if (key === 'holders') return [];

@@ -16,7 +16,7 @@ import { REQUIRED_FOR_ACCESS } from './required-coverage.js';
 const RUNS_SMOKE = 150;
 const ENTRIES_MAX = 150;
 const CHUNK_BYTES = 500;
-const TERMS = { unixSeconds: 1, ageSeconds: 0, revisionFloor: 0, graceMs: 1 };
+const OPTIONS = { unixSeconds: 1, ageSeconds: 0, revisionFloor: 0, graceMs: 1 };
 
 t.setTimeout(0);
 
@@ -52,7 +52,7 @@ t.test('a state image and a restored cluster keep the access state', async (t) =
     still.writeSnapshot(CHUNK_BYTES, (chunk) => chunks.push(chunk.slice()));
     if (!Buffer.concat(chunks).equals(wanted)) throw new Error('the image has other rows');
 
-    production.restore(TERMS);
+    production.restore(OPTIONS);
     production.restart(CHUNK_BYTES, 3);
     const kept = accessTextOf(production.machine.access);
     if (kept !== accessText(naive.access)) throw new Error(`a restore leaves ${kept}`);

@@ -4,7 +4,7 @@
  */
 
 import { FEATURE_LEVEL_MAX } from '../../src/schema/commands.js';
-import { FEATURE_LEVEL_PRIMITIVES } from '../../src/schema/terms.js';
+import { FEATURE_LEVEL_PRIMITIVES } from '../../src/schema/primitives.js';
 import type { Coverage } from './coverage.js';
 import { type DraftEntry, type DraftLog, type LogKind, NAMES } from './drafts.js';
 import { InvariantChecker } from './invariants.js';

@@ -11,14 +11,14 @@ import type { MachineState } from '../../src/core/locks/machine-state.js';
 import { MachineRestorer } from '../../src/core/locks/snapshot/restorer.js';
 import {
   ROW_ORDER,
-  WITH_TERMS as ROW_WITH_TERMS,
+  WITH_OPTIONS as ROW_WITH_OPTIONS,
   RowKind,
   writeEnd,
   writeGrace,
   writeMembers,
 } from '../../src/core/locks/snapshot/rows.js';
 import { CommandKind, FEATURE_LEVEL_MAX } from '../../src/schema/commands.js';
-import { Mode } from '../../src/schema/terms.js';
+import { Mode } from '../../src/schema/primitives.js';
 import { differenceFrom } from '../../src/storage/snapshots/restore.js';
 import { sized } from '../repo/size.js';
 import { acquire, release, setPolicy } from '../unit/core/locks/lock-driver.js';
@@ -33,7 +33,7 @@ const PERMITS = { mode: Mode.Semaphore, capacity: 3, permits: 2, waitMs: 500, pr
 const READER = { mode: Mode.Shared, principal: 3 };
 const DELAYED = acquire('d', 'delayed', { ...TIMED, ...READER, moreNames: ['r'], metadata: 'm' });
 /** Readers, a semaphore, a set that holds and one that blocks a free lock, and a policy. */
-const WITH_TERMS: readonly ModelCommand[] = [
+const WITH_OPTIONS: readonly ModelCommand[] = [
   setPolicy('r', 'policy', { ttlMsMax: 2_000, fencing: 'best-effort' }),
   acquire('r', 'reader', READER),
   acquire('r', 'readers', { ...TIMED, ...READER, moreNames: ['r2'] }),
@@ -55,7 +55,7 @@ function bytesOf(machine: LockMachine): Buffer {
   return Buffer.concat(chunks);
 }
 
-/** Adds sessions that hold, wait, acknowledge and end, access records, and terms. */
+/** Adds sessions that hold, wait, acknowledge and end, access records, and options. */
 function rowsOfEveryShape(): Uint8Array[] {
   const machine = machineWithRules();
   const inSession = (sequence: number, name: string, mark = 0): ModelCommand => {
@@ -68,7 +68,7 @@ function rowsOfEveryShape(): Uint8Array[] {
     { kind: CommandKind.SessionOpen, principal: 3, request: { kind: 'free', id: 'brief' } },
     { kind: CommandKind.SessionClose, principal: 3, session: 2, request: { kind: 'none' } },
     ...ACCESS_CHANGES,
-    ...WITH_TERMS,
+    ...WITH_OPTIONS,
   ];
   machine.apply(13, commands, FEATURE_LEVEL_MAX);
   const { token } = machine.apply(13, [DELAYED], FEATURE_LEVEL_MAX).outcomes[0]!;
@@ -97,7 +97,7 @@ function isFlipped(at: number, bit: number): boolean {
 
 const rows = rowsOfEveryShape();
 const kinds = new Set(rows.map(([kind]) => kind));
-t.ok(kinds.delete(ROW_WITH_TERMS), 'there are rows with terms');
+t.ok(kinds.delete(ROW_WITH_OPTIONS), 'there are rows with options');
 const others = ROW_ORDER.filter((kind) => kind !== RowKind.Delay);
 t.same([...kinds], others, 'every other kind of row is there');
 
@@ -114,7 +114,8 @@ t.test('a flipped bit is refused, or restores the very same state', async (t) =>
       if (!isFlipped(at, bit & 7)) continue;
       const machine = restore(rows.with(position, row.with(at, row[at]! ^ (1 << (bit & 7)))));
       if (machine === null || differenceFrom(wanted, machine) !== '') continue;
-      if (!bytesOf(machine).equals(soundBytes)) unnoticed.add(`${kind ?? 'terms'} row, byte ${at}`);
+      if (!bytesOf(machine).equals(soundBytes))
+        unnoticed.add(`${kind ?? 'options'} row, byte ${at}`);
     }
   }
   t.equal([...unnoticed].join('; '), '', `of ${soundBytes.length} bytes`);

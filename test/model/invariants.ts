@@ -5,8 +5,8 @@
 
 import { OutcomeCode } from '../../src/schema/errors.js';
 import { EventKind, LeaseEnd } from '../../src/schema/events.js';
-import { Mode } from '../../src/schema/terms.js';
-import type { ModelEvent, ModelStep, ModelTerms } from './model-types.js';
+import { Mode } from '../../src/schema/primitives.js';
+import type { ModelEvent, ModelOptions, ModelStep } from './model-types.js';
 
 const RULES = 'a rule is made once and taken away once';
 
@@ -18,12 +18,12 @@ function ruleOf({ name, place }: ModelEvent): string {
 const WHOLE = 'a set is whole';
 
 /** What all events of one set have in common. */
-function sharedPart({ kind, token, place, cause, terms }: ModelEvent): string {
+function sharedPart({ kind, token, place, cause, options }: ModelEvent): string {
   const end = kind === EventKind.ShareEnded ? EventKind.Ended : kind;
-  return JSON.stringify([end, token, place, cause, terms]);
+  return JSON.stringify([end, token, place, cause, options]);
 }
 
-type Claims = Map<number, ModelTerms>;
+type Claims = Map<number, ModelOptions>;
 
 function claimsOn(locks: Map<string, Claims>, name: string): Claims {
   const claims = locks.get(name) ?? new Map();
@@ -38,9 +38,9 @@ function demand(holds: boolean, rule: string, event: ModelEvent): void {
 /** Follows one log; `check` throws at the first entry that breaks an invariant. */
 export class InvariantChecker {
   private token = 0;
-  /** By name, the terms of each holder and each delay, by token. */
-  private readonly holders = new Map<string, Map<number, ModelTerms>>();
-  private readonly delays = new Map<string, Map<number, ModelTerms>>();
+  /** By name, the options of each holder and each delay, by token. */
+  private readonly holders = new Map<string, Map<number, ModelOptions>>();
+  private readonly delays = new Map<string, Map<number, ModelOptions>>();
   /** The first event of a set, and how many of its events are still to come. */
   private set: { first: ModelEvent; left: number } | null = null;
   /** Places in each queue, first first. */
@@ -69,7 +69,7 @@ export class InvariantChecker {
 
   /** The events of a set follow each other and say the same. Returns the first of them. */
   private firstOfSet(event: ModelEvent): ModelEvent {
-    this.set ??= { first: event, left: event.terms?.setSize ?? 1 };
+    this.set ??= { first: event, left: event.options?.setSize ?? 1 };
     const { first } = this.set;
     demand(sharedPart(first) === sharedPart(event), WHOLE, event);
     this.set.left -= 1;
@@ -78,23 +78,23 @@ export class InvariantChecker {
   }
 
   private checkGrant(event: ModelEvent, first: ModelEvent, queue: number[]): void {
-    const { name, token, place, terms = {} } = event;
+    const { name, token, place, options = {} } = event;
     const holders = claimsOn(this.holders, name);
     demand(this.now >= this.grantsFrom, 'I2: nothing is granted in the grace period', event);
     demand(event !== first || token > this.token, 'I2: tokens rise', event);
     demand(token === first.revision, 'a token is the revision of its grant', event);
     this.token = token;
-    if (terms.previousToken !== undefined) {
-      demand(holders.delete(terms.previousToken), 'a new token replaces a held one', event);
+    if (options.previousToken !== undefined) {
+      demand(holders.delete(options.previousToken), 'a new token replaces a held one', event);
     } else {
       // Who was in the queue is granted, whatever is disabled; nobody else is.
       demand(place > 0 || !this.isDisabled(name), 'a disabled name takes nobody', event);
       // Place 0: granted at once, which nobody may be while somebody waits.
       demand((queue.shift() ?? 0) === place, 'I7: first come, first served', event);
     }
-    holders.set(token, terms);
+    holders.set(token, options);
     const all = [...holders.values(), ...claimsOn(this.delays, name).values()];
-    const { mode = Mode.Exclusive, capacity = 0 } = terms;
+    const { mode = Mode.Exclusive, capacity = 0 } = options;
     const isAlike = all.every((one) => one.mode === mode && (one.capacity ?? 0) === capacity);
     demand(mode !== Mode.Exclusive || all.length === 1, 'I1: a writer is alone', event);
     demand(mode === Mode.Exclusive || isAlike, 'I1: holders have one mode and capacity', event);
@@ -103,15 +103,15 @@ export class InvariantChecker {
   }
 
   private checkEnd(event: ModelEvent): void {
-    const { name, token, terms = {} } = event;
+    const { name, token, options = {} } = event;
     const holders = claimsOn(this.holders, name);
     demand(holders.delete(token), 'a lease ends that was held', event);
     const isLast = event.kind === EventKind.Ended;
     demand(isLast === (holders.size === 0), 'only the last holder emits Ended', event);
-    if (terms.unavailableUntil === undefined) return;
-    demand(terms.unavailableUntil > this.now, 'a delay ends later', event);
+    if (options.unavailableUntil === undefined) return;
+    demand(options.unavailableUntil > this.now, 'a delay ends later', event);
     demand(event.cause !== LeaseEnd.Forced, 'a forced release leaves no delay', event);
-    claimsOn(this.delays, name).set(token, terms);
+    claimsOn(this.delays, name).set(token, options);
   }
 
   private checkDelayEnd(event: ModelEvent): void {
@@ -127,7 +127,7 @@ export class InvariantChecker {
     const { name } = event;
     const users = claimsOn(this.holders, name).size + claimsOn(this.delays, name).size;
     const isBusy = users + queue.length > 0 || this.now < this.grantsFrom;
-    demand(isBusy || event.terms?.setSize !== undefined, 'nobody queues for a free lock', event);
+    demand(isBusy || event.options?.setSize !== undefined, 'nobody queues for a free lock', event);
     demand(!this.isDisabled(name), 'nobody queues for a disabled name', event);
     demand(event.place === first.revision, 'a place is the revision of its Queued', event);
     queue.push(event.place);
@@ -155,7 +155,7 @@ export class InvariantChecker {
         break;
       case EventKind.Downgraded:
         demand(claimsOn(this.holders, name).has(event.token), 'a holder is downgraded', event);
-        claimsOn(this.holders, name).set(event.token, event.terms ?? {});
+        claimsOn(this.holders, name).set(event.token, event.options ?? {});
         break;
       case EventKind.Queued:
         this.checkQueued(event, first, queue);

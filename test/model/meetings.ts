@@ -2,12 +2,12 @@
 
 import { CommandKind } from '../../src/schema/commands.js';
 import { OutcomeCode } from '../../src/schema/errors.js';
-import { MODE_NAMES } from '../../src/schema/terms.js';
+import { MODE_NAMES } from '../../src/schema/primitives.js';
 import type { ModelCommand, ModelOutcome } from './model-types.js';
 import type { NaiveMachine } from './naive-machine.js';
 import { type Claim, leaseDeadline, waitDeadline } from './naive-records.js';
 
-const TERMS = [
+const OPTIONS = [
   ...MODE_NAMES,
   ...['exclusive set', 'shared set', 'owner', 'lock delay', 'maximum hold', 'minimum hold'],
   'yield',
@@ -18,7 +18,7 @@ const CHANGES = new Map<number, string>([
   [CommandKind.Downgrade, 'downgrade'],
   [CommandKind.SessionTakeOver, 'take-over'],
 ]);
-const PRIMITIVES = [...TERMS, ...CHANGES.values(), 'policy', 'force'];
+const PRIMITIVES = [...OPTIONS, ...CHANGES.values(), 'policy', 'force'];
 
 /** Answers that the state of the lock decided. */
 const REACHED: readonly number[] = [
@@ -38,15 +38,15 @@ export const REQUIRED_MEETINGS: readonly string[] = [
   ...new Set(PRIMITIVES.flatMap((first) => PRIMITIVES.map((second) => pairOf(first, second)))),
 ].filter((pair) => pair !== pairOf('force', 'force'));
 
-function primitivesOf({ names, terms }: Pick<Claim, 'names' | 'terms'>): string[] {
-  const mode = MODE_NAMES[terms.mode ?? 0] ?? '';
+function primitivesOf({ names, options }: Pick<Claim, 'names' | 'options'>): string[] {
+  const mode = MODE_NAMES[options.mode ?? 0] ?? '';
   return [
     names.length > 1 ? `${mode} set` : mode,
-    ...(terms.owner ? ['owner'] : []),
-    ...(terms.lockDelayMs ? ['lock delay'] : []),
-    ...(terms.holdMsMax ? ['maximum hold'] : []),
-    ...(terms.holdMsMin ? ['minimum hold'] : []),
-    ...(terms.asksYield ? ['yield'] : []),
+    ...(options.owner ? ['owner'] : []),
+    ...(options.lockDelayMs ? ['lock delay'] : []),
+    ...(options.holdMsMax ? ['maximum hold'] : []),
+    ...(options.holdMsMin ? ['minimum hold'] : []),
+    ...(options.asksYield ? ['yield'] : []),
   ];
 }
 
@@ -96,9 +96,16 @@ function broughtBy(
   }
   if (kind === CommandKind.Acquire) {
     const { mode = 0, owner = '', lockDelayMs = 0, holdMsMax = 0, holdMsMin = 0 } = command;
-    const terms = { mode, owner, lockDelayMs, holdMsMax, holdMsMin, asksYield: !!command.askYield };
+    const options = {
+      mode,
+      owner,
+      lockDelayMs,
+      holdMsMax,
+      holdMsMin,
+      asksYield: !!command.askYield,
+    };
     const names = [name, ...moreNames];
-    return { names, brought: primitivesOf({ names, terms }) };
+    return { names, brought: primitivesOf({ names, options }) };
   }
   const change = CHANGES.get(kind);
   if (change === undefined) return { names: [], brought: [] };

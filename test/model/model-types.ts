@@ -138,7 +138,7 @@ export interface ModelCompletion {
 }
 
 /** What a lease or wait has beyond a plain exclusive lock. What does not apply is left out. */
-export interface ModelTerms {
+export interface ModelOptions {
   readonly mode?: number;
   readonly permits?: number;
   readonly capacity?: number;
@@ -153,9 +153,9 @@ export interface ModelTerms {
   readonly unavailableUntil?: number;
 }
 
-/** The terms that apply, in a fixed order; undefined when there are none. */
-export function compactTerms(terms: ModelTerms): ModelTerms | undefined {
-  const given = Object.entries(terms).filter(([key, value]) => {
+/** The options that apply, in a fixed order; undefined when there are none. */
+export function compactOptions(options: ModelOptions): ModelOptions | undefined {
+  const given = Object.entries(options).filter(([key, value]) => {
     return key === 'setSize' ? value > 1 : Boolean(value);
   });
   if (given.length === 0) return undefined;
@@ -177,7 +177,7 @@ export interface ModelEvent {
   readonly cause: number;
   readonly principal: number;
   /** Absent for a plain exclusive lease or wait. */
-  readonly terms?: ModelTerms;
+  readonly options?: ModelOptions;
 }
 
 /** What one entry gave. */
@@ -199,8 +199,12 @@ export interface ModelLock {
 
 /** What a read of one lock shows of its primitives. */
 export interface ModelUse {
-  readonly holders: readonly (readonly [token: number, deadline: number, ModelTerms | undefined])[];
-  readonly waiters: readonly (readonly [place: number, ModelTerms | undefined])[];
+  readonly holders: readonly (readonly [
+    token: number,
+    deadline: number,
+    ModelOptions | undefined,
+  ])[];
+  readonly waiters: readonly (readonly [place: number, ModelOptions | undefined])[];
   readonly mode: number;
   readonly capacity: number;
   readonly holderCount: number;

@@ -1,8 +1,8 @@
 /** The checks of an acquire, in order, in the naive machine (docs/reference/primitives.md). */
 
 import { OutcomeCode } from '../../src/schema/errors.js';
-import { FEATURE_LEVEL_PRIMITIVES, Mode } from '../../src/schema/terms.js';
-import type { ModelCommand, ModelOutcome, ModelTerms } from './model-types.js';
+import { FEATURE_LEVEL_PRIMITIVES, Mode } from '../../src/schema/primitives.js';
+import type { ModelCommand, ModelOptions, ModelOutcome } from './model-types.js';
 import { isDeadlock } from './naive-deadlock.js';
 import { expireLockIfDue } from './naive-expiry.js';
 import { type Asked, enqueue, fits, grant, holderFields } from './naive-grants.js';
@@ -83,7 +83,7 @@ function faultOf(machine: NaiveMachine, command: ModelCommand, names: Names): st
   );
 }
 
-function termsOf(machine: NaiveMachine, command: ModelCommand, names: Names): ModelTerms {
+function optionsOf(machine: NaiveMachine, command: ModelCommand, names: Names): ModelOptions {
   const { mode = Mode.Exclusive, owner, capacity = 0, lockDelayMs = 0, holdMsMin = 0 } = command;
   const hold = holdMsMaxOf(machine, command, names);
   return {
@@ -108,7 +108,7 @@ function noteRule(machine: NaiveMachine, name: string, rule: DisabledRule): void
 
 /** Steps 5 and 6. */
 function refusal(machine: NaiveMachine, asked: Asked, expected = NONE): Fields | undefined {
-  const { names, principal, terms } = asked;
+  const { names, principal, options } = asked;
   const owned = [...machine.leases, ...machine.delays, ...machine.waits]
     .filter((claim) => claim.principal === principal)
     .flatMap((claim) => claim.names);
@@ -130,8 +130,8 @@ function refusal(machine: NaiveMachine, asked: Asked, expected = NONE): Fields |
   }
   for (const [cause, name] of names.entries()) {
     const users = [...machine.takersOf(name), ...machine.waitersOf(name)];
-    const other = users.find((user) => user.terms.capacity !== terms.capacity);
-    if (other) return { code: OutcomeCode.ModeMismatch, ttlMs: other.terms.capacity ?? 0, cause };
+    const other = users.find((user) => user.options.capacity !== options.capacity);
+    if (other) return { code: OutcomeCode.ModeMismatch, ttlMs: other.options.capacity ?? 0, cause };
   }
   return undefined;
 }
@@ -156,13 +156,13 @@ export function acquire(
   if (session !== null && session?.state !== 'live') return { code: OutcomeCode.SessionExpired };
   const field = faultOf(machine, command, names);
   if (field !== undefined) return { code: OutcomeCode.BadRequest, blob: field };
-  const [ttlMs, terms] = [ttlOf(machine, command, names), termsOf(machine, command, names)];
-  const asked = { names, principal, session, ttlMs, metadata, terms };
+  const [ttlMs, options] = [ttlOf(machine, command, names), optionsOf(machine, command, names)];
+  const asked = { names, principal, session, ttlMs, metadata, options };
   const refused = refusal(machine, asked, command.expectedRevision);
   if (refused !== undefined) return refused;
   const queues = names.map((name) => machine.waitersOf(name).length);
   const index = names.findIndex((name, at) => {
-    return queues[at] !== 0 || !fits(terms, machine.takersOf(name));
+    return queues[at] !== 0 || !fits(options, machine.takersOf(name));
   });
   if (index === -1 && !machine.isInGrace) return grant(machine, asked);
   const waitMs = Math.min(command.waitMs ?? 0, leastLimit(machine, names, 'waitMsMax'));
@@ -175,7 +175,7 @@ export function acquire(
   });
   if (isFull) return { code: OutcomeCode.Limit, blob: 'waiters' };
   if (isDeadlock(machine, asked)) {
-    machine.note(`deadlock of ${names.length > 1 ? 'a set' : 'one lock'} in mode ${terms.mode}`);
+    machine.note(`deadlock of ${names.length > 1 ? 'a set' : 'one lock'} in mode ${options.mode}`);
     return { code: OutcomeCode.Deadlock };
   }
   const revision = enqueue(machine, { ...asked, waitMs, request });

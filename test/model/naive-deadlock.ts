@@ -1,15 +1,15 @@
 /** Deadlock as plain fixpoints, and a check that a reported cycle is real. */
 
 import { OutcomeCode } from '../../src/schema/errors.js';
-import { Mode } from '../../src/schema/terms.js';
+import { Mode } from '../../src/schema/primitives.js';
 import type { ModelCommand, ModelOutcome } from './model-types.js';
 import { fits } from './naive-grants.js';
 import type { NaiveMachine } from './naive-machine.js';
 import { type Claim, leaseDeadline, waitDeadline } from './naive-records.js';
 
 /** Empty for a claim without an owner. */
-function ownerOf({ principal, terms }: Claim): string {
-  return terms.owner === undefined ? '' : `${principal}\t${terms.owner}`;
+function ownerOf({ principal, options }: Claim): string {
+  return options.owner === undefined ? '' : `${principal}\t${options.owner}`;
 }
 
 /** The live leases, and the live waits in the order of their places with `asked` last. */
@@ -41,7 +41,7 @@ function spread(leases: Claim[], waits: Claim[], asked: Claim, keepers: Readonly
     const claimsOf = (whose: ReadonlySet<string>): Claim[] =>
       [...leases.filter(isHere), ...ahead].filter((one) => whose.has(ownerOf(one)));
     if (claimsOf(owners).length === 0) return false;
-    return !fits(wait.terms, claimsOf(wait.terms.mode === Mode.Semaphore ? keepers : owners));
+    return !fits(wait.options, claimsOf(wait.options.mode === Mode.Semaphore ? keepers : owners));
   };
   for (;;) {
     const next = waits.find((wait) => {
@@ -67,7 +67,7 @@ function stuckWaits(leases: Claim[], waits: Claim[]): Claim[] {
         const kept = [...leases.filter(isHere), ...ahead].filter((one) =>
           keepers.has(ownerOf(one)),
         );
-        return ahead.some((one) => stuck.includes(one)) || !fits(wait.terms, kept);
+        return ahead.some((one) => stuck.includes(one)) || !fits(wait.options, kept);
       });
     });
     if (left.length === stuck.length) return stuck;
@@ -118,8 +118,8 @@ export function cycleFault(
 ): string {
   if (code !== OutcomeCode.Deadlock || replay) return '';
   const { principal, name = '', moreNames = [], owner = '', mode = 0, capacity = 0 } = command;
-  const terms = { owner, mode, capacity, permits: command.permits ?? 1 };
-  const asked = { principal, names: [name, ...moreNames], terms };
+  const options = { owner, mode, capacity, permits: command.permits ?? 1 };
+  const asked = { principal, names: [name, ...moreNames], options };
   const { leases, waits } = liveClaims(machine, asked);
   const blocked = [...blockedWaits(leases, waits, asked)];
   const lines = blob.split('\n').filter((line) => line !== '');
@@ -131,7 +131,7 @@ export function cycleFault(
     awaited = candidates.flatMap((wait) => {
       const isOwn = wait.principal === principal;
       const names = wait.names.filter((lock) => {
-        return line === (isOwn ? `${wait.terms.owner ?? ''}\t${lock}` : '\t');
+        return line === (isOwn ? `${wait.options.owner ?? ''}\t${lock}` : '\t');
       });
       return names.flatMap((lock) => awaitedOwners(leases, waits, wait, lock));
     });

@@ -3,8 +3,8 @@
 import { CommandKind } from '../../src/schema/commands.js';
 import { OutcomeCode } from '../../src/schema/errors.js';
 import { EventKind, LeaseEnd } from '../../src/schema/events.js';
-import { Mode } from '../../src/schema/terms.js';
-import { type ModelOutcome, type ModelTerms, outcomeOf } from './model-types.js';
+import { Mode } from '../../src/schema/primitives.js';
+import { type ModelOptions, type ModelOutcome, outcomeOf } from './model-types.js';
 import type { EventFields, NaiveMachine } from './naive-machine.js';
 import {
   type Claim,
@@ -34,11 +34,11 @@ export function freeResultDeadAt(machine: NaiveMachine, request: RequestRecord):
   return Math.max(machine.now + machine.settings.resultRetentionMs, request.notAfter);
 }
 
-/** Whether a request with these terms may stand beside `others` on one lock. */
-export function fits({ mode, permits = 0, capacity = 0 }: ModelTerms, others: Claim[]): boolean {
-  if (mode === Mode.Shared) return others.every(({ terms }) => terms.mode === Mode.Shared);
+/** Whether a request with these options may stand beside `others` on one lock. */
+export function fits({ mode, permits = 0, capacity = 0 }: ModelOptions, others: Claim[]): boolean {
+  if (mode === Mode.Shared) return others.every(({ options }) => options.mode === Mode.Shared);
   if (mode !== Mode.Semaphore) return others.length === 0;
-  return others.reduce((sum, { terms }) => sum + (terms.permits ?? 0), permits) <= capacity;
+  return others.reduce((sum, { options }) => sum + (options.permits ?? 0), permits) <= capacity;
 }
 
 /** Token, since, deadline, principal and metadata. A delay has no token, and nobody has nothing. */
@@ -74,13 +74,13 @@ const QUEUE_EVENTS: readonly number[] = [
 export function emitAll(
   machine: NaiveMachine,
   kind: number,
-  { names, principal, terms }: Claim,
+  { names, principal, options }: Claim,
   fields: EventFields,
 ): number {
   const first = machine.revision + 1;
   for (const name of names) {
     const isStillHeld = kind === EventKind.Ended && machine.holdersOf(name).length > 0;
-    const all = { ...fields, terms: { ...terms, ...fields.terms } };
+    const all = { ...fields, options: { ...options, ...fields.options } };
     machine.emit(isStillHeld ? EventKind.ShareEnded : kind, { name, principal }, all);
     const lock = useLock(machine, name);
     if (!QUEUE_EVENTS.includes(kind)) lock.lastRevision = machine.revision;
@@ -93,9 +93,9 @@ export function grant(machine: NaiveMachine, asked: Asked, place = 0): ModelOutc
   const { now } = machine;
   const { names, principal, session, ttlMs, metadata } = asked;
   const token = machine.revision + 1;
-  const terms = { ...asked.terms, asksYield: false };
+  const options = { ...asked.options, asksYield: false };
   const times = { granted: now, floor: 0, ownRenewal: now };
-  const lease = { id: token, token, names, principal, session, ttlMs, metadata, terms, ...times };
+  const lease = { id: token, token, names, principal, session, ttlMs, metadata, options, ...times };
   machine.leases.push(lease);
   machine.issued.push(['lease', token]);
   emitAll(machine, EventKind.Granted, lease, { token, place });
@@ -107,16 +107,16 @@ export function grant(machine: NaiveMachine, asked: Asked, place = 0): ModelOutc
     revision: token,
     deadline: leaseDeadline(lease),
     ttlMs,
-    holderSince: terms.holdMsMax ?? 0,
-    holderPrincipal: terms.isBestEffort ? 1 : 0,
+    holderSince: options.holdMsMax ?? 0,
+    holderPrincipal: options.isBestEffort ? 1 : 0,
   });
 }
 
 /** Gives a lease the next token. */
 export function regrant(machine: NaiveMachine, lease: LeaseRecord): void {
-  const terms = { previousToken: lease.token };
+  const options = { previousToken: lease.token };
   lease.token = machine.revision + 1;
-  emitAll(machine, EventKind.Granted, lease, { token: lease.token, terms });
+  emitAll(machine, EventKind.Granted, lease, { token: lease.token, options });
 }
 
 function remember(machine: NaiveMachine, lease: LeaseRecord, how: number, revision: number): void {
@@ -147,7 +147,7 @@ export function enqueue(
     lapse: now + machine.settings.implicitLapseMs,
   });
   emitAll(machine, EventKind.Queued, asked, { place });
-  if (asked.terms.asksYield) emitAll(machine, EventKind.YieldRequested, asked, { place });
+  if (asked.options.asksYield) emitAll(machine, EventKind.YieldRequested, asked, { place });
   if (machine.isInGrace) for (const name of asked.names) useLock(machine, name).isReserved = true;
   return place;
 }
@@ -160,19 +160,19 @@ export function endLease(
   isUnfinished = false,
 ): number {
   const { now } = machine;
-  const { names, principal, terms, token, granted, metadata } = lease;
-  const lockDelayMs = EXPIRIES.includes(cause) || isUnfinished ? (terms.lockDelayMs ?? 0) : 0;
+  const { names, principal, options, token, granted, metadata } = lease;
+  const lockDelayMs = EXPIRIES.includes(cause) || isUnfinished ? (options.lockDelayMs ?? 0) : 0;
   if (isUnfinished && lockDelayMs > 0)
     machine.note(`unfinished ${cause === LeaseEnd.Released ? 'release' : 'close'}`);
-  const until = Math.max(granted + (terms.holdMsMin ?? 0), now + lockDelayMs);
+  const until = Math.max(granted + (options.holdMsMin ?? 0), now + lockDelayMs);
   const isDelayed = cause !== LeaseEnd.Forced && until > now;
   machine.leases = without(machine.leases, lease);
   if (isDelayed) {
     machine.note(`delay by ${until === now + lockDelayMs ? 'lock delay' : 'minimum hold'}`);
-    const { owner: _, holdMsMax: __, ...kept } = terms;
-    machine.delays.push({ names, principal, terms: kept, token, granted, until, metadata });
+    const { owner: _, holdMsMax: __, ...kept } = options;
+    machine.delays.push({ names, principal, options: kept, token, granted, until, metadata });
   }
-  const fields = { token, cause, terms: { unavailableUntil: isDelayed ? until : 0 } };
+  const fields = { token, cause, options: { unavailableUntil: isDelayed ? until : 0 } };
   const revision = emitAll(machine, EventKind.Ended, lease, fields);
   remember(machine, lease, cause, revision);
   machine.marks.push(...names);
@@ -216,7 +216,7 @@ export function leaveDead(machine: NaiveMachine, wait: WaitRecord): void {
 export function isEligible(machine: NaiveMachine, wait: WaitRecord): boolean {
   return wait.names.every((name) => {
     if (machine.findLock(name)?.isReserved || machine.waitersOf(name)[0] !== wait) return false;
-    return fits(wait.terms, machine.takersOf(name));
+    return fits(wait.options, machine.takersOf(name));
   });
 }
 
@@ -224,7 +224,7 @@ function takeMark(machine: NaiveMachine, name: string): void {
   const lock = machine.findLock(name);
   if (lock === undefined || lock.isReserved || machine.idle.includes(lock)) return;
   const takers = machine.takersOf(name);
-  if (takers.some(({ terms }) => !terms.mode)) return;
+  if (takers.some(({ options }) => !options.mode)) return;
   const [wait] = machine.waitersOf(name);
   if (wait === undefined) {
     if (takers.length === 0) machine.idle.push(lock);
@@ -236,7 +236,7 @@ function takeMark(machine: NaiveMachine, name: string): void {
     machine.note(
       wait.session === null ? 'hand-over to an implicit wait' : 'hand-over in a session',
     );
-    if (takers.length > 0) machine.note(`hand-over beside others in mode ${wait.terms.mode}`);
+    if (takers.length > 0) machine.note(`hand-over beside others in mode ${wait.options.mode}`);
     if (wait.names.length > 1) machine.note('hand-over to a set');
     finishWait(machine, wait, grant(machine, wait, wait.place));
   }

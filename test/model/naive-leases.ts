@@ -3,7 +3,7 @@
 import { CommandKind } from '../../src/schema/commands.js';
 import { OutcomeCode } from '../../src/schema/errors.js';
 import { EventKind, LeaseEnd } from '../../src/schema/events.js';
-import { FEATURE_LEVEL_PRIMITIVES, Mode } from '../../src/schema/terms.js';
+import { FEATURE_LEVEL_PRIMITIVES, Mode } from '../../src/schema/primitives.js';
 import type { ModelCommand, ModelOutcome } from './model-types.js';
 import { mayUse } from './naive-access.js';
 import { expireLockIfDue, settleLease } from './naive-expiry.js';
@@ -57,9 +57,9 @@ export function release(machine: NaiveMachine, command: ModelCommand): Fields {
   const lease = findLease(machine, command);
   if (lease !== undefined) {
     if (command.unused) {
-      const { holdMsMin, ...others } = lease.terms;
+      const { holdMsMin, ...others } = lease.options;
       if (holdMsMin) machine.note('an unused lease had a minimum hold');
-      lease.terms = others;
+      lease.options = others;
     }
     const revision = endLease(machine, lease, LeaseEnd.Released, command.unfinished);
     handOver(machine);
@@ -79,7 +79,7 @@ function upgrade(machine: NaiveMachine, lease: LeaseRecord): Fields {
   }
   const isAwaited = lease.names.some((name) => machine.waitersOf(name).length > 0);
   machine.note(`upgraded ${isAwaited ? 'before waiters' : 'alone'}`);
-  lease.terms = { ...lease.terms, mode: Mode.Exclusive };
+  lease.options = { ...lease.options, mode: Mode.Exclusive };
   regrant(machine, lease);
   return { token: lease.token, revision: lease.token };
 }
@@ -87,7 +87,7 @@ function upgrade(machine: NaiveMachine, lease: LeaseRecord): Fields {
 function downgrade(machine: NaiveMachine, lease: LeaseRecord): Fields {
   const { token } = lease;
   const held = machine.leases.length;
-  lease.terms = { ...lease.terms, mode: Mode.Shared };
+  lease.options = { ...lease.options, mode: Mode.Shared };
   const revision = emitAll(machine, EventKind.Downgraded, lease, { token });
   machine.marks.push(...lease.names);
   handOver(machine);
@@ -99,7 +99,7 @@ function downgrade(machine: NaiveMachine, lease: LeaseRecord): Fields {
 export function convert(machine: NaiveMachine, command: ModelCommand): Fields {
   const lease = findLease(machine, command);
   if (lease === undefined) return stale(machine, command);
-  const { mode, capacity = 0 } = lease.terms;
+  const { mode, capacity = 0 } = lease.options;
   if (mode === Mode.Semaphore) return { code: OutcomeCode.ModeMismatch, ttlMs: capacity };
   const isUpgrade = command.kind === CommandKind.Upgrade;
   if (isUpgrade === (mode === Mode.Exclusive)) {

@@ -6,14 +6,14 @@
 
 import type { Settings } from '../../src/schema/settings.js';
 import {
-  compactTerms,
+  compactOptions,
   type ModelCommand,
   type ModelCompletion,
   type ModelEvent,
   type ModelLock,
+  type ModelOptions,
   type ModelOutcome,
   type ModelStep,
-  type ModelTerms,
 } from './model-types.js';
 import { executeCommand } from './naive-commands.js';
 import { sweep } from './naive-expiry.js';
@@ -38,7 +38,7 @@ export interface EventFields {
   readonly token?: number;
   readonly place?: number;
   readonly cause?: number;
-  readonly terms?: ModelTerms;
+  readonly options?: ModelOptions;
 }
 
 /** The whole state and its rules. One instance applies one log. */
@@ -195,8 +195,8 @@ export class NaiveMachine {
     this.revision += 1;
     const { token = 0, place = 0, cause = 0 } = fields;
     const event = { kind, revision: this.revision, name, token, place, cause, principal };
-    const terms = compactTerms(fields.terms ?? {});
-    this.events.push(terms === undefined ? event : { ...event, terms });
+    const options = compactOptions(fields.options ?? {});
+    this.events.push(options === undefined ? event : { ...event, options });
     return this.revision;
   }
 

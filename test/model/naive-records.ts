@@ -1,6 +1,6 @@
 /** The records of the naive machine and their deadlines (docs/reference/semantics.md). */
 
-import type { ModelOutcome, ModelTerms, PolicyLimits } from './model-types.js';
+import type { ModelOptions, ModelOutcome, PolicyLimits } from './model-types.js';
 
 /** A request id that is known: a result, a wait that stands, or an acknowledgement. */
 export interface RequestRecord {
@@ -33,7 +33,7 @@ export interface SessionRecord {
 export interface Claim {
   readonly names: readonly string[];
   readonly principal: number;
-  terms: ModelTerms;
+  options: ModelOptions;
 }
 
 export interface LeaseRecord extends Claim {
@@ -99,8 +99,8 @@ export interface Policy extends PolicyLimits {
 }
 
 /** When the maximum hold of a lease is over. */
-export function holdEnd({ granted, terms }: LeaseRecord): number {
-  return terms.holdMsMax ? granted + terms.holdMsMax : Number.POSITIVE_INFINITY;
+export function holdEnd({ granted, options }: LeaseRecord): number {
+  return options.holdMsMax ? granted + options.holdMsMax : Number.POSITIVE_INFINITY;
 }
 
 /** Deadline of a lease in cluster time. */

@@ -3,9 +3,9 @@
  * the text covers records and counters, but no stamp or table order.
  */
 
-import { Mode } from '../../src/schema/terms.js';
+import { Mode } from '../../src/schema/primitives.js';
 import {
-  compactTerms,
+  compactOptions,
   type ModelCommand,
   type ModelLookup,
   type ModelUse,
@@ -57,16 +57,20 @@ export function useOf(machine: NaiveMachine, name: string): ModelUse {
   const [takers, waiters] = [machine.takersOf(name), machine.waitersOf(name)];
   const holders = machine.holdersOf(name).filter((lease) => leaseDeadline(lease) > now);
   const alive = waiters.filter((wait) => waitDeadline(wait) > now);
-  const capacity = [...takers, ...waiters][0]?.terms.capacity ?? 0;
-  const isYieldRequested = waiters.some(({ terms }) => terms.asksYield);
-  const isPlain = !isYieldRequested && takers.every(({ terms }) => !compactTerms(terms));
+  const capacity = [...takers, ...waiters][0]?.options.capacity ?? 0;
+  const isYieldRequested = waiters.some(({ options }) => options.asksYield);
+  const isPlain = !isYieldRequested && takers.every(({ options }) => !compactOptions(options));
   return {
-    holders: holders.map((lease) => [lease.token, leaseDeadline(lease), compactTerms(lease.terms)]),
-    waiters: alive.map(({ place, terms }) => [place, compactTerms(terms)]),
-    mode: capacity > 0 ? Mode.Semaphore : (takers[0]?.terms.mode ?? Mode.Exclusive),
+    holders: holders.map((lease) => [
+      lease.token,
+      leaseDeadline(lease),
+      compactOptions(lease.options),
+    ]),
+    waiters: alive.map(({ place, options }) => [place, compactOptions(options)]),
+    mode: capacity > 0 ? Mode.Semaphore : (takers[0]?.options.mode ?? Mode.Exclusive),
     capacity,
     holderCount: isPlain ? holders.length : machine.holdersOf(name).length,
-    permitsTaken: takers.reduce((sum, { terms }) => sum + (terms.permits ?? 0), 0),
+    permitsTaken: takers.reduce((sum, { options }) => sum + (options.permits ?? 0), 0),
     unavailableUntil: machine.delaysOf(name)[0]?.until ?? 0,
     isYieldRequested,
   };

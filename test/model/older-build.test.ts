@@ -41,7 +41,9 @@ async function compareBuilds(t: Test, commit: string, level: number): Promise<vo
     const before = new OldMachine(log.settings);
     for (const { stamp, commands } of comparison.entries) {
       const [step, oldStep] = [now, before].map((build) => build.apply(stamp, commands, level));
-      const isSame = JSON.stringify(step) === JSON.stringify(oldStep);
+      // The older builds call an event's options its terms.
+      const isSame =
+        JSON.stringify(step) === JSON.stringify(oldStep).replaceAll('"terms":', '"options":');
       if (isSame && now.digest() === before.digest()) continue;
       throw new Error(`the builds differ at ${stamp}\n${comparison.describe()}`);
     }

@@ -8,7 +8,7 @@ import { LockMachine, type MachineCounts } from '../../src/core/locks/lock-machi
 import { Outcome } from '../../src/core/locks/outcome.js';
 import type { LockPage } from '../../src/core/locks/queries/lock-state.js';
 import type { OwnLeasePage } from '../../src/core/locks/queries/lookups.js';
-import type { RestoreTerms } from '../../src/core/locks/snapshot/restored-state.js';
+import type { RestoreInputs } from '../../src/core/locks/snapshot/restored-state.js';
 import { MachineRestorer } from '../../src/core/locks/snapshot/restorer.js';
 import { CommandKind, FEATURE_LEVEL_MAX } from '../../src/schema/commands.js';
 import { OutcomeCode } from '../../src/schema/errors.js';
@@ -23,7 +23,7 @@ import type {
   ModelOutcome,
   ModelStep,
 } from './model-types.js';
-import { checkUsage, plainTerms } from './production-views.js';
+import { checkUsage, comparableOptions } from './production-views.js';
 
 const decoder = new TextDecoder('utf-8', { fatal: true });
 const encoder = new TextEncoder();
@@ -105,13 +105,13 @@ export class ProductionMachine {
   }
 
   /** Goes on with the state that a restore makes of this one. */
-  restore(terms: RestoreTerms): void {
-    this.machine = this.machine.restored(terms, this.digestKey);
+  restore(inputs: RestoreInputs): void {
+    this.machine = this.machine.restored(inputs, this.digestKey);
   }
 
   /** The machine that a cluster of this key begins with. */
-  restored(terms: RestoreTerms, key: number): LockMachine {
-    return this.machine.restored(terms, new Uint32Array(4).fill(key));
+  restored(inputs: RestoreInputs, key: number): LockMachine {
+    return this.machine.restored(inputs, new Uint32Array(4).fill(key));
   }
 
   get grantsFrom(): number {
@@ -335,8 +335,17 @@ export class ProductionMachine {
       const event = events.at(i);
       const { kind, revision, token, place, cause, principal } = event;
       const name = decoder.decode(this.machine.eventName(event));
-      const terms = plainTerms(event.terms);
-      taken.push({ kind, revision, name, token, place, cause, principal, ...(terms && { terms }) });
+      const options = comparableOptions(event.options);
+      taken.push({
+        kind,
+        revision,
+        name,
+        token,
+        place,
+        cause,
+        principal,
+        ...(options && { options }),
+      });
     }
     return taken;
   }

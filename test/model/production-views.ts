@@ -1,4 +1,4 @@
-/** Reads the production machine's state in the model's terms, and recounts its usage. */
+/** Reads the production machine's state in the model's options, and recounts its usage. */
 
 import type { AccessTable } from '../../src/core/locks/access/access-table.js';
 import type { LockMachine } from '../../src/core/locks/lock-machine.js';
@@ -6,8 +6,8 @@ import type { MachineState } from '../../src/core/locks/machine-state.js';
 import { SessionState } from '../../src/core/locks/tables/session-table.js';
 import { NONE, type Table } from '../../src/core/locks/tables/table.js';
 import { PrincipalCounts } from '../../src/core/locks/tables/usage.js';
-import type { EventTerms } from '../../src/schema/terms.js';
-import { compactTerms, type ModelTerms, type ModelUse } from './model-types.js';
+import type { EventOptions } from '../../src/schema/primitives.js';
+import { compactOptions, type ModelOptions, type ModelUse } from './model-types.js';
 import { givenLimits } from './naive-policies.js';
 import { accessText, emptyAccess, type Policy } from './naive-records.js';
 
@@ -49,10 +49,12 @@ export function policiesOf(machine: LockMachine): Policy[] {
     });
 }
 
-export function plainTerms(terms: EventTerms | null | undefined): ModelTerms | undefined {
-  if (!terms) return undefined;
-  const plain = compactTerms({ ...terms, owner: Buffer.from(terms.owner ?? []).toString() });
-  // Plain terms are absent, and not a map that says nothing.
+export function comparableOptions(
+  options: EventOptions | null | undefined,
+): ModelOptions | undefined {
+  if (!options) return undefined;
+  const plain = compactOptions({ ...options, owner: Buffer.from(options.owner ?? []).toString() });
+  // Plain options are absent, and not a map that says nothing.
   return plain ?? {};
 }
 
@@ -61,8 +63,12 @@ export function readUse(machine: LockMachine, name: string): ModelUse {
   const { use, holder, queue = [] } = machine.get(bytes, 0, bytes.length, 1_000) ?? {};
   const holders = use?.holders ?? (holder ? [holder] : []);
   return {
-    holders: holders.map(({ token, deadline, terms }) => [token, deadline, plainTerms(terms)]),
-    waiters: queue.map(({ place, terms }) => [place, plainTerms(terms)]),
+    holders: holders.map(({ token, deadline, options }) => [
+      token,
+      deadline,
+      comparableOptions(options),
+    ]),
+    waiters: queue.map(({ place, options }) => [place, comparableOptions(options)]),
     mode: use?.mode ?? 0,
     capacity: use?.capacity ?? 0,
     holderCount: use?.holderCount ?? holders.length,

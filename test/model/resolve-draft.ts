@@ -6,8 +6,8 @@
 import { PRINCIPAL_CLUSTER } from '../../src/core/locks/command.js';
 import { CommandKind, commandRow } from '../../src/schema/commands.js';
 import { OutcomeCode } from '../../src/schema/errors.js';
+import { Mode } from '../../src/schema/primitives.js';
 import { SettingNumber } from '../../src/schema/settings.js';
-import { Mode } from '../../src/schema/terms.js';
 import { type Draft, HUGE, NAMES, OTHER_PRINCIPAL } from './drafts.js';
 import type { ModelCommand, ModelOutcome, ModelRequest, ModelTarget } from './model-types.js';
 import type { NaiveMachine } from './naive-machine.js';

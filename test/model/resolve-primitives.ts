@@ -8,7 +8,7 @@ import {
   FEATURE_LEVEL_PRIMITIVES,
   FEATURE_LEVEL_UNFINISHED,
   Mode,
-} from '../../src/schema/terms.js';
+} from '../../src/schema/primitives.js';
 import { type Draft, NAMES, OTHER_PRINCIPAL, type Theme } from './drafts.js';
 import type { ModelCommand } from './model-types.js';
 import type { NaiveMachine } from './naive-machine.js';
@@ -92,7 +92,7 @@ const UNKNOWN_BEFORE: Fields = {
 function modeOf(machine: NaiveMachine, dice: Dice, theme: Theme, name: string): Fields {
   const shares = SHARES[theme];
   const [user] = [...machine.takersOf(name), ...machine.waitersOf(name)];
-  const known = user?.terms.capacity;
+  const known = user?.options.capacity;
   const isSemaphore = user === undefined ? shares.semaphore : known ? 85 : 6;
   if (dice.chance(isSemaphore)) {
     const capacity = known && dice.chance(95) ? known : 1 + dice.below(4);
@@ -134,7 +134,7 @@ function acquireOf(machine: NaiveMachine, dice: Dice, theme: Theme, picks: Picks
 
 /** Mostly a lease that is held in `mode`, by its own principal. */
 function leaseOf(machine: NaiveMachine, dice: Dice, picks: Picks, mode?: number): Fields {
-  const suited = machine.leases.filter(({ terms }) => terms.mode === mode);
+  const suited = machine.leases.filter(({ options }) => options.mode === mode);
   const lease = dice.maybe(70, suited) ?? dice.maybe(85, machine.leases);
   if (lease === undefined) return { lease: picks.lease };
   return { lease: lease.id, principal: lease.principal };
@@ -153,7 +153,7 @@ function endOf(machine: NaiveMachine, dice: Dice, picks: Picks): Fields {
   const release = { kind: CommandKind.Release, ...leaseOf(machine, dice, picks) };
   if (machine.featureLevel < FEATURE_LEVEL_UNFINISHED || dice.chance(45)) return release;
   if (dice.chance(30)) return { ...release, unused: true, unfinished: dice.maybe(30, [true]) };
-  const lease = dice.pick(machine.leases.filter(({ terms }) => terms.lockDelayMs));
+  const lease = dice.pick(machine.leases.filter(({ options }) => options.lockDelayMs));
   if (lease === undefined) return { ...release, unfinished: true };
   const { id, principal, session } = lease;
   if (!session || dice.chance(40)) return { ...release, lease: id, principal, unfinished: true };

@@ -7,7 +7,7 @@
 
 import t from 'tap';
 import { OutcomeCode } from '../../src/schema/errors.js';
-import { FEATURE_LEVEL_PRIMITIVES } from '../../src/schema/terms.js';
+import { FEATURE_LEVEL_PRIMITIVES } from '../../src/schema/primitives.js';
 import { matchExactly } from '../repo/match-exactly.js';
 import { setPolicy } from '../unit/core/locks/lock-driver.js';
 import { differences } from './comparison.js';

@@ -7,7 +7,7 @@ import type { Command } from '../../src/core/locks/command.js';
 import type { LockMachine } from '../../src/core/locks/lock-machine.js';
 import type { Outcome } from '../../src/core/locks/outcome.js';
 import { type Entry, EntryKind } from '../../src/core/raft/message.js';
-import type { EventTerms } from '../../src/schema/terms.js';
+import type { EventOptions } from '../../src/schema/primitives.js';
 import { decodeMembers, type MemberRecord } from '../../src/wire/disk/membership-record.js';
 import { operationsOf } from './checkers/logged-operation.js';
 
@@ -21,7 +21,7 @@ export interface SeenEvent {
   readonly lock: string;
   /** Stamp of its entry, ms of cluster time. */
   readonly stampMs: number;
-  readonly terms?: EventTerms;
+  readonly options?: EventOptions;
 }
 
 /** A plain copy of an outcome. */
@@ -360,9 +360,18 @@ function copyEvents(machine: LockMachine, stampMs: number): SeenEvent[] {
   const copies: SeenEvent[] = [];
   for (let i = 0; i < machine.events.count; i += 1) {
     const event = machine.events.at(i);
-    const { kind, revision, token, place, cause, terms } = event;
+    const { kind, revision, token, place, cause, options } = event;
     const lock = text.decode(machine.eventName(event));
-    copies.push({ kind, revision, token, place, cause, lock, stampMs, ...(terms && { terms }) });
+    copies.push({
+      kind,
+      revision,
+      token,
+      place,
+      cause,
+      lock,
+      stampMs,
+      ...(options && { options }),
+    });
   }
   return copies;
 }

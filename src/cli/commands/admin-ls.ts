@@ -6,7 +6,7 @@
 
 import { HoldfastError } from '../../client/errors.js';
 import { inventoryPages } from '../../client/inventory.js';
-import { termsOf } from '../../client/terms.js';
+import { optionsOf } from '../../client/terms.js';
 import { type ClusterOptions, readClusterOptions } from '../../ops/cluster/cluster-options.js';
 import { withLeader } from '../../ops/cluster/leader-call.js';
 import { NodeCall } from '../../ops/cluster/node-call.js';
@@ -32,7 +32,7 @@ import type { Reply } from '../../wire/client/reply-decoder.js';
 import { type Endpoint, formatEndpoint } from '../../wire/client/transport.js';
 import type { PackValue } from '../../wire/msgpack/writer.js';
 import { withLocalDefaults } from '../local-defaults.js';
-import { describeTerms } from '../use-text.js';
+import { describeOptions } from '../use-text.js';
 
 const KIND_LIST = 'sessions, waits, connections or watches';
 
@@ -72,7 +72,7 @@ const COLUMNS: Readonly<Record<InventoryKind, Readonly<Record<string, Cell>>>> =
     waited: duration('waited_ms'),
     session: plain('session_id'),
     metadata: plain('metadata'),
-    terms: (row) => describeTerms(termsOf(row)) || '-',
+    terms: (row) => describeOptions(optionsOf(row)) || '-',
   },
   connections: {
     ...CALLER,

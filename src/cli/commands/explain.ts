@@ -20,7 +20,7 @@ import type { Json } from '../../views/event-json.js';
 import { isUnavailable } from '../../views/explain/question.js';
 import { type ExplainTarget, explainSteps } from '../../views/explain/search.js';
 import { capitalized } from '../../views/explain/words.js';
-import { termsText } from '../../views/terms-json.js';
+import { optionsText } from '../../views/terms-json.js';
 import type { Reply } from '../../wire/client/reply-decoder.js';
 import { waiterLine } from './get.js';
 
@@ -52,7 +52,7 @@ function lockLines(explanation: Json): string[] {
     ...(isHeld ? [`  ${FENCING[String(explanation['fencing'])]}`] : []),
     ...queue.map((waiter) => {
       const { position, place, metadata } = waiter;
-      const who = [termsText(waiter), metadata].filter(Boolean).join('  ');
+      const who = [optionsText(waiter), metadata].filter(Boolean).join('  ');
       return waiterLine(Number(position), Number(place), who || null);
     }),
   ];

@@ -10,7 +10,7 @@ import type {
   LockView,
   WaiterView,
 } from '../../client/lock-view.js';
-import { termsJsonOf } from '../../client/terms.js';
+import { optionsJsonOf } from '../../client/terms.js';
 import { AGE_MS_UNKNOWN } from '../../limits.js';
 import { readClusterOptions } from '../../ops/cluster/cluster-options.js';
 import {
@@ -25,7 +25,7 @@ import { ExitCode } from '../../ops/terminal/exit-codes.js';
 import { formatTable } from '../../ops/terminal/output.js';
 import { decodeText } from '../../wire/msgpack/utf8.js';
 import { describeGrace } from '../grace-text.js';
-import { describeDelay, describeTerms, describeUse, useJson } from '../use-text.js';
+import { describeDelay, describeOptions, describeUse, useJson } from '../use-text.js';
 
 const STALE_OPTION: OptionSpec = {
   name: 'stale',
@@ -50,7 +50,7 @@ export function holderJson(holder: HolderView | null, clusterTimeMs: number): un
     in_session: holder.inSession,
     metadata: metadataText(holder.metadata),
     mode: 'exclusive',
-    ...termsJsonOf(holder),
+    ...optionsJsonOf(holder),
   };
 }
 
@@ -64,7 +64,7 @@ function waiterJson(waiter: WaiterView, at: number, clusterTimeMs: number): unkn
     principal: waiter.principal,
     metadata: metadataText(waiter.metadata),
     mode: 'exclusive',
-    ...termsJsonOf(waiter),
+    ...optionsJsonOf(waiter),
   };
 }
 
@@ -117,13 +117,15 @@ export function holderLines(holder: HolderView, clusterTimeMs: number): string[]
   ];
   const metadata = metadataText(holder.metadata);
   if (metadata !== null) lines.push(`holder    ${metadata}`);
-  if (describeTerms(holder) !== '') lines.push(`terms     ${describeTerms(holder)}`);
+  if (describeOptions(holder) !== '') lines.push(`terms     ${describeOptions(holder)}`);
   return lines;
 }
 
-/** The terms and the metadata of a holder or waiter; null if it has neither. */
+/** The options and the metadata of a holder or waiter; null if it has neither. */
 function describeCaller(caller: HolderView | WaiterView): string | null {
-  return [describeTerms(caller), metadataText(caller.metadata)].filter(Boolean).join('  ') || null;
+  return (
+    [describeOptions(caller), metadataText(caller.metadata)].filter(Boolean).join('  ') || null
+  );
 }
 
 /** One line for each reader or holder of permits. */

@@ -23,7 +23,7 @@ import { Commands } from '../../schema/commands.js';
 import { OptionError } from '../../server/option-error.js';
 import type { Json } from '../../views/event-json.js';
 import { sessionLeasesOf } from '../../views/inventory-json.js';
-import { termsText } from '../../views/terms-json.js';
+import { optionsText } from '../../views/terms-json.js';
 import { operationOf } from '../../wire/client/encode.js';
 import type { Reply } from '../../wire/client/reply-decoder.js';
 
@@ -158,7 +158,7 @@ async function leasesOf(input: CommandInput, named: NamedSession): Promise<Json[
 function leaseLine(lease: Json): string {
   const names = (lease['names'] as readonly string[]).join(', ');
   const line = `lease   ${lease['lease_id']}  token ${lease['fencing_token']}  ${names}`;
-  return `${line}  ${termsText(lease)}`.trimEnd();
+  return `${line}  ${optionsText(lease)}`.trimEnd();
 }
 
 async function takeOver(input: CommandInput): Promise<number> {

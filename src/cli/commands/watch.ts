@@ -5,7 +5,7 @@
 
 import { isHoldfastError } from '../../client/errors.js';
 import type { Client, WatchItem } from '../../client/index.js';
-import { termsJsonOf } from '../../client/terms.js';
+import { optionsJsonOf } from '../../client/terms.js';
 import { readClusterOptions } from '../../ops/cluster/cluster-options.js';
 import {
   CLUSTER_OPTIONS,
@@ -47,7 +47,7 @@ function jsonOf(item: WatchItem): unknown {
   }
   const { type, revision, name, place, cause, principal, token, clusterTimeMs } = item;
   const event = { type, revision, name, place, cause, principal };
-  return { ...event, fencing_token: token, cluster_time: clusterTimeMs, ...termsJsonOf(item) };
+  return { ...event, fencing_token: token, cluster_time: clusterTimeMs, ...optionsJsonOf(item) };
 }
 
 function linesOf(item: WatchItem): string[] {
@@ -60,7 +60,7 @@ function linesOf(item: WatchItem): string[] {
       return `${revision}  ${name}  is ${state || 'free'}, ${waiters} waiting`;
     });
   }
-  return [formatEvent({ ...item, shownTerms: termsJsonOf(item) })];
+  return [formatEvent({ ...item, shownOptions: optionsJsonOf(item) })];
 }
 
 async function run(input: CommandInput): Promise<number> {

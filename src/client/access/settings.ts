@@ -45,7 +45,7 @@ export class ClusterSettings {
 
   /**
    * Changes these settings, all or none; revision 0 when they had these values. Existing leases
-   * keep their terms. It needs the verb `settings`.
+   * keep their options. It needs the verb `settings`.
    *
    * @example
    * await client.settings.set({ leaseTtlMsDefault: 10_000 }, { actor: 'ops', reason: 'failover' });

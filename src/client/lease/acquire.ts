@@ -256,11 +256,11 @@ class Acquisition implements CallListener, Claimant, SessionRequest {
   }
 
   #refOf({ leaseId }: Grant): LeaseRef {
-    const { requestId, ownerClaim, terms } = this.#plan;
+    const { requestId, ownerClaim, keptOptions } = this.#plan;
     // Nobody has worked under this grant, unless an earlier call with the same requestId had it.
     const isReplayable = requestId !== null;
-    const owedDelayMs = isReplayable ? terms.lockDelayMs : 0;
-    const waivesHold = !isReplayable && terms.holdMsMin > 0;
+    const owedDelayMs = isReplayable ? keptOptions.lockDelayMs : 0;
+    const waivesHold = !isReplayable && keptOptions.holdMsMin > 0;
     return { leaseId, isReplayable, ownerClaim, owedDelayMs, waivesHold };
   }
 
@@ -329,11 +329,11 @@ class Acquisition implements CallListener, Claimant, SessionRequest {
       void this.#giveBack(grant, new HoldfastError(ErrorCode.SessionExpired));
       return;
     }
-    const { name, names, terms, requestId, ownerClaim } = this.#plan;
+    const { name, names, keptOptions, requestId, ownerClaim } = this.#plan;
     const ownedLease = new OwnedLease(this.#dependencies, {
       name,
       names,
-      terms,
+      keptOptions,
       grant,
       holdUntilMs: grant.holdMsMax === 0 ? 0 : this.#grantedAtMs + grant.holdMsMax,
       ownerClaim,
@@ -424,7 +424,8 @@ class Acquisition implements CallListener, Claimant, SessionRequest {
       const reply = await call.result;
       const deadlineMs = numberAt(reply.fields, 0);
       // An earlier call with this request id may have upgraded the lease.
-      const token = this.#plan.terms.mode === 'shared' ? numberAt(reply.fields, 2) : grant.token;
+      const token =
+        this.#plan.keptOptions.mode === 'shared' ? numberAt(reply.fields, 2) : grant.token;
       return {
         grant: { ...grant, token, deadlineMs, ttlMs: numberAt(reply.fields, 1) },
         sample: call.provenSample,

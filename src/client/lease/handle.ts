@@ -35,7 +35,7 @@ export class Handle {
     if (parent === undefined) return;
     this.#enclosing = [parent, ...parent.#enclosing.filter(({ isReleased }) => !isReleased)];
     // Under a lease that was acquired to read, asking for exclusivity is as good as an upgrade.
-    const upgrades = isWriter && ownedLease.terms.mode === 'shared';
+    const upgrades = isWriter && ownedLease.keptOptions.mode === 'shared';
     if (upgrades && this.#isOutdated) {
       const message = `${this.#refusal}, so the lease does not cover exclusive here`;
       throw new HoldfastError(ErrorCode.ModeMismatch, { message, details: { capacity: 0 } });
@@ -62,7 +62,7 @@ export class Handle {
   }
 
   startWriting(): void {
-    if (this.#isWriter && this.ownedLease.terms.mode === 'exclusive') return;
+    if (this.#isWriter && this.ownedLease.keptOptions.mode === 'exclusive') return;
     this.#isWriter = this.#hasUpgraded = true;
     for (const other of this.#beside()) other.#isOvertaken ||= !other.#isWriter;
   }

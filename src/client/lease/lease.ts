@@ -78,7 +78,7 @@ export class Lease implements AsyncDisposable {
 
   /** The permits that it has of a semaphore; 0 in the other modes. */
   get permits(): number {
-    return this.#ownedLease.terms.permits;
+    return this.#ownedLease.keptOptions.permits;
   }
 
   /** The lock's policy at the grant. Guards refuse a `best-effort` lease. */
@@ -273,11 +273,11 @@ export class Lease implements AsyncDisposable {
 
   async #downgrade(options: CallOptions): Promise<void> {
     const deadlineMs = this.#checkConversion('downgrade', options);
-    const { isReplayable, terms } = this.#ownedLease;
+    const { isReplayable, keptOptions } = this.#ownedLease;
     if (this.#handle.hasOtherWriter) {
       throw badRequest('mode', `downgrade: a reentrant call still holds ${this.name} exclusively`);
     }
-    if (isReplayable && terms.mode === 'exclusive') {
+    if (isReplayable && keptOptions.mode === 'exclusive') {
       const why = 'a retry with its requestId would take it for exclusive';
       throw badRequest('request', `downgrade: the lease of ${this.name} stays as it is, or ${why}`);
     }
@@ -288,7 +288,7 @@ export class Lease implements AsyncDisposable {
   /** Returns the deadline in ms. */
   #checkConversion(call: string, given: CallOptions): number {
     const deadlineMs = checkDeadline(checkOptions(call, given, CALL_OPTIONS).deadlineMs);
-    const { mode, capacity } = this.#ownedLease.terms;
+    const { mode, capacity } = this.#ownedLease.keptOptions;
     if (mode === 'semaphore') {
       const message = `${call}: ${this.name} is a semaphore, which has no other mode`;
       throw new HoldfastError(ErrorCode.ModeMismatch, { message, details: { capacity } });
@@ -320,7 +320,7 @@ export class SemaphoreLease extends Lease {
   /** Programs call client.acquire. */
   constructor(handle: Handle, counters: Counters, deadlineMs?: number, asked?: Asked) {
     super(handle, counters, deadlineMs, asked);
-    this.#capacity = handle.ownedLease.terms.capacity;
+    this.#capacity = handle.ownedLease.keptOptions.capacity;
   }
 
   /** The permits that the semaphore has. */

@@ -22,7 +22,7 @@ import type { Instant } from '../time/clock.js';
 import { TimeLeft } from '../time/time-left.js';
 import { Conversions } from './conversions.js';
 import { Hold, type HoldOwner } from './hold.js';
-import type { LeaseTerms } from './lease-terms.js';
+import type { KeptOptions } from './kept-options.js';
 import type { OwnerClaim } from './owners.js';
 import { type Claimant, type LeaseRef, Release } from './releases.js';
 import { type Renewable, RenewalLoop } from './renewal-loop.js';
@@ -49,7 +49,7 @@ export interface OwnedLeaseInit {
   readonly name: string;
   /** Undefined: only `name`. */
   readonly names: readonly string[] | undefined;
-  readonly terms: LeaseTerms;
+  readonly keptOptions: KeptOptions;
   readonly grant: Grant;
   /** A cluster time that is not after the end of the maximum hold; 0 without one. */
   readonly holdUntilMs: number;
@@ -77,7 +77,7 @@ export class OwnedLease implements Claimant, HoldOwner, LeaseRef {
   readonly leaseId: Uint8Array;
   readonly isReplayable: boolean;
   /** As acquired. An upgrade or downgrade changes `mode`, `token` and `revision`. */
-  readonly terms: LeaseTerms;
+  readonly keptOptions: KeptOptions;
   readonly isBestEffort: boolean;
   readonly holdMsMax: number;
   readonly holdUntilMs: number;
@@ -114,8 +114,8 @@ export class OwnedLease implements Claimant, HoldOwner, LeaseRef {
     this.#keeper = keeper;
     this.name = init.name;
     this.#names = init.names;
-    this.terms = init.terms;
-    this.mode = init.terms.mode;
+    this.keptOptions = init.keptOptions;
+    this.mode = init.keptOptions.mode;
     this.isBestEffort = grant.isBestEffort;
     this.holdMsMax = grant.holdMsMax;
     this.holdUntilMs = init.holdUntilMs;
@@ -168,7 +168,7 @@ export class OwnedLease implements Claimant, HoldOwner, LeaseRef {
   }
 
   get waivesHold(): boolean {
-    return this.isUnused && this.terms.holdMsMin > 0;
+    return this.isUnused && this.keptOptions.holdMsMin > 0;
   }
 
   get isSessionClosedHere(): boolean {
@@ -255,7 +255,7 @@ export class OwnedLease implements Claimant, HoldOwner, LeaseRef {
 
   /** The work may still be under way, so the lock delay must follow the end of the lease. */
   markUnfinished(): void {
-    if (!this.isUnused) this.owedDelayMs = this.terms.lockDelayMs;
+    if (!this.isUnused) this.owedDelayMs = this.keptOptions.lockDelayMs;
   }
 
   /**
@@ -279,11 +279,11 @@ export class OwnedLease implements Claimant, HoldOwner, LeaseRef {
     this.#end();
     const isAtHoldMax = error.details.leaseEnd === 'max_hold';
     if (isOver(error)) return;
-    const { ownerClaim, terms } = this;
+    const { ownerClaim, keptOptions } = this;
     if (ownerClaim !== undefined) {
       // The cluster may still have the lease, and would take a retry of its owner for a deadlock.
       ownerClaim.retain();
-      context.after(this.ttlMs + terms.lockDelayMs, () => ownerClaim.drop());
+      context.after(this.ttlMs + keptOptions.lockDelayMs, () => ownerClaim.drop());
     }
     // The cluster ends a lease at its maximum hold or with its session, and records that cause.
     if (isAtHoldMax || this.#keeper?.isLive === false) return;

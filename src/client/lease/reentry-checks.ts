@@ -8,7 +8,7 @@ import { optionOfField } from '../field-options.js';
 import type { AcquirePlan } from '../options.js';
 import { elapsedMs } from '../time/clock.js';
 import { cancelled } from './acquire.js';
-import type { LeaseTerms } from './lease-terms.js';
+import type { KeptOptions } from './kept-options.js';
 import type { OwnedLease } from './owned-lease.js';
 
 /** Throws the reason why `plan` cannot enter `lease`. Queueing instead would wait for itself. */
@@ -22,38 +22,40 @@ export function checkReentry(context: ClientContext, lease: OwnedLease, plan: Ac
   if (missing !== undefined) {
     throw badRequest('names', `the ${lease.description} cannot be entered: it lacks ${missing}`);
   }
-  checkMode(lease, plan.terms);
+  checkMode(lease, plan.keptOptions);
   checkTimes(lease, plan);
   const { expectedRevision, notAfter } = plan.fields;
   if (expectedRevision != null) checkRevision(lease, names, expectedRevision);
   if (notAfter != null) checkNotAfter(context, notAfter);
 }
 
-function checkMode({ mode, terms, description }: OwnedLease, asked: LeaseTerms): void {
-  const hasPermits = asked.capacity === terms.capacity && asked.permits <= terms.permits;
+function checkMode({ mode, keptOptions, description }: OwnedLease, asked: KeptOptions): void {
+  const hasPermits =
+    asked.capacity === keptOptions.capacity && asked.permits <= keptOptions.permits;
   if (hasPermits && (asked.mode === mode || mode === 'exclusive')) return;
-  const held = modeText({ ...terms, mode });
+  const held = modeText({ ...keptOptions, mode });
   const message = `the ${description} is ${held}, which does not cover ${modeText(asked)}`;
-  const details = { capacity: terms.capacity };
+  const details = { capacity: keptOptions.capacity };
   throw new HoldfastError(ErrorCode.ModeMismatch, { message, details });
 }
 
-function modeText({ mode, permits, capacity }: LeaseTerms): string {
+function modeText({ mode, permits, capacity }: KeptOptions): string {
   return mode === 'semaphore' ? `${permits} of ${capacity} permits` : mode;
 }
 
-function checkTimes(lease: OwnedLease, { terms: asked, fields }: AcquirePlan): void {
-  const { terms, holdMsMax, description } = lease;
+function checkTimes(lease: OwnedLease, { keptOptions: asked, fields }: AcquirePlan): void {
+  const { keptOptions, holdMsMax, description } = lease;
   const refuse = (field: string, held: number, wanted: number): never => {
     const has = held === 0 ? `no ${optionOfField(field)}` : `${optionOfField(field)} ${held}`;
     const why = `the ${description} has ${has}, which does not cover ${wanted}`;
     const message = `${why}; give the option to the outermost acquire`;
-    const details = { field, capacity: terms.capacity };
+    const details = { field, capacity: keptOptions.capacity };
     throw new HoldfastError(ErrorCode.ModeMismatch, { message, details });
   };
-  if (asked.holdMsMin > terms.holdMsMin) refuse('hold_ms_min', terms.holdMsMin, asked.holdMsMin);
-  if (asked.lockDelayMs > terms.lockDelayMs) {
-    refuse('lock_delay_ms', terms.lockDelayMs, asked.lockDelayMs);
+  if (asked.holdMsMin > keptOptions.holdMsMin)
+    refuse('hold_ms_min', keptOptions.holdMsMin, asked.holdMsMin);
+  if (asked.lockDelayMs > keptOptions.lockDelayMs) {
+    refuse('lock_delay_ms', keptOptions.lockDelayMs, asked.lockDelayMs);
   }
   if (fields.holdMsMax != null && (holdMsMax === 0 || holdMsMax > fields.holdMsMax)) {
     refuse('hold_ms_max', holdMsMax, fields.holdMsMax);

@@ -6,7 +6,7 @@
  */
 
 import { Commands } from '../../schema/commands.js';
-import { FEATURE_LEVEL_UNFINISHED } from '../../schema/terms.js';
+import { FEATURE_LEVEL_UNFINISHED } from '../../schema/primitives.js';
 import { operationOf } from '../../wire/client/encode.js';
 import type { PackValue } from '../../wire/msgpack/writer.js';
 import type { CallListener } from '../connection/call.js';

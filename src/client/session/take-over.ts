@@ -50,7 +50,7 @@ function leaseOf(row: readonly unknown[]): Omit<OwnedLeaseInit, 'keeper' | 'samp
   return {
     name: nameAt(names, 0),
     names,
-    terms: { mode, permits, capacity, lockDelayMs, holdMsMin },
+    keptOptions: { mode, permits, capacity, lockDelayMs, holdMsMin },
     grant: { ...grant, deadlineMs, holdMsMax, isBestEffort: bestEffort },
     holdUntilMs: holdMsMax === 0 ? 0 : holder.sinceMs + holdMsMax,
     ownerClaim: undefined,

@@ -16,7 +16,7 @@ import { checkMs } from '../call-options.js';
 import type { ClientContext } from '../context.js';
 import { badRequest, clientClosed, type HoldfastError, isHoldfastError } from '../errors.js';
 import { checkPrefix } from '../options.js';
-import { type EventTermsView, termsOf } from '../terms.js';
+import { type EventTermsView, optionsOf } from '../terms.js';
 import { AuditPages, type AuditPlan, type PageRequest, type WirePage } from './audit-pages.js';
 import type { EventType } from './watch.js';
 
@@ -276,6 +276,6 @@ function eventOf(event: Json): AuditEvent {
     detail: (event['detail'] ?? null) as AuditEvent['detail'],
     principalName: textOf(event['principal_name']),
     actorName: textOf(event['actor_name']),
-    ...termsOf(event),
+    ...optionsOf(event),
   };
 }

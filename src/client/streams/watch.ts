@@ -22,7 +22,7 @@ import { fullJitterMs } from '../connection/retry-budget.js';
 import type { ClientContext } from '../context.js';
 import { badRequest, clientClosed, ErrorCode, type HoldfastError } from '../errors.js';
 import { type LockSummary, summaryOf } from '../lock-view.js';
-import { type EventTermsView, termsAt } from '../terms.js';
+import { type EventTermsView, optionsAt } from '../terms.js';
 import type { Timer } from '../time/clock.js';
 
 /** The kind of an event. Those from `disabled` on come from operators and guards. */
@@ -357,7 +357,7 @@ function lockEventOf(row: unknown): LockEvent {
     cause: event['cause'] as string | null,
     principal: Number(event['principal']),
     clusterTimeMs: Number(event['cluster_time']),
-    ...termsAt(row, 8),
+    ...optionsAt(row, 8),
   };
 }
 

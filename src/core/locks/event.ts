@@ -1,5 +1,5 @@
 /** The events of the entry that is being applied. schema/events.ts describes each kind. */
-import type { EventTerms } from '../../schema/terms.js';
+import type { EventOptions } from '../../schema/primitives.js';
 
 /** One committed event. Reused by its batch: copy what outlives the entry. */
 export class LockEvent {
@@ -18,8 +18,8 @@ export class LockEvent {
   position = -1;
   /** For a lease that ended other than by release: its deadline. Used only for metrics. */
   deadline = 0;
-  /** Null unless the event's lease or wait has terms. */
-  terms: EventTerms | null = null;
+  /** Null unless the event's lease or wait has options. */
+  options: EventOptions | null = null;
 }
 
 /** Records kept for the next entry after one that had very many. */
@@ -49,7 +49,7 @@ export class EventBatch {
     const event = this.items[this.count] as LockEvent;
     this.count += 1;
     event.position = this.position;
-    event.terms = null;
+    event.options = null;
     return event;
   }
 

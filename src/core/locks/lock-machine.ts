@@ -22,7 +22,7 @@ import { MachineState, type MembersReading } from './machine-state.js';
 import type { Outcome } from './outcome.js';
 import { listSessions, listWaits, type Page, type PageBounds } from './queries/inventory.js';
 import type { IdWords, ListedSession, ListedWait } from './queries/inventory-rows.js';
-import { LockSearch, type SearchTerms, sessionsOf } from './queries/lock-search.js';
+import { LockSearch, type SearchCriteria, sessionsOf } from './queries/lock-search.js';
 import {
   isHolder,
   type LockPage,
@@ -48,7 +48,7 @@ import {
   type SessionReading,
   sessionGrowth,
 } from './queries/sessions.js';
-import { greatestTtl, type RestoreTerms, restoredState } from './snapshot/restored-state.js';
+import { greatestTtl, type RestoreInputs, restoredState } from './snapshot/restored-state.js';
 import { writeSnapshot } from './snapshot/writer.js';
 import { digestOf, flushDigest } from './state-digest.js';
 import { DigestMode } from './tables/digest-column.js';
@@ -289,9 +289,9 @@ export class LockMachine {
   }
 
   /** The initial machine of a new cluster that is restored from this state (I2). */
-  restored(terms: RestoreTerms, digestKey: Uint32Array): LockMachine {
+  restored(inputs: RestoreInputs, digestKey: Uint32Array): LockMachine {
     const hashSeeds = new Uint32Array(2);
-    const state = restoredState(this.state, terms, digestKey, hashSeeds);
+    const state = restoredState(this.state, inputs, digestKey, hashSeeds);
     return new LockMachine(state.settings, digestKey, hashSeeds, state);
   }
 
@@ -333,8 +333,8 @@ export class LockMachine {
   }
 
   /** A scan for one sorted page of locks. It may be continued after further entries. */
-  search(terms: SearchTerms): LockSearch {
-    return new LockSearch(this.state, terms);
+  search(criteria: SearchCriteria): LockSearch {
+    return new LockSearch(this.state, criteria);
   }
 
   /** The sessions of the holder and the waiters of a lock that was just read. */

@@ -7,8 +7,8 @@ import { DeadlineHeap } from '../../collections/deadline-heap.js';
 import { RecordHash } from '../../collections/digest.js';
 import { sipHash128 } from '../../collections/sip-hash.js';
 import { NAME_SET_MAX } from '../../limits.js';
+import type { LeaseOptions } from '../../schema/primitives.js';
 import type { Settings } from '../../schema/settings.js';
-import type { Terms } from '../../schema/terms.js';
 import { AccessTable } from './access/access-table.js';
 import { EventBatch } from './event.js';
 import { CompletionBatch } from './grants/completion.js';
@@ -41,7 +41,7 @@ class AcquireRequest {
   ttlMs = 0;
   waitMs = 0;
   /** Null for a plain exclusive lock. */
-  terms: Terms | null = null;
+  options: LeaseOptions | null = null;
   /** The slot of each name's lock, or NONE. */
   readonly locks = new Int32Array(NAME_SET_MAX);
 }

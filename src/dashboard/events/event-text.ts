@@ -1,10 +1,10 @@
 /** How an event is shown, in the live list, a lock's history and the audit log. */
-import type { TermsJson } from '../../views/terms-json.js';
-import { termsText } from '../locks/terms.js';
+import type { OptionsJson } from '../../views/terms-json.js';
+import { optionsText } from '../locks/usage-text.js';
 import { html } from '../markup.js';
 import { LockLink, UserText } from '../parts.js';
 
-export interface ClusterEvent extends TermsJson {
+export interface ClusterEvent extends OptionsJson {
   readonly type: string;
   readonly revision: number;
   readonly name: string;
@@ -30,14 +30,14 @@ function causeOf({ type, cause }: ClusterEvent): string | null {
   return type === 'delay_ended' && cause === 'expired' ? null : cause;
 }
 
-/** `granted`, or with a cause and terms `ended (forced, shared)`. */
+/** `granted`, or with a cause and options `ended (forced, shared)`. */
 export function labelOf(event: ClusterEvent): string {
   const { type, previous_token: previous, unavailable_until: until } = event;
   const cause = causeOf(event);
   const isReleased = cause === 'released';
   const notes = [
     !isReleased && cause?.toLowerCase(),
-    termsText(event),
+    optionsText(event),
     previous && `replaces ${previous}`,
     until && 'leaves a delay',
   ].filter(Boolean);

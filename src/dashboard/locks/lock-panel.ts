@@ -11,7 +11,7 @@ import { allows, Needs } from '../rights.js';
 import { type ClientNames, useClients } from '../sessions/client-names.js';
 import type { ViewProps } from '../view.js';
 import { ForceRelease } from './force.js';
-import { OwnerName, TermsBadge } from './owner.js';
+import { OptionsBadge, OwnerName } from './owner.js';
 import {
   ageText,
   explainLock,
@@ -22,7 +22,7 @@ import {
   type Rule,
   readLock,
 } from './requests.js';
-import { DELAYS, termsText, usageText } from './terms.js';
+import { DELAYS, optionsText, usageText } from './usage-text.js';
 
 const EVENTS_SHOWN = 8;
 
@@ -33,7 +33,7 @@ function Facts(shown: { holder: Holder; nowMs: number; clients: ClientNames }) {
   const text = (value?: string | null) => value && html`<${UserText} text=${value} />`;
   const duration = (ms?: number) => ms && formatDuration(ms);
   const facts = {
-    Mode: termsText(holder) || null,
+    Mode: optionsText(holder) || null,
     Owner: text(holder.owner),
     Client: text(client?.client_name),
     Address: client?.address,
@@ -67,7 +67,7 @@ function Holders({ lock, clients }: { lock: LockDetails; clients: ClientNames })
       ${holders.map(
         (holder) => html`<li key=${holder.fencing_token}>
           <span class="quiet number">token ${holder.fencing_token}</span>
-          <${OwnerName} owner=${holder} clients=${clients} /><${TermsBadge} owner=${holder} />
+          <${OwnerName} owner=${holder} clients=${clients} /><${OptionsBadge} owner=${holder} />
           <span class="number">held ${formatDuration(nowMs - holder.since)}</span>
         </li>`,
       )}
@@ -97,7 +97,7 @@ function Queue({ lock, clients }: { lock: LockDetails; clients: ClientNames }) {
       ${queue.map(
         (waiter, at) => html`<li key=${waiter.place}>
           <span class="quiet number">${at + 1}</span>
-          <${OwnerName} owner=${waiter} clients=${clients} /><${TermsBadge} owner=${waiter} />
+          <${OwnerName} owner=${waiter} clients=${clients} /><${OptionsBadge} owner=${waiter} />
           <span class="number">waiting ${formatDuration(nowMs - waiter.since)}</span>
         </li>`,
       )}

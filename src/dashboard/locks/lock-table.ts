@@ -5,9 +5,9 @@ import { formatCount, formatDuration, NO_VALUE } from '../format.js';
 import { html } from '../markup.js';
 import { LockLink } from '../parts.js';
 import type { ClientNames } from '../sessions/client-names.js';
-import { OwnerName, TermsBadge } from './owner.js';
+import { OptionsBadge, OwnerName } from './owner.js';
 import type { Lock, LockPage } from './requests.js';
-import { DELAYS, usageText } from './terms.js';
+import { DELAYS, usageText } from './usage-text.js';
 
 /** The heading of each sort, and the order that a first click gives. */
 const SORTS = {
@@ -51,7 +51,7 @@ function Use({ lock, clients }: { lock: Lock; clients: ClientNames }) {
   return html`<div class="use">
     ${usage && html`<span class="badge good">${usage}</span>`}
     ${delay && html`<span class="badge warning">${DELAYS[delay]}</span>`}
-    ${holder && !usage && html`<${TermsBadge} owner=${holder} />`}
+    ${holder && !usage && html`<${OptionsBadge} owner=${holder} />`}
     ${holder && html`<${OwnerName} owner=${holder} clients=${clients} />`}
     ${count > 1 && html`<span class="quiet number">+${formatCount(count - 1)}</span>`}
     ${!holder && !delay && html`<span class="quiet">free</span>`}

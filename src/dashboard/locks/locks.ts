@@ -34,8 +34,8 @@ function LockList({ caller, address, clients }: ViewProps) {
   const { q = '', session = '', after = '', before = '' } = address.parameters;
   const { sort, isDescending } = orderOf(address);
   const descending = isDescending ? 'true' : null;
-  const terms = { contains: q, held_by: session, sort, descending, after, before };
-  const polled = usePolled(JSON.stringify(terms), () => searchLocks(terms), 'costly');
+  const criteria = { contains: q, held_by: session, sort, descending, after, before };
+  const polled = usePolled(JSON.stringify(criteria), () => searchLocks(criteria), 'costly');
   const page = polled.value;
   useClients(clients, page?.locks.map(({ holder }) => holder?.session_id) ?? []);
   const pageAt = (name: string, cursor?: string | null): string | null =>

@@ -1,9 +1,9 @@
-/** Names a holder or a waiter by the best of what is known about it, and shows its terms. */
+/** Names a holder or a waiter by the best of what is known about it, and shows its options. */
 import { html } from '../markup.js';
 import { UserText } from '../parts.js';
 import type { ClientNames } from '../sessions/client-names.js';
 import type { Owner } from './requests.js';
-import { termsText } from './terms.js';
+import { optionsText } from './usage-text.js';
 
 /** What is known about it, the most telling first. */
 export function namesOf(owner: Owner, clients: ClientNames): string[] {
@@ -25,7 +25,7 @@ export function OwnerName({ owner, clients }: { owner: Owner; clients: ClientNam
   </span>`;
 }
 
-export function TermsBadge({ owner }: { owner: Owner }) {
-  const text = [termsText(owner), owner.ask_yield && 'asks to yield'].filter(Boolean).join(', ');
+export function OptionsBadge({ owner }: { owner: Owner }) {
+  const text = [optionsText(owner), owner.ask_yield && 'asks to yield'].filter(Boolean).join(', ');
   return text === '' ? null : html`<span class="badge">${text}</span>`;
 }

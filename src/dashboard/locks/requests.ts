@@ -1,12 +1,12 @@
 /** The requests about locks. Searches read the serving node's own state, and need no leader. */
-import type { TermsJson } from '../../views/terms-json.js';
+import type { OptionsJson } from '../../views/terms-json.js';
 import type { ClusterEvent } from '../events/event-text.js';
 import { formatDuration } from '../format.js';
 import { type Parameters, post, read } from '../node.js';
-import type { Usage } from './terms.js';
+import type { Usage } from './usage-text.js';
 
 /** A holder or a waiter. The optional fields need further verbs. */
-export interface Owner extends TermsJson {
+export interface Owner extends OptionsJson {
   readonly principal: number;
   readonly since: number;
   readonly metadata: string | null;

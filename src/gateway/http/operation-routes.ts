@@ -20,7 +20,7 @@ import { ANONYMOUS_CALLER } from '../upstream/upstream-caller.js';
 import type { LeaderAwareReplica, UpstreamPool } from '../upstream/upstream-pool.js';
 import { answerBad, answerError, answerOverloaded, type NodeInfo } from './answer.js';
 import {
-  askedTerms,
+  askedOptions,
   BadParameter,
   checkTogether,
   type Names,
@@ -172,7 +172,7 @@ export class OperationRoutes {
         key: named.names.key ?? '',
         more: drawn
           ? { token: drawn.token, token_id: drawn.id }
-          : askedTerms(route, subject, values),
+          : askedOptions(route, subject, values),
       },
       deadlineMs,
       waitMs: Number(values.get('wait_ms') ?? 0),

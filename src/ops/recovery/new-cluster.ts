@@ -14,7 +14,7 @@ import { hexOf, wordsOf } from '../../collections/bytes.js';
 import { MS_PER_S } from '../../collections/units.js';
 import { OPERATION_VERSION, PRINCIPAL_CLUSTER } from '../../core/locks/command.js';
 import type { LockMachine } from '../../core/locks/lock-machine.js';
-import { type RestoreTerms, revisionBumpOf } from '../../core/locks/snapshot/restored-state.js';
+import { type RestoreInputs, revisionBumpOf } from '../../core/locks/snapshot/restored-state.js';
 import { Entry, EntryKind } from '../../core/raft/message.js';
 import { ID_BYTES, METADATA_BYTES_MAX, RESTORED_REVISION_MAX } from '../../limits.js';
 import { Commands } from '../../schema/commands.js';
@@ -119,7 +119,7 @@ export async function writeWhole(
   }
 }
 
-async function termsOf(plan: NewClusterPlan): Promise<RestoreTerms> {
+async function inputsOf(plan: NewClusterPlan): Promise<RestoreInputs> {
   const { savedAt, revisionFloor, machine } = plan;
   const graceMs = plan.graceMs ?? machine.greatestTtlMs;
   const secondsNow = (): number => Math.floor(Date.now() / MS_PER_S);
@@ -127,9 +127,9 @@ async function termsOf(plan: NewClusterPlan): Promise<RestoreTerms> {
   if (secondsNow() === savedAt) await delay(MS_PER_S);
   const unixSeconds = secondsNow();
   const ageSeconds = Math.max(0, unixSeconds - savedAt);
-  const terms = { unixSeconds, ageSeconds, revisionFloor, graceMs };
-  const revision = revisionBumpOf(machine.revision, terms);
-  if (revision <= RESTORED_REVISION_MAX) return terms;
+  const inputs = { unixSeconds, ageSeconds, revisionFloor, graceMs };
+  const revision = revisionBumpOf(machine.revision, inputs);
+  if (revision <= RESTORED_REVISION_MAX) return inputs;
   const message = `the counter would be ${revision}, at most ${RESTORED_REVISION_MAX} leaves room`;
   throw new OptionError('--revision-floor', `${message}; look at it and at this machine’s clock`);
 }
@@ -233,9 +233,9 @@ function demandSound(
 export async function writeNewCluster(plan: NewClusterPlan): Promise<NewCluster> {
   const { folder, members, term, reason, masterKeys = null } = plan;
   demandEmpty('--to', folder);
-  const terms = await termsOf(plan);
+  const inputs = await inputsOf(plan);
   const record = newBootstrapRecord(plan);
-  const machine = plan.machine.restored(terms, wordsOf(record.clusterId));
+  const machine = plan.machine.restored(inputs, wordsOf(record.clusterId));
   const entry = announcement(machine, term, reason);
   const nodeIds = members.map(({ nodeId }) => nodeId);
   await writeWhole(folder, async (draft) => {
@@ -264,8 +264,8 @@ export async function writeNewCluster(plan: NewClusterPlan): Promise<NewCluster>
     index: machine.appliedIndex,
     revisionBefore: plan.machine.revision,
     revision: machine.revision,
-    warnings: floorWarnings(plan.machine.revision, terms),
-    graceMs: terms.graceMs,
+    warnings: floorWarnings(plan.machine.revision, inputs),
+    graceMs: inputs.graceMs,
     digest: machine.digest(),
     folders: nodeIds.map((nodeId) => memberFolder(folder, nodeId)),
   };

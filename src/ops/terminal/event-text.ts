@@ -2,7 +2,7 @@
 
 import { MS_PER_S } from '../../collections/units.js';
 import type { Json } from '../../views/event-json.js';
-import { type TermsJson, termsJson, termsText } from '../../views/terms-json.js';
+import { type OptionsJson, optionsJson, optionsText } from '../../views/terms-json.js';
 import { formatDuration } from './duration.js';
 
 export interface ShownEvent {
@@ -13,7 +13,7 @@ export interface ShownEvent {
   readonly place: number;
   readonly cause: string | null;
   readonly clusterTimeMs: number;
-  readonly shownTerms?: TermsJson;
+  readonly shownOptions?: OptionsJson;
 }
 
 /** Converts an event from its JSON form. */
@@ -27,7 +27,7 @@ export function shownEventOf(event: Json): ShownEvent {
     place: Number(event['place']),
     cause: cause === null ? null : String(cause),
     clusterTimeMs: Number(event['cluster_time']),
-    shownTerms: termsJson(event),
+    shownOptions: optionsJson(event),
   };
 }
 
@@ -82,10 +82,10 @@ function whatOf({ type, token, place, cause }: ShownEvent): string {
 }
 
 /** ` (shared, replaces token 7)`, or '' for a plain exclusive lease or wait. */
-function termsOf({ shownTerms: terms = {}, clusterTimeMs }: ShownEvent): string {
-  const { previous_token: previous, unavailable_until: until } = terms;
+function optionsOf({ shownOptions: options = {}, clusterTimeMs }: ShownEvent): string {
+  const { previous_token: previous, unavailable_until: until } = options;
   const parts = [
-    termsText(terms),
+    optionsText(options),
     previous && `replaces token ${previous}`,
     until && `unavailable for ${formatDuration(until - clusterTimeMs)}`,
   ].filter(Boolean);
@@ -108,5 +108,5 @@ export function formatEvent(event: ShownEvent, nowMs: number | null = null): str
   const { revision, clusterTimeMs } = event;
   const age = nowMs === null ? '' : `, ${formatDuration(nowMs - clusterTimeMs)} ago`;
   const time = `at ${(clusterTimeMs / MS_PER_S).toFixed(3)} s${age}`;
-  return `${revision}  ${time}  ${subjectOf(event)}  ${whatOf(event)}${termsOf(event)}`;
+  return `${revision}  ${time}  ${subjectOf(event)}  ${whatOf(event)}${optionsOf(event)}`;
 }

@@ -19,25 +19,25 @@ export interface ShownLock {
   readonly isDelayed?: boolean;
 }
 
-type Terms = Pick<LockEvent, 'mode' | 'permits' | 'capacity' | 'setSize'>;
+type LeaseOptions = Pick<LockEvent, 'mode' | 'permits' | 'capacity' | 'setSize'>;
 
-interface Lease extends Terms {
+interface Lease extends LeaseOptions {
   /** The cluster time of its first grant; null if that was before the stream. */
   readonly sinceMs: number | null;
 }
 
-interface Delay extends Terms {
+interface Delay extends LeaseOptions {
   readonly untilMs: number;
 }
 
 /** The ends after which a lock delay runs. */
 const EXPIRIES: ReadonlySet<unknown> = new Set(['expired', 'session_expired', 'max_hold']);
 
-function termsOf({ mode, permits, capacity, setSize }: Terms): Terms {
+function optionsOf({ mode, permits, capacity, setSize }: LeaseOptions): LeaseOptions {
   return { mode, permits, capacity, setSize };
 }
 
-function describe({ mode, permits, capacity, setSize }: Terms): string {
+function describe({ mode, permits, capacity, setSize }: LeaseOptions): string {
   const what = mode === 'semaphore' ? `${permits} of ${capacity} permits` : mode;
   return setSize > 1 ? `${what} in a set of ${setSize}` : what;
 }
@@ -48,7 +48,7 @@ export class LockModel {
   private readonly holders = new Map<number, Lease>();
   private readonly delays = new Map<number, Delay>();
   /** By place, in order. */
-  private readonly waits = new Map<number, Terms>();
+  private readonly waits = new Map<number, LeaseOptions>();
   /** Of holders and delays. */
   private permitsTaken = 0;
   /** Each is true once nothing of its kind can be left from before the stream. */
@@ -78,7 +78,7 @@ export class LockModel {
 
   take(event: LockEvent): void {
     const { type, place } = event;
-    if (type === 'queued') this.waits.set(place, termsOf(event));
+    if (type === 'queued') this.waits.set(place, optionsOf(event));
     else if (type === 'left') this.onLeft(event);
     else if (type === 'yield_requested') this.demandWaiter(event, 'asks for a yield');
     else this.onChange(event);
@@ -118,7 +118,7 @@ export class LockModel {
   }
 
   /** The oldest holder, or else the oldest delay. All of them have its mode and capacity. */
-  private occupant(): readonly [number, Terms] | undefined {
+  private occupant(): readonly [number, LeaseOptions] | undefined {
     return this.holders.entries().next().value ?? this.delays.entries().next().value;
   }
 
@@ -145,14 +145,14 @@ export class LockModel {
     if (previousToken > 0) {
       const before = this.takeHolder(event, previousToken, 'is replaced');
       const isUpgrade = before?.mode === 'shared' && mode === 'exclusive';
-      if (before) this.demandTerms(event, isUpgrade ? { ...before, mode } : before);
+      if (before) this.demandOptions(event, isUpgrade ? { ...before, mode } : before);
       sinceMs = before?.sinceMs ?? null;
     } else {
       this.serve(event);
     }
     this.demandFit(event);
     if (mode === 'exclusive') this.clear();
-    this.holders.set(token, { ...termsOf(event), sinceMs });
+    this.holders.set(token, { ...optionsOf(event), sinceMs });
     this.permitsTaken += permits;
   }
 
@@ -181,7 +181,7 @@ export class LockModel {
     }
   }
 
-  private demandTerms(event: LockEvent, known: Terms, rule?: StreamRule): void {
+  private demandOptions(event: LockEvent, known: LeaseOptions, rule?: StreamRule): void {
     const [is, was] = [describe(event), describe(known)];
     if (is !== was) this.fault(event, `${event.type} as ${is}, and it was ${was}`, rule);
   }
@@ -201,7 +201,7 @@ export class LockModel {
         StreamRule.Queues,
       );
     }
-    if (wait !== undefined) this.demandTerms(event, wait, StreamRule.Queues);
+    if (wait !== undefined) this.demandOptions(event, wait, StreamRule.Queues);
     this.waits.delete(place);
     this.knows.waits = true;
   }
@@ -209,7 +209,7 @@ export class LockModel {
   private demandWaiter(event: LockEvent, what: string): void {
     const { place } = event;
     const wait = this.waits.get(place);
-    if (wait !== undefined) this.demandTerms(event, wait, StreamRule.Queues);
+    if (wait !== undefined) this.demandOptions(event, wait, StreamRule.Queues);
     else if (!this.isOld(place, this.knows.waits)) {
       this.fault(event, `place ${place} ${what}, and is not in the queue`, StreamRule.Queues);
     }
@@ -236,7 +236,7 @@ export class LockModel {
     const { type, token, mode, permits, unavailableUntil: untilMs } = event;
     const isStranger = !this.holders.has(token) && !this.isOld(token, this.knows.holders);
     const lease = this.takeHolder(event, token, 'ended');
-    if (lease !== undefined) this.demandTerms(event, lease);
+    if (lease !== undefined) this.demandOptions(event, lease);
     const hasOthers = this.holders.size > 0;
     if (type === 'ended' && hasOthers && !isStranger) {
       this.fault(event, `token ${token} ended as the last, and token ${this.oldestToken} holds it`);
@@ -247,7 +247,7 @@ export class LockModel {
     if (type === 'ended') this.knows.holders = true;
     this.demandDelay(event, lease?.sinceMs ?? null);
     if (untilMs === 0) return;
-    this.delays.set(token, { ...termsOf(event), untilMs });
+    this.delays.set(token, { ...optionsOf(event), untilMs });
     this.permitsTaken += permits;
   }
 
@@ -265,9 +265,13 @@ export class LockModel {
   private onDowngraded(event: LockEvent): void {
     const { token } = event;
     const lease = this.takeHolder(event, token, 'is downgraded');
-    if (lease !== undefined) this.demandTerms({ ...event, mode: 'exclusive' }, lease);
+    if (lease !== undefined) this.demandOptions({ ...event, mode: 'exclusive' }, lease);
     this.clear();
-    this.holders.set(token, { ...termsOf(event), mode: 'shared', sinceMs: lease?.sinceMs ?? null });
+    this.holders.set(token, {
+      ...optionsOf(event),
+      mode: 'shared',
+      sinceMs: lease?.sinceMs ?? null,
+    });
   }
 
   private onDelayEnded(event: LockEvent): void {

@@ -17,7 +17,7 @@ function withNames(access: AccessTable, row: AuditRow): AuditRow {
     ...row.slice(0, AUDIT_ROW.detail),
     row[AUDIT_ROW.detail] ?? null,
     ...names,
-    ...row.slice(AUDIT_ROW.terms),
+    ...row.slice(AUDIT_ROW.options),
   ];
 }
 

@@ -140,7 +140,7 @@ function rowOf(state: ReplicaState, revision: number): AuditRow {
     cause: events.causeOf(revision),
     principal: events.principalOf(revision),
     position: events.positionOf(revision),
-    terms: events.termsOf(revision),
+    options: events.optionsOf(revision),
   };
   return audits.rows.row(event, name);
 }

@@ -7,9 +7,9 @@ import { assert } from '../../collections/assert.js';
 import type { LockEvent } from '../../core/locks/event.js';
 import type { LockMachine } from '../../core/locks/lock-machine.js';
 import { NAME_BYTES_MAX } from '../../limits.js';
-import type { EventTerms } from '../../schema/terms.js';
+import type { EventOptions } from '../../schema/primitives.js';
 import { WATCH_EVENTS_KEPT, WATCH_EVENTS_LEAST, WATCH_NAME_BYTES_KEPT } from '../limits.js';
-import { TermsRing } from './terms-ring.js';
+import { OptionsRing } from './options-ring.js';
 
 /** Bytes of name storage per event slot. */
 const NAME_BYTES_EACH = WATCH_NAME_BYTES_KEPT / WATCH_EVENTS_KEPT;
@@ -32,7 +32,7 @@ export class EventRing {
   /** The entry that has the event, and the position in it of the command that caused it. */
   private indexes = new Float64Array(this.capacity);
   private positions = new Int32Array(this.capacity);
-  private readonly terms: TermsRing;
+  private readonly options: OptionsRing;
   private names = new Uint8Array(this.nameCapacity);
   private namesView = new DataView(this.names.buffer);
   /** Bytes of names ever written, gaps included, and where in `names` that is. */
@@ -40,7 +40,7 @@ export class EventRing {
   private namesAt = 0;
 
   constructor(private readonly eventsMax = WATCH_EVENTS_KEPT) {
-    this.terms = new TermsRing(Math.max(eventsMax, WATCH_EVENTS_LEAST));
+    this.options = new OptionsRing(Math.max(eventsMax, WATCH_EVENTS_LEAST));
   }
 
   private get nameCapacity(): number {
@@ -51,7 +51,7 @@ export class EventRing {
   begin(revision: number): void {
     this.oldest = revision;
     this.next = revision;
-    this.terms.clear();
+    this.options.clear();
   }
 
   /** Takes the events that `machine` holds: those of an entry, or of a part of it. */
@@ -70,7 +70,7 @@ export class EventRing {
       this.stamps[slot] = now;
       this.indexes[slot] = appliedIndex;
       this.positions[slot] = event.position;
-      if (event.terms !== null) this.terms.set(event.revision, event.terms);
+      if (event.options !== null) this.options.set(event.revision, event.options);
       this.keepName(slot, machine, event);
       this.next += 1;
     }
@@ -97,8 +97,8 @@ export class EventRing {
     return this.stamps[this.slotOf(revision)] as number;
   }
 
-  termsOf(revision: number): EventTerms | null {
-    return this.terms.get(revision);
+  optionsOf(revision: number): EventOptions | null {
+    return this.options.get(revision);
   }
 
   /** Log index of the entry. */

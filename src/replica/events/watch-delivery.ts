@@ -99,7 +99,7 @@ function putRow(state: ReplicaState, out: OutBuffer, revision: number, name: Uin
     events.causeOf(revision),
     events.principalOf(revision),
     events.stampOf(revision),
-    events.termsOf(revision),
+    events.optionsOf(revision),
   );
 }
 

@@ -12,7 +12,7 @@ import { EventKind, LeaseEnd } from '../../schema/events.js';
 import { RequestKind } from '../../schema/slots.js';
 import { attributionIn } from '../../wire/client/audit.js';
 import { encodeExplanation, type RequestReading } from '../../wire/client/explain-reply.js';
-import { withTerms } from '../../wire/client/terms.js';
+import { withOptions } from '../../wire/client/terms.js';
 import { isSameBytes } from '../../wire/disk/membership-record.js';
 import { decodeText } from '../../wire/msgpack/utf8.js';
 import type { PackValue } from '../../wire/msgpack/writer.js';
@@ -104,7 +104,7 @@ function eventRow({ events }: ReplicaState, revision: number): PackValue {
     events.principalOf(revision),
     events.stampOf(revision),
   ];
-  return withTerms(row, events.termsOf(revision));
+  return withOptions(row, events.optionsOf(revision));
 }
 
 /** The attributions of these events and of the lease's end, if still in memory. */

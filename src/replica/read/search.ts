@@ -7,8 +7,8 @@ import {
   LOCK_SORTS,
   type LockSearch,
   type Rank,
+  type SearchCriteria,
   type SearchResult,
-  type SearchTerms,
 } from '../../core/locks/queries/lock-search.js';
 import type { LockReading } from '../../core/locks/queries/lock-state.js';
 import { SEARCH_ROWS_DEFAULT } from '../../limits.js';
@@ -42,15 +42,15 @@ export function answerSearch(state: ReplicaState, read: PendingRead): number {
   const { connection, correlation, query } = read;
   const { machine } = state;
   const rights = rightsOf(state, connection);
-  const terms = termsOf(query, rights);
-  if ('field' in terms) {
-    const { message, field } = terms;
+  const criteria = criteriaOf(query, rights);
+  if ('field' in criteria) {
+    const { message, field } = criteria;
     replyRefusal(state, connection, correlation, OutcomeCode.BadRequest, message, -1, field);
     return 0;
   }
   if (query.nameOffset >= 0) return reply(state, read, null);
   const known = SCANS.get(query);
-  const scan = known?.machine === machine ? known.scan : machine.search(terms);
+  const scan = known?.machine === machine ? known.scan : machine.search(criteria);
   const cost = scan.step(SEARCH_WORK_MAX) * SEARCH_WORK_BYTES;
   const { result } = scan;
   if (result !== null) return cost + reply(state, read, result);
@@ -60,7 +60,7 @@ export function answerSearch(state: ReplicaState, read: PendingRead): number {
   return cost;
 }
 
-function termsOf(query: Query, rights: Rights): SearchTerms | Fault {
+function criteriaOf(query: Query, rights: Rights): SearchCriteria | Fault {
   const word = query.sortOffset < 0 ? 'name' : decodeText(query.sort);
   const sort = LOCK_SORTS.find((each) => each === word);
   if (sort === undefined) {

@@ -1,7 +1,7 @@
 /** The members of a lock's JSON that an explanation reads. */
-import type { ModeName, TermsJson } from '../terms-json.js';
+import type { ModeName, OptionsJson } from '../terms-json.js';
 
-export interface HolderFacts extends TermsJson {
+export interface HolderFacts extends OptionsJson {
   readonly fencing_token: number;
   readonly since: number;
   readonly expires_in_ms: number;
@@ -11,7 +11,7 @@ export interface HolderFacts extends TermsJson {
   readonly metadata: string | null;
 }
 
-export interface WaiterFacts extends TermsJson {
+export interface WaiterFacts extends OptionsJson {
   readonly position: number;
   readonly place: number;
   readonly until: number;

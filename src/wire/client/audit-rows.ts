@@ -13,7 +13,7 @@ import { decodeText } from '../msgpack/utf8.js';
 import type { PackValue } from '../msgpack/writer.js';
 import { AUDIT_ROW, type AuditedEvent, type AuditRow, idOf } from './audit.js';
 import { decodeOperation } from './operation.js';
-import { withTerms } from './terms.js';
+import { withOptions } from './terms.js';
 
 /** The row has these elsewhere, except `administrators`, which can be too long for one. */
 const NOT_IN_DETAIL = new Set([
@@ -60,8 +60,8 @@ export class AuditRows {
     const { stampMs } = this.reader;
     const head = [revision, kind, decodeText(name), token, place, cause, principal, stampMs];
     const row = [...head, this.index, ...this.causeAt(position)];
-    while (event.terms && row.length < AUDIT_ROW.terms) row.push(null);
-    return withTerms(row, event.terms);
+    while (event.options && row.length < AUDIT_ROW.options) row.push(null);
+    return withOptions(row, event.options);
   }
 
   /** actor, command, request, session, trace, asked_by, reason, refusals */

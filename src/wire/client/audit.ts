@@ -3,12 +3,12 @@
  *
  * A row is [revision, kind, name, token, place, cause, principal, cluster_time, log_index, actor,
  * command|nil, request|nil, session|nil, trace|nil, asked_by|nil, reason|nil, refusals|nil], and
- * where there are any [detail|nil, principal_name|nil, actor_name|nil, terms] after these. It has
+ * where there are any [detail|nil, principal_name|nil, actor_name|nil, options] after these. It has
  * no lease id, secret or token hash, so reading it permits nothing.
  */
 import { ID_BYTES } from '../../limits.js';
 import { commandRow } from '../../schema/commands.js';
-import type { EventTerms } from '../../schema/terms.js';
+import type { EventOptions } from '../../schema/primitives.js';
 import type { PackValue } from '../msgpack/writer.js';
 
 /** The lock machine's fields of an event. */
@@ -21,7 +21,7 @@ export interface AuditedEvent {
   readonly principal: number;
   /** Position in the entry of the command that caused it; -1 for expiry or a closed session. */
   readonly position: number;
-  readonly terms?: EventTerms | null;
+  readonly options?: EventOptions | null;
 }
 
 export type AuditRow = readonly PackValue[];
@@ -35,7 +35,7 @@ export const AUDIT_ROW = {
   principal: 6,
   actor: 9,
   detail: 17,
-  terms: 20,
+  options: 20,
 } as const;
 
 export function revisionOf(row: AuditRow): number {

@@ -9,7 +9,7 @@ import type { QuerySlots } from '../../schema/layouts.js';
 import { decodeText } from '../msgpack/utf8.js';
 import type { PackValue } from '../msgpack/writer.js';
 import { idOf } from './audit.js';
-import { withTerms } from './terms.js';
+import { withOptions } from './terms.js';
 
 /** The inventory kinds, by their names in paths, JSON and the CLI. */
 export const INVENTORY_KINDS = { sessions: 1, waits: 2, connections: 3, watches: 4 } as const;
@@ -63,11 +63,14 @@ export function sessionRow(session: ListedSession): PackValue {
   return [idOf(...id), ttlMs, renewedAt, deadline, hasLeases, principal, metadata];
 }
 
-/** [name, place, since, until, session|nil, principal, metadata|nil, terms] */
+/** [name, place, since, until, session|nil, principal, metadata|nil, options] */
 export function waitRow(wait: ListedWait): PackValue {
   const { name, place, since, until, session, principal, metadata } = wait;
   const id = session && idOf(...session);
-  return withTerms([decodeText(name), place, since, until, id, principal, metadata], wait.terms);
+  return withOptions(
+    [decodeText(name), place, since, until, id, principal, metadata],
+    wait.options,
+  );
 }
 
 /** The client at the other end of a connection. */

@@ -11,13 +11,13 @@ import type {
   WaiterReading,
 } from '../../core/locks/queries/lock-state.js';
 import { OutcomeCode } from '../../schema/errors.js';
-import { MODE_NAMES } from '../../schema/terms.js';
+import { MODE_NAMES } from '../../schema/primitives.js';
 import type { OutBuffer } from '../msgpack/out-buffer.js';
 import { decodeText } from '../msgpack/utf8.js';
 import type { PackValue } from '../msgpack/writer.js';
 import type { AuditRow } from './audit.js';
 import { encodeFields } from './reply.js';
-import { compactMap, withTerms } from './terms.js';
+import { compactMap, withOptions } from './terms.js';
 
 /** A member as reported to clients. */
 export interface MemberRow {
@@ -97,15 +97,22 @@ export function encodeAttached(
   encodeFields(out, correlation, OutcomeCode.Ok, clusterTime, [deadline, ttlMs, hasEnded]);
 }
 
-/** [token, since, deadline, last_renewed, principal, has_session, metadata|nil, terms] */
+/** [token, since, deadline, last_renewed, principal, has_session, metadata|nil, options] */
 export function holderRow(holder: HolderReading): PackValue {
-  const { token, since, deadline, renewedAt, principal, hasSession, metadata, terms } = holder;
-  return withTerms([token, since, deadline, renewedAt, principal, hasSession, metadata], terms);
+  const { token, since, deadline, renewedAt, principal, hasSession, metadata, options } = holder;
+  return withOptions([token, since, deadline, renewedAt, principal, hasSession, metadata], options);
 }
 
-/** [place, since, until, principal, metadata|nil, terms] */
-function waiterRow({ place, since, until, principal, metadata, terms }: WaiterReading): PackValue {
-  return withTerms([place, since, until, principal, metadata], terms);
+/** [place, since, until, principal, metadata|nil, options] */
+function waiterRow({
+  place,
+  since,
+  until,
+  principal,
+  metadata,
+  options,
+}: WaiterReading): PackValue {
+  return withOptions([place, since, until, principal, metadata], options);
 }
 
 function useMap(use: UseReading): PackValue {

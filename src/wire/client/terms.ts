@@ -1,5 +1,5 @@
-/** Encodes terms as the map that ends the row of a holder, a waiter or an event. */
-import { type EventTerms, MODE_NAMES } from '../../schema/terms.js';
+/** Encodes options as the map that ends the row of a holder, a waiter or an event. */
+import { type EventOptions, MODE_NAMES } from '../../schema/primitives.js';
 import { decodeText } from '../msgpack/utf8.js';
 import type { PackValue } from '../msgpack/writer.js';
 
@@ -15,25 +15,28 @@ export function compactMap(members: Members): PackValue {
   return map;
 }
 
-export function termsMap(terms: EventTerms): PackValue {
+export function optionsMap(options: EventOptions): PackValue {
   return compactMap({
-    mode: MODE_NAMES[terms.mode],
-    permits: terms.permits,
-    capacity: terms.capacity,
-    set_size: terms.setSize > 1 && terms.setSize,
-    owner: terms.owner && decodeText(terms.owner),
-    lock_delay_ms: terms.lockDelayMs,
-    hold_ms_max: terms.holdMsMax,
-    hold_ms_min: terms.holdMsMin,
-    ask_yield: terms.asksYield,
-    best_effort: terms.isBestEffort,
-    previous_token: terms.previousToken,
-    unavailable_until: terms.unavailableUntil,
+    mode: MODE_NAMES[options.mode],
+    permits: options.permits,
+    capacity: options.capacity,
+    set_size: options.setSize > 1 && options.setSize,
+    owner: options.owner && decodeText(options.owner),
+    lock_delay_ms: options.lockDelayMs,
+    hold_ms_max: options.holdMsMax,
+    hold_ms_min: options.holdMsMin,
+    ask_yield: options.asksYield,
+    best_effort: options.isBestEffort,
+    previous_token: options.previousToken,
+    unavailable_until: options.unavailableUntil,
   });
 }
 
-/** `row` with the map of `terms` after it, if there are any. */
-export function withTerms(row: PackValue[], terms: EventTerms | null | undefined): PackValue[] {
-  if (terms) row.push(termsMap(terms));
+/** `row` with the map of `options` after it, if there are any. */
+export function withOptions(
+  row: PackValue[],
+  options: EventOptions | null | undefined,
+): PackValue[] {
+  if (options) row.push(optionsMap(options));
   return row;
 }

@@ -1,11 +1,11 @@
 /**
  * Encodes watch messages: [correlation, 2, cluster_time, false, events, revision, locks|nil]. An
- * event row, [revision, kind, name, token, place, cause, principal, cluster_time, terms], is
+ * event row, [revision, kind, name, token, place, cause, principal, cluster_time, options], is
  * encoded once and copied to each connection.
  */
 import type { LockReading } from '../../core/locks/queries/lock-state.js';
 import { ErrorCode } from '../../schema/errors.js';
-import type { EventTerms } from '../../schema/terms.js';
+import type { EventOptions } from '../../schema/primitives.js';
 import type { OutBuffer } from '../msgpack/out-buffer.js';
 import {
   HEADER_BYTES_MAX,
@@ -18,7 +18,7 @@ import {
 } from '../msgpack/writer.js';
 import { lockRow } from './query-reply.js';
 import { encodeRefusal } from './reply.js';
-import { termsMap } from './terms.js';
+import { optionsMap } from './terms.js';
 
 const EVENT_FIELDS = 8;
 const PART_FIELDS = 6;
@@ -35,11 +35,11 @@ export function putEvent(
   cause: number,
   principal: number,
   stampMs: number,
-  terms: EventTerms | null = null,
+  options: EventOptions | null = null,
 ): void {
   out.reserve(EVENT_BYTES_MAX + name.length);
   const { bytes } = out;
-  let at = putArrayHeader(bytes, out.length, terms === null ? EVENT_FIELDS : EVENT_FIELDS + 1);
+  let at = putArrayHeader(bytes, out.length, options === null ? EVENT_FIELDS : EVENT_FIELDS + 1);
   at = putUnsigned(bytes, at, revision);
   at = putUnsigned(bytes, at, kind);
   at = putUtf8(bytes, at, name);
@@ -48,7 +48,7 @@ export function putEvent(
   at = putUnsigned(bytes, at, cause);
   at = putUnsigned(bytes, at, principal);
   out.length = putUnsigned(bytes, at, stampMs);
-  if (terms !== null) writeValue(out, termsMap(terms));
+  if (options !== null) writeValue(out, optionsMap(options));
 }
 
 /**

@@ -2,7 +2,7 @@
 import { Ajv2020 } from 'ajv/dist/2020.js';
 import t from 'tap';
 import { WebSocket } from 'ws';
-import { FEATURE_LEVEL_PRIMITIVES } from '../../../src/schema/terms.js';
+import { FEATURE_LEVEL_PRIMITIVES } from '../../../src/schema/primitives.js';
 import { matchExactly } from '../../repo/match-exactly.js';
 import { runCli } from '../harness/cli.js';
 import { Cluster } from '../harness/cluster.js';
@@ -145,11 +145,11 @@ t.test('a maximum hold is accepted by giving one, or explicitly under a policy',
   matchExactly(t, (await get('policies')).policies, [{ ...policy, revision, ttl_ms_min: null }]);
   const body = { request_id: 'ruled' };
   t.match((await acquire('p-1', body)).error, { field: 'accepts_hold_max' });
-  const { prefix: _, ...terms } = policy;
+  const { prefix: _, ...options } = policy;
   const grant = await acquire('p-1', { ...body, accepts_hold_max: true });
-  t.match(grant, terms);
-  t.match(await get('requests/ruled'), { ...terms, lease_id: grant.lease_id });
-  t.match((await client.delete(`${base}/requests/ruled`)).json, terms);
+  t.match(grant, options);
+  t.match(await get('requests/ruled'), { ...options, lease_id: grant.lease_id });
+  t.match((await client.delete(`${base}/requests/ruled`)).json, options);
   t.match(await get('locks/p-1'), { fencing: 'best-effort', holder: { best_effort: true } });
 });
 
@@ -185,7 +185,7 @@ t.test('a take-over gives the new session and all its leases', async (t) => {
   t.match(await bystander.grant, { held: true }, 'another caller’s wait was not disturbed');
 });
 
-t.test('bad terms are refused with their field, and change nothing', async (t) => {
+t.test('bad options are refused with their field, and change nothing', async (t) => {
   const { revision } = await get('locks/bad');
   const cases: [string, object][] = [
     ...[1, 'read', ''].map((mode): [string, object] => ['mode', { mode }]),
@@ -212,7 +212,7 @@ t.test('bad terms are refused with their field, and change nothing', async (t) =
   t.match(await get('locks/bad'), { revision, last_revision: null });
 });
 
-t.test('SSE, WebSocket and audit show the same events with their terms', async (t) => {
+t.test('SSE, WebSocket and audit show the same events with their options', async (t) => {
   const first = await acquire('seen', SHARED);
   const second = await acquire('seen', { ...SHARED, hold_ms_min: LONG });
   const snapshot = new SseClient(`${base}/locks/seen/watch?snapshot=true`);

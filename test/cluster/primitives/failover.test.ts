@@ -5,7 +5,7 @@
 import { setImmediate } from 'node:timers/promises';
 import t from 'tap';
 import { type Client, connect, isHoldfastError, type Lease } from '../../../src/client/index.js';
-import { FEATURE_LEVEL_PRIMITIVES } from '../../../src/schema/terms.js';
+import { FEATURE_LEVEL_PRIMITIVES } from '../../../src/schema/primitives.js';
 import { sized } from '../../repo/size.js';
 import { Cluster } from '../harness/cluster.js';
 import { waitFor } from '../harness/wait-for.js';

@@ -1,7 +1,7 @@
 /** The shipped client and a real node, where two features meet. */
 import t from 'tap';
 import { connect } from '../../../src/client/index.js';
-import { FEATURE_LEVEL_UNFINISHED } from '../../../src/schema/terms.js';
+import { FEATURE_LEVEL_UNFINISHED } from '../../../src/schema/primitives.js';
 import { Cluster } from '../harness/cluster.js';
 import { HttpClient } from '../harness/http-client.js';
 import { waitFor } from '../harness/wait-for.js';

@@ -3,7 +3,7 @@ import path from 'node:path';
 import { pathToFileURL } from 'node:url';
 import t, { type Test } from 'tap';
 import * as Library from '../../../src/client/index.js';
-import { FEATURE_LEVEL_PRIMITIVES } from '../../../src/schema/terms.js';
+import { FEATURE_LEVEL_PRIMITIVES } from '../../../src/schema/primitives.js';
 import { buildOldCommit, RELEASED_COMMIT, testWithOldBuild } from '../../model/older-build.js';
 import { Cluster } from '../harness/cluster.js';
 import { waitFor } from '../harness/wait-for.js';

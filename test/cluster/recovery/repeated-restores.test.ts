@@ -54,8 +54,8 @@ class Site {
       },
     });
     await using client = await connect({ endpoints: cluster.endpoints, deadlineMs: WAIT_MS });
-    const terms = { waitMs: WAIT_MS, ...(holdMsMin > 0 && { holdMsMin }) };
-    const lease = await client.acquire('jobs/7', terms);
+    const inputs = { waitMs: WAIT_MS, ...(holdMsMin > 0 && { holdMsMin }) };
+    const lease = await client.acquire('jobs/7', inputs);
     await lease.release();
     const node = ['--endpoints', cluster.endpointList, '--peers', cluster.peerEndpoint(1)];
     if (backup !== null) await this.run('backup', '--to', this.at(backup), ...node);

@@ -90,8 +90,8 @@ t.test('a client that has lost its verb is in jeopardy, and its lock delay follo
   await operator.grant('dave', 'lock', 'e/');
   const authToken = await operator.principal('dave', 'dave');
   const client = await connect({ endpoints: cluster.endpoints, authToken, deadlineMs: 60_000 });
-  const terms = { ttlMs: 600_000, lockDelayMs: 600_000, mode: 'shared', session: null } as const;
-  const lease = await client.acquire('e/1', terms);
+  const options = { ttlMs: 600_000, lockDelayMs: 600_000, mode: 'shared', session: null } as const;
+  const lease = await client.acquire('e/1', options);
   const { deadlineMs } = lease;
   await operator.change('/v1/auth/roles/dave/revoke', { prefix: 'e/' });
   await t.rejects(lease.upgrade(), { code: 'FORBIDDEN' });

@@ -9,7 +9,7 @@ import { anonymousMibOf } from '../../../loadtest/gauges.js';
 import { connect } from '../../../src/client/index.js';
 import { Commands } from '../../../src/schema/commands.js';
 import { ErrorCode } from '../../../src/schema/errors.js';
-import { Mode } from '../../../src/schema/terms.js';
+import { Mode } from '../../../src/schema/primitives.js';
 import { operationOf } from '../../../src/wire/client/encode.js';
 import type { Reply } from '../../../src/wire/client/reply-decoder.js';
 import { sized } from '../../repo/size.js';

@@ -104,7 +104,7 @@ t.test('COMPACTED says from where the nodes still have it', async (t) => {
     return 0;
   });
   t.ok(oldest > 1);
-  // Terms that began since may have moved every event so far out of the log.
+  // Options that began since may have moved every event so far out of the log.
   await (await client.acquire('b', { session: null })).release();
   // A node that does not lead may be asked before it has applied that.
   const revisions = await waitFor('what is left, to its end', async () => {

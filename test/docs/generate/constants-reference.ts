@@ -5,13 +5,13 @@ import { OPERATION_VERSION } from '../../../src/core/locks/command.js';
 import { EntryKind, MessageKind } from '../../../src/core/raft/message.js';
 import { EVENT_FIELDS, EVENT_ROWS, LeaseEnd } from '../../../src/schema/events.js';
 import { faultField } from '../../../src/schema/faults.js';
+import { Mode } from '../../../src/schema/primitives.js';
 import {
   defaultSettings,
   SETTING_RANGES,
   type SettingName,
   SettingNumber,
 } from '../../../src/schema/settings.js';
-import { Mode } from '../../../src/schema/terms.js';
 import { BACKUP_FORMAT } from '../../../src/storage/backup/backup-record.js';
 import { RECORD_HEADER_BYTES } from '../../../src/storage/log/record.js';
 import { DISK_ID_BYTES } from '../../../src/storage/log/state-record.js';

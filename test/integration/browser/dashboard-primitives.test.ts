@@ -3,7 +3,7 @@
  * HOLDFAST_TEST_SCREENSHOTS, a directory, it leaves pictures of each view there.
  */
 import t from 'tap';
-import { FEATURE_LEVEL_PRIMITIVES } from '../../../src/schema/terms.js';
+import { FEATURE_LEVEL_PRIMITIVES } from '../../../src/schema/primitives.js';
 import { printable } from '../../../src/views/shell-quote.js';
 import { Cluster } from '../../cluster/harness/cluster.js';
 import { HttpClient } from '../../cluster/harness/http-client.js';

@@ -28,7 +28,7 @@ import {
   restartAfterDeadlock,
   settleConversions,
 } from './recovery-workload.js';
-import { branchAndUpgrade, enterWithTerms, outliveContext } from './reentrant-workload.js';
+import { branchAndUpgrade, enterWithOptions, outliveContext } from './reentrant-workload.js';
 import { holdLongLease, holdShortLease } from './slow-link-workload.js';
 import { abandonWork, forceDuringWork, overstay } from './stale-workload.js';
 
@@ -71,7 +71,7 @@ const THEMED: Readonly<Record<Theme, Weighted>> = {
     [20, restartAfterDeadlock],
   ],
   'late requests': [...PRIMITIVES, [60, convertBackAndForth], [20, settleConversions]],
-  reentrancy: [...PRIMITIVES, [50, branchAndUpgrade], [30, outliveContext], [30, enterWithTerms]],
+  reentrancy: [...PRIMITIVES, [50, branchAndUpgrade], [30, outliveContext], [30, enterWithOptions]],
   'lock order': [...PRIMITIVES, [300, takeInOrder], [200, holdSet]],
   // Nothing here closes a connection, as a take-over does, so the link answers every request.
   'slow links': [

@@ -173,8 +173,8 @@ export class Caller {
   receive(lease: Lease, asked: AcquireOptions): void {
     const { mode, holdUntilMs } = lease;
     const { holdMsMin = 0, lockDelayMs = 0, holdMsMax } = asked;
-    const terms = { mode: asked.mode ?? 'exclusive', holdMsMin, lockDelayMs };
-    const all = { ...terms, ...(holdMsMax !== undefined && { holdMsMax }) };
+    const keptOptions = { mode: asked.mode ?? 'exclusive', holdMsMin, lockDelayMs };
+    const all = { ...keptOptions, ...(holdMsMax !== undefined && { holdMsMax }) };
     this.claim(lease, { kind: 'acquire', asked: all, mode, holdUntilMs });
     this.tenures.begin(lease, asked.session?.ttlMs);
     this.watch(lease);

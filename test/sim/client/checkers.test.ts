@@ -16,7 +16,7 @@ const NEVER = Number.POSITIVE_INFINITY;
 
 /** Token 1 lives from 0 to 100 µs, and token 2 from then on. */
 function leases(isForced = false): Map<number, ClusterLease> {
-  const both = { lock: 'a', sinceMs: 0, terms: { holdMsMin: 0, holdMsMax: 0, lockDelayMs: 0 } };
+  const both = { lock: 'a', sinceMs: 0, options: { holdMsMin: 0, holdMsMax: 0, lockDelayMs: 0 } };
   return new Map([
     [1, { ...both, token: 1, tag: 'first', grantedUs: 0, endedUs: 100, isForced }],
     [2, { ...both, token: 2, tag: 'second', grantedUs: 100, endedUs: NEVER, isForced: false }],

@@ -3,7 +3,7 @@ import { GET_WAITERS_MAX } from '../../../src/replica/limits.js';
 import { CommandKind } from '../../../src/schema/commands.js';
 import { OutcomeCode } from '../../../src/schema/errors.js';
 import { EventKind, LeaseEnd } from '../../../src/schema/events.js';
-import { PLAIN_TERMS } from '../../../src/schema/terms.js';
+import { DEFAULT_OPTIONS } from '../../../src/schema/primitives.js';
 import { operationsOf, textOf } from '../checkers/logged-operation.js';
 import type { Ledger, LedgerEntry, SeenEvent } from '../ledger.js';
 import type { SimCluster } from '../sim-cluster.js';
@@ -85,15 +85,15 @@ export class ClusterLeases {
         .map(({ token }) => token),
     );
     for (const event of entry.events) {
-      const { kind, token, cause, terms, stampMs } = event;
-      const previous = this.byToken.get(terms?.previousToken ?? 0);
+      const { kind, token, cause, options, stampMs } = event;
+      const previous = this.byToken.get(options?.previousToken ?? 0);
       if (previous !== undefined && upgrades.has(token)) this.byToken.set(token, previous);
       else if (kind === EventKind.Granted) this.onGranted(event, entry, previous);
       if (previous !== undefined && !upgrades.has(token)) takenOver.add(previous.token);
-      if (previous !== undefined) this.replaced.add(terms?.previousToken ?? 0);
+      if (previous !== undefined) this.replaced.add(options?.previousToken ?? 0);
       if (kind !== EventKind.Ended && kind !== EventKind.ShareEnded) continue;
       const ended = this.byToken.get(token);
-      const freeAtMs = terms?.unavailableUntil || stampMs;
+      const freeAtMs = options?.unavailableUntil || stampMs;
       if (ended !== undefined) ended.end = { cause, atMs: stampMs, freeAtMs };
       this.end(token, entry, cause === LeaseEnd.Forced, onEnded);
     }
@@ -101,7 +101,7 @@ export class ClusterLeases {
   }
 
   private onGranted(
-    { lock, token, place, stampMs, terms = PLAIN_TERMS }: SeenEvent,
+    { lock, token, place, stampMs, options = DEFAULT_OPTIONS }: SeenEvent,
     entry: LedgerEntry,
     previous: ClusterLease | undefined,
   ): void {
@@ -111,7 +111,7 @@ export class ClusterLeases {
     const tag = previous?.tag ?? this.tagOf(place > 0 ? place : token);
     const sinceMs = previous?.sinceMs ?? stampMs;
     const times = { grantedUs: entry.appliedUs, endedUs: Number.POSITIVE_INFINITY };
-    const lease = { lock, moreLocks: [], token, tag, ...times, isForced: false, sinceMs, terms };
+    const lease = { lock, moreLocks: [], token, tag, ...times, isForced: false, sinceMs, options };
     this.byToken.set(token, lease);
     this.alive.add(lease);
   }

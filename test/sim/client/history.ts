@@ -47,7 +47,7 @@ export interface ClusterLease {
   isForced: boolean;
   /** The cluster time of its grant, which a take-over keeps. */
   readonly sinceMs: number;
-  readonly terms: Limits;
+  readonly options: Limits;
   /** The cause and cluster time of its end, and the end of the delay that followed, if any. */
   end?: { readonly cause: number; readonly atMs: number; readonly freeAtMs: number };
 }

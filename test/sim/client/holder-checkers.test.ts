@@ -8,12 +8,12 @@ import { checkLockDelays, checkRenewals } from './checkers/tenures.js';
 import { checkGuardedUpdates } from './checkers/updates.js';
 import type { Access, Claim, ClusterLease, Tenure } from './history.js';
 
-const TERMS = { holdMsMin: 0, holdMsMax: 0, lockDelayMs: 0 };
+const OPTIONS = { holdMsMin: 0, holdMsMax: 0, lockDelayMs: 0 };
 
 /** Token 5 is granted at cluster time 1,000, and ends after 100 µs of true time. */
 function leases(fields: Partial<ClusterLease> = {}): Map<number, ClusterLease> {
   const times = { grantedUs: 0, endedUs: 100, sinceMs: 1_000 };
-  const usual = { lock: 'a', token: 5, tag: 'first', isForced: false, terms: TERMS };
+  const usual = { lock: 'a', token: 5, tag: 'first', isForced: false, options: OPTIONS };
   return new Map([[5, { ...usual, ...times, ...fields }]]);
 }
 
@@ -54,10 +54,10 @@ t.test('renewals', async (t) => {
 
 t.test('lock delays', async (t) => {
   const check = (isUnfinished: boolean, cause: number, delayMs: number, holdMsMin = 0): number => {
-    const terms = { ...TERMS, lockDelayMs: 400, holdMsMin };
+    const options = { ...OPTIONS, lockDelayMs: 400, holdMsMin };
     const end = { cause, atMs: 2_000, freeAtMs: 2_000 + delayMs };
     const isForced = cause === LeaseEnd.Forced;
-    return found(checkLockDelays(tenures({ isUnfinished }), leases({ terms, end, isForced })));
+    return found(checkLockDelays(tenures({ isUnfinished }), leases({ options, end, isForced })));
   };
   t.equal(check(true, LeaseEnd.Released, 400), 0);
   t.equal(check(true, LeaseEnd.Released, 0), 1, 'unfinished work without a delay');
@@ -69,14 +69,14 @@ t.test('lock delays', async (t) => {
 });
 
 t.test('promises', async (t) => {
-  const terms = { holdMsMin: 30, holdMsMax: 900, lockDelayMs: 50 };
-  const check = (claim: Claim, token = 5, held = terms): number =>
-    found(checkPromises([{ atUs: 0, processId: 1, token, claim }], leases({ terms: held })));
-  const acquire = { kind: 'acquire', asked: terms, mode: 'shared', holdUntilMs: 1_900 } as const;
+  const options = { holdMsMin: 30, holdMsMax: 900, lockDelayMs: 50 };
+  const check = (claim: Claim, token = 5, held = options): number =>
+    found(checkPromises([{ atUs: 0, processId: 1, token, claim }], leases({ options: held })));
+  const acquire = { kind: 'acquire', asked: options, mode: 'shared', holdUntilMs: 1_900 } as const;
   t.equal(check(acquire), 0);
   t.equal(check(acquire, 6), 1, 'a token that was never granted');
   t.equal(check({ ...acquire, holdUntilMs: 1_899 }), 1, 'the maximum hold is cut short');
-  t.equal(check({ ...acquire, holdUntilMs: 0 }, 5, { ...terms, holdMsMax: 0 }), 1, 'or missing');
+  t.equal(check({ ...acquire, holdUntilMs: 0 }, 5, { ...options, holdMsMax: 0 }), 1, 'or missing');
   const uncovered = [{ mode: 'exclusive' }, { holdMsMin: 31 }, { holdMsMax: 899 }];
   for (const asked of [...uncovered, { lockDelayMs: 51 }]) {
     t.equal(check({ ...acquire, asked }), 1, JSON.stringify(asked));

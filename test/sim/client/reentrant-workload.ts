@@ -1,4 +1,4 @@
-/** Callers that enter a lock again: in concurrent branches, too late, or with further terms. */
+/** Callers that enter a lock again: in concurrent branches, too late, or with further options. */
 import type { Lease } from '../../../src/client/lease/lease.js';
 import type { AcquireOptions } from '../../../src/client/options.js';
 import type { Caller } from './caller.js';
@@ -61,7 +61,7 @@ export async function outliveContext(caller: Caller): Promise<void> {
   await Promise.all(ticks);
 }
 
-function drawTerms({ world }: Caller): AcquireOptions {
+function drawOptions({ world }: Caller): AcquireOptions {
   return {
     ...(world.chance(0.3) && { holdMsMin: pick(world, [30, 100]) }),
     ...(world.chance(0.3) && { holdMsMax: pick(world, [900, 2_000]) }),
@@ -69,15 +69,15 @@ function drawTerms({ world }: Caller): AcquireOptions {
   };
 }
 
-/** A reentrant acquire with terms, a condition or a signal of its own. */
-export async function enterWithTerms(caller: Caller): Promise<void> {
+/** A reentrant acquire with options, a condition or a signal of its own. */
+export async function enterWithOptions(caller: Caller): Promise<void> {
   const { world } = caller;
-  const outer = drawOuter(caller, drawTerms(caller));
+  const outer = drawOuter(caller, drawOptions(caller));
   await withLock(caller, outer, async (held) => {
     const isAborted = world.chance(0.2);
     const expectedRevision = world.chance(0.3) ? held.revision - world.between(0, 1) : undefined;
     const inner = innerOf(caller, outer, {
-      ...drawTerms(caller),
+      ...drawOptions(caller),
       ...(isAborted && { signal: AbortSignal.abort() }),
       ...(expectedRevision !== undefined && { expectedRevision, waitMs: 0 }),
     });

@@ -5,7 +5,7 @@
 import { crc32 } from 'node:zlib';
 import { connectWith } from '../../../src/client/connect.js';
 import * as fencing from '../../../src/guards/fence.js';
-import { FEATURE_LEVEL_UNFINISHED } from '../../../src/schema/terms.js';
+import { FEATURE_LEVEL_UNFINISHED } from '../../../src/schema/primitives.js';
 import { checkEventStream } from '../checkers/event-stream.js';
 import { checkExclusion } from '../checkers/exclusion.js';
 import { checkModel } from '../checkers/model.js';

@@ -185,8 +185,8 @@ export const LOCK_PLANTS: readonly Plant[] = [
   {
     name: 'events: a waiter leaves without an event',
     file: 'core/locks/grants/queue-rules.ts',
-    find: 'for (const lock of locks) waitEvent(state, wait, lock, EventKind.Left, code, terms);',
-    replace: 'state.nextRevision();\n  if (terms !== null) return;',
+    find: 'for (const lock of locks) waitEvent(state, wait, lock, EventKind.Left, code, options);',
+    replace: 'state.nextRevision();\n  if (options !== null) return;',
   },
   {
     name: 'events: a grant after a wait does not name its place',

@@ -67,8 +67,8 @@ export const PRIMITIVE_PLANTS: readonly Plant[] = [
   plant(
     'the end of a set hands over only its first lock',
     LEASES,
-    'terms, until);\n  }\n  state.marks.push(...locks);',
-    'terms, until);\n  }\n  state.marks.push(locks[0] as number);',
+    'options, until);\n  }\n  state.marks.push(...locks);',
+    'options, until);\n  }\n  state.marks.push(locks[0] as number);',
   ),
   plant(
     'a cycle through a queue is missed',
@@ -142,8 +142,8 @@ export const PRIMITIVE_PLANTS: readonly Plant[] = [
   plant(
     'a yield request has no event',
     QUEUES,
-    'if (terms?.asksYield !== true) return;',
-    'if (terms?.asksYield !== true || wait >= 0) return;',
+    'if (options?.asksYield !== true) return;',
+    'if (options?.asksYield !== true || wait >= 0) return;',
   ),
   plant(
     'the old session outlives its take-over',

@@ -3,11 +3,12 @@ import t from 'tap';
 import { REVISIONS_PER_SECOND } from '../../../src/core/locks/snapshot/restored-state.js';
 import { floorWarnings } from '../../../src/ops/recovery/floor-warnings.js';
 
-const TERMS = { unixSeconds: 1_800_000_000, ageSeconds: 60, revisionFloor: 0, graceMs: 1 };
-const floorAt = (seconds: number): number => (TERMS.unixSeconds + seconds) * REVISIONS_PER_SECOND;
+const INPUTS = { unixSeconds: 1_800_000_000, ageSeconds: 60, revisionFloor: 0, graceMs: 1 };
+const floorAt = (seconds: number): number => (INPUTS.unixSeconds + seconds) * REVISIONS_PER_SECOND;
 
 t.test('each reason for --revision-floor has its warning', async (t) => {
-  const warned = (before: number, more = {}) => floorWarnings(before, { ...TERMS, ...more }).join();
+  const warned = (before: number, more = {}) =>
+    floorWarnings(before, { ...INPUTS, ...more }).join();
   t.equal(warned(7), '');
   t.equal(warned(floorAt(-61)), '', 'a cluster that was restored before');
   t.equal(warned(7, { revisionFloor: floorAt(-1) }), '');

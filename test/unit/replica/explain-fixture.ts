@@ -52,9 +52,9 @@ export class Fixture {
     return this.ask(request)[4] as Uint8Array;
   }
 
-  /** An acquire with terms. Returns the lease id. */
-  take(request: string, terms: Partial<Arguments<typeof Commands.Acquire>>): Uint8Array {
-    const fields = { name: LOCK, ttlMs: 60_000, acceptsHoldMax: true, ...terms };
+  /** An acquire with options. Returns the lease id. */
+  take(request: string, options: Partial<Arguments<typeof Commands.Acquire>>): Uint8Array {
+    const fields = { name: LOCK, ttlMs: 60_000, acceptsHoldMax: true, ...options };
     return this.ask(operationOf(Commands.Acquire, fields, { request }))[4] as Uint8Array;
   }
 

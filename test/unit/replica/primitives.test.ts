@@ -1,7 +1,7 @@
 /** What a node adds to the lock primitives: quotas, connections and reads. */
 import t from 'tap';
 import { Commands } from '../../../src/schema/commands.js';
-import { Mode } from '../../../src/schema/terms.js';
+import { Mode } from '../../../src/schema/primitives.js';
 import { operationOf } from '../../../src/wire/client/encode.js';
 import { LoneLeader, outcomeOf, tally, times } from './access/lone-leader.js';
 

@@ -64,14 +64,14 @@ t.test('pages in both directions are the sorted list of all matching locks', asy
     expiry: (row: Row) => row.holder.expires_at,
   };
   const text = (maxLength: number) => fc.string({ unit: fc.constantFrom(...'aAbé'), maxLength });
-  const terms = fc.record({
+  const criteria = fc.record({
     sort: fc.constantFrom('name', 'waiters', 'age', 'expiry'),
     descending: fc.boolean(),
     prefix: text(1),
     contains: text(4),
     limit: fc.integer({ min: 20, max: 100 }),
   });
-  const property = fc.property(terms, (given) => {
+  const property = fc.property(criteria, (given) => {
     const { sort, descending, prefix, contains } = given;
     const [key, sign] = [keys[sort], descending ? -1 : 1];
     const byName = (left: Row, right: Row): number =>

@@ -1,7 +1,7 @@
 /** Checks the fields of an acquire, and applies defaults and policies to them. It reads no lock. */
 import { CAPACITY_MAX } from '../../../limits.js';
 import { OutcomeCode } from '../../../schema/errors.js';
-import { Mode, type Terms } from '../../../schema/terms.js';
+import { type LeaseOptions, Mode } from '../../../schema/primitives.js';
 import {
   BEST_EFFORT,
   leastOf,
@@ -13,7 +13,7 @@ import { byteText } from '../access/records.js';
 import type { Command } from '../command.js';
 import { refuseField } from '../dedup/requests.js';
 import { fieldAbove } from '../feature-levels.js';
-import { termsOrNull } from '../grants/lease-rules.js';
+import { optionsOrNull } from '../grants/lease-rules.js';
 import type { MachineState } from '../machine-state.js';
 import type { Outcome } from '../outcome.js';
 
@@ -29,7 +29,7 @@ export function readAcquire(state: MachineState, command: Command, outcome: Outc
   const fault =
     (command.isFast ? null : checkModeAndNames(state, command)) ??
     readTimes(state, command, policies) ??
-    readTerms(state, command, policies);
+    readOptions(state, command, policies);
   if (fault === null) return true;
   refuseField(outcome, OutcomeCode.BadRequest, fault[0]);
   outcome.message = fault[1] ?? '';
@@ -105,8 +105,8 @@ function applyPolicies(state: MachineState, command: Command, policies: Policies
   return ttlMs >= least && ttlMs <= greatest ? null : ['ttl_ms', ttlMessage(ttlMs, range)];
 }
 
-function readTerms(state: MachineState, command: Command, policies: Policies): Fault | null {
-  state.acquire.terms = null;
+function readOptions(state: MachineState, command: Command, policies: Policies): Fault | null {
+  state.acquire.options = null;
   if (command.isFast && policies.length === 0) return null;
   const { lockDelayMs, holdMsMax: asked, holdMsMin } = command;
   const { leaseTtlMsGreatest } = state.settings;
@@ -126,18 +126,18 @@ function readTerms(state: MachineState, command: Command, policies: Policies): F
       `accepts_hold_max is needed: ${why}. Older clients must be upgraded`,
     ];
   }
-  state.acquire.terms = termsOrNull(termsOf(command, isBounded ? holdMsMax : 0, policies));
+  state.acquire.options = optionsOrNull(optionsOf(command, isBounded ? holdMsMax : 0, policies));
   return null;
 }
 
-function termsOf(command: Command, holdMsMax: number, policies: Policies): Terms {
+function optionsOf(command: Command, holdMsMax: number, policies: Policies): LeaseOptions {
   const { mode, bytes, ownerOffset, ownerBytes } = command;
   return {
     mode: Math.max(Mode.Exclusive, mode),
     permits: mode === Mode.Semaphore ? Math.max(1, command.permits) : 0,
     capacity: Math.max(0, command.capacity),
     setSize: command.nameCount,
-    // A copy, because events keep their terms. Buffer's slice would be a view.
+    // A copy, because events keep their options. Buffer's slice would be a view.
     owner:
       ownerOffset < 0
         ? null

@@ -1,15 +1,15 @@
 /** The acquire command: grants its locks, queues the request or rejects it (I1, I7). */
 
 import { OutcomeCode } from '../../../schema/errors.js';
+import { DEFAULT_OPTIONS } from '../../../schema/primitives.js';
 import { RequestKind } from '../../../schema/slots.js';
-import { PLAIN_TERMS } from '../../../schema/terms.js';
 import { byteText } from '../access/records.js';
 import type { Command } from '../command.js';
 import { answerKnown, refuseField, storePending, storeResult } from '../dedup/requests.js';
 import { describeCycle, findCycle } from '../grants/deadlock.js';
 import { expireLockIfDue } from '../grants/hand-over.js';
 import { firstClaim, fits } from '../grants/holders.js';
-import { createLease, grantPlain, grantWithTerms, showGrant } from '../grants/lease-rules.js';
+import { createLease, grantPlain, grantWithOptions, showGrant } from '../grants/lease-rules.js';
 import { createWait, enqueue } from '../grants/queue-rules.js';
 import { reserveLock } from '../grants/reserved-locks.js';
 import type { MachineState } from '../machine-state.js';
@@ -100,7 +100,7 @@ function refuseMismatch(
   count: number,
   outcome: Outcome,
 ): boolean {
-  const { capacity } = acquire.terms ?? PLAIN_TERMS;
+  const { capacity } = acquire.options ?? DEFAULT_OPTIONS;
   for (let at = 0; at < count; at += 1) {
     const lock = acquire.locks[at] as number;
     if (lock === NONE || locks.isIdleAt(lock) || locks.capacity[lock] === capacity) continue;
@@ -115,7 +115,7 @@ function refuseMismatch(
 /** The position of the first name that has waiters or no room; -1 for none. */
 function firstBusy(state: MachineState, count: number): number {
   const { acquire, locks } = state;
-  const { mode, permits } = acquire.terms ?? PLAIN_TERMS;
+  const { mode, permits } = acquire.options ?? DEFAULT_OPTIONS;
   for (let at = 0; at < count; at += 1) {
     const lock = acquire.locks[at] as number;
     if (lock === NONE || locks.isIdleAt(lock)) continue;
@@ -144,14 +144,14 @@ function takeLocks(state: MachineState, command: Command): number[] {
 }
 
 function grantNow(state: MachineState, command: Command, outcome: Outcome): void {
-  const { terms, ttlMs } = state.acquire;
-  const locks = terms === null ? null : takeLocks(state, command);
+  const { options, ttlMs } = state.acquire;
+  const locks = options === null ? null : takeLocks(state, command);
   const lock = locks === null ? takeLock(state, command, 0) : (locks[0] as number);
   const metadata = state.keep(command.bytes, command.metadataOffset, command.metadataBytes);
   const session = command.hasSession ? state.currentSession : NONE;
   const lease = createLease(state, lock, session, command.principal, ttlMs, metadata);
-  if (terms === null || locks === null) grantPlain(state, lease, 0);
-  else grantWithTerms(state, lease, 0, locks, terms);
+  if (options === null || locks === null) grantPlain(state, lease, 0);
+  else grantWithOptions(state, lease, 0, locks, options);
   showGrant(state, lease, outcome);
 }
 
@@ -170,9 +170,9 @@ function mayQueue(state: MachineState, command: Command, outcome: Outcome): bool
     refuseField(outcome, OutcomeCode.Limit, 'waiters');
     return false;
   }
-  if (!acquire.terms?.owner) return true;
+  if (!acquire.options?.owner) return true;
   const known = [...acquire.locks.subarray(0, nameCount)].filter((lock) => lock !== NONE);
-  const cycle = findCycle(state, principal, known, acquire.terms);
+  const cycle = findCycle(state, principal, known, acquire.options);
   if (cycle === null) return true;
   outcome.code = OutcomeCode.Deadlock;
   outcome.blob = describeCycle(state, principal, cycle);
@@ -181,7 +181,7 @@ function mayQueue(state: MachineState, command: Command, outcome: Outcome): bool
 }
 
 function queue(state: MachineState, command: Command, outcome: Outcome): number {
-  const { ttlMs, waitMs, terms } = state.acquire;
+  const { ttlMs, waitMs, options } = state.acquire;
   const locks = takeLocks(state, command);
   const metadata = state.keep(command.bytes, command.metadataOffset, command.metadataBytes);
   const session = command.hasSession ? state.currentSession : NONE;
@@ -190,7 +190,7 @@ function queue(state: MachineState, command: Command, outcome: Outcome): number 
   outcome.revision = state.waits.place[wait] as number;
   for (const lock of locks)
     outcome.ahead = Math.max(outcome.ahead, state.locks.waiters[lock] as number);
-  enqueue(state, wait, locks, terms);
+  enqueue(state, wait, locks, options);
   if (state.now >= state.grantsFrom) return wait;
   for (const lock of locks) if (!state.reserved.has(lock)) reserveLock(state, lock);
   return wait;

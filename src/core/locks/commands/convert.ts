@@ -4,7 +4,7 @@
  * never waits, so two readers that both upgrade cannot deadlock.
  */
 import { OutcomeCode } from '../../../schema/errors.js';
-import { Mode } from '../../../schema/terms.js';
+import { Mode } from '../../../schema/primitives.js';
 import type { Command } from '../command.js';
 import { answerKnown, storeResult } from '../dedup/requests.js';
 import { expireLockIfDue, handOver } from '../grants/hand-over.js';

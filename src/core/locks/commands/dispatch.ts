@@ -1,7 +1,7 @@
 /** Maps each logged command of the schema to its rule. A command without one does not compile. */
 import { CommandKind, type LoggedCommands } from '../../../schema/commands.js';
 import { OutcomeCode } from '../../../schema/errors.js';
-import { FEATURE_LEVEL_PRIMITIVES } from '../../../schema/terms.js';
+import { FEATURE_LEVEL_PRIMITIVES } from '../../../schema/primitives.js';
 import type { Command } from '../command.js';
 import { refuseField } from '../dedup/requests.js';
 import { levelOfCommand } from '../feature-levels.js';

@@ -3,7 +3,7 @@
 import { assert } from '../../../collections/assert.js';
 import { OutcomeCode } from '../../../schema/errors.js';
 import { LeaseEnd } from '../../../schema/events.js';
-import { FEATURE_LEVEL_PRIMITIVES } from '../../../schema/terms.js';
+import { FEATURE_LEVEL_PRIMITIVES } from '../../../schema/primitives.js';
 import { ttlMessage, ttlRangeOf } from '../access/policy-rules.js';
 import type { Command } from '../command.js';
 import { answerKnown, refuseField, storeResult } from '../dedup/requests.js';

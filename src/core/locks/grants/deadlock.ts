@@ -3,7 +3,7 @@
  * follows the chain of holders, which settles most cases, and leaves the rest to dependents.ts.
  */
 import { linkAt } from '../../../collections/slot-list.js';
-import { Mode, type Terms } from '../../../schema/terms.js';
+import { type LeaseOptions, Mode } from '../../../schema/primitives.js';
 import type { MachineState } from '../machine-state.js';
 import { NONE } from '../tables/table.js';
 import { leaseDeadline, waitDeadline } from './deadlines.js';
@@ -98,15 +98,15 @@ export function findCycle(
   state: MachineState,
   principal: number,
   locks: readonly number[],
-  terms: Terms,
+  options: LeaseOptions,
 ): Step[] | null {
-  const caller = terms.owner === null ? NONE : state.owners.find(principal, terms.owner);
+  const caller = options.owner === null ? NONE : state.owners.find(principal, options.owner);
   if (caller === NONE) return null;
   const chain = new Chain(state, caller);
-  let cycle = chain.search(locks, terms.mode);
+  let cycle = chain.search(locks, options.mode);
   let { visits } = chain;
   if (cycle === null && !chain.isConclusive) {
-    const dependents = new Dependents(state, caller, locks, terms);
+    const dependents = new Dependents(state, caller, locks, options);
     cycle = dependents.search();
     if (cycle === null && dependents.hasSparedPermits) cycle = dependents.searchPermits();
     visits += dependents.visits;

@@ -4,7 +4,7 @@
  * Holders of permits can block a wait together although none does alone; searchPermits finds that.
  */
 import { linkAt } from '../../../collections/slot-list.js';
-import { Mode, type Terms } from '../../../schema/terms.js';
+import { type LeaseOptions, Mode } from '../../../schema/primitives.js';
 import type { MachineState } from '../machine-state.js';
 import { NONE } from '../tables/table.js';
 import { leaseDeadline, waitDeadline } from './deadlines.js';
@@ -54,7 +54,7 @@ export class Dependents {
     private readonly state: MachineState,
     private readonly caller: number,
     private readonly wanted: readonly number[],
-    private readonly terms: Terms,
+    private readonly options: LeaseOptions,
   ) {}
 
   /** As findCycle. */
@@ -80,7 +80,7 @@ export class Dependents {
    */
   searchPermits(): Step[] | null {
     for (let keepers: Dependents | 'endless' = 'endless'; ; ) {
-      const round = new Dependents(this.state, this.caller, this.wanted, this.terms);
+      const round = new Dependents(this.state, this.caller, this.wanted, this.options);
       round.keepers = keepers;
       round.visits = this.visits;
       const cycle = round.search();
@@ -140,7 +140,7 @@ export class Dependents {
 
   /** Blocks the lock's waiters. Returns the owner that blocks the new wait here, if one does. */
   private examine(lock: number): Blocked | null {
-    const { state, terms, keepers } = this;
+    const { state, options, keepers } = this;
     const { waits } = state;
     const isWanted = this.wanted.includes(lock);
     let taken = this.held.get(lock);
@@ -148,7 +148,8 @@ export class Dependents {
     const endless = keepers === 'endless';
     this.keptPermits = endless ? Infinity : (keepers?.held.get(lock)?.permits ?? 0);
     for (let row = state.locks.firstWait(lock); ; row = waits.nextInQueue[row] as number) {
-      const own = isWanted && (blocker ?? this.blockerOf(lock, taken, terms.mode, terms.permits));
+      const own =
+        isWanted && (blocker ?? this.blockerOf(lock, taken, options.mode, options.permits));
       if ((own && keepers === null) || row === NONE || !this.mayVisit()) return own || null;
       const wait = waits.primaryOf(row);
       if (waitDeadline(state, wait) <= state.now) continue;

@@ -14,7 +14,7 @@ import {
   endClaim,
   endPlain,
   grantPlain,
-  grantWithTerms,
+  grantWithOptions,
   showGrant,
 } from './lease-rules.js';
 import { leaveOverdue, removeWait } from './queue-rules.js';
@@ -71,11 +71,11 @@ function grantWaiter(state: MachineState, wait: number): void {
   );
   // The lease has taken the bytes over; removing the wait must not release them.
   waits.metadata[wait] = 0;
-  const terms = waits.termsOf(wait);
-  if (terms === null) grantPlain(state, lease, place);
+  const options = waits.optionsOf(wait);
+  if (options === null) grantPlain(state, lease, place);
   else {
     const locks = waits.locksOf(wait);
-    grantWithTerms(state, lease, place, locks, terms);
+    grantWithOptions(state, lease, place, locks, options);
     state.marks.push(...locks);
   }
   const { outcome } = state.completions.add(place);

@@ -1,10 +1,10 @@
 /**
  * The holders and delays of a lock, and which requests fit beside them (I1). A plain lease is only
- * `locks.holder`; a lease with terms is also in the lock's list, whose first row that is.
+ * `locks.holder`; a lease with options is also in the lock's list, whose first row that is.
  */
 import { assert } from '../../../collections/assert.js';
 import { appendSlot, linkAt, removeSlot } from '../../../collections/slot-list.js';
-import { Mode, type Terms } from '../../../schema/terms.js';
+import { type LeaseOptions, Mode } from '../../../schema/primitives.js';
 import type { MachineState } from '../machine-state.js';
 import { NONE } from '../tables/table.js';
 
@@ -63,23 +63,23 @@ export function claimLocks(
   state: MachineState,
   lease: number,
   lockSlots: readonly number[],
-  terms: Terms | null,
+  options: LeaseOptions | null,
 ): void {
   const { locks, leases } = state;
-  if (terms === null) {
+  if (options === null) {
     const lock = lockSlots[0] as number;
     assert(firstClaim(state, lock) === NONE, 'I1: an exclusive lease is alone');
     locks.holder[lock] = lease;
     return;
   }
   const isDelay = leases.isDelay(lease);
-  leases.setTerms(lease, terms, lockSlots);
+  leases.setOptions(lease, options, lockSlots);
   if (!isDelay) leases.indexToken(lease);
   for (const row of leases.rowsOf(lease)) {
     const lock = leases.lock[row] as number;
-    if (terms.capacity !== 0) locks.capacity[lock] = terms.capacity;
-    assert(fits(state, lock, terms.mode, terms.permits), 'I1: a lease fits the other holders');
-    locks.permitsTaken[lock] = (locks.permitsTaken[lock] as number) + terms.permits;
+    if (options.capacity !== 0) locks.capacity[lock] = options.capacity;
+    assert(fits(state, lock, options.mode, options.permits), 'I1: a lease fits the other holders');
+    locks.permitsTaken[lock] = (locks.permitsTaken[lock] as number) + options.permits;
     appendSlot(...endsOf(state, isDelay), lock, leases.previousOnLock, leases.nextOnLock, row);
     if (!isDelay) countHolder(state, lock, 1);
   }
@@ -101,7 +101,7 @@ export function unclaimLocks(state: MachineState, lease: number): void {
     if (!isDelay) countHolder(state, lock, -1);
   }
   if (!isDelay) leases.unindexToken(lease);
-  leases.clearTerms(lease);
+  leases.clearOptions(lease);
 }
 
 function endsOf({ locks }: MachineState, isDelay: boolean): readonly [Int32Array, Int32Array] {

@@ -5,7 +5,12 @@
 import { assert } from '../../../collections/assert.js';
 import { OutcomeCode } from '../../../schema/errors.js';
 import { EventKind, LeaseEnd } from '../../../schema/events.js';
-import { type EventTerms, Mode, PLAIN_TERMS, type Terms } from '../../../schema/terms.js';
+import {
+  DEFAULT_OPTIONS,
+  type EventOptions,
+  type LeaseOptions,
+  Mode,
+} from '../../../schema/primitives.js';
 import type { LockEvent } from '../event.js';
 import { DrawPurpose, type MachineState } from '../machine-state.js';
 import type { Outcome } from '../outcome.js';
@@ -15,8 +20,8 @@ import { leaseDeadline } from './deadlines.js';
 import { claimLocks, unclaimLocks } from './holders.js';
 
 /**
- * A lease that is on no lock yet; grantPlain or grantWithTerms must follow. It takes over the byte
- * handle `metadata`, and its token is the next revision.
+ * A lease that is on no lock yet; grantPlain or grantWithOptions must follow. It takes over the
+ * byte handle `metadata`, and its token is the next revision.
  */
 export function createLease(
   state: MachineState,
@@ -53,29 +58,29 @@ export function grantPlain(state: MachineState, lease: number, place: number): v
   leaseEvent(state, lease, lock, EventKind.Granted).place = place;
 }
 
-export function grantWithTerms(
+export function grantWithOptions(
   state: MachineState,
   lease: number,
   place: number,
   locks: readonly number[],
-  given: Terms,
+  given: LeaseOptions,
 ): void {
   const { leases } = state;
-  const terms = given.asksYield ? { ...given, asksYield: false } : given;
-  claimLocks(state, lease, locks, termsOrNull(terms));
+  const options = given.asksYield ? { ...given, asksYield: false } : given;
+  claimLocks(state, lease, locks, optionsOrNull(options));
   leases.deadlines.push(lease, leaseDeadline(state, lease));
   state.countsOf(leases.principal[lease] as number).leases += locks.length;
   for (const lock of locks) {
-    leaseEvent(state, lease, lock, EventKind.Granted, termsOrNull(terms)).place = place;
+    leaseEvent(state, lease, lock, EventKind.Granted, optionsOrNull(options)).place = place;
   }
 }
 
-/** Null if the terms are those of a plain exclusive lock. */
-export function termsOrNull(terms: Terms): Terms | null {
-  const { mode, setSize, owner, lockDelayMs, holdMsMax, holdMsMin, asksYield } = terms;
+/** Null if the options are those of a plain exclusive lock. */
+export function optionsOrNull(options: LeaseOptions): LeaseOptions | null {
+  const { mode, setSize, owner, lockDelayMs, holdMsMax, holdMsMin, asksYield } = options;
   const numbers = mode + lockDelayMs + holdMsMax + holdMsMin;
   const isPlain = numbers === 0 && setSize === 1 && owner === null;
-  return isPlain && !asksYield && !terms.isBestEffort ? null : terms;
+  return isPlain && !asksYield && !options.isBestEffort ? null : options;
 }
 
 /** Fills the outcome of an acquire that was granted. */
@@ -102,7 +107,7 @@ function leaseEvent(
   lease: number,
   lock: number,
   kind: number,
-  terms: EventTerms | null = null,
+  options: EventOptions | null = null,
 ): LockEvent {
   const { locks, leases } = state;
   const event = state.events.add();
@@ -113,7 +118,7 @@ function leaseEvent(
   event.cause = 0;
   event.principal = leases.principal[lease] as number;
   event.name = locks.name[lock] as number;
-  event.terms = terms;
+  event.options = options;
   assert(event.revision > (locks.lastRevision[lock] as number), 'I2: revisions of a lock rise');
   locks.lastRevision[lock] = event.revision;
   locks.digest.touch(lock);
@@ -193,12 +198,12 @@ export function endClaim(
 ): void {
   const { leases } = state;
   const locks = leases.locksOf(lease);
-  const terms = leases.termsOf(lease);
-  if (terms === null) endPlain(state, lease, cause);
-  else if (leases.isDelay(lease)) endDelay(state, lease, cause, locks, terms);
+  const options = leases.optionsOf(lease);
+  if (options === null) endPlain(state, lease, cause);
+  else if (leases.isDelay(lease)) endDelay(state, lease, cause, locks, options);
   else {
     const until = delayEndOf(state, lease, cause, isUnfinished);
-    endWithTerms(state, lease, cause, locks, terms, until);
+    endWithOptions(state, lease, cause, locks, options, until);
   }
   state.marks.push(...locks);
 }
@@ -211,25 +216,25 @@ function delayEndOf(
   isUnfinished: boolean,
 ): number {
   if (cause === LeaseEnd.Forced) return 0;
-  const { holdMsMin, lockDelayMs } = leases.termsOf(lease) ?? PLAIN_TERMS;
+  const { holdMsMin, lockDelayMs } = leases.optionsOf(lease) ?? DEFAULT_OPTIONS;
   const isGivenUp = cause === LeaseEnd.Released || cause === LeaseEnd.SessionClosed;
   const heldUntil = (leases.grantedAt[lease] as number) + holdMsMin;
   return Math.max(heldUntil, now + (isGivenUp && !isUnfinished ? 0 : lockDelayMs));
 }
 
-function endWithTerms(
+function endWithOptions(
   state: MachineState,
   lease: number,
   cause: number,
   locks: readonly number[],
-  terms: Terms,
+  options: LeaseOptions,
   until: number,
 ): void {
   const { leases } = state;
   const revision = state.revision + 1;
   const deadline = leaseDeadline(state, lease);
   const isDelayed = until > state.now;
-  const shown = isDelayed ? { ...terms, unavailableUntil: until } : termsOrNull(terms);
+  const shown = isDelayed ? { ...options, unavailableUntil: until } : optionsOrNull(options);
   unclaimLocks(state, lease);
   for (const lock of locks) {
     // An older watcher takes Ended to mean that the lock has no holder.
@@ -245,7 +250,7 @@ function endWithTerms(
     return;
   }
   leases.becomeDelay(lease, until, revision);
-  claimLocks(state, lease, locks, { ...terms, owner: null, holdMsMax: 0 });
+  claimLocks(state, lease, locks, { ...options, owner: null, holdMsMax: 0 });
   leases.deadlines.update(lease, until);
 }
 
@@ -254,11 +259,11 @@ function endDelay(
   delay: number,
   cause: number,
   locks: readonly number[],
-  terms: Terms,
+  options: LeaseOptions,
 ): void {
   unclaimLocks(state, delay);
   for (const lock of locks)
-    leaseEvent(state, delay, lock, EventKind.DelayEnded, terms).cause = cause;
+    leaseEvent(state, delay, lock, EventKind.DelayEnded, options).cause = cause;
   removeLease(state, delay, locks.length);
 }
 
@@ -266,8 +271,8 @@ function endDelay(
 function reissue(state: MachineState, lease: number, mode: number, session: number): void {
   const { leases } = state;
   const locks = leases.locksOf(lease);
-  const terms = { ...(leases.termsOf(lease) ?? PLAIN_TERMS), mode };
-  const shown = { ...terms, previousToken: leases.token[lease] as number };
+  const options = { ...(leases.optionsOf(lease) ?? DEFAULT_OPTIONS), mode };
+  const shown = { ...options, previousToken: leases.token[lease] as number };
   leases.digest.touch(lease);
   leases.deadlines.remove(lease);
   unclaimLocks(state, lease);
@@ -275,7 +280,7 @@ function reissue(state: MachineState, lease: number, mode: number, session: numb
   leases.token[lease] = state.revision + 1;
   leases.session[lease] = session;
   if (session !== NONE) appendToSession(state, lease, session);
-  claimLocks(state, lease, locks, termsOrNull(terms));
+  claimLocks(state, lease, locks, optionsOrNull(options));
   leases.deadlines.push(lease, leaseDeadline(state, lease));
   for (const lock of locks) leaseEvent(state, lease, lock, EventKind.Granted, shown);
 }
@@ -292,11 +297,11 @@ export function downgrade(state: MachineState, lease: number): void {
   leases.digest.touch(lease);
   if (leases.flags[lease] === 0) {
     unclaimLocks(state, lease);
-    claimLocks(state, lease, locks, PLAIN_TERMS);
+    claimLocks(state, lease, locks, DEFAULT_OPTIONS);
   }
   leases.mode[lease] = Mode.Shared;
-  const terms = leases.termsOf(lease);
-  for (const lock of locks) leaseEvent(state, lease, lock, EventKind.Downgraded, terms);
+  const options = leases.optionsOf(lease);
+  for (const lock of locks) leaseEvent(state, lease, lock, EventKind.Downgraded, options);
   state.marks.push(...locks);
 }
 

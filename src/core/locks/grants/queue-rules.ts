@@ -5,7 +5,7 @@
 import { assert } from '../../../collections/assert.js';
 import { linkAt } from '../../../collections/slot-list.js';
 import { EventKind } from '../../../schema/events.js';
-import type { Terms } from '../../../schema/terms.js';
+import type { LeaseOptions } from '../../../schema/primitives.js';
 import { finishPending } from '../dedup/requests.js';
 import type { MachineState } from '../machine-state.js';
 import { ClaimFlag } from '../tables/claim-table.js';
@@ -42,12 +42,12 @@ export function enqueue(
   state: MachineState,
   wait: number,
   locks: readonly number[],
-  terms: Terms | null,
+  options: LeaseOptions | null,
 ): void {
-  linkWait(state, wait, locks, terms);
-  for (const lock of locks) waitEvent(state, wait, lock, EventKind.Queued, 0, terms);
-  if (terms?.asksYield !== true) return;
-  for (const lock of locks) waitEvent(state, wait, lock, EventKind.YieldRequested, 0, terms);
+  linkWait(state, wait, locks, options);
+  for (const lock of locks) waitEvent(state, wait, lock, EventKind.Queued, 0, options);
+  if (options?.asksYield !== true) return;
+  for (const lock of locks) waitEvent(state, wait, lock, EventKind.YieldRequested, 0, options);
 }
 
 /** Puts a wait, whose place is the greatest, at the end of its queues and its session's list. */
@@ -55,12 +55,12 @@ export function linkWait(
   state: MachineState,
   wait: number,
   lockSlots: readonly number[],
-  terms: Terms | null,
+  options: LeaseOptions | null,
 ): void {
   const { waits, sessions } = state;
   waits.lock[wait] = lockSlots[0] as number;
-  if (terms === null) appendToQueue(state, wait);
-  else linkWithTerms(state, wait, lockSlots, terms);
+  if (options === null) appendToQueue(state, wait);
+  else linkWithOptions(state, wait, lockSlots, options);
   const session = waits.session[wait] as number;
   if (session !== NONE) {
     const lastInSession = sessions.lastWait[session] as number;
@@ -73,14 +73,14 @@ export function linkWait(
   state.countsOf(waits.principal[wait] as number).waits += lockSlots.length;
 }
 
-function linkWithTerms(
+function linkWithOptions(
   state: MachineState,
   wait: number,
   lockSlots: readonly number[],
-  terms: Terms,
+  options: LeaseOptions,
 ): void {
   const { locks, waits, owners } = state;
-  waits.setTerms(wait, terms, lockSlots);
+  waits.setOptions(wait, options, lockSlots);
   const owner = waits.ownerOf(wait);
   const earliest = owner === NONE ? wait : linkAt(owners.firstWait, owner);
   // With a third wait, the locks of the second are flagged already.
@@ -89,8 +89,8 @@ function linkWithTerms(
     const lock = waits.lock[row] as number;
     waits.place[row] = (waits.place[wait] as number) + at;
     appendToQueue(state, row);
-    if (terms.capacity !== 0) locks.capacity[lock] = terms.capacity;
-    if (terms.asksYield) locks.yieldRequests[lock] = (locks.yieldRequests[lock] as number) + 1;
+    if (options.capacity !== 0) locks.capacity[lock] = options.capacity;
+    if (options.asksYield) locks.yieldRequests[lock] = (locks.yieldRequests[lock] as number) + 1;
     if (earliest !== wait || lockSlots.length > 1) locks.hasBranches[lock] = 1;
   });
 }
@@ -113,7 +113,7 @@ function waitEvent(
   lock: number,
   kind: number,
   cause: number,
-  terms: Terms | null,
+  options: LeaseOptions | null,
 ): void {
   const event = state.events.add();
   event.kind = kind;
@@ -123,18 +123,18 @@ function waitEvent(
   event.cause = cause;
   event.principal = state.waits.principal[wait] as number;
   event.name = state.locks.name[lock] as number;
-  event.terms = terms;
+  event.options = options;
 }
 
 /** A waiter leaves without a grant, and its locks are marked; `code` becomes its final result. */
 export function leaveQueue(state: MachineState, wait: number, code: number): void {
   const { waits } = state;
   const locks = waits.locksOf(wait);
-  const terms = waits.termsOf(wait);
+  const options = waits.optionsOf(wait);
   const completion = state.completions.add(waits.place[wait] as number);
   completion.outcome.code = code;
   completion.outcome.revision = state.revision + 1;
-  for (const lock of locks) waitEvent(state, wait, lock, EventKind.Left, code, terms);
+  for (const lock of locks) waitEvent(state, wait, lock, EventKind.Left, code, options);
   finishPending(state, waits.result[wait] as number, completion.outcome);
   removeWait(state, wait);
   for (const lock of locks) {
@@ -153,7 +153,7 @@ export function leaveOverdue(state: MachineState, wait: number): void {
 /** The inverse of linkWait. It frees the row. */
 export function removeWait(state: MachineState, wait: number): void {
   const { waits, sessions } = state;
-  const names = waits.flags[wait] === 0 ? 1 : unlinkTerms(state, wait);
+  const names = waits.flags[wait] === 0 ? 1 : unlinkOptions(state, wait);
   removeFromQueue(state, wait);
   const session = waits.session[wait] as number;
   if (session !== NONE) {
@@ -171,7 +171,7 @@ export function removeWait(state: MachineState, wait: number): void {
 }
 
 /** Leaves a plain wait in the first lock's queue. Returns the number of its names. */
-function unlinkTerms(state: MachineState, wait: number): number {
+function unlinkOptions(state: MachineState, wait: number): number {
   const { locks, waits } = state;
   const rows = waits.rowsOf(wait);
   const asksYield = ((waits.flags[wait] as number) & ClaimFlag.AsksYield) !== 0;
@@ -180,7 +180,7 @@ function unlinkTerms(state: MachineState, wait: number): number {
     if (asksYield) locks.yieldRequests[lock] = (locks.yieldRequests[lock] as number) - 1;
     if (row !== wait) removeFromQueue(state, row);
   }
-  waits.clearTerms(wait);
+  waits.clearOptions(wait);
   return rows.length;
 }
 

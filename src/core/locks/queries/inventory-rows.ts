@@ -1,5 +1,5 @@
 /** The rows of the inventory. The client's declarations include it, so it imports no core file. */
-import type { Terms } from '../../../schema/terms.js';
+import type { LeaseOptions } from '../../../schema/primitives.js';
 
 /** A session's id as four big-endian words, signed. */
 export type IdWords = readonly [number, number, number, number];
@@ -26,5 +26,5 @@ export interface ListedWait {
   readonly session: IdWords | null;
   readonly principal: number;
   readonly metadata: Uint8Array | null;
-  readonly terms?: Terms;
+  readonly options?: LeaseOptions;
 }

@@ -49,7 +49,7 @@ export function listWaits(state: MachineState, bounds: PageBounds): Page<ListedW
   const { waits, locks, store, now } = state;
   return walk(waits, bounds, (row) => {
     const slot = waits.primaryOf(row);
-    const terms = waits.termsOf(slot);
+    const options = waits.optionsOf(slot);
     const until = waitDeadline(state, slot);
     if (until <= now) return null;
     const session = waits.session[slot] as number;
@@ -61,7 +61,7 @@ export function listWaits(state: MachineState, bounds: PageBounds): Page<ListedW
       session: session === NONE ? null : idWords(state, session),
       principal: waits.principal[slot] as number,
       metadata: metadataOf(state, waits.metadata[slot] as number),
-      ...(terms && { terms }),
+      ...(options && { options }),
     };
   });
 }

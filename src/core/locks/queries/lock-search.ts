@@ -21,7 +21,7 @@ export interface Rank {
   readonly name: Uint8Array;
 }
 
-export interface SearchTerms {
+export interface SearchCriteria {
   /** A name must start with one of these. */
   readonly prefixes: readonly Uint8Array[];
   /** A name must contain these bytes, in either case of the ASCII letters. */
@@ -102,9 +102,9 @@ export class LockSearch {
 
   constructor(
     private readonly state: MachineState,
-    private readonly terms: SearchTerms,
+    private readonly criteria: SearchCriteria,
   ) {
-    const { sort, isDescending, isBackward, prefixes, contains } = terms;
+    const { sort, isDescending, isBackward, prefixes, contains } = criteria;
     this.blocks = 1 << (32 - Math.clz32(Math.max(0, state.locks.slots.highest) >> BLOCK_BITS));
     this.stride = Math.floor(this.blocks * GOLDEN_RATIO) | 1;
     const direction = isBackward ? -1 : 1;
@@ -118,7 +118,7 @@ export class LockSearch {
   get result(): SearchResult | null {
     const { nearest, total, passed } = this;
     if (this.position < this.blocks * BLOCK_SLOTS) return null;
-    if (!this.terms.isBackward) return { page: nearest, total, offset: passed };
+    if (!this.criteria.isBackward) return { page: nearest, total, offset: passed };
     return { page: [...nearest].reverse(), total, offset: total - passed - nearest.length };
   }
 
@@ -143,7 +143,7 @@ export class LockSearch {
   /** Returns the work done. */
   private visit(slot: number): number {
     const { locks, store } = this.state;
-    const { cursor, limit, heldBy, prefixes } = this.terms;
+    const { cursor, limit, heldBy, prefixes } = this.criteria;
     if (locks.isIdleAt(slot)) return 1;
     const holdersWork = heldBy === null ? 0 : (locks.shares[slot] as number);
     if (heldBy !== null && !this.isHeldBy(slot, heldBy)) return 1 + holdersWork;
@@ -177,7 +177,7 @@ export class LockSearch {
 
   private isNamed(name: number, length: number): boolean {
     const { store } = this.state;
-    const { prefixes } = this.terms;
+    const { prefixes } = this.criteria;
     const page = store.pageOf(name);
     const offset = store.offsetOf(name);
     for (let each = 0; each < prefixes.length; each += 1) {
@@ -193,7 +193,7 @@ export class LockSearch {
   /** A lock without a holder is the youngest, and the first to expire. */
   private keyOf(slot: number, lease: number): number {
     const { state } = this;
-    switch (this.terms.sort) {
+    switch (this.criteria.sort) {
       case 'waiters':
         return state.locks.waiters[slot] as number;
       case 'age':
@@ -213,7 +213,7 @@ export class LockSearch {
   }
 
   private keep(key: number, name: number): void {
-    const { nearest, state, terms } = this;
+    const { nearest, state, criteria } = this;
     let low = 0;
     let high = nearest.length;
     while (low < high) {
@@ -222,7 +222,7 @@ export class LockSearch {
       else low = middle + 1;
     }
     nearest.splice(low, 0, { key, name: state.store.copyOf(name) });
-    if (nearest.length > terms.limit) nearest.pop();
+    if (nearest.length > criteria.limit) nearest.pop();
   }
 }
 

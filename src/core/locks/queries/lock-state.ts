@@ -3,7 +3,7 @@
  * without ending anything.
  */
 
-import { Mode, type Terms } from '../../../schema/terms.js';
+import { type LeaseOptions, Mode } from '../../../schema/primitives.js';
 import { BEST_EFFORT } from '../access/policy-rules.js';
 import { leaseDeadline, waitDeadline } from '../grants/deadlines.js';
 import { delaysOf, firstClaim, holdersOf, holderWithToken } from '../grants/holders.js';
@@ -19,7 +19,7 @@ export interface HolderReading {
   readonly principal: number;
   readonly hasSession: boolean;
   readonly metadata: Uint8Array | null;
-  readonly terms?: Terms;
+  readonly options?: LeaseOptions;
 }
 
 export interface WaiterReading {
@@ -28,7 +28,7 @@ export interface WaiterReading {
   readonly until: number;
   readonly principal: number;
   readonly metadata: Uint8Array | null;
-  readonly terms?: Terms;
+  readonly options?: LeaseOptions;
 }
 
 /**
@@ -59,7 +59,7 @@ export interface LockReading {
   readonly queue: readonly WaiterReading[];
   /** Absent for a plain exclusive lock. */
   readonly use?: UseReading;
-  /** By the holder's terms or, without a holder, by the policy. */
+  /** By the holder's options or, without a holder, by the policy. */
   readonly isBestEffort?: true;
 }
 
@@ -181,7 +181,7 @@ function readSlot(state: MachineState, lock: number, queueMax: number): LockRead
   const isBestEffort =
     holder === null
       ? state.access.policyOf(name, 0, name.length)?.fencing === BEST_EFFORT
-      : holder.terms?.isBestEffort === true;
+      : holder.options?.isBestEffort === true;
   return {
     name,
     revision: locks.lastRevision[lock] as number,
@@ -211,8 +211,8 @@ function readUse(
   const claim = firstClaim(state, lock);
   const capacity = locks.capacity[lock] as number;
   const isYieldRequested = locks.yieldRequests[lock] !== 0;
-  const hasTerms = claim !== NONE && leases.flags[claim] !== 0;
-  if (!hasTerms && capacity === 0 && !isYieldRequested) return null;
+  const hasOptions = claim !== NONE && leases.flags[claim] !== 0;
+  if (!hasOptions && capacity === 0 && !isYieldRequested) return null;
   const delay = delaysOf(state, lock).next().value ?? NONE;
   const until = delay === NONE ? 0 : leaseDeadline(state, delay);
   const idleMode = capacity === 0 ? null : Mode.Semaphore;
@@ -235,7 +235,7 @@ export function readHolder(state: MachineState, lease: number): HolderReading | 
   const { leases } = state;
   const deadline = leaseDeadline(state, lease);
   if (deadline <= state.now) return null;
-  const terms = leases.termsOf(lease);
+  const options = leases.optionsOf(lease);
   return {
     token: leases.token[lease] as number,
     since: leases.grantedAt[lease] as number,
@@ -244,7 +244,7 @@ export function readHolder(state: MachineState, lease: number): HolderReading | 
     principal: leases.principal[lease] as number,
     hasSession: leases.session[lease] !== NONE,
     metadata: readBytes(state, leases.metadata[lease] as number),
-    ...(terms && { terms }),
+    ...(options && { options }),
   };
 }
 
@@ -257,14 +257,14 @@ export function isHolder(state: MachineState, name: Uint8Array, token: number): 
 
 function readWaiter(state: MachineState, wait: number): WaiterReading {
   const { waits } = state;
-  const terms = waits.termsOf(wait);
+  const options = waits.optionsOf(wait);
   return {
     place: waits.place[wait] as number,
     since: waits.queuedAt[wait] as number,
     until: waitDeadline(state, wait),
     principal: waits.principal[wait] as number,
     metadata: readBytes(state, waits.metadata[wait] as number),
-    ...(terms && { terms }),
+    ...(options && { options }),
   };
 }
 

@@ -1,7 +1,7 @@
 /** Reads and validates the snapshot rows of locks, and of the leases, delays and waits on them. */
 import type { RowReader } from '../../../collections/row-bytes.js';
 import { CAPACITY_MAX, NAME_SET_MAX, OWNER_BYTES_MAX } from '../../../limits.js';
-import { Mode, PLAIN_TERMS, type Terms } from '../../../schema/terms.js';
+import { DEFAULT_OPTIONS, type LeaseOptions, Mode } from '../../../schema/primitives.js';
 import { leaseDeadline } from '../grants/deadlines.js';
 import { claimLocks, firstClaim, fits } from '../grants/holders.js';
 import { appendToSession } from '../grants/lease-rules.js';
@@ -27,7 +27,7 @@ function slotOf(row: number): number {
   return row === NO_ROW ? NONE : row;
 }
 
-function areValid({ mode, permits, capacity, setSize, owner }: Terms): boolean {
+function areValid({ mode, permits, capacity, setSize, owner }: LeaseOptions): boolean {
   if (setSize < 1 || setSize > NAME_SET_MAX || (owner?.length ?? 0) > OWNER_BYTES_MAX) return false;
   if (mode !== Mode.Semaphore) return mode < Mode.Semaphore && permits + capacity === 0;
   return setSize === 1 && permits >= 1 && permits <= capacity && capacity <= CAPACITY_MAX;
@@ -54,8 +54,8 @@ export class ClaimReader {
   /** Locks that have got a holder, delay or waiter. */
   locksInUse = 0;
   private readonly blocked = new Set<number>();
-  /** The terms and the further locks of the row that is being read. */
-  private terms: Terms | null = null;
+  /** The options and the further locks of the row that is being read. */
+  private options: LeaseOptions | null = null;
   private moreLocks: number[] = [];
 
   readLock(state: MachineState, input: RowReader): boolean {
@@ -72,7 +72,7 @@ export class ClaimReader {
     return true;
   }
 
-  readTerms(input: RowReader): boolean {
+  readOptions(input: RowReader): boolean {
     const flags = { mode: input.u8(), asksYield: input.u8() === 1, isBestEffort: input.u8() === 1 };
     const counts = { permits: input.u32(), capacity: input.u32() };
     const times = { lockDelayMs: input.u32(), holdMsMax: input.u32(), holdMsMin: input.u32() };
@@ -80,14 +80,14 @@ export class ClaimReader {
     const { bytes, stringOffset: at, stringBytes } = input;
     const owner = at < 0 ? null : bytes.subarray(at, at + stringBytes);
     const setSize = input.u8();
-    this.terms = { ...flags, ...counts, ...times, owner, setSize };
+    this.options = { ...flags, ...counts, ...times, owner, setSize };
     for (let name = 1; name < setSize; name += 1) this.moreLocks.push(input.u32());
-    return areValid(this.terms);
+    return areValid(this.options);
   }
 
   readLease(state: MachineState, input: RowReader, isDelay: boolean): boolean {
     const { leases, sessions } = state;
-    const { terms } = this;
+    const { options } = this;
     const endedRevision = isDelay ? input.number() : 0;
     const slot = leases.create(input.u32(), input.u32(), input.u32(), input.u32());
     const lock = input.u32();
@@ -101,13 +101,13 @@ export class ClaimReader {
     if (!readLeaseTimes(state, slot, input) || !isPosition(sessionRow, sessions.count))
       return false;
     const locks = this.takeLocks(state, lock);
-    const { mode, permits } = terms ?? PLAIN_TERMS;
+    const { mode, permits } = options ?? DEFAULT_OPTIONS;
     if (locks === null || !locks.every((each) => fits(state, each, mode, permits))) return false;
     if (isDelay) {
-      if (terms === null || session !== NONE || !(endedRevision > 0)) return false;
+      if (options === null || session !== NONE || !(endedRevision > 0)) return false;
       leases.becomeDelay(slot, leases.deadlineFloor[slot] as number, endedRevision);
     }
-    claimLocks(state, slot, locks, terms);
+    claimLocks(state, slot, locks, options);
     if (session !== NONE) appendToSession(state, slot, session);
     leases.deadlines.push(slot, Math.max(0, leaseDeadline(state, slot)));
     state.countsOf(principal).leases += locks.length;
@@ -116,7 +116,7 @@ export class ClaimReader {
 
   readWait(state: MachineState, input: RowReader): boolean {
     const { waits, sessions } = state;
-    const { terms } = this;
+    const { options } = this;
     const slot = waits.create(input.number());
     const lock = input.u32();
     const sessionRow = input.u32();
@@ -130,16 +130,16 @@ export class ClaimReader {
     waits.metadata[slot] = readBytes(state, input);
     const locks = this.takeLocks(state, lock);
     if (locks === null || !isPosition(sessionRow, sessions.count)) return false;
-    linkWait(state, slot, locks, terms);
+    linkWait(state, slot, locks, options);
     return locks.every((each) => this.keepReserved(state, each));
   }
 
-  /** The locks of the row, which uses up its terms. Null unless all of them can have it. */
+  /** The locks of the row, which uses up its options. Null unless all of them can have it. */
   private takeLocks(state: MachineState, first: number): number[] | null {
     const { locks } = state;
     const all = [first, ...this.moreLocks];
-    const { capacity } = this.terms ?? PLAIN_TERMS;
-    this.terms = null;
+    const { capacity } = this.options ?? DEFAULT_OPTIONS;
+    this.options = null;
     this.moreLocks.length = 0;
     if (all.length > 1 && new Set(all).size < all.length) return null;
     for (const lock of all) {

@@ -9,7 +9,7 @@
 import type { StateDigest } from '../../../collections/digest.js';
 import { OutcomeCode } from '../../../schema/errors.js';
 import { EventKind, LeaseEnd } from '../../../schema/events.js';
-import { FEATURE_LEVEL_PRIMITIVES } from '../../../schema/terms.js';
+import { FEATURE_LEVEL_PRIMITIVES } from '../../../schema/primitives.js';
 import { type Command, PRINCIPAL_CLUSTER } from '../command.js';
 import { enterLevel } from '../feature-levels.js';
 import { MachineState } from '../machine-state.js';
@@ -23,7 +23,7 @@ export const RESTORE_REVISION_BUMP = 2 ** 40;
 export const REVISIONS_PER_SECOND = 2 ** 20;
 
 /** The inputs of a restore, which must be the same on every node of the new cluster. */
-export interface RestoreTerms {
+export interface RestoreInputs {
   /** Wall clock in seconds. The state machine uses it nowhere else. */
   readonly unixSeconds: number;
   /** Seconds since the state was saved; 0 if the clock is not past that time. */
@@ -38,7 +38,7 @@ export interface RestoreTerms {
  * True when the clock is past the time of the state, and the counter was below the clock's floor
  * then. One that the clock has overtaken only since may have grown on, or been bumped by a restore.
  */
-function isBelowClock(revision: number, { unixSeconds, ageSeconds }: RestoreTerms): boolean {
+function isBelowClock(revision: number, { unixSeconds, ageSeconds }: RestoreInputs): boolean {
   const savedBefore = unixSeconds - ageSeconds + 1;
   return ageSeconds > 0 && revision < savedBefore * REVISIONS_PER_SECOND;
 }
@@ -48,10 +48,10 @@ function isBelowClock(revision: number, { unixSeconds, ageSeconds }: RestoreTerm
  * later restore of any backup begins higher. Where that floor is not enough, the counter is bumped,
  * and the bump grows with the age, so that a later restore of the same state begins higher.
  */
-export function revisionBumpOf(revision: number, terms: RestoreTerms): number {
-  const { unixSeconds, ageSeconds, revisionFloor } = terms;
+export function revisionBumpOf(revision: number, inputs: RestoreInputs): number {
+  const { unixSeconds, ageSeconds, revisionFloor } = inputs;
   const floor = Math.max(unixSeconds * REVISIONS_PER_SECOND, revisionFloor);
-  if (isBelowClock(revision, terms)) return floor;
+  if (isBelowClock(revision, inputs)) return floor;
   const bumped = revision + RESTORE_REVISION_BUMP + ageSeconds * REVISIONS_PER_SECOND;
   return Math.max(bumped, floor);
 }
@@ -83,19 +83,19 @@ export function greatestTtl(state: MachineState): number {
 /** The state of the new cluster, at the same index and stamp. `source` stays as it is. */
 export function restoredState(
   source: MachineState,
-  terms: RestoreTerms,
+  inputs: RestoreInputs,
   digestKey: Uint32Array,
   hashSeeds: Uint32Array,
 ): MachineState {
   const state = new MachineState({ ...source.settings }, digestKey, hashSeeds);
   state.appliedIndex = source.appliedIndex;
   state.now = source.now;
-  state.revision = revisionBumpOf(source.revision, terms);
+  state.revision = revisionBumpOf(source.revision, inputs);
   // Any lock may have changed after the backup, so no earlier expected_revision may match.
   state.idleFloor = state.revision;
   state.sessionNumber = source.sessionNumber;
   state.results.lastOrdinal = source.results.lastOrdinal;
-  state.grantsFrom = source.now + terms.graceMs;
+  state.grantsFrom = source.now + inputs.graceMs;
   enterLevel(state, source.featureLevel);
   copyEnded(source, state);
   copyDisabled(source, state);

@@ -20,10 +20,10 @@ import { ResultState } from '../tables/result-table.js';
 import { SessionState } from '../tables/session-table.js';
 import { NONE } from '../tables/table.js';
 import { ClaimReader, isPosition, readBytes } from './claim-reader.js';
-import { NO_ROW, ROW_ORDER, RowKind, WITH_TERMS } from './rows.js';
+import { NO_ROW, ROW_ORDER, RowKind, WITH_OPTIONS } from './rows.js';
 
 const SETTINGS_MAX = 1_000;
-const WITH_TERMS_KINDS: readonly number[] = [RowKind.Lease, RowKind.Delay, RowKind.Wait];
+const WITH_OPTIONS_KINDS: readonly number[] = [RowKind.Lease, RowKind.Delay, RowKind.Wait];
 const NO_CHUNK = new RowReader(new Uint8Array(0));
 
 export class MachineRestorer {
@@ -84,11 +84,11 @@ export class MachineRestorer {
   private readRow(): void {
     const { input } = this;
     const first = input.u8();
-    const hasTerms = first === WITH_TERMS;
-    const areTermsValid = !hasTerms || this.claims.readTerms(input);
-    const kind = hasTerms ? input.u8() : first;
-    if (!areTermsValid || (hasTerms && !WITH_TERMS_KINDS.includes(kind))) {
-      this.refuse('terms that are invalid, or of no lease or wait');
+    const hasOptions = first === WITH_OPTIONS;
+    const areOptionsValid = !hasOptions || this.claims.readOptions(input);
+    const kind = hasOptions ? input.u8() : first;
+    if (!areOptionsValid || (hasOptions && !WITH_OPTIONS_KINDS.includes(kind))) {
+      this.refuse('options that are invalid, or of no lease or wait');
     } else if (this.isEnded) this.refuse('rows come after the last one');
     else if (isBefore(kind, this.lastKind))
       this.refuse(`a row of kind ${kind} after ${this.lastKind}`);

@@ -42,10 +42,10 @@ export const RowKind = {
 export const ROW_ORDER: readonly number[] = Object.values(RowKind);
 
 /**
- * From feature level 6, the first byte of a lease, delay or wait with terms. They and the further
+ * From feature level 6, the first byte of a lease, delay or wait with options. They and the further
  * locks of a set come next, and then the ordinary row, with its kind.
  */
-export const WITH_TERMS = 15;
+export const WITH_OPTIONS = 15;
 
 /** Blocked: it has waiters and no holder, but is not reserved; from feature level 6. */
 export const LockUse = { InUse: 0, Idle: 1, Blocked: 2 } as const;
@@ -126,23 +126,23 @@ export function writeLock(state: MachineState, slot: number, out: RowWriter): vo
   writeBytes(state, locks.name[slot] as number, out);
 }
 
-function writeTerms(
+function writeOptions(
   claims: ClaimTable,
   slot: number,
   positions: RowPositions,
   out: RowWriter,
 ): void {
-  const terms = claims.termsOf(slot);
-  if (terms === null) return;
-  out.u8(WITH_TERMS);
-  out.u8(terms.mode);
-  out.u8(terms.asksYield ? 1 : 0);
-  out.u8(terms.isBestEffort ? 1 : 0);
-  const { permits, capacity, lockDelayMs, holdMsMax, holdMsMin, owner } = terms;
+  const options = claims.optionsOf(slot);
+  if (options === null) return;
+  out.u8(WITH_OPTIONS);
+  out.u8(options.mode);
+  out.u8(options.asksYield ? 1 : 0);
+  out.u8(options.isBestEffort ? 1 : 0);
+  const { permits, capacity, lockDelayMs, holdMsMax, holdMsMin, owner } = options;
   for (const value of [permits, capacity, lockDelayMs, holdMsMax, holdMsMin]) out.u32(value);
   if (owner === null) out.absent();
   else out.string(owner, 0, owner.length);
-  out.u8(terms.setSize);
+  out.u8(options.setSize);
   for (const lock of claims.locksOf(slot).slice(1)) out.u32(positions.locks[lock] as number);
 }
 
@@ -154,7 +154,7 @@ export function writeLease(
   out: RowWriter,
 ): void {
   const { leases } = state;
-  writeTerms(leases, slot, positions, out);
+  writeOptions(leases, slot, positions, out);
   out.u8(leases.isDelay(slot) ? RowKind.Delay : RowKind.Lease);
   if (leases.isDelay(slot)) out.number(leases.endedRevision[slot] as number);
   out.u32(leases.id0[slot] as number);
@@ -179,7 +179,7 @@ export function writeWait(
   out: RowWriter,
 ): void {
   const { waits } = state;
-  writeTerms(waits, slot, positions, out);
+  writeOptions(waits, slot, positions, out);
   out.u8(RowKind.Wait);
   out.number(waits.place[slot] as number);
   out.u32(positions.locks[waits.lock[slot] as number] as number);

@@ -78,7 +78,7 @@ export function writeSnapshot(
   const sessions = writeSessions(state, chunks);
   const locks = writeLocks(state, chunks);
   const positions: RowPositions = { sessions, locks };
-  if (state.leases.termsCount > 0) writeLeasesSorted(state, positions, chunks);
+  if (state.leases.optionsCount > 0) writeLeasesSorted(state, positions, chunks);
   else writeLeases(state, positions, chunks);
   // Ticket order is that of all lists of waits.
   for (const wait of sortedClaims(state.waits, (slot) => state.waits.place[slot] as number)) {

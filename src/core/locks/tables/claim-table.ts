@@ -1,11 +1,11 @@
 /**
- * What leases and waits have in common: a lock, a principal and perhaps terms. A set has one row
+ * What leases and waits have in common: a lock, a principal and perhaps options. A set has one row
  * for each name. The first, its primary, holds everything else; a member only stands in its lock's
- * list. The columns of terms are 0 for a plain row, which never writes them.
+ * list. The columns of options are 0 for a plain row, which never writes them.
  */
 import type { RecordHash } from '../../../collections/digest.js';
 import { appendSlot, linkAt, removeSlot } from '../../../collections/slot-list.js';
-import type { Terms } from '../../../schema/terms.js';
+import type { LeaseOptions } from '../../../schema/primitives.js';
 import type { LockTable } from './lock-table.js';
 import type { OwnerTable } from './owner-table.js';
 import type { SessionTable } from './session-table.js';
@@ -13,7 +13,7 @@ import { CAPACITY_INITIAL, NONE, Table } from './table.js';
 
 const TAG_MEMBER = 17;
 
-export const ClaimFlag = { Terms: 1, Member: 2, AsksYield: 4, BestEffort: 8 } as const;
+export const ClaimFlag = { Options: 1, Member: 2, AsksYield: 4, BestEffort: 8 } as const;
 
 export abstract class ClaimTable extends Table {
   lock = new Int32Array(CAPACITY_INITIAL);
@@ -35,8 +35,8 @@ export abstract class ClaimTable extends Table {
   private primary = new Int32Array(CAPACITY_INITIAL);
   private nextMember = new Int32Array(CAPACITY_INITIAL);
 
-  /** Rows with terms, and rows that are members. */
-  termsCount = 0;
+  /** Rows with options, and rows that are members. */
+  optionsCount = 0;
   memberCount = 0;
   /** Set once by the machine. */
   locks!: LockTable;
@@ -75,7 +75,7 @@ export abstract class ClaimTable extends Table {
   }
 
   /** Null for a plain row. */
-  termsOf(primary: number): Terms | null {
+  optionsOf(primary: number): LeaseOptions | null {
     const flags = this.flags[primary] as number;
     if (flags === 0) return null;
     const owner = this.ownerOf(primary);
@@ -93,12 +93,12 @@ export abstract class ClaimTable extends Table {
     };
   }
 
-  /** Gives terms to a plain row that has its principal, and a member for each further lock. */
-  setTerms(primary: number, terms: Terms, locks: readonly number[]): void {
-    this.writeTerms(primary, terms);
-    this.termsCount += 1;
-    if (terms.owner !== null) {
-      const owner = this.owners.findOrCreate(this.principal[primary] as number, terms.owner);
+  /** Gives options to a plain row that has its principal, and a member for each further lock. */
+  setOptions(primary: number, options: LeaseOptions, locks: readonly number[]): void {
+    this.writeOptions(primary, options);
+    this.optionsCount += 1;
+    if (options.owner !== null) {
+      const owner = this.owners.findOrCreate(this.principal[primary] as number, options.owner);
       this.owner[primary] = owner + 1;
       appendSlot(...this.ownerEnds(), owner, this.previousOfOwner, this.nextOfOwner, primary);
     }
@@ -115,7 +115,7 @@ export abstract class ClaimTable extends Table {
   }
 
   /** Makes the row plain, and frees its members. They must be in no lock's list. */
-  clearTerms(primary: number): void {
+  clearOptions(primary: number): void {
     const owner = this.ownerOf(primary);
     if (owner !== NONE) {
       removeSlot(...this.ownerEnds(), owner, this.previousOfOwner, this.nextOfOwner, primary);
@@ -131,23 +131,23 @@ export abstract class ClaimTable extends Table {
     }
     this.mode[primary] = this.permits[primary] = this.capacity[primary] = 0;
     this.lockDelayMs[primary] = this.holdMsMax[primary] = this.holdMsMin[primary] = 0;
-    this.termsCount -= 1;
+    this.optionsCount -= 1;
   }
 
-  private writeTerms(slot: number, terms: Terms): void {
-    const asks = terms.asksYield ? ClaimFlag.AsksYield : 0;
-    this.flags[slot] = ClaimFlag.Terms | asks | (terms.isBestEffort ? ClaimFlag.BestEffort : 0);
-    this.mode[slot] = terms.mode;
-    this.permits[slot] = terms.permits;
-    this.capacity[slot] = terms.capacity;
-    this.lockDelayMs[slot] = terms.lockDelayMs;
-    this.holdMsMax[slot] = terms.holdMsMax;
-    this.holdMsMin[slot] = terms.holdMsMin;
+  private writeOptions(slot: number, options: LeaseOptions): void {
+    const asks = options.asksYield ? ClaimFlag.AsksYield : 0;
+    this.flags[slot] = ClaimFlag.Options | asks | (options.isBestEffort ? ClaimFlag.BestEffort : 0);
+    this.mode[slot] = options.mode;
+    this.permits[slot] = options.permits;
+    this.capacity[slot] = options.capacity;
+    this.lockDelayMs[slot] = options.lockDelayMs;
+    this.holdMsMax[slot] = options.holdMsMax;
+    this.holdMsMin[slot] = options.holdMsMin;
   }
 
   override columnsNotInSnapshot(): unknown[] {
     const links = [this.previousOfOwner, this.nextOfOwner, this.primary];
-    if (this.termsCount > 0) return links;
+    if (this.optionsCount > 0) return links;
     const times = [this.lockDelayMs, this.holdMsMax, this.holdMsMin];
     return [
       ...links,
@@ -162,7 +162,7 @@ export abstract class ClaimTable extends Table {
 
   protected abstract hashClaim(slot: number, hash: RecordHash): void;
 
-  /** A plain row hashes as it did before there were terms. A primary covers its members. */
+  /** A plain row hashes as it did before there were options. A primary covers its members. */
   override hashRecord(slot: number, hash: RecordHash): void {
     if (this.isMember(slot)) {
       hash.begin(TAG_MEMBER);

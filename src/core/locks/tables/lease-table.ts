@@ -28,7 +28,7 @@ export class LeaseTable extends ClaimTable {
   metadata = new Uint32Array(CAPACITY_INITIAL);
   previousInSession = new Int32Array(CAPACITY_INITIAL);
   nextInSession = new Int32Array(CAPACITY_INITIAL);
-  /** For rows with terms: the list (slot-list.ts) of the lock's holders, or of its delays. */
+  /** For rows with options: the list (slot-list.ts) of the lock's holders, or of its delays. */
   previousOnLock = new Int32Array(CAPACITY_INITIAL);
   nextOnLock = new Int32Array(CAPACITY_INITIAL);
   /** For a delay, the revision at which its lease ended; else 0. Its floor is its end. */
@@ -38,7 +38,7 @@ export class LeaseTable extends ClaimTable {
   /** Keys are lower bounds of the deadlines: a session's renewal does not move them. */
   readonly deadlines = new DeadlineWheel((slot) => this.token[slot] as number);
   private readonly byId = new HashIndex();
-  /** Only leases with terms. */
+  /** Only leases with options. */
   private readonly byToken = new HashIndex();
 
   /** The leases that have not ended. A set counts once. */
@@ -87,7 +87,7 @@ export class LeaseTable extends ClaimTable {
 
   override columnsNotInSnapshot(): unknown[] {
     const columns = [...super.columnsNotInSnapshot(), this.previousOnLock, this.nextOnLock];
-    return this.termsCount > 0 ? columns : [...columns, this.endedRevision];
+    return this.optionsCount > 0 ? columns : [...columns, this.endedRevision];
   }
 
   protected override ownerEnds(): readonly [Int32Array, Int32Array] {

@@ -21,8 +21,8 @@ export class LockTable extends Table {
   private queueHead = new Int32Array(CAPACITY_INITIAL);
   private queueTail = new Int32Array(CAPACITY_INITIAL);
   waiters = new Uint32Array(CAPACITY_INITIAL);
-  // These are 0 unless a lease or wait of the lock has terms.
-  /** Lists (slot-list.ts) of the holders with terms, and of the delays. */
+  // These are 0 unless a lease or wait of the lock has options.
+  /** Lists (slot-list.ts) of the holders with options, and of the delays. */
   firstShare = new Int32Array(CAPACITY_INITIAL);
   lastShare = new Int32Array(CAPACITY_INITIAL);
   firstDelay = new Int32Array(CAPACITY_INITIAL);

@@ -10,7 +10,7 @@ import {
   type Schema,
   TEXT,
   TIME,
-  withTerms,
+  withOptions,
 } from './json-schema.js';
 
 const MEMBER = object({
@@ -85,7 +85,7 @@ export const LISTED_SESSION = object(
   ['metadata_base64'],
 );
 
-export const LISTED_WAIT = withTerms({
+export const LISTED_WAIT = withOptions({
   name: TEXT,
   place: PLACE,
   since: TIME,

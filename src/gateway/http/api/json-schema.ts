@@ -1,6 +1,6 @@
 /** Building blocks for JSON Schemas, and the schemas that are derived from commands. */
 import type { CommandRow, FieldRow } from '../../../schema/define.js';
-import { MODE_NAMES } from '../../../schema/terms.js';
+import { MODE_NAMES } from '../../../schema/primitives.js';
 import { echoedBy, mayBeReplay, type Route } from './route.js';
 
 /** A JSON Schema (2020-12). */
@@ -23,8 +23,8 @@ export const METADATA: Schema = { type: ['string', 'null'] };
 export const MODE: Schema = { enum: MODE_NAMES };
 export const FENCING: Schema = { enum: ['required', 'best-effort'] };
 
-/** The terms of a lease or wait besides its mode. Each is absent where it does not apply. */
-export const TERMS: Properties = {
+/** The options of a lease or wait besides its mode. Each is absent where it does not apply. */
+export const OPTIONS: Properties = {
   permits: COUNT,
   capacity: COUNT,
   set_size: { ...COUNT, description: 'the number of names in its set' },
@@ -36,10 +36,10 @@ export const TERMS: Properties = {
   best_effort: FLAG,
 };
 
-/** A holder or waiter: `properties`, its metadata and its terms. */
-export function withTerms(properties: Properties): ObjectSchema {
-  const own = { metadata: METADATA, metadata_base64: TEXT, mode: MODE, ...TERMS };
-  return object({ ...properties, ...own }, ['metadata_base64', ...Object.keys(TERMS)]);
+/** A holder or waiter: `properties`, its metadata and its options. */
+export function withOptions(properties: Properties): ObjectSchema {
+  const own = { metadata: METADATA, metadata_base64: TEXT, mode: MODE, ...OPTIONS };
+  return object({ ...properties, ...own }, ['metadata_base64', ...Object.keys(OPTIONS)]);
 }
 
 /** An object whose properties are all required, except those in `optional`. */

@@ -10,17 +10,17 @@ import {
   METADATA,
   MODE,
   nullable,
+  OPTIONS,
   object,
   PLACE,
   propertiesOf,
   ref,
-  TERMS,
   TEXT,
   TIME,
-  withTerms,
+  withOptions,
 } from './json-schema.js';
 
-export const HOLDER = withTerms({
+export const HOLDER = withOptions({
   fencing_token: COUNT,
   since: TIME,
   expires_at: TIME,
@@ -30,7 +30,7 @@ export const HOLDER = withTerms({
   in_session: FLAG,
 });
 
-export const WAITER = withTerms({
+export const WAITER = withOptions({
   position: { ...COUNT, description: '1 is granted next' },
   place: PLACE,
   since: TIME,
@@ -41,7 +41,7 @@ export const WAITER = withTerms({
 /** What a page of a session's leases, and the answer of a take-over, have. */
 export const SESSION_LEASES = {
   leases: listOf(
-    withTerms({ lease_id: ID, names: listOf(TEXT), ttl_ms: COUNT, ...HOLDER.properties }),
+    withOptions({ lease_id: ID, names: listOf(TEXT), ttl_ms: COUNT, ...HOLDER.properties }),
   ),
   next_token: {
     ...nullable(COUNT),
@@ -77,14 +77,14 @@ const OWNER = {
   principal_name: { ...nullable(TEXT), description: 'null without a name or the verb audit' },
 };
 
-const FOUND_HOLDER = withTerms({ ...HOLDER.properties, ...OWNER });
+const FOUND_HOLDER = withOptions({ ...HOLDER.properties, ...OWNER });
 
 export const FOUND_LOCK = object(
   {
     ...ROW,
     holder: nullable(FOUND_HOLDER),
     holders: { ...listOf(FOUND_HOLDER), description: 'only the oldest, unless a name was given' },
-    queue: listOf(withTerms({ ...WAITER.properties, ...OWNER })),
+    queue: listOf(withOptions({ ...WAITER.properties, ...OWNER })),
   },
   USE_NAMES,
 );
@@ -102,7 +102,7 @@ export const RULE = object({
 const EVENT_DETAILS = {
   ...propertiesOf(EVENT_ROWS.flatMap(({ place }) => place ?? [])),
   mode: { ...MODE, description: 'absent for a plain exclusive lease or wait' },
-  ...TERMS,
+  ...OPTIONS,
   previous_token: { ...COUNT, description: 'the token that an upgrade or a take-over replaces' },
   unavailable_until: { ...TIME, description: 'the cluster time at which the lease’s delay ends' },
 };

@@ -5,7 +5,7 @@
 
 import { NAME_BYTES_MAX } from '../../../limits.js';
 import { Commands } from '../../../schema/commands.js';
-import { FEATURE_LEVEL_UNFINISHED, MODE_NAMES, Mode } from '../../../schema/terms.js';
+import { FEATURE_LEVEL_UNFINISHED, MODE_NAMES, Mode } from '../../../schema/primitives.js';
 import type { Json } from '../../../views/event-json.js';
 import { defaultRangeNote } from '../../../views/range-message.js';
 import { operationOf } from '../../../wire/client/encode.js';
@@ -197,13 +197,17 @@ export function routeOperation(
 }
 
 /** What the answer about a lease repeats from the request, because the reply does not have it. */
-export function askedTerms({ command }: Route, subject: string, values: Values): Json | undefined {
+export function askedOptions(
+  { command }: Route,
+  subject: string,
+  values: Values,
+): Json | undefined {
   if (command === Commands.Upgrade) return { mode: 'exclusive' };
   if (command === Commands.Downgrade) return { mode: 'shared' };
   if (command !== Commands.Acquire) return undefined;
   const mode = Number(values.get('mode') ?? Mode.Exclusive);
   const names = [subject, ...((values.get('more_names') ?? []) as string[])];
-  const terms = { mode: MODE_NAMES[mode], names };
-  if (mode !== Mode.Semaphore) return terms;
-  return { ...terms, permits: values.get('permits') ?? 1, capacity: values.get('capacity') };
+  const options = { mode: MODE_NAMES[mode], names };
+  if (mode !== Mode.Semaphore) return options;
+  return { ...options, permits: values.get('permits') ?? 1, capacity: values.get('capacity') };
 }

@@ -8,7 +8,7 @@ type Of<Kind extends Claim['kind']> = Extract<Claim, { kind: Kind }>;
 type Breach = readonly [isBroken: boolean, words: string];
 
 function ofAcquire({ asked, mode, holdUntilMs }: Of<'acquire'>, lease: ClusterLease): Breach[] {
-  const { holdMsMin, holdMsMax, lockDelayMs } = lease.terms;
+  const { holdMsMin, holdMsMax, lockDelayMs } = lease.options;
   const untilMs = holdMsMax === 0 ? 0 : lease.sinceMs + holdMsMax;
   const isLimited = holdMsMax > 0 && holdMsMax <= (asked.holdMsMax ?? 0);
   return [

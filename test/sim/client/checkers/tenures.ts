@@ -37,16 +37,16 @@ export function checkLockDelays(tenures: readonly Tenure[], leases: Leases): Ver
   const verdict = new Verdict('lock delays');
   for (const { processId, token, isUnfinished } of tenures) {
     const lease = leases.get(token);
-    if (lease?.end === undefined || lease.isForced || lease.terms.lockDelayMs === 0) continue;
-    const { lock, endedUs, terms, sinceMs } = lease;
+    if (lease?.end === undefined || lease.isForced || lease.options.lockDelayMs === 0) continue;
+    const { lock, endedUs, options, sinceMs } = lease;
     const { cause, atMs, freeAtMs } = lease.end;
     const about = (work: string): string =>
       `at ${inMs(endedUs)} ${lock} token ${token} ended with client ${processId}'s work ${work}, ` +
-      `and is free after ${freeAtMs - atMs} ms; its lock delay is ${terms.lockDelayMs} ms`;
+      `and is free after ${freeAtMs - atMs} ms; its lock delay is ${options.lockDelayMs} ms`;
     if (isUnfinished) {
-      verdict.demand(freeAtMs >= atMs + terms.lockDelayMs, () => about('unfinished'));
+      verdict.demand(freeAtMs >= atMs + options.lockDelayMs, () => about('unfinished'));
     } else if (cause === LeaseEnd.Released) {
-      const dueMs = Math.max(atMs, sinceMs + terms.holdMsMin);
+      const dueMs = Math.max(atMs, sinceMs + options.holdMsMin);
       verdict.demand(freeAtMs <= dueMs, () => about('finished'));
     }
   }

@@ -157,19 +157,19 @@ t.test('no handle downgrades under the upgrade of another', async (t) => {
   await advanced(clock, client.close());
 });
 
-t.test('a reentrant acquire has its terms and conditions, or is refused', async (t) => {
+t.test('a reentrant acquire has its options and conditions, or is refused', async (t) => {
   const { clock, cluster, client } = await connected();
   const grant = cluster.grant.bind(cluster);
   cluster.grant = (name, session, ttlMs) => {
     const reply = grant(name, session, ttlMs);
     return name === 'timed' ? { ...reply, fields: [...reply.fields, 9_000, 0] } : reply;
   };
-  const terms = { holdMsMin: 1_000, holdMsMax: 9_000, lockDelayMs: 2_000 };
+  const keptOptions = { holdMsMin: 1_000, holdMsMax: 9_000, lockDelayMs: 2_000 };
   const enter = (name: string, options: AcquireOptions) =>
     client.withLock(name, { ...AGAIN, ...options }, () => 'ok').catch((error) => error.code);
-  const timed = client.withLock('timed', terms, async ({ revision }) => {
+  const timed = client.withLock('timed', keptOptions, async ({ revision }) => {
     const cases: [AcquireOptions, string][] = [
-      [terms, 'ok'],
+      [keptOptions, 'ok'],
       [{ holdMsMin: 1, holdMsMax: 10_000, lockDelayMs: 1 }, 'ok'],
       [{ holdMsMin: 1_001 }, 'MODE_MISMATCH'],
       [{ holdMsMax: 8_999 }, 'MODE_MISMATCH'],

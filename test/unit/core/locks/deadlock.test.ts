@@ -2,7 +2,7 @@
 
 import t from 'tap';
 import { OutcomeCode } from '../../../../src/schema/errors.js';
-import { FEATURE_LEVEL_PRIMITIVES, Mode } from '../../../../src/schema/terms.js';
+import { FEATURE_LEVEL_PRIMITIVES, Mode } from '../../../../src/schema/primitives.js';
 import type { ModelCommand, ModelOutcome } from '../../../model/model-types.js';
 import { acquire, type DetailedOutcome, LockDriver, withDetails } from './lock-driver.js';
 

@@ -8,12 +8,12 @@ import { MachineRestorer } from '../../../../src/core/locks/snapshot/restorer.js
 import { RowKind } from '../../../../src/core/locks/snapshot/rows.js';
 import { Replayer } from '../../../../src/replica/snapshot/replay.js';
 import { CommandKind, FEATURE_LEVEL_MAX } from '../../../../src/schema/commands.js';
+import { FEATURE_LEVEL_PRIMITIVES } from '../../../../src/schema/primitives.js';
 import { defaultSettings } from '../../../../src/schema/settings.js';
-import { FEATURE_LEVEL_PRIMITIVES } from '../../../../src/schema/terms.js';
 import { EntryWriter } from '../../../../src/wire/disk/entry.js';
 
 const KEY = Uint32Array.of(1, 2, 3, 4);
-const TERMS = { unixSeconds: 1, ageSeconds: 0, revisionFloor: 0, graceMs: 1 };
+const OPTIONS = { unixSeconds: 1, ageSeconds: 0, revisionFloor: 0, graceMs: 1 };
 
 /** A machine behind empty entries of these levels. */
 function machineAt(...levels: number[]): LockMachine {
@@ -62,7 +62,7 @@ t.test('a snapshot has it, and so has what a restore makes of it', async (t) => 
   const twin = restorerOf(chunksOf(machine)).finish();
   t.equal(twin?.featureLevel, 2);
   t.equal(twin?.digest(), machine.digest());
-  t.equal(machine.restored(TERMS, KEY).featureLevel, 2, 'what is kept may need it');
+  t.equal(machine.restored(OPTIONS, KEY).featureLevel, 2, 'what is kept may need it');
 });
 
 t.test('a snapshot of a later level than this build knows is refused in words', async (t) => {

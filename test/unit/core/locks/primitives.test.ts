@@ -2,7 +2,7 @@
 
 import t from 'tap';
 import { OutcomeCode } from '../../../../src/schema/errors.js';
-import { FEATURE_LEVEL_PRIMITIVES, Mode } from '../../../../src/schema/terms.js';
+import { FEATURE_LEVEL_PRIMITIVES, Mode } from '../../../../src/schema/primitives.js';
 import { readUse } from '../../../model/production-views.js';
 import { matchExactly } from '../../../repo/match-exactly.js';
 import {

@@ -5,15 +5,15 @@ import { PRINCIPAL_CLUSTER } from '../../../../src/core/locks/command.js';
 import {
   RESTORE_REVISION_BUMP,
   REVISIONS_PER_SECOND,
-  type RestoreTerms,
+  type RestoreInputs,
   revisionBumpOf,
 } from '../../../../src/core/locks/snapshot/restored-state.js';
 import { RowKind } from '../../../../src/core/locks/snapshot/rows.js';
 import { CommandKind } from '../../../../src/schema/commands.js';
 import { OutcomeCode } from '../../../../src/schema/errors.js';
 import { EventKind, LeaseEnd } from '../../../../src/schema/events.js';
+import { FEATURE_LEVEL_PRIMITIVES } from '../../../../src/schema/primitives.js';
 import type { Settings } from '../../../../src/schema/settings.js';
-import { FEATURE_LEVEL_PRIMITIVES } from '../../../../src/schema/terms.js';
 import { matchExactly } from '../../../repo/match-exactly.js';
 import {
   acquire,
@@ -31,7 +31,7 @@ import {
 } from './lock-driver.js';
 
 const GRACE_MS = 5_000;
-const TERMS: RestoreTerms = {
+const INPUTS: RestoreInputs = {
   unixSeconds: 1_800_000_000,
   ageSeconds: 60,
   revisionFloor: 0,
@@ -50,42 +50,42 @@ function oldLog(settings: Partial<Settings> = {}) {
   return { log, held, inSession, gone };
 }
 
-function restore(log: LockDriver, terms: Partial<RestoreTerms> = {}): void {
-  log.machine.restore({ ...TERMS, ...terms });
+function restore(log: LockDriver, inputs: Partial<RestoreInputs> = {}): void {
+  log.machine.restore({ ...INPUTS, ...inputs });
 }
 
 t.test('the counter is bumped past all that may have been granted since', async (t) => {
-  const { unixSeconds } = TERMS;
+  const { unixSeconds } = INPUTS;
   const clock = unixSeconds * REVISIONS_PER_SECOND;
-  t.equal(revisionBumpOf(7, TERMS), clock, 'a young state: the clock');
+  t.equal(revisionBumpOf(7, INPUTS), clock, 'a young state: the clock');
   t.equal(
-    revisionBumpOf(clock, TERMS),
+    revisionBumpOf(clock, INPUTS),
     clock + RESTORE_REVISION_BUMP + 60 * REVISIONS_PER_SECOND,
     'an old one',
   );
-  t.equal(revisionBumpOf(7, { ...TERMS, revisionFloor: clock + 5 }), clock + 5, 'the operator');
+  t.equal(revisionBumpOf(7, { ...INPUTS, revisionFloor: clock + 5 }), clock + 5, 'the operator');
   t.equal(
-    revisionBumpOf(7, { ...TERMS, unixSeconds: 0, ageSeconds: 0 }),
+    revisionBumpOf(7, { ...INPUTS, unixSeconds: 0, ageSeconds: 0 }),
     7 + RESTORE_REVISION_BUMP,
     'no clock',
   );
   for (const revision of [7, clock, 2 * clock]) {
     const [first, second] = [0, 1].map((seconds) => {
-      const terms = { ...TERMS, unixSeconds: unixSeconds + seconds, ageSeconds: 60 + seconds };
-      return revisionBumpOf(revision, terms);
+      const inputs = { ...INPUTS, unixSeconds: unixSeconds + seconds, ageSeconds: 60 + seconds };
+      return revisionBumpOf(revision, inputs);
     });
     t.ok(second! - first! >= REVISIONS_PER_SECOND, 'a second restore begins above the first');
   }
 });
 
 t.test('a counter below the clock’s floor gets that floor alone', async (t) => {
-  const clock = TERMS.unixSeconds * REVISIONS_PER_SECOND;
+  const clock = INPUTS.unixSeconds * REVISIONS_PER_SECOND;
   const restoredBefore = clock - 3_600 * REVISIONS_PER_SECOND;
-  t.equal(revisionBumpOf(restoredBefore, TERMS), clock);
-  t.equal(revisionBumpOf(clock - 60 * REVISIONS_PER_SECOND, TERMS), clock);
-  t.equal(revisionBumpOf(restoredBefore, { ...TERMS, revisionFloor: clock + 5 }), clock + 5);
+  t.equal(revisionBumpOf(restoredBefore, INPUTS), clock);
+  t.equal(revisionBumpOf(clock - 60 * REVISIONS_PER_SECOND, INPUTS), clock);
+  t.equal(revisionBumpOf(restoredBefore, { ...INPUTS, revisionFloor: clock + 5 }), clock + 5);
   t.equal(
-    revisionBumpOf(restoredBefore, { ...TERMS, ageSeconds: 0 }),
+    revisionBumpOf(restoredBefore, { ...INPUTS, ageSeconds: 0 }),
     restoredBefore + RESTORE_REVISION_BUMP,
     'but not from a clock that is not past the backup',
   );
@@ -111,7 +111,7 @@ t.test('sessions, leases, waits, results and lock records are gone; settings sta
   t.match(log.answer(0, acquire('a', 'x', { waitMs: 50_001 })), { code: OutcomeCode.BadRequest });
   const repeated = log.answer(0, acquire('held', 'held', { ttlMs: 20_000 }));
   t.match(repeated, { code: OutcomeCode.Ok, replay: false }, 'an old request id is a new request');
-  t.ok(repeated.token > TERMS.unixSeconds * REVISIONS_PER_SECOND);
+  t.ok(repeated.token > INPUTS.unixSeconds * REVISIONS_PER_SECOND);
   t.equal(log.answer(0, acquire('b', 'y', { session: 1 })).code, OutcomeCode.SessionExpired);
 });
 
@@ -142,7 +142,7 @@ t.test(
   async (t) => {
     const { log } = oldLog();
     restore(log);
-    const floor = TERMS.unixSeconds * REVISIONS_PER_SECOND;
+    const floor = INPUTS.unixSeconds * REVISIONS_PER_SECOND;
     log.after(0, acquire('w', 'w', { waitMs: 1_000 }));
     log.after(1_000);
     log.after(GRACE_MS);
@@ -323,7 +323,7 @@ t.test('the first entry tells of the restore; a client cannot', async (t) => {
   t.equal(forged.outcomes[0]?.code, OutcomeCode.Forbidden);
   t.strictSame(forged.events, []);
   const step = log.after(0, { ...note, principal: PRINCIPAL_CLUSTER });
-  const revision = TERMS.unixSeconds * REVISIONS_PER_SECOND + 1;
+  const revision = INPUTS.unixSeconds * REVISIONS_PER_SECOND + 1;
   matchExactly(t, step.events, [{ kind: EventKind.Restored, revision, name: '', token: 0 }]);
 });
 
@@ -332,8 +332,8 @@ t.test('restores of one state agree on every node, and differ by cluster', async
   restore(one);
   restore(other);
   t.equal(one.machine.digest(), other.machine.digest());
-  t.equal(one.machine.restored(TERMS, 5).digest(), other.machine.restored(TERMS, 5).digest());
-  t.not(one.machine.restored(TERMS, 5).digest(), one.machine.restored(TERMS, 6).digest());
-  const longer = { ...TERMS, graceMs: GRACE_MS + 1 };
-  t.not(one.machine.restored(TERMS, 5).digest(), one.machine.restored(longer, 5).digest());
+  t.equal(one.machine.restored(INPUTS, 5).digest(), other.machine.restored(INPUTS, 5).digest());
+  t.not(one.machine.restored(INPUTS, 5).digest(), one.machine.restored(INPUTS, 6).digest());
+  const longer = { ...INPUTS, graceMs: GRACE_MS + 1 };
+  t.not(one.machine.restored(INPUTS, 5).digest(), one.machine.restored(longer, 5).digest());
 });

@@ -1,12 +1,12 @@
 /**
- * The terms of the newest events, by revision. They are packed into pages, because a full ring of
+ * The options of the newest events, by revision. They are packed into pages, because a full ring of
  * objects makes each major garbage collection take tens of milliseconds. Plain events cost nothing.
  */
 import { OWNER_BYTES_MAX } from '../../limits.js';
-import type { EventTerms } from '../../schema/terms.js';
+import type { EventOptions } from '../../schema/primitives.js';
 
 const PAGE_ROWS = 1_024;
-/** The numbers of a row. The last three are ABSENT where the terms have no such field. */
+/** The numbers of a row. The last three are ABSENT where the options have no such field. */
 const Field = {
   Revision: 0,
   Mode: 1,
@@ -31,46 +31,46 @@ interface Page {
   owners: Uint8Array | null;
 }
 
-export class TermsRing {
+export class OptionsRing {
   private readonly pages = new Map<number, Page>();
 
-  /** Terms are kept until `capacity` more revisions have passed. */
+  /** Options are kept until `capacity` more revisions have passed. */
   constructor(private readonly capacity: number) {}
 
   clear(): void {
     this.pages.clear();
   }
 
-  set(revision: number, terms: EventTerms): void {
+  set(revision: number, options: EventOptions): void {
     const page = this.pages.get(this.pageNumberOf(revision)) ?? this.addPage(revision);
     const { numbers } = page;
     const row = this.rowOf(revision);
     const at = row * FIELDS;
     numbers[at + Field.Revision] = revision;
-    numbers[at + Field.Mode] = terms.mode;
-    numbers[at + Field.Permits] = terms.permits;
-    numbers[at + Field.Capacity] = terms.capacity;
-    numbers[at + Field.SetSize] = terms.setSize;
-    numbers[at + Field.LockDelayMs] = terms.lockDelayMs;
-    numbers[at + Field.HoldMsMax] = terms.holdMsMax;
-    numbers[at + Field.HoldMsMin] = terms.holdMsMin;
-    numbers[at + Field.AsksYield] = Number(terms.asksYield);
-    numbers[at + Field.IsBestEffort] = Number(terms.isBestEffort);
-    numbers[at + Field.OwnerLength] = terms.owner?.length ?? ABSENT;
-    numbers[at + Field.PreviousToken] = terms.previousToken ?? ABSENT;
-    numbers[at + Field.UnavailableUntil] = terms.unavailableUntil ?? ABSENT;
-    if (terms.owner === null) return;
+    numbers[at + Field.Mode] = options.mode;
+    numbers[at + Field.Permits] = options.permits;
+    numbers[at + Field.Capacity] = options.capacity;
+    numbers[at + Field.SetSize] = options.setSize;
+    numbers[at + Field.LockDelayMs] = options.lockDelayMs;
+    numbers[at + Field.HoldMsMax] = options.holdMsMax;
+    numbers[at + Field.HoldMsMin] = options.holdMsMin;
+    numbers[at + Field.AsksYield] = Number(options.asksYield);
+    numbers[at + Field.IsBestEffort] = Number(options.isBestEffort);
+    numbers[at + Field.OwnerLength] = options.owner?.length ?? ABSENT;
+    numbers[at + Field.PreviousToken] = options.previousToken ?? ABSENT;
+    numbers[at + Field.UnavailableUntil] = options.unavailableUntil ?? ABSENT;
+    if (options.owner === null) return;
     page.owners ??= new Uint8Array(PAGE_ROWS * OWNER_BYTES_MAX);
-    page.owners.set(terms.owner, row * OWNER_BYTES_MAX);
+    page.owners.set(options.owner, row * OWNER_BYTES_MAX);
   }
 
-  /** Null if the event of `revision` has no terms. */
-  get(revision: number): EventTerms | null {
+  /** Null if the event of `revision` has no options. */
+  get(revision: number): EventOptions | null {
     if (this.pages.size === 0) return null;
     const page = this.pages.get(this.pageNumberOf(revision));
     const row = this.rowOf(revision);
     const isKept = page?.numbers[row * FIELDS + Field.Revision] === revision;
-    return isKept ? termsIn(page, row) : null;
+    return isKept ? optionsIn(page, row) : null;
   }
 
   private addPage(revision: number): Page {
@@ -88,7 +88,7 @@ export class TermsRing {
   }
 }
 
-function termsIn({ numbers, owners }: Page, row: number): EventTerms {
+function optionsIn({ numbers, owners }: Page, row: number): EventOptions {
   const read = (field: number): number => numbers[row * FIELDS + field] as number;
   const ownerAt = row * OWNER_BYTES_MAX;
   const ownerLength = read(Field.OwnerLength);

@@ -5,13 +5,13 @@ import {
   OPERATION_BYTES_MAX,
   OWNER_BYTES_MAX,
 } from '../../limits.js';
-import { MODE_NAMES } from '../../schema/terms.js';
+import { MODE_NAMES } from '../../schema/primitives.js';
 import { shown } from '../arguments.js';
 import { badRequest } from '../errors.js';
 import type { LockMode } from '../terms.js';
 
 /** What a lease keeps of its acquire. A number is 0 where it does not apply. */
-export interface LeaseTerms {
+export interface KeptOptions {
   readonly mode: LockMode;
   readonly permits: number;
   readonly capacity: number;
@@ -20,13 +20,13 @@ export interface LeaseTerms {
 }
 
 /** The options concerned, whose types and ranges have been checked. */
-interface Given extends Partial<Omit<LeaseTerms, 'mode'>> {
+interface Given extends Partial<Omit<KeptOptions, 'mode'>> {
   readonly mode?: LockMode | undefined;
   readonly holdMsMax?: number;
   readonly askYield?: boolean;
 }
 
-const PLAIN: LeaseTerms = {
+const PLAIN: KeptOptions = {
   mode: 'exclusive',
   permits: 0,
   capacity: 0,
@@ -44,7 +44,7 @@ export function checkMode(mode: unknown): number {
 }
 
 /** Throws BAD_REQUEST for options that contradict each other. */
-export function checkTerms(given: Given, waitMs: number): LeaseTerms {
+export function checkCombination(given: Given, waitMs: number): KeptOptions {
   const { mode = 'exclusive', capacity, holdMsMax, holdMsMin = 0, lockDelayMs = 0 } = given;
   if (given.askYield === true && waitMs === 0) {
     throw badRequest('ask_yield', 'askYield needs a wait, because only a waiter can ask');

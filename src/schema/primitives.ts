@@ -14,7 +14,7 @@ export type Mode = (typeof Mode)[keyof typeof Mode];
 export const MODE_NAMES = ['exclusive', 'shared', 'semaphore'] as const;
 
 /** A number is 0 where it does not apply. Times are in ms. */
-export interface Terms {
+export interface LeaseOptions {
   readonly mode: number;
   readonly permits: number;
   readonly capacity: number;
@@ -29,7 +29,7 @@ export interface Terms {
   readonly isBestEffort: boolean;
 }
 
-export const PLAIN_TERMS: Terms = {
+export const DEFAULT_OPTIONS: LeaseOptions = {
   mode: Mode.Exclusive,
   permits: 0,
   capacity: 0,
@@ -42,8 +42,8 @@ export const PLAIN_TERMS: Terms = {
   isBestEffort: false,
 };
 
-/** The terms of the lease or wait that an event concerns. */
-export interface EventTerms extends Terms {
+/** The options of the lease or wait that an event concerns. */
+export interface EventOptions extends LeaseOptions {
   /** Granted: the token that an upgrade or a take-over replaces. */
   readonly previousToken?: number;
   /** Ended and ShareEnded: the cluster time at which the lease's delay ends. */

@@ -1,5 +1,5 @@
-/** Short texts for how a lock is in use, and for the terms of a holder, waiter or event. */
-import type { ModeName, TermsJson } from '../../views/terms-json.js';
+/** Short texts for how a lock is in use, and for the options of a holder, waiter or event. */
+import type { ModeName, OptionsJson } from '../../views/terms-json.js';
 import { formatCount } from '../format.js';
 
 /** How a lock is in use. */
@@ -24,7 +24,7 @@ export function usageText(lock: Usage): string {
 }
 
 /** `shared, set of 3`, or '' for a plain exclusive lease or wait. */
-export function termsText({ mode, permits, set_size: size }: TermsJson): string {
+export function optionsText({ mode, permits, set_size: size }: OptionsJson): string {
   const parts = [
     mode === 'shared' && mode,
     permits !== undefined && counted(permits, 'permit'),
