@@ -5,25 +5,13 @@
  * It sets up the standard streams. The commands are imported late, so that the inherited
  * descriptors and SIGUSR1 are dealt with before anything else runs.
  */
-import { closeSync, readFileSync } from 'node:fs';
+import { closeSync } from 'node:fs';
 import { isatty } from 'node:tty';
 import type { TextSink } from '../ops/terminal/output.js';
 import { terminalOf } from '../ops/terminal/progress-line.js';
 import { finish, requestStop, resetSignal } from '../ops/terminal/shutdown.js';
+import { readVersion } from '../server/version.js';
 import { findInheritedDescriptors, readArgumentBytes } from './invocation.js';
-
-function readVersion(): string {
-  // dist/cli and dist-test/src/cli are at different depths below package.json.
-  for (const step of ['../../package.json', '../../../package.json']) {
-    try {
-      const text = readFileSync(new URL(step, import.meta.url), 'utf8');
-      return (JSON.parse(text) as { version: string }).version;
-    } catch (error) {
-      if ((error as NodeJS.ErrnoException).code !== 'ENOENT') throw error;
-    }
-  }
-  return 'unknown';
-}
 
 const args = process.argv.slice(2);
 const mayRunJob = args.includes('lock');

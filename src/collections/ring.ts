@@ -39,12 +39,6 @@ export class FloatRing {
     return item;
   }
 
-  /** The oldest number, which stays. Asserts that there is one. */
-  peek(): number {
-    assert(this.count > 0, 'look into a ring that is not empty');
-    return this.items[this.head]!;
-  }
-
   private grow(): void {
     const old = this.items.length;
     const grown = new Float64Array(2 * old);

@@ -5,7 +5,7 @@
 
 import { getHeapStatistics } from 'node:v8';
 import { Counter, Gauge, Histogram, Registry } from 'prom-client';
-import { MS_PER_S } from '../collections/units.js';
+import { MS_PER_S, US_PER_S } from '../collections/units.js';
 import { type Family, FamilyMetric } from './families.js';
 import { LoopDelays } from './loop-delays.js';
 
@@ -105,7 +105,6 @@ const ROWS: { readonly [counter: string]: readonly [string, Kind, string] } = {
 
 const MATCH_INDEX = /^match_index_(\d+)$/;
 const PREFIX = 'holdfast_';
-const US_PER_S = 1e6;
 const SECONDS = [0.000_5, 0.001, 0.002_5, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 10, 60];
 
 /** Names of the status counters that have a metric. */

@@ -4,7 +4,7 @@
  */
 
 import type { Buckets } from '../collections/buckets.js';
-import { MS_PER_S } from '../collections/units.js';
+import { MS_PER_S, US_PER_S } from '../collections/units.js';
 import type { CountedBuckets, Family, Labels, Sample } from '../observe/families.js';
 import type { NodeMetrics } from '../observe/metrics.js';
 import type { HotSpots } from '../replica/hot-spots.js';
@@ -17,8 +17,6 @@ import { codeName, leaseEndName } from '../views/event-json.js';
 import { type TransportReadings, transportFamilies } from './security/transport-metrics.js';
 import { type EncryptionStatus, encryptionFamilies } from './shard/encryption.js';
 import type { SpanCounts } from './tracing/span-export.js';
-
-const US_PER_S = 1e6;
 
 /** The inputs that do not come from the replica. */
 export interface NodeReadings {

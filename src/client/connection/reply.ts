@@ -2,6 +2,8 @@
  * Reads typed fields from replies, and turns rejections into errors. A field of the wrong type
  * fails the call with BAD_REQUEST `reply`.
  */
+
+import { hexOf } from '../../collections/bytes.js';
 import type { CamelCase, CommandRow, FieldRow } from '../../schema/define.js';
 import { HOLDER } from '../../schema/fields.js';
 import { leaseEndName } from '../../views/event-json.js';
@@ -144,11 +146,6 @@ function wordAt(fields: readonly unknown[], index: number): string {
 export function hexAt(fields: readonly unknown[], index: number): string {
   const value = fields[index];
   return typeof value === 'string' ? value : hexOf(bytesAt(fields, index));
-}
-
-/** Bytes as hexadecimal digits. */
-export function hexOf(bytes: Uint8Array): string {
-  return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength).toString('hex');
 }
 
 /** Reads the holder of a LOCK_BUSY or CONFLICT; `clusterTimeMs` is that of the answer. */

@@ -8,10 +8,11 @@
  * cycle through them. A lock may then be granted out of order, and a caller without an owner may
  * need it, so such a lock is kept only for a short time.
  */
+
+import { hexOf } from '../../collections/bytes.js';
 import { REQUEST_DEADLINE_DEFAULT_MS } from '../../limits.js';
 import { OUT_OF_ORDER_MS } from '../bounds.js';
 import { checkMs } from '../call-options.js';
-import { hexOf } from '../connection/reply.js';
 import type { ClientContext } from '../context.js';
 import { HoldfastError, isAboveLevel, isBadRequest, isHoldfastError, suppress } from '../errors.js';
 import { ACQUIRE_OPTIONS, type AcquireOptions, type AcquirePlan, planAcquire } from '../options.js';

@@ -6,6 +6,7 @@
  * Every end passes through #end, which decides whether the lock delay must follow.
  */
 
+import { hexOf } from '../../collections/bytes.js';
 import type { Link } from '../../collections/linked-list.js';
 import { Commands } from '../../schema/commands.js';
 import { operationOf } from '../../wire/client/encode.js';
@@ -13,7 +14,7 @@ import type { Reply } from '../../wire/client/reply-decoder.js';
 import type { PackValue } from '../../wire/msgpack/writer.js';
 import { SUSPECT_MS_MIN } from '../bounds.js';
 import { isOver } from '../connection/cleanup-queue.js';
-import { type Grant, hexOf, resultOf } from '../connection/reply.js';
+import { type Grant, resultOf } from '../connection/reply.js';
 import type { Sample } from '../connection/time-sample.js';
 import type { ClientDependencies } from '../dependencies.js';
 import { ErrorCode, HoldfastError, isBadRequest } from '../errors.js';

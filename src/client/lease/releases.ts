@@ -5,6 +5,7 @@
  * from the moment a client asks for the release of such a lease, no call in its process holds it.
  */
 
+import { hexOf } from '../../collections/bytes.js';
 import { Commands } from '../../schema/commands.js';
 import { FEATURE_LEVEL_UNFINISHED } from '../../schema/primitives.js';
 import { operationOf } from '../../wire/client/encode.js';
@@ -12,7 +13,7 @@ import type { PackValue } from '../../wire/msgpack/writer.js';
 import type { CallListener } from '../connection/call.js';
 import { type CleanupQueue, isOver } from '../connection/cleanup-queue.js';
 import type { Leader } from '../connection/leader.js';
-import { hexOf, numberAt } from '../connection/reply.js';
+import { numberAt } from '../connection/reply.js';
 import type { ClientContext } from '../context.js';
 import { ErrorCode, HoldfastError, isAboveLevel } from '../errors.js';
 import { LazyResult } from '../results.js';

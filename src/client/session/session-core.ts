@@ -3,6 +3,7 @@
  * leader change it is attached again and renewed at once.
  */
 
+import { hexOf } from '../../collections/bytes.js';
 import { type Link, LinkedList } from '../../collections/linked-list.js';
 import { Commands } from '../../schema/commands.js';
 import { operationOf } from '../../wire/client/encode.js';
@@ -11,7 +12,7 @@ import type { PackValue } from '../../wire/msgpack/writer.js';
 import { SUSPECT_MS_MIN } from '../bounds.js';
 import type { Binding } from '../connection/call.js';
 import { isOpen } from '../connection/cleanup-queue.js';
-import { hexOf, resultOf } from '../connection/reply.js';
+import { resultOf } from '../connection/reply.js';
 import type { Sample } from '../connection/time-sample.js';
 import type { ClientDependencies } from '../dependencies.js';
 import { ErrorCode, HoldfastError, isAboveLevel } from '../errors.js';

@@ -1,8 +1,8 @@
 /** The public Session, a handle to a SessionCore. */
 
+import { hexOf } from '../../collections/bytes.js';
 import { CLOSE_DEADLINE_DEFAULT_MS } from '../bounds.js';
 import { type CallOptions, checkEndDeadline } from '../call-options.js';
-import { hexOf } from '../connection/reply.js';
 import type { Counters } from '../counters.js';
 import { HoldfastError } from '../errors.js';
 import { checked } from '../mark-handled.js';

@@ -4,6 +4,8 @@
  * The receiving node validates every connection, so a vote or an acknowledgement always comes from
  * the disk that the membership record names.
  */
+
+import { hexOf } from '../../collections/bytes.js';
 import { decodeMembers, type MemberRecord } from '../../wire/disk/membership-record.js';
 import {
   PEER_VERSION,
@@ -36,10 +38,6 @@ export function isSameId(left: Uint8Array, right: Uint8Array): boolean {
   return left.length === right.length && left.every((byte, at) => byte === right[at]);
 }
 
-function hex(id: Uint8Array): string {
-  return Array.from(id, (byte) => byte.toString(16).padStart(2, '0')).join('');
-}
-
 function refusal(verdict: PeerVerdict, text: string): PeerHelloReply {
   return { verdict, text };
 }
@@ -51,7 +49,7 @@ export function judgeBackup(hello: PeerHello, { clusterId }: Membership): PeerHe
     return refusal(PeerVerdict.UnsupportedVersion, text);
   }
   if (!isSameId(hello.clusterId, clusterId)) {
-    const ids = `${hex(hello.clusterId)}, wanted ${hex(clusterId)}`;
+    const ids = `${hexOf(hello.clusterId)}, wanted ${hexOf(clusterId)}`;
     return refusal(PeerVerdict.OtherCluster, `node ${hello.nodeId} is of cluster ${ids}`);
   }
   return refusal(PeerVerdict.Welcome, '');
@@ -86,7 +84,7 @@ export function judgeHello(hello: PeerHello, membership: Membership): PeerHelloR
     return refusal(PeerVerdict.UnknownNode, `node ${nodeId} is no other member of this cluster`);
   }
   if (!isSameId(hello.diskId, member.diskId)) {
-    const ids = `${hex(hello.diskId)}, wanted ${hex(member.diskId)}`;
+    const ids = `${hexOf(hello.diskId)}, wanted ${hexOf(member.diskId)}`;
     return refusal(
       PeerVerdict.OtherDisk,
       `node ${nodeId} has disk ${ids}: not the one that is a member`,

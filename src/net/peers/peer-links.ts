@@ -156,11 +156,6 @@ export class PeerLinks implements PeerPort, HandshakeValidator {
     for (const dialer of this.dialers) dialer.reviewTls();
   }
 
-  /** The other members that this node has no TLS link to. */
-  get membersWithoutTls(): number[] {
-    return this.dialers.filter(({ isSecure }) => !isSecure).map(({ member }) => member.nodeId);
-  }
-
   levelOf(nodeId: number): number {
     return this.dialerOf.get(nodeId)?.featureLevel ?? 0;
   }

@@ -2,6 +2,7 @@
 
 import type { ClusterPin } from '../../client/connection/cluster-pin.js';
 import { ErrorCode, HoldfastError } from '../../client/errors.js';
+import { hexOf } from '../../collections/bytes.js';
 import { CommandKind } from '../../schema/commands.js';
 import { parseEndpoint } from '../../server/options.js';
 import type { Endpoint } from '../../wire/client/transport.js';
@@ -109,7 +110,7 @@ function countersOf(value: unknown): Record<string, number> {
 }
 
 function textOf(value: unknown): string {
-  if (value instanceof Uint8Array) return Buffer.from(value).toString('hex');
+  if (value instanceof Uint8Array) return hexOf(value);
   return String(value);
 }
 

@@ -5,10 +5,9 @@
 import { spawnSync } from 'node:child_process';
 import { closeSync, fsyncSync, openSync, rmSync, statfsSync, writeSync } from 'node:fs';
 import path from 'node:path';
+import { MIB } from '../../collections/units.js';
 import { LOG_FREE_BYTES_MIN } from '../../limits.js';
 import { CliError } from '../terminal/exit-codes.js';
-
-const MIB = 1 << 20;
 
 export class SmallDisk {
   private isMounted = true;

@@ -1,11 +1,9 @@
 /** Formats the result of checking a backup, as text and as JSON. */
 
 import path from 'node:path';
-import { MS_PER_S } from '../../collections/units.js';
+import { MIB, MS_PER_S } from '../../collections/units.js';
 import type { BackupReport } from '../../storage/backup/backup-folder.js';
 import { BACKUP_FORMAT, type BackupRecord } from '../../storage/backup/backup-record.js';
-
-const MIB = 1 << 20;
 
 export function recordJson(record: BackupRecord): Record<string, unknown> {
   return {

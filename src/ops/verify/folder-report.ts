@@ -1,10 +1,9 @@
 /** Formats the result of `holdfast verify --folder`, as text and as JSON. */
 import { hexOf } from '../../collections/bytes.js';
+import { MIB } from '../../collections/units.js';
 import { FAULT_ROWS, type ScrubFault } from '../../storage/scrub/fault.js';
 import type { FolderReport, RowReport } from '../../storage/scrub/folder-check.js';
 import type { StatePoint } from '../../storage/scrub/replay-check.js';
-
-const MIB = 1 << 20;
 
 export interface FolderEncryption {
   /** The fingerprint of the master key. */

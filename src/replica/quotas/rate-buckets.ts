@@ -2,9 +2,10 @@
  * Token buckets by key. A bucket holds one second of its rate, so one that was unused for a second
  * is full and can be forgotten.
  */
+
+import { US_PER_S } from '../../collections/units.js';
 import { RATE_BUCKETS_MAX } from '../limits.js';
 
-const US_PER_S = 1_000_000;
 const RETRY_MS_MAX = 1_000;
 
 export class Bucket {

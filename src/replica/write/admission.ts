@@ -3,6 +3,7 @@
  * in place and copied once; that copy is both the log value and the replication payload.
  */
 
+import { US_PER_MS } from '../../collections/units.js';
 import { type Command, OPERATION_VERSION } from '../../core/locks/command.js';
 import { fieldAbove } from '../../core/locks/feature-levels.js';
 import { Role } from '../../core/raft/effects.js';
@@ -33,7 +34,6 @@ const RETRY_SOON_MS = 20;
 const RETRY_OVERLOADED_MS = 50;
 /** Disk space is freed by an operator or a snapshot, so an earlier retry is pointless. */
 const RETRY_NO_SPACE_MS = 1_000;
-const US_PER_MS = 1_000;
 /**
  * While the log is behind, renewals and releases may grow a batch to this multiple of its limits.
  */

@@ -2,6 +2,8 @@
  * Handles low disk space. A majority stores each entry, so commands that add state are rejected
  * when no majority of voters has space. A leader that is low transfers leadership.
  */
+
+import { MIB } from '../../collections/units.js';
 import type { Command } from '../../core/locks/command.js';
 import { Role } from '../../core/raft/effects.js';
 import { LOG_FREE_BYTES_LOW, LOG_FREE_BYTES_RECOVERED } from '../../limits.js';
@@ -9,7 +11,6 @@ import { RequestKind } from '../../schema/slots.js';
 import { LOW_HAND_OVER_TICKS } from '../limits.js';
 import { isServing, type ReplicaState } from '../state.js';
 
-const MIB = 1 << 20;
 const LOW_MIB = LOG_FREE_BYTES_LOW / MIB;
 const RECOVERED_MIB = LOG_FREE_BYTES_RECOVERED / MIB;
 

@@ -4,6 +4,7 @@
  */
 import fs from 'node:fs';
 import path from 'node:path';
+import { hexOf } from '../../collections/bytes.js';
 import { newToken } from '../../net/bearer-token.js';
 import type { Logger } from '../../observe/logger.js';
 import { Commands } from '../../schema/commands.js';
@@ -49,7 +50,7 @@ export function writeRecoveryToken(
   principal = RECOVERY_PRINCIPAL,
 ): string {
   const { token, hash } = newToken();
-  const line = `${Buffer.from(hash).toString('hex')} ${Date.now() + RECOVERY_TOKEN_MS}\n`;
+  const line = `${hexOf(hash)} ${Date.now() + RECOVERY_TOKEN_MS}\n`;
   for (const folder of [dataFolders].flat()) writeForNode(fileOf(folder, principal), line);
   return token;
 }

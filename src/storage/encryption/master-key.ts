@@ -2,6 +2,7 @@
 import { hkdfSync, randomBytes } from 'node:crypto';
 import fs from 'node:fs';
 import path from 'node:path';
+import { hexOf } from '../../collections/bytes.js';
 import { syncFolder } from '../sync-folder.js';
 import { KEY_BYTES } from './cipher.js';
 
@@ -64,7 +65,7 @@ export function parseMasterKey(saved: Buffer): MasterKey | string {
   if (typeof bytes === 'string') return bytes;
   const secret = new Uint8Array(bytes);
   const print = hkdfSync('sha256', secret, '', 'holdfast fingerprint', FINGERPRINT_BYTES);
-  return weaknessOf(secret) ?? { secret, fingerprint: Buffer.from(print).toString('hex') };
+  return weaknessOf(secret) ?? { secret, fingerprint: hexOf(new Uint8Array(print)) };
 }
 
 /** Durably writes a new key that only the owner can read. Throws EEXIST if `file` exists. */

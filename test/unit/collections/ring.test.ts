@@ -15,7 +15,6 @@ function agrees(max: number, steps: readonly (number | null)[]): boolean {
       if (ring.push(step) !== fits) return false;
     } else if (model.length > 0 && ring.shift() !== model.shift()) return false;
     if (ring.length !== model.length) return false;
-    if (model.length > 0 && ring.peek() !== model[0]) return false;
   }
   return model.every((item) => ring.shift() === item) && ring.length === 0;
 }
@@ -51,9 +50,7 @@ t.test('grows while its items wrap around', async (t) => {
 t.test('an empty ring of numbers asserts', async (t) => {
   const ring = new FloatRing(4);
   t.throws(() => ring.shift(), { name: 'AssertionError' });
-  t.throws(() => ring.peek(), { name: 'AssertionError' });
   ring.push(1);
-  t.equal(ring.peek(), 1);
   t.equal(ring.shift(), 1);
   t.throws(() => ring.shift(), { name: 'AssertionError' });
 });
