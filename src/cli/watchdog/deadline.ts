@@ -6,9 +6,7 @@
  * passed once either clock reaches it.
  */
 import { uptime } from 'node:os';
-
-/** Uptime is rounded down: to hundredths of a second on Linux, to whole seconds elsewhere. */
-const UPTIME_STEP_MS = process.platform === 'linux' ? 10 : 1_000;
+import { elapsedWithSuspend, UPTIME_QUANTUM_MS } from '../../client/time/clock.js';
 
 /** A point in time on both clocks. They advance together unless the machine is suspended. */
 export interface Instant {
@@ -28,7 +26,7 @@ export interface SafeDeadline extends Instant {
 
 export function readInstant(): Instant {
   const monotonicMs = Number(process.hrtime.bigint()) / 1e6;
-  return { monotonicMs, uptimeMs: uptime() * 1_000, uptimeStepMs: UPTIME_STEP_MS };
+  return { monotonicMs, uptimeMs: uptime() * 1_000, uptimeStepMs: UPTIME_QUANTUM_MS };
 }
 
 function clamp(value: number, least: number, greatest: number): number {
@@ -52,17 +50,10 @@ export function deadlineFrom(before: Instant, remainingMs: number, ttlMs: number
   };
 }
 
-/**
- * Milliseconds from one instant to another, including time in which the machine was suspended.
- *
- * The uptime counts only when it is ahead by more than rounding explains. One step is then added,
- * so that rounding never makes the lease look younger than it is.
- */
+/** Milliseconds from one instant to another, including time in which the machine was suspended. */
 export function elapsedBetween(from: Instant, to: Instant): number {
-  const { uptimeStepMs = 0 } = to;
   const awakeMs = to.monotonicMs - from.monotonicMs;
-  const uptimeMs = to.uptimeMs - from.uptimeMs;
-  return uptimeMs > awakeMs + uptimeStepMs ? uptimeMs + uptimeStepMs : awakeMs;
+  return elapsedWithSuspend(awakeMs, to.uptimeMs - from.uptimeMs, to.uptimeStepMs ?? 0);
 }
 
 /** Milliseconds until the deadline; negative when it has passed. */

@@ -60,25 +60,27 @@ export interface Clock {
 }
 
 /**
- * Milliseconds that went by from one reading to a later one, suspend included. When the uptime
- * counter ran ahead by more than its own step, the machine was suspended and a step is added, so
+ * The time that has passed, suspend included, given how far each counter has advanced. If the
+ * uptime is ahead by more than its own step, the machine was suspended. A step is then added, so
  * that rounding never makes a lease look younger than it is.
  */
-export function elapsedMs(clock: Clock, from: Instant, to: Instant): number {
-  const awake = to.awakeMs - from.awakeMs;
-  const uptime = to.uptimeMs - from.uptimeMs;
-  const quantum = clock.uptimeQuantumMs;
+export function elapsedWithSuspend(awake: number, uptime: number, quantum: number): number {
   return uptime > awake + quantum ? uptime + quantum : awake;
 }
 
+/** Milliseconds from one reading to a later one, suspend included. */
+export function elapsedMs({ uptimeQuantumMs }: Clock, from: Instant, to: Instant): number {
+  const awakeMs = to.awakeMs - from.awakeMs;
+  return elapsedWithSuspend(awakeMs, to.uptimeMs - from.uptimeMs, uptimeQuantumMs);
+}
+
 /** Node reads /proc/uptime on Linux (steps of 10 ms); elsewhere the kernel gives seconds. */
-const LINUX_QUANTUM_MS = 10;
-const OTHER_QUANTUM_MS = 1_000;
+export const UPTIME_QUANTUM_MS: number = process.platform === 'linux' ? 10 : 1_000;
 const ID_BYTES = 16;
 
 /** The clock of this machine. Its timers keep the process alive. */
 export class SystemClock implements Clock {
-  readonly uptimeQuantumMs = process.platform === 'linux' ? LINUX_QUANTUM_MS : OTHER_QUANTUM_MS;
+  readonly uptimeQuantumMs = UPTIME_QUANTUM_MS;
   /** The wall clock and the monotonic clock when the uptime was last read, and its lead then. */
   #wallMs = Number.NaN;
   #readAtMs = 0;
