@@ -3,7 +3,7 @@
  * sees the old content or the new, never a partial write.
  */
 import fs from 'node:fs';
-import path from 'node:path';
+import { replaceFile } from '../../storage/replace-file.js';
 import { CliError } from '../terminal/exit-codes.js';
 
 /** How much of a file's end is searched for the last line. */
@@ -17,22 +17,6 @@ export interface Checkpoint {
   /** The first revision that was not delivered. */
   readonly next: number;
   readonly prefix: string;
-}
-
-/** Replaces the content of `file` atomically and durably. */
-export function replaceFile(file: string, text: string): void {
-  const draft = `${file}.draft`;
-  const handle = fs.openSync(draft, 'w');
-  try {
-    fs.writeFileSync(handle, text);
-    fs.fsyncSync(handle);
-  } finally {
-    fs.closeSync(handle);
-  }
-  fs.renameSync(draft, file);
-  const folder = fs.openSync(path.dirname(path.resolve(file)), 'r');
-  fs.fsyncSync(folder);
-  fs.closeSync(folder);
 }
 
 /** Appends whole lines durably. Returns the inode of the file that was written. */

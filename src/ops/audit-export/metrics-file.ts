@@ -2,7 +2,7 @@
  * Writes the metrics of `holdfast audit send` for Prometheus's textfile collector. Alerts refer to
  * the metric names, so they must not change.
  */
-import { replaceFile } from './checkpoint.js';
+import { replaceFile } from '../../storage/replace-file.js';
 
 export interface DeliveryMetrics {
   readonly delivered: number;

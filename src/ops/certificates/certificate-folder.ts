@@ -13,6 +13,7 @@ import {
   unreadable,
 } from '../../net/tls/pem.js';
 import { OptionError } from '../../server/option-error.js';
+import { replaceFile } from '../../storage/replace-file.js';
 import type { KeyPair, Subject } from './issue.js';
 
 export const LEAF_DAYS = 365;
@@ -76,9 +77,10 @@ function readAuthority(folder: string): KeyPair {
 /** Each file appears whole, because a running node may read it at any time. */
 function write(files: KeyPair, pair: KeyPair, replaces: boolean): void {
   for (const part of ['key', 'cert'] as const) {
-    const draft = replaces ? `${files[part]}.${process.pid}.new` : files[part];
-    fs.writeFileSync(draft, pair[part], { mode: MODES[part], flag: 'wx', flush: true });
-    if (replaces) fs.renameSync(draft, files[part]);
+    const options = { mode: MODES[part], flag: 'wx' };
+    const draft = `${files[part]}.${process.pid}.new`;
+    if (replaces) replaceFile(files[part], pair[part], { ...options, draft });
+    else fs.writeFileSync(files[part], pair[part], { ...options, flush: true });
   }
 }
 

@@ -4,7 +4,7 @@
  */
 import fs from 'node:fs';
 import path from 'node:path';
-import { syncFolder } from '../../storage/sync-folder.js';
+import { replaceFile } from '../../storage/replace-file.js';
 
 export interface SecurityRecord {
   readonly isTlsRequired: boolean;
@@ -48,7 +48,5 @@ export function writeSecurityRecord(dataFolder: string, record: SecurityRecord):
   const file = path.join(dataFolder, FILE_NAME);
   const { isTlsRequired, isAuthEnabled, index } = record;
   const json = { tls_required: isTlsRequired, auth_enabled: isAuthEnabled, index };
-  fs.writeFileSync(`${file}.new`, `${JSON.stringify(json)}\n`, { flush: true });
-  fs.renameSync(`${file}.new`, file);
-  syncFolder(dataFolder);
+  replaceFile(file, `${JSON.stringify(json)}\n`);
 }

@@ -9,7 +9,7 @@ import path from 'node:path';
 import { crc32 } from 'node:zlib';
 import { u32At } from '../../wire/msgpack/reader.js';
 import { LogError, LogErrorCode } from '../log/log-error.js';
-import { syncFolder } from '../sync-folder.js';
+import { replaceFile } from '../replace-file.js';
 import { type DataKey, type DataKeys, decrypt, encrypt, KEY_BYTES, Purpose } from './cipher.js';
 import type { MasterKey, MasterKeys } from './master-key.js';
 
@@ -70,10 +70,7 @@ export function wrapKeys({ list, acceptsPlain }: DataKeys, master: MasterKey): s
 
 /** Replaces KEYS atomically and durably. */
 export function writeKeysFile(folder: string, text: string): void {
-  const file = path.join(folder, KEYS_FILE);
-  fs.writeFileSync(`${file}.new`, text, { mode: OWNER_ONLY, flush: true });
-  fs.renameSync(`${file}.new`, file);
-  syncFolder(folder);
+  replaceFile(path.join(folder, KEYS_FILE), text, { mode: OWNER_ONLY });
 }
 
 /** Gives a new directory its KEYS, and returns the data key; null without a master key. */

@@ -307,7 +307,7 @@ t.test('a checkpoint is old or new, never half, and nothing else is taken for on
   const place = { clusterId: 'ab', next: 42, prefix: 'jobs/' };
   writeCheckpoint(file, place);
   t.same(readCheckpoint(file), place);
-  fs.writeFileSync(`${file}.draft`, '{"clus');
+  fs.writeFileSync(`${file}.new`, '{"clus');
   t.same(readCheckpoint(file), place, 'a draft that a crash left counts for nothing');
   for (const text of ['', '{', '{}', '{"cluster_id":"a","next_revision":"1","prefix":""}']) {
     fs.writeFileSync(file, text);
