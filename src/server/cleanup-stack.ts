@@ -1,15 +1,27 @@
-/** Closes resources in reverse order of opening, at shutdown or after a failed start. */
+/** Releases resources in reverse order of creation, each of them once. */
 
 export class CleanupStack {
-  private readonly closers: (() => Promise<void> | void)[] = [];
+  private readonly undos: (() => unknown)[] = [];
 
-  add(close: () => Promise<void> | void): void {
-    this.closers.push(close);
+  add(undo: () => unknown): void {
+    this.undos.push(undo);
   }
 
+  /** Waits for each cleanup before it starts the next. */
   async close(): Promise<void> {
-    for (let close = this.closers.pop(); close !== undefined; close = this.closers.pop()) {
-      await close();
+    while (this.undos.length > 0) await this.undos.pop()?.();
+  }
+
+  /** For synchronous cleanups, as at process exit. Runs all of them, and returns their errors. */
+  runAll(): unknown[] {
+    const errors: unknown[] = [];
+    while (this.undos.length > 0) {
+      try {
+        this.undos.pop()?.();
+      } catch (error) {
+        errors.push(error);
+      }
     }
+    return errors;
   }
 }

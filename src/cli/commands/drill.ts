@@ -4,7 +4,6 @@
  */
 import { constants } from 'node:os';
 import { readClusterOptions } from '../../ops/cluster/cluster-options.js';
-import { CleanupStack } from '../../ops/drills/cleanup-stack.js';
 import { DRILL_NAMES, type DrillName } from '../../ops/drills/names.js';
 import type { RecoveryRecord } from '../../ops/drills/record.js';
 import { readTestMode, type TestMode } from '../../ops/drills/test-mode.js';
@@ -17,6 +16,7 @@ import {
 } from '../../ops/terminal/command.js';
 import { parseDuration } from '../../ops/terminal/duration.js';
 import { EXIT_SIGNAL_BASE, ExitCode } from '../../ops/terminal/exit-codes.js';
+import { CleanupStack } from '../../server/cleanup-stack.js';
 import { OptionError } from '../../server/option-error.js';
 import { reportFailure } from '../program.js';
 

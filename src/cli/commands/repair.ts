@@ -6,6 +6,7 @@
 import { setTimeout as delay } from 'node:timers/promises';
 import { ClusterPin } from '../../client/connection/cluster-pin.js';
 import { ErrorCode, HoldfastError } from '../../client/errors.js';
+import { messageOf } from '../../collections/error-message.js';
 import { isSameId } from '../../net/peers/membership.js';
 import { CredentialsRefused, NO_CREDENTIALS } from '../../net/peers/node-socket.js';
 import { readClusterOptions } from '../../ops/cluster/cluster-options.js';
@@ -87,7 +88,7 @@ async function fetchAny(input: CommandInput, asked: RepairTask): Promise<Fetched
         return { nodeId, manifest: await fetchFrom(task, { ...address, nodeId }) };
       } catch (error) {
         if (error instanceof CredentialsRefused) refusals += 1;
-        reasons.push(`node ${nodeId}: ${error instanceof Error ? error.message : String(error)}`);
+        reasons.push(`node ${nodeId}: ${messageOf(error)}`);
       }
     }
     const text = reasons.join('; ');

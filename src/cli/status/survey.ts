@@ -1,5 +1,6 @@
 /** Asks the endpoints for their status, and every member that their answers name. */
 import { HoldfastError } from '../../client/errors.js';
+import { messageOf } from '../../collections/error-message.js';
 import type { ClusterOptions } from '../../ops/cluster/cluster-options.js';
 import { NodeCall } from '../../ops/cluster/node-call.js';
 import { openMember } from '../../ops/cluster/node-finder.js';
@@ -35,7 +36,7 @@ async function ask(
     return { endpoint: call.endpoint, nodeId: status.nodeId, status, reason: '', error: '' };
   } catch (error) {
     const details = error instanceof HoldfastError ? error.details : {};
-    const text = error instanceof Error ? error.message : String(error);
+    const text = messageOf(error);
     const reason = details.silent?.[0]?.reason ?? text;
     const isRefused =
       error instanceof HoldfastError && exitCodeOf(error.code) === ExitCode.Forbidden;

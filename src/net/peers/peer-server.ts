@@ -6,6 +6,7 @@
  * bootstrapped.
  */
 import net from 'node:net';
+import { messageOf } from '../../collections/error-message.js';
 import type { Message } from '../../core/raft/message.js';
 import type { SnapshotSender } from '../../storage/snapshots/snapshot-sender.js';
 import { OutBuffer } from '../../wire/msgpack/out-buffer.js';
@@ -260,7 +261,7 @@ export class PeerServer implements InboundPeerOwner {
       await this.options.bootstrapRecord.accept(record);
       return { isStored: true, reason: '' };
     } catch (error) {
-      const reason = error instanceof Error ? error.message : String(error);
+      const reason = messageOf(error);
       this.log.note(`refused a bootstrap record: ${reason}`);
       return { isStored: false, reason };
     }

@@ -12,6 +12,7 @@ import type { Credentials } from '../../client/connection/credential-options.js'
 import { dialWith } from '../../client/connection/tcp.js';
 import { HoldfastError, type Lease } from '../../client/index.js';
 import { SystemClock } from '../../client/time/clock.js';
+import { messageOf } from '../../collections/error-message.js';
 import { fenceOf, isStaleToken } from '../../guards/index.js';
 import type { ActorInstruction, ActorMessage, ActorPlan } from './actor.js';
 import { FaultyDialer } from './faulty-dialer.js';
@@ -26,7 +27,7 @@ function send(message: ActorMessage): void {
 
 function failureOf(error: unknown): ActorMessage {
   const code = error instanceof HoldfastError ? error.code : 'FAULT';
-  const message = error instanceof Error ? error.message : String(error);
+  const message = messageOf(error);
   return { type: 'failed', code, message };
 }
 

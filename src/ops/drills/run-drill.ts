@@ -5,7 +5,7 @@
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
-import type { CleanupStack } from './cleanup-stack.js';
+import type { CleanupStack } from '../../server/cleanup-stack.js';
 import type { Drill } from './drill.js';
 import { DrillCluster } from './drill-cluster.js';
 import type { RecoveryRecord } from './record.js';

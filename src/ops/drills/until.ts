@@ -1,5 +1,6 @@
 /** Polls for a condition. On timeout, the error names the condition. */
 import { setTimeout as delay } from 'node:timers/promises';
+import { messageOf } from '../../collections/error-message.js';
 import { CliError } from '../terminal/exit-codes.js';
 
 const POLL_MS = 20;
@@ -13,7 +14,7 @@ export class Hopeless extends Error {
 
 function causeSuffix(error: unknown): string {
   if (error === null) return '';
-  return `: ${error instanceof Error ? error.message : String(error)}`;
+  return `: ${messageOf(error)}`;
 }
 
 /**

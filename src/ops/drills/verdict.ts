@@ -5,6 +5,7 @@
 
 import { ClusterPin } from '../../client/connection/cluster-pin.js';
 import type { Client } from '../../client/index.js';
+import { messageOf } from '../../collections/error-message.js';
 import { AUDIT_ROWS_MAX } from '../../limits.js';
 import type { Json } from '../../views/event-json.js';
 import type { Endpoint } from '../../wire/client/transport.js';
@@ -98,15 +99,11 @@ async function agreedOf(evidence: Evidence, checks: Check[]): Promise<Agreed | n
   } catch (error) {
     const differ = findDisagreement(seen).map((status) => status.nodeId);
     const isFault = evidence.isOwn || differ.length > 0;
-    const text = differ.length > 0 ? `nodes ${differ.join(' and ')} differ` : reasonOf(error);
+    const text = differ.length > 0 ? `nodes ${differ.join(' and ')} differ` : messageOf(error);
     const looked = 'not compared: they were never seen at one index, others use the cluster';
     checks.push(checkOf(what, isFault ? [text] : [], looked));
     return null;
   }
-}
-
-function reasonOf(error: unknown): string {
-  return error instanceof Error ? error.message : String(error);
 }
 
 /** Reads the stream from `from` to its current end. */
@@ -232,7 +229,7 @@ async function readStreams(evidence: Evidence, checks: Check[]): Promise<Stream 
     checks.push(await checkHolders({ ...evidence, prefix: wanted }, model, first.last));
     return { ...first, rows };
   } catch (error) {
-    checks.push(checkOf('the audit stream can be read', [reasonOf(error)], ''));
+    checks.push(checkOf('the audit stream can be read', [messageOf(error)], ''));
     return null;
   }
 }

@@ -8,6 +8,7 @@ import path from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import { ErrorCode, HoldfastError } from '../../client/errors.js';
 import { hexOf } from '../../collections/bytes.js';
+import { messageOf } from '../../collections/error-message.js';
 import { MS_PER_S } from '../../collections/units.js';
 import { ID_BYTES } from '../../limits.js';
 import { askIdentity } from '../../net/peers/bootstrap-client.js';
@@ -132,7 +133,7 @@ async function fetchAny(draft: string, plan: BackupPlan, keys: DataKeys | null):
       } catch (error) {
         if (error instanceof BackupNeedsKey) throw keyNeededBy(name);
         if (error instanceof RestoreRefused && plan.arePeersNamed === true) throw error;
-        const text = error instanceof Error ? error.message : String(error);
+        const text = messageOf(error);
         reasons.push(text.startsWith(name) ? text : `${name}: ${text}`);
         if (error instanceof CredentialsRefused) refusals += 1;
         // This node is now taking a snapshot, so do not make another node take one too.

@@ -1,6 +1,7 @@
 /** Asks a running node to take a snapshot, and polls until it has one that is new enough. */
 
 import { setTimeout as delay } from 'node:timers/promises';
+import { messageOf } from '../../collections/error-message.js';
 import type { PeerCredentials } from '../../net/peers/node-socket.js';
 import { fetchManifest } from '../../net/peers/snapshot-client.js';
 import { NoSnapshotYet } from '../../net/peers/snapshot-fetch.js';
@@ -41,7 +42,7 @@ export async function demandSnapshot(
       return { nodeId, index, bytes: chunks.reduce((sum, chunk) => sum + chunk.bytes, 0) };
     } catch (error) {
       if (!(error instanceof NoSnapshotYet) || performance.now() >= untilMs) {
-        const reason = error instanceof Error ? error.message : String(error);
+        const reason = messageOf(error);
         const text = `Look at the node at ${formatEndpoint(address)}: ${reason}`;
         throw new Error(text, { cause: error });
       }

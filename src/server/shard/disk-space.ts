@@ -4,6 +4,7 @@
  * ballast fits again too.
  */
 
+import { messageOf } from '../../collections/error-message.js';
 import { MIB } from '../../collections/units.js';
 import { LOG_FREE_BYTES_LOW, LOG_FREE_BYTES_RECOVERED, SEGMENT_BYTES_MAX } from '../../limits.js';
 import type { Logger } from '../../observe/logger.js';
@@ -116,7 +117,7 @@ export class DiskSpace {
       await work();
     } catch (error) {
       this.restUntilMs = this.options.nowMs() + BALLAST_PAUSE_MS;
-      const reason = error instanceof Error ? error.message : String(error);
+      const reason = messageOf(error);
       this.logOnChange(reason, () => {
         this.options.logger.warn({ reason }, 'the ballast file cannot be maintained');
       });

@@ -3,7 +3,9 @@
  * retains old segments and snapshots for that purpose. Commits never wait for it. A damaged history
  * is logged, discarded and started again.
  */
+
 import { Worker } from 'node:worker_threads';
+import { messageOf } from '../../collections/error-message.js';
 import type { Logger } from '../../observe/logger.js';
 import type { HistoryEvents, HistoryPort, HistoryRequest } from '../../replica/ports.js';
 import type { Settings } from '../../schema/settings.js';
@@ -231,7 +233,7 @@ export class NodeHistory implements HistoryPort {
 
   /** Discards a history that cannot be retained, for example without hard links. */
   private lose(error: unknown): void {
-    const reason = error instanceof Error ? error.message : String(error);
+    const reason = messageOf(error);
     if (this.isClosed) return;
     try {
       wipeHistory(this.options.dataFolder);

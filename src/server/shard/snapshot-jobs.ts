@@ -4,6 +4,7 @@
  * fetched snapshot is restored and its digest checked before it is renamed.
  */
 
+import { messageOf } from '../../collections/error-message.js';
 import type { FetchResult } from '../../net/peers/snapshot-fetch.js';
 import type { Logger } from '../../observe/logger.js';
 import type { SnapshotEvents } from '../../replica/ports.js';
@@ -46,10 +47,6 @@ export interface JobOptions {
   readonly onInstalled: () => void;
 }
 
-function describe(error: unknown): string {
-  return error instanceof Error ? error.message : String(error);
-}
-
 /**
  * Writes a draft of the state at `index`, from its image or else from the log. A failed write ends
  * the node (I10); other failures are logged and retried later.
@@ -67,7 +64,7 @@ export function* makeDraft(options: JobOptions, index: number, image: StateImage
     }) as CompactionResult;
   } catch (error) {
     if (error instanceof FailedWrite) throw error;
-    logger.error({ index, reason: describe(error) }, 'a snapshot could not be made');
+    logger.error({ index, reason: messageOf(error) }, 'a snapshot could not be made');
     events.onDraft(null);
     return;
   }
@@ -104,7 +101,7 @@ export function* fetchNewest(options: JobOptions, nodeId: number, leastIndex: nu
     fetched = (yield { kind: 'fetch', nodeId, leastIndex }) as FetchResult;
   } catch (error) {
     if (error instanceof FailedWrite) throw error;
-    logger.warn({ from: nodeId, reason: describe(error) }, 'a snapshot could not be fetched');
+    logger.warn({ from: nodeId, reason: messageOf(error) }, 'a snapshot could not be fetched');
     events.onFetched(null);
     return;
   }

@@ -6,6 +6,7 @@ import fs from 'node:fs';
 import path from 'node:path';
 import { setImmediate } from 'node:timers/promises';
 import { parentPort, receiveMessageOnPort, workerData } from 'node:worker_threads';
+import { messageOf } from '../../collections/error-message.js';
 import { type EncryptEvents, encryptFiles } from '../encryption/encrypt-files.js';
 import { writeKeysFile } from '../encryption/keys-file.js';
 import { syncFolder } from '../sync-folder.js';
@@ -120,10 +121,6 @@ function prepareFolders(folder: string): void {
   syncFolder(path.dirname(path.resolve(folder)));
 }
 
-function describe(error: unknown): string {
-  return error instanceof Error ? error.message : String(error);
-}
-
 /**
  * Verifies and opens the data directory. Only a sound one is encrypted or gets a new master key.
  * KEYS is durable before any file needs it, and older versions are locked out before one changes.
@@ -183,13 +180,13 @@ async function main(): Promise<void> {
     group = open(options, source);
   } catch (error) {
     const code = error instanceof LogError ? error.code : '';
-    post({ kind: 'refused', code, text: describe(error) });
+    post({ kind: 'refused', code, text: messageOf(error) });
     return;
   }
   try {
     await serve(group, source);
   } catch (error) {
-    post({ kind: 'failed', text: describe(error) });
+    post({ kind: 'failed', text: messageOf(error) });
   }
 }
 

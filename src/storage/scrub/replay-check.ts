@@ -5,6 +5,7 @@
  */
 
 import { wordsOf } from '../../collections/bytes.js';
+import { messageOf } from '../../collections/error-message.js';
 import { LockMachine } from '../../core/locks/lock-machine.js';
 import { Replayer } from '../../replica/snapshot/replay.js';
 import type { BootstrapRecord } from '../../wire/disk/bootstrap-record.js';
@@ -130,7 +131,7 @@ class Replay {
     try {
       this.replayer.apply(index, data);
     } catch (error) {
-      const reason = error instanceof Error ? error.message : String(error);
+      const reason = messageOf(error);
       const found = `the entry is intact but cannot be applied: ${reason}`;
       this.events.fault(FaultKind.State, this.task.dataFolder, index, found);
       this.isBroken = true;

@@ -3,7 +3,6 @@
 import t from 'tap';
 import { repeatCanary } from '../../../src/ops/drills/canary.js';
 import { brokenOf, type Check, checkOf } from '../../../src/ops/drills/check.js';
-import { CleanupStack } from '../../../src/ops/drills/cleanup-stack.js';
 import { Ledger } from '../../../src/ops/drills/ledger.js';
 import { DRILL_NAMES } from '../../../src/ops/drills/names.js';
 import { recordOf } from '../../../src/ops/drills/record.js';
@@ -21,6 +20,7 @@ import { DRILLS } from '../../../src/ops/drills/table.js';
 import { readTestMode } from '../../../src/ops/drills/test-mode.js';
 import { Timeline } from '../../../src/ops/drills/timeline.js';
 import { Hopeless, until } from '../../../src/ops/drills/until.js';
+import { CleanupStack } from '../../../src/server/cleanup-stack.js';
 import type { Json } from '../../../src/views/event-json.js';
 import { matchExactly } from '../../repo/match-exactly.js';
 
