@@ -6,7 +6,7 @@ import { isIP } from 'node:net';
 import { hostname, networkInterfaces } from 'node:os';
 import { NODE_ID_MAX } from '../limits.js';
 import { isLoopback } from '../net/dial.js';
-import { type Endpoint, formatEndpoint } from '../wire/client/transport.js';
+import { type Endpoint, formatEndpoint, PORT_MAX } from '../wire/client/transport.js';
 import { type OptionErrors, orFirstError } from './option-error.js';
 import { type MemberAddress, parseEndpoint, parseWhole, readMemberList } from './options.js';
 
@@ -50,7 +50,6 @@ type Hosts = ReadonlyMap<number, Endpoint>;
 const CLIENT_PORT = 7_401;
 const HTTP_OFFSET = 100;
 const PEER_OFFSET = 200;
-const PORT_MAX = 65_535;
 const LOOPBACK = '127.0.0.1';
 const NO_HTTP = /^(off|false|no|none)$/i;
 

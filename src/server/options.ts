@@ -11,7 +11,12 @@ import {
   type SettingName,
   type Settings,
 } from '../schema/settings.js';
-import { type Endpoint, formatEndpoint } from '../wire/client/transport.js';
+import {
+  type Endpoint,
+  parseEndpoint as endpointOf,
+  formatEndpoint,
+  PORT_MAX,
+} from '../wire/client/transport.js';
 import { OptionError, type OptionErrors, orFirstError } from './option-error.js';
 
 /** One member of the cluster as the command line names it. */
@@ -21,7 +26,6 @@ export interface MemberAddress {
   readonly client: Endpoint;
 }
 
-const PORT_MAX = 65_535;
 /** A host without a port. A bare number is more likely a port than a host. */
 const HOST_ALONE = /^(?!\d+$)([\w.-]+|\[[^\]]+\])$/;
 const ZONE_PATTERN = /^[A-Za-z0-9._-]{0,64}$/;
@@ -37,14 +41,11 @@ export function parseWhole(option: string, text: string, least: number, greatest
 
 /** Reads `host:port` or `[ipv6]:port`. */
 export function parseEndpoint(option: string, text: string): Endpoint {
-  const match = /^(?:\[([0-9A-Fa-f:.%a-z]+)\]|([^\s:[\],=]+)):(\d{1,5})$/.exec(text);
-  const host = match?.[1] ?? match?.[2];
-  const port = Number(match?.[3]);
-  if (host === undefined || !(port >= 1 && port <= PORT_MAX)) {
-    const form = text.includes('://') ? 'without a scheme' : `with a port 1 to ${PORT_MAX}`;
-    throw new OptionError(option, `give HOST:PORT ${form}, not '${text}'`);
-  }
-  return { host, port };
+  const endpoint = endpointOf(text);
+  // A comma or an equals sign means that a list was given in place of one address.
+  if (endpoint !== null && !/[,=]/.test(text)) return endpoint;
+  const form = text.includes('://') ? 'without a scheme' : `with a port 1 to ${PORT_MAX}`;
+  throw new OptionError(option, `give HOST:PORT ${form}, not '${text}'`);
 }
 
 /** Reads `1=host:port,2=host:port,…`: at least one member, no id and no address twice. */

@@ -8,11 +8,11 @@ import { FEATURE_LEVEL_ACCESS } from '../../schema/access-commands.js';
 import { CommandKind } from '../../schema/commands.js';
 import { ErrorCode } from '../../schema/errors.js';
 import type { Reply } from '../../wire/client/reply-decoder.js';
+import { splitAddress } from '../../wire/client/transport.js';
 import type { MemberRecord } from '../../wire/disk/membership-record.js';
 import { MEMBER_POLL_IDLE_MS, MEMBER_POLL_MS_MAX, MEMBER_POLL_REUSE_MS } from '../limits.js';
 import { type Forwarding, LeaderUpstream } from '../upstream/leader-upstream.js';
 import { ANONYMOUS_CALLER, NODE_CALLER } from '../upstream/upstream-caller.js';
-import { splitAddress } from '../upstream/upstream-pool.js';
 
 export type PolledMember = Pick<MemberRecord, 'nodeId' | 'client' | 'peer' | 'zone' | 'isLearner'>;
 

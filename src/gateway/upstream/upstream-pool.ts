@@ -3,7 +3,7 @@
  * leader. Connections to former leaders stay open for a while to receive their last replies.
  */
 
-import type { Endpoint } from '../../wire/client/transport.js';
+import { splitAddress } from '../../wire/client/transport.js';
 import { FORWARD_LINGER_MS, FORWARD_SILENCE_MS } from '../limits.js';
 import { type Forwarding, LeaderUpstream } from './leader-upstream.js';
 import { type LocalReplica, LocalUpstream } from './local-upstream.js';
@@ -16,13 +16,6 @@ const TICK_MS = 100;
 export interface LeaderAwareReplica extends LocalReplica {
   readonly leaderId: number;
   readonly leaderAddress: string;
-}
-
-/** Splits `host:port`, and removes the brackets of an IPv6 address. */
-export function splitAddress(address: string): Endpoint {
-  const at = address.lastIndexOf(':');
-  const host = address.slice(0, at).replace(/^\[|\]$/g, '');
-  return { host, port: Number(address.slice(at + 1)) };
 }
 
 export class UpstreamPool {

@@ -42,14 +42,19 @@ export function formatEndpoint(endpoint: Endpoint): string {
   return `${host}:${endpoint.port}`;
 }
 
-const PORT_MAX = 65_535;
-const PATTERN = /^(?:\[([0-9A-Fa-f:.]+)\]|([^:[\]\s\p{Cc}]+)):(\d{1,5})$/u;
+/** The inverse of formatEndpoint, for an address that has been checked before. */
+export function splitAddress(address: string): Endpoint {
+  const at = address.lastIndexOf(':');
+  const host = address.slice(0, at).replace(/^\[|\]$/g, '');
+  return { host, port: Number(address.slice(at + 1)) };
+}
+
+export const PORT_MAX = 65_535;
+/** An IPv6 address may name its interface, as in `[fe80::1%eth0]`. */
+const PATTERN = /^(\[[0-9A-Fa-z:.%]+\]|[^:[\]\s\p{Cc}]+):\d{1,5}$/u;
 
 /** Parses `host:port` or `[ipv6]:port`. Returns null for any other text. */
 export function parseEndpoint(text: string): Endpoint | null {
-  const match = PATTERN.exec(text);
-  if (match === null) return null;
-  const host = match[1] ?? match[2] ?? '';
-  const port = Number(match[3]);
-  return port >= 1 && port <= PORT_MAX ? { host, port } : null;
+  const endpoint = splitAddress(text);
+  return PATTERN.test(text) && endpoint.port >= 1 && endpoint.port <= PORT_MAX ? endpoint : null;
 }
