@@ -3,7 +3,7 @@
  * nodes have the same durability as under `npm start`.
  */
 import { findLeader, type NodeStatus, readStatus } from '../src/ops/cluster/node-status.js';
-import { parseEndpoint } from '../src/server/options.js';
+import { parseEndpoint } from '../src/ops/terminal/flag-values.js';
 import type { Endpoint } from '../src/wire/client/transport.js';
 import { Cluster } from '../test/cluster/harness/cluster.js';
 import type { Leader } from './fleet.js';

@@ -2,7 +2,7 @@
 import { hostname, userInfo } from 'node:os';
 import { OWNER_BYTES_MAX } from '../limits.js';
 import type { CommandInput, OptionSpec } from '../ops/terminal/command.js';
-import { OptionError } from '../server/option-error.js';
+import { OptionError } from '../ops/terminal/option-error.js';
 
 export const ATTRIBUTION_OPTIONS: readonly OptionSpec[] = [
   {

@@ -1,7 +1,7 @@
 /** The flags and environment variables that name master keys, for `serve` and offline commands. */
 
 import type { CommandInput, OptionSpec } from '../ops/terminal/command.js';
-import { OptionError } from '../server/option-error.js';
+import { OptionError } from '../ops/terminal/option-error.js';
 import {
   type KeySource,
   type KeySources,

@@ -6,7 +6,7 @@
  */
 
 import type { CommandInput, OptionSpec } from '../ops/terminal/command.js';
-import { HTTP_ENGINES, type HttpFlags } from '../server/http-options.js';
+import { HTTP_ENGINES, type HttpFlags } from './serve/http-options.js';
 
 export const HTTP_FLAGS: readonly OptionSpec[] = [
   {

@@ -4,9 +4,10 @@ import { BASE_PORT_DEFAULT, localNodes } from '../ops/local-cluster/layout.js';
 import type { NewCluster } from '../ops/recovery/new-cluster.js';
 import type { CommandInput, OptionSpec } from '../ops/terminal/command.js';
 import { formatDuration, parseDuration } from '../ops/terminal/duration.js';
-import { parseMembers } from '../server/node-addresses.js';
-import { OptionError } from '../server/option-error.js';
-import { type MemberAddress, parseWhole } from '../server/options.js';
+import { parseWhole } from '../ops/terminal/flag-values.js';
+import { OptionError } from '../ops/terminal/option-error.js';
+import type { MemberAddress } from '../server/serve-options.js';
+import { parseMembers } from './serve/node-addresses.js';
 
 const GRACE_MS_MAX = 24 * 3_600_000;
 /** The reason must fit into one audit event, together with the text that the command adds. */

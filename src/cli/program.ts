@@ -16,9 +16,9 @@ import {
 } from '../ops/terminal/command.js';
 import { isLastingLimit, messageWithHint } from '../ops/terminal/error-hints.js';
 import { CliError, ExitCode, exitCodeOf } from '../ops/terminal/exit-codes.js';
+import { OptionError } from '../ops/terminal/option-error.js';
 import { ProcessOutput, type TextSink } from '../ops/terminal/output.js';
 import type { Terminal } from '../ops/terminal/progress-line.js';
-import { OptionError } from '../server/option-error.js';
 import { decodeText } from '../wire/msgpack/utf8.js';
 import { adviceFor, arrangeArguments } from './command-line.js';
 import { COMPLETE_WORD, completionLines } from './completion/candidates.js';

@@ -10,10 +10,15 @@ import type { PeerMember } from '../net/peers/membership.js';
 import type { NodeEndpoint } from '../net/peers/node-socket.js';
 import type { AddressBook } from '../net/peers/peer-links.js';
 import type { Logger } from '../observe/logger.js';
-import { type Endpoint, formatEndpoint } from '../wire/client/transport.js';
+import {
+  type Endpoint,
+  formatEndpoint,
+  parseEndpoint,
+  splitAddress,
+} from '../wire/client/transport.js';
 import type { MemberRecord } from '../wire/disk/membership-record.js';
 import type { Addresses } from '../wire/peer/addresses.js';
-import { type MemberAddress, parseEndpoint } from './options.js';
+import { isWildcard, type MemberAddress } from './serve-options.js';
 
 /** What the links have shown of one data directory. */
 interface Learned {
@@ -23,14 +28,10 @@ interface Learned {
 
 /** Null for a text that could not be recorded, and for a wildcard, which nobody can dial. */
 function dialable(address: string): Endpoint | null {
-  try {
-    const endpoint = parseEndpoint('address', address);
-    const isWildcard = /^(0\.0\.0\.0|[0:]+)$/.test(endpoint.host);
-    const isPlain = /^[!-~]+$/.test(address) && address.length <= ADDRESS_BYTES_MAX;
-    return isPlain && !isWildcard ? endpoint : null;
-  } catch {
-    return null;
-  }
+  const endpoint = parseEndpoint(address);
+  const isPrintable = /^[!-~]+$/.test(address) && !/[,=]/.test(address);
+  if (endpoint === null || !isPrintable || address.length > ADDRESS_BYTES_MAX) return null;
+  return isWildcard(endpoint.host) ? null : endpoint;
 }
 
 /** `wanted`, except for an address that cannot be used. */
@@ -105,7 +106,7 @@ export class MemberAddresses implements AddressBook {
   /** A member's current peer address; null for a node that is no member. */
   peerOf(nodeId: number): NodeEndpoint | null {
     const record = this.recordOf(nodeId);
-    return record ? { nodeId, ...parseEndpoint('peer', this.current(record).peer) } : null;
+    return record ? { nodeId, ...splitAddress(this.current(record).peer) } : null;
   }
 
   get own(): Addresses | null {
@@ -126,7 +127,7 @@ export class MemberAddresses implements AddressBook {
     if (record === undefined) return [member];
     const announced = this.learned.get(hexOf(record.diskId))?.announced ?? record;
     const addresses = new Set([this.configuredFor(record).peer, announced.peer, record.peer]);
-    return [...addresses].map((address) => parseEndpoint('peer', address));
+    return [...addresses].map(splitAddress);
   }
 
   onReached(nodeId: number, address: Endpoint, willAnnounce: boolean): void {

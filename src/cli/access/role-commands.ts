@@ -6,8 +6,8 @@ import {
   type CommandSpec,
   type OptionSpec,
 } from '../../ops/terminal/command.js';
+import { OptionError } from '../../ops/terminal/option-error.js';
 import { GRANTABLE_VERBS, VERB_ROWS } from '../../schema/verbs.js';
-import { OptionError } from '../../server/option-error.js';
 import {
   CHANGE_OPTIONS,
   changing,

@@ -9,7 +9,7 @@ import {
 } from '../../ops/terminal/command.js';
 import { parseDuration } from '../../ops/terminal/duration.js';
 import { ExitCode } from '../../ops/terminal/exit-codes.js';
-import { OptionError } from '../../server/option-error.js';
+import { OptionError } from '../../ops/terminal/option-error.js';
 import {
   CHANGE_OPTIONS,
   changing,

@@ -18,8 +18,8 @@ import {
 import { formatDuration } from '../../ops/terminal/duration.js';
 import { withAdvice } from '../../ops/terminal/error-hints.js';
 import { ExitCode } from '../../ops/terminal/exit-codes.js';
+import { OptionError } from '../../ops/terminal/option-error.js';
 import { formatTable } from '../../ops/terminal/output.js';
-import { OptionError } from '../../server/option-error.js';
 import type { Json } from '../../views/event-json.js';
 import { inventoryRowsOf } from '../../views/inventory-json.js';
 import {

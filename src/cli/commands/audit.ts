@@ -15,9 +15,9 @@ import {
   type OptionSpec,
 } from '../../ops/terminal/command.js';
 import { CliError, ExitCode } from '../../ops/terminal/exit-codes.js';
+import { parseWhole } from '../../ops/terminal/flag-values.js';
+import { OptionError } from '../../ops/terminal/option-error.js';
 import { stopSignal, stopWithReader } from '../../ops/terminal/shutdown.js';
-import { OptionError } from '../../server/option-error.js';
-import { parseWhole } from '../../server/options.js';
 
 /** The most events in one delivery, and how long a page request waits for its first event. */
 const BATCH_EVENTS = 100;

@@ -11,8 +11,8 @@ import {
   type CommandSpec,
 } from '../../ops/terminal/command.js';
 import { CliError, ExitCode } from '../../ops/terminal/exit-codes.js';
+import { OptionError } from '../../ops/terminal/option-error.js';
 import { formatTable } from '../../ops/terminal/output.js';
-import { OptionError } from '../../server/option-error.js';
 import { CHANGE_OPTIONS, changing, printChange, reading } from '../access/access-command.js';
 import { principalCommands } from '../access/principal-commands.js';
 import { roleCommands, ruleCells } from '../access/role-commands.js';

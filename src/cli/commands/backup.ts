@@ -11,8 +11,8 @@ import {
 } from '../../ops/terminal/command.js';
 import { parseDuration } from '../../ops/terminal/duration.js';
 import { ExitCode } from '../../ops/terminal/exit-codes.js';
+import { OptionError } from '../../ops/terminal/option-error.js';
 import { recordJson, recordLines } from '../../ops/verify/backup-report.js';
-import { OptionError } from '../../server/option-error.js';
 import { formatEndpoint } from '../../wire/client/transport.js';
 import { KEY_FLAGS, readKeyFlags } from '../encryption-flags.js';
 

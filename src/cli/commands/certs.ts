@@ -5,8 +5,8 @@ import { issueInto, LEAF_DAYS } from '../../ops/certificates/certificate-folder.
 import type { Subject } from '../../ops/certificates/issue.js';
 import type { CommandInput, CommandSpec, OptionSpec } from '../../ops/terminal/command.js';
 import { ExitCode } from '../../ops/terminal/exit-codes.js';
-import { OptionError } from '../../server/option-error.js';
-import { parseWhole } from '../../server/options.js';
+import { parseWhole } from '../../ops/terminal/flag-values.js';
+import { OptionError } from '../../ops/terminal/option-error.js';
 
 const FOLDER_DEFAULT = 'certs';
 const DAYS_MAX = 7_300;

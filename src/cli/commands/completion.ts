@@ -1,7 +1,7 @@
 /** `holdfast completion SHELL`: prints the script that makes a shell complete `holdfast`. */
 import type { CommandInput, CommandSpec } from '../../ops/terminal/command.js';
 import { ExitCode } from '../../ops/terminal/exit-codes.js';
-import { OptionError } from '../../server/option-error.js';
+import { OptionError } from '../../ops/terminal/option-error.js';
 import { SCRIPTS } from '../completion/scripts.js';
 
 const SHELLS = [...SCRIPTS.keys()];

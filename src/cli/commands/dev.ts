@@ -31,14 +31,14 @@ import {
 } from '../../ops/local-cluster/layout.js';
 import type { CommandInput, CommandSpec } from '../../ops/terminal/command.js';
 import { CliError, ExitCode } from '../../ops/terminal/exit-codes.js';
-import { parseHttpOptions } from '../../server/http-options.js';
-import { OptionError } from '../../server/option-error.js';
-import { parseSettings, parseWhole } from '../../server/options.js';
+import { parseSettings, parseWhole } from '../../ops/terminal/flag-values.js';
+import { OptionError } from '../../ops/terminal/option-error.js';
 import { findFolderHolder } from '../../storage/log/folder-lock.js';
 import { makeFolders } from '../../storage/log/folders.js';
 import { shellWord } from '../../views/shell-quote.js';
 import { type Endpoint, formatEndpoint } from '../../wire/client/transport.js';
 import { HTTP_FLAGS, readHttpFlags } from '../http-flags.js';
+import { parseHttpOptions } from '../serve/http-options.js';
 
 const DATA_DEFAULT = '.holdfast';
 const PORT_MAX = 65_535;

@@ -2,6 +2,7 @@
  * `holdfast drill`: runs failure drills and prints their records. It exits with 0 only if every
  * record is complete, and cleans up when interrupted.
  */
+
 import { constants } from 'node:os';
 import { readClusterOptions } from '../../ops/cluster/cluster-options.js';
 import { DRILL_NAMES, type DrillName } from '../../ops/drills/names.js';
@@ -16,8 +17,8 @@ import {
 } from '../../ops/terminal/command.js';
 import { parseDuration } from '../../ops/terminal/duration.js';
 import { EXIT_SIGNAL_BASE, ExitCode } from '../../ops/terminal/exit-codes.js';
+import { OptionError } from '../../ops/terminal/option-error.js';
 import { CleanupStack } from '../../server/cleanup-stack.js';
-import { OptionError } from '../../server/option-error.js';
 import { reportFailure } from '../program.js';
 
 const ALL = 'all';

@@ -12,8 +12,8 @@ import {
 } from '../../ops/terminal/command.js';
 import { parseDuration } from '../../ops/terminal/duration.js';
 import { ExitCode } from '../../ops/terminal/exit-codes.js';
+import { OptionError } from '../../ops/terminal/option-error.js';
 import { setCutShortStatus, stopSignal } from '../../ops/terminal/shutdown.js';
-import { OptionError } from '../../server/option-error.js';
 import { follow } from './watch.js';
 
 const WAIT_DEFAULT = '1h';

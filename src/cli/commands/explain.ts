@@ -14,8 +14,8 @@ import {
 } from '../../ops/terminal/command.js';
 import { formatEvent, shownEventOf } from '../../ops/terminal/event-text.js';
 import { ExitCode } from '../../ops/terminal/exit-codes.js';
-import { OptionError } from '../../server/option-error.js';
-import { parseWhole } from '../../server/options.js';
+import { parseWhole } from '../../ops/terminal/flag-values.js';
+import { OptionError } from '../../ops/terminal/option-error.js';
 import type { Json } from '../../views/event-json.js';
 import { isUnavailable } from '../../views/explain/question.js';
 import { type ExplainTarget, explainSteps } from '../../views/explain/search.js';

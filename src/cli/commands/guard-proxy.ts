@@ -18,9 +18,9 @@ import {
 import { parseDuration } from '../../ops/terminal/duration.js';
 import { messageWithHint } from '../../ops/terminal/error-hints.js';
 import { CliError, ExitCode } from '../../ops/terminal/exit-codes.js';
+import { parseEndpoint, parseWhole } from '../../ops/terminal/flag-values.js';
+import { OptionError } from '../../ops/terminal/option-error.js';
 import { untilStopped } from '../../ops/terminal/shutdown.js';
-import { OptionError } from '../../server/option-error.js';
-import { parseEndpoint, parseWhole } from '../../server/options.js';
 import {
   asGuardFailure,
   noMarkWarning,

@@ -11,7 +11,7 @@ import { openGuard, STORES, type Store } from '../../guards/open-guard.js';
 import type { CommandInput, OptionSpec } from '../../ops/terminal/command.js';
 import { parseDuration } from '../../ops/terminal/duration.js';
 import { CliError } from '../../ops/terminal/exit-codes.js';
-import { OptionError } from '../../server/option-error.js';
+import { OptionError } from '../../ops/terminal/option-error.js';
 
 const TIMEOUT_DEFAULT = '10s';
 const TIMEOUT_MS_MAX = 24 * 3_600_000;

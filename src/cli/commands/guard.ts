@@ -15,8 +15,8 @@ import {
   type CommandSpec,
 } from '../../ops/terminal/command.js';
 import { ExitCode } from '../../ops/terminal/exit-codes.js';
-import { OptionError } from '../../server/option-error.js';
-import { parseWhole } from '../../server/options.js';
+import { parseWhole } from '../../ops/terminal/flag-values.js';
+import { OptionError } from '../../ops/terminal/option-error.js';
 import { noMarkWarning, readStore, STORE_OPTIONS, withDeadline, withGuard } from './guard-store.js';
 
 const NAME_ARGUMENT = { name: 'NAME', summary: 'the lock', isRequired: true };

@@ -2,7 +2,7 @@
 
 import type { CommandInput, CommandSpec } from '../../ops/terminal/command.js';
 import { CliError, ExitCode } from '../../ops/terminal/exit-codes.js';
-import { OptionError } from '../../server/option-error.js';
+import { OptionError } from '../../ops/terminal/option-error.js';
 import { generateKeyFile } from '../../storage/encryption/master-key.js';
 import { KEY_FLAGS, readKeyFlags } from '../encryption-flags.js';
 

@@ -24,10 +24,10 @@ import {
 } from '../../ops/terminal/command.js';
 import { parseDuration } from '../../ops/terminal/duration.js';
 import { ExitCode } from '../../ops/terminal/exit-codes.js';
+import { parseEndpoint, parseZone } from '../../ops/terminal/flag-values.js';
+import { OptionError } from '../../ops/terminal/option-error.js';
 import { Commands } from '../../schema/commands.js';
 import { MembersAction } from '../../schema/events.js';
-import { OptionError } from '../../server/option-error.js';
-import { parseEndpoint, parseZone } from '../../server/options.js';
 import { operationOf } from '../../wire/client/encode.js';
 import type { Member } from '../../wire/client/handshake.js';
 import { formatEndpoint } from '../../wire/client/transport.js';

@@ -9,8 +9,8 @@ import {
 } from '../../ops/terminal/command.js';
 import { formatDuration, parseDuration } from '../../ops/terminal/duration.js';
 import { reworded } from '../../ops/terminal/error-hints.js';
-import { OptionError } from '../../server/option-error.js';
-import { parseWhole } from '../../server/options.js';
+import { parseWhole } from '../../ops/terminal/flag-values.js';
+import { OptionError } from '../../ops/terminal/option-error.js';
 import {
   CHANGE_OPTIONS,
   changing,

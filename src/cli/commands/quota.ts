@@ -7,8 +7,8 @@ import {
   type CommandSpec,
   type OptionSpec,
 } from '../../ops/terminal/command.js';
-import { OptionError } from '../../server/option-error.js';
-import { parseWhole } from '../../server/options.js';
+import { parseWhole } from '../../ops/terminal/flag-values.js';
+import { OptionError } from '../../ops/terminal/option-error.js';
 import {
   CHANGE_OPTIONS,
   changing,

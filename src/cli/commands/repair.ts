@@ -20,9 +20,9 @@ import {
 } from '../../ops/terminal/command.js';
 import { formatDuration, parseDuration } from '../../ops/terminal/duration.js';
 import { CliError, ExitCode } from '../../ops/terminal/exit-codes.js';
+import { parseEndpoint, parseMemberList } from '../../ops/terminal/flag-values.js';
+import { OptionError } from '../../ops/terminal/option-error.js';
 import { demandClosed } from '../../ops/verify/closed-folder.js';
-import { OptionError } from '../../server/option-error.js';
-import { parseEndpoint, parseMemberList } from '../../server/options.js';
 import type { StateRecord } from '../../storage/log/state-record.js';
 import type { FolderReport } from '../../storage/scrub/folder-check.js';
 import { hexOf } from '../../views/event-json.js';

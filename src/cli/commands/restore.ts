@@ -2,8 +2,8 @@
 
 import type { CommandInput, CommandSpec } from '../../ops/terminal/command.js';
 import { ExitCode } from '../../ops/terminal/exit-codes.js';
+import { OptionError } from '../../ops/terminal/option-error.js';
 import { recordJson, recordLines } from '../../ops/verify/backup-report.js';
-import { OptionError } from '../../server/option-error.js';
 import { ENCRYPTION_FLAGS, readKeyFlags } from '../encryption-flags.js';
 import {
   NEW_CLUSTER_OPTIONS,

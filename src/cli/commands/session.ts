@@ -19,8 +19,8 @@ import {
 import { formatDuration, parseDuration } from '../../ops/terminal/duration.js';
 import { explainField, reworded } from '../../ops/terminal/error-hints.js';
 import { ExitCode } from '../../ops/terminal/exit-codes.js';
+import { OptionError } from '../../ops/terminal/option-error.js';
 import { Commands } from '../../schema/commands.js';
-import { OptionError } from '../../server/option-error.js';
 import type { Json } from '../../views/event-json.js';
 import { sessionLeasesOf } from '../../views/inventory-json.js';
 import { optionsText } from '../../views/terms-json.js';

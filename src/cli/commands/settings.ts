@@ -8,10 +8,10 @@ import {
 } from '../../ops/terminal/command.js';
 import { parseDuration } from '../../ops/terminal/duration.js';
 import { ExitCode } from '../../ops/terminal/exit-codes.js';
+import { parseWhole } from '../../ops/terminal/flag-values.js';
 import { nearestName } from '../../ops/terminal/nearest-name.js';
+import { OptionError } from '../../ops/terminal/option-error.js';
 import { formatTable } from '../../ops/terminal/output.js';
-import { OptionError } from '../../server/option-error.js';
-import { parseWhole } from '../../server/options.js';
 import { CHANGE_OPTIONS, changing, printChange, reading } from '../access/access-command.js';
 
 function readName(text: string): keyof SettingValues {

@@ -19,8 +19,8 @@ import {
   type CommandSpec,
 } from '../../ops/terminal/command.js';
 import { CliError, ExitCode } from '../../ops/terminal/exit-codes.js';
+import { parseEndpoint } from '../../ops/terminal/flag-values.js';
 import { Commands } from '../../schema/commands.js';
-import { parseEndpoint } from '../../server/options.js';
 import { operationOf } from '../../wire/client/encode.js';
 import type { Member } from '../../wire/client/handshake.js';
 import type { Endpoint } from '../../wire/client/transport.js';

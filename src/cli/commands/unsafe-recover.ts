@@ -6,8 +6,8 @@
 import type { Survey } from '../../ops/recovery/unsafe-recover.js';
 import type { CommandInput, CommandSpec } from '../../ops/terminal/command.js';
 import { ExitCode } from '../../ops/terminal/exit-codes.js';
+import { OptionError } from '../../ops/terminal/option-error.js';
 import { demandClosed } from '../../ops/verify/closed-folder.js';
-import { OptionError } from '../../server/option-error.js';
 import { ENCRYPTION_FLAGS, readKeyFlags } from '../encryption-flags.js';
 import {
   NEW_CLUSTER_OPTIONS,

@@ -14,9 +14,9 @@ import {
 } from '../../ops/terminal/command.js';
 import { formatEvent } from '../../ops/terminal/event-text.js';
 import { ExitCode } from '../../ops/terminal/exit-codes.js';
+import { parseWhole } from '../../ops/terminal/flag-values.js';
+import { OptionError } from '../../ops/terminal/option-error.js';
 import { stopSignal, stopWithReader } from '../../ops/terminal/shutdown.js';
-import { OptionError } from '../../server/option-error.js';
-import { parseWhole } from '../../server/options.js';
 import { describeDelay, describeUse, useJson } from '../use-text.js';
 
 /** Runs `work` until it ends or the command is stopped, which is a success in every phase. */

@@ -5,7 +5,7 @@
  * other bytes or an ignored SIGHUP is started by a shell, which then replaces itself with the job.
  */
 import { isUtf8 } from 'node:buffer';
-import { OptionError } from '../../server/option-error.js';
+import { OptionError } from '../../ops/terminal/option-error.js';
 import type { JobCommand } from '../watchdog/lines.js';
 import { readProcFile } from '../watchdog/process-table.js';
 

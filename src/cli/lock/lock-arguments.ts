@@ -4,7 +4,7 @@ import { CAPACITY_MAX } from '../../limits.js';
 import type { CommandInput, OptionSpec } from '../../ops/terminal/command.js';
 import { parseDuration } from '../../ops/terminal/duration.js';
 import { describeRange } from '../../ops/terminal/error-hints.js';
-import { OptionError } from '../../server/option-error.js';
+import { OptionError } from '../../ops/terminal/option-error.js';
 import { ENDING_SIGNALS } from '../watchdog/signals.js';
 
 const WAIT_DEFAULT = '10s';

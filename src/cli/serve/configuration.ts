@@ -4,14 +4,9 @@
  */
 import type { CommandInput, OptionSpec, Output } from '../../ops/terminal/command.js';
 import { ExitCode } from '../../ops/terminal/exit-codes.js';
+import { OptionError, OptionErrors } from '../../ops/terminal/option-error.js';
 import { SETTING_RANGES } from '../../schema/settings.js';
-import { type Machine, readAddresses } from '../../server/node-addresses.js';
-import { OptionError, OptionErrors } from '../../server/option-error.js';
-import {
-  readServeOptions,
-  type ServeArguments,
-  type ServeOptions,
-} from '../../server/serve-options.js';
+import type { ServeOptions } from '../../server/serve-options.js';
 import type { KeySources } from '../../storage/encryption/key-source.js';
 import { combineKeySources, variableOf } from '../encryption-flags.js';
 import { findMisspelt, readEnvironment, separateClientTls } from './environment-layer.js';
@@ -27,6 +22,8 @@ import {
   problemOf,
   suggestName,
 } from './given.js';
+import { type Machine, readAddresses } from './node-addresses.js';
+import { readServeOptions, type ServeArguments } from './node-options.js';
 
 type Flags = Pick<CommandInput, 'text' | 'list' | 'flag'>;
 

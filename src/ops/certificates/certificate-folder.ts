@@ -12,8 +12,8 @@ import {
   privateKeyIn,
   unreadable,
 } from '../../net/tls/pem.js';
-import { OptionError } from '../../server/option-error.js';
 import { replaceFile } from '../../storage/replace-file.js';
+import { OptionError } from '../terminal/option-error.js';
 import type { KeyPair, Subject } from './issue.js';
 
 export const LEAF_DAYS = 365;

@@ -5,12 +5,12 @@
 
 import { ClusterPin } from '../../client/connection/cluster-pin.js';
 import { splitEndpoints } from '../../client/connection/endpoints.js';
-import { OptionError } from '../../server/option-error.js';
-import { parseEndpoint, parseWhole } from '../../server/options.js';
 import type { Endpoint } from '../../wire/client/transport.js';
 import { BASE_PORT_DEFAULT, LOCAL_NODES, localNodes } from '../local-cluster/layout.js';
 import type { CommandInput, OptionSpec } from '../terminal/command.js';
 import { parseDuration } from '../terminal/duration.js';
+import { parseEndpoint, parseWhole } from '../terminal/flag-values.js';
+import { OptionError } from '../terminal/option-error.js';
 import { type CommandCredentials, readCredentials } from './credentials.js';
 
 const TIMEOUT_DEFAULT = '10s';

@@ -6,8 +6,8 @@ import { readFileSync, statSync } from 'node:fs';
 import { tokenBytes, tokenFault } from '../../client/connection/credentials.js';
 import type { PeerCredentials } from '../../net/peers/node-socket.js';
 import { BadCertificate, certificatesIn, checkKeyPair, type PemFile } from '../../net/tls/pem.js';
-import { OptionError } from '../../server/option-error.js';
 import type { CommandInput } from '../terminal/command.js';
+import { OptionError } from '../terminal/option-error.js';
 
 /** Options of connect(), in the forms that a command has them. */
 export interface CommandCredentials {

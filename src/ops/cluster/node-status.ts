@@ -4,8 +4,8 @@ import type { ClusterPin } from '../../client/connection/cluster-pin.js';
 import { ErrorCode, HoldfastError } from '../../client/errors.js';
 import { hexOf } from '../../collections/bytes.js';
 import { CommandKind } from '../../schema/commands.js';
-import { parseEndpoint } from '../../server/options.js';
 import type { Endpoint } from '../../wire/client/transport.js';
+import { parseEndpoint } from '../terminal/flag-values.js';
 import type { CommandCredentials } from './credentials.js';
 import { NodeCall } from './node-call.js';
 

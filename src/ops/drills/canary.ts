@@ -2,14 +2,15 @@
  * `drill --canary`: repeats the paused-owner drill on a live cluster. It takes locks only under the
  * reserved prefix, releases them all, and pauses only its own child process.
  */
+
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import { CleanupStack } from '../../server/cleanup-stack.js';
-import { parseEndpoint } from '../../server/options.js';
 import { withClient } from '../cluster/client-holder.js';
 import type { ClusterOptions } from '../cluster/cluster-options.js';
+import { parseEndpoint } from '../terminal/flag-values.js';
 import type { RecoveryRecord } from './record.js';
 import { runScenario } from './run-scenario.js';
 import { pausedOwner, playPausedOwner } from './scenarios/paused-owner.js';

@@ -2,7 +2,7 @@
  * Reads HOLDFAST_DRILL_TEST, with which tests remove a safeguard to show that a drill fails without
  * it. The drill's record states when it was set.
  */
-import { OptionError } from '../../server/option-error.js';
+import { OptionError } from '../terminal/option-error.js';
 
 /** '' is a normal run. */
 export type TestMode = '' | 'unprotected' | 'gap';

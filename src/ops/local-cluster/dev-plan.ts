@@ -6,8 +6,8 @@
  */
 import { existsSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
-import { OptionError } from '../../server/option-error.js';
 import { CliError } from '../terminal/exit-codes.js';
+import { OptionError } from '../terminal/option-error.js';
 import { BASE_PORT_DEFAULT, LOCAL_NODES, type LocalNode, localNodes } from './layout.js';
 
 /** Exists from the start of a bootstrap until a leader serves. */

@@ -1,7 +1,6 @@
 /** Leaves a recovery token in a data directory, after checking that it is a member's. */
 import { existsSync } from 'node:fs';
 import path from 'node:path';
-import { OptionError } from '../../server/option-error.js';
 import {
   RECOVERY_PRINCIPAL,
   RECOVERY_TOKEN_MS,
@@ -9,6 +8,7 @@ import {
 } from '../../server/security/recovery-token.js';
 import { readIdentity, statePath } from '../../storage/scrub/state-check.js';
 import { CliError } from '../terminal/exit-codes.js';
+import { OptionError } from '../terminal/option-error.js';
 
 export interface Recovery {
   readonly token: string;

@@ -19,8 +19,7 @@ import { Entry, EntryKind } from '../../core/raft/message.js';
 import { ID_BYTES, METADATA_BYTES_MAX, RESTORED_REVISION_MAX } from '../../limits.js';
 import { Commands } from '../../schema/commands.js';
 import { FEATURE_LEVEL_FIRST } from '../../schema/define.js';
-import { OptionError } from '../../server/option-error.js';
-import type { MemberAddress } from '../../server/options.js';
+import type { MemberAddress } from '../../server/serve-options.js';
 import type { OptionalKeys } from '../../storage/encryption/cipher.js';
 import { unlockFolder } from '../../storage/encryption/folder-keys.js';
 import { createKeysFile } from '../../storage/encryption/keys-file.js';
@@ -41,6 +40,7 @@ import { EntryWriter } from '../../wire/disk/entry.js';
 import type { SnapshotManifest } from '../../wire/disk/snapshot-manifest.js';
 import { OutBuffer } from '../../wire/msgpack/out-buffer.js';
 import { writeValue } from '../../wire/msgpack/writer.js';
+import { OptionError } from '../terminal/option-error.js';
 import { floorWarnings } from './floor-warnings.js';
 import { RestoreRefused } from './restore-refused.js';
 

@@ -1,12 +1,12 @@
 /** Validates a backup and creates the data directories of a new cluster from it. */
 
 import { hostname, userInfo } from 'node:os';
-import { OptionError } from '../../server/option-error.js';
-import type { MemberAddress } from '../../server/options.js';
+import type { MemberAddress } from '../../server/serve-options.js';
 import { checkBackup, isBackup } from '../../storage/backup/backup-folder.js';
 import { BACKUP_FORMAT, type BackupRecord } from '../../storage/backup/backup-record.js';
 import type { MasterKeys } from '../../storage/encryption/master-key.js';
 import type { OnProgress } from '../../storage/progress.js';
+import { OptionError } from '../terminal/option-error.js';
 import { demandEmpty, type NewCluster, writeNewCluster } from './new-cluster.js';
 import { RestoreRefused } from './restore-refused.js';
 

@@ -8,8 +8,6 @@
 import { numberAt } from '../../client/connection/reply.js';
 import type { PeerCredentials } from '../../net/peers/node-socket.js';
 import { Commands } from '../../schema/commands.js';
-import { OptionError } from '../../server/option-error.js';
-import { parseEndpoint } from '../../server/options.js';
 import { operationOf } from '../../wire/client/encode.js';
 import type { Endpoint } from '../../wire/client/transport.js';
 import {
@@ -23,6 +21,8 @@ import type { NodeCall } from '../cluster/node-call.js';
 import { askStatus } from '../cluster/node-status.js';
 import { BASE_PORT_DEFAULT, localNodes } from '../local-cluster/layout.js';
 import type { CommandInput } from '../terminal/command.js';
+import { parseEndpoint } from '../terminal/flag-values.js';
+import { OptionError } from '../terminal/option-error.js';
 
 export interface SnapshotSources {
   /** 32 hexadecimal digits. */

@@ -10,8 +10,7 @@ import { hexOf } from '../../collections/bytes.js';
 import { MS_PER_S } from '../../collections/units.js';
 import type { LockMachine } from '../../core/locks/lock-machine.js';
 import type { MembersReading } from '../../core/locks/machine-state.js';
-import { OptionError } from '../../server/option-error.js';
-import type { MemberAddress } from '../../server/options.js';
+import type { MemberAddress } from '../../server/serve-options.js';
 import { unlockFolder } from '../../storage/encryption/folder-keys.js';
 import type { MasterKeys } from '../../storage/encryption/master-key.js';
 import { dataFile } from '../../storage/log/environment.js';
@@ -22,6 +21,7 @@ import { checkFolder, type FolderReport } from '../../storage/scrub/folder-check
 import { listLog } from '../../storage/scrub/paths.js';
 import type { BootstrapRecord } from '../../wire/disk/bootstrap-record.js';
 import { decodeMembers } from '../../wire/disk/membership-record.js';
+import { OptionError } from '../terminal/option-error.js';
 import { demandEmpty, type NewCluster, writeNewCluster } from './new-cluster.js';
 import { reasonOf } from './restore.js';
 import { RestoreRefused } from './restore-refused.js';

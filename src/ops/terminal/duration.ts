@@ -5,7 +5,7 @@
  * another. Only 0 needs no unit.
  */
 import ms from 'ms';
-import { OptionError } from '../../server/option-error.js';
+import { OptionError } from './option-error.js';
 
 /** From the largest to the smallest, which is the order in which they may appear. */
 const UNITS = ['d', 'h', 'm', 's', 'ms'] as const;

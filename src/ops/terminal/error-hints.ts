@@ -11,7 +11,7 @@ import {
 } from '../../client/connection/unreachable.js';
 import { HoldfastError, isHoldfastError } from '../../client/errors.js';
 import type { SettingName } from '../../schema/settings.js';
-import { defaultSettingMs } from '../../server/options.js';
+import { defaultSettings } from '../../schema/settings.js';
 import { formatDuration } from './duration.js';
 
 /** Without --timeout, a command gives up after every node has refused it for this long. */
@@ -63,9 +63,9 @@ export function withAdvice(error: unknown): unknown {
 export function describeRange(range: GivenValue['range']): string {
   if (range === undefined) return 'is malformed or out of range';
   const [least, greatest] = range;
-  const from = least === null ? '0s' : formatDuration(defaultSettingMs(least));
+  const from = least === null ? '0s' : formatDuration(defaultSettings()[least]);
   const names = [least, greatest].filter((name) => name !== null).join(', ');
-  const to = formatDuration(defaultSettingMs(greatest));
+  const to = formatDuration(defaultSettings()[greatest]);
   return `is out of range: ${from} to ${to}, unless the cluster was created with other ${names}`;
 }
 

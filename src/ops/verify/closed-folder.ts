@@ -3,8 +3,8 @@
  */
 import fs from 'node:fs';
 import path from 'node:path';
-import { OptionError } from '../../server/option-error.js';
 import { CliError } from '../terminal/exit-codes.js';
+import { OptionError } from '../terminal/option-error.js';
 
 const FOLDER_PARTS = ['state', 'log', 'snapshots'] as const;
 

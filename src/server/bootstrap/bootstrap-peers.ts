@@ -11,7 +11,7 @@ import {
   decodeBootstrap,
   encodeBootstrap,
 } from '../../wire/disk/bootstrap-record.js';
-import type { MemberAddress } from '../options.js';
+import type { MemberAddress } from '../serve-options.js';
 import { type BootstrapPeers, BootstrapRefused, type PeerIdentity } from './bootstrap.js';
 
 /** A member that does not answer in this time counts as unreachable for the round. */

@@ -16,7 +16,7 @@ import { defaultSettings, type SettingName, type Settings } from '../../schema/s
 import { formatEndpoint } from '../../wire/client/transport.js';
 import type { BootstrapMember, BootstrapRecord } from '../../wire/disk/bootstrap-record.js';
 import { isSameBytes } from '../../wire/disk/membership-record.js';
-import type { MemberAddress } from '../options.js';
+import type { MemberAddress } from '../serve-options.js';
 
 export interface InitialMember {
   readonly nodeId: number;

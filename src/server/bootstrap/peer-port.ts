@@ -8,10 +8,10 @@ import { RateLimitedLog } from '../../net/peers/rate-limited-log.js';
 import type { Logger } from '../../observe/logger.js';
 import type { CommittedMembers } from '../../replica/members/members.js';
 import type { OpenedLogPort } from '../../storage/log/log.js';
+import { splitAddress } from '../../wire/client/transport.js';
 import { type BootstrapRecord, encodeBootstrap } from '../../wire/disk/bootstrap-record.js';
 import { encodeMembers, type MemberRecord } from '../../wire/disk/membership-record.js';
 import type { MembersResponse } from '../../wire/peer/messages.js';
-import { parseEndpoint } from '../options.js';
 import type { TransportSecurity } from '../security/transport-security.js';
 import type { ServeOptions } from '../serve-options.js';
 import { Bootstrap, type BootstrapStore } from './bootstrap.js';
@@ -83,7 +83,7 @@ export async function openPeerPort(
 
 export function peersOf(members: readonly MemberRecord[]): PeerMember[] {
   return members.map(({ nodeId, diskId, peer }) => {
-    return { nodeId, diskId, ...parseEndpoint(`node ${nodeId}`, peer) };
+    return { nodeId, diskId, ...splitAddress(peer) };
   });
 }
 

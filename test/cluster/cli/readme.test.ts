@@ -4,7 +4,7 @@ import { writeFile } from 'node:fs/promises';
 import path from 'node:path';
 import t from 'tap';
 import { readStatus } from '../../../src/ops/cluster/node-status.js';
-import { parseEndpoint } from '../../../src/server/options.js';
+import { parseEndpoint } from '../../../src/ops/terminal/flag-values.js';
 import { codeBlocks, readPage } from '../../docs/markdown.js';
 import { projectFile, projectRoot } from '../../repo/paths.js';
 import { Cluster } from '../harness/cluster.js';

@@ -3,7 +3,7 @@ import { Program } from '../../../src/cli/program.js';
 import { ErrorCode, HoldfastError } from '../../../src/client/errors.js';
 import type { CommandInput, CommandSpec } from '../../../src/ops/terminal/command.js';
 import { ExitCode } from '../../../src/ops/terminal/exit-codes.js';
-import { OptionError } from '../../../src/server/option-error.js';
+import { OptionError } from '../../../src/ops/terminal/option-error.js';
 
 interface Shown {
   readonly status: number;

@@ -1,6 +1,6 @@
 import t from 'tap';
 import { formatDuration, parseDuration } from '../../../src/ops/terminal/duration.js';
-import { OptionError } from '../../../src/server/option-error.js';
+import { OptionError } from '../../../src/ops/terminal/option-error.js';
 import { fc } from '../../repo/fast-check.js';
 
 t.test('durations with a unit are read as whole milliseconds', async (t) => {

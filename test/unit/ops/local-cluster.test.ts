@@ -1,6 +1,7 @@
 import { mkdirSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import t from 'tap';
+import { parseServeOptions } from '../../../src/cli/serve/node-options.js';
 import type { NodeStatus } from '../../../src/ops/cluster/node-status.js';
 import { findDisagreement } from '../../../src/ops/cluster/node-status.js';
 import { describeEnd, isSecondRequest } from '../../../src/ops/local-cluster/dev-children.js';
@@ -13,7 +14,6 @@ import {
   serveArguments,
 } from '../../../src/ops/local-cluster/layout.js';
 import { formatTable } from '../../../src/ops/terminal/output.js';
-import { parseServeOptions } from '../../../src/server/serve-options.js';
 
 t.test('node i: clients 7400 + i, HTTP 7500 + i, peers 7600 + i, folder node-i', async (t) => {
   const nodes = localNodes('/data', 7_400);

@@ -8,7 +8,7 @@ import {
   type BootstrapStore,
   type PeerIdentity,
 } from '../../../src/server/bootstrap/bootstrap.js';
-import type { MemberAddress } from '../../../src/server/options.js';
+import type { MemberAddress } from '../../../src/server/serve-options.js';
 import type { BootstrapRecord } from '../../../src/wire/disk/bootstrap-record.js';
 
 /** A node with a disk, whose bootstrap can be started, killed and started again. */

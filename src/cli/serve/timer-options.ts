@@ -1,8 +1,7 @@
-/** The flags of `holdfast serve` for Raft's timers. Values are rounded up to whole ticks. */
-import type { RaftTimers } from '../core/raft/state.js';
-import { ELECTION_TICKS_MIN, HEARTBEAT_TICKS, TICK_MS } from '../limits.js';
-import type { OptionErrors } from './option-error.js';
-import { parseWhole } from './options.js';
+import { ELECTION_TICKS_MIN, HEARTBEAT_TICKS, TICK_MS } from '../../limits.js';
+import { parseWhole } from '../../ops/terminal/flag-values.js';
+import type { OptionErrors } from '../../ops/terminal/option-error.js';
+import type { ServeOptions } from '../../server/serve-options.js';
 
 export interface TimerFlags {
   readonly heartbeatMs?: string | undefined;
@@ -17,7 +16,7 @@ const HEARTBEATS_PER_TIMEOUT_LEAST = 5;
 const ELECTION_TIMEOUT_MS_LEAST = HEARTBEATS_PER_TIMEOUT_LEAST * TICK_MS;
 
 /** A timer that is not given keeps its default, unless the other one requires a change. */
-export function readTimers(flags: TimerFlags, errors: OptionErrors): RaftTimers {
+export function readTimers(flags: TimerFlags, errors: OptionErrors): ServeOptions['timers'] {
   const ticksOf = (flag: string, text: string | undefined, leastMs: number, greatestMs: number) =>
     text === undefined
       ? undefined

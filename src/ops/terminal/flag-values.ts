@@ -3,28 +3,21 @@
  * and zones. They throw an OptionError that names the flag, the value and what is allowed.
  */
 
-import { MEMBERS_MAX, NODE_ID_MAX } from '../limits.js';
+import { MEMBERS_MAX, NODE_ID_MAX } from '../../limits.js';
 import {
   defaultSettings,
   isSettingValid,
   SETTING_RANGES,
   type SettingName,
   type Settings,
-} from '../schema/settings.js';
+} from '../../schema/settings.js';
 import {
   type Endpoint,
   parseEndpoint as endpointOf,
   formatEndpoint,
   PORT_MAX,
-} from '../wire/client/transport.js';
+} from '../../wire/client/transport.js';
 import { OptionError, type OptionErrors, orFirstError } from './option-error.js';
-
-/** One member of the cluster as the command line names it. */
-export interface MemberAddress {
-  readonly nodeId: number;
-  readonly peer: Endpoint;
-  readonly client: Endpoint;
-}
 
 /** A host without a port. A bare number is more likely a port than a host. */
 const HOST_ALONE = /^(?!\d+$)([\w.-]+|\[[^\]]+\])$/;
@@ -133,11 +126,6 @@ function checkRelations(option: string, settings: Settings): void {
         'must be in ascending order',
     );
   }
-}
-
-/** The default of a setting in ms. */
-export function defaultSettingMs(name: SettingName): number {
-  return defaultSettings()[name];
 }
 
 function isSettingName(text: string): text is SettingName {

@@ -1,6 +1,6 @@
 import t from 'tap';
-import { orFirstError } from '../../../src/server/option-error.js';
-import { readTimers } from '../../../src/server/timer-options.js';
+import { readTimers } from '../../../src/cli/serve/timer-options.js';
+import { orFirstError } from '../../../src/ops/terminal/option-error.js';
 
 const ticks = (heartbeatMs?: string, electionTimeoutMs?: string): number[] => {
   const { heartbeatTicks, electionTicks } = orFirstError((errors) =>

@@ -1,17 +1,7 @@
-/** The flags of `holdfast serve` for TLS and for the bound on connections. No file is read here. */
-import { HTTP_CONNECTIONS_MAX } from '../../gateway/limits.js';
-import type { TlsParts } from '../../net/tls/node-certificate.js';
-import type { OptionErrors } from '../option-error.js';
-import { parseWhole } from '../options.js';
-
-export interface TlsOptions {
-  /** Absent for a node without TLS. */
-  readonly tlsFiles?: TlsParts<string>;
-  /** True if this node never speaks plain text, whatever the cluster's setting is. */
-  readonly isTlsForced?: boolean;
-  /** Absent: no bound for one source address. */
-  readonly connectionsPerAddress?: number;
-}
+import { parseWhole } from '../../ops/terminal/flag-values.js';
+import type { OptionErrors } from '../../ops/terminal/option-error.js';
+import type { TlsOptions } from '../../server/serve-options.js';
+import { CONNECTIONS_PER_ADDRESS_MAX } from '../../server/serve-options.js';
 
 /** The raw flag values. */
 export interface TlsFlags {
@@ -44,6 +34,6 @@ export function readTlsOptions(flags: TlsFlags, errors: OptionErrors): TlsOption
   const text = flags.connectionsPerAddress;
   if (text === undefined) return files;
   const parse = (): number =>
-    parseWhole('--connections-per-address', text, 1, HTTP_CONNECTIONS_MAX);
+    parseWhole('--connections-per-address', text, 1, CONNECTIONS_PER_ADDRESS_MAX);
   return { ...files, connectionsPerAddress: errors.check(parse) ?? 1 };
 }

@@ -1,16 +1,13 @@
 import t from 'tap';
-import { OptionError } from '../../../src/server/option-error.js';
+import { parseServeOptions, type ServeArguments } from '../../../src/cli/serve/node-options.js';
 import {
   parseEndpoint,
   parseMemberList,
   parseSettings,
   parseWhole,
-} from '../../../src/server/options.js';
-import {
-  optionWarnings,
-  parseServeOptions,
-  type ServeArguments,
-} from '../../../src/server/serve-options.js';
+} from '../../../src/ops/terminal/flag-values.js';
+import { OptionError } from '../../../src/ops/terminal/option-error.js';
+import { optionWarnings } from '../../../src/server/serve-options.js';
 import { formatEndpoint } from '../../../src/wire/client/transport.js';
 import { fc } from '../../repo/fast-check.js';
 

@@ -4,17 +4,10 @@
  * Each refusal names the flag, the value and what is allowed.
  * Nothing is opened or loaded here.
  */
-import { OptionError, type OptionErrors, orFirstError } from './option-error.js';
+import { OptionError, type OptionErrors, orFirstError } from '../../ops/terminal/option-error.js';
+import type { HttpOptions } from '../../server/serve-options.js';
 
 export const HTTP_ENGINES = ['auto', 'uws', 'node'] as const;
-
-export interface HttpOptions {
-  readonly httpEngine: (typeof HTTP_ENGINES)[number];
-  /** `NAME` or `NAME:PORT`: allowed in Host and Origin, beside addresses and localhost. */
-  readonly httpNames: readonly string[];
-  /** A path such as `/holdfast` below which everything is served too; '' for none. */
-  readonly httpPrefix: string;
-}
 
 /** The raw flag values. */
 export interface HttpFlags {

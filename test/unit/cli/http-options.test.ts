@@ -1,5 +1,5 @@
 import t from 'tap';
-import { parseHttpOptions } from '../../../src/server/http-options.js';
+import { parseHttpOptions } from '../../../src/cli/serve/http-options.js';
 
 t.test('the defaults', async (t) => {
   t.strictSame(parseHttpOptions({}), { httpEngine: 'auto', httpNames: [], httpPrefix: '' });

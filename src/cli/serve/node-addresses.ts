@@ -4,25 +4,12 @@
  */
 import { isIP } from 'node:net';
 import { hostname, networkInterfaces } from 'node:os';
-import { NODE_ID_MAX } from '../limits.js';
-import { isLoopback } from '../net/dial.js';
-import { type Endpoint, formatEndpoint, PORT_MAX } from '../wire/client/transport.js';
-import { type OptionErrors, orFirstError } from './option-error.js';
-import { type MemberAddress, parseEndpoint, parseWhole, readMemberList } from './options.js';
-
-export interface NodeAddresses {
-  /** 1 … NODE_ID_MAX, and among `members`. */
-  readonly nodeId: number;
-  /** Where this node listens. */
-  readonly client: Endpoint;
-  readonly peer: Endpoint;
-  /** HTTP and WebSocket port; null: none. */
-  readonly http: Endpoint | null;
-  /** This node and every member; one that joins names some of them. By ascending node id. */
-  readonly members: readonly MemberAddress[];
-  /** True if no peers were named, so that the node is a cluster by itself. */
-  readonly isStandalone: boolean;
-}
+import { NODE_ID_MAX } from '../../limits.js';
+import { isLoopback } from '../../net/dial.js';
+import { parseEndpoint, parseWhole, readMemberList } from '../../ops/terminal/flag-values.js';
+import { type OptionErrors, orFirstError } from '../../ops/terminal/option-error.js';
+import { isWildcard, type MemberAddress, type NodeAddresses } from '../../server/serve-options.js';
+import { type Endpoint, formatEndpoint, PORT_MAX } from '../../wire/client/transport.js';
 
 /** What identifies this machine in a list of peers. */
 export interface Machine {
@@ -52,10 +39,6 @@ const HTTP_OFFSET = 100;
 const PEER_OFFSET = 200;
 const LOOPBACK = '127.0.0.1';
 const NO_HTTP = /^(off|false|no|none)$/i;
-
-export function isWildcard(host: string): boolean {
-  return /^(0\.0\.0\.0|[0:]+)$/.test(host);
-}
 
 function thisMachine(): Machine {
   const addresses = (): string[] => {
