@@ -7,7 +7,7 @@ import { Prng } from '../src/collections/prng.js';
 import { LockMachine } from '../src/core/locks/lock-machine.js';
 import { Outcome } from '../src/core/locks/outcome.js';
 import { Entry, EntryKind, Message, MessageKind } from '../src/core/raft/message.js';
-import { Connection } from '../src/replica/connection.js';
+import { Connection } from '../src/replica/connections/connection.js';
 import { BATCH_BYTES_MAX, BATCH_OPERATIONS_MAX } from '../src/replica/limits.js';
 import type { Transport } from '../src/replica/ports.js';
 import { Replica } from '../src/replica/replica.js';

@@ -3,7 +3,7 @@
  * applies back-pressure in both directions.
  */
 import type { Socket } from 'node:net';
-import { Connection } from '../replica/connection.js';
+import { Connection } from '../replica/connections/connection.js';
 import { CONNECTION_OUT_BYTES_MAX } from '../replica/limits.js';
 import type { Transport } from '../replica/ports.js';
 import { ErrorCode } from '../schema/errors.js';

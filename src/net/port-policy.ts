@@ -1,5 +1,5 @@
 /** What a node's listeners ask of the node: its certificate, and who may connect. */
-import type { Origin } from '../replica/access/origin.js';
+import type { Origin } from '../replica/base/origin.js';
 import type { NodeCertificate } from './tls/node-certificate.js';
 
 export type PortName = 'client' | 'http' | 'peer';

@@ -1,7 +1,7 @@
 /** Describes the other end of an accepted socket. */
 import type { Socket } from 'node:net';
 import type { Duplex } from 'node:stream';
-import { type Origin, UNKNOWN_ORIGIN } from '../replica/access/origin.js';
+import { type Origin, UNKNOWN_ORIGIN } from '../replica/base/origin.js';
 
 export interface SocketOrigin extends Origin {
   /** The node that a verified node certificate names; 0 without one. It need not be a member. */

@@ -7,7 +7,7 @@ import type { HardState } from '../core/raft/effects.js';
 import type { Entry, Message } from '../core/raft/message.js';
 import type { AuditRow } from '../wire/client/audit.js';
 import type { PackValue } from '../wire/msgpack/writer.js';
-import type { Origin } from './access/origin.js';
+import type { Origin } from './base/origin.js';
 
 /** One write to the log. Requests are carried out strictly in order. */
 export interface AppendRequest {

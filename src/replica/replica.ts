@@ -6,14 +6,13 @@ import { type Entry, type Message, MessageKind } from '../core/raft/message.js';
 import type { StatusReply } from '../wire/client/query-reply.js';
 import type { MemberRecord } from '../wire/disk/membership-record.js';
 import { AccessGate } from './access/gate.js';
-import { NOBODY } from './access/identity.js';
 import { bind } from './access/review.js';
-import type { Connection } from './connection.js';
-import { onHistory } from './events/audit.js';
-import { carriesCommit } from './freshness.js';
-import { type HotSpots, readHotSpots } from './hot-spots.js';
-import type { CommittedMembers } from './members/members.js';
-import type { NewestMembers } from './members/membership-view.js';
+import type { CommittedMembers } from './base/members.js';
+import type { NewestMembers } from './base/membership-view.js';
+import { isDiskBehind } from './batches/batching.js';
+import type { Connection } from './connections/connection.js';
+import { NOBODY } from './connections/identity.js';
+import { type HotSpots, readHotSpots } from './events/hot-spots.js';
 import type { ReplicaMetrics } from './metrics.js';
 import type {
   FetchedSnapshot,
@@ -23,7 +22,17 @@ import type {
   SnapshotDraft,
   SnapshotEvents,
 } from './ports.js';
+import { onHistory } from './read/audit.js';
+import { carriesCommit } from './read/freshness.js';
 import { type NodeReport, readReport } from './read/node-report.js';
+import {
+  type Health,
+  pendingAgeMs,
+  readHealth,
+  readStatus,
+  readSummary,
+  type Summary,
+} from './read/status.js';
 import { onDiscarded, onDraft, onKept } from './snapshot/compaction.js';
 import { onFetched } from './snapshot/install.js';
 import {
@@ -35,19 +44,10 @@ import {
   ReplicaState,
   reachableMembers,
 } from './state.js';
-import {
-  type Health,
-  pendingAgeMs,
-  readHealth,
-  readStatus,
-  readSummary,
-  type Summary,
-} from './status.js';
 import { handOver, idleMs, onTick } from './timers.js';
 import { notifyMembers, onLogDurable, runTurn } from './turn.js';
 import { admitFrame } from './write/admission.js';
 import { applyRead } from './write/apply.js';
-import { isDiskBehind } from './write/batching.js';
 
 export class Replica implements LogEvents, SnapshotEvents, HistoryEvents {
   private readonly state: ReplicaState;

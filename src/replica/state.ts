@@ -15,15 +15,18 @@ import type { TransportStatus } from '../wire/client/query-reply.js';
 import { ENTROPY_BYTES, EntryReader, EntryWriter } from '../wire/disk/entry.js';
 import type { MemberRecord } from '../wire/disk/membership-record.js';
 import { AccessState } from './access/access-state.js';
-import { ClusterClock } from './cluster-clock.js';
-import type { Connection } from './connection.js';
+import { ApplyProgress } from './base/apply-progress.js';
+import { FreeSpace } from './base/free-space.js';
+import { knownMembers, membersInEntry, membersOfState } from './base/members.js';
+import { MembershipView, type NewestMembers } from './base/membership-view.js';
+import { ClusterClock } from './batches/cluster-clock.js';
+import { Pacer } from './batches/pacer.js';
+import { type PendingBatch, PendingBatches } from './batches/pending.js';
+import { Attachments } from './connections/attachments.js';
+import type { Connection } from './connections/connection.js';
 import { Counters } from './counters.js';
-import { AuditReads } from './events/audit-reads.js';
 import { EventRing } from './events/event-ring.js';
 import { Watches } from './events/watch-table.js';
-import { Freshness } from './freshness.js';
-import { knownMembers, membersInEntry, membersOfState } from './members/members.js';
-import { MembershipView, type NewestMembers } from './members/membership-view.js';
 import { ReplicaMetrics } from './metrics.js';
 import type {
   ClockPort,
@@ -37,14 +40,11 @@ import type {
   SnapshotPort,
   TurnPort,
 } from './ports.js';
+import { AuditReads } from './read/audit-reads.js';
+import { Freshness } from './read/freshness.js';
 import { PendingReads } from './read/pending-reads.js';
 import { Compaction, type CompactionPolicy, DEFAULT_POLICY } from './snapshot/compaction-state.js';
 import { DigestWork } from './snapshot/digest-work.js';
-import { ApplyProgress } from './write/apply-progress.js';
-import { Attachments } from './write/attachments.js';
-import { FreeSpace } from './write/free-space.js';
-import { Pacer } from './write/pacer.js';
-import { type PendingBatch, PendingBatches } from './write/pending.js';
 
 export interface ReplicaOptions {
   readonly shard: 0;

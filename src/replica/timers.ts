@@ -11,14 +11,14 @@ import { ErrorCode, OutcomeCode } from '../schema/errors.js';
 import { OutBuffer } from '../wire/msgpack/out-buffer.js';
 import { writeValue } from '../wire/msgpack/writer.js';
 import { onAccessTick } from './access/review.js';
-import type { Connection } from './connection.js';
+import { closeIfFull, isLogBehind, pulseDueUs, refuseOverdue } from './batches/batching.js';
+import type { PendingBatch } from './batches/pending.js';
+import type { Connection } from './connections/connection.js';
+import { replyRefusal } from './connections/replies.js';
 import { KEEP_WAITS_MS, KEEP_WAITS_PLACES_MAX } from './limits.js';
 import { raiseWhenAnnounced } from './members/feature-level.js';
 import { isServing, type ReplicaState } from './state.js';
-import { closeIfFull, isLogBehind, pulseDueUs, refuseOverdue } from './write/batching.js';
 import { checkFreeSpace, mostAdvanced } from './write/low-disk.js';
-import type { PendingBatch } from './write/pending.js';
-import { replyRefusal } from './write/replies.js';
 import { leaveSlowDisk } from './write/slow-disk.js';
 
 /** Handles the tick timer. After a stall, only a few of the missed ticks reach Raft. */

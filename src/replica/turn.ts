@@ -8,17 +8,17 @@ import { type Message, MessageKind } from '../core/raft/message.js';
 import { APPEND_BYTES_MAX, LOG_WINDOW_BYTES, LOG_WINDOW_ENTRIES } from '../limits.js';
 import { levelIn, stampOf } from '../wire/disk/entry.js';
 import { followAccess } from './access/review.js';
-import { answerAudits } from './events/audit.js';
+import { closeWhenDue, refuseOpenBatch } from './batches/batching.js';
+import { flushConnections, replyNotLeader } from './connections/replies.js';
 import { deliverToWatches } from './events/watch-delivery.js';
-import { carriesCommit, committedBound } from './freshness.js';
 import { APPLY_PUT_OFF_ENTRIES_MAX, APPLY_PUT_OFF_US_MAX } from './limits.js';
+import { answerAudits } from './read/audit.js';
+import { carriesCommit, committedBound } from './read/freshness.js';
 import { answerReads, beginReadRound } from './read/reads.js';
 import { compactWhenDue } from './snapshot/compaction.js';
 import { onOffer } from './snapshot/install.js';
 import { type HeldMessages, newestMembers, type ReplicaState } from './state.js';
 import { applyCommitted } from './write/apply.js';
-import { closeWhenDue, refuseOpenBatch } from './write/batching.js';
-import { flushConnections, replyNotLeader } from './write/replies.js';
 
 export function runTurn(state: ReplicaState): void {
   const { options, raft, clusterClock } = state;

@@ -4,7 +4,7 @@ import type { Forwarding } from '../gateway/upstream/leader-upstream.js';
 import { dialForward } from '../net/peers/forward-client.js';
 import { PeerLinks, type PeerLinksOptions } from '../net/peers/peer-links.js';
 import type { Logger } from '../observe/logger.js';
-import type { NewestMembers } from '../replica/members/membership-view.js';
+import type { NewestMembers } from '../replica/base/membership-view.js';
 import type { BootstrapRecord } from '../wire/disk/bootstrap-record.js';
 import { membersResponse, peersOf } from './bootstrap/peer-port.js';
 import { MemberAddresses } from './member-addresses.js';

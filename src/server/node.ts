@@ -18,7 +18,7 @@ import { originOf, setOrigin } from '../net/socket-origin.js';
 import { TcpServer } from '../net/tcp-server.js';
 import type { Logger } from '../observe/logger.js';
 import { Metrics } from '../observe/metrics.js';
-import type { NewestMembers } from '../replica/members/membership-view.js';
+import type { NewestMembers } from '../replica/base/membership-view.js';
 import type { FetchedSnapshot } from '../replica/ports.js';
 import { Replica } from '../replica/replica.js';
 import { staggeredPolicy } from '../replica/snapshot/compaction-state.js';

@@ -5,7 +5,7 @@
 import { wordsOf } from '../collections/bytes.js';
 import { LockMachine } from '../core/locks/lock-machine.js';
 import { DigestMode } from '../core/locks/tables/digest-column.js';
-import { hasPrefix } from '../replica/access/rights.js';
+import { hasPrefix } from '../replica/connections/rights.js';
 import { Replayer } from '../replica/snapshot/replay.js';
 import type { Settings } from '../schema/settings.js';
 import type { OptionalKeys } from '../storage/encryption/cipher.js';

@@ -1,6 +1,6 @@
 /** A simulated client that speaks the wire protocol to one node at a time and does not retry. */
 import { Packr, Unpackr } from 'msgpackr';
-import { Connection } from '../../src/replica/connection.js';
+import { Connection } from '../../src/replica/connections/connection.js';
 import type { SimCluster, SimNode } from './sim-cluster.js';
 import { pooledCopy } from './sim-network.js';
 

@@ -9,7 +9,7 @@ import type { Members } from '../../src/core/raft/members.js';
 import { type Entry, type Message, MessageKind } from '../../src/core/raft/message.js';
 import type { Raft } from '../../src/core/raft/raft.js';
 import { SNAPSHOT_CHUNK_BYTES, TICK_MS } from '../../src/limits.js';
-import type { CommittedMembers } from '../../src/replica/members/members.js';
+import type { CommittedMembers } from '../../src/replica/base/members.js';
 import type { FetchedSnapshot, SnapshotEvents } from '../../src/replica/ports.js';
 import { Replica } from '../../src/replica/replica.js';
 import {

@@ -6,8 +6,8 @@
 import type { Members } from '../../src/core/raft/members.js';
 import { type Entry, EntryKind } from '../../src/core/raft/message.js';
 import { judgeHello, type Membership, newerMembers } from '../../src/net/peers/membership.js';
-import type { CommittedMembers, KnownMembers } from '../../src/replica/members/members.js';
-import type { NewestMembers } from '../../src/replica/members/membership-view.js';
+import type { CommittedMembers, KnownMembers } from '../../src/replica/base/members.js';
+import type { NewestMembers } from '../../src/replica/base/membership-view.js';
 import { FEATURE_LEVEL_FIRST } from '../../src/schema/define.js';
 import { membersResponse } from '../../src/server/bootstrap/peer-port.js';
 import { isSameBytes, type MemberRecord } from '../../src/wire/disk/membership-record.js';

@@ -5,7 +5,7 @@
 import { CREDENTIAL_BYTES_MAX, REQUEST_DEADLINE_DEFAULT_MS } from '../../limits.js';
 import { hasVerb } from '../../replica/access/authorize.js';
 import type { AccessGate } from '../../replica/access/gate.js';
-import { type Identity, NOBODY } from '../../replica/access/identity.js';
+import { type Identity, NOBODY } from '../../replica/connections/identity.js';
 import { Commands } from '../../schema/commands.js';
 import { ErrorCode } from '../../schema/errors.js';
 import type { Verb } from '../../schema/verbs.js';

@@ -4,8 +4,8 @@
  */
 
 import { REQUEST_DEADLINE_MAX_MS } from '../../limits.js';
-import type { Credential } from '../../replica/access/identity.js';
-import type { Origin } from '../../replica/access/origin.js';
+import type { Origin } from '../../replica/base/origin.js';
+import type { Credential } from '../../replica/connections/identity.js';
 import { WATCH_OUT_BYTES_MAX } from '../../replica/limits.js';
 import { Commands } from '../../schema/commands.js';
 import { ErrorCode } from '../../schema/errors.js';

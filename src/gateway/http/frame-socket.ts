@@ -6,9 +6,9 @@
 import { PRINCIPAL_BUILT_IN } from '../../core/locks/command.js';
 import type { ConnectionHandlers } from '../../net/client-socket.js';
 import { appendNotice } from '../../net/client-socket.js';
-import type { Credential } from '../../replica/access/identity.js';
-import type { Origin } from '../../replica/access/origin.js';
-import { Connection } from '../../replica/connection.js';
+import type { Origin } from '../../replica/base/origin.js';
+import { Connection } from '../../replica/connections/connection.js';
+import type { Credential } from '../../replica/connections/identity.js';
 import type { Transport } from '../../replica/ports.js';
 import { ErrorCode } from '../../schema/errors.js';
 import { FRAME_HEADER_BYTES, frameBytesAt } from '../../wire/client/frame.js';

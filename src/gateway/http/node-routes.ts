@@ -5,7 +5,7 @@
  * and under overload.
  */
 import { METADATA_BYTES_MAX, OWNER_BYTES_MAX } from '../../limits.js';
-import type { Health } from '../../replica/status.js';
+import type { Health } from '../../replica/read/status.js';
 import { type ScrubService, scrubJson } from '../../storage/scrub/scrub-status.js';
 import type { StatusReply } from '../../wire/client/query-reply.js';
 import { healthJson, trafficJson } from '../health/health-json.js';

@@ -5,7 +5,7 @@
  * Other headers, such as cookies, are not kept.
  */
 import { REQUEST_DEADLINE_DEFAULT_MS, REQUEST_DEADLINE_MAX_MS } from '../../limits.js';
-import { type Origin, UNKNOWN_ORIGIN } from '../../replica/access/origin.js';
+import { type Origin, UNKNOWN_ORIGIN } from '../../replica/base/origin.js';
 import { HttpHeader } from './api/route.js';
 
 /**

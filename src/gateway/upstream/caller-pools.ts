@@ -3,7 +3,7 @@
  * for one principal, so requests of different callers never share one.
  */
 
-import type { Identity } from '../../replica/access/identity.js';
+import type { Identity } from '../../replica/connections/identity.js';
 import { isBeyondShare } from '../../replica/quotas/share.js';
 import {
   HTTP_CALLER_IDLE_MS,

@@ -4,9 +4,9 @@
  */
 import { assert } from '../../collections/assert.js';
 import { PRINCIPAL_BUILT_IN } from '../../core/locks/command.js';
-import type { Credential } from '../../replica/access/identity.js';
-import { type Origin, UNKNOWN_ORIGIN } from '../../replica/access/origin.js';
-import { Connection } from '../../replica/connection.js';
+import { type Origin, UNKNOWN_ORIGIN } from '../../replica/base/origin.js';
+import { Connection } from '../../replica/connections/connection.js';
+import type { Credential } from '../../replica/connections/identity.js';
 import type { Transport } from '../../replica/ports.js';
 import { ErrorCode } from '../../schema/errors.js';
 import { beginFrame, endFrame, FRAME_HEADER_BYTES, frameBytesAt } from '../../wire/client/frame.js';

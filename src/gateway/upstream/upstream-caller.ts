@@ -1,5 +1,5 @@
 /** On whose behalf an upstream sends its requests. */
-import { type Credential, NO_CREDENTIAL } from '../../replica/access/identity.js';
+import { type Credential, NO_CREDENTIAL } from '../../replica/connections/identity.js';
 import { Commands } from '../../schema/commands.js';
 import { operationOf } from '../../wire/client/encode.js';
 import { FRAME_VERSION } from '../../wire/client/frame.js';

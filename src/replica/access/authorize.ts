@@ -11,12 +11,12 @@ import { VERB_ROWS, type Verb } from '../../schema/verbs.js';
 import { UNNAMED_LOCK } from '../../views/explain/question.js';
 import type { Query } from '../../wire/client/query.js';
 import { decodeText } from '../../wire/msgpack/utf8.js';
-import type { Connection } from '../connection.js';
+import type { Connection } from '../connections/connection.js';
+import type { Identity } from '../connections/identity.js';
+import { replyRefusal } from '../connections/replies.js';
+import { ALL_RIGHTS, type Rights } from '../connections/rights.js';
 import type { ReplicaState } from '../state.js';
-import { replyRefusal } from '../write/replies.js';
-import type { Identity } from './identity.js';
 import { UNAUTHENTICATED_MESSAGE } from './review.js';
-import { ALL_RIGHTS, type Rights } from './rights.js';
 
 /** What a caller needs in order to keep or end a lease whose id or session secret it has. */
 const HOLDER_COMMANDS: ReadonlySet<number> = new Set([

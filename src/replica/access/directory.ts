@@ -2,8 +2,15 @@
 import type { AccessTable } from '../../core/locks/access/access-table.js';
 import { type Rule, TOKEN_ID_DIGITS, type TokenRecord } from '../../core/locks/access/records.js';
 import { ADMIN_ROLE } from '../../schema/verbs.js';
-import { type Credential, HOLDER, type Identity, NOBODY, NODE, OPEN } from './identity.js';
-import { ADMIN_RULES, Rights } from './rights.js';
+import {
+  type Credential,
+  HOLDER,
+  type Identity,
+  NOBODY,
+  NODE,
+  OPEN,
+} from '../connections/identity.js';
+import { ADMIN_RULES, Rights } from '../connections/rights.js';
 
 /** Takes the same time wherever two hashes differ. */
 function isSameHash(left: string, right: string): boolean {

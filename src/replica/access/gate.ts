@@ -1,12 +1,12 @@
 /** Authentication and authorization for what does not arrive as a command: routes and backups. */
 import { wordsOf } from '../../collections/bytes.js';
 import type { Verb } from '../../schema/verbs.js';
-import { addressRetryMs } from '../quotas/limits.js';
+import type { Origin } from '../base/origin.js';
+import { type Credential, type Identity, NOBODY } from '../connections/identity.js';
+import { addressRetryMs } from '../quotas/node-quotas.js';
 import { needsConfirmation } from '../read/confirm.js';
 import type { ReplicaState } from '../state.js';
 import { type Attempt, hasVerb, note, onDenied } from './authorize.js';
-import { type Credential, type Identity, NOBODY } from './identity.js';
-import type { Origin } from './origin.js';
 import type { AccessPolicy } from './policy.js';
 import { followAccess } from './review.js';
 

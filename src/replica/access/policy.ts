@@ -1,5 +1,5 @@
 /** What the listeners need to know of the replicated security state. */
-import type { Origin } from './origin.js';
+import type { Origin } from '../base/origin.js';
 
 export interface AccessPolicy {
   /** True once the setting `tls` is `required`: plain text is refused on every port. */

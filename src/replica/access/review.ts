@@ -5,12 +5,12 @@
  */
 import { PRINCIPAL_BUILT_IN } from '../../core/locks/command.js';
 import { ErrorCode } from '../../schema/errors.js';
-import type { Connection } from '../connection.js';
+import type { Connection } from '../connections/connection.js';
+import { type Identity, NOBODY } from '../connections/identity.js';
+import { replyRefusal } from '../connections/replies.js';
 import { endForbiddenWatches } from '../events/watch-admission.js';
 import { isServing, type ReplicaState, settledIndex } from '../state.js';
-import { replyRefusal } from '../write/replies.js';
 import { Directory } from './directory.js';
-import { type Identity, NOBODY } from './identity.js';
 
 /** The same for every cause, so that a caller learns nothing about tokens or principals. */
 export const UNAUTHENTICATED_MESSAGE =

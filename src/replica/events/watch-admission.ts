@@ -5,13 +5,13 @@ import { encodePong } from '../../wire/client/query-reply.js';
 import { encodeRefusal } from '../../wire/client/reply.js';
 import { encodeEvents } from '../../wire/client/watch.js';
 import { OutBuffer } from '../../wire/msgpack/out-buffer.js';
-import { ALL_RIGHTS, type Rights } from '../access/rights.js';
-import type { Connection } from '../connection.js';
+import type { Connection } from '../connections/connection.js';
+import { finishReply, markDirty, onAnswered, replyRefusal } from '../connections/replies.js';
+import { ALL_RIGHTS, type Rights } from '../connections/rights.js';
 import { CONNECTION_WATCHES_MAX, WATCHES_MAX } from '../limits.js';
-import { fullOfWatches, RETRY_LIMIT_MS, replyLimit } from '../quotas/limits.js';
+import { fullOfWatches, RETRY_LIMIT_MS, replyLimit } from '../quotas/node-quotas.js';
 import type { PendingRead } from '../read/pending-reads.js';
 import type { ReplicaState } from '../state.js';
-import { finishReply, markDirty, onAnswered, replyRefusal } from '../write/replies.js';
 import { sendCompacted } from './watch-delivery.js';
 
 const NO_ROWS = new OutBuffer();

@@ -12,7 +12,8 @@ import {
   putEvent,
 } from '../../wire/client/watch.js';
 import { OutBuffer } from '../../wire/msgpack/out-buffer.js';
-import type { Connection } from '../connection.js';
+import type { Connection } from '../connections/connection.js';
+import { markDirty } from '../connections/replies.js';
 import {
   GET_WAITERS_MAX,
   LIST_VISITS_MAX,
@@ -24,7 +25,6 @@ import {
   WATCH_ROWS_MAX,
 } from '../limits.js';
 import type { ReplicaState } from '../state.js';
-import { markDirty } from '../write/replies.js';
 import { isInSnapshot, isPassed, keyOf, type Topic, type Watch } from './watch-table.js';
 
 const NO_ROWS = new OutBuffer();

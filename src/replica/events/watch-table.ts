@@ -5,8 +5,8 @@
  */
 
 import { OutBuffer } from '../../wire/msgpack/out-buffer.js';
-import { hasPrefix } from '../access/rights.js';
-import type { Connection } from '../connection.js';
+import type { Connection } from '../connections/connection.js';
+import { hasPrefix } from '../connections/rights.js';
 import type { EventRing } from './event-ring.js';
 
 /** One page of a snapshot: names up to `end` were sent as of `revision`. */

@@ -18,13 +18,13 @@ import {
   isSameBytes,
   type MemberRecord,
 } from '../../wire/disk/membership-record.js';
+import { type KnownMembers, knownMembers } from '../base/members.js';
+import { type Caller, proposeAlone } from '../batches/batching.js';
+import { replyNotLeader, replyRefusal, replyRevision } from '../connections/replies.js';
 import { PROMOTE_BEHIND_ENTRIES_MAX } from '../limits.js';
 import { isServing, type ReplicaState } from '../state.js';
 import { handOver } from '../timers.js';
-import { type Caller, proposeAlone } from '../write/batching.js';
-import { replyNotLeader, replyRefusal, replyRevision } from '../write/replies.js';
 import { levelOfAll, refuseCommand } from './feature-level.js';
-import { type KnownMembers, knownMembers } from './members.js';
 
 const RETRY_MS = 200;
 const CHANGE = CommandKind.ChangeMembers;

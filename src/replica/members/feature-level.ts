@@ -6,8 +6,8 @@
 import { levelOfCommand } from '../../core/locks/feature-levels.js';
 import type { Members } from '../../core/raft/members.js';
 import { ErrorCode } from '../../schema/errors.js';
+import { proposeLevel } from '../batches/batching.js';
 import { isServing, type ReplicaState } from '../state.js';
-import { proposeLevel } from '../write/batching.js';
 
 /** A rejection that does not go through the log. */
 export interface Refusal {

@@ -4,9 +4,9 @@
  */
 import type { AccessTable } from '../../core/locks/access/access-table.js';
 import { byteText, type QuotaRecord, type QuotaScope } from '../../core/locks/access/records.js';
-import type { Connection } from '../connection.js';
-import { Account, NO_QUOTA } from './account.js';
-import { InFlight } from './in-flight.js';
+import { Account, NO_QUOTA } from '../connections/account.js';
+import type { Connection } from '../connections/connection.js';
+import { InFlight } from '../connections/in-flight.js';
 import { RateBuckets } from './rate-buckets.js';
 
 export class Accounts {

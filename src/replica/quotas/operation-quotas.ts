@@ -3,6 +3,7 @@
  * stored results. The leader compares the applied state plus what is in flight, before it logs the
  * operation, so a refusal has no effect and stores nothing.
  */
+
 import { byteText } from '../../core/locks/access/records.js';
 import type { Command } from '../../core/locks/command.js';
 import { freeResultsBound, reservesOf, withReserves } from '../../core/locks/dedup/reserve.js';
@@ -15,14 +16,14 @@ import { ErrorCode } from '../../schema/errors.js';
 import { Mode } from '../../schema/primitives.js';
 import { SESSION_RESULTS_DEFAULT } from '../../schema/settings.js';
 import { RequestKind } from '../../schema/slots.js';
-import type { Connection } from '../connection.js';
+import { type Account, NO_QUOTA } from '../connections/account.js';
+import type { Connection } from '../connections/connection.js';
+import { InFlight, Tally } from '../connections/in-flight.js';
+import { replyRefusal } from '../connections/replies.js';
 import { LIGHT_SESSION_RESULTS_MAX } from '../limits.js';
 import { type ReplicaState, settledIndex } from '../state.js';
 import { isDecided } from '../write/low-disk.js';
-import { replyRefusal } from '../write/replies.js';
-import { type Account, NO_QUOTA } from './account.js';
-import { InFlight, Tally } from './in-flight.js';
-import { replyLimit, takeToken } from './limits.js';
+import { replyLimit, takeToken } from './node-quotas.js';
 import { isBeyondShare } from './share.js';
 
 const ACQUIRES = 1 << Tally.Acquires;

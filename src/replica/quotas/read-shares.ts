@@ -2,8 +2,9 @@
  * Keeps one tenant from occupying every place for waiting reads. Who has how many is counted only
  * while most places are taken, and then once a turn.
  */
-import type { Connection } from '../connection.js';
-import type { Account } from './account.js';
+
+import type { Account } from '../connections/account.js';
+import type { Connection } from '../connections/connection.js';
 import { isBeyondShare } from './share.js';
 
 export class ReadShares {

@@ -19,10 +19,10 @@ import { ADMIN_ROLE } from '../../schema/verbs.js';
 import { encodeFields } from '../../wire/client/reply.js';
 import { decodeText } from '../../wire/msgpack/utf8.js';
 import type { PackValue } from '../../wire/msgpack/writer.js';
-import { ADMIN_RULES } from '../access/rights.js';
+import { finishReply } from '../connections/replies.js';
+import { ADMIN_RULES } from '../connections/rights.js';
 import { ACCESS_PAGE_BYTES } from '../limits.js';
 import type { ReplicaState } from '../state.js';
-import { finishReply } from '../write/replies.js';
 import type { PendingRead } from './pending-reads.js';
 
 type Answer = { readonly [name: string]: PackValue };

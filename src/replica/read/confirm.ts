@@ -4,9 +4,9 @@
  */
 
 import { ErrorCode } from '../../schema/errors.js';
+import { replyRefusal } from '../connections/replies.js';
 import { PENDING_READS_MAX } from '../limits.js';
 import { isServing, type ReplicaState } from '../state.js';
-import { replyRefusal } from '../write/replies.js';
 import type { PendingRead } from './pending-reads.js';
 
 const RETRY_MS = 200;

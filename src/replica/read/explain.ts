@@ -17,10 +17,10 @@ import { isSameBytes } from '../../wire/disk/membership-record.js';
 import { decodeText } from '../../wire/msgpack/utf8.js';
 import type { PackValue } from '../../wire/msgpack/writer.js';
 import { rightsOf } from '../access/authorize.js';
-import { auditedRow } from '../events/audit.js';
+import { finishReply } from '../connections/replies.js';
 import { GET_WAITERS_MAX } from '../limits.js';
 import type { ReplicaState } from '../state.js';
-import { finishReply } from '../write/replies.js';
+import { auditedRow } from './audit.js';
 import { readableSession } from './own-session.js';
 import type { PendingRead } from './pending-reads.js';
 

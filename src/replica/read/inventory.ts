@@ -19,10 +19,10 @@ import {
 import { encodeFields } from '../../wire/client/reply.js';
 import type { PackValue } from '../../wire/msgpack/writer.js';
 import { rightsOf } from '../access/authorize.js';
-import type { Rights } from '../access/rights.js';
+import { finishReply, replyRefusal } from '../connections/replies.js';
+import type { Rights } from '../connections/rights.js';
 import { LIST_VISIT_BYTES, LIST_VISITS_MAX } from '../limits.js';
 import type { ReplicaState } from '../state.js';
-import { finishReply, replyRefusal } from '../write/replies.js';
 import type { PendingRead } from './pending-reads.js';
 
 /** Returns the page's cost against the turn's byte budget. */

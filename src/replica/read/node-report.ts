@@ -7,10 +7,10 @@ import { Role } from '../../core/raft/effects.js';
 import { OutcomeCode } from '../../schema/errors.js';
 import { encodeFields } from '../../wire/client/reply.js';
 import { rightsOf } from '../access/authorize.js';
+import { finishReply } from '../connections/replies.js';
 import type { ReplicaState } from '../state.js';
-import { readHealth, readSummary } from '../status.js';
-import { finishReply } from '../write/replies.js';
 import type { PendingRead } from './pending-reads.js';
+import { readHealth, readSummary } from './status.js';
 
 /** Counts per bucket since the node started. The last bucket is above every bound. */
 export type Latencies = {

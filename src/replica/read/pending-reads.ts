@@ -4,7 +4,7 @@
  */
 import { US_PER_MS } from '../../collections/units.js';
 import type { Query } from '../../wire/client/query.js';
-import type { Connection } from '../connection.js';
+import type { Connection } from '../connections/connection.js';
 import { PENDING_READS_MAX, READ_ROUND_MS_MAX, READ_ROUNDS_MAX } from '../limits.js';
 import { ReadShares } from '../quotas/read-shares.js';
 

@@ -19,6 +19,7 @@ import {
 import { encodeLookup } from '../../wire/client/reply.js';
 import { mayRunQuery, replyDenied, rightsOf } from '../access/authorize.js';
 import { followAccess } from '../access/review.js';
+import { finishReply, replyRefusal } from '../connections/replies.js';
 import {
   CONNECTION_OUT_BYTES_MAX,
   GET_WAITERS_MAX,
@@ -29,8 +30,6 @@ import {
   READ_US_MAX,
 } from '../limits.js';
 import type { ReplicaState } from '../state.js';
-import { memberRows, readStatus } from '../status.js';
-import { finishReply, replyRefusal } from '../write/replies.js';
 import { answerAccessRead } from './access-reads.js';
 import { answerExplain } from './explain.js';
 import { answerInventory } from './inventory.js';
@@ -39,6 +38,7 @@ import type { PendingRead } from './pending-reads.js';
 import { runQuery } from './queries.js';
 import { answerSearch } from './search.js';
 import { answerSessionLeases } from './session-leases.js';
+import { memberRows, readStatus } from './status.js';
 
 const RETRY_MS = 1_000;
 

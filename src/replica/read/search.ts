@@ -20,12 +20,12 @@ import { encodeFields } from '../../wire/client/reply.js';
 import { decodeText } from '../../wire/msgpack/utf8.js';
 import type { PackValue } from '../../wire/msgpack/writer.js';
 import { rightsOf } from '../access/authorize.js';
-import type { Rights } from '../access/rights.js';
+import { finishReply, replyRefusal } from '../connections/replies.js';
+import type { Rights } from '../connections/rights.js';
 import { GET_WAITERS_MAX, SEARCH_WORK_BYTES, SEARCH_WORK_MAX } from '../limits.js';
 import type { ReplicaState } from '../state.js';
-import { readHealth } from '../status.js';
-import { finishReply, replyRefusal } from '../write/replies.js';
 import type { PendingRead } from './pending-reads.js';
+import { readHealth } from './status.js';
 
 /** The scans in progress. A scan restarts if a snapshot replaces its machine. */
 const SCANS = new WeakMap<Query, { readonly machine: LockMachine; readonly scan: LockSearch }>();

@@ -6,8 +6,8 @@ import { OutcomeCode } from '../../schema/errors.js';
 import { encodeFields } from '../../wire/client/reply.js';
 import { decodeText } from '../../wire/msgpack/utf8.js';
 import type { PackValue } from '../../wire/msgpack/writer.js';
+import { finishReply, replyRefusal } from '../connections/replies.js';
 import type { ReplicaState } from '../state.js';
-import { finishReply, replyRefusal } from '../write/replies.js';
 import type { PendingRead } from './pending-reads.js';
 
 const ID = /^[0-9a-f]{32}$/i;

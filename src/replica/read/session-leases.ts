@@ -4,8 +4,8 @@ import { idOf } from '../../wire/client/audit.js';
 import { holderRow } from '../../wire/client/query-reply.js';
 import { encodeFields } from '../../wire/client/reply.js';
 import { decodeText } from '../../wire/msgpack/utf8.js';
+import { finishReply, replyRefusal } from '../connections/replies.js';
 import type { ReplicaState } from '../state.js';
-import { finishReply, replyRefusal } from '../write/replies.js';
 import { provenSession } from './own-session.js';
 import type { PendingRead } from './pending-reads.js';
 

@@ -7,13 +7,18 @@
 import { assert } from '../../collections/assert.js';
 import type { Entry } from '../../core/raft/message.js';
 import { ErrorCode, OutcomeCode } from '../../schema/errors.js';
-import type { Connection } from '../connection.js';
-import { knownMembers, membersOfState } from '../members/members.js';
+import { ApplyProgress } from '../base/apply-progress.js';
+import { knownMembers, membersOfState } from '../base/members.js';
+import type { PendingBatch } from '../batches/pending.js';
+import type { Connection } from '../connections/connection.js';
+import {
+  replyLostWait,
+  replyNotLeader,
+  replyOutcome,
+  replyRefusal,
+} from '../connections/replies.js';
 import type { FetchedSnapshot } from '../ports.js';
 import type { ReplicaState } from '../state.js';
-import { ApplyProgress } from '../write/apply-progress.js';
-import type { PendingBatch } from '../write/pending.js';
-import { replyLostWait, replyNotLeader, replyOutcome, replyRefusal } from '../write/replies.js';
 import { Phase } from './compaction-state.js';
 import { decodeLogged } from './replay.js';
 

@@ -17,17 +17,17 @@ import { isPrintable } from '../../wire/msgpack/utf8.js';
 import { mayRunCommand, replyDenied } from '../access/authorize.js';
 import { followAccess } from '../access/review.js';
 import { unsafeChange } from '../access/safe-changes.js';
-import type { Connection } from '../connection.js';
+import { closeIfFull, isLogBehind } from '../batches/batching.js';
+import { replyFault } from '../connections/bad-request.js';
+import type { Connection } from '../connections/connection.js';
+import { replyNotLeader, replyOutcome, replyRefusal } from '../connections/replies.js';
 import { BATCH_BYTES_MAX, BATCH_OPERATIONS_MAX, CONNECTION_WAITS_MAX } from '../limits.js';
 import { describeLevel, refuseCommand } from '../members/feature-level.js';
-import { RETRY_LIMIT_MS, refuseOverRate } from '../quotas/limits.js';
+import { RETRY_LIMIT_MS, refuseOverRate } from '../quotas/node-quotas.js';
 import { tryCharge } from '../quotas/operation-quotas.js';
 import { admitQuery } from '../read/queries.js';
 import { isServing, type ReplicaState } from '../state.js';
-import { replyFault } from './bad-request.js';
-import { closeIfFull, isLogBehind } from './batching.js';
 import { isDecided } from './low-disk.js';
-import { replyNotLeader, replyOutcome, replyRefusal } from './replies.js';
 
 /** The retry delay when there is no leader, or the leader is not ready yet. */
 const RETRY_SOON_MS = 20;

@@ -12,20 +12,25 @@ import { CommandKind } from '../../schema/commands.js';
 import { OutcomeCode } from '../../schema/errors.js';
 import { FORWARDER_NAME } from '../../wire/client/handshake.js';
 import { decodeText } from '../../wire/msgpack/utf8.js';
-import type { Connection } from '../connection.js';
+import type { PendingBatch } from '../batches/pending.js';
+import { badRequestMessage } from '../connections/bad-request.js';
+import type { Connection } from '../connections/connection.js';
+import type { Listener } from '../connections/listener-table.js';
+import {
+  replyCompletion,
+  replyNotLeader,
+  replyOutcome,
+  replyRefusal,
+} from '../connections/replies.js';
 import {
   APPLY_EVENTS_MAX,
   APPLY_OPERATIONS_MAX,
   APPLY_SLICE_STEPS,
   APPLY_US_MAX,
 } from '../limits.js';
-import { RETRY_LIMIT_MS } from '../quotas/limits.js';
+import { RETRY_LIMIT_MS } from '../quotas/node-quotas.js';
 import { beginEntry, decodeLogged } from '../snapshot/replay.js';
 import { APPLY_READ, type ReplicaState } from '../state.js';
-import { badRequestMessage } from './bad-request.js';
-import type { Listener } from './listener-table.js';
-import type { PendingBatch } from './pending.js';
-import { replyCompletion, replyNotLeader, replyOutcome, replyRefusal } from './replies.js';
 
 /** Far more steps than fit into APPLY_US_MAX. */
 const STEPS_UNLIMITED = 1 << 29;

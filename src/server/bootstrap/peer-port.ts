@@ -6,7 +6,7 @@ import type { PeerMember } from '../../net/peers/membership.js';
 import { PeerServer } from '../../net/peers/peer-server.js';
 import { RateLimitedLog } from '../../net/peers/rate-limited-log.js';
 import type { Logger } from '../../observe/logger.js';
-import type { CommittedMembers } from '../../replica/members/members.js';
+import type { CommittedMembers } from '../../replica/base/members.js';
 import type { OpenedLogPort } from '../../storage/log/log.js';
 import { splitAddress } from '../../wire/client/transport.js';
 import { type BootstrapRecord, encodeBootstrap } from '../../wire/disk/bootstrap-record.js';

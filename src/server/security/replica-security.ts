@@ -7,7 +7,7 @@ import { isLoopback } from '../../net/dial.js';
 import type { PeerLinks } from '../../net/peers/peer-links.js';
 import { RateLimitedLog } from '../../net/peers/rate-limited-log.js';
 import type { Logger } from '../../observe/logger.js';
-import type { Origin } from '../../replica/access/origin.js';
+import type { Origin } from '../../replica/base/origin.js';
 import type { SecurityPort } from '../../replica/ports.js';
 import { ErrorCode } from '../../schema/errors.js';
 import { formatEndpoint, parseEndpoint } from '../../wire/client/transport.js';

@@ -16,8 +16,8 @@ import {
 import { CertificateReloader, expiryMsOf } from '../../net/tls/certificate-reloader.js';
 import type { NodeCertificate } from '../../net/tls/node-certificate.js';
 import type { Logger } from '../../observe/logger.js';
-import type { Origin } from '../../replica/access/origin.js';
 import type { AccessPolicy } from '../../replica/access/policy.js';
+import type { Origin } from '../../replica/base/origin.js';
 import type { TransportStatus } from '../../wire/client/query-reply.js';
 import { formatEndpoint } from '../../wire/client/transport.js';
 import type { ServeOptions } from '../serve-options.js';

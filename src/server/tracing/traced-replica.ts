@@ -1,10 +1,10 @@
 /** Wrappers that let TracedRequests observe a replica and its log. Used only when tracing is on. */
 import type { GatewayReplica } from '../../gateway/http/http-gateway.js';
 import type { AccessGate } from '../../replica/access/gate.js';
-import type { Connection } from '../../replica/connection.js';
+import type { Connection } from '../../replica/connections/connection.js';
 import type { LogPort } from '../../replica/ports.js';
+import type { Health } from '../../replica/read/status.js';
 import type { Replica } from '../../replica/replica.js';
-import type { Health } from '../../replica/status.js';
 import type { StatusReply } from '../../wire/client/query-reply.js';
 import type { TracedRequests } from './traced-requests.js';
 

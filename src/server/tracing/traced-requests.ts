@@ -6,7 +6,7 @@
 
 import { EntryKind } from '../../core/raft/message.js';
 import { NESTING_DEPTH_MAX, TRACE_ID_BYTES } from '../../limits.js';
-import type { Connection } from '../../replica/connection.js';
+import type { Connection } from '../../replica/connections/connection.js';
 import type { AppendRequest } from '../../replica/ports.js';
 import { LOGGED_COMMAND_MIN } from '../../schema/define.js';
 import { ErrorCode } from '../../schema/errors.js';

@@ -3,7 +3,7 @@ import t, { type Test } from 'tap';
 import { chooseEngine } from '../../../src/gateway/http/engines/choose-engine.js';
 import { HttpGateway, type HttpGatewayOptions } from '../../../src/gateway/http/http-gateway.js';
 import { OPEN_POLICY } from '../../../src/net/port-policy.js';
-import { NO_CREDENTIAL, NOBODY } from '../../../src/replica/access/identity.js';
+import { NO_CREDENTIAL, NOBODY } from '../../../src/replica/connections/identity.js';
 import { ErrorCode } from '../../../src/schema/errors.js';
 import { StartupPort } from '../../../src/server/startup-port.js';
 import { uwsSkip } from './engines.js';

@@ -90,7 +90,7 @@ const LEAKS: readonly Plant[] = [
   ],
   [
     'a client may claim a certificate',
-    'replica/access/hello.ts',
+    'replica/read/hello.ts',
     'isMember && query.certificateOffset',
     'query.certificateOffset',
     /^a client's certificate/,

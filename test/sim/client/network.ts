@@ -3,7 +3,7 @@
  * order, possibly late or in pieces, until the connection is reset or silently drops everything.
  */
 
-import { Connection } from '../../../src/replica/connection.js';
+import { Connection } from '../../../src/replica/connections/connection.js';
 import { CommandKind } from '../../../src/schema/commands.js';
 import { FRAME_HEADER_BYTES, FrameReader, frameBytesAt } from '../../../src/wire/client/frame.js';
 import { FrameAssembler } from '../../../src/wire/client/frame-assembler.js';

@@ -19,7 +19,7 @@ const BUGS: readonly Plant[] = [
   },
   {
     name: 'access: a follower refuses a token that it has not applied yet',
-    file: 'replica/access/hello.ts',
+    file: 'replica/read/hello.ts',
     find: 'if (identity === NOBODY && tryConfirm(state, read)) return;',
     replace: 'if (access.directory.isUnsure && tryConfirm(state, read)) return;',
   },

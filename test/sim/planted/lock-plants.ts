@@ -60,7 +60,7 @@ export const LOCK_PLANTS: readonly Plant[] = [
   },
   {
     name: 'locks: cluster time starts ahead of the log with each leader',
-    file: 'replica/cluster-clock.ts',
+    file: 'replica/batches/cluster-clock.ts',
     find: 'this.runningMs = stampMs;',
     replace: 'this.runningMs = stampMs + 400;',
   },
@@ -72,13 +72,13 @@ export const LOCK_PLANTS: readonly Plant[] = [
   },
   {
     name: 'locks: an entry has the time of the turn before it',
-    file: 'replica/cluster-clock.ts',
+    file: 'replica/batches/cluster-clock.ts',
     find: 'this.advance(nowUs);\n    const stampMs',
     replace: 'assert(nowUs >= this.lastRunUs, "time");\n    const stampMs',
   },
   {
     name: 'locks: a leader that nobody needs lets cluster time stand',
-    file: 'replica/write/batching.ts',
+    file: 'replica/batches/batching.ts',
     find: 'if (!machine.hasDeadlines) return',
     replace: 'if (machine.counts.waits === 0) return',
   },

@@ -17,7 +17,7 @@ const BUGS: readonly Plant[] = [
   },
   {
     name: 'members: who is added votes at once',
-    file: 'replica/members/members.ts',
+    file: 'replica/base/members.ts',
     find: '.filter((member) => member.isLearner === isLearner && isOther(member))',
     replace: '.filter((member) => isLearner === false && isOther(member) && member !== null)',
   },
@@ -53,7 +53,7 @@ const BUGS: readonly Plant[] = [
     replace: 'if (members === null || members.index > 0) return;',
     also: [
       {
-        file: 'replica/members/members.ts',
+        file: 'replica/base/members.ts',
         find: 'return reading === null ? null : knownMembers',
         replace: 'return reading === null || reading.index > 0 ? null : knownMembers',
       },
@@ -67,7 +67,7 @@ const BUGS: readonly Plant[] = [
   },
   {
     name: 'members: a node that joins takes the members of its log for the newest',
-    file: 'replica/members/members.ts',
+    file: 'replica/base/members.ts',
     find: 'if (reading === null || reading.index < membersIndex) return { members, membersIndex };',
     replace: 'if (reading === null) return { members, membersIndex };',
   },

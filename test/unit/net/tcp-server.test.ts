@@ -7,7 +7,7 @@ import { FRAME_BYTES_MAX } from '../../../src/limits.js';
 import { ClientSocket, type ConnectionHandlers } from '../../../src/net/client-socket.js';
 import { CLOSE_LINGER_MS, FRAME_TIMEOUT_MS, UNREAD_MS_MAX } from '../../../src/net/limits.js';
 import { TcpServer, type TcpServerOptions } from '../../../src/net/tcp-server.js';
-import type { Connection } from '../../../src/replica/connection.js';
+import type { Connection } from '../../../src/replica/connections/connection.js';
 import { CONNECTION_OUT_BYTES_MAX } from '../../../src/replica/limits.js';
 import { ErrorCode } from '../../../src/schema/errors.js';
 import { waitFor } from '../../cluster/harness/wait-for.js';

@@ -1,8 +1,8 @@
 /** The callers of very many waits are visited in parts, and none is missed. */
 import t from 'tap';
-import type { Connection } from '../../../src/replica/connection.js';
+import { Attachments } from '../../../src/replica/connections/attachments.js';
+import type { Connection } from '../../../src/replica/connections/connection.js';
 import { KEEP_WAITS_VISITS_MAX } from '../../../src/replica/limits.js';
-import { Attachments } from '../../../src/replica/write/attachments.js';
 
 t.test('keep-alives reach every implicit wait, a bounded number at a time', async (t) => {
   const [attachments, connection] = [new Attachments(), { closed: false } as Connection];

@@ -1,6 +1,6 @@
 /** Callers that do not behave like the shipped client stay within their rights and their quotas. */
 import t from 'tap';
-import { Connection } from '../../../src/replica/connection.js';
+import { Connection } from '../../../src/replica/connections/connection.js';
 import type { Transport } from '../../../src/replica/ports.js';
 import { CommandKind, Commands } from '../../../src/schema/commands.js';
 import type { CommandRow } from '../../../src/schema/define.js';

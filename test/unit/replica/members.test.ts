@@ -1,8 +1,8 @@
 /** Which members come next, and who a row means. */
 
 import t from 'tap';
+import { knownMembers } from '../../../src/replica/base/members.js';
 import { nextMembers } from '../../../src/replica/members/change-members.js';
-import { knownMembers } from '../../../src/replica/members/members.js';
 import { CommandKind, FEATURE_LEVEL_MAX } from '../../../src/schema/commands.js';
 import { ErrorCode, OutcomeCode } from '../../../src/schema/errors.js';
 import { MembersAction } from '../../../src/schema/events.js';

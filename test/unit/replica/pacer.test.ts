@@ -1,7 +1,7 @@
 /** The commit gap: who waits for company, and for how long. */
 import t from 'tap';
+import { Pacer } from '../../../src/replica/batches/pacer.js';
 import { BATCH_BUSY_GAP_US_MAX, BATCH_GAP_US_MAX } from '../../../src/replica/limits.js';
-import { Pacer } from '../../../src/replica/write/pacer.js';
 
 /** Closes a batch of `operations` every `everyUs` for half a second; returns the time then. */
 function run(pacer: Pacer, operations: number, everyUs: number, unanswered: number): number {

@@ -2,7 +2,7 @@
 
 import t, { type Test } from 'tap';
 import { createLogger } from '../../../src/observe/logger.js';
-import { Connection } from '../../../src/replica/connection.js';
+import { Connection } from '../../../src/replica/connections/connection.js';
 import type { Transport } from '../../../src/replica/ports.js';
 import { CommandKind } from '../../../src/schema/commands.js';
 import { ErrorCode } from '../../../src/schema/errors.js';

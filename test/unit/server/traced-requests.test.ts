@@ -2,7 +2,7 @@
 
 import t from 'tap';
 import { Entry, EntryKind } from '../../../src/core/raft/message.js';
-import { Connection } from '../../../src/replica/connection.js';
+import { Connection } from '../../../src/replica/connections/connection.js';
 import type { AppendRequest, Transport } from '../../../src/replica/ports.js';
 import { CommandKind } from '../../../src/schema/commands.js';
 import { ErrorCode } from '../../../src/schema/errors.js';

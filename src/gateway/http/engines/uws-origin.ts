@@ -1,6 +1,6 @@
 /** The origin of a uWebSockets.js connection, with its address written as node:net writes it. */
 import { SocketAddress } from 'node:net';
-import { type Origin, UNKNOWN_ORIGIN } from '../../../replica/access/origin.js';
+import { type Origin, UNKNOWN_ORIGIN } from '../../../replica/base/origin.js';
 import type { UwsResponse } from './uws-library.js';
 
 const IPV4_BYTES = 4;

@@ -1,8 +1,8 @@
 /** A cluster of one replica in this process, with a virtual clock and a disk that is instant. */
 import type { Entry } from '../../../../src/core/raft/message.js';
 import { hashToken, newToken } from '../../../../src/net/bearer-token.js';
-import { type Origin, UNKNOWN_ORIGIN } from '../../../../src/replica/access/origin.js';
-import { Connection } from '../../../../src/replica/connection.js';
+import { type Origin, UNKNOWN_ORIGIN } from '../../../../src/replica/base/origin.js';
+import { Connection } from '../../../../src/replica/connections/connection.js';
 import type { SecurityPort } from '../../../../src/replica/ports.js';
 import { Replica } from '../../../../src/replica/replica.js';
 import { Commands, FEATURE_LEVEL_MAX } from '../../../../src/schema/commands.js';

@@ -5,10 +5,10 @@
  * The `commit` of a heartbeat is capped at what the follower has stored. The leader therefore sends
  * the uncapped index in `hintIndex` of appends and heartbeats, where Raft does not read it.
  */
-import { US_PER_MS } from '../collections/units.js';
-import { type Message, MessageKind } from '../core/raft/message.js';
-import type { Raft } from '../core/raft/raft.js';
-import { AGE_MS_UNKNOWN } from '../limits.js';
+import { US_PER_MS } from '../../collections/units.js';
+import { type Message, MessageKind } from '../../core/raft/message.js';
+import type { Raft } from '../../core/raft/raft.js';
+import { AGE_MS_UNKNOWN } from '../../limits.js';
 
 /** Reports that wait to be applied. Beyond this many, the newest is replaced. */
 const REPORTS_MAX = 256;

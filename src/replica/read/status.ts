@@ -1,12 +1,12 @@
 /** Builds a node's status and health reports. They contain no secrets and no lock names. */
-import { US_PER_MS } from '../collections/units.js';
-import { Role } from '../core/raft/effects.js';
-import type { MemberRow, StatusReply } from '../wire/client/query-reply.js';
-import { oldestAudited } from './events/audit.js';
-import { announcedLevel } from './members/feature-level.js';
-import { Phase } from './snapshot/compaction-state.js';
-import { isServing, newestMembers, type ReplicaState, reachableMembers } from './state.js';
-import { isDiskBehind } from './write/batching.js';
+import { US_PER_MS } from '../../collections/units.js';
+import { Role } from '../../core/raft/effects.js';
+import type { MemberRow, StatusReply } from '../../wire/client/query-reply.js';
+import { isDiskBehind } from '../batches/batching.js';
+import { announcedLevel } from '../members/feature-level.js';
+import { Phase } from '../snapshot/compaction-state.js';
+import { isServing, newestMembers, type ReplicaState, reachableMembers } from '../state.js';
+import { oldestAudited } from './audit.js';
 
 const ROLE_NAMES = ['follower', 'pre-candidate', 'candidate', 'leader'] as const;
 

@@ -4,14 +4,14 @@ import { ErrorCode } from '../../schema/errors.js';
 import { FRAME_VERSION } from '../../wire/client/frame.js';
 import { encodeHello } from '../../wire/client/query-reply.js';
 import { decodeText } from '../../wire/msgpack/utf8.js';
-import { refuseConnection } from '../quotas/limits.js';
-import { tryConfirm } from '../read/confirm.js';
-import type { PendingRead } from '../read/pending-reads.js';
+import { bind, disconnect } from '../access/review.js';
+import { type Credential, NOBODY } from '../connections/identity.js';
+import { finishReply, replyRefusal } from '../connections/replies.js';
+import { refuseConnection } from '../quotas/node-quotas.js';
 import type { ReplicaState } from '../state.js';
-import { memberRows } from '../status.js';
-import { finishReply, replyRefusal } from '../write/replies.js';
-import { type Credential, NOBODY } from './identity.js';
-import { bind, disconnect } from './review.js';
+import { tryConfirm } from './confirm.js';
+import type { PendingRead } from './pending-reads.js';
+import { memberRows } from './status.js';
 
 /** Only a member is believed when it names a certificate or speaks for itself. */
 function credentialOf({ access }: ReplicaState, { connection, query }: PendingRead): Credential {

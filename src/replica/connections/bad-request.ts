@@ -9,8 +9,8 @@ import { faultCode, faultField } from '../../schema/faults.js';
 import { HEAD_ROWS } from '../../schema/fields.js';
 import { rangeMessage } from '../../views/range-message.js';
 import { unpackValue } from '../../wire/msgpack/values.js';
-import type { Connection } from '../connection.js';
 import type { ReplicaState } from '../state.js';
+import type { Connection } from './connection.js';
 import { replyRefusal } from './replies.js';
 
 /** The message for `field` of the operation in `bytes`; null when no range explains the refusal. */

@@ -2,7 +2,7 @@
 
 import { AuditRows } from '../../wire/client/audit-rows.js';
 import type { Query } from '../../wire/client/query.js';
-import type { Connection } from '../connection.js';
+import type { Connection } from '../connections/connection.js';
 import { AUDIT_READS_MAX } from '../limits.js';
 import { ReadShares } from '../quotas/read-shares.js';
 

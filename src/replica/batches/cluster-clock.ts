@@ -4,9 +4,9 @@
  * no leases.
  */
 
-import { assert } from '../collections/assert.js';
-import { US_PER_MS } from '../collections/units.js';
-import { CLOCK_STEP_MS_MAX } from './limits.js';
+import { assert } from '../../collections/assert.js';
+import { US_PER_MS } from '../../collections/units.js';
+import { CLOCK_STEP_MS_MAX } from '../limits.js';
 
 export class ClusterClock {
   private runningMs = 0;

@@ -3,8 +3,8 @@
  * replicated: after a failover a client attaches again, and the newest attachment wins.
  */
 
-import type { Connection } from '../connection.js';
 import { KEEP_WAITS_VISITS_MAX } from '../limits.js';
+import type { Connection } from './connection.js';
 import { type Listener, ListenerTable } from './listener-table.js';
 
 export class Attachments {

@@ -9,7 +9,8 @@ import { OPERATION_VERSION } from '../../core/locks/command.js';
 import { EntryKind } from '../../core/raft/message.js';
 import { LOG_APPENDS_PAUSE } from '../../limits.js';
 import { ErrorCode, OutcomeCode } from '../../schema/errors.js';
-import type { Connection } from '../connection.js';
+import type { Connection } from '../connections/connection.js';
+import { replyNotLeader, replyRefusal } from '../connections/replies.js';
 import {
   BATCH_BYTES_MAX,
   BATCH_OPERATIONS_MAX,
@@ -19,7 +20,6 @@ import {
   THRIFTY_GAP_US_MAX,
 } from '../limits.js';
 import type { ReplicaState } from '../state.js';
-import { replyNotLeader, replyRefusal } from './replies.js';
 
 /** A pulse is due a little before PULSE_MS, since turns come in ticks. */
 const PULSE_EARLY_MS = 20;

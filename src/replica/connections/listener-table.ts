@@ -5,7 +5,7 @@
 import { ColumnGrowth, columnsOf } from '../../collections/column-growth.js';
 import { HashIndex } from '../../collections/hash-index.js';
 import { SlotAllocator } from '../../collections/slot-allocator.js';
-import type { Connection } from '../connection.js';
+import type { Connection } from './connection.js';
 
 /** A caller that awaits the final result of a wait. */
 export interface Listener {

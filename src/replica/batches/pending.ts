@@ -2,7 +2,7 @@
  * The callers of each batch, identified by (index, term) once it is proposed (I5). They stay
  * pending across a step-down, until that index is applied.
  */
-import type { Connection } from '../connection.js';
+import type { Connection } from '../connections/connection.js';
 
 /** The callers of one batch: position i belongs to operation i of its entry. */
 export class PendingBatch {

@@ -2,9 +2,9 @@
  * The share of recent events that belong to the busiest locks and principals. It is computed at a
  * scrape, so it costs the hot path nothing, and it reveals no names.
  */
-import { hashBytes } from '../collections/hash-index.js';
-import type { EventRing } from './events/event-ring.js';
-import { HOT_EVENTS_MAX, HOT_RANKS_MAX } from './limits.js';
+import { hashBytes } from '../../collections/hash-index.js';
+import { HOT_EVENTS_MAX, HOT_RANKS_MAX } from '../limits.js';
+import type { EventRing } from './event-ring.js';
 
 /** Shares of the newest HOT_EVENTS_MAX events, 0 to 1, the greatest HOT_RANKS_MAX first. */
 export interface HotSpots {

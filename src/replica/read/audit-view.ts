@@ -2,7 +2,7 @@
 import type { AccessTable } from '../../core/locks/access/access-table.js';
 import { AUDIT_ROWS_MAX } from '../../limits.js';
 import { AUDIT_ROW, type AuditRow, revisionOf } from '../../wire/client/audit.js';
-import { ALL_RIGHTS, type Rights } from '../access/rights.js';
+import { ALL_RIGHTS, type Rights } from '../connections/rights.js';
 
 const UTF8 = new TextEncoder();
 /** With names and a detail a row can be almost twice as large, and a page must fit a frame. */

@@ -1,11 +1,11 @@
 /** The replica's state for one client connection: principal, output buffer and request counts. */
-import { FRAME_OPERATIONS_MAX } from '../limits.js';
-import { beginFrame, endFrame, isFrameFull } from '../wire/client/frame.js';
-import { OutBuffer } from '../wire/msgpack/out-buffer.js';
-import { type Credential, type Identity, NO_CREDENTIAL, NOBODY } from './access/identity.js';
-import { type Origin, UNKNOWN_ORIGIN } from './access/origin.js';
-import type { Transport } from './ports.js';
-import type { Account } from './quotas/account.js';
+import { FRAME_OPERATIONS_MAX } from '../../limits.js';
+import { beginFrame, endFrame, isFrameFull } from '../../wire/client/frame.js';
+import { OutBuffer } from '../../wire/msgpack/out-buffer.js';
+import { type Origin, UNKNOWN_ORIGIN } from '../base/origin.js';
+import type { Transport } from '../ports.js';
+import type { Account } from './account.js';
+import { type Credential, type Identity, NO_CREDENTIAL, NOBODY } from './identity.js';
 
 const NO_NAME = new Uint8Array(0);
 

@@ -11,13 +11,13 @@ import { encodeAuditPage } from '../../wire/client/query-reply.js';
 import { encodeCompacted } from '../../wire/client/watch.js';
 import { rightsOf } from '../access/authorize.js';
 import { followAccess } from '../access/review.js';
-import { hasPrefix } from '../access/rights.js';
-import type { Connection } from '../connection.js';
+import type { Connection } from '../connections/connection.js';
+import { finishReply, replyRefusal } from '../connections/replies.js';
+import { hasPrefix } from '../connections/rights.js';
 import { AUDIT_READS_MAX, AUDIT_VISITS_MAX } from '../limits.js';
 import type { HistoryPage } from '../ports.js';
-import { replyLimit } from '../quotas/limits.js';
+import { replyLimit } from '../quotas/node-quotas.js';
 import type { ReplicaState } from '../state.js';
-import { finishReply, replyRefusal } from '../write/replies.js';
 import { AuditRead } from './audit-reads.js';
 import { shownRows } from './audit-view.js';
 

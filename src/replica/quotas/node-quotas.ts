@@ -4,7 +4,8 @@
  */
 
 import { OutcomeCode } from '../../schema/errors.js';
-import type { Connection } from '../connection.js';
+import type { Connection } from '../connections/connection.js';
+import { replyRefusal } from '../connections/replies.js';
 import {
   CONNECTIONS_MAX,
   PRIORITY_RATE_FACTOR,
@@ -12,7 +13,6 @@ import {
   WATCHES_MAX,
 } from '../limits.js';
 import type { ReplicaState } from '../state.js';
-import { replyRefusal } from '../write/replies.js';
 import { isBeyondShare } from './share.js';
 
 /** Room under a quota is made by the caller itself, at a time that the node cannot know. */

@@ -9,9 +9,9 @@ import {
   encodeOutcome,
   encodeRefusal,
 } from '../../wire/client/reply.js';
-import type { Connection } from '../connection.js';
 import { FLUSH_US_MAX } from '../limits.js';
 import { leaderAddress, type ReplicaState } from '../state.js';
+import type { Connection } from './connection.js';
 
 const WRITES_PER_CLOCK_READ = 16;
 
