@@ -7,12 +7,15 @@ import type { StatusReply } from '../wire/client/query-reply.js';
 import type { MemberRecord } from '../wire/disk/membership-record.js';
 import { AccessGate } from './access/gate.js';
 import { bind } from './access/review.js';
+import { isServing, leaderAddress, newestMembers, reachableMembers } from './base/context.js';
 import type { CommittedMembers } from './base/members.js';
 import type { NewestMembers } from './base/membership-view.js';
+import type { ReplicaOptions } from './base/options.js';
 import { isDiskBehind } from './batches/batching.js';
 import type { Connection } from './connections/connection.js';
 import { NOBODY } from './connections/identity.js';
 import { type HotSpots, readHotSpots } from './events/hot-spots.js';
+import { transferLeadership } from './members/leader-transfer.js';
 import type { ReplicaMetrics } from './metrics.js';
 import type {
   FetchedSnapshot,
@@ -35,19 +38,11 @@ import {
 } from './read/status.js';
 import { onDiscarded, onDraft, onKept } from './snapshot/compaction.js';
 import { onFetched } from './snapshot/install.js';
-import {
-  APPLY_READ,
-  isServing,
-  leaderAddress,
-  newestMembers,
-  type ReplicaOptions,
-  ReplicaState,
-  reachableMembers,
-} from './state.js';
-import { handOver, idleMs, onTick } from './timers.js';
+import { ReplicaState } from './state.js';
+import { idleMs, onTick } from './timers.js';
 import { notifyMembers, onLogDurable, runTurn } from './turn.js';
 import { admitFrame } from './write/admission.js';
-import { applyRead } from './write/apply.js';
+import { APPLY_READ, applyRead } from './write/apply.js';
 
 export class Replica implements LogEvents, SnapshotEvents, HistoryEvents {
   private readonly state: ReplicaState;
@@ -270,7 +265,7 @@ export class Replica implements LogEvents, SnapshotEvents, HistoryEvents {
   beginShutdown(): void {
     const { state } = this;
     state.isShuttingDown = true;
-    handOver(state);
+    transferLeadership(state);
     state.options.turn.soon();
   }
 }

@@ -1,4 +1,4 @@
-/** The in-memory state of a replica. The other files of this folder hold the functions on it. */
+/** The in-memory state of a replica. Each part sees only the fields that its context.ts lists. */
 
 import { assert } from '../collections/assert.js';
 import { wordsOf } from '../collections/bytes.js';
@@ -8,17 +8,14 @@ import { Outcome } from '../core/locks/outcome.js';
 import type { LogPosition } from '../core/raft/log.js';
 import type { Message } from '../core/raft/message.js';
 import { Raft } from '../core/raft/raft.js';
-import type { RaftTimers } from '../core/raft/state.js';
-import type { Settings } from '../schema/settings.js';
 import { FrameReader } from '../wire/client/frame.js';
-import type { TransportStatus } from '../wire/client/query-reply.js';
 import { ENTROPY_BYTES, EntryReader, EntryWriter } from '../wire/disk/entry.js';
-import type { MemberRecord } from '../wire/disk/membership-record.js';
 import { AccessState } from './access/access-state.js';
 import { ApplyProgress } from './base/apply-progress.js';
 import { FreeSpace } from './base/free-space.js';
 import { knownMembers, membersInEntry, membersOfState } from './base/members.js';
 import { MembershipView, type NewestMembers } from './base/membership-view.js';
+import type { ReplicaOptions } from './base/options.js';
 import { ClusterClock } from './batches/cluster-clock.js';
 import { Pacer } from './batches/pacer.js';
 import { type PendingBatch, PendingBatches } from './batches/pending.js';
@@ -28,75 +25,13 @@ import { Counters } from './counters.js';
 import { EventRing } from './events/event-ring.js';
 import { Watches } from './events/watch-table.js';
 import { ReplicaMetrics } from './metrics.js';
-import type {
-  ClockPort,
-  EntropyPort,
-  FetchedSnapshot,
-  HistoryPort,
-  LogPort,
-  LogState,
-  PeerPort,
-  SecurityPort,
-  SnapshotPort,
-  TurnPort,
-} from './ports.js';
+import type { FetchedSnapshot, LogState } from './ports.js';
+import { Accounts } from './quotas/accounts.js';
 import { AuditReads } from './read/audit-reads.js';
 import { Freshness } from './read/freshness.js';
 import { PendingReads } from './read/pending-reads.js';
-import { Compaction, type CompactionPolicy, DEFAULT_POLICY } from './snapshot/compaction-state.js';
+import { Compaction, DEFAULT_POLICY } from './snapshot/compaction-state.js';
 import { DigestWork } from './snapshot/digest-work.js';
-
-export interface ReplicaOptions {
-  readonly shard: 0;
-  readonly nodeId: number;
-  /** 16 random bytes, drawn at bootstrap. */
-  readonly clusterId: Uint8Array;
-  /** 16 random bytes of this node's data folder. */
-  readonly diskId: Uint8Array;
-  /** The members in this node's bootstrap record, and their entry's index. */
-  readonly members: readonly MemberRecord[];
-  readonly membersIndex: number;
-  /** The record with the addresses at which the member is reached now; by default its own. */
-  withAddresses?(member: MemberRecord): MemberRecord;
-  /** Called with the newest known members at the start and on every change. */
-  onMembers?(newest: NewestMembers): void;
-  readonly settings: Settings;
-  /** The highest feature level that this node announces. */
-  readonly featureLevel: number;
-  /** Called with the feature level in force at the start and when it rises. */
-  onFeatureLevel?(level: number): void;
-  /** Seed of election time-outs and read numbers: another one at each start (see raft.ts). */
-  readonly seed: number;
-  readonly timers?: RaftTimers | undefined;
-  /** This node begins to transfer leadership to `target`, because its own disk is slow. */
-  onSlowDisk?(target: number): void;
-  readonly log: LogPort;
-  readonly logState: LogState;
-  /** Without it the log grows without bound, and no node can be re-seeded. */
-  readonly snapshots?: SnapshotPort | null;
-  /** Reads events that are no longer in memory; without one they cannot be shown. */
-  readonly history?: HistoryPort | null;
-  /** When a snapshot is made and what of the log stays; the limits by default. */
-  readonly compaction?: CompactionPolicy;
-  /** Steps after which a turn pauses an entry, whatever the clock says; no limit by default. */
-  readonly applyStepsMax?: number;
-  /** The snapshot that this node starts from, null for index 0. */
-  readonly start?: FetchedSnapshot | null;
-  readonly peers: PeerPort;
-  readonly clock: ClockPort;
-  readonly entropy: EntropyPort;
-  readonly turn: TurnPort;
-  /** Called at the start, and whenever `Replica.access` may have changed. */
-  onAccess?(): void;
-  /** Without it no token is valid. */
-  readonly security?: SecurityPort;
-  /** Free space on the disk of the log in MiB, 0 when it is not known; asked at each tick. */
-  freeMib?(): number;
-  /** Holdfast's version, for the node's report. */
-  readonly version?: string;
-  /** The state of the node's ports, for its status. */
-  transportStatus?(): TransportStatus;
-}
 
 /** Messages that leave once the append with this id is durable. */
 export interface HeldMessages {
@@ -113,6 +48,7 @@ export class ReplicaState {
   readonly compaction: Compaction;
   readonly digestWork: DigestWork;
   readonly access: AccessState;
+  readonly accounts = new Accounts();
   readonly counters = new Counters();
   readonly meters = new ReplicaMetrics();
   readonly attachments = new Attachments();
@@ -228,45 +164,4 @@ function findBase(logState: LogState, start: FetchedSnapshot | null): LogPositio
   assert(lastIndex >= start.index, 'start: the log reaches the snapshot');
   if (firstIndex > start.index) return { index: start.index, term: start.term };
   return { index: firstIndex, term: (termStarts[0] as LogPosition).term };
-}
-
-/** Takes the place of a follower's node id in a log read made for apply. */
-export const APPLY_READ = 0;
-
-/** The newest members that this node knows of. */
-export function newestMembers({ membershipView, raft, machine }: ReplicaState): NewestMembers {
-  return membershipView.newest(raft, machine);
-}
-
-/** The newest members, with the addresses at which they are reached now. */
-export function reachableMembers(state: ReplicaState): MemberRecord[] {
-  const { options } = state;
-  return newestMembers(state).records.map((member) => options.withAddresses?.(member) ?? member);
-}
-
-/** Where clients reach the leader that this node knows, '' for none. */
-export function leaderAddress(state: ReplicaState): string {
-  const { leaderId } = state.raft;
-  for (const member of newestMembers(state).records) {
-    if (member.nodeId !== leaderId) continue;
-    return (state.options.withAddresses?.(member) ?? member).client;
-  }
-  return '';
-}
-
-/** True when this node may take operations: leader, its term committed and applied up to there. */
-export function isServing(state: ReplicaState): boolean {
-  const { raft } = state;
-  return (
-    !state.isShuttingDown &&
-    raft.isProposing &&
-    raft.isTermCommitted &&
-    state.appliedIndex >= raft.termStartIndex
-  );
-}
-
-/** The index up to which no admitted operation is in flight. */
-export function settledIndex({ pending, open, appliedIndex }: ReplicaState): number {
-  // Operations that were refused after their admission are in no entry.
-  return pending.operations + open.count === 0 ? Number.POSITIVE_INFINITY : appliedIndex;
 }

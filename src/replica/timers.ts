@@ -11,14 +11,16 @@ import { ErrorCode, OutcomeCode } from '../schema/errors.js';
 import { OutBuffer } from '../wire/msgpack/out-buffer.js';
 import { writeValue } from '../wire/msgpack/writer.js';
 import { onAccessTick } from './access/review.js';
+import { isServing } from './base/context.js';
 import { closeIfFull, isLogBehind, pulseDueUs, refuseOverdue } from './batches/batching.js';
 import type { PendingBatch } from './batches/pending.js';
 import type { Connection } from './connections/connection.js';
 import { replyRefusal } from './connections/replies.js';
 import { KEEP_WAITS_MS, KEEP_WAITS_PLACES_MAX } from './limits.js';
 import { raiseWhenAnnounced } from './members/feature-level.js';
-import { isServing, type ReplicaState } from './state.js';
-import { checkFreeSpace, mostAdvanced } from './write/low-disk.js';
+import { transferLeadership } from './members/leader-transfer.js';
+import type { ReplicaState } from './state.js';
+import { checkFreeSpace } from './write/low-disk.js';
 import { leaveSlowDisk } from './write/slow-disk.js';
 
 /** Handles the tick timer. After a stall, only a few of the missed ticks reach Raft. */
@@ -38,7 +40,7 @@ export function onTick(state: ReplicaState, nowUs: number): void {
   keepWaits(state, nowUs);
   onAccessTick(state, nowUs);
   raiseWhenAnnounced(state);
-  if (state.isShuttingDown) handOver(state);
+  if (state.isShuttingDown) transferLeadership(state);
 }
 
 /**
@@ -118,12 +120,4 @@ function keepWaits(state: ReplicaState, nowUs: number): void {
     state.open.add(null, 0, Number.POSITIVE_INFINITY);
     closeIfFull(state);
   }
-}
-
-/** Transfers leadership to the most up-to-date voter, unless a transfer is running. */
-export function handOver(state: ReplicaState): void {
-  const { raft } = state;
-  if (raft.leaderId !== raft.nodeId || raft.isTransferring) return;
-  const target = mostAdvanced(state, () => true);
-  if (target !== 0) raft.transfer(target);
 }

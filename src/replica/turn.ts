@@ -8,6 +8,7 @@ import { type Message, MessageKind } from '../core/raft/message.js';
 import { APPEND_BYTES_MAX, LOG_WINDOW_BYTES, LOG_WINDOW_ENTRIES } from '../limits.js';
 import { levelIn, stampOf } from '../wire/disk/entry.js';
 import { followAccess } from './access/review.js';
+import { newestMembers } from './base/context.js';
 import { closeWhenDue, refuseOpenBatch } from './batches/batching.js';
 import { flushConnections, replyNotLeader } from './connections/replies.js';
 import { deliverToWatches } from './events/watch-delivery.js';
@@ -17,7 +18,7 @@ import { carriesCommit, committedBound } from './read/freshness.js';
 import { answerReads, beginReadRound } from './read/reads.js';
 import { compactWhenDue } from './snapshot/compaction.js';
 import { onOffer } from './snapshot/install.js';
-import { type HeldMessages, newestMembers, type ReplicaState } from './state.js';
+import type { HeldMessages, ReplicaState } from './state.js';
 import { applyCommitted } from './write/apply.js';
 
 export function runTurn(state: ReplicaState): void {

@@ -1,9 +1,10 @@
 /** The options that a node is started with. The flags of `holdfast serve` produce them. */
+
 import type { RaftTimers } from '../core/raft/state.js';
 import { HTTP_CONNECTIONS_MAX } from '../gateway/limits.js';
 import type { TlsParts } from '../net/tls/node-certificate.js';
 import type { LogLevel } from '../observe/logger.js';
-import type { CompactionPolicy } from '../replica/snapshot/compaction-state.js';
+import type { CompactionPolicy } from '../replica/base/options.js';
 import type { Settings } from '../schema/settings.js';
 import type { KeySources } from '../storage/encryption/key-source.js';
 import { type Endpoint, formatEndpoint } from '../wire/client/transport.js';

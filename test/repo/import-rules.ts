@@ -41,6 +41,21 @@ export const reach: Record<string, readonly string[]> = {
   testing: ['ops'],
 };
 
+/** The directories and files of src/replica, lowest first. Each imports only earlier rows. */
+export const replicaLayers: readonly (readonly string[])[] = [
+  ['base', 'limits', 'ports', 'counters'],
+  ['connections'],
+  ['batches'],
+  ['members'],
+  ['quotas'],
+  ['events', 'metrics'],
+  ['access'],
+  ['snapshot'],
+  ['read'],
+  ['write'],
+  ['state', 'timers', 'turn', 'replica'],
+];
+
 /** Single files that a part may import beyond its reach. The client package must stay small. */
 const singleFiles: Record<string, readonly string[]> = {
   client: ['^src/net/(dial|bearer-token|name-lookup)\\.ts$'],
@@ -70,9 +85,20 @@ function downhillRules(): IForbiddenRuleType[] {
   return rules;
 }
 
+function replicaRules(): IForbiddenRuleType[] {
+  const pathOf = (names: readonly string[]): string => `^src/replica/(${names.join('|')})[./]`;
+  return replicaLayers.map((layer, at) =>
+    rule(`replica-${layer[0]}-imports-downhill`, pathOf(layer), {
+      path: '^src/replica/',
+      pathNot: pathOf(replicaLayers.slice(0, at + 1).flat()),
+    }),
+  );
+}
+
 /** The rules as dependency-cruiser takes them. */
 export const importRules: IForbiddenRuleType[] = [
   ...downhillRules(),
+  ...replicaRules(),
   rule('dial-fits-the-client', '^src/net/dial\\.ts$', { path: '^src/', pathNot: '^src/wire/' }),
   rule('raft-knows-no-locks', '^src/core/raft/', { path: '^src/core/locks/' }),
   rule('locks-know-no-raft', '^src/core/locks/', { path: '^src/core/raft/' }),

@@ -1,7 +1,7 @@
 /** The rules for imports hold in the product, and each of them refuses a planted violation. */
 
 import t from 'tap';
-import { brokenRules, reach, readImports, sharedPackages } from './import-rules.js';
+import { brokenRules, reach, readImports, replicaLayers, sharedPackages } from './import-rules.js';
 import { projectRoot } from './paths.js';
 
 const result = await readImports(projectRoot);
@@ -21,6 +21,13 @@ t.test('every part of src has its place in the table', async (t) => {
     [...new Set(parts)].filter((part) => !(part in reach)),
     [],
   );
+});
+
+t.test('the layers of the replica list exactly its parts', async (t) => {
+  const parts = result.modules.flatMap(
+    ({ source }) => /^src\/replica\/([^./]+)/.exec(source)?.[1] ?? [],
+  );
+  t.strictSame([...new Set(parts)].sort(), replicaLayers.flat().sort());
 });
 
 const planted = {
@@ -51,6 +58,9 @@ const planted = {
       'b.ts': "import './a.js';",
     },
     replica: {
+      'state.ts': 'export type State = 1;',
+      quotas: { 'rate.ts': "import '../write/apply.js';" },
+      write: { 'apply.ts': "import type { State } from '../state.js';" },
       'turn.ts':
         "import type { Tcp } from '../net/tcp.js'; import 'node:fs'; import 'node:buffer';",
     },
@@ -77,6 +87,8 @@ t.test('a planted violation of each rule is found', async (t) => {
     ['no-node-modules', 'src/wire/frame.ts'],
     ['replica-has-no-devices', 'src/replica/turn.ts → fs'],
     ['replica-imports-downhill', 'src/replica/turn.ts'],
+    ['replica-quotas-imports-downhill', 'src/replica/quotas/rate.ts'],
+    ['replica-write-imports-downhill', 'src/replica/write/apply.ts'],
     ['net-imports-downhill', 'src/net/tcp.ts'],
     ['client-imports-downhill', 'src/client/client.ts'],
     ['client-imports-downhill', 'src/client/socket.ts'],

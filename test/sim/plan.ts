@@ -3,7 +3,7 @@
  * own mix, so that rare combinations occur often enough.
  */
 
-import type { CompactionPolicy } from '../../src/replica/snapshot/compaction-state.js';
+import type { CompactionPolicy } from '../../src/replica/base/options.js';
 import { defaultSettings, type Settings } from '../../src/schema/settings.js';
 import type { World } from './world.js';
 

@@ -10,13 +10,10 @@ import { type Entry, type Message, MessageKind } from '../../src/core/raft/messa
 import type { Raft } from '../../src/core/raft/raft.js';
 import { SNAPSHOT_CHUNK_BYTES, TICK_MS } from '../../src/limits.js';
 import type { CommittedMembers } from '../../src/replica/base/members.js';
+import type { CompactionPolicy, ReplicaOptions } from '../../src/replica/base/options.js';
 import type { FetchedSnapshot, SnapshotEvents } from '../../src/replica/ports.js';
 import { Replica } from '../../src/replica/replica.js';
-import {
-  type CompactionPolicy,
-  DEFAULT_POLICY,
-} from '../../src/replica/snapshot/compaction-state.js';
-import type { ReplicaOptions } from '../../src/replica/state.js';
+import { DEFAULT_POLICY } from '../../src/replica/snapshot/compaction-state.js';
 import { FEATURE_LEVEL_MAX } from '../../src/schema/commands.js';
 import { FEATURE_LEVEL_FIRST } from '../../src/schema/define.js';
 import { defaultSettings, type Settings } from '../../src/schema/settings.js';

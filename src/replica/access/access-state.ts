@@ -1,7 +1,6 @@
-/** A replica's own, unreplicated state for authentication, quotas and audit notes. */
+/** A replica's own, unreplicated state for authentication and audit notes. */
 import type { AccessTable } from '../../core/locks/access/access-table.js';
 import type { SecurityPort } from '../ports.js';
-import { Accounts } from '../quotas/accounts.js';
 import { Directory } from './directory.js';
 import { Notes } from './notes.js';
 
@@ -18,7 +17,6 @@ const NO_SECURITY: SecurityPort = {
 
 export class AccessState {
   directory: Directory;
-  readonly accounts = new Accounts();
   readonly notes: Notes;
   /** True once this node has applied everything that it had before it started, or is current. */
   isCaughtUp = false;

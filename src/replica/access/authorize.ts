@@ -15,7 +15,7 @@ import type { Connection } from '../connections/connection.js';
 import type { Identity } from '../connections/identity.js';
 import { replyRefusal } from '../connections/replies.js';
 import { ALL_RIGHTS, type Rights } from '../connections/rights.js';
-import type { ReplicaState } from '../state.js';
+import type { AccessContext } from './context.js';
 import { UNAUTHENTICATED_MESSAGE } from './review.js';
 
 /** What a caller needs in order to keep or end a lease whose id or session secret it has. */
@@ -31,7 +31,7 @@ const HOLDER_COMMANDS: ReadonlySet<number> = new Set([
   CommandKind.Downgrade,
 ]);
 
-export function rightsOf({ access }: ReplicaState, { identity }: Connection): Rights {
+export function rightsOf({ access }: AccessContext, { identity }: Connection): Rights {
   return access.directory.isOpen ? ALL_RIGHTS : identity.rights;
 }
 
@@ -41,7 +41,7 @@ export function hasVerb({ kind, rights }: Identity, verb: Verb): boolean {
 }
 
 export function mayRunCommand(
-  state: ReplicaState,
+  state: AccessContext,
   { identity }: Connection,
   row: CommandRow,
   command: Command,
@@ -72,7 +72,7 @@ function allowsNames(rights: Rights, verb: Verb, command: Command): boolean {
 
 /** True if the caller may lock the names of the command's lease, or any name if it has ended. */
 function mayLock(
-  { machine }: ReplicaState,
+  { machine }: AccessContext,
   { principal, rights }: Identity,
   command: Command,
 ): boolean {
@@ -83,7 +83,7 @@ function mayLock(
 }
 
 /** What was granted before authentication was turned on can be renewed without a verb. */
-function mayRenew(state: ReplicaState, identity: Identity, command: Command): boolean {
+function mayRenew(state: AccessContext, identity: Identity, command: Command): boolean {
   const { machine } = state;
   const { principal, rights } = identity;
   if (command.kind === CommandKind.SessionRenew) {
@@ -100,7 +100,7 @@ function mayRenew(state: ReplicaState, identity: Identity, command: Command): bo
 }
 
 export function mayRunQuery(
-  state: ReplicaState,
+  state: AccessContext,
   { identity }: Connection,
   row: CommandRow,
   query: Query,
@@ -134,7 +134,10 @@ export interface Attempt {
 }
 
 /** Counts and audits a refusal. Returns what the caller is told. */
-export function onDenied(state: ReplicaState, attempt: Attempt): { code: number; message: string } {
+export function onDenied(
+  state: AccessContext,
+  attempt: Attempt,
+): { code: number; message: string } {
   const { identity, verb } = attempt;
   const isNamed = identity.kind === 'named';
   const code = isNamed ? ErrorCode.Forbidden : ErrorCode.Unauthenticated;
@@ -147,7 +150,7 @@ export function onDenied(state: ReplicaState, attempt: Attempt): { code: number;
 }
 
 /** Writes an audit note if the verb is privileged. Code 0 is a read that was allowed. */
-export function note(state: ReplicaState, attempt: Attempt, code: number): void {
+export function note(state: AccessContext, attempt: Attempt, code: number): void {
   const { access, options } = state;
   const { identity, verb, subject, name, address } = attempt;
   if (access.directory.isOpen || VERB_ROWS[verb].isPrivileged !== true) return;
@@ -164,7 +167,7 @@ export function attemptOf(connection: Connection, row: CommandRow, name: Uint8Ar
 }
 
 export function replyDenied(
-  state: ReplicaState,
+  state: AccessContext,
   connection: Connection,
   correlation: number,
   row: CommandRow,

@@ -4,14 +4,13 @@ import type { Verb } from '../../schema/verbs.js';
 import type { Origin } from '../base/origin.js';
 import { type Credential, type Identity, NOBODY } from '../connections/identity.js';
 import { addressRetryMs } from '../quotas/node-quotas.js';
-import { needsConfirmation } from '../read/confirm.js';
-import type { ReplicaState } from '../state.js';
 import { type Attempt, hasVerb, note, onDenied } from './authorize.js';
+import type { AccessContext } from './context.js';
 import type { AccessPolicy } from './policy.js';
-import { followAccess } from './review.js';
+import { followAccess, needsConfirmation } from './review.js';
 
 export class AccessGate implements AccessPolicy {
-  constructor(private readonly state: ReplicaState) {}
+  constructor(private readonly state: AccessContext) {}
 
   get isTlsRequired(): boolean {
     return this.state.machine.access.cluster.isTlsRequired;

@@ -5,11 +5,13 @@
  */
 import { PRINCIPAL_BUILT_IN } from '../../core/locks/command.js';
 import { ErrorCode } from '../../schema/errors.js';
+import { isServing } from '../base/context.js';
 import type { Connection } from '../connections/connection.js';
 import { type Identity, NOBODY } from '../connections/identity.js';
 import { replyRefusal } from '../connections/replies.js';
 import { endForbiddenWatches } from '../events/watch-admission.js';
-import { isServing, type ReplicaState, settledIndex } from '../state.js';
+import { settledIndex } from '../quotas/context.js';
+import type { AccessContext } from './context.js';
 import { Directory } from './directory.js';
 
 /** The same for every cause, so that a caller learns nothing about tokens or principals. */
@@ -17,7 +19,7 @@ export const UNAUTHENTICATED_MESSAGE =
   'no valid credentials: give a bearer token or a client certificate; the node’s log has the cause';
 
 /** False while anonymous callers have a role, or each of their leases could cause a review. */
-function hasHolders({ machine }: ReplicaState): boolean {
+function hasHolders({ machine }: AccessContext): boolean {
   const { isAuthEnabled, anonymousRole } = machine.access.cluster;
   if (!isAuthEnabled || anonymousRole !== '') return false;
   const { leases, waits, sessions } = machine.usage.of(PRINCIPAL_BUILT_IN);
@@ -25,14 +27,14 @@ function hasHolders({ machine }: ReplicaState): boolean {
 }
 
 /** A node that enforced authentication before a restart must not be open while it replays. */
-function isUnsure(state: ReplicaState): boolean {
+function isUnsure(state: AccessContext): boolean {
   const { access, appliedIndex, machine, options } = state;
   if (access.isCaughtUp || !access.port.wasAuthEnabled) return false;
   return !machine.access.cluster.isAuthEnabled || appliedIndex < options.logState.commitIndex;
 }
 
 /** Call it before serving anything, whenever entries may have been applied. */
-export function followAccess(state: ReplicaState): void {
+export function followAccess(state: AccessContext): void {
   const { access, machine } = state;
   const { directory } = access;
   if (!access.isCaughtUp) {
@@ -47,24 +49,23 @@ export function followAccess(state: ReplicaState): void {
   if (!isSame || access.isReviewDue || directory.hasHolders !== hasHolders(state)) review(state);
 }
 
-export function onAccessTick(state: ReplicaState, nowUs: number): void {
-  const { access } = state;
-  access.notes.onTick(nowUs);
-  access.accounts.onTick(settledIndex(state), nowUs);
+export function onAccessTick(state: AccessContext, nowUs: number): void {
+  state.access.notes.onTick(nowUs);
+  state.accounts.onTick(settledIndex(state), nowUs);
 }
 
-function review(state: ReplicaState): void {
+function review(state: AccessContext): void {
   const { access, machine } = state;
   access.directory = new Directory(machine.access, isUnsure(state), hasHolders(state));
   access.isReviewDue = false;
   access.nextExpiryMs = Number.POSITIVE_INFINITY;
-  const areAccountsNew = access.accounts.configure(machine.access);
+  const areAccountsNew = state.accounts.configure(machine.access);
   const unixMs = access.port.unixMs();
   for (const connection of state.connections) {
     if (!connection.hasHandshake) continue;
     if (unixMs < connection.expiryMs && access.directory.isCurrent(connection.identity)) {
       access.nextExpiryMs = Math.min(access.nextExpiryMs, connection.expiryMs);
-      if (areAccountsNew) access.accounts.assign(connection, state.watches.countOf(connection));
+      if (areAccountsNew) state.accounts.assign(connection, state.watches.countOf(connection));
       continue;
     }
     const identity = access.directory.identify(connection.credential, unixMs);
@@ -79,18 +80,22 @@ function review(state: ReplicaState): void {
 }
 
 /** From now on the connection acts as `identity`. */
-export function bind(state: ReplicaState, connection: Connection, identity: Identity): void {
+export function bind(state: AccessContext, connection: Connection, identity: Identity): void {
   const { access, watches } = state;
   connection.identity = identity;
   connection.principal = identity.kind === 'open' ? connection.openPrincipal : identity.principal;
-  access.accounts.assign(connection, watches.countOf(connection));
+  state.accounts.assign(connection, watches.countOf(connection));
   const expiryMs = access.directory.expiryOf(connection.credential);
   connection.expiryMs = expiryMs;
   if (identity !== NOBODY) access.nextExpiryMs = Math.min(access.nextExpiryMs, expiryMs);
 }
 
 /** Answers UNAUTHENTICATED and closes the connection. Correlation 0 makes the answer a notice. */
-export function disconnect(state: ReplicaState, connection: Connection, correlation: number): void {
+export function disconnect(
+  state: AccessContext,
+  connection: Connection,
+  correlation: number,
+): void {
   const { access, watches, counters } = state;
   watches.removeAll(connection);
   bind(state, connection, NOBODY);
@@ -103,4 +108,8 @@ export function disconnect(state: ReplicaState, connection: Connection, correlat
   }
   replyRefusal(state, connection, correlation, ErrorCode.Unauthenticated, UNAUTHENTICATED_MESSAGE);
   connection.transport.close();
+}
+
+export function needsConfirmation(state: AccessContext): boolean {
+  return state.access.directory.isUnsure || (state.raft.leaderId !== 0 && !isServing(state));
 }

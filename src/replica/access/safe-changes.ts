@@ -8,16 +8,17 @@ import type { Command } from '../../core/locks/command.js';
 import { CommandKind } from '../../schema/commands.js';
 import { MembersAction } from '../../schema/events.js';
 import type { MemberQuery } from '../../wire/client/member-query.js';
-import { type ReplicaState, reachableMembers } from '../state.js';
+import { reachableMembers } from '../base/context.js';
+import type { AccessContext } from './context.js';
 
-function exposure({ access }: ReplicaState, addresses: readonly string[]): string | null {
+function exposure({ access }: AccessContext, addresses: readonly string[]): string | null {
   const address = access.port.exposedAddress(addresses);
   return address && `${address} is not a loopback address, so authentication needs tls=required`;
 }
 
 /** Why a node with these addresses may not be added; null if it may. */
 export function unsafeMember(
-  state: ReplicaState,
+  state: AccessContext,
   { action, peer, client }: MemberQuery,
 ): string | null {
   const { isAuthEnabled, isTlsRequired } = state.machine.access.cluster;
@@ -26,7 +27,7 @@ export function unsafeMember(
 }
 
 /** The lock machine checks that an administrator has a token, but it has no wall clock. */
-function hasOnlyExpiredTokens({ machine, access }: ReplicaState): boolean {
+function hasOnlyExpiredTokens({ machine, access }: AccessContext): boolean {
   const table = machine.access;
   const tokens = administratorsOf(table).flatMap(
     (name) => table.get('principal', name)?.tokens ?? [],
@@ -36,7 +37,7 @@ function hasOnlyExpiredTokens({ machine, access }: ReplicaState): boolean {
 }
 
 /** The field to blame and the reason, or null if the command may be logged. */
-export function unsafeChange(state: ReplicaState, command: Command): [string, string] | null {
+export function unsafeChange(state: AccessContext, command: Command): [string, string] | null {
   const { isAuthEnabled, isTlsRequired } = state.machine.access.cluster;
   const needsTls = (field: string): [string, string] | null => {
     const addresses = reachableMembers(state).flatMap(({ peer, client }) => [peer, client]);

@@ -19,31 +19,31 @@ import {
   SWEEPS_IN_FLIGHT_MAX,
   THRIFTY_GAP_US_MAX,
 } from '../limits.js';
-import type { ReplicaState } from '../state.js';
+import type { BatchContext } from './context.js';
 
 /** A pulse is due a little before PULSE_MS, since turns come in ticks. */
 const PULSE_EARLY_MS = 20;
 
 /** True when so much waits for a majority, or for this node's disk, that no more is proposed. */
-export function isLogBehind(state: ReplicaState): boolean {
+export function isLogBehind(state: BatchContext): boolean {
   const inFlight = state.pending.countOfTerm(state.raft.term);
   return inFlight >= BATCHES_IN_FLIGHT_MAX || isDiskBehind(state);
 }
 
 /** True when the local disk has too many pending appends to take more entries. */
-export function isDiskBehind(state: ReplicaState): boolean {
+export function isDiskBehind(state: BatchContext): boolean {
   return state.lastAppendId - state.durableAppendId >= LOG_APPENDS_PAUSE;
 }
 
 /** Closes the open batch at once when it has reached its bound. */
-export function closeIfFull(state: ReplicaState): void {
+export function closeIfFull(state: BatchContext): void {
   const { writer } = state;
   if (writer.count < BATCH_OPERATIONS_MAX && writer.length < BATCH_BYTES_MAX) return;
   if (!isLogBehind(state)) closeBatch(state, state.options.clock.nowUs());
 }
 
 /** Turn of a leader: closes what is due. Asks for another turn when something will be. */
-export function closeWhenDue(state: ReplicaState): void {
+export function closeWhenDue(state: BatchContext): void {
   const { raft, open, pacer, nowUs } = state;
   if (raft.needsNoOp) {
     propose(state, EntryKind.NoOp);
@@ -65,7 +65,7 @@ export function closeWhenDue(state: ReplicaState): void {
 }
 
 /** Refuses and removes overdue operations of the open batch. They had no effect. */
-export function refuseOverdue(state: ReplicaState, nowUs: number): void {
+export function refuseOverdue(state: BatchContext, nowUs: number): void {
   const { open, writer } = state;
   if (open.earliestUs > nowUs) return;
   for (let i = 0; i < open.count; i += 1) {
@@ -78,7 +78,7 @@ export function refuseOverdue(state: ReplicaState, nowUs: number): void {
 }
 
 /** After a step-down: refuses the open batch, which was never proposed and is safe to retry. */
-export function refuseOpenBatch(state: ReplicaState): void {
+export function refuseOpenBatch(state: BatchContext): void {
   const { open, writer, raft } = state;
   for (let i = 0; i < open.count; i += 1) {
     const connection = open.connections[i] as Connection | null;
@@ -95,24 +95,24 @@ export function refuseOpenBatch(state: ReplicaState): void {
 }
 
 /** An idle leader proposes empty entries to advance cluster time while deadlines exist (I8). */
-export function pulseDueUs({ machine, lastProposedUs }: ReplicaState): number {
+export function pulseDueUs({ machine, lastProposedUs }: BatchContext): number {
   if (!machine.hasDeadlines) return Number.POSITIVE_INFINITY;
   return lastProposedUs + (PULSE_MS - PULSE_EARLY_MS) * US_PER_MS;
 }
 
 /** Each entry ends a bounded number of leases: while more are overdue, entries do not wait (I8). */
-function isSweepDue({ machine, raft, appliedIndex }: ReplicaState): boolean {
+function isSweepDue({ machine, raft, appliedIndex }: BatchContext): boolean {
   return !machine.isDrained && raft.lastIndex - appliedIndex < SWEEPS_IN_FLIGHT_MAX;
 }
 
-function closeBatch(state: ReplicaState, nowUs: number): void {
+function closeBatch(state: BatchContext, nowUs: number): void {
   refuseOverdue(state, nowUs);
   state.pacer.onClosed(nowUs, state.open.count, state.pending.operations);
   propose(state, EntryKind.Batch);
 }
 
 /** Proposes an entry without operations that raises the feature level. */
-export function proposeLevel(state: ReplicaState, level: number): void {
+export function proposeLevel(state: BatchContext, level: number): void {
   if (state.open.count > 0) closeBatch(state, state.options.clock.nowUs());
   state.loggedLevel = level;
   propose(state, EntryKind.Batch);
@@ -126,7 +126,7 @@ export interface Caller {
 
 /** Proposes an entry of one operation, after those admitted before it. */
 export function proposeAlone(
-  state: ReplicaState,
+  state: BatchContext,
   kind: EntryKind,
   operation: Uint8Array,
   { connection, correlation, deadlineUs }: Caller,
@@ -140,7 +140,7 @@ export function proposeAlone(
   state.options.turn.soon();
 }
 
-function propose(state: ReplicaState, kind: EntryKind): void {
+function propose(state: BatchContext, kind: EntryKind): void {
   const { raft, writer, options, entropy } = state;
   options.entropy.fill16(entropy, 0);
   const operations = writer.count;

@@ -9,13 +9,13 @@ import { faultCode, faultField } from '../../schema/faults.js';
 import { HEAD_ROWS } from '../../schema/fields.js';
 import { rangeMessage } from '../../views/range-message.js';
 import { unpackValue } from '../../wire/msgpack/values.js';
-import type { ReplicaState } from '../state.js';
 import type { Connection } from './connection.js';
+import type { ReplyContext } from './context.js';
 import { replyRefusal } from './replies.js';
 
 /** The message for `field` of the operation in `bytes`; null when no range explains the refusal. */
 export function badRequestMessage(
-  { machine }: ReplicaState,
+  { machine }: ReplyContext,
   field: string,
   bytes: Uint8Array,
   start: number,
@@ -33,7 +33,7 @@ export function badRequestMessage(
 
 /** Replies to the frame reader's current request with the decoder's fault. */
 export function replyFault(
-  state: ReplicaState,
+  state: ReplyContext,
   connection: Connection,
   bytes: Uint8Array,
   fault: number,

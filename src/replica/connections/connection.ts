@@ -1,6 +1,7 @@
 /** The replica's state for one client connection: principal, output buffer and request counts. */
 import { FRAME_OPERATIONS_MAX } from '../../limits.js';
 import { beginFrame, endFrame, isFrameFull } from '../../wire/client/frame.js';
+import type { Query } from '../../wire/client/query.js';
 import { OutBuffer } from '../../wire/msgpack/out-buffer.js';
 import { type Origin, UNKNOWN_ORIGIN } from '../base/origin.js';
 import type { Transport } from '../ports.js';
@@ -70,4 +71,15 @@ export class Connection {
     endFrame(this.out, this.framePosition, this.frameItems);
     this.frameItems = 0;
   }
+}
+
+/** A query of a connection that has not been answered. */
+export interface PendingRead {
+  readonly connection: Connection;
+  readonly correlation: number;
+  readonly query: Query;
+  /** ClockPort µs. */
+  readonly deadlineUs: number;
+  /** True for a request that was refused, and is decided again at its read point. */
+  readonly isConfirming?: boolean;
 }

@@ -9,21 +9,22 @@ import {
   encodeOutcome,
   encodeRefusal,
 } from '../../wire/client/reply.js';
+import { leaderAddress } from '../base/context.js';
 import { FLUSH_US_MAX } from '../limits.js';
-import { leaderAddress, type ReplicaState } from '../state.js';
 import type { Connection } from './connection.js';
+import type { ReplyContext } from './context.js';
 
 const WRITES_PER_CLOCK_READ = 16;
 
 /** Puts the connection on the list of those to flush at the end of the turn. */
-export function markDirty(state: ReplicaState, connection: Connection): void {
+export function markDirty(state: ReplyContext, connection: Connection): void {
   if (connection.dirty) return;
   connection.dirty = true;
   state.dirty.push(connection);
 }
 
 /** A request of this connection has its final answer. */
-export function onAnswered(state: ReplicaState, connection: Connection): void {
+export function onAnswered(state: ReplyContext, connection: Connection): void {
   connection.unanswered -= 1;
   state.counters.replies += 1;
   if (connection.readingPaused && connection.unanswered < CONNECTION_REQUESTS_MAX / 2) {
@@ -34,7 +35,7 @@ export function onAnswered(state: ReplicaState, connection: Connection): void {
 
 /** Sends what the machine decided. A queued acquire is decided too: its wait is counted apart. */
 export function replyOutcome(
-  state: ReplicaState,
+  state: ReplyContext,
   connection: Connection,
   correlation: number,
   outcome: Outcome,
@@ -52,7 +53,7 @@ export function replyOutcome(
 
 /** Sends the final result of a wait whose acquire was answered Queued before. */
 export function replyCompletion(
-  state: ReplicaState,
+  state: ReplyContext,
   connection: Connection,
   correlation: number,
   outcome: Outcome,
@@ -66,7 +67,7 @@ export function replyCompletion(
 
 /** Sends a refusal that this node decided; final. */
 export function replyRefusal(
-  state: ReplicaState,
+  state: ReplyContext,
   connection: Connection,
   correlation: number,
   code: number,
@@ -86,7 +87,7 @@ export function replyRefusal(
 
 /** Sends NOT_LEADER with the leader this node knows; `correlation` 0 is a notice to all. */
 export function replyNotLeader(
-  state: ReplicaState,
+  state: ReplyContext,
   connection: Connection,
   correlation: number,
 ): void {
@@ -102,7 +103,7 @@ export function replyNotLeader(
 
 /** Sends UNKNOWN_OUTCOME as the final result of an acquire that was answered QUEUED. */
 export function replyLostWait(
-  state: ReplicaState,
+  state: ReplyContext,
   connection: Connection,
   correlation: number,
 ): void {
@@ -114,7 +115,7 @@ export function replyLostWait(
 }
 
 /** A final reply has been appended to the connection's open frame (beginItem). */
-export function finishReply(state: ReplicaState, connection: Connection): void {
+export function finishReply(state: ReplyContext, connection: Connection): void {
   connection.endItem();
   markDirty(state, connection);
   onAnswered(state, connection);
@@ -122,7 +123,7 @@ export function finishReply(state: ReplicaState, connection: Connection): void {
 
 /** Replies OK to a request whose desired state already holds at `revision`. */
 export function replyRevision(
-  state: ReplicaState,
+  state: ReplyContext,
   connection: Connection,
   correlation: number,
   revision: number,
@@ -133,7 +134,7 @@ export function replyRevision(
 }
 
 /** End of turn: one write for each dirty connection, oldest first, for up to FLUSH_US_MAX. */
-export function flushConnections({ dirty, options }: ReplicaState): void {
+export function flushConnections({ dirty, options }: ReplyContext): void {
   let untilUs = Number.POSITIVE_INFINITY;
   for (let i = 0; i < dirty.length; i += 1) {
     if ((i + 1) % WRITES_PER_CLOCK_READ === 0) {

@@ -5,19 +5,18 @@ import { encodePong } from '../../wire/client/query-reply.js';
 import { encodeRefusal } from '../../wire/client/reply.js';
 import { encodeEvents } from '../../wire/client/watch.js';
 import { OutBuffer } from '../../wire/msgpack/out-buffer.js';
-import type { Connection } from '../connections/connection.js';
+import type { Connection, PendingRead } from '../connections/connection.js';
 import { finishReply, markDirty, onAnswered, replyRefusal } from '../connections/replies.js';
 import { ALL_RIGHTS, type Rights } from '../connections/rights.js';
 import { CONNECTION_WATCHES_MAX, WATCHES_MAX } from '../limits.js';
 import { fullOfWatches, RETRY_LIMIT_MS, replyLimit } from '../quotas/node-quotas.js';
-import type { PendingRead } from '../read/pending-reads.js';
-import type { ReplicaState } from '../state.js';
+import type { WatchContext } from './context.js';
 import { sendCompacted } from './watch-delivery.js';
 
 const NO_ROWS = new OutBuffer();
 
 /** Begins a watch that is authorized for at least a part of its prefix, or refuses it. */
-export function admitWatch(state: ReplicaState, read: PendingRead, rights: Rights): void {
+export function admitWatch(state: WatchContext, read: PendingRead, rights: Rights): void {
   const { connection, correlation, query } = read;
   const { watches, events, machine } = state;
   const isFull = watches.countOf(connection) >= CONNECTION_WATCHES_MAX;
@@ -54,7 +53,7 @@ export function admitWatch(state: ReplicaState, read: PendingRead, rights: Right
 }
 
 /** Ends a watch; ending one that is not there is fine. */
-export function admitUnwatch(state: ReplicaState, read: PendingRead): void {
+export function admitUnwatch(state: WatchContext, read: PendingRead): void {
   const { connection, correlation, query } = read;
   state.watches.remove(connection, query.correlation);
   encodePong(connection.beginItem(), correlation, state.machine.now);
@@ -62,7 +61,7 @@ export function admitUnwatch(state: ReplicaState, read: PendingRead): void {
 }
 
 /** Ends the watches that cover a name which the connection's principal may no longer watch. */
-export function endForbiddenWatches(state: ReplicaState, connection: Connection): void {
+export function endForbiddenWatches(state: WatchContext, connection: Connection): void {
   const { rights, kind } = connection.identity;
   if (rights === ALL_RIGHTS) return;
   for (const { topic, correlation } of state.watches.of(connection)) {

@@ -24,14 +24,14 @@ import {
   WATCH_OUT_BYTES_MAX,
   WATCH_ROWS_MAX,
 } from '../limits.js';
-import type { ReplicaState } from '../state.js';
+import type { WatchContext } from './context.js';
 import { isInSnapshot, isPassed, keyOf, type Topic, type Watch } from './watch-table.js';
 
 const NO_ROWS = new OutBuffer();
 const EVENTS_PER_CLOCK_READ = 32;
 
 /** Delivers the newly applied events at the end of a turn. */
-export function deliverToWatches(state: ReplicaState): void {
+export function deliverToWatches(state: WatchContext): void {
   const { watches, events } = state;
   if (watches.count === 0) {
     watches.seen = events.next;
@@ -49,7 +49,7 @@ export function deliverToWatches(state: ReplicaState): void {
     sendProgress(state);
 }
 
-function sendLive(state: ReplicaState): void {
+function sendLive(state: WatchContext): void {
   const { watches, events } = state;
   const from = watches.seen;
   if (from < events.oldest || from > events.next) {
@@ -75,7 +75,7 @@ function sendLive(state: ReplicaState): void {
   if (watches.seen < events.next) turn.soon();
 }
 
-function addRow(state: ReplicaState, topic: Topic, revision: number, name: Uint8Array): void {
+function addRow(state: WatchContext, topic: Topic, revision: number, name: Uint8Array): void {
   if (topic.live.size === 0) return;
   if (topic.rowCount === 0) state.watches.touched.push(topic);
   putRow(state, topic.rows, revision, name);
@@ -87,7 +87,7 @@ function addRow(state: ReplicaState, topic: Topic, revision: number, name: Uint8
   state.watches.touched.splice(state.watches.touched.indexOf(topic), 1);
 }
 
-function putRow(state: ReplicaState, out: OutBuffer, revision: number, name: Uint8Array): void {
+function putRow(state: WatchContext, out: OutBuffer, revision: number, name: Uint8Array): void {
   const { events } = state;
   putEvent(
     out,
@@ -104,7 +104,7 @@ function putRow(state: ReplicaState, out: OutBuffer, revision: number, name: Uin
 }
 
 /** Copies the topic's encoded rows to each live watch, or leaves the watch to catch up. */
-function sendRows(state: ReplicaState, topic: Topic): void {
+function sendRows(state: WatchContext, topic: Topic): void {
   const { machine, counters, watches } = state;
   for (const watch of topic.live) {
     const { connection } = watch;
@@ -133,14 +133,14 @@ function isFull(connection: Connection): boolean {
   return connection.out.length + connection.transport.backlogBytes > WATCH_OUT_BYTES_MAX;
 }
 
-function finishMessage(state: ReplicaState, watch: Watch): void {
+function finishMessage(state: WatchContext, watch: Watch): void {
   watch.connection.endItem();
   watch.sentUs = state.nowUs;
   markDirty(state, watch.connection);
 }
 
 /** Does a bounded amount of work for the watches that are behind. */
-function catchUp(state: ReplicaState): void {
+function catchUp(state: WatchContext): void {
   const { watches, events } = state;
   const round = watches.behind;
   watches.behind = [];
@@ -171,7 +171,7 @@ function catchUp(state: ReplicaState): void {
 }
 
 /** Makes a watch live or queues it again. True if more can be sent to it at once. */
-function requeue(state: ReplicaState, watch: Watch): boolean {
+function requeue(state: WatchContext, watch: Watch): boolean {
   const { watches, events } = state;
   if (watch.isEnded) return false;
   // While live watches still lack events, joining them would repeat those.
@@ -184,7 +184,7 @@ function requeue(state: ReplicaState, watch: Watch): boolean {
 }
 
 /** Sends one message of events from the ring. Returns how many events were visited. */
-function sendKept(state: ReplicaState, watch: Watch): number {
+function sendKept(state: WatchContext, watch: Watch): number {
   const { events, machine, counters } = state;
   if (isPassed(watch, events)) {
     endPassed(state, watch);
@@ -214,7 +214,7 @@ function sendKept(state: ReplicaState, watch: Watch): number {
 }
 
 /** Sends the next page of a snapshot. Returns how many locks were visited. */
-function sendSnapshotPage(state: ReplicaState, watch: Watch): number {
+function sendSnapshotPage(state: WatchContext, watch: Watch): number {
   const { machine } = state;
   const { topic, connection, correlation } = watch;
   const { revision } = machine;
@@ -239,7 +239,7 @@ function sendSnapshotPage(state: ReplicaState, watch: Watch): number {
 }
 
 /** Ends a watch with COMPACTED because its next events have left the ring. */
-function endPassed(state: ReplicaState, watch: Watch): void {
+function endPassed(state: WatchContext, watch: Watch): void {
   const { connection, correlation, isBlocked } = watch;
   state.watches.remove(connection, correlation);
   const message = isBlocked ? 'the watcher read too slowly' : null;
@@ -247,7 +247,7 @@ function endPassed(state: ReplicaState, watch: Watch): void {
 }
 
 export function sendCompacted(
-  state: ReplicaState,
+  state: WatchContext,
   connection: Connection,
   correlation: number,
   message: string | null,
@@ -262,7 +262,7 @@ export function sendCompacted(
 }
 
 /** Sends progress notifications to idle live watches. */
-function sendProgress(state: ReplicaState): void {
+function sendProgress(state: WatchContext): void {
   const { watches, machine, nowUs } = state;
   watches.progressCheckedUs = nowUs;
   // A node without a leader may be partitioned. Silence makes its watchers try another node.

@@ -18,13 +18,14 @@ import {
   isSameBytes,
   type MemberRecord,
 } from '../../wire/disk/membership-record.js';
+import { isServing } from '../base/context.js';
 import { type KnownMembers, knownMembers } from '../base/members.js';
 import { type Caller, proposeAlone } from '../batches/batching.js';
+import type { BatchContext } from '../batches/context.js';
 import { replyNotLeader, replyRefusal, replyRevision } from '../connections/replies.js';
 import { PROMOTE_BEHIND_ENTRIES_MAX } from '../limits.js';
-import { isServing, type ReplicaState } from '../state.js';
-import { handOver } from '../timers.js';
 import { levelOfAll, refuseCommand } from './feature-level.js';
+import { transferLeadership } from './leader-transfer.js';
 
 const RETRY_MS = 200;
 const CHANGE = CommandKind.ChangeMembers;
@@ -72,7 +73,7 @@ export function nextMembers(now: readonly MemberRecord[], query: MemberQuery): N
 }
 
 /** Counts the voters of `next` that are reachable, and those not yet known to be. */
-function countHeard({ raft }: ReplicaState, next: Members): { heard: number; unsure: number } {
+function countHeard({ raft }: BatchContext, next: Members): { heard: number; unsure: number } {
   let heard = next.voters.includes(raft.nodeId) ? 1 : 0;
   let unsure = 0;
   for (const { nodeId, matchIndex, isActive, wasActive } of raft.progress) {
@@ -86,7 +87,7 @@ function countHeard({ raft }: ReplicaState, next: Members): { heard: number; uns
 }
 
 /** Why `next` would lack a working quorum; '' if it would have one. */
-function weaknessOf(state: ReplicaState, next: Members, query: MemberQuery): string {
+function weaknessOf(state: BatchContext, next: Members, query: MemberQuery): string {
   const { raft } = state;
   const progress = raft.progress.find(({ nodeId }) => nodeId === query.nodeId);
   const behind = progress === undefined ? 0 : raft.lastIndex - progress.matchIndex;
@@ -100,13 +101,13 @@ function weaknessOf(state: ReplicaState, next: Members, query: MemberQuery): str
 }
 
 /** True while the leader has not yet heard from a majority of `next`. */
-function isUnsure(state: ReplicaState, next: Members, { action }: MemberQuery): boolean {
+function isUnsure(state: BatchContext, next: Members, { action }: MemberQuery): boolean {
   if (action === MembersAction.Added) return false;
   return countHeard(state, next).heard < majorityOf(next.voters.length);
 }
 
 /** Answers a Member query: at once, or when its entry is applied. */
-export function changeMembers(state: ReplicaState, caller: Caller, query: MemberQuery): void {
+export function changeMembers(state: BatchContext, caller: Caller, query: MemberQuery): void {
   const { raft, machine, options } = state;
   const { connection, correlation } = caller;
   if (!isServing(state)) {
@@ -156,13 +157,13 @@ export function changeMembers(state: ReplicaState, caller: Caller, query: Member
  * True if all remaining members can apply the removal, which then raises the feature level. This
  * allows removing a lost member, which will never announce a level.
  */
-function isKnownToAll(state: ReplicaState, next: Next, { action }: MemberQuery): boolean {
+function isKnownToAll(state: BatchContext, next: Next, { action }: MemberQuery): boolean {
   if (next.kind !== 'record' || action !== MembersAction.Removed) return false;
   return levelOfAll(state, knownMembers(next.members, state.options)) >= levelOfCommand(CHANGE);
 }
 
 /** Why the request must be retried later; '' if it can proceed. */
-function waitingFor(state: ReplicaState, { action, nodeId }: MemberQuery): string {
+function waitingFor(state: BatchContext, { action, nodeId }: MemberQuery): string {
   const { raft, options } = state;
   if (raft.membershipIndex > state.appliedIndex) {
     return 'an earlier membership change is in progress: retry';
@@ -170,13 +171,13 @@ function waitingFor(state: ReplicaState, { action, nodeId }: MemberQuery): strin
   if (action !== MembersAction.Removed || nodeId !== raft.nodeId) return '';
   if (raft.members.voters.length === 1) return '';
   // It could lead until its removal commits (thesis §4.2.2), but a transfer is simpler.
-  handOver(state);
+  transferLeadership(state);
   options.turn.soon();
   return 'that node is the leader and is transferring leadership first: retry';
 }
 
 function propose(
-  state: ReplicaState,
+  state: BatchContext,
   caller: Caller,
   members: readonly MemberRecord[],
   { action, nodeId, actor, reason }: MemberQuery,

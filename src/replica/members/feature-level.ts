@@ -6,8 +6,9 @@
 import { levelOfCommand } from '../../core/locks/feature-levels.js';
 import type { Members } from '../../core/raft/members.js';
 import { ErrorCode } from '../../schema/errors.js';
+import { isServing } from '../base/context.js';
 import { proposeLevel } from '../batches/batching.js';
-import { isServing, type ReplicaState } from '../state.js';
+import type { BatchContext } from '../batches/context.js';
 
 /** A rejection that does not go through the log. */
 export interface Refusal {
@@ -19,7 +20,7 @@ export interface Refusal {
 export const NOT_HEARD = 0;
 
 /** The level that a member announced in its handshake, or NOT_HEARD. */
-export function announcedLevel({ options }: ReplicaState, nodeId: number): number {
+export function announcedLevel({ options }: BatchContext, nodeId: number): number {
   return nodeId === options.nodeId ? options.featureLevel : options.peers.levelOf(nodeId);
 }
 
@@ -27,7 +28,7 @@ export function announcedLevel({ options }: ReplicaState, nodeId: number): numbe
  * The highest level that all `members` support, learners included; NOT_HEARD if one has not
  * announced any.
  */
-export function levelOfAll(state: ReplicaState, { voters, learners }: Members): number {
+export function levelOfAll(state: BatchContext, { voters, learners }: Members): number {
   let least = Number.POSITIVE_INFINITY;
   for (const nodeId of voters) least = Math.min(least, announcedLevel(state, nodeId));
   for (const nodeId of learners) least = Math.min(least, announcedLevel(state, nodeId));
@@ -35,7 +36,7 @@ export function levelOfAll(state: ReplicaState, { voters, learners }: Members): 
 }
 
 /** On each tick of the leader, raises the level if every member has announced a higher one. */
-export function raiseWhenAnnounced(state: ReplicaState): void {
+export function raiseWhenAnnounced(state: BatchContext): void {
   const { raft, options } = state;
   if (state.loggedLevel >= options.featureLevel || !isServing(state)) return;
   // Wait for an unapplied membership change, whose added or removed member also counts.
@@ -45,7 +46,7 @@ export function raiseWhenAnnounced(state: ReplicaState): void {
 }
 
 /** Explains in a rejection how the level gets raised. */
-export function describeLevel(state: ReplicaState, what: string, wanted: number): string {
+export function describeLevel(state: BatchContext, what: string, wanted: number): string {
   const level = state.machine.featureLevel;
   const { voters, learners } = state.raft.members;
   const below = [...voters, ...learners].filter((id) => announcedLevel(state, id) < wanted);
@@ -54,7 +55,7 @@ export function describeLevel(state: ReplicaState, what: string, wanted: number)
 }
 
 /** Why a command may not be logged yet, or null if it may. */
-export function refuseCommand(state: ReplicaState, kind: number, name: string): Refusal | null {
+export function refuseCommand(state: BatchContext, kind: number, name: string): Refusal | null {
   const wanted = levelOfCommand(kind);
   if (state.machine.featureLevel >= wanted) return null;
   const { voters, learners } = state.raft.members;

@@ -12,7 +12,7 @@ import {
   PRIORITY_RATE_LEAST,
   WATCHES_MAX,
 } from '../limits.js';
-import type { ReplicaState } from '../state.js';
+import type { QuotaContext } from './context.js';
 import { isBeyondShare } from './share.js';
 
 /** Room under a quota is made by the caller itself, at a time that the node cannot know. */
@@ -25,7 +25,7 @@ const LIMIT_NAMES: Readonly<Record<string, string>> = {
 
 /** Sends LIMIT. `key` is the `scope:subject` that has reached it; '' for the cluster. */
 export function replyLimit(
-  state: ReplicaState,
+  state: QuotaContext,
   connection: Connection,
   correlation: number,
   field: string,
@@ -47,13 +47,13 @@ function rateFor(rate: number, isHighPriority: boolean): number {
 
 /** Takes a token from each of the connection's buckets, or replies and returns true. */
 export function refuseOverRate(
-  state: ReplicaState,
+  state: QuotaContext,
   connection: Connection,
   correlation: number,
   isHighPriority: boolean,
   nowUs: number,
 ): boolean {
-  const { buckets } = state.access.accounts;
+  const { buckets } = state.accounts;
   const { accounts } = connection;
   // All buckets are asked before any is charged, so that a refused request costs nothing.
   for (let pass = 0; pass < 2; pass += 1) {
@@ -72,17 +72,17 @@ export function refuseOverRate(
 }
 
 /** Takes a token from the bucket of `key`. Returns 0, or the ms until there is one. */
-export function takeToken({ access, options }: ReplicaState, key: string, rate: number): number {
+export function takeToken({ accounts, options }: QuotaContext, key: string, rate: number): number {
   const nowUs = options.clock.nowUs();
-  const bucket = access.accounts.buckets.of(key, nowUs);
+  const bucket = accounts.buckets.of(key, nowUs);
   const waitMs = bucket.waitMs(rate, nowUs);
   if (waitMs === 0) bucket.tokens -= 1;
   return waitMs;
 }
 
 /** For HTTP requests, which share their connection to the replica with other addresses. */
-export function addressRetryMs(state: ReplicaState, address: string, isHigh: boolean): number {
-  const { rate } = state.access.accounts.quotaOf('address', address);
+export function addressRetryMs(state: QuotaContext, address: string, isHigh: boolean): number {
+  const { rate } = state.accounts.quotaOf('address', address);
   if (rate === undefined) return 0;
   const waitMs = takeToken(state, `${isHigh ? '!' : ''}address:${address}`, rateFor(rate, isHigh));
   if (waitMs > 0) state.counters.rate_limited += 1;
@@ -91,12 +91,12 @@ export function addressRetryMs(state: ReplicaState, address: string, isHigh: boo
 
 /** Replies and returns true if the connection, which is counted already, is one too many. */
 export function refuseConnection(
-  state: ReplicaState,
+  state: QuotaContext,
   connection: Connection,
   correlation: number,
 ): boolean {
   if (connection.id === 0 || connection.origin.isMember) return false;
-  const others = state.access.accounts.sockets - 1;
+  const others = state.accounts.sockets - 1;
   const full = connection.accounts.find(({ quota, hasShare, sockets }) => {
     if (quota.connections !== undefined) return sockets > quota.connections;
     return hasShare && isBeyondShare(sockets - 1, others, CONNECTIONS_MAX);
@@ -106,7 +106,7 @@ export function refuseConnection(
 }
 
 /** The key of an account that may not have another watch; null if there is none. */
-export function fullOfWatches(state: ReplicaState, { accounts }: Connection): string | null {
+export function fullOfWatches(state: QuotaContext, { accounts }: Connection): string | null {
   const full = accounts.find(({ quota, hasShare, watches }) => {
     if (quota.watches !== undefined) return watches >= quota.watches;
     return hasShare && isBeyondShare(watches, state.watches.count, WATCHES_MAX);

@@ -21,8 +21,7 @@ import type { Connection } from '../connections/connection.js';
 import { InFlight, Tally } from '../connections/in-flight.js';
 import { replyRefusal } from '../connections/replies.js';
 import { LIGHT_SESSION_RESULTS_MAX } from '../limits.js';
-import { type ReplicaState, settledIndex } from '../state.js';
-import { isDecided } from '../write/low-disk.js';
+import { type QuotaContext, settledIndex } from './context.js';
 import { replyLimit, takeToken } from './node-quotas.js';
 import { isBeyondShare } from './share.js';
 
@@ -43,12 +42,12 @@ interface Excess {
 
 /** Counts the operation as in flight and returns true, or replies with LIMIT and returns false. */
 export function tryCharge(
-  state: ReplicaState,
+  state: QuotaContext,
   connection: Connection,
   correlation: number,
   row: CommandRow,
 ): boolean {
-  const { command, access, raft } = state;
+  const { command, raft } = state;
   const { accounts } = connection;
   let tallies = talliesOf(command, row);
   const countsWaits = command.kind === CommandKind.Acquire && boundsWaits(state, connection);
@@ -67,14 +66,14 @@ export function tryCharge(
     return false;
   }
   const index = raft.lastIndex + 1;
-  access.accounts.inFlight.add(index, tallies & (FREE_RESULTS | SESSION_RESULTS));
+  state.accounts.inFlight.add(index, tallies & (FREE_RESULTS | SESSION_RESULTS));
   for (let at = 0; at < accounts.length; at += 1) {
     (accounts[at] as Account).inFlight.add(index, tallies);
   }
   for (let at = 0; at < waiters.length; at += 1) {
     const name = nameOf(command, at);
-    const acquires = access.accounts.acquires.get(name) ?? new InFlight();
-    access.accounts.acquires.set(name, acquires);
+    const acquires = state.accounts.acquires.get(name) ?? new InFlight();
+    state.accounts.acquires.set(name, acquires);
     acquires.add(index, ACQUIRES);
   }
   return true;
@@ -98,8 +97,8 @@ function nameOf(command: Command, at: number): string {
   return byteText(command.bytes, command.nameOffsetAt(at), command.nameBytesAt(at));
 }
 
-function boundsWaits({ access }: ReplicaState, { accounts }: Connection): boolean {
-  if (access.accounts.hasLockQuotas) return true;
+function boundsWaits(state: QuotaContext, { accounts }: Connection): boolean {
+  if (state.accounts.hasLockQuotas) return true;
   for (let at = 0; at < accounts.length; at += 1) {
     if ((accounts[at] as Account).quota.waits !== undefined) return true;
   }
@@ -120,24 +119,24 @@ function roomIn(lock: LockReading | null, { mode, permits, capacity }: Command):
 }
 
 /** For each name, the waiters that an acquire would find in the queue; negative if it has room. */
-function waitersAhead(state: ReplicaState, command: Command): number[] {
+function waitersAhead(state: QuotaContext, command: Command): number[] {
   return Array.from({ length: command.nameCount }, (_, at) => {
     const { bytes } = command;
     const lock = state.machine.get(bytes, command.nameOffsetAt(at), command.nameBytesAt(at), 0);
-    const acquires = state.access.accounts.acquires.get(nameOf(command, at));
+    const acquires = state.accounts.acquires.get(nameOf(command, at));
     acquires?.settle(settledIndex(state));
     return (lock?.waiters ?? 0) + (acquires?.count(Tally.Acquires) ?? 0) - roomIn(lock, command);
   });
 }
 
 function findExcess(
-  state: ReplicaState,
+  state: QuotaContext,
   { accounts }: Connection,
   tallies: number,
   waiters: readonly number[],
 ): Excess | null {
   const settled = settledIndex(state);
-  state.access.accounts.inFlight.settle(settled);
+  state.accounts.inFlight.settle(settled);
   for (let at = 0; at < accounts.length; at += 1) {
     const account = accounts[at] as Account;
     account.inFlight.settle(settled);
@@ -147,11 +146,11 @@ function findExcess(
     if (excess !== null) return excess;
   }
   const excess = overClusterBound(state, tallies);
-  const hasLockQuota = (tallies & ACQUIRES) !== 0 && state.access.accounts.hasLockQuotas;
+  const hasLockQuota = (tallies & ACQUIRES) !== 0 && state.accounts.hasLockQuotas;
   return excess ?? (hasLockQuota ? overLockQuota(state, tallies, waiters) : null);
 }
 
-function overQuota(state: ReplicaState, account: Account, tallies: number): Excess | null {
+function overQuota(state: QuotaContext, account: Account, tallies: number): Excess | null {
   const { quota, inFlight, key } = account;
   const used = account.counts(state.machine.usage, state.appliedIndex);
   const reaches = (tally: Tally, count: number, bound: number | undefined): boolean =>
@@ -170,15 +169,15 @@ function overQuota(state: ReplicaState, account: Account, tallies: number): Exce
     : null;
 }
 
-function freeResults({ machine, access }: ReplicaState): number {
-  return machine.usage.freeResults + access.accounts.inFlight.count(Tally.FreeResults);
+function freeResults({ machine, accounts }: QuotaContext): number {
+  return machine.usage.freeResults + accounts.inFlight.count(Tally.FreeResults);
 }
 
-function sessionResults({ machine, access }: ReplicaState): number {
-  return machine.usage.sessionResults + access.accounts.inFlight.count(Tally.SessionResults);
+function sessionResults({ machine, accounts }: QuotaContext): number {
+  return machine.usage.sessionResults + accounts.inFlight.count(Tally.SessionResults);
 }
 
-function sessionResultsMax({ machine }: ReplicaState): number {
+function sessionResultsMax({ machine }: QuotaContext): number {
   return machine.access.cluster.sessionResultsMax || SESSION_RESULTS_DEFAULT;
 }
 
@@ -186,7 +185,7 @@ function sessionResultsMax({ machine }: ReplicaState): number {
  * A tenant's quota of results takes the place of its share. With half of each reserve its share
  * stays below the bound itself, so it never causes a refusal for another tenant.
  */
-function overShare(state: ReplicaState, account: Account, tallies: number): Excess | null {
+function overShare(state: QuotaContext, account: Account, tallies: number): Excess | null {
   const { machine, pending, open } = state;
   const { quota, inFlight, key } = account;
   const reserves = reservesOf(state.command.kind);
@@ -207,7 +206,7 @@ function overShare(state: ReplicaState, account: Account, tallies: number): Exce
   return isBeyondShare(own, sessionResults(state), bound) ? { field: 'results', key } : null;
 }
 
-function overClusterBound(state: ReplicaState, tallies: number): Excess | null {
+function overClusterBound(state: QuotaContext, tallies: number): Excess | null {
   const { machine, command } = state;
   const isFreeFull =
     (tallies & FREE_RESULTS) !== 0 && freeResults(state) >= freeResultsBound(machine, command.kind);
@@ -223,14 +222,14 @@ function overClusterBound(state: ReplicaState, tallies: number): Excess | null {
 }
 
 function overLockQuota(
-  state: ReplicaState,
+  state: QuotaContext,
   tallies: number,
   waiters: readonly number[],
 ): Excess | null {
-  const { command, access } = state;
+  const { command } = state;
   for (const [at, ahead] of waiters.entries()) {
     const [offset, length] = [command.nameOffsetAt(at), command.nameBytesAt(at)];
-    const { rate, waits } = access.accounts.lockQuotaOf(command.bytes, offset, length);
+    const { rate, waits } = state.accounts.lockQuotaOf(command.bytes, offset, length);
     if (waits !== undefined && (tallies & WAITS) !== 0 && Math.max(0, ahead) >= waits) {
       return { field: 'waiters', key: 'lock:' };
     }
@@ -241,7 +240,7 @@ function overLockQuota(
   return null;
 }
 
-function growthOf({ machine, command }: ReplicaState): SessionGrowth & { readonly slot: number } {
+function growthOf({ machine, command }: QuotaContext): SessionGrowth & { readonly slot: number } {
   const { session0, session1, session2, session3 } = command;
   const slot = machine.sessionSlot(session0, session1, session2, session3);
   return { slot, ...machine.sessionGrowth(slot, command) };
@@ -251,11 +250,11 @@ function growthOf({ machine, command }: ReplicaState): SessionGrowth & { readonl
  * A retry adds nothing, and its caller may hold a lease whose reply was lost. Acknowledgements
  * travel with requests, so a session at a bound may have one in flight that frees a result.
  */
-function isExempt(state: ReplicaState, { field }: Excess): boolean {
+function isExempt(state: QuotaContext, { field }: Excess): boolean {
   const { command, raft } = state;
   if (isDecided(state, command) || cancelsKnown(state)) return true;
   if (field !== 'results' || command.requestKind !== RequestKind.Sequence) return false;
-  const { freeing } = state.access.accounts;
+  const { freeing } = state.accounts;
   const { slot, isFreeing, addsAcknowledged } = growthOf(state);
   if (!isFreeing || addsAcknowledged || (freeing.get(slot) ?? 0) > settledIndex(state))
     return false;
@@ -264,7 +263,7 @@ function isExempt(state: ReplicaState, { field }: Excess): boolean {
 }
 
 /** True for a cancel without a request id of its own, whose target has a result already. */
-function cancelsKnown({ command, machine, outcome }: ReplicaState): boolean {
+function cancelsKnown({ command, machine, outcome }: QuotaContext): boolean {
   const { kind, requestKind, targetKind, targetOffset: at, principal } = command;
   if (kind !== CommandKind.Cancel || requestKind !== RequestKind.None) return false;
   if (targetKind === RequestKind.Free) {
@@ -274,4 +273,20 @@ function cancelsKnown({ command, machine, outcome }: ReplicaState): boolean {
   const { session0, session1, session2, session3 } = command;
   const slot = machine.sessionSlot(session0, session1, session2, session3);
   return machine.lookupSequence(slot, command.targetSequence, outcome) !== 'unknown';
+}
+
+/**
+ * True for a retry of a request that was decided. It is admitted without free disk space, because
+ * its caller may hold a lease whose grant reply was lost.
+ */
+export function isDecided({ machine, outcome }: QuotaContext, command: Command): boolean {
+  const { requestKind, requestOffset: at, principal } = command;
+  if (requestKind === RequestKind.Free) {
+    const id = command.bytes.subarray(at, at + command.requestBytes);
+    return machine.lookupFree(principal, id, outcome) !== 'unknown';
+  }
+  if (requestKind !== RequestKind.Sequence) return false;
+  const { session0, session1, session2, session3 } = command;
+  const slot = machine.sessionSlot(session0, session1, session2, session3);
+  return slot >= 0 && machine.lookupSequence(slot, command.sequence, outcome) !== 'unknown';
 }

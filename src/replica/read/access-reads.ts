@@ -19,11 +19,11 @@ import { ADMIN_ROLE } from '../../schema/verbs.js';
 import { encodeFields } from '../../wire/client/reply.js';
 import { decodeText } from '../../wire/msgpack/utf8.js';
 import type { PackValue } from '../../wire/msgpack/writer.js';
+import type { PendingRead } from '../connections/connection.js';
 import { finishReply } from '../connections/replies.js';
 import { ADMIN_RULES } from '../connections/rights.js';
 import { ACCESS_PAGE_BYTES } from '../limits.js';
-import type { ReplicaState } from '../state.js';
-import type { PendingRead } from './pending-reads.js';
+import type { ReadContext } from './context.js';
 
 type Answer = { readonly [name: string]: PackValue };
 
@@ -61,7 +61,7 @@ function page<Kind extends 'principal' | 'role' | 'quota'>(
   return { rows, next: null };
 }
 
-function whoAmI({ access }: ReplicaState, { connection }: PendingRead): Answer {
+function whoAmI({ access }: ReadContext, { connection }: PendingRead): Answer {
   const { kind, name, tenant, roles, rights } = connection.identity;
   const { tokenHash } = connection.credential;
   // The rules of 16 large roles are below 200 KiB, and so fit a frame.
@@ -80,7 +80,7 @@ function tlsOf(access: AccessTable): string {
   return access.cluster.isTlsRequired ? 'required' : 'optional';
 }
 
-function authStatus({ machine: { access } }: ReplicaState): Answer {
+function authStatus({ machine: { access } }: ReadContext): Answer {
   const administrators = administratorsOf(access).slice(0, ADMINISTRATORS_SHOWN_MAX);
   return {
     auth_enabled: access.cluster.isAuthEnabled,
@@ -92,7 +92,7 @@ function authStatus({ machine: { access } }: ReplicaState): Answer {
   };
 }
 
-function principals({ machine }: ReplicaState, read: PendingRead): Answer {
+function principals({ machine }: ReadContext, read: PendingRead): Answer {
   const { rows, next } = page(machine.access, read, 'principal', (principal, record) => {
     const { number, tenant, roles, tokens } = record;
     const { leases, waits, sessions, freeResults, sessionResults } = machine.usage.of(number);
@@ -102,7 +102,7 @@ function principals({ machine }: ReplicaState, read: PendingRead): Answer {
   return { principals: rows, next_cursor: next };
 }
 
-function roles({ machine }: ReplicaState, read: PendingRead): Answer {
+function roles({ machine }: ReadContext, read: PendingRead): Answer {
   const rowOf = (role: string, { rules }: AccessRecords['role']): PackValue => {
     return { role, rules: rulesJson(rules) };
   };
@@ -111,7 +111,7 @@ function roles({ machine }: ReplicaState, read: PendingRead): Answer {
   return { roles: rows, next_cursor: next };
 }
 
-function quotas({ machine }: ReplicaState, read: PendingRead): Answer {
+function quotas({ machine }: ReadContext, read: PendingRead): Answer {
   const { rows, next } = page(machine.access, read, 'quota', (name, quota) => {
     const at = name.indexOf(':');
     const limits = Object.fromEntries(QUOTA_LIMITS.map((limit) => [limit, quota[limit] ?? null]));
@@ -120,7 +120,7 @@ function quotas({ machine }: ReplicaState, read: PendingRead): Answer {
   return { quotas: rows, next_cursor: next };
 }
 
-function policies({ machine }: ReplicaState): Answer {
+function policies({ machine }: ReadContext): Answer {
   const all = [...machine.access.all('policy')].sort(([a], [b]) => (a < b ? -1 : 1));
   return {
     policies: all.map(([prefix, policy]) => {
@@ -131,7 +131,7 @@ function policies({ machine }: ReplicaState): Answer {
   };
 }
 
-function settings({ machine }: ReplicaState): Answer {
+function settings({ machine }: ReadContext): Answer {
   const { access } = machine;
   const sessionResultsMax = access.cluster.sessionResultsMax || SESSION_RESULTS_DEFAULT;
   return { settings: { tls: tlsOf(access), ...machine.settings, sessionResultsMax } };
@@ -140,7 +140,7 @@ function settings({ machine }: ReplicaState): Answer {
 /** With their tokens they fit half a frame. */
 const ADMINISTRATORS_SHOWN_MAX = 500;
 
-const READERS = new Map<number, (state: ReplicaState, read: PendingRead) => Answer>([
+const READERS = new Map<number, (state: ReadContext, read: PendingRead) => Answer>([
   [CommandKind.WhoAmI, whoAmI],
   [CommandKind.AuthStatus, authStatus],
   [CommandKind.Principals, principals],
@@ -151,7 +151,7 @@ const READERS = new Map<number, (state: ReplicaState, read: PendingRead) => Answ
 ]);
 
 /** Returns false if the query is of another kind. */
-export function answerAccessRead(state: ReplicaState, read: PendingRead): boolean {
+export function answerAccessRead(state: ReadContext, read: PendingRead): boolean {
   const { connection, correlation, query } = read;
   const answer = READERS.get(query.command)?.(state, read);
   if (answer === undefined) return false;

@@ -17,15 +17,15 @@ import { hasPrefix } from '../connections/rights.js';
 import { AUDIT_READS_MAX, AUDIT_VISITS_MAX } from '../limits.js';
 import type { HistoryPage } from '../ports.js';
 import { replyLimit } from '../quotas/node-quotas.js';
-import type { ReplicaState } from '../state.js';
 import { AuditRead } from './audit-reads.js';
 import { shownRows } from './audit-view.js';
+import type { ReadContext } from './context.js';
 
 const RETRY_MS = 50;
 
 /** Queues a request for a page, or refuses it. */
 export function admitAudit(
-  state: ReplicaState,
+  state: ReadContext,
   connection: Connection,
   correlation: number,
   query: Query,
@@ -50,14 +50,14 @@ export function admitAudit(
 }
 
 /** The first revision that this node can show. */
-export function oldestAudited(state: ReplicaState): number {
+export function oldestAudited(state: ReadContext): number {
   const history = state.options.history ?? null;
   const oldest = oldestInMemory(state);
   return history === null ? oldest : Math.min(oldest, history.oldestRevision);
 }
 
 /** A binary search, because entries may be evicted long before their events. */
-function oldestInMemory(state: ReplicaState): number {
+function oldestInMemory(state: ReadContext): number {
   let low = state.events.oldest;
   let high = state.events.next;
   while (low < high) {
@@ -69,7 +69,7 @@ function oldestInMemory(state: ReplicaState): number {
 }
 
 /** Serves waiting requests within the turn's budget. */
-export function answerAudits(state: ReplicaState): void {
+export function answerAudits(state: ReadContext): void {
   const { audits, options } = state;
   if (audits.waiting.length === 0) return;
   const round = audits.waiting;
@@ -85,7 +85,7 @@ export function answerAudits(state: ReplicaState): void {
 }
 
 /** Answers a request, requeues it, or passes it to the history. Returns the events visited. */
-function serve(state: ReplicaState, read: AuditRead): number {
+function serve(state: ReadContext, read: AuditRead): number {
   const { audits, events, machine } = state;
   if (read.next >= events.next) {
     if (state.nowUs >= read.waitUntilUs) give(state, read, []);
@@ -110,24 +110,24 @@ function serve(state: ReplicaState, read: AuditRead): number {
 }
 
 /** True when both the event and its entry are in memory. */
-function isInMemory(state: ReplicaState, revision: number): boolean {
+function isInMemory(state: ReadContext, revision: number): boolean {
   const { events, raft } = state;
   return revision >= events.oldest && raft.entryAt(events.indexOf(revision)) !== undefined;
 }
 
-function rowAt(state: ReplicaState, { next, prefix, connection }: AuditRead): AuditRow | null {
+function rowAt(state: ReadContext, { next, prefix, connection }: AuditRead): AuditRow | null {
   const name = state.events.nameOf(next);
   const isShown = hasPrefix(name, prefix) && rightsOf(state, connection).allows('audit', name);
   return isShown ? rowOf(state, next) : null;
 }
 
 /** The row of one event, null when it or its entry has left memory. */
-export function auditedRow(state: ReplicaState, revision: number): AuditRow | null {
+export function auditedRow(state: ReadContext, revision: number): AuditRow | null {
   const isKnown = revision < state.events.next && isInMemory(state, revision);
   return isKnown ? rowOf(state, revision) : null;
 }
 
-function rowOf(state: ReplicaState, revision: number): AuditRow {
+function rowOf(state: ReadContext, revision: number): AuditRow {
   const { events, raft, audits } = state;
   const name = events.nameOf(revision);
   const index = events.indexOf(revision);
@@ -145,7 +145,7 @@ function rowOf(state: ReplicaState, revision: number): AuditRow {
   return audits.rows.row(event, name);
 }
 
-function readHistory(state: ReplicaState, read: AuditRead, revision: number): void {
+function readHistory(state: ReadContext, read: AuditRead, revision: number): void {
   const { audits, options } = state;
   const history = options.history ?? null;
   if (history === null || read.next < history.oldestRevision) {
@@ -165,7 +165,7 @@ function readHistory(state: ReplicaState, read: AuditRead, revision: number): vo
 }
 
 /** Handles the result of a history read. */
-export function onHistory(state: ReplicaState, readId: number, page: HistoryPage | null): void {
+export function onHistory(state: ReadContext, readId: number, page: HistoryPage | null): void {
   const { audits, options } = state;
   const read = audits.reading.get(readId);
   audits.reading.delete(readId);
@@ -181,7 +181,7 @@ export function onHistory(state: ReplicaState, readId: number, page: HistoryPage
   else audits.waiting.push(read);
 }
 
-function give(state: ReplicaState, read: AuditRead, rows: readonly AuditRow[]): void {
+function give(state: ReadContext, read: AuditRead, rows: readonly AuditRow[]): void {
   const { connection, correlation } = read;
   const { machine, options, counters } = state;
   const oldest = oldestAudited(state);
@@ -196,7 +196,7 @@ function give(state: ReplicaState, read: AuditRead, rows: readonly AuditRow[]): 
 }
 
 /** Replies COMPACTED. */
-function refuse(state: ReplicaState, read: AuditRead): void {
+function refuse(state: ReadContext, read: AuditRead): void {
   const { connection, correlation } = read;
   const { machine, counters } = state;
   counters.audits_compacted += 1;

@@ -17,14 +17,14 @@ import { isSameBytes } from '../../wire/disk/membership-record.js';
 import { decodeText } from '../../wire/msgpack/utf8.js';
 import type { PackValue } from '../../wire/msgpack/writer.js';
 import { rightsOf } from '../access/authorize.js';
+import type { PendingRead } from '../connections/connection.js';
 import { finishReply } from '../connections/replies.js';
 import { GET_WAITERS_MAX } from '../limits.js';
-import type { ReplicaState } from '../state.js';
 import { auditedRow } from './audit.js';
+import type { ReadContext } from './context.js';
 import { readableSession } from './own-session.js';
-import type { PendingRead } from './pending-reads.js';
 
-export function answerExplain(state: ReplicaState, read: PendingRead): void {
+export function answerExplain(state: ReadContext, read: PendingRead): void {
   const { machine, appliedIndex, outcome } = state;
   const { connection, correlation, query } = read;
   const { name } = query;
@@ -57,7 +57,7 @@ export function answerExplain(state: ReplicaState, read: PendingRead): void {
 }
 
 /** Null when no request was named. Fills the outcome when it is done. */
-function readRequest(state: ReplicaState, read: PendingRead): RequestReading | null {
+function readRequest(state: ReadContext, read: PendingRead): RequestReading | null {
   const { machine, outcome } = state;
   const { query, connection } = read;
   const { principal } = connection;
@@ -82,7 +82,7 @@ function readRequest(state: ReplicaState, read: PendingRead): RequestReading | n
 }
 
 /** Revisions of the newest events of one lock, the oldest first. */
-function newestEvents({ events }: ReplicaState, name: Uint8Array): number[] {
+function newestEvents({ events }: ReadContext, name: Uint8Array): number[] {
   const revisions: number[] = [];
   const last = Math.max(events.oldest, events.next - EXPLAIN_VISITS_MAX);
   for (let revision = events.next - 1; revision >= last; revision -= 1) {
@@ -93,7 +93,7 @@ function newestEvents({ events }: ReplicaState, name: Uint8Array): number[] {
   return revisions.reverse();
 }
 
-function eventRow({ events }: ReplicaState, revision: number): PackValue {
+function eventRow({ events }: ReadContext, revision: number): PackValue {
   const row = [
     revision,
     events.kindOf(revision),
@@ -109,7 +109,7 @@ function eventRow({ events }: ReplicaState, revision: number): PackValue {
 
 /** The attributions of these events and of the lease's end, if still in memory. */
 function attributionsOf(
-  state: ReplicaState,
+  state: ReadContext,
   revisions: readonly number[],
   lease: LeaseReading | null,
 ): PackValue[] {

@@ -5,16 +5,16 @@ import { FRAME_VERSION } from '../../wire/client/frame.js';
 import { encodeHello } from '../../wire/client/query-reply.js';
 import { decodeText } from '../../wire/msgpack/utf8.js';
 import { bind, disconnect } from '../access/review.js';
+import type { PendingRead } from '../connections/connection.js';
 import { type Credential, NOBODY } from '../connections/identity.js';
 import { finishReply, replyRefusal } from '../connections/replies.js';
 import { refuseConnection } from '../quotas/node-quotas.js';
-import type { ReplicaState } from '../state.js';
 import { tryConfirm } from './confirm.js';
-import type { PendingRead } from './pending-reads.js';
+import type { ReadContext } from './context.js';
 import { memberRows } from './status.js';
 
 /** Only a member is believed when it names a certificate or speaks for itself. */
-function credentialOf({ access }: ReplicaState, { connection, query }: PendingRead): Credential {
+function credentialOf({ access }: ReadContext, { connection, query }: PendingRead): Credential {
   const { isMember, certificateName } = connection.origin;
   const isForwarded = isMember && query.certificateOffset >= 0;
   const hasToken = query.credential.length > 0;
@@ -26,7 +26,7 @@ function credentialOf({ access }: ReplicaState, { connection, query }: PendingRe
   };
 }
 
-export function handleHello(state: ReplicaState, read: PendingRead): void {
+export function handleHello(state: ReadContext, read: PendingRead): void {
   const { options, raft, access } = state;
   const { connection, correlation, query } = read;
   // An earlier hello of this frame may have closed it, and a closed connection has no quotas.

@@ -19,15 +19,15 @@ import {
 import { encodeFields } from '../../wire/client/reply.js';
 import type { PackValue } from '../../wire/msgpack/writer.js';
 import { rightsOf } from '../access/authorize.js';
+import type { PendingRead } from '../connections/connection.js';
 import { finishReply, replyRefusal } from '../connections/replies.js';
 import type { Rights } from '../connections/rights.js';
 import { LIST_VISIT_BYTES, LIST_VISITS_MAX } from '../limits.js';
-import type { ReplicaState } from '../state.js';
-import type { PendingRead } from './pending-reads.js';
+import type { ReadContext } from './context.js';
 
 /** Returns the page's cost against the turn's byte budget. */
 export function answerInventory(
-  state: ReplicaState,
+  state: ReadContext,
   { connection, correlation }: PendingRead,
   query: InventoryQuery,
 ): number {
@@ -52,13 +52,13 @@ export function answerInventory(
  * A cursor holds a slot or a number that is valid only in this process, until the next snapshot
  * install. Used outside that scope it would silently skip rows.
  */
-function scopeOf({ options, counters }: ReplicaState, kind: InventoryKind): string {
+function scopeOf({ options, counters }: ReadContext, kind: InventoryKind): string {
   const { nodeId, seed } = options;
   return `${INVENTORY_KINDS[kind]}-${nodeId}-${seed}-${counters.snapshots_installed}`;
 }
 
 function readPage(
-  state: ReplicaState,
+  state: ReadContext,
   { kind, cursor, limit }: InventoryQuery,
   rights: Rights,
 ): Page<PackValue> {

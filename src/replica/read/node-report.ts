@@ -7,9 +7,9 @@ import { Role } from '../../core/raft/effects.js';
 import { OutcomeCode } from '../../schema/errors.js';
 import { encodeFields } from '../../wire/client/reply.js';
 import { rightsOf } from '../access/authorize.js';
+import type { PendingRead } from '../connections/connection.js';
 import { finishReply } from '../connections/replies.js';
-import type { ReplicaState } from '../state.js';
-import type { PendingRead } from './pending-reads.js';
+import type { ReadContext } from './context.js';
 import { readHealth, readSummary } from './status.js';
 
 /** Counts per bucket since the node started. The last bucket is above every bound. */
@@ -59,7 +59,7 @@ function sumOf(histograms: readonly (Buckets | null)[]): number[] {
   );
 }
 
-export function readReport(state: ReplicaState): NodeReport {
+export function readReport(state: ReadContext): NodeReport {
   const { machine, meters, options, raft, ledTerm } = state;
   const summary = readSummary(state);
   const { ageMs, silenceMs, isDiskBehind } = readHealth(state);
@@ -90,7 +90,7 @@ export function readReport(state: ReplicaState): NodeReport {
   };
 }
 
-export function answerReport(state: ReplicaState, { connection, correlation }: PendingRead): void {
+export function answerReport(state: ReadContext, { connection, correlation }: PendingRead): void {
   const report = readReport(state);
   const shown = rightsOf(state, connection).has('metrics')
     ? report

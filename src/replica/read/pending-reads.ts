@@ -3,23 +3,12 @@
  * applied. All reads that arrive in one turn share a round.
  */
 import { US_PER_MS } from '../../collections/units.js';
-import type { Query } from '../../wire/client/query.js';
-import type { Connection } from '../connections/connection.js';
+import type { PendingRead } from '../connections/connection.js';
 import { PENDING_READS_MAX, READ_ROUND_MS_MAX, READ_ROUNDS_MAX } from '../limits.js';
 import { ReadShares } from '../quotas/read-shares.js';
 
 const ROUND_US_LEAST = READ_ROUND_MS_MAX * US_PER_MS;
 const ROUND_US_GREATEST = 16 * ROUND_US_LEAST;
-
-export interface PendingRead {
-  readonly connection: Connection;
-  readonly correlation: number;
-  readonly query: Query;
-  /** ClockPort µs. */
-  readonly deadlineUs: number;
-  /** True for a request that was refused, and is decided again at its read point. */
-  readonly isConfirming?: boolean;
-}
 
 interface ReadBatch {
   reads: PendingRead[];

@@ -14,25 +14,24 @@ import { encodePong } from '../../wire/client/query-reply.js';
 import { attemptOf, mayRunQuery, note, replyDenied, rightsOf } from '../access/authorize.js';
 import { unsafeMember } from '../access/safe-changes.js';
 import { replyFault } from '../connections/bad-request.js';
-import type { Connection } from '../connections/connection.js';
+import type { Connection, PendingRead } from '../connections/connection.js';
 import { finishReply, replyNotLeader, replyRefusal } from '../connections/replies.js';
 import { admitUnwatch, admitWatch } from '../events/watch-admission.js';
 import { PENDING_READS_MAX } from '../limits.js';
 import { changeMembers } from '../members/change-members.js';
 import { refuseOverRate, replyLimit } from '../quotas/node-quotas.js';
-import type { ReplicaState } from '../state.js';
 import { admitAudit } from './audit.js';
 import { tryConfirm } from './confirm.js';
+import type { ReadContext } from './context.js';
 import { handleHello } from './hello.js';
 import { answerReport } from './node-report.js';
-import type { PendingRead } from './pending-reads.js';
 import { answerClients } from './session-clients.js';
 
 const RETRY_OVERLOADED_MS = 50;
 
 /** Answers or enqueues the frame reader's current request. */
 export function admitQuery(
-  state: ReplicaState,
+  state: ReadContext,
   connection: Connection,
   correlation: number,
   bytes: Uint8Array,
@@ -53,7 +52,7 @@ export function admitQuery(
 }
 
 /** Authorizes a query and passes it to its handler. */
-export function runQuery(state: ReplicaState, read: PendingRead): void {
+export function runQuery(state: ReadContext, read: PendingRead): void {
   const { connection, correlation, query } = read;
   const row = commandRow(query.command) as CommandRow;
   if (!mayRunQuery(state, connection, row, query)) {
@@ -66,7 +65,7 @@ export function runQuery(state: ReplicaState, read: PendingRead): void {
   HANDLERS[query.command]?.(state, read);
 }
 
-type Handler = (state: ReplicaState, read: PendingRead) => void;
+type Handler = (state: ReadContext, read: PendingRead) => void;
 
 /** The type requires a handler for every query of the schema. reads.ts serves enqueued reads. */
 const HANDLERS_BY_NAME: Record<keyof QueryCommands, Handler> = {
@@ -112,7 +111,7 @@ for (const [key, handler] of Object.entries(HANDLERS_BY_NAME)) {
   HANDLERS[CommandKind[key as keyof QueryCommands]] = handler;
 }
 
-function replyOk(state: ReplicaState, { connection, correlation }: PendingRead): void {
+function replyOk(state: ReadContext, { connection, correlation }: PendingRead): void {
   encodePong(connection.beginItem(), correlation, state.machine.now);
   finishReply(state, connection);
 }
@@ -126,7 +125,7 @@ function needsNoReadPoint(query: Query): boolean {
   return query.stale || kind === CommandKind.Status || kind === CommandKind.Members;
 }
 
-function enqueueRead(state: ReplicaState, read: PendingRead): void {
+function enqueueRead(state: ReadContext, read: PendingRead): void {
   const { connection, correlation, query } = read;
   const { reads } = state;
   if (reads.count >= PENDING_READS_MAX) {
@@ -140,7 +139,7 @@ function enqueueRead(state: ReplicaState, read: PendingRead): void {
   else reads.gathered.push(read);
 }
 
-function transfer(state: ReplicaState, read: PendingRead): void {
+function transfer(state: ReadContext, read: PendingRead): void {
   const { connection, correlation } = read;
   const { nodeId } = read.query;
   const { raft, options } = state;
@@ -157,7 +156,7 @@ function transfer(state: ReplicaState, read: PendingRead): void {
 }
 
 /** The client gave up on this wait. Without another listener, it is left to lapse. */
-function abandon(state: ReplicaState, read: PendingRead): void {
+function abandon(state: ReadContext, read: PendingRead): void {
   const { connection, query } = read;
   if (state.attachments.unlisten(query.place, connection, query.correlation)) {
     connection.waiting -= 1;

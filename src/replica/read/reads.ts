@@ -19,6 +19,7 @@ import {
 import { encodeLookup } from '../../wire/client/reply.js';
 import { mayRunQuery, replyDenied, rightsOf } from '../access/authorize.js';
 import { followAccess } from '../access/review.js';
+import type { PendingRead } from '../connections/connection.js';
 import { finishReply, replyRefusal } from '../connections/replies.js';
 import {
   CONNECTION_OUT_BYTES_MAX,
@@ -29,12 +30,11 @@ import {
   READ_BYTES_PER_TURN,
   READ_US_MAX,
 } from '../limits.js';
-import type { ReplicaState } from '../state.js';
 import { answerAccessRead } from './access-reads.js';
+import type { ReadContext } from './context.js';
 import { answerExplain } from './explain.js';
 import { answerInventory } from './inventory.js';
 import { provenSession, readableSession } from './own-session.js';
-import type { PendingRead } from './pending-reads.js';
 import { runQuery } from './queries.js';
 import { answerSearch } from './search.js';
 import { answerSessionLeases } from './session-leases.js';
@@ -43,7 +43,7 @@ import { memberRows, readStatus } from './status.js';
 const RETRY_MS = 1_000;
 
 /** Gives the gathered reads a round, when there is a leader to confirm it. */
-export function beginReadRound(state: ReplicaState): void {
+export function beginReadRound(state: ReadContext): void {
   const { reads, raft } = state;
   if (reads.gathered.length === 0 || reads.isFull || raft.leaderId === 0) return;
   state.counters.read_rounds += 1;
@@ -54,7 +54,7 @@ export function beginReadRound(state: ReplicaState): void {
  * Answers ready reads within a budget per turn, so that a flood of list requests cannot starve
  * other clients or cost the node its leadership.
  */
-export function answerReads(state: ReplicaState): void {
+export function answerReads(state: ReadContext): void {
   const { reads, machine, options } = state;
   reads.promote(state.appliedIndex, machine.revision);
   if (reads.readyCount === 0) return;
@@ -71,7 +71,7 @@ export function answerReads(state: ReplicaState): void {
 }
 
 /** Answers one read, or refuses it if the client has too much unread. Returns its byte cost. */
-function answerBounded(state: ReplicaState, read: PendingRead): number {
+function answerBounded(state: ReadContext, read: PendingRead): number {
   const { connection, correlation } = read;
   if (connection.closed) return 0;
   if (read.isConfirming === true) {
@@ -104,7 +104,7 @@ function answerBounded(state: ReplicaState, read: PendingRead): number {
 }
 
 /** Answers one read from the applied state, or postpones it until its revision has come. */
-function answerRead(state: ReplicaState, read: PendingRead): void {
+function answerRead(state: ReadContext, read: PendingRead): void {
   switch (read.query.command) {
     case CommandKind.Get:
       if (read.query.atLeastRevision > state.machine.revision) state.reads.postpone(read);
@@ -136,19 +136,19 @@ function answerRead(state: ReplicaState, read: PendingRead): void {
   }
 }
 
-function answerStatus(state: ReplicaState, read: PendingRead): void {
+function answerStatus(state: ReadContext, read: PendingRead): void {
   const { connection, correlation } = read;
   encodeStatus(connection.beginItem(), correlation, readStatus(state));
   finishReply(state, connection);
 }
 
-function answerMembers(state: ReplicaState, read: PendingRead): void {
+function answerMembers(state: ReadContext, read: PendingRead): void {
   const { connection, correlation } = read;
   encodeMembers(connection.beginItem(), correlation, state.raft.leaderId, memberRows(state));
   finishReply(state, connection);
 }
 
-function readPoint(state: ReplicaState, isStale: boolean): ReadPoint {
+function readPoint(state: ReadContext, isStale: boolean): ReadPoint {
   const { machine } = state;
   const nowUs = state.options.clock.nowUs();
   return {
@@ -159,7 +159,7 @@ function readPoint(state: ReplicaState, isStale: boolean): ReadPoint {
   };
 }
 
-function answerGet(state: ReplicaState, read: PendingRead): void {
+function answerGet(state: ReadContext, read: PendingRead): void {
   const { connection, correlation, query } = read;
   const { name } = query;
   const lock = state.machine.get(name, 0, name.length, GET_WAITERS_MAX);
@@ -171,7 +171,7 @@ function answerGet(state: ReplicaState, read: PendingRead): void {
 }
 
 /** Returns the page's cost against the turn's byte budget. */
-function answerList(state: ReplicaState, read: PendingRead): number {
+function answerList(state: ReadContext, read: PendingRead): number {
   const { connection, correlation, query } = read;
   const cursor = query.cursorOffset < 0 ? null : query.cursor;
   const prefixes = rightsOf(state, connection).within('list', query.name);
@@ -183,7 +183,7 @@ function answerList(state: ReplicaState, read: PendingRead): number {
   return page.visits * LIST_VISIT_BYTES;
 }
 
-function answerLookup(state: ReplicaState, read: PendingRead): void {
+function answerLookup(state: ReadContext, read: PendingRead): void {
   const { machine, outcome } = state;
   const { connection, correlation, query } = read;
   let found: LookupState = 'unknown';
@@ -203,7 +203,7 @@ function answerLookup(state: ReplicaState, read: PendingRead): void {
   finishReply(state, connection);
 }
 
-function answerCheck(state: ReplicaState, read: PendingRead): void {
+function answerCheck(state: ReadContext, read: PendingRead): void {
   const { machine } = state;
   const { connection, correlation, query } = read;
   const lock = machine.get(query.name, 0, query.name.length, 0);
@@ -215,7 +215,7 @@ function answerCheck(state: ReplicaState, read: PendingRead): void {
 }
 
 /** Binds the session to the connection: newest wins, nothing is replicated. */
-function answerAttach(state: ReplicaState, read: PendingRead): void {
+function answerAttach(state: ReadContext, read: PendingRead): void {
   const { machine, attachments } = state;
   const { connection, correlation } = read;
   const reading = provenSession(state, read);

@@ -20,11 +20,11 @@ import { encodeFields } from '../../wire/client/reply.js';
 import { decodeText } from '../../wire/msgpack/utf8.js';
 import type { PackValue } from '../../wire/msgpack/writer.js';
 import { rightsOf } from '../access/authorize.js';
+import type { PendingRead } from '../connections/connection.js';
 import { finishReply, replyRefusal } from '../connections/replies.js';
 import type { Rights } from '../connections/rights.js';
 import { GET_WAITERS_MAX, SEARCH_WORK_BYTES, SEARCH_WORK_MAX } from '../limits.js';
-import type { ReplicaState } from '../state.js';
-import type { PendingRead } from './pending-reads.js';
+import type { ReadContext } from './context.js';
 import { readHealth } from './status.js';
 
 /** The scans in progress. A scan restarts if a snapshot replaces its machine. */
@@ -38,7 +38,7 @@ interface Fault {
 }
 
 /** Answers the search, or postpones it after one step. Returns its cost in the turn's budget. */
-export function answerSearch(state: ReplicaState, read: PendingRead): number {
+export function answerSearch(state: ReadContext, read: PendingRead): number {
   const { connection, correlation, query } = read;
   const { machine } = state;
   const rights = rightsOf(state, connection);
@@ -96,7 +96,7 @@ function cursorOf(rank: Rank | undefined): string | null {
 }
 
 /** `result` is null for a search by name. Returns the size of the reply. */
-function reply(state: ReplicaState, read: PendingRead, result: SearchResult | null): number {
+function reply(state: ReadContext, read: PendingRead, result: SearchResult | null): number {
   const { connection, correlation, query } = read;
   const { machine, counters } = state;
   const rights = rightsOf(state, connection);

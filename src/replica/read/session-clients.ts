@@ -6,14 +6,14 @@ import { OutcomeCode } from '../../schema/errors.js';
 import { encodeFields } from '../../wire/client/reply.js';
 import { decodeText } from '../../wire/msgpack/utf8.js';
 import type { PackValue } from '../../wire/msgpack/writer.js';
+import type { PendingRead } from '../connections/connection.js';
 import { finishReply, replyRefusal } from '../connections/replies.js';
-import type { ReplicaState } from '../state.js';
-import type { PendingRead } from './pending-reads.js';
+import type { ReadContext } from './context.js';
 
 const ID = /^[0-9a-f]{32}$/i;
 const WORD_DIGITS = 8;
 
-export function answerClients(state: ReplicaState, read: PendingRead): void {
+export function answerClients(state: ReadContext, read: PendingRead): void {
   const { connection, correlation, query } = read;
   const ids = query.sessionIds.length === 0 ? [] : decodeText(query.sessionIds).split(',');
   if (!ids.every((id) => ID.test(id))) {
@@ -28,7 +28,7 @@ export function answerClients(state: ReplicaState, read: PendingRead): void {
 }
 
 /** Empty for a session that is unknown or not attached. */
-function clientOf({ machine, attachments }: ReplicaState, id: string): PackValue[] {
+function clientOf({ machine, attachments }: ReadContext, id: string): PackValue[] {
   const word = (at: number): number =>
     Number.parseInt(id.slice(at * WORD_DIGITS, (at + 1) * WORD_DIGITS), 16) | 0;
   const slot = machine.sessionSlot(word(0), word(1), word(2), word(3));

@@ -4,12 +4,12 @@ import { idOf } from '../../wire/client/audit.js';
 import { holderRow } from '../../wire/client/query-reply.js';
 import { encodeFields } from '../../wire/client/reply.js';
 import { decodeText } from '../../wire/msgpack/utf8.js';
+import type { PendingRead } from '../connections/connection.js';
 import { finishReply, replyRefusal } from '../connections/replies.js';
-import type { ReplicaState } from '../state.js';
+import type { ReadContext } from './context.js';
 import { provenSession } from './own-session.js';
-import type { PendingRead } from './pending-reads.js';
 
-export function answerSessionLeases(state: ReplicaState, read: PendingRead): void {
+export function answerSessionLeases(state: ReadContext, read: PendingRead): void {
   const { machine } = state;
   const { connection, correlation, query } = read;
   const session = provenSession(state, read);

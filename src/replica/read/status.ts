@@ -2,15 +2,16 @@
 import { US_PER_MS } from '../../collections/units.js';
 import { Role } from '../../core/raft/effects.js';
 import type { MemberRow, StatusReply } from '../../wire/client/query-reply.js';
+import { isServing, newestMembers, reachableMembers } from '../base/context.js';
 import { isDiskBehind } from '../batches/batching.js';
 import { announcedLevel } from '../members/feature-level.js';
 import { Phase } from '../snapshot/compaction-state.js';
-import { isServing, newestMembers, type ReplicaState, reachableMembers } from '../state.js';
 import { oldestAudited } from './audit.js';
+import type { ReadContext } from './context.js';
 
 const ROLE_NAMES = ['follower', 'pre-candidate', 'candidate', 'leader'] as const;
 
-export function memberRows(state: ReplicaState): MemberRow[] {
+export function memberRows(state: ReadContext): MemberRow[] {
   return reachableMembers(state).map(({ nodeId, client, isLearner }) => ({
     nodeId,
     address: client,
@@ -19,7 +20,7 @@ export function memberRows(state: ReplicaState): MemberRow[] {
 }
 
 /** The status of one replica; the digest is that of the state at `appliedIndex`. */
-export function readStatus(state: ReplicaState): StatusReply {
+export function readStatus(state: ReadContext): StatusReply {
   const transport = state.options.transportStatus?.();
   return { ...readSummary(state), digest: state.machine.digest(), transport };
 }
@@ -27,7 +28,7 @@ export function readStatus(state: ReplicaState): StatusReply {
 /** A status without the digest, which takes tens of ms to flush under load. */
 export type Summary = Omit<StatusReply, 'digest'>;
 
-export function readSummary(state: ReplicaState): Summary {
+export function readSummary(state: ReadContext): Summary {
   const { raft, machine, options } = state;
   return {
     nodeId: options.nodeId,
@@ -60,7 +61,7 @@ export interface Health {
   readonly isFetchingSnapshot: boolean;
 }
 
-export function readHealth(state: ReplicaState): Health {
+export function readHealth(state: ReadContext): Health {
   const nowUs = state.options.clock.nowUs();
   return {
     role: ROLE_NAMES[state.raft.role] ?? 'follower',
@@ -75,14 +76,14 @@ export function readHealth(state: ReplicaState): Health {
 }
 
 /** Age of the oldest undecided operation. */
-export function pendingAgeMs(state: ReplicaState): number {
+export function pendingAgeMs(state: ReadContext): number {
   const { oldestUs } = state.pending;
   if (oldestUs === 0) return 0;
   return Math.max(0, Math.round((state.options.clock.nowUs() - oldestUs) / US_PER_MS));
 }
 
 /** The counters and gauges of the status reply. */
-function readCounters(state: ReplicaState): { [name: string]: number } {
+function readCounters(state: ReadContext): { [name: string]: number } {
   const { raft, machine, counters } = state;
   const gauges: { [name: string]: number } = {
     ...counters,

@@ -8,20 +8,11 @@ import {
   SNAPSHOT_ENTRIES,
   SNAPSHOT_LOG_BYTES,
 } from '../../limits.js';
+import type { CompactionPolicy } from '../base/options.js';
 
 /** Flushing updates the digest, Making writes the draft, Ending publishes or discards it. */
 export const Phase = { Idle: 0, Flushing: 1, Making: 2, Ending: 3, Fetching: 4 } as const;
 export type Phase = (typeof Phase)[keyof typeof Phase];
-
-export interface CompactionPolicy {
-  /** Entries, or bytes of entries, applied since the last snapshot after which one is made. */
-  readonly entries: number;
-  readonly logBytes: number;
-  /** Under heavy load, the fraction of logBytes that triggers the first snapshot; default 1. */
-  readonly firstShare?: number;
-  /** Entries before a snapshot that stay in the log. */
-  readonly tailEntries: number;
-}
 
 export const DEFAULT_POLICY: CompactionPolicy = {
   entries: SNAPSHOT_ENTRIES,

@@ -4,11 +4,11 @@
  */
 import { assert } from '../../collections/assert.js';
 import type { SnapshotDraft } from '../ports.js';
-import type { ReplicaState } from '../state.js';
 import { Phase } from './compaction-state.js';
+import type { SnapshotContext } from './context.js';
 
 /** End of a turn: begins a snapshot of what is applied when enough log has come. */
-export function compactWhenDue(state: ReplicaState): void {
+export function compactWhenDue(state: SnapshotContext): void {
   const { compaction, options } = state;
   const snapshots = options.snapshots ?? null;
   if (compaction.phase > Phase.Flushing || snapshots === null) return;
@@ -38,7 +38,7 @@ export function compactWhenDue(state: ReplicaState): void {
   snapshots.make(state.appliedIndex, mayCopy ? state.machine : null);
 }
 
-export function onDraft(state: ReplicaState, draft: SnapshotDraft | null): void {
+export function onDraft(state: SnapshotContext, draft: SnapshotDraft | null): void {
   const { compaction, options, counters } = state;
   const snapshots = options.snapshots ?? null;
   assert(compaction.phase === Phase.Making && snapshots !== null, 'draft: a draft was requested');
@@ -59,7 +59,7 @@ export function onDraft(state: ReplicaState, draft: SnapshotDraft | null): void 
   }
 }
 
-export function onKept(state: ReplicaState, index: number, firstIndex: number): void {
+export function onKept(state: SnapshotContext, index: number, firstIndex: number): void {
   const { compaction, raft } = state;
   assert(
     compaction.phase === Phase.Ending && index === compaction.draftIndex,
@@ -70,6 +70,6 @@ export function onKept(state: ReplicaState, index: number, firstIndex: number): 
   raft.compact(firstIndex - 1);
 }
 
-export function onDiscarded(state: ReplicaState): void {
+export function onDiscarded(state: SnapshotContext): void {
   state.compaction.phase = Phase.Idle;
 }

@@ -18,12 +18,12 @@ import {
   replyRefusal,
 } from '../connections/replies.js';
 import type { FetchedSnapshot } from '../ports.js';
-import type { ReplicaState } from '../state.js';
 import { Phase } from './compaction-state.js';
+import type { SnapshotContext } from './context.js';
 import { decodeLogged } from './replay.js';
 
 /** Fetches an offered snapshot. An offer during another job is ignored; the leader repeats it. */
-export function onOffer(state: ReplicaState, nodeId: number, index: number): void {
+export function onOffer(state: SnapshotContext, nodeId: number, index: number): void {
   const { compaction, options } = state;
   const snapshots = options.snapshots ?? null;
   if (snapshots === null || compaction.phase !== Phase.Idle) return;
@@ -31,7 +31,7 @@ export function onOffer(state: ReplicaState, nodeId: number, index: number): voi
   snapshots.fetch(nodeId, index);
 }
 
-export function onFetched(state: ReplicaState, snapshot: FetchedSnapshot | null): void {
+export function onFetched(state: SnapshotContext, snapshot: FetchedSnapshot | null): void {
   const { compaction, counters } = state;
   compaction.phase = Phase.Idle;
   if (snapshot === null) {
@@ -48,7 +48,7 @@ interface SkippedBatch {
   readonly entry: Entry | null;
 }
 
-function install(state: ReplicaState, snapshot: FetchedSnapshot): void {
+function install(state: SnapshotContext, snapshot: FetchedSnapshot): void {
   const { raft, attachments } = state;
   const { index, machine } = snapshot;
   const skipped = findSkipped(state, index);
@@ -82,7 +82,7 @@ function install(state: ReplicaState, snapshot: FetchedSnapshot): void {
   }
 }
 
-function findSkipped(state: ReplicaState, index: number): SkippedBatch[] {
+function findSkipped(state: SnapshotContext, index: number): SkippedBatch[] {
   const { raft, pending } = state;
   const skipped: SkippedBatch[] = [];
   for (let at = 0; at < pending.count; at += 1) {
@@ -95,7 +95,7 @@ function findSkipped(state: ReplicaState, index: number): SkippedBatch[] {
 }
 
 /** The entry may or may not have been committed. A stored result proves that it took effect. */
-function answerSkipped(state: ReplicaState, batch: PendingBatch, entry: Entry | null): void {
+function answerSkipped(state: SnapshotContext, batch: PendingBatch, entry: Entry | null): void {
   const { entryReader, command } = state;
   const isKnown = entry !== null && entryReader.open(entry.data);
   for (let position = 0; position < batch.count; position += 1) {
@@ -110,7 +110,7 @@ function answerSkipped(state: ReplicaState, batch: PendingBatch, entry: Entry | 
 }
 
 function answerCaller(
-  state: ReplicaState,
+  state: SnapshotContext,
   connection: Connection,
   correlation: number,
   isKnown: boolean,

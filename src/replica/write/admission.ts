@@ -17,6 +17,7 @@ import { isPrintable } from '../../wire/msgpack/utf8.js';
 import { mayRunCommand, replyDenied } from '../access/authorize.js';
 import { followAccess } from '../access/review.js';
 import { unsafeChange } from '../access/safe-changes.js';
+import { isServing } from '../base/context.js';
 import { closeIfFull, isLogBehind } from '../batches/batching.js';
 import { replyFault } from '../connections/bad-request.js';
 import type { Connection } from '../connections/connection.js';
@@ -24,10 +25,9 @@ import { replyNotLeader, replyOutcome, replyRefusal } from '../connections/repli
 import { BATCH_BYTES_MAX, BATCH_OPERATIONS_MAX, CONNECTION_WAITS_MAX } from '../limits.js';
 import { describeLevel, refuseCommand } from '../members/feature-level.js';
 import { RETRY_LIMIT_MS, refuseOverRate } from '../quotas/node-quotas.js';
-import { tryCharge } from '../quotas/operation-quotas.js';
+import { isDecided, tryCharge } from '../quotas/operation-quotas.js';
+import type { ReadContext } from '../read/context.js';
 import { admitQuery } from '../read/queries.js';
-import { isServing, type ReplicaState } from '../state.js';
-import { isDecided } from './low-disk.js';
 
 /** The retry delay when there is no leader, or the leader is not ready yet. */
 const RETRY_SOON_MS = 20;
@@ -41,7 +41,7 @@ const BATCH_RESERVE_SHARE = 1.5;
 
 /** Admits one frame's requests. Returns false on a protocol error: close the connection. */
 export function admitFrame(
-  state: ReplicaState,
+  state: ReadContext,
   connection: Connection,
   bytes: Uint8Array,
   start: number,
@@ -69,7 +69,7 @@ export function admitFrame(
 }
 
 function admitRequest(
-  state: ReplicaState,
+  state: ReadContext,
   connection: Connection,
   bytes: Uint8Array,
   nowUs: number,
@@ -90,7 +90,7 @@ function admitRequest(
 }
 
 function admitOperation(
-  state: ReplicaState,
+  state: ReadContext,
   connection: Connection,
   bytes: Uint8Array,
   nowUs: number,
@@ -136,7 +136,7 @@ function admitOperation(
 
 /** Rejects a command or a field above the feature level: once logged, no node could skip it. */
 function refuseAboveLevel(
-  state: ReplicaState,
+  state: ReadContext,
   connection: Connection,
   correlation: number,
   row: CommandRow,
@@ -154,7 +154,7 @@ function refuseAboveLevel(
 }
 
 /** Commands of high priority have a reserve, so they are rejected last. */
-function isOverloaded(state: ReplicaState, hasReserve: boolean): boolean {
+function isOverloaded(state: ReadContext, hasReserve: boolean): boolean {
   const { writer, open, pending } = state;
   const reserve = hasReserve ? PENDING_RESERVE : 0;
   if (pending.operations + open.count >= PENDING_REQUESTS_MAX + reserve) return true;
@@ -165,7 +165,7 @@ function isOverloaded(state: ReplicaState, hasReserve: boolean): boolean {
 }
 
 /** Rejects an operation that this node cannot serve, with the reason and the leader if known. */
-function refuseNotServing(state: ReplicaState, connection: Connection, correlation: number): void {
+function refuseNotServing(state: ReadContext, connection: Connection, correlation: number): void {
   const { raft } = state;
   if (state.isShuttingDown) {
     replyRefusal(state, connection, correlation, ErrorCode.ShuttingDown);
@@ -183,7 +183,7 @@ function hasPrintableOwner({ bytes, ownerOffset, ownerBytes }: Command): boolean
 
 /** The checks that need only the applied state. Replies and returns false if one fails. */
 function isAllowed(
-  state: ReplicaState,
+  state: ReadContext,
   connection: Connection,
   correlation: number,
   row: CommandRow,

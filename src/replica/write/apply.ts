@@ -30,13 +30,13 @@ import {
 } from '../limits.js';
 import { RETRY_LIMIT_MS } from '../quotas/node-quotas.js';
 import { beginEntry, decodeLogged } from '../snapshot/replay.js';
-import { APPLY_READ, type ReplicaState } from '../state.js';
+import type { ApplyContext } from './context.js';
 
 /** Far more steps than fit into APPLY_US_MAX. */
 const STEPS_UNLIMITED = 1 << 29;
 
 /** Applies what is committed and in memory, bounded in operations and in time a turn. */
-export function applyCommitted(state: ReplicaState): void {
+export function applyCommitted(state: ApplyContext): void {
   const { raft, options, applying } = state;
   if (state.appliedIndex >= raft.commitIndex) return;
   const untilUs = options.clock.nowUs() + APPLY_US_MAX;
@@ -66,7 +66,7 @@ export function applyCommitted(state: ReplicaState): void {
 }
 
 /** Asks the log thread for entries that are no longer in memory. */
-function readForApply(state: ReplicaState): void {
+function readForApply(state: ApplyContext): void {
   if (state.isApplyReading) return;
   state.isApplyReading = true;
   state.lastReadId += 1;
@@ -76,12 +76,12 @@ function readForApply(state: ReplicaState): void {
 }
 
 /** Keeps entries read from disk for the next turns. Committed entries never become stale. */
-export function applyRead(state: ReplicaState, entries: readonly Entry[]): void {
+export function applyRead(state: ApplyContext, entries: readonly Entry[]): void {
   state.isApplyReading = false;
   state.applying.fromDisk = entries;
 }
 
-function openEntry({ machine, applying }: ReplicaState, entry: Entry): void {
+function openEntry({ machine, applying }: ApplyContext, entry: Entry): void {
   // The sweep waits for the first slice.
   machine.allowSteps(0);
   beginEntry(machine, applying.reader, entry.index, entry.data);
@@ -91,7 +91,7 @@ function openEntry({ machine, applying }: ReplicaState, entry: Entry): void {
 }
 
 /** Applies slices of the open entry until it ends or the clock reaches `untilUs`. */
-function continueEntry(state: ReplicaState, entry: Entry, untilUs: number): void {
+function continueEntry(state: ApplyContext, entry: Entry, untilUs: number): void {
   const { machine, applying, options } = state;
   const callers = takeCallers(state, entry);
   let stepsLeft = options.applyStepsMax ?? STEPS_UNLIMITED;
@@ -109,7 +109,7 @@ function continueEntry(state: ReplicaState, entry: Entry, untilUs: number): void
 }
 
 /** Uses the steps that the machine was allowed. Returns true if the entry has no work left. */
-function applySlice(state: ReplicaState, entry: Entry, callers: PendingBatch | null): boolean {
+function applySlice(state: ApplyContext, entry: Entry, callers: PendingBatch | null): boolean {
   const { machine, applying } = state;
   const isResumed = machine.resume();
   passOn(state);
@@ -123,13 +123,13 @@ function applySlice(state: ReplicaState, entry: Entry, callers: PendingBatch | n
   return false;
 }
 
-function passOn(state: ReplicaState): void {
+function passOn(state: ApplyContext): void {
   const { completions, events } = state.machine;
   if (completions.count > 0) sendCompletions(state);
   if (events.count >= APPLY_EVENTS_MAX) takeEvents(state);
 }
 
-function closeEntry(state: ReplicaState, entry: Entry, callers: PendingBatch | null): void {
+function closeEntry(state: ApplyContext, entry: Entry, callers: PendingBatch | null): void {
   const { machine, applying, counters } = state;
   machine.endEntry();
   if (machine.events.count > 0) takeEvents(state);
@@ -143,7 +143,7 @@ function closeEntry(state: ReplicaState, entry: Entry, callers: PendingBatch | n
   counters.applied_operations += applying.position;
 }
 
-function takeEvents({ machine, events, meters }: ReplicaState): void {
+function takeEvents({ machine, events, meters }: ApplyContext): void {
   events.record(machine);
   meters.onEvents(machine, events);
   machine.events.drop();
@@ -151,7 +151,7 @@ function takeEvents({ machine, events, meters }: ReplicaState): void {
 
 /** Returns false if the machine paused before the operation had its outcome. */
 function applyOperation(
-  state: ReplicaState,
+  state: ApplyContext,
   entry: Entry,
   callers: PendingBatch | null,
   position: number,
@@ -169,7 +169,7 @@ function applyOperation(
   return true;
 }
 
-function answer(state: ReplicaState, entry: Entry, callers: PendingBatch, position: number): void {
+function answer(state: ApplyContext, entry: Entry, callers: PendingBatch, position: number): void {
   const { command, outcome } = state;
   const connection = callers.connections[position] as Connection | null;
   if (connection === null || connection.closed) return;
@@ -213,7 +213,7 @@ function messageOf({ message }: Outcome): string | null {
 }
 
 /** Counts a guard's refusal report; retries of it do not get here. */
-function countRefusals({ meters, command, outcome }: ReplicaState): void {
+function countRefusals({ meters, command, outcome }: ApplyContext): void {
   if (outcome.code === OutcomeCode.Ok) meters.fencingRefusals += command.refusals;
 }
 
@@ -221,7 +221,7 @@ function countRefusals({ meters, command, outcome }: ReplicaState): void {
  * Closes the connection that had the session, so that its client reconnects and learns of the end
  * at once. The gateway's connections serve many callers, and stay.
  */
-function closeTakenOver(state: ReplicaState, caller: Connection | null): void {
+function closeTakenOver(state: ApplyContext, caller: Connection | null): void {
   const { machine, command, outcome, attachments } = state;
   if (outcome.code !== OutcomeCode.Ok) return;
   const { session0, session1, session2, session3 } = command;
@@ -232,7 +232,7 @@ function closeTakenOver(state: ReplicaState, caller: Connection | null): void {
 }
 
 /** Attaches a new session to the connection that opened it. */
-function attachOpened(state: ReplicaState, connection: Connection): void {
+function attachOpened(state: ApplyContext, connection: Connection): void {
   const { machine, outcome, attachments } = state;
   const slot = machine.sessionSlot(outcome.id0, outcome.id1, outcome.id2, outcome.id3);
   if (slot < 0) return;
@@ -243,7 +243,7 @@ function attachOpened(state: ReplicaState, connection: Connection): void {
  * Returns the batch of this entry. Any other batch at or below its index was truncated and can
  * never commit, so its callers get NOT_LEADER (I5).
  */
-function takeCallers(state: ReplicaState, entry: Entry): PendingBatch | null {
+function takeCallers(state: ApplyContext, entry: Entry): PendingBatch | null {
   let own: PendingBatch | null = null;
   let batch = state.pending.takeUpTo(entry.index);
   while (batch !== null) {
@@ -263,7 +263,7 @@ function takeCallers(state: ReplicaState, entry: Entry): PendingBatch | null {
 }
 
 /** Sends the results of waits that ended. */
-function sendCompletions(state: ReplicaState): void {
+function sendCompletions(state: ApplyContext): void {
   const { completions } = state.machine;
   for (let i = 0; i < completions.count; i += 1) {
     const completion = completions.at(i);
@@ -277,3 +277,6 @@ function sendCompletions(state: ReplicaState): void {
   }
   completions.drop();
 }
+
+/** Takes the place of a follower's node id in a log read made for apply. */
+export const APPLY_READ = 0;

@@ -4,12 +4,12 @@
  */
 
 import { MIB } from '../../collections/units.js';
-import type { Command } from '../../core/locks/command.js';
 import { Role } from '../../core/raft/effects.js';
 import { LOG_FREE_BYTES_LOW, LOG_FREE_BYTES_RECOVERED } from '../../limits.js';
-import { RequestKind } from '../../schema/slots.js';
+import { isServing } from '../base/context.js';
 import { LOW_HAND_OVER_TICKS } from '../limits.js';
-import { isServing, type ReplicaState } from '../state.js';
+import { mostAdvanced } from '../members/leader-transfer.js';
+import type { DiskContext } from './context.js';
 
 const LOW_MIB = LOG_FREE_BYTES_LOW / MIB;
 const RECOVERED_MIB = LOG_FREE_BYTES_RECOVERED / MIB;
@@ -18,7 +18,7 @@ const RECOVERED_MIB = LOG_FREE_BYTES_RECOVERED / MIB;
  * Each tick, checks whether this node is low on disk space and, on the leader, whether a majority
  * is.
  */
-export function checkFreeSpace(state: ReplicaState, ticks: number): void {
+export function checkFreeSpace(state: DiskContext, ticks: number): void {
   const { freeSpace, raft, options } = state;
   freeSpace.onTicks(ticks);
   freeSpace.ownMib = options.freeMib?.() ?? 0;
@@ -34,7 +34,7 @@ export function checkFreeSpace(state: ReplicaState, ticks: number): void {
   }
   freeSpace.listen(raft.term, raft.members.voters);
   freeSpace.isShort = isMajorityShort(state);
-  if (freeSpace.isLow && freeSpace.pauseTicks === 0 && isServing(state)) handOverLow(state);
+  if (freeSpace.isLow && freeSpace.pauseTicks === 0 && isServing(state)) leaveLowDisk(state);
 }
 
 /** @param isLow whether it was low before: it then needs more free space to count as recovered */
@@ -43,7 +43,7 @@ function isBelow(mib: number, isLow: boolean): boolean {
 }
 
 /** An unreachable voter stores nothing, but it counts only if some voter is low on space. */
-function isMajorityShort({ freeSpace, raft }: ReplicaState): boolean {
+function isMajorityShort({ freeSpace, raft }: DiskContext): boolean {
   const { voters } = raft.members;
   let low = 0;
   let silent = 0;
@@ -60,7 +60,7 @@ function isMajorityShort({ freeSpace, raft }: ReplicaState): boolean {
  * than "not low", so leadership does not return as soon as this node has a little space. Proposals
  * stop during a transfer, so a failed one is not retried at once.
  */
-function handOverLow(state: ReplicaState): void {
+function leaveLowDisk(state: DiskContext): void {
   const { freeSpace, raft, counters } = state;
   const target = mostAdvanced(state, (nodeId) => hasAmpleSpace(state, nodeId));
   if (target === 0 || !raft.transfer(target)) return;
@@ -68,33 +68,6 @@ function handOverLow(state: ReplicaState): void {
   counters.low_hand_overs += 1;
 }
 
-export function hasAmpleSpace({ freeSpace }: ReplicaState, nodeId: number): boolean {
+export function hasAmpleSpace({ freeSpace }: DiskContext, nodeId: number): boolean {
   return freeSpace.mibOf(nodeId) >= RECOVERED_MIB;
-}
-
-/** The other voter that passes `mayLead` and reached the highest match index first; 0 for none. */
-export function mostAdvanced({ raft }: ReplicaState, mayLead: (nodeId: number) => boolean): number {
-  const fit = raft.progress.filter(({ nodeId }) => {
-    return raft.members.voters.includes(nodeId) && mayLead(nodeId);
-  });
-  fit.sort(
-    (left, right) => right.matchIndex - left.matchIndex || left.matchOrder - right.matchOrder,
-  );
-  return fit[0]?.nodeId ?? 0;
-}
-
-/**
- * True for a retry of a request that was decided. It is admitted without free disk space, because
- * its caller may hold a lease whose grant reply was lost.
- */
-export function isDecided({ machine, outcome }: ReplicaState, command: Command): boolean {
-  const { requestKind, requestOffset: at, principal } = command;
-  if (requestKind === RequestKind.Free) {
-    const id = command.bytes.subarray(at, at + command.requestBytes);
-    return machine.lookupFree(principal, id, outcome) !== 'unknown';
-  }
-  if (requestKind !== RequestKind.Sequence) return false;
-  const { session0, session1, session2, session3 } = command;
-  const slot = machine.sessionSlot(session0, session1, session2, session3);
-  return slot >= 0 && machine.lookupSequence(slot, command.sequence, outcome) !== 'unknown';
 }

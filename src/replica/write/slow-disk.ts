@@ -2,11 +2,13 @@
  * Moves leadership off a disk that is much slower than a majority's. Followers commit without that
  * disk, but the leader stops proposing once its queue of appends is full.
  */
-import { isServing, type ReplicaState } from '../state.js';
-import { hasAmpleSpace, mostAdvanced } from './low-disk.js';
+import { isServing } from '../base/context.js';
+import { mostAdvanced } from '../members/leader-transfer.js';
+import type { DiskContext } from './context.js';
+import { hasAmpleSpace } from './low-disk.js';
 
 /** Runs each tick. A target that is low on space is the second choice: it would hand over again. */
-export function leaveSlowDisk(state: ReplicaState): void {
+export function leaveSlowDisk(state: DiskContext): void {
   const { raft, counters, options } = state;
   if (!raft.isDiskSlow || !isServing(state)) return;
   const isCurrent = (nodeId: number): boolean =>

@@ -1,0 +1,22 @@
+/** The fields of a replica's state that quotas use. */
+
+import type { Command } from '../../core/locks/command.js';
+import type { Outcome } from '../../core/locks/outcome.js';
+import type { PendingBatch, PendingBatches } from '../batches/pending.js';
+import type { ReplyContext } from '../connections/context.js';
+import type { Accounts } from './accounts.js';
+
+export interface QuotaContext extends ReplyContext {
+  readonly accounts: Accounts;
+  readonly command: Command;
+  readonly outcome: Outcome;
+  readonly open: PendingBatch;
+  readonly pending: PendingBatches;
+  readonly watches: { readonly count: number };
+}
+
+/** The index up to which no admitted operation is in flight. */
+export function settledIndex({ pending, open, appliedIndex }: QuotaContext): number {
+  // Operations that were refused after their admission are in no entry.
+  return pending.operations + open.count === 0 ? Number.POSITIVE_INFINITY : appliedIndex;
+}

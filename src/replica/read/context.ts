@@ -1,0 +1,27 @@
+/** The fields of a replica's state that queries use. */
+
+import type { AccessContext } from '../access/context.js';
+import type { FreeSpace } from '../base/free-space.js';
+import type { BatchContext } from '../batches/context.js';
+import type { PendingBatch } from '../batches/pending.js';
+import type { Attachments } from '../connections/attachments.js';
+import type { ReplicaMetrics } from '../metrics.js';
+import type { Compaction } from '../snapshot/compaction-state.js';
+import type { DigestWork } from '../snapshot/digest-work.js';
+import type { AuditReads } from './audit-reads.js';
+import type { Freshness } from './freshness.js';
+import type { PendingReads } from './pending-reads.js';
+
+export interface ReadContext extends AccessContext, BatchContext {
+  open: PendingBatch;
+  readonly reads: PendingReads;
+  readonly audits: AuditReads;
+  readonly freshness: Freshness;
+  readonly attachments: Attachments;
+  readonly compaction: Compaction;
+  readonly digestWork: DigestWork;
+  readonly freeSpace: FreeSpace;
+  readonly meters: ReplicaMetrics;
+  readonly lastCommitUs: number;
+  readonly ledTerm: number;
+}

@@ -1,0 +1,33 @@
+/** The fields of a replica's state that apply and the disk checks use. */
+
+import type { Command } from '../../core/locks/command.js';
+import type { Outcome } from '../../core/locks/outcome.js';
+import type { ApplyProgress } from '../base/apply-progress.js';
+import type { BaseContext } from '../base/context.js';
+import type { FreeSpace } from '../base/free-space.js';
+import type { PendingBatches } from '../batches/pending.js';
+import type { Attachments } from '../connections/attachments.js';
+import type { ReplyContext } from '../connections/context.js';
+import type { EventRing } from '../events/event-ring.js';
+import type { ReplicaMetrics } from '../metrics.js';
+import type { Compaction } from '../snapshot/compaction-state.js';
+
+export interface ApplyContext extends ReplyContext {
+  readonly applying: ApplyProgress;
+  readonly command: Command;
+  readonly outcome: Outcome;
+  readonly pending: PendingBatches;
+  readonly attachments: Attachments;
+  readonly compaction: Compaction;
+  readonly events: EventRing;
+  readonly meters: ReplicaMetrics;
+  readonly logReads: Map<number, number>;
+  lastReadId: number;
+  appliedIndex: number;
+  isApplyReading: boolean;
+}
+
+export interface DiskContext extends BaseContext {
+  readonly freeSpace: FreeSpace;
+  readonly compaction: Compaction;
+}
