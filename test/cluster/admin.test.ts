@@ -5,6 +5,7 @@
 
 import t from 'tap';
 import { connect, type LockEvent } from '../../src/client/index.js';
+import { matchExactly } from '../repo/match-exactly.js';
 import { runCli } from './harness/cli.js';
 import { runInProcess } from './harness/cli-in-process.js';
 import { Cluster } from './harness/cluster.js';
@@ -58,7 +59,7 @@ t.test('a forced release shows everywhere, and hands over at once', async (t) =>
   const refused = await runCli(t, ['admin', 'force-release', LOCK, ...wrong], environment);
   t.equal(refused.status, 1);
   t.match(refused.err, /CONFLICT: another lease is meant: .*"worker-7" with token \d+; look again/);
-  t.match(await told('refused', 'CONFLICT'), { name: LOCK, principal: 1 });
+  matchExactly(t, await told('refused', 'CONFLICT'), { name: LOCK, principal: 1 });
 
   const token = { fencing_token: a.token };
   const forced = await order('locks/ops%2Fa/force-release', token, 'force-a');
@@ -66,7 +67,7 @@ t.test('a forced release shows everywhere, and hands over at once', async (t) =>
   const barrier = forced.json.barrier_token;
   const b = await waiting;
   t.equal(b.token, barrier + 1, 'the next in line is granted right above the barrier');
-  t.match(await told('ended', 'forced'), { token: a.token, revision: barrier });
+  matchExactly(t, await told('ended', 'forced'), { token: a.token, revision: barrier });
   await t.rejects(a.renew(), { code: 'STALE_LEASE', details: { leaseEnd: 'forced' } });
   t.equal(a.state, 'lost');
   t.equal(a.signal.aborted, true);
@@ -88,7 +89,7 @@ t.test('a forced release shows everywhere, and hands over at once', async (t) =>
   const { barrier_token: next, next: command } = JSON.parse(first.out);
   t.equal(command, `holdfast guard raise ops/a --token ${next}`);
   await waitFor('a session to find that its lease was ended', () => b.state === 'lost');
-  t.match(b.signal.reason, { code: 'STALE_LEASE', details: { leaseEnd: 'forced' } });
+  matchExactly(t, b.signal.reason, { code: 'STALE_LEASE', details: { leaseEnd: 'forced' } });
   const explanation = await operator.explain({ name: LOCK });
   t.equal(explanation.cause, 'free_forced');
   t.match(explanation.says.join(' '), /by \S+@\S+ \(principal 1, force_release\): again/);
@@ -100,15 +101,15 @@ t.test('a disabled prefix refuses new acquires, and says by which rule', async (
   const asked = holder.acquire('ops/new', { session: null, requestId: 'early', waitMs: 0 });
   await t.rejects(asked, { code: 'DISABLED', details: { revision } });
   const { disabled: rule } = await operator.get('ops/new');
-  t.match(rule, { ...SAID, name: 'ops/', isPrefix: true, revision });
+  matchExactly(t, rule, { ...SAID, name: 'ops/', isPrefix: true, revision });
   const why = await operator.explain({ request: 'early' });
-  t.match(why, { name: null, cause: 'refused_disabled' });
+  matchExactly(t, why, { name: null, cause: 'refused_disabled' });
   t.match(why.says.join(' '), /lock under "ops\/" was disabled .*, by ops@bastion/);
   const lock = await runCli(t, ['lock', 'ops/new', '--', 'true'], environment);
   t.equal(lock.status, 75, lock.err);
   const shown = await run(['get', 'ops/new']);
   t.match(shown.out, /disabled {2}since revision \d+ \(ops\/\*\) by ops@bastion: ticket 812/);
-  t.match(await told('disabled'), { name: 'ops/', place: 1, revision });
+  matchExactly(t, await told('disabled'), { name: 'ops/', place: 1, revision });
 });
 
 t.test('a session that is ended takes its leases with it', async (t) => {
@@ -116,7 +117,7 @@ t.test('a session that is ended takes its leases with it', async (t) => {
   const lease = await holder.acquire('other/a', { session, ttlMs: 600_000 });
   const expired = await order(`sessions/${session.id}/expire`, {}, 'expire');
   t.equal(expired.status, 200, expired.text);
-  t.match(await told('expelled', 'forced'), { name: '', revision: expired.json.revision });
+  matchExactly(t, await told('expelled', 'forced'), { name: '', revision: expired.json.revision });
   await t.rejects(lease.renew(), { code: 'STALE_LEASE', details: { leaseEnd: 'forced' } });
   const gone = ['admin', 'expire-session', session.id, '--reason', 'again'];
   t.equal((await run(gone)).status, 70);
@@ -172,8 +173,8 @@ t.test('guards report, metrics count, the audit stream has it all with who and w
       ['fenced', 'STALE_TOKEN', 'report_refusal', LOCK],
     ],
   );
-  t.match(asked[0], { asked_by: 'typist', reason: 'a slip', revision: Number });
-  t.match(asked.at(-1), { asked_by: 'redis', refusals: 5, fencing_token: 3, place: 4 });
+  matchExactly(t, asked[0], { asked_by: 'typist', reason: 'a slip', revision: Number });
+  matchExactly(t, asked.at(-1), { asked_by: 'redis', refusals: 5, fencing_token: 3, place: 4 });
   t.ok(asked.slice(1, 3).every(({ reason }) => reason === SAID.reason));
   const verified = await run(['verify']);
   t.equal(verified.status, 0, verified.out + verified.err);

@@ -1,6 +1,7 @@
 import { rmSync } from 'node:fs';
 import { createServer } from 'node:net';
 import t from 'tap';
+import { matchExactly } from '../repo/match-exactly.js';
 import { sized } from './acceptance/size.js';
 import { runCli } from './harness/cli.js';
 import { Cluster } from './harness/cluster.js';
@@ -20,7 +21,7 @@ t.test('real nodes found themselves, elect, and agree', async (t) => {
       .split('\n')
       .filter((line) => line.includes('"serving"'));
     t.equal(serving.length, 1, 'one line says that the node serves');
-    t.match(JSON.parse(serving[0] ?? ''), { level: 'info', node: nodeId, durable: true });
+    matchExactly(t, JSON.parse(serving[0] ?? ''), { level: 'info', node: nodeId, durable: true });
   }
 });
 
@@ -72,7 +73,7 @@ t.test(
     for (const nodeId of cluster.nodeIds) {
       const lines = cluster.output(nodeId).split('\n');
       const [line = '{}', ...more] = lines.filter((text) => text.includes(warning));
-      t.match(JSON.parse(line), { level: 'warn', majorityZone: 'a', nodes: '1, 3' });
+      matchExactly(t, JSON.parse(line), { level: 'warn', majorityZone: 'a', nodes: '1, 3' });
       t.same(more, [], 'once');
     }
     const http = cluster.nodeIds.map((nodeId) => cluster.httpUrl(nodeId).replace('http://', ''));
@@ -83,21 +84,29 @@ t.test(
     t.match(table, /^node 2 {2}voter {2}\S+ {2}zone b$/m);
     t.match(table, /^zone a holds a majority of the voters/m);
     const wanted = zones.map((zone, at) => ({ node: at + 1, role: 'voter', zone }));
-    t.match(JSON.parse(await list('--json')), { members: wanted, zone_majority: 'a' });
+    matchExactly(t, JSON.parse(await list('--json')), { members: wanted, zone_majority: 'a' });
     const metrics = await fetch(`${cluster.httpUrl(2)}/metrics`);
     t.match(await metrics.text(), /^holdfast_zone_majority 1$/m);
 
     zones[2] = 'c';
     await cluster.restart(3);
     t.match(cluster.output(3), /"wanted":"c","recorded":"a".*holdfast member replace/);
-    t.match(JSON.parse(await list('--json')), { members: wanted }, 'what is recorded stands');
+    matchExactly(
+      t,
+      JSON.parse(await list('--json')),
+      { members: wanted },
+      'what is recorded stands',
+    );
 
     const remove = ['member', 'remove', '3', '--reason', 'test', '--timeout', '60s'];
     const removed = await runCli(t, remove, { HOLDFAST_ENDPOINTS: cluster.endpointList });
-    t.match(removed, { status: 0, out: /node 3 is no member/ });
+    matchExactly(t, removed, { status: 0, out: /node 3 is no member/ });
     const over = 'no zone holds a majority of the voters any more';
     await waitFor('the end to be told', () => cluster.output(2).includes(over));
-    t.match(JSON.parse(await list('--json')), { members: wanted.slice(0, 2), zone_majority: null });
+    matchExactly(t, JSON.parse(await list('--json')), {
+      members: wanted.slice(0, 2),
+      zone_majority: null,
+    });
   },
 );
 

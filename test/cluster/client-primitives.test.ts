@@ -7,6 +7,7 @@ import ts from 'typescript';
 import { type Client, connect } from '../../src/client/index.js';
 import { fenceOf, fencesOf, SqliteGuard } from '../../src/guards/index.js';
 import { codeBlocks, readPage } from '../docs/markdown.js';
+import { matchExactly } from '../repo/match-exactly.js';
 import { rejected } from '../unit/client/fixture.js';
 import { Cluster } from './harness/cluster.js';
 import { waitFor } from './harness/wait-for.js';
@@ -91,7 +92,7 @@ t.test('a set names its busy lock, and is entered by any of its names', async (t
   await client.withLocks(['set/b', 'set/a', 'set/b'], async (lease) => {
     t.strictSame(lease.names, ['set/b', 'set/a']);
     const busy = await rejected(client.acquireAll(['set/c', 'set/a'], { waitMs: 0 }), 'LOCK_BUSY');
-    t.match(busy.details, { name: 'set/a', holder: { token: lease.token } });
+    matchExactly(t, busy.details, { name: 'set/a', holder: { token: lease.token } });
     await using inner = await client.acquire('set/a', { reentrant: true, mode: 'shared' });
     t.strictSame(fenceOf(inner), { lock: 'set/a', token: lease.token, kind: 'exclusive' });
     t.strictSame(fencesOf(lease), [fenceOf(lease, 'set/b'), fenceOf(inner)]);
@@ -110,7 +111,7 @@ t.test('guards follow the mode of a lease, and refuse what cannot fence', async 
   await using second = await client.acquire('rw', { mode: 'shared' });
   const [stale, newer] = [first, second].map(fenceOf);
   for (const fence of [newer, stale]) guard.transaction(fence as never, () => undefined);
-  t.match(await client.get('rw'), {
+  matchExactly(t, await client.get('rw'), {
     mode: 'shared',
     holderCount: 2,
     holder: { token: first.token },
@@ -136,7 +137,7 @@ t.test(
     const asking = client.acquire('yield/b', { askYield: true, ...PATIENT });
     await waitFor('the request', async () => (await client.get('yield/b')).yieldRequested);
     await aborted(holder.yieldSignal);
-    t.match(holder.yieldSignal.reason, { details: { name: 'yield/b' } });
+    matchExactly(t, holder.yieldSignal.reason, { details: { name: 'yield/b' } });
     await holder.release();
     await using next = await asking;
     const signal = next.yieldSignal;
@@ -185,7 +186,7 @@ t.test('a client that takes over its own session has lost the old leases at once
 t.test('a mismatch names its lock in a set', async (t) => {
   await using _permit = await client.acquire('mixed/b', { mode: 'semaphore', capacity: 3 });
   const { details } = await rejected(client.acquireAll(['mixed/a', 'mixed/b']), 'MODE_MISMATCH');
-  t.match(details, { name: 'mixed/b', capacity: 3 });
+  matchExactly(t, details, { name: 'mixed/b', capacity: 3 });
 });
 
 t.test('an observer sees only exclusive holders as leaders, and events have options', async (t) => {
@@ -211,10 +212,10 @@ t.test('an observer sees only exclusive holders as leaders, and events have opti
   for await (const item of client.watch('primary', { fromRevision: revision })) {
     if (item.type !== 'progress' && watched.push(item) === wanted.length) break;
   }
-  t.match(watched, wanted);
+  matchExactly(t, watched, wanted);
   const audited: unknown[] = [];
   for await (const { events } of client.audit({ prefix: 'primary', from: revision })) {
     if (audited.push(...events) >= wanted.length) break;
   }
-  t.match(audited, wanted);
+  matchExactly(t, audited, wanted);
 });

@@ -5,6 +5,7 @@ import path from 'node:path';
 import t, { type Test } from 'tap';
 import { issueInto } from '../../src/ops/certificates/certificate-folder.js';
 import { startCluster } from '../../src/testing/index.js';
+import { matchExactly } from '../repo/match-exactly.js';
 import { Cli, runCli } from './harness/cli.js';
 import { runInProcess } from './harness/cli-in-process.js';
 import { reservePorts } from './harness/ports.js';
@@ -51,12 +52,15 @@ t.test('a node without peers is a cluster, and stays that cluster', async (t) =>
     await untilReady(at);
     clusters.push(await waitFor('the log', () => /"cluster":"(\w+)"/.exec(node.out)?.[1]));
     if (clusters.length === 1)
-      t.match(await runCli(t, serve), { status: 78, out: /FOLDER_LOCKED/ });
+      matchExactly(t, await runCli(t, serve), { status: 78, out: /FOLDER_LOCKED/ });
     await stop(t, node);
   }
   t.equal(clusters[1], clusters[0]);
   const peers = [`--peers=1=${at.peer},2=${other.peer}`, '--node-id=1'];
-  t.match(await runCli(t, [...serve, ...peers]), { status: 78, out: /single-node cluster/ });
+  matchExactly(t, await runCli(t, [...serve, ...peers]), {
+    status: 78,
+    out: /single-node cluster/,
+  });
 
   const growing = new Cli(t, serve);
   await untilReady(at);
@@ -67,7 +71,7 @@ t.test('a node without peers is a cluster, and stays that cluster', async (t) =>
   );
   t.equal(added.status, 0, added.err);
   await stop(t, growing);
-  t.match(await runCli(t, serve), { status: 78, out: /a cluster of the nodes 1, 2/ });
+  matchExactly(t, await runCli(t, serve), { status: 78, out: /a cluster of the nodes 1, 2/ });
   const member = new Cli(t, [...serve, ...peers]);
   await untilReady(at);
   await stop(t, member);
@@ -86,16 +90,19 @@ t.test('a data directory inside the data directory is never passed over', async 
   await waitFor('the node to wait', () => /waiting for bootstrap.*restore/.test(waiting.out));
   fs.renameSync(restored, path.join(data, 'node-1'));
   const found = /node-1 is a data directory/;
-  t.match(await runCli(t, ['init', '--data', data]), { status: 78, err: found });
+  matchExactly(t, await runCli(t, ['init', '--data', data]), { status: 78, err: found });
   await stop(t, waiting);
-  t.match(await runCli(t, serve), { status: 78, out: found });
+  matchExactly(t, await runCli(t, serve), { status: 78, out: found });
   fs.renameSync(path.join(data, 'node-1'), path.join(folder, 'node-1'));
   fs.rmSync(data, { recursive: true });
   const alone = ['serve', '--data', folder, ...flagsOf(at)];
-  t.match(await runCli(t, alone), { status: 78, out: found });
+  matchExactly(t, await runCli(t, alone), { status: 78, out: found });
   const check = ['serve', '--check', '--data'];
-  t.match(await runCli(t, [...check, folder]), { status: 78, err: found });
-  t.match(await runCli(t, [...check, process.execPath]), { status: 78, err: /not a directory/ });
+  matchExactly(t, await runCli(t, [...check, folder]), { status: 78, err: found });
+  matchExactly(t, await runCli(t, [...check, process.execPath]), {
+    status: 78,
+    err: /not a directory/,
+  });
 });
 
 t.test('nodes with one file answer probes and wait, until init creates the cluster', async (t) => {
@@ -120,14 +127,14 @@ http-prefix: /locks\ntls:\n  cert: node-{node-id}.crt\n  key: node-{node-id}.key
   const data = path.join(folder, 'data-1');
   const alone = ['serve', '--data', data, ...flagsOf(await reserve())];
   const init = (...flags: string[]) => runInProcess(['init', '--data', data, ...flags]);
-  t.match(await init('--timeout=1ms'), { status: 69, err: /no node is running/ });
+  matchExactly(t, await init('--timeout=1ms'), { status: 69, err: /no node is running/ });
 
   const nodes = [start(1, first)];
   await waitFor('the reason', async () =>
     /^503 .*holdfast init/.test(await probe(first, '/readyz')),
   );
   t.equal(await probe(first, '/locks/livez'), '200 {"live":true,"node":1}');
-  t.match(await runCli(t, alone), { status: 78, out: /was waiting for its cluster/ });
+  matchExactly(t, await runCli(t, alone), { status: 78, out: /was waiting for its cluster/ });
   const early = new Cli(t, ['init', '--config', config], { HOLDFAST_NODE_ID: '1' });
   await waitFor('init to name the missing node', () => /not reached yet: 2/.test(early.err));
   early.signal('SIGINT');
@@ -145,11 +152,14 @@ http-prefix: /locks\ntls:\n  cert: node-{node-id}.crt\n  key: node-{node-id}.key
   t.strictSame([...answers], ['200 {"live":true,"node":1}'], 'the probe has no gap');
   const { out } = await created;
   t.match(out, /^cluster \w{32} is created/);
-  t.match(await init(), { status: 0, out: out.replace('is created', 'exists already') });
+  matchExactly(t, await init(), { status: 0, out: out.replace('is created', 'exists already') });
   t.notOk(fs.existsSync(path.join(data, 'init-request')));
   await untilReady(second);
   for (const node of nodes) await stop(t, node);
-  t.match(await runCli(t, alone), { status: 78, out: /belongs to a cluster of the nodes 1, 2/ });
+  matchExactly(t, await runCli(t, alone), {
+    status: 78,
+    out: /belongs to a cluster of the nodes 1, 2/,
+  });
 });
 
 t.test('a joining node answers probes while it waits', async (t) => {

@@ -6,6 +6,7 @@ import { connect } from '../../src/client/index.js';
 import { parseEndpoint } from '../../src/ops/terminal/flag-values.js';
 import { CommandKind } from '../../src/schema/commands.js';
 import { unpackValue } from '../../src/wire/msgpack/values.js';
+import { matchExactly } from '../repo/match-exactly.js';
 import { Cluster } from './harness/cluster.js';
 import { waitFor } from './harness/wait-for.js';
 
@@ -66,6 +67,6 @@ t.test('the generator’s acquires and releases have the fields of the client’
     };
   });
   t.strictSame(generator, client);
-  t.match(client, { sessions: 1, isWatermarkRaised: true });
+  matchExactly(t, client, { sessions: 1, isWatermarkRaised: true });
   t.strictSame([client?.acquires.length, client?.releases.length], [NAMES.length, NAMES.length]);
 });

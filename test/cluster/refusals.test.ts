@@ -10,6 +10,7 @@ import { ClusterReporter } from '../../src/guards/cluster-reporter.js';
 import { openDatabase } from '../../src/guards/open-guard.js';
 import { RefusalBatches } from '../../src/guards/refusals.js';
 import { SqliteGuard } from '../../src/guards/sqlite/sqlite-guard.js';
+import { matchExactly } from '../repo/match-exactly.js';
 import { Cluster } from './harness/cluster.js';
 import { HttpClient } from './harness/http-client.js';
 import { waitFor } from './harness/wait-for.js';
@@ -48,7 +49,7 @@ t.test('what a guard refuses shows in the audit stream and in metrics', async (t
     const sum = fenced.reduce((total, { refusals: count }) => total + count, 0);
     return sum === 3 ? fenced : null;
   });
-  t.match(told[0], {
+  matchExactly(t, told[0], {
     name: LOCK,
     fencing_token: first.token,
     place: second.token,

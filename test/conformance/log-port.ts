@@ -54,7 +54,7 @@ export function logConformance(t: Test, makeStorage: () => LogStorage, runs = 10
     const hardState = { term: 4, votedFor: 2 };
     await driver.append({ entries, hardState, commitIndex: 5 });
     const again = await reopen(driver);
-    t.match(again.state, { firstIndex: 1, lastIndex: 6, commitIndex: 5, hardState });
+    matchExactly(t, again.state, { firstIndex: 1, lastIndex: 6, commitIndex: 5, hardState });
     t.strictSame(again.state.termStarts, [
       { index: 1, term: 1 },
       { index: 4, term: 4 },

@@ -9,6 +9,7 @@ import { DRILL_NAMES } from '../../src/ops/drills/names.js';
 import { ExitCode } from '../../src/ops/terminal/exit-codes.js';
 import { runCli } from '../cluster/harness/cli.js';
 import { recordsIn, scratch } from '../cluster/harness/drill-run.js';
+import { matchExactly } from '../repo/match-exactly.js';
 
 for (const name of DRILL_NAMES) {
   t.test(`drill ${name} is complete on a fresh cluster`, async (t) => {
@@ -16,7 +17,7 @@ for (const name of DRILL_NAMES) {
     const end = await runCli(t, ['drill', name, '--json'], environment);
     t.equal(end.status, ExitCode.Ok, end.err);
     const [record] = recordsIn(end.out);
-    t.match(record, {
+    matchExactly(t, record, {
       drill: name,
       complete: true,
       test: null,

@@ -5,6 +5,7 @@ import type { Test } from 'tap';
 import { connect } from '../../src/client/index.js';
 import { openDatabase } from '../../src/guards/open-guard.js';
 import { FlightLog } from '../../src/guards/proxy/flight-log.js';
+import { matchExactly } from '../repo/match-exactly.js';
 import { refusalOf } from './conformance.js';
 import type { Kind, Place, Resource } from './resource.js';
 import { openAccess } from './resources/open.js';
@@ -33,17 +34,23 @@ export async function commandCases(t: Test, { place }: Resource): Promise<void> 
     const store = storeWords(place, 'cli');
     const lock = 'cli/mark';
     t.equal((await run(['migrate', ...store])).status, 0);
-    t.match(await run(['show', lock, ...store]), { status: 0, out: /no token was seen yet/ });
+    matchExactly(t, await run(['show', lock, ...store]), {
+      status: 0,
+      out: /no token was seen yet/,
+    });
     const raised = await run(['raise', lock, '--token', '42', '--json', ...store]);
     t.equal(raised.status, 0, raised.err);
-    t.match(JSON.parse(raised.out), { lock, fencing_token: 42, had_mark: false });
+    matchExactly(t, JSON.parse(raised.out), { lock, fencing_token: 42, had_mark: false });
     t.match(raised.err, /no mark was found in (table|key|object) /);
     const access = await openAccess(place, 'cli');
     t.ok(await refusalOf(access.write({ lock, token: 41 }, 'late')));
     await access.close();
-    t.match(await run(['show', lock, ...store]), { status: 0, out: /below 42 are refused/ });
+    matchExactly(t, await run(['show', lock, ...store]), {
+      status: 0,
+      out: /below 42 are refused/,
+    });
     const lower = await run(['raise', lock, '--token', '41', ...store]);
-    t.match(lower, { status: 0, err: /nothing was raised: 41 is below 42/ });
+    matchExactly(t, lower, { status: 0, err: /nothing was raised: 41 is below 42/ });
     const bad = await run(['raise', lock, '--token', '0', ...store]);
     t.equal(bad.status, 64, bad.err);
   });
@@ -51,9 +58,9 @@ export async function commandCases(t: Test, { place }: Resource): Promise<void> 
 
 /** What needs no store: usage, unreachable stores, the quarantine, the printed migration. */
 export async function plainCommandCases(t: Test, folder: string): Promise<void> {
-  t.match(await run(['show', 'x']), { status: 64, err: /name one of/ });
+  matchExactly(t, await run(['show', 'x']), { status: 64, err: /name one of/ });
   const two = ['--redis', 'redis://127.0.0.1:1', '--sqlite', 'x'];
-  t.match(await run(['show', 'x', ...two]), { status: 64, err: /name one of/ });
+  matchExactly(t, await run(['show', 'x', ...two]), { status: 64, err: /name one of/ });
   const typo = path.join(folder, 'no-such.sqlite');
   for (const words of [
     ['--sqlite', typo],
@@ -61,23 +68,28 @@ export async function plainCommandCases(t: Test, folder: string): Promise<void> 
     ['--postgres', 'postgres://127.0.0.1:1/x'],
     ['--s3', 'http://127.0.0.1:1/bucket/key'],
   ]) {
-    t.match(await run(['show', 'x', ...words]), { status: 69, err: /GUARD_FAILED/ }, String(words));
+    matchExactly(
+      t,
+      await run(['show', 'x', ...words]),
+      { status: 69, err: /GUARD_FAILED/ },
+      String(words),
+    );
   }
   t.notOk(existsSync(typo), 'who looks makes no file');
-  t.match(await run(['migrate', '--print']), { status: 0, out: /holdfast\.guard/ });
+  matchExactly(t, await run(['migrate', '--print']), { status: 0, out: /holdfast\.guard/ });
   const marks = path.join(folder, 'lifted.sqlite');
   const database = await openDatabase(marks);
   const flights = new FlightLog(database);
   flights.start({ lock: 'jobs/7', token: 41 }, 'PUT /value');
   flights.recover();
   const lift = ['lift', 'jobs/7', '--marks', marks];
-  t.match(await run([...lift, '--barrier', '42']), { status: 0, out: /token 41 is over/ });
-  t.match(await run(lift), { status: 0, out: /in no quarantine/ });
+  matchExactly(t, await run([...lift, '--barrier', '42']), { status: 0, out: /token 41 is over/ });
+  matchExactly(t, await run(lift), { status: 0, out: /in no quarantine/ });
   t.equal((await flights.mark('jobs/7')).token, 42);
   database.close();
   t.equal((await run(['lift', 'x'])).status, 64);
   const proxy = ['proxy', '--marks', marks, '--upstream', 'ftp://x'];
-  t.match(await run(proxy), { status: 64, err: /--upstream/ });
+  matchExactly(t, await run(proxy), { status: 64, err: /--upstream/ });
 }
 
 /** Without --token the cluster is asked. */

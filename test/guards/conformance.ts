@@ -7,6 +7,7 @@ import { isHoldfastError } from '../../src/client/errors.js';
 import { Prng } from '../../src/collections/prng.js';
 import { type Fence, type FenceKind, judgeFence, type Marks } from '../../src/guards/fence.js';
 import { isStaleToken, type StaleTokenError } from '../../src/guards/stale-token.js';
+import { matchExactly } from '../repo/match-exactly.js';
 import { READER_CASES } from './reader-cases.js';
 import type { Resource, ResourceAccess } from './resource.js';
 import { openAccess } from './resources/open.js';
@@ -39,10 +40,10 @@ async function keepsTheRule(t: Test, { access, lock }: Stage): Promise<void> {
   await access.write({ lock, token: 41 }, 'again');
   t.equal(await access.read(), 'again', '41 passes again');
   const early = await refusalOf(access.write({ lock, token: 40 }, 'early'));
-  t.match(early, { code: 'STALE_TOKEN', lock, seen: 41, offered: 40, outcome: 'none' });
+  matchExactly(t, early, { code: 'STALE_TOKEN', lock, seen: 41, offered: 40, outcome: 'none' });
   await access.write({ lock, token: 42 }, 'newer');
   const stale = await refusalOf(access.write({ lock, token: 41 }, 'stale'));
-  t.match(stale, { seen: 42, offered: 41 });
+  matchExactly(t, stale, { seen: 42, offered: 41 });
   t.equal(await access.read(), 'newer', 'a refused write leaves no trace');
   t.equal((await access.guard.mark(lock)).token, 42);
 }
@@ -54,7 +55,7 @@ async function takesSharedTokens(t: Test, { access, lock }: Stage): Promise<void
   await access.claim({ lock, token: 10, kind: 'shared' });
   t.equal((await access.guard.mark(lock)).token, 10, 'a shared token does not raise the mark');
   const stale = await refusalOf(access.claim({ lock, token: 9, kind: 'shared' }));
-  t.match(stale, { seen: 10, offered: 9 });
+  matchExactly(t, stale, { seen: 10, offered: 9 });
   await access.write({ lock, token: 13 }, 'next writer');
   t.ok(await refusalOf(access.claim({ lock, token: 10, kind: 'shared' })), 'the mark was raised');
 }
@@ -100,7 +101,7 @@ async function takesBarriers(t: Test, { access, lock }: Stage): Promise<void> {
   t.equal((await access.guard.mark(lock)).token, 0, 'nothing was seen yet');
   await access.guard.raise(lock, 50);
   const stale = await refusalOf(access.write({ lock, token: 49 }, 'below the barrier'));
-  t.match(stale, { seen: 50, offered: 49 }, 'refused before any newer holder has written');
+  matchExactly(t, stale, { seen: 50, offered: 49 }, 'refused before any newer holder has written');
   t.equal((await access.guard.raise(lock, 20)).token, 50, 'a barrier never lowers the mark');
   await access.write({ lock, token: 51 }, 'the next holder');
   t.equal(await access.read(), 'the next holder');
@@ -113,7 +114,7 @@ async function tellsLargeTokensApart(t: Test, { access, lock }: Stage): Promise<
   await access.write({ lock, token: GREATEST - 1 }, 'next to last');
   await access.write({ lock, token: GREATEST }, 'last');
   const stale = await refusalOf(access.write({ lock, token: GREATEST - 1 }, 'stale'));
-  t.match(stale, { seen: GREATEST, offered: GREATEST - 1 });
+  matchExactly(t, stale, { seen: GREATEST, offered: GREATEST - 1 });
   t.equal((await access.guard.mark(lock)).token, GREATEST);
 }
 

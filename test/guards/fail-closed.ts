@@ -11,6 +11,7 @@ import { isFull, pass } from '../cluster/acceptance/size.js';
 import type { Cluster } from '../cluster/harness/cluster.js';
 import { isAlive, stateOf } from '../cluster/harness/process-state.js';
 import { waitFor } from '../cluster/harness/wait-for.js';
+import { matchExactly } from '../repo/match-exactly.js';
 import { compiledFile } from '../repo/paths.js';
 import { type Belief, type BelieverInstruction, monotonicMs } from './believer-process.js';
 
@@ -181,7 +182,7 @@ async function leaderCase(t: Test, cluster: Cluster, believer: Believer): Promis
     'a renewal by the next leader',
     (belief) => belief.state === 'held' && believedUntilMs(belief) > beyondMs,
   );
-  t.match(sure, { state: 'held', token });
+  matchExactly(t, sure, { state: 'held', token });
   await cluster.restart(leader);
 }
 
@@ -201,7 +202,7 @@ export async function failClosedCases(t: Test, cluster: Cluster): Promise<void> 
   };
 
   await t.test('steps of Date.now change nothing', async (t) => {
-    t.match(await believer.acquire('closed/step', STEP_TTL_MS), { state: 'held' });
+    matchExactly(t, await believer.acquire('closed/step', STEP_TTL_MS), { state: 'held' });
     for (const byMs of [3_600_000, -7_200_000]) {
       believer.send({ type: 'step', lock: 'closed/step', byMs });
       const { state, remainingMs } = await believer.next('looked', 'closed/step');
@@ -218,13 +219,16 @@ export async function failClosedCases(t: Test, cluster: Cluster): Promise<void> 
     believer.cont();
     const belief = await believer.next('looked', 'closed/stop');
     t.ok(belief.atMs > grantedMs, 'it looked after somebody else had been granted the lock');
-    t.match(belief, { state: 'lost', remainingMs: 0 });
+    matchExactly(t, belief, { state: 'lost', remainingMs: 0 });
   });
 
   await t.test('a blocked event loop knows before anything else runs', async (t) => {
     await believer.acquire('closed/block', TTL_MS);
     believer.send({ type: 'block', lock: 'closed/block', forMs: 1.2 * TTL_MS });
-    t.match(await believer.next('looked', 'closed/block'), { state: 'lost', remainingMs: 0 });
+    matchExactly(t, await believer.next('looked', 'closed/block'), {
+      state: 'lost',
+      remainingMs: 0,
+    });
     const lost = await believer.next('lost', 'closed/block');
     t.equal(lost.state, 'lost');
   });

@@ -205,7 +205,7 @@ t.test('the trigger refuses a shared fence by option, also in partitions', async
   ] as const;
   for (const [table, id] of targets) {
     await t.rejects(insert(reader(9), table, id), { code: 'HF002', message: /exclusive/ }, table);
-    t.match(await insert(writer(9), table, id), { rowCount: 1 });
+    matchExactly(t, await insert(writer(9), table, id), { rowCount: 1 });
   }
   await protect(', refuse_shared => false');
   await t.resolves(insert(reader(9), 'orders_2', 2));

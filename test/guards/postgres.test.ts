@@ -6,7 +6,7 @@ import pg from 'pg';
 import t, { type Test } from 'tap';
 import { PostgresGuard } from '../../src/guards/postgres/postgres-guard.js';
 import { waitFor } from '../cluster/harness/wait-for.js';
-import { matchExactly } from '../repo/match-exactly.js';
+import { containing, matchExactly } from '../repo/match-exactly.js';
 import { projectFile } from '../repo/paths.js';
 import { useVirtualTime } from '../unit/virtual-time.js';
 import { runGuard, runPatiently } from './run-guard.js';
@@ -55,7 +55,7 @@ t.test('a barrier gives up behind a transaction that holds the mark', async (t) 
   await t.test('from the command line', async (t) => {
     useVirtualTime(t); // so the server's answer comes before the deadline on any machine
     const ran = await runGuard([...RAISE, '--postgres', urlOf(), '--timeout', '100ms']);
-    t.match(ran, { status: 69, out: /^$/, err: /OVERLOADED.*80 ms.*pg_terminate_backend/ });
+    matchExactly(t, ran, { status: 69, out: /^$/, err: /OVERLOADED.*80 ms.*pg_terminate_backend/ });
   });
   const page = readFileSync(projectFile('docs/guide/guards.md'), 'utf8');
   const listed = await pool.query(/^SELECT DISTINCT pid.*$/m.exec(page)?.[0] ?? '');
@@ -68,7 +68,10 @@ t.test('a barrier gives up behind a transaction that holds the mark', async (t) 
   await holder.query('COMMIT');
   t.equal((await guard.mark('jobs/7')).token, 41, 'nothing was left waiting');
   const raised = await runPatiently([...RAISE, '--postgres', urlOf()]);
-  t.match(raised, { status: 0, out: `table holdfast.marks in database ${database}` });
+  matchExactly(t, raised, {
+    status: 0,
+    out: containing(`table holdfast.marks in database ${database}`),
+  });
 });
 
 t.test('a role is told which grants it lacks, and can migrate once it has them', async (t) => {
@@ -80,7 +83,10 @@ t.test('a role is told which grants it lacks, and can migrate once it has them',
   await guard.migrate();
   const write = () => app.transaction(FENCE, async () => 'written');
   await t.rejects(write(), { code: '42501', message: /USAGE.*--grant/ });
-  t.match(await runPatiently(['migrate', '--postgres', urlOf(user)]), { status: 69, err: /USAGE/ });
+  matchExactly(t, await runPatiently(['migrate', '--postgres', urlOf(user)]), {
+    status: 69,
+    err: /USAGE/,
+  });
   t.equal((await runPatiently(['migrate', '--postgres', urlOf(), '--grant', user])).status, 0);
   await Promise.all([1, 2, 3].map(() => guard.migrate({ grantTo: [user] })));
   await app.migrate();
@@ -147,7 +153,9 @@ t.test('the trigger covers partitions and child tables', async (t) => {
     ['INSERT INTO child VALUES (1)', 1],
   ] as const) {
     await t.rejects(pool.query(text), { code: 'HF002' }, text);
-    t.match(await guard.transaction(FENCE, (client) => client.query(text)), { rowCount: count });
+    matchExactly(t, await guard.transaction(FENCE, (client) => client.query(text)), {
+      rowCount: count,
+    });
   }
 });
 
@@ -157,7 +165,9 @@ t.test('as a row trigger it lets the rows of a guarded write through', async (t)
   await pool.query(`CREATE TABLE a (id int); CREATE TRIGGER guarded BEFORE INSERT OR DELETE ON a
     FOR EACH ROW EXECUTE FUNCTION holdfast.require_guard('jobs/7')`);
   for (const text of ['INSERT INTO a VALUES (1)', 'DELETE FROM a']) {
-    t.match(await guard.transaction(FENCE, (client) => client.query(text)), { rowCount: 1 });
+    matchExactly(t, await guard.transaction(FENCE, (client) => client.query(text)), {
+      rowCount: 1,
+    });
   }
 });
 

@@ -6,6 +6,7 @@ import t, { type Test } from 'tap';
 import type { Fence } from '../../src/guards/fence.js';
 import { WriteProxy, type WriteProxyOptions } from '../../src/guards/proxy/write-proxy.js';
 import { waitFor } from '../cluster/harness/wait-for.js';
+import { matchExactly } from '../repo/match-exactly.js';
 import { LOCK, reader, writer } from './fences.js';
 import { releasedGuards } from './released-guards.js';
 
@@ -96,5 +97,5 @@ t.test('the marks and quarantines of the released proxy open, and the reverse', 
   t.match(await now.send('PUT', writer(4, 'stuck')), /^503 /);
   await now.send('GET', reader(8));
   t.equal(await old.send('PUT', writer(6)), '200 2', 'the released proxy ignores the shared mark');
-  t.match(await now.proxy.flights.mark(LOCK), { token: 6, sharedToken: 8 });
+  matchExactly(t, await now.proxy.flights.mark(LOCK), { token: 6, sharedToken: 8 });
 });

@@ -1,5 +1,6 @@
 /** What every guard does for readers, whatever its store. */
 import type { Test } from 'tap';
+import { matchExactly } from '../repo/match-exactly.js';
 import { reader, staleBelow, writer } from './fences.js';
 import type { ResourceAccess } from './resource.js';
 
@@ -22,7 +23,7 @@ async function protectsAbsence(t: Test, { access, lock }: Stage): Promise<void> 
   t.equal(await access.claim(reader(8, lock)), '');
   await t.rejects(access.write(writer(5, lock), 'late'), staleBelow(8));
   t.equal(await access.read(), '');
-  t.match(await access.guard.mark(lock), { token: 0, sharedToken: 8 });
+  matchExactly(t, await access.guard.mark(lock), { token: 0, sharedToken: 8 });
 }
 
 async function followsADowngrade(t: Test, { access, lock }: Stage): Promise<void> {
@@ -35,7 +36,7 @@ async function followsADowngrade(t: Test, { access, lock }: Stage): Promise<void
 
 async function keepsBarriersApart(t: Test, { access, lock }: Stage): Promise<void> {
   await access.claim(reader(8, lock));
-  t.match(await access.guard.raise(lock, 6), { token: 6, sharedToken: 8 });
+  matchExactly(t, await access.guard.raise(lock, 6), { token: 6, sharedToken: 8 });
   await t.rejects(access.claim(reader(5, lock)), staleBelow(6));
   await t.resolves(access.claim(reader(7, lock)));
   await t.rejects(access.write(writer(7, lock), 'late'), staleBelow(8));

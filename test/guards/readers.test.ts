@@ -10,6 +10,7 @@ import t, { type Test } from 'tap';
 import type { Fence } from '../../src/guards/fence.js';
 import type { Guard } from '../../src/guards/guard.js';
 import * as today from '../../src/guards/index.js';
+import { matchExactly } from '../repo/match-exactly.js';
 import { LOCK, NEEDS_EXCLUSIVE, reader, staleBelow, writer } from './fences.js';
 import { releasedGuards } from './released-guards.js';
 import { startS3, storeAt } from './resources/s3-resource.js';
@@ -65,7 +66,10 @@ t.test('SQLite', async (t) => {
     const shown = JSON.parse((await runPatiently([...show, '--json'])).out);
     t.has(shown, { fencing_token: 0, shared_token: 8, highest_token: 8, had_mark: true });
     const raised = await runPatiently(['raise', 'read', '--token', '6', '--sqlite', file]);
-    t.match(raised, { out: /tokens below 6 are refused.*\n.*highest token.* 8/s, err: /^$/ });
+    matchExactly(t, raised, {
+      out: /tokens below 6 are refused.*\n.*highest token.* 8/s,
+      err: /^$/,
+    });
   });
 });
 

@@ -6,7 +6,7 @@ import t, { type Test } from 'tap';
 import { RedisGuard, type RedisGuardOptions } from '../../src/guards/redis/redis-guard.js';
 import { reservePorts } from '../cluster/harness/ports.js';
 import { waitFor } from '../cluster/harness/wait-for.js';
-import { matchExactly } from '../repo/match-exactly.js';
+import { containing, matchExactly } from '../repo/match-exactly.js';
 import { runPatiently } from './run-guard.js';
 import { connectRedis, RedisServer } from './servers/redis-server.js';
 
@@ -37,10 +37,14 @@ t.test('a barrier reaches a mark with its own prefix and database', async (t) =>
   await write(41);
   const elsewhere = await runPatiently([...RAISE, '--redis', url]);
   const warning = /no mark was found in key holdfast:mark:jobs\/7 in database 0.*--redis-prefix/;
-  t.match(elsewhere, { status: 0, err: warning });
+  matchExactly(t, elsewhere, { status: 0, err: warning });
   for (const address of [`${url}?db=3`, `${url}/3`]) {
     const raised = await runPatiently([...RAISE, '--redis', address, '--redis-prefix', prefix]);
-    t.match(raised, { status: 0, out: 'key {orders}:mark:jobs/7 in database 3', err: /^$/ });
+    matchExactly(t, raised, {
+      status: 0,
+      out: containing('key {orders}:mark:jobs/7 in database 3'),
+      err: /^$/,
+    });
     await t.rejects(write(41), STALE);
   }
 });
@@ -59,7 +63,7 @@ t.test('the commands follow MOVED and ASK in a Redis Cluster', async (t) => {
   }
   await owner.write(41);
   const moved = await runPatiently([...RAISE, '--redis', other.url, '--redis-prefix', prefix]);
-  t.match(moved, { status: 0, out: `at 127.0.0.1:${owner.port}`, err: /^$/ });
+  matchExactly(t, moved, { status: 0, out: containing(`at 127.0.0.1:${owner.port}`), err: /^$/ });
   await t.rejects(owner.write(41), STALE);
 
   const slot = Number(await owner.send('CLUSTER', 'KEYSLOT', prefix));
@@ -70,7 +74,7 @@ t.test('the commands follow MOVED and ASK in a Redis Cluster', async (t) => {
   const words = ['raise', LOCK, '--token', '43', '--redis', owner.url, '--redis-prefix', prefix];
   const asked = await runPatiently([...words, '--json']);
   const location = `at 127.0.0.1:${other.port}`;
-  t.match(JSON.parse(asked.out), { fencing_token: 43, had_mark: true, location });
+  matchExactly(t, JSON.parse(asked.out), { fencing_token: 43, had_mark: true, location });
 });
 
 t.test('at maxmemory a barrier is raised and a stale token is refused', async (t) => {
@@ -104,7 +108,10 @@ t.test('weaknesses name what can lose a mark, and nothing else', async (t) => {
   matchExactly(t, await guard.weaknesses(), [/no-appendfsync-on-rewrite is yes/, /failover/]);
   matchExactly(t, await replica.guard.weaknesses(), [/is a replica/]);
   await t.rejects(replica.write(41), STALE, 'also where the refusal cannot be counted');
-  t.match(await runPatiently(['migrate', '--redis', replica.url]), { status: 69, err: /READONLY/ });
+  matchExactly(t, await runPatiently(['migrate', '--redis', replica.url]), {
+    status: 69,
+    err: /READONLY/,
+  });
 });
 
 t.test('without CONFIG the mark is shown, with what could not be checked', async (t) => {
@@ -121,7 +128,10 @@ t.test('the documented ACL is enough, and migrate fails with less', async (t) =>
   const commands = ['+eval', '+evalsha', '+hmget', '+hset', '+hincrby', '+hdel'];
   await send('ACL', 'SETUSER', 'app', 'on', '>secret', '~holdfast:mark:*', ...commands);
   const store = ['--redis', `redis://app:secret@127.0.0.1:${port}`];
-  t.match(await runPatiently(['migrate', ...store]), { status: 0, err: /INFO is not available/ });
+  matchExactly(t, await runPatiently(['migrate', ...store]), {
+    status: 0,
+    err: /INFO is not available/,
+  });
   t.equal(await send('DBSIZE'), 0, 'the probe leaves no key');
   const raised = await runPatiently([...RAISE, ...store]);
   t.equal(raised.status, 0, raised.err);

@@ -75,15 +75,30 @@ async function postgresCases(t: Test, resource: Resource): Promise<void> {
       const guard = new PostgresGuard(pool);
       await client.query('BEGIN');
       const admitted = guard.admit(client, { lock: 'pg/plain', token: 40 });
-      t.match(await refusalOf(admitted), { seen: 42, offered: 40 }, 'the helper in a transaction');
+      matchExactly(
+        t,
+        await refusalOf(admitted),
+        { seen: 42, offered: 40 },
+        'the helper in a transaction',
+      );
       await client.query('ROLLBACK');
       await client.query('BEGIN');
       await guard.admit(client, { lock: 'pg/plain', token: 43 });
       await client.query('COMMIT');
-      t.match(await guard.mark('pg/plain'), { token: 43, refused: 0 }, 'rolled back: not counted');
+      matchExactly(
+        t,
+        await guard.mark('pg/plain'),
+        { token: 43, refused: 0 },
+        'rolled back: not counted',
+      );
       const { rows } = await client.query("SELECT * FROM holdfast.admit('pg/plain', 42)");
       matchExactly(t, rows, [{ is_accepted: false, seen: '43' }]);
-      t.match(await guard.mark('pg/plain'), { token: 43, refused: 1 }, 'committed: counted');
+      matchExactly(
+        t,
+        await guard.mark('pg/plain'),
+        { token: 43, refused: 1 },
+        'committed: counted',
+      );
     },
   );
 
@@ -155,7 +170,8 @@ async function postgresCases(t: Test, resource: Resource): Promise<void> {
       await quick.write({ lock: 'pg/commit', token: 42 }, 'by B');
       t.ok(performance.now() - startedMs > STALL_MS / 2, 'B waited for A’s transaction');
       relay.letGo();
-      t.match(
+      matchExactly(
+        t,
         await held,
         { code: 'UNKNOWN_OUTCOME', outcome: 'unknown' },
         'A does not believe that it wrote',
@@ -191,8 +207,9 @@ async function postgresRefusalCases(t: Test, resource: Resource): Promise<void> 
     const isWaiting = async () => (await pool.query(text)).rowCount === reading.length;
     await waitFor('the readers to wait for the writer', isWaiting);
     await client.query('COMMIT');
-    for (const refusal of await Promise.all(reading)) t.match(refusal, { seen: 42, offered: 41 });
-    t.match(await guard.mark(lock), { token: 42, refused: reading.length });
+    for (const refusal of await Promise.all(reading))
+      matchExactly(t, refusal, { seen: 42, offered: 41 });
+    matchExactly(t, await guard.mark(lock), { token: 42, refused: reading.length });
   });
 
   await t.test('a migration that is not permitted leaves the pool as it was', async (t) => {
@@ -213,7 +230,7 @@ async function postgresRefusalCases(t: Test, resource: Resource): Promise<void> 
     const client = await pool.connect();
     t.teardown(() => client.release());
     await client.query('BEGIN');
-    t.match(await refusalOf(guard.admit(client, { lock, token: 41 })), { seen: 42 });
+    matchExactly(t, await refusalOf(guard.admit(client, { lock, token: 41 })), { seen: 42 });
     await client.query('ROLLBACK');
   });
 }
@@ -282,7 +299,7 @@ async function redisCases(t: Test, { place }: Resource): Promise<void> {
     const settled = writing.catch((error: unknown) => error);
     await relay.holds();
     relay.close();
-    t.match(await settled, { code: 'UNKNOWN_OUTCOME', outcome: 'unknown' });
+    matchExactly(t, await settled, { code: 'UNKNOWN_OUTCOME', outcome: 'unknown' });
     t.equal(guard.tally.unknown, 1);
   });
 }
@@ -303,10 +320,10 @@ async function sqliteCases(t: Test, { place }: Resource): Promise<void> {
     t.throws(() => guard.transaction(fence, fail), /the work failed/);
     // @ts-expect-error: the types refuse it too
     t.throws(() => guard.transaction(fence, async () => insert()), { code: 'BAD_REQUEST' });
-    t.match(count(), { n: 0 });
+    matchExactly(t, count(), { n: 0 });
     t.equal((await guard.mark('sqlite')).token, 0);
     guard.transaction(fence, insert);
-    t.match(count(), { n: 1 });
+    matchExactly(t, count(), { n: 1 });
     t.equal(guard.tally.accepted, 1);
   });
 }
@@ -346,22 +363,27 @@ async function startSlowProxy(t: Test, folder: string) {
 async function proxyCases(t: Test, { place }: Resource): Promise<void> {
   await t.test('a write that is not answered puts its lock in quarantine', async (t) => {
     const { service, relay, database, proxy, put } = await startSlowProxy(t, place.folder);
-    t.match(await put(40, 'first'), { status: 200 });
+    matchExactly(t, await put(40, 'first'), { status: 200 });
     relay.holdFrom('PUT');
-    t.match(await put(41, 'by A'), { status: 504, code: 'UNKNOWN_OUTCOME' });
-    t.match(await put(42, 'by B'), { status: 503, code: 'QUARANTINED' }, 'A’s may yet arrive');
+    matchExactly(t, await put(41, 'by A'), { status: 504, code: 'UNKNOWN_OUTCOME' });
+    matchExactly(
+      t,
+      await put(42, 'by B'),
+      { status: 503, code: 'QUARANTINED' },
+      'A’s may yet arrive',
+    );
     relay.letGo();
-    t.match(await put(1, 'x', 'other'), { status: 200 }, 'other locks go on');
-    t.match(await put(42, 'by B'), { status: 503 }, 'and not by itself');
+    matchExactly(t, await put(1, 'x', 'other'), { status: 200 }, 'other locks go on');
+    matchExactly(t, await put(42, 'by B'), { status: 503 }, 'and not by itself');
     const flights = new FlightLog(database);
     matchExactly(t, flights.list(), [
       { lock: 'slow', token: 41, what: 'PUT /value', reason: 'timeout' },
     ]);
-    t.match(await flights.lift('slow', 42), { token: 41 });
-    t.match(await put(41, 'by A again'), { status: 410, code: 'STALE_TOKEN' });
-    t.match(await put(42, 'by B'), { status: 200 });
+    matchExactly(t, await flights.lift('slow', 42), { token: 41 });
+    matchExactly(t, await put(41, 'by A again'), { status: 410, code: 'STALE_TOKEN' });
+    matchExactly(t, await put(42, 'by B'), { status: 200 });
     t.equal(service.values.get('/value'), 'by B');
-    t.match(proxy.tally, { accepted: 3, refused: 1, unknown: 1 });
+    matchExactly(t, proxy.tally, { accepted: 3, refused: 1, unknown: 1 });
   });
 
   await t.test(

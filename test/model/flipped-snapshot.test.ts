@@ -20,6 +20,7 @@ import {
 import { CommandKind, FEATURE_LEVEL_MAX } from '../../src/schema/commands.js';
 import { Mode } from '../../src/schema/primitives.js';
 import { differenceFrom } from '../../src/storage/snapshots/restore.js';
+import { matchExactly } from '../repo/match-exactly.js';
 import { sized } from '../repo/size.js';
 import { acquire, release, setPolicy } from '../unit/core/locks/lock-driver.js';
 import { ACCESS_CHANGES, machineWithRules } from './full-machine.js';
@@ -73,7 +74,7 @@ function rowsOfEveryShape(): Uint8Array[] {
   machine.apply(13, commands, FEATURE_LEVEL_MAX);
   const { token } = machine.apply(13, [DELAYED], FEATURE_LEVEL_MAX).outcomes[0]!;
   machine.apply(13, [release(token, { principal: 3 })], FEATURE_LEVEL_MAX);
-  t.match(machine.counts, { sessions: 2, leases: 5, waits: 4 });
+  matchExactly(t, machine.counts, { sessions: 2, leases: 5, waits: 4 });
   t.ok(readUse(machine.machine, 'd').unavailableUntil > 0, 'there is a delay');
   return withRareRows(machine.snapshot(1));
 }

@@ -187,7 +187,7 @@ t.test('a follower with a snapshot of the base or later is sent what follows it'
     take(leader);
     leader.step(messageOf(MessageKind.SnapshotReply, 2, 1, { term, index }));
     const [append] = take(leader).now;
-    t.match(append, { kind: MessageKind.Append, to: 2, index });
+    matchExactly(t, append, { kind: MessageKind.Append, to: 2, index });
     t.equal(append?.entries.length, leader.lastIndex - index);
   }
   t.end();

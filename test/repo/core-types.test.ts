@@ -3,6 +3,7 @@
 import path from 'node:path';
 import t from 'tap';
 import ts from 'typescript';
+import { matchExactly } from './match-exactly.js';
 import { projectFile } from './paths.js';
 
 const configFile = projectFile('src/core/tsconfig.json');
@@ -40,5 +41,7 @@ t.test('timers, Buffer, console, process and the DOM do not', async (t) => {
       { complaints },
     );
   }
-  t.match(complaintsAbout("import fs from 'node:fs';\nfs.readFileSync('a');\n"), [/node:fs/]);
+  matchExactly(t, complaintsAbout("import fs from 'node:fs';\nfs.readFileSync('a');\n"), [
+    /node:fs/,
+  ]);
 });

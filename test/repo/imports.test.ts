@@ -2,6 +2,7 @@
 
 import t from 'tap';
 import { brokenRules, reach, readImports, replicaLayers, sharedPackages } from './import-rules.js';
+import { matchExactly } from './match-exactly.js';
 import { projectRoot } from './paths.js';
 
 const result = await readImports(projectRoot);
@@ -110,7 +111,7 @@ t.test('a planted violation of each rule is found', async (t) => {
     lines.some((line) => line.includes('buffer')),
     'the buffer module is no device',
   );
-  t.match(sharedPackages(result.modules), [
+  matchExactly(t, sharedPackages(result.modules), [
     'msgpackr is imported by src/client/client.ts, src/core/locks/apply.ts, src/wire/frame.ts',
   ]);
 });

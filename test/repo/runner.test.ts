@@ -4,6 +4,7 @@ import { readFileSync } from 'node:fs';
 import path from 'node:path';
 import { pathToFileURL } from 'node:url';
 import t from 'tap';
+import { matchExactly } from './match-exactly.js';
 import { projectFile, projectRoot } from './paths.js';
 
 interface Result {
@@ -37,7 +38,7 @@ for (const [name, code, wanted] of cases) {
   t.test(`a file that ${name}`, async (t) => {
     const folder = t.testdir({ 'a.test.mjs': `import t from 'tap';\n${code}\n` });
     const file = path.relative(projectRoot, path.join(folder, 'a.test.mjs'));
-    t.match(await runner.runFile(file, false), wanted);
+    matchExactly(t, await runner.runFile(file, false), wanted);
   });
 }
 
@@ -63,14 +64,14 @@ t.test('a process that a file leaves running ends with it', async (t) => {
   const file = path.relative(projectRoot, path.join(folder, 'a.test.mjs'));
   const result = await runner.runFile(file, false);
   const pid = Number(/pid (\d+)/.exec(result.text)?.[1]);
-  t.match(result, { passed: 1, failed: 0 });
+  matchExactly(t, result, { passed: 1, failed: 0 });
   t.ok(pid > 0);
   while (isRunning(pid)) await new Promise(setImmediate);
 });
 
 t.test('a file past its time has failed, whatever it printed', async (t) => {
   const text = '# { total: 1, pass: 1 }';
-  t.match(runner.judge({ text, status: 0, signal: null, timedOut: true }), { failed: 1 });
+  matchExactly(t, runner.judge({ text, status: 0, signal: null, timedOut: true }), { failed: 1 });
 });
 
 t.test('the excerpt shows the failed assertion and no other', async (t) => {

@@ -66,6 +66,9 @@ const planted: [rule: string, file: string, text: string, complaint: RegExp][] =
   ['a nested empty array', 'test/unit/a.ts', 't.match(a, [{ b: [] }]);', /matches anything/],
   ['a cast empty array', 'test/unit/a.ts', 't.hasStrict(a, [] as B[]);', /matches anything/],
   ['an empty array in an error', 'test/unit/a.ts', 't.throws(a, { b: [] });', /matches anything/],
+  ['a loose object pattern', 'test/unit/a.ts', "t.match(a, { b: 'c' });", /by substring/],
+  ['no expected error', 'test/unit/a.ts', 't.throws(a);', /any error/],
+  ['a name in place of an error', 'test/unit/a.ts', "t.rejects(a, 'fails');", /any error/],
   ['unseeded fast-check', 'test/cluster/a.ts', "import fc from 'fast-check';", /without a seed/],
   ['an unseeded number', 'test/unit/a.test.ts', 'const a = Math.random();', /unseeded/],
 ];
@@ -105,7 +108,7 @@ t.test('a planted violation of each rule is found', async (t) => {
 });
 
 t.test('an empty array is allowed where it is compared exactly', async (t) => {
-  const code = 't.strictSame(a, []); matchExactly(t, a, { b: [] }); t.match(c([]), { d: e({}) });';
+  const code = 't.strictSame(a, []); matchExactly(t, a, { b: [] }); t.has(c([]), { d: e({}) });';
   t.strictSame(tidy('test/unit/a.test.ts', code), []);
 });
 

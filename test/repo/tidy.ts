@@ -162,6 +162,21 @@ function hasEmptyPattern(node: ts.Node): boolean {
   return isWrapped && hasEmptyPattern(node.expression);
 }
 
+const looseMatchers = /^(match|matchStrict|matchOnly|resolveMatch)$/;
+
+function isObjectPattern(node: ts.Node): boolean {
+  const isWrapped = ts.isAsExpression(node) || ts.isParenthesizedExpression(node);
+  if (isWrapped) return isObjectPattern(node.expression);
+  return ts.isObjectLiteralExpression(node) || ts.isArrayLiteralExpression(node);
+}
+
+/** tap takes a string in the place of the expected error as the name of the assertion. */
+function acceptsAnyError(expected: ts.Node | undefined): boolean {
+  if (expected === undefined) return true;
+  if (ts.isIdentifier(expected)) return ['Error', 'undefined'].includes(expected.text);
+  return ts.isStringLiteralLike(expected) || ts.isTemplateExpression(expected);
+}
+
 /** Suites that run no real cluster, so that a seed can decide all of their inputs. */
 const isSeededSuite = /^test\/(unit|docs|paper|golden|model|sim|conformance)\//;
 const seededFastCheck = 'test/repo/fast-check.ts';
@@ -184,6 +199,12 @@ function testProblemOf(file: string, node: ts.Node): string | undefined {
   const pattern = node.arguments[1];
   if (partialMatchers.test(method) && pattern !== undefined && hasEmptyPattern(pattern)) {
     return 'has [] or {} in a pattern, which matches anything: use strictSame or matchExactly';
+  }
+  if (looseMatchers.test(method) && pattern !== undefined && isObjectPattern(pattern)) {
+    return 'matches the strings of an object by substring: use matchExactly';
+  }
+  if (/^(throws|rejects)$/.test(method) && acceptsAnyError(pattern)) {
+    return 'accepts any error: name the expected one by its code, class or message';
   }
   return undefined;
 }

@@ -3,6 +3,7 @@
  */
 import { Packr } from 'msgpackr';
 import t from 'tap';
+import { matchExactly } from '../repo/match-exactly.js';
 import { checkExclusion, checkTokens, checkTrespass } from './checkers/exclusion.js';
 import { checkPlaces, checkQueues } from './checkers/fifo.js';
 import { checkForgetting } from './checkers/forgetting.js';
@@ -90,7 +91,7 @@ t.test('linearizability: a read that is stale', (t) => {
   const grants = [grant('a', 0, 10, 1), release('b', 15, 30, 1), grant('c', 35, 40, 3)];
   t.same(checkLinearizability(historyOf(...grants, get(36, 50, 0))).problems, [], 'in time');
   const stale = historyOf(...grants, get(41, 50, 1));
-  t.match(checkLinearizability(stale).problems, [/no order/]);
+  matchExactly(t, checkLinearizability(stale).problems, [/no order/]);
   t.end();
 });
 
@@ -98,18 +99,28 @@ t.test('linearizability: two holders at once', (t) => {
   const held = operation({ id: 'c', session: '', ttlMs: 1_000, sentUs: 0 });
   held.answers.push(answer(10, { token: 1 }));
   const second = historyOf(held, grant('d', 20, 30, 2));
-  t.match(checkLinearizability(second).problems, [/no order/], 'before the first could expire');
+  matchExactly(
+    t,
+    checkLinearizability(second).problems,
+    [/no order/],
+    'before the first could expire',
+  );
   const later = historyOf(held, grant('d', 20, 2_000_000, 2));
   t.same(checkLinearizability(later).problems, []);
   const early = historyOf(held, grant('d', 20, 960_000, 2));
-  t.match(checkLinearizability(early).problems, [/no order/], 'sooner than a sound clock may');
+  matchExactly(
+    t,
+    checkLinearizability(early).problems,
+    [/no order/],
+    'sooner than a sound clock may',
+  );
   const wild = { livesOf: () => 1, rateMax: 1.06 };
   t.same(checkLinearizability(early, wild).problems, [], 'but not than a wild one');
   t.end();
 });
 
 t.test('linearizability: a token that nobody can have got', (t) => {
-  t.match(checkLinearizability(historyOf(get(0, 10, 7))).problems, [/nobody/, /.*/]);
+  matchExactly(t, checkLinearizability(historyOf(get(0, 10, 7))).problems, [/nobody/, /.*/]);
   const untold = operation({ id: 'x', sentUs: 0, isAbandoned: true });
   t.same(checkLinearizability(historyOf(untold, get(5, 10, 7))).problems, []);
   t.end();
@@ -119,7 +130,7 @@ t.test('linearizability: only an id that was forgotten can be two requests', (t)
   const refused = operation({ id: 'x', sentUs: 0, answers: [answer(4, { code: 21 })] });
   const history = historyOf(refused, get(5, 10, 7));
   const kept = { livesOf: () => 1, rateMax: 1.03 };
-  t.match(checkLinearizability(history, kept).problems, [/nobody/, /.*/]);
+  matchExactly(t, checkLinearizability(history, kept).problems, [/nobody/, /.*/]);
   const forgotten = { ...kept, livesOf: ({ id }: Operation) => (id === 'x' ? 2 : 1) };
   t.same(checkLinearizability(history, forgotten).problems, []);
   t.end();
@@ -128,7 +139,7 @@ t.test('linearizability: only an id that was forgotten can be two requests', (t)
 t.test('linearizability: an id with three lives has two grants that nobody was told of', (t) => {
   const third = historyOf(get(5, 6, 3), get(7, 8, 7), grant('x', 0, 20, 9), get(21, 22, 9));
   const livesOf = (lives: number) => ({ livesOf: () => lives, rateMax: 1.03 });
-  t.match(checkLinearizability(third, livesOf(2)).problems, [/nobody/]);
+  matchExactly(t, checkLinearizability(third, livesOf(2)).problems, [/nobody/]);
   t.notMatch(checkLinearizability(third, livesOf(3)).problems, [/nobody/]);
   t.end();
 });
@@ -137,7 +148,7 @@ t.test('linearizability: an id with two lives of which nobody was told has two g
   const untold = operation({ id: 'x', sentUs: 0, isAbandoned: true });
   const twice = historyOf(untold, get(5, 6, 3), get(7, 8, 7));
   const livesOf = (lives: number) => ({ livesOf: () => lives, rateMax: 1.03 });
-  t.match(checkLinearizability(twice, livesOf(1)).problems, [/nobody/]);
+  matchExactly(t, checkLinearizability(twice, livesOf(1)).problems, [/nobody/]);
   t.notMatch(checkLinearizability(twice, livesOf(2)).problems, [/nobody/]);
   t.end();
 });
@@ -155,7 +166,7 @@ t.test('linearizability: a grant that only a cancel told of, in a later life of 
   const sound = historyOf(timedOut, get(20, 30, 0), cancel);
   t.same(checkLinearizability(sound, forgotten).problems, []);
   const stale = historyOf(timedOut, cancel, get(60, 70, 0), get(80, 90, 7));
-  t.match(checkLinearizability(stale, forgotten).problems, [/no order/]);
+  matchExactly(t, checkLinearizability(stale, forgotten).problems, [/no order/]);
   t.end();
 });
 
@@ -170,14 +181,18 @@ t.test('forgetting: kept until retention and not_after are over, then a new requ
   const judge = (...entries: LedgerEntry[]) => checkForgetting(entries, 1_000);
   const first = acquire(100, 0, false, null);
   t.same(judge(first, acquire(1_099, 0, true, null)).verdict.problems, []);
-  t.match(judge(first, acquire(1_099, 0, false, null)).verdict.problems, [/carried out anew/]);
+  matchExactly(t, judge(first, acquire(1_099, 0, false, null)).verdict.problems, [
+    /carried out anew/,
+  ]);
   const again = judge(first, acquire(1_100, 0, false, null));
   t.same(again.verdict.problems, []);
   t.equal(again.lives.get('x'), 2);
-  t.match(judge(first, acquire(1_100, 0, true, null)).verdict.problems, [/answered again/]);
+  matchExactly(t, judge(first, acquire(1_100, 0, true, null)).verdict.problems, [/answered again/]);
   const named = acquire(100, 0, false, 3_000);
   t.same(judge(named, acquire(2_999, 0, true, 3_000)).verdict.problems, []);
-  t.match(judge(named, acquire(2_999, 0, false, 3_000)).verdict.problems, [/carried out anew/]);
+  matchExactly(t, judge(named, acquire(2_999, 0, false, 3_000)).verdict.problems, [
+    /carried out anew/,
+  ]);
   const over = judge(named, acquire(3_000, 22, false, 3_000));
   t.same(over.verdict.problems, []);
   t.equal(over.lives.get('x'), 1);
@@ -185,7 +200,7 @@ t.test('forgetting: kept until retention and not_after are over, then a new requ
   const cancel = { ...acquire(1_100, 0, false, null), data: cancelling };
   t.equal(judge(first, cancel).lives.get('x'), 2, 'a cancel is the result of a forgotten id');
   const late = judge(named, acquire(3_000, 0, false, 3_000));
-  t.match(late.verdict.problems, [/not after 3000/]);
+  matchExactly(t, late.verdict.problems, [/not after 3000/]);
   t.end();
 });
 
@@ -205,41 +220,47 @@ t.test('cluster time: ahead of true time, or behind it, by more than a stamp is 
   };
   const first = entry(1, 10, 10);
   t.same(checkClusterTime([first, entry(2, 110, 110), entry(3, 210, 209)], []).problems, []);
-  t.match(checkClusterTime([first, entry(2, 110, 114)], []).problems, [/ahead of true time/]);
-  t.match(checkClusterTime([first, entry(2, 110, 107)], []).problems, [/count as 97 ms/]);
+  matchExactly(t, checkClusterTime([first, entry(2, 110, 114)], []).problems, [
+    /ahead of true time/,
+  ]);
+  matchExactly(t, checkClusterTime([first, entry(2, 110, 107)], []).problems, [/count as 97 ms/]);
   t.end();
 });
 
 t.test('tokens: one for two requests, and one that falls in true time', (t) => {
-  t.match(checkTokens(historyOf(grant('a', 0, 9, 4), grant('b', 1, 9, 4))).problems, [/4 for b/]);
+  matchExactly(t, checkTokens(historyOf(grant('a', 0, 9, 4), grant('b', 1, 9, 4))).problems, [
+    /4 for b/,
+  ]);
   const falling = historyOf(grant('a', 0, 9, 4), grant('b', 10, 20, 3));
-  t.match(checkTokens(falling).problems, [/after 4 was told/]);
+  matchExactly(t, checkTokens(falling).problems, [/after 4 was told/]);
   t.same(checkTokens(historyOf(grant('a', 0, 9, 4), grant('b', 8, 20, 3))).problems, []);
   t.end();
 });
 
 t.test('exclusion: granted twice, ended by another, tokens that fall', (t) => {
   const first = event(1, 1, { token: 1 });
-  t.match(checkExclusion([first, event(1, 2, { token: 2 })]).problems, [/I1/]);
-  t.match(checkExclusion([first, event(2, 2, { token: 9 })]).problems, [/I4/]);
+  matchExactly(t, checkExclusion([first, event(1, 2, { token: 2 })]).problems, [/I1/]);
+  matchExactly(t, checkExclusion([first, event(2, 2, { token: 9 })]).problems, [/I4/]);
   const fallen = [event(1, 5, { token: 5 }), event(1, 4, { token: 4, lock: 'm' })];
-  t.match(checkExclusion(fallen).problems, [/I2/]);
+  matchExactly(t, checkExclusion(fallen).problems, [/I2/]);
   t.same(checkExclusion([first, event(2, 2, { token: 1 })]).problems, []);
   t.end();
 });
 
 t.test('fifo: barging, overtaking, a place that is not there', (t) => {
   const [one, two] = [event(3, 1, { place: 1 }), event(3, 2, { place: 2 })];
-  t.match(checkQueues([one, event(1, 2, { token: 2 })]).problems, [/barges/]);
-  t.match(checkQueues([one, two, event(1, 3, { token: 3, place: 2 })]).problems, [/before 1/]);
-  t.match(checkQueues([event(4, 3, { place: 2 })]).problems, [/not there/]);
+  matchExactly(t, checkQueues([one, event(1, 2, { token: 2 })]).problems, [/barges/]);
+  matchExactly(t, checkQueues([one, two, event(1, 3, { token: 3, place: 2 })]).problems, [
+    /before 1/,
+  ]);
+  matchExactly(t, checkQueues([event(4, 3, { place: 2 })]).problems, [/not there/]);
   t.same(checkQueues([one, two, event(1, 3, { token: 3, place: 1 })]).problems, []);
   const waited = (id: string, place: number, token: number): Operation => {
     const answers = [answer(5, { code: 1, place }), answer(9, { token })];
     return operation({ id, waitMs: 10, answers });
   };
   const overtaken = historyOf(waited('a', 1, 8), waited('b', 2, 7));
-  t.match(checkPlaces(overtaken, RETENTION_MS).problems, [/b was granted before a/]);
+  matchExactly(t, checkPlaces(overtaken, RETENTION_MS).problems, [/b was granted before a/]);
   t.end();
 });
 
@@ -251,8 +272,8 @@ t.test('trespass: a lease that answers to another principal', (t) => {
     return historyOf(owned, operation({ ...about, sentUs: 10, answers }));
   };
   t.same(checkTrespass(foreign({ code: 17 })).problems, []);
-  t.match(checkTrespass(foreign({ code: 17, cause: 1 })).problems, [/release of 4/]);
-  t.match(checkTrespass(foreign({ code: 0 })).problems, [/release of 4/]);
+  matchExactly(t, checkTrespass(foreign({ code: 17, cause: 1 })).problems, [/release of 4/]);
+  matchExactly(t, checkTrespass(foreign({ code: 0 })).problems, [/release of 4/]);
   t.end();
 });
 
@@ -260,21 +281,21 @@ t.test('idempotency: an id with a not_after is kept until then', (t) => {
   const told = (at: number, token: number): Answer => answer(at, { clusterTime: at, token });
   const twice = (last: number, fields: Partial<Operation>): History =>
     historyOf(operation({ id: 'a', session: '', answers: [told(5, 4), told(last, 6)], ...fields }));
-  t.match(checkIdempotency(twice(1_004, {}), 1_000).problems, [/a was 0/]);
+  matchExactly(t, checkIdempotency(twice(1_004, {}), 1_000).problems, [/a was 0/]);
   t.same(checkIdempotency(twice(1_005, {}), 1_000).problems, []);
-  t.match(checkIdempotency(twice(2_999, { notAfter: 3_000 }), 1_000).problems, [/a was 0/]);
+  matchExactly(t, checkIdempotency(twice(2_999, { notAfter: 3_000 }), 1_000).problems, [/a was 0/]);
   const heardLate = (first: number): History => {
     return historyOf(operation({ id: 'a', session: '', answers: [told(first, 6), told(5, 4)] }));
   };
   t.same(checkIdempotency(heardLate(1_005), 1_000).problems, []);
-  t.match(checkIdempotency(heardLate(1_004), 1_000).problems, [/a was 0/]);
+  matchExactly(t, checkIdempotency(heardLate(1_004), 1_000).problems, [/a was 0/]);
   t.end();
 });
 
 t.test('idempotency: another result under the same id', (t) => {
   const twice = grant('a', 0, 9, 4);
   twice.answers.push(answer(12, { token: 5 }));
-  t.match(checkIdempotency(historyOf(twice), RETENTION_MS).problems, [/a was 0/]);
+  matchExactly(t, checkIdempotency(historyOf(twice), RETENTION_MS).problems, [/a was 0/]);
   const same = grant('a', 0, 9, 4);
   same.answers.push({ ...(same.answers[0] as Answer), atUs: 12, isReplay: true });
   t.same(checkIdempotency(historyOf(same), RETENTION_MS).problems, []);
@@ -287,6 +308,6 @@ t.test('beliefs: two holders at one moment of true time', (t) => {
   history.beliefs.push(belief, { ...belief, token: 2, fromUs: 100, untilUs: 200 });
   t.same(checkBeliefs(history).problems, []);
   history.beliefs.push({ ...belief, token: 3, fromUs: 150, untilUs: 300 });
-  t.match(checkBeliefs(history).problems, [/2 was believed/]);
+  matchExactly(t, checkBeliefs(history).problems, [/2 was believed/]);
   t.end();
 });

@@ -3,6 +3,7 @@
  * simulated run, and its fault when one thing of that run is changed.
  */
 import t from 'tap';
+import { matchExactly } from '../repo/match-exactly.js';
 import { runChaos } from './chaos.js';
 import { checkAnswers } from './checkers/answers.js';
 import { checkDurability } from './checkers/durability.js';
@@ -80,29 +81,31 @@ t.test('durability: a grant that was told and is not in the log, or is another',
   const isToldGrant = ({ kind, token }: SeenEvent): boolean =>
     kind === GRANTED && toldTokens.has(token);
   const lost = eventsWith(isToldGrant, () => []);
-  t.match(checkDurability(lost, run.history).problems, [/acquire .* was told \d+: not so/]);
+  matchExactly(t, checkDurability(lost, run.history).problems, [/acquire .* was told \d+: not so/]);
   const moved = eventsWith(isToldGrant, (event) => [{ ...event, lock: 'another' }]);
-  t.match(checkDurability(moved, run.history).problems, [/acquire .* was told \d+: not so/]);
+  matchExactly(t, checkDurability(moved, run.history).problems, [
+    /acquire .* was told \d+: not so/,
+  ]);
   const wrong = historyWith(isTold('release'), ({ revision }) => ({ revision: revision + 1 }));
-  t.match(checkDurability(events, wrong).problems, [/release .* was told \d+: not so/]);
+  matchExactly(t, checkDurability(events, wrong).problems, [/release .* was told \d+: not so/]);
 });
 
 t.test('answers: a field that the log does not have, another’s result, a refusal', async (t) => {
   const deadline = historyWith(isTold('acquire'), (answer) => ({ deadline: answer.deadline + 1 }));
-  t.match(checkAnswers(entries, deadline).problems, [/was told .* the log says/]);
+  matchExactly(t, checkAnswers(entries, deadline).problems, [/was told .* the log says/]);
   const renewed = historyWith(isTold('renew'), (answer) => ({ ttlMs: answer.ttlMs + 1 }));
-  t.match(checkAnswers(entries, renewed).problems, [/was told .* the log says/]);
+  matchExactly(t, checkAnswers(entries, renewed).problems, [/was told .* the log says/]);
   const refused = History.fromLines(run.history.toLines());
   const done = refused.operations.find(isTold('acquire')) as Operation;
   done.isRefused = true;
-  t.match(checkAnswers(entries, refused).problems, [/was refused, the log says/]);
+  matchExactly(t, checkAnswers(entries, refused).problems, [/was refused, the log says/]);
 });
 
 t.test('deadlines: a lease that expired before the time that was promised', async (t) => {
   const isExpired = ({ kind, cause, token }: SeenEvent): boolean =>
     kind === ENDED && cause === EXPIRED && toldTokens.has(token);
   const early = eventsWith(isExpired, (event) => [{ ...event, stampMs: 1 }]);
-  t.match(checkDeadlines(early, run.history).problems, [/expired at 1, told \d+/]);
+  matchExactly(t, checkDeadlines(early, run.history).problems, [/expired at 1, told \d+/]);
 });
 
 t.test(
@@ -113,17 +116,17 @@ t.test(
     const wrong = logWith(isGrant, ({ outcomes }) => ({
       outcomes: outcomes.map((outcome) => ({ ...outcome, deadline: outcome.deadline + 1 })),
     }));
-    t.match(checkModel(wrong, run.settings).problems, [/operation \d+ /]);
+    matchExactly(t, checkModel(wrong, run.settings).problems, [/operation \d+ /]);
     const quiet = logWith(
       ({ events }) => events.length > 0,
       () => ({ events: [] }),
     );
-    t.match(checkModel(quiet, run.settings).problems, [/, events: /]);
+    matchExactly(t, checkModel(quiet, run.settings).problems, [/, events: /]);
     const waited = logWith(
       ({ completions }) => completions.length > 0,
       () => ({ completions: [] }),
     );
-    t.match(checkModel(waited, run.settings).problems, [/, completions: /]);
+    matchExactly(t, checkModel(waited, run.settings).problems, [/, completions: /]);
   },
 );
 
@@ -137,8 +140,8 @@ t.test('pulses and cluster time: a leader that lets time stand, or runs ahead', 
     return isFree && before.term === entry.term;
   };
   const still = logWith(isPulse, (entry) => later(2_000, entry));
-  t.match(checkPulses(still, [], run.healedUs).problems, [/ms before entry/]);
-  t.match(checkClusterTime(still, []).problems, [/of cluster time/]);
+  matchExactly(t, checkPulses(still, [], run.healedUs).problems, [/ms before entry/]);
+  matchExactly(t, checkClusterTime(still, []).problems, [/of cluster time/]);
   const ahead = logWith(isPulse, ({ stampMs }) => ({ stampMs: stampMs + 5_000 }));
-  t.match(checkClusterTime(ahead, []).problems, [/ahead of true time/]);
+  matchExactly(t, checkClusterTime(ahead, []).problems, [/ahead of true time/]);
 });

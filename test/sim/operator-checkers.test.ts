@@ -5,6 +5,7 @@
 import { Packr } from 'msgpackr';
 import t from 'tap';
 import { EntryWriter } from '../../src/wire/disk/entry.js';
+import { matchExactly } from '../repo/match-exactly.js';
 import { checkEventStream } from './checkers/event-stream.js';
 import { checkBeliefs } from './checkers/lease-bounds.js';
 import { checkLinearizability } from './checkers/linearizability.js';
@@ -85,18 +86,21 @@ function problemsOf(...entries: LedgerEntry[]): readonly string[] {
 
 t.test('operators: a forced end with its command, handed over at once', (t) => {
   t.same(problemsOf(HELD, QUEUED, entry([FORCE], END, NEXT)), []);
-  t.match(problemsOf(HELD, QUEUED, entry([], END, NEXT)), [/nobody asked to end 1 of l/]);
+  matchExactly(t, problemsOf(HELD, QUEUED, entry([], END, NEXT)), [/nobody asked to end 1 of l/]);
   const another = force('m', { revision: 3, token: 1 });
-  t.match(problemsOf(HELD, QUEUED, entry([another], END, NEXT)), [
+  matchExactly(t, problemsOf(HELD, QUEUED, entry([another], END, NEXT)), [
     /nobody asked/,
     /m was answered/,
   ]);
-  t.match(problemsOf(HELD, QUEUED, entry([FORCE], END)), [/place 2 is not granted next/]);
+  matchExactly(t, problemsOf(HELD, QUEUED, entry([FORCE], END)), [/place 2 is not granted next/]);
   const barrier = force('l', { revision: 4, token: 1 });
-  t.match(problemsOf(HELD, QUEUED, entry([barrier], END, NEXT)), [/nobody asked/, /no event/]);
-  t.match(problemsOf(HELD, entry([FORCE])), [/which is no event of it/]);
+  matchExactly(t, problemsOf(HELD, QUEUED, entry([barrier], END, NEXT)), [
+    /nobody asked/,
+    /no event/,
+  ]);
+  matchExactly(t, problemsOf(HELD, entry([FORCE])), [/which is no event of it/]);
   const released = { ...END, cause: 1 };
-  t.match(problemsOf(HELD, entry([FORCE], released)), [/was forced, and ended by 1/]);
+  matchExactly(t, problemsOf(HELD, entry([FORCE], released)), [/was forced, and ended by 1/]);
   t.end();
 });
 
@@ -104,9 +108,9 @@ t.test('operators: a refusal leaves one event and ends nothing', (t) => {
   const conflict = force('l', { code: 20, token: 1 });
   const refused = event(REFUSED, 3, { cause: 20 });
   t.same(problemsOf(HELD, entry([conflict], refused)), []);
-  t.match(problemsOf(HELD, entry([conflict])), [/1 refusals, 0 events/]);
-  t.match(problemsOf(HELD, entry([conflict], END, refused)), [/nobody asked to end/]);
-  t.match(problemsOf(HELD, entry([], refused)), [/by nobody/, /0 refusals, 1 events/]);
+  matchExactly(t, problemsOf(HELD, entry([conflict])), [/1 refusals, 0 events/]);
+  matchExactly(t, problemsOf(HELD, entry([conflict], END, refused)), [/nobody asked to end/]);
+  matchExactly(t, problemsOf(HELD, entry([], refused)), [/by nobody/, /0 refusals, 1 events/]);
   const byId = force('l', { code: 18 });
   t.same(problemsOf(HELD, entry([byId])), [], 'REQUEST_MISMATCH leaves none');
   t.end();
@@ -115,20 +119,20 @@ t.test('operators: a refusal leaves one event and ends nothing', (t) => {
 t.test('operators: nobody is taken for a disabled name, and who is refused is covered', (t) => {
   const rule = entry([disable(null, 'l', 1)], event(KIND.disabled, 1, { place: 1 }));
   const taken = entry([acquire('l/x', { token: 2 })]);
-  t.match(problemsOf(rule, taken), [/l\/x is disabled since 1, an acquire of it gave 0/]);
-  t.match(problemsOf(rule, entry([acquire('l', { code: 10 })])), [/gave 10/]);
+  matchExactly(t, problemsOf(rule, taken), [/l\/x is disabled since 1, an acquire of it gave 0/]);
+  matchExactly(t, problemsOf(rule, entry([acquire('l', { code: 10 })])), [/gave 10/]);
   t.same(problemsOf(rule, entry([acquire('k', { token: 2 })])), []);
   const refused = entry([acquire('l/x', { code: 14, revision: 1 })]);
   t.same(problemsOf(rule, refused), []);
-  t.match(problemsOf(refused), [/by the log since undefined/]);
+  matchExactly(t, problemsOf(refused), [/by the log since undefined/]);
   const back = entry([enable(null, 'l', 2)], event(KIND.enabled, 2, { place: 1 }));
   t.same(problemsOf(rule, back, taken), []);
-  t.match(problemsOf(rule, back, refused), [/was disabled since 1/]);
+  matchExactly(t, problemsOf(rule, back, refused), [/was disabled since 1/]);
   const name = entry([enable('l', null, 0)]);
-  t.match(problemsOf(rule, name, taken), [/is disabled/], 'the name is another rule');
-  t.match(problemsOf(rule, entry([enable(null, 'l', 0)])), [/enabling l gave 0/]);
+  matchExactly(t, problemsOf(rule, name, taken), [/is disabled/], 'the name is another rule');
+  matchExactly(t, problemsOf(rule, entry([enable(null, 'l', 0)])), [/enabling l gave 0/]);
   const wrong = entry([disable('l', null, 1)], event(KIND.disabled, 1, { place: 1 }));
-  t.match(problemsOf(wrong), [/has place 1/]);
+  matchExactly(t, problemsOf(wrong), [/has place 1/]);
   t.end();
 });
 
@@ -136,10 +140,10 @@ t.test('operators: an expelled session has no lease left, and no other loses one
   const expelled = event(EXPELLED, 4, { lock: '', cause: FORCED });
   const told = expel({ revision: 4 });
   t.same(problemsOf(HELD, entry([told], END, expelled)), []);
-  t.match(problemsOf(HELD, entry([told], expelled)), [/1 outlives the session/]);
+  matchExactly(t, problemsOf(HELD, entry([told], expelled)), [/1 outlives the session/]);
   const foreign = entry([acquire('l', { token: 1 }, OTHER)], event(KIND.granted, 1, { token: 1 }));
-  t.match(problemsOf(foreign, entry([told], END, expelled)), [/nobody asked to end 1/]);
-  t.match(problemsOf(HELD, entry([told], END)), [/no event of it/]);
+  matchExactly(t, problemsOf(foreign, entry([told], END, expelled)), [/nobody asked to end 1/]);
+  matchExactly(t, problemsOf(HELD, entry([told], END)), [/no event of it/]);
   t.end();
 });
 
@@ -166,7 +170,7 @@ t.test('event stream: every kind has what belongs to it', (t) => {
     event(11, 1, { lock: '', cause: 1 }),
   ];
   for (const one of wrong) {
-    t.match(checkEventStream([one]).problems, [/no known form/], JSON.stringify(one));
+    matchExactly(t, checkEventStream([one]).problems, [/no known form/], JSON.stringify(one));
   }
   t.end();
 });
@@ -194,19 +198,23 @@ t.test('beliefs: who was forced may go on until it is told, and nobody else', (t
   const belief = { client: 'c', lock: 'l', token: 1, fromUs: 0, untilUs: 200 };
   const both = [belief, { ...belief, client: 'd', token: 4, fromUs: 100, untilUs: 300 }];
   const forced = forcedEnds([{ ...END, stampMs: 90 }]);
-  t.match(checkBeliefs(historyOf([], both)).problems, [/1 was believed/]);
+  matchExactly(t, checkBeliefs(historyOf([], both)).problems, [/1 was believed/]);
   t.same(checkBeliefs(historyOf([], both), forced).problems, []);
   const third = { ...belief, client: 'e', token: 5, fromUs: 250, untilUs: 400 };
   const overlapping = checkBeliefs(historyOf([], [...both, third]), forced).problems;
-  t.match(overlapping, [/4 was believed/], 'the one after it was not forced');
+  matchExactly(t, overlapping, [/4 was believed/], 'the one after it was not forced');
   const hidden = { ...belief, client: 'b', token: 0.5, untilUs: 150 };
   const before = checkBeliefs(historyOf([], [hidden, ...both]), forced).problems;
-  t.match(before, [/0.5 was believed/, /0.5 was believed/], 'nor the one before it');
+  matchExactly(t, before, [/0.5 was believed/, /0.5 was believed/], 'nor the one before it');
   const renew = { kind: 'renew', id: '', aboutToken: 1, sentUs: 80 };
   const late = operation({ ...renew, answers: [answer(120, { clusterTime: 91 })] });
-  t.match(checkBeliefs(historyOf([late], both), forced).problems, [/1 was promised after 90/]);
+  matchExactly(t, checkBeliefs(historyOf([late], both), forced).problems, [
+    /1 was promised after 90/,
+  ]);
   const told = operation({ ...renew, answers: [answer(150, { code: 17, cause: FORCED })] });
-  t.match(checkBeliefs(historyOf([told], both), forced).problems, [/c was told of the end of 1/]);
+  matchExactly(t, checkBeliefs(historyOf([told], both), forced).problems, [
+    /c was told of the end of 1/,
+  ]);
   const inTime = operation({ ...renew, answers: [answer(200, { code: 17, cause: FORCED })] });
   t.same(checkBeliefs(historyOf([inTime], both), forced).problems, []);
   t.end();
@@ -222,21 +230,24 @@ function forceOf(sentUs: number, fields: Partial<Operation>): Operation {
 
 t.test('linearizability: a lease may end before its time by force, and by nothing else', (t) => {
   const grants = [grant('a', 0, 10, 1), grant('b', 40, 50, 4)];
-  t.match(checkLinearizability(historyOf(grants)).problems, [/no order/]);
+  matchExactly(t, checkLinearizability(historyOf(grants)).problems, [/no order/]);
   const told = forceOf(20, { answers: [answer(30, { token: 1, revision: 3 })] });
   t.same(checkLinearizability(historyOf([...grants, told])).problems, []);
   const late = forceOf(60, { answers: [answer(70, { token: 1, revision: 3 })] });
-  t.match(checkLinearizability(historyOf([...grants, late])).problems, [/no order/]);
+  matchExactly(t, checkLinearizability(historyOf([...grants, late])).problems, [/no order/]);
   const untold = forceOf(20, { isAbandoned: true });
   t.same(checkLinearizability(historyOf([...grants, untold])).problems, [], 'it may have been');
   const other = forceOf(20, { isAbandoned: true, aboutToken: 7 });
-  t.match(checkLinearizability(historyOf([...grants, other])).problems, [/no order/]);
+  matchExactly(t, checkLinearizability(historyOf([...grants, other])).problems, [/no order/]);
   const conflict = forceOf(20, { answers: [answer(30, { code: 20, token: 9 })] });
-  t.match(checkLinearizability(historyOf([...grants.slice(0, 1), conflict])).problems, [/./, /./]);
+  matchExactly(t, checkLinearizability(historyOf([...grants.slice(0, 1), conflict])).problems, [
+    /./,
+    /./,
+  ]);
   const release = operation({ id: 'r', kind: 'release', aboutToken: 1, sentUs: 15 });
   release.answers.push(answer(35, { revision: 3 }));
   const twice = historyOf([...grants, told, release]);
-  t.match(checkLinearizability(twice).problems, [/no order/], 'released and forced');
+  matchExactly(t, checkLinearizability(twice).problems, [/no order/], 'released and forced');
   t.end();
 });
 
@@ -250,10 +261,15 @@ t.test('linearizability: a try is not granted while its name is disabled', (t) =
   const refused = operation({ sentUs: 20, answers: [answer(30, { code: 14 })] });
   t.same(checkLinearizability(historyOf([off, refused, on, grant('a', 45, 60, 1)])).problems, []);
   const inside = checkLinearizability(historyOf([off, on, grant('a', 20, 30, 1)]));
-  t.match(inside.problems, [/no order/], 'granted between the two');
-  t.match(checkLinearizability(historyOf([refused])).problems, [/no order/], 'nobody disabled it');
+  matchExactly(t, inside.problems, [/no order/], 'granted between the two');
+  matchExactly(
+    t,
+    checkLinearizability(historyOf([refused])).problems,
+    [/no order/],
+    'nobody disabled it',
+  );
   const other = rule('disable', 0, 10, 'name l/');
-  t.match(checkLinearizability(historyOf([other, refused])).problems, [/no order/]);
+  matchExactly(t, checkLinearizability(historyOf([other, refused])).problems, [/no order/]);
   t.same(checkLinearizability(historyOf([other, grant('a', 20, 30, 1)])).problems, []);
   const maybe = rule('disable', 0, 0, 'name l');
   t.same(checkLinearizability(historyOf([maybe, refused])).problems, [], 'nobody was told of it');
@@ -265,6 +281,6 @@ t.test('linearizability: a try is not granted while its name is disabled', (t) =
     'it may have queued before',
   );
   const busy = operation({ sentUs: 20, answers: [answer(30, { code: 10, token: 0 })] });
-  t.match(checkLinearizability(historyOf([off, busy, on])).problems, [/no order/]);
+  matchExactly(t, checkLinearizability(historyOf([off, busy, on])).problems, [/no order/]);
   t.end();
 });

@@ -1,4 +1,5 @@
 import t from 'tap';
+import { matchExactly } from '../repo/match-exactly.js';
 import { SimClient } from './sim-client.js';
 import { SimCluster } from './sim-cluster.js';
 import { World } from './world.js';
@@ -40,7 +41,7 @@ t.test('five simulated nodes elect, grant, queue, hand over and agree', (t) => {
   const got = client.send([6, 'nightly']);
   t.ok(world.run(world.nowUs + SECOND_US, isAnswered(got)), 'get is answered');
   const [, , , , row] = client.replyTo(got) ?? [];
-  t.match(row, ['nightly', Number, null], 'the lease has expired with its session');
+  matchExactly(t, row, ['nightly', Number, null], 'the lease has expired with its session');
   const statuses = cluster.nodes.map((node) => node.replica?.status());
   const least = Math.min(...statuses.map((each) => each?.appliedIndex ?? 0));
   t.ok(least > 50, 'pulses carry cluster time');

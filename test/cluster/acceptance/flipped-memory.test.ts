@@ -8,6 +8,7 @@
 import t from 'tap';
 import { ExitCode } from '../../../src/ops/terminal/exit-codes.js';
 import { CommandKind } from '../../../src/schema/commands.js';
+import { matchExactly } from '../../repo/match-exactly.js';
 import { runInProcess } from '../harness/cli-in-process.js';
 import { Cluster } from '../harness/cluster.js';
 import { EntryDriver } from '../harness/entry-driver.js';
@@ -116,7 +117,7 @@ t.test('its next snapshot is discarded and its log kept, with an alarm', async (
   t.equal(await counterOf(victim, 'log_base_index'), base, 'the log is kept');
   t.equal(await counterOf(sound, 'snapshots_discarded'), 0, 'of the others none');
   const line = cluster.output(victim).match(/^.*does not agree with the live state.*$/m)?.[0];
-  t.match(JSON.parse(line ?? '{}'), { level: 'error', node: victim });
+  matchExactly(t, JSON.parse(line ?? '{}'), { level: 'error', node: victim });
   const metrics = await (await fetch(`${cluster.httpUrl(victim)}/metrics`)).text();
   // The entries that came while one draft was made may have brought on the next.
   t.match(

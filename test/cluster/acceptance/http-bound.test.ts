@@ -4,6 +4,7 @@ import http from 'node:http';
 import t, { type Test } from 'tap';
 import { HTTP_CALLS_MAX } from '../../../src/gateway/limits.js';
 import { ErrorCode } from '../../../src/schema/errors.js';
+import { matchExactly } from '../../repo/match-exactly.js';
 import { Cluster } from '../harness/cluster.js';
 import { type HttpAnswer, HttpClient } from '../harness/http-client.js';
 import { buildNodeImage } from '../harness/node-image.js';
@@ -81,7 +82,7 @@ class Waiters {
 
 function demandRefusal(t: Test, { status, headers, json }: HttpAnswer, what: string): void {
   t.equal(status, 429, what);
-  t.match(json.error, { code: 'OVERLOADED', retryable: true, outcome: 'none' });
+  matchExactly(t, json.error, { code: 'OVERLOADED', retryable: true, outcome: 'none' });
   t.ok(Number(headers['retry-after']) >= 1, 'with the time to come back');
 }
 

@@ -51,7 +51,11 @@ async function loseReply(t: Test, operation: readonly PackValue[]): Promise<numb
   const request = connection.request(operation);
   await relay.swallowed();
   relay.close();
-  await t.rejects(request.first, 'the caller heard nothing');
+  await t.rejects(
+    request.first,
+    /the connection was closed|ECONNRESET/,
+    'the caller heard nothing',
+  );
   return leader;
 }
 

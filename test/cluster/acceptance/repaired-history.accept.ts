@@ -5,6 +5,7 @@ import path from 'node:path';
 import t, { type Test } from 'tap';
 import { historyFolder } from '../../../src/storage/history/history-folder.js';
 import { listSnapshots, snapshotPath } from '../../../src/storage/snapshots/snapshot-folder.js';
+import { containing, matchExactly } from '../../repo/match-exactly.js';
 import { flipAt } from '../../unit/storage/scrub/scrub-fixture.js';
 import { Cluster } from '../harness/cluster.js';
 import { damageLog } from '../harness/damage.js';
@@ -49,15 +50,15 @@ t.test('a damaged snapshot is taken out, and no event is lost', async (t) => {
   const place = snapshotPath(history, listSnapshots(history)[0] ?? 0);
   const chunk = fs.readdirSync(place).find((name) => name.startsWith('chunk')) ?? '';
   flipAt(path.join(place, chunk), 20);
-  t.match(await repair(t), { status: 0, out: `took out ${place}`, oldest: 1 });
+  matchExactly(t, await repair(t), { status: 0, out: containing(`took out ${place}`), oldest: 1 });
   const line = cluster.output(VICTIM).match(/^.*the history was repaired.*$/m)?.[0];
-  t.match(JSON.parse(line ?? '{}'), { actor: 'ops', reason: 'ticket 813', oldest: 1 });
+  matchExactly(t, JSON.parse(line ?? '{}'), { actor: 'ops', reason: 'ticket 813', oldest: 1 });
 });
 
 t.test('a damaged segment costs the events before the next snapshot', async (t) => {
   const place = damageLog(folder, 'round/1', 'history');
   const repaired = await repair(t);
-  t.match(repaired, { status: 0, out: `took out ${place}` });
+  matchExactly(t, repaired, { status: 0, out: containing(`took out ${place}`) });
   t.ok(repaired.oldest > 1, `the stream begins at ${repaired.oldest}`);
   t.ok(listSnapshots(history).length > 0, 'the history behind it is kept');
 });

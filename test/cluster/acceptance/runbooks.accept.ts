@@ -8,6 +8,7 @@ import { connect } from '../../../src/client/index.js';
 import { clientAddresses, localNodes } from '../../../src/ops/local-cluster/layout.js';
 import { ExitCode } from '../../../src/ops/terminal/exit-codes.js';
 import { formatEndpoint } from '../../../src/wire/client/transport.js';
+import { matchExactly } from '../../repo/match-exactly.js';
 import { runCli } from '../harness/cli.js';
 import { Cluster } from '../harness/cluster.js';
 import { LeaderCaller } from '../harness/leader-caller.js';
@@ -87,7 +88,7 @@ t.test('a majority is lost for ever', async (t) => {
   }
   const runbook = new Runbook(t, 'A majority is lost permanently', endpoints, folder);
   const look = await runbook.tryRun('unsafe-recover');
-  t.match(look, { status: ExitCode.Usage, err: /has the most advanced log/ });
+  matchExactly(t, look, { status: ExitCode.Usage, err: /has the most advanced log/ });
   t.notOk(fs.existsSync(path.join(folder, 'recovered')), 'the look writes nothing');
   await runbook.run('unsafe-recover', ...NEW_WORDS);
   await stop(await startAndGrant(t, 'recovered'));
@@ -104,7 +105,7 @@ t.test('restore', async (t) => {
   const sink = path.join(folder, 'audit.jsonl');
   await runbook.run('audit send', '--to', sink, '--checkpoint', 'checkpoint', '--once');
   const [first = ''] = fs.readFileSync(sink, 'utf8').split('\n');
-  t.match(JSON.parse(first), { type: 'restored', reason: /all five disks were lost/ });
+  matchExactly(t, JSON.parse(first), { type: 'restored', reason: /all five disks were lost/ });
   await stop(started);
   const store = ['--sqlite', path.join(folder, 'marks.db')];
   await runCli(t, ['guard', 'migrate', ...store]);

@@ -4,6 +4,7 @@ import path from 'node:path';
 import t from 'tap';
 import { connect } from '../../../src/client/index.js';
 import { ExitCode } from '../../../src/ops/terminal/exit-codes.js';
+import { matchExactly } from '../../repo/match-exactly.js';
 import { Cli, type CliEnd } from '../harness/cli.js';
 import { runInProcess } from '../harness/cli-in-process.js';
 import { Cluster } from '../harness/cluster.js';
@@ -34,27 +35,27 @@ async function json(line: string, token = root) {
 
 t.test('auth enable needs an administrator who can log in, and confirmation', async (t) => {
   const refused = { status: ExitCode.Refused, err: /NO_ADMINISTRATOR/ };
-  t.match(await run('auth enable --yes'), refused);
+  matchExactly(t, await run('auth enable --yes'), refused);
   await output('auth principal add root --role admin');
-  t.match(await run('auth enable --yes'), refused);
+  matchExactly(t, await run('auth enable --yes'), refused);
   await output('auth token create root --expires-in 1h');
   const { now } = Date;
   t.capture(Date, 'now', () => now() + 2 * 3_600_000);
   t.match(await output('auth token list'), /root +expired/);
-  t.match(await run('auth enable --yes'), refused);
+  matchExactly(t, await run('auth enable --yes'), refused);
   const created = await run('auth token create root');
   t.match(created.out, /^hf_[\w-]{43}\n$/);
   const unconfirmed = /administrator root: token \w{16} expired .*never expires\n.*--yes/;
-  t.match(await run('auth enable'), { status: ExitCode.Usage, err: unconfirmed });
-  t.match(await json('auth status'), { auth_enabled: false });
+  matchExactly(t, await run('auth enable'), { status: ExitCode.Usage, err: unconfirmed });
+  matchExactly(t, await json('auth status'), { auth_enabled: false });
 
   await output('auth role grant legacy read');
   await output('auth enable --yes --anonymous-role legacy');
-  t.match(await json('auth whoami'), { principal: 'anonymous', roles: ['legacy'] });
+  matchExactly(t, await json('auth whoami'), { principal: 'anonymous', roles: ['legacy'] });
   root = created.out.trim();
-  t.match(await run('auth enable --yes'), { status: 0, err: /will lose the role legacy/ });
+  matchExactly(t, await run('auth enable --yes'), { status: 0, err: /will lose the role legacy/ });
   const hint = /UNAUTHENTICATED: .*Set HOLDFAST_AUTH_TOKEN/;
-  t.match(await run('auth whoami', ''), { status: ExitCode.Forbidden, err: hint });
+  matchExactly(t, await run('auth whoami', ''), { status: ExitCode.Forbidden, err: hint });
 });
 
 t.test('principals and roles are changed only as far as they are named', async (t) => {
@@ -62,8 +63,11 @@ t.test('principals and roles are changed only as far as they are named', async (
   await output('auth role revoke jobs force --prefix jobs/');
   t.match(await output('auth role ls'), /^jobs +jobs\/\* +list,lock,watch$/m);
   await output('auth principal add worker --role jobs --role legacy --tenant shop');
-  t.match(await run('auth principal add worker'), { status: 1, err: /PRINCIPAL_EXISTS/ });
-  t.match(await run('auth role remove legacy'), { status: ExitCode.Usage, err: /worker still/ });
+  matchExactly(t, await run('auth principal add worker'), { status: 1, err: /PRINCIPAL_EXISTS/ });
+  matchExactly(t, await run('auth role remove legacy'), {
+    status: ExitCode.Usage,
+    err: /worker still/,
+  });
   await output('auth principal set worker --role jobs');
   t.match(await output('auth principal list'), /^worker +3 +shop +jobs /m);
   t.match(await output('auth principal set worker --tenant='), /roles: jobs; tenant: none/);
@@ -71,11 +75,13 @@ t.test('principals and roles are changed only as far as they are named', async (
   await output('auth role grant legacy read --prefix a\u202eb');
   t.match(await output('auth role list'), 'a\\u202eb*');
   await output('auth role remove legacy');
-  t.match(await run('auth principal remove root'), { err: /no administrator could log in/ });
+  matchExactly(t, await run('auth principal remove root'), {
+    err: /no administrator could log in/,
+  });
   t.match((await runInProcess(['auth', 'verbs'])).out, /^backup +the cluster +fetch/m);
   await output('auth principal add many');
   for (let count = 0; count < 16; count += 1) await output('auth token create many');
-  t.match(await run('auth token create many'), { status: ExitCode.Refused, err: /LIMIT/ });
+  matchExactly(t, await run('auth token create many'), { status: ExitCode.Refused, err: /LIMIT/ });
   await output('auth principal remove many');
 });
 
@@ -83,14 +89,17 @@ t.test('quota set keeps the limits that are not named', async (t) => {
   await output('quota set address 2001:DB8:0:0::01 --rate 5 --watches 2');
   await output('quota set address [2001:db8::1] --connections 0 --watches none');
   const kept = { subject: '2001:db8::1', rate: 5, watches: null, connections: 0 };
-  t.match((await json('quota list')).quotas, [kept]);
-  t.match(await json('quota set address ::ffff:a00:1 --rate 1'), { subject: '10.0.0.1' });
-  t.match(await run('quota set address 10.0.0.1'), { status: ExitCode.Usage });
-  t.match(await run('quota set user bob --rate 1'), { status: ExitCode.Usage, err: /one of/ });
+  matchExactly(t, (await json('quota list')).quotas, [kept]);
+  matchExactly(t, await json('quota set address ::ffff:a00:1 --rate 1'), { subject: '10.0.0.1' });
+  matchExactly(t, await run('quota set address 10.0.0.1'), { status: ExitCode.Usage });
+  matchExactly(t, await run('quota set user bob --rate 1'), {
+    status: ExitCode.Usage,
+    err: /one of/,
+  });
   await output('quota set principal worker --sessions 0');
   const worker = await output('auth token create worker');
   const limited = { status: ExitCode.Busy, err: /LIMIT: .*holdfast quota list/ };
-  t.match(await run('session open', worker), limited);
+  matchExactly(t, await run('session open', worker), limited);
   t.not((await json('quota remove principal worker')).revision, 0);
   t.equal((await json('quota remove principal worker')).revision, 0);
 });
@@ -100,7 +109,7 @@ t.test('settings take durations, change all or none, and suggest a name', async 
   await output('settings set resultRetentionMs 90000');
   const settings = { leaseTtlMsDefault: 90_000, resultRetentionMs: 90_000 };
   t.strictSame(await json('settings get leaseTtlMsDefault resultRetentionMs'), { settings });
-  t.match(await run('settings set waitersPerLockMax=8 waitMsGreatest=9d'), { status: 64 });
+  matchExactly(t, await run('settings set waitersPerLockMax=8 waitMsGreatest=9d'), { status: 64 });
   t.equal(await output('settings get waitersPerLockMax'), '7');
   t.match(await output('settings get'), /^tls +optional$/m);
   t.match((await run('settings get lease-ttl-default')).err, 'Did you mean leaseTtlMsDefault?');
@@ -118,15 +127,15 @@ t.test('lock works with few verbs, and ends its job when the token is revoked', 
   await waitFor('the election', () => watch.out.includes('jobs/primary  granted'));
   t.match(await output('get jobs/a', token), /jobs\/a/);
   const hint = /FORBIDDEN: .*lacks the verb read.*auth whoami/;
-  t.match(await run('get other', token), { status: ExitCode.Forbidden, err: hint });
-  t.match(await run('auth status', token), { status: ExitCode.Forbidden });
+  matchExactly(t, await run('get other', token), { status: ExitCode.Forbidden, err: hint });
+  matchExactly(t, await run('auth status', token), { status: ExitCode.Forbidden });
 
   const revoked = await run(`auth token revoke ${token}`);
   t.match(revoked.out, /^token [0-9a-f]{16} is revoked/);
-  t.match(await lock.ended, { status: ExitCode.Lost });
+  matchExactly(t, await lock.ended, { status: ExitCode.Lost });
   t.match(stateOf(pid), /^Z?$/, 'the job is gone');
-  t.match(await elect.ended, { status: ExitCode.Lost });
-  t.match(await watch.ended, { status: ExitCode.Forbidden, err: /UNAUTHENTICATED/ });
+  matchExactly(t, await elect.ended, { status: ExitCode.Lost });
+  matchExactly(t, await watch.ended, { status: ExitCode.Forbidden, err: /UNAUTHENTICATED/ });
 });
 
 t.test('audit and watch show changes, reads and refusals with their principals', async (t) => {
@@ -156,18 +165,18 @@ t.test('verify accepts these events, and does not take hidden ones for damage', 
 
 t.test('auth recover gives a token that works after a restart', async (t) => {
   const recover = (data: string) => runInProcess(['auth', 'recover', '--data', data]);
-  t.match(await recover(folder), { status: ExitCode.Usage, out: /^$/ });
+  matchExactly(t, await recover(folder), { status: ExitCode.Usage, out: /^$/ });
   const umask = process.umask(0o077);
   const { out, err } = await recover(cluster.dataFolder(1)).finally(() => process.umask(umask));
   t.match(err, /restart node 1.*an hour/);
   const file = path.join(cluster.dataFolder(1), 'recovery-token');
   t.equal(statSync(file).mode & 0o777, 0o644);
   root = out.trim();
-  t.match(await run('auth whoami'), { status: ExitCode.Forbidden });
+  matchExactly(t, await run('auth whoami'), { status: ExitCode.Forbidden });
   await cluster.kill(1);
   cluster.launchOnly(1);
   await waitFor('the node to take the token', () => !existsSync(file), 90_000);
-  t.match(await json('auth whoami'), { principal: 'recovery', roles: ['admin'] });
+  matchExactly(t, await json('auth whoami'), { principal: 'recovery', roles: ['admin'] });
   await output('auth disable');
-  t.match(await json('auth whoami', ''), { auth_enabled: false });
+  matchExactly(t, await json('auth whoami', ''), { auth_enabled: false });
 });

@@ -3,6 +3,7 @@ import t from 'tap';
 import { type AuditEvent, type Client, connect } from '../../../src/client/index.js';
 import { ClusterReporter, RefusalBatches } from '../../../src/guards/index.js';
 import { startCluster } from '../../../src/testing/index.js';
+import { matchExactly } from '../../repo/match-exactly.js';
 import { waitFor } from '../harness/wait-for.js';
 
 const WHY = { actor: 'ops', reason: 'a test' };
@@ -34,7 +35,7 @@ t.test('lock, list and watch under a prefix are enough for locks and elections',
   await root.auth.setPrincipal('worker', { roles: ['jobs'], tenant: 'shop' }, WHY);
   await using worker = await logIn('worker');
   const rules = [{ prefix: 'jobs/', verbs: ['list', 'lock', 'watch'] }];
-  t.match(await worker.auth.whoAmI(), { principal: 'worker', tenant: 'shop', rules });
+  matchExactly(t, await worker.auth.whoAmI(), { principal: 'worker', tenant: 'shop', rules });
   const lease = await worker.acquire('jobs/a');
   t.equal((await worker.get('jobs/a')).holder?.token, lease.token);
   t.equal((await worker.explain({ lease: lease.leaseId })).name, 'jobs/a');
@@ -43,23 +44,32 @@ t.test('lock, list and watch under a prefix are enough for locks and elections',
   await watch.return?.();
   await using _leadership = await worker.elect('jobs/primary', 'me');
   for await (const view of worker.observe('jobs/primary')) {
-    t.match(view, { type: 'leader', value: 'me' });
+    matchExactly(t, view, { type: 'leader', value: 'me' });
     break;
   }
   t.equal((await all(worker.list())).length, 2);
   await lease.release();
-  t.match(await root.status(), { counters: { forbidden: 0 } });
+  matchExactly(t, await root.status(), { counters: { forbidden: 0 } });
 
   await t.rejects(worker.auth.status(), { code: 'FORBIDDEN' });
   const refused = await waitFor('the note', async () =>
     (await events()).find(({ type }) => type === 'refused'),
   );
   const detail = { operation: 'auth_status', address: '127.0.0.1', node_id: 1 };
-  t.match(refused, { cause: 'FORBIDDEN', actorName: 'worker', principalName: 'worker', detail });
+  matchExactly(t, refused, {
+    cause: 'FORBIDDEN',
+    actorName: 'worker',
+    principalName: 'worker',
+    detail,
+  });
   const batches = new RefusalBatches(new ClusterReporter(worker.admin));
   batches.onRefused({ resource: 'redis', lock: 'jobs/a', offered: 1, seen: 2 });
   await batches.flush();
-  t.match(batches, { reports: 1, reporterErrors: 1, lastReporterError: { code: 'FORBIDDEN' } });
+  matchExactly(t, batches, {
+    reports: 1,
+    reporterErrors: 1,
+    lastReporterError: { code: 'FORBIDDEN' },
+  });
 });
 
 t.test('no token reaches the cluster, not even in the place of an id or a name', async (t) => {
@@ -74,7 +84,7 @@ t.test('no token reaches the cluster, not even in the place of an id or a name',
   await t.rejects(connect({ endpoints, authToken: token }), { code: 'UNAUTHENTICATED' });
   const stream = await events();
   const revoked = stream.find((event) => event.revision === revision);
-  t.match(revoked, { type: 'access', command: 'token_revoke', detail: { token_id: id } });
+  matchExactly(t, revoked, { type: 'access', command: 'token_revoke', detail: { token_id: id } });
   t.notMatch(JSON.stringify(stream), token.slice(3, 20));
 });
 

@@ -2,6 +2,7 @@ import t from 'tap';
 import { ExitCode } from '../../../src/ops/terminal/exit-codes.js';
 import { FEATURE_LEVEL_MAX } from '../../../src/schema/commands.js';
 import { ErrorCode } from '../../../src/schema/errors.js';
+import { matchExactly } from '../../repo/match-exactly.js';
 import {
   acquireOperation,
   grantIn,
@@ -44,7 +45,12 @@ t.test('status shows every node, and fails without a leader', async (t) => {
   t.same(status.disagreeing, []);
   t.equal(status.nodes.length, 3);
   for (const node of status.nodes) {
-    t.match(node, { reachable: true, node_id: Number, term: Number, digest: /^[0-9a-f]{32}$/ });
+    matchExactly(t, node, {
+      reachable: true,
+      node_id: Number,
+      term: Number,
+      digest: /^[0-9a-f]{32}$/,
+    });
   }
 
   const nobody = await runInProcess(['status'], '127.0.0.1:1');
@@ -109,7 +115,12 @@ t.test('get shows a free lock as free', async (t) => {
   t.equal(status, 0);
   t.equal(out, 'never-used  free (not in use)\n');
   const stale = await run(['get', 'never-used', '--stale', '--json']);
-  t.match(JSON.parse(stale.out), { name: 'never-used', holder: null, waiters: 0, age_ms: Number });
+  matchExactly(t, JSON.parse(stale.out), {
+    name: 'never-used',
+    holder: null,
+    waiters: 0,
+    age_ms: Number,
+  });
 });
 
 t.test('a session is opened, renewed and closed with its secret', async (t) => {
@@ -158,7 +169,7 @@ t.test('a value that the cluster refuses is named with its option and its range'
   for (const [[command = '', ...words], field, message] of cases) {
     const { status, err } = await run([command, '--json', ...words]);
     t.equal(status, ExitCode.Usage, err);
-    t.match(JSON.parse(err).error, { code: 'BAD_REQUEST', field, message });
+    matchExactly(t, JSON.parse(err).error, { code: 'BAD_REQUEST', field, message });
   }
 });
 

@@ -5,6 +5,7 @@ import t from 'tap';
 import { withLocalDefaults } from '../../../src/cli/local-defaults.js';
 import type { CommandInput } from '../../../src/ops/terminal/command.js';
 import { ExitCode } from '../../../src/ops/terminal/exit-codes.js';
+import { matchExactly } from '../../repo/match-exactly.js';
 import { Cli, runCli } from '../harness/cli.js';
 import { startDev } from '../harness/dev-run.js';
 import { reserveBasePort } from '../harness/ports.js';
@@ -25,7 +26,7 @@ t.test('one node grants locks, and starts again as one node with its data', asyn
   t.equal((await first.ended).status, 0, first.err);
 
   const other = new Cli(t, ['dev', '--data', folder, '--base-port', `${port}`, '--nodes', '3']);
-  t.match(await other.ended, { status: ExitCode.Usage, err: /has a cluster of 1, not 3/ });
+  matchExactly(t, await other.ended, { status: ExitCode.Usage, err: /has a cluster of 1, not 3/ });
 
   const ballast = path.join(folder, 'node-1', 'ballast');
   writeFileSync(ballast, 'left by a version whose dev clusters had one');
@@ -60,6 +61,6 @@ t.test('another number of nodes is refused before anything is made', async (t) =
   const folder = path.join(t.testdir({}), 'data');
   const port = String(await reserveBasePort());
   const end = await runCli(t, ['dev', '--data', folder, '--base-port', port, '--nodes', '2']);
-  t.match(end, { status: ExitCode.Usage, err: /--nodes: give 1, 3 or 5, not '2'/ });
+  matchExactly(t, end, { status: ExitCode.Usage, err: /--nodes: give 1, 3 or 5, not '2'/ });
   t.notOk(existsSync(folder));
 });

@@ -9,6 +9,7 @@ import path from 'node:path';
 import t from 'tap';
 import { connect } from '../../../src/client/index.js';
 import { ExitCode } from '../../../src/ops/terminal/exit-codes.js';
+import { matchExactly } from '../../repo/match-exactly.js';
 import { sized } from '../acceptance/size.js';
 import { Cli, runCli } from '../harness/cli.js';
 import { runInProcess } from '../harness/cli-in-process.js';
@@ -62,7 +63,8 @@ t.test('the canary plays on a cluster that others use', async (t) => {
     const end = await runCli(t, words, { ...endpoints, ...environment });
     const [record] = recordsIn(end.out);
     const reconciliation = { status: 'reconciled' };
-    t.match(
+    matchExactly(
+      t,
       record,
       { drill: 'canary', reconciliation, lock: /^holdfast-drill\/canary\// },
       end.err,

@@ -2,6 +2,7 @@
 
 import t from 'tap';
 import { connect } from '../../../src/client/index.js';
+import { matchExactly } from '../../repo/match-exactly.js';
 import { acquireOperation, grantIn, releaseOperation } from '../acceptance/operations.js';
 import { RawConnection } from '../acceptance/raw-connection.js';
 import { sized } from '../acceptance/size.js';
@@ -41,25 +42,28 @@ t.test('a request and a lease are explained without the lock’s name', async (t
     return mine;
   };
 
-  t.match(await explained('request', 'first'), { name: 'jobs/é', cause: 'yours' });
-  t.match(await explained('lease', leaseId), { name: 'jobs/é', cause: 'yours' });
-  t.match(await explained('request', 'busy'), { name: 'jobs/é', cause: 'refused_busy' });
-  t.match(await explained('request', 'never'), { name: null, cause: 'request_unknown' });
-  t.match(await explained('lease', 'ab'.repeat(16)), { name: null, cause: 'lease_unknown' });
+  matchExactly(t, await explained('request', 'first'), { name: 'jobs/é', cause: 'yours' });
+  matchExactly(t, await explained('lease', leaseId), { name: 'jobs/é', cause: 'yours' });
+  matchExactly(t, await explained('request', 'busy'), { name: 'jobs/é', cause: 'refused_busy' });
+  matchExactly(t, await explained('request', 'never'), { name: null, cause: 'request_unknown' });
+  matchExactly(t, await explained('lease', 'ab'.repeat(16)), {
+    name: null,
+    cause: 'lease_unknown',
+  });
   await raw.call(releaseOperation('over', leaseId));
-  t.match(await explained('lease', leaseId), { name: 'jobs/é', cause: 'lost_released' });
-  t.match(await explained('request', 'first'), { name: 'jobs/é', cause: 'lost_released' });
-  t.match(await client.explain({ name: 'jobs/é' }), { cause: 'free_released' });
+  matchExactly(t, await explained('lease', leaseId), { name: 'jobs/é', cause: 'lost_released' });
+  matchExactly(t, await explained('request', 'first'), { name: 'jobs/é', cause: 'lost_released' });
+  matchExactly(t, await client.explain({ name: 'jobs/é' }), { cause: 'free_released' });
 
   const opened = await run(['session', 'open', '--ttl', '1h', '--json']);
   const { session } = JSON.parse(opened.out);
-  t.match(await explained('session', session), { name: null, cause: 'session_quiet' });
+  matchExactly(t, await explained('session', session), { name: null, cause: 'session_quiet' });
   const expire = ['admin', 'expire-session', session, '--reason', 'its host is gone'];
   t.equal((await run(expire)).status, 0);
   const { cause, says } = await explained('session', session);
   t.equal(cause, 'session_expelled');
   t.match(says.join(' '), /by \S+@\S+: its host is gone/);
-  t.match(await explained('session', 'ab'.repeat(16)), { cause: 'session_unknown' });
+  matchExactly(t, await explained('session', 'ab'.repeat(16)), { cause: 'session_unknown' });
 
   const shell = await runCli(t, ['explain', '--request', 'never'], environment);
   t.match(shell.out, /^a lock whose name is no longer known: request_unknown\n/);

@@ -10,6 +10,7 @@ import { KIND_HEADER, LOCK_HEADER, TOKEN_HEADER } from '../../../src/guards/prox
 import { startCluster } from '../../../src/testing/index.js';
 import { HoldingRelay } from '../../guards/holding-relay.js';
 import { PlainService } from '../../guards/resources/proxy-resource.js';
+import { matchExactly } from '../../repo/match-exactly.js';
 import { Cli, runCli } from '../harness/cli.js';
 import { Cluster } from '../harness/cluster.js';
 import { reservePorts } from '../harness/ports.js';
@@ -70,13 +71,13 @@ t.test('with --report the cluster is told of every stale write, to the last', as
   const { cli, put } = await startProxy(t, place, words);
   const lock = 'jobs/7';
   const a = await client.acquire(lock, { session: null });
-  t.match(await put(lock, a.token, 'by A'), { status: 200 });
+  matchExactly(t, await put(lock, a.token, 'by A'), { status: 200 });
   await a.release();
   const b = await client.acquire(lock, { session: null });
-  t.match(await put(lock, b.token, 'by B'), { status: 200 });
+  matchExactly(t, await put(lock, b.token, 'by B'), { status: 200 });
   const stale = { code: 'STALE_TOKEN', seen: b.token, offered: a.token };
   for (let at = 0; at < 3; at += 1) {
-    t.match(await put(lock, a.token, 'by A, late'), { status: 410, error: stale });
+    matchExactly(t, await put(lock, a.token, 'by A, late'), { status: 410, error: stale });
   }
   t.equal(place.service.values.get('/value'), 'by B');
   // The first is reported at once, the others wait for a second, or for the end.
@@ -89,7 +90,7 @@ t.test('with --report the cluster is told of every stale write, to the last', as
   const rows = shown.out.trim().split('\n');
   const fenced = rows.map((row) => JSON.parse(row)).filter(({ type }) => type === 'fenced');
   const wanted = { name: lock, cause: 'STALE_TOKEN', asked_by: 'proxy', fencing_token: a.token };
-  for (const event of fenced) t.match(event, { ...wanted, place: b.token });
+  for (const event of fenced) matchExactly(t, event, { ...wanted, place: b.token });
   t.equal(
     fenced.reduce((sum, { refusals }) => sum + refusals, 0),
     3,
@@ -103,7 +104,7 @@ t.test('with --refuse-shared-writes a reader can read but not write', async (t) 
   await put('a', 5, 'by the writer');
   t.equal((await send('PUT')).status, 400);
   t.equal(await (await send('GET')).text(), 'by the writer');
-  t.match(await put('a', 5, 'late'), { status: 410, error: { seen: 8 } });
+  matchExactly(t, await put('a', 5, 'late'), { status: 410, error: { seen: 8 } });
 });
 
 t.test('killed during a write, it starts with that lock in quarantine', async (t) => {
@@ -111,9 +112,9 @@ t.test('killed during a write, it starts with that lock in quarantine', async (t
   const { service, relay, marks } = place;
   const first = await startProxy(t, place);
   t.same(first.quarantined, []);
-  t.match(await first.put('slow', 40, 'first'), { status: 200 });
+  matchExactly(t, await first.put('slow', 40, 'first'), { status: 200 });
   relay.holdFrom('PUT ');
-  const cut = t.rejects(first.put('slow', 41, 'by A'), 'the caller hears nothing');
+  const cut = t.rejects(first.put('slow', 41, 'by A'), /fetch failed/, 'the caller hears nothing');
   await relay.holds();
   first.cli.signal('SIGKILL');
   await first.cli.ended;
@@ -122,25 +123,25 @@ t.test('killed during a write, it starts with that lock in quarantine', async (t
   const second = await startProxy(t, place);
   t.same(second.quarantined, ['slow']);
   const error = { code: 'QUARANTINED', token: 41, what: 'PUT /value', reason: 'restart' };
-  t.match(await second.put('slow', 42, 'by B'), { status: 503, error });
+  matchExactly(t, await second.put('slow', 42, 'by B'), { status: 503, error });
   relay.letGo();
   await waitFor('the write of A to arrive', () => service.values.get('/value') === 'by A');
-  t.match(await second.put('slow', 42, 'by B'), { status: 503, error }, 'not by itself');
-  t.match(await second.put('other', 1, 'x'), { status: 200 }, 'other locks go on');
+  matchExactly(t, await second.put('slow', 42, 'by B'), { status: 503, error }, 'not by itself');
+  matchExactly(t, await second.put('other', 1, 'x'), { status: 200 }, 'other locks go on');
   const lifted = await runCli(t, ['guard', 'lift', 'slow', '--marks', marks, '--barrier', '42']);
-  t.match(lifted, { status: 0, out: /PUT \/value under token 41 is over/ });
-  t.match(await second.put('slow', 41, 'by A'), { status: 410 });
-  t.match(await second.put('slow', 42, 'by B'), { status: 200 });
+  matchExactly(t, lifted, { status: 0, out: /PUT \/value under token 41 is over/ });
+  matchExactly(t, await second.put('slow', 41, 'by A'), { status: 410 });
+  matchExactly(t, await second.put('slow', 42, 'by B'), { status: 200 });
   t.equal(service.values.get('/value'), 'by B');
   second.cli.signal('SIGTERM');
-  t.match(await second.cli.ended, { status: 0, err: /lock slow is in quarantine/ });
+  matchExactly(t, await second.cli.ended, { status: 0, err: /lock slow is in quarantine/ });
 });
 
 t.test('ended during a write, it ends at once, and the lock is in quarantine', async (t) => {
   const place = await startService(t);
   const first = await startProxy(t, place);
   place.relay.holdFrom('PUT ');
-  const cut = t.rejects(first.put('slow', 41, 'by A'));
+  const cut = t.rejects(first.put('slow', 41, 'by A'), /fetch failed/);
   await place.relay.holds();
   first.cli.signal('SIGTERM');
   const { status, err } = await first.cli.ended;
@@ -149,7 +150,7 @@ t.test('ended during a write, it ends at once, and the lock is in quarantine', a
   const second = await startProxy(t, place);
   t.same(second.quarantined, ['slow']);
   const error = { code: 'QUARANTINED', token: 41 };
-  t.match(await second.put('slow', 42, 'by B'), { status: 503, error });
+  matchExactly(t, await second.put('slow', 42, 'by B'), { status: 503, error });
 });
 
 t.test('it reports with the verb report alone, and guards when it may not report', async (t) => {
@@ -164,8 +165,8 @@ t.test('it reports with the verb report alone, and guards when it may not report
   const words = ['--report', '--endpoints', endpoints.join(), '--auth-token-file', tokenFile];
   const { cli, put } = await startProxy(t, await startService(t), words);
   const refuse = async (lock: string): Promise<void> => {
-    t.match(await put(lock, 9, 'new'), { status: 200 });
-    t.match(await put(lock, 8, 'stale'), { status: 410 });
+    matchExactly(t, await put(lock, 9, 'new'), { status: 200 });
+    matchExactly(t, await put(lock, 8, 'stale'), { status: 410 });
   };
   await refuse('jobs/1');
   await waitFor('the failure', () => cli.err.includes('jobs/1 was not reported: UNAUTHENTICATED'));
@@ -173,7 +174,10 @@ t.test('it reports with the verb report alone, and guards when it may not report
   await refuse('other');
   await refuse('jobs/2');
   cli.signal('SIGTERM');
-  t.match(await cli.ended, { status: 0, err: /other was not reported: FORBIDDEN.*verb report/ });
+  matchExactly(t, await cli.ended, {
+    status: 0,
+    err: /other was not reported: FORBIDDEN.*verb report/,
+  });
   const fenced: unknown[] = [];
   for await (const { events } of root.audit({ from: 'oldest', follows: false })) {
     for (const { type, name, actorName } of events) {

@@ -3,6 +3,7 @@ import path from 'node:path';
 import t from 'tap';
 import { connect } from '../../../src/client/index.js';
 import { ExitCode } from '../../../src/ops/terminal/exit-codes.js';
+import { matchExactly } from '../../repo/match-exactly.js';
 import { Cli, runCli } from '../harness/cli.js';
 import { Cluster } from '../harness/cluster.js';
 import { isAlive } from '../harness/process-state.js';
@@ -58,7 +59,7 @@ t.test('HOLDFAST_ENDPOINTS works inside the command', async (t) => {
   const words = lockWords('nested', `${cli} get "$HOLDFAST_LOCK" --json`);
   const { status, out, err } = await runCli(t, [...words], ENDPOINTS);
   t.equal(status, 0, err);
-  t.match(JSON.parse(out), { name: 'nested', holder: { fencing_token: Number } });
+  matchExactly(t, JSON.parse(out), { name: 'nested', holder: { fencing_token: Number } });
 });
 
 t.test('two shells run one after the other', async (t) => {
@@ -95,7 +96,7 @@ t.test('a busy lock is 75 at once, and says who holds it', async (t) => {
   t.equal(plain.out, '');
   const json = await runCli(t, ['lock', 'busy', '--json', '--wait', '0s', '--', 'true'], ENDPOINTS);
   t.equal(json.status, ExitCode.Busy);
-  t.match(JSON.parse(json.err), {
+  matchExactly(t, JSON.parse(json.err), {
     error: {
       code: 'LOCK_BUSY',
       outcome: 'none',
@@ -110,7 +111,9 @@ t.test('a busy lock is 75 at once, and says who holds it', async (t) => {
   );
   const waiter = new Cli(t, lockWords('busy', 'true', '--wait', '1m', '--json'), ENDPOINTS);
   await waitFor('the remark', () => waiter.err.includes('waiting for busy, held by'));
-  t.match(JSON.parse(waiter.err), { remark: /^waiting for busy, held by ".*" with token \d+$/ });
+  matchExactly(t, JSON.parse(waiter.err), {
+    remark: /^waiting for busy, held by ".*" with token \d+$/,
+  });
   waiter.signal('SIGTERM');
   await waiter.ended;
   holder.signal('SIGTERM');
@@ -126,13 +129,13 @@ t.test('with --json every failure of lock is one line on standard error', async 
   for (const [command, status, code] of cases) {
     const end = await runCli(t, ['lock', 'json', '--json', '--', command], ENDPOINTS);
     t.equal(end.status, status);
-    t.match(JSON.parse(end.err), { error: { code } });
+    matchExactly(t, JSON.parse(end.err), { error: { code } });
     t.equal(end.out, '');
   }
   const killed = lockWords('json', 'kill -9 $PPID; sleep 60', '--json');
   const end = await runCli(t, killed, ENDPOINTS);
   t.equal(end.status, ExitCode.Fault);
-  t.match(JSON.parse(end.err), { error: { code: 'WATCHDOG_KILLED' } });
+  matchExactly(t, JSON.parse(end.err), { error: { code: 'WATCHDOG_KILLED' } });
 });
 
 t.test('SIGTERM ends the command, frees the lock at once, and is 143', async (t) => {

@@ -4,6 +4,7 @@ import path from 'node:path';
 import t from 'tap';
 import { connect } from '../../../src/client/index.js';
 import { ExitCode } from '../../../src/ops/terminal/exit-codes.js';
+import { matchExactly } from '../../repo/match-exactly.js';
 import { compiledFile } from '../../repo/paths.js';
 import { Cli, runCli } from '../harness/cli.js';
 import { runInProcess } from '../harness/cli-in-process.js';
@@ -67,7 +68,7 @@ t.test('a semaphore shows its holders, permits and owners', async (t) => {
   void client.acquire('pool', { ...semaphore, permits: 9, owner: 'last', waitMs: 120_000 });
   await waitFor('the wait', async () => (await client.get('pool')).waiters === 1);
   t.match((await holdfast('get pool')).out, /5 of 10 permits, owner "first"\n.*3 of 10 permits/);
-  t.match(JSON.parse((await holdfast('get pool --json')).out), {
+  matchExactly(t, JSON.parse((await holdfast('get pool --json')).out), {
     permits_taken: 8,
     holders: [{ permits: 5, owner: 'first' }, { permits: 3 }],
     queue: [{ owner: 'last' }],
@@ -139,7 +140,7 @@ t.test('a job is told when its lease was released by its id', async (t) => {
   const url = `${cluster.httpUrl(1)}/v1/leases/`;
   const release = `fetch("${url}" + process.env.HOLDFAST_LEASE_ID, { method: "DELETE" })`;
   const words = ['lock', 'by-id', '--ttl', '1h', '--', process.execPath, '-e', release];
-  t.match(await runCli(t, words, ENVIRONMENT), { status: 0, err: /released by its id/ });
+  matchExactly(t, await runCli(t, words, ENVIRONMENT), { status: 0, err: /released by its id/ });
 });
 
 t.test('a yield request reaches the command as a signal', async (t) => {
@@ -161,7 +162,7 @@ t.test('policies are set, merged, applied and removed', async (t) => {
   await holdfast('policy set jobs/ --ttl-max 20s --hold-max 1h');
   t.match((await holdfast('policy set jobs/ --hold-max none')).out, /^jobs\/\* has ttl-max 20s \(/);
   t.match((await holdfast('policy set jobs/ --ttl-min 30s')).err, /--ttl-min .* --ttl-max/);
-  t.match(JSON.parse((await holdfast('policy list --json')).out), {
+  matchExactly(t, JSON.parse((await holdfast('policy list --json')).out), {
     policies: [{ prefix: 'jobs/', ttl_ms_max: 20_000, hold_ms_max: null }],
   });
   t.equal((await runCli(t, lockWords('jobs/a', 'true'), ENVIRONMENT)).status, 0);
@@ -184,7 +185,7 @@ t.test('a session is taken over with its leases', async (t) => {
   );
   const taken = JSON.parse(out);
   const { holder } = await client.get('shard');
-  t.match(taken.leases, [{ names: ['shard'], fencing_token: holder?.token }]);
+  matchExactly(t, taken.leases, [{ names: ['shard'], fencing_token: holder?.token }]);
   t.equal((await holdfast(`session close ${taken.session} --secret ${taken.secret}`)).status, 0);
   t.equal((await client.get('shard')).holder, null);
 });

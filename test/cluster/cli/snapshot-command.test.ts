@@ -24,7 +24,7 @@ t.test('the nodes that are named make one of all that was acknowledged, no other
   for (const { node_id: nodeId, index } of snapshots) {
     t.ok(index >= appliedIndex, `node ${nodeId} at ${index}`);
     const { counters } = await cluster.status(nodeId);
-    t.match(counters, { snapshot_index: index, snapshots_taken: 1 });
+    matchExactly(t, counters, { snapshot_index: index, snapshots_taken: 1 });
   }
   t.equal((await cluster.status(2)).counters['snapshots_taken'], 0);
 });

@@ -3,6 +3,7 @@
 import t from 'tap';
 import { connect } from '../../../src/client/index.js';
 import { ExitCode } from '../../../src/ops/terminal/exit-codes.js';
+import { matchExactly } from '../../repo/match-exactly.js';
 import { isFull } from '../acceptance/size.js';
 import { type CliEnd, runCli } from '../harness/cli.js';
 import { runInProcess } from '../harness/cli-in-process.js';
@@ -74,7 +75,7 @@ t.test(
     const words = ['transfer', String(victim), '--json', '--endpoints', cluster.endpointList];
     const end = await runInProcess(words);
     t.equal(end.status, ExitCode.Refused);
-    t.match(JSON.parse(end.err).error, { code: 'NODE_UNREACHABLE', leader });
+    matchExactly(t, JSON.parse(end.err).error, { code: 'NODE_UNREACHABLE', leader });
     t.match(
       messageOf(end),
       new RegExp(`^node ${victim} does not answer; node ${leader} still leads`),

@@ -6,6 +6,7 @@ import path from 'node:path';
 import type { Test } from 'tap';
 import { OutcomeCode } from '../../../src/schema/errors.js';
 import type { Reply } from '../../../src/wire/client/reply-decoder.js';
+import { matchExactly } from '../../repo/match-exactly.js';
 import {
   acquireOperation,
   type Grant,
@@ -120,7 +121,12 @@ export async function checkGrace(t: Test, folder: string): Promise<void> {
 export async function checkAudit(t: Test, cluster: Cluster, words: RegExp) {
   const end = await runInProcess(['audit', '--json', '--endpoints', cluster.endpointList]);
   const [line = ''] = end.out.split('\n');
-  t.match(JSON.parse(line), { type: 'restored', actor: 0, command: 'restored', reason: words });
+  matchExactly(t, JSON.parse(line), {
+    type: 'restored',
+    actor: 0,
+    command: 'restored',
+    reason: words,
+  });
   const verified = await runInProcess(['verify', '--endpoints', cluster.endpointList]);
   // With a single node, or one down, verify exits with 69 (unproven) and not 1 (fault).
   t.match(verified.out, /\nno fault( in what could be verified)?\n$/, verified.out);

@@ -2,6 +2,7 @@ import http from 'node:http';
 import t from 'tap';
 import { connect } from '../../../src/client/index.js';
 import { ROUTES } from '../../../src/gateway/http/api/routes.js';
+import { matchExactly } from '../../repo/match-exactly.js';
 import { runCli } from '../harness/cli.js';
 import { Cluster } from '../harness/cluster.js';
 import { HttpClient, SseClient } from '../harness/http-client.js';
@@ -55,7 +56,7 @@ t.test('a lock is acquired, seen, renewed and released through leader and follow
     t.same([again.status, again.json.replay], [200, true], 'released again');
     const late = await client.post(`${base}/v1/leases/${lease_id}/renew`, {});
     t.equal(late.status, 410);
-    t.match(late.json.error, { code: 'STALE_LEASE', cause: 'released', retryable: false });
+    matchExactly(t, late.json.error, { code: 'STALE_LEASE', cause: 'released', retryable: false });
     const free = await client.get(`${base}/v1/locks/${encodeURIComponent(`${name}/none`)}`);
     t.same([free.json.holder, free.json.last_revision], [null, null]);
   }
@@ -70,14 +71,14 @@ t.test('I6: one key has one effect on any node, and names the operation alone', 
   const { expires_in_ms: _, ...told } = first.json;
   t.same(second.json, { ...told, replay: true }, 'the first answer, and not what was left then');
   const other = await client.post(`${leader}/v1/locks/twice/acquire`, { ttl_ms: 60_000 }, named);
-  t.match([other.status, other.json.error.code], [409, 'REQUEST_MISMATCH']);
+  matchExactly(t, [other.status, other.json.error.code], [409, 'REQUEST_MISMATCH']);
   const body = { ttl_ms: 60_000, request_id: 'attempt-2' };
   const beside = await client.post(`${leader}/v1/locks/once/acquire`, body, named);
   t.equal(beside.json.request_id, 'nightly-7', 'the key wins over request_id');
   const alone = await client.post(`${leader}/v1/locks/alone/acquire`, { request_id: 'alone-1' });
   t.equal(alone.json.request_id, 'alone-1');
   const known = await client.get(`${follower}/v1/requests/nightly-7`);
-  t.match(known.json, { state: 'done', code: 'OK', lease_id: first.json.lease_id });
+  matchExactly(t, known.json, { state: 'done', code: 'OK', lease_id: first.json.lease_id });
   const unknown = await client.get(`${follower}/v1/requests/never`);
   t.equal(unknown.json.state, 'unknown');
 });
@@ -92,9 +93,9 @@ t.test(
     t.equal(busy.status, 409);
     const { code, holder, retryable, outcome } = busy.json.error;
     t.same([code, retryable, outcome], ['LOCK_BUSY', true, 'none']);
-    t.match(holder, { fencing_token: held.json.fencing_token, metadata: 'host-7' });
+    matchExactly(t, holder, { fencing_token: held.json.fencing_token, metadata: 'host-7' });
     const timed = await client.post(path, { ttl_ms: 60_000, wait_ms: 150 }, key());
-    t.match([timed.status, timed.json.error.code], [408, 'WAIT_TIMEOUT']);
+    matchExactly(t, [timed.status, timed.json.error.code], [408, 'WAIT_TIMEOUT']);
     const patient = { 'idempotency-key': 'patient' };
     const waits = client.post(path, { ttl_ms: 60_000, wait_ms: 60_000 }, patient);
     const queued = async (name: string): Promise<boolean | null> => {
@@ -106,14 +107,14 @@ t.test(
     const left = client.post(path, { ttl_ms: 60_000, wait_ms: 60_000 }, leaving);
     await waitFor('the second wait', () => queued('leaving'));
     const cancel = await client.delete(`${leader}/v1/requests/leaving`);
-    t.match(cancel.json, { cancelled: true, code: 'CANCELLED' });
-    t.match([(await left).status, (await left).json.error.code], [409, 'CANCELLED']);
+    matchExactly(t, cancel.json, { cancelled: true, code: 'CANCELLED' });
+    matchExactly(t, [(await left).status, (await left).json.error.code], [409, 'CANCELLED']);
     await client.delete(`${leader}/v1/leases/${held.json.lease_id}`);
     const lease = await waits;
     t.equal(lease.status, 200);
     t.ok(lease.json.fencing_token > held.json.fencing_token);
     const late = await client.delete(`${leader}/v1/requests/patient`);
-    t.match(late.json, { cancelled: false, code: 'OK', lease_id: lease.json.lease_id });
+    matchExactly(t, late.json, { cancelled: false, code: 'OK', lease_id: lease.json.lease_id });
   },
 );
 
@@ -160,11 +161,11 @@ t.test('sessions: the secret comes in a header, one renewal keeps the leases', a
     t.equal(seen.json.holder.in_session, true);
   }
   const bare = await client.post(`${leader}/v1/locks/s/acquire`, body, key());
-  t.match([bare.status, bare.json.error.code], [401, 'UNAUTHENTICATED']);
+  matchExactly(t, [bare.status, bare.json.error.code], [401, 'UNAUTHENTICATED']);
   const wrong = { 'holdfast-session-secret': '0'.repeat(32) };
   for (const base of [leader, follower]) {
     const thief = await client.post(`${base}/v1/locks/s/acquire`, body, { ...key(), ...wrong });
-    t.match([thief.status, thief.json.error.code], [410, 'SESSION_EXPIRED']);
+    matchExactly(t, [thief.status, thief.json.error.code], [410, 'SESSION_EXPIRED']);
   }
   const renewed = await client.post(`${leader}/v1/sessions/${session_id}/renew`, {}, proof);
   t.equal(renewed.status, 200, renewed.text);
@@ -176,7 +177,7 @@ t.test('sessions: the secret comes in a header, one renewal keeps the leases', a
     3,
   );
   const closed = await client.delete(`${follower}/v1/sessions/${session_id}`, proof);
-  t.match(closed.json, { closed: true });
+  matchExactly(t, closed.json, { closed: true });
   const rows = await client.get(`${leader}/v1/locks?prefix=s%2F`);
   t.same(rows.json.locks, [], 'its leases ended with it');
   const over = await client.get(`${leader}/v1/sessions/${session_id}/explain`);
@@ -216,7 +217,7 @@ t.test('the audit stream says what caused each event, the same on every node', a
   const path = `/v1/audit?prefix=audited%2F&revision=${from}&wait_ms=5000`;
   const told = await Promise.all([leader, follower].map((base) => client.get(base + path)));
   const events = told[0]?.json.events;
-  t.match(events[0], {
+  matchExactly(t, events[0], {
     id: `${told[0]?.json.cluster_id}-${from}`,
     type: 'granted',
     revision: from,
@@ -232,7 +233,11 @@ t.test('the audit stream says what caused each event, the same on every node', a
   const ended = await client.get(
     `${follower}/v1/audit?prefix=audited%2F&revision=${from + 1}&wait_ms=5000`,
   );
-  t.match(ended.json.events.at(-1), { type: 'ended', cause: 'released', command: 'release' });
+  matchExactly(t, ended.json.events.at(-1), {
+    type: 'ended',
+    cause: 'released',
+    command: 'release',
+  });
   const none = await client.get(`${leader}/v1/audit?prefix=audited%2F&wait_ms=50`);
   t.same(none.json.events, []);
 });
@@ -251,31 +256,35 @@ t.test('I6: an operator’s command has one effect, on any node, and says who ho
   });
   const wrong = { ...said, fencing_token: token + 1_000 };
   const other = await client.post(`${path(follower)}/force-release`, wrong, key());
-  t.match([other.status, other.json.error.code], [409, 'CONFLICT']);
-  t.match(other.json.error.holder, { fencing_token: token, metadata: 'host-7' });
+  matchExactly(t, [other.status, other.json.error.code], [409, 'CONFLICT']);
+  matchExactly(t, other.json.error.holder, { fencing_token: token, metadata: 'host-7' });
   const named = { 'idempotency-key': 'ops-force' };
   const right = { ...said, fencing_token: token };
   const first = await client.post(`${path(follower)}/force-release`, right, named);
   t.equal(first.status, 200, first.text);
   const { barrier_token: barrier } = first.json;
-  t.match(first.json, { fencing_token: token, metadata: 'host-7', replay: false });
+  matchExactly(t, first.json, { fencing_token: token, metadata: 'host-7', replay: false });
   const again = await client.post(`${path(leader)}/force-release`, right, named);
-  t.match(again.json, { barrier_token: barrier, replay: true });
+  matchExactly(t, again.json, { barrier_token: barrier, replay: true });
   t.equal((await waiting).json.fencing_token, barrier + 1, 'the next in line is above it');
   const known = await client.get(`${follower}/v1/requests/ops-force`);
-  t.match(known.json, { state: 'done', code: 'OK', barrier_token: barrier });
+  matchExactly(t, known.json, { state: 'done', code: 'OK', barrier_token: barrier });
   const lost = await client.post(`${leader}/v1/leases/${held.json.lease_id}/renew`, {});
-  t.match(lost.json.error, { code: 'STALE_LEASE', cause: 'forced', ended_revision: barrier });
+  matchExactly(t, lost.json.error, {
+    code: 'STALE_LEASE',
+    cause: 'forced',
+    ended_revision: barrier,
+  });
   const any = await client.post(`${path(follower)}/force-release`, { ...said, any: true }, key());
   t.equal(any.json.fencing_token, barrier + 1);
   const nobody = await client.post(`${path(leader)}/force-release`, { ...said, any: true }, key());
-  t.match([nobody.status, nobody.json.error.holder], [409, null]);
+  matchExactly(t, [nobody.status, nobody.json.error.holder], [409, null]);
 
   const rule = { ...said, prefix: 'ops/' };
   const disabled = await client.post(`${follower}/v1/admin/disable`, rule, key());
   const { revision } = disabled.json;
   const refused = await client.post(acquire, body, key());
-  t.match([refused.status, refused.json.error.code], [409, 'DISABLED']);
+  matchExactly(t, [refused.status, refused.json.error.code], [409, 'DISABLED']);
   t.equal(refused.json.error.revision, revision);
   const enabled = await client.post(`${leader}/v1/admin/enable`, rule, key());
   t.ok(enabled.json.revision > revision);
@@ -284,10 +293,10 @@ t.test('I6: an operator’s command has one effect, on any node, and says who ho
   const expire = `${follower}/v1/admin/sessions/${opened.session_id}/expire`;
   t.ok((await client.post(expire, said, key())).json.revision > 0);
   const gone = await client.post(expire, said, key());
-  t.match([gone.status, gone.json.error.code], [410, 'SESSION_EXPIRED']);
+  matchExactly(t, [gone.status, gone.json.error.code], [410, 'SESSION_EXPIRED']);
   const shorten = `${follower}/v1/admin/shorten-grace`;
   const noGrace = await client.post(shorten, { ...said, grace_ms: 0 }, key());
-  t.match([noGrace.status, noGrace.json], [200, { revision: 0, grace_ms_left: 0 }]);
+  matchExactly(t, [noGrace.status, noGrace.json], [200, { revision: 0, grace_ms_left: 0 }]);
   const report = {
     name: 'ops/a',
     fencing_token: token,
@@ -313,8 +322,13 @@ t.test('I6: an operator’s command has one effect, on any node, and says who ho
       ['fenced', 'STALE_TOKEN'],
     ],
   );
-  t.match(spoken[0], { asked_by: 'ops@bastion', reason: 'it hangs', fencing_token: 0 });
-  t.match(spoken.at(-1), { asked_by: 'redis', refusals: 2, fencing_token: token, place: barrier });
+  matchExactly(t, spoken[0], { asked_by: 'ops@bastion', reason: 'it hangs', fencing_token: 0 });
+  matchExactly(t, spoken.at(-1), {
+    asked_by: 'redis',
+    refusals: 2,
+    fencing_token: token,
+    place: barrier,
+  });
 });
 
 t.test('the inventory is the same by HTTP, client and command line, without secrets', async (t) => {
@@ -335,26 +349,35 @@ t.test('the inventory is the same by HTTP, client and command line, without secr
     'the wait',
     async () => (await ask(follower, 'waits')).json.waits[0] ?? null,
   );
-  t.match(wait, { name: 'listed', session_id: session.id });
+  matchExactly(t, wait, { name: 'listed', session_id: session.id });
   const watch = await waitFor('the watch', async () => {
     return (await ask(follower, 'watches')).json.watches[0] ?? null;
   });
-  t.match(watch, { name: 'listed', is_prefix: true, address: 'http', blocked: false });
+  matchExactly(t, watch, { name: 'listed', is_prefix: true, address: 'http', blocked: false });
   t.same((await ask(leader, 'watches')).json.watches, [], 'watches are each node’s own');
   t.match((await ask(leader, 'connections')).text, /"client_name":"lister".*?"waits":1/);
   const sessions = await ask(follower, 'sessions');
   t.match(sessions.text, new RegExp(`${other.session_id}[^}]*"metadata":"w-1"`));
   t.notMatch(sessions.text, new RegExp(`${other.secret}|${held.json.lease_id}`));
   const found = await client.get(`${follower}/v1/search/locks?name=listed`);
-  t.match(found.json, { total: 1, locks: [{ queue: [{ session_id: session.id }] }] });
+  matchExactly(t, found.json, { total: 1, locks: [{ queue: [{ session_id: session.id }] }] });
   const sorted = await client.get(`${follower}/v1/search/locks?contains=LIST&sort=waiters`);
-  t.match(sorted.json.locks.at(-1), { name: 'listed', waiters: 1 });
+  matchExactly(t, sorted.json.locks.at(-1), { name: 'listed', waiters: 1 });
   const { clients } = (await ask(follower, `clients?session_ids=${session.id}`)).json;
-  t.match(clients, [{ session_id: session.id, client_name: 'lister' }], 'the leader is asked');
+  matchExactly(
+    t,
+    clients,
+    [{ session_id: session.id, client_name: 'lister' }],
+    'the leader is asked',
+  );
   const { next_cursor: cursor } = (await ask(follower, 'sessions?limit=1')).json;
   t.equal((await ask(follower, `sessions?cursor=${cursor}`)).status, 200);
   const foreign = await ask(leader, `sessions?cursor=${cursor}`);
-  t.match([foreign.status, foreign.json.error], [409, { code: 'CONFLICT', message: /again/ }]);
+  matchExactly(
+    t,
+    [foreign.status, foreign.json.error],
+    [409, { code: 'CONFLICT', message: /again/ }],
+  );
   const ids: string[] = [];
   for await (const { id } of operator.admin.sessions({ pageSize: 1 })) ids.push(id);
   t.same(ids.sort(), [session.id, other.session_id].sort());
@@ -367,7 +390,7 @@ t.test('the inventory is the same by HTTP, client and command line, without secr
   );
   const watches = await runCli(t, ['admin', 'ls', 'watches', '--json'], environment);
   const unreachable = [{ address: '127.0.0.1:1', reason: 'refused' }];
-  t.match(JSON.parse(watches.out), {
+  matchExactly(t, JSON.parse(watches.out), {
     watches: [{ node: watch.node, name: 'listed' }],
     unreachable,
   });
@@ -382,15 +405,15 @@ t.test('explain says why a lock is mine or not, on any node', async (t) => {
   await client.post(`${follower}/v1/locks/${why}/acquire`, {}, refused);
   const path = `${follower}/v1/locks/${why}/explain`;
   const held = await client.get(path);
-  t.match(held.json, { cause: 'held', holder: { fencing_token: mine.json.fencing_token } });
+  matchExactly(t, held.json, { cause: 'held', holder: { fencing_token: mine.json.fencing_token } });
   t.equal((await client.get(`${path}?lease_id=${mine.json.lease_id}`)).json.cause, 'yours');
   t.equal((await client.get(`${path}?request_id=why-refused`)).json.cause, 'refused_busy');
   const byRequest = await client.get(`${follower}/v1/requests/why-refused/explain`);
-  t.match(byRequest.json, { name: 'why/not', cause: 'refused_busy' });
+  matchExactly(t, byRequest.json, { name: 'why/not', cause: 'refused_busy' });
   const byLease = await client.get(`${follower}/v1/leases/${mine.json.lease_id}/explain`);
-  t.match(byLease.json, { name: 'why/not', cause: 'yours' });
+  matchExactly(t, byLease.json, { name: 'why/not', cause: 'yours' });
   await client.delete(`${leader}/v1/leases/${mine.json.lease_id}`);
-  t.match((await client.get(path)).json, { cause: 'free_released', fencing: 'required' });
+  matchExactly(t, (await client.get(path)).json, { cause: 'free_released', fencing: 'required' });
 });
 
 t.test('elections: campaign, proclaim, resign, and who observes hears of no leader', async (t) => {
@@ -400,7 +423,7 @@ t.test('elections: campaign, proclaim, resign, and who observes hears of no lead
   await waitFor('the start', () => (events.events.length > 0 ? true : null));
   const first = await client.post(`${path}/campaign`, { value: 'a:1', ttl_ms: 60_000 }, key());
   t.equal(first.status, 200, first.text);
-  t.match((await client.get(path)).json, { leader: { value: 'a:1' }, candidates: 0 });
+  matchExactly(t, (await client.get(path)).json, { leader: { value: 'a:1' }, candidates: 0 });
   const body = { lease_id: first.json.lease_id, value: 'a:2' };
   t.equal((await client.post(`${path}/proclaim`, body)).status, 200);
   t.equal((await client.get(path)).json.leader.value, 'a:2');
@@ -427,15 +450,24 @@ t.test('proclaim and resign refuse the lease of another election', async (t) => 
     const { lease_id } = (await client.post(campaign, { value: 'a', ttl_ms: 600_000 }, key())).json;
     const conflict = { status: 409, json: { error: { code: 'CONFLICT', outcome: 'none' } } };
     for (const wrong of [other, `${base}/v1/elections/nobody`]) {
-      t.match(await client.post(`${wrong}/resign`, { lease_id }), conflict);
-      t.match(await client.post(`${wrong}/proclaim`, { lease_id, value: 'b' }), conflict);
+      matchExactly(t, await client.post(`${wrong}/resign`, { lease_id }), conflict);
+      matchExactly(t, await client.post(`${wrong}/proclaim`, { lease_id, value: 'b' }), conflict);
     }
-    t.match((await client.get(own)).json, { leader: { value: 'a' } }, 'nothing has changed');
+    matchExactly(
+      t,
+      (await client.get(own)).json,
+      { leader: { value: 'a' } },
+      'nothing has changed',
+    );
     const once = key();
-    t.match((await client.post(`${own}/resign`, { lease_id }, once)).json, { released: true });
-    t.match((await client.post(`${own}/resign`, { lease_id }, once)).json, { replay: true });
+    matchExactly(t, (await client.post(`${own}/resign`, { lease_id }, once)).json, {
+      released: true,
+    });
+    matchExactly(t, (await client.post(`${own}/resign`, { lease_id }, once)).json, {
+      replay: true,
+    });
     const unknown = await client.post(`${own}/proclaim`, { lease_id: '7'.repeat(32), value: 'b' });
-    t.match(unknown.json, { error: { code: 'STALE_LEASE' } });
+    matchExactly(t, unknown.json, { error: { code: 'STALE_LEASE' } });
   }
   const set = await client.post(`${leader}/v1/locks/set-1/acquire`, { more_names: ['set-2'] });
   const body = { lease_id: set.json.lease_id };
@@ -571,7 +603,7 @@ t.test('one connection takes one request after the other', async (t) => {
 t.test('a node says what it knows of its disk, and checks it when it is asked', async (t) => {
   const path = `${follower}/v1/cluster/scrub`;
   const before = await client.get(path);
-  t.match(before.json, { enabled: true, failure: null, asked_pass: null });
+  matchExactly(t, before.json, { enabled: true, failure: null, asked_pass: null });
   t.strictSame(before.json.faults, []);
   const asked = await client.post(path, {});
   t.equal(asked.status, 200, asked.text);
@@ -598,7 +630,7 @@ t.test('a follower gives the health and the traffic of every member', async (t) 
   });
   t.equal(health.leader_id, await cluster.leader());
   for (const member of health.members) {
-    t.match(member, { state: 'up', version: /^\d+\.\d+\.\d+/, disk_free_bytes: Number });
+    matchExactly(t, member, { state: 'up', version: /^\d+\.\d+\.\d+/, disk_free_bytes: Number });
   }
   const { members } = await waitFor('the traffic of all members', async () => {
     const { json } = await client.get(`${follower}/v1/cluster/traffic`);

@@ -31,6 +31,8 @@ const PINNED_UWS_FAILURES = [
 const ANSWER_MS_MAX = 60_000;
 /** Most known failures are silence. A slow machine can only make them fail, as they must. */
 const KNOWN_FAILURE_MS = 300;
+/** A wrong answer, a closed connection or a timeout, but no TypeError from the test itself. */
+const WRONG_OR_NO_ANSWER = { name: /^(AssertionError|Hopeless|Error)$/ };
 
 function knownFailures(engine: string): readonly string[] {
   if (engine === 'node') return [];
@@ -66,7 +68,7 @@ for (const engine of ['node', 'uws']) {
         opened.push(new RawHttp(cluster.httpUrl(1), timeoutMs));
         return opened.at(-1) as RawHttp;
       });
-      if (isKnownFailure) await t.rejects(result, `known failure: ${name}`);
+      if (isKnownFailure) await t.rejects(result, WRONG_OR_NO_ANSWER, `known failure: ${name}`);
       else await t.resolves(result, name);
       for (const connection of opened) connection.close();
     }

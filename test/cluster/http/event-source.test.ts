@@ -6,6 +6,7 @@ import { OPEN_POLICY } from '../../../src/net/port-policy.js';
 import { NO_CREDENTIAL, NOBODY } from '../../../src/replica/connections/identity.js';
 import { ErrorCode } from '../../../src/schema/errors.js';
 import { StartupPort } from '../../../src/server/startup-port.js';
+import { matchExactly } from '../../repo/match-exactly.js';
 import { uwsSkip } from './engines.js';
 
 const host = '127.0.0.1';
@@ -36,8 +37,12 @@ async function refusing(t: Test, wanted: 'node' | 'uws', refuse: () => number) {
   const { engine } = await chooseEngine(wanted);
   const port = new StartupPort(engine, { host, port: 0 }, { nodeId: 1, httpPrefix: '' });
   const url = `http://${host}:${await port.listen()}`;
-  await t.rejects(ask(`${url}/v1/watch`, EVENTS), 'a starting node closes the connection');
-  t.match(await ask(`${url}/v1/watch`), { status: 503 });
+  await t.rejects(
+    ask(`${url}/v1/watch`, EVENTS),
+    /fetch failed/,
+    'a starting node closes the connection',
+  );
+  matchExactly(t, await ask(`${url}/v1/watch`), { status: 503 });
   const access = {
     credentialOf: () => NO_CREDENTIAL,
     identify: () => NOBODY,
@@ -66,18 +71,29 @@ for (const engine of ['node', 'uws'] as const) {
       const url = await refusing(t, engine, () => refuse());
       for (const [code, status, name] of TEMPORARY) {
         refuse = () => code;
-        for (const path of STREAMS) t.match(await ask(`${url}/v1/${path}`, EVENTS), retried(name));
-        t.match(await ask(`${url}/v1/watch`), { status }, 'curl');
-        t.match(await ask(`${url}/v1/watch`, EVENTS, 'HEAD'), { status }, 'HEAD');
-        t.match(await ask(`${url}/v1/locks/a`, EVENTS), { status }, 'a route without a stream');
+        for (const path of STREAMS)
+          matchExactly(t, await ask(`${url}/v1/${path}`, EVENTS), retried(name));
+        matchExactly(t, await ask(`${url}/v1/watch`), { status }, 'curl');
+        matchExactly(t, await ask(`${url}/v1/watch`, EVENTS, 'HEAD'), { status }, 'HEAD');
+        matchExactly(
+          t,
+          await ask(`${url}/v1/locks/a`, EVENTS),
+          { status },
+          'a route without a stream',
+        );
       }
       refuse = () => ErrorCode.Forbidden;
-      t.match(await ask(`${url}/v1/watch`, EVENTS), { status: 403 }, 'a final error ends it');
+      matchExactly(
+        t,
+        await ask(`${url}/v1/watch`, EVENTS),
+        { status: 403 },
+        'a final error ends it',
+      );
       refuse = () => {
         throw new TypeError('a bug');
       };
-      t.match(await ask(`${url}/v1/watch`, EVENTS), retried('UNKNOWN_OUTCOME'));
-      t.match(await ask(`${url}/v1/watch`), { status: 500 });
+      matchExactly(t, await ask(`${url}/v1/watch`, EVENTS), retried('UNKNOWN_OUTCOME'));
+      matchExactly(t, await ask(`${url}/v1/watch`), { status: 500 });
     },
   );
 }
@@ -88,7 +104,7 @@ t.test('an EventSource beyond --connections-per-address is told to retry', async
   const server = engine.createServer(handlers, { ...OPEN_POLICY, connectionsPerAddress: 0 });
   const url = `http://${host}:${await server.listen(host, 0)}`;
   t.teardown(() => server.close());
-  t.match(await ask(`${url}/v1/watch`, EVENTS), retried('OVERLOADED'));
-  t.match(await ask(`${url}/v1/watch`), { status: 429, text: /OVERLOADED/ });
-  t.match(await ask(`${url}/v1/locks/a/acquire`, EVENTS, 'POST'), { status: 429 });
+  matchExactly(t, await ask(`${url}/v1/watch`, EVENTS), retried('OVERLOADED'));
+  matchExactly(t, await ask(`${url}/v1/watch`), { status: 429, text: /OVERLOADED/ });
+  matchExactly(t, await ask(`${url}/v1/locks/a/acquire`, EVENTS, 'POST'), { status: 429 });
 });

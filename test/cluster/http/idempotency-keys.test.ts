@@ -2,6 +2,7 @@
 
 import t from 'tap';
 import { connect } from '../../../src/client/index.js';
+import { matchExactly } from '../../repo/match-exactly.js';
 import { Cluster } from '../harness/cluster.js';
 
 const cluster = await Cluster.start({ test: t, nodes: 1, settings: { leaseTtlMsLeast: 500 } });
@@ -17,9 +18,15 @@ async function ask(method: string, path: string, body?: object, key?: string) {
 
 t.test('without a key each request gets one of its own, also in an error', async (t) => {
   const first = await ask('POST', 'locks/a/acquire', LONG);
-  t.match(first, { status: 200, json: { request_id: first.key, held: true, replay: false } });
+  matchExactly(t, first, {
+    status: 200,
+    json: { request_id: first.key, held: true, replay: false },
+  });
   const second = await ask('POST', 'locks/a/acquire', LONG);
-  t.match(second, { status: 409, json: { error: { code: 'LOCK_BUSY', request_id: second.key } } });
+  matchExactly(t, second, {
+    status: 409,
+    json: { error: { code: 'LOCK_BUSY', request_id: second.key } },
+  });
   t.match(second.key, /^[0-9a-f-]{36}$/);
   t.not(second.key, first.key);
   t.equal((await ask('GET', `requests/${first.key}`)).json.lease_id, first.json.lease_id);

@@ -3,7 +3,7 @@ import { Ajv2020 } from 'ajv/dist/2020.js';
 import t from 'tap';
 import { WebSocket } from 'ws';
 import { FEATURE_LEVEL_PRIMITIVES } from '../../../src/schema/primitives.js';
-import { matchExactly } from '../../repo/match-exactly.js';
+import { containing, matchExactly } from '../../repo/match-exactly.js';
 import { runCli } from '../harness/cli.js';
 import { Cluster } from '../harness/cluster.js';
 import { HttpClient, SseClient } from '../harness/http-client.js';
@@ -41,11 +41,16 @@ async function queue(name: string, body = {}) {
 }
 
 t.test('a plain lock shows its mode and its one holder', async (t) => {
-  t.match(await get('locks/plain'), { mode: null, holder_count: 0 });
+  matchExactly(t, await get('locks/plain'), { mode: null, holder_count: 0 });
   const grant = await acquire('plain', { mode: 'exclusive', more_names: [] });
-  t.match(grant, { mode: 'exclusive', names: ['plain'], hold_ms_max: 0, fencing: 'required' });
+  matchExactly(t, grant, {
+    mode: 'exclusive',
+    names: ['plain'],
+    hold_ms_max: 0,
+    fencing: 'required',
+  });
   const lock = await get('locks/plain');
-  t.match(lock, { mode: 'exclusive', holder_count: 1, holder: { mode: 'exclusive' } });
+  matchExactly(t, lock, { mode: 'exclusive', holder_count: 1, holder: { mode: 'exclusive' } });
   t.strictSame(lock.holders, [lock.holder]);
 });
 
@@ -53,8 +58,11 @@ t.test('readers share a lock, and convert without a writer getting in between', 
   const readers = [await acquire('rw', { ...SHARED, owner: 'r1' }), await acquire('rw', SHARED)];
   const writer = await queue('rw', { ask_yield: true });
   const lock = await get('locks/rw');
-  t.match(lock, { mode: 'shared', holder_count: 2, yield_requested: true });
-  t.match(lock, { holder: { owner: 'r1' }, queue: [{ mode: 'exclusive', ask_yield: true }] });
+  matchExactly(t, lock, { mode: 'shared', holder_count: 2, yield_requested: true });
+  matchExactly(t, lock, {
+    holder: { owner: 'r1' },
+    queue: [{ mode: 'exclusive', ask_yield: true }],
+  });
   matchExactly(
     t,
     lock.holders,
@@ -62,17 +70,28 @@ t.test('readers share a lock, and convert without a writer getting in between', 
   );
   const path = `leases/${readers[0].lease_id}`;
   const { error } = await post(`${path}/upgrade`);
-  t.match(error, { code: 'LOCK_BUSY', holder: { fencing_token: readers[1].fencing_token } });
+  matchExactly(t, error, {
+    code: 'LOCK_BUSY',
+    holder: { fencing_token: readers[1].fencing_token },
+  });
   await release(readers[1]);
   const upgraded = await post(`${path}/upgrade`, { request_id: 'up' });
-  t.match(upgraded, { mode: 'exclusive', lease_id: readers[0].lease_id, replay: false });
+  matchExactly(t, upgraded, { mode: 'exclusive', lease_id: readers[0].lease_id, replay: false });
   t.ok(upgraded.fencing_token > readers[1].fencing_token);
   const { fencing_token } = upgraded;
-  t.match(await post(`${path}/downgrade`), { mode: 'shared', fencing_token });
-  t.match(await post(`${path}/upgrade`, { request_id: 'up' }), { replay: true, fencing_token });
-  t.match(await get('locks/rw'), { mode: 'shared', waiters: 1 }, 'the repeat had no effect');
+  matchExactly(t, await post(`${path}/downgrade`), { mode: 'shared', fencing_token });
+  matchExactly(t, await post(`${path}/upgrade`, { request_id: 'up' }), {
+    replay: true,
+    fencing_token,
+  });
+  matchExactly(
+    t,
+    await get('locks/rw'),
+    { mode: 'shared', waiters: 1 },
+    'the repeat had no effect',
+  );
   await release(readers[0]);
-  t.match(await writer.grant, { mode: 'exclusive' });
+  matchExactly(t, await writer.grant, { mode: 'exclusive' });
 });
 
 t.test('a replayed grant has the present mode and token of its lease', async (t) => {
@@ -83,46 +102,68 @@ t.test('a replayed grant has the present mode and token of its lease', async (t)
     const again = () => acquire('replayed', { mode, request_id: `before-${change}` });
     const lease = await again();
     const { fencing_token } = await post(`leases/${lease.lease_id}/${change}`);
-    t.match(await again(), { replay: true, held: true, mode: now, fencing_token });
+    matchExactly(t, await again(), { replay: true, held: true, mode: now, fencing_token });
     await release(lease);
-    t.match(await again(), { replay: true, held: false });
+    matchExactly(t, await again(), { replay: true, held: false });
   }
 });
 
 t.test('a semaphore shows its permits, and names its capacity to a mismatch', async (t) => {
   const permits = (count: number) => ({ mode: 'semaphore', permits: count, capacity: 10 });
-  t.match(await acquire('pool', permits(3)), permits(3));
+  matchExactly(t, await acquire('pool', permits(3)), permits(3));
   await acquire('pool', permits(4));
   await queue('pool', permits(5));
   const use = { mode: 'semaphore', capacity: 10, permits_taken: 7, holder_count: 2 };
-  t.match(await get('locks/pool'), { ...use, holders: [permits(3), permits(4)] });
-  t.match((await get('locks?prefix=pool')).locks, [use]);
-  t.match((await get('search/locks?contains=pool')).locks, [use]);
-  t.match((await get('admin/waits')).waits, [{ name: 'pool', ...permits(5) }]);
+  matchExactly(t, await get('locks/pool'), { ...use, holders: [permits(3), permits(4)] });
+  matchExactly(t, (await get('locks?prefix=pool')).locks, [use]);
+  matchExactly(t, (await get('search/locks?contains=pool')).locks, [use]);
+  matchExactly(t, (await get('admin/waits')).waits, [{ name: 'pool', ...permits(5) }]);
   const { error } = await acquire('pool');
-  t.match(error, { code: 'MODE_MISMATCH', capacity: 10, message: /semaphore with capacity 10/ });
-  t.match((await acquire('plain', permits(1))).error, { capacity: 0, message: /not as a sem/ });
+  matchExactly(t, error, {
+    code: 'MODE_MISMATCH',
+    capacity: 10,
+    message: /semaphore with capacity 10/,
+  });
+  matchExactly(t, (await acquire('plain', permits(1))).error, {
+    capacity: 0,
+    message: /not as a sem/,
+  });
 });
 
 t.test('a set names its busy lock, and a lock without a holder says why it is busy', async (t) => {
   const held = await acquire('s2');
   const more_names = ['s2', 'ü/3'];
   const busy = (await acquire('s1', { more_names })).error;
-  t.match(busy, { name: 's2', name_index: 1, holder: { fencing_token: held.fencing_token } });
+  matchExactly(t, busy, {
+    name: 's2',
+    name_index: 1,
+    holder: { fencing_token: held.fencing_token },
+  });
   const set = await queue('s1', { more_names });
-  t.match((await acquire('s1')).error, { name: 's1', holder: null, message: /waiters are ahead/ });
+  matchExactly(t, (await acquire('s1')).error, {
+    name: 's1',
+    holder: null,
+    message: /waiters are ahead/,
+  });
   await release(held);
   t.strictSame((await set.grant).names, ['s1', ...more_names]);
 
   await release(await acquire('cron', { hold_ms_min: LONG }));
   const { unavailable_until, ...lock } = await get('locks/cron');
-  t.match(lock, { holder: null, holder_count: 0, delay: 'hold_ms_min' });
+  matchExactly(t, lock, { holder: null, holder_count: 0, delay: 'hold_ms_min' });
   const { error } = await acquire('cron');
-  t.match(error, { code: 'LOCK_BUSY', holder: null, unavailable_until, message: /minimum hold/ });
+  matchExactly(t, error, {
+    code: 'LOCK_BUSY',
+    holder: null,
+    unavailable_until,
+    message: /minimum hold/,
+  });
   await acquire('slow', { ttl_ms: 100, lock_delay_ms: LONG });
   await waitFor('the delay', async () => (await get('locks/slow')).delay === 'lock_delay');
-  t.match(await post('admin/locks/slow/force-release', { any: true, ...WHY }), { replay: false });
-  t.match(await acquire('slow'), { held: true });
+  matchExactly(t, await post('admin/locks/slow/force-release', { any: true, ...WHY }), {
+    replay: false,
+  });
+  matchExactly(t, await acquire('slow'), { held: true });
 });
 
 t.test('a deadlock is refused with its cycle', async (t) => {
@@ -130,7 +171,7 @@ t.test('a deadlock is refused with its cycle', async (t) => {
   await acquire('d2', { owner: 'two ü' });
   await queue('d2', { owner: 'one' });
   const { error } = await acquire('d1', { owner: 'two ü', wait_ms: LONG });
-  t.match(error, { code: 'DEADLOCK', cycle_length: 2 });
+  matchExactly(t, error, { code: 'DEADLOCK', cycle_length: 2 });
   t.strictSame(error.cycle, [
     { owner: 'two ü', name: 'd1' },
     { owner: 'one', name: 'd2' },
@@ -139,18 +180,21 @@ t.test('a deadlock is refused with its cycle', async (t) => {
 
 t.test('a maximum hold is accepted by giving one, or explicitly under a policy', async (t) => {
   const own = await acquire('bounded', { hold_ms_max: 300_000 });
-  t.match(own, { hold_ms_max: 300_000, expires_in_ms: 300_000 });
+  matchExactly(t, own, { hold_ms_max: 300_000, expires_in_ms: 300_000 });
   const policy = { prefix: 'p-', hold_ms_max: 200_000, fencing: 'best-effort' };
   const { revision } = await post('policies', { ...policy, ...WHY });
   matchExactly(t, (await get('policies')).policies, [{ ...policy, revision, ttl_ms_min: null }]);
   const body = { request_id: 'ruled' };
-  t.match((await acquire('p-1', body)).error, { field: 'accepts_hold_max' });
+  matchExactly(t, (await acquire('p-1', body)).error, { field: 'accepts_hold_max' });
   const { prefix: _, ...options } = policy;
   const grant = await acquire('p-1', { ...body, accepts_hold_max: true });
-  t.match(grant, options);
-  t.match(await get('requests/ruled'), { ...options, lease_id: grant.lease_id });
-  t.match((await client.delete(`${base}/requests/ruled`)).json, options);
-  t.match(await get('locks/p-1'), { fencing: 'best-effort', holder: { best_effort: true } });
+  matchExactly(t, grant, options);
+  matchExactly(t, await get('requests/ruled'), { ...options, lease_id: grant.lease_id });
+  matchExactly(t, (await client.delete(`${base}/requests/ruled`)).json, options);
+  matchExactly(t, await get('locks/p-1'), {
+    fencing: 'best-effort',
+    holder: { best_effort: true },
+  });
 });
 
 t.test('a take-over gives the new session and all its leases', async (t) => {
@@ -168,21 +212,25 @@ t.test('a take-over gives the new session and all its leases', async (t) => {
   const path = `sessions/${session_id}`;
   t.notOk((await get(`${path}/leases`, proof)).next_token === null, 'they fill more than a page');
   const taken = await post(`${path}/take-over`, { secret, request_id: 'take' });
-  t.match([taken.leases.length, taken.next_token], [301, null]);
+  matchExactly(t, [taken.leases.length, taken.next_token], [301, null]);
   t.ok(taken.session_id !== session_id && taken.secret !== secret);
   const [set] = taken.leases;
-  t.match(set, { names: ['t-a', 't-b'], mode: 'shared', ttl_ms: LONG });
+  matchExactly(t, set, { names: ['t-a', 't-b'], mode: 'shared', ttl_ms: LONG });
   t.ok(set.fencing_token > old.fencing_token);
-  t.match((await post(`leases/${old.lease_id}/renew`)).error, { cause: 'taken_over' });
+  matchExactly(t, (await post(`leases/${old.lease_id}/renew`)).error, { cause: 'taken_over' });
   t.equal((await post(`leases/${set.lease_id}/renew`)).fencing_token, set.fencing_token);
-  t.match((await post(`${path}/renew`, {}, proof)).error, { code: 'SESSION_EXPIRED' });
-  t.match(await get(`${path}/explain`), { cause: 'session_taken_over' });
+  matchExactly(t, (await post(`${path}/renew`, {}, proof)).error, { code: 'SESSION_EXPIRED' });
+  matchExactly(t, await get(`${path}/explain`), { cause: 'session_taken_over' });
   const again = await post(`${path}/take-over`, { secret, request_id: 'take' });
-  t.match(again, { replay: true, secret: taken.secret, leases: [{ lease_id: set.lease_id }] });
+  matchExactly(t, again, {
+    replay: true,
+    secret: taken.secret,
+    leases: [{ lease_id: set.lease_id }],
+  });
   await client.delete(`${base}/sessions/${taken.session_id}`, {
     'holdfast-session-secret': taken.secret,
   });
-  t.match(await bystander.grant, { held: true }, 'another caller’s wait was not disturbed');
+  matchExactly(t, await bystander.grant, { held: true }, 'another caller’s wait was not disturbed');
 });
 
 t.test('bad options are refused with their field, and change nothing', async (t) => {
@@ -203,13 +251,18 @@ t.test('bad options are refused with their field, and change nothing', async (t)
   ];
   for (const [field, body] of cases) {
     const { error } = await acquire('bad', body);
-    t.match(error, { code: 'BAD_REQUEST', field, message: field }, error?.message);
+    matchExactly(
+      t,
+      error,
+      { code: 'BAD_REQUEST', field, message: containing(field) },
+      error?.message,
+    );
   }
-  t.match((await post('elections/bad/campaign', { value: 'v', ...SHARED })).error, {
+  matchExactly(t, (await post('elections/bad/campaign', { value: 'v', ...SHARED })).error, {
     field: 'mode',
   });
-  t.match((await post(`sessions/${'0'.repeat(32)}/take-over`)).error, { field: 'secret' });
-  t.match(await get('locks/bad'), { revision, last_revision: null });
+  matchExactly(t, (await post(`sessions/${'0'.repeat(32)}/take-over`)).error, { field: 'secret' });
+  matchExactly(t, await get('locks/bad'), { revision, last_revision: null });
 });
 
 t.test('SSE, WebSocket and audit show the same events with their options', async (t) => {

@@ -8,6 +8,7 @@
 import fs from 'node:fs';
 import path from 'node:path';
 import t, { type Test } from 'tap';
+import { matchExactly } from '../../repo/match-exactly.js';
 import { acquireOperation, type Grant, grantIn } from '../acceptance/operations.js';
 import { sized } from '../acceptance/size.js';
 import { runCli } from '../harness/cli.js';
@@ -47,7 +48,7 @@ t.test(`a backup under load, ${LATER_GRANTS} grants later, restored twice`, asyn
   const taken = await json('backup', '--to', place('backup'), ...backupWords);
   const meanwhile = await load;
   const record = await json('verify', '--backup', place('backup'));
-  t.match(record, { sound: true, digest: taken['digest'] });
+  matchExactly(t, record, { sound: true, digest: taken['digest'] });
   t.strictSame(record['faults'], []);
   t.ok(Number(taken['revision']) >= greatest(before), 'all that was acknowledged before is in it');
 

@@ -10,6 +10,7 @@ import {
   RELEASED_COMMIT,
   testWithOldBuild,
 } from '../../model/older-build.js';
+import { matchExactly } from '../../repo/match-exactly.js';
 import { compiledFile } from '../../repo/paths.js';
 import {
   damageLastRecord,
@@ -120,7 +121,7 @@ async function fromReleased(t: Test): Promise<void> {
     await cluster.terminate(1);
     damage();
     await cluster.leader();
-    t.match(await repair(cluster, 1, key), { status: 0, out: /"from_node":3/ });
+    matchExactly(t, await repair(cluster, 1, key), { status: 0, out: /"from_node":3/ });
     await cluster.restart(1);
   }
   await cluster.settled();

@@ -6,6 +6,7 @@ import type { AddressInfo } from 'node:net';
 import path from 'node:path';
 import t, { type Test } from 'tap';
 import { connect } from '../../../src/client/index.js';
+import { matchExactly } from '../../repo/match-exactly.js';
 import { filesContaining, hashesOf } from '../../unit/storage/encryption/disk-contents.js';
 import { flipAt } from '../../unit/storage/scrub/scrub-fixture.js';
 import { runCli } from '../harness/cli.js';
@@ -103,10 +104,10 @@ t.test('the audit stream and the scrub read encrypted history', async (t) => {
 t.test('a backup is encrypted or refused, and restores with its key', async (t) => {
   const backup = place('backup');
   const forgotten = await runInProcess(['backup', '--to', backup, ...endpoints]);
-  t.match(forgotten, { status: 78, err: /KEY_MISSING.*--encryption-key-file/ });
+  matchExactly(t, forgotten, { status: 78, err: /KEY_MISSING.*--encryption-key-file/ });
   t.strictSame(fs.readdirSync(folder), ['a', 'b']);
   await json('snapshot', ...endpoints);
-  t.match(await json('backup', '--to', backup, ...keyFlag('a'), ...endpoints), {
+  matchExactly(t, await json('backup', '--to', backup, ...keyFlag('a'), ...endpoints), {
     key_fingerprint: fingerprint,
   });
   t.strictSame(filesContaining(backup, ...SECRETS), []);
@@ -125,8 +126,11 @@ t.test('a backup is encrypted or refused, and restores with its key', async (t) 
     ...memberArguments(1),
   ];
   for (const words of [['verify', '--backup', backup], restore]) {
-    t.match(await runInProcess(words), { status: 78, err: /KEY_MISSING/ });
-    t.match(await runInProcess([...words, ...keyFlag('b')]), { status: 78, err: /KEY_WRONG/ });
+    matchExactly(t, await runInProcess(words), { status: 78, err: /KEY_MISSING/ });
+    matchExactly(t, await runInProcess([...words, ...keyFlag('b')]), {
+      status: 78,
+      err: /KEY_WRONG/,
+    });
   }
   t.strictSame(hashesOf(backup), before);
   await json(...restore, ...keyFlag('b'), '--previous-encryption-key-file', place('a'));
@@ -145,9 +149,12 @@ t.test('a backup is encrypted or refused, and restores with its key', async (t) 
   const verify = ['verify', '--backup', backup, ...keyFlag('a')];
   t.equal((await runInProcess(verify)).status, 0);
   flipAt(path.join(backup, 'chunk-000000'), 50);
-  t.match(await runInProcess(verify), { status: 74, out: /chunk-000000: has a wrong auth/ });
+  matchExactly(t, await runInProcess(verify), {
+    status: 74,
+    out: /chunk-000000: has a wrong auth/,
+  });
   fs.rmSync(path.join(backup, 'KEYS'));
-  t.match(await runInProcess(verify), { status: 74, out: /KEYS: is missing/ });
+  matchExactly(t, await runInProcess(verify), { status: 74, out: /KEYS: is missing/ });
 });
 
 t.test('a node with another key joins from a snapshot', async (t) => {
@@ -182,5 +189,5 @@ t.test('dev --encrypt needs no preparation, and without the key a node says so',
     '--http-engine',
     'node',
   ];
-  t.match(await runCli(t, again), { status: 78, err: /no key was given/ });
+  matchExactly(t, await runCli(t, again), { status: 78, err: /no key was given/ });
 });

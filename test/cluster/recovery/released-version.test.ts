@@ -11,6 +11,7 @@ import * as Library from '../../../src/client/index.js';
 import { MemberPoll } from '../../../src/gateway/health/member-poll.js';
 import type { NodeReport } from '../../../src/replica/read/node-report.js';
 import { buildOldCommit, RELEASED_COMMIT, testWithOldBuild } from '../../model/older-build.js';
+import { matchExactly } from '../../repo/match-exactly.js';
 import { compiledFile } from '../../repo/paths.js';
 import { runInProcess } from '../harness/cli-in-process.js';
 import { Cluster } from '../harness/cluster.js';
@@ -103,7 +104,8 @@ async function pollAsMember(t: Test, cluster: Cluster): Promise<void> {
   const poll = new MemberPoll({ reachableMembers: [member], report }, forwarding);
   const found = await waitFor('its status', async () => (await poll.read()).members[0]?.report);
   poll.close();
-  t.match(
+  matchExactly(
+    t,
     found,
     { role: 'leader', counters: { serving: 1 } },
     'the released version is seen as up',

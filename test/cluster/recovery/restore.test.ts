@@ -15,6 +15,7 @@ import { recoverUnsafely } from '../../../src/ops/recovery/unsafe-recover.js';
 import { restoreStart } from '../../../src/server/shard/start-state.js';
 import { openLog } from '../../../src/storage/log/log.js';
 import { checkFolder } from '../../../src/storage/scrub/folder-check.js';
+import { matchExactly } from '../../repo/match-exactly.js';
 import { makeBackup } from '../../unit/storage/backup-maker.js';
 import { flipAt, makeFixture, treeOf } from '../../unit/storage/scrub/scrub-fixture.js';
 
@@ -97,15 +98,15 @@ t.test('every member starts from its folder, with the same state', async (t) => 
     const folder = path.join(to, `node-${nodeId}`);
     const { identity, log, faults, replay } = checkFolder(folder);
     t.strictSame(faults, []);
-    t.match(log, { first: INDEX + 1, last: INDEX + 1 });
-    t.match(replay, { end: { index: INDEX + 1, revision: cluster.revision + 1 } });
+    matchExactly(t, log, { first: INDEX + 1, last: INDEX + 1 });
+    matchExactly(t, replay, { end: { index: INDEX + 1, revision: cluster.revision + 1 } });
     t.strictSame(
       identity.bootstrapRecord?.members.map((member) => member.nodeId),
       [1, 2, 5],
     );
     disks.add(Buffer.from(identity.state!.diskId).toString('hex'));
     const started = await start(folder, nodeId);
-    t.match(started, { firstIndex: INDEX + 1, lastIndex: INDEX + 1 });
+    matchExactly(t, started, { firstIndex: INDEX + 1, lastIndex: INDEX + 1 });
     t.strictSame(started.hardState, { term: 3, votedFor: 0 });
     t.equal(started.machine?.digest(), cluster.digest);
     t.equal(started.machine?.counts.leases, 0);
@@ -208,13 +209,16 @@ t.test('what is left of a lost majority becomes a cluster, once it is meant', as
   t.strictSame(treeOf(folder), before, 'the old folder is only read');
   t.strictSame(fs.readdirSync(parent).sort(), ['node-1']);
   const { survey, cluster } = await recoverUnsafely({ ...plan, onSurvey: () => undefined });
-  t.match(survey, {
+  matchExactly(t, survey, {
     clusterId: '07'.repeat(16),
     taken: { nodeId: 1, term: 1, index: 320, committedIndex: 319 },
     missing: [2, 3],
   });
   t.ok(cluster.revision >= 320 + RESTORE_REVISION_BUMP);
-  t.match(await start(path.join(plan.to, 'node-5'), 5), { firstIndex: 321, lastIndex: 321 });
+  matchExactly(t, await start(path.join(plan.to, 'node-5'), 5), {
+    firstIndex: 321,
+    lastIndex: 321,
+  });
 });
 
 t.test('folders that are open, damaged, doubled or a majority are refused', async (t) => {

@@ -3,6 +3,7 @@
 import fs from 'node:fs';
 import path from 'node:path';
 import t from 'tap';
+import { matchExactly } from '../../repo/match-exactly.js';
 import { sized } from '../acceptance/size.js';
 import { runCli } from '../harness/cli.js';
 import { runInProcess } from '../harness/cli-in-process.js';
@@ -67,7 +68,7 @@ t.test('what is left of a lost majority goes on, with the most advanced log', as
   await json(...recover('waiting', '1h'), ...reason, CONSENT);
   await checkGrace(t, place('waiting'));
   const recovered = await json(...words, ...reason, CONSENT);
-  t.match(recovered, {
+  matchExactly(t, recovered, {
     taken_node_id: leader,
     survivors: [{ node_id: behind }, { node_id: leader }],
   });

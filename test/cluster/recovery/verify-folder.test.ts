@@ -10,6 +10,7 @@ import { openLog } from '../../../src/storage/log/log.js';
 import { chunkFile, readManifest } from '../../../src/storage/snapshots/snapshot-files.js';
 import { incomingPath, snapshotPath } from '../../../src/storage/snapshots/snapshot-folder.js';
 import type { SnapshotManifest } from '../../../src/wire/disk/snapshot-manifest.js';
+import { matchExactly } from '../../repo/match-exactly.js';
 import {
   damageEntry,
   flipAt,
@@ -42,7 +43,7 @@ t.test('a sound folder is told with its state, and the status is 0', async (t) =
   t.match(words.out, /\nno fault\n$/);
   const json = await run('verify', '--folder', folder, '--json', '--at', '400');
   t.equal(json.status, 0);
-  t.match(JSON.parse(json.out), {
+  matchExactly(t, JSON.parse(json.out), {
     sound: true,
     node_id: 1,
     cluster_id: '07'.repeat(16),
@@ -64,7 +65,7 @@ t.test('a fault is told with file, index, meaning and remedy, and the status is 
   t.match(words.out, /entries after it, up to 620, cannot be applied/);
   t.match(words.out, /\n1 faults\n$/);
   const json = JSON.parse((await run('verify', '--folder', folder, '--json')).out);
-  t.match(json, { sound: false, cut: true, faults: [{ kind: 'log', file, index: 500 }] });
+  matchExactly(t, json, { sound: false, cut: true, faults: [{ kind: 'log', file, index: 500 }] });
   t.match(json.faults[0].remedy, /another node/);
 });
 
@@ -76,7 +77,7 @@ t.test('a folder that is open, and one that is none, are refused', async (t) => 
     t.match(held.err, /FOLDER_IN_USE: Stop process \d+ first/);
     const none = await run(command, '--folder', path.join(folder, 'nothing'), '--json');
     t.equal(none.status, 64);
-    t.match(JSON.parse(none.err), {
+    matchExactly(t, JSON.parse(none.err), {
       error: { code: 'USAGE', message: /is not a node’s data directory/ },
     });
   }
@@ -182,7 +183,12 @@ t.test('an adopted snapshot is what the node starts from, at each point of a cra
       fs.cpSync(snapshotPath(other, 700), incoming, { recursive: true });
       adoptSnapshot(folder, manifest);
     }
-    t.match(await start(folder), { ...wanted, hardState: { term: 1, votedFor: 1 } }, `${point}`);
+    matchExactly(
+      t,
+      await start(folder),
+      { ...wanted, hardState: { term: 1, votedFor: 1 } },
+      `${point}`,
+    );
   }
   t.ok(refused > 8, `${refused} points`);
 });

@@ -144,7 +144,7 @@ t.test(
         .output(victim)
         .split('\n')
         .find((each) => each.includes('the disk is damaged'));
-      t.match(JSON.parse(line ?? '{}'), { level: 'error', kind: 'log', file: place });
+      matchExactly(t, JSON.parse(line ?? '{}'), { level: 'error', kind: 'log', file: place });
       await work.acquire(1);
       await cluster.settled();
       t.pass('and it goes on serving');

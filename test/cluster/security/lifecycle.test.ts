@@ -6,6 +6,7 @@ import { setTimeout as delay } from 'node:timers/promises';
 import t from 'tap';
 import { connect } from '../../../src/client/index.js';
 import { writeRecoveryToken } from '../../../src/server/security/recovery-token.js';
+import { matchExactly } from '../../repo/match-exactly.js';
 import { Cli } from '../harness/cli.js';
 import { Cluster } from '../harness/cluster.js';
 import { waitFor } from '../harness/wait-for.js';
@@ -84,7 +85,7 @@ t.test('a refusal on a follower is audited with the principal, not its own words
   const headers = bearer(await operator.principal('mallory', 'app'));
   await operator.http.get(`${cluster.httpUrl(follower)}/v1/admin/sessions`, { headers });
   const event = await audited('the refusal', ({ type }) => type === 'refused');
-  t.match(event, { command: 'inventory', cause: 'FORBIDDEN', actor_name: 'mallory' });
+  matchExactly(t, event, { command: 'inventory', cause: 'FORBIDDEN', actor_name: 'mallory' });
   t.equal(event.detail.node_id, follower);
   const change = await audited('the change', ({ command }) => command === 'role_grant');
   t.strictSame(change.detail, { role: 'app', verbs: 'lock', prefix: 'app/' });
@@ -110,7 +111,7 @@ t.test('a backup needs its verb, and is audited', async (t) => {
   };
   await operator.grant('reader', 'status,read');
   t.not((await backUp('reader', 'reader')).status, 0);
-  t.match(await backUp('saver', 'backup'), { status: 0 });
+  matchExactly(t, await backUp('saver', 'backup'), { status: 0 });
   const event = await audited(
     'the backup',
     ({ type, command }) => type === 'read' && command === 'backup',
@@ -138,7 +139,7 @@ t.test('a lost administrator token is replaced through a data directory', async 
   await waitFor('the recovery', () => cluster.output(follower).includes('recovery token is valid'));
   operator.token = token;
   const { json } = await operator.get('/v1/auth/whoami', follower);
-  t.match(json, { principal: 'recovery', roles: ['admin'] });
+  matchExactly(t, json, { principal: 'recovery', roles: ['admin'] });
   const event = await audited(
     'the recovery',
     ({ reason, type }) => reason === 'auth recover' && type === 'access',

@@ -4,6 +4,7 @@
  */
 import t from 'tap';
 import { connect } from '../../../src/client/index.js';
+import { matchExactly } from '../../repo/match-exactly.js';
 import { Cluster } from '../harness/cluster.js';
 import { SseClient } from '../harness/http-client.js';
 import { waitFor } from '../harness/wait-for.js';
@@ -54,10 +55,15 @@ t.test('a set needs the verb on every name, and a refusal changes nothing', asyn
     t.equal(status, 403, [first, ...more_names].join());
   }
   for (const name of ['a/1', 'a/2', 'a/3', 'b/1']) {
-    t.match(await lockOf(name), { last_revision: null, holder_count: 0, waiters: 0 }, name);
+    matchExactly(t, await lockOf(name), { last_revision: null, holder_count: 0, waiters: 0 }, name);
   }
   const granted = await alice.acquire('a/1', { more_names: ['a/2'], request_id: 'set' });
-  t.match(granted.json, { names: ['a/1', 'a/2'], replay: false }, 'the request id is still unused');
+  matchExactly(
+    t,
+    granted.json,
+    { names: ['a/1', 'a/2'], replay: false },
+    'the request id is still unused',
+  );
 });
 
 t.test('a set that has lost the verb on one name is neither renewed nor upgraded', async (t) => {
@@ -74,7 +80,10 @@ t.test('a set that has lost the verb on one name is neither renewed nor upgraded
     const other = await bob.post(`leases/${json.lease_id}/${what}`);
     t.equal(other.json.error.code, 'STALE_LEASE', `another principal’s ${what}`);
   }
-  t.match(await lockOf('d/1'), { mode: 'shared', holder: { fencing_token: json.fencing_token } });
+  matchExactly(t, await lockOf('d/1'), {
+    mode: 'shared',
+    holder: { fencing_token: json.fencing_token },
+  });
 });
 
 t.test('another principal can neither delay a lock nor learn of it from a token', async (t) => {
@@ -83,7 +92,7 @@ t.test('another principal can neither delay a lock nor learn of it from a token'
   const converted = await bob.post(`${lease}/downgrade`, { fencing_token: 0 });
   const released = await operator.http.delete(`${base}/${lease}?unfinished=true`, bob.own);
   for (const answer of [converted, released]) t.equal(answer.json.error.code, 'STALE_LEASE');
-  t.match(await lockOf('a/delayed'), { mode: 'exclusive', holder_count: 1 });
+  matchExactly(t, await lockOf('a/delayed'), { mode: 'exclusive', holder_count: 1 });
 });
 
 t.test('a client that has lost its verb is in jeopardy, and its lock delay follows', async (t) => {
@@ -98,7 +107,7 @@ t.test('a client that has lost its verb is in jeopardy, and its lock delay follo
   await t.rejects(lease.renew(), { code: 'FORBIDDEN' });
   t.strictSame([lease.state, lease.mode, lease.deadlineMs], ['jeopardy', 'shared', deadlineMs]);
   await client.close(60_000);
-  t.match(await lockOf('e/1'), { holder_count: 0, delay: 'lock_delay' });
+  matchExactly(t, await lockOf('e/1'), { holder_count: 0, delay: 'lock_delay' });
 });
 
 t.test('forcing one name ends the set, and nothing shows its other names', async (t) => {
@@ -120,7 +129,7 @@ t.test('forcing one name ends the set, and nothing shows its other names', async
   };
   await look();
   const busy = await alice.acquire('a/free', { more_names: ['a/set'] });
-  t.match(busy.json.error, { code: 'LOCK_BUSY', name: 'a/set' });
+  matchExactly(t, busy.json.error, { code: 'LOCK_BUSY', name: 'a/set' });
   const token = held.json.fencing_token;
   const forced = await alice.post('admin/locks/a%2Fset/force-release', { any: true, ...WHY });
   t.equal(forced.json.fencing_token, token);
@@ -157,7 +166,9 @@ t.test('another principal’s session is not taken over, even with its secret', 
   const guessed = await bob.get(`${path}/leases`, { 'holdfast-session-secret': wrong });
   t.equal(guessed.json.error.code, 'SESSION_EXPIRED');
   const { leases } = (await bob.get(`${path}/leases`, proof)).json;
-  t.match(leases, [{ lease_id: held.json.lease_id, fencing_token: held.json.fencing_token }]);
+  matchExactly(t, leases, [
+    { lease_id: held.json.lease_id, fencing_token: held.json.fencing_token },
+  ]);
   const taken = await bob.post(`${path}/take-over`, { secret });
   const { text } = await operator.get('/v1/audit?revision=1&limit=512');
   t.match(text, '"command":"session_take_over"');

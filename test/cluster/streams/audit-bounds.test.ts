@@ -5,6 +5,7 @@ import { AUDIT_READS_MAX } from '../../../src/replica/limits.js';
 import { CommandKind } from '../../../src/schema/commands.js';
 import { ErrorCode } from '../../../src/schema/errors.js';
 import { HISTORY_CURSORS_MAX } from '../../../src/workers/limits.js';
+import { matchExactly } from '../../repo/match-exactly.js';
 import { acquireOperation, grantIn } from '../acceptance/operations.js';
 import { RawConnection } from '../acceptance/raw-connection.js';
 import { readEvents, readPage } from '../harness/audit-pages.js';
@@ -96,7 +97,7 @@ t.test('one page more than may be out is OVERLOADED, over TCP and HTTP', async (
     const url = `${cluster.httpUrl(1)}/v1/audit?revision=${from}&wait_ms=1000`;
     const answer = await http.get(url);
     t.equal(answer.status, 429);
-    t.match(answer.json.error, { code: 'OVERLOADED', retryable: true, outcome: 'none' });
+    matchExactly(t, answer.json.error, { code: 'OVERLOADED', retryable: true, outcome: 'none' });
     t.ok(Number(answer.headers['retry-after']) >= 1);
   }
   const grant = grantIn(await other.call(acquireOperation('last', 'event/last', TTL_MS)));

@@ -8,6 +8,7 @@ import fs from 'node:fs';
 import path from 'node:path';
 import t from 'tap';
 import { defaultSettings } from '../../../src/schema/settings.js';
+import { matchExactly } from '../../repo/match-exactly.js';
 import { compiledFile } from '../../repo/paths.js';
 import { acquireOperation, grantIn } from '../acceptance/operations.js';
 import { runInProcess } from '../harness/cli-in-process.js';
@@ -112,6 +113,11 @@ t.test(
     t.equal(counters['oldest_audited_revision'], 1, 'nothing was cut');
     const changes = await witness.changesUpTo(appliedIndex);
     t.same(differences(rows, changes), [], 'another reader finds just these in the logs');
-    t.match(differences(rows.slice(0, -1), changes), [/distinct ids/], 'and would miss one');
+    matchExactly(
+      t,
+      differences(rows.slice(0, -1), changes),
+      [/distinct ids/],
+      'and would miss one',
+    );
   },
 );

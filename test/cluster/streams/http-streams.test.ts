@@ -1,6 +1,7 @@
 import t from 'tap';
 import { WebSocket } from 'ws';
 import { measuredCounters } from '../../../src/observe/metrics.js';
+import { matchExactly } from '../../repo/match-exactly.js';
 import { pass, sized } from '../acceptance/size.js';
 import { Cluster } from '../harness/cluster.js';
 import { FrameClient } from '../harness/frame-client.js';
@@ -44,7 +45,7 @@ t.test('the binary protocol in WebSocket messages, by a public WebSocket client'
     socket.replies.filter((each) => each.code === 2).flatMap((each) => each.fields[0] as unknown[]);
   await waitFor('the event', () => (events().length > 0 ? true : null));
   t.equal(events().length, 1);
-  t.match(events(), [[granted.fields[2], 1, 'ws/a', granted.fields[1]]]);
+  matchExactly(t, events(), [[granted.fields[2], 1, 'ws/a', granted.fields[1]]]);
   const text = await new FrameClient(cluster.httpUrl(leader)).open();
   text.socket.send('hello');
   await waitFor('the end of who sends text', () => text.closed || null);
@@ -52,7 +53,7 @@ t.test('the binary protocol in WebSocket messages, by a public WebSocket client'
   const torn = await new FrameClient(cluster.httpUrl(leader)).open();
   torn.socket.send(hello.subarray(0, 7));
   await waitFor('the end of who sends half a frame', () => torn.closed || null);
-  t.match(torn.replies[0], { correlation: 0, code: 23 });
+  matchExactly(t, torn.replies[0], { correlation: 0, code: 23 });
   const evil = new WebSocket(`${cluster.httpUrl(leader).replace('http', 'ws')}/v1/ws`, {
     origin: 'http://evil.example',
   });
@@ -78,7 +79,7 @@ t.test(
       lock.events.map((each) => each.event),
       ['granted', 'ended'],
     );
-    t.match(lock.events[1]?.data, { name: 'sse/a', cause: 'released' });
+    matchExactly(t, lock.events[1]?.data, { name: 'sse/a', cause: 'released' });
     t.same(
       prefix.events.map((each) => each.data.name),
       ['sse/a', 'sse/a', 'sse/b', 'sse/b'],

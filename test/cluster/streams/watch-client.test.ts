@@ -1,5 +1,6 @@
 import t from 'tap';
 import { connect, type LeaderView, type LockEvent } from '../../../src/client/index.js';
+import { matchExactly } from '../../repo/match-exactly.js';
 import { sized } from '../acceptance/size.js';
 import { runCli } from '../harness/cli.js';
 import { runInProcess } from '../harness/cli-in-process.js';
@@ -96,7 +97,7 @@ t.test('elections: observers hear of leaders, their values, and of no leader', a
   stop.abort();
   await observing;
   t.same(views[0], { type: 'no-leader' });
-  t.match(views[1], { type: 'leader', token: first.token });
+  matchExactly(t, views[1], { type: 'leader', token: first.token });
   t.same(views[2], { type: 'leader', token: leader.token, value: 'b:1' });
   t.same(views[3], { type: 'no-leader' });
 });

@@ -6,6 +6,7 @@ import t from 'tap';
 import { connect } from '../../../src/client/index.js';
 import { checkNodeCertificate, readTlsFiles } from '../../../src/net/tls/node-certificate.js';
 import { startCluster } from '../../../src/testing/index.js';
+import { matchExactly } from '../../repo/match-exactly.js';
 import { runCli } from '../harness/cli.js';
 import { runInProcess } from '../harness/cli-in-process.js';
 import { Cluster } from '../harness/cluster.js';
@@ -18,19 +19,22 @@ t.test('certs creates a cluster’s files, and replaces none unless told to', as
   const folder = t.testdir();
   const certs = (...words: string[]) => runInProcess(['certs', ...words, '--dir', folder]);
   const read = (name: string): string => readFileSync(path.join(folder, name), 'utf8');
-  t.match(await certs('client', 'a'), { status: 64, err: /certs init creates a CA/ });
-  t.match(await certs('init', '--node', '1=db:7401'), { status: 64, err: /without a port/ });
+  matchExactly(t, await certs('client', 'a'), { status: 64, err: /certs init creates a CA/ });
+  matchExactly(t, await certs('init', '--node', '1=db:7401'), {
+    status: 64,
+    err: /without a port/,
+  });
   const nodes = ['--node', '1=db-1,10.0.0.1,[::ffff:1.2.3.4],::1', '--node', '2=db-2'];
-  t.match(await certs('init', ...nodes, '--client', 'a/b,c'), { status: 0 });
+  matchExactly(t, await certs('init', ...nodes, '--client', 'a/b,c'), { status: 0 });
   const node = new X509Certificate(read('node-1.crt'));
   t.match(node.subjectAltName, /^DNS:db-1, IP Address:10.0.0.1, .*URI:urn:holdfast:node:1$/);
   t.ok(node.checkIP('::1') && node.checkIP('::ffff:1.2.3.4'));
   t.equal(new X509Certificate(read('client-a%2Fb%2Cc.crt')).toLegacyObject().subject.CN, 'a/b,c');
   const before = read('node-1.key');
-  t.match(await certs('init'), { status: 64, err: /never replaced/ });
-  t.match(await certs('node', '1', '--host', 'db-1'), { status: 64, err: /--force/ });
+  matchExactly(t, await certs('init'), { status: 64, err: /never replaced/ });
+  matchExactly(t, await certs('node', '1', '--host', 'db-1'), { status: 64, err: /--force/ });
   t.equal(read('node-1.key'), before);
-  t.match(await certs('node', '1', '--host', 'db-1', '--force'), { status: 0 });
+  matchExactly(t, await certs('node', '1', '--host', 'db-1', '--force'), { status: 0 });
   t.not(read('node-1.key'), before);
   for (const key of ['ca.key', 'node-1.key', 'node-2.key']) {
     t.equal(statSync(path.join(folder, key)).mode & 0o777, 0o600, key);
@@ -61,9 +65,15 @@ t.test('each unusable file is refused with its cause', async (t) => {
   const serve = ['serve', '--node-id=1', `--data=${data}`, `--client=${client}`, `--peer=${peer}`];
   serve.push(`--clients=1=${client}`, `--peers=1=${peer}`);
   const missing = tlsFlags({ ...writePem(folder, good), key: path.join(folder, 'none') });
-  t.match(await runCli(t, [...serve, ...missing]), { status: 78, out: /cannot be read \(ENOENT/ });
+  matchExactly(t, await runCli(t, [...serve, ...missing]), {
+    status: 78,
+    out: /cannot be read \(ENOENT/,
+  });
   t.notOk(existsSync(data), 'the refusal leaves no trace');
-  t.match(await runInProcess([...serve, '--tls-required']), { status: 64, err: /--tls-cert/ });
+  matchExactly(t, await runInProcess([...serve, '--tls-required']), {
+    status: 64,
+    err: /--tls-cert/,
+  });
 });
 
 t.test(
@@ -111,8 +121,8 @@ t.test('dev --tls needs no preparation, and says where its CA is', async (t) => 
   const caFile = /^holdfast: TLS CA (.*)$/m.exec(dev.out)?.[1] ?? '';
   t.match(dev.out, `http https://127.0.0.1:${port + 101}`);
   const ca = readFileSync(caFile, 'utf8');
-  t.match(await ask(`https://localhost:${port + 101}/v1/locks`, { ca }), { status: 200 });
-  t.match(await ask(`http://127.0.0.1:${port + 101}/v1/locks`), { status: 403 });
+  matchExactly(t, await ask(`https://localhost:${port + 101}/v1/locks`, { ca }), { status: 200 });
+  matchExactly(t, await ask(`http://127.0.0.1:${port + 101}/v1/locks`), { status: 403 });
   dev.signal('SIGTERM');
   t.equal((await dev.ended).status, 0);
 });

@@ -3,6 +3,7 @@ import { once } from 'node:events';
 import t from 'tap';
 import { connect } from '../../../src/client/index.js';
 import { tlsArguments } from '../../../src/ops/certificates/certificate-folder.js';
+import { matchExactly } from '../../repo/match-exactly.js';
 import { runInProcess } from '../harness/cli-in-process.js';
 import { Cluster } from '../harness/cluster.js';
 import { ask, open } from '../harness/tls.js';
@@ -57,7 +58,7 @@ t.test('nodes get certificates one at a time, and then TLS is required', async (
       (error: Error) => error,
     ),
   );
-  t.match(refused, { code: 'UNAUTHENTICATED', message: /only TLS/ });
+  matchExactly(t, refused, { code: 'UNAUTHENTICATED', message: /only TLS/ });
   t.equal((await secure.get('held')).holder?.token, lease.token);
 });
 
@@ -71,12 +72,12 @@ t.test('a node remembers that TLS is required, until the setting is taken back',
   secured.add(nodeId);
   await cluster.restart(nodeId);
   const url = `${cluster.httpUrl(nodeId)}/v1/locks`;
-  t.match(await waitFor('the HTTP port', () => ask(url)), { status: 403 });
+  matchExactly(t, await waitFor('the HTTP port', () => ask(url)), { status: 403 });
   await waitFor('the setting', async () => (await setTls('optional', 'https')) === 200);
   await waitFor('plain text', async () => (await ask(url)).status === 200);
   // The replay passes the entry that required TLS, which must not cut the node off.
   cluster.credentials = {};
   secured.delete(nodeId);
   await restart(nodeId);
-  t.match(await ask(url), { status: 200 });
+  matchExactly(t, await ask(url), { status: 200 });
 });

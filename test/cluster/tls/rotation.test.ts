@@ -4,6 +4,7 @@ import { renameSync, symlinkSync } from 'node:fs';
 import path from 'node:path';
 import t from 'tap';
 import { connect } from '../../../src/client/index.js';
+import { matchExactly } from '../../repo/match-exactly.js';
 import { Cluster } from '../harness/cluster.js';
 import { ask, type Pem, TestCa, tlsFlags, writePem } from '../harness/tls.js';
 import { waitFor } from '../harness/wait-for.js';
@@ -59,7 +60,10 @@ t.test('a near expiry is a warning and a metric', async (t) => {
   mount(pem);
   await waitFor('the log', () => cluster.output(1).includes('the node certificate expires at'));
   const status = JSON.parse((await ask(`${url}/v1/cluster/status`, { ca: both })).body);
-  t.match(status, { tls: 'optional', warnings: { length: 1, 0: /certificate expires at/ } });
+  matchExactly(t, status, {
+    tls: 'optional',
+    warnings: { length: 1, 0: /certificate expires at/ },
+  });
   const seconds = Date.parse(new X509Certificate(pem.cert).validTo) / 1_000;
   const { body } = await ask(`${url}/metrics`, { ca: both });
   t.match(body, `holdfast_tls_expiry_time_seconds{certificate="node"} ${seconds}`);

@@ -9,6 +9,7 @@ import { askIdentity, offerBootstrapRecord } from '../../../src/net/peers/bootst
 import { dialForward } from '../../../src/net/peers/forward-client.js';
 import { fetchManifest } from '../../../src/net/peers/snapshot-client.js';
 import { identifyPeer } from '../../../src/ops/recovery/backup.js';
+import { matchExactly } from '../../repo/match-exactly.js';
 import { endpointOf } from '../acceptance/raw-connection.js';
 import { runCli } from '../harness/cli.js';
 import { runInProcess } from '../harness/cli-in-process.js';
@@ -56,7 +57,7 @@ t.test('a client finds the leader through a follower, locks and watches', async 
   const lease = await client.acquire('watched');
   for await (const item of client.watch('watched', { fromRevision: lease.revision })) {
     if (item.type === 'progress') continue;
-    t.match(item, { name: 'watched', token: lease.token });
+    matchExactly(t, item, { name: 'watched', token: lease.token });
     break;
   }
 });
@@ -74,7 +75,10 @@ t.test('HTTPS, SSE and WSS work with every --http-engine, and are forwarded', as
       'open',
     );
     await waitFor('both streams to begin', () => events.includes('revision') && messages !== '');
-    t.match(await ask(`${url}/acquire`, tls, {}), { status: 200, body: /"fencing_token":\d/ });
+    matchExactly(t, await ask(`${url}/acquire`, tls, {}), {
+      status: 200,
+      body: /"fencing_token":\d/,
+    });
     await waitFor('the event', () => [events, messages].every((all) => all.includes('granted')));
     stream.destroy();
     socket.terminate();
@@ -87,12 +91,16 @@ t.test('plain text is refused on every port with a reason, except for the probes
     code: 'UNAUTHENTICATED',
     message: /only TLS.*--tls-ca/,
   });
-  t.match(await runInProcess(['status'], cluster.endpointList), { status: 77, err: /only TLS/ });
+  matchExactly(t, await runInProcess(['status'], cluster.endpointList), {
+    status: 77,
+    err: /only TLS/,
+  });
   const url = cluster.httpUrl(1).replace('https', 'http');
   for (const route of ['/metrics', '/v1/locks/livez', '/']) {
-    t.match(await ask(url + route), { status: 403, body: /use https/ }, route);
+    matchExactly(t, await ask(url + route), { status: 403, body: /use https/ }, route);
   }
-  for (const route of ['/livez', '/readyz']) t.match(await ask(url + route), { body: /"node":1/ });
+  for (const route of ['/livez', '/readyz'])
+    matchExactly(t, await ask(url + route), { body: /"node":1/ });
   await t.rejects(askIdentity(endpointOf(cluster.peerEndpoint(1))), /accepts only TLS/);
   const { body } = await ask(`${cluster.httpUrl(1)}/metrics`, tls);
   for (const port of ['client', 'http', 'peer']) {
@@ -111,11 +119,11 @@ t.test('a client certificate is optional, and one that does not verify is refuse
   const url = `${cluster.httpUrl(1)}/v1/locks`;
   const good = await ca.client('billing');
   await (await connect({ endpoints, tls: good })).close();
-  t.match(await ask(url, good), { status: 200 });
+  matchExactly(t, await ask(url, good), { status: 200 });
   for (const bad of [await foreign.client('billing'), await ca.client('billing', EXPIRED)]) {
     const refusal = { code: 'UNAUTHENTICATED', message: /certificate was not accepted/ };
     await t.rejects(connect({ endpoints, tls: { ...bad, ...tls } }), refusal);
-    t.match(await ask(url, { ...bad, ...tls }), { status: 401 });
+    matchExactly(t, await ask(url, { ...bad, ...tls }), { status: 401 });
   }
   await waitFor('the cause in the log', () => cluster.output(1).includes('CERT_HAS_EXPIRED'));
 });
@@ -143,16 +151,21 @@ t.test('only the certificate of a member acts as that member', async (t) => {
 
 t.test('commands reach the client, HTTP and peer ports', async (t) => {
   const http = cluster.nodeIds.map((id) => cluster.httpUrl(id).replace('https://', '')).join(',');
-  t.match(await holdfast('status'), { status: 0, out: /level +tls\n.* required\n/ });
-  t.match(await holdfast('verify', '--http', http, '--scrub'), { status: 0, out: /segments/ });
-  t.match(await holdfast('backup', '--to', path.join(cluster.folder, 'backup')), { status: 0 });
-  t.match(await holdfast('explain', 'web-1'), { status: 0 });
-  t.match(await holdfast('admin', 'ls', 'connections'), { status: 0 });
+  matchExactly(t, await holdfast('status'), { status: 0, out: /level +tls\n.* required\n/ });
+  matchExactly(t, await holdfast('verify', '--http', http, '--scrub'), {
+    status: 0,
+    out: /segments/,
+  });
+  matchExactly(t, await holdfast('backup', '--to', path.join(cluster.folder, 'backup')), {
+    status: 0,
+  });
+  matchExactly(t, await holdfast('explain', 'web-1'), { status: 0 });
+  matchExactly(t, await holdfast('admin', 'ls', 'connections'), { status: 0 });
   const token = path.join(cluster.folder, 'token');
   writeFileSync(token, '\ufeffsome-token\r\n');
   const environment = { HOLDFAST_TLS_CA: caFile, HOLDFAST_ENDPOINTS: cluster.endpointList };
   const lock = ['lock', '--auth-token-file', token, 'job', '--', 'echo', 'ran'];
-  t.match(await runCli(t, lock, environment), { status: 0, out: 'ran' });
+  matchExactly(t, await runCli(t, lock, environment), { status: 0, out: 'ran\n' });
 });
 
 t.test('a revoked token ends calls and watches, and a function supplies the next', async (t) => {
@@ -184,7 +197,7 @@ t.test('a revoked token ends calls and watches, and a function supplies the next
     askIdentity(endpointOf(cluster.peerEndpoint(1)), undefined, { tls, isTlsRequired: true }),
     /may take backups/,
   );
-  t.match(await holdfast('snapshot'), { status: 77 });
+  matchExactly(t, await holdfast('snapshot'), { status: 77 });
   writeFileSync(path.join(cluster.folder, 'token'), authToken);
   flags.push('--auth-token-file', path.join(cluster.folder, 'token'));
   t.notMatch(cluster.nodeIds.map((nodeId) => cluster.output(nodeId)).join(), 'hf_');
@@ -208,9 +221,13 @@ t.test('a new member joins and fetches a snapshot', async (t) => {
     return statuses.every(({ counters }) => (counters['log_base_index'] ?? 0) > 0);
   });
   const joining = await cluster.join(4);
-  t.match(await holdfast('member', 'add', '4', ...joiningWords(joining), '--reason', 'test'), {
-    status: 0,
-  });
+  matchExactly(
+    t,
+    await holdfast('member', 'add', '4', ...joiningWords(joining), '--reason', 'test'),
+    {
+      status: 0,
+    },
+  );
   await waitFor(
     'the snapshot',
     async () => (await cluster.status(4)).counters['snapshots_installed'] === 1,
@@ -226,5 +243,5 @@ t.test('repair fetches a snapshot without the certificate of the node', async (t
   await cluster.terminate(nodeId);
   damageLog(cluster.dataFolder(nodeId), 'to-be-damaged');
   const repaired = await holdfast('repair', '--folder', cluster.dataFolder(nodeId));
-  t.match(repaired, { status: 0, out: /has the snapshot of index/ });
+  matchExactly(t, repaired, { status: 0, out: /has the snapshot of index/ });
 });

@@ -6,6 +6,7 @@ import { pass, sized } from '../../cluster/acceptance/size.js';
 import { readEvents } from '../../cluster/harness/audit-pages.js';
 import { Cluster } from '../../cluster/harness/cluster.js';
 import { waitFor } from '../../cluster/harness/wait-for.js';
+import { matchExactly } from '../../repo/match-exactly.js';
 import { launchBrowser, open } from './browser.js';
 import { type Acquire, byCurl, byPage, byWebSocket, runAutocannon } from './interface-callers.js';
 
@@ -101,7 +102,7 @@ t.test(title, async (t) => {
   await callers.allGoOn();
   cannon.stop();
   const [result] = await Promise.all([cannon, callers.end()]);
-  t.match(result, { errors: 0, timeouts: 0 }, 'autocannon kept its connections');
+  matchExactly(t, result, { errors: 0, timeouts: 0 }, 'autocannon kept its connections');
   t.ok(result.non2xx > 0, 'and was asking while nobody led');
   await cluster.restart(leader);
   await cluster.settled();

@@ -6,6 +6,7 @@ import { connect, type Verb } from '../../../src/client/index.js';
 import { filesOf, issueInto } from '../../../src/ops/certificates/certificate-folder.js';
 import { startCluster } from '../../../src/testing/index.js';
 import { Cluster } from '../../cluster/harness/cluster.js';
+import { matchExactly } from '../../repo/match-exactly.js';
 import { colourProblems, launchBrowser, open, SIZES } from './browser.js';
 
 const WHY = { actor: 'ops', reason: 'a test' };
@@ -98,7 +99,7 @@ t.test('a principal with few verbs sees its part, and is never refused', async (
   await page.goto(`${base}/#/locks?lock=secret/new`);
   await page.getByText('Showing this lock needs').waitFor();
   await page.waitForResponse('**/v1/auth/whoami');
-  t.match(await root.status(), { counters: { forbidden: 0 } });
+  matchExactly(t, await root.status(), { counters: { forbidden: 0 } });
 
   await root.auth.grant('viewer', { verbs: ['status'] }, WHY);
   await page.locator('#leader').getByText('node 1 leads').waitFor();

@@ -12,6 +12,7 @@ import { runInProcess } from '../../cluster/harness/cli-in-process.js';
 import { Cluster } from '../../cluster/harness/cluster.js';
 import { steadyLeaderEnvironment } from '../../cluster/harness/steady-leader.js';
 import { waitFor } from '../../cluster/harness/wait-for.js';
+import { matchExactly } from '../../repo/match-exactly.js';
 import { compiledFile } from '../../repo/paths.js';
 
 const folder = mkdtempSync(path.join(tmpdir(), 'holdfast-bench-'));
@@ -69,7 +70,7 @@ t.test('a closed loop: every field, a distribution, a page, and nothing wrong', 
   const found = paths(ran.report);
   for (const field of FIELDS) t.ok(found.includes(field), field);
   t.match(ran.words, /ok log of node 5 +\d+ operations/, 'every log was counted');
-  t.match(ran.report, { cluster: { compaction: false, snapshots: { begun: 0, made: 0 } } });
+  matchExactly(t, ran.report, { cluster: { compaction: false, snapshots: { begun: 0, made: 0 } } });
   t.match(readFileSync(hgrm, 'utf8'), /Percentile/);
   const page = readFileSync(plot, 'utf8');
   t.match(ran.words, `HTML report: ${plot}`);
@@ -116,7 +117,7 @@ t.test('a running cluster of somebody else', async (t) => {
     const words = ['--profile', 'latency', '--duration', '1', '--endpoints', cluster.endpointList];
     const ran = bench(...words);
     t.equal(ran.status, 0, ran.words);
-    t.match(ran.report, { cluster: { nodes: 3 }, cpu_us_per_op: { leader: null } });
+    matchExactly(t, ran.report, { cluster: { nodes: 3 }, cpu_us_per_op: { leader: null } });
     t.match(ran.words, /\?\? log +SKIPPED/);
   });
 
@@ -184,7 +185,9 @@ if (isFull) {
   t.test('snapshots in small: made by every node, started from, no lease lost', async (t) => {
     const ran = bench('--profile', 'snapshot', '--leases', '5000', '--duration', '1');
     t.equal(ran.status, 0, ran.words);
-    t.match(ran.report, { cluster: { compaction: true, snapshots: { begun: 6, made: 6 } } });
+    matchExactly(t, ran.report, {
+      cluster: { compaction: true, snapshots: { begun: 6, made: 6 } },
+    });
     t.match(ran.words, /ok leases +5000 on each node/);
     const results = ran.report['snapshot'] as Record<string, number>;
     for (const name of ['restart_ms', 'restart_all_ms', 'peak_mib', 'stall_ms', 'stall_all_ms']) {

@@ -14,6 +14,7 @@ import { listWithPs, readProcess } from '../../../src/cli/watchdog/process-table
 import { Cluster } from '../../cluster/harness/cluster.js';
 import { isAlive, stateOf } from '../../cluster/harness/process-state.js';
 import { waitFor } from '../../cluster/harness/wait-for.js';
+import { matchExactly } from '../../repo/match-exactly.js';
 import { compiledFile } from '../../repo/paths.js';
 import { findProgram } from './programs.js';
 
@@ -285,7 +286,8 @@ t.test('unlike under flock', async (t) => {
 
 t.test('ps, which is used where /proc is missing, gives the same parent and group', async (t) => {
   const { pid, parent, group } = readProcess(process.pid)!;
-  t.match(
+  matchExactly(
+    t,
     listWithPs().find((row) => row.pid === pid),
     { parent, group },
   );

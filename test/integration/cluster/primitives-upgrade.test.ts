@@ -19,6 +19,7 @@ import {
   RELEASED_COMMIT,
   testWithOldBuild,
 } from '../../model/older-build.js';
+import { matchExactly } from '../../repo/match-exactly.js';
 import { compiledFile } from '../../repo/paths.js';
 
 const LONG = { ttlMs: 600_000 };
@@ -123,8 +124,8 @@ async function upgrade(t: Test, commit: string, level: number): Promise<void> {
   t.comment('the level rises with the last node');
   await waitFor('the newest level', async () => (await levels()) === NEWEST);
   for (const use of Object.values(primitives(client))) await use();
-  t.match(await client.get('pool'), { capacity: 3, permitsTaken: 2 });
-  t.match(await client.get('kept'), { holder: null, delay: 'hold_ms_min' });
+  matchExactly(t, await client.get('pool'), { capacity: 3, permitsTaken: 2 });
+  matchExactly(t, await client.get('kept'), { holder: null, delay: 'hold_ms_min' });
   t.equal((await client.get('old')).holder?.token, held.token, 'the old lease is still held');
   await (await client.acquire('cut', DELAYED)).release({ unfinished: true });
   t.equal((await client.get('cut')).delay, 'lock_delay');

@@ -6,6 +6,7 @@ import { generateKeyPairSync } from 'node:crypto';
 import fs from 'node:fs';
 import path from 'node:path';
 import t from 'tap';
+import { matchExactly } from '../../repo/match-exactly.js';
 import { Container, checkDeployment } from './container.js';
 import { blocksOf, type Machine, Site, toolPath } from './site.js';
 
@@ -114,7 +115,7 @@ t.test('Kubernetes accepts the files, and their pods are a secured cluster', asy
 
   const { serviceName, template } = (await stored('statefulset', 'holdfast')).spec;
   const { spec: service } = await stored('service', serviceName);
-  t.match(service, { clusterIP: 'None', publishNotReadyAddresses: true });
+  matchExactly(t, service, { clusterIP: 'None', publishNotReadyAddresses: true });
   t.strictSame(service.selector, template.metadata.labels);
   const pod: Pod = template.spec;
   await mountVolumes(pod);

@@ -6,6 +6,7 @@ import { FrameClient } from '../../cluster/harness/frame-client.js';
 import { HttpClient, SseClient } from '../../cluster/harness/http-client.js';
 import { reservePorts } from '../../cluster/harness/ports.js';
 import { waitFor } from '../../cluster/harness/wait-for.js';
+import { matchExactly } from '../../repo/match-exactly.js';
 import { startHaproxy, startNginx, withDefaults } from './proxy.js';
 
 const cluster = await Cluster.start({
@@ -70,7 +71,7 @@ t.test('nginx that strips the prefix decodes %2F, and the refusal says so', asyn
   const base = await nginx(t, (text) => text.replace('http://holdfast;', 'http://holdfast/;'));
   t.equal((await client.get(`${base}/v1/locks/plain`)).status, 200);
   const { status, json } = await client.post(`${base}/v1/locks/a%2Fb/acquire`, {});
-  t.match([status, json.error.message], [404, /%2F.*--http-prefix/]);
+  matchExactly(t, [status, json.error.message], [404, /%2F.*--http-prefix/]);
 });
 
 for (const check of ['option httpchk GET /readyz', 'option httpchk /readyz', 'option httpchk']) {

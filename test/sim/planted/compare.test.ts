@@ -4,6 +4,7 @@ import { tmpdir } from 'node:os';
 import path from 'node:path';
 import t from 'tap';
 import { waitFor } from '../../cluster/harness/wait-for.js';
+import { matchExactly } from '../../repo/match-exactly.js';
 import { useVirtualTime } from '../../unit/virtual-time.js';
 import { Comparison } from './compare.js';
 
@@ -30,8 +31,8 @@ t.test('a seed that fails without the bug is passed over, and its control runs o
   );
   const comparison = new Comparison(untouched);
   await comparison.prepare([5, 7, 3]);
-  t.match(await comparison.firstCatch(failing, [7, 3, 5]), { seed: 3 });
-  t.match(await comparison.firstCatch(failing, [5, 3]), { seed: 5 });
+  matchExactly(t, await comparison.firstCatch(failing, [7, 3, 5]), { seed: 3 });
+  matchExactly(t, await comparison.firstCatch(failing, [5, 3]), { seed: 5 });
   t.equal(await comparison.firstCatch(failing, [7]), null);
   t.equal(readFileSync(path.join(untouched, 'test/sim/ran'), 'utf8'), '5 7 3 ');
 });
@@ -39,7 +40,7 @@ t.test('a seed that fails without the bug is passed over, and its control runs o
 t.test('a crash is no catch', async (t) => {
   const failing = imageOf("return { problems: ['fifo: overtaken'] };");
   const clean = imageOf('return { problems: [] };');
-  t.match(await compare(failing, clean), { seed: 1, checker: 'fifo' });
+  matchExactly(t, await compare(failing, clean), { seed: 1, checker: 'fifo' });
   await t.rejects(compare(imageOf('throw new Error();'), clean), /ended with 1/);
   await t.rejects(compare(failing, imageOf('process.kill(process.pid, 9);')), /with SIGKILL/);
 });

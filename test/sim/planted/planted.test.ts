@@ -3,6 +3,7 @@
  * The whole list is a command of its own: npm run sim -- --planted.
  */
 import t from 'tap';
+import { matchExactly } from '../../repo/match-exactly.js';
 import { sized } from '../../repo/size.js';
 import { Hunt } from './hunt.js';
 import { changedSources, TIGHT_LIMITS } from './image.js';
@@ -46,7 +47,7 @@ t.test('a patch that does not compile is told from a bug', (t) => {
   const patches = patchesOf(first);
   t.same(types.faultsOf(patches), []);
   const broken = patches.map((patch) => ({ ...patch, replace: `${patch.replace} nowhere.at();` }));
-  t.match(types.faultsOf(broken), [/./]);
+  matchExactly(t, types.faultsOf(broken), [/./]);
   t.same(types.faultsOf(patches), [], 'the one before leaves nothing');
   const unfit = [{ ...first, find: 'nowhere.at();' }];
   const counts = types.faultsOfEach([patches, broken, unfit]).map(({ length }) => length > 0);

@@ -9,6 +9,7 @@ import { SERVE_FLAGS } from '../../../src/cli/serve/flags.js';
 import { issueInto } from '../../../src/ops/certificates/certificate-folder.js';
 import { formatEndpoint } from '../../../src/wire/client/transport.js';
 import { runInProcess } from '../../cluster/harness/cli-in-process.js';
+import { matchExactly } from '../../repo/match-exactly.js';
 
 const folder = fs.mkdtempSync(path.join(os.tmpdir(), 'holdfast-configuration-'));
 t.teardown(() => fs.rmSync(folder, { recursive: true }));
@@ -94,7 +95,7 @@ t.test('a flag overrides its variable, and that the file', async (t) => {
     env,
     flags: { zone: 'flag', setting: ['idleLocksMax=2'] },
   });
-  t.match(options, {
+  matchExactly(t, options, {
     zone: 'flag',
     historyBytesMax: 2 << 20,
     redactsNames: false,
@@ -198,8 +199,8 @@ t.test('addresses that are left out follow from the others', async (t) => {
 });
 
 t.test('only a node without any sign of a cluster bootstraps itself', async (t) => {
-  t.match(await optionsOf({ file: 'data: d' }), { isStandalone: true, bootstrap: true });
-  t.match(await optionsOf({ file: 'data: d\npeers: db-2' }), { bootstrap: false });
+  matchExactly(t, await optionsOf({ file: 'data: d' }), { isStandalone: true, bootstrap: true });
+  matchExactly(t, await optionsOf({ file: 'data: d\npeers: db-2' }), { bootstrap: false });
   const signs = ['node-id: 2', 'client: 0.0.0.0:7401', 'http: db:7501', 'clients: a', 'join: true'];
   for (const line of [...signs, 'peers:', 'peers: []', 'peerz: a']) {
     t.match((await problemsOf({ file: `data: d\n${line}` })).join(), /peers/, line);
@@ -253,7 +254,7 @@ t.test('--check prints values and sources, no secret, and creates nothing', asyn
   }
   t.notMatch(out, 'SECRET');
   const missing = await runInProcess([...check, '--tls-cert=a', '--tls-key=b', '--tls-ca=c']);
-  t.match(missing, { status: 78, err: /cannot be read/ });
+  matchExactly(t, missing, { status: 78, err: /cannot be read/ });
   const wrong = await runInProcess(['serve', '--config', FILE, '--zone=!', '--peer=x', '--json']);
   t.equal(wrong.status, 64);
   const options = JSON.parse(wrong.err).error.problems.map((at: { option: string }) => at.option);

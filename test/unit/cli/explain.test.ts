@@ -5,6 +5,7 @@ import { Program } from '../../../src/cli/program.js';
 import { ErrorCode, HoldfastError } from '../../../src/client/errors.js';
 import { explainField, isHopeless, withAdvice } from '../../../src/ops/terminal/error-hints.js';
 import { ExitCode } from '../../../src/ops/terminal/exit-codes.js';
+import { matchExactly } from '../../repo/match-exactly.js';
 
 function silence(...reasons: readonly string[]): HoldfastError {
   const silent = reasons.map((reason, at) => ({ address: `n${at}:7401`, reason }));
@@ -23,11 +24,11 @@ t.test(
 
 t.test('a cluster that is down, and an address that is wrong, are told what to do', async (t) => {
   const down = withAdvice(silence('refused', 'refused'));
-  t.match(down, {
+  matchExactly(t, down, {
     code: 'NO_QUORUM',
     message: /Is the cluster running\? Start one with npm start.*holdfast init.*readyz/,
   });
-  t.match(withAdvice(silence('host name not found')), { message: /Check --endpoints$/ });
+  matchExactly(t, withAdvice(silence('host name not found')), { message: /Check --endpoints$/ });
   const other = new HoldfastError(ErrorCode.Conflict);
   t.equal(withAdvice(other), other);
 });
@@ -35,14 +36,16 @@ t.test('a cluster that is down, and an address that is wrong, are told what to d
 t.test('a value out of range is told with option, value and range', async (t) => {
   const refused = new HoldfastError(ErrorCode.BadRequest, { details: { field: 'ttl_ms' } });
   const range = ['leaseTtlMsLeast', 'leaseTtlMsGreatest'] as const;
-  t.match(explainField(refused, { ttl_ms: { option: '--ttl', text: '500ms', range } }), {
+  matchExactly(t, explainField(refused, { ttl_ms: { option: '--ttl', text: '500ms', range } }), {
     code: 'BAD_REQUEST',
     message: /^--ttl: 500ms is out of range: 1s to 24h, .* leaseTtlMsLeast, leaseTtlMsGreatest$/,
     details: { field: 'ttl_ms' },
   });
   const wait = { option: '--wait', text: '100d', range: [null, 'waitMsGreatest'] as const };
   const late = new HoldfastError(ErrorCode.BadRequest, { details: { field: 'wait_ms' } });
-  t.match(explainField(late, { wait_ms: wait }), { message: /^--wait: 100d .*: 0s to 1h, / });
+  matchExactly(t, explainField(late, { wait_ms: wait }), {
+    message: /^--wait: 100d .*: 0s to 1h, /,
+  });
   t.equal(explainField(refused, { wait_ms: wait }), refused, 'another field');
 });
 

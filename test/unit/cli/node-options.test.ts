@@ -10,6 +10,7 @@ import { OptionError } from '../../../src/ops/terminal/option-error.js';
 import { optionWarnings } from '../../../src/server/serve-options.js';
 import { formatEndpoint } from '../../../src/wire/client/transport.js';
 import { fc } from '../../repo/fast-check.js';
+import { matchExactly } from '../../repo/match-exactly.js';
 
 const COMPLETE: ServeArguments = {
   nodeId: '2',
@@ -37,7 +38,7 @@ t.test('a complete command line gives members by id and plain defaults', async (
     [1, 2, 3],
   );
   t.same(options.members[0]?.client, { host: '127.0.0.1', port: 7401 });
-  t.match(options, {
+  matchExactly(t, options, {
     nodeId: 2,
     dataFolder: '/data',
     bootstrap: false,
@@ -64,7 +65,9 @@ t.test('an option is named when it is empty, or missing and has no default', asy
 t.test('an advertised wildcard address is warned of', async (t) => {
   for (const host of ['0.0.0.0', '[::]']) {
     const options = parseServeOptions({ ...COMPLETE, peers: `1=${host}:7601,2=b:7602,3=c:7603` });
-    t.match(optionWarnings(options), [/^--peers says .* for node 1, which other machines cannot/]);
+    matchExactly(t, optionWarnings(options), [
+      /^--peers says .* for node 1, which other machines cannot/,
+    ]);
   }
 });
 
@@ -220,13 +223,15 @@ t.test('the check of the disk has a rate and a pause, and can be left out', asyn
   t.same(parseServeOptions(COMPLETE).scrub, { bytesPerSecond: 4 << 20, pauseMs: 3_600_000 });
   const given = { ...COMPLETE, scrubMib: '0', scrubPauseS: '5' };
   t.same(parseServeOptions(given).scrub, { bytesPerSecond: 0, pauseMs: 5_000 });
-  t.match(
+  matchExactly(
+    t,
     refusal(() => parseServeOptions({ ...COMPLETE, scrubMib: '-1' })),
     {
       option: '--scrub-mib',
     },
   );
-  t.match(
+  matchExactly(
+    t,
     refusal(() => parseServeOptions({ ...COMPLETE, scrubPauseS: '0' })),
     {
       option: '--scrub-pause-s',

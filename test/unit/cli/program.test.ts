@@ -4,6 +4,7 @@ import { ErrorCode, HoldfastError } from '../../../src/client/errors.js';
 import type { CommandInput, CommandSpec } from '../../../src/ops/terminal/command.js';
 import { ExitCode } from '../../../src/ops/terminal/exit-codes.js';
 import { OptionError } from '../../../src/ops/terminal/option-error.js';
+import { matchExactly } from '../../repo/match-exactly.js';
 
 interface Shown {
   readonly status: number;
@@ -119,7 +120,7 @@ t.test('what is wrong with a command line is one line, in words or as JSON', asy
       const json = await show(given);
       t.equal(json.status, ExitCode.Usage);
       t.equal(json.err.split('\n').length, 2, 'one line');
-      t.match(JSON.parse(json.err).error, { code: 'USAGE', message });
+      matchExactly(t, JSON.parse(json.err).error, { code: 'USAGE', message });
     }
   }
   t.match((await show([])).err, /^Usage: holdfast/, 'no word at all shows the help too');
@@ -224,7 +225,7 @@ t.test('an error of the cluster brings its field and its holder into the JSON', 
   const shown = await show(['thing', 'a', '--json'], async () => {
     throw new HoldfastError(ErrorCode.LockBusy, { details: { holder, field: 'x' } });
   });
-  t.match(JSON.parse(shown.err).error, {
+  matchExactly(t, JSON.parse(shown.err).error, {
     code: 'LOCK_BUSY',
     field: 'x',
     holder: { fencing_token: 9, expires_at: 50, expires_in_ms: 20, metadata: 'vm pid 7' },

@@ -8,6 +8,7 @@ import { formatProgress, ProgressLine } from '../../../src/ops/terminal/progress
 import { CommandKind } from '../../../src/schema/commands.js';
 import { MembersAction } from '../../../src/schema/events.js';
 import type { Progress } from '../../../src/storage/progress.js';
+import { matchExactly } from '../../repo/match-exactly.js';
 
 const FETCH: Progress = { step: 'fetching', unit: 'bytes', done: 3 << 19, total: 6 << 20 };
 
@@ -74,9 +75,12 @@ t.test('member replace shows the new node’s entries, but not with --json', asy
 });
 
 t.test('member add waits for the catch-up only if asked to', async (t) => {
-  t.match(await catchUp('add 4', []), { status: 0, screen: /^node 4 is a member/ });
+  matchExactly(t, await catchUp('add 4', []), { status: 0, screen: /^node 4 is a member/ });
   const waited = await catchUp('add 4 --catch-up 10m', [1_000, 5_000]);
-  t.match(waited, { status: 0, screen: /20%.*100%.*node 4 is a member/s });
+  matchExactly(t, waited, { status: 0, screen: /20%.*100%.*node 4 is a member/s });
   const late = await catchUp('add 4 --catch-up 0', [7]);
-  t.match(late, { status: 1, screen: /CONFLICT: node 4 is a member, but has 7 of 5000 entries/ });
+  matchExactly(t, late, {
+    status: 1,
+    screen: /CONFLICT: node 4 is a member, but has 7 of 5000 entries/,
+  });
 });

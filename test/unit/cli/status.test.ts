@@ -3,6 +3,7 @@ import t from 'tap';
 import { ErrorCode, HoldfastError } from '../../../src/client/errors.js';
 import { NodeCall } from '../../../src/ops/cluster/node-call.js';
 import { runInProcess } from '../../cluster/harness/cli-in-process.js';
+import { matchExactly } from '../../repo/match-exactly.js';
 
 type Fields = Record<string, unknown>;
 
@@ -55,7 +56,7 @@ t.test('the verdict counts voters, and the failures that a majority survives', a
   ];
   for (const [up, voters, verdict] of cases) {
     script(up, membersOf(voters));
-    t.match(await status([1]), { verdict, exit: 0 });
+    matchExactly(t, await status([1]), { verdict, exit: 0 });
     const { exit, json } = await status([1], '--require-healthy');
     t.strictSame([exit, json.healthy], up.length === voters.length ? [0, true] : [1, false]);
   }
@@ -73,7 +74,13 @@ t.test('a missing member has its id, and differs from an endpoint that is none',
     '127.0.0.1:8 is not the advertised address of any member',
     '127.0.0.1:7 answers as node 7, which is not a member',
   ]);
-  t.match(json, { voters: 3, voters_up: 2, learners: 1, learners_up: 0, failures_tolerated: 0 });
+  matchExactly(t, json, {
+    voters: 3,
+    voters_up: 2,
+    learners: 1,
+    learners_up: 0,
+    failures_tolerated: 0,
+  });
   t.strictSame(json.missing, [
     { node_id: 3, address: addressOf(3), role: 'voter' },
     { node_id: 4, address: addressOf(4), role: 'learner' },

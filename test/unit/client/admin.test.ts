@@ -96,7 +96,7 @@ t.test('a refusal says who holds, and since when a lock is disabled', async (t) 
   answerAdmin(cluster, () => cluster.refused(ErrorCode.Conflict, holder));
   const force = (): Promise<unknown> => client.admin.forceRelease('a', { token: 41 }, WHO);
   const other = await rejected(advanced(clock, force()), 'CONFLICT');
-  t.match(other.details.holder, { token: 44, sinceMs: 100, deadlineMs: 90_000, metadata });
+  matchExactly(t, other.details.holder, { token: 44, sinceMs: 100, deadlineMs: 90_000, metadata });
   t.equal(other.message, 'another lease is meant: the lock is held by "worker-8" with token 44');
   t.equal(other.outcome, 'none');
   holder = [0, 0, 0, 0, new Uint8Array(0)];

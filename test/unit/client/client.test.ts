@@ -1,5 +1,6 @@
 import t from 'tap';
 import { CommandKind } from '../../../src/schema/commands.js';
+import { matchExactly } from '../../repo/match-exactly.js';
 import { settle } from './fake-clock.js';
 import { openWires } from './fake-cluster.js';
 import { advanced, connected, rejected, watchRejections } from './fixture.js';
@@ -119,13 +120,13 @@ t.test('check, members, status, ping and transfer ask what they say', async (t) 
     verdict: 'current',
     currentToken: lease.token,
   });
-  t.match(await advanced(clock, client.check('a', 1)), { verdict: 'stale' });
+  matchExactly(t, await advanced(clock, client.check('a', 1)), { verdict: 'stale' });
   const members = await advanced(clock, client.members());
   t.same(
     members.map(({ address }) => address),
     cluster.endpoints,
   );
-  t.match(await advanced(clock, client.status()), { counters: { serving: 1 } });
+  matchExactly(t, await advanced(clock, client.status()), { counters: { serving: 1 } });
   await advanced(clock, client.ping());
   await advanced(clock, client.transferLeadership(2));
   t.same(cluster.seen(CommandKind.Transfer)[0]?.elements, [CommandKind.Transfer, 2]);
@@ -140,21 +141,21 @@ t.test('lookup tells what became of a request', async (t) => {
   t.same(await advanced(clock, client.lookup('job-7')), { state: 'unknown' });
   const lease = await advanced(clock, client.acquire('a', named));
   const done = await advanced(clock, client.lookup('job-7'));
-  t.match(done, { state: 'done', error: null, grant: { token: lease.token } });
+  matchExactly(t, done, { state: 'done', error: null, grant: { token: lease.token } });
   const busy = client.acquire('a', { ...named, requestId: 'job-8', waitMs: 0 });
   await rejected(advanced(clock, busy), 'LOCK_BUSY');
   const refused = await advanced(clock, client.lookup('job-8'));
-  t.match(refused, { state: 'done', grant: null, error: { code: 'LOCK_BUSY' } });
+  matchExactly(t, refused, { state: 'done', grant: null, error: { code: 'LOCK_BUSY' } });
   const waiting = rejected(
     client.acquire('a', { ...named, requestId: 'job-9', waitMs: 60_000 }),
     'SHUTTING_DOWN',
   );
   await settle();
-  t.match(await advanced(clock, client.lookup('job-9')), { state: 'queued' });
+  matchExactly(t, await advanced(clock, client.lookup('job-9')), { state: 'queued' });
   const session = await advanced(clock, client.openSession());
   await advanced(clock, client.acquire('b', { session }));
   const sequence = await advanced(clock, client.lookup({ session: session.id, sequence: 1 }));
-  t.match(sequence, { state: 'done', error: null });
+  matchExactly(t, sequence, { state: 'done', error: null });
   for (const request of ['', 'x'.repeat(65), { session: 'no', sequence: 1 }]) {
     await rejected(client.lookup(request), 'BAD_REQUEST');
   }

@@ -3,6 +3,7 @@ import { createHook } from 'node:async_hooks';
 import os from 'node:os';
 import t, { type Test } from 'tap';
 import { elapsedMs, SystemClock } from '../../../src/client/time/clock.js';
+import { matchExactly } from '../../repo/match-exactly.js';
 import { settle } from './fake-clock.js';
 import { advanced, connected, rejected } from './fixture.js';
 
@@ -80,7 +81,7 @@ t.test('a signal that is first read after the end has the right state', async (t
   const released = await advanced(clock, client.acquire('b', { ttlMs: 5_000 }));
   await advanced(clock, released.release());
   clock.suspend(6_000);
-  t.match(lost.signal, { aborted: true, reason: { code: 'LEASE_EXPIRED' } });
+  matchExactly(t, lost.signal, { aborted: true, reason: { code: 'LEASE_EXPIRED' } });
   t.equal(lost.signal, lost.signal);
   t.equal(released.signal.aborted, false);
   await advanced(clock, client.close());

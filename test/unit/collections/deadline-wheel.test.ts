@@ -101,11 +101,11 @@ t.test('the order that comes out does not depend on the order that went in', asy
 t.test('a slot that is pushed twice, or asked for without a deadline, is a fault', async (t) => {
   const wheel = new DeadlineWheel((slot) => slot);
   wheel.push(1, 10);
-  t.throws(() => wheel.push(1, 20));
-  t.throws(() => wheel.push(2, -1));
-  t.throws(() => wheel.deadlineOf(2));
-  t.throws(() => wheel.update(2, 10));
+  t.throws(() => wheel.push(1, 20), /a slot without a deadline/);
+  t.throws(() => wheel.push(2, -1), /0 or more/);
+  t.throws(() => wheel.deadlineOf(2), /a slot that has one/);
+  t.throws(() => wheel.update(2, 10), /a slot that has a deadline/);
   t.equal(wheel.remove(2), false);
   t.equal(wheel.due(10), 1);
-  t.throws(() => wheel.push(1, 20), 'also when it is due');
+  t.throws(() => wheel.push(1, 20), /a slot without a deadline/, 'also when it is due');
 });

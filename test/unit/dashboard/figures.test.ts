@@ -4,6 +4,7 @@ import { formatBytes, formatDuration, formatTime } from '../../../src/dashboard/
 import { quantileOf, sampleBetween } from '../../../src/dashboard/overview/samples.js';
 import { INCLUDED_IN } from '../../../src/dashboard/rights.js';
 import { GRANTABLE_VERBS, VERB_ROWS } from '../../../src/schema/verbs.js';
+import { matchExactly } from '../../repo/match-exactly.js';
 
 t.test('durations have their two greatest units, and sizes three digits', async (t) => {
   const durations = [-5, 999, 4_250, 59_999, 60_000, 3_594_100, 3_659_000, 183_600_000];
@@ -40,7 +41,7 @@ t.test('rates add up the members, without one that restarted or came back', asyn
   const before = traffic(1, 1_000, { 1: 100, 2: 50, 3: 900 });
   const after = { 1: 120, 2: 60, 3: 5, 4: 7_000 };
   const sample = sampleBetween(before, traffic(1, 3_000, after), 5_000, 0);
-  t.match(sample, { writes: 15, writeP50Ms: 4, diskP50Ms: null });
+  matchExactly(t, sample, { writes: 15, writeP50Ms: 4, diskP50Ms: null });
   const elsewhere = sampleBetween(before, traffic(2, 3_000, after), 5_000, 0);
   t.equal(elsewhere.writes, 6, 'the uptimes of two nodes are not compared');
 });

@@ -2,6 +2,7 @@
 import t from 'tap';
 import type { Lock } from '../../../src/dashboard/locks/requests.js';
 import { type Group, groupsOf, PARTIES_DRAWN_MAX } from '../../../src/dashboard/waits/graph.js';
+import { matchExactly } from '../../repo/match-exactly.js';
 
 function lock(name: string, holding: string[], waiting: string[], options = {}): Lock {
   const party = (session_id: string) => ({ session_id, since: 0, principal: 1, metadata: null });
@@ -28,13 +29,15 @@ t.test('cycles come first, then the longest chains, each from top to bottom', as
     lock('X', ['x'], ['y', 'z']),
     lock('Y', ['y'], ['x']),
   ]);
-  t.match(groups, [{ cycleLocks: 2 }, { cycleLocks: 0, chainLocks: 2 }, { chainLocks: 1 }]);
+  matchExactly(t, groups, [{ cycleLocks: 2 }, { cycleLocks: 0, chainLocks: 2 }, { chainLocks: 1 }]);
   t.strictSame(groups.slice(1).map(columnOf), ['a A b B c', 'q2 Q q1']);
   t.equal(groups[0]?.edges.filter(({ isOnCycle }) => !isOnCycle).length, 1, 'z only waits');
 });
 
 t.test('a session whose tasks wait for each other is no cycle', async (t) => {
-  t.match(groupsOf([lock('A', ['s'], ['s']), lock('B', ['s'], ['s'])]), [{ cycleLocks: 0 }]);
+  matchExactly(t, groupsOf([lock('A', ['s'], ['s']), lock('B', ['s'], ['s'])]), [
+    { cycleLocks: 0 },
+  ]);
 });
 
 t.test('a chain goes on through a free lock that is kept for a set', async (t) => {

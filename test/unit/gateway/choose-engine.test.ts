@@ -9,6 +9,7 @@ import { NodeServer } from '../../../src/gateway/http/engines/node-server.js';
 import { findParserFault } from '../../../src/gateway/http/engines/parser-probe.js';
 import { loadUws, type UwsLibrary } from '../../../src/gateway/http/engines/uws-library.js';
 import { uwsSkip } from '../../cluster/http/engines.js';
+import { matchExactly } from '../../repo/match-exactly.js';
 import { compiledFile } from '../../repo/paths.js';
 
 /** A server whose parser is `keyOf`: the key that it finds in a request, or null to hang up. */
@@ -65,8 +66,11 @@ t.test('without a native build auto takes Node’s server, and uws is refused', 
 });
 
 t.test('auto does not take the pinned build; uws does', { skip: uwsSkip() }, async (t) => {
-  t.match(await chooseEngine('auto'), { engine: { name: 'node' }, uwsProblem: /cuts non-ASCII/ });
-  t.match(await chooseEngine('uws'), { engine: { name: 'uws', cutsHeaderValues: true } });
+  matchExactly(t, await chooseEngine('auto'), {
+    engine: { name: 'node' },
+    uwsProblem: /cuts non-ASCII/,
+  });
+  matchExactly(t, await chooseEngine('uws'), { engine: { name: 'uws', cutsHeaderValues: true } });
 });
 
 t.test('the JavaScript fallback is never loaded', async (t) => {

@@ -13,6 +13,7 @@ import { OutBuffer } from '../../../src/wire/msgpack/out-buffer.js';
 import { unpackValue } from '../../../src/wire/msgpack/values.js';
 import type { PackValue } from '../../../src/wire/msgpack/writer.js';
 import { waitFor } from '../../cluster/harness/wait-for.js';
+import { matchExactly } from '../../repo/match-exactly.js';
 
 const CLUSTER_ID = '07'.repeat(16);
 
@@ -102,7 +103,7 @@ t.test('a follower reports the leader’s totals, and its own lag', async (t) =>
   const follower = { applied_index: 8_990, commit_index: 8_995, counters: { leases: 1 } };
   const { json } = healthOf([follower, { counters: { leases: 4 }, disk_free_mib: 2 }, {}]);
   const members = [{ lag_entries: 10, disk_free_bytes: null }, { disk_free_bytes: 2 << 20 }];
-  t.match(json, { node: 1, leases: 4, members });
+  matchExactly(t, json, { node: 1, leases: 4, members });
 });
 
 /** A member that gives `answers` by command, refuses other commands, or with null stays silent. */

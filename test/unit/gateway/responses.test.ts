@@ -6,6 +6,7 @@ import { ROUTES } from '../../../src/gateway/http/api/routes.js';
 import { LeaderChanges } from '../../../src/gateway/http/leader-changes.js';
 import { ErrorCode } from '../../../src/schema/errors.js';
 import type { Reply } from '../../../src/wire/client/reply-decoder.js';
+import { matchExactly } from '../../repo/match-exactly.js';
 
 const ASKED = { subject: 'jobs/a', leaseId: '', nodeId: 0, key: 'nightly-7' };
 const ID = new Uint8Array(16).fill(7);
@@ -28,9 +29,14 @@ t.test('a replay does not say how much is left: that was so at its first time', 
   ];
   for (const [route, fields] of answers) {
     const first = answerOf(routeOf(route), replyOf(fields, false), ASKED);
-    t.match(first, { expires_at: 31_000, expires_in_ms: 30_000, cluster_time: 1_000 }, route);
+    matchExactly(
+      t,
+      first,
+      { expires_at: 31_000, expires_in_ms: 30_000, cluster_time: 1_000 },
+      route,
+    );
     const again = answerOf(routeOf(route), replyOf(fields, true), ASKED);
-    t.match(again, { expires_at: 31_000, cluster_time: 1_000 }, route);
+    matchExactly(t, again, { expires_at: 31_000, cluster_time: 1_000 }, route);
     t.notOk('expires_in_ms' in again, route);
   }
 });
@@ -38,13 +44,13 @@ t.test('a replay does not say how much is left: that was so at its first time', 
 t.test('a lookup is a read: what is left is counted from its own time', async (t) => {
   const stored = [ErrorCode.Ok, 400, true, ID, 5, 5, 31_000, 30_000];
   const found = answerOf(routeOf('lookup'), replyOf(['done', stored], false), ASKED);
-  t.match(found, { code: 'OK', expires_in_ms: 30_000, cluster_time: 1_000 });
+  matchExactly(t, found, { code: 'OK', expires_in_ms: 30_000, cluster_time: 1_000 });
 });
 
 t.test('a busy lock in the grace period of a restore says so', async (t) => {
   const reply = { ...replyOf([0, 0, 9_000, 0, ''], false), code: ErrorCode.LockBusy };
   t.match(messageOf(reply), /restored.*another 8000 ms/);
-  t.match(detailOf(reply, ['a']), { holder: null, name: 'a', unavailable_until: 9_000 });
+  matchExactly(t, detailOf(reply, ['a']), { holder: null, name: 'a', unavailable_until: 9_000 });
 });
 
 t.test('a hand-over between sets is no moment without a leader', async (t) => {

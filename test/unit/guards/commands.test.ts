@@ -22,18 +22,18 @@ t.test('raise names the place of the mark, and warns when there was none', async
   const location = `table holdfast_marks in ${file}`;
   await runPatiently(['migrate', '--sqlite', file]);
   const first = await runPatiently([...RAISE, '--sqlite', file]);
-  t.match(first, { status: 0, out: location, err: `no mark was found in ${location}` });
+  matchExactly(t, first, { status: 0, out: location, err: `no mark was found in ${location}` });
   const second = await runPatiently([...RAISE, '--sqlite', file, '--json']);
-  t.match(JSON.parse(second.out), { fencing_token: 42, location, had_mark: true });
+  matchExactly(t, JSON.parse(second.out), { fencing_token: 42, location, had_mark: true });
   t.equal(second.err, '');
   const lift = await runPatiently(['lift', 'other', '--marks', file, '--barrier', '42']);
-  t.match(lift, { status: 0, out: location, err: /no mark was found/ });
+  matchExactly(t, lift, { status: 0, out: location, err: /no mark was found/ });
 });
 
 t.test('lift creates no file for a mistyped name', async (t) => {
   const file = path.join(t.testdir(), 'typo.sqlite');
   const lift = await runPatiently(['lift', 'jobs/7', '--marks', file, '--barrier', '42']);
-  t.match(lift, { status: 69, err: /is not there/ });
+  matchExactly(t, lift, { status: 69, err: /is not there/ });
   t.notOk(existsSync(file));
 });
 
@@ -56,8 +56,11 @@ t.test('an S3 barrier reaches the key that the program uses', async (t) => {
   const mock = await MockS3.start(t);
   const guard = new ObjectGuard(mock.store(), 'a?b#c/100% é\\d');
   const store = ['--s3', `${mock.endpoint}/guarded/a%3Fb%23c/100%25 é\\d`];
-  t.match(await runPatiently(['migrate', ...store]), { status: 0, out: /can check/ });
-  t.match(await runPatiently([...RAISE, ...store]), { status: 0, out: 'object a?b#c/100% é\\d' });
+  matchExactly(t, await runPatiently(['migrate', ...store]), { status: 0, out: /can check/ });
+  matchExactly(t, await runPatiently([...RAISE, ...store]), {
+    status: 0,
+    out: 'object a?b#c/100% é\\d',
+  });
   await t.rejects(guard.claim({ lock: 'jobs/7', token: 41 }), { code: 'STALE_TOKEN' });
 });
 
@@ -70,8 +73,12 @@ t.test('an S3 store is probed before it is called safe', async (t) => {
   for (const header of ['If-Match', 'If-None-Match']) {
     mock.ignored = [header.toLowerCase()];
     const said = new RegExp(`ignores ${header} `);
-    t.match(await runPatiently(['migrate', ...store]), { status: 69, out: /^$/, err: said });
-    t.match(await runPatiently([...RAISE, ...store]), { status: 64, out: /^$/, err: said });
+    matchExactly(t, await runPatiently(['migrate', ...store]), {
+      status: 69,
+      out: /^$/,
+      err: said,
+    });
+    matchExactly(t, await runPatiently([...RAISE, ...store]), { status: 64, out: /^$/, err: said });
     matchExactly(t, await weaknesses(), [said]);
   }
   const denied = { status: 403, code: 'AccessDenied' };
@@ -80,7 +87,7 @@ t.test('an S3 store is probed before it is called safe', async (t) => {
   mock.ignored = [];
   mock.faultOf = ({ method, path }) =>
     method === 'GET' && !mock.objects.has(path) ? denied : undefined;
-  t.match(await runPatiently(['migrate', ...store]), { status: 69, err: /s3:ListBucket/ });
+  matchExactly(t, await runPatiently(['migrate', ...store]), { status: 69, err: /s3:ListBucket/ });
 });
 
 t.test('--timeout ends a command whose server never answers, and its connection', async (t) => {
@@ -105,7 +112,7 @@ t.test('--timeout ends a command whose server never answers, and its connection'
       await waitFor('the command to connect', () => open.size === 1);
       time.advance(2_000);
       const ended = { status: 69, err: /GUARD_FAILED.*timed out after 2000 ms/ };
-      t.match(await running, ended, `${command[0]} ${store[1]}`);
+      matchExactly(t, await running, ended, `${command[0]} ${store[1]}`);
       await waitFor('the connection to close', () => open.size === 0);
     }
   }
@@ -118,7 +125,7 @@ t.test('--timeout is the wait for a locked SQLite file', async (t) => {
   holder.exec('BEGIN EXCLUSIVE');
   const lift = ['lift', 'jobs/7', '--marks', file];
   for (const words of [...COMMANDS.map((each) => [...each, '--sqlite', file]), lift]) {
-    t.match(await runGuard([...words, '--timeout', '30ms']), { status: 69, err: /locked/ });
+    matchExactly(t, await runGuard([...words, '--timeout', '30ms']), { status: 69, err: /locked/ });
   }
 });
 
@@ -129,5 +136,5 @@ t.test('each SQLite statement may wait for the time that is left', async (t) => 
   t.teardown(() => opened.close());
   time.advance(1_500);
   await opened.guard.raise('jobs/7', 42);
-  t.match(database.prepare('PRAGMA busy_timeout').get(), { timeout: 500 });
+  matchExactly(t, database.prepare('PRAGMA busy_timeout').get(), { timeout: 500 });
 });

@@ -12,6 +12,7 @@ import {
 } from '../../../src/guards/fence.js';
 import { isStaleToken, StaleTokenError } from '../../../src/guards/stale-token.js';
 import { Tally } from '../../../src/guards/tally.js';
+import { matchExactly } from '../../repo/match-exactly.js';
 
 t.test('I3: what was accepted passes again, and nothing below it', async (t) => {
   t.same(judge(0, 1, 'exclusive'), { isAccepted: true, mark: 1 });
@@ -75,7 +76,7 @@ t.test('a refusal says who was seen, and that nothing was done', async (t) => {
   const error = new StaleTokenError('postgres', { lock: 'jobs/7', token: 41 }, 42);
   t.ok(isStaleToken(error));
   t.ok(isHoldfastError(error, 'STALE_TOKEN'));
-  t.match(error, {
+  matchExactly(t, error, {
     seen: 42,
     offered: 41,
     outcome: 'none',
@@ -102,7 +103,7 @@ t.test('a tally counts, tells its observer, and outlives what that throws', asyn
   tally.onRaised({ lock: 'a', token: 9 }, 9);
   tally.onUnknown({ lock: 'a', token: 9 });
   t.same(told, [{ resource: 'redis', lock: 'a', offered: 5, seen: 4 }]);
-  t.match(tally, { accepted: 1, refused: 1, raised: 1, unknown: 1, observerErrors: 1 });
+  matchExactly(t, tally, { accepted: 1, refused: 1, raised: 1, unknown: 1, observerErrors: 1 });
   await nextTurn();
   t.equal(tally.observerErrors, 2, 'a rejection is no unhandled one');
 });

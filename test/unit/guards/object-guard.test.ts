@@ -11,6 +11,7 @@ import type {
   PutOptions,
   StoredObject,
 } from '../../../src/guards/object-store/object-store.js';
+import { matchExactly } from '../../repo/match-exactly.js';
 
 const KEY = 'reports/today';
 
@@ -186,7 +187,7 @@ t.test('a claim keeps the object and shuts older tokens out', async (t) => {
   t.equal(await guard.claim({ lock: 'l', token: 1 }), null, 'nothing is there yet');
   await guard.write({ lock: 'l', token: 2 }, bytes('kept'), 'text/plain');
   const found = await guard.claim({ lock: 'l', token: 7 });
-  t.match(found, { contentType: 'text/plain', token: 7 });
+  matchExactly(t, found, { contentType: 'text/plain', token: 7 });
   t.equal(await textOf(guard), 'kept');
   await t.rejects(guard.write({ lock: 'l', token: 6 }, bytes('no')), { code: 'STALE_TOKEN' });
 });

@@ -8,6 +8,7 @@ import {
 } from '../../../src/guards/refusals.js';
 import { SqliteGuard } from '../../../src/guards/sqlite/sqlite-guard.js';
 import { isStaleToken } from '../../../src/guards/stale-token.js';
+import { matchExactly } from '../../repo/match-exactly.js';
 import { FakeClock, settle } from '../client/fake-clock.js';
 
 /** Batches over a clock that is moved by hand, and what their reporter was told. */
@@ -115,12 +116,22 @@ t.test('a reporter that throws, or rejects, is counted and asked again', async (
   refuse('a', 1, 2);
   refuse('b', 1, 2);
   await clock.advance(1);
-  t.match(batches, { reports: 2, reporterErrors: 1 }, 'the next lock is reported all the same');
+  matchExactly(
+    t,
+    batches,
+    { reports: 2, reporterErrors: 1 },
+    'the next lock is reported all the same',
+  );
   const later = start({ report: async () => Promise.reject(new Error('later')) });
   later.refuse('a', 1, 2);
   await later.clock.advance(1);
   await settle();
-  t.match(later.batches, { reports: 1, reporterErrors: 1 }, 'and no rejection is left unhandled');
+  matchExactly(
+    t,
+    later.batches,
+    { reports: 1, reporterErrors: 1 },
+    'and no rejection is left unhandled',
+  );
 });
 
 t.test('flush reports what waits, once', async (t) => {
@@ -161,7 +172,7 @@ t.test(
         offered: token,
         seen: 42,
       });
-      t.match(guard.tally, { accepted: 1, refused: 1, observerErrors: 0 });
+      matchExactly(t, guard.tally, { accepted: 1, refused: 1, observerErrors: 0 });
     }
     await clock.advance(1);
     t.same(told, [{ resource: 'sqlite', lock: 'jobs/7', offered: 40, seen: 42, count: 2 }]);
@@ -180,7 +191,7 @@ t.test('with the clock of the machine, a report comes by itself', async (t) => {
       t.ok(isStaleToken(error));
     }
   });
-  t.match(told, { lock: 'a', offered: 1, seen: 2, count: 1 });
+  matchExactly(t, told, { lock: 'a', offered: 1, seen: 2, count: 1 });
 });
 
 t.test('flush ends when every report that was begun has ended, well or not', async (t) => {

@@ -1,6 +1,7 @@
 /** What the S3 store sends, byte by byte, to a small server that decides conditions as S3 does. */
 import t, { type Test } from 'tap';
 import { ObjectGuard } from '../../../src/guards/object-store/object-guard.js';
+import { matchExactly } from '../../repo/match-exactly.js';
 import { MockS3 } from './mock-s3.js';
 
 const KEY = 'reports/today';
@@ -45,7 +46,7 @@ t.test('with quotesEtags: false it is the tag without them', async (t) => {
   await guard.write({ lock: 'l', token: 41 }, bytes('by A'));
   const first = bucket.tagOf(`/guarded/${KEY}`) ?? '';
   await guard.write({ lock: 'l', token: 42 }, bytes('by B'));
-  t.match(heads().at(-1), { match: first.replaceAll('"', ''), status: 200 });
+  matchExactly(t, heads().at(-1), { match: first.replaceAll('"', ''), status: 200 });
   t.equal(new TextDecoder().decode((await guard.read())?.body), 'by B');
 });
 

@@ -22,8 +22,8 @@ t.test('a refusal by another guard within the work undoes the work', async (t) =
       other.transaction(fence, () => undefined);
     });
   t.throws(both, { code: 'STALE_TOKEN', seen: 42 });
-  t.match(outer.prepare('SELECT count(*) AS n FROM numbers').get(), { n: 0 });
-  t.match(await guard.mark('l'), { token: 0, refused: 0 }, 'this one has refused nothing');
+  matchExactly(t, outer.prepare('SELECT count(*) AS n FROM numbers').get(), { n: 0 });
+  matchExactly(t, await guard.mark('l'), { token: 0, refused: 0 }, 'this one has refused nothing');
   guard.transaction(fence, () => undefined);
   matchExactly(t, [guard.tally, other.tally], [{ accepted: 1, refused: 0 }, { refused: 1 }]);
 });
@@ -47,7 +47,7 @@ t.test('asynchronous work writes nothing behind its refusal, and ends no program
     t.throws(() => guard.transaction({ lock: 'l', token: 1 }, work), { code: 'BAD_REQUEST' });
   }
   await nextTurn();
-  t.match(database.prepare('SELECT count(*) AS n FROM numbers').get(), { n: 0 });
+  matchExactly(t, database.prepare('SELECT count(*) AS n FROM numbers').get(), { n: 0 });
 });
 
 t.test('commits are durable with the default journal, and no setting is lowered', async (t) => {

@@ -4,6 +4,7 @@ import { DatabaseSync } from '@photostructure/sqlite';
 import t, { type Test } from 'tap';
 import type { Fence } from '../../../src/guards/fence.js';
 import { SqliteGuard, type SqliteGuardOptions } from '../../../src/guards/sqlite/sqlite-guard.js';
+import { matchExactly } from '../../repo/match-exactly.js';
 
 const writer = (token: number): Fence => ({ lock: 'l', token });
 const reader = (token: number): Fence => ({ lock: 'l', token, kind: 'shared' });
@@ -46,7 +47,7 @@ t.test('a shared fence may write unless refuseSharedWrites is set', async (t) =>
   t.equal(read(reader(8)), 0);
   add(writer(9));
   t.equal(read(reader(9)), 1, 'the connection can write again');
-  t.match(database.prepare('PRAGMA query_only').get(), { query_only: 0 });
+  matchExactly(t, database.prepare('PRAGMA query_only').get(), { query_only: 0 });
 });
 
 t.test('a file without shared marks can be opened read-only', async (t) => {

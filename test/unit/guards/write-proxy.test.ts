@@ -94,7 +94,7 @@ t.test('a target that is no path of this service reaches no server at all', asyn
     for (const method of ['GET', 'PUT', 'OPTIONS']) {
       const text = await ask(proxy.port, get(target, method, FENCE));
       t.match(text, /^HTTP\/1\.1 400 /, `${method} ${target}`);
-      t.match(bodyOf(text), { code: 'BAD_REQUEST', retryable: false, outcome: 'none' });
+      matchExactly(t, bodyOf(text), { code: 'BAD_REQUEST', retryable: false, outcome: 'none' });
     }
   }
   for (const target of [`\\\\${place}`, `/\t/${place}`, '/\u00e9']) {
@@ -103,9 +103,9 @@ t.test('a target that is no path of this service reaches no server at all', asyn
   }
   const tunnel = await ask(proxy.port, get(`127.0.0.1:${other.port}`, 'CONNECT'));
   t.match(tunnel, /^HTTP\/1\.1 400 /, 'CONNECT');
-  t.match(bodyOf(tunnel), { code: 'BAD_REQUEST', retryable: false, outcome: 'none' });
+  matchExactly(t, bodyOf(tunnel), { code: 'BAD_REQUEST', retryable: false, outcome: 'none' });
   const plain = await ask(proxy.port, get(`//${place}`));
-  t.match(bodyOf(plain), { code: 'BAD_REQUEST', message: /path/, outcome: 'none' });
+  matchExactly(t, bodyOf(plain), { code: 'BAD_REQUEST', message: /path/, outcome: 'none' });
   t.same(other.seen, [], 'the other server');
   t.same(service.seen, [], 'the service');
   t.equal((await proxy.flights.mark('a')).token, 0, 'and no mark was raised');
@@ -198,7 +198,7 @@ t.test('a header of the fence that comes twice is refused', async (t) => {
     const twice = `${FENCE}holdfast-kind: exclusive\r\n${again}\r\n`;
     const text = await ask(proxy.port, get('/value', 'PUT', twice));
     t.match(text, /^HTTP\/1\.1 400 /, again);
-    t.match(bodyOf(text), { code: 'BAD_REQUEST' });
+    matchExactly(t, bodyOf(text), { code: 'BAD_REQUEST' });
   }
   t.same(service.seen, []);
 });
@@ -239,7 +239,7 @@ t.test('an answer that is none, or that no caller can be given, is a quarantine'
     const { proxy } = await startProxy(t, service.port);
     const text = await ask(proxy.port, get('/value', 'PUT', FENCE));
     t.match(text, /^HTTP\/1\.1 504 /, reply);
-    t.match(bodyOf(text), { code: 'UNKNOWN_OUTCOME', outcome: 'unknown' });
+    matchExactly(t, bodyOf(text), { code: 'UNKNOWN_OUTCOME', outcome: 'unknown' });
     matchExactly(t, proxy.flights.list(), [{ lock: 'a', token: 7, reason: 'broken' }]);
   }
 });
@@ -249,10 +249,10 @@ t.test('a gateway that had no answer from the service is no answer to a write', 
   const { proxy } = await startProxy(t, (await startServer(t, () => late)).port);
   t.match(await ask(proxy.port, get('/value')), /^HTTP\/1\.1 504 .*no/s, 'a read gets it as it is');
   const text = await ask(proxy.port, get('/value', 'PUT', FENCE));
-  t.match(bodyOf(text), { code: 'UNKNOWN_OUTCOME', outcome: 'unknown' });
+  matchExactly(t, bodyOf(text), { code: 'UNKNOWN_OUTCOME', outcome: 'unknown' });
   const row = { lock: 'a', token: 7, what: 'PUT /value', reason: 'timeout' };
   t.same(proxy.flights.list(), [row]);
-  t.match(proxy.tally, { accepted: 0, unknown: 1 });
+  matchExactly(t, proxy.tally, { accepted: 0, unknown: 1 });
 });
 
 t.test('a quarantine that is lifted while its write is under way is set again', async (t) => {
@@ -279,7 +279,7 @@ t.test('a write that was sent and could not be noted as ended has no known outco
   onReply = () => database.exec('DROP TABLE holdfast_flights');
   const text = await ask(proxy.port, get('/value', 'PUT', FENCE));
   t.match(text, /^HTTP\/1\.1 500 /);
-  t.match(bodyOf(text), { code: 'FAULT', outcome: 'unknown' });
+  matchExactly(t, bodyOf(text), { code: 'FAULT', outcome: 'unknown' });
 });
 
 t.test('an upstream is an origin, without path', async (t) => {
@@ -298,7 +298,7 @@ t.test('a request beyond those that the proxy holds is refused until there is ro
   for (const socket of slow) socket.write(head);
   await Promise.all(slow.map((socket) => once(socket, 'data')));
   const write = (): Promise<string> => ask(proxy.port, get('/', 'PUT', FENCE));
-  t.match(bodyOf(await write()), { code: 'OVERLOADED', retryable: true, outcome: 'none' });
+  matchExactly(t, bodyOf(await write()), { code: 'OVERLOADED', retryable: true, outcome: 'none' });
   t.same(service.seen, []);
   slow[0]?.destroy();
   await waitFor('room for one', async () => (await write()).startsWith('HTTP/1.1 200'));
@@ -328,15 +328,15 @@ t.test('an answer that is too large to pass on is still an answer', async (t) =>
   const error = { code: 'TOO_LARGE', retryable: false, upstream_status: 201 };
   const written = await ask(proxy.port, get('/value', 'PUT', FENCE));
   t.match(written, /^HTTP\/1\.1 502 /);
-  t.match(bodyOf(written), { ...error, outcome: 'applied' });
+  matchExactly(t, bodyOf(written), { ...error, outcome: 'applied' });
   t.strictSame(proxy.flights.list(), [], 'the lock is not quarantined');
-  t.match(bodyOf(await ask(proxy.port, get('/value'))), { ...error, outcome: 'none' });
+  matchExactly(t, bodyOf(await ask(proxy.port, get('/value'))), { ...error, outcome: 'none' });
 });
 
 t.test('a quarantine has no Retry-After, since waiting does not end it', async (t) => {
   const { proxy } = await startProxy(t, (await startServer(t)).port);
   proxy.flights.quarantine({ lock: 'a', token: 6 }, 'PUT /value', 'timeout');
   const text = await ask(proxy.port, get('/value', 'PUT', FENCE));
-  t.match(bodyOf(text), { code: 'QUARANTINED', retryable: false });
+  matchExactly(t, bodyOf(text), { code: 'QUARANTINED', retryable: false });
   t.notMatch(text, /retry-after/i);
 });

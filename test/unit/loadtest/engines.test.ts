@@ -2,6 +2,7 @@ import t from 'tap';
 import { engineRatios } from '../../../loadtest/engines.js';
 import { parseBench } from '../../../loadtest/options.js';
 import type { Report } from '../../../loadtest/report.js';
+import { matchExactly } from '../../repo/match-exactly.js';
 
 function reportOf(rate: number, more = {}): Report {
   const metrics = { latency_ms: { p99: 1_000 / rate }, cpu_us_per_op: { total: 10 } };
@@ -21,7 +22,7 @@ t.test('a ratio is the median over pairs of neighbouring runs', async (t) => {
 
 t.test('--http-engine is for the profiles that use HTTP', async (t) => {
   const both = parseBench(['--profile', 'watch-fanout', '--http-engine', 'both']);
-  t.match(both, { options: { httpEngine: 'both' } });
+  matchExactly(t, both, { options: { httpEngine: 'both' } });
   t.throws(() => parseBench(['--http-engine', 'uws']), /only for http and watch-fanout/);
   t.throws(() => parseBench(['--profile', 'http', '--http-engine', 'x']), /node, uws or both/);
 });

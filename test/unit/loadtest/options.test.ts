@@ -9,6 +9,7 @@ import {
 } from '../../../loadtest/options.js';
 import { slicesOf } from '../../../loadtest/peers/systems.js';
 import { EXIT_USAGE, UsageError } from '../../../loadtest/usage-error.js';
+import { matchExactly } from '../../repo/match-exactly.js';
 
 function refused(words: readonly string[]): number {
   try {
@@ -75,7 +76,7 @@ function optionsOf(line: string): BenchOptions {
 }
 
 t.test('the earlier names of flags still work, and --against takes five rounds', async (t) => {
-  t.match(optionsOf('--repeats 3 --plot a.html'), { rounds: 3, html: 'a.html' });
+  matchExactly(t, optionsOf('--repeats 3 --plot a.html'), { rounds: 3, html: 'a.html' });
   t.equal(optionsOf('--against HEAD').rounds, 5);
 });
 

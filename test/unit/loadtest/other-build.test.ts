@@ -5,6 +5,7 @@ import { tmpdir } from 'node:os';
 import path from 'node:path';
 import t from 'tap';
 import { buildCommit, runOwnBenchmark } from '../../../loadtest/other-build.js';
+import { matchExactly } from '../../repo/match-exactly.js';
 
 const root = mkdtempSync(path.join(tmpdir(), 'holdfast against '));
 t.teardown(() => rmSync(root, { recursive: true, force: true }));
@@ -43,7 +44,7 @@ t.test('a commit is built once, and runs its own benchmark', async (t) => {
   const build = buildCommit('main', root);
   t.equal(readFileSync(path.join(build.folder, 'builds'), 'utf8'), 'built\n');
   const report = runOwnBenchmark(build, ['--profile', 'hot']);
-  t.match(report, { commit: build.commit, words: ['--profile', 'hot', '--json'] });
+  matchExactly(t, report, { commit: build.commit, words: ['--profile', 'hot', '--json'] });
   t.throws(() => runOwnBenchmark(build, ['unknown']), /without a report \(exit code 64\)/);
 });
 

@@ -5,11 +5,16 @@ import { htmlReport } from '../../../loadtest/html-report.js';
 import { Latency } from '../../../loadtest/latency.js';
 import { isSound } from '../../../loadtest/report.js';
 import { textReport } from '../../../loadtest/text-report.js';
+import { matchExactly } from '../../repo/match-exactly.js';
 import { rates, resultOf } from './kept-runs.js';
 
 t.test('a ratio divides the medians, and its range is that of the rounds', async (t) => {
   const result = resultOf('--against abc', rates(10, 40, 20), rates(20, 5, 8));
-  t.match(result.report.against?.ratios['ops_per_second'], { median: 2.5, min: 0.5, max: 8 });
+  matchExactly(t, result.report.against?.ratios['ops_per_second'], {
+    median: 2.5,
+    min: 0.5,
+    max: 8,
+  });
   t.equal(result.report.ops_per_second, 20, 'the other fields are those of the median round');
   t.match(textReport(result), /^operations a second +20 +10 to 40 +8 +5 to 20 +2.5 +0.5 to 8$/m);
 });
@@ -40,7 +45,7 @@ t.test('a library is compared with the client, each at its best median', async (
     client_over_node_redlock: 5,
     cpu_client_over_node_redlock: 0.2,
   });
-  t.match(report.peers, [{ name: 'node-redlock', inflight: 64, ratio: 5 }]);
+  matchExactly(t, report.peers, [{ name: 'node-redlock', inflight: 64, ratio: 5 }]);
   t.strictSame(report.losses, ['Holdfast client is slower than node-redlock with 64 in flight.']);
 });
 

@@ -30,6 +30,7 @@ import {
   type PeerHello,
 } from '../../../src/wire/peer/messages.js';
 import { waitFor } from '../../cluster/harness/wait-for.js';
+import { matchExactly } from '../../repo/match-exactly.js';
 import { useVirtualTime } from '../virtual-time.js';
 import { RawClient } from './raw-client.js';
 
@@ -182,7 +183,7 @@ t.test('every node hears every other, whole messages in order', async (t) => {
       );
     }
     const { entries } = node.received[0]!;
-    t.match(entries[0], { index: 5, kind: EntryKind.Batch });
+    matchExactly(t, entries[0], { index: 5, kind: EntryKind.Batch });
     t.ok(Buffer.from(entries[0]!.data).equals(data));
   }
   t.equal(nodes[0]!.links!.droppedMessages, 0);
@@ -577,7 +578,12 @@ t.test('a new node reports its identity, and stores an offered bootstrap record'
   t.notOk(isAnswered, 'the answer waits for the disk');
   stored();
   await offer;
-  t.match(await askIdentity(address), { record, zone: null }, 'the record has the zones now');
+  matchExactly(
+    t,
+    await askIdentity(address),
+    { record, zone: null },
+    'the record has the zones now',
+  );
   one.accept = () => Promise.reject(new Error('one is enough'));
   await t.rejects(offerBootstrapRecord(address, record), {
     message: /refused the bootstrap record: one is enough/,
@@ -586,7 +592,12 @@ t.test('a new node reports its identity, and stores an offered bootstrap record'
   peer.send(helloOf(2));
   t.match((await peer.ended()).toString('latin1'), /no bootstrap record yet/);
   one.join(members);
-  t.match(await askIdentity(address), { record }, 'a bootstrapped node still reports its identity');
+  matchExactly(
+    t,
+    await askIdentity(address),
+    { record },
+    'a bootstrapped node still reports its identity',
+  );
 });
 
 t.test('an unanswered bootstrap request times out', async (t) => {

@@ -1,6 +1,7 @@
 import t from 'tap';
 import { createLogger, isLogLevel, LOG_LEVELS } from '../../../src/observe/logger.js';
 import { NameRedaction } from '../../../src/observe/name-redaction.js';
+import { matchExactly } from '../../repo/match-exactly.js';
 
 function collect(): { lines: string[]; write(line: string): void } {
   const lines: string[] = [];
@@ -13,7 +14,7 @@ t.test('a line is one JSON object with level, ISO time, standing fields and mess
   t.equal(sink.lines.length, 1);
   t.match(sink.lines[0], /\}\n$/);
   const line = JSON.parse(sink.lines[0] ?? '');
-  t.match(line, { level: 'warn', node: 3, peer: 2, message: 'away' });
+  matchExactly(t, line, { level: 'warn', node: 3, peer: 2, message: 'away' });
   t.equal(new Date(line.time).toISOString(), line.time);
 });
 
@@ -45,7 +46,7 @@ t.test('secrets, lease ids and metadata are never printed, nor one level deeper'
   const fields = { secret: 's3cret', leaseId: 's3cret', metadata: 's3cret' };
   logger.info({ ...fields, session: fields, revision: 7 }, 'granted');
   t.notMatch(sink.lines[0], /s3cret/);
-  t.match(JSON.parse(sink.lines[0] ?? ''), { secret: '[redacted]', revision: 7 });
+  matchExactly(t, JSON.parse(sink.lines[0] ?? ''), { secret: '[redacted]', revision: 7 });
 });
 
 t.test('bearer tokens are never printed', async (t) => {
@@ -82,7 +83,7 @@ t.test('on request, a lock name is replaced by a hash that depends on name and k
 t.test('a child carries its fields beside those of its parent', async (t) => {
   const sink = collect();
   createLogger('info', { node: 1 }, sink).child({ shard: 0 }).info({}, 'hello');
-  t.match(JSON.parse(sink.lines[0] ?? ''), { node: 1, shard: 0, message: 'hello' });
+  matchExactly(t, JSON.parse(sink.lines[0] ?? ''), { node: 1, shard: 0, message: 'hello' });
 });
 
 t.test('levels are told from other words', async (t) => {

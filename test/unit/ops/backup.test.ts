@@ -87,7 +87,7 @@ t.test('a snapshot that is not there yet is asked for, fetched, checked and name
   const record = await takeBackup(plan);
   t.strictSame(wanted, [150], 'once: then it is there');
   const digest = machineWith(INDEX).digest();
-  t.match(record, { index: INDEX, term: 2, nodeId: 1, digest, clusterId: '07'.repeat(16) });
+  matchExactly(t, record, { index: INDEX, term: 2, nodeId: 1, digest, clusterId: '07'.repeat(16) });
   matchExactly(t, record.members, [{ nodeId: 1 }, { nodeId: 2 }, { nodeId: 3 }]);
   const { faults, machine } = checkBackup(to);
   t.strictSame(faults, []);

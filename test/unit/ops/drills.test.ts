@@ -203,7 +203,7 @@ t.test('a window becomes success rate, p99 and lag', async (t) => {
   t.equal(untold.lagMs, Number.POSITIVE_INFINITY, 'an event that a node has not told');
   t.match(formatService(untold), /lag unknown$/);
   const windows = [3, 100, 5].map((p99Ms) => ({ ...FAST, p99Ms, success: 1 / p99Ms }));
-  t.match(worstOf(windows), { p99Ms: 100, success: 0.01, lagMs: 1 });
+  matchExactly(t, worstOf(windows), { p99Ms: 100, success: 0.01, lagMs: 1 });
 });
 
 t.test('the service is back within 10 %, or within the grain of the machine', async (t) => {
@@ -271,14 +271,14 @@ t.test('a record is complete only when all was kept and the service is back', as
   const broken = record([{ ...kept, isKept: false, found: 'it is not' }], FAST);
   t.equal(broken.isComplete, false);
   t.same(broken.faults, ['x: it is not']);
-  t.match(broken.json, { complete: false, reconciliation: { status: 'not reconciled' } });
+  matchExactly(t, broken.json, { complete: false, reconciliation: { status: 'not reconciled' } });
   t.match(broken.lines.join('\n'), /BROKEN +x +it is not/);
   t.match(broken.lines.at(-1), /^NOT complete, in /);
 
   const slow = record([kept], { ...FAST, p99Ms: 400 });
   t.equal(slow.isComplete, false);
   t.match(slow.faults[0], /^p99 not back within 10 % of before: .*400\.0 ms/);
-  t.match(slow.json, { complete: false, reconciliation: { status: 'reconciled' } });
+  matchExactly(t, slow.json, { complete: false, reconciliation: { status: 'reconciled' } });
 });
 
 t.test('every name has its drill, and no drill another name', async (t) => {

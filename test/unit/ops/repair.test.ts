@@ -14,6 +14,7 @@ import {
 } from '../../../src/storage/snapshots/snapshot-folder.js';
 import { SnapshotSender } from '../../../src/storage/snapshots/snapshot-sender.js';
 import { PEER_VERSION, PeerVerdict } from '../../../src/wire/peer/messages.js';
+import { matchExactly } from '../../repo/match-exactly.js';
 import { makeFixture } from '../storage/scrub/scrub-fixture.js';
 import { CLUSTER_ID, machineWith } from '../storage/snapshots/snapshot-maker.js';
 
@@ -69,7 +70,7 @@ async function setUp(t: Test, digest = '') {
 t.test('the snapshot is fetched as this node, and lies ready', async (t) => {
   const { address, asked, task, dataFolder } = await setUp(t);
   const manifest = await fetchFrom({ ...task, leastIndex: INDEX }, address);
-  t.match(manifest, { index: INDEX, digest: machineWith(INDEX).digest() });
+  matchExactly(t, manifest, { index: INDEX, digest: machineWith(INDEX).digest() });
   t.ok(fs.existsSync(path.join(incomingPath(dataFolder, INDEX), 'MANIFEST')));
   t.strictSame(asked, [1]);
 });

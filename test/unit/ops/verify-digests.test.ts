@@ -41,7 +41,7 @@ t.test('two digests at one index are a fault, told once for two nodes', async (t
     },
     { where: 'nodes 2 and 3' },
   ]);
-  t.match(report, { index: 7, digest: 'good' });
+  matchExactly(t, report, { index: 7, digest: 'good' });
 });
 
 t.test('a node that is silent, or never at an index of another, is not called sound', async (t) => {

@@ -124,7 +124,7 @@ t.test('the report has every finding and every doubt, for people and programs', 
   t.match(lines, /not verified: node 4 never shared an index with another node/);
   t.match(lines, /not verified: node 3, audit stream: no longer kept/);
   t.match(lines, new RegExp(`\n${Findings.MAX + 1} faults$`));
-  t.match(clusterJson(report), { sound: false, findings_left_out: 1, scrubs: null });
+  matchExactly(t, clusterJson(report), { sound: false, findings_left_out: 1, scrubs: null });
   const doubt = clusterLines({ ...report, findings: new Findings() });
   t.equal(doubt.at(-1), 'no fault in what could be verified');
   const none = { ...DIGESTS, compared: [] };

@@ -148,7 +148,7 @@ t.test('each rule that is broken is told, with revision and lock', async (t) => 
     const hit = faults.find(({ found }) => words.test(found));
     t.ok(hit, `${words}: ${JSON.stringify(faults)}`);
     t.equal(hit?.rule, wanted, String(words));
-    t.match(hit, { revision: Number, name: /^[abc]*$/ });
+    matchExactly(t, hit, { revision: Number, name: /^[abc]*$/ });
   }
 });
 
@@ -279,7 +279,7 @@ t.test('state and stream are compared at one revision while both go on', async (
   const { findings, report } = await judge(t, node);
   t.strictSame(findings, []);
   t.ok((report?.locks ?? 0) > 20, `${report?.locks} locks`);
-  t.match(report, { from: 1, to: node.revision, events: node.revision });
+  matchExactly(t, report, { from: 1, to: node.revision, events: node.revision });
 });
 
 t.test('what differs for a moment is read again, what stays is told', async (t) => {
@@ -322,7 +322,7 @@ t.test('findings are told up to a bound, and counted beyond it', async (t) => {
   node.locks = [];
   const findings = new Findings();
   await checkStream(node, findings);
-  t.match(findings.items[0], { check: 'stream', where: 'revision 3 of x' });
+  matchExactly(t, findings.items[0], { check: 'stream', where: 'revision 3 of x' });
   t.equal(findings.items.length, Findings.MAX);
   t.ok(findings.leftOut > 100);
   t.ok(findings.isFull);

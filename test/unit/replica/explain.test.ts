@@ -9,6 +9,7 @@ import {
   explanationOf,
 } from '../../../src/views/explain/lock.js';
 import type { Reply } from '../../../src/wire/client/reply-decoder.js';
+import { matchExactly } from '../../repo/match-exactly.js';
 import { SimClient } from '../../sim/sim-client.js';
 import type { SimNode } from '../../sim/sim-cluster.js';
 import { Fixture, LOCK, type Situation } from './explain-fixture.js';
@@ -485,7 +486,7 @@ t.test('what lasts for less than an entry is named too', async (t) => {
   t.equal(of([row(null, 1, [[8, 1, 9_000, 1, null]]), [], null, null]), 'handing_over');
   const rest = [9, 9, null, [], 7_000];
   const grace = { fields: [null, [], null, null, ...rest], clusterTimeMs: 5_000 };
-  t.match(explanationOf(grace as unknown as Reply, LOCK), {
+  matchExactly(t, explanationOf(grace as unknown as Reply, LOCK), {
     cause: 'grace',
     frees: /^the end of the grace period in 2\.0 s, or holdfast admin shorten-grace$/,
   });

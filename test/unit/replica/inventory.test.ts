@@ -65,7 +65,7 @@ t.test('a follower shows the sessions and waits of every principal, and no secre
     ],
   );
   const [first = {}, second] = waits.rows;
-  t.match(first, { name: 'a', place, session_id: hexOf(waiter), principal: 1 });
+  matchExactly(t, first, { name: 'a', place, session_id: hexOf(waiter), principal: 1 });
   t.equal(Number(first['until']) - Number(first['since']), 9_000);
   t.equal(second?.['session_id'], null);
   const said = JSON.stringify([sessions.fields, waits.fields]);

@@ -13,6 +13,7 @@ import {
 import { WATCH_CATCH_UP_MAX } from '../../../src/replica/limits.js';
 import { CommandKind } from '../../../src/schema/commands.js';
 import type { PackValue } from '../../../src/wire/msgpack/writer.js';
+import { matchExactly } from '../../repo/match-exactly.js';
 import { SimCluster, type SimNode } from '../../sim/sim-cluster.js';
 import { World } from '../../sim/world.js';
 
@@ -71,7 +72,10 @@ t.test('watches that wait for a revision to come keep no other from its events',
   send([CommandKind.Watch, 'now', null, 1]);
   send([CommandKind.Acquire, 'id', null, null, null, 'now']);
   pass(20);
-  t.match(replica.summary().counters, { watches: WATCH_CATCH_UP_MAX + 1, watch_events_told: 1 });
+  matchExactly(t, replica.summary().counters, {
+    watches: WATCH_CATCH_UP_MAX + 1,
+    watch_events_told: 1,
+  });
 });
 
 t.test('I7: a leader that is back keeps no place for a caller that it has sent away', async (t) => {

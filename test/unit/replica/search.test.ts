@@ -8,6 +8,7 @@ import { hexOf } from '../../../src/views/event-json.js';
 import { searchPageOf } from '../../../src/views/search-json.js';
 import { operationOf } from '../../../src/wire/client/encode.js';
 import { fc } from '../../repo/fast-check.js';
+import { matchExactly } from '../../repo/match-exactly.js';
 import { type Caller, LoneLeader, outcomeOf, times } from './access/lone-leader.js';
 
 interface Owner {
@@ -162,7 +163,7 @@ t.test('a wrong sort or cursor is refused by name', async (t) => {
     wrong.map((fields) => outcomeOf(root.call(searchFor(fields)))),
     ['sort', 'after', 'before', 'before'].map((field) => `BAD_REQUEST ${field}`),
   );
-  t.match(search(root), { total: 0, next_cursor: null, previous_cursor: null });
+  matchExactly(t, search(root), { total: 0, next_cursor: null, previous_cursor: null });
 });
 
 t.test('a session has the name of the client that it is attached to', async (t) => {

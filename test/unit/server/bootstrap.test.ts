@@ -10,6 +10,7 @@ import {
 } from '../../../src/server/bootstrap/bootstrap.js';
 import type { MemberAddress } from '../../../src/server/serve-options.js';
 import type { BootstrapRecord } from '../../../src/wire/disk/bootstrap-record.js';
+import { matchExactly } from '../../repo/match-exactly.js';
 
 /** A node with a disk, whose bootstrap can be started, killed and started again. */
 class World implements BootstrapStore {
@@ -116,7 +117,7 @@ const ROUNDS = 50;
 
 async function allGiveUp(test: Test, runs: readonly Promise<unknown>[]): Promise<void> {
   for (const result of await Promise.allSettled(runs)) {
-    test.match(result, { status: 'rejected', reason: { message: 'gave up' } });
+    matchExactly(test, result, { status: 'rejected', reason: { message: 'gave up' } });
   }
 }
 

@@ -93,8 +93,8 @@ t.test('damage in log, history and snapshot is told by file, index and range', a
   const told = lines.filter(({ message }) => message === 'the disk is damaged');
   t.equal(told.length, 3);
   const wanted = { level: 'error', kind: 'log', file: segment, index: 500, remedy: /snapshot/ };
-  t.match(told[2], { ...wanted, means: /lost here/ });
-  t.match(lines.at(-1), { message: 'checked the disk', faults: 3 });
+  matchExactly(t, told[2], { ...wanted, means: /lost here/ });
+  matchExactly(t, lines.at(-1), { message: 'checked the disk', faults: 3 });
   flipAt(chunk, 40);
   const after = await pass();
   t.equal(after.faults.length, 2, 'what is whole again is forgotten');
@@ -121,7 +121,7 @@ t.test('a segment that is gone, emptied or cut short is told', async (t) => {
   fs.mkdirSync(place);
   fs.copyFileSync(path.join(segmentFolder(logOf(folder), second), 'data.mdb'), data);
   const { faults } = await pass();
-  t.match(faults[0], { file: place, index: second, found: /out of place, wanted/ });
+  matchExactly(t, faults[0], { file: place, index: second, found: /out of place, wanted/ });
   fs.writeFileSync(data, saved);
   t.strictSame((await pass()).faults, []);
 });
@@ -138,7 +138,7 @@ t.test('a pass stands still while the node is behind, and one can be asked for',
   t.equal(scrub.begin(), 1);
   await waitFor('it to stand still', () => scrub.status.isPaused);
   t.equal(scrub.begin(), 2, 'a pass that runs has read what was before: another follows');
-  t.match(scrub.status, { isRunning: true, passes: 0 });
+  matchExactly(t, scrub.status, { isRunning: true, passes: 0 });
   isBehind = false;
   await waitFor('both passes', () => scrub.status.passes === 2);
   matchExactly(t, scrub.status, { isRunning: false, isPaused: false, faults: [] });
@@ -227,5 +227,5 @@ t.test('without a rate there is no check', async (t) => {
   const { scrub } = scrubOf(t, t.testdir({}), { bytesPerSecond: 0, startMs: 0 });
   scrub.start();
   t.equal(scrub.begin(), 0);
-  t.match(scrub.status, { isEnabled: false, isRunning: false, passes: 0 });
+  matchExactly(t, scrub.status, { isEnabled: false, isRunning: false, passes: 0 });
 });

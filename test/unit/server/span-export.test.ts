@@ -9,6 +9,7 @@ import { ErrorCode } from '../../../src/schema/errors.js';
 import { SPANS_WAITING_MAX, SpanExport } from '../../../src/server/tracing/span-export.js';
 import { TracedRequest } from '../../../src/server/tracing/traced-requests.js';
 import { waitFor } from '../../cluster/harness/wait-for.js';
+import { matchExactly } from '../../repo/match-exactly.js';
 import { useVirtualTime } from '../virtual-time.js';
 import { Collector } from './collector.js';
 
@@ -123,7 +124,7 @@ t.test(
       spans.onAnswered(requestOf(ErrorCode.Ok));
       await sendUntil(t, 'the refusal', () => spans.counts.failed === failed);
     }
-    t.match(spans.counts, { sent: 0, failed: 6, isFailing: true });
+    matchExactly(t, spans.counts, { sent: 0, failed: 6, isFailing: true });
     collector.status = 200;
     spans.onAnswered(requestOf(ErrorCode.Ok));
     await sendUntil(t, 'the spans', () => spans.counts.sent === 3);

@@ -7,6 +7,7 @@ import { LogOutput } from '../../../src/observe/log-output.js';
 import { LoopDelays } from '../../../src/observe/loop-delays.js';
 import { freeBytesIn } from '../../../src/storage/free-space.js';
 import { lowerThreadPriority } from '../../../src/workers/thread-priority.js';
+import { matchExactly } from '../../repo/match-exactly.js';
 
 t.test('log lines that a full disk refuses are dropped, and counted afterwards', async (t) => {
   let [text, room] = ['', 9];
@@ -22,7 +23,7 @@ t.test('log lines that a full disk refuses are dropped, and counted afterwards',
   output.write('fourth\n');
   const [first, cut, notice = '', fourth] = text.split('\n');
   t.strictSame([first, cut, fourth], ['first', 'sec', 'fourth']);
-  t.match(JSON.parse(notice), { level: 'warn', lines: 2 });
+  matchExactly(t, JSON.parse(notice), { level: 'warn', lines: 2 });
 });
 
 t.test('every scraper sees a stall for a minute, and an idle loop has no delay', async (t) => {
@@ -30,7 +31,7 @@ t.test('every scraper sees a stall for a minute, and an idle loop has no delay',
   delays.record(1, 400);
   delays.record(500, 0);
   t.strictSame(delays.read(), { medianMs: 0, p99Ms: 0, maxMs: 400, maxSinceReadMs: 400 });
-  t.match(delays.read(), { maxMs: 400, maxSinceReadMs: 0 });
+  matchExactly(t, delays.read(), { maxMs: 400, maxSinceReadMs: 0 });
   delays.record(5_500, 0);
   t.equal(delays.read().maxMs, 0);
 });

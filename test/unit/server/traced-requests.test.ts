@@ -106,7 +106,7 @@ t.test('a request is followed from its receipt over append and commit to its rep
   world.nowMs = 1_040;
   flush();
   t.equal(answered.length, 1, 'only what carries a trace id');
-  t.match(answered[0], {
+  matchExactly(t, answered[0], {
     command: CommandKind.Acquire,
     index: 41,
     term: 7,

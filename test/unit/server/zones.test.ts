@@ -60,10 +60,19 @@ t.test('a zone that comes to hold a majority is warned of once, its end is told'
   matchExactly(t, lines, [{ level: 'warn', majorityZone: 'a', nodes: '1, 2, 4' }]);
   t.equal(lines.length, 1);
   zones.onMembers(membersIn('a', 'b', 'b', 'b', 'c'));
-  t.match(lines[1], { level: 'warn', majorityZone: 'b', nodes: '2, 3, 4' }, 'another one is');
+  matchExactly(
+    t,
+    lines[1],
+    { level: 'warn', majorityZone: 'b', nodes: '2, 3, 4' },
+    'another one is',
+  );
   zones.onMembers(membersIn('a', 'b', 'b', 'c', 'c'));
   t.equal(zones.majority, null);
-  t.match(lines[2], { level: 'info', majorityZone: 'b', message: /no zone holds a majority/ });
+  matchExactly(t, lines[2], {
+    level: 'info',
+    majorityZone: 'b',
+    message: /no zone holds a majority/,
+  });
 });
 
 t.test('a node with another zone than the cluster has recorded is told that this stands', (t) => {

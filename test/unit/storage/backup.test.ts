@@ -46,7 +46,7 @@ t.test('a file that is missing, cut, strange or of another backup is found', asy
   const other = path.join(parent, 'other');
   makeBackup(other, INDEX + 1);
   fs.cpSync(path.join(other, 'BACKUP.json'), path.join(from, 'BACKUP.json'));
-  t.match(checkBackup(from).faults[0], { file: /BACKUP.json$/, found: /says index 121/ });
+  matchExactly(t, checkBackup(from).faults[0], { file: /BACKUP.json$/, found: /says index 121/ });
   fs.rmSync(path.join(from, 'MANIFEST'));
   matchExactly(t, checkBackup(from).faults, [{ file: /MANIFEST$/, found: 'is missing' }]);
 });

@@ -14,7 +14,7 @@ t.test('a folder that the system will not sync is an error', { skip: noProc }, a
   t.throws(() => syncFolder(REFUSES), { code: 'EINVAL', syscall: 'fsync' });
   t.throws(() => writing(() => syncFolder(REFUSES)), FailedWrite);
   const before = fs.readdirSync('/proc/self/fd').length;
-  t.throws(() => syncFolder(REFUSES));
+  t.throws(() => syncFolder(REFUSES), { code: 'EINVAL' });
   t.equal(fs.readdirSync('/proc/self/fd').length, before, 'it leaves nothing open');
 });
 

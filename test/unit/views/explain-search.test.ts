@@ -48,7 +48,7 @@ function run(target: Partial<ExplainTarget>, answers: readonly (Reply | null)[])
 t.test('a lock that is named is asked about at once', async (t) => {
   const { asked, explanation } = run({ name: 'jobs/1' }, [explained(null, null)]);
   t.same(asked, [[CommandKind.Explain, 'jobs/1']]);
-  t.match(explanation, { name: 'jobs/1', cause: 'never_used' });
+  matchExactly(t, explanation, { name: 'jobs/1', cause: 'never_used' });
 });
 
 t.test('a lease that lives names its lock', async (t) => {
@@ -56,7 +56,7 @@ t.test('a lease that lives names its lock', async (t) => {
   const { asked, explanation } = run({ lease: LEASE }, [first, first]);
   t.equal(asked.length, 2);
   t.same(asked[1], [CommandKind.Explain, 'jobs/1', null, null, LEASE]);
-  t.match(explanation, { name: 'jobs/1', cause: 'yours' });
+  matchExactly(t, explanation, { name: 'jobs/1', cause: 'yours' });
 });
 
 t.test(
@@ -98,7 +98,7 @@ t.test('what nothing names any more is explained without a lock', async (t) => {
   for (const page of [null, pageOf(61, 'jobs/2'), replyOf([[], 61, 1, 90, LEASE])]) {
     const { explanation, asked } = run({ lease: LEASE }, [ended, page]);
     t.equal(asked.length, 2);
-    t.match(explanation, { name: null, frees: null, cause: 'lost_released' });
+    matchExactly(t, explanation, { name: null, frees: null, cause: 'lost_released' });
   }
 });
 

@@ -17,6 +17,7 @@ import {
 import { WorkerPool } from '../../../src/workers/pool.js';
 import { ImageMemory } from '../../../src/workers/state-image.js';
 import { LogDriver } from '../../conformance/log-driver.js';
+import { matchExactly } from '../../repo/match-exactly.js';
 import { damageEntry } from '../storage/scrub/scrub-fixture.js';
 import { CLUSTER_ID, lockEntry, machineWith } from '../storage/snapshots/snapshot-maker.js';
 
@@ -62,7 +63,7 @@ t.test('snapshot after snapshot is the state that apply gives, whatever is dropp
     await driver.append({ truncateFrom: index + 1 });
     const { manifest, entries } = await made;
     t.equal(entries, index - base);
-    t.match(manifest, { index, term: 1, stampMs: 1_000 + index });
+    matchExactly(t, manifest, { index, term: 1, stampMs: 1_000 + index });
     t.equal(manifest.digest, machineWith(index).digest(), `at ${index}`);
     await pool.run('publishDraft', { dataFolder: folder, index });
     await log.dropBefore(index - 10);

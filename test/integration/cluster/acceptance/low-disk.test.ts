@@ -21,6 +21,7 @@ import { Cluster } from '../../../cluster/harness/cluster.js';
 import { LeaderCaller } from '../../../cluster/harness/leader-caller.js';
 import { Runbook } from '../../../cluster/harness/runbook.js';
 import { waitFor } from '../../../cluster/harness/wait-for.js';
+import { matchExactly } from '../../../repo/match-exactly.js';
 
 const MIB = 1 << 20;
 const TTL_MS = 3_600_000;
@@ -120,7 +121,7 @@ t.test('three of five are low: nothing new, renew and release pass', async (t) =
   });
   t.equal(answer.status, 503);
   t.equal(answer.headers.get('retry-after'), '1');
-  t.match(await answer.json(), { error: { code: 'NO_SPACE', outcome: 'none' } });
+  matchExactly(t, await answer.json(), { error: { code: 'NO_SPACE', outcome: 'none' } });
 
   const [renewed, released] = held.kept;
   if (renewed === undefined || released === undefined) throw new Error('nothing is held');

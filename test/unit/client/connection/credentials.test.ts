@@ -12,6 +12,7 @@ import { encodeRefusal } from '../../../../src/wire/client/reply.js';
 import { OutBuffer } from '../../../../src/wire/msgpack/out-buffer.js';
 import { reservePorts } from '../../../cluster/harness/ports.js';
 import { type Pem, TestCa } from '../../../cluster/harness/tls.js';
+import { matchExactly } from '../../../repo/match-exactly.js';
 
 const TOKEN = 'the-secret-token';
 
@@ -42,7 +43,7 @@ t.test('UNAUTHENTICATED is final after one round, although a node is down', asyn
   const error = await connect({ endpoints, authToken: `${TOKEN}\n`, deadlineMs: 60_000 }).catch(
     (e) => e,
   );
-  t.match(error, { code: 'UNAUTHENTICATED', retryable: false });
+  matchExactly(t, error, { code: 'UNAUTHENTICATED', retryable: false });
   t.strictSame(
     hellos.map((hello) => hello.endsWith(TOKEN)),
     [true],
@@ -54,9 +55,11 @@ t.test('a token comes from a function, or else from the environment', async (t) 
   const { hellos, address: endpoints } = await refuser(t);
   process.env['HOLDFAST_AUTH_TOKEN'] = 'from-environment';
   t.teardown(() => void delete process.env['HOLDFAST_AUTH_TOKEN']);
-  await t.rejects(connect({ endpoints }));
-  await t.rejects(connect({ endpoints, authToken: async () => 'from-function' }));
-  t.match(hellos, [/from-environment$/, /from-function$/]);
+  await t.rejects(connect({ endpoints }), { code: 'UNAUTHENTICATED' });
+  await t.rejects(connect({ endpoints, authToken: async () => 'from-function' }), {
+    code: 'UNAUTHENTICATED',
+  });
+  matchExactly(t, hellos, [/from-environment$/, /from-function$/]);
 });
 
 t.test('a token is not sent in plain text beyond loopback', async (t) => {
@@ -65,7 +68,9 @@ t.test('a token is not sent in plain text beyond loopback', async (t) => {
   const endpoints = address.replace('127.0.0.1', '0.0.0.0');
   await t.rejects(connect({ endpoints, authToken: TOKEN }), /plain text.*allowPlainTextToken/);
   t.equal(hellos.length, 0);
-  await t.rejects(connect({ endpoints, authToken: TOKEN, allowPlainTextToken: true }));
+  await t.rejects(connect({ endpoints, authToken: TOKEN, allowPlainTextToken: true }), {
+    code: 'UNAUTHENTICATED',
+  });
   t.equal(hellos.length, 1);
 });
 

@@ -8,6 +8,7 @@ import {
   parseEndpoint,
   type Transport,
 } from '../../../../src/wire/client/transport.js';
+import { matchExactly } from '../../../repo/match-exactly.js';
 import { rejected } from '../fixture.js';
 
 async function listening(onSocket: (socket: net.Socket) => void): Promise<[net.Server, number]> {
@@ -89,7 +90,7 @@ t.test('a refused connection is an end with its reason', async (t) => {
   server.close();
   await once(server, 'close');
   const heard = dialled(port);
-  t.match(await heard.closed, { code: 'ECONNREFUSED' });
+  matchExactly(t, await heard.closed, { code: 'ECONNREFUSED' });
   t.same(heard.events, ['close']);
 });
 

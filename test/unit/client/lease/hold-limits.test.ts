@@ -2,6 +2,7 @@
 import t from 'tap';
 import { CommandKind, Commands } from '../../../../src/schema/commands.js';
 import { ErrorCode } from '../../../../src/schema/errors.js';
+import { matchExactly } from '../../../repo/match-exactly.js';
 import type { FakeRequest } from '../fake-network.js';
 import { advanced, connected, rejected, type TestFixture } from '../fixture.js';
 
@@ -49,7 +50,10 @@ for (const session of [undefined, null]) {
       t.equal(lease.state, 'held');
       t.ok(lease.remainingMs() < endMs - cluster.time);
       await clock.advance(endMs - cluster.time - 1);
-      t.match(lease.signal.reason, { code: 'LEASE_EXPIRED', details: { leaseEnd: 'max_hold' } });
+      matchExactly(t, lease.signal.reason, {
+        code: 'LEASE_EXPIRED',
+        details: { leaseEnd: 'max_hold' },
+      });
       await advanced(clock, client.close());
     });
   }

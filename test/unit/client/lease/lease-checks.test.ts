@@ -4,6 +4,7 @@ import t from 'tap';
 import { LEASES_CHECKED_MAX } from '../../../../src/client/bounds.js';
 import { CommandKind } from '../../../../src/schema/commands.js';
 import { ErrorCode } from '../../../../src/schema/errors.js';
+import { matchExactly } from '../../../repo/match-exactly.js';
 import { type FakeCluster, refusal } from '../fake-cluster.js';
 import { advanced, connected, rejected } from '../fixture.js';
 
@@ -29,7 +30,7 @@ t.test('a lease of a session that an operator ended is lost at the next renewal'
   t.equal(a.state, 'held', 'nobody has said so yet');
   await clock.advance(RENEWAL_MS);
   t.equal(a.state, 'lost');
-  t.match(a.signal.reason, { code: 'STALE_LEASE', details: { leaseEnd: 'forced' } });
+  matchExactly(t, a.signal.reason, { code: 'STALE_LEASE', details: { leaseEnd: 'forced' } });
   t.equal(b.state, 'held');
   t.equal(session.state, 'open');
   await clock.advance(5 * RENEWAL_MS);

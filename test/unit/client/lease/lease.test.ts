@@ -1,6 +1,7 @@
 import t from 'tap';
 import { CommandKind } from '../../../../src/schema/commands.js';
 import { ErrorCode } from '../../../../src/schema/errors.js';
+import { matchExactly } from '../../../repo/match-exactly.js';
 import { settle } from '../fake-clock.js';
 import { advanced, connected, rejected, watchRejections } from '../fixture.js';
 
@@ -270,7 +271,7 @@ t.test('a lease overdue when its session was renewed is not believed in again', 
   cluster.jumpMs = 3_000;
   await clock.advance(1_001);
   t.equal(lease.state, 'lost');
-  t.match(lease.signal.reason, { code: 'LEASE_EXPIRED' });
+  matchExactly(t, lease.signal.reason, { code: 'LEASE_EXPIRED' });
   t.equal(client.counters.leasesLost, 1);
   await advanced(clock, client.close());
 });

@@ -36,6 +36,7 @@ t.test('finished work has no delay, even if it throws', async (t) => {
       clock,
       client.withLock('a', DELAYED, () => Promise.reject(new Error('no'))),
     ),
+    /^no$/,
   );
   await advanced(clock, client.acquire('plain'));
   await advanced(clock, client.close());

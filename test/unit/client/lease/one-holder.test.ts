@@ -61,7 +61,9 @@ t.test('nor does it when the retry is made on another client of the process', as
   const [old, fresh] = [await open(), await open()];
   disturb(cluster, CommandKind.Acquire, 'lose-reply');
   disturb(cluster, CommandKind.Cancel, { delayMs: 1_000 });
-  await t.rejects(advanced(clock, old.acquire('job', { ...JOB, deadlineMs: 100 })));
+  await t.rejects(advanced(clock, old.acquire('job', { ...JOB, deadlineMs: 100 })), {
+    code: 'UNKNOWN_OUTCOME',
+  });
   const lease = await advanced(clock, fresh.acquire('job', JOB));
   await clock.advance(2_000);
   t.equal(cluster.holderOf('job')?.token, lease.token);
@@ -102,7 +104,9 @@ t.test('a shorter TTL whose reply is lost keeps the lease renewed in time', asyn
   const { clock, cluster, client } = await connected();
   const lease = await advanced(clock, client.acquire('job', { ttlMs: 15_000 }));
   disturb(cluster, CommandKind.Renew, 'lose-reply');
-  await t.rejects(advanced(clock, lease.renew({ ttlMs: 1_000, deadlineMs: 300 })));
+  await t.rejects(advanced(clock, lease.renew({ ttlMs: 1_000, deadlineMs: 300 })), {
+    code: 'UNKNOWN_OUTCOME',
+  });
   await clock.advance(17_000);
   t.equal(cluster.holderOf('job')?.token, lease.token);
   t.ok(lease.remainingMs() <= 1_000);

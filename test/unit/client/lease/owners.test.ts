@@ -6,14 +6,14 @@ import { advanced, connected, rejected, type TestFixture } from '../fixture.js';
 
 const OWNER_AT = 5 + Commands.Acquire.fields.findIndex(({ name }) => name === 'owner');
 
-/** `name:owner` of each acquire that `work` sends. */
-async function sentBy(work: (fixture: TestFixture) => Promise<unknown>): Promise<string> {
+/** The lock name and the owner of each acquire that `work` sends. */
+async function sentBy(work: (fixture: TestFixture) => Promise<unknown>): Promise<unknown[]> {
   const fixture = await connected();
   const { clock, cluster, client } = fixture;
   await advanced(clock, work(fixture));
   await advanced(clock, client.close());
   const sent = cluster.seen(CommandKind.Acquire);
-  return sent.map(({ elements }) => `${elements[5]}:${elements[OWNER_AT] ?? ''}`).join(' ');
+  return sent.map(({ elements }) => ({ name: elements[5], owner: elements[OWNER_AT] || null }));
 }
 
 t.test('sequential and nested acquires inherit the owner', async (t) => {
@@ -27,7 +27,17 @@ t.test('sequential and nested acquires inherit the owner', async (t) => {
     });
     await client.acquire('i');
   });
-  t.equal(sent, 'a:o b:o c:o d:o e: f: g:p h:o i:');
+  t.strictSame(sent, [
+    { name: 'a', owner: 'o' },
+    { name: 'b', owner: 'o' },
+    { name: 'c', owner: 'o' },
+    { name: 'd', owner: 'o' },
+    { name: 'e', owner: null },
+    { name: 'f', owner: null },
+    { name: 'g', owner: 'p' },
+    { name: 'h', owner: 'o' },
+    { name: 'i', owner: null },
+  ]);
 });
 
 t.test('a branch sends no owner beside the wait or the lock of another', async (t) => {
@@ -51,7 +61,14 @@ t.test('a branch sends no owner beside the wait or the lock of another', async (
       await client.tryAcquire('e');
     }),
   );
-  t.equal(sent, 'a:o b: c:o d: e:o e:');
+  t.strictSame(sent, [
+    { name: 'a', owner: 'o' },
+    { name: 'b', owner: null },
+    { name: 'c', owner: 'o' },
+    { name: 'd', owner: null },
+    { name: 'e', owner: 'o' },
+    { name: 'e', owner: null },
+  ]);
 });
 
 t.test('an owner has a lock until the cluster has answered its release', async (t) => {
@@ -66,7 +83,11 @@ t.test('an owner has a lock until the cluster has answered its release', async (
       await client.acquire('c');
     }),
   );
-  t.equal(sent, 'a:o b: c:o');
+  t.strictSame(sent, [
+    { name: 'a', owner: 'o' },
+    { name: 'b', owner: null },
+    { name: 'c', owner: 'o' },
+  ]);
 });
 
 t.test('an owner has a lost lock for as long as the cluster may', async (t) => {
@@ -84,5 +105,9 @@ t.test('an owner has a lost lock for as long as the cluster may', async (t) => {
       await client.acquire('b');
     }),
   );
-  t.equal(sent, 'a:o a: b:o');
+  t.strictSame(sent, [
+    { name: 'a', owner: 'o' },
+    { name: 'a', owner: null },
+    { name: 'b', owner: 'o' },
+  ]);
 });

@@ -2,6 +2,7 @@
 import t from 'tap';
 import { CommandKind } from '../../../../src/schema/commands.js';
 import { LeaseEnd } from '../../../../src/schema/events.js';
+import { matchExactly } from '../../../repo/match-exactly.js';
 import { advanced, connected, connectedTo, rejected } from '../fixture.js';
 
 for (const [leaseEnd, cause] of [
@@ -17,7 +18,7 @@ for (const [leaseEnd, cause] of [
       return 'done';
     });
     const { details } = await rejected(advanced(clock, working), 'STALE_LEASE');
-    t.match(details, { leaseEnd, value: 'done' });
+    matchExactly(t, details, { leaseEnd, value: 'done' });
     await advanced(clock, client.close());
   });
 }
@@ -52,7 +53,7 @@ t.test('acquireInOrder rejects as soon as a lock is lost while it waits', async 
   const all = client.acquireInOrder(['a', 'b', 'c'], { ttlMs: 2_000, deadlineMs: 600_000 });
   await clock.advance(100);
   cluster.endLease(cluster.holderOf('a')!, LeaseEnd.Forced);
-  t.match(await rejected(advanced(clock, all), 'STALE_LEASE'), { message: /^a was lost/ });
+  matchExactly(t, await rejected(advanced(clock, all), 'STALE_LEASE'), { message: /^a was lost/ });
   t.strictSame([cluster.live.map(({ name }) => name), cluster.waits], [['c'], []]);
   await advanced(clock, Promise.all([client.close(), other.close()]));
 });

@@ -1,6 +1,7 @@
 /** A renewal counts whenever it is answered before the safe deadline. */
 import t from 'tap';
 import { CommandKind } from '../../../../src/schema/commands.js';
+import { matchExactly } from '../../../repo/match-exactly.js';
 import { advanced, connected } from '../fixture.js';
 
 for (const tripMs of [250, 400, 900]) {
@@ -57,6 +58,6 @@ t.test('a forced release is noticed beside a short lease on a slow link', async 
   await advanced(clock, client.acquire('short', { ttlMs: 1_000 }));
   cluster.endLease(cluster.holderOf('forced')!, 5);
   await clock.advance(3_000);
-  t.match(forced.signal.reason, { code: 'STALE_LEASE' });
+  matchExactly(t, forced.signal.reason, { code: 'STALE_LEASE' });
   await advanced(clock, client.close());
 });

@@ -2,6 +2,7 @@ import t from 'tap';
 import { LEASES_CHECKED_MAX } from '../../../../src/client/bounds.js';
 import { CommandKind } from '../../../../src/schema/commands.js';
 import { ErrorCode } from '../../../../src/schema/errors.js';
+import { matchExactly } from '../../../repo/match-exactly.js';
 import { settle } from '../fake-clock.js';
 import { refusal } from '../fake-cluster.js';
 import { advanced, connected, rejected, watchRejections } from '../fixture.js';
@@ -79,8 +80,8 @@ t.test('a session that the cluster ended is lost with its leases and its waits',
   await advanced(clock, waiting);
   t.equal(session.state, 'lost', 'a wait that ended with its session says so at once');
   t.equal(lease.state, 'lost');
-  t.match(session.signal.reason, { code: 'SESSION_EXPIRED' });
-  t.match(lease.signal.reason, { code: 'SESSION_EXPIRED' });
+  matchExactly(t, session.signal.reason, { code: 'SESSION_EXPIRED' });
+  matchExactly(t, lease.signal.reason, { code: 'SESSION_EXPIRED' });
   t.equal(client.counters.sessionsLost, 1);
   await advanced(clock, session.close());
   t.equal(session.state, 'lost');

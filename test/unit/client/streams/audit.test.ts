@@ -333,8 +333,8 @@ t.test('a node that is cut off, and so has no news, is left for another', async 
     return { reply: cluster.ok([[], 1, 1, 0, cluster.clusterId]) };
   };
   const pages = client.audit({ from: 1 })[Symbol.asyncIterator]();
-  t.match(await advanced(clock, pages.next()), { value: { revision: 0 } });
-  t.match(await advanced(clock, pages.next()), { value: { revision: 2 } });
+  matchExactly(t, await advanced(clock, pages.next()), { value: { revision: 0 } });
+  matchExactly(t, await advanced(clock, pages.next()), { value: { revision: 2 } });
   t.equal(asked.length, 2, 'after one wait in vain');
   await close();
 });

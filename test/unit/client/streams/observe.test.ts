@@ -4,6 +4,7 @@ import t from 'tap';
 import type { LeaderView } from '../../../../src/client/streams/election.js';
 import { CommandKind } from '../../../../src/schema/commands.js';
 import { ErrorCode } from '../../../../src/schema/errors.js';
+import { matchExactly } from '../../../repo/match-exactly.js';
 import { advanced, connected, rejected, type TestFixture } from '../fixture.js';
 
 const GRANTED = 1;
@@ -45,7 +46,7 @@ t.test('an observer goes on after its read of the value has timed out', async (t
   const { clock, next, heal } = await observerWithoutAnswer();
   await clock.advance(11_000);
   heal();
-  t.match((await advanced(clock, next)).value, { type: 'leader' });
+  matchExactly(t, (await advanced(clock, next)).value, { type: 'leader' });
 });
 
 t.test('the signal ends an observer that waits for a read at once', async (t) => {

@@ -10,6 +10,7 @@ import { encodeFields, encodeRefusal } from '../../../../src/wire/client/reply.j
 import type { Dial, TransportEvents } from '../../../../src/wire/client/transport.js';
 import { encodeCompacted, encodeEvents, putEvent } from '../../../../src/wire/client/watch.js';
 import { OutBuffer } from '../../../../src/wire/msgpack/out-buffer.js';
+import { matchExactly } from '../../../repo/match-exactly.js';
 import { FakeClock } from '../fake-clock.js';
 
 /** Correlation number of the watch on its connection. */
@@ -80,7 +81,7 @@ t.test('I9: what came before COMPACTED is given before it', async (t) => {
   putEvent(rows, 5, 1, Buffer.from('jobs/a'), 5, 0, 0, 1, 100);
   streams.deliver((out) => encodeEvents(out, WATCH, 100, rows, 1, 5));
   streams.deliver((out) => encodeCompacted(out, WATCH, null, 9, 12));
-  t.match(await stream.next(), { type: 'granted', revision: 5 });
+  matchExactly(t, await stream.next(), { type: 'granted', revision: 5 });
   await t.rejects(stream.next(), { code: 'COMPACTED' });
 });
 
@@ -95,7 +96,7 @@ t.test('I9: no progress notification skips compacted events', async (t) => {
   streams.shakeHands();
   streams.deliver((out) => encodeEvents(out, WATCH, 100, new OutBuffer(), 0, 12));
   streams.deliver((out) => encodeFields(out, WATCH, ErrorCode.Watching, 100, [[], 12, []]));
-  t.match(await stream.next(), { type: 'snapshot', isFirst: true });
+  matchExactly(t, await stream.next(), { type: 'snapshot', isFirst: true });
 });
 
 t.test('a watch that no node has room for fails, unless it had begun', async (t) => {

@@ -3,6 +3,7 @@ import t from 'tap';
 import { CommandKind } from '../../../../src/schema/commands.js';
 import { ErrorCode } from '../../../../src/schema/errors.js';
 import { EventKind } from '../../../../src/schema/events.js';
+import { matchExactly } from '../../../repo/match-exactly.js';
 import { openWires, refusal } from '../fake-cluster.js';
 import type { FakeRequest } from '../fake-network.js';
 import { advanced, connected } from '../fixture.js';
@@ -53,7 +54,7 @@ for (const fault of ['lost', 'forbidden']) {
     t.equal(cluster.seen(CommandKind.Watch).length > 1, fault === 'lost');
     isAsked = true;
     await clock.advance(1_100);
-    t.match(signal.reason, { details: { name: 'a' } });
+    matchExactly(t, signal.reason, { details: { name: 'a' } });
     t.equal(lease.state, 'held');
     await advanced(clock, client.close());
   });

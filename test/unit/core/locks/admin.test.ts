@@ -58,8 +58,8 @@ t.test('the holder who was forced learns it when it asks, by renewing or releasi
   const held = log.answer(0, acquire('a', 'i')).token;
   const { revision } = log.answer(0, forceRelease('a', 'f', OTHER));
   const stale = { code: OutcomeCode.StaleLease, cause: LeaseEnd.Forced, revision };
-  t.match(log.answer(1, renew(held)), stale);
-  t.match(log.answer(1, release(held)), stale);
+  matchExactly(t, log.answer(1, renew(held)), stale);
+  matchExactly(t, log.answer(1, release(held)), stale);
 });
 
 t.test('the lease or token that is meant must be the holder’s, else CONFLICT', async (t) => {
@@ -87,7 +87,7 @@ t.test('the lease or token that is meant must be the holder’s, else CONFLICT',
   ];
   for (const [index, meant] of wrong.entries()) {
     const step = log.after(1, forceRelease('a', `f${index}`, { ...meant, ...OTHER }));
-    t.match(answerAt(step, 0), conflict);
+    matchExactly(t, answerAt(step, 0), conflict);
     matchExactly(t, step.events, [
       { kind: EventKind.Refused, name: 'a', cause: OutcomeCode.Conflict },
     ]);
@@ -104,13 +104,16 @@ t.test('the lease or token that is meant must be the holder’s, else CONFLICT',
 
 t.test('when nobody holds it is CONFLICT with zeroes and the lock’s last revision', async (t) => {
   const log = new LockDriver({ idleLocksMax: 0 });
-  t.match(log.answer(0, forceRelease('never', 'f1')), { code: OutcomeCode.Conflict, revision: 0 });
+  matchExactly(t, log.answer(0, forceRelease('never', 'f1')), {
+    code: OutcomeCode.Conflict,
+    revision: 0,
+  });
   const held = log.answer(0, acquire('a', 'i')).token;
   const { revision } = log.answer(0, release(held));
   // The entry of the question deletes the idle lock: what is left is F, the shared floor.
   const answer = log.answer(1, forceRelease('a', 'f2'));
   const nobody = { token: 0, holderSince: 0, deadline: 0, holderPrincipal: 0, blob: '' };
-  t.match(answer, { code: OutcomeCode.Conflict, revision, ...nobody });
+  matchExactly(t, answer, { code: OutcomeCode.Conflict, revision, ...nobody });
   t.equal(log.answer(1, forceRelease('other', 'f3')).revision, revision, 'it creates no lock');
 });
 
@@ -119,7 +122,7 @@ t.test('an idle lock that is kept tells its own last revision', async (t) => {
   const held = log.answer(0, acquire('a', 'i')).token;
   const { revision } = log.answer(0, release(held));
   log.after(0, acquire('b', 'i2'));
-  t.match(log.answer(0, forceRelease('a', 'f')), { code: OutcomeCode.Conflict, revision });
+  matchExactly(t, log.answer(0, forceRelease('a', 'f')), { code: OutcomeCode.Conflict, revision });
 });
 
 t.test(
@@ -137,7 +140,10 @@ t.test(
       { kind: EventKind.Ended, revision: barrier, token: held },
       { kind: EventKind.Granted, revision: barrier + 1, place: places[0] },
     ]);
-    t.match(completionOf(step, places[0] ?? 0), { code: OutcomeCode.Ok, token: barrier + 1 });
+    matchExactly(t, completionOf(step, places[0] ?? 0), {
+      code: OutcomeCode.Ok,
+      token: barrier + 1,
+    });
     t.equal(answerAt(step, 0).token, held, 'what was removed, not who came next');
     t.strictSame(log.get('a').places, places.slice(1));
   },
@@ -203,7 +209,7 @@ t.test(
       { kind: EventKind.Refused, cause: OutcomeCode.Conflict },
     ]);
     const token = log.get('a').token;
-    t.match(answerAt(step, 0), { code: OutcomeCode.Conflict, token, holderSince: 1_000 });
+    matchExactly(t, answerAt(step, 0), { code: OutcomeCode.Conflict, token, holderSince: 1_000 });
   },
 );
 
@@ -257,7 +263,7 @@ t.test('a request cancelled before it came has no effect', async (t) => {
   const held = log.answer(0, acquire('a', 'i')).token;
   log.after(0, cancel('f'));
   const step = log.after(0, forceRelease('a', 'f'));
-  t.match(answerAt(step, 0), { code: OutcomeCode.Cancelled, replay: true });
+  matchExactly(t, answerAt(step, 0), { code: OutcomeCode.Cancelled, replay: true });
   t.strictSame(step.events, []);
   t.equal(log.get('a').token, held);
 });
@@ -273,14 +279,14 @@ t.test('cancelling what an operator did changes nothing and says how it went', a
     token: 0,
     subject: '',
   });
-  t.match(answerAt(step, 1), { code: OutcomeCode.Ok, cause: OutcomeCode.Conflict });
+  matchExactly(t, answerAt(step, 1), { code: OutcomeCode.Ok, cause: OutcomeCode.Conflict });
 });
 
 t.test('with its table of results full, an operator is refused like anybody else', async (t) => {
   const log = new LockDriver({ freeResultsMax: 1 });
   log.after(0, acquire('a', 'i'));
   const step = log.after(0, forceRelease('a', 'f'));
-  t.match(answerAt(step, 0), { code: OutcomeCode.Limit, blob: 'request' });
+  matchExactly(t, answerAt(step, 0), { code: OutcomeCode.Limit, blob: 'request' });
   t.strictSame(step.events, [], 'what the id alone decides leaves no event');
 });
 
@@ -293,7 +299,7 @@ t.test('a command without a free-form id is refused by the machine itself', asyn
     forceRelease('a', '', { request: sequence(1), session: 1 }),
   );
   for (const outcome of step.outcomes) {
-    t.match(outcome, { code: OutcomeCode.BadRequest, blob: 'request' });
+    matchExactly(t, outcome, { code: OutcomeCode.BadRequest, blob: 'request' });
   }
   t.strictSame(step.events, []);
 });
@@ -315,7 +321,10 @@ t.test('an expelled session loses its waits in order of place, then its leases',
     { kind: EventKind.Granted, place: next },
     { kind: EventKind.Expelled, name: '', cause: LeaseEnd.Forced, principal: 1, token: 0 },
   ]);
-  t.match(answerAt(step, 0), { code: OutcomeCode.Ok, revision: step.events.at(-1)?.revision });
+  matchExactly(t, answerAt(step, 0), {
+    code: OutcomeCode.Ok,
+    revision: step.events.at(-1)?.revision,
+  });
 });
 
 t.test('the results of an expelled session answer as those of an expired one', async (t) => {
@@ -329,15 +338,20 @@ t.test('the results of an expelled session answer as those of an expired one', a
   const step = log.after(10, expireSession(1, 'e'));
   t.equal(completionOf(step, place).code, OutcomeCode.SessionExpired);
   const expired = { code: OutcomeCode.SessionExpired };
-  t.match(log.answer(1, renewSession(1)), expired);
-  t.match(log.answer(1, taken), { ...first, replay: true });
-  t.match(log.answer(1, wait), { ...expired, replay: true, entryTime: 10 });
-  t.match(log.answer(1, { ...wait, request: sequence(3) }), { ...expired, replay: false });
-  t.match(log.answer(1, renew(first.token)), {
+  matchExactly(t, log.answer(1, renewSession(1)), expired);
+  matchExactly(t, log.answer(1, taken), { ...first, replay: true });
+  matchExactly(t, log.answer(1, wait), { ...expired, replay: true, entryTime: 10 });
+  matchExactly(t, log.answer(1, { ...wait, request: sequence(3) }), { ...expired, replay: false });
+  matchExactly(t, log.answer(1, renew(first.token)), {
     code: OutcomeCode.StaleLease,
     cause: LeaseEnd.Forced,
   });
-  t.match(log.answer(60_000, taken), { ...expired, replay: false }, 'the retention is over');
+  matchExactly(
+    t,
+    log.answer(60_000, taken),
+    { ...expired, replay: false },
+    'the retention is over',
+  );
 });
 
 t.test('what was overdue in an expelled session ended by itself', async (t) => {
@@ -392,12 +406,12 @@ t.test('a guard’s report is an event and nothing else', async (t) => {
       principal: 3,
     },
   ]);
-  t.match(answerAt(step, 0), { code: OutcomeCode.Ok, revision: 2 });
+  matchExactly(t, answerAt(step, 0), { code: OutcomeCode.Ok, revision: 2 });
   t.equal(log.get('a').token, held);
   const pinned = acquire('a', 'pinned', { expectedRevision: held });
   log.after(0, release(held, { request: free('rel') }));
   t.equal(log.answer(0, pinned).revision, 3, 'not the report’s: the lock’s last revision');
-  t.match(log.answer(0, reportRefusal('unheard of', 1, 2, 'r2')), { code: OutcomeCode.Ok });
+  matchExactly(t, log.answer(0, reportRefusal('unheard of', 1, 2, 'r2')), { code: OutcomeCode.Ok });
   t.equal(log.answer(0, report).replay, true);
 });
 

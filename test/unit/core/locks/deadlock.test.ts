@@ -4,6 +4,7 @@ import t from 'tap';
 import { OutcomeCode } from '../../../../src/schema/errors.js';
 import { FEATURE_LEVEL_PRIMITIVES, Mode } from '../../../../src/schema/primitives.js';
 import type { ModelCommand, ModelOutcome } from '../../../model/model-types.js';
+import { matchExactly } from '../../../repo/match-exactly.js';
 import { acquire, type DetailedOutcome, LockDriver, withDetails } from './lock-driver.js';
 
 const { Ok, Queued, Deadlock } = OutcomeCode;
@@ -62,10 +63,10 @@ t.test('holders of all permits that wait for more, or for each other, are a cycl
   for (const owner of ['p', 'q', 'r']) owners.ask(owner, 's', permit);
   t.equal(owners.ask('p', 's', permit).code, Queued);
   t.equal(owners.ask('q', 's', permit).code, Queued, 'the third holder can still return one');
-  t.match(owners.ask('r', 's', permit), { code: Deadlock, blob: /^r\ts\n[pq]\ts\n/ });
+  matchExactly(t, owners.ask('r', 's', permit), { code: Deadlock, blob: /^r\ts\n[pq]\ts\n/ });
   owners.ask('x', 'a');
   t.equal(owners.ask('x', 's', permit).code, Queued);
-  t.match(owners.ask('r', 'a'), { code: Deadlock, blob: /^r\ta\nx\ts\n/ });
+  matchExactly(t, owners.ask('r', 'a'), { code: Deadlock, blob: /^r\ta\nx\ts\n/ });
 });
 
 t.test('a chain of 1,000 owners queues, and only the step that closes it is refused', async (t) => {
@@ -91,7 +92,7 @@ t.test('a cycle behind 20,000 waiters is found', async (t) => {
   const crowd = (at: number): ModelOutcome => owners.ask(`w${at}`, at % 2 === 0 ? 'a' : 'b');
   t.strictSame(owners.askMany(40_000, crowd), [Queued]);
   t.equal(owners.ask('p', 'b').code, Queued);
-  t.match(owners.ask('q', 'a'), { code: Deadlock, cycleLength: 2 });
+  matchExactly(t, owners.ask('q', 'a'), { code: Deadlock, cycleLength: 2 });
 });
 
 t.test('a cycle through one of 10,000 readers is found', async (t) => {
@@ -104,7 +105,7 @@ t.test('a cycle through one of 10,000 readers is found', async (t) => {
     owners.ask('writer', 'b');
     owners.ask('other', 'c');
     t.equal(owners.ask(reader, 'b').code, Queued);
-    t.match(owners.ask('writer', 'a'), { code: Deadlock, cycleLength: 2 });
+    matchExactly(t, owners.ask('writer', 'a'), { code: Deadlock, cycleLength: 2 });
     t.equal(owners.ask('other', 'a').code, Queued, 'no reader waits for this writer');
     t.equal(owners.ask('r1', 'c').code, Deadlock, 'and none may begin to');
   }

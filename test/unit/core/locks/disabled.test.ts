@@ -32,9 +32,14 @@ t.test('a disabled name takes no new acquire; its neighbours do', async (t) => {
       principal: 2,
     },
   ]);
-  t.match(answerAt(step, 0), { code: OutcomeCode.Ok, revision: 1 });
-  t.match(log.answer(1, acquire('jobs', 'i1')), { code: OutcomeCode.Disabled, revision: 1 });
-  t.match(log.answer(1, acquire('jobs', 'i2', { waitMs: 5_000 })), { code: OutcomeCode.Disabled });
+  matchExactly(t, answerAt(step, 0), { code: OutcomeCode.Ok, revision: 1 });
+  matchExactly(t, log.answer(1, acquire('jobs', 'i1')), {
+    code: OutcomeCode.Disabled,
+    revision: 1,
+  });
+  matchExactly(t, log.answer(1, acquire('jobs', 'i2', { waitMs: 5_000 })), {
+    code: OutcomeCode.Disabled,
+  });
   for (const name of ['job', 'jobs/', 'jobs/1', 'Jobs']) {
     t.equal(log.answer(1, acquire(name, name)).code, OutcomeCode.Ok, name);
   }
@@ -46,14 +51,14 @@ t.test('a disabled prefix covers what begins with it, the empty one everything',
   const rule = log.answer(0, disable('jobs/', 'd', { isPrefix: true })).revision;
   for (const name of ['jobs/', 'jobs/1', 'jobs//']) {
     const refusal = { code: OutcomeCode.Disabled, revision: rule };
-    t.match(log.answer(1, acquire(name, name)), refusal, name);
+    matchExactly(t, log.answer(1, acquire(name, name)), refusal, name);
   }
   for (const name of ['jobs', 'job', 'a/jobs/1']) {
     t.equal(log.answer(1, acquire(name, name)).code, OutcomeCode.Ok, name);
   }
   const step = log.after(0, disable('', 'all', { isPrefix: true }));
   matchExactly(t, step.events, [{ kind: EventKind.Disabled, name: '', place: 1 }]);
-  t.match(log.answer(1, acquire('ä', 'ä')), {
+  matchExactly(t, log.answer(1, acquire('ä', 'ä')), {
     code: OutcomeCode.Disabled,
     revision: answerAt(step, 0).revision,
   });
@@ -77,7 +82,7 @@ t.test('disabled again, by another id, is Ok with the rule that stands and no ev
   const log = new LockDriver();
   const { revision } = log.answer(0, disable('a', 'd1'));
   const step = log.after(5, disable('a', 'd2', { owner: 'another', ...OTHER }));
-  t.match(answerAt(step, 0), { code: OutcomeCode.Ok, revision, replay: false });
+  matchExactly(t, answerAt(step, 0), { code: OutcomeCode.Ok, revision, replay: false });
   t.strictSame(step.events, []);
   t.equal(log.answer(0, disable('a', 'd3', { isPrefix: true })).revision, revision + 1);
 });
@@ -127,12 +132,17 @@ t.test('a disabled lock keeps its holder and its queue, and hands over', async (
   const place = log.answer(0, wait).revision;
   const forced = log.answer(0, acquire('a', 'w2', { waitMs: 60_000 })).revision;
   log.after(0, disable('', 'd', { isPrefix: true }));
-  t.match(log.answer(1_000, renew(held)), { code: OutcomeCode.Ok, deadline: 6_000 });
-  t.match(log.answer(0, wait), { code: OutcomeCode.Queued, replay: true }, 'it stands already');
+  matchExactly(t, log.answer(1_000, renew(held)), { code: OutcomeCode.Ok, deadline: 6_000 });
+  matchExactly(
+    t,
+    log.answer(0, wait),
+    { code: OutcomeCode.Queued, replay: true },
+    'it stands already',
+  );
   const step = log.after(0, release(held));
-  t.match(completionOf(step, place), { code: OutcomeCode.Ok });
+  matchExactly(t, completionOf(step, place), { code: OutcomeCode.Ok });
   const next = log.after(0, forceRelease('a', 'f'));
-  t.match(completionOf(next, forced), { code: OutcomeCode.Ok });
+  matchExactly(t, completionOf(next, forced), { code: OutcomeCode.Ok });
 });
 
 t.test('a disabled name does not settle its lock: a refusal changes nothing', async (t) => {
@@ -147,8 +157,8 @@ t.test('a disabled name does not settle its lock: a refusal changes nothing', as
 t.test('bad parameters and a full principal come before DISABLED', async (t) => {
   const log = new LockDriver({ leasesPerPrincipalMax: 1 });
   log.after(0, acquire('mine', 'm'), disable('a', 'd'));
-  t.match(log.answer(0, acquire('a', 'i1')), { code: OutcomeCode.Limit, blob: 'leases' });
-  t.match(log.answer(0, acquire('a', 'i2', { ttlMs: 0, ...OTHER })), { blob: 'ttl_ms' });
+  matchExactly(t, log.answer(0, acquire('a', 'i1')), { code: OutcomeCode.Limit, blob: 'leases' });
+  matchExactly(t, log.answer(0, acquire('a', 'i2', { ttlMs: 0, ...OTHER })), { blob: 'ttl_ms' });
   t.equal(log.answer(0, acquire('a', 'i3', OTHER)).code, OutcomeCode.Disabled);
   t.equal(
     log.answer(0, acquire('a', 'i4', { expectedRevision: 0, ...OTHER })).code,

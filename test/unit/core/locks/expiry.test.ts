@@ -118,7 +118,7 @@ t.test('a jump of cluster time frees what is due and shortens nothing after it',
   const log = new LockDriver();
   log.after(0, acquire('a', 'i1', { ttlMs: 1_000 }));
   const step = log.after(2 ** 41, acquire('a', 'i2', { ttlMs: 1_000 }));
-  t.match(answerAt(step, 0), { code: OutcomeCode.Ok, deadline: 2 ** 41 + 1_000 });
+  matchExactly(t, answerAt(step, 0), { code: OutcomeCode.Ok, deadline: 2 ** 41 + 1_000 });
   t.strictSame(log.after(999).events, []);
   t.equal(log.after(1).events.length, 1);
 });

@@ -29,7 +29,11 @@ t.test('a release sent again answers released and leaves the newer hold alone', 
   ];
   for (const command of resent) {
     const step = log.after(5, command);
-    t.match(answerAt(step, 0), { code: OutcomeCode.Ok, replay: true, revision: released.revision });
+    matchExactly(t, answerAt(step, 0), {
+      code: OutcomeCode.Ok,
+      replay: true,
+      revision: released.revision,
+    });
     t.strictSame(step.events, []);
   }
   t.equal(log.get('a').token, second.token);
@@ -38,8 +42,8 @@ t.test('a release sent again answers released and leaves the newer hold alone', 
 t.test('250 ms means 250 ms: what is granted is what is said and what is kept', async (t) => {
   const log = new LockDriver({ leaseTtlMsLeast: 100 });
   const held = log.answer(13, acquire('a', 'i', { ttlMs: 250 }));
-  t.match(held, { ttlMs: 250, deadline: 263, entryTime: 13 });
-  t.match(log.get('a'), { token: held.token, since: 13, deadline: 263 });
+  matchExactly(t, held, { ttlMs: 250, deadline: 263, entryTime: 13 });
+  matchExactly(t, log.get('a'), { token: held.token, since: 13, deadline: 263 });
   t.strictSame(log.after(249).events, [], 'held to the last ms');
   matchExactly(t, log.after(1).events, [{ kind: EventKind.Ended, cause: LeaseEnd.Expired }]);
 });
@@ -58,7 +62,7 @@ t.test('a TTL out of range is refused by type and changes nothing', async (t) =>
       renewSession(1, { ttlMs }),
     );
     for (const outcome of step.outcomes) {
-      t.match(outcome, { code: OutcomeCode.BadRequest, blob: 'ttl_ms' }, `${ttlMs}`);
+      matchExactly(t, outcome, { code: OutcomeCode.BadRequest, blob: 'ttl_ms' }, `${ttlMs}`);
     }
     t.strictSame(step.events, []);
   }
@@ -70,7 +74,7 @@ t.test('the least and the greatest TTL are granted exactly', async (t) => {
   const log = new LockDriver();
   for (const ttlMs of [1_000, 86_400_000]) {
     const held = log.answer(1, acquire(`a${ttlMs}`, `i${ttlMs}`, { ttlMs }));
-    t.match(held, { code: OutcomeCode.Ok, ttlMs, deadline: log.now + ttlMs });
+    matchExactly(t, held, { code: OutcomeCode.Ok, ttlMs, deadline: log.now + ttlMs });
   }
 });
 
@@ -79,8 +83,8 @@ t.test('a renewal moves the deadline from its own entry, and logs no event', asy
   const held = log.answer(0, acquire('a', 'i', { ttlMs: 1_000 }));
   for (let i = 0; i < 30; i += 1) {
     const step = log.after(999, renew(held.token));
-    t.match(answerAt(step, 0), { code: OutcomeCode.Ok, deadline: log.now + 1_000 });
-    t.match(answerAt(step, 0), { token: held.token, ttlMs: 1_000 });
+    matchExactly(t, answerAt(step, 0), { code: OutcomeCode.Ok, deadline: log.now + 1_000 });
+    matchExactly(t, answerAt(step, 0), { token: held.token, ttlMs: 1_000 });
     t.strictSame(step.events, []);
   }
 });
@@ -88,12 +92,17 @@ t.test('a renewal moves the deadline from its own entry, and logs no event', asy
 t.test('a renewal with a shorter TTL never moves the deadline back', async (t) => {
   const log = new LockDriver();
   const held = log.answer(0, acquire('a', 'i', { ttlMs: 10_000 }));
-  t.match(log.answer(1_000, renew(held.token, { ttlMs: 2_000 })), {
+  matchExactly(t, log.answer(1_000, renew(held.token, { ttlMs: 2_000 })), {
     deadline: 10_000,
     ttlMs: 2_000,
   });
-  t.match(log.answer(7_500, renew(held.token)), { deadline: 10_500 }, 'the new TTL counts later');
-  t.match(log.answer(100, renew(held.token, { ttlMs: 5_000 })), { deadline: 13_600 });
+  matchExactly(
+    t,
+    log.answer(7_500, renew(held.token)),
+    { deadline: 10_500 },
+    'the new TTL counts later',
+  );
+  matchExactly(t, log.answer(100, renew(held.token, { ttlMs: 5_000 })), { deadline: 13_600 });
 });
 
 t.test('nothing overdue is revived by its renewal', async (t) => {
@@ -103,7 +112,7 @@ t.test('nothing overdue is revived by its renewal', async (t) => {
     .outcomes.map(({ token }) => token);
   const step = log.after(1_000, renew(second ?? 0), release(first ?? 0));
   for (const outcome of step.outcomes) {
-    t.match(outcome, { code: OutcomeCode.StaleLease, cause: LeaseEnd.Expired });
+    matchExactly(t, outcome, { code: OutcomeCode.StaleLease, cause: LeaseEnd.Expired });
   }
 });
 
@@ -129,12 +138,12 @@ t.test(
     const held = log.answer(0, acquire('a', 'i')).token;
     const stranger = { principal: 2 };
     const unknown = { code: OutcomeCode.StaleLease, cause: LeaseEnd.Unknown, revision: 0 };
-    t.match(log.answer(1, renew(held, stranger)), unknown);
-    t.match(log.answer(1, release(held, stranger)), unknown);
+    matchExactly(t, log.answer(1, renew(held, stranger)), unknown);
+    matchExactly(t, log.answer(1, release(held, stranger)), unknown);
     t.equal(log.get('a').token, held);
     log.after(1, release(held));
-    t.match(log.answer(1, renew(held, stranger)), unknown);
-    t.match(log.answer(1, release(held, stranger)), unknown);
+    matchExactly(t, log.answer(1, renew(held, stranger)), unknown);
+    matchExactly(t, log.answer(1, release(held, stranger)), unknown);
   },
 );
 
@@ -147,8 +156,11 @@ t.test('ended leases are remembered in a fixed number, the oldest forgotten firs
     log.after(0, release(token));
   }
   const [first = 0, second = 0] = tokens;
-  t.match(log.answer(0, release(first)), { code: OutcomeCode.StaleLease, cause: LeaseEnd.Unknown });
-  t.match(log.answer(0, release(second)), { code: OutcomeCode.Ok, replay: true });
+  matchExactly(t, log.answer(0, release(first)), {
+    code: OutcomeCode.StaleLease,
+    cause: LeaseEnd.Unknown,
+  });
+  matchExactly(t, log.answer(0, release(second)), { code: OutcomeCode.Ok, replay: true });
 });
 
 t.test(
@@ -173,7 +185,7 @@ t.test('a session renewal ends what ran out by itself and hands it over at once'
   log.after(0, acquire('a', 'i2', { waitMs: 9_000 }));
   const step = log.after(1_000, renewSession(1), renew(held.token));
   t.equal(answerAt(step, 0).code, OutcomeCode.Ok);
-  t.match(answerAt(step, 1), { code: OutcomeCode.StaleLease, cause: LeaseEnd.Expired });
+  matchExactly(t, answerAt(step, 1), { code: OutcomeCode.StaleLease, cause: LeaseEnd.Expired });
   t.ok(log.get('a').token > held.token, 'the waiter holds');
 });
 

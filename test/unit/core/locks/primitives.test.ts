@@ -70,7 +70,7 @@ t.test('permits come back exactly once, however a lease or wait ends', async (t)
   driver.after(0, open('session'));
   take('anchor', 1, { ttlMs: 600_000 });
   const { token } = take('released', 2);
-  t.match(take('released', 2), { token, replay: true });
+  matchExactly(t, take('released', 2), { token, replay: true });
   t.equal(taken(), 3, 'a retry takes none');
   driver.after(0, release(token), release(token));
   t.equal(taken(), 1, 'a second release returns none');
@@ -95,7 +95,7 @@ t.test('a set that is refused, times out or is cancelled leaves nothing behind',
   const set = { moreNames: ['b', 'c'] };
   driver.after(0, acquire('c', 'holder'));
   const isClean = (): boolean => driver.machine.list('', 10).join() === 'c';
-  t.match(withDetails(driver.answer(0, acquire('a', 'try', set))), {
+  matchExactly(t, withDetails(driver.answer(0, acquire('a', 'try', set))), {
     code: LockBusy,
     nameIndex: 2,
   });
@@ -107,7 +107,7 @@ t.test('a set that is refused, times out or is cancelled leaves nothing behind',
   driver.after(0, acquire('a', 'cancelled', { ...set, ...WAIT }));
   const behind = driver.answer(0, acquire('b', 'behind', WAIT)).revision;
   matchExactly(t, grantsIn(driver.after(0, cancel('cancelled'))), [{ name: 'b', place: behind }]);
-  t.match(driver.machine.counts, { waits: 0, leases: 2 });
+  matchExactly(t, driver.machine.counts, { waits: 0, leases: 2 });
 });
 
 t.test('a set ends whole, by release, expiry or force on any of its names', async (t) => {
@@ -149,6 +149,6 @@ t.test('a lock that only a set waits for reports no grace period that is over', 
   driver.after(0);
   driver.machine.restore({ unixSeconds: 0, ageSeconds: 0, revisionFloor: 0, graceMs: 100 });
   driver.after(0, acquire('a', 'set', { moreNames: ['b', 'c'], ...WAIT }));
-  t.match(driver.answer(0, acquire('a', 'during')), { code: LockBusy, deadline: 100 });
-  t.match(driver.answer(200, acquire('a', 'after')), { code: LockBusy, deadline: 0 });
+  matchExactly(t, driver.answer(0, acquire('a', 'during')), { code: LockBusy, deadline: 100 });
+  matchExactly(t, driver.answer(200, acquire('a', 'after')), { code: LockBusy, deadline: 0 });
 });

@@ -111,7 +111,7 @@ t.test(
     const step = log.after(1, release(held.token), acquire('a', 'try'));
     const granted = completionOf(step, place);
     t.equal(granted.code, OutcomeCode.Ok);
-    t.match(answerAt(step, 1), { code: OutcomeCode.LockBusy, token: granted.token });
+    matchExactly(t, answerAt(step, 1), { code: OutcomeCode.LockBusy, token: granted.token });
   },
 );
 
@@ -187,7 +187,7 @@ t.test(
       const wanted = first === 'release' ? Ok : first === 'cancel' ? Cancelled : WaitTimeout;
       t.strictSame(finals, [wanted], order.join(', '));
       t.strictSame(answers, [wanted], 'the cancel says what became of the wait');
-      t.match(log.answer(0, wait), { code: wanted, replay: true });
+      matchExactly(t, log.answer(0, wait), { code: wanted, replay: true });
       t.equal(log.get('a').token > held.token, wanted === Ok);
     }
   },
@@ -212,7 +212,7 @@ t.test('a wait of ten TTLs in a renewed session ends in a grant with the full TT
   ).revision;
   for (let i = 0; i < 20; i += 1) t.strictSame(log.after(500, renewSession(1)).completions, []);
   const granted = completionOf(log.after(0, release(held)), place);
-  t.match(granted, { code: OutcomeCode.Ok, deadline: log.now + 1_000, ttlMs: 1_000 });
+  matchExactly(t, granted, { code: OutcomeCode.Ok, deadline: log.now + 1_000, ttlMs: 1_000 });
 });
 
 t.test(
@@ -225,7 +225,7 @@ t.test(
       t.strictSame(log.after(9_999, keepWaits(place)).completions, []);
     }
     const granted = completionOf(log.after(9_000, release(held.token)), place);
-    t.match(granted, { code: OutcomeCode.Ok, deadline: log.now + 1_000 });
+    matchExactly(t, granted, { code: OutcomeCode.Ok, deadline: log.now + 1_000 });
     log.after(999, renew(granted.token));
     t.equal(log.after(999).events.length, 0, 'no lapse reaches the lease');
     t.equal(log.after(1).events.length, 1, 'its own TTL does');
@@ -251,7 +251,7 @@ t.test(
       7,
       acquire('a', 'h', { metadata: 'build 7', principal: 2, ttlMs: 5_000 }),
     );
-    t.match(log.answer(10, acquire('a', 'try')), {
+    matchExactly(t, log.answer(10, acquire('a', 'try')), {
       code: OutcomeCode.LockBusy,
       token: held.token,
       holderSince: 7,
@@ -266,12 +266,12 @@ t.test('a full queue refuses by type, and has room again when a waiter left', as
   const log = new LockDriver({ waitersPerLockMax: 2 });
   log.after(0, acquire('a', 'holder', { ttlMs: 60_000 }));
   log.after(0, acquire('a', 'w1', { waitMs: 9_000 }), acquire('a', 'w2', { waitMs: 9_000 }));
-  t.match(log.answer(0, acquire('a', 'w3', { waitMs: 9_000 })), {
+  matchExactly(t, log.answer(0, acquire('a', 'w3', { waitMs: 9_000 })), {
     code: OutcomeCode.Limit,
     blob: 'waiters',
   });
   log.after(0, cancel('w1'));
-  t.match(log.answer(0, acquire('a', 'w4', { waitMs: 9_000 })), {
+  matchExactly(t, log.answer(0, acquire('a', 'w4', { waitMs: 9_000 })), {
     code: OutcomeCode.Queued,
     ahead: 1,
   });

@@ -76,7 +76,7 @@ t.test(
     const step = log.after(0, ...others);
     t.ok(step.outcomes.every(({ code }) => code === OutcomeCode.RequestMismatch));
     t.strictSame(step.events, []);
-    t.match(log.answer(0, first), { code: OutcomeCode.Ok, replay: true });
+    matchExactly(t, log.answer(0, first), { code: OutcomeCode.Ok, replay: true });
   },
 );
 
@@ -101,7 +101,7 @@ t.test('renewals store nothing: the same id renews again and again', async (t) =
   const held = log.answer(0, acquire('a', 'h', { ttlMs: 1_000 })).token;
   for (let i = 0; i < 3; i += 1) {
     const renewed = log.answer(500, renew(held, { request: free('r') }));
-    t.match(renewed, { code: OutcomeCode.Ok, replay: false, deadline: log.now + 1_000 });
+    matchExactly(t, renewed, { code: OutcomeCode.Ok, replay: false, deadline: log.now + 1_000 });
   }
 });
 
@@ -147,9 +147,9 @@ t.test(
     const log = new LockDriver({ sessionWindow: 4 });
     log.after(0, open('o'));
     const limit = { code: OutcomeCode.Limit, blob: 'sequence' };
-    t.match(log.answer(0, inSession('z', 5)), limit, 'beyond floor 0 + 4');
+    matchExactly(t, log.answer(0, inSession('z', 5)), limit, 'beyond floor 0 + 4');
     for (let i = 1; i <= 4; i += 1) log.after(0, inSession(`n${i}`, i));
-    t.match(log.answer(0, inSession('z', 5)), limit, 'four results are not acknowledged');
+    matchExactly(t, log.answer(0, inSession('z', 5)), limit, 'four results are not acknowledged');
     t.equal(log.answer(0, inSession('z', 5, {}, 1)).code, OutcomeCode.Ok, 'the mark made room');
   },
 );
@@ -159,10 +159,15 @@ t.test('acknowledging what cannot have been answered is refused and changes noth
   log.after(0, open('o'), acquire('a', 'h'), inSession('b', 1));
   log.after(0, inSession('a', 2, { waitMs: 60_000 }));
   const refused = { code: OutcomeCode.BadRequest, blob: 'acknowledged' };
-  t.match(log.answer(0, inSession('c', 3, {}, 2)), refused, 'a mark over a wait');
-  t.match(log.answer(0, inSession('c', 3, {}, 1, [2])), refused, 'a single on a wait');
-  t.match(log.answer(0, inSession('c', 3, {}, undefined, [7])), refused, 'a single too far');
-  t.match(log.answer(0, inSession('b', 1)), { code: OutcomeCode.Ok, replay: true });
+  matchExactly(t, log.answer(0, inSession('c', 3, {}, 2)), refused, 'a mark over a wait');
+  matchExactly(t, log.answer(0, inSession('c', 3, {}, 1, [2])), refused, 'a single on a wait');
+  matchExactly(
+    t,
+    log.answer(0, inSession('c', 3, {}, undefined, [7])),
+    refused,
+    'a single too far',
+  );
+  matchExactly(t, log.answer(0, inSession('b', 1)), { code: OutcomeCode.Ok, replay: true });
   t.equal(log.answer(0, inSession('c', 3)).code, OutcomeCode.Ok, 'it was not stored');
 });
 
@@ -173,7 +178,7 @@ t.test('a request that first comes at its not_after or later has no effect', asy
   const late = acquire('b', 'late', { notAfter: 10_001 });
   t.equal(log.answer(1, late).code, OutcomeCode.DeadlinePassed);
   t.equal(log.answer(0, late).replay, false, 'nothing is stored');
-  t.match(log.answer(0, acquire('b', 'far', { notAfter: 15_002 })), {
+  matchExactly(t, log.answer(0, acquire('b', 'far', { notAfter: 15_002 })), {
     code: OutcomeCode.BadRequest,
     blob: 'not_after',
   });
@@ -206,10 +211,18 @@ t.test('the retention of a wait counts from its final result', async (t) => {
   const held = log.answer(0, acquire('a', 'h', { ttlMs: 60_000 })).token;
   const wait = acquire('a', 'w', { waitMs: 60_000, ttlMs: 60_000 });
   const place = log.answer(0, wait).revision;
-  t.match(log.answer(5_000, wait), { code: OutcomeCode.Queued, replay: true, revision: place });
+  matchExactly(t, log.answer(5_000, wait), {
+    code: OutcomeCode.Queued,
+    replay: true,
+    revision: place,
+  });
   const granted = completionOf(log.after(1_000, release(held)), place);
-  t.match(log.answer(999, wait), { code: OutcomeCode.Ok, replay: true, token: granted.token });
-  t.match(log.answer(1, wait), { code: OutcomeCode.Queued, replay: false });
+  matchExactly(t, log.answer(999, wait), {
+    code: OutcomeCode.Ok,
+    replay: true,
+    token: granted.token,
+  });
+  matchExactly(t, log.answer(1, wait), { code: OutcomeCode.Queued, replay: false });
 });
 
 t.test('a full table of results refuses new ids and forgets none early', async (t) => {
@@ -217,19 +230,22 @@ t.test('a full table of results refuses new ids and forgets none early', async (
   const first = acquire('n1', 'i1');
   log.after(0, first, acquire('n2', 'i2'), acquire('n3', 'i3'));
   const refused = log.answer(0, acquire('n4', 'i4'));
-  t.match(refused, { code: OutcomeCode.Limit, blob: 'request' });
-  t.match(log.answer(0, first), { code: OutcomeCode.Ok, replay: true });
+  matchExactly(t, refused, { code: OutcomeCode.Limit, blob: 'request' });
+  matchExactly(t, log.answer(0, first), { code: OutcomeCode.Ok, replay: true });
 });
 
 t.test('cancelling what never came makes its first arrival cancelled', async (t) => {
   const log = new LockDriver();
   log.after(0, open('o'));
-  t.match(log.answer(0, cancel('late')), { code: OutcomeCode.Ok, cause: OutcomeCode.Cancelled });
+  matchExactly(t, log.answer(0, cancel('late')), {
+    code: OutcomeCode.Ok,
+    cause: OutcomeCode.Cancelled,
+  });
   const target = { kind: 'sequence', sequence: 2 } as const;
   log.after(0, cancel('', { session: 1, target }));
   const step = log.after(5, acquire('a', 'late'), inSession('a', 2));
   for (const outcome of step.outcomes)
-    t.match(outcome, { code: OutcomeCode.Cancelled, replay: true });
+    matchExactly(t, outcome, { code: OutcomeCode.Cancelled, replay: true });
   t.strictSame(step.events, []);
   t.equal(log.get('a').token, 0);
 });
@@ -239,7 +255,7 @@ t.test('cancelling a final id changes nothing and gives the grant that won', asy
   const held = log.answer(0, acquire('a', 'id'));
   const { token, revision, deadline, subject } = held;
   const step = log.after(1, cancel('id'));
-  t.match(answerAt(step, 0), { code: 0, cause: 0, token, revision, deadline, subject });
+  matchExactly(t, answerAt(step, 0), { code: 0, cause: 0, token, revision, deadline, subject });
   t.strictSame(step.events, []);
   t.equal(log.get('a').token, token);
 });
@@ -256,7 +272,7 @@ t.test('another principal cannot cancel a wait', async (t) => {
   const log = new LockDriver();
   log.after(0, acquire('a', 'h'));
   const place = log.answer(0, acquire('a', 'w', { waitMs: 9_000 })).revision;
-  t.match(log.answer(0, cancel('w', { principal: 2 })), { cause: OutcomeCode.Cancelled });
+  matchExactly(t, log.answer(0, cancel('w', { principal: 2 })), { cause: OutcomeCode.Cancelled });
   t.strictSame(log.get('a').places, [place], 'it cancelled an id of its own');
 });
 
@@ -302,7 +318,7 @@ t.test(
     const held = log.answer(0, inSession('a', 2));
     t.equal(held.code, OutcomeCode.Ok);
     log.after(0, closeSession(1));
-    t.match(log.answer(0, release(held.token)), {
+    matchExactly(t, log.answer(0, release(held.token)), {
       code: OutcomeCode.StaleLease,
       cause: LeaseEnd.SessionClosed,
     });
@@ -338,7 +354,7 @@ t.test(
     const fields = { session: 1, target, notAfter: 200_000 };
     const command = cancel('', { ...fields, request: free('c') });
     const first = log.answer(0, command);
-    t.match(first, { code: OutcomeCode.Ok, cause: OutcomeCode.Ok });
+    matchExactly(t, first, { code: OutcomeCode.Ok, cause: OutcomeCode.Ok });
     log.after(0, closeSession(1));
     t.strictSame(log.answer(60_000, command), { ...first, replay: true });
   },
@@ -350,7 +366,7 @@ t.test('an id is one request whatever session another command names with it', as
   t.equal(log.answer(0, closeSession(99, unknown)).code, OutcomeCode.SessionExpired);
   const target = { kind: 'sequence', sequence: 3 } as const;
   t.equal(log.answer(0, cancel('', { ...unknown, target })).code, OutcomeCode.RequestMismatch);
-  t.match(log.answer(0, closeSession(99, unknown)), {
+  matchExactly(t, log.answer(0, closeSession(99, unknown)), {
     code: OutcomeCode.SessionExpired,
     replay: true,
   });
@@ -373,7 +389,7 @@ t.test(
     const log = new LockDriver({ resultRetentionMs: 1_000, notAfterMsAhead: 10_000 });
     const command = acquire('a', 'id', { ttlMs: 1_000, notAfter: 5_000 });
     t.equal(log.answer(0, command).code, OutcomeCode.Ok);
-    t.match(log.answer(4_999, command), { code: OutcomeCode.Ok, replay: true });
+    matchExactly(t, log.answer(4_999, command), { code: OutcomeCode.Ok, replay: true });
     const step = log.after(1, command);
     t.equal(answerAt(step, 0).code, OutcomeCode.DeadlinePassed);
     t.strictSame(step.events, []);
@@ -384,8 +400,8 @@ t.test('a cancel of its own id is refused, and stays so', async (t) => {
   const log = new LockDriver();
   const own = cancel('id', { request: free('id') });
   const refused = { code: OutcomeCode.BadRequest, blob: 'target' };
-  t.match(log.answer(0, own), { ...refused, replay: false });
-  t.match(log.answer(0, own), { ...refused, replay: true });
+  matchExactly(t, log.answer(0, own), { ...refused, replay: false });
+  matchExactly(t, log.answer(0, own), { ...refused, replay: true });
 });
 
 t.test('a renewal is carried out whatever its id was used for, in a full table too', async (t) => {
@@ -422,7 +438,10 @@ t.test('a session goes on after a mark over everything or a sequence far ahead',
   const log = new LockDriver();
   log.after(0, open('o'));
   const huge = Number.MAX_SAFE_INTEGER;
-  t.match(log.answer(0, inSession('a', huge)), { code: OutcomeCode.Limit, blob: 'sequence' });
+  matchExactly(t, log.answer(0, inSession('a', huge)), {
+    code: OutcomeCode.Limit,
+    blob: 'sequence',
+  });
   t.equal(log.answer(0, inSession('a', 2 ** 40, {}, 2 ** 40 - 1)).code, OutcomeCode.Ok);
   t.equal(log.answer(0, inSession('b', 1)).code, OutcomeCode.RequestForgotten);
   t.equal(log.answer(0, inSession('b', huge, {}, huge - 1)).code, OutcomeCode.Ok);

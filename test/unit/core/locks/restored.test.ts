@@ -106,11 +106,18 @@ t.test('sessions, leases, waits, results and lock records are gone; settings sta
   restore(log);
   const nothing = { locks: 0, leases: 0, waits: 0, sessions: 0, results: 0 };
   t.strictSame(log.machine.counts, { ...nothing, disabled: 1 }, 'what is disabled stays so');
-  t.match(log.answer(0, acquire('shut/7', 'z')), { code: OutcomeCode.Disabled });
+  matchExactly(t, log.answer(0, acquire('shut/7', 'z')), { code: OutcomeCode.Disabled });
   log.after(GRACE_MS);
-  t.match(log.answer(0, acquire('a', 'x', { waitMs: 50_001 })), { code: OutcomeCode.BadRequest });
+  matchExactly(t, log.answer(0, acquire('a', 'x', { waitMs: 50_001 })), {
+    code: OutcomeCode.BadRequest,
+  });
   const repeated = log.answer(0, acquire('held', 'held', { ttlMs: 20_000 }));
-  t.match(repeated, { code: OutcomeCode.Ok, replay: false }, 'an old request id is a new request');
+  matchExactly(
+    t,
+    repeated,
+    { code: OutcomeCode.Ok, replay: false },
+    'an old request id is a new request',
+  );
   t.ok(repeated.token > INPUTS.unixSeconds * REVISIONS_PER_SECOND);
   t.equal(log.answer(0, acquire('b', 'y', { session: 1 })).code, OutcomeCode.SessionExpired);
 });
@@ -120,10 +127,15 @@ t.test('old lease ids are stale: those that were held by the restore', async (t)
   restore(log);
   for (const token of [held, inSession]) {
     const answer = log.answer(0, renew(token));
-    t.match(answer, { code: OutcomeCode.StaleLease, cause: LeaseEnd.Restored });
+    matchExactly(t, answer, { code: OutcomeCode.StaleLease, cause: LeaseEnd.Restored });
     t.equal(log.answer(0, release(token)).code, OutcomeCode.StaleLease);
   }
-  t.match(log.answer(0, release(gone)), { code: OutcomeCode.Ok, replay: true }, 'released again');
+  matchExactly(
+    t,
+    log.answer(0, release(gone)),
+    { code: OutcomeCode.Ok, replay: true },
+    'released again',
+  );
 });
 
 t.test('of more leases than are remembered, the newest are', async (t) => {
@@ -149,7 +161,7 @@ t.test(
     for (const name of ['held', 'new', 'w']) {
       const expectedRevision = floor - 1;
       const answer = log.answer(0, acquire(name, `old ${name}`, { expectedRevision }));
-      t.match(answer, { code: OutcomeCode.Conflict, revision: floor }, name);
+      matchExactly(t, answer, { code: OutcomeCode.Conflict, revision: floor }, name);
     }
     t.equal(log.answer(0, acquire('held', 'f', { expectedRevision: floor })).code, OutcomeCode.Ok);
   },
@@ -161,7 +173,7 @@ t.test('in the grace a try is busy, without a holder, and says until when', asyn
   const until = log.now + GRACE_MS;
   for (const name of ['held', 'never']) {
     const answer = log.answer(1, acquire(name, `try ${name}`));
-    t.match(answer, { code: OutcomeCode.LockBusy, token: 0, deadline: until });
+    matchExactly(t, answer, { code: OutcomeCode.LockBusy, token: 0, deadline: until });
   }
   t.equal(log.machine.counts.locks, 0, 'a refusal makes no record');
   log.now = until - 1;
@@ -177,7 +189,7 @@ t.test(
     const names = ['c', 'a', 'a', 'b'];
     const places = names.map((name, at) => {
       const answer = log.answer(1, acquire(name, `w${at}`, { waitMs: 60_000 }));
-      t.match(answer, { code: OutcomeCode.Queued, ahead: at === 2 ? 1 : 0 });
+      matchExactly(t, answer, { code: OutcomeCode.Queued, ahead: at === 2 ? 1 : 0 });
       return answer.revision;
     });
     t.equal(log.answer(0, acquire('a', 'no barging')).code, OutcomeCode.LockBusy);
@@ -205,7 +217,7 @@ t.test('a waiter that leaves in the grace delays nobody, and leaves an idle lock
   log.after(0, cancel('first', { request: free('c') }));
   const step = log.after(1_000);
   t.equal(completionOf(step, short).code, OutcomeCode.WaitTimeout);
-  t.match(log.machine.counts, { locks: 2, waits: 1 });
+  matchExactly(t, log.machine.counts, { locks: 2, waits: 1 });
   log.machine.restart(200, 3);
   const over = log.after(GRACE_MS - 1_000);
   t.equal(completionOf(over, second).code, OutcomeCode.Ok);
@@ -262,7 +274,7 @@ t.test('the grace can only be shortened, once for a request id', async (t) => {
   const { log } = oldLog();
   const unchanged = (graceMs: number, id: string, ttlMs: number): void => {
     const step = log.after(0, shortenGrace(graceMs, id));
-    t.match(step.outcomes[0], { code: OutcomeCode.Ok, revision: 0, ttlMs }, id);
+    matchExactly(t, step.outcomes[0], { code: OutcomeCode.Ok, revision: 0, ttlMs }, id);
     t.strictSame(step.events, []);
   };
   unchanged(1_000, 'before a restore', 0);
@@ -272,8 +284,8 @@ t.test('the grace can only be shortened, once for a request id', async (t) => {
   const step = log.after(0, shortenGrace(1_000, 'cut'));
   matchExactly(t, step.events, [{ kind: EventKind.Grace, name: '', place: 1_000 }]);
   const cut = { code: OutcomeCode.Ok, revision: step.events[0]?.revision, ttlMs: 1_000 };
-  t.match(step.outcomes[0], cut);
-  t.match(log.answer(999, shortenGrace(1_000, 'cut')), { ...cut, replay: true });
+  matchExactly(t, step.outcomes[0], cut);
+  matchExactly(t, log.answer(999, shortenGrace(1_000, 'cut')), { ...cut, replay: true });
   t.equal(log.answer(0, shortenGrace(0, 'cut')).code, OutcomeCode.RequestMismatch);
   t.equal(log.answer(0, acquire('a', 'early')).code, OutcomeCode.LockBusy);
   t.equal(log.answer(1, acquire('a', 'on time')).code, OutcomeCode.Ok);

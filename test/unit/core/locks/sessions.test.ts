@@ -19,15 +19,23 @@ import {
 t.test('opening again under the same id gives the same session and secret', async (t) => {
   const log = new LockDriver();
   const first = log.answer(3, open('o', { ttlMs: 5_000 }));
-  t.match(first, { code: OutcomeCode.Ok, deadline: 5_003, ttlMs: 5_000, subject: 'session 1' });
-  t.match(log.answer(9, open('o', { ttlMs: 5_000 })), { ...first, replay: true });
+  matchExactly(t, first, {
+    code: OutcomeCode.Ok,
+    deadline: 5_003,
+    ttlMs: 5_000,
+    subject: 'session 1',
+  });
+  matchExactly(t, log.answer(9, open('o', { ttlMs: 5_000 })), { ...first, replay: true });
 });
 
 t.test('a renewal never moves a session deadline back', async (t) => {
   const log = new LockDriver();
   log.after(0, open('o', { ttlMs: 10_000 }));
-  t.match(log.answer(1_000, renewSession(1, { ttlMs: 2_000 })), { deadline: 10_000, ttlMs: 2_000 });
-  t.match(log.answer(8_500, renewSession(1)), { deadline: 11_500, ttlMs: 2_000 });
+  matchExactly(t, log.answer(1_000, renewSession(1, { ttlMs: 2_000 })), {
+    deadline: 10_000,
+    ttlMs: 2_000,
+  });
+  matchExactly(t, log.answer(8_500, renewSession(1)), { deadline: 11_500, ttlMs: 2_000 });
 });
 
 t.test('a session is dead at its deadline, and everything of it in one entry', async (t) => {
@@ -63,7 +71,8 @@ t.test('an operation on an overdue session settles it whatever the sweep left', 
   const tokens = log.after(0, ...commands).outcomes.map(({ token }) => token);
   const step = log.after(1_000, closeSession(1));
   t.equal(answerAt(step, 0).code, OutcomeCode.SessionExpired);
-  t.match(
+  matchExactly(
+    t,
     step.events,
     tokens.map((token) => ({
       kind: EventKind.Ended,
@@ -90,7 +99,7 @@ t.test(
       [...places, ...tokens],
     );
     t.equal(answerAt(step, 0).code, OutcomeCode.Ok);
-    t.match(log.answer(5, closeSession(1)), { code: OutcomeCode.Ok, replay: true });
+    matchExactly(t, log.answer(5, closeSession(1)), { code: OutcomeCode.Ok, replay: true });
   },
 );
 
@@ -123,7 +132,7 @@ t.test('another principal cannot use, renew or close a session', async (t) => {
 t.test('sessions of a principal are bounded by a typed refusal', async (t) => {
   const log = new LockDriver({ sessionsPerPrincipalMax: 2 });
   log.after(0, open('o1'), open('o2'));
-  t.match(log.answer(0, open('o3')), { code: OutcomeCode.Limit, blob: 'sessions' });
+  matchExactly(t, log.answer(0, open('o3')), { code: OutcomeCode.Limit, blob: 'sessions' });
   t.equal(log.answer(0, open('o4', { principal: 2 })).code, OutcomeCode.Ok);
   log.after(0, closeSession(1));
   t.equal(log.answer(0, open('o5')).code, OutcomeCode.Ok);
@@ -139,13 +148,17 @@ t.test(
     const place = log.answer(0, wait).revision;
     const closed = log.after(10, closeSession(1, { request: free('close') }));
     t.equal(completionOf(closed, place).code, OutcomeCode.Cancelled);
-    t.match(log.answer(59_999, wait), { code: OutcomeCode.Cancelled, replay: true, entryTime: 10 });
+    matchExactly(t, log.answer(59_999, wait), {
+      code: OutcomeCode.Cancelled,
+      replay: true,
+      entryTime: 10,
+    });
     t.equal(
       log.answer(0, { ...wait, request: sequence(2) }).code,
       OutcomeCode.SessionExpired,
       'a new sequence has no session to run in',
     );
-    t.match(log.answer(1, wait), { code: OutcomeCode.SessionExpired, replay: false });
+    matchExactly(t, log.answer(1, wait), { code: OutcomeCode.SessionExpired, replay: false });
   },
 );
 

@@ -55,7 +55,7 @@ t.test('a log behind a snapshot', (t) => {
   log.truncateFrom(11);
   t.equal(log.lastTerm, 3);
   t.equal(log.lastIndex, 10);
-  t.throws(() => log.truncateFrom(10), 'never behind the base');
+  t.throws(() => log.truncateFrom(10), /only after the base/);
   log.append(new Entry(11, 3, EntryKind.Batch, new Uint8Array(0)));
   t.equal(log.termAt(11), 3);
   t.end();
@@ -64,10 +64,10 @@ t.test('a log behind a snapshot', (t) => {
 t.test('appends are consecutive and terms never fall', (t) => {
   const log = logOf([1, 2]);
   const data = new Uint8Array(0);
-  t.throws(() => log.append(new Entry(4, 2, EntryKind.Batch, data)), 'consecutive');
-  t.throws(() => log.append(new Entry(2, 2, EntryKind.Batch, data)), 'consecutive');
-  t.throws(() => log.append(new Entry(3, 1, EntryKind.Batch, data)), 'never fall');
-  t.throws(() => log.restore([], 0, []), 'empty');
+  t.throws(() => log.append(new Entry(4, 2, EntryKind.Batch, data)), /consecutive/);
+  t.throws(() => log.append(new Entry(2, 2, EntryKind.Batch, data)), /consecutive/);
+  t.throws(() => log.append(new Entry(3, 1, EntryKind.Batch, data)), /never fall/);
+  t.throws(() => log.restore([], 0, []), /the log is empty/);
   t.end();
 });
 

@@ -4,6 +4,7 @@ import { newToken } from '../../../../src/net/bearer-token.js';
 import { NOTE_NAMES_MAX, NOTE_READ_MS, NOTE_REFUSAL_MS } from '../../../../src/replica/limits.js';
 import { Commands } from '../../../../src/schema/commands.js';
 import { operationOf } from '../../../../src/wire/client/encode.js';
+import { matchExactly } from '../../../repo/match-exactly.js';
 import { LoneLeader, outcomeOf, times } from './lone-leader.js';
 
 const GET = operationOf(Commands.Get, { name: 'a', stale: true });
@@ -21,7 +22,10 @@ t.test('a token expires by the wall clock, and its connections end', async (t) =
   );
   const [expired, unknown] = [node.connect(token).hello, node.connect('hf_other').hello];
   t.strictSame(expired, unknown, 'the caller cannot tell the causes apart');
-  t.match(node.causes.slice(-2), [/of the principal app has expired/, /unknown or was revoked/]);
+  matchExactly(t, node.causes.slice(-2), [
+    /of the principal app has expired/,
+    /unknown or was revoked/,
+  ]);
   const past = { subject: 'app', tokenHash: newToken().hash, expiresAt: 1_800_000_000 };
   t.equal(outcomeOf(node.ask(Commands.TokenAdd, past)), 'BAD_REQUEST expires_at');
 });
@@ -130,7 +134,7 @@ t.test(
     node.exposed = '10.0.0.2:7602';
     const member = { action: 1, nodeId: 2, diskId: new Uint8Array(16).fill(2), peer: node.exposed };
     const reply = node.ask(Commands.Member, { ...member, client: '10.0.0.2:7402' });
-    t.match([outcomeOf(reply), reply.message], ['BAD_REQUEST peer', /needs tls=required/]);
+    matchExactly(t, [outcomeOf(reply), reply.message], ['BAD_REQUEST peer', /needs tls=required/]);
   },
 );
 

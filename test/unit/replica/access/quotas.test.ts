@@ -4,6 +4,7 @@ import { AUDIT_READS_MAX, PENDING_READS_MAX } from '../../../../src/replica/limi
 import { Commands } from '../../../../src/schema/commands.js';
 import { operationOf } from '../../../../src/wire/client/encode.js';
 import type { PackValue } from '../../../../src/wire/msgpack/writer.js';
+import { matchExactly } from '../../../repo/match-exactly.js';
 import { type Caller, LoneLeader, outcomeOf, tally, times } from './lone-leader.js';
 
 /** `a1` and `a2` are of the tenant `a`, which has this quota. `b` has none. */
@@ -40,7 +41,7 @@ t.test('a quota of leases holds within one burst, over all principals of the ten
   const first = a1.burst(times(3, (at) => node.acquire(`a/${at}`)));
   const second = a2.burst(times(10, (at) => node.acquire(`b/${at}`)));
   t.strictSame(tally(second), { OK: 2, 'LIMIT leases': 8 });
-  t.match(second.at(-1), { retryAfterMs: 1_000, message: /the tenant a has reached/ });
+  matchExactly(t, second.at(-1), { retryAfterMs: 1_000, message: /the tenant a has reached/ });
   t.strictSame(tally(b.burst(times(10, (at) => node.acquire(`c/${at}`)))), { OK: 10 });
   t.equal(outcomeOf(a1.call(release(first[0]!.fields[0]))), 'OK');
   t.equal(outcomeOf(a2.call(node.acquire('again'))), 'OK', 'a release makes room');
@@ -196,7 +197,11 @@ t.test(
     const node = new LoneLeader();
     node.root.burst(times(100, () => node.acquire('a')));
     const refused = node.ask(Commands.SettingsSet, { changes: 'freeResultsMax=10' });
-    t.match([outcomeOf(refused), refused.message], ['BAD_REQUEST changes', /100 are stored now/]);
+    matchExactly(
+      t,
+      [outcomeOf(refused), refused.message],
+      ['BAD_REQUEST changes', /100 are stored now/],
+    );
     node.change(Commands.SettingsSet, { changes: 'freeResultsMax=100' });
     t.equal(outcomeOf(node.ask(Commands.SettingsSet, { changes: 'freeResultsMax=1000' })), 'OK');
   },

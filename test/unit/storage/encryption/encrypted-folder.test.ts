@@ -18,6 +18,7 @@ import { SnapshotSender } from '../../../../src/storage/snapshots/snapshot-sende
 import { runInProcess } from '../../../cluster/harness/cli-in-process.js';
 import { json, memberArguments } from '../../../cluster/harness/restored-cluster.js';
 import { LogDriver, makeEntries, plain } from '../../../conformance/log-driver.js';
+import { matchExactly } from '../../../repo/match-exactly.js';
 import { damageEntry, flipAt, makeFixture, SEGMENT_BYTES } from '../scrub/scrub-fixture.js';
 import { CLUSTER_ID, lockEntry } from '../snapshots/snapshot-maker.js';
 import {
@@ -208,9 +209,9 @@ t.test('a wrong or missing key is named, and changes nothing', async (t) => {
   const recover = ['unsafe-recover', '--to', path.join(folder, 'new'), '--reason', 'test'];
   for (const words of [['verify'], ['repair'], recover]) {
     const run = (...flags: string[]) => runInProcess([...words, '--folder', folder, ...flags]);
-    t.match(await run(), { status: 78, err: /KEY_MISSING/ });
-    t.match(await run(...flagOf('b')), { status: 78, err: /KEY_WRONG/ });
-    t.match(await run(...flagOf('absent')), { status: 78, err: /KEY_UNUSABLE/ });
+    matchExactly(t, await run(), { status: 78, err: /KEY_MISSING/ });
+    matchExactly(t, await run(...flagOf('b')), { status: 78, err: /KEY_WRONG/ });
+    matchExactly(t, await run(...flagOf('absent')), { status: 78, err: /KEY_UNUSABLE/ });
   }
   t.strictSame(hashesOf(folder), before);
 });
@@ -233,12 +234,14 @@ t.test(
     const { encryption } = await start(folder, both, (driver) =>
       driver.append({ truncateFrom: LAST, entries: [lockEntry(LAST)] }),
     );
-    t.match(encryption, { fingerprint: B.fingerprint, retired: A.fingerprint });
+    matchExactly(t, encryption, { fingerprint: B.fingerprint, retired: A.fingerprint });
     t.equal((await start(folder, both)).encryption?.retired, null, 'it happens once');
     assertEncrypted(t, folder, WITH_B);
     t.throws(() => unlockFolder(folder, WITH_A), { code: 'KEY_WRONG' });
     t.strictSame(filesContaining(folder, A.fingerprint, 'left by a crash'), []);
-    t.match(checkFolder(folder, { keys: oldKeys }).faults, [{ index: LAST, found: /data key/ }]);
+    matchExactly(t, checkFolder(folder, { keys: oldKeys }).faults, [
+      { index: LAST, found: /data key/ },
+    ]);
   },
 );
 
@@ -277,14 +280,14 @@ t.test('damage is reported as damage by start-up, scrub and verify', async (t) =
     message: `index ${LAST} has a wrong`,
   });
   const verified = await runInProcess(['verify', '--folder', folder, ...flagOf('a')]);
-  t.match(verified, { status: 74, out: /\n3 faults\n$/ });
+  matchExactly(t, verified, { status: 74, out: /\n3 faults\n$/ });
 });
 
 t.test('chunks that changed places are damage', async (t) => {
   const folder = copyOf(ENCRYPTED);
   const snapshot = snapshotPath(folder, 300);
   fs.copyFileSync(chunkFile(snapshot, 1), chunkFile(snapshot, 0));
-  t.match(check(folder).faults[0], { kind: 'snapshot', found: /wrong authentication tag/ });
+  matchExactly(t, check(folder).faults[0], { kind: 'snapshot', found: /wrong authentication tag/ });
 });
 
 t.test(

@@ -6,6 +6,7 @@ import t from 'tap';
 import { readMasterKey, readMasterKeys } from '../../../../src/storage/encryption/key-source.js';
 import { parseMasterKey } from '../../../../src/storage/encryption/master-key.js';
 import { runInProcess } from '../../../cluster/harness/cli-in-process.js';
+import { matchExactly } from '../../../repo/match-exactly.js';
 
 const HEX = 'fb9e1c57a0d3f4be62810c7dd94a35e8b7ff2096c1437e5a08ab6d3219f0c4e5';
 const SECRET = Buffer.from(HEX, 'hex');
@@ -64,7 +65,7 @@ t.test('a command gives the key, and no failure quotes it or its output', async 
   ] as const;
   for (const [source, reason] of cases) {
     const error = await readMasterKey(source).catch((thrown: Error) => thrown);
-    t.match(error, { code: 'KEY_UNUSABLE', message: reason });
+    matchExactly(t, error, { code: 'KEY_UNUSABLE', message: reason });
     t.notMatch(String(error), HEX.slice(0, 8));
   }
   await t.rejects(readMasterKey(command('exec sleep 600'), 10), /did not finish within 10 ms/);
@@ -73,7 +74,7 @@ t.test('a command gives the key, and no failure quotes it or its output', async 
 t.test('a previous key that was destroyed is no error', async (t) => {
   const previous = [file(path.join(t.testdir({}), 'gone'))];
   const keys = await readMasterKeys({ current: command(`echo ${HEX}`), previous });
-  t.match(keys?.problems, [/gone cannot be read \(ENOENT\)/]);
+  matchExactly(t, keys?.problems, [/gone cannot be read \(ENOENT\)/]);
 });
 
 t.test('key generate writes a private file, and never over another', async (t) => {
@@ -82,14 +83,14 @@ t.test('key generate writes a private file, and never over another', async (t) =
   const saved = fs.readFileSync(made, 'utf8');
   t.equal(fs.statSync(made).mode & 0o777, 0o600);
   t.notMatch(first.out, saved.trim());
-  t.match(await runInProcess(['key', 'generate', made]), { status: 78, err: /KEY_EXISTS/ });
+  matchExactly(t, await runInProcess(['key', 'generate', made]), { status: 78, err: /KEY_EXISTS/ });
   t.equal(fs.readFileSync(made, 'utf8'), saved);
   const print = (...flags: string[]) => runInProcess(['key', 'fingerprint', ...flags]);
   const flag = ['--encryption-key-file', made];
   t.equal((await print(...flag)).out.trim(), JSON.parse(first.out).key_fingerprint);
-  t.match(await print(...flag, '--encryption-key-command', 'true'), {
+  matchExactly(t, await print(...flag, '--encryption-key-command', 'true'), {
     status: 64,
     err: /conflicts/,
   });
-  t.match(await print('--encryption-key-file', ''), { status: 64, err: /is empty/ });
+  matchExactly(t, await print('--encryption-key-file', ''), { status: 64, err: /is empty/ });
 });

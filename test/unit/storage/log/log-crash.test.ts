@@ -7,6 +7,7 @@ import { openLog } from '../../../../src/storage/log/log.js';
 import { LogError } from '../../../../src/storage/log/log-error.js';
 import { SpaceGuard } from '../../../../src/storage/log/space-guard.js';
 import { LogDriver, makeEntries, makeEntry, plain } from '../../../conformance/log-driver.js';
+import { matchExactly } from '../../../repo/match-exactly.js';
 import { Child } from '../../child.js';
 
 const WRITER = 'test/unit/storage/log/log-writer.ts';
@@ -186,6 +187,6 @@ t.test('the log stops before its disk is full, and gives its ballast back before
 });
 
 t.test('errors of opening carry a code', (t) => {
-  t.match(new LogError('LOG_CORRUPT', 'text'), { name: 'LogError', code: 'LOG_CORRUPT' });
+  matchExactly(t, new LogError('LOG_CORRUPT', 'text'), { name: 'LogError', code: 'LOG_CORRUPT' });
   t.end();
 });

@@ -55,7 +55,7 @@ function demandFaults(
   const { faults } = checkFolder(folder);
   t.equal(faults.length, wanted.length, JSON.stringify(faults, null, 1));
   for (const [at, [kind, index, words]] of wanted.entries()) {
-    t.match(faults[at], { kind, index, found: words });
+    matchExactly(t, faults[at], { kind, index, found: words });
   }
   return faults;
 }
@@ -72,14 +72,14 @@ t.test('a sound folder has no fault, and the state that its entries give', async
   t.strictSame(report.faults, []);
   t.strictSame(report.remarks, []);
   t.strictSame(report.snapshots, [150, 400]);
-  t.match(report.log, { last: 620 });
-  t.match(report.history, { first: 1, last: report.log.first - 1 });
+  matchExactly(t, report.log, { last: 620 });
+  matchExactly(t, report.history, { first: 1, last: report.log.first - 1 });
   t.equal(report.committedIndex, 619);
   const machine = machineWith(620);
   const { replay } = report;
   matchExactly(t, replay, { from: 400, isCut: false, compared: [150, 400] });
-  t.match(replay?.end, { index: 620, term: 1, revision: 620, digest: machine.digest() });
-  t.match(replay?.committed, { index: 619, digest: machineWith(619).digest() });
+  matchExactly(t, replay?.end, { index: 620, term: 1, revision: 620, digest: machine.digest() });
+  matchExactly(t, replay?.committed, { index: 619, digest: machineWith(619).digest() });
   t.equal(report.identity.state?.nodeId, 1);
   t.strictSame(treeOf(folder), before, 'nothing was written');
 });
@@ -88,7 +88,7 @@ t.test('the state at an index before the end can be asked for', async (t) => {
   const folder = copyUsual(t);
   for (const at of [1, 149, 150, 151, 400, 500]) {
     const { replay } = checkFolder(folder, { at });
-    t.match(replay?.end, { index: at, digest: machineWith(at).digest() }, `at ${at}`);
+    matchExactly(t, replay?.end, { index: at, digest: machineWith(at).digest() }, `at ${at}`);
     t.equal(replay?.isCut, false);
   }
 });
@@ -106,7 +106,12 @@ t.test('flipped bits are told by segment and index, all of them', async (t) => {
     places,
   );
   const { replay } = checkFolder(folder);
-  t.match(replay, { isCut: true, end: { index: 499 } }, 'the state goes as far as it can be read');
+  matchExactly(
+    t,
+    replay,
+    { isCut: true, end: { index: 499 } },
+    'the state goes as far as it can be read',
+  );
 });
 
 t.test('damage in what only the audit stream needs is told as such', async (t) => {
@@ -132,7 +137,10 @@ t.test('a snapshot that is not whole is told with its chunk', async (t) => {
     ['snapshot', segmentsOf(logOf(folder))[0]!, /the log begins at \d+, .* snapshot is 0/],
   ]);
   t.equal(fault?.file, chunkFile(place, 2));
-  t.match(checkFolder(folder).replay?.end, { index: 620, digest: machineWith(620).digest() });
+  matchExactly(t, checkFolder(folder).replay?.end, {
+    index: 620,
+    digest: machineWith(620).digest(),
+  });
   fs.truncateSync(chunkFile(place, 1), 10);
   fs.rmSync(chunkFile(place, 0));
   matchExactly(t, checkFolder(folder).faults, [
@@ -144,9 +152,15 @@ t.test('a snapshot that is not whole is told with its chunk', async (t) => {
   fs.symlinkSync('/proc/self/mem', chunkFile(place, 0));
   t.match(checkFolder(folder).faults[0]?.found, /cannot be read \(EIO\)/);
   flipAt(path.join(place, 'MANIFEST'), 9);
-  t.match(checkFolder(folder).faults[0], { file: place, found: /manifest has a wrong checksum/ });
+  matchExactly(t, checkFolder(folder).faults[0], {
+    file: place,
+    found: /manifest has a wrong checksum/,
+  });
   fs.renameSync(snapshotPath(historyFolder(folder), 150), snapshotPath(historyFolder(folder), 151));
-  t.match(checkFolder(folder).faults[0], { kind: 'history', found: /manifest is of index 150/ });
+  matchExactly(t, checkFolder(folder).faults[0], {
+    kind: 'history',
+    found: /manifest is of index 150/,
+  });
 });
 
 t.test('a missing segment, an emptied one and two that were swapped are told', async (t) => {
@@ -166,9 +180,16 @@ t.test('a missing segment, an emptied one and two that were swapped are told', a
   fs.renameSync(segmentFolder(log, third), segmentFolder(log, second));
   fs.renameSync(aside, segmentFolder(log, third));
   const { faults } = checkFolder(folder);
-  t.match(faults[0], { file: segmentFolder(log, second), found: /records \d+ to \d+ are missing/ });
-  t.match(faults[1], { file: segmentFolder(log, third), index: fourth, found: /its name says/ });
-  t.match(faults[2], { index: second, found: /is out of place, wanted \d+/ });
+  matchExactly(t, faults[0], {
+    file: segmentFolder(log, second),
+    found: /records \d+ to \d+ are missing/,
+  });
+  matchExactly(t, faults[1], {
+    file: segmentFolder(log, third),
+    index: fourth,
+    found: /its name says/,
+  });
+  matchExactly(t, faults[2], { index: second, found: /is out of place, wanted \d+/ });
 });
 
 t.test('a file that was cut short is told, and what lies behind it is still read', async (t) => {
@@ -234,12 +255,15 @@ t.test('a folder of another disk, or a snapshot of another cluster, is told', as
   again.saveBootstrapRecord(encodeBootstrap(other));
   again.close();
   const { faults } = checkFolder(folder);
-  t.match(faults[0], { kind: 'history', index: 150, found: /it is of cluster 0707/ });
-  t.match(faults[1], { kind: 'snapshot', index: 400, found: /it is of cluster 0707/ });
+  matchExactly(t, faults[0], { kind: 'history', index: 150, found: /it is of cluster 0707/ });
+  matchExactly(t, faults[1], { kind: 'snapshot', index: 400, found: /it is of cluster 0707/ });
   const last = StateStore.open(folder, 1, true);
   last.saveBootstrapRecord(Uint8Array.of(1, 2, 3));
   last.close();
-  t.match(checkFolder(folder).faults[0], { kind: 'identity', found: /the bootstrap record/ });
+  matchExactly(t, checkFolder(folder).faults[0], {
+    kind: 'identity',
+    found: /the bootstrap record/,
+  });
   const stranger = bootstrapRecordOf(new Uint8Array(16).fill(9));
   const members = stranger.members.slice(1);
   const lone = StateStore.open(folder, 1, true);
@@ -329,7 +353,9 @@ t.test('an entry that is intact but cannot be applied is told', async (t) => {
   await log.close();
   demandFaults(t, folder, [['state', 21, /is intact but cannot be applied: /]]);
   t.equal(checkFolder(folder).replay, null);
-  t.match(checkFolder(folder, { at: 20 }).replay?.end, { digest: machineWith(20).digest() });
+  matchExactly(t, checkFolder(folder, { at: 20 }).replay?.end, {
+    digest: machineWith(20).digest(),
+  });
 });
 
 t.test('a node that was never bootstrapped is a remark', async (t) => {

@@ -76,7 +76,7 @@ t.test('a row has seventeen elements, the last three of what was said', async (t
 t.test('a forced end and a refused one say who asked and why, never the lease', async (t) => {
   const rows = rowsOf(FORCE);
   const ended = jsonOf(rows, eventAt(0, { kind: EventKind.Ended, cause: LeaseEnd.Forced }));
-  t.match(ended, {
+  matchExactly(t, ended, {
     type: 'ended',
     cause: 'forced',
     command: 'force_release',
@@ -89,7 +89,7 @@ t.test('a forced end and a refused one say who asked and why, never the lease', 
   t.notOk('refusals' in (ended as object));
   t.notMatch(JSON.stringify(ended), Buffer.from(LEASE).toString('hex'));
   const refused = { kind: EventKind.Refused, cause: OutcomeCode.Conflict };
-  t.match(jsonOf(rows, eventAt(0, refused)), {
+  matchExactly(t, jsonOf(rows, eventAt(0, refused)), {
     type: 'refused',
     cause: 'CONFLICT',
     asked_by: 'änna',
@@ -101,7 +101,11 @@ t.test('an expelled session is the row’s session, in each event of its end', a
   const left = { kind: EventKind.Left, cause: OutcomeCode.SessionExpired };
   const expelled = { kind: EventKind.Expelled, cause: LeaseEnd.Forced };
   const named = { command: 'expire_session', session_id: HEX, asked_by: 'änna' };
-  t.match(jsonOf(rows, eventAt(0, left)), { type: 'left', cause: 'SESSION_EXPIRED', ...named });
+  matchExactly(t, jsonOf(rows, eventAt(0, left)), {
+    type: 'left',
+    cause: 'SESSION_EXPIRED',
+    ...named,
+  });
   matchExactly(t, jsonOf(rows, eventAt(0, expelled), ''), {
     type: 'expelled',
     name: '',
@@ -116,7 +120,7 @@ t.test('a rule says whether it is of a prefix, and who made it', async (t) => {
     [CommandKind.Disable, ...HEAD, null, 'jobs/', ...SAID],
     [CommandKind.Enable, ...HEAD, 'jobs', null, ...SAID],
   );
-  t.match(jsonOf(rows, eventAt(0, { kind: EventKind.Disabled, place: 1 }), 'jobs/'), {
+  matchExactly(t, jsonOf(rows, eventAt(0, { kind: EventKind.Disabled, place: 1 }), 'jobs/'), {
     type: 'disabled',
     name: 'jobs/',
     place: 1,
@@ -125,7 +129,7 @@ t.test('a rule says whether it is of a prefix, and who made it', async (t) => {
     asked_by: 'änna',
   });
   const enabled = jsonOf(rows, eventAt(1, { kind: EventKind.Enabled }), 'jobs');
-  t.match(enabled, { type: 'enabled', place: 0, command: 'enable', reason: 'it hangs' });
+  matchExactly(t, enabled, { type: 'enabled', place: 0, command: 'enable', reason: 'it hangs' });
 });
 
 t.test('a guard’s report says its kind and how many it refused', async (t) => {
@@ -136,6 +140,16 @@ t.test('a guard’s report says its kind and how many it refused', async (t) => 
   const fenced = { kind: EventKind.Fenced, token: 41, place: 42, cause: OutcomeCode.StaleToken };
   const shown = { type: 'fenced', fencing_token: 41, place: 42, cause: 'STALE_TOKEN' };
   const said = { command: 'report_refusal', reason: null };
-  t.match(jsonOf(rows, eventAt(0, fenced)), { ...shown, ...said, asked_by: 'redis', refusals: 3 });
-  t.match(jsonOf(rows, eventAt(1, fenced)), { ...shown, ...said, asked_by: null, refusals: 1 });
+  matchExactly(t, jsonOf(rows, eventAt(0, fenced)), {
+    ...shown,
+    ...said,
+    asked_by: 'redis',
+    refusals: 3,
+  });
+  matchExactly(t, jsonOf(rows, eventAt(1, fenced)), {
+    ...shown,
+    ...said,
+    asked_by: null,
+    refusals: 1,
+  });
 });

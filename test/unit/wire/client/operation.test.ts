@@ -12,6 +12,7 @@ import {
 import { decodeOperation } from '../../../../src/wire/client/operation.js';
 import type { PackValue } from '../../../../src/wire/msgpack/writer.js';
 import { fc } from '../../../repo/fast-check.js';
+import { matchExactly } from '../../../repo/match-exactly.js';
 import {
   bitFlips,
   bytesOf,
@@ -330,7 +331,7 @@ t.test('the empty prefix is a prefix, not an absent name', async (t) => {
   const command = new Command();
   const bytes = packOurs(RULE.with(5, null).with(6, ''));
   t.equal(decodeOperation(bytes, 0, bytes.length, command), Fault.None);
-  t.match(command, { isPrefix: true, nameBytes: 0 });
+  matchExactly(t, command, { isPrefix: true, nameBytes: 0 });
   t.ok(command.nameOffset > 0);
   const name = packOurs(RULE);
   decodeOperation(name, 0, name.length, command);
