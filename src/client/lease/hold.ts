@@ -5,6 +5,7 @@
  */
 
 import { AsyncResource } from 'node:async_hooks';
+import { assert } from '../../collections/assert.js';
 import type { Link } from '../../collections/linked-list.js';
 import type { Reply } from '../../wire/client/reply-decoder.js';
 import type { Call } from '../connection/call.js';
@@ -219,6 +220,7 @@ export class Hold implements Reviewable {
   }
 
   #end(state: 'lost' | 'released', error: HoldfastError | undefined): void {
+    assert(!this.hasEnded, 'lost and released are final');
     this.#state = state;
     this.#error = error;
     this.#alarm.cancel();
@@ -235,6 +237,7 @@ export class Hold implements Reviewable {
   }
 
   #wait(): Promise<void> {
+    assert(this.#state === 'jeopardy', 'only the end of jeopardy wakes a waiter');
     return new Promise((resolve, reject) => {
       this.#waiters ??= [];
       this.#waiters.push({ resolve, reject });

@@ -6,6 +6,7 @@
  * Every end passes through #end, which decides whether the lock delay must follow.
  */
 
+import { assert } from '../../collections/assert.js';
 import { hexOf } from '../../collections/bytes.js';
 import type { Link } from '../../collections/linked-list.js';
 import { Commands } from '../../schema/commands.js';
@@ -302,6 +303,7 @@ export class OwnedLease implements Claimant, HoldOwner, LeaseRef {
 
   #startLoop(startedAtMs: number): void {
     const { context, leader } = this.#dependencies;
+    assert(this.#loop === undefined, 'a lease has at most one renewal loop');
     this.#loop = new RenewalLoop(context, new OwnRenewals(this.#dependencies, this), startedAtMs);
     this.#loop.schedule();
     leader.watch(this);
@@ -313,6 +315,7 @@ export class OwnedLease implements Claimant, HoldOwner, LeaseRef {
    */
   #onTtlSettled(ttlMs: number, hasLostAttempt: boolean): void {
     const ttls = this.#unconfirmedTtlsMs;
+    assert(ttls.includes(ttlMs), 'the TTL of a renewal in flight is recorded');
     this.#unconfirmedTtlsMs = ttls.toSpliced(ttls.indexOf(ttlMs), 1);
     if (hasLostAttempt) this.#lostTtlMs = Math.min(this.#lostTtlMs, ttlMs);
     if (hasLostAttempt && this.#loop === undefined && this.hold.isLive) {
@@ -328,6 +331,7 @@ export class OwnedLease implements Claimant, HoldOwner, LeaseRef {
 
   /** Only the program's own release leaves the hold without an error, and its signal silent. */
   #end(): void {
+    assert(this.hold.hasEnded, 'renewals stop only after the hold has ended');
     if (this.hold.error !== undefined) this.markUnfinished();
     if (this.owedDelayMs > 0) this.#keeper?.markUnfinished();
     if (this.ownerClaim !== undefined && !this.#isStopped) {

@@ -2,6 +2,8 @@
  * The leases of one session, and their shortest TTL. That is found by counting leases per TTL:
  * programs use few distinct TTLs, so the table is small.
  */
+
+import { assert } from '../../collections/assert.js';
 import { LinkedList } from '../../collections/linked-list.js';
 import type { OwnedLease } from './owned-lease.js';
 
@@ -13,6 +15,7 @@ export class SessionLeases {
   readonly #countByTtl = new Map<number, number>();
 
   add(lease: OwnedLease): void {
+    assert(lease.sessionLink === undefined, 'a lease is listed in one session, once');
     const { ttlMs } = lease;
     lease.sessionLink = this.#list.add(lease);
     lease.countedTtlMs = ttlMs;
@@ -29,6 +32,7 @@ export class SessionLeases {
     lease.sessionLink = undefined;
     this.size -= 1;
     const left = (this.#countByTtl.get(countedTtlMs) ?? 0) - 1;
+    assert(left >= 0, 'every listed lease is counted under its TTL');
     if (left > 0) {
       this.#countByTtl.set(countedTtlMs, left);
     } else {

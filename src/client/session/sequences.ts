@@ -3,6 +3,8 @@
  * result is final for the caller. A queued acquire is not settled, because the cluster rejects a
  * request that acknowledges a pending wait.
  */
+
+import { assert } from '../../collections/assert.js';
 import { ACKNOWLEDGED_SINGLES_MAX } from '../../limits.js';
 import { SESSION_SEQUENCES_MAX } from '../bounds.js';
 
@@ -58,6 +60,7 @@ export class Sequences {
 
   /** Takes the next number, starting at 1. Requires hasCapacity. */
   take(): number {
+    assert(this.hasCapacity, 'I6: a sequence is taken only inside the window');
     this.#last += 1;
     this.#open += 1;
     return this.#last;
@@ -65,6 +68,7 @@ export class Sequences {
 
   /** The cluster answered that the wait of this sequence stands in the queue. */
   queued(sequence: number): void {
+    assert(sequence <= this.#last, 'a sequence is taken before it is queued');
     if (this.#queued.has(sequence) || sequence <= this.#mark || this.#settled.has(sequence)) return;
     this.#queued.add(sequence);
     this.#open -= 1;
@@ -73,8 +77,10 @@ export class Sequences {
 
   /** The caller has the final result of this sequence, or will never ask for it. */
   settle(sequence: number): void {
+    assert(sequence <= this.#last, 'I6: a sequence is taken before it is acknowledged');
     if (sequence <= this.#mark || this.#settled.has(sequence)) return;
     if (!this.#queued.delete(sequence)) this.#open -= 1;
+    assert(this.#open >= 0, 'a sequence leaves the window once');
     this.#reach(sequence);
     if (sequence === this.#mark + 1) {
       this.#mark = sequence;
@@ -104,11 +110,13 @@ export class Sequences {
   /** The request that carried it was applied. */
   confirm(acknowledgement: Acknowledgement): void {
     this.#carried -= acknowledgement.singles.length;
+    assert(this.#carried >= 0, 'an acknowledgement is confirmed or requeued once');
   }
 
   /** The request that carried it may not have been applied, so its singles are sent again. */
   requeue(acknowledgement: Acknowledgement): void {
     this.#carried -= acknowledgement.singles.length;
+    assert(this.#carried >= 0, 'an acknowledgement is confirmed or requeued once');
     for (const single of acknowledgement.singles) {
       if (single > this.#mark) this.#unsent.add(single);
     }

@@ -3,6 +3,7 @@
  * leader change it is attached again and renewed at once.
  */
 
+import { assert } from '../../collections/assert.js';
 import { hexOf } from '../../collections/bytes.js';
 import { type Link, LinkedList } from '../../collections/linked-list.js';
 import { Commands } from '../../schema/commands.js';
@@ -363,6 +364,7 @@ export class SessionCore implements Binding, HoldOwner, Keeper, Renewable {
   }
 
   #beginClose(): PackValue[] {
+    assert(this.hold.hasEnded, 'a session ends in this process before the cluster frees its locks');
     this.isClosedHere = true;
     const unfinished = this.#isUnfinished || null;
     return operationOf(Commands.SessionClose, { unfinished }, { session: this.#idBytes });

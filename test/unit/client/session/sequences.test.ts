@@ -238,3 +238,16 @@ t.test('with queues, a burst of grants may fill the window, and it always drains
   );
   t.end();
 });
+
+t.test('a misuse of the window is an assertion failure', async (t) => {
+  const sequences = new Sequences(2);
+  sequences.take();
+  sequences.take();
+  t.throws(() => sequences.take(), /only inside the window/);
+  t.throws(() => sequences.queued(3), /taken before it is queued/);
+  t.throws(() => sequences.settle(3), /taken before it is acknowledged/);
+  sequences.settle(2);
+  const acknowledgement = sequences.acknowledge();
+  sequences.confirm(acknowledgement);
+  t.throws(() => sequences.requeue(acknowledgement), /confirmed or requeued once/);
+});
