@@ -2,6 +2,14 @@
  * The quotas and cluster-wide bounds on what an operation may add: leases, waits, sessions and
  * stored results. The leader compares the applied state plus what is in flight, before it logs the
  * operation, so a refusal has no effect and stores nothing.
+ *
+ * For example, a tenant with a quota of 10 leases holds 8, and sends three acquires in one frame:
+ * 1. The first two are admitted. Each is tallied in the tenant's InFlight, under the index of the
+ *    entry that will carry it.
+ * 2. The applied state still shows 8, but 8 + 2 reaches the quota, so the third gets LIMIT.
+ * 3. Once that entry is applied, its tallies are dropped and the state shows what was granted. If
+ *    one of the two got LOCK_BUSY, that is 9, and there is room again.
+ * A retry of a decided acquire is admitted even at the quota, because it adds nothing (isExempt).
  */
 
 import { byteText } from '../../core/locks/access/records.js';

@@ -110,3 +110,19 @@ t.test('a cycle through one of 10,000 readers is found', async (t) => {
     t.equal(owners.ask('r1', 'c').code, Deadlock, 'and none may begin to');
   }
 });
+
+t.test(
+  'two owners that want a third permit deadlock, unless another can return some',
+  async (t) => {
+    for (const [holders, code] of [
+      [['A', 'B'], Deadlock],
+      [['A', 'B', 'C'], Queued],
+    ] as const) {
+      const owners = new Owners();
+      const pool = { mode: Mode.Semaphore, capacity: 2 * holders.length };
+      for (const holder of holders) owners.ask(holder, 'pool', { ...pool, permits: 2 });
+      t.equal(owners.ask('A', 'pool', pool).code, Queued);
+      t.equal(owners.ask('B', 'pool', pool).code, code);
+    }
+  },
+);
