@@ -222,13 +222,7 @@ export class Replica implements LogEvents, SnapshotEvents, HistoryEvents {
     this.state.options.turn.soon();
   }
 
-  /** The tick timer fired; it need not be punctual. */
-  onTick(): void {
-    this.runTimers();
-    this.turn();
-  }
-
-  /** The first half of onTick. A turn must follow. */
+  /** The tick timer fired; it need not be punctual. A turn must follow. */
   runTimers(): void {
     onTick(this.state, this.state.options.clock.nowUs());
   }

@@ -548,7 +548,9 @@ export class SimCluster {
 
   private tick(node: SimNode, isAlive: () => boolean): void {
     if (!isAlive()) return;
-    if (!node.isPaused) node.replica?.onTick();
+    const replica = node.isPaused ? null : node.replica;
+    replica?.runTimers();
+    replica?.turn();
     // A node's timer follows its own clock.
     this.world.after((TICK_MS * US_PER_MS) / node.clockRate, () => this.tick(node, isAlive));
   }

@@ -190,7 +190,8 @@ export class LoneLeader {
   pass(ms: number): void {
     for (let left = ms; left > 0; left -= 10) {
       this.nowUs += 10_000;
-      this.replica.onTick();
+      this.replica.runTimers();
+      this.replica.turn();
       this.settle();
     }
   }
