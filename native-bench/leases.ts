@@ -73,7 +73,7 @@ class Filler {
     command.kind = CommandKind.Acquire;
     command.requestKind = RequestKind.Sequence;
     command.sequence = Math.floor(this.leases / SESSIONS) + 1;
-    command.acknowledgedMark = command.sequence - 1;
+    command.cumulativeAck = command.sequence - 1;
     command.hasSession = true;
     command.session0 = ids[at] as number;
     command.session1 = ids[at + 1] as number;

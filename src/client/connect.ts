@@ -16,7 +16,7 @@ import { Leader } from './connection/leader.js';
 import { dialWith } from './connection/tcp.js';
 import { ClientContext } from './context.js';
 import { badRequest } from './errors.js';
-import { Claims, Releases } from './lease/releases.js';
+import { LeaseUsers, Releases } from './lease/releases.js';
 import { markHandled } from './mark-handled.js';
 import { checkLine } from './options.js';
 import { bytesOfId } from './reads.js';
@@ -56,13 +56,13 @@ export interface ClientEnvironment {
   /** Default: TCP, with the credentials of the options. */
   readonly dial?: Dial;
   /** Shared by the clients of one process. Default: the client has its own. */
-  readonly claims?: Claims;
+  readonly leaseUsers?: LeaseUsers;
 }
 
 /**
  * A program may reuse a request id on a new client while the old one still has a release pending.
  */
-const PROCESS_CLAIMS = new Claims();
+const PROCESS_LEASE_USERS = new LeaseUsers();
 
 const CONNECT_OPTIONS: readonly (keyof ConnectOptions)[] = [
   'endpoints',
@@ -130,7 +130,9 @@ async function tracingOf(provider: TracerProvider | undefined): Promise<Tracing 
  * const client = await connect({ endpoints: ['127.0.0.1:7401', '127.0.0.1:7402'] });
  */
 export function connect(options: ConnectOptions): Promise<Client> {
-  return markHandled(connectWith(options, { clock: new SystemClock(), claims: PROCESS_CLAIMS }));
+  return markHandled(
+    connectWith(options, { clock: new SystemClock(), leaseUsers: PROCESS_LEASE_USERS }),
+  );
 }
 
 /** connect() with a given clock and network, for tests and drills. */
@@ -156,7 +158,7 @@ export async function connectWith(
     context,
     leader,
     cleanup,
-    releases: new Releases(context, leader, cleanup, environment.claims),
+    releases: new Releases(context, leader, cleanup, environment.leaseUsers),
     yields: new YieldRequests(context, leader),
   });
   try {

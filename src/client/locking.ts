@@ -3,7 +3,7 @@ import { checkInteger, checkOptions, checkWork, propertyOf, shown } from './argu
 import { CALL_OPTIONS, type CallOptions, checkDeadline } from './call-options.js';
 import type { ClientDependencies } from './dependencies.js';
 import { asHoldfastError, badRequest, clientClosed, ErrorCode, HoldfastError } from './errors.js';
-import { acquire, type ClaimedPlan } from './lease/acquire.js';
+import { acquire, type OwnedPlan } from './lease/acquire.js';
 import { Handle } from './lease/handle.js';
 import {
   type Acquirer,
@@ -228,19 +228,19 @@ export class Locking {
     result: Resolver<OwnedLease>,
   ): void {
     this.#checkOpen();
-    const ownerClaim = this.#owners.claim(plan, owner, workScope);
-    if (ownerClaim === undefined) {
+    const ownerEntry = this.#owners.enter(plan, owner, workScope);
+    if (ownerEntry === undefined) {
       this.#ownThrough(session, plan, result);
       return;
     }
-    const claimed = { ...plan, ownerClaim, fields: { ...plan.fields, owner: ownerClaim.owner } };
-    this.#ownThrough(session, claimed, {
+    const ownedPlan = { ...plan, ownerEntry, fields: { ...plan.fields, owner: ownerEntry.owner } };
+    this.#ownThrough(session, ownedPlan, {
       resolve: (ownedLease) => {
-        ownerClaim.drop();
+        ownerEntry.drop();
         result.resolve(ownedLease);
       },
       reject: (error) => {
-        ownerClaim.drop();
+        ownerEntry.drop();
         result.reject(error);
       },
     });
@@ -249,7 +249,7 @@ export class Locking {
   /** `session` undefined is the shared session, null is none. */
   #ownThrough(
     session: Session | null | undefined,
-    plan: ClaimedPlan,
+    plan: OwnedPlan,
     result: Resolver<OwnedLease>,
   ): void {
     const timeLeft = new TimeLeft(this.#dependencies.context.clock, plan.deadlineMs);
@@ -269,7 +269,7 @@ export class Locking {
 
   #ownIn(
     sessionCore: SessionCore | null,
-    plan: ClaimedPlan,
+    plan: OwnedPlan,
     timeLeft: TimeLeft,
     result: Resolver<OwnedLease>,
   ): void {

@@ -111,7 +111,7 @@ export const THRIFTY_GAP_US_MAX = 20_000;
 /** How long a voter's report of its free space is valid. */
 export const SPACE_REPORT_TICKS_MAX = 100;
 /** Interval between a low leader's attempts to transfer leadership. */
-export const LOW_HAND_OVER_TICKS = 1_000;
+export const LOW_TRANSFER_TICKS = 1_000;
 
 /**
  * Cluster time that one turn may add, so that a stalled leader does not expire leases on waking.

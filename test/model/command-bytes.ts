@@ -57,7 +57,7 @@ function fillRequest(target: Command, command: ModelCommand, ranges: Ranges): vo
   if (request.kind !== 'sequence') return;
   target.requestKind = RequestKind.Sequence;
   target.sequence = request.sequence;
-  target.acknowledgedMark = request.mark ?? -1;
+  target.cumulativeAck = request.mark ?? -1;
   for (const [index, single] of (request.singles ?? []).entries()) {
     target.acknowledged[index] = single;
     target.acknowledgedCount = index + 1;

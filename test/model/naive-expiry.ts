@@ -31,7 +31,7 @@ export function settleLease(machine: NaiveMachine, lease: LeaseRecord): boolean 
 
 function releaseReserved(machine: NaiveMachine, lock: LockRecord): void {
   lock.isReserved = false;
-  machine.marks.push(lock.name);
+  machine.locksToGrant.push(lock.name);
 }
 
 export function expireLockIfDue(machine: NaiveMachine, name: string): void {

@@ -175,14 +175,14 @@ export function endLease(
   const fields = { token, cause, options: { unavailableUntil: isDelayed ? until : 0 } };
   const revision = emitAll(machine, EventKind.Ended, lease, fields);
   remember(machine, lease, cause, revision);
-  machine.marks.push(...names);
+  machine.locksToGrant.push(...names);
   return revision;
 }
 
 export function endDelay(machine: NaiveMachine, delay: DelayRecord, cause: number): void {
   machine.delays = without(machine.delays, delay);
   emitAll(machine, EventKind.DelayEnded, delay, { token: delay.token, cause });
-  machine.marks.push(...delay.names);
+  machine.locksToGrant.push(...delay.names);
 }
 
 function finishWait(machine: NaiveMachine, wait: WaitRecord, outcome: ModelOutcome): void {
@@ -191,7 +191,7 @@ function finishWait(machine: NaiveMachine, wait: WaitRecord, outcome: ModelOutco
   wait.request.outcome = outcome;
   wait.request.deadAt = freeResultDeadAt(machine, wait.request);
   machine.completions.push({ place: wait.place, outcome });
-  machine.marks.push(...wait.names);
+  machine.locksToGrant.push(...wait.names);
 }
 
 /** The waiter leaves without a grant, and marks its locks. */
@@ -244,7 +244,11 @@ function takeMark(machine: NaiveMachine, name: string): void {
 
 /** Takes the marks first in, first out, until none is left. */
 export function handOver(machine: NaiveMachine): void {
-  for (let name = machine.marks.shift(); name !== undefined; name = machine.marks.shift()) {
+  for (
+    let name = machine.locksToGrant.shift();
+    name !== undefined;
+    name = machine.locksToGrant.shift()
+  ) {
     takeMark(machine, name);
   }
 }

@@ -89,7 +89,7 @@ function downgrade(machine: NaiveMachine, lease: LeaseRecord): Fields {
   const held = machine.leases.length;
   lease.options = { ...lease.options, mode: Mode.Shared };
   const revision = emitAll(machine, EventKind.Downgraded, lease, { token });
-  machine.marks.push(...lease.names);
+  machine.locksToGrant.push(...lease.names);
   handOver(machine);
   if (machine.leases.length > held) machine.note('a downgrade let readers in');
   return { token, revision };

@@ -56,7 +56,7 @@ export class NaiveMachine {
   /** In the order in which they became idle. */
   idle: LockRecord[] = [];
   /** Names that the next hand-over looks at. */
-  readonly marks: string[] = [];
+  readonly locksToGrant: string[] = [];
   leases: LeaseRecord[] = [];
   /** In the order in which they began. */
   delays: DelayRecord[] = [];

@@ -163,8 +163,8 @@ export class Call {
     if (sequences === undefined) return operation;
     const acknowledgement = sequences.acknowledge();
     this.#acknowledgement = acknowledgement;
-    const { mark, singles } = acknowledgement;
-    operation[ACKNOWLEDGED_ELEMENT] = singles.length === 0 ? mark : [mark, ...singles];
+    const { cumulative, singles } = acknowledgement;
+    operation[ACKNOWLEDGED_ELEMENT] = singles.length === 0 ? cumulative : [cumulative, ...singles];
     return operation;
   }
 

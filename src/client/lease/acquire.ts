@@ -26,15 +26,15 @@ import type { Instant } from '../time/clock.js';
 import type { TimeLeft } from '../time/time-left.js';
 import { boundOf, remainingMs } from './deadline.js';
 import { OwnedLease, periodOf, renewOperation } from './owned-lease.js';
-import type { OwnerClaim } from './owners.js';
-import type { Claimant, LeaseRef } from './releases.js';
+import type { OwnerEntry } from './owners.js';
+import type { LeaseRef, LeaseUser } from './releases.js';
 
 /** A grant with less than this share of its TTL left is renewed before it is returned. */
 const FRESH_SHARE = 0.5;
 
-/** A plan as it is sent. With a claim, its fields have the claim's owner. */
-export interface ClaimedPlan extends AcquirePlan {
-  readonly ownerClaim?: OwnerClaim;
+/** A plan as it is sent. With an owner entry, its fields have that owner. */
+export interface OwnedPlan extends AcquirePlan {
+  readonly ownerEntry?: OwnerEntry;
 }
 
 /**
@@ -44,7 +44,7 @@ export interface ClaimedPlan extends AcquirePlan {
  */
 export function acquire(
   dependencies: ClientDependencies,
-  plan: ClaimedPlan,
+  plan: OwnedPlan,
   sessionCore: SessionCore | null,
   timeLeft: TimeLeft,
   result: Resolver<OwnedLease>,
@@ -67,9 +67,9 @@ export function cancelled(plan: AcquirePlan, outcome: 'none' | 'unknown'): Holdf
   return new HoldfastError(ErrorCode.Cancelled, { message, outcome, cause: plan.signal?.reason });
 }
 
-class Acquisition implements CallListener, Claimant, SessionRequest {
+class Acquisition implements CallListener, LeaseUser, SessionRequest {
   readonly #dependencies: ClientDependencies;
-  readonly #plan: ClaimedPlan;
+  readonly #plan: OwnedPlan;
   readonly #sessionCore: SessionCore | null;
   readonly #request: number | string | Uint8Array;
   readonly #timeLeft: TimeLeft;
@@ -91,7 +91,7 @@ class Acquisition implements CallListener, Claimant, SessionRequest {
 
   constructor(
     dependencies: ClientDependencies,
-    plan: ClaimedPlan,
+    plan: OwnedPlan,
     sessionCore: SessionCore | null,
     request: number | string | Uint8Array,
     timeLeft: TimeLeft,
@@ -226,12 +226,12 @@ class Acquisition implements CallListener, Claimant, SessionRequest {
 
   /** Cancels the request in the background, and gives back its grant if there is one. */
   cancel(): Promise<void> {
-    const { ownerClaim } = this.#plan;
-    ownerClaim?.retain();
+    const { ownerEntry } = this.#plan;
+    ownerEntry?.retain();
     return new Promise((resolve) => {
       const settle = (): void => {
         this.#settle();
-        ownerClaim?.drop();
+        ownerEntry?.drop();
         resolve();
       };
       this.#dependencies.cleanup.enqueue({
@@ -256,20 +256,20 @@ class Acquisition implements CallListener, Claimant, SessionRequest {
   }
 
   #refOf({ leaseId }: Grant): LeaseRef {
-    const { requestId, ownerClaim, keptOptions } = this.#plan;
+    const { requestId, ownerEntry, keptOptions } = this.#plan;
     // Nobody has worked under this grant, unless an earlier call with the same requestId had it.
     const isReplayable = requestId !== null;
     const owedDelayMs = isReplayable ? keptOptions.lockDelayMs : 0;
     const waivesHold = !isReplayable && keptOptions.holdMsMin > 0;
-    return { leaseId, isReplayable, ownerClaim, owedDelayMs, waivesHold };
+    return { leaseId, isReplayable, ownerEntry, owedDelayMs, waivesHold };
   }
 
   /** Gives back a grant in the background, unless a retry under the same request id holds it. */
   #enqueueRelease(grant: Grant): void {
     const { releases } = this.#dependencies;
     const lease = this.#refOf(grant);
-    releases.unclaim(lease, this);
-    if (!releases.isClaimed(lease)) releases.enqueue(lease);
+    releases.removeUser(lease, this);
+    if (!releases.isInUse(lease)) releases.enqueue(lease);
   }
 
   #cancelOperation(): PackValue[] {
@@ -319,27 +319,27 @@ class Acquisition implements CallListener, Claimant, SessionRequest {
 
   /** Turns a grant into a lease, or releases it if the caller no longer wants it. */
   #accept(grant: Grant, sample: Sample | undefined, now: Instant): void {
-    const keeper = this.#sessionCore;
+    const leaseSession = this.#sessionCore;
     if (this.#isAborted || sample === undefined) {
       void this.#giveBack(grant, cancelled(this.#plan, 'none'));
       return;
     }
-    keeper?.hold.review(now);
-    if (keeper?.hold.hasEnded === true) {
+    leaseSession?.hold.review(now);
+    if (leaseSession?.hold.hasEnded === true) {
       void this.#giveBack(grant, new HoldfastError(ErrorCode.SessionExpired));
       return;
     }
-    const { name, names, keptOptions, requestId, ownerClaim } = this.#plan;
+    const { name, names, keptOptions, requestId, ownerEntry } = this.#plan;
     const ownedLease = new OwnedLease(this.#dependencies, {
       name,
       names,
       keptOptions,
       grant,
       holdUntilMs: grant.holdMsMax === 0 ? 0 : this.#grantedAtMs + grant.holdMsMax,
-      ownerClaim,
+      ownerEntry,
       sample,
       now,
-      keeper,
+      leaseSession,
       isReplayable: requestId !== null,
     });
     const { hold } = ownedLease;
@@ -351,7 +351,7 @@ class Acquisition implements CallListener, Claimant, SessionRequest {
       else void this.#giveBack(grant, hold.error ?? new HoldfastError(ErrorCode.LeaseExpired));
       return;
     }
-    keeper?.add(ownedLease);
+    leaseSession?.add(ownedLease);
     this.#stop();
     this.#result.resolve(ownedLease);
   }
@@ -362,8 +362,8 @@ class Acquisition implements CallListener, Claimant, SessionRequest {
     this.#dependencies.context.counters.grantsReturned += 1;
     const { releases } = this.#dependencies;
     const lease = this.#refOf(grant);
-    const isClaimed = releases.isClaimed(lease);
-    const fate = isClaimed ? 'an earlier call with this requestId holds it' : 'was given back';
+    const isInUse = releases.isInUse(lease);
+    const fate = isInUse ? 'an earlier call with this requestId holds it' : 'was given back';
     const error = new HoldfastError(reason.number, {
       message: `${reason.message}; it had been granted and ${fate}`,
       outcome: 'applied',
@@ -371,7 +371,7 @@ class Acquisition implements CallListener, Claimant, SessionRequest {
       cause: reason.cause,
     });
     try {
-      if (!isClaimed) await releases.release(lease, this.#stepMs).promise;
+      if (!isInUse) await releases.release(lease, this.#stepMs).promise;
     } catch (failure) {
       error.suppressed.push(failure);
     }
@@ -398,7 +398,7 @@ class Acquisition implements CallListener, Claimant, SessionRequest {
     const { releases, context } = this.#dependencies;
     const lease = this.#refOf(grant);
     let fresh: Fresh;
-    releases.claim(lease, this);
+    releases.addUser(lease, this);
     try {
       if (this.#released !== undefined) throw this.#released;
       fresh = await this.#renewed(grant);
@@ -407,7 +407,7 @@ class Acquisition implements CallListener, Claimant, SessionRequest {
       this.#reject(error);
       return;
     } finally {
-      releases.unclaim(lease, this);
+      releases.removeUser(lease, this);
     }
     this.#accept(fresh.grant, fresh.sample, context.clock.read());
   }

@@ -26,7 +26,7 @@ interface Given extends Partial<Omit<KeptOptions, 'mode'>> {
   readonly askYield?: boolean;
 }
 
-const PLAIN: KeptOptions = {
+const DEFAULTS: KeptOptions = {
   mode: 'exclusive',
   permits: 0,
   capacity: 0,
@@ -58,8 +58,8 @@ export function checkCombination(given: Given, waitMs: number): KeptOptions {
       const field = given.permits === undefined ? 'capacity' : 'permits';
       throw badRequest(field, `${field} goes with mode 'semaphore' only`);
     }
-    const isPlain = mode === 'exclusive' && lockDelayMs === 0 && holdMsMin === 0;
-    return isPlain ? PLAIN : { ...PLAIN, mode, lockDelayMs, holdMsMin };
+    const hasDefaultOptions = mode === 'exclusive' && lockDelayMs === 0 && holdMsMin === 0;
+    return hasDefaultOptions ? DEFAULTS : { ...DEFAULTS, mode, lockDelayMs, holdMsMin };
   }
   if (capacity === undefined) throw badRequest('capacity', "mode 'semaphore' needs a capacity");
   const { permits = 1 } = given;

@@ -25,15 +25,15 @@ import { TimeLeft } from '../time/time-left.js';
 import { Conversions } from './conversions.js';
 import { Hold, type HoldOwner } from './hold.js';
 import type { KeptOptions } from './kept-options.js';
-import type { OwnerClaim } from './owners.js';
-import { type Claimant, type LeaseRef, Release } from './releases.js';
+import type { OwnerEntry } from './owners.js';
+import { type LeaseRef, type LeaseUser, Release } from './releases.js';
 import { type Renewable, RenewalLoop } from './renewal-loop.js';
 import { YieldSignal } from './yield-signal.js';
 
 const NONE: readonly number[] = [];
 
 /** The session that keeps a lease, as the lease sees it. */
-export interface Keeper {
+export interface LeaseSession {
   readonly isLive: boolean;
   /** True once this process has asked the cluster to close the session. */
   readonly isClosedHere: boolean;
@@ -55,11 +55,11 @@ export interface OwnedLeaseInit {
   readonly grant: Grant;
   /** A cluster time that is not after the end of the maximum hold; 0 without one. */
   readonly holdUntilMs: number;
-  readonly ownerClaim: OwnerClaim | undefined;
+  readonly ownerEntry: OwnerEntry | undefined;
   readonly sample: Sample;
   readonly now: Instant;
   /** null: the lease has no session. */
-  readonly keeper: Keeper | null;
+  readonly leaseSession: LeaseSession | null;
   /** True when the caller chose the request id. */
   readonly isReplayable: boolean;
 }
@@ -74,7 +74,7 @@ export interface RenewOptions {
   readonly deadlineMs?: number;
 }
 
-export class OwnedLease implements Claimant, HoldOwner, LeaseRef {
+export class OwnedLease implements LeaseUser, HoldOwner, LeaseRef {
   readonly name: string;
   readonly leaseId: Uint8Array;
   readonly isReplayable: boolean;
@@ -83,7 +83,7 @@ export class OwnedLease implements Claimant, HoldOwner, LeaseRef {
   readonly isBestEffort: boolean;
   readonly holdMsMax: number;
   readonly holdUntilMs: number;
-  readonly ownerClaim: OwnerClaim | undefined;
+  readonly ownerEntry: OwnerEntry | undefined;
   readonly hold: Hold;
   mode: LockMode;
   token: number;
@@ -97,7 +97,7 @@ export class OwnedLease implements Claimant, HoldOwner, LeaseRef {
   countedTtlMs = 0;
 
   readonly #dependencies: ClientDependencies;
-  readonly #keeper: Keeper | null;
+  readonly #leaseSession: LeaseSession | null;
   #names: readonly string[] | undefined;
   #conversions: Conversions | undefined;
   #yieldSignal: YieldSignal | undefined;
@@ -111,9 +111,9 @@ export class OwnedLease implements Claimant, HoldOwner, LeaseRef {
   #onEnd: (() => void) | undefined;
 
   constructor(dependencies: ClientDependencies, init: OwnedLeaseInit) {
-    const { grant, keeper } = init;
+    const { grant, leaseSession } = init;
     this.#dependencies = dependencies;
-    this.#keeper = keeper;
+    this.#leaseSession = leaseSession;
     this.name = init.name;
     this.#names = init.names;
     this.keptOptions = init.keptOptions;
@@ -121,17 +121,17 @@ export class OwnedLease implements Claimant, HoldOwner, LeaseRef {
     this.isBestEffort = grant.isBestEffort;
     this.holdMsMax = grant.holdMsMax;
     this.holdUntilMs = init.holdUntilMs;
-    this.ownerClaim = init.ownerClaim;
-    this.ownerClaim?.retain();
-    if (this.ownerClaim !== undefined) this.ownerClaim.held = this.names;
+    this.ownerEntry = init.ownerEntry;
+    this.ownerEntry?.retain();
+    if (this.ownerEntry !== undefined) this.ownerEntry.held = this.names;
     this.leaseId = grant.leaseId;
     this.isReplayable = init.isReplayable;
     this.token = grant.token;
     this.revision = grant.revision;
     this.ttlMs = grant.ttlMs;
     this.hold = new Hold(dependencies.context, this, init.sample, grant.deadlineMs, init.now);
-    if (keeper === null) this.#startLoop(ttlStartMs(init));
-    dependencies.releases.claim(this, this);
+    if (leaseSession === null) this.#startLoop(ttlStartMs(init));
+    dependencies.releases.addUser(this, this);
   }
 
   get key(): string {
@@ -166,7 +166,7 @@ export class OwnedLease implements Claimant, HoldOwner, LeaseRef {
   }
 
   get inSession(): boolean {
-    return this.#keeper !== null;
+    return this.#leaseSession !== null;
   }
 
   get waivesHold(): boolean {
@@ -174,7 +174,7 @@ export class OwnedLease implements Claimant, HoldOwner, LeaseRef {
   }
 
   get isSessionClosedHere(): boolean {
-    return this.#keeper?.isClosedHere === true;
+    return this.#leaseSession?.isClosedHere === true;
   }
 
   /** `onEnd` is called once the lease is lost, released or abandoned. One listener. */
@@ -210,7 +210,7 @@ export class OwnedLease implements Claimant, HoldOwner, LeaseRef {
 
   /** As renew, but first extends the session, since no lease outlives its session. */
   async renewAsked(ttlMs: number, metadata: Uint8Array | null, deadlineMs: number): Promise<void> {
-    const raised = this.#keeper?.ensureTtl(ttlMs, deadlineMs);
+    const raised = this.#leaseSession?.ensureTtl(ttlMs, deadlineMs);
     if (raised === undefined) return this.renew(ttlMs, metadata, deadlineMs);
     const timeLeft = new TimeLeft(this.#dependencies.context.clock, deadlineMs);
     await raised;
@@ -252,7 +252,7 @@ export class OwnedLease implements Claimant, HoldOwner, LeaseRef {
     this.ttlMs = renewed.ttlMs;
     this.hold.extend(call.provenSample, renewed.deadline);
     this.#loop?.schedule();
-    this.#keeper?.onLeaseChanged(this);
+    this.#leaseSession?.onLeaseChanged(this);
   }
 
   /** The work may still be under way, so the lock delay must follow the end of the lease. */
@@ -281,14 +281,14 @@ export class OwnedLease implements Claimant, HoldOwner, LeaseRef {
     this.#end();
     const isAtHoldMax = error.details.leaseEnd === 'max_hold';
     if (isOver(error)) return;
-    const { ownerClaim, keptOptions } = this;
-    if (ownerClaim !== undefined) {
+    const { ownerEntry, keptOptions } = this;
+    if (ownerEntry !== undefined) {
       // The cluster may still have the lease, and would take a retry of its owner for a deadlock.
-      ownerClaim.retain();
-      context.after(this.ttlMs + keptOptions.lockDelayMs, () => ownerClaim.drop());
+      ownerEntry.retain();
+      context.after(this.ttlMs + keptOptions.lockDelayMs, () => ownerEntry.drop());
     }
     // The cluster ends a lease at its maximum hold or with its session, and records that cause.
-    if (isAtHoldMax || this.#keeper?.isLive === false) return;
+    if (isAtHoldMax || this.#leaseSession?.isLive === false) return;
     releases.enqueue(this);
   }
 
@@ -297,7 +297,7 @@ export class OwnedLease implements Claimant, HoldOwner, LeaseRef {
     if (!hold.release(reason)) return new Release().settle(hold.error as HoldfastError);
     this.#end();
     // A detached lease belongs to the successor now.
-    if (this.#keeper?.isDetached === true) return new Release().settle({ revision: 0 });
+    if (this.#leaseSession?.isDetached === true) return new Release().settle({ revision: 0 });
     return this.#dependencies.releases.release(this, deadlineMs);
   }
 
@@ -333,17 +333,17 @@ export class OwnedLease implements Claimant, HoldOwner, LeaseRef {
   #end(): void {
     assert(this.hold.hasEnded, 'renewals stop only after the hold has ended');
     if (this.hold.error !== undefined) this.markUnfinished();
-    if (this.owedDelayMs > 0) this.#keeper?.markUnfinished();
-    if (this.ownerClaim !== undefined && !this.#isStopped) {
-      this.ownerClaim.held = undefined;
-      this.ownerClaim.drop();
+    if (this.owedDelayMs > 0) this.#leaseSession?.markUnfinished();
+    if (this.ownerEntry !== undefined && !this.#isStopped) {
+      this.ownerEntry.held = undefined;
+      this.ownerEntry.drop();
     }
     this.#isStopped = true;
     this.#yieldSignal?.stop();
     this.#loop?.stop();
     if (this.#loop !== undefined) this.#dependencies.leader.unwatch(this);
-    this.#dependencies.releases.unclaim(this, this);
-    this.#keeper?.onLeaseChanged(this);
+    this.#dependencies.releases.removeUser(this, this);
+    this.#leaseSession?.onLeaseChanged(this);
     this.#onEnd?.();
   }
 }

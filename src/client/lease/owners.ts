@@ -16,8 +16,8 @@ import { AsyncLocalStorage } from 'node:async_hooks';
 
 /** The work of one withOwner, or of one withLock that has an owner. */
 export class OwnerScope {
-  /** The claims of this scope that have not ended. */
-  claims = 0;
+  /** The entries of this scope that have not ended. */
+  entries = 0;
   readonly #parent: OwnerScope | undefined;
 
   constructor(
@@ -26,7 +26,7 @@ export class OwnerScope {
   ) {
     // Work that schedules the next withLock would otherwise keep every earlier scope in memory.
     let kept = parent;
-    while (kept?.claims === 0) kept = kept.#parent;
+    while (kept?.entries === 0) kept = kept.#parent;
     this.#parent = kept;
   }
 
@@ -36,7 +36,7 @@ export class OwnerScope {
 }
 
 /** An acquire that was sent with an owner, while the cluster may have its wait or lease. */
-export class OwnerClaim {
+export class OwnerEntry {
   /** The lease's names, while it is held. */
   held: readonly string[] | undefined;
   /** The acquire or lease, and each unanswered cancel or release. */
@@ -44,7 +44,7 @@ export class OwnerClaim {
 
   /** `isLockedWork`: the lease lasts as long as the work of `scope`. */
   constructor(
-    private readonly claimsByOwner: Map<string, Set<OwnerClaim>>,
+    private readonly entriesByOwner: Map<string, Set<OwnerEntry>>,
     readonly owner: string,
     readonly scope: OwnerScope | undefined,
     readonly isLockedWork: boolean,
@@ -55,25 +55,25 @@ export class OwnerClaim {
   retain(): void {
     this.#users += 1;
     if (this.#users > 1) return;
-    const { claimsByOwner, owner, scope } = this;
-    claimsByOwner.set(owner, (claimsByOwner.get(owner) ?? new Set()).add(this));
-    if (scope !== undefined) scope.claims += 1;
+    const { entriesByOwner, owner, scope } = this;
+    entriesByOwner.set(owner, (entriesByOwner.get(owner) ?? new Set()).add(this));
+    if (scope !== undefined) scope.entries += 1;
   }
 
   drop(): void {
     this.#users -= 1;
     if (this.#users > 0) return;
-    const claims = this.claimsByOwner.get(this.owner);
-    claims?.delete(this);
-    if (claims?.size === 0) this.claimsByOwner.delete(this.owner);
-    if (this.scope !== undefined) this.scope.claims -= 1;
+    const entries = this.entriesByOwner.get(this.owner);
+    entries?.delete(this);
+    if (entries?.size === 0) this.entriesByOwner.delete(this.owner);
+    if (this.scope !== undefined) this.scope.entries -= 1;
   }
 
-  /** True if an acquire of `names` in `scope` can be taken to keep this claim while it waits. */
+  /** True if an acquire of `names` in `scope` can be taken to keep this entry while it waits. */
   isKeptBy(scope: OwnerScope, names: readonly string[]): boolean {
     if (this.held === undefined) return false;
     if (this.scope !== undefined && !scope.isWithin(this.scope)) return false;
-    // Branches share the context of their plain acquires, and may well compete for one lock.
+    // Branches share the context of acquires outside withLock, and may well compete for one lock.
     return this.isLockedWork || !this.held.some((name) => names.includes(name));
   }
 }
@@ -86,7 +86,7 @@ interface Named {
 export class Owners {
   /** Created on first use, because before Node 24 each enabled storage slows every promise. */
   #storage: AsyncLocalStorage<OwnerScope> | undefined;
-  readonly #claims = new Map<string, Set<OwnerClaim>>();
+  readonly #entries = new Map<string, Set<OwnerEntry>>();
   #isClosed = false;
 
   /** The scope of work under `owner`. Undefined `owner` inherits, and null ends the inheritance. */
@@ -108,25 +108,25 @@ export class Owners {
     const current = this.#storage?.getStore();
     if (current?.owner == null) return null;
     const names = plan.names ?? [plan.name];
-    for (const claim of this.#claims.get(current.owner) ?? []) {
-      if (!claim.isKeptBy(current, names)) return null;
+    for (const entry of this.#entries.get(current.owner) ?? []) {
+      if (!entry.isKeptBy(current, names)) return null;
     }
     return current.owner;
   }
 
   /**
-   * The claim of an acquire that starts now; undefined if it sends no owner. `workScope` is that of
+   * The entry of an acquire that starts now; undefined if it sends no owner. `workScope` is that of
    * the work of its withLock.
    */
-  claim(
+  enter(
     plan: Named,
     given: string | null | undefined,
     workScope: OwnerScope | undefined,
-  ): OwnerClaim | undefined {
+  ): OwnerEntry | undefined {
     const owner = this.ownerFor(plan, given);
     if (owner === null) return undefined;
     const current = this.#storage?.getStore();
-    return new OwnerClaim(this.#claims, owner, workScope ?? current, workScope !== undefined);
+    return new OwnerEntry(this.#entries, owner, workScope ?? current, workScope !== undefined);
   }
 
   close(): void {

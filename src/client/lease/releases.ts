@@ -17,7 +17,7 @@ import { numberAt } from '../connection/reply.js';
 import type { ClientContext } from '../context.js';
 import { ErrorCode, HoldfastError, isAboveLevel } from '../errors.js';
 import { LazyResult } from '../results.js';
-import type { OwnerClaim } from './owners.js';
+import type { OwnerEntry } from './owners.js';
 
 /** What the cluster answered to a release. */
 export interface Released {
@@ -43,18 +43,18 @@ export interface LeaseRef {
   /** True if it has a minimum hold, which does not apply because no work was started. */
   readonly waivesHold: boolean;
   /** The owner still has the lease until its release is answered. */
-  readonly ownerClaim: OwnerClaim | undefined;
+  readonly ownerEntry: OwnerEntry | undefined;
 }
 
 /** A call that holds a replayable lease, or is about to. */
-export interface Claimant {
+export interface LeaseUser {
   /** Another call in this process releases the lease. */
   onReleasedElsewhere(error: HoldfastError): void;
 }
 
 /** Tracks the holders and pending releases of replayable leases, by lease id. */
-export class Claims {
-  readonly claimants = new Map<string, Set<Claimant>>();
+export class LeaseUsers {
+  readonly users = new Map<string, Set<LeaseUser>>();
   /** Counts of unanswered releases. */
   readonly releasing = new Map<string, number>();
 }
@@ -63,41 +63,41 @@ export class Releases {
   readonly #context: ClientContext;
   readonly #leader: Leader;
   readonly #cleanup: CleanupQueue;
-  readonly #claims: Claims['claimants'];
-  readonly #pending: Claims['releasing'];
+  readonly #leaseUsers: LeaseUsers['users'];
+  readonly #pending: LeaseUsers['releasing'];
 
   constructor(
     context: ClientContext,
     leader: Leader,
     cleanup: CleanupQueue,
-    claims = new Claims(),
+    leaseUsers = new LeaseUsers(),
   ) {
     this.#context = context;
     this.#leader = leader;
     this.#cleanup = cleanup;
-    this.#claims = claims.claimants;
-    this.#pending = claims.releasing;
+    this.#leaseUsers = leaseUsers.users;
+    this.#pending = leaseUsers.releasing;
   }
 
-  /** Notifies `claimant` when the lease is released; at once if a release is in flight. */
-  claim(lease: LeaseRef, claimant: Claimant): void {
+  /** Notifies `user` when the lease is released; at once if a release is in flight. */
+  addUser(lease: LeaseRef, user: LeaseUser): void {
     if (!lease.isReplayable) return;
     const key = hexOf(lease.leaseId);
-    if (this.#pending.has(key)) claimant.onReleasedElsewhere(releasedElsewhere());
-    else this.#claims.set(key, (this.#claims.get(key) ?? new Set()).add(claimant));
+    if (this.#pending.has(key)) user.onReleasedElsewhere(releasedElsewhere());
+    else this.#leaseUsers.set(key, (this.#leaseUsers.get(key) ?? new Set()).add(user));
   }
 
-  unclaim(lease: LeaseRef, claimant: Claimant): void {
+  removeUser(lease: LeaseRef, user: LeaseUser): void {
     if (!lease.isReplayable) return;
     const key = hexOf(lease.leaseId);
-    const claimants = this.#claims.get(key);
-    claimants?.delete(claimant);
-    if (claimants?.size === 0) this.#claims.delete(key);
+    const users = this.#leaseUsers.get(key);
+    users?.delete(user);
+    if (users?.size === 0) this.#leaseUsers.delete(key);
   }
 
   /** True when a call in this process holds the lease, or is about to. */
-  isClaimed(lease: LeaseRef): boolean {
-    return lease.isReplayable && this.#claims.has(hexOf(lease.leaseId));
+  isInUse(lease: LeaseRef): boolean {
+    return lease.isReplayable && this.#leaseUsers.has(hexOf(lease.leaseId));
   }
 
   /** An unanswered release goes to the cleanup queue. */
@@ -152,15 +152,15 @@ export class Releases {
 
   /** A cluster below feature level 7 knows neither flag, so the client waits out the delay. */
   #enqueueAfterDelay(lease: LeaseRef): void {
-    const { leaseId, isReplayable, ownerClaim, owedDelayMs, waivesHold } = lease;
-    const plain = { leaseId, isReplayable, ownerClaim, owedDelayMs: 0, waivesHold: false };
+    const { leaseId, isReplayable, ownerEntry, owedDelayMs, waivesHold } = lease;
+    const withoutFlags = { leaseId, isReplayable, ownerEntry, owedDelayMs: 0, waivesHold: false };
     if (owedDelayMs === 0) {
-      if (waivesHold) this.enqueue(plain);
+      if (waivesHold) this.enqueue(withoutFlags);
       return;
     }
     this.#begin(lease);
     this.#context.after(owedDelayMs, () => {
-      this.enqueue(plain);
+      this.enqueue(withoutFlags);
       this.#end(lease);
     });
   }
@@ -171,17 +171,17 @@ export class Releases {
   }
 
   #begin(lease: LeaseRef): void {
-    lease.ownerClaim?.retain();
+    lease.ownerEntry?.retain();
     if (!lease.isReplayable) return;
     const key = hexOf(lease.leaseId);
     this.#pending.set(key, (this.#pending.get(key) ?? 0) + 1);
-    const claimants = [...(this.#claims.get(key) ?? [])];
-    this.#claims.delete(key);
-    for (const claimant of claimants) claimant.onReleasedElsewhere(releasedElsewhere());
+    const users = [...(this.#leaseUsers.get(key) ?? [])];
+    this.#leaseUsers.delete(key);
+    for (const user of users) user.onReleasedElsewhere(releasedElsewhere());
   }
 
   #end(lease: LeaseRef): void {
-    lease.ownerClaim?.drop();
+    lease.ownerEntry?.drop();
     if (!lease.isReplayable) return;
     const key = hexOf(lease.leaseId);
     const left = (this.#pending.get(key) ?? 0) - 1;

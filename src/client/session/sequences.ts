@@ -8,9 +8,12 @@ import { assert } from '../../collections/assert.js';
 import { ACKNOWLEDGED_SINGLES_MAX } from '../../limits.js';
 import { SESSION_SEQUENCES_MAX } from '../bounds.js';
 
-/** What one request acknowledges: everything up to `mark`, and `singles` above it in any order. */
+/**
+ * What one request acknowledges: everything up to `cumulative`, and `singles` above it in any
+ * order.
+ */
 export interface Acknowledgement {
-  readonly mark: number;
+  readonly cumulative: number;
   readonly singles: readonly number[];
 }
 
@@ -19,14 +22,14 @@ const NO_SINGLES: readonly number[] = [];
 export class Sequences {
   readonly #windowMax: number;
   #last = 0;
-  #mark = 0;
+  #cumulative = 0;
   /** Replies show that every sequence up to this one has reached the cluster. */
   #known = 0;
-  /** Settled, above the mark. */
+  /** Settled, above the cumulative ack. */
   readonly #settled = new Set<number>();
   /** Settled or seen in the queue, above #known. */
   readonly #reached = new Set<number>();
-  /** Settled above the mark and not yet carried by a request. */
+  /** Settled above the cumulative ack and not yet carried by a request. */
   readonly #unsent = new Set<number>();
   /** Sent or about to be, neither settled nor queued. */
   #open = 0;
@@ -39,9 +42,9 @@ export class Sequences {
     this.#windowMax = windowMax;
   }
 
-  /** The mark that the next request will carry. */
-  get mark(): number {
-    return this.#mark;
+  /** The cumulative ack that the next request will carry. */
+  get cumulative(): number {
+    return this.#cumulative;
   }
 
   /**
@@ -55,7 +58,7 @@ export class Sequences {
   }
 
   get #floor(): number {
-    return Math.max(this.#mark, this.#known);
+    return Math.max(this.#cumulative, this.#known);
   }
 
   /** Takes the next number, starting at 1. Requires hasCapacity. */
@@ -69,7 +72,8 @@ export class Sequences {
   /** The cluster answered that the wait of this sequence stands in the queue. */
   queued(sequence: number): void {
     assert(sequence <= this.#last, 'a sequence is taken before it is queued');
-    if (this.#queued.has(sequence) || sequence <= this.#mark || this.#settled.has(sequence)) return;
+    if (this.#queued.has(sequence) || sequence <= this.#cumulative || this.#settled.has(sequence))
+      return;
     this.#queued.add(sequence);
     this.#open -= 1;
     this.#reach(sequence);
@@ -78,25 +82,25 @@ export class Sequences {
   /** The caller has the final result of this sequence, or will never ask for it. */
   settle(sequence: number): void {
     assert(sequence <= this.#last, 'I6: a sequence is taken before it is acknowledged');
-    if (sequence <= this.#mark || this.#settled.has(sequence)) return;
+    if (sequence <= this.#cumulative || this.#settled.has(sequence)) return;
     if (!this.#queued.delete(sequence)) this.#open -= 1;
     assert(this.#open >= 0, 'a sequence leaves the window once');
     this.#reach(sequence);
-    if (sequence === this.#mark + 1) {
-      this.#mark = sequence;
+    if (sequence === this.#cumulative + 1) {
+      this.#cumulative = sequence;
     } else {
       this.#settled.add(sequence);
       this.#unsent.add(sequence);
     }
-    while (this.#settled.size > 0 && this.#settled.delete(this.#mark + 1)) {
-      this.#mark += 1;
-      this.#unsent.delete(this.#mark);
+    while (this.#settled.size > 0 && this.#settled.delete(this.#cumulative + 1)) {
+      this.#cumulative += 1;
+      this.#unsent.delete(this.#cumulative);
     }
   }
 
   /** The acknowledgement for the next request. Pass it to confirm() or requeue() exactly once. */
   acknowledge(): Acknowledgement {
-    if (this.#unsent.size === 0) return { mark: this.#mark, singles: NO_SINGLES };
+    if (this.#unsent.size === 0) return { cumulative: this.#cumulative, singles: NO_SINGLES };
     const singles: number[] = [];
     for (const single of this.#unsent) {
       if (singles.length === ACKNOWLEDGED_SINGLES_MAX) break;
@@ -104,7 +108,7 @@ export class Sequences {
       this.#unsent.delete(single);
     }
     this.#carried += singles.length;
-    return { mark: this.#mark, singles };
+    return { cumulative: this.#cumulative, singles };
   }
 
   /** The request that carried it was applied. */
@@ -118,7 +122,7 @@ export class Sequences {
     this.#carried -= acknowledgement.singles.length;
     assert(this.#carried >= 0, 'an acknowledgement is confirmed or requeued once');
     for (const single of acknowledgement.singles) {
-      if (single > this.#mark) this.#unsent.add(single);
+      if (single > this.#cumulative) this.#unsent.add(single);
     }
   }
 

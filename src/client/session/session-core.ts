@@ -19,7 +19,7 @@ import type { ClientDependencies } from '../dependencies.js';
 import { ErrorCode, HoldfastError, isAboveLevel } from '../errors.js';
 import { Hold, type HoldOwner } from '../lease/hold.js';
 import { LeaseChecks } from '../lease/lease-checks.js';
-import type { Keeper, OwnedLease } from '../lease/owned-lease.js';
+import type { LeaseSession, OwnedLease } from '../lease/owned-lease.js';
 import { type Renewable, RenewalLoop } from '../lease/renewal-loop.js';
 import { SessionLeases } from '../lease/session-leases.js';
 import { markHandled } from '../mark-handled.js';
@@ -59,7 +59,7 @@ export interface WindowWaiter extends SessionWatcher {
   onCapacity(): void;
 }
 
-export class SessionCore implements Binding, HoldOwner, Keeper, Renewable {
+export class SessionCore implements Binding, HoldOwner, LeaseSession, Renewable {
   /** The session's id: 32 hexadecimal digits. */
   readonly key: string;
   readonly description = 'session';

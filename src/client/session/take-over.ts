@@ -13,7 +13,7 @@ import type { SessionCore } from './session-core.js';
 /** Resolves with the leases by token. One that is lost meanwhile is among them, and says so. */
 export async function adoptLeases(
   dependencies: ClientDependencies,
-  keeper: SessionCore,
+  leaseSession: SessionCore,
   timeLeft: TimeLeft,
 ): Promise<OwnedLease[]> {
   const { context, leader } = dependencies;
@@ -21,18 +21,19 @@ export async function adoptLeases(
   let afterToken: number | null = null;
   do {
     const operation = operationOf(Commands.SessionLeases, {
-      session: keeper.idBytes,
-      secret: keeper.secret,
+      session: leaseSession.idBytes,
+      secret: leaseSession.secret,
       afterToken,
     });
     const call = leader.call({ operation, deadlineMs: timeLeft.ms, isLogged: false });
     const page = resultOf(Commands.SessionLeases, await call.result);
-    if (!keeper.isLive) throw keeper.hold.error ?? new HoldfastError(ErrorCode.SessionExpired);
+    if (!leaseSession.isLive)
+      throw leaseSession.hold.error ?? new HoldfastError(ErrorCode.SessionExpired);
     // The take-over itself is a sample, so there is one.
-    const own = { keeper, sample: context.sample as Sample, now: context.clock.read() };
+    const own = { leaseSession, sample: context.sample as Sample, now: context.clock.read() };
     for (let at = 0; at < page.leases.length; at += 1) {
       const lease = new OwnedLease(dependencies, { ...leaseOf(listAt(page.leases, at)), ...own });
-      keeper.add(lease);
+      leaseSession.add(lease);
       leases.push(lease);
     }
     afterToken = page.nextToken as number | null;
@@ -41,7 +42,7 @@ export async function adoptLeases(
 }
 
 /** Reads lease id, names, TTL and holder. */
-function leaseOf(row: readonly unknown[]): Omit<OwnedLeaseInit, 'keeper' | 'sample' | 'now'> {
+function leaseOf(row: readonly unknown[]): Omit<OwnedLeaseInit, 'leaseSession' | 'sample' | 'now'> {
   const names = listAt(row, 1).map((_, at, all) => nameAt(all, at));
   const holder = holderOf(listAt(row, 3));
   const { token, deadlineMs, holdMsMax = 0, bestEffort = false } = holder;
@@ -53,7 +54,7 @@ function leaseOf(row: readonly unknown[]): Omit<OwnedLeaseInit, 'keeper' | 'samp
     keptOptions: { mode, permits, capacity, lockDelayMs, holdMsMin },
     grant: { ...grant, deadlineMs, holdMsMax, isBestEffort: bestEffort },
     holdUntilMs: holdMsMax === 0 ? 0 : holder.sinceMs + holdMsMax,
-    ownerClaim: undefined,
+    ownerEntry: undefined,
     isReplayable: false,
   };
 }

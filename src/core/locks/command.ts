@@ -53,8 +53,8 @@ class CommandRecord {
   session3 = 0;
 
   /** Cumulative acknowledgement: every sequence up to this one; -1 for none. */
-  acknowledgedMark = -1;
-  /** The first acknowledgedCount elements are single sequences above the mark. */
+  cumulativeAck = -1;
+  /** The first acknowledgedCount elements are single sequences above the cumulative ack. */
   readonly acknowledged = new Float64Array(ACKNOWLEDGED_SINGLES_MAX);
   acknowledgedCount = 0;
   traceOffset = -1;
@@ -120,7 +120,7 @@ class CommandRecord {
     this.requestBytes = 0;
     this.hasSession = false;
     this.session0 = this.session1 = this.session2 = this.session3 = 0;
-    this.acknowledgedMark = -1;
+    this.cumulativeAck = -1;
     this.acknowledgedCount = 0;
     this.traceOffset = -1;
     this.nameOffset = -1;

@@ -137,7 +137,7 @@ export class LockMachine {
     return {
       locks: locks.count,
       leases: leases.liveCount,
-      waits: waits.count - waits.memberCount,
+      waits: waits.count - waits.setEntryCount,
       sessions: sessions.count,
       results: results.count,
       disabled: disabled.count,

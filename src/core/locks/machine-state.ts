@@ -40,7 +40,7 @@ export interface MembersReading {
 class AcquireRequest {
   ttlMs = 0;
   waitMs = 0;
-  /** Null for a plain exclusive lock. */
+  /** Null for an ordinary exclusive lock. */
   options: LeaseOptions | null = null;
   /** The slot of each name's lock, or NONE. */
   readonly locks = new Int32Array(NAME_SET_MAX);
@@ -87,7 +87,7 @@ export class MachineState {
   readonly completions = new CompletionBatch();
   readonly jobs = new Jobs();
   /** Locks that await a hand-over (hand-over.ts). Empty when no job runs. */
-  readonly marks: number[] = [];
+  readonly locksToGrant: number[] = [];
   /** Locks and sessions that lazy expiry has walked in this entry; nothing in them is overdue. */
   readonly checkedLocks = new Set<number>();
   readonly checkedSessions = new Set<number>();
@@ -109,10 +109,10 @@ export class MachineState {
   parameters1 = 0;
   /**
    * What a command that is applied again (jobs.ts) must know of its first attempt: it passed the
-   * window check, its mark covers a pending wait, or it expelled this session.
+   * window check, its ack covers a pending wait, or it expelled this session.
    */
   isWindowChecked = false;
-  isMarkRefused = false;
+  isAckRefused = false;
   expelledSession = NONE;
 
   constructor(

@@ -1,7 +1,7 @@
 /** A replica's own, unreplicated state for authentication and audit notes. */
 import type { AccessTable } from '../../core/locks/access/access-table.js';
 import type { SecurityPort } from '../ports.js';
-import { Directory } from './directory.js';
+import { Identities } from './identities.js';
 import { Notes } from './notes.js';
 
 /** For a replica that runs without a server: no token is valid, and nothing is reported. */
@@ -16,7 +16,7 @@ const NO_SECURITY: SecurityPort = {
 };
 
 export class AccessState {
-  directory: Directory;
+  identities: Identities;
   readonly notes: Notes;
   /** True once this node has applied everything that it had before it started, or is current. */
   isCaughtUp = false;
@@ -30,7 +30,7 @@ export class AccessState {
     nodeId: number,
     readonly port: SecurityPort = NO_SECURITY,
   ) {
-    this.directory = new Directory(table, port.wasAuthEnabled, false);
+    this.identities = new Identities(table, port.wasAuthEnabled, false);
     this.notes = new Notes(nodeId, (operation) => port.submit(operation));
   }
 }

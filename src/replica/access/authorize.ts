@@ -32,7 +32,7 @@ const HOLDER_COMMANDS: ReadonlySet<number> = new Set([
 ]);
 
 export function rightsOf({ access }: AccessContext, { identity }: Connection): Rights {
-  return access.directory.isOpen ? ALL_RIGHTS : identity.rights;
+  return access.identities.isOpen ? ALL_RIGHTS : identity.rights;
 }
 
 /** For a request without a lock name. */
@@ -47,7 +47,7 @@ export function mayRunCommand(
   command: Command,
 ): boolean {
   if (row.isInternal) return identity.kind === 'node' && row.number === CommandKind.Note;
-  if (state.access.directory.isOpen) return true;
+  if (state.access.identities.isOpen) return true;
   const { nameOffset, kind } = command;
   if (nameOffset >= 0) return allowsNames(identity.rights, row.verb, command);
   if (identity.kind === 'holder') {
@@ -105,7 +105,7 @@ export function mayRunQuery(
   row: CommandRow,
   query: Query,
 ): boolean {
-  if (state.access.directory.isOpen || row.number === CommandKind.Hello) return true;
+  if (state.access.identities.isOpen || row.number === CommandKind.Hello) return true;
   if (identity.kind === 'holder') return HOLDER_COMMANDS.has(row.number);
   const { verb } = row;
   if (VERB_ROWS[verb].scope !== 'name') return hasVerb(identity, verb);
@@ -153,7 +153,7 @@ export function onDenied(
 export function note(state: AccessContext, attempt: Attempt, code: number): void {
   const { access, options } = state;
   const { identity, verb, subject, name, address } = attempt;
-  if (access.directory.isOpen || VERB_ROWS[verb].isPrivileged !== true) return;
+  if (access.identities.isOpen || VERB_ROWS[verb].isPrivileged !== true) return;
   access.notes.add(
     { caller: identity.principal, subject, code, name, address },
     options.clock.nowUs(),

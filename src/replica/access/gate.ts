@@ -18,7 +18,7 @@ export class AccessGate implements AccessPolicy {
 
   get isAuthEnabled(): boolean {
     const { access, machine } = this.state;
-    return machine.access.cluster.isAuthEnabled || access.directory.isUnsure;
+    return machine.access.cluster.isAuthEnabled || access.identities.isUnsure;
   }
 
   /** True when this node may be behind, so that a refusal should wait for a linearizable read. */
@@ -34,11 +34,11 @@ export class AccessGate implements AccessPolicy {
   identify(credential: Credential): Identity {
     const { access } = this.state;
     followAccess(this.state);
-    return access.directory.identify(credential, access.port.unixMs());
+    return access.identities.identify(credential, access.port.unixMs());
   }
 
   knows(credential: Credential): boolean {
-    return this.state.access.directory.knows(credential);
+    return this.state.access.identities.knows(credential);
   }
 
   /** The names of a lease that `identity` may use: none if it has ended, null if it is unknown. */
@@ -55,8 +55,8 @@ export class AccessGate implements AccessPolicy {
     credential: Credential,
     origin: Origin,
   ): { code: number; message: string } {
-    const { directory, port } = this.state.access;
-    if (attempt.identity === NOBODY) port.onUnauthenticated(directory.causeOf(credential), origin);
+    const { identities, port } = this.state.access;
+    if (attempt.identity === NOBODY) port.onUnauthenticated(identities.causeOf(credential), origin);
     return onDenied(this.state, attempt);
   }
 

@@ -12,7 +12,7 @@ import { replyRefusal } from '../connections/replies.js';
 import { endForbiddenWatches } from '../events/watch-admission.js';
 import { settledIndex } from '../quotas/context.js';
 import type { AccessContext } from './context.js';
-import { Directory } from './directory.js';
+import { Identities } from './identities.js';
 
 /** The same for every cause, so that a caller learns nothing about tokens or principals. */
 export const UNAUTHENTICATED_MESSAGE =
@@ -36,17 +36,18 @@ function isUnsure(state: AccessContext): boolean {
 /** Call it before serving anything, whenever entries may have been applied. */
 export function followAccess(state: AccessContext): void {
   const { access, machine } = state;
-  const { directory } = access;
+  const { identities } = access;
   if (!access.isCaughtUp) {
     const { lastIndex } = state.options.logState;
     access.isCaughtUp =
       state.appliedIndex >= lastIndex || isServing(state) || state.reads.wasEverCurrent;
-    access.isReviewDue ||= directory.isUnsure !== isUnsure(state);
+    access.isReviewDue ||= identities.isUnsure !== isUnsure(state);
   }
   const mayExpire = access.nextExpiryMs !== Number.POSITIVE_INFINITY;
   if (mayExpire && access.port.unixMs() >= access.nextExpiryMs) access.isReviewDue = true;
-  const isSame = directory.table === machine.access && directory.version === machine.access.version;
-  if (!isSame || access.isReviewDue || directory.hasHolders !== hasHolders(state)) review(state);
+  const isSame =
+    identities.table === machine.access && identities.version === machine.access.version;
+  if (!isSame || access.isReviewDue || identities.hasHolders !== hasHolders(state)) review(state);
 }
 
 export function onAccessTick(state: AccessContext, nowUs: number): void {
@@ -56,19 +57,19 @@ export function onAccessTick(state: AccessContext, nowUs: number): void {
 
 function review(state: AccessContext): void {
   const { access, machine } = state;
-  access.directory = new Directory(machine.access, isUnsure(state), hasHolders(state));
+  access.identities = new Identities(machine.access, isUnsure(state), hasHolders(state));
   access.isReviewDue = false;
   access.nextExpiryMs = Number.POSITIVE_INFINITY;
   const areAccountsNew = state.accounts.configure(machine.access);
   const unixMs = access.port.unixMs();
   for (const connection of state.connections) {
     if (!connection.hasHandshake) continue;
-    if (unixMs < connection.expiryMs && access.directory.isCurrent(connection.identity)) {
+    if (unixMs < connection.expiryMs && access.identities.isCurrent(connection.identity)) {
       access.nextExpiryMs = Math.min(access.nextExpiryMs, connection.expiryMs);
       if (areAccountsNew) state.accounts.assign(connection, state.watches.countOf(connection));
       continue;
     }
-    const identity = access.directory.identify(connection.credential, unixMs);
+    const identity = access.identities.identify(connection.credential, unixMs);
     if (identity === NOBODY) {
       disconnect(state, connection, 0);
       continue;
@@ -85,7 +86,7 @@ export function bind(state: AccessContext, connection: Connection, identity: Ide
   connection.identity = identity;
   connection.principal = identity.kind === 'open' ? connection.openPrincipal : identity.principal;
   state.accounts.assign(connection, watches.countOf(connection));
-  const expiryMs = access.directory.expiryOf(connection.credential);
+  const expiryMs = access.identities.expiryOf(connection.credential);
   connection.expiryMs = expiryMs;
   if (identity !== NOBODY) access.nextExpiryMs = Math.min(access.nextExpiryMs, expiryMs);
 }
@@ -104,12 +105,12 @@ export function disconnect(
   // The gateway's shared connections stand for no caller.
   if (connection.id !== 0 || origin.address !== '') {
     counters.unauthenticated += 1;
-    access.port.onUnauthenticated(access.directory.causeOf(credential), origin);
+    access.port.onUnauthenticated(access.identities.causeOf(credential), origin);
   }
   replyRefusal(state, connection, correlation, ErrorCode.Unauthenticated, UNAUTHENTICATED_MESSAGE);
   connection.transport.close();
 }
 
 export function needsConfirmation(state: AccessContext): boolean {
-  return state.access.directory.isUnsure || (state.raft.leaderId !== 0 && !isServing(state));
+  return state.access.identities.isUnsure || (state.raft.leaderId !== 0 && !isServing(state));
 }

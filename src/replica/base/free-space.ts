@@ -14,7 +14,7 @@ export class FreeSpace {
   isLow = false;
   /** This node leads, and fewer than a majority of the voters have enough free space. */
   isShort = false;
-  /** Ticks until a low leader may try to hand over. */
+  /** Ticks until a low leader may try to transfer leadership. */
   pauseTicks = 0;
   private ticks = 0;
   /** The term that `reports` belongs to. */

@@ -66,7 +66,7 @@ function whoAmI({ access }: ReadContext, { connection }: PendingRead): Answer {
   const { tokenHash } = connection.credential;
   // The rules of 16 large roles are below 200 KiB, and so fit a frame.
   return {
-    auth_enabled: !access.directory.isOpen,
+    auth_enabled: !access.identities.isOpen,
     principal: name,
     number: connection.principal,
     tenant: tenant || null,

@@ -36,7 +36,7 @@ export function handleHello(state: ReadContext, read: PendingRead): void {
     return;
   }
   const credential = credentialOf(state, read);
-  const identity = access.directory.identify(credential, access.port.unixMs());
+  const identity = access.identities.identify(credential, access.port.unixMs());
   if (identity === NOBODY && tryConfirm(state, read)) return;
   connection.credential = credential;
   if (identity === NOBODY) {

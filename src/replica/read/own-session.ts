@@ -26,7 +26,7 @@ export function provenSession(state: ReadContext, read: PendingRead): SessionRea
 export function readableSession(state: ReadContext, read: PendingRead): SessionReading | null {
   const { access, attachments, machine } = state;
   const session = findSession(state, read);
-  if (session === null || access.directory.isOpen || session.owner !== PRINCIPAL_BUILT_IN) {
+  if (session === null || access.identities.isOpen || session.owner !== PRINCIPAL_BUILT_IN) {
     return session;
   }
   const { slot } = session;

@@ -94,7 +94,7 @@ function readCounters(state: ReadContext): { [name: string]: number } {
     connections: state.connections.size,
     watches: state.watches.count,
     watch_fan_out: state.watches.greatestFanOut(),
-    auth_enabled: state.access.directory.isOpen ? 0 : 1,
+    auth_enabled: state.access.identities.isOpen ? 0 : 1,
     watches_behind: state.watches.behind.length,
     oldest_revision: state.events.oldest,
     oldest_audited_revision: oldestAudited(state),

@@ -7,7 +7,7 @@ import { MIB } from '../../collections/units.js';
 import { Role } from '../../core/raft/effects.js';
 import { LOG_FREE_BYTES_LOW, LOG_FREE_BYTES_RECOVERED } from '../../limits.js';
 import { isServing } from '../base/context.js';
-import { LOW_HAND_OVER_TICKS } from '../limits.js';
+import { LOW_TRANSFER_TICKS } from '../limits.js';
 import { mostAdvanced } from '../members/leader-transfer.js';
 import type { DiskContext } from './context.js';
 
@@ -64,7 +64,7 @@ function leaveLowDisk(state: DiskContext): void {
   const { freeSpace, raft, counters } = state;
   const target = mostAdvanced(state, (nodeId) => hasAmpleSpace(state, nodeId));
   if (target === 0 || !raft.transfer(target)) return;
-  freeSpace.pauseTicks = LOW_HAND_OVER_TICKS;
+  freeSpace.pauseTicks = LOW_TRANSFER_TICKS;
   counters.low_hand_overs += 1;
 }
 

@@ -7,7 +7,7 @@ import { mostAdvanced } from '../members/leader-transfer.js';
 import type { DiskContext } from './context.js';
 import { hasAmpleSpace } from './low-disk.js';
 
-/** Runs each tick. A target that is low on space is the second choice: it would hand over again. */
+/** Runs each tick. A target that is low on space is the second choice: it would transfer again. */
 export function leaveSlowDisk(state: DiskContext): void {
   const { raft, counters, options } = state;
   if (!raft.isDiskSlow || !isServing(state)) return;

@@ -89,10 +89,10 @@ function isPrintableAscii(view: DataView, from: number, end: number): boolean {
   let last = view.getInt32(end - 4, true);
   const before = 8 * (4 - (end - from));
   if (before > 0) last = (last >>> before) | (SPACES << (32 - before));
-  let marks = (last - SPACES) | (last + ONES) | last;
+  let bits = (last - SPACES) | (last + ONES) | last;
   for (let at = from; at < end - 4; at += 4) {
     const word = view.getInt32(at, true);
-    marks |= (word - SPACES) | (word + ONES) | word;
+    bits |= (word - SPACES) | (word + ONES) | word;
   }
-  return (marks & UPPER_BITS) === 0;
+  return (bits & UPPER_BITS) === 0;
 }

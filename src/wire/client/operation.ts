@@ -88,7 +88,7 @@ function checkHead({ request, session }: CommandRow, command: Command): number {
   const { requestKind, hasSession } = command;
   const isSequence = requestKind === RequestKind.Sequence;
   if (isSequence && !hasSession) return FAULT_SESSION;
-  if (command.acknowledgedMark >= 0 && !isSequence) return FAULT_ACKNOWLEDGED;
+  if (command.cumulativeAck >= 0 && !isSequence) return FAULT_ACKNOWLEDGED;
   if (session === (hasSession ? 'forbidden' : 'needed')) return FAULT_SESSION;
   if (request === 'free' && requestKind !== RequestKind.Free) return FAULT_REQUEST;
   return request === 'needed' && requestKind === RequestKind.None ? FAULT_REQUEST : Fault.None;
@@ -162,19 +162,19 @@ function decodeAcknowledged(
 ): number {
   const cumulative = unsignedAt(bytes, from, end);
   if (cumulative !== INVALID) {
-    command.acknowledgedMark = cumulative;
+    command.cumulativeAck = cumulative;
     return from + integerBytes(bytes[from]!);
   }
   const count = arrayAt(bytes, from, end);
   if (count < 1 || count > 1 + ACKNOWLEDGED_SINGLES_MAX) return -FAULT_ACKNOWLEDGED;
   let at = from + arrayHeaderBytes(bytes[from]!);
-  const mark = unsignedAt(bytes, at, end);
-  if (mark < 0) return -FAULT_ACKNOWLEDGED;
-  command.acknowledgedMark = mark;
+  const ack = unsignedAt(bytes, at, end);
+  if (ack < 0) return -FAULT_ACKNOWLEDGED;
+  command.cumulativeAck = ack;
   at += integerBytes(bytes[at]!);
   for (let single = 0; single < count - 1; single += 1) {
     const sequence = unsignedAt(bytes, at, end);
-    if (sequence <= mark) return -FAULT_ACKNOWLEDGED;
+    if (sequence <= ack) return -FAULT_ACKNOWLEDGED;
     command.acknowledged[single] = sequence;
     at += integerBytes(bytes[at]!);
   }

@@ -17,7 +17,7 @@ import {
   PEER_PROBES_LOST_MAX,
   SNAPSHOT_ANSWER_MS_MAX,
 } from '../../../src/net/limits.js';
-import { LOW_HAND_OVER_TICKS, WATCH_OUT_BYTES_MAX } from '../../../src/replica/limits.js';
+import { LOW_TRANSFER_TICKS, WATCH_OUT_BYTES_MAX } from '../../../src/replica/limits.js';
 import { SCRUB_BYTES_PER_SECOND, SCRUB_PAUSE_MS } from '../../../src/server/limits.js';
 import { LOG_SILENCE_MS_MAX } from '../../../src/storage/limits.js';
 import { HISTORY_SLICE_MS } from '../../../src/workers/limits.js';
@@ -79,7 +79,7 @@ export const DEGRADATION: readonly DegradationRow[] = [
   {
     dependency: 'free space on one disk',
     timeOut: `below ${LOG_FREE_BYTES_LOW / MIB} MiB beside the ballast`,
-    retry: `a leader tries a transfer every ${(LOW_HAND_OVER_TICKS * TICK_MS) / 1_000} s`,
+    retry: `a leader tries a transfer every ${(LOW_TRANSFER_TICKS * TICK_MS) / 1_000} s`,
     circuit: `open until there are ${LOG_FREE_BYTES_RECOVERED / MIB} MiB beside the ballast`,
     mode: 'continue',
     does: 'deletes its ballast, takes a snapshot, drops history, transfers leadership',

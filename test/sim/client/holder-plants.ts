@@ -175,8 +175,8 @@ const DELAY_PLANTS: readonly ClientPlant[] = [
     theme: 'stale holders',
     seed: 90,
     file: 'client/lease/owned-lease.ts',
-    find: 'this.#keeper?.isLive === false) return;',
-    replace: 'this.#keeper?.isLive === false) return;\n    this.owedDelayMs = 0;',
+    find: 'this.#leaseSession?.isLive === false) return;',
+    replace: 'this.#leaseSession?.isLive === false) return;\n    this.owedDelayMs = 0;',
   },
   {
     name: 'the close of a lost session skips the lock delay',

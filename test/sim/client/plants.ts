@@ -99,7 +99,7 @@ const PLAIN_PLANTS: readonly ClientPlant[] = [
     checker: 'orphans',
     seed: 4,
     file: 'client/lease/acquire.ts',
-    find: 'if (!isClaimed) await releases.release(lease, this.#stepMs).promise;',
+    find: 'if (!isInUse) await releases.release(lease, this.#stepMs).promise;',
     replace: '',
   },
   {

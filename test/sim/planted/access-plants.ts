@@ -21,7 +21,7 @@ const BUGS: readonly Plant[] = [
     name: 'access: a follower refuses a token that it has not applied yet',
     file: 'replica/read/hello.ts',
     find: 'if (identity === NOBODY && tryConfirm(state, read)) return;',
-    replace: 'if (access.directory.isUnsure && tryConfirm(state, read)) return;',
+    replace: 'if (access.identities.isUnsure && tryConfirm(state, read)) return;',
   },
   {
     name: 'access: a read is not authorized again at its read point',

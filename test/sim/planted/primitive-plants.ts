@@ -24,8 +24,8 @@ export const PRIMITIVE_PLANTS: readonly Plant[] = [
   plant(
     'readers stay queued when the writer ahead of them leaves',
     QUEUES,
-    'if (!isExclusivelyTaken(state, lock)) state.marks.push(lock);',
-    'if (locks.length > 1 && !isExclusivelyTaken(state, lock)) state.marks.push(lock);',
+    'if (!isExclusivelyTaken(state, lock)) state.locksToGrant.push(lock);',
+    'if (locks.length > 1 && !isExclusivelyTaken(state, lock)) state.locksToGrant.push(lock);',
   ),
   plant(
     'the end of one reader tells older watchers that the lock is free',
@@ -67,8 +67,8 @@ export const PRIMITIVE_PLANTS: readonly Plant[] = [
   plant(
     'the end of a set hands over only its first lock',
     LEASES,
-    'options, until);\n  }\n  state.marks.push(...locks);',
-    'options, until);\n  }\n  state.marks.push(locks[0] as number);',
+    'options, until);\n  }\n  state.locksToGrant.push(...locks);',
+    'options, until);\n  }\n  state.locksToGrant.push(locks[0] as number);',
   ),
   plant(
     'a cycle through a queue is missed',

@@ -184,6 +184,6 @@ export const STORAGE_PLANTS: readonly Plant[] = [
     name: 'wire: acknowledged singles are read as a mark',
     file: 'wire/client/operation.ts',
     find: 'command.acknowledged[single] = sequence;',
-    replace: 'command.acknowledgedMark = sequence;',
+    replace: 'command.cumulativeAck = sequence;',
   },
 ];

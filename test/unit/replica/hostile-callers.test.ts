@@ -111,7 +111,7 @@ t.test('a hello behind a refused one does not open the closed connection', async
 t.test('anonymous callers with a role do not make a node review its connections', async (t) => {
   const scene = new Scene();
   scene.change(Commands.AuthEnable, { roles: 'a' });
-  const { directory } = scene.state.access;
+  const { identities } = scene.state.access;
   const anonymous = scene.connect(null);
   const [, code, , , lease] = scene.call(
     anonymous,
@@ -119,7 +119,7 @@ t.test('anonymous callers with a role do not make a node review its connections'
   );
   t.equal(code, ErrorCode.Ok);
   t.equal(scene.call(anonymous, scene.operation(Commands.Release, { lease }))[1], ErrorCode.Ok);
-  t.ok(scene.state.access.directory === directory, 'the identities were not resolved again');
+  t.ok(scene.state.access.identities === identities, 'the identities were not resolved again');
 });
 
 t.test('a change leaves the connections alone that it does not concern', async (t) => {

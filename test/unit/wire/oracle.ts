@@ -269,7 +269,7 @@ function wordsToBytes(...words: number[]): Uint8Array {
 }
 
 function headOf(command: Command): PackValue[] {
-  const { acknowledgedMark, acknowledgedCount, acknowledged } = command;
+  const { cumulativeAck, acknowledgedCount, acknowledged } = command;
   const singles = [...acknowledged.subarray(0, acknowledgedCount)];
   const isFree = command.requestKind === RequestKind.Free;
   return [
@@ -280,7 +280,7 @@ function headOf(command: Command): PackValue[] {
     command.hasSession
       ? wordsToBytes(command.session0, command.session1, command.session2, command.session3)
       : null,
-    singles.length === 0 ? numberOrNil(acknowledgedMark) : [acknowledgedMark, ...singles],
+    singles.length === 0 ? numberOrNil(cumulativeAck) : [cumulativeAck, ...singles],
     rangeOrNil(command, command.traceOffset, 16),
   ];
 }

@@ -1,6 +1,6 @@
 /**
  * The records of the access state, and their bounds. A record is stored as JSON text whose
- * characters are bytes, so member names and their order are on disk and must never change.
+ * characters are bytes, so property names and their order are on disk and must never change.
  */
 import type { Verb } from '../../../schema/verbs.js';
 
@@ -64,7 +64,7 @@ export const QUOTA_SCOPES = {
 } as const satisfies Record<string, readonly QuotaLimit[]>;
 export type QuotaScope = keyof typeof QUOTA_SCOPES;
 
-/** Its name is the prefix. An absent member sets no limit. */
+/** Its name is the prefix. An absent property sets no limit. */
 export interface PolicyRecord {
   /** The revision of the change. */
   readonly revision: number;

@@ -9,7 +9,7 @@ import { answerKnown, refuseField, storePending, storeResult } from '../dedup/re
 import { describeCycle, findCycle } from '../grants/deadlock.js';
 import { expireLockIfDue } from '../grants/hand-over.js';
 import { firstClaim, fits } from '../grants/holders.js';
-import { createLease, grantPlain, grantWithOptions, showGrant } from '../grants/lease-rules.js';
+import { createLease, grantOrdinary, grantWithOptions, showGrant } from '../grants/lease-rules.js';
 import { createWait, enqueue } from '../grants/queue-rules.js';
 import { reserveLock } from '../grants/reserved-locks.js';
 import type { MachineState } from '../machine-state.js';
@@ -150,7 +150,7 @@ function grantNow(state: MachineState, command: Command, outcome: Outcome): void
   const metadata = state.keep(command.bytes, command.metadataOffset, command.metadataBytes);
   const session = command.hasSession ? state.currentSession : NONE;
   const lease = createLease(state, lock, session, command.principal, ttlMs, metadata);
-  if (options === null || locks === null) grantPlain(state, lease, 0);
+  if (options === null || locks === null) grantOrdinary(state, lease, 0);
   else grantWithOptions(state, lease, 0, locks, options);
   showGrant(state, lease, outcome);
 }

@@ -17,8 +17,8 @@ import { NONE } from '../tables/table.js';
 import { digestParameters } from './parameters.js';
 import { freeResultsBound } from './reserve.js';
 
-/** A mark that rises by more sequences than this is applied by a job. */
-const MARK_RISE_AT_ONCE_MAX = 2_048;
+/** A cumulative ack that rises by more sequences than this is applied by a job. */
+const ACK_RISE_AT_ONCE_MAX = 2_048;
 
 /** Refuses with BAD_REQUEST or LIMIT, naming the field. */
 export function refuseField(outcome: Outcome, code: number, field: string): void {
@@ -282,13 +282,13 @@ function writeCancelled(state: MachineState, slot: number): void {
 
 /** False, and nothing changed, when a pending wait or a sequence past the window is named. */
 function applyAcknowledgements(state: MachineState, session: number, command: Command): boolean {
-  const mark = command.acknowledgedMark;
+  const ack = command.cumulativeAck;
   const singles = command.acknowledgedCount;
   const { sessions } = state;
-  const isNews = mark > (sessions.mark[session] as number);
+  const isNews = ack > (sessions.cumulativeAck[session] as number);
   if (!isNews && singles === 0) return true;
   if (!areSinglesAcknowledgeable(state, session, command)) return false;
-  if (isNews && !tryRaiseMark(state, session, mark)) return false;
+  if (isNews && !tryRaiseAck(state, session, ack)) return false;
   sessions.digest.touch(session);
   for (let i = 0; i < singles; i += 1) {
     acknowledgeSingle(state, session, command.acknowledged[i] as number, command.principal);
@@ -302,7 +302,7 @@ function areSinglesAcknowledgeable(
   session: number,
   command: Command,
 ): boolean {
-  const floor = Math.max(state.sessions.floor[session] as number, command.acknowledgedMark);
+  const floor = Math.max(state.sessions.floor[session] as number, command.cumulativeAck);
   const far = floor + state.settings.sessionWindow;
   for (let i = 0; i < command.acknowledgedCount; i += 1) {
     const sequence = command.acknowledged[i] as number;
@@ -321,32 +321,32 @@ function isAnyPending(state: MachineState, session: number, from: number, to: nu
   return false;
 }
 
-/** Drops the records up to `mark`. False, and nothing changed, if one of them is pending. */
-function tryRaiseMark(state: MachineState, session: number, mark: number): boolean {
-  const old = state.sessions.mark[session] as number;
-  if (mark - old > MARK_RISE_AT_ONCE_MAX) {
-    if (!state.isMarkRefused) state.jobs.before(raiseMarkFar(state, session, mark));
-    const isRaised = !state.isMarkRefused;
-    state.isMarkRefused = false;
+/** Drops the records up to `ack`. False, and nothing changed, if one of them is pending. */
+function tryRaiseAck(state: MachineState, session: number, ack: number): boolean {
+  const old = state.sessions.cumulativeAck[session] as number;
+  if (ack - old > ACK_RISE_AT_ONCE_MAX) {
+    if (!state.isAckRefused) state.jobs.before(raiseAckFar(state, session, ack));
+    const isRaised = !state.isAckRefused;
+    state.isAckRefused = false;
     return isRaised;
   }
-  if (isAnyPending(state, session, old + 1, mark)) return false;
-  for (let sequence = old + 1; sequence <= mark; sequence += 1) {
+  if (isAnyPending(state, session, old + 1, ack)) return false;
+  for (let sequence = old + 1; sequence <= ack; sequence += 1) {
     const slot = state.results.findSequence(session, sequence);
     if (slot !== NONE) dropRecord(state, session, slot);
   }
-  setMark(state, session, mark);
+  setAck(state, session, ack);
   return true;
 }
 
 /** Walks the waits and records instead of the sequences, of which there may be 2^53. */
-function* raiseMarkFar(state: MachineState, session: number, mark: number): Job {
+function* raiseAckFar(state: MachineState, session: number, ack: number): Job {
   const { sessions, waits, results } = state;
   let wait = sessions.firstWait[session] as number;
   for (; wait !== NONE; wait = waits.nextInSession[wait] as number) {
     const result = waits.result[wait] as number;
-    if (results.session[result] === session && (results.sequence[result] as number) <= mark) {
-      state.isMarkRefused = true;
+    if (results.session[result] === session && (results.sequence[result] as number) <= ack) {
+      state.isAckRefused = true;
       return;
     }
     yield;
@@ -354,19 +354,19 @@ function* raiseMarkFar(state: MachineState, session: number, mark: number): Job 
   let slot = sessions.firstResult[session] as number;
   while (slot !== NONE) {
     const next = results.nextInSession[slot] as number;
-    if ((results.sequence[slot] as number) <= mark) dropRecord(state, session, slot);
+    if ((results.sequence[slot] as number) <= ack) dropRecord(state, session, slot);
     yield;
     slot = next;
   }
-  setMark(state, session, mark);
-  // A command that is applied again finds the mark raised, and does not get this far.
+  setAck(state, session, ack);
+  // A command that is applied again finds the ack raised, and does not get this far.
   advanceFloor(state, session);
 }
 
-function setMark({ sessions }: MachineState, session: number, mark: number): void {
+function setAck({ sessions }: MachineState, session: number, ack: number): void {
   sessions.digest.touch(session);
-  sessions.mark[session] = mark;
-  if (mark > (sessions.floor[session] as number)) sessions.floor[session] = mark;
+  sessions.cumulativeAck[session] = ack;
+  if (ack > (sessions.floor[session] as number)) sessions.floor[session] = ack;
 }
 
 function dropRecord(state: MachineState, session: number, slot: number): void {

@@ -175,7 +175,7 @@ export class Dependents {
     const { waits } = this.state;
     const owner = waits.ownerOf(wait);
     if (owner !== NONE && !this.owners.has(owner)) this.blockOwner({ owner, lock, by });
-    if (!waits.hasMembers(wait) || this.sets.has(wait)) return;
+    if (!waits.isSet(wait) || this.sets.has(wait)) return;
     this.sets.set(wait, this.owners.get(owner) ?? by);
     this.touch(waits.locksOf(wait).filter((other) => other !== lock));
   }

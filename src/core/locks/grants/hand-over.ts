@@ -12,25 +12,25 @@ import { delaysOf, firstClaim, fits, holdersOf, isExclusivelyTaken } from './hol
 import {
   createLease,
   endClaim,
-  endPlain,
-  grantPlain,
+  endOrdinary,
+  grantOrdinary,
   grantWithOptions,
   showGrant,
 } from './lease-rules.js';
 import { leaveOverdue, removeWait } from './queue-rules.js';
 
-/** Hands over the marked locks after the current command or step. */
+/** Hands over state.locksToGrant after the current command or step. */
 export function handOver(state: MachineState): void {
-  if (state.marks.length > 0) state.jobs.after(handOverMarked(state));
+  if (state.locksToGrant.length > 0) state.jobs.after(handOverEach(state));
 }
 
-function* handOverMarked(state: MachineState): Job {
-  const { marks } = state;
-  for (let at = 0; at < marks.length; at += 1) {
-    serveFirstWaiter(state, marks[at] as number);
+function* handOverEach(state: MachineState): Job {
+  const { locksToGrant } = state;
+  for (let at = 0; at < locksToGrant.length; at += 1) {
+    serveFirstWaiter(state, locksToGrant[at] as number);
     yield;
   }
-  marks.length = 0;
+  locksToGrant.length = 0;
 }
 
 function serveFirstWaiter(state: MachineState, lock: number): void {
@@ -55,7 +55,7 @@ function isEligible(state: MachineState, wait: number): boolean {
   });
 }
 
-/** A plain lease marks nothing, because no other waiter fits beside it. */
+/** An ordinary lease adds nothing to locksToGrant, because no other waiter fits beside it. */
 function grantWaiter(state: MachineState, wait: number): void {
   const { waits } = state;
   const lock = waits.lock[wait] as number;
@@ -72,11 +72,11 @@ function grantWaiter(state: MachineState, wait: number): void {
   // The lease has taken the bytes over; removing the wait must not release them.
   waits.metadata[wait] = 0;
   const options = waits.optionsOf(wait);
-  if (options === null) grantPlain(state, lease, place);
+  if (options === null) grantOrdinary(state, lease, place);
   else {
     const locks = waits.locksOf(wait);
     grantWithOptions(state, lease, place, locks, options);
-    state.marks.push(...locks);
+    state.locksToGrant.push(...locks);
   }
   const { outcome } = state.completions.add(place);
   showGrant(state, lease, outcome);
@@ -99,14 +99,14 @@ export function endLease(
     return revision;
   }
   const lock = leases.lock[lease] as number;
-  endPlain(state, lease, cause);
+  endOrdinary(state, lease, cause);
   // The two common cases need no job.
   const wait = locks.firstWait(lock);
   if (wait === NONE) locks.becomeIdle(lock);
   else if (waits.flags[wait] === 0 && waitDeadline(state, wait) > state.now) {
     grantWaiter(state, wait);
   } else {
-    state.marks.push(lock);
+    state.locksToGrant.push(lock);
     handOver(state);
   }
   return revision;
@@ -121,7 +121,7 @@ export function endOverdueLease(state: MachineState, lease: number): void {
 /** Hands over a lock that was reserved during a restore grace. */
 export function releaseReserved(state: MachineState, lock: number): void {
   state.reserved.remove(lock);
-  state.marks.push(lock);
+  state.locksToGrant.push(lock);
   handOver(state);
 }
 

@@ -1,6 +1,6 @@
 /**
- * The holders and delays of a lock, and which requests fit beside them (I1). A plain lease is only
- * `locks.holder`; a lease with options is also in the lock's list, whose first row that is.
+ * The holders and delays of a lock, and which requests fit beside them (I1). An ordinary lease is
+ * only `locks.holder`; a lease with options is also in the lock's list, whose first row that is.
  */
 import { assert } from '../../../collections/assert.js';
 import { appendSlot, linkAt, removeSlot } from '../../../collections/slot-list.js';
@@ -85,7 +85,7 @@ export function claimLocks(
   }
 }
 
-/** The inverse of claimLocks. It leaves a plain row. */
+/** The inverse of claimLocks. It leaves an ordinary row. */
 export function unclaimLocks(state: MachineState, lease: number): void {
   const { locks, leases } = state;
   if (leases.flags[lease] === 0) {

@@ -1,6 +1,6 @@
 /**
  * The beginning, change and end of a lease or a delay, each with its events (I1, I2, I4). Callers
- * have validated the command, and start the hand-over of the locks that are marked here.
+ * have validated the command, and start the hand-over of the locks added to locksToGrant.
  */
 import { assert } from '../../../collections/assert.js';
 import { OutcomeCode } from '../../../schema/errors.js';
@@ -20,7 +20,7 @@ import { leaseDeadline } from './deadlines.js';
 import { claimLocks, unclaimLocks } from './holders.js';
 
 /**
- * A lease that is on no lock yet; grantPlain or grantWithOptions must follow. It takes over the
+ * A lease that is on no lock yet; grantOrdinary or grantWithOptions must follow. It takes over the
  * byte handle `metadata`, and its token is the next revision.
  */
 export function createLease(
@@ -48,7 +48,7 @@ export function createLease(
 }
 
 /** `place` is the waiter's queue ticket, or 0 for an immediate grant. */
-export function grantPlain(state: MachineState, lease: number, place: number): void {
+export function grantOrdinary(state: MachineState, lease: number, place: number): void {
   const { locks, leases } = state;
   const lock = leases.lock[lease] as number;
   assert(locks.holder[lock] === NONE, 'I1: a lock is granted only when it has no holder');
@@ -75,12 +75,12 @@ export function grantWithOptions(
   }
 }
 
-/** Null if the options are those of a plain exclusive lock. */
+/** Null if the options are those of an ordinary exclusive lock. */
 export function optionsOrNull(options: LeaseOptions): LeaseOptions | null {
   const { mode, setSize, owner, lockDelayMs, holdMsMax, holdMsMin, asksYield } = options;
   const numbers = mode + lockDelayMs + holdMsMax + holdMsMin;
-  const isPlain = numbers === 0 && setSize === 1 && owner === null;
-  return isPlain && !asksYield && !options.isBestEffort ? null : options;
+  const hasDefaultValues = numbers === 0 && setSize === 1 && owner === null;
+  return hasDefaultValues && !asksYield && !options.isBestEffort ? null : options;
 }
 
 /** Fills the outcome of an acquire that was granted. */
@@ -172,8 +172,8 @@ function removeLease(state: MachineState, lease: number, names: number): void {
   state.leases.remove(lease);
 }
 
-/** Ends a plain lease, and marks nothing. */
-export function endPlain(state: MachineState, lease: number, cause: number): void {
+/** Ends an ordinary lease, and adds nothing to locksToGrant. */
+export function endOrdinary(state: MachineState, lease: number, cause: number): void {
   const { leases, locks } = state;
   const lock = leases.lock[lease] as number;
   assert(locks.holder[lock] === lease, 'I4: only the current lease of a lock can end');
@@ -187,8 +187,8 @@ export function endPlain(state: MachineState, lease: number, cause: number): voi
 }
 
 /**
- * Ends a lease or a delay, and marks its locks. `isUnfinished`: the holder gives the lease up while
- * its work may still be under way.
+ * Ends a lease or a delay, and adds its locks to locksToGrant. `isUnfinished`: the holder gives the
+ * lease up while its work may still be under way.
  */
 export function endClaim(
   state: MachineState,
@@ -199,13 +199,13 @@ export function endClaim(
   const { leases } = state;
   const locks = leases.locksOf(lease);
   const options = leases.optionsOf(lease);
-  if (options === null) endPlain(state, lease, cause);
+  if (options === null) endOrdinary(state, lease, cause);
   else if (leases.isDelay(lease)) endDelay(state, lease, cause, locks, options);
   else {
     const until = delayEndOf(state, lease, cause, isUnfinished);
     endWithOptions(state, lease, cause, locks, options, until);
   }
-  state.marks.push(...locks);
+  state.locksToGrant.push(...locks);
 }
 
 /** The cluster time until which the lease keeps its locks after it has ended. */
@@ -290,7 +290,7 @@ export function upgrade(state: MachineState, lease: number): void {
   reissue(state, lease, Mode.Exclusive, state.leases.session[lease] as number);
 }
 
-/** Makes an exclusive lease shared, and marks its locks. */
+/** Makes an exclusive lease shared, and adds its locks to locksToGrant. */
 export function downgrade(state: MachineState, lease: number): void {
   const { leases } = state;
   const locks = leases.locksOf(lease);
@@ -302,7 +302,7 @@ export function downgrade(state: MachineState, lease: number): void {
   leases.mode[lease] = Mode.Shared;
   const options = leases.optionsOf(lease);
   for (const lock of locks) leaseEvent(state, lease, lock, EventKind.Downgraded, options);
-  state.marks.push(...locks);
+  state.locksToGrant.push(...locks);
 }
 
 /** Moves a lease to another session, with a new id and token. */

@@ -1,6 +1,6 @@
 /**
  * Joining and leaving the queues of locks, each with its events (I7). Callers have validated the
- * command, and start the hand-over of the locks that are marked here.
+ * command, and start the hand-over of the locks added to locksToGrant.
  */
 import { assert } from '../../../collections/assert.js';
 import { linkAt } from '../../../collections/slot-list.js';
@@ -126,7 +126,7 @@ function waitEvent(
   event.options = options;
 }
 
-/** A waiter leaves without a grant, and its locks are marked; `code` becomes its final result. */
+/** A waiter leaves without a grant, with `code` as its result. Its locks join locksToGrant. */
 export function leaveQueue(state: MachineState, wait: number, code: number): void {
   const { waits } = state;
   const locks = waits.locksOf(wait);
@@ -139,8 +139,8 @@ export function leaveQueue(state: MachineState, wait: number, code: number): voi
   removeWait(state, wait);
   for (const lock of locks) {
     onReservedLeft(state, lock);
-    // No lease ends between this and the hand-over, so such a mark would do nothing.
-    if (!isExclusivelyTaken(state, lock)) state.marks.push(lock);
+    // No lease ends between this and the hand-over, so it could not grant such a lock.
+    if (!isExclusivelyTaken(state, lock)) state.locksToGrant.push(lock);
   }
 }
 
@@ -170,7 +170,7 @@ export function removeWait(state: MachineState, wait: number): void {
   waits.remove(wait);
 }
 
-/** Leaves a plain wait in the first lock's queue. Returns the number of its names. */
+/** Leaves an ordinary wait in the first lock's queue. Returns the number of its names. */
 function unlinkOptions(state: MachineState, wait: number): number {
   const { locks, waits } = state;
   const rows = waits.rowsOf(wait);

@@ -129,7 +129,7 @@ function namesOf({ leases, locks, store }: MachineState, lease: number): Uint8Ar
 function firstAfter(state: MachineState, session: number, token: number): number {
   const { leases } = state;
   const end = PAGE_ENDS.get(state) ?? NONE;
-  const isEnd = end !== NONE && leases.isLive(end) && !leases.isMember(end);
+  const isEnd = end !== NONE && leases.isLive(end) && !leases.isSetEntry(end);
   const isResumed = isEnd && leases.session[end] === session && leases.token[end] === token;
   let lease = isResumed ? end : (state.sessions.firstLease[session] as number);
   while (lease !== NONE && (leases.token[lease] as number) <= token) {

@@ -58,7 +58,7 @@ function addsAcknowledged(
   singles: Float64Array,
 ): boolean {
   const isUnknown = (sequence: number): boolean => results.findSequence(slot, sequence) === NONE;
-  const floor = Math.max(sessions.floor[slot] as number, command.acknowledgedMark);
+  const floor = Math.max(sessions.floor[slot] as number, command.cumulativeAck);
   const last = Math.max(floor, ...singles.filter(isUnknown));
   for (let sequence = floor + 1; sequence < last; sequence += 1) {
     const isNamed = sequence === command.sequence || singles.includes(sequence);
@@ -74,7 +74,7 @@ export function sessionGrowth(state: MachineState, slot: number, command: Comman
   const oldest = sessions.lastResult[slot] as number;
   const singles = command.acknowledged.subarray(0, command.acknowledgedCount);
   const isFreeing =
-    (isFinal(oldest) && (results.sequence[oldest] as number) <= command.acknowledgedMark) ||
+    (isFinal(oldest) && (results.sequence[oldest] as number) <= command.cumulativeAck) ||
     singles.some((sequence) => isFinal(results.findSequence(slot, sequence)));
   const stored = sessions.results[slot] as number;
   return { stored, isFreeing, addsAcknowledged: addsAcknowledged(state, slot, command, singles) };

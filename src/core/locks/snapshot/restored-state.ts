@@ -72,7 +72,7 @@ export function greatestTtl(state: MachineState): number {
   }
   for (const claims of [leases, waits]) {
     for (let slot = 0; slot <= claims.slots.highest; slot += 1) {
-      if (!claims.isLive(slot) || claims.isMember(slot)) continue;
+      if (!claims.isLive(slot) || claims.isSetEntry(slot)) continue;
       const delayedMs = (claims.ttlMs[slot] as number) + (claims.lockDelayMs[slot] as number);
       greatest = Math.max(greatest, delayedMs);
     }
@@ -129,7 +129,7 @@ function copyEnded(source: MachineState, state: MachineState): void {
   }
   const held: number[] = [];
   for (let slot = 0; slot <= leases.slots.highest; slot += 1) {
-    if (leases.isLive(slot) && !leases.isMember(slot) && !leases.isDelay(slot)) held.push(slot);
+    if (leases.isLive(slot) && !leases.isSetEntry(slot) && !leases.isDelay(slot)) held.push(slot);
   }
   held.sort((a, b) => (leases.token[a] as number) - (leases.token[b] as number));
   for (const slot of held) {

@@ -235,7 +235,7 @@ function readSession(state: MachineState, input: RowReader): void {
   sessions.deadline[slot] = deadline;
   sessions.endedAt[slot] = input.number();
   sessions.floor[slot] = input.number();
-  sessions.mark[slot] = input.number();
+  sessions.cumulativeAck[slot] = input.number();
   const retention = input.number();
   sessions.metadata[slot] = readBytes(state, input);
   if (sessions.state[slot] === SessionState.Live) {

@@ -110,7 +110,7 @@ export function writeSession(state: MachineState, slot: number, out: RowWriter):
   out.number(sessions.deadline[slot] as number);
   out.number(sessions.endedAt[slot] as number);
   out.number(sessions.floor[slot] as number);
-  out.number(sessions.mark[slot] as number);
+  out.number(sessions.cumulativeAck[slot] as number);
   // The retention is stored because the setting may have changed since it was computed.
   out.number(sessions.retentionOf(slot));
   writeBytes(state, sessions.metadata[slot] as number, out);

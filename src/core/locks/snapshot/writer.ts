@@ -189,10 +189,10 @@ function writeLeases(state: MachineState, positions: RowPositions, chunks: Chunk
 
 /** The slots of the primaries. */
 function sortedClaims(claims: ClaimTable, keyOf: (slot: number) => number): Int32Array {
-  const slots = new Int32Array(claims.count - claims.memberCount);
+  const slots = new Int32Array(claims.count - claims.setEntryCount);
   let count = 0;
   for (let slot = 0; slot <= claims.slots.highest; slot += 1) {
-    if (!claims.isLive(slot) || claims.isMember(slot)) continue;
+    if (!claims.isLive(slot) || claims.isSetEntry(slot)) continue;
     slots[count] = slot;
     count += 1;
   }

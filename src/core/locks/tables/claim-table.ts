@@ -1,7 +1,7 @@
 /**
  * What leases and waits have in common: a lock, a principal and perhaps options. A set has one row
- * for each name. The first, its primary, holds everything else; a member only stands in its lock's
- * list. The columns of options are 0 for a plain row, which never writes them.
+ * for each name. The first, its primary, holds everything else; a set entry only stands in its
+ * lock's list. The columns of options are 0 for an ordinary row, which never writes them.
  */
 import type { RecordHash } from '../../../collections/digest.js';
 import { appendSlot, linkAt, removeSlot } from '../../../collections/slot-list.js';
@@ -11,16 +11,16 @@ import type { OwnerTable } from './owner-table.js';
 import type { SessionTable } from './session-table.js';
 import { CAPACITY_INITIAL, NONE, Table } from './table.js';
 
-const TAG_MEMBER = 17;
+const TAG_SET_ENTRY = 17;
 
-export const ClaimFlag = { Options: 1, Member: 2, AsksYield: 4, BestEffort: 8 } as const;
+export const ClaimFlag = { Options: 1, SetEntry: 2, AsksYield: 4, BestEffort: 8 } as const;
 
 export abstract class ClaimTable extends Table {
   lock = new Int32Array(CAPACITY_INITIAL);
   /** Session slot, or NONE. */
   session = new Int32Array(CAPACITY_INITIAL);
   principal = new Uint32Array(CAPACITY_INITIAL);
-  /** Bits of ClaimFlag; 0 for a plain exclusive claim on one lock. */
+  /** Bits of ClaimFlag; 0 for an ordinary exclusive claim on one lock. */
   flags = new Uint8Array(CAPACITY_INITIAL);
   mode = new Uint8Array(CAPACITY_INITIAL);
   permits = new Uint32Array(CAPACITY_INITIAL);
@@ -33,11 +33,11 @@ export abstract class ClaimTable extends Table {
   private previousOfOwner = new Int32Array(CAPACITY_INITIAL);
   nextOfOwner = new Int32Array(CAPACITY_INITIAL);
   private primary = new Int32Array(CAPACITY_INITIAL);
-  private nextMember = new Int32Array(CAPACITY_INITIAL);
+  private nextSetEntry = new Int32Array(CAPACITY_INITIAL);
 
-  /** Rows with options, and rows that are members. */
+  /** Rows with options, and rows that are set entries. */
   optionsCount = 0;
-  memberCount = 0;
+  setEntryCount = 0;
   /** Set once by the machine. */
   locks!: LockTable;
   sessions!: SessionTable;
@@ -46,22 +46,22 @@ export abstract class ClaimTable extends Table {
   /** The columns of the owner table with the first and last row of this table. */
   protected abstract ownerEnds(): readonly [Int32Array, Int32Array];
 
-  isMember(slot: number): boolean {
-    return this.flags[slot] === ClaimFlag.Member;
+  isSetEntry(slot: number): boolean {
+    return this.flags[slot] === ClaimFlag.SetEntry;
   }
 
   primaryOf(slot: number): number {
-    return this.isMember(slot) ? (this.primary[slot] as number) : slot;
+    return this.isSetEntry(slot) ? (this.primary[slot] as number) : slot;
   }
 
-  hasMembers(primary: number): boolean {
-    return this.nextMember[primary] !== 0;
+  isSet(primary: number): boolean {
+    return this.nextSetEntry[primary] !== 0;
   }
 
-  /** The primary and its members, in the order of the names. */
+  /** The primary and its set entries, in the order of the names. */
   rowsOf(primary: number): number[] {
     const rows: number[] = [];
-    for (let row = primary; row !== NONE; row = linkAt(this.nextMember, row)) rows.push(row);
+    for (let row = primary; row !== NONE; row = linkAt(this.nextSetEntry, row)) rows.push(row);
     return rows;
   }
 
@@ -74,7 +74,7 @@ export abstract class ClaimTable extends Table {
     return linkAt(this.owner, primary);
   }
 
-  /** Null for a plain row. */
+  /** Null for an ordinary row. */
   optionsOf(primary: number): LeaseOptions | null {
     const flags = this.flags[primary] as number;
     if (flags === 0) return null;
@@ -83,7 +83,7 @@ export abstract class ClaimTable extends Table {
       mode: this.mode[primary] as number,
       permits: this.permits[primary] as number,
       capacity: this.capacity[primary] as number,
-      setSize: this.hasMembers(primary) ? this.rowsOf(primary).length : 1,
+      setSize: this.isSet(primary) ? this.rowsOf(primary).length : 1,
       owner: owner === NONE ? null : this.owners.nameOf(owner),
       lockDelayMs: this.lockDelayMs[primary] as number,
       holdMsMax: this.holdMsMax[primary] as number,
@@ -93,7 +93,7 @@ export abstract class ClaimTable extends Table {
     };
   }
 
-  /** Gives options to a plain row that has its principal, and a member for each further lock. */
+  /** Gives options to an ordinary row that has its principal, and a set entry per further lock. */
   setOptions(primary: number, options: LeaseOptions, locks: readonly number[]): void {
     this.writeOptions(primary, options);
     this.optionsCount += 1;
@@ -104,17 +104,17 @@ export abstract class ClaimTable extends Table {
     }
     let last = primary;
     for (const lock of locks.slice(1)) {
-      const member = this.take();
-      this.flags[member] = ClaimFlag.Member;
-      this.lock[member] = lock;
-      this.primary[member] = primary;
-      this.nextMember[last] = member + 1;
-      this.memberCount += 1;
-      last = member;
+      const setEntry = this.take();
+      this.flags[setEntry] = ClaimFlag.SetEntry;
+      this.lock[setEntry] = lock;
+      this.primary[setEntry] = primary;
+      this.nextSetEntry[last] = setEntry + 1;
+      this.setEntryCount += 1;
+      last = setEntry;
     }
   }
 
-  /** Makes the row plain, and frees its members. They must be in no lock's list. */
+  /** Makes the row ordinary, and frees its set entries. They must be in no lock's list. */
   clearOptions(primary: number): void {
     const owner = this.ownerOf(primary);
     if (owner !== NONE) {
@@ -123,10 +123,10 @@ export abstract class ClaimTable extends Table {
       this.owners.removeIfUnused(owner);
     }
     for (const row of this.rowsOf(primary)) {
-      this.nextMember[row] = 0;
+      this.nextSetEntry[row] = 0;
       this.flags[row] = 0;
       if (row === primary) continue;
-      this.memberCount -= 1;
+      this.setEntryCount -= 1;
       this.give(row);
     }
     this.mode[primary] = this.permits[primary] = this.capacity[primary] = 0;
@@ -156,16 +156,16 @@ export abstract class ClaimTable extends Table {
       this.permits,
       this.capacity,
       this.owner,
-      this.nextMember,
+      this.nextSetEntry,
     ];
   }
 
   protected abstract hashClaim(slot: number, hash: RecordHash): void;
 
-  /** A plain row hashes as it did before there were options. A primary covers its members. */
+  /** An ordinary row hashes as it did before there were options. A primary covers its set. */
   override hashRecord(slot: number, hash: RecordHash): void {
-    if (this.isMember(slot)) {
-      hash.begin(TAG_MEMBER);
+    if (this.isSetEntry(slot)) {
+      hash.begin(TAG_SET_ENTRY);
       return;
     }
     this.hashClaim(slot, hash);

@@ -43,7 +43,7 @@ export class LeaseTable extends ClaimTable {
 
   /** The leases that have not ended. A set counts once. */
   get liveCount(): number {
-    return this.count - this.memberCount - this.delayCount;
+    return this.count - this.setEntryCount - this.delayCount;
   }
 
   isDelay(slot: number): boolean {
@@ -117,7 +117,7 @@ export class LeaseTable extends ClaimTable {
     return slot;
   }
 
-  /** The row must be plain. */
+  /** The row must be ordinary. */
   remove(slot: number): void {
     if (this.isDelay(slot)) {
       this.endedRevision[slot] = 0;

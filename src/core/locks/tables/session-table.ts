@@ -46,8 +46,8 @@ export class SessionTable extends Table {
   finals = new Uint32Array(CAPACITY_INITIAL);
   /** Every sequence up to here is either in the result table or forgotten (invariant I6). */
   floor = new Float64Array(CAPACITY_INITIAL);
-  /** The highest cumulative acknowledgement: mark <= floor. No record has a sequence <= mark. */
-  mark = new Float64Array(CAPACITY_INITIAL);
+  /** The highest so far: cumulativeAck <= floor. No record has a sequence <= cumulativeAck. */
+  cumulativeAck = new Float64Array(CAPACITY_INITIAL);
   /**
    * The highest sequence that ever had a record. Not replicated: it only saves an index lookup for
    * a new sequence.
@@ -87,7 +87,7 @@ export class SessionTable extends Table {
     this.isIndexed[slot] = 0;
     this.finals[slot] = 0;
     this.floor[slot] = 0;
-    this.mark[slot] = 0;
+    this.cumulativeAck[slot] = 0;
     this.highest[slot] = 0;
     this.byId.insert(id0, slot);
     return slot;
@@ -136,7 +136,7 @@ export class SessionTable extends Table {
     hash.numberAt(this.floor, slot);
     this.hashBytes(this.metadata[slot] as number, hash);
     if (!this.isHashedWhole) return;
-    hash.numberAt(this.mark, slot);
+    hash.numberAt(this.cumulativeAck, slot);
     hash.number(this.retentionOf(slot));
   }
 }

@@ -48,7 +48,7 @@ export class WaitTable extends ClaimTable {
     return slot;
   }
 
-  /** The row must be plain. */
+  /** The row must be ordinary. */
   remove(slot: number): void {
     this.byPlace.remove((this.place[slot] as number) >>> 0, slot);
     this.deadlines.remove(slot);

@@ -3,7 +3,7 @@
 import t from 'tap';
 import type { Client } from '../../../../src/client/client.js';
 import { connectWith } from '../../../../src/client/connect.js';
-import { Claims } from '../../../../src/client/lease/releases.js';
+import { LeaseUsers } from '../../../../src/client/lease/releases.js';
 import { CommandKind } from '../../../../src/schema/commands.js';
 import type { FakeCluster, Interference } from '../fake-cluster.js';
 import { advanced, connected, connectedTo, rejected, watchRejections } from '../fixture.js';
@@ -56,7 +56,7 @@ t.test('the cancel of an unanswered acquire does not release the lease of its re
 
 t.test('nor does it when the retry is made on another client of the process', async (t) => {
   const { clock, cluster } = await connected();
-  const fixture = { clock, dial: cluster.network.dial, claims: new Claims() };
+  const fixture = { clock, dial: cluster.network.dial, leaseUsers: new LeaseUsers() };
   const open = () => advanced(clock, connectWith({ endpoints: cluster.endpoints }, fixture));
   const [old, fresh] = [await open(), await open()];
   disturb(cluster, CommandKind.Acquire, 'lose-reply');

@@ -3,21 +3,21 @@ import { type Acknowledgement, Sequences } from '../../../../src/client/session/
 import { ACKNOWLEDGED_SINGLES_MAX } from '../../../../src/limits.js';
 import { fc } from '../../../repo/fast-check.js';
 
-t.test('the mark rises over settled sequences only, in any order of settling', (t) => {
+t.test('the cumulative ack rises over settled sequences only, in any order of settling', (t) => {
   const sequences = new Sequences();
   for (let count = 0; count < 5; count += 1) sequences.take();
-  t.same(sequences.acknowledge(), { mark: 0, singles: [] });
+  t.same(sequences.acknowledge(), { cumulative: 0, singles: [] });
   sequences.settle(3);
   sequences.settle(2);
-  t.same(sequences.acknowledge(), { mark: 0, singles: [3, 2] });
+  t.same(sequences.acknowledge(), { cumulative: 0, singles: [3, 2] });
   sequences.settle(1);
-  t.same(sequences.acknowledge(), { mark: 3, singles: [] });
+  t.same(sequences.acknowledge(), { cumulative: 3, singles: [] });
   sequences.settle(5);
-  t.same(sequences.acknowledge(), { mark: 3, singles: [5] });
+  t.same(sequences.acknowledge(), { cumulative: 3, singles: [5] });
   sequences.settle(4);
-  t.same(sequences.acknowledge(), { mark: 5, singles: [] });
+  t.same(sequences.acknowledge(), { cumulative: 5, singles: [] });
   sequences.settle(4);
-  t.equal(sequences.mark, 5, 'settling twice changes nothing');
+  t.equal(sequences.cumulative, 5, 'settling twice changes nothing');
   t.end();
 });
 
@@ -61,10 +61,10 @@ t.test('a wait in the queue does not use the window up', (t) => {
     sequences.confirm(sequences.acknowledge());
     sequences.settle(sequence);
   }
-  t.equal(sequences.mark, 0, 'the mark stays below the pending wait');
+  t.equal(sequences.cumulative, 0, 'the cumulative ack stays below the pending wait');
   sequences.confirm(sequences.acknowledge());
   sequences.settle(wait);
-  t.equal(sequences.mark, 101);
+  t.equal(sequences.cumulative, 101);
   t.end();
 });
 
@@ -89,16 +89,16 @@ class Table {
   /** What the cluster would answer to a request, or what is wrong with it. */
   arrive(sequence: number, acknowledged: Acknowledgement): string {
     for (const [known, state] of this.entries) {
-      const isNamed = known <= acknowledged.mark || acknowledged.singles.includes(known);
+      const isNamed = known <= acknowledged.cumulative || acknowledged.singles.includes(known);
       if (isNamed && state === 'pending') return 'BAD_REQUEST acknowledged';
     }
     if (acknowledged.singles.some((single) => single > this.floor + this.window)) {
       return 'BAD_REQUEST acknowledged';
     }
     for (const known of [...this.entries.keys()]) {
-      if (known <= acknowledged.mark) this.entries.delete(known);
+      if (known <= acknowledged.cumulative) this.entries.delete(known);
     }
-    this.floor = Math.max(this.floor, acknowledged.mark);
+    this.floor = Math.max(this.floor, acknowledged.cumulative);
     for (const single of acknowledged.singles) {
       if (single > this.floor) this.entries.set(single, 'acknowledged');
       else this.entries.delete(single);
@@ -232,7 +232,7 @@ t.test('with queues, a burst of grants may fill the window, and it always drains
         bench.grant(0);
       }
       const last = bench.sequences.hasCapacity ? bench.sequences.take() : -1;
-      return bench.flights.length === 0 && bench.sequences.mark === last - 1;
+      return bench.flights.length === 0 && bench.sequences.cumulative === last - 1;
     }),
     { numRuns: 300 },
   );

@@ -2,7 +2,7 @@
 
 import t from 'tap';
 import { endOverdueLease } from '../../../../src/core/locks/grants/hand-over.js';
-import { createLease, grantPlain } from '../../../../src/core/locks/grants/lease-rules.js';
+import { createLease, grantOrdinary } from '../../../../src/core/locks/grants/lease-rules.js';
 import type { MachineState } from '../../../../src/core/locks/machine-state.js';
 import { NONE } from '../../../../src/core/locks/tables/table.js';
 import { machineWith } from '../../storage/snapshots/snapshot-maker.js';
@@ -13,7 +13,7 @@ function heldState(): MachineState {
 }
 
 function grant(state: MachineState): void {
-  grantPlain(state, createLease(state, 0, NONE, 1, 1_000, 0), 0);
+  grantOrdinary(state, createLease(state, 0, NONE, 1, 1_000, 0), 0);
 }
 
 t.test('a held lock is not granted', async (t) => {

@@ -22,7 +22,7 @@ function isSameHash(left: string, right: string): boolean {
 }
 
 /** It is valid for one version of the table. */
-export class Directory {
+export class Identities {
   readonly version: number;
   /** True when every caller may do everything. */
   readonly isOpen: boolean;
