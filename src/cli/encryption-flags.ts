@@ -1,6 +1,7 @@
 /** The flags and environment variables that name master keys, for `serve` and offline commands. */
 
 import type { CommandInput, OptionSpec } from '../ops/terminal/command.js';
+import { anyText, FILE, optional, repeated } from '../ops/terminal/flag-rows.js';
 import { OptionError } from '../ops/terminal/option-error.js';
 import {
   type KeySource,
@@ -18,25 +19,30 @@ export function variableOf(flag: string): string {
   return `HOLDFAST_${flag.toUpperCase().replaceAll('-', '_')}`;
 }
 
-function option(name: string, kind: 'text' | 'list', value: string, summary: string): OptionSpec {
-  return { name, kind, value, summary: `${summary} (or ${variableOf(name)})` };
+/** The flag as the help shows it, with its environment variable. */
+export function withVariable(flag: OptionSpec): OptionSpec {
+  return { ...flag, summary: `${flag.summary} (or ${variableOf(flag.name)})` };
 }
 
-export const KEY_FLAGS: readonly OptionSpec[] = [
-  option(`${CURRENT}-file`, 'text', 'FILE', 'the master key for data at rest'),
-  option(`${CURRENT}-command`, 'text', 'CMD', 'a shell command that prints that key'),
-];
+const CMD = anyText('CMD');
 
-export const ENCRYPTION_FLAGS: readonly OptionSpec[] = [
-  ...KEY_FLAGS,
-  option(
+export const KEY_ROWS = {
+  keyFile: optional(`${CURRENT}-file`, FILE, 'the master key for data at rest'),
+  keyCommand: optional(`${CURRENT}-command`, CMD, 'a shell command that prints that key'),
+  previousKeyFiles: repeated(
     `${PREVIOUS}-file`,
-    'list',
-    'FILE',
+    FILE,
     'an earlier master key, to read with; may be repeated',
   ),
-  option(`${PREVIOUS}-command`, 'list', 'CMD', 'a shell command that prints an earlier key'),
-];
+  previousKeyCommands: repeated(
+    `${PREVIOUS}-command`,
+    CMD,
+    'a shell command that prints an earlier key',
+  ),
+};
+
+export const KEY_FLAGS: OptionSpec[] = [KEY_ROWS.keyFile, KEY_ROWS.keyCommand].map(withVariable);
+export const ENCRYPTION_FLAGS: OptionSpec[] = Object.values(KEY_ROWS).map(withVariable);
 
 /** The sources that the flags of `stem` name, or without any, those of its variables. */
 function sourcesOf(stem: string, valuesOf: (flag: string) => readonly string[]): KeySource[] {

@@ -1,43 +1,45 @@
-/**
- * The HTTP flags that `serve` takes and `dev` passes on to its nodes.
- *
- * This file has their names and help.
- * server/http-options.ts checks their values.
- */
+/** The flags of the HTTP port, which `serve` takes and `dev` passes on to its nodes. */
+import { defaulted, oneOf, repeated } from '../ops/terminal/flag-rows.js';
+import { OptionError } from '../ops/terminal/option-error.js';
 
-import type { CommandInput, OptionSpec } from '../ops/terminal/command.js';
-import { HTTP_ENGINES, type HttpFlags } from './serve/http-options.js';
+const NAME = /^[A-Za-z0-9._-]{1,253}(:\d{1,5})?$/;
+const PREFIX = /^(\/[A-Za-z0-9_~-][A-Za-z0-9._~-]*)*$/;
+/** With one of these as its first segment, a prefix would hide the node's own paths. */
+const RESERVED_PREFIX = /^\/(v1|ui|livez|readyz|metrics|openapi\.json)(\/|$)/;
 
-export const HTTP_FLAGS: readonly OptionSpec[] = [
-  {
-    name: 'http-engine',
-    kind: 'text',
-    value: HTTP_ENGINES.join('|'),
-    summary:
-      'HTTP server: uWebSockets.js or Node’s own; auto takes uWebSockets.js when the installed ' +
-      'build loads and parses correctly',
-    defaultText: 'auto',
-  },
-  {
-    name: 'http-name',
-    kind: 'list',
-    value: 'NAME',
-    summary:
-      'a host name to accept in Host and Origin, as NAME:PORT for a proxy on another port than ' +
-      '80 or 443; may be repeated',
-  },
-  {
-    name: 'http-prefix',
-    kind: 'text',
-    value: 'PATH',
-    summary: 'also serve HTTP below this path, for a proxy that passes the path on unchanged',
-  },
-];
-
-export function readHttpFlags(input: CommandInput): HttpFlags {
-  return {
-    httpEngine: input.text('http-engine'),
-    httpName: input.list('http-name'),
-    httpPrefix: input.text('http-prefix'),
-  };
+function parseName(option: string, text: string): string {
+  if (NAME.test(text)) return text;
+  throw new OptionError(option, `give one NAME or NAME:PORT for each flag, not '${text}'`);
 }
+
+function parsePrefix(option: string, text: string): string {
+  const prefix = `/${text.replace(/^\//, '')}`.replace(/\/$/, '');
+  if (!PREFIX.test(prefix)) {
+    const message = `give a path such as /holdfast, of A-Z a-z 0-9 . _ ~ -, not '${text}'`;
+    throw new OptionError(option, message);
+  }
+  if (!RESERVED_PREFIX.test(prefix)) return prefix;
+  throw new OptionError(option, `'${text}' begins like a path that the node serves`);
+}
+
+export const HTTP_FLAGS = {
+  httpEngine: defaulted(
+    'http-engine',
+    oneOf(['auto', 'uws', 'node']),
+    'auto',
+    'HTTP server: uWebSockets.js or Node’s own; auto takes uWebSockets.js when the installed ' +
+      'build loads and parses correctly',
+  ),
+  httpNames: repeated(
+    'http-name',
+    { placeholder: 'NAME', parse: parseName },
+    'a host name to accept in Host and Origin, as NAME:PORT for a proxy on another port than ' +
+      '80 or 443; may be repeated',
+  ),
+  httpPrefix: defaulted(
+    'http-prefix',
+    { placeholder: 'PATH', parse: parsePrefix },
+    '',
+    'also serve HTTP below this path, for a proxy that passes the path on unchanged',
+  ),
+};

@@ -106,7 +106,3 @@ export function createLogger(
   const stream = sink ?? new LogOutput();
   return new PinoLogger(pino(options, stream as { write(line: string): void }));
 }
-
-export function isLogLevel(text: string): text is LogLevel {
-  return (LOG_LEVELS as readonly string[]).includes(text);
-}

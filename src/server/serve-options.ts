@@ -30,29 +30,23 @@ export interface NodeAddresses {
   readonly isStandalone: boolean;
 }
 
-export interface HttpOptions {
+/** No port accepts more connections than this in all. */
+export const CONNECTIONS_PER_ADDRESS_MAX: number = HTTP_CONNECTIONS_MAX;
+
+export interface ServeOptions extends NodeAddresses {
+  /** The data directory; created if missing. */
+  readonly dataFolder: string;
   readonly httpEngine: 'auto' | 'uws' | 'node';
   /** `NAME` or `NAME:PORT`: allowed in Host and Origin, beside addresses and localhost. */
   readonly httpNames: readonly string[];
   /** A path such as `/holdfast` below which everything is served too; '' for none. */
   readonly httpPrefix: string;
-}
-
-/** No port accepts more connections than this in all. */
-export const CONNECTIONS_PER_ADDRESS_MAX: number = HTTP_CONNECTIONS_MAX;
-
-export interface TlsOptions {
   /** Absent for a node without TLS. */
-  readonly tlsFiles?: TlsParts<string>;
+  readonly tlsFiles?: TlsParts<string> | undefined;
   /** True if this node never speaks plain text, whatever the cluster's setting is. */
   readonly isTlsForced?: boolean;
   /** Absent: no bound for one source address. */
-  readonly connectionsPerAddress?: number;
-}
-
-export interface ServeOptions extends NodeAddresses, HttpOptions, TlsOptions {
-  /** The data directory; created if missing. */
-  readonly dataFolder: string;
+  readonly connectionsPerAddress?: number | undefined;
   /** True when the dashboard of this node may free a lock by force. */
   readonly dashboardAdmin: boolean;
   /** True if this node bootstraps the cluster when no member has. */

@@ -31,14 +31,14 @@ import {
 } from '../../ops/local-cluster/layout.js';
 import type { CommandInput, CommandSpec } from '../../ops/terminal/command.js';
 import { CliError, ExitCode } from '../../ops/terminal/exit-codes.js';
+import { readFlags } from '../../ops/terminal/flag-rows.js';
 import { parseSettings, parseWhole } from '../../ops/terminal/flag-values.js';
 import { OptionError } from '../../ops/terminal/option-error.js';
 import { findFolderHolder } from '../../storage/log/folder-lock.js';
 import { makeFolders } from '../../storage/log/folders.js';
 import { shellWord } from '../../views/shell-quote.js';
 import { type Endpoint, formatEndpoint } from '../../wire/client/transport.js';
-import { HTTP_FLAGS, readHttpFlags } from '../http-flags.js';
-import { parseHttpOptions } from '../serve/http-options.js';
+import { HTTP_FLAGS } from '../http-flags.js';
 
 const DATA_DEFAULT = '.holdfast';
 const PORT_MAX = 65_535;
@@ -93,7 +93,7 @@ function readNodes(input: CommandInput, folder: string): LocalNode[] {
 function nodeFlags(input: CommandInput): string[] {
   const settings = input.list('setting');
   parseSettings('--setting', settings);
-  const { httpEngine, httpNames, httpPrefix } = parseHttpOptions(readHttpFlags(input));
+  const { httpEngine, httpNames, httpPrefix } = readFlags(HTTP_FLAGS, input);
   return [
     '--no-ballast',
     `--http-engine=${httpEngine}`,
@@ -257,7 +257,7 @@ export const devCommand: CommandSpec = {
       value: '',
       summary: 'require credentials from now on, and print the token in DIR/admin.token',
     },
-    ...HTTP_FLAGS,
+    ...Object.values(HTTP_FLAGS),
   ],
   examples: [
     { args: 'dev', description: 'five nodes, clients at 127.0.0.1:7401 to 7405' },

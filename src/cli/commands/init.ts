@@ -14,7 +14,8 @@ import {
 } from '../../server/bootstrap/init-request.js';
 import { misplacedDataIn } from '../../server/bootstrap/misplaced-data.js';
 import { type Identity, readIdentity, statePath } from '../../storage/scrub/state-check.js';
-import { CONFIG_FLAG, withVariable } from '../serve/flags.js';
+import { withVariable } from '../encryption-flags.js';
+import { CONFIG_FLAG } from '../serve/flags.js';
 
 const POLL_MS = 100;
 const TIMEOUT_DEFAULT = '1m';

@@ -78,7 +78,7 @@ function readNewNode(input: CommandInput, nodeId: number): NewNode {
     diskId: readId('--disk', requiredOption(input, 'disk')),
     peer: formatEndpoint(parseEndpoint('--peer', requiredOption(input, 'peer'))),
     client: formatEndpoint(parseEndpoint('--client', requiredOption(input, 'client'))),
-    zone: parseZone(input.text('zone')) || null,
+    zone: parseZone('--zone', input.text('zone') ?? '') || null,
   };
 }
 

@@ -5,7 +5,8 @@
 
 import type { CommandInput, CommandSpec } from '../../ops/terminal/command.js';
 import { ExitCode } from '../../ops/terminal/exit-codes.js';
-import { SERVE_FLAGS, withVariable } from '../serve/flags.js';
+import { withVariable } from '../encryption-flags.js';
+import { SERVE_FLAGS } from '../serve/flags.js';
 
 const STATUS_BY_END = {
   stopped: ExitCode.Ok,
@@ -17,9 +18,9 @@ const STATUS_BY_END = {
 async function run(input: CommandInput): Promise<number> {
   const { configure, reportProblems } = await import('../serve/configuration.js');
   const { options, given, problems, warnings } = await configure(input, process.env);
-  if (options === null || given.isOn('check')) for (const text of warnings) input.output.note(text);
+  if (options === null || given.flag('check')) for (const text of warnings) input.output.note(text);
   if (options === null) return reportProblems(problems, input.output);
-  if (given.isOn('check')) {
+  if (given.flag('check')) {
     const { checkConfiguration } = await import('../serve/check.js');
     return checkConfiguration(options, given, input.output);
   }

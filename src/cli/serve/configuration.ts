@@ -2,8 +2,9 @@
  * Combines flags, environment variables and the configuration file, in this order of precedence,
  * into the options of a node. It finds all problems, each with its source, and writes nothing.
  */
-import type { CommandInput, OptionSpec, Output } from '../../ops/terminal/command.js';
+import type { Output } from '../../ops/terminal/command.js';
 import { ExitCode } from '../../ops/terminal/exit-codes.js';
+import type { FlagInput } from '../../ops/terminal/flag-rows.js';
 import { OptionError, OptionErrors } from '../../ops/terminal/option-error.js';
 import { SETTING_RANGES } from '../../schema/settings.js';
 import type { ServeOptions } from '../../server/serve-options.js';
@@ -22,10 +23,8 @@ import {
   problemOf,
   suggestName,
 } from './given.js';
-import { type Machine, readAddresses } from './node-addresses.js';
-import { readServeOptions, type ServeArguments } from './node-options.js';
-
-type Flags = Pick<CommandInput, 'text' | 'list' | 'flag'>;
+import type { Machine } from './node-addresses.js';
+import { readServeOptions } from './node-options.js';
 
 export interface Configuration {
   /** Null if there are problems. */
@@ -47,7 +46,7 @@ interface Sources {
 const NODE_ID_MARK = '{node-id}';
 const SETTING_NAMES = Object.keys(SETTING_RANGES);
 
-function readFlags(input: Flags): Layer {
+function readCommandLine(input: FlagInput): Layer {
   const layer: Layer = new Map();
   for (const { name, kind } of SERVE_FLAGS) {
     const single = kind === 'flag' ? (input.flag(name) ? 'true' : undefined) : input.text(name);
@@ -97,10 +96,10 @@ function merge(layers: readonly Layer[]): Layer {
   return values;
 }
 
-async function readSources(input: Flags, environment: NodeJS.ProcessEnv): Promise<Sources> {
+async function readSources(input: FlagInput, environment: NodeJS.ProcessEnv): Promise<Sources> {
   const problems: Problem[] = [];
   const warnings: string[] = [];
-  const flags = readFlags(input);
+  const flags = readCommandLine(input);
   const variables = readEnvironment(environment, problems);
   const clientCa = separateClientTls(variables, warnings);
   const [named] = flags.get('config') ?? variables.get('config') ?? [];
@@ -122,21 +121,11 @@ async function readSources(input: Flags, environment: NodeJS.ProcessEnv): Promis
   return { values, problems, warnings, isUnknown };
 }
 
-function argumentsOf(given: GivenValues): ServeArguments {
-  const valueFor = ({ name, kind }: OptionSpec): unknown => {
-    const texts = given.all(name).map(({ text }) => text);
-    if (kind === 'flag') return given.isOn(name);
-    return kind === 'list' ? texts : texts.length === 0 ? undefined : texts.join(',');
-  };
-  const camelCase = (name: string): string =>
-    name.replace(/-(.)/g, (_all, letter: string) => letter.toUpperCase());
-  return Object.fromEntries(SERVE_FLAGS.map((flag) => [camelCase(flag.name), valueFor(flag)]));
-}
-
 /** Replaces NODE_ID_MARK in all paths, if the id is known. */
-function fillPaths(values: Layer, place: { machine?: Machine }): GivenValues {
-  const flags = { ...argumentsOf(new GivenValues(values)), ...place };
-  const nodeId = flags.nodeId ?? readAddresses(flags, new OptionErrors())?.nodeId ?? NODE_ID_MARK;
+function fillPaths(values: Layer, machine?: Machine): GivenValues {
+  const given = new GivenValues(values);
+  const found = readServeOptions(given, new OptionErrors(), {}, machine)?.nodeId;
+  const nodeId = given.text('node-id') ?? found ?? NODE_ID_MARK;
   const filled = new Map(values);
   for (const { name } of SERVE_FLAGS.filter((flag) => isPath(flag) && flag.name !== 'config')) {
     const items = (values.get(name) ?? []).map(({ text, source }) => {
@@ -174,31 +163,31 @@ function locate({ option, reason, item, message }: OptionError, given: GivenValu
 
 /** @param place stands in for this machine in tests */
 export async function configure(
-  input: Flags,
+  input: FlagInput,
   environment: NodeJS.ProcessEnv,
   place: { machine?: Machine } = {},
 ): Promise<Configuration> {
   const { values, problems, warnings, isUnknown } = await readSources(input, environment);
-  const given = fillPaths(values, place);
+  const given = fillPaths(values, place.machine);
   const errors = new OptionErrors();
   const keySources = errors.check(() => keySourcesOf(given)) ?? null;
-  const flags = { ...argumentsOf(given), ...place, keySources, environment };
-  const options = readServeOptions(flags, errors);
+  const read = readServeOptions(given, errors, environment, place.machine);
   const found = errors.all.map((error) => locate(error, given));
   problems.push(...found.filter(({ source, option }) => source || !isUnknown(option.slice(2))));
   const lineOf = ({ source }: Problem): number => Number(/:(\d+)$/.exec(source)?.[1] ?? 0);
   problems.sort((left, right) => lineOf(left) - lineOf(right));
-  return { options: problems.length > 0 ? null : (options ?? null), given, problems, warnings };
+  const options = read === undefined || problems.length > 0 ? null : { ...read, keySources };
+  return { options, given, problems, warnings };
 }
 
 /** The data directory of the node that has this configuration, or why it is unknown. */
 export async function findDataFolder(
-  input: Flags,
+  input: FlagInput,
   environment: NodeJS.ProcessEnv,
 ): Promise<string | readonly Problem[]> {
   const { values, problems } = await readSources(input, environment);
   if (problems.length > 0) return problems;
-  const folder = fillPaths(values, {}).all('data')[0]?.text ?? '';
+  const folder = fillPaths(values).all('data')[0]?.text ?? '';
   if (folder !== '' && !folder.includes(NODE_ID_MARK)) return folder;
   return [problemOf('data', '', 'is required: name the node’s data directory, or its --config')];
 }

@@ -1,191 +1,212 @@
 /**
- * The flags of `holdfast serve`. Each row is also a key of the configuration file, an environment
- * variable, a line of the help and, in camel case, a property of ServeArguments. The placeholders
- * FILE and DIR mark a path, N a whole number, and CMD a value that is never printed.
+ * The flags of `holdfast serve`, in the order of the help. Each row is also a key of the
+ * configuration file and an environment variable. Its value becomes the property of ServeOptions
+ * that has the row's key; node-options.ts adds the properties that depend on several flags.
+ *
+ * The placeholders FILE and DIR mark a path, N a whole number, and CMD a value that is never
+ * printed.
  */
-import { LOG_TAIL_ENTRIES, SNAPSHOT_ENTRIES } from '../../limits.js';
+import { MIB, MS_PER_S } from '../../collections/units.js';
+import {
+  ELECTION_TICKS_MIN,
+  HEARTBEAT_TICKS,
+  LOG_TAIL_ENTRIES,
+  NODE_ID_MAX,
+  SNAPSHOT_ENTRIES,
+  TICK_MS,
+} from '../../limits.js';
 import { LOG_LEVELS } from '../../observe/logger.js';
 import type { OptionSpec } from '../../ops/terminal/command.js';
+import {
+  ADDRESS,
+  anyText,
+  DIR,
+  defaulted,
+  FILE,
+  type FlagValues,
+  oneOf,
+  optional,
+  repeated,
+  toggle,
+  whole,
+} from '../../ops/terminal/flag-rows.js';
+import { parseZone } from '../../ops/terminal/flag-values.js';
+import { FEATURE_LEVEL_MAX } from '../../schema/commands.js';
+import { FEATURE_LEVEL_FIRST } from '../../schema/define.js';
 import { HISTORY_BYTES_KEPT, SCRUB_BYTES_PER_SECOND, SCRUB_PAUSE_MS } from '../../server/limits.js';
-import { ENCRYPTION_FLAGS, variableOf } from '../encryption-flags.js';
+import { CONNECTIONS_PER_ADDRESS_MAX } from '../../server/serve-options.js';
+import { KEY_ROWS } from '../encryption-flags.js';
 import { HTTP_FLAGS } from '../http-flags.js';
-import { TIMER_FLAGS } from '../timer-flags.js';
-import { TLS_FLAGS } from '../tls-flags.js';
+import { parseCollectorUrl } from './span-options.js';
 
-export const CONFIG_FLAG: OptionSpec = {
-  name: 'config',
-  kind: 'text',
-  value: 'FILE',
-  summary: 'a YAML or JSON file whose keys are the names of the flags of `serve`',
+/** Reports of free space and readiness lapse after a second without a heartbeat. */
+const HEARTBEAT_MS_GREATEST = 500;
+/** An election timeout lasts at least this many heartbeats, so that a few may be lost. */
+export const HEARTBEATS_PER_TIMEOUT_LEAST = 5;
+const ENTRIES_GREATEST = 1_000_000_000;
+
+/** node-addresses.ts parses these lists, because their default ports depend on other flags. */
+const MEMBERS = anyText('ID=HOST:PORT,…');
+const ZONE = { placeholder: 'ZONE', parse: parseZone };
+const ADDRESS_OR_OFF = {
+  ...ADDRESS,
+  parse: (option: string, text: string) =>
+    /^(off|false|no|none)$/i.test(text) ? undefined : ADDRESS.parse(option, text),
 };
+
+export const CONFIG_FLAG: OptionSpec = optional(
+  'config',
+  FILE,
+  'a YAML or JSON file whose keys are the names of the flags of `serve`',
+);
+
+export const SERVE_ROWS = {
+  nodeId: optional(
+    'node-id',
+    whole(1, NODE_ID_MAX),
+    'this node’s id, 1 to 65535',
+    'the one of --peers that has this machine’s host name or address',
+  ),
+  dataFolder: defaulted('data', DIR, '', 'the data directory, for its log and identity; required'),
+  client: optional(
+    'client',
+    ADDRESS,
+    'the address to listen on for clients',
+    'from --clients, or 127.0.0.1:7401',
+  ),
+  http: optional(
+    'http',
+    ADDRESS_OR_OFF,
+    'the address to listen on for HTTP and WebSockets, or `off`',
+    'the client port + 100; off if --client, --clients, --peer and --peers are given',
+  ),
+  ...HTTP_FLAGS,
+  dashboardAdmin: toggle(
+    'dashboard-admin',
+    'allow forced releases from the dashboard, which is otherwise read-only',
+  ),
+  peer: optional(
+    'peer',
+    ADDRESS,
+    'the address to listen on for the other nodes',
+    'from --peers, or the client port + 200 on loopback',
+  ),
+  peers: optional(
+    'peers',
+    MEMBERS,
+    'peer address of every member, this node included; with --join some suffice',
+    'a cluster of this node alone',
+  ),
+  clients: optional(
+    'clients',
+    MEMBERS,
+    'client address of the same nodes, as clients reach it',
+    'the hosts of --peers, and their ports - 200',
+  ),
+  bootstrap: toggle(
+    'bootstrap',
+    'create the cluster if no member belongs to one yet; for the first start of one node only',
+  ),
+  joins: toggle(
+    'join',
+    'wait until `holdfast member add` makes this node a member of the cluster in --peers',
+  ),
+  tlsCert: optional(
+    'tls-cert',
+    FILE,
+    'this node’s certificate, for all its ports; the three files are reloaded on change',
+  ),
+  tlsKey: optional('tls-key', FILE, 'the private key of --tls-cert'),
+  tlsCa: optional('tls-ca', FILE, 'the CAs whose node and client certificates are trusted'),
+  isTlsForced: toggle(
+    'tls-required',
+    'never use plain text, whatever the cluster’s setting `tls` is',
+  ),
+  connectionsPerAddress: optional(
+    'connections-per-address',
+    whole(1, CONNECTIONS_PER_ADDRESS_MAX),
+    'how many connections one source address may have to the client port, and to HTTP',
+    'no bound',
+  ),
+  heartbeatMs: optional(
+    'heartbeat-ms',
+    whole(TICK_MS, HEARTBEAT_MS_GREATEST),
+    'time between two heartbeats of the leader; give every node the same',
+    String(HEARTBEAT_TICKS * TICK_MS),
+  ),
+  electionTimeoutMs: optional(
+    'election-timeout-ms',
+    whole(HEARTBEATS_PER_TIMEOUT_LEAST * TICK_MS, 60_000),
+    'a follower starts an election after this much silence, or up to twice as much; ' +
+      'at least five heartbeats, and the same on every node',
+    String(ELECTION_TICKS_MIN * TICK_MS),
+  ),
+  zone: defaulted('zone', ZONE, '', 'label of the failure domain'),
+  settings: repeated(
+    'setting',
+    anyText('NAME=VALUE'),
+    'a replicated setting for bootstrap (docs/reference/constants.md); may be repeated',
+  ),
+  logLevel: defaulted('log-level', oneOf(LOG_LEVELS, 'LEVEL'), 'info', LOG_LEVELS.join(', ')),
+  featureLevelMax: optional(
+    'feature-level-max',
+    whole(FEATURE_LEVEL_FIRST, FEATURE_LEVEL_MAX),
+    'cap the cluster’s feature level while this node is a member, to allow a rollback to the ' +
+      'previous version (docs/operations/deploying.md, Upgrade); by default, the highest level ' +
+      'that this version supports',
+  ),
+  snapshotEntries: optional(
+    'snapshot-entries',
+    whole(1, ENTRIES_GREATEST),
+    'log entries between two snapshots of this node',
+    `${SNAPSHOT_ENTRIES} or up to 28 % fewer, by node id`,
+  ),
+  logTailEntries: optional(
+    'log-tail-entries',
+    whole(0, ENTRIES_GREATEST),
+    'log entries to keep before a snapshot, for slightly lagging followers',
+    String(LOG_TAIL_ENTRIES),
+  ),
+  historyBytesMax: defaulted(
+    'history-mib',
+    whole(0, 1_000_000, MIB),
+    HISTORY_BYTES_KEPT / MIB,
+    'MiB of older log and snapshots to keep for the audit stream; 0 keeps none',
+  ),
+  scrubBytesPerSecond: defaulted(
+    'scrub-mib',
+    whole(0, 1_000, MIB),
+    SCRUB_BYTES_PER_SECOND / MIB,
+    'read rate of the background disk scrub in MiB per second; 0 disables it',
+  ),
+  scrubPauseMs: defaulted(
+    'scrub-pause-s',
+    whole(1, 1_000_000, MS_PER_S),
+    SCRUB_PAUSE_MS / MS_PER_S,
+    'seconds between two scrub passes',
+  ),
+  ...KEY_ROWS,
+  redactsNames: toggle(
+    'redact-names',
+    'replace lock names in the log by a keyed hash; spans never hold a name',
+  ),
+  noBallast: toggle(
+    'no-ballast',
+    'reserve no disk space against a full disk; for development and tests',
+  ),
+  spansUrl: optional(
+    'otlp-endpoint',
+    { placeholder: 'URL', parse: parseCollectorUrl },
+    'URL of an OTLP/HTTP trace collector, without /v1/traces; by default ' +
+      'OTEL_EXPORTER_OTLP_ENDPOINT, and without either no spans are sent',
+  ),
+  untilStdinEnds: toggle('until-stdin-ends', 'stop when standard input ends, for supervisors'),
+};
+
+export type ServeFlags = FlagValues<typeof SERVE_ROWS>;
 
 export const SERVE_FLAGS: readonly OptionSpec[] = [
   CONFIG_FLAG,
-  {
-    name: 'check',
-    kind: 'flag',
-    value: '',
-    summary: 'check the configuration, print each value with its source, and exit',
-  },
-  {
-    name: 'node-id',
-    kind: 'text',
-    value: 'N',
-    summary: 'this node’s id, 1 to 65535',
-    defaultText: 'the one of --peers that has this machine’s host name or address',
-  },
-  {
-    name: 'data',
-    kind: 'text',
-    value: 'DIR',
-    summary: 'the data directory, for its log and identity; required',
-  },
-  {
-    name: 'client',
-    kind: 'text',
-    value: 'HOST:PORT',
-    summary: 'the address to listen on for clients',
-    defaultText: 'from --clients, or 127.0.0.1:7401',
-  },
-  {
-    name: 'http',
-    kind: 'text',
-    value: 'HOST:PORT',
-    summary: 'the address to listen on for HTTP and WebSockets, or `off`',
-    defaultText: 'the client port + 100; off if --client, --clients, --peer and --peers are given',
-  },
-  ...HTTP_FLAGS,
-  {
-    name: 'dashboard-admin',
-    kind: 'flag',
-    value: '',
-    summary: 'allow forced releases from the dashboard, which is otherwise read-only',
-  },
-  {
-    name: 'peer',
-    kind: 'text',
-    value: 'HOST:PORT',
-    summary: 'the address to listen on for the other nodes',
-    defaultText: 'from --peers, or the client port + 200 on loopback',
-  },
-  {
-    name: 'peers',
-    kind: 'text',
-    value: 'ID=HOST:PORT,…',
-    summary: 'peer address of every member, this node included; with --join some suffice',
-    defaultText: 'a cluster of this node alone',
-  },
-  {
-    name: 'clients',
-    kind: 'text',
-    value: 'ID=HOST:PORT,…',
-    summary: 'client address of the same nodes, as clients reach it',
-    defaultText: 'the hosts of --peers, and their ports - 200',
-  },
-  {
-    name: 'bootstrap',
-    kind: 'flag',
-    value: '',
-    summary:
-      'create the cluster if no member belongs to one yet; for the first start of one node only',
-  },
-  {
-    name: 'join',
-    kind: 'flag',
-    value: '',
-    summary: 'wait until `holdfast member add` makes this node a member of the cluster in --peers',
-  },
-  ...TLS_FLAGS,
-  ...TIMER_FLAGS,
-  { name: 'zone', kind: 'text', value: 'ZONE', summary: 'label of the failure domain' },
-  {
-    name: 'setting',
-    kind: 'list',
-    value: 'NAME=VALUE',
-    summary: 'a replicated setting for bootstrap (docs/reference/constants.md); may be repeated',
-  },
-  {
-    name: 'log-level',
-    kind: 'text',
-    value: 'LEVEL',
-    summary: LOG_LEVELS.join(', '),
-    defaultText: 'info',
-  },
-  {
-    name: 'feature-level-max',
-    kind: 'text',
-    value: 'N',
-    summary:
-      'cap the cluster’s feature level while this node is a member, to allow a rollback to the ' +
-      'previous version (docs/operations/deploying.md, Upgrade); by default, the highest level ' +
-      'that this version supports',
-  },
-  {
-    name: 'snapshot-entries',
-    kind: 'text',
-    value: 'N',
-    summary: 'log entries between two snapshots of this node',
-    defaultText: `${SNAPSHOT_ENTRIES} or up to 28 % fewer, by node id`,
-  },
-  {
-    name: 'log-tail-entries',
-    kind: 'text',
-    value: 'N',
-    summary: 'log entries to keep before a snapshot, for slightly lagging followers',
-    defaultText: String(LOG_TAIL_ENTRIES),
-  },
-  {
-    name: 'history-mib',
-    kind: 'text',
-    value: 'N',
-    summary: 'MiB of older log and snapshots to keep for the audit stream; 0 keeps none',
-    defaultText: String(HISTORY_BYTES_KEPT >> 20),
-  },
-  {
-    name: 'scrub-mib',
-    kind: 'text',
-    value: 'N',
-    summary: 'read rate of the background disk scrub in MiB per second; 0 disables it',
-    defaultText: String(SCRUB_BYTES_PER_SECOND >> 20),
-  },
-  {
-    name: 'scrub-pause-s',
-    kind: 'text',
-    value: 'N',
-    summary: 'seconds between two scrub passes',
-    defaultText: String(SCRUB_PAUSE_MS / 1_000),
-  },
-  ...ENCRYPTION_FLAGS,
-  {
-    name: 'redact-names',
-    kind: 'flag',
-    value: '',
-    summary: 'replace lock names in the log by a keyed hash; spans never hold a name',
-  },
-  {
-    name: 'no-ballast',
-    kind: 'flag',
-    value: '',
-    summary: 'reserve no disk space against a full disk; for development and tests',
-  },
-  {
-    name: 'otlp-endpoint',
-    kind: 'text',
-    value: 'URL',
-    summary:
-      'URL of an OTLP/HTTP trace collector, without /v1/traces; by default ' +
-      'OTEL_EXPORTER_OTLP_ENDPOINT, and without either no spans are sent',
-  },
-  {
-    name: 'until-stdin-ends',
-    kind: 'flag',
-    value: '',
-    summary: 'stop when standard input ends, for supervisors',
-  },
+  toggle('check', 'check the configuration, print each value with its source, and exit'),
+  ...Object.values(SERVE_ROWS),
 ];
-
-/** The flag as the help shows it, with its environment variable. */
-export function withVariable(flag: OptionSpec): OptionSpec {
-  const suffix = ` (or ${variableOf(flag.name)})`;
-  return flag.summary.endsWith(suffix) ? flag : { ...flag, summary: flag.summary + suffix };
-}

@@ -1,5 +1,6 @@
 /** The values of `serve`'s flags as a user gave them, each with its source, and their spellings. */
 import type { OptionSpec } from '../../ops/terminal/command.js';
+import type { FlagInput } from '../../ops/terminal/flag-rows.js';
 import { nearestName } from '../../ops/terminal/nearest-name.js';
 
 /** A value, or one element of a list. A switch is 'true' or 'false'. */
@@ -73,14 +74,23 @@ export function splitList(flag: OptionSpec, text: string): string[] {
 }
 
 /** The values in effect, by flag name. */
-export class GivenValues {
+export class GivenValues implements FlagInput {
   constructor(private readonly values: Layer) {}
 
   all(name: string): readonly Given[] {
     return this.values.get(name) ?? [];
   }
 
-  isOn(name: string): boolean {
+  list(name: string): string[] {
+    return this.all(name).map(({ text }) => text);
+  }
+
+  /** The members of a list in a file are joined, as they would be on the command line. */
+  text(name: string): string | undefined {
+    return this.all(name).length === 0 ? undefined : this.list(name).join(',');
+  }
+
+  flag(name: string): boolean {
     return this.all(name)[0]?.text === 'true';
   }
 }

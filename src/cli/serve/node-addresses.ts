@@ -4,12 +4,12 @@
  */
 import { isIP } from 'node:net';
 import { hostname, networkInterfaces } from 'node:os';
-import { NODE_ID_MAX } from '../../limits.js';
 import { isLoopback } from '../../net/dial.js';
-import { parseEndpoint, parseWhole, readMemberList } from '../../ops/terminal/flag-values.js';
+import { readMemberList } from '../../ops/terminal/flag-values.js';
 import { type OptionErrors, orFirstError } from '../../ops/terminal/option-error.js';
 import { isWildcard, type MemberAddress, type NodeAddresses } from '../../server/serve-options.js';
 import { type Endpoint, formatEndpoint, PORT_MAX } from '../../wire/client/transport.js';
+import type { ServeFlags } from './flags.js';
 
 /** What identifies this machine in a list of peers. */
 export interface Machine {
@@ -17,28 +17,19 @@ export interface Machine {
   addresses(): readonly string[];
 }
 
-/** The raw flag values. */
-export interface AddressFlags {
-  readonly nodeId?: string | undefined;
-  readonly client?: string | undefined;
-  readonly peer?: string | undefined;
-  readonly http?: string | undefined;
-  readonly peers?: string | undefined;
-  readonly clients?: string | undefined;
-  readonly bootstrap?: boolean | undefined;
-  readonly join?: boolean | undefined;
+interface AddressFlags extends ServeFlags {
+  /** Also true for a flag whose value was refused. */
+  isGiven(name: string): boolean;
   /** By default the machine that this process runs on. */
-  readonly machine?: Machine;
+  readonly machine: Machine | undefined;
 }
 
-type Listeners = Readonly<Record<'client' | 'peer' | 'http', Endpoint | undefined>>;
 type Hosts = ReadonlyMap<number, Endpoint>;
 
 const CLIENT_PORT = 7_401;
 const HTTP_OFFSET = 100;
 const PEER_OFFSET = 200;
 const LOOPBACK = '127.0.0.1';
-const NO_HTTP = /^(off|false|no|none)$/i;
 
 function thisMachine(): Machine {
   const addresses = (): string[] => {
@@ -83,38 +74,34 @@ function shifted({ host, port }: Endpoint, by: number): Endpoint {
   return { host, port: port + by };
 }
 
-function httpOf(flags: AddressFlags, given: Listeners, client: Endpoint): Endpoint | null {
-  if (flags.http !== undefined) return given.http ?? null;
+function httpOf(flags: AddressFlags, client: Endpoint): Endpoint | null {
+  if (flags.isGiven('http')) return flags.http ?? null;
   // Whoever names every other address gets no port that was not asked for.
-  const isComplete = [flags.client, flags.peer, flags.peers, flags.clients].every(Boolean);
+  const isComplete = ['client', 'peer', 'peers', 'clients'].every(flags.isGiven);
   return isComplete ? null : shifted(client, HTTP_OFFSET);
 }
 
 /** Several machines with a forgotten --peers must not each become a cluster that clients reach. */
-function standalone(
-  flags: AddressFlags,
-  nodeId: number,
-  given: Listeners,
-  errors: OptionErrors,
-): NodeAddresses {
-  const exposed = Object.values(given).find((at) => at !== undefined && !isLoopback(at.host));
-  if (flags.clients !== undefined || flags.join === true || nodeId !== 1) {
-    const other = flags.join === true ? '--join' : nodeId === 1 ? '--clients' : `node id ${nodeId}`;
+function standalone(flags: AddressFlags, errors: OptionErrors): NodeAddresses {
+  const { nodeId = 1 } = flags;
+  const exposed = [flags.client, flags.peer, flags.http].find((at) => at && !isLoopback(at.host));
+  if (flags.clients !== undefined || flags.joins || nodeId !== 1) {
+    const other = flags.joins ? '--join' : nodeId === 1 ? '--clients' : `node id ${nodeId}`;
     errors.add('--peers', `is required with ${other}: name every member as ID=HOST:PORT`);
-  } else if (exposed !== undefined && flags.bootstrap !== true) {
+  } else if (exposed !== undefined && !flags.bootstrap) {
     errors.add(
       '--peers',
       `is required for a node that listens beyond loopback (${formatEndpoint(exposed)}): name ` +
         'every member as ID=HOST:PORT, or pass --bootstrap for a cluster of this node alone',
     );
   }
-  const client = given.client ?? { host: LOOPBACK, port: CLIENT_PORT };
-  const peer = given.peer ?? { host: LOOPBACK, port: client.port + PEER_OFFSET };
+  const client = flags.client ?? { host: LOOPBACK, port: CLIENT_PORT };
+  const peer = flags.peer ?? { host: LOOPBACK, port: client.port + PEER_OFFSET };
   const advertised = ({ host, port }: Endpoint): Endpoint => {
     return { host: isWildcard(host) ? (flags.machine ?? thisMachine()).hostName : host, port };
   };
   const members = [{ nodeId, peer: advertised(peer), client: advertised(client) }];
-  return { nodeId, client, peer, http: httpOf(flags, given, client), members, isStandalone: true };
+  return { nodeId, client, peer, http: httpOf(flags, client), members, isStandalone: true };
 }
 
 function checkSameIds(peers: Hosts, clients: Hosts, errors: OptionErrors): void {
@@ -143,21 +130,16 @@ export function parseMembers(peersText: string, clientsText?: string): MemberAdd
   });
 }
 
-function inCluster(
-  flags: AddressFlags,
-  givenId: number | undefined,
-  given: Listeners,
-  errors: OptionErrors,
-): NodeAddresses | undefined {
+function inCluster(flags: AddressFlags, errors: OptionErrors): NodeAddresses | undefined {
   const peers = readMemberList('--peers', flags.peers ?? '', errors, CLIENT_PORT + PEER_OFFSET);
   const clients =
     flags.clients === undefined
       ? null
-      : readMemberList('--clients', flags.clients, errors, given.client?.port ?? CLIENT_PORT);
+      : readMemberList('--clients', flags.clients, errors, flags.client?.port ?? CLIENT_PORT);
   if (peers === undefined) return undefined;
   if (clients) checkSameIds(peers, clients, errors);
   const machine = flags.machine ?? thisMachine();
-  const nodeId = flags.nodeId === undefined ? findNodeId(peers, machine, errors) : givenId;
+  const nodeId = flags.isGiven('node-id') ? flags.nodeId : findNodeId(peers, machine, errors);
   if (nodeId === undefined) return undefined;
   const ownPeer = peers.get(nodeId);
   if (ownPeer === undefined) {
@@ -165,14 +147,14 @@ function inCluster(
     errors.add('--node-id', `${nodeId} is not in --peers, which names ${named}`);
     return undefined;
   }
-  const offset = given.client === undefined ? -PEER_OFFSET : given.client.port - ownPeer.port;
+  const offset = flags.client === undefined ? -PEER_OFFSET : flags.client.port - ownPeer.port;
   const clientOf = (id: number, at: Endpoint): Endpoint => clients?.get(id) ?? shifted(at, offset);
   const members = [...peers]
     .map(([id, at]) => ({ nodeId: id, peer: at, client: clientOf(id, at) }))
     .sort((left, right) => left.nodeId - right.nodeId);
-  const client = given.client ?? listenerFor(clientOf(nodeId, ownPeer));
-  const peer = given.peer ?? listenerFor(ownPeer);
-  return { nodeId, client, peer, http: httpOf(flags, given, client), members, isStandalone: false };
+  const client = flags.client ?? listenerFor(clientOf(nodeId, ownPeer));
+  const peer = flags.peer ?? listenerFor(ownPeer);
+  return { nodeId, client, peer, http: httpOf(flags, client), members, isStandalone: false };
 }
 
 /** Only a derived port can be out of range. */
@@ -203,21 +185,8 @@ export function readAddresses(
   flags: AddressFlags,
   errors: OptionErrors,
 ): NodeAddresses | undefined {
-  const { nodeId: idText } = flags;
-  const nodeId =
-    idText === undefined
-      ? undefined
-      : errors.check(() => parseWhole('--node-id', idText, 1, NODE_ID_MAX));
-  const listener = (name: keyof Listeners): Endpoint | undefined => {
-    const text = flags[name];
-    if (text === undefined || (name === 'http' && NO_HTTP.test(text))) return undefined;
-    return errors.check(() => parseEndpoint(`--${name}`, text));
-  };
-  const given = { client: listener('client'), peer: listener('peer'), http: listener('http') };
   const addresses =
-    flags.peers === undefined
-      ? standalone(flags, nodeId ?? 1, given, errors)
-      : inCluster(flags, nodeId, given, errors);
+    flags.peers === undefined ? standalone(flags, errors) : inCluster(flags, errors);
   if (addresses === undefined) return undefined;
   checkDerivedPorts(addresses, errors);
   checkDistinctPorts(addresses, errors);

@@ -133,7 +133,7 @@ function isSettingName(text: string): text is SettingName {
 }
 
 /** A zone's label; '' for none. Throws OptionError. */
-export function parseZone(zone = ''): string {
+export function parseZone(option: string, zone: string): string {
   if (ZONE_PATTERN.test(zone)) return zone;
-  throw new OptionError('--zone', `give at most 64 of A-Z a-z 0-9 . _ -, not '${zone}'`);
+  throw new OptionError(option, `give at most 64 of A-Z a-z 0-9 . _ -, not '${zone}'`);
 }

@@ -1,5 +1,10 @@
 import t from 'tap';
-import { parseHttpOptions } from '../../../src/cli/serve/http-options.js';
+import { parseServeOptions, type ServeArguments } from './serve-arguments.js';
+
+function parseHttpOptions(flags: ServeArguments) {
+  const { httpEngine, httpNames, httpPrefix } = parseServeOptions({ data: 'data', ...flags });
+  return { httpEngine, httpNames, httpPrefix };
+}
 
 t.test('the defaults', async (t) => {
   t.strictSame(parseHttpOptions({}), { httpEngine: 'auto', httpNames: [], httpPrefix: '' });

@@ -1,7 +1,7 @@
 import t from 'tap';
 import { readNewCluster } from '../../../src/cli/new-cluster-options.js';
-import { parseServeOptions } from '../../../src/cli/serve/node-options.js';
 import type { CommandInput } from '../../../src/ops/terminal/command.js';
+import { parseServeOptions } from './serve-arguments.js';
 
 t.test('restore reads member lists as serve does', async (t) => {
   for (const lists of [

@@ -1,5 +1,4 @@
 import t from 'tap';
-import { parseServeOptions, type ServeArguments } from '../../../src/cli/serve/node-options.js';
 import {
   parseEndpoint,
   parseMemberList,
@@ -11,6 +10,7 @@ import { optionWarnings } from '../../../src/server/serve-options.js';
 import { formatEndpoint } from '../../../src/wire/client/transport.js';
 import { fc } from '../../repo/fast-check.js';
 import { matchExactly } from '../../repo/match-exactly.js';
+import { parseServeOptions, type ServeArguments } from './serve-arguments.js';
 
 const COMPLETE: ServeArguments = {
   nodeId: '2',
@@ -96,6 +96,9 @@ t.test('what cannot be served is refused with the option to look at', async (t) 
     [{ heartbeatMs: '1 s' }, '--heartbeat-ms'],
     [{ zone: 'no blanks' }, '--zone'],
     [{ logLevel: 'loud' }, '--log-level'],
+    [{ logLevel: '' }, '--log-level'],
+    [{ logLevel: 'INFO' }, '--log-level'],
+    [{ logLevel: 'toString' }, '--log-level'],
     [{ setting: ['leaseTtlMsLeast'] }, '--setting'],
     [{ setting: ['nothing=1'] }, '--setting'],
     [{ setting: ['toString=1'] }, '--setting'],

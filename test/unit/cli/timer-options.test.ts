@@ -1,11 +1,9 @@
 import t from 'tap';
-import { readTimers } from '../../../src/cli/serve/timer-options.js';
-import { orFirstError } from '../../../src/ops/terminal/option-error.js';
+import { parseServeOptions } from './serve-arguments.js';
 
 const ticks = (heartbeatMs?: string, electionTimeoutMs?: string): number[] => {
-  const { heartbeatTicks, electionTicks } = orFirstError((errors) =>
-    readTimers({ heartbeatMs, electionTimeoutMs }, errors),
-  );
+  const flags = { data: 'data', heartbeatMs, electionTimeoutMs };
+  const { heartbeatTicks, electionTicks } = parseServeOptions(flags).timers;
   return [heartbeatTicks, electionTicks];
 };
 

@@ -1,5 +1,5 @@
 import t from 'tap';
-import { createLogger, isLogLevel, LOG_LEVELS } from '../../../src/observe/logger.js';
+import { createLogger } from '../../../src/observe/logger.js';
 import { NameRedaction } from '../../../src/observe/name-redaction.js';
 import { matchExactly } from '../../repo/match-exactly.js';
 
@@ -84,9 +84,4 @@ t.test('a child carries its fields beside those of its parent', async (t) => {
   const sink = collect();
   createLogger('info', { node: 1 }, sink).child({ shard: 0 }).info({}, 'hello');
   matchExactly(t, JSON.parse(sink.lines[0] ?? ''), { node: 1, shard: 0, message: 'hello' });
-});
-
-t.test('levels are told from other words', async (t) => {
-  for (const level of LOG_LEVELS) t.ok(isLogLevel(level));
-  for (const word of ['', 'INFO', 'trace', 'toString']) t.notOk(isLogLevel(word));
 });

@@ -1,7 +1,6 @@
 import { mkdirSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import t from 'tap';
-import { parseServeOptions } from '../../../src/cli/serve/node-options.js';
 import type { NodeStatus } from '../../../src/ops/cluster/node-status.js';
 import { findDisagreement } from '../../../src/ops/cluster/node-status.js';
 import { describeEnd, isSecondRequest } from '../../../src/ops/local-cluster/dev-children.js';
@@ -14,6 +13,7 @@ import {
   serveArguments,
 } from '../../../src/ops/local-cluster/layout.js';
 import { formatTable } from '../../../src/ops/terminal/output.js';
+import { parseServeOptions } from '../cli/serve-arguments.js';
 
 t.test('node i: clients 7400 + i, HTTP 7500 + i, peers 7600 + i, folder node-i', async (t) => {
   const nodes = localNodes('/data', 7_400);

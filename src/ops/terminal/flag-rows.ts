@@ -1,0 +1,114 @@
+/**
+ * Declares a flag in one row: its name, the type of its value, its default and its help. A row is
+ * an OptionSpec that can also read its value:
+ *
+ *     const NODES = defaulted('nodes', whole(1, 9), '5', 'how many nodes to start');
+ *     const count: number = NODES.read(input);
+ */
+import type { Endpoint } from '../../wire/client/transport.js';
+import type { CommandInput, OptionSpec } from './command.js';
+import { parseEndpoint, parseWhole } from './flag-values.js';
+import { OptionError, type OptionErrors } from './option-error.js';
+
+/** The flags as they were given. */
+export type FlagInput = Pick<CommandInput, 'text' | 'list' | 'flag'>;
+
+export interface ValueType<Value> {
+  /** Stands for the value in the help. */
+  readonly placeholder: string;
+  /** Throws an OptionError that names `option`. */
+  parse(option: string, text: string): Value;
+}
+
+export interface FlagRow<Value> extends OptionSpec {
+  /** A wrong value throws OptionError. With `errors`, it is added there and counts as absent. */
+  read(input: FlagInput, errors?: OptionErrors): Value;
+}
+
+export type FlagValues<Rows> = {
+  readonly [Key in keyof Rows]: Rows[Key] extends FlagRow<infer Value> ? Value : never;
+};
+
+export function anyText(placeholder: string): ValueType<string> {
+  return { placeholder, parse: (_option, text) => text };
+}
+
+/** A whole number from `least` to `greatest`, which is then multiplied by `unit`. */
+export function whole(least: number, greatest: number, unit = 1): ValueType<number> {
+  return {
+    placeholder: 'N',
+    parse: (option, text) => parseWhole(option, text, least, greatest) * unit,
+  };
+}
+
+export function oneOf<const Word extends string>(
+  words: readonly Word[],
+  placeholder: string = words.join('|'),
+): ValueType<Word> {
+  const parse = (option: string, text: string): Word => {
+    const word = words.find((each) => each === text);
+    if (word !== undefined) return word;
+    throw new OptionError(option, `give one of ${words.join(', ')}, not '${text}'`);
+  };
+  return { placeholder, parse };
+}
+
+export const FILE: ValueType<string> = anyText('FILE');
+export const DIR: ValueType<string> = anyText('DIR');
+export const ADDRESS: ValueType<Endpoint> = { placeholder: 'HOST:PORT', parse: parseEndpoint };
+
+/** A flag without a value. */
+export function toggle(name: string, summary: string): FlagRow<boolean> {
+  return { name, kind: 'flag', value: '', summary, read: (input) => input.flag(name) };
+}
+
+/** A flag that may be absent. `defaultText` tells the reader of the help what happens then. */
+export function optional<Value>(
+  name: string,
+  type: ValueType<Value>,
+  summary: string,
+  defaultText?: string,
+): FlagRow<Value | undefined> {
+  const read = (input: FlagInput, errors?: OptionErrors): Value | undefined => {
+    const text = input.text(name);
+    if (text === undefined) return undefined;
+    const parse = (): Value => type.parse(`--${name}`, text);
+    return errors === undefined ? parse() : errors.check(parse);
+  };
+  const row = { name, kind: 'text', value: type.placeholder, summary, read } as const;
+  return defaultText ? { ...row, defaultText } : row;
+}
+
+/** A flag with a default, which is written as a user would give it. */
+export function defaulted<Value>(
+  name: string,
+  type: ValueType<Value>,
+  byDefault: string | number,
+  summary: string,
+): FlagRow<Value> {
+  const row = optional(name, type, summary, String(byDefault));
+  const value = type.parse(`--${name}`, String(byDefault));
+  return { ...row, read: (input, errors) => row.read(input, errors) ?? value };
+}
+
+/** A flag that may be given any number of times. */
+export function repeated<Value>(
+  name: string,
+  type: ValueType<Value>,
+  summary: string,
+): FlagRow<Value[]> {
+  const parse = (text: string): Value => type.parse(`--${name}`, text);
+  const read = (input: FlagInput, errors?: OptionErrors): Value[] =>
+    errors?.checkEach(input.list(name), parse) ?? input.list(name).map(parse);
+  return { name, kind: 'list', value: type.placeholder, summary, read };
+}
+
+/** The value of each row, under the row's key. */
+export function readFlags<Rows extends Record<string, FlagRow<unknown>>>(
+  rows: Rows,
+  input: FlagInput,
+  errors?: OptionErrors,
+): FlagValues<Rows> {
+  const entries = Object.entries(rows).map(([key, row]) => [key, row.read(input, errors)]);
+  return Object.fromEntries(entries) as FlagValues<Rows>;
+}
