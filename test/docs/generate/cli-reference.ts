@@ -3,7 +3,9 @@
 import { COMMANDS } from '../../../src/cli/commands/table.js';
 import { usageOf } from '../../../src/cli/program.js';
 import {
+  CLUSTER_OPTIONS,
   type CommandSpec,
+  CREDENTIAL_OPTIONS,
   JSON_OPTION,
   type OptionSpec,
 } from '../../../src/ops/terminal/command.js';
@@ -20,6 +22,30 @@ function optionRow(option: OptionSpec): string[] {
   return [`\`--${option.name}${value}\``, `${option.summary}${suffix}`];
 }
 
+/** Flags that many commands have. Each group is printed once, and the commands link to it. */
+const SHARED_FLAGS: Readonly<Record<string, readonly OptionSpec[]>> = {
+  Connection: CLUSTER_OPTIONS.filter((option) => !CREDENTIAL_OPTIONS.includes(option)),
+  Credential: CREDENTIAL_OPTIONS,
+};
+
+function flagTable(options: readonly OptionSpec[]): string {
+  return table(['flag', 'meaning'], options.map(optionRow));
+}
+
+function flagsOf({ options }: CommandSpec): string[] {
+  const groups = Object.entries(SHARED_FLAGS).filter(([, group]) =>
+    group.every((option) => options.includes(option)),
+  );
+  const own = options.filter((option) => !groups.some(([, group]) => group.includes(option)));
+  const links = groups
+    .map(([title]) => title.toLowerCase())
+    .map((name) => `[${name}](#${name}-flags)`);
+  return [
+    ...(own.length === 0 ? [] : [flagTable(own)]),
+    ...(links.length === 0 ? [] : [`Takes the ${links.join(' and ')} flags.`]),
+  ];
+}
+
 function commandSection(spec: CommandSpec): string[] {
   const examples = spec.examples.map(
     ({ description, args }) => `# ${description}\nholdfast ${args}`,
@@ -29,7 +55,7 @@ function commandSection(spec: CommandSpec): string[] {
     `\`holdfast ${usageOf(spec)}\``,
     `${spec.summary.charAt(0).toUpperCase()}${spec.summary.slice(1)}.`,
     ...(spec.details === undefined ? [] : [spec.details]),
-    table(['flag', 'meaning'], [...spec.options, JSON_OPTION].map(optionRow)),
+    ...flagsOf(spec),
     ['```', ...examples, '```'].join('\n'),
   ];
 }
@@ -50,6 +76,12 @@ export function cliPage(): string[] {
     '## CLI error codes',
     'All other codes are in [Errors](errors.md).',
     table(['code', 'exit code', 'meaning'], codes),
+    '## Shared flags',
+    `Every command takes \`--${JSON_OPTION.name}\`, to ${JSON_OPTION.summary}.`,
+    ...Object.entries(SHARED_FLAGS).flatMap(([title, group]) => [
+      `### ${title} flags`,
+      flagTable(group),
+    ]),
     '## Commands',
     ...COMMANDS.flatMap(commandSection),
   ];
