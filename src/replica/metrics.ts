@@ -7,12 +7,14 @@ import { Buckets, HOLD_BOUNDS_MS, LATENCY_BOUNDS_MS } from '../collections/bucke
 import { US_PER_MS } from '../collections/units.js';
 import type { LockMachine } from '../core/locks/lock-machine.js';
 import { LOG_APPENDS_MAX } from '../limits.js';
+import { CommandKind } from '../schema/commands.js';
+import { ErrorCode } from '../schema/errors.js';
 import { EventKind, LeaseEnd } from '../schema/events.js';
 import type { EventRing } from './events/event-ring.js';
 
 /** Command and outcome numbers are below this. */
-const NUMBERS_MAX = 80;
-const CAUSES_MAX = 16;
+const NUMBERS_MAX = 1 + Math.max(...Object.values(CommandKind), ...Object.values(ErrorCode));
+const CAUSES_MAX = 1 + Math.max(...Object.values(LeaseEnd));
 
 export class ReplicaMetrics {
   /** Operations applied, at command × NUMBERS_MAX + code. */
