@@ -1,49 +1,49 @@
-/** The replica's monotonic counters. The field names are public keys of the status reply. */
-export class Counters {
-  proposed_entries = 0;
-  proposed_operations = 0;
-  applied_entries = 0;
-  applied_operations = 0;
-  replies = 0;
-  refusals = 0;
-  unknown_outcomes = 0;
-  /** Named requests that were answered from a stored result. */
-  duplicates = 0;
-  appends = 0;
-  /** Append messages dropped because the local disk was behind. */
-  appends_dropped = 0;
-  elections = 0;
-  step_downs = 0;
-  read_rounds = 0;
-  reads = 0;
-  protocol_faults = 0;
-  snapshots_begun = 0;
-  snapshots_taken = 0;
-  /** Drafts whose digest differed from the live state's. Any is cause for an alert. */
-  snapshots_discarded = 0;
-  snapshots_failed = 0;
-  /** Snapshots of another node that this one continued from. */
-  snapshots_installed = 0;
-  snapshot_fetches_failed = 0;
-  /** Corrupt records found by the memory scrub. Any is cause for an alert. */
-  records_flipped = 0;
-  /** Times that this node gave leadership away because its disk was low. */
-  low_hand_overs = 0;
-  /** Transfers of leadership that this node began because its disk was slow. */
-  slow_hand_overs = 0;
-  /** Event rows delivered, watches that fell behind, and watches ended with COMPACTED. */
-  watch_events_told = 0;
-  watches_blocked = 0;
-  watches_compacted = 0;
-  /** Event rows delivered to audit readers, and pages answered with COMPACTED. */
-  audit_events_told = 0;
-  audits_compacted = 0;
-  /** Callers refused for their credentials, their rights, their rate and their other quotas. */
-  unauthenticated = 0;
-  forbidden = 0;
-  rate_limited = 0;
-  quota_refusals = 0;
-  /** Names shown by lists and snapshots of watches, and reads of names that have no lock. */
-  names_listed = 0;
-  names_missed = 0;
+/** The replica's monotonic counters, which the status reply and the metrics both show. */
+
+/**
+ * A row's key is the public key in the status reply. Its metric is `holdfast_NAME_total`, where
+ * NAME is the key unless the row gives another name.
+ */
+export const COUNTER_ROWS = {
+  proposed_entries: ['Log entries proposed by this node.'],
+  proposed_operations: ['Operations in those entries.'],
+  applied_entries: ['Log entries applied.'],
+  applied_operations: ['Operations applied.'],
+  replies: ['Final replies given, refusals included.'],
+  refusals: ['Requests refused by this node before the log.'],
+  unknown_outcomes: ['Replies with UNKNOWN_OUTCOME.'],
+  duplicates: ['Requests answered from a stored result.', 'duplicates_suppressed'],
+  appends: ['Append requests sent to the log.', 'log_appends'],
+  appends_dropped: ['Appends refused: the disk is behind.', 'log_appends_dropped'],
+  elections: ['Terms that this node led.', 'elections_won'],
+  step_downs: ['Times that this node stopped leading.'],
+  read_rounds: ['Rounds that confirmed linearizable reads.'],
+  reads: ['Reads answered.'],
+  protocol_faults: ['Frames that could not be read.'],
+  snapshots_begun: ['Snapshots started.'],
+  snapshots_taken: ['Snapshots made and kept.'],
+  snapshots_discarded: ['Snapshots discarded because their digest differed from the live state.'],
+  snapshots_failed: ['Snapshots that could not be made.'],
+  snapshots_installed: ['Snapshots installed from peers.'],
+  snapshot_fetches_failed: ['Snapshots not fetched.'],
+  records_flipped: ['Corrupt records found in memory.'],
+  low_hand_overs: ['Leadership transfers due to low disk.'],
+  slow_hand_overs: ['Leadership transfers due to a slow disk.'],
+  watch_events_told: ['Event rows sent to watches.'],
+  watches_blocked: ['Times a watcher read too slowly.'],
+  watches_compacted: ['Watches ended with COMPACTED.'],
+  audit_events_told: ['Event rows sent to audit readers.'],
+  audits_compacted: ['Audit pages refused with COMPACTED.'],
+  unauthenticated: ['Callers without valid credentials.'],
+  forbidden: ['Requests whose principal lacked the verb.'],
+  rate_limited: ['Requests refused by a rate limit.'],
+  quota_refusals: ['Requests refused by a quota or share.'],
+  names_listed: ['Names shown by lists and watch snapshots.'],
+  names_missed: ['Reads of names that have no lock.'],
+} satisfies Record<string, [help: string, name?: string]>;
+
+export type Counters = Record<keyof typeof COUNTER_ROWS, number>;
+
+export function createCounters(): Counters {
+  return Object.fromEntries(Object.keys(COUNTER_ROWS).map((key) => [key, 0])) as Counters;
 }

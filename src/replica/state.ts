@@ -21,7 +21,7 @@ import { Pacer } from './batches/pacer.js';
 import { type PendingBatch, PendingBatches } from './batches/pending.js';
 import { Attachments } from './connections/attachments.js';
 import type { Connection } from './connections/connection.js';
-import { Counters } from './counters.js';
+import { createCounters } from './counters.js';
 import { EventRing } from './events/event-ring.js';
 import { Watches } from './events/watch-table.js';
 import { ReplicaMetrics } from './metrics.js';
@@ -49,7 +49,7 @@ export class ReplicaState {
   readonly digestWork: DigestWork;
   readonly access: AccessState;
   readonly accounts = new Accounts();
-  readonly counters = new Counters();
+  readonly counters = createCounters();
   readonly meters = new ReplicaMetrics();
   readonly attachments = new Attachments();
   /** In the order of their numbers. */

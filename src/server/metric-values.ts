@@ -1,21 +1,23 @@
 /**
- * Builds a node's metric families at a scrape. Labels have low cardinality (operations, codes,
- * causes) and never hold a lock name, a principal or an id.
+ * A node's metrics, one row each. Names and types are stable, because dashboards and alerts use
+ * them. Labels have low cardinality (operations, codes, causes) and never hold a lock name, a
+ * principal or an id.
  */
 
-import type { Buckets } from '../collections/buckets.js';
 import { MS_PER_S, US_PER_S } from '../collections/units.js';
-import type { CountedBuckets, Family, Labels, Sample } from '../observe/families.js';
-import type { NodeMetrics } from '../observe/metrics.js';
+import type { Family, Sample } from '../observe/families.js';
+import { counter, gauge, histogram, labelled } from '../observe/families.js';
+import { readFamilies } from '../observe/metrics.js';
 import type { HotSpots } from '../replica/events/hot-spots.js';
 import type { ReplicaMetrics } from '../replica/metrics.js';
 import type { Summary } from '../replica/read/status.js';
-import { COMMAND_ROWS } from '../schema/commands.js';
+import { commandRow } from '../schema/commands.js';
 import { LeaseEnd } from '../schema/events.js';
 import type { ScrubStatus } from '../storage/scrub/scrub-status.js';
 import { codeName, leaseEndName } from '../views/event-json.js';
-import { type TransportReadings, transportFamilies } from './security/transport-metrics.js';
-import { type EncryptionStatus, encryptionFamilies } from './shard/encryption.js';
+import { TRANSPORT_METRICS, type TransportReadings } from './security/transport-metrics.js';
+import { ENCRYPTION_METRICS, type EncryptionStatus } from './shard/encryption.js';
+import { STATUS_METRICS } from './status-metrics.js';
 import type { SpanCounts } from './tracing/span-export.js';
 
 /** The inputs that do not come from the replica. */
@@ -46,17 +48,8 @@ export interface MeasuredReplica {
   hotSpots(): HotSpots;
 }
 
-const NO_SPANS: SpanCounts = { sent: 0, failed: 0, dropped: 0, isFailing: false };
-
-const OPERATIONS = new Map<number, string>(COMMAND_ROWS.map(({ number, name }) => [number, name]));
-
 function operationName(kind: number): string {
-  return OPERATIONS.get(kind) ?? `command_${kind}`;
-}
-
-function counted(buckets: Buckets, labels: Labels = {}): CountedBuckets {
-  const bounds = buckets.boundsMs.map((ms) => ms / MS_PER_S);
-  return { labels, bounds, counts: buckets.counts, sum: buckets.sumMs / MS_PER_S };
+  return commandRow(kind)?.name ?? `command_${kind}`;
 }
 
 function countsOf(counts: Float64Array, label: string, nameOf: (at: number) => string): Sample[] {
@@ -67,36 +60,6 @@ function countsOf(counts: Float64Array, label: string, nameOf: (at: number) => s
   return samples;
 }
 
-function operationFamilies(meters: ReplicaMetrics): Family[] {
-  const samples: Sample[] = [];
-  meters.forEachOutcome((kind, code, value) => {
-    samples.push({ labels: { operation: operationName(kind), code: codeName(code) }, value });
-  });
-  const decisions = meters.decisions.flatMap((buckets, kind) =>
-    buckets === null ? [] : [counted(buckets, { operation: operationName(kind) })],
-  );
-  return [
-    {
-      name: 'holdfast_operations_total',
-      help: 'Operations applied, by outcome code; the same on every node.',
-      kind: 'counter',
-      samples,
-    },
-    {
-      name: 'holdfast_operation_duration_seconds',
-      help: 'Time until an operation was decided, at the leader, its batch included.',
-      kind: 'histogram',
-      buckets: decisions,
-    },
-    {
-      name: 'holdfast_refused_total',
-      help: 'Requests refused by this node before the log, by code.',
-      kind: 'counter',
-      samples: countsOf(meters.refused, 'code', codeName),
-    },
-  ];
-}
-
 /** The forced series starts at 0, so that increase() sees the first forced release. */
 function endsOf(meters: ReplicaMetrics): Sample[] {
   const samples = countsOf(meters.ended, 'cause', leaseEndName);
@@ -104,201 +67,161 @@ function endsOf(meters: ReplicaMetrics): Sample[] {
   return [...samples, { labels: { cause: leaseEndName(LeaseEnd.Forced) }, value: 0 }];
 }
 
-function lockFamilies(meters: ReplicaMetrics): Family[] {
-  return [
-    {
-      name: 'holdfast_leases_ended_total',
-      help: 'Leases that ended, by cause.',
-      kind: 'counter',
-      samples: endsOf(meters),
-    },
-    counter(
-      'holdfast_fencing_refusals_total',
-      'Stale tokens that guards refused, as they reported it; the same on every node.',
-      meters.fencingRefusals,
-    ),
-    {
-      name: 'holdfast_lease_hold_seconds',
-      help: 'Cluster time from grant to end.',
-      kind: 'histogram',
-      buckets: [counted(meters.holds)],
-    },
-    {
-      name: 'holdfast_wait_seconds',
-      help: 'Cluster time that a granted request was queued.',
-      kind: 'histogram',
-      buckets: [counted(meters.waits)],
-    },
-    {
-      name: 'holdfast_expiry_lateness_seconds',
-      help: 'Cluster time from the deadline of a lease that ran out to its end.',
-      kind: 'histogram',
-      buckets: [counted(meters.lateness)],
-    },
-  ];
+function outcomesOf(meters: ReplicaMetrics): Sample[] {
+  const samples: Sample[] = [];
+  meters.forEachOutcome((kind, code, value) => {
+    samples.push({ labels: { operation: operationName(kind), code: codeName(code) }, value });
+  });
+  return samples;
 }
 
-function hotFamilies({ locks, principals }: HotSpots): Family[] {
-  const ranked = (shares: readonly number[]): Sample[] =>
-    shares.map((value, at) => ({ labels: { rank: String(at + 1) }, value }));
-  return [
-    gaugeOf(
-      'holdfast_hot_lock_ratio',
-      'Share of the newest events that the busiest locks have; the dashboard names them.',
-      ranked(locks),
-    ),
-    gaugeOf(
-      'holdfast_top_principal_ratio',
-      'Share of the newest events that the busiest principals have.',
-      ranked(principals),
-    ),
-  ];
+const OPERATION_METRICS: readonly Family<ReplicaMetrics>[] = [
+  counter(
+    'holdfast_operations_total',
+    'Operations applied, by outcome code; the same on every node.',
+    outcomesOf,
+  ),
+  histogram(
+    'holdfast_operation_duration_seconds',
+    'Time until an operation was decided, at the leader, its batch included.',
+    ({ decisions }) =>
+      decisions.flatMap((value, kind) =>
+        value === null ? [] : [{ labels: { operation: operationName(kind) }, value }],
+      ),
+  ),
+  counter(
+    'holdfast_refused_total',
+    'Requests refused by this node before the log, by code.',
+    ({ refused }) => countsOf(refused, 'code', codeName),
+  ),
+  counter('holdfast_leases_ended_total', 'Leases that ended, by cause.', endsOf),
+  counter(
+    'holdfast_fencing_refusals_total',
+    'Stale tokens that guards refused, as they reported it; the same on every node.',
+    ({ fencingRefusals }) => fencingRefusals,
+  ),
+  histogram('holdfast_lease_hold_seconds', 'Cluster time from grant to end.', ({ holds }) => holds),
+  histogram(
+    'holdfast_wait_seconds',
+    'Cluster time that a granted request was queued.',
+    ({ waits }) => waits,
+  ),
+  histogram(
+    'holdfast_expiry_lateness_seconds',
+    'Cluster time from the deadline of a lease that ran out to its end.',
+    ({ lateness }) => lateness,
+  ),
+  histogram(
+    'holdfast_log_append_duration_seconds',
+    'Time from an append request until it is durable, including queueing.',
+    ({ appends }) => appends,
+  ),
+  counter(
+    'holdfast_leaderless_seconds_total',
+    'Time in which this node knew no leader.',
+    ({ leaderlessUs }) => leaderlessUs / US_PER_S,
+  ),
+];
+
+function ranked(shares: readonly number[]): Sample[] {
+  return shares.map((value, at) => ({ labels: { rank: at + 1 }, value }));
 }
 
-function gaugeOf(name: string, help: string, samples: readonly Sample[]): Family {
-  return { name, help, kind: 'gauge', samples };
-}
+const HOT_SPOT_METRICS: readonly Family<HotSpots>[] = [
+  gauge(
+    'holdfast_hot_lock_ratio',
+    'Share of the newest events that the busiest locks have; the dashboard names them.',
+    ({ locks }) => ranked(locks),
+  ),
+  gauge(
+    'holdfast_top_principal_ratio',
+    'Share of the newest events that the busiest principals have.',
+    ({ principals }) => ranked(principals),
+  ),
+];
 
-function gauge(name: string, help: string, value: number): Family {
-  return gaugeOf(name, help, [{ labels: {}, value }]);
-}
+const SCRUB_METRICS: readonly Family<ScrubStatus>[] = [
+  counter('holdfast_scrub_bytes_total', 'Bytes read by the disk scrub.', ({ bytes }) => bytes),
+  counter('holdfast_scrub_passes_total', 'Scrub passes that have ended.', ({ passes }) => passes),
+  counter(
+    'holdfast_scrub_passes_failed_total',
+    'Scrub passes that failed.',
+    ({ passesFailed }) => passesFailed,
+  ),
+  gauge(
+    'holdfast_scrub_age_seconds',
+    'Time since the last complete scrub pass, or since the start if there was none.',
+    ({ ageMs }) => ageMs / MS_PER_S,
+  ),
+  gauge(
+    'holdfast_scrub_faults',
+    'Faults that the disk scrub has found.',
+    ({ faults }) => faults.length,
+  ),
+];
 
-function counter(name: string, help: string, value: number): Family {
-  return { name, help, kind: 'counter', samples: [{ labels: {}, value }] };
-}
-
-/** Empty when the disk scrub is disabled. */
-function scrubFamilies(scrub: ScrubStatus): Family[] {
-  const { isEnabled, bytes, passes, passesFailed, ageMs, faults } = scrub;
-  if (!isEnabled) return [];
-  return [
-    counter('holdfast_scrub_bytes_total', 'Bytes read by the disk scrub.', bytes),
-    counter('holdfast_scrub_passes_total', 'Scrub passes that have ended.', passes),
-    counter('holdfast_scrub_passes_failed_total', 'Scrub passes that failed.', passesFailed),
-    gauge(
-      'holdfast_scrub_age_seconds',
-      'Time since the last complete scrub pass, or since the start if there was none.',
-      ageMs / MS_PER_S,
-    ),
-    gauge('holdfast_scrub_faults', 'Faults that the disk scrub has found.', faults.length),
-  ];
-}
-
-function nodeFamilies(replica: MeasuredReplica, readings: NodeReadings): Family[] {
-  const { meters, pendingAgeMs } = replica;
-  return [
-    {
-      name: 'holdfast_log_append_duration_seconds',
-      help: 'Time from an append request until it is durable, including queueing.',
-      kind: 'histogram',
-      buckets: [counted(meters.appends)],
-    },
-    {
-      name: 'holdfast_leaderless_seconds_total',
-      help: 'Time in which this node knew no leader.',
-      kind: 'counter',
-      samples: [{ labels: {}, value: meters.leaderlessUs / US_PER_S }],
-    },
-    gauge(
-      'holdfast_pending_age_seconds',
-      'Age of the oldest operation that is not decided.',
-      pendingAgeMs / MS_PER_S,
-    ),
-    gauge(
-      'holdfast_disk_free_bytes',
-      'Free space on the disk of the log.',
-      readings.space.freeBytes,
-    ),
-    gauge(
-      'holdfast_ballast_bytes',
-      'Size of the ballast file; 0 if it was released, is disabled or does not fit.',
-      readings.space.ballastBytes,
-    ),
-    counter(
-      'holdfast_audit_notes_dropped_total',
-      'Refusals and privileged reads that did not reach the audit stream.',
-      readings.notesDropped,
-    ),
-    gauge('holdfast_history_bytes', 'Disk space used by the audit history.', readings.historyBytes),
-    gauge(
-      'holdfast_zone_majority',
-      '1 while one zone holds a majority of the voters.',
-      readings.hasZoneMajority ? 1 : 0,
-    ),
-    gaugeOf('holdfast_build_info', 'Always 1; the labels hold the versions.', [
-      { labels: { version: readings.version, node_version: process.version }, value: 1 },
+const NODE_METRICS: readonly Family<NodeReadings & { pendingAgeMs: number; status: Summary }>[] = [
+  gauge(
+    'holdfast_pending_age_seconds',
+    'Age of the oldest operation that is not decided.',
+    (node) => node.pendingAgeMs / MS_PER_S,
+  ),
+  gauge(
+    'holdfast_disk_free_bytes',
+    'Free space on the disk of the log.',
+    (node) => node.space.freeBytes,
+  ),
+  gauge(
+    'holdfast_ballast_bytes',
+    'Size of the ballast file; 0 if it was released, is disabled or does not fit.',
+    (node) => node.space.ballastBytes,
+  ),
+  counter(
+    'holdfast_audit_notes_dropped_total',
+    'Refusals and privileged reads that did not reach the audit stream.',
+    (node) => node.notesDropped,
+  ),
+  gauge(
+    'holdfast_history_bytes',
+    'Disk space used by the audit history.',
+    (node) => node.historyBytes,
+  ),
+  gauge('holdfast_zone_majority', '1 while one zone holds a majority of the voters.', (node) =>
+    Number(node.hasZoneMajority),
+  ),
+  gauge('holdfast_build_info', 'Always 1; the labels hold the versions.', ({ version }) => [
+    { labels: { version, node_version: process.version }, value: 1 },
+  ]),
+  gauge(
+    'holdfast_peer_last_contact_seconds',
+    'Time since a peer was heard; followers hear only their leader.',
+    (node) => labelled('peer', node.silencesMs, MS_PER_S),
+  ),
+  gauge('holdfast_circuit_open', '1 while a dependency is considered unavailable.', (node) =>
+    labelled('dependency', [
+      ['majority', Number(node.status.leaderId === 0)],
+      ['event history', Number(node.isHistoryGivenUp)],
+      ['span collector', Number(node.spans?.isFailing === true)],
     ]),
-  ];
-}
+  ),
+  counter('holdfast_spans_total', 'Spans by export state: sent, failed or dropped.', (node) => {
+    const { sent = 0, failed = 0, dropped = 0 } = node.spans ?? {};
+    return labelled('state', Object.entries({ sent, failed, dropped }));
+  }),
+];
 
-/** Metrics of peers and external dependencies. */
-function outsideFamilies(status: Summary, readings: NodeReadings): Family[] {
-  const { spans, silencesMs } = readings;
-  const { sent, failed, dropped, isFailing } = spans ?? NO_SPANS;
-  const circuits: readonly (readonly [string, boolean])[] = [
-    ['majority', status.leaderId === 0],
-    ['event history', readings.isHistoryGivenUp],
-    ['span collector', isFailing],
-  ];
-  return [
-    gaugeOf(
-      'holdfast_peer_last_contact_seconds',
-      'Time since a peer was heard; followers hear only their leader.',
-      [...silencesMs].map(([nodeId, ms]) => {
-        return { labels: { peer: String(nodeId) }, value: ms / MS_PER_S };
-      }),
-    ),
-    gauge(
-      'holdfast_restore_grace_seconds',
-      'Time for which nothing is granted after a restore; 0 outside a grace period.',
-      (status.counters['grace_ms_left'] ?? 0) / MS_PER_S,
-    ),
-    gauge('holdfast_feature_level', 'Feature level in force.', status.featureLevel),
-    gaugeOf(
-      'holdfast_member_feature_level',
-      'Feature level that a member announces; 0: this node has no contact with it.',
-      status.members.map(({ nodeId }) => {
-        const value = status.counters[`feature_level_${nodeId}`] ?? 0;
-        return { labels: { member: String(nodeId) }, value };
-      }),
-    ),
-    gaugeOf(
-      'holdfast_circuit_open',
-      '1 while a dependency is considered unavailable.',
-      circuits.map(([dependency, isOpen]) => ({ labels: { dependency }, value: isOpen ? 1 : 0 })),
-    ),
-    {
-      name: 'holdfast_spans_total',
-      help: 'Spans by export state: sent, failed or dropped.',
-      kind: 'counter',
-      samples: Object.entries({ sent, failed, dropped }).map(([state, value]) => {
-        return { labels: { state }, value };
-      }),
-    },
-  ];
-}
-
-export function metricValuesOf(replica: MeasuredReplica, readings: NodeReadings): NodeMetrics {
-  const { meters } = replica;
+export function metricValuesOf(
+  replica: MeasuredReplica,
+  readings: NodeReadings,
+): ReturnType<typeof readFamilies> {
   const status = replica.summary();
-  return {
-    term: status.term,
-    isLeader: status.role === 'leader',
-    leaderId: status.leaderId,
-    appliedIndex: status.appliedIndex,
-    commitIndex: status.commitIndex,
-    revision: status.revision,
-    clusterTimeMs: status.clusterTime,
-    counters: status.counters,
-    families: [
-      ...operationFamilies(meters),
-      ...lockFamilies(meters),
-      ...hotFamilies(replica.hotSpots()),
-      ...nodeFamilies(replica, readings),
-      ...scrubFamilies(readings.scrub),
-      ...encryptionFamilies(readings.encryption),
-      ...transportFamilies(readings.transport),
-      ...outsideFamilies(status, readings),
-    ],
-  };
+  return [
+    ...readFamilies(STATUS_METRICS, status),
+    ...readFamilies(OPERATION_METRICS, replica.meters),
+    ...readFamilies(HOT_SPOT_METRICS, replica.hotSpots()),
+    ...readFamilies(NODE_METRICS, { ...readings, status, pendingAgeMs: replica.pendingAgeMs }),
+    ...readFamilies(readings.scrub.isEnabled ? SCRUB_METRICS : [], readings.scrub),
+    ...readFamilies(ENCRYPTION_METRICS, readings.encryption),
+    ...readFamilies(TRANSPORT_METRICS, readings.transport),
+  ];
 }

@@ -1,6 +1,7 @@
 /** The metrics of a node's ports and certificates. */
 import { MS_PER_S } from '../../collections/units.js';
-import type { Family, Sample } from '../../observe/families.js';
+import type { Family } from '../../observe/families.js';
+import { counter, gauge, labelled } from '../../observe/families.js';
 
 export interface TransportReadings {
   readonly isTlsRequired: boolean;
@@ -13,50 +14,32 @@ export interface TransportReadings {
   readonly reloads: { readonly loaded: number; readonly failed: number } | null;
 }
 
-function labelled(
-  label: string,
-  values: Readonly<Record<string, number>> | null,
-  unit = 1,
-): Sample[] {
-  return Object.entries(values ?? {}).map(([name, value]) => {
-    return { labels: { [label]: name }, value: value / unit };
-  });
-}
-
-export function transportFamilies(readings: TransportReadings): Family[] {
-  return [
-    {
-      name: 'holdfast_connections_refused_total',
-      help: 'Connections that a port refused or closed, by reason.',
-      kind: 'counter',
-      samples: [...readings.refused].map(([key, value]) => {
+export const TRANSPORT_METRICS: readonly Family<TransportReadings>[] = [
+  counter(
+    'holdfast_connections_refused_total',
+    'Connections that a port refused or closed, by reason.',
+    ({ refused }) =>
+      [...refused].map(([key, value]) => {
         const [port = '', reason = ''] = key.split(' ');
         return { labels: { port, reason }, value };
       }),
-    },
-    {
-      name: 'holdfast_plain_text_connections',
-      help: 'Accepted connections without TLS, except those of the uws engine.',
-      kind: 'gauge',
-      samples: [{ labels: {}, value: readings.plainTextCount }],
-    },
-    {
-      name: 'holdfast_tls_required',
-      help: '1 while this node refuses plain text.',
-      kind: 'gauge',
-      samples: [{ labels: {}, value: readings.isTlsRequired ? 1 : 0 }],
-    },
-    {
-      name: 'holdfast_tls_expiry_time_seconds',
-      help: 'When the certificate of the node or its CA expires, in seconds since 1970.',
-      kind: 'gauge',
-      samples: labelled('certificate', readings.expiryMs, MS_PER_S),
-    },
-    {
-      name: 'holdfast_tls_reloads_total',
-      help: 'Changes of the certificate files, by outcome: loaded or failed.',
-      kind: 'counter',
-      samples: labelled('outcome', readings.reloads),
-    },
-  ];
-}
+  ),
+  gauge(
+    'holdfast_plain_text_connections',
+    'Accepted connections without TLS, except those of the uws engine.',
+    ({ plainTextCount }) => plainTextCount,
+  ),
+  gauge('holdfast_tls_required', '1 while this node refuses plain text.', ({ isTlsRequired }) =>
+    Number(isTlsRequired),
+  ),
+  gauge(
+    'holdfast_tls_expiry_time_seconds',
+    'When the certificate of the node or its CA expires, in seconds since 1970.',
+    ({ expiryMs }) => labelled('certificate', Object.entries(expiryMs ?? {}), MS_PER_S),
+  ),
+  counter(
+    'holdfast_tls_reloads_total',
+    'Changes of the certificate files, by outcome: loaded or failed.',
+    ({ reloads }) => labelled('outcome', Object.entries(reloads ?? {})),
+  ),
+];

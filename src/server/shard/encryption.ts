@@ -1,6 +1,7 @@
 /** Reports a node's encryption at rest in its log and its metrics. */
 import fs from 'node:fs';
 import type { Family } from '../../observe/families.js';
+import { gauge, labelled } from '../../observe/families.js';
 import type { Logger } from '../../observe/logger.js';
 import { findPlainFiles } from '../../storage/encryption/plain-files.js';
 import type { LogEncryption } from '../../storage/log/log.js';
@@ -31,20 +32,15 @@ export function reportEncryption(
   return { fingerprint, plainFiles };
 }
 
-export function encryptionFamilies(status: EncryptionStatus | null): Family[] {
-  const plainFiles = status?.plainFiles.filter((file) => fs.existsSync(file)) ?? [];
-  return [
-    {
-      name: 'holdfast_encrypted',
-      help: '1 if the node encrypts its data directory; the label identifies the master key.',
-      kind: 'gauge',
-      samples: [{ labels: { key_fingerprint: status?.fingerprint ?? '' }, value: status ? 1 : 0 }],
-    },
-    {
-      name: 'holdfast_unencrypted_files',
-      help: 'Plain segments and chunks left in an encrypted data directory.',
-      kind: 'gauge',
-      samples: [{ labels: {}, value: plainFiles.length }],
-    },
-  ];
-}
+export const ENCRYPTION_METRICS: readonly Family<EncryptionStatus | null>[] = [
+  gauge(
+    'holdfast_encrypted',
+    '1 if the node encrypts its data directory; the label identifies the master key.',
+    (status) => labelled('key_fingerprint', [[status?.fingerprint ?? '', status ? 1 : 0]]),
+  ),
+  gauge(
+    'holdfast_unencrypted_files',
+    'Plain segments and chunks left in an encrypted data directory.',
+    (status) => status?.plainFiles.filter((file) => fs.existsSync(file)).length ?? 0,
+  ),
+];

@@ -1,7 +1,7 @@
 import t from 'tap';
 import { WebSocket } from 'ws';
-import { measuredCounters } from '../../../src/observe/metrics.js';
 import { matchExactly } from '../../repo/match-exactly.js';
+import { measuredCounters } from '../../unit/observe/metrics-text.js';
 import { pass, sized } from '../acceptance/size.js';
 import { Cluster } from '../harness/cluster.js';
 import { FrameClient } from '../harness/frame-client.js';

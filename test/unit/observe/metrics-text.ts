@@ -4,7 +4,31 @@ import { Metrics } from '../../../src/observe/metrics.js';
 import { metricsText as deliveryText } from '../../../src/ops/audit-export/metrics-file.js';
 import { ReplicaMetrics } from '../../../src/replica/metrics.js';
 import { metricValuesOf } from '../../../src/server/metric-values.js';
+import { STATUS_METRICS } from '../../../src/server/status-metrics.js';
 import { FaultKind } from '../../../src/storage/scrub/fault.js';
+
+const STATUS = {
+  nodeId: 1,
+  role: 'leader',
+  term: 2,
+  leaderId: 1,
+  appliedIndex: 3,
+  commitIndex: 3,
+  revision: 4,
+  clusterTime: 5,
+  featureLevel: 1,
+  members: [],
+  peers: [],
+  counters: { match_index_2: 3, last_index: 3, disabled: 2 },
+} as const;
+
+/** The counters of the status that some metric reads. */
+export function measuredCounters(): string[] {
+  const keys: string[] = [];
+  const counters = new Proxy({}, { get: (_target, key) => keys.push(String(key)) });
+  for (const { read } of STATUS_METRICS) read({ ...STATUS, counters });
+  return keys;
+}
 
 /** The metrics of a node in which everything has happened once. */
 async function nodeText(): Promise<string> {
@@ -19,22 +43,8 @@ async function nodeText(): Promise<string> {
   meters.waits.observe(20);
   meters.onAppendRequest(1, 1_000);
   meters.onDurable(1, 4_000);
-  const status = {
-    nodeId: 1,
-    role: 'leader',
-    term: 2,
-    leaderId: 1,
-    appliedIndex: 3,
-    commitIndex: 3,
-    revision: 4,
-    clusterTime: 5,
-    featureLevel: 1,
-    members: [],
-    peers: [],
-    counters: { match_index_2: 3, last_index: 3, disabled: 2 },
-  } as const;
   const hotSpots = () => ({ locks: [0.75, 0.25], principals: [1] });
-  const replica = { meters, hotSpots, pendingAgeMs: 7, summary: () => status };
+  const replica = { meters, hotSpots, pendingAgeMs: 7, summary: () => STATUS };
   const scrub = {
     isEnabled: true,
     isRunning: false,
