@@ -1,4 +1,4 @@
-/** The checks of an acquire, in order, in the naive machine (docs/reference/primitives.md). */
+/** The checks of an acquire, in order, in the naive machine (docs/reference/semantics.md). */
 
 import { OutcomeCode } from '../../src/schema/errors.js';
 import { FEATURE_LEVEL_PRIMITIVES, Mode } from '../../src/schema/primitives.js';

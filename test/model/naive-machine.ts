@@ -1,5 +1,5 @@
 /**
- * A second lock machine, written only from semantics.md and primitives.md in docs/reference to be
+ * A second lock machine, written only from docs/reference/semantics.md to be
  * obviously correct. It searches plain arrays, and shares nothing with src/core/locks but the
  * command and outcome codes.
  */

@@ -1,4 +1,4 @@
-/** Policies per prefix in the naive machine (docs/reference/primitives.md). */
+/** Policies per prefix in the naive machine (docs/reference/semantics.md). */
 
 import { OutcomeCode } from '../../src/schema/errors.js';
 import { EventKind } from '../../src/schema/events.js';

@@ -1,6 +1,6 @@
 /**
  * One lock as its events describe it: holders, delays and queue. It reports each event that the
- * rules of docs/reference/primitives.md forbid. A token or place below the stream's first revision
+ * rules of docs/reference/semantics.md forbid. A token or place below the stream's first revision
  * may belong to a lease, delay or wait that the stream has not shown.
  */
 import { type LockEvent, report, type StreamFaults, StreamRule } from './stream-event.js';

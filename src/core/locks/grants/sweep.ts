@@ -20,7 +20,7 @@ const WHEEL_VISITS = 16;
 /** Part of a job. Returns true if nothing of its kind is left overdue. */
 type Sweep = Generator<void, boolean, void>;
 
-/** Deletes idle locks beyond the setting, oldest first; their last revisions raise the floor F. */
+/** Deletes idle locks beyond the setting, oldest first; their last revisions raise idleFloor. */
 function* forgetIdleLocks(state: MachineState): Job {
   const { locks, settings } = state;
   while (locks.idleCount > settings.idleLocksMax) {
