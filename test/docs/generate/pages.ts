@@ -1,6 +1,6 @@
 /** Lists everything that `npm run docs` writes: whole pages, and marked blocks in other pages. */
-import { GENERATED_MARK, PAGE_FILE } from '../../../loadtest/benchmarks-page.js';
-import { currentPage } from '../../../loadtest/history.js';
+import { comparisonSummary, GENERATED_MARK, PAGE_FILE } from '../../../loadtest/benchmarks-page.js';
+import { currentPage, readHistory } from '../../../loadtest/history.js';
 import { faultTable } from '../../../src/storage/scrub/fault.js';
 import { readPage } from '../markdown.js';
 import { cliPage } from './cli-reference.js';
@@ -32,6 +32,7 @@ export async function generatedPages(): Promise<Map<string, string>> {
     pages.set(`docs/reference/${name}.md`, `${GENERATED_MARK}\n${paragraphs.join('\n\n')}\n`);
   }
   const blocks = [
+    ['README.md', 'comparison', comparisonSummary(readHistory())],
     ['docs/operations/monitoring.md', 'degradation', degradationTable()],
     ['docs/operations/runbooks.md', 'faults', faultTable()],
   ] as const;
