@@ -13,7 +13,7 @@ import { runScript } from './script.js';
 const isUpdate = process.env['HOLDFAST_UPDATE_GOLDEN'] === '1';
 
 for (const [folder, Script, least] of [
-  ['raft', RaftScript, 9],
+  ['raft', RaftScript, 11],
   ['locks', LockScript, 12],
   ['watches', LockScript, 3],
 ] as const) {

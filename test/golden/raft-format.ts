@@ -38,6 +38,10 @@ function contentOf(message: Message): string {
       return `term ${term}${roundOf(message)}`;
     case MessageKind.ReadIndexReply:
       return `term ${term}, index ${index}`;
+    case MessageKind.SnapshotOffer:
+      return `term ${term}, up to ${index} of term ${logTerm}`;
+    case MessageKind.SnapshotReply:
+      return `term ${term}, has ${index}`;
     case MessageKind.Transfer:
       return `term ${term}, to ${message.context}`;
     default:
@@ -80,7 +84,8 @@ export function formatWrite(request: Order): string {
   if (first !== undefined) {
     args.push(`${range(first.index, first.index + entries.length - 1)}: ${logWords(entries)}`);
   }
-  return args.join('; ');
+  // The only write without any of these parts is the reset of the log to a snapshot.
+  return args.join('; ') || 'the log restarts after the snapshot';
 }
 
 export function formatCommit(before: number, after: number): string {
@@ -92,9 +97,10 @@ export function tableOf(cluster: Cluster): string[] {
   return cluster.nodes.map((node) => {
     const { id, raft, disk } = node;
     if (raft === null) return `${id} down, on disk: ${cluster.diskText(id)}`;
-    const durable = cluster.entries(id).slice(0, raft.durableIndex);
+    const durable = cluster.entries(id).slice(raft.baseIndex, raft.durableIndex);
     const rest = cluster.entries(id).slice(raft.durableIndex);
     const args = [logWords(durable), rest.length > 0 ? `(${logWords(rest)})` : ''];
+    if (raft.baseIndex > 0) args.unshift(`[snapshot up to ${raft.baseIndex}]`);
     const log = args.filter((word) => word !== '').join(' ') || 'empty';
     const vote = disk.hardState.votedFor === 0 ? 'none' : disk.hardState.votedFor;
     const place = `term ${raft.term}, vote ${vote}, commit ${raft.commitIndex}`;

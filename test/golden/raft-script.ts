@@ -57,6 +57,9 @@ export class RaftScript implements Interpreter {
     propose: (args) => this.propose(Number(args[0]), args.slice(1).join(' ')),
     transfer: (args) => this.transfer(Number(args[0]), Number(args[1])),
     read: (args) => this.read(Number(args[0])),
+    voters: (args) => this.changeVoters(Number(args[0]), args.slice(1).map(Number)),
+    compact: (args) => this.cluster.raft(Number(args[0])).compact(Number(args[1])),
+    install: (args) => this.install(Number(args[0]), Number(args[1])),
     isolate: (args) => this.cluster.isolate(Number(args[0])),
     cut: (args) => {
       for (const word of args) this.cut(word);
@@ -118,6 +121,22 @@ export class RaftScript implements Interpreter {
     if (!this.cluster.transfer(id, target)) this.output.push(`${id} cannot begin that`);
   }
 
+  private changeVoters(id: number, voters: readonly number[]): void {
+    if (this.cluster.change(id, voters) === 0) this.output.push(`${id} refuses that change`);
+  }
+
+  /** On the test's disk, a snapshot is represented by the entries that it covers. */
+  private install(id: number, from: number): void {
+    const { cluster } = this;
+    const covered = cluster.entries(from).slice(0, cluster.raft(from).baseIndex);
+    const last = covered.at(-1);
+    if (last === undefined) throw new Error(`node ${from} has no snapshot`);
+    if (cluster.raft(id).installSnapshot(last.index, last.term, cluster.members)) {
+      cluster.node(id).disk.entries.splice(0, Number.POSITIVE_INFINITY, ...covered);
+    }
+    cluster.turn(id);
+  }
+
   private read(id: number): void {
     const context = this.cluster.read(id);
     this.output.unshift(`${id} asks for read ${context}`);
@@ -150,6 +169,9 @@ export class RaftScript implements Interpreter {
     if (effects.commitIndex > before) {
       this.output.push(`  ${node.id} ${formatCommit(before, effects.commitIndex)}`);
       this.commits.set(node.id, effects.commitIndex);
+    }
+    if (effects.snapshotIndex > 0) {
+      this.output.push(`  ${node.id} must fetch the snapshot of ${effects.snapshotFrom}`);
     }
     for (const { context, index } of effects.readStates) {
       this.output.push(`  ${node.id} may answer read ${context} at ${index}`);

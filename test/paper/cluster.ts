@@ -422,7 +422,8 @@ export class Cluster {
 
 /** The data of a membership entry, as the harness writes it: `members 1,2,3 learners 4`. */
 export function membersData({ voters, learners }: Members): Uint8Array {
-  return encoder.encode(`members ${voters.join(',')} learners ${learners.join(',')}`);
+  const rest = learners.length > 0 ? ` learners ${learners.join(',')}` : '';
+  return encoder.encode(`members ${voters.join(',')}${rest}`);
 }
 
 /** The members that such data names. */
