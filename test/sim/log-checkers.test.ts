@@ -87,7 +87,10 @@ t.test('durability: a grant that was told and is not in the log, or is another',
     /acquire .* was told \d+: not so/,
   ]);
   const wrong = historyWith(isTold('release'), ({ revision }) => ({ revision: revision + 1 }));
-  matchExactly(t, checkDurability(events, wrong).problems, [/release .* was told \d+: not so/]);
+  matchExactly(t, checkDurability(events, wrong).problems, [
+    /release .* was told \d+: not so/,
+    /I4: .* released/,
+  ]);
 });
 
 t.test('answers: a field that the log does not have, another’s result, a refusal', async (t) => {
@@ -143,5 +146,5 @@ t.test('pulses and cluster time: a leader that lets time stand, or runs ahead', 
   matchExactly(t, checkPulses(still, [], run.healedUs).problems, [/ms before entry/]);
   matchExactly(t, checkClusterTime(still, []).problems, [/of cluster time/]);
   const ahead = logWith(isPulse, ({ stampMs }) => ({ stampMs: stampMs + 5_000 }));
-  matchExactly(t, checkClusterTime(ahead, []).problems, [/ahead of true time/]);
+  matchExactly(t, checkClusterTime(ahead, []).problems, [/ahead of true time/, /count as -\d+ ms/]);
 });

@@ -97,8 +97,12 @@ t.test('operators: a forced end with its command, handed over at once', (t) => {
   matchExactly(t, problemsOf(HELD, QUEUED, entry([barrier], END, NEXT)), [
     /nobody asked/,
     /no event/,
+    /was forced, and ended by 0/,
   ]);
-  matchExactly(t, problemsOf(HELD, entry([FORCE])), [/which is no event of it/]);
+  matchExactly(t, problemsOf(HELD, entry([FORCE])), [
+    /which is no event of it/,
+    /was forced, and ended by/,
+  ]);
   const released = { ...END, cause: 1 };
   matchExactly(t, problemsOf(HELD, entry([FORCE], released)), [/was forced, and ended by 1/]);
   t.end();

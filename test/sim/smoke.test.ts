@@ -41,7 +41,12 @@ t.test('five simulated nodes elect, grant, queue, hand over and agree', (t) => {
   const got = client.send([6, 'nightly']);
   t.ok(world.run(world.nowUs + SECOND_US, isAnswered(got)), 'get is answered');
   const [, , , , row] = client.replyTo(got) ?? [];
-  matchExactly(t, row, ['nightly', Number, null], 'the lease has expired with its session');
+  matchExactly(
+    t,
+    row,
+    ['nightly', Number, null, 0, 'required', []],
+    'the lease has expired with its session',
+  );
   const statuses = cluster.nodes.map((node) => node.replica?.status());
   const least = Math.min(...statuses.map((each) => each?.appliedIndex ?? 0));
   t.ok(least > 50, 'pulses carry cluster time');

@@ -1,7 +1,6 @@
 import t from 'tap';
 import { marginMs } from '../../src/client/lease/deadline.js';
 import { OutcomeCode } from '../../src/schema/errors.js';
-import { matchExactly } from '../repo/match-exactly.js';
 import { sized } from '../repo/size.js';
 import { type Reply, SimClient } from './sim-client.js';
 import { SimCluster, type SimNode } from './sim-cluster.js';
@@ -147,7 +146,8 @@ for (const how of ['transfer', 'crash'] as const) {
       }
     }
     const got = ask(cluster, client, [6, 'kept']);
-    matchExactly(t, got[4], ['kept', Number, [kept[5]]], 'the renewed lease has the same token');
+    const [name, , holder] = got[4] as [string, number, unknown[] | null];
+    t.strictSame([name, holder?.[0]], ['kept', kept[5]], 'the renewed lease has the same token');
     t.ok(freedUs > 0, 'the orphan is freed');
     const lateMs = (freedUs - orphanUs) / US_PER_MS - ttlMs;
     t.comment(`orphan freed ${lateMs.toFixed(0)} ms late, bound ${boundUs / US_PER_MS - ttlMs}`);

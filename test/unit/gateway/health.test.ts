@@ -102,7 +102,11 @@ t.test('states and warnings follow from the reports', async (t) => {
 t.test('a follower reports the leader’s totals, and its own lag', async (t) => {
   const follower = { applied_index: 8_990, commit_index: 8_995, counters: { leases: 1 } };
   const { json } = healthOf([follower, { counters: { leases: 4 }, disk_free_mib: 2 }, {}]);
-  const members = [{ lag_entries: 10, disk_free_bytes: null }, { disk_free_bytes: 2 << 20 }];
+  const members = [
+    { lag_entries: 10, disk_free_bytes: null },
+    { disk_free_bytes: 2 << 20 },
+    { node_id: 3 },
+  ];
   matchExactly(t, json, { node: 1, leases: 4, members });
 });
 

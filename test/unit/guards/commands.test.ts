@@ -9,7 +9,7 @@ import { ObjectGuard } from '../../../src/guards/object-store/object-guard.js';
 import { openSqlite } from '../../../src/guards/open/sqlite.js';
 import { waitFor } from '../../cluster/harness/wait-for.js';
 import { runGuard, runPatiently } from '../../guards/run-guard.js';
-import { matchExactly } from '../../repo/match-exactly.js';
+import { containing, matchExactly } from '../../repo/match-exactly.js';
 import { useVirtualTime } from '../virtual-time.js';
 import { MockS3 } from './mock-s3.js';
 
@@ -22,12 +22,16 @@ t.test('raise names the place of the mark, and warns when there was none', async
   const location = `table holdfast_marks in ${file}`;
   await runPatiently(['migrate', '--sqlite', file]);
   const first = await runPatiently([...RAISE, '--sqlite', file]);
-  matchExactly(t, first, { status: 0, out: location, err: `no mark was found in ${location}` });
+  matchExactly(t, first, {
+    status: 0,
+    out: containing(location),
+    err: containing(`no mark was found in ${location}`),
+  });
   const second = await runPatiently([...RAISE, '--sqlite', file, '--json']);
   matchExactly(t, JSON.parse(second.out), { fencing_token: 42, location, had_mark: true });
   t.equal(second.err, '');
   const lift = await runPatiently(['lift', 'other', '--marks', file, '--barrier', '42']);
-  matchExactly(t, lift, { status: 0, out: location, err: /no mark was found/ });
+  matchExactly(t, lift, { status: 0, out: containing(location), err: /no mark was found/ });
 });
 
 t.test('lift creates no file for a mistyped name', async (t) => {
@@ -59,7 +63,7 @@ t.test('an S3 barrier reaches the key that the program uses', async (t) => {
   matchExactly(t, await runPatiently(['migrate', ...store]), { status: 0, out: /can check/ });
   matchExactly(t, await runPatiently([...RAISE, ...store]), {
     status: 0,
-    out: 'object a?b#c/100% é\\d',
+    out: containing('object a?b#c/100% é\\d'),
   });
   await t.rejects(guard.claim({ lock: 'jobs/7', token: 41 }), { code: 'STALE_TOKEN' });
 });

@@ -21,7 +21,9 @@ t.test('a guard that refused, wrote and lost nothing has no violation', async (t
 });
 
 t.test('every other one has', async (t) => {
-  matchExactly(t, violationsOf({ ...GOOD, refused: 0 }), ['redis: no stale write was refused']);
+  matchExactly(t, violationsOf({ ...GOOD, refused: 0 }), [
+    'redis: no stale write was refused: the run has shown nothing',
+  ]);
   matchExactly(t, violationsOf({ ...GOOD, lost: 1 }), ['redis: 1 updates were lost']);
   matchExactly(t, violationsOf({ ...GOOD, writes: 0 }), ['redis: nothing was written']);
   t.same(violationsOf({ ...GOOD, faults: ['the mark is 3'] }), ['redis: the mark is 3']);

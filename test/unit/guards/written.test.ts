@@ -41,7 +41,9 @@ t.test('what cannot be is a fault', async (t) => {
   matchExactly(t, faultsOf([write(1, 0)], 9), ['token 9 is in the cell, and no client wrote it']);
   matchExactly(t, faultsOf([write(1, 0, 'none')], 1), ['token 1 was refused, and has written']);
   matchExactly(t, faultsOf([write(1, 0), write(1, 0)], 1), ['token 1 has written twice']);
-  matchExactly(t, faultsOf([write(1, 2), write(2, 1)], 1), ['token 1 has written after 2']);
+  matchExactly(t, faultsOf([write(1, 2), write(2, 1)], 1), [
+    'token 1 has written after 2, which is not below it',
+  ]);
 });
 
 t.test('errors that say what became of a write', async (t) => {

@@ -44,7 +44,10 @@ t.test('a commit is built once, and runs its own benchmark', async (t) => {
   const build = buildCommit('main', root);
   t.equal(readFileSync(path.join(build.folder, 'builds'), 'utf8'), 'built\n');
   const report = runOwnBenchmark(build, ['--profile', 'hot']);
-  matchExactly(t, report, { commit: build.commit, words: ['--profile', 'hot', '--json'] });
+  matchExactly(t, report, {
+    commit: build.commit,
+    words: ['--profile', 'hot', '--json', /report-\d+\.json$/],
+  });
   t.throws(() => runOwnBenchmark(build, ['unknown']), /without a report \(exit code 64\)/);
 });
 
