@@ -18,14 +18,16 @@ const NAMESPACES = ['--net', '--uts', '--mount'];
 /** Arguments: the machine's directory, its host name, the project, and Node. */
 const BOOT = `
 cd "$1"; mkdir layers lib; mount -t tmpfs tmpfs layers
+# Some builds of Node load libraries from ../lib, so the machine gets the whole installation.
+mkdir layers/node; mount --bind -o ro "$(dirname "$4")/.." layers/node
 for top in /etc /usr/local; do
   mkdir -p layers$top/upper layers$top/work
   mount -t overlay -o lowerdir=$top,upperdir=layers$top/upper,workdir=layers$top/work overlay $top
 done
 package=/usr/local/lib/node_modules/holdfast
 mkdir -p $package /usr/local/bin; mount --bind "$3" $package
-touch /usr/local/node; mount --bind "$4" /usr/local/node
-ln -sfn /usr/local/node /usr/local/bin/node
+mkdir -p /usr/local/node; mount --bind layers/node /usr/local/node
+ln -sfn /usr/local/node/bin/node /usr/local/bin/node
 ln -sfn $package/src/cli/holdfast.mjs /usr/local/bin/holdfast
 mount --bind lib /var/lib; mount -t tmpfs tmpfs /var/log; mount -t tmpfs tmpfs /run
 rm -f /etc/hosts; echo 'hosts: files' > layers/nsswitch.conf
