@@ -1,4 +1,4 @@
-# In the root of a clone: docker build -f docs/deploy/Dockerfile -t holdfast:0.1.0 .
+# In the root of a clone: docker build -f docs/deploy/Dockerfile -t holdfast:local .
 # The base is Debian, because the lock on the data directory has no build for Alpine.
 FROM node:24.16.0-bookworm-slim AS build
 WORKDIR /opt/holdfast

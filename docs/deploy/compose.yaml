@@ -3,7 +3,7 @@
 name: holdfast
 
 x-node: &node
-  image: holdfast:0.1.0
+  image: holdfast:local
   restart: unless-stopped
   read_only: true
   cap_drop: [ALL]

@@ -103,7 +103,7 @@ spec:
       containers:
         - name: holdfast
           # Replace this with the name in your registry.
-          image: registry.example.com/holdfast:0.1.0
+          image: registry.example.com/holdfast:VERSION
           env:
             - { name: HOLDFAST_CONFIG, value: /etc/holdfast/holdfast.yaml }
             # Kubernetes 1.35 copies this label to the pod. Before that it is empty and ignored.

@@ -71,6 +71,27 @@ async function useEveryWay(t: Test, folder: string, name: string, types: string)
   await t.resolves(jest(folder), 'jest');
 }
 
+/** The guards compile and find their SQL and Lua files, as ESM and as CommonJS. */
+async function useClientGuards(t: Test, folder: string): Promise<void> {
+  const write = writer(folder);
+  const source = `import { marksSql, RedisGuard } from 'holdfast-client/guards';
+    // @ts-${'expect-error'} the types are not any
+    const wrong: number = marksSql();
+    console.log(marksSql());
+    const call = async (words: readonly unknown[]): Promise<never> => {
+      if (words[0] === 'EVALSHA') throw new Error('NOSCRIPT');
+      console.log(words.join(' '));
+      throw new Error('no Redis');
+    };
+    new RedisGuard(call).raise('a', 1).catch(() => undefined);`;
+  const nodeTypes = ['--typeRoots', projectFile('node_modules/@types'), '--types', 'node'];
+  const sources = [write('guards.cts', source), write('guards.mts', source)];
+  await run(folder, [...TSC, ...nodeTypes, '--module', 'node16', ...sources]);
+  for (const args of [['guards.mjs'], ['guards.cjs'], [...AS_OLDER_NODE, 'guards.cjs']]) {
+    t.match(await run(folder, [NODE, ...args]), /create schema.*redis\.call/is, args.join(' '));
+  }
+}
+
 t.test('holdfast-client', async (t) => {
   const tarball = await pack(['npm', 'run', '--silent', 'pack:client', '--']);
   const folder = await projectWith(t, [tarball]);
@@ -85,6 +106,7 @@ t.test('holdfast-client', async (t) => {
     const traced = run(folder, [NODE, ...flags, 'cjs.js'], { OTEL_TRACES_EXPORTER: 'otlp' });
     await t.resolves(traced, 'tracing variables without OpenTelemetry');
   }
+  await useClientGuards(t, folder);
 });
 
 t.test('holdfast', async (t) => {

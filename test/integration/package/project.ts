@@ -53,8 +53,11 @@ export const TAKE_LOCK = `
   if (!(token > 0)) throw new Error('no token');`;
 
 /** The installed `holdfast dev`, `holdfast lock`, dashboard and `import` work. */
-export async function useInstalled(t: Test, folder: string): Promise<void> {
-  const holdfast = path.join(folder, 'node_modules/.bin/holdfast');
+export async function useInstalled(
+  t: Test,
+  folder: string,
+  holdfast = path.join(folder, 'node_modules/.bin/holdfast'),
+): Promise<void> {
   const port = await reserveBasePort();
   const dev = spawn(holdfast, ['dev', '--nodes', '1', '--base-port', `${port}`], { cwd: folder });
   const ended = new Promise((resolve) => dev.once('exit', resolve));

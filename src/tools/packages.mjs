@@ -1,0 +1,123 @@
+/**
+ * Assembles the contents of the packages `holdfast` and `holdfast-client` from dist/.
+ *
+ * npm ignores a lock file or a shrinkwrap file inside a tarball that is installed by its path. To
+ * pin indirect dependencies, the packages therefore bundle the copies in node_modules.
+ */
+
+import fs from 'node:fs';
+import os from 'node:os';
+import path from 'node:path';
+import { readJson, root } from './project.mjs';
+
+const { scripts: _scripts, devDependencies: _tools, ...manifest } = readJson('package.json');
+/** @type {Record<string, { version: string, dev?: boolean, os?: string[] }>} by directory */
+const locked = readJson('package-lock.json').packages;
+const MODULES = 'node_modules/';
+
+/** The names of the direct and indirect runtime dependencies at the top of node_modules. */
+export const RUNTIME = Object.keys(locked)
+  .filter((directory) => directory.lastIndexOf(MODULES) === 0 && !locked[directory].dev)
+  .map((directory) => directory.slice(MODULES.length));
+
+/** @type {(names: string[]) => Record<string, string>} */
+const versionsOf = (names) =>
+  Object.fromEntries(names.map((name) => [name, locked[MODULES + name].version]));
+
+/** @returns {string} an empty directory that is deleted when the process exits */
+export function temporaryDirectory() {
+  const directory = fs.mkdtempSync(path.join(os.tmpdir(), 'holdfast-pack-'));
+  process.once('exit', () => fs.rmSync(directory, { recursive: true, force: true }));
+  return directory;
+}
+
+/** @type {(directory: string, file: string, text: string) => void} */
+function write(directory, file, text) {
+  fs.mkdirSync(path.dirname(path.join(directory, file)), { recursive: true });
+  fs.writeFileSync(path.join(directory, file), text);
+}
+
+/**
+ * Copies those of the named packages that are installed, without source maps and .bin links.
+ *
+ * @param {string} directory
+ * @param {string[]} names
+ * @param {(file: string) => boolean} isWanted is given a path relative to the project's root
+ */
+export function copyDependencies(directory, names, isWanted = () => true) {
+  /** @type {(file: string) => boolean} */
+  const filter = (file) => !/\.(map|bin)$/.test(file) && isWanted(path.relative(root, file));
+  for (const name of names) {
+    const [from, to] = [root, directory].map((top) => path.join(top, MODULES, name));
+    if (fs.existsSync(from)) fs.cpSync(from, to, { recursive: true, filter });
+  }
+}
+
+/**
+ * Copies the published files of `holdfast`, without its dependencies.
+ *
+ * @param {string} directory
+ * @param {object} fields more fields for its package.json
+ */
+export function copyProduct(directory, fields = {}) {
+  for (const file of [...manifest.files, 'README.md', 'LICENSE']) {
+    fs.cpSync(path.join(root, file), path.join(directory, file), { recursive: true });
+  }
+  write(directory, 'package.json', JSON.stringify({ ...manifest, ...fields }, null, 2));
+}
+
+/** @param {string} directory receives `holdfast`. npm adds the binaries for the user's platform. */
+export function stageWhole(directory) {
+  const binaries = RUNTIME.filter((name) => locked[MODULES + name].os !== undefined);
+  const optionalDependencies = { ...manifest.optionalDependencies, ...versionsOf(binaries) };
+  const bundleDependencies = Object.keys(manifest.dependencies);
+  const bundled = RUNTIME.filter((name) => !(name in optionalDependencies));
+  copyProduct(directory, { optionalDependencies, bundleDependencies });
+  copyDependencies(directory, bundled);
+}
+
+/** @returns {object} the package.json of `holdfast-client` */
+function clientManifest(/** @type {string[]} */ bundled) {
+  const { version, keywords, license, type, engines, main, types, typesVersions } = manifest;
+  const { './testing': _testing, ...exports } = manifest.exports;
+  const accelerator = ['msgpackr-extract', 'node-gyp-build-optional-packages', 'detect-libc'];
+  return {
+    name: 'holdfast-client',
+    description: 'The client and guards of Holdfast, a distributed lock service with fencing.',
+    ...{ version, keywords, license, type, engines, main, types, exports },
+    typesVersions: { '*': { guards: typesVersions['*'].guards } },
+    dependencies: versionsOf(bundled),
+    bundleDependencies: bundled,
+    // npm installs nothing for a bundled package, so msgpackr's optional accelerator is named here.
+    optionalDependencies: versionsOf(accelerator),
+    // An application that traces has its own copy, and the client must use that one.
+    peerDependencies: { '@opentelemetry/api': '^1.3.0' },
+    peerDependenciesMeta: { '@opentelemetry/api': { optional: true } },
+  };
+}
+
+/** @param {string} directory receives `holdfast-client`: what the client and the guards import */
+export async function stageClient(directory) {
+  const { importClosure, withoutComments } = await import('./commonjs.mjs');
+  const entries = ['client/index', 'guards/index'];
+  /** @type {(build: string, extension: '.js' | '.d.ts') => string[]} */
+  const imported = (build, extension) =>
+    importClosure(path.join(root, build), entries, extension).map((file) => `${build}/${file}`);
+  /** @type {(file: string) => string} */
+  const read = (file) => fs.readFileSync(path.join(root, file), 'utf8');
+  for (const file of [...imported('dist', '.js'), ...imported('dist/cjs', '.js')]) {
+    write(directory, file, withoutComments(read(file)));
+  }
+  const assets = ['dist/guards/postgres/marks.sql', 'dist/guards/redis/guard.lua', 'LICENSE'];
+  for (const file of [...imported('dist/cjs', '.d.ts'), 'dist/cjs/package.json', ...assets]) {
+    write(directory, file, read(file));
+  }
+  // One set of declarations serves both module formats.
+  for (const entry of entries) {
+    write(directory, `dist/${entry}.d.ts`, `export * from '../cjs/${entry}.js';\n`);
+  }
+  const bundled = ['aws4fetch', 'msgpackr'];
+  copyDependencies(directory, bundled, (file) => !/[\\/]test[^\\/]*\.js$/.test(file));
+  write(directory, 'README.md', read('src/tools/client-readme.md'));
+  write(directory, 'package.json', JSON.stringify(clientManifest(bundled), null, 2));
+}

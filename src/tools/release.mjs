@@ -1,0 +1,56 @@
+/**
+ * `npm run release [DIRECTORY]`: writes the two npm tarballs, a server archive for this machine's
+ * architecture, and their checksums. The default directory is dist-release/.
+ */
+
+import { execFileSync } from 'node:child_process';
+import fs from 'node:fs';
+import path from 'node:path';
+import { parseArgs } from 'node:util';
+import { buildIfStale } from './build.mjs';
+import * as packages from './packages.mjs';
+import { installMissing, readJson } from './project.mjs';
+
+const [output = 'dist-release'] = parseArgs({ allowPositionals: true }).positionals;
+/** The module ABI of Node 20, the oldest supported version. */
+const ABI_MIN = 115;
+
+/** @type {(program: string, ...args: string[]) => string} runs in the output directory */
+const run = (program, ...args) => execFileSync(program, args, { cwd: output, encoding: 'utf8' });
+
+/** @param {string} file Whether a supported Node with glibc on this architecture may load it. */
+function isLoadable(file) {
+  if (/\.(bare|c|cpp|h|d\.[cm]?ts)$/.test(file)) return false;
+  if (!file.endsWith('.node') || file.includes('/build/Release/')) return true;
+  // uWebSockets.js has a binary for each ABI, and unused copies in its dist/.
+  const abi = Number(/_(\d+)\.node$/.exec(file)?.[1] ?? ABI_MIN);
+  if (abi < ABI_MIN || /musl|uWebSockets\.js\/dist\//.test(file)) return false;
+  return new RegExp(`linux[-_]${process.arch}[-_/]`).test(file);
+}
+
+/** @returns {string} the archive's file name */
+function packServer() {
+  const name = `holdfast-server-${readJson('package.json').version}-linux-${process.arch}`;
+  const parent = packages.temporaryDirectory();
+  const directory = path.join(parent, name);
+  packages.copyProduct(directory);
+  packages.copyDependencies(directory, packages.RUNTIME, isLoadable);
+  fs.mkdirSync(path.join(directory, 'bin'));
+  fs.symlinkSync('../dist/cli/main.js', path.join(directory, 'bin/holdfast'));
+  const ownership = ['--owner=0', '--group=0', '--mode=go=rX'];
+  run('tar', '-czf', `${name}.tar.gz`, ...ownership, '-C', parent, name);
+  return `${name}.tar.gz`;
+}
+
+if (process.platform !== 'linux') throw new Error('the server archive must be built on Linux');
+installMissing();
+if (!buildIfStale()) process.exit(1);
+fs.mkdirSync(output, { recursive: true });
+const files = [packServer()];
+for (const stage of [packages.stageWhole, packages.stageClient]) {
+  const directory = packages.temporaryDirectory();
+  await stage(directory);
+  files.push(run('npm', 'pack', directory, '--loglevel=error').trim());
+}
+fs.writeFileSync(path.join(output, 'SHA256SUMS'), run('sha256sum', ...files));
+for (const file of [...files, 'SHA256SUMS']) console.log(path.join(output, file));
