@@ -27,7 +27,6 @@ function readOptions() {
     noEmit: false,
     incremental: false,
     inlineSourceMap: true,
-    inlineSources: true,
   };
 }
 

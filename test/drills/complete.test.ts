@@ -1,5 +1,5 @@
 /**
- * Every drill on real processes: each is complete on a fresh cluster, and leaves nothing behind.
+ * Every drill on real processes: each is complete, fires its alerts, and leaves nothing behind.
  * That each can fail is shown in faults.test.ts and gap.test.ts.
  */
 
@@ -10,11 +10,15 @@ import { ExitCode } from '../../src/ops/terminal/exit-codes.js';
 import { runCli } from '../cluster/harness/cli.js';
 import { recordsIn, scratch } from '../cluster/harness/drill-run.js';
 import { matchExactly } from '../repo/match-exactly.js';
+import { judgeAlerts } from './alerts.js';
+import { Scrapes } from './scrapes.js';
 
 for (const name of DRILL_NAMES) {
   t.test(`drill ${name} is complete on a fresh cluster`, async (t) => {
     const { folder, environment } = scratch(t);
+    const scrapes = new Scrapes(folder);
     const end = await runCli(t, ['drill', name, '--json'], environment);
+    await scrapes.end();
     t.equal(end.status, ExitCode.Ok, end.err);
     const [record] = recordsIn(end.out);
     matchExactly(t, record, {
@@ -36,5 +40,6 @@ for (const name of DRILL_NAMES) {
     const named = record?.events.filter((event) => event.request_id === record.operation_id);
     t.equal(named?.length, 1, 'the operation of the record is in the audit stream');
     t.same(readdirSync(folder), [], 'nothing is left behind');
+    t.match(await judgeAlerts(name, scrapes, folder), /SUCCESS/, 'its alerts fire, and no others');
   });
 }

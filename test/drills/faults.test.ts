@@ -22,11 +22,8 @@ const VIOLATED: Readonly<Record<DrillName, RegExp>> = {
   'full-disk': /the other nodes serve within 5000 ms: without service for/,
 };
 
-/** A drill starts six processes and mostly waits: two at a time do not disturb each other. */
-t.jobs = 2;
-
 for (const name of DRILL_NAMES) {
-  t.test(`drill ${name} fails without what it relies on`, { buffered: true }, async (t) => {
+  t.test(`drill ${name} fails without what it relies on`, async (t) => {
     const { folder, environment } = scratch(t);
     const mode = { HOLDFAST_DRILL_TEST: 'unprotected' };
     const end = await runCli(t, ['drill', name], { ...environment, ...mode });

@@ -8,15 +8,14 @@ import { DRILL_NAMES } from '../../src/ops/drills/names.js';
 import { ExitCode } from '../../src/ops/terminal/exit-codes.js';
 import { runCli } from '../cluster/harness/cli.js';
 import { scratch } from '../cluster/harness/drill-run.js';
+import { sized } from '../repo/size.js';
 
 const GAP =
   /the audit stream has every revision once, in order: \S+ at \d+: revision \d+ is missing/;
 
-/** A drill starts six processes and mostly waits: two at a time do not disturb each other. */
-t.jobs = 2;
-
-for (const name of DRILL_NAMES) {
-  t.test(`drill ${name} sees that a revision is missing`, { buffered: true }, async (t) => {
+// All drills share this check, so the default size runs one in which nodes restart.
+for (const name of sized<readonly string[]>(['leader-change'], DRILL_NAMES)) {
+  t.test(`drill ${name} sees that a revision is missing`, async (t) => {
     const environment = { ...scratch(t).environment, HOLDFAST_DRILL_TEST: 'gap' };
     const end = await runCli(t, ['drill', name], environment);
     t.equal(end.status, ExitCode.Refused, end.err);

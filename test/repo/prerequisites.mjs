@@ -62,7 +62,7 @@ const PREREQUISITES = [
   program('nginx', 'nginx-light', /proxies|behind-nginx|deploy\/systemd/),
   program('haproxy', 'haproxy', /proxies|deploy\/systemd/),
   program('chromium', 'chromium', /^test\/integration\/browser\//),
-  program('promtool', 'prometheus', /monitoring|promtool|deploy\/systemd/),
+  program('promtool', 'prometheus', /monitoring|promtool|drills\/complete|deploy\/systemd/),
   program('postgres', 'postgresql', guards),
   program('redis-server', 'redis-server', /^test\/guards\/|peers/),
   program('sqlite3', 'sqlite3', guards),
@@ -86,7 +86,7 @@ const PREREQUISITES = [
 
 /** What these test files need and this machine lacks: `{ name, packages }` each. */
 export function missingFor(testFiles) {
-  const external = testFiles.filter((file) => /^test\/(integration|guards)\//.test(file));
+  const external = testFiles.filter((file) => /^test\/(integration|guards|drills)\//.test(file));
   return PREREQUISITES.filter(
     ({ files, isThere }) => external.some((file) => files.test(file)) && !isThere(),
   );

@@ -3,27 +3,33 @@
  *
  * Arguments name checks, suites, folders or files (selection.mjs). `--full` runs tests at their
  * full size, `--strict-skips` fails on a skip that skips.mjs does not list, and `--jobs N` sets how
- * many files run at once. The last line is `N passed, N failed`: assertions, plus one for a check.
+ * many files run at once. `--grep PATTERN` selects tests by name, and `--coverage` reports the
+ * lines of src that ran. The last line is `N passed, N failed`: assertions, plus one a check.
  */
 
-import { spawn } from 'node:child_process';
+import { spawn, spawnSync } from 'node:child_process';
+import fs from 'node:fs';
 import os from 'node:os';
+import path from 'node:path';
 import { parseArgs } from 'node:util';
 import { installMissing, root } from '../../src/tools/project.mjs';
 import { missingFor } from './prerequisites.mjs';
 import { select, suiteOf } from './selection.mjs';
-import { isExpected, skipsIn } from './skips.mjs';
-import { excerptOf, runFile } from './tap.mjs';
+import { groupFiles, programFor } from './shared-process.mjs';
+import { isExpected } from './skips.mjs';
 
 const OPTIONS = {
   full: { type: 'boolean', default: false },
   'strict-skips': { type: 'boolean', default: false },
   jobs: { type: 'string' },
+  grep: { type: 'string' },
+  coverage: { type: 'boolean', default: false },
 };
 /** Cluster tests mostly wait, so more files run at once than there are cores. */
 const JOBS_DEFAULT = Math.min(2 * os.availableParallelism(), 12);
 const FULL_FILE_MS_MAX = 1_800_000;
 const SLOWEST_SHOWN = 8;
+const RAW_COVERAGE = path.join(root, 'coverage/tmp');
 /** These run programs that import the package by its name. */
 const NEEDS_DIST =
   /^test\/(guards|integration|cluster\/(cli\/readme|start-cluster|acceptance\/npm-start))/;
@@ -73,19 +79,20 @@ function reportResults(name, results) {
   const sum = (field) => results.reduce((total, result) => total + result[field], 0);
   const counts = ['failed', 'skipped'].filter((field) => sum(field) > 0);
   const detail = ['passed', ...counts].map((field) => `${sum(field)} ${field}`).join(', ');
-  const files = results.length > 1 ? ` (${results.length} files)` : '';
+  const files = sum('fileCount') > 1 ? ` (${sum('fileCount')} files)` : '';
   report(name, sum('failed') === 0, detail + files, sum('ms'));
 }
 
 function count(result, isShown, isStrict) {
-  const { file, text, noise } = result;
+  const { file, excerpt, noise, skips } = result;
   totals.passed += result.passed;
   totals.failed += result.failed;
   if (result.failed > 0) {
-    const details = isShown ? '' : `\n${excerptOf(text)}\n${noise.slice(-4_000)}`;
+    const details = isShown ? '' : `\n${excerpt}\n${noise.slice(-4_000)}`;
     complaints.push(`--- ${file}: ${result.reason}${details}`);
   }
-  for (const skip of skipsIn(text)) {
+  for (const skip of skips) {
+    if (skip.reason.startsWith('filter: ')) continue; // left out by --grep
     console.log(`skip   ${file}: ${skip.name}: ${skip.reason}`);
     if (!isStrict || isExpected(skip)) continue;
     totals.failed += 1;
@@ -94,22 +101,38 @@ function count(result, isShown, isStrict) {
 }
 
 async function runTests(files, options, outputOf) {
+  // This imports tap-parser, which a fresh clone has only just installed.
+  const { excerptOf, runFile } = await import('./tap.mjs');
+  const groups = groupFiles(files);
   const isShown = files.length === 1;
   const results = [];
-  await inParallel(files, options.jobs, async (file) => {
+  await inParallel(groups, options.jobs, async (group) => {
     const timeMsMax = options.full ? FULL_FILE_MS_MAX : undefined;
-    const result = { ...(await runFile(outputOf(file), isShown, timeMsMax)), file };
+    const file = group.length === 1 ? group[0] : `${path.dirname(group[0])}/`;
+    const run = await runFile(programFor(group.map(outputOf)), isShown, timeMsMax);
+    const result = { ...run, file, fileCount: group.length, excerpt: excerptOf(run.text) };
     results.push(result);
     count(result, isShown, options['strict-skips']);
     const inSuite = (each) => suiteOf(each) === suiteOf(file);
     const done = results.filter((each) => inSuite(each.file));
     if (result.failed > 0 && !isShown) reportResults(file, [result]);
-    if (done.length === files.filter(inSuite).length) reportResults(suiteOf(file), done);
+    const planned = groups.filter(([first]) => inSuite(first));
+    if (done.length === planned.length) reportResults(suiteOf(file), done);
   });
   if (isShown) return;
   console.log('\nslowest files:');
   const slowest = results.sort((left, right) => right.ms - left.ms).slice(0, SLOWEST_SHOWN);
   for (const { file, ms } of slowest) console.log(`${seconds(ms).padStart(9)}  ${file}`);
+}
+
+/** Processes that a test kills write no coverage, so the report understates the cluster tests. */
+function reportCoverage() {
+  delete process.env.NODE_V8_COVERAGE;
+  const c8 = ['node_modules/c8/bin/c8.js', 'report', '--merge-async', '--include=dist-test/src/**'];
+  const args = [...c8, '--reporter=text-summary', '--reporter=html'];
+  const { status } = spawnSync(process.execPath, args, { cwd: root, stdio: 'inherit' });
+  if (status !== 0) throw new Error(`the coverage report failed with status ${status}`);
+  console.log('The report by file is coverage/index.html.');
 }
 
 function demandPrograms(files) {
@@ -129,12 +152,13 @@ function readArguments() {
   // At full size a test may need the whole machine.
   const jobs = Number(values.jobs ?? (values.full ? 1 : JOBS_DEFAULT));
   if (!Number.isInteger(jobs) || jobs < 1) throw new Error('--jobs: give a whole number from 1');
-  return { ...select(positionals), options: { ...values, jobs } };
+  return { ...select(positionals, values.full), options: { ...values, jobs } };
 }
 
 async function main() {
   const { checks, files, options } = readArguments();
   if (options.full) process.env.HOLDFAST_TEST_SIZE = 'full';
+  if (options.grep !== undefined) process.env.TAP_GREP = String(new RegExp(options.grep));
   demandPrograms(files);
   // The build runs below, in its own process, while this one compiles the tests.
   installMissing({ HOLDFAST_PREPARE: 'skip' });
@@ -144,11 +168,19 @@ async function main() {
   const compiler = files.length > 0 ? await import('../../src/tools/compile.mjs') : null;
   compiler?.compile();
   await built;
+  if (options.coverage) {
+    fs.rmSync(RAW_COVERAGE, { recursive: true, force: true });
+    process.env.NODE_V8_COVERAGE = RAW_COVERAGE;
+  }
   const others = checks.filter((check) => !isBuild(check));
   await Promise.all([
     inParallel(others, compiler === null ? 2 : 1, runCheck),
     compiler && runTests(files, options, compiler.outputOf),
   ]);
+  if (options.coverage) reportCoverage();
+  if (totals.passed + totals.failed === 0 && options.grep !== undefined) {
+    throw new Error(`no test's name matches --grep ${options.grep}`);
+  }
 }
 
 const started = Date.now();

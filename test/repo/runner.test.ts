@@ -5,7 +5,7 @@ import path from 'node:path';
 import { pathToFileURL } from 'node:url';
 import t from 'tap';
 import { matchExactly } from './match-exactly.js';
-import { projectFile, projectRoot } from './paths.js';
+import { filesBelow, projectFile, projectRoot } from './paths.js';
 
 interface Result {
   passed: number;
@@ -13,11 +13,12 @@ interface Result {
   skipped: number;
   reason: string;
   text: string;
+  skips: { name: string; reason: string }[];
 }
 
 interface Runner {
   runFile(file: string, shown: boolean): Promise<Result>;
-  judge(run: { text: string; status: number; signal: null; timedOut: boolean }): Result;
+  judge(run: { counts: object; status: number; signal: null; timedOut: boolean }): Result;
   excerptOf(text: string): string;
 }
 
@@ -70,8 +71,8 @@ t.test('a process that a file leaves running ends with it', async (t) => {
 });
 
 t.test('a file past its time has failed, whatever it printed', async (t) => {
-  const text = '# { total: 1, pass: 1 }';
-  matchExactly(t, runner.judge({ text, status: 0, signal: null, timedOut: true }), { failed: 1 });
+  const counts = { passed: 1, failed: 0, skips: [], isValid: true };
+  matchExactly(t, runner.judge({ counts, status: 0, signal: null, timedOut: true }), { failed: 1 });
 });
 
 t.test('the excerpt shows the failed assertion and no other', async (t) => {
@@ -81,7 +82,7 @@ t.test('the excerpt shows the failed assertion and no other', async (t) => {
 });
 
 t.test('skips are found with their reasons, and only listed ones are expected', async (t) => {
-  const { skipsIn, isExpected } = await import(gateModule('skips.mjs'));
+  const { isExpected } = await import(gateModule('skips.mjs'));
   const code = `import t from 'tap';
     t.test('outer', async (t) => {
       t.test('a', { skip: 'etcd is not installed here' }, () => {});
@@ -89,7 +90,7 @@ t.test('skips are found with their reasons, and only listed ones are expected', 
       t.todo('c');
     });`;
   const file = path.relative(projectRoot, path.join(t.testdir({ 'a.mjs': code }), 'a.mjs'));
-  const skips = skipsIn((await runner.runFile(file, false)).text);
+  const { skips } = await runner.runFile(file, false);
   t.strictSame(
     skips.map((skip: { name: string }) => [skip.name, isExpected(skip)]),
     [
@@ -98,6 +99,41 @@ t.test('skips are found with their reasons, and only listed ones are expected', 
       ['c', false],
     ],
   );
+});
+
+t.test('in a shared process, every file runs, and one without assertions fails', async (t) => {
+  const { programFor } = await import(gateModule('shared-process.mjs'));
+  const sources = {
+    'fails.mjs': "import t from 'tap'; t.test('a', async (t) => t.fail('planted'));",
+    'empty.mjs': '',
+    'passes.mjs': "import t from 'tap'; t.test('b', async (t) => t.pass('reached'));",
+  };
+  const directory = path.relative(projectRoot, t.testdir(sources));
+  const program = programFor(Object.keys(sources).map((name) => path.join(directory, name)));
+  matchExactly(t, await runner.runFile(program, false), {
+    failed: 2,
+    text: /not ok 1 - planted.*not ok \d - \.\/empty\.mjs.* ok 1 - reached/s,
+  });
+});
+
+t.test('the three test commands of CI together run every test file once', async (t) => {
+  const { select } = await import(gateModule('selection.mjs'));
+  const { SWEEPS, BASIC_CLUSTER_TESTS } = await import(gateModule('exhaustive.mjs'));
+  const { scripts } = JSON.parse(readFileSync(projectFile('package.json'), 'utf8'));
+  const selected = ['test', 'test:integration', 'test:drills'].flatMap((name) => {
+    const args = scripts[name].replace(/ --jobs \d+/, '').split(' ');
+    return select(args.slice(2)).files;
+  });
+  const all = filesBelow('test').filter((file) => file.endsWith('.test.ts'));
+  t.strictSame(selected.sort(), all);
+  const missing = [...SWEEPS, ...BASIC_CLUSTER_TESTS].filter((file) => !all.includes(file));
+  t.strictSame(missing, [], 'exhaustive.mjs names only files that exist');
+
+  const surface = select(['surface']).files;
+  const usesUws = (file: string) =>
+    /(\/engines|on-uws)\.js'/.test(readFileSync(projectFile(file), 'utf8'));
+  const untested = all.filter((file) => usesUws(file) && !surface.includes(file));
+  t.strictSame(untested, [], 'the tests of uWebSockets.js run on Node 20');
 });
 
 t.test('npm test selects no test that needs another program', async (t) => {

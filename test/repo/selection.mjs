@@ -3,6 +3,7 @@
 import fs from 'node:fs';
 import path from 'node:path';
 import { listFiles, root } from '../../src/tools/project.mjs';
+import { isExhaustive } from './exhaustive.mjs';
 
 const tsc = 'node_modules/typescript/bin/tsc';
 const biome = 'node_modules/@biomejs/biome/bin/biome';
@@ -20,13 +21,13 @@ const CHECKS = [
 /**
  * The folders of test/ and test/cluster/acceptance, those with the longest files first.
  * A suite with fewer files than `least` fails, so that tests cannot vanish unnoticed. `npm test`
- * leaves out those that are `isExtra`.
+ * leaves out those that are `isExtra`, and the files of exhaustive.mjs.
  */
 const SUITES = [
   { name: 'guards', least: 1, isExtra: true },
   { name: 'integration', least: 31, isExtra: true },
   { name: 'acceptance', least: 10, isExtra: true },
-  { name: 'drills', least: 5, isExtra: true },
+  { name: 'drills', least: 4, isExtra: true },
   { name: 'cluster', least: 38 },
   { name: 'sim', least: 16 },
   { name: 'paper', least: 15 },
@@ -38,11 +39,15 @@ const SUITES = [
   { name: 'unit', least: 175 },
 ];
 
-/** `surface`: the tests of HTTP, the command line and the packages, for other versions of Node. */
+/**
+ * `surface`: the tests of HTTP, the command line and the packages, which CI repeats on Node 20.
+ * They include every test of uWebSockets.js, which has no binary for a later version.
+ */
 const SURFACE = [
   /^test\/cluster\/(acceptance\/(npm-start|http)|http\/|streams\/(http-streams|stalled))/,
   /^test\/cluster\/(cli\/(commands|lock|shutdown|unreachable|dev|readme)|start-cluster)/,
-  /^test\/integration\/(http\/(?!.*-on-uws)|package\/)/,
+  /^test\/integration\/(http|package)\//,
+  /^test\/cluster\/security\/matrix/,
   /^test\/unit\/(cli|gateway|ops\/(audit|drills|duration|local-cluster|verify))/,
 ];
 
@@ -71,6 +76,8 @@ function add(selection, word) {
   } else if (word === 'surface') {
     const isSurface = (each) => SURFACE.some((pattern) => pattern.test(each));
     selection.files.push(...testFilesBelow('test').filter(isSurface));
+  } else if (word === 'exhaustive') {
+    selection.files.push(...testFilesBelow('test').filter(isExhaustive));
   } else if (!fs.existsSync(path.join(root, file))) {
     throw new Error(`there is no check, suite or file ${word}`);
   } else {
@@ -81,10 +88,13 @@ function add(selection, word) {
 }
 
 /** `{ checks, files }`, the files in the order in which to start them. Throws for a wrong word. */
-export function select(words) {
+export function select(words, isFull = false) {
   const defaults = [...CHECKS, ...SUITES.filter(({ isExtra }) => !isExtra)].map(({ name }) => name);
   const selection = { checks: [], files: [] };
   for (const word of words.length > 0 ? words : defaults) add(selection, word);
+  if (words.length === 0 && !isFull) {
+    selection.files = selection.files.filter((file) => !isExhaustive(file));
+  }
   const rank = (file) => SUITES.findIndex(({ name }) => name === suiteOf(file));
   const files = [...new Set(selection.files)].sort((left, right) => rank(left) - rank(right));
   return { checks: selection.checks, files };

@@ -10,12 +10,6 @@ const EXPECTED = [
   /(etcd|ZooKeeper) is not installed/,
 ];
 
-/** The skipped tests of a TAP text, as `{ name, reason }`. */
-export function skipsIn(text) {
-  const found = text.matchAll(/^\s*(?:(?:not )?ok \d+(?: - )?(.*?)|1\.\.0) # (?:SKIP|TODO)(.*)$/gm);
-  return [...found].map(([, name = '', reason]) => ({ name, reason: reason.trim() }));
-}
-
 export function isExpected({ reason }) {
   return EXPECTED.some((pattern) => pattern.test(reason));
 }

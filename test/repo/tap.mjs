@@ -2,12 +2,13 @@
  * Runs compiled test files, each in a process group of its own, and counts their assertions.
  *
  * A test file prints TAP when node runs it; starting it under tap's own runner costs a second a
- * file, so this reads the TAP itself. A file that prints no summary, runs no assertion, exits
+ * file, so this only uses its parser. A file that breaks its plan, runs no assertion, exits
  * non-zero, or outlives its time counts as failed. What a file leaves running is killed with it.
  */
 
 import { spawn } from 'node:child_process';
 import path from 'node:path';
+import { Parser } from 'tap-parser';
 import { root } from '../../src/tools/project.mjs';
 
 /** Only a file that hangs comes near it. */
@@ -34,12 +35,31 @@ function keepEnd(text) {
   return text.length > outputBytesMax ? text.slice(-outputBytesMax / 2) : text;
 }
 
-function readSummary(text) {
-  const line = text.match(/^# \{ total: (.*) \}$/m);
-  if (line === null) return undefined;
-  const summary = { total: 0, pass: 0, fail: 0, todo: 0, skip: 0 };
-  for (const [, name, count] of line[0].matchAll(/(\w+): (\d+)/g)) summary[name] = Number(count);
-  return summary;
+/** Counts the assertions of the TAP that is written to `parser`. A TODO counts as a skip. */
+function countingParser() {
+  const counts = { passed: 0, failed: 0, skips: [], isValid: false };
+  const parser = new Parser(({ ok }) => {
+    counts.isValid = ok;
+  });
+  parser.on('result', ({ ok, name, skip, todo }) => {
+    if (skip || todo) counts.skips.push({ name, reason: String(skip || todo) });
+    else counts[ok ? 'passed' : 'failed'] += 1;
+  });
+  return { parser, counts };
+}
+
+/** The tests start thousands of processes, so these settings make a start cheaper. */
+function environmentOf(file) {
+  const environment = { ...process.env };
+  // Node 22 and later can cache compiled code, but cached code gives imprecise coverage.
+  if (environment.NODE_V8_COVERAGE === undefined) {
+    environment.NODE_COMPILE_CACHE ??= path.join(root, 'dist-test/compile-cache');
+  }
+  // Node 20 parses these certificates at every start. Only tests that use a registry need them.
+  if (!/integration\/(package|deploy)\/|npm-start/.test(file)) {
+    delete environment.NODE_EXTRA_CA_CERTS;
+  }
+  return environment;
 }
 
 /** The failed assertions of a TAP text, each with its diagnostics; the tail if there is none. */
@@ -61,18 +81,17 @@ export function excerptOf(text) {
 }
 
 /** Judges one file's run. Returns what to add to the sums, and why it failed if it did. */
-export function judge({ text, status, signal, timedOut, timeMsMax = fileTimeMsMax }) {
-  const summary = readSummary(text);
-  const passed = summary?.pass ?? 0;
-  let failed = summary?.fail ?? 0;
+export function judge({ counts, status, signal, timedOut, timeMsMax = fileTimeMsMax }) {
+  const { passed, skips, isValid } = counts;
+  let { failed } = counts;
   let reason = failed > 0 ? `${failed} failed` : '';
   if (timedOut) reason = `still running after ${timeMsMax / 1_000} s`;
   else if (signal !== null) reason = `ended by ${signal}`;
-  else if (summary === undefined) reason = `ended with status ${status} and no summary`;
-  else if (passed + failed + summary.skip === 0) reason = 'ran no assertion';
   else if (status !== 0 && failed === 0) reason = `ended with status ${status}`;
+  else if (passed + failed + skips.length === 0) reason = 'ran no assertion';
+  else if (!isValid && failed === 0) reason = 'printed incomplete TAP';
   if (reason !== '' && failed === 0) failed = 1;
-  return { passed, failed, skipped: summary?.skip ?? 0, reason };
+  return { passed, failed, skipped: skips.length, reason };
 }
 
 /**
@@ -86,9 +105,10 @@ export function runFile(file, shown, timeMsMax = fileTimeMsMax) {
       cwd: root,
       detached: true,
       stdio: ['ignore', 'pipe', 'pipe'],
-      env: { ...process.env, TAP_TIMEOUT: String(timeMsMax / 1_000) },
+      env: { ...environmentOf(file), TAP_TIMEOUT: String(timeMsMax / 1_000) },
     });
     running.add(child);
+    const { parser, counts } = countingParser();
     let text = '';
     let noise = '';
     let timedOut = false;
@@ -96,7 +116,8 @@ export function runFile(file, shown, timeMsMax = fileTimeMsMax) {
       timedOut = true;
       killGroup(child);
     }, timeMsMax);
-    child.stdout.on('data', (chunk) => {
+    child.stdout.setEncoding('utf8').on('data', (chunk) => {
+      parser.write(chunk);
       text = keepEnd(text + chunk);
       if (shown) process.stdout.write(chunk);
     });
@@ -109,8 +130,9 @@ export function runFile(file, shown, timeMsMax = fileTimeMsMax) {
     child.once('close', (status, signal) => {
       clearTimeout(timer);
       running.delete(child);
-      const verdict = judge({ text, status, signal, timedOut, timeMsMax });
-      resolve({ file, ...verdict, text, noise, ms: Date.now() - started });
+      parser.end();
+      const verdict = judge({ counts, status, signal, timedOut, timeMsMax });
+      resolve({ file, ...verdict, skips: counts.skips, text, noise, ms: Date.now() - started });
     });
   });
 }

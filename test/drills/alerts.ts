@@ -7,14 +7,10 @@ import { execFile } from 'node:child_process';
 import { readFileSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { promisify } from 'node:util';
-import t from 'tap';
-import { DRILL_NAMES, type DrillName } from '../../src/ops/drills/names.js';
-import { ExitCode } from '../../src/ops/terminal/exit-codes.js';
-import { runCli } from '../cluster/harness/cli.js';
-import { scratch } from '../cluster/harness/drill-run.js';
+import type { DrillName } from '../../src/ops/drills/names.js';
 import { findProgram } from '../integration/cluster/programs.js';
 import { projectFile } from '../repo/paths.js';
-import { Scrapes } from './scrapes.js';
+import type { Scrapes } from './scrapes.js';
 
 const PROMTOOL = process.env['HOLDFAST_PROMTOOL'] ?? findProgram('promtool', 'prometheus');
 const RULES = projectFile('docs/monitoring/alerts.yml');
@@ -48,7 +44,7 @@ const ALERTS = [...readFileSync(RULES, 'utf8').matchAll(RULE)].map(([, name = ''
 
 const execute = promisify(execFile);
 
-/** What promtool says of a file of rule tests; the other drill is scraped meanwhile. */
+/** What promtool says of a file of rule tests. */
 async function promtool(file: string): Promise<string> {
   try {
     return (await execute(PROMTOOL, ['test', 'rules', file])).stdout;
@@ -58,22 +54,12 @@ async function promtool(file: string): Promise<string> {
   }
 }
 
-/** A drill starts six processes and mostly waits: two at a time do not disturb each other. */
-t.jobs = 2;
-
-for (const name of DRILL_NAMES) {
-  const options = { buffered: true };
-  t.test(`drill ${name} rings what is for it, and nothing else`, options, async (t) => {
-    const { folder, environment } = scratch(t);
-    const scrapes = new Scrapes(folder);
-    const end = await runCli(t, ['drill', name], environment);
-    await scrapes.end();
-    t.equal(end.status, ExitCode.Ok, end.err);
-    const rings = new Set(RINGS[name]);
-    const judged = ALERTS.filter((alert) => rings.has(alert) || !OF_THE_MACHINE.has(alert));
-    const expected = new Map(judged.map((alert) => [alert, rings.has(alert)]));
-    const file = path.join(folder, 'rule-test.yml');
-    writeFileSync(file, scrapes.ruleTest(RULES, expected));
-    t.match(await promtool(file), /SUCCESS/);
-  });
+/** promtool's verdict on whether the drill's alerts fired, and no others. Writes to `folder`. */
+export function judgeAlerts(name: DrillName, scrapes: Scrapes, folder: string): Promise<string> {
+  const rings = new Set(RINGS[name]);
+  const judged = ALERTS.filter((alert) => rings.has(alert) || !OF_THE_MACHINE.has(alert));
+  const expected = new Map(judged.map((alert) => [alert, rings.has(alert)]));
+  const file = path.join(folder, 'rule-test.yml');
+  writeFileSync(file, scrapes.ruleTest(RULES, expected));
+  return promtool(file);
 }

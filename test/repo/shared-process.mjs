@@ -1,0 +1,41 @@
+/**
+ * Runs the unit tests of one directory in one process, one file after another.
+ *
+ * Loading tap and the product takes longer than most unit tests do. A file that changes or measures
+ * its process, or configures the root test, still gets a process of its own.
+ */
+
+import fs from 'node:fs';
+import path from 'node:path';
+import { root } from '../../src/tools/project.mjs';
+
+const USES_PROCESS = /\bprocess\.|globalThis|prototype|syncBuiltin|opentelemetry|node:(v8|insp)/;
+const USES_ROOT_TEST = /^t\.(?!test\()|^(const|let|await) .*[( ]t[.,) ]/m;
+
+/** Splits test files into lists that each run in one process. */
+export function groupFiles(files) {
+  const groups = new Map();
+  for (const file of files) {
+    const text = fs.readFileSync(path.join(root, file), 'utf8');
+    const isAlone = USES_PROCESS.test(text) || USES_ROOT_TEST.test(text);
+    const key = !isAlone && /^test\/(unit|paper)\//.test(file) ? path.dirname(file) : file;
+    groups.set(key, [...(groups.get(key) ?? []), file]);
+  }
+  return [...groups.values()];
+}
+
+/** The program that runs these compiled files of one directory. Paths are relative to the root. */
+export function programFor(files) {
+  if (files.length === 1) return files[0];
+  const program = path.join(path.dirname(files[0]), 'all.mjs');
+  const names = JSON.stringify(files.map((file) => `./${path.basename(file)}`));
+  // tap runs subtests in order, so the added one starts when those of the file have ended.
+  const text = `import t from 'tap';
+    for (const name of ${names}) {
+      const before = t.assertTotals.total;
+      await import(name);
+      await t.test(name, async (last) => last.ok(t.assertTotals.total > before, 'has assertions'));
+    }`;
+  fs.writeFileSync(path.join(root, program), text);
+  return program;
+}
