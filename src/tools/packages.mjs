@@ -68,12 +68,20 @@ export function copyProduct(directory, fields = {}) {
 
 /** @param {string} directory receives `holdfast`. npm adds the binaries for the user's platform. */
 export function stageWhole(directory) {
-  const binaries = RUNTIME.filter((name) => locked[MODULES + name].os !== undefined);
+  const binaries = RUNTIME.filter((name) => locked[MODULES + name].os?.length === 1);
   const optionalDependencies = { ...manifest.optionalDependencies, ...versionsOf(binaries) };
   const bundleDependencies = Object.keys(manifest.dependencies);
   const bundled = RUNTIME.filter((name) => !(name in optionalDependencies));
   copyProduct(directory, { optionalDependencies, bundleDependencies });
   copyDependencies(directory, bundled);
+  // `npm install -g` assumes that whatever a bundled package names is in the tarball too.
+  for (const place of Object.keys(locked)) {
+    const file = path.join(place, 'package.json');
+    if (place === '' || !fs.existsSync(path.join(directory, file))) continue;
+    const { peerDependencies: _peers, ...fields } = readJson(file);
+    for (const name of binaries) delete fields.optionalDependencies?.[name];
+    write(directory, file, JSON.stringify(fields, null, 2));
+  }
 }
 
 /** @returns {object} the package.json of `holdfast-client` */
