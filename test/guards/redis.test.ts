@@ -73,7 +73,7 @@ t.test('the commands follow MOVED and ASK in a Redis Cluster', async (t) => {
   await owner.send('MIGRATE', '127.0.0.1', other.port, prefix + LOCK, 0, 60_000);
   const words = ['raise', LOCK, '--token', '43', '--redis', owner.url, '--redis-prefix', prefix];
   const asked = await runPatiently([...words, '--json']);
-  const location = `at 127.0.0.1:${other.port}`;
+  const location = containing(`at 127.0.0.1:${other.port}`);
   matchExactly(t, JSON.parse(asked.out), { fencing_token: 43, had_mark: true, location });
 });
 

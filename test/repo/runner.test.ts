@@ -131,7 +131,7 @@ t.test('the three test commands of CI together run every test file once', async 
 
   const surface = select(['surface']).files;
   const usesUws = (file: string) =>
-    /(\/engines|on-uws)\.js'/.test(readFileSync(projectFile(file), 'utf8'));
+    /import .*(uwsSkip|on-uws)\b.*';$/m.test(readFileSync(projectFile(file), 'utf8'));
   const untested = all.filter((file) => usesUws(file) && !surface.includes(file));
   t.strictSame(untested, [], 'the tests of uWebSockets.js run on Node 20');
 });
