@@ -8,7 +8,7 @@ import type { ClientContext } from '../context.js';
 import type { HoldfastError } from '../errors.js';
 import type { Timer } from '../time/clock.js';
 import type { Connection, ConnectionListener } from './connection.js';
-import { LeaderSearch, type SearchTarget } from './leader-search.js';
+import { NodeSearch, type SearchTarget } from './node-search.js';
 import { fullJitterMs } from './retry-budget.js';
 
 export interface TrackerEvents {
@@ -31,7 +31,7 @@ export class LeaderTracker {
   readonly #context: ClientContext;
   readonly #target: SearchTarget;
   readonly #events: TrackerEvents;
-  #search: LeaderSearch | undefined;
+  #search: NodeSearch | undefined;
   #seekTimer: Timer | undefined;
   /** The new leader according to the former one. */
   #hint: Endpoint | undefined;
@@ -48,7 +48,7 @@ export class LeaderTracker {
     if (this.leader !== undefined || !this.#canSearch) return;
     const plan = { ...this.#target, candidates: this.#candidates(), mustServe: this.mustServe };
     this.#hint = undefined;
-    this.#search = new LeaderSearch(this.#context, plan, {
+    this.#search = new NodeSearch(this.#context, plan, {
       onFound: (connection) => {
         this.#search = undefined;
         this.mustServe = false;

@@ -57,7 +57,7 @@ export interface SearchEnd {
   onFailed(error: HoldfastError, follower: Connection | undefined): void;
 }
 
-export class LeaderSearch implements ConnectionListener {
+export class NodeSearch implements ConnectionListener {
   readonly #context: ClientContext;
   readonly #plan: SearchPlan;
   readonly #end: SearchEnd;
