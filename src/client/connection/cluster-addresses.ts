@@ -37,11 +37,11 @@ export class ClusterAddresses {
   #advertised: readonly string[] = [];
   #helloMs = HELLO_TIMEOUT_MS;
 
-  constructor(clock: Clock, plan: AddressPlan) {
+  constructor(clock: Clock, plan: AddressPlan, cluster = new ClusterPin(plan.clusterId)) {
     this.#clock = clock;
     this.#given = byAddress(plan.endpoints);
     this.#all = this.#given;
-    this.cluster = new ClusterPin(plan.clusterId);
+    this.cluster = cluster;
     this.#learnsMembers = plan.learnsMembers ?? true;
   }
 

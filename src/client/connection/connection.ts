@@ -12,6 +12,7 @@ import {
   ProtocolConnection,
 } from '../../wire/client/protocol-connection.js';
 import type { Reply } from '../../wire/client/reply-decoder.js';
+import type { PackValue } from '../../wire/msgpack/writer.js';
 import { WRITE_REQUESTS_MAX } from '../bounds.js';
 import type { ClientContext } from '../context.js';
 import { ErrorCode, HoldfastError } from '../errors.js';
@@ -74,7 +75,7 @@ export class Connection {
       onReply: (call, reply) => {
         // The time that an acquire has spent in a lock's queue says nothing about the connection.
         if (!call.isQueued) this.#answeredSentAt ??= call.lastSentAt;
-        if (reply.code !== ErrorCode.Queued) this.forget(call);
+        if (reply.code !== ErrorCode.Queued && reply.code !== ErrorCode.Watching) this.forget(call);
         this.listener.onReply(this, call, reply);
       },
       onNotice: (reply) => {
@@ -139,6 +140,13 @@ export class Connection {
       this.#isFlushScheduled = false;
       this.#flush();
     });
+  }
+
+  /** Sends an operation that is not retried. The listener must settle its call. */
+  request(operation: PackValue[], deadlineMs: number): Promise<Reply> {
+    const call = new Call(this.#context, { operation, deadlineMs, isLogged: false });
+    this.send(call);
+    return call.result;
   }
 
   /** Stops waiting for the reply to `call`. */
@@ -207,4 +215,9 @@ export function settleWith(call: Call, reply: Reply): void {
   call.attemptAnswered(false);
   if (reply.code === ErrorCode.Ok) call.settle(reply);
   else call.fail(errorOf(reply, false));
+}
+
+/** True for the error of a call that nobody answered. */
+export function isSilence({ code }: HoldfastError): boolean {
+  return code === 'UNKNOWN_OUTCOME' || code === 'DEADLINE_PASSED' || code === 'NO_QUORUM';
 }

@@ -8,7 +8,7 @@ import type { ClientContext } from '../context.js';
 import type { HoldfastError } from '../errors.js';
 import type { Timer } from '../time/clock.js';
 import type { Connection, ConnectionListener } from './connection.js';
-import { NodeSearch, type SearchTarget } from './node-search.js';
+import { NodeSearch, type SearchPlan, type SearchTarget } from './node-search.js';
 import { fullJitterMs } from './retry-budget.js';
 
 export interface TrackerEvents {
@@ -46,7 +46,8 @@ export class LeaderTracker {
   /** Starts a search, unless there is a leader or a search is running or scheduled. */
   seek(): void {
     if (this.leader !== undefined || !this.#canSearch) return;
-    const plan = { ...this.#target, candidates: this.#candidates(), mustServe: this.mustServe };
+    const wanted = this.mustServe ? 'serving leader' : 'leader';
+    const plan: SearchPlan = { ...this.#target, wanted, candidates: this.#candidates() };
     this.#hint = undefined;
     this.#search = new NodeSearch(this.#context, plan, {
       onFound: (connection) => {
@@ -56,9 +57,10 @@ export class LeaderTracker {
         this.leader = connection;
         this.#events.onFound(connection);
       },
-      onFailed: (error, follower) => {
+      onFailed: (findings, follower) => {
         this.#search = undefined;
-        this.#events.onSearchFailed(error, follower);
+        this.#context.counters.seekFailures += 1;
+        this.#events.onSearchFailed(findings.toError(this.#target.addresses.wasReached), follower);
       },
     });
     this.#search.start();

@@ -1,5 +1,6 @@
 /**
- * One search for the leader: connects to the candidates in turn until one claims to be the leader.
+ * One search for a node: connects to the candidates in turn until the wanted node answers. Calls,
+ * streams and the CLI all connect through it.
  *
  * Attempts overlap, so a silent node delays the search by SEEK_STAGGER_MS, not by its timeout.
  * Unless it is abandoned, a search calls exactly one of onFound and onFailed.
@@ -8,31 +9,35 @@
 import { CommandKind } from '../../schema/commands.js';
 import { type Handshake, isAdvertised, isLeader, leaderOf } from '../../wire/client/handshake.js';
 import type { Reply } from '../../wire/client/reply-decoder.js';
-import { adviceFor } from '../../wire/client/tls-faults.js';
 import {
   type Dial,
   type Endpoint,
   formatEndpoint,
   parseEndpoint,
+  splitAddress,
 } from '../../wire/client/transport.js';
 import { BALANCER_ASKS_MAX, SEEK_STAGGER_MS } from '../bounds.js';
 import type { ClientContext } from '../context.js';
 import { asHoldfastError, ErrorCode, HoldfastError, isHoldfastError } from '../errors.js';
 import type { Timer } from '../time/clock.js';
-import { Call } from './call.js';
+import type { Call } from './call.js';
 import type { ClusterAddresses } from './cluster-addresses.js';
-import { Connection, type ConnectionListener, settleWith } from './connection.js';
+import { Connection, type ConnectionListener, isSilence, settleWith } from './connection.js';
 import { errorOf } from './reply.js';
-import {
-  describeSilentNodes,
-  NO_ANSWER,
-  NO_HANDSHAKE_REPLY,
-  type SilentNode,
-  WRONG_PROTOCOL,
-} from './unreachable.js';
+import { Findings } from './search-findings.js';
+import { NO_ANSWER, NO_HANDSHAKE_REPLY, WRONG_PROTOCOL } from './unreachable.js';
 
-/** After this many answers from the same follower, an address is not treated as a load balancer. */
-const SAME_NODE_ANSWERS_MAX = 3;
+/**
+ * How often a search dials a possible load balancer again: in all, and until one node has answered
+ * this often. A failed search for the leader is repeated, whereas one for a member is not.
+ */
+const LEADER_ASKS = { inAll: BALANCER_ASKS_MAX, ofOneNode: 3 };
+const MEMBER_ASKS = { inAll: 48, ofOneNode: 12 };
+
+/** A healthy node completes the handshake within this time. */
+const SILENCE_MS_MIN = 500;
+
+const NOTICE = 'it refused the connection';
 
 /** The wait before a leader whose status may not be read is taken to be serving. */
 const DENIED_PAUSE_MS = 200;
@@ -44,17 +49,19 @@ export interface SearchTarget {
 }
 
 export interface SearchPlan extends SearchTarget {
-  /** Nodes to try, the most likely leader first. */
+  /** A number is a member's id. Whether a leader is serving is checked with a status request. */
+  readonly wanted: 'any node' | 'leader' | 'serving leader' | number;
+  /** Addresses to try, the most likely first. */
   readonly candidates: readonly Endpoint[];
-  /** Also check with a status request that the leader is serving. */
-  readonly mustServe: boolean;
+  /** The timeout of the next handshake. Default: the adaptive one of `addresses`. */
+  readonly handshakeMs?: () => number;
 }
 
 /** The callee takes over the connection that it is given. */
 export interface SearchEnd {
-  onFound(connection: Connection): void;
-  /** `follower` is a connection to a node that is not the leader, if any answered. */
-  onFailed(error: HoldfastError, follower: Connection | undefined): void;
+  onFound(connection: Connection, handshake: Handshake): void;
+  /** `other` is a connection to another node of the cluster, if any answered. */
+  onFailed(findings: Findings, other: Connection | undefined): void;
 }
 
 export class NodeSearch implements ConnectionListener {
@@ -71,22 +78,14 @@ export class NodeSearch implements ConnectionListener {
   readonly #answers = new Map<string, number>();
   #stagger: Timer | undefined;
   #isOver = false;
-  #lastError: HoldfastError;
-  #hasError = false;
-  readonly #silent: SilentNode[] = [];
-  /** True once any node has replied, even with an error. */
-  #isHeard = false;
   #hasTimedOut = false;
-  /** A node's refusal of the credentials, and whether any node has answered otherwise. */
-  #unauthenticated: HoldfastError | undefined;
-  #hasOtherAnswer = false;
+  readonly #findings = new Findings();
 
   constructor(context: ClientContext, plan: SearchPlan, end: SearchEnd) {
     this.#context = context;
     this.#plan = plan;
     this.#end = end;
     this.#candidates = [...plan.candidates];
-    this.#lastError = new HoldfastError(ErrorCode.NoQuorum, { message: 'found no node to ask' });
   }
 
   /** Must be called only once. */
@@ -104,10 +103,8 @@ export class NodeSearch implements ConnectionListener {
   }
 
   onNotice(connection: Connection, reply: Reply): void {
-    this.#isHeard = true;
-    this.#hasOtherAnswer = true;
-    this.#note(errorOf(reply, false));
-    connection.close('it refused the connection');
+    this.#findings.add(connection.address, { kind: 'notice', error: errorOf(reply, false) });
+    connection.close(NOTICE);
   }
 
   onClosed(connection: Connection, calls: Call[], error: HoldfastError): void {
@@ -140,7 +137,8 @@ export class NodeSearch implements ConnectionListener {
 
   #ask(endpoint: Endpoint): void {
     const { dial, clientName, addresses } = this.#plan;
-    const options = { dial, endpoint, clientName, handshakeMs: addresses.helloMs };
+    const handshakeMs = this.#plan.handshakeMs?.() ?? addresses.helloMs;
+    const options = { dial, endpoint, clientName, handshakeMs };
     const connection = new Connection(this.#context, options, this);
     const { clock } = this.#context;
     const dialledAtMs = clock.nowMs();
@@ -148,94 +146,91 @@ export class NodeSearch implements ConnectionListener {
     this.#unanswered += 1;
     connection.handshake.then(
       (handshake) => this.#onHandshake(connection, handshake, clock.nowMs() - dialledAtMs),
-      (error: unknown) => this.#onSilence(connection, error, false),
+      (error: unknown) => this.#onError(connection, error, silenceOf(connection, handshakeMs)),
     );
   }
 
   #onHandshake(connection: Connection, handshake: Handshake | null, tookMs: number): void {
-    this.#isHeard = true;
-    this.#hasOtherAnswer = true;
-    if (this.#isOver) {
-      connection.close('the search was over');
-      return;
-    }
+    if (this.#isOver) return;
+    this.#findings.hasOtherAnswer = true;
     this.#unanswered -= 1;
     if (connection.isClosed || !this.#accepts(connection, handshake, tookMs)) {
       this.#askNext();
       return;
     }
-    this.#context.counters.connections += 1;
-    this.#connections.set(connection, true);
-    if (isLeader(handshake)) {
-      this.#onLeader(connection);
+    const { wanted } = this.#plan;
+    if (wanted === 'any node' || wanted === handshake.nodeId) {
+      this.#find(connection, handshake);
       return;
     }
+    this.#context.counters.connections += 1;
+    this.#connections.set(connection, true);
+    if (typeof wanted === 'number') this.#onOtherMember(connection, handshake);
+    else if (!isLeader(handshake)) this.#onFollower(connection, handshake);
+    else if (wanted === 'leader') this.#find(connection, handshake);
+    else this.#askStatus(connection, handshake);
+  }
+
+  #onOtherMember(connection: Connection, handshake: Handshake): void {
+    connection.close('another member is wanted');
+    this.#candidates.push(...this.#againIfBalancer(connection, handshake, MEMBER_ASKS));
+    this.#pass(connection, handshake, `is node ${handshake.nodeId}`);
+  }
+
+  /** The leader's advertised address is tried next, and a load balancer right after that. */
+  #onFollower(connection: Connection, handshake: Handshake): void {
     const leader = leaderOf(handshake);
-    const endpoint = leader === undefined ? null : parseEndpoint(leader.address);
-    if (endpoint !== null) this.#candidates.unshift(endpoint);
-    if (leader !== undefined) this.#askAgainIfBalancer(connection.address, handshake);
-    const message = `${connection.address} does not lead and knows no leader that answers`;
-    this.#note(new HoldfastError(ErrorCode.NoQuorum, { message }));
-    this.#askNext();
+    if (leader !== undefined) {
+      const endpoint = parseEndpoint(leader.address);
+      if (endpoint !== null) this.#candidates.unshift(endpoint);
+      this.#candidates.splice(1, 0, ...this.#againIfBalancer(connection, handshake, LEADER_ASKS));
+    }
+    this.#pass(connection, handshake, 'does not lead and knows no leader that answers');
   }
 
   /**
    * An address that no member advertises may be a load balancer, whose next connection may reach
-   * the leader. It is tried again right after the leader's advertised address.
+   * the wanted node. Returns the address if it is worth another attempt.
    */
-  #askAgainIfBalancer(address: string, handshake: Handshake): void {
-    if (isAdvertised(handshake, address)) return;
-    const endpoint = parseEndpoint(address);
-    if (endpoint === null || this.#balancerAsks === BALANCER_ASKS_MAX) return;
+  #againIfBalancer(
+    { address }: Connection,
+    handshake: Handshake,
+    asksMax: typeof LEADER_ASKS,
+  ): Endpoint[] {
+    if (isAdvertised(handshake, address) || this.#balancerAsks === asksMax.inAll) return [];
     const seen = `${address} ${handshake.nodeId}`;
     const repeats = (this.#answers.get(seen) ?? 0) + 1;
     this.#answers.set(seen, repeats);
-    if (repeats === SAME_NODE_ANSWERS_MAX) return;
+    if (repeats === asksMax.ofOneNode) return [];
     this.#balancerAsks += 1;
     this.#asked.delete(address);
-    this.#candidates.splice(1, 0, endpoint);
+    return [splitAddress(address)];
   }
 
-  #onLeader(connection: Connection): void {
-    if (!this.#plan.mustServe) {
-      this.#find(connection);
-      return;
-    }
+  #askStatus(connection: Connection, handshake: Handshake): void {
     this.#unanswered += 1;
-    const status = new Call(this.#context, {
-      operation: [CommandKind.Status],
-      deadlineMs: this.#plan.addresses.helloMs,
-      isLogged: false,
-    });
-    connection.send(status);
-    status.result.then(
-      (reply) => this.#onStatus(connection, reply),
+    const onStatus = (serves: boolean): void => {
+      if (this.#isOver) return;
+      this.#unanswered -= 1;
+      if (serves && !connection.isClosed) this.#find(connection, handshake);
+      else this.#pass(connection, handshake, 'leads but does not serve: it reaches no majority');
+    };
+    connection.request([CommandKind.Status], this.#plan.addresses.helloMs).then(
+      (reply) => onStatus(isServing(reply)),
       (error: unknown) => {
         // A caller without the verb status has to trust the handshake. The pause prevents a tight
         // loop while the leader does not serve yet.
-        if (!isDenied(error)) this.#onSilence(connection, error, true);
-        else this.#context.after(DENIED_PAUSE_MS, () => this.#onStatus(connection, null));
+        if (isDenied(error)) this.#context.after(DENIED_PAUSE_MS, () => onStatus(true));
+        else this.#onError(connection, error, connection.endReason || NO_HANDSHAKE_REPLY);
       },
     );
   }
 
-  #onStatus(connection: Connection, reply: Reply | null): void {
-    if (this.#isOver) return;
-    this.#unanswered -= 1;
-    if (!connection.isClosed && (reply === null || isServing(reply))) {
-      this.#find(connection);
-      return;
-    }
-    const message = `${connection.address} leads but does not serve: it reaches no majority`;
-    this.#note(new HoldfastError(ErrorCode.NoQuorum, { message }));
+  /** Goes on after a node that is not the wanted one. */
+  #pass({ address }: Connection, handshake: Handshake, why: string): void {
+    const error = new HoldfastError(ErrorCode.NoQuorum, { message: `${address} ${why}` });
+    this.#findings.add(address, { kind: 'other', handshake, error });
     this.#askNext();
-  }
-
-  /** Keeps the latest error, but a permanent error does not replace a retryable one. */
-  #note(error: HoldfastError): void {
-    if (this.#lastError.retryable && this.#hasError && !error.retryable) return;
-    this.#lastError = error;
-    this.#hasError = true;
   }
 
   /** Closes the connection and returns false unless the node belongs to this cluster. */
@@ -250,66 +245,42 @@ export class NodeSearch implements ConnectionListener {
         ? new HoldfastError(ErrorCode.BadRequest, { message, retryable: false })
         : this.#plan.addresses.recordHandshake(connection.address, handshake, tookMs);
     if (error === undefined) return true;
-    this.#note(error);
+    this.#findings.add(connection.address, { kind: 'other', handshake, error });
     connection.close('it is not a node of this cluster');
     return false;
   }
 
-  #onSilence(connection: Connection, error: unknown, hadHandshake: boolean): void {
-    this.#isHeard ||= connection.hasReplied;
-    this.#noteSilence(connection, asHoldfastError(error), hadHandshake);
-    connection.close('hello was not answered');
+  /** @param reason why no answer may have come; undefined if one has */
+  #onError(connection: Connection, thrown: unknown, reason: string | undefined): void {
     if (this.#isOver) return;
+    const { address } = connection;
+    const error = asHoldfastError(thrown);
+    if (isSilence(error)) {
+      this.#plan.addresses.fail(address);
+      this.#hasTimedOut ||= error.number === ErrorCode.DeadlinePassed;
+    }
+    const isSilent = isSilence(error) && reason !== undefined;
+    if (connection.endReason !== NOTICE) {
+      this.#findings.add(
+        address,
+        isSilent ? { kind: 'silent', reason, error } : { kind: 'refusal', error },
+      );
+    }
+    connection.close('hello was not answered');
     this.#unanswered -= 1;
     this.#askNext();
   }
 
-  /** Silence is reported as NO_QUORUM. A node's own error is reported as it is. */
-  #noteSilence(connection: Connection, error: HoldfastError, hadHandshake: boolean): void {
-    if (error.number === ErrorCode.Unauthenticated) this.#unauthenticated = error;
-    else this.#hasOtherAnswer ||= connection.hasReplied;
-    if (!SILENCE.has(error.number)) {
-      this.#note(error);
-      return;
-    }
-    const reason = silenceReason(connection, hadHandshake);
-    if (!this.#isOver) this.#plan.addresses.fail(connection.address);
-    if (error.number === ErrorCode.DeadlinePassed) this.#hasTimedOut = true;
-    this.#silent.push({ address: connection.address, reason });
-    if (this.#isHeard) return; // A node's reply is more informative.
-    this.#note(
-      new HoldfastError(ErrorCode.NoQuorum, { message: describeSilentNodes(this.#silent) }),
-    );
-  }
-
-  #find(connection: Connection): void {
-    this.#connections.delete(connection);
-    this.#finish(undefined);
-    this.#end.onFound(connection);
+  #find(connection: Connection, handshake: Handshake): void {
+    this.#finish(connection);
+    this.#end.onFound(connection, handshake);
   }
 
   #fail(): void {
-    const follower = [...this.#connections].find(([, hasHandshake]) => hasHandshake)?.[0];
-    this.#finish(follower);
-    this.#context.counters.seekFailures += 1;
+    const other = [...this.#connections].find(([, hasHandshake]) => hasHandshake)?.[0];
+    this.#finish(other);
     if (this.#hasTimedOut) this.#plan.addresses.onSilence();
-    this.#end.onFailed(this.#failure(), follower);
-  }
-
-  /**
-   * UNAUTHENTICATED if all nodes that replied say so. If none replied, the error lists the silent
-   * nodes. TLS faults are final only before the first contact, when the options must be wrong.
-   */
-  #failure(): HoldfastError {
-    if (this.#unauthenticated !== undefined && !this.#hasOtherAnswer) return this.#unauthenticated;
-    if (this.#isHeard || this.#silent.length === 0) return this.#lastError;
-    const silent = this.#silent;
-    const isTlsFault = silent.every(({ reason }) => adviceFor(reason) !== undefined);
-    return new HoldfastError(ErrorCode.NoQuorum, {
-      message: describeSilentNodes(silent),
-      details: { silent },
-      retryable: !isTlsFault || this.#plan.addresses.wasReached,
-    });
+    this.#end.onFailed(this.#findings, other);
   }
 
   /** Closes the search's connections, except `kept`. */
@@ -325,16 +296,12 @@ export class NodeSearch implements ConnectionListener {
   }
 }
 
-/** Error codes of an unanswered call. */
-const SILENCE: ReadonlySet<number> = new Set([
-  ErrorCode.UnknownOutcome,
-  ErrorCode.DeadlinePassed,
-  ErrorCode.NoQuorum,
-]);
-
-function silenceReason(connection: Connection, hadHandshake: boolean): string {
-  if (connection.endReason === '') return connection.wasOpen ? NO_HANDSHAKE_REPLY : NO_ANSWER;
-  return connection.wasOpen && !hadHandshake ? WRONG_PROTOCOL : connection.endReason;
+/** Why Hello was not answered; undefined if it was. */
+function silenceOf(connection: Connection, handshakeMs: number): string | undefined {
+  const { hasReplied, wasOpen, endReason } = connection;
+  if (hasReplied) return undefined;
+  if (endReason !== '') return wasOpen ? WRONG_PROTOCOL : endReason;
+  return wasOpen && handshakeMs >= SILENCE_MS_MIN ? NO_HANDSHAKE_REPLY : NO_ANSWER;
 }
 
 function isDenied(error: unknown): boolean {

@@ -7,16 +7,23 @@ import { CommandKind } from '../../schema/commands.js';
 import { auditPageOf } from '../../views/audit-json.js';
 import type { Json } from '../../views/event-json.js';
 import type { Handshake } from '../../wire/client/handshake.js';
+import { isLeader } from '../../wire/client/handshake.js';
 import type { Reply } from '../../wire/client/reply-decoder.js';
 import { type Dial, formatEndpoint } from '../../wire/client/transport.js';
-import type { PackValue } from '../../wire/msgpack/writer.js';
 import { SEEK_BACKOFF_MS, SEEK_BACKOFF_MS_MAX } from '../bounds.js';
-import { Call } from '../connection/call.js';
+import type { Call } from '../connection/call.js';
 import type { ClusterAddresses } from '../connection/cluster-addresses.js';
-import { Connection, type ConnectionListener, settleWith } from '../connection/connection.js';
+import {
+  type Connection,
+  type ConnectionListener,
+  isSilence,
+  settleWith,
+} from '../connection/connection.js';
 import { fullJitterMs } from '../connection/retry-budget.js';
+import type { Finding } from '../connection/search-findings.js';
 import type { ClientContext } from '../context.js';
-import { asHoldfastError, ErrorCode, HoldfastError, isHoldfastError } from '../errors.js';
+import { asHoldfastError, ErrorCode, HoldfastError } from '../errors.js';
+import { NodeRotation } from './node-rotation.js';
 
 /** One page as the wire has it. */
 export interface WirePage {
@@ -57,9 +64,7 @@ const COMPACTED_PATIENCE_MS = 10_000;
 export class AuditPages implements ConnectionListener {
   readonly #context: ClientContext;
   readonly #plan: AuditPlan;
-  #connection: Connection | undefined;
-  /** `host:port` of the node that was dialled last. */
-  #address: string | undefined;
+  readonly #node: NodeRotation;
   /** True while a node that answered is left for an address that may lead nowhere. */
   #isExploring = false;
   #isOver = false;
@@ -68,6 +73,7 @@ export class AuditPages implements ConnectionListener {
   constructor(context: ClientContext, plan: AuditPlan) {
     this.#context = context;
     this.#plan = plan;
+    this.#node = new NodeRotation(context, { ...plan, clientName: CLIENT_NAME }, this);
   }
 
   /**
@@ -89,7 +95,7 @@ export class AuditPages implements ConnectionListener {
         const error = asHoldfastError(thrown);
         if (error.number === ErrorCode.Compacted) {
           gone = error;
-          compacted.add(this.#address ?? '');
+          compacted.add(this.#node.address ?? '');
         } else if (!error.retryable) {
           throw error;
         }
@@ -101,7 +107,7 @@ export class AuditPages implements ConnectionListener {
         if (triedMs >= deadlineMs && !this.#isExploring)
           throw gone ?? unanswered(error, deadlineMs);
         this.#isExploring = false;
-        this.#drop();
+        this.#node.drop();
         await this.#pause(fullJitterMs(clock, setbacks, SEEK_BACKOFF_MS, SEEK_BACKOFF_MS_MAX));
       }
     }
@@ -111,7 +117,7 @@ export class AuditPages implements ConnectionListener {
   /** Ends what is under way; page() gives undefined from now on. */
   close(): void {
     this.#isOver = true;
-    this.#drop();
+    this.#node.drop();
     this.#wake?.();
   }
 
@@ -125,15 +131,15 @@ export class AuditPages implements ConnectionListener {
   }
 
   onClosed(connection: Connection, calls: Call[], error: HoldfastError): void {
-    if (connection === this.#connection) this.#connection = undefined;
+    if (connection === this.#node.connection) this.#node.drop();
     for (const call of calls) call.fail(error);
   }
 
   async #ask(request: PageRequest, setbacks: number): Promise<WirePage> {
     const { prefix, from, limit, waitMs } = request;
-    const connection = this.#connection ?? (await this.#open(setbacks === 0));
+    const connection = this.#node.connection ?? (await this.#open(setbacks === 0));
     const operation = [CommandKind.Audit, prefix, from, limit, waitMs];
-    const page = this.#pageOf(await this.#request(connection, operation, waitMs + SILENCE_MS));
+    const page = this.#pageOf(await connection.request(operation, waitMs + SILENCE_MS));
     // A partitioned node would report no events indefinitely, so try the next one.
     if (waitMs > 0 && page.next === from && this.#plan.addresses.all.length > 1) this.#turnAway();
     return page;
@@ -142,48 +148,20 @@ export class AuditPages implements ConnectionListener {
   /** Opens a connection, to the leader only if no other node answers. */
   async #open(isChoosing: boolean): Promise<Connection> {
     if (this.#isOver) throw new HoldfastError(ErrorCode.NoQuorum);
-    const { addresses, dial } = this.#plan;
-    const endpoint = addresses.next(this.#address);
-    const options = { dial, endpoint, clientName: CLIENT_NAME, handshakeMs: addresses.helloMs };
-    const connection = new Connection(this.#context, options, this);
-    this.#connection = connection;
-    this.#address = connection.address;
-    const { leaderId, nodeId } = await this.#shakeHands(connection);
+    const [connection, handshake] = await new Promise<[Connection, Handshake]>(
+      (resolve, reject) => {
+        this.#wake = reject;
+        this.#node.open(
+          (...found) => resolve(found),
+          (finding) => reject(errorAt(finding)),
+        );
+      },
+    );
     this.#isExploring = false;
-    if (!isChoosing || leaderId !== nodeId || addresses.all.length < 2) return connection;
+    if (!isChoosing || !isLeader(handshake) || this.#plan.addresses.all.length < 2)
+      return connection;
     this.#turnAway();
     return this.#open(false);
-  }
-
-  async #shakeHands(connection: Connection): Promise<Handshake> {
-    const { addresses } = this.#plan;
-    const { clock } = this.#context;
-    const dialledAtMs = clock.nowMs();
-    let handshake: Handshake | null;
-    try {
-      handshake = await connection.handshake;
-      if (handshake === null) throw malformed('a handshake');
-    } catch (error) {
-      if (this.#isOver) throw error;
-      addresses.fail(connection.address);
-      if (isHoldfastError(error, 'DEADLINE_PASSED')) addresses.onSilence();
-      throw error;
-    }
-    const foreign = addresses.recordHandshake(
-      connection.address,
-      handshake,
-      clock.nowMs() - dialledAtMs,
-    );
-    if (foreign === undefined) return handshake;
-    // Another address may still reach the right cluster.
-    throw new HoldfastError(foreign.number, { message: foreign.message, retryable: true });
-  }
-
-  /** Resolves with the answer; a node that gives none in time is given up by the caller. */
-  #request(connection: Connection, operation: PackValue[], deadlineMs: number): Promise<Reply> {
-    const call = new Call(this.#context, { operation, deadlineMs, isLogged: false });
-    connection.send(call);
-    return call.result;
   }
 
   #pageOf(reply: Reply): WirePage {
@@ -200,14 +178,8 @@ export class AuditPages implements ConnectionListener {
   }
 
   #turnAway(): void {
-    this.#drop();
+    this.#node.drop();
     this.#isExploring = true;
-  }
-
-  #drop(): void {
-    const connection = this.#connection;
-    this.#connection = undefined;
-    connection?.close('another node is asked');
   }
 
   #pause(ms: number): Promise<void> {
@@ -221,15 +193,17 @@ export class AuditPages implements ConnectionListener {
   }
 }
 
-/** Codes of a request that nobody answered. */
-const SILENCE: ReadonlySet<number> = new Set([
-  ErrorCode.UnknownOutcome,
-  ErrorCode.DeadlinePassed,
-  ErrorCode.NoQuorum,
-]);
+/** Unless a node has refused the caller, another address may still reach the right cluster. */
+function errorAt(finding: Finding | undefined): HoldfastError {
+  if (finding === undefined) return malformed('a handshake');
+  const { kind, error } = finding;
+  if (kind === 'refusal' || kind === 'silent') return error;
+  const number = kind === 'notice' ? ErrorCode.NoQuorum : error.number;
+  return new HoldfastError(number, { message: error.message, retryable: true });
+}
 
 function unanswered(error: HoldfastError, deadlineMs: number): HoldfastError {
-  if (!SILENCE.has(error.number)) return error;
+  if (!isSilence(error)) return error;
   const message = `no node gave a page within ${deadlineMs} ms; last: ${error.message}`;
   return new HoldfastError(ErrorCode.NoQuorum, { message, outcome: 'none', cause: error });
 }

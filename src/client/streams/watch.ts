@@ -9,14 +9,14 @@
 import { WATCH_PROGRESS_MS } from '../../limits.js';
 import { CommandKind } from '../../schema/commands.js';
 import { eventOf } from '../../views/event-json.js';
-import type { Handshake } from '../../wire/client/handshake.js';
-import { BadFrame, ProtocolConnection } from '../../wire/client/protocol-connection.js';
 import type { Reply } from '../../wire/client/reply-decoder.js';
-import { type Dial, formatEndpoint } from '../../wire/client/transport.js';
+import type { Dial } from '../../wire/client/transport.js';
 import type { PackValue } from '../../wire/msgpack/writer.js';
 import { checkFlag, checkOptions, checkSignal, shown } from '../arguments.js';
 import { SEEK_BACKOFF_MS, SEEK_BACKOFF_MS_MAX, WATCH_EVENTS_WAITING_MAX } from '../bounds.js';
+import { Call } from '../connection/call.js';
 import type { ClusterAddresses } from '../connection/cluster-addresses.js';
+import type { Connection, ConnectionListener } from '../connection/connection.js';
 import { errorOf, listAt, numberAt } from '../connection/reply.js';
 import { fullJitterMs } from '../connection/retry-budget.js';
 import type { ClientContext } from '../context.js';
@@ -24,6 +24,7 @@ import { badRequest, clientClosed, ErrorCode, type HoldfastError } from '../erro
 import { type LockSummary, summaryOf } from '../lock-view.js';
 import { type EventTermsView, optionsAt } from '../terms.js';
 import type { Timer } from '../time/clock.js';
+import { NodeRotation } from './node-rotation.js';
 
 /** The kind of an event. Those from `disabled` on come from operators and guards. */
 export type EventType =
@@ -137,7 +138,7 @@ const REQUEST_MS = 10_000;
 /** A node that sends nothing for this long, not even progress, is given up. */
 const SILENCE_MS = 3 * WATCH_PROGRESS_MS;
 
-export class WatchStream {
+export class WatchStream implements ConnectionListener {
   readonly #context: ClientContext;
   readonly #nodes: Nodes;
   readonly #target: readonly PackValue[];
@@ -147,11 +148,8 @@ export class WatchStream {
   #next: number | undefined;
   #wantsSnapshot: boolean;
   #isInSnapshot = false;
-  #connection: ProtocolConnection<WatchStream> | undefined;
+  readonly #node: NodeRotation;
   #timer: Timer | undefined;
-  /** The address that was dialled last. */
-  #address: string | undefined;
-  #isHandshakeDone = false;
   #failures = 0;
   #hasBegun = false;
   #isOver = false;
@@ -168,6 +166,7 @@ export class WatchStream {
   ) {
     this.#context = context;
     this.#nodes = nodes;
+    this.#node = new NodeRotation(context, { ...nodes, clientName: CLIENT_NAME }, this);
     this.#target = target;
     this.#next = options.fromRevision;
     this.#wantsSnapshot = options.snapshot === true;
@@ -206,68 +205,50 @@ export class WatchStream {
 
   #open(): void {
     if (this.#isOver) return;
-    const { dial, addresses } = this.#nodes;
-    const { clock, counters } = this.#context;
-    const endpoint = addresses.next(this.#address);
-    const dialledAtMs = clock.nowMs();
-    this.#address = formatEndpoint(endpoint);
-    this.#isHandshakeDone = false;
     this.#isHeldBack = false;
-    const options = { dial, endpoint, clientName: CLIENT_NAME, handshakeMs: REQUEST_MS };
-    const connection: ProtocolConnection<WatchStream> = new ProtocolConnection(options, {
-      onHandshake: (reply, handshake) => {
-        if (reply.code !== ErrorCode.Ok) this.#onRefused(reply);
-        else if (handshake === null) this.#onSilence();
-        else this.#subscribe(connection, handshake, clock.nowMs() - dialledAtMs);
+    this.#node.open(
+      (connection) => this.#subscribe(connection),
+      (finding) => {
+        if (finding?.kind !== 'refusal' && finding?.kind !== 'notice') this.#reconnect();
+        else this.#onRefused(finding.error, finding.kind === 'notice');
       },
-      onReply: (_stream, reply) => this.#onReply(reply),
-      onNotice: (reply) => this.#onRefused(reply),
-      onReceived: () => this.#onReceived(),
-      onClose: (error) => {
-        if (error instanceof BadFrame) counters.badFrames += 1;
-        this.#onSilence();
-      },
-    });
-    this.#connection = connection;
-    this.#armSilenceTimer();
+    );
   }
 
-  /** Revisions are only meaningful within one cluster, so the cluster id is checked first. */
-  #subscribe(
-    connection: ProtocolConnection<WatchStream>,
-    handshake: Handshake,
-    tookMs: number,
-  ): void {
-    if (
-      this.#nodes.addresses.recordHandshake(connection.address, handshake, tookMs) !== undefined
-    ) {
-      this.#reconnect();
-      return;
-    }
-    this.#isHandshakeDone = true;
+  #subscribe(connection: Connection): void {
     this.#isInSnapshot = false;
     const revision = this.#wantsSnapshot ? null : (this.#next ?? null);
     const operation = [CommandKind.Watch, ...this.#target, revision, this.#wantsSnapshot];
-    connection.append(connection.pending.add(this), REQUEST_MS, operation);
-    connection.flush();
+    // Like a queued acquire, the call outlives its deadline once the node has accepted it.
+    const patience = { deadlineMs: REQUEST_MS, waitMs: Number.POSITIVE_INFINITY };
+    const call = new Call(this.#context, { operation, ...patience, isLogged: false });
+    call.result.catch(() => connection.close('the watch has ended'));
+    connection.send(call);
+    this.#checkSilence(connection);
   }
 
-  #onReceived(): void {
-    this.#armSilenceTimer();
-    if (this.#items.length <= WATCH_EVENTS_WAITING_MAX) return;
-    this.#isHeldBack = true;
-    this.#drop();
-  }
-
-  #onReply(reply: Reply): void {
+  onReply(_connection: Connection, call: Call, reply: Reply): void {
     if (reply.code !== ErrorCode.Watching) {
-      this.#onRefused(reply);
+      call.settle(reply);
+      if (reply.code >= ErrorCode.LockBusy) this.#onRefused(errorOf(reply, false), false);
       return;
     }
+    call.queued();
     this.#failures = 0;
     this.#hasBegun = true;
     this.#take(reply);
     this.#wake?.();
+    this.#isHeldBack = this.#items.length > WATCH_EVENTS_WAITING_MAX;
+    if (this.#isHeldBack) this.#drop();
+  }
+
+  onNotice(_connection: Connection, reply: Reply): void {
+    if (reply.code >= ErrorCode.LockBusy) this.#onRefused(errorOf(reply, false), true);
+  }
+
+  onClosed(connection: Connection, calls: Call[], error: HoldfastError): void {
+    for (const call of calls) call.fail(error);
+    if (connection === this.#node.connection) this.#reconnect();
   }
 
   #take(reply: Reply): void {
@@ -290,9 +271,7 @@ export class WatchStream {
     this.#next = revision + 1;
   }
 
-  #onRefused(reply: Reply): void {
-    if (reply.code < ErrorCode.LockBusy) return;
-    const error = errorOf(reply, false);
+  #onRefused(error: HoldfastError, isNotice: boolean): void {
     const isEverywhere = this.#failures + 1 >= this.#nodes.addresses.all.length;
     const isFull = error.number === ErrorCode.Limit && error.details.field !== 'rate';
     if (error.number === ErrorCode.Compacted && this.#recovers) {
@@ -302,29 +281,23 @@ export class WatchStream {
       this.#reconnect();
     } else if (error.number === ErrorCode.Unauthenticated) {
       // An open connection is closed when its token is revoked, and the next may have a new one.
-      if (isEverywhere && !this.#isHandshakeDone) this.#end(error);
-      else this.#onSilence();
+      if (isEverywhere && this.#node.connection === undefined) this.#end(error);
+      else this.#reconnect();
     } else if (isFull && isEverywhere && !this.#hasBegun) {
       // A watch that has begun keeps trying, because a node may still count its old connection.
       this.#end(error);
-    } else if (reply.correlation === 0 || error.retryable) {
+    } else if (isNotice || error.retryable) {
       this.#reconnect();
     } else {
       this.#end(error);
     }
   }
 
-  #onSilence(): void {
-    if (!this.#isHandshakeDone && this.#address !== undefined)
-      this.#nodes.addresses.fail(this.#address);
-    this.#reconnect();
-  }
-
   /** Drops the connection, and tries another node after a back-off. */
   #reconnect(): void {
-    this.#drop();
     const foreign = this.#nodes.addresses.foreignError;
-    if (foreign !== undefined && !this.#isHandshakeDone) this.#end(foreign);
+    if (foreign !== undefined && this.#node.connection === undefined) this.#end(foreign);
+    this.#drop();
     if (this.#isOver) return;
     this.#context.counters.watchesResumed += 1;
     const { clock } = this.#context;
@@ -335,14 +308,13 @@ export class WatchStream {
 
   #drop(): void {
     this.#timer?.cancel();
-    this.#connection?.close();
-    this.#connection = undefined;
+    this.#node.drop();
   }
 
-  #armSilenceTimer(): void {
-    this.#timer?.cancel();
-    const silenceMs = this.#isHandshakeDone ? SILENCE_MS : this.#nodes.addresses.helloMs;
-    this.#timer = this.#context.after(silenceMs, () => this.#onSilence());
+  #checkSilence(connection: Connection): void {
+    const leftMs = Math.round(SILENCE_MS - connection.silentMs());
+    if (leftMs <= 0) this.#reconnect();
+    else this.#timer = this.#context.after(leftMs, () => this.#checkSilence(connection));
   }
 }
 

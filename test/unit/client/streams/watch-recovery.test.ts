@@ -25,11 +25,12 @@ class Streams {
     return { write: () => true, close: () => undefined };
   };
 
-  /** The newest stream opens, and its node accepts Hello. */
-  shakeHands(): void {
+  /** The newest stream opens, its node accepts Hello, and the watch is sent. */
+  async shakeHands(): Promise<void> {
     this.events.at(-1)?.onOpen();
     const handshake = [1, 1, 1, 1, 1, new Uint8Array(16), 1 << 20, []];
     this.deliver((out) => encodeFields(out, 1, ErrorCode.Ok, 100, handshake));
+    await new Promise(setImmediate);
   }
 
   /** The newest stream receives one reply, in one piece. */
@@ -56,7 +57,7 @@ t.test('a watch that gets COMPACTED asks again, for a snapshot', async (t) => {
   const streams = new Streams();
   const stream = open(streams);
   t.teardown(() => stream.close());
-  streams.shakeHands();
+  await streams.shakeHands();
   streams.deliver((out) => encodeCompacted(out, WATCH, null, 9, 12));
   await streams.clock.until(() => streams.events.length === 2, 5_000);
   t.equal(streams.events.length, 2, 'another stream is opened');
@@ -66,7 +67,7 @@ t.test('a watch whose node shuts down resumes on another', async (t) => {
   const streams = new Streams();
   const stream = open(streams);
   t.teardown(() => stream.close());
-  streams.shakeHands();
+  await streams.shakeHands();
   streams.deliver((out) => encodeRefusal(out, 0, ErrorCode.ShuttingDown, 'ending', -1, []));
   await streams.clock.until(() => streams.events.length === 2, 5_000);
   t.equal(streams.events.length, 2, 'another stream is opened');
@@ -76,7 +77,7 @@ t.test('I9: what came before COMPACTED is given before it', async (t) => {
   const streams = new Streams();
   const stream = open(streams, false);
   t.teardown(() => stream.close());
-  streams.shakeHands();
+  await streams.shakeHands();
   const rows = new OutBuffer();
   putEvent(rows, 5, 1, Buffer.from('jobs/a'), 5, 0, 0, 1, 100);
   streams.deliver((out) => encodeEvents(out, WATCH, 100, rows, 1, 5));
@@ -89,11 +90,11 @@ t.test('I9: no progress notification skips compacted events', async (t) => {
   const streams = new Streams();
   const stream = open(streams);
   t.teardown(() => stream.close());
-  streams.shakeHands();
+  await streams.shakeHands();
   streams.deliver((out) => encodeCompacted(out, WATCH, null, 9, 12));
   await streams.clock.until(() => streams.events.length === 2, 5_000);
   t.equal(streams.events.length, 2, 'another stream is opened');
-  streams.shakeHands();
+  await streams.shakeHands();
   streams.deliver((out) => encodeEvents(out, WATCH, 100, new OutBuffer(), 0, 12));
   streams.deliver((out) => encodeFields(out, WATCH, ErrorCode.Watching, 100, [[], 12, []]));
   matchExactly(t, await stream.next(), { type: 'snapshot', isFirst: true });
@@ -105,9 +106,9 @@ t.test('a watch that no node has room for fails, unless it had begun', async (t)
   const [first, second] = [new Streams(), new Streams()];
   const [refused, begun] = [open(first), open(second)];
   t.teardown(() => void [refused.close(), begun.close()]);
-  first.shakeHands();
+  await first.shakeHands();
   first.deliver(full);
-  second.shakeHands();
+  await second.shakeHands();
   second.deliver((out) => encodeEvents(out, WATCH, 100, new OutBuffer(), 0, 7));
   second.deliver(full);
   await second.clock.until(() => second.events.length === 2, 5_000);

@@ -1,0 +1,66 @@
+/** What a search has learned of each address, and the error that best explains its failure. */
+import type { Handshake } from '../../wire/client/handshake.js';
+import { adviceFor } from '../../wire/client/tls-faults.js';
+import { ErrorCode, HoldfastError } from '../errors.js';
+import { describeSilentNodes, type SilentNode } from './unreachable.js';
+
+/** Why the wanted node was not found at an address. */
+export type Finding = { readonly error: HoldfastError } & /** Nothing answered. */
+(
+  | { readonly kind: 'silent'; readonly reason: string }
+  /** The node rejected a request, or with a notice the whole connection. */
+  | { readonly kind: 'refusal' | 'notice' }
+  /** Another node answered, perhaps of another cluster. Null: its handshake is malformed. */
+  | { readonly kind: 'other'; readonly handshake: Handshake | null }
+);
+
+export class Findings {
+  /** The latest finding at each address. */
+  readonly at = new Map<string, Finding>();
+  /** True once a node has answered with anything but a refusal of the credentials. */
+  hasOtherAnswer = false;
+  readonly #silent: SilentNode[] = [];
+  #unauthenticated: HoldfastError | undefined;
+  #lastError: HoldfastError | undefined;
+
+  add(address: string, finding: Finding): void {
+    const { kind, error } = finding;
+    this.at.set(address, finding);
+    if (kind === 'refusal' && error.number === ErrorCode.Unauthenticated)
+      this.#unauthenticated = error;
+    else this.hasOtherAnswer ||= kind !== 'silent';
+    if (kind !== 'silent') {
+      this.#note(error);
+      return;
+    }
+    this.#silent.push({ address, reason: finding.reason });
+    // A node's reply is more informative.
+    if (this.hasOtherAnswer || this.#unauthenticated !== undefined) return;
+    const message = describeSilentNodes(this.#silent);
+    this.#note(new HoldfastError(ErrorCode.NoQuorum, { message }));
+  }
+
+  /**
+   * UNAUTHENTICATED if all nodes that replied say so. If none replied, the error lists the silent
+   * nodes. TLS faults are final only before the first contact, when the options must be wrong.
+   */
+  toError(wasEverReached: boolean): HoldfastError {
+    if (this.#unauthenticated !== undefined && !this.hasOtherAnswer) return this.#unauthenticated;
+    const silent = this.#silent;
+    if (this.hasOtherAnswer || silent.length === 0) {
+      const message = 'found no node to ask';
+      return this.#lastError ?? new HoldfastError(ErrorCode.NoQuorum, { message });
+    }
+    const isTlsFault = silent.every(({ reason }) => adviceFor(reason) !== undefined);
+    return new HoldfastError(ErrorCode.NoQuorum, {
+      message: describeSilentNodes(silent),
+      details: { silent },
+      retryable: !isTlsFault || wasEverReached,
+    });
+  }
+
+  /** Keeps the latest error, but a permanent error does not replace a retryable one. */
+  #note(error: HoldfastError): void {
+    if (error.retryable || this.#lastError?.retryable !== true) this.#lastError = error;
+  }
+}
