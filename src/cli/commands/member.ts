@@ -137,7 +137,7 @@ function tryAdd(
 }
 
 function membersOf(options: ClusterOptions): Promise<readonly Member[]> {
-  return withLeader(options, async (call) => call.handshake?.members ?? [], { isRead: true });
+  return withLeader(options, async (call) => call.handshake.members, { isRead: true });
 }
 
 async function show(input: CommandInput, message: string): Promise<number> {

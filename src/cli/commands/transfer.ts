@@ -11,7 +11,7 @@ import {
   readNodeId,
 } from '../../ops/cluster/cluster-options.js';
 import { withLeader } from '../../ops/cluster/leader-call.js';
-import { type MemberAddress, openMember } from '../../ops/cluster/node-finder.js';
+import { type MemberAddress, openMember } from '../../ops/cluster/node-call.js';
 import { type NodeStatus, takeStatus } from '../../ops/cluster/node-status.js';
 import {
   CLUSTER_OPTIONS,
@@ -82,8 +82,8 @@ async function run(input: CommandInput): Promise<number> {
   const options = readClusterOptions(input);
   const nodeId = readNodeId('NODE', input.args[0] ?? '');
   const { previous, target } = await withLeader(options, async (call) => {
-    const leader = call.handshake?.nodeId ?? 0;
-    const member = { nodeId, endpoint: findTarget(call.handshake?.members ?? [], nodeId) };
+    const leader = call.handshake.nodeId;
+    const member = { nodeId, endpoint: findTarget(call.handshake.members, nodeId) };
     if (leader !== nodeId) {
       await checkAnswers(member, leader, options);
       await call.request(operationOf(Commands.Transfer, { nodeId }));

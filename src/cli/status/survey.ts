@@ -2,8 +2,7 @@
 import { HoldfastError } from '../../client/errors.js';
 import { messageOf } from '../../collections/error-message.js';
 import type { ClusterOptions } from '../../ops/cluster/cluster-options.js';
-import { NodeCall } from '../../ops/cluster/node-call.js';
-import { openMember } from '../../ops/cluster/node-finder.js';
+import { NodeCall, openMember } from '../../ops/cluster/node-call.js';
 import { type NodeStatus, type StatusMember, takeStatus } from '../../ops/cluster/node-status.js';
 import { ExitCode, exitCodeOf } from '../../ops/terminal/exit-codes.js';
 import { Commands } from '../../schema/commands.js';

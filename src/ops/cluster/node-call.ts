@@ -4,70 +4,104 @@
  * tracks safe deadlines, so it must not be used to hold a lease.
  */
 
+import { ClusterAddresses } from '../../client/connection/cluster-addresses.js';
 import type { ClusterPin } from '../../client/connection/cluster-pin.js';
+import { type Connection, settleWith } from '../../client/connection/connection.js';
+import { NodeSearch, type SearchPlan } from '../../client/connection/node-search.js';
 import { errorOf } from '../../client/connection/reply.js';
+import type { Finding } from '../../client/connection/search-findings.js';
 import { dialWith } from '../../client/connection/tcp.js';
-import {
-  NO_ANSWER,
-  NO_HANDSHAKE_REPLY,
-  reasonOf,
-  WRONG_PROTOCOL,
-} from '../../client/connection/unreachable.js';
+import { NO_ANSWER, WRONG_PROTOCOL } from '../../client/connection/unreachable.js';
+import { ClientContext } from '../../client/context.js';
 import { ErrorCode, HoldfastError } from '../../client/errors.js';
+import { SystemClock } from '../../client/time/clock.js';
+import { TimeLeft } from '../../client/time/time-left.js';
 import type { Handshake } from '../../wire/client/handshake.js';
-import { clampDeadline, ProtocolConnection } from '../../wire/client/protocol-connection.js';
 import type { Reply } from '../../wire/client/reply-decoder.js';
 import type { Endpoint } from '../../wire/client/transport.js';
+import { formatEndpoint, splitAddress } from '../../wire/client/transport.js';
 import type { PackValue } from '../../wire/msgpack/writer.js';
+import type { ClusterOptions } from './cluster-options.js';
 import type { CommandCredentials } from './credentials.js';
 
-/** A healthy node completes the handshake within this time. */
-const SILENCE_MS_MIN = 500;
-const CLIENT_NAME = 'holdfast-cli';
-
-interface Waiting {
-  resolve(reply: Reply): void;
-  reject(error: HoldfastError): void;
-}
+const CLOCK = new SystemClock();
+/** A request's own deadline comes after the connection's, so that silence is always NO_QUORUM. */
+const REQUEST_SLACK_MS = 100;
 
 export interface OpenOptions {
   /** Rejects a node of another cluster. */
   readonly cluster?: ClusterPin | undefined;
   readonly credentials?: CommandCredentials | undefined;
-  /** Aborts the handshake. It has no effect afterwards. */
-  readonly signal?: AbortSignal;
+}
+
+export interface SearchResult {
+  /** To the wanted node or, failing that, to a follower. */
+  readonly call: NodeCall | undefined;
+  readonly findings: ReadonlyMap<string, Finding>;
+}
+
+/** A member, and the client address that it advertises. */
+export interface MemberAddress {
+  readonly nodeId: number;
+  readonly endpoint: Endpoint;
 }
 
 /** A connection to one node. The caller must close it. */
 export class NodeCall {
-  /** Null if the node's reply to Hello was malformed. */
-  handshake: Handshake | null = null;
-  private readonly connection: ProtocolConnection<Waiting>;
+  readonly endpoint: Endpoint;
   private readonly timer: NodeJS.Timeout;
-  private ended: HoldfastError | null = null;
+  private ended: HoldfastError | undefined;
 
   private constructor(
-    readonly endpoint: Endpoint,
+    private readonly connection: Connection,
+    readonly handshake: Handshake,
     private readonly timeoutMs: number,
-    private readonly hello: Waiting,
-    credentials: CommandCredentials | undefined,
   ) {
-    const dial = dialWith(credentials);
-    const options = { dial, endpoint, clientName: CLIENT_NAME, handshakeMs: timeoutMs };
-    this.connection = new ProtocolConnection<Waiting>(options, {
-      onHandshake: (reply, handshake) => {
-        this.handshake = handshake;
-        settle(hello, reply);
+    this.endpoint = splitAddress(connection.address);
+    this.timer = setTimeout(() => connection.close(NO_ANSWER), timeoutMs);
+    connection.listener = {
+      onReply: (_connection, call, reply) => {
+        if (reply.code !== ErrorCode.Queued) settleWith(call, reply);
       },
-      onReply: settle,
-      onNotice: (reply) => {
-        if (reply.code === ErrorCode.Unauthenticated) this.endWith(errorOf(reply, false));
+      onNotice: (_connection, reply) => {
+        if (reply.code !== ErrorCode.Unauthenticated) return;
+        this.ended = errorOf(reply, false);
+        this.close();
       },
-      onClose: (error) => this.end(this.isInHandshake ? WRONG_PROTOCOL : reasonOf(error)),
+      onClosed: ({ address, endReason }, calls) => {
+        clearTimeout(this.timer);
+        const message = `${address}: ${endReason}`;
+        this.ended ??= new HoldfastError(ErrorCode.NoQuorum, { message });
+        for (const call of calls) call.fail(this.ended);
+      },
+    };
+  }
+
+  /** Runs the client's search once. `leftMs` limits each handshake, and then the connection. */
+  static search(
+    wanted: SearchPlan['wanted'],
+    candidates: readonly Endpoint[],
+    leftMs: () => number,
+    { cluster, credentials }: OpenOptions,
+  ): Promise<SearchResult> {
+    const addresses = new ClusterAddresses(CLOCK, { endpoints: candidates }, cluster);
+    const target = { dial: dialWith(credentials), addresses, clientName: 'holdfast-cli' };
+    const plan = { ...target, wanted, candidates, handshakeMs: leftMs };
+    return new Promise((resolve) => {
+      const end = async (
+        connection: Connection | undefined,
+        findings = new Map<string, Finding>(),
+      ): Promise<void> => {
+        const handshake = await connection?.handshake;
+        const call =
+          connection && handshake ? new NodeCall(connection, handshake, leftMs()) : undefined;
+        resolve({ call, findings });
+      };
+      new NodeSearch(new ClientContext(CLOCK), plan, {
+        onFound: (connection) => void end(connection),
+        onFailed: (findings, follower) => void end(follower, findings.at),
+      }).start();
     });
-    this.timer = setTimeout(() => {
-      this.end(this.isInHandshake && timeoutMs >= SILENCE_MS_MIN ? NO_HANDSHAKE_REPLY : NO_ANSWER);
-    }, timeoutMs);
   }
 
   /**
@@ -77,65 +111,63 @@ export class NodeCall {
   static async open(
     endpoint: Endpoint,
     timeoutMs: number,
-    { cluster, credentials, signal }: OpenOptions = {},
+    options: OpenOptions = {},
   ): Promise<NodeCall> {
-    let call!: NodeCall;
-    const hello = new Promise<Reply>((resolve, reject) => {
-      call = new NodeCall(endpoint, timeoutMs, { resolve, reject }, credentials);
-    });
-    const close = (): void => call?.close();
-    signal?.addEventListener('abort', close);
-    if (signal?.aborted === true) close();
-    try {
-      await hello;
-      cluster?.check(call.connection.address, call.handshake?.clusterId ?? '');
-      return call;
-    } catch (error) {
-      close();
-      throw error;
-    } finally {
-      signal?.removeEventListener('abort', close);
-    }
+    const left = new TimeLeft(CLOCK, timeoutMs);
+    const { call, findings } = await NodeCall.search(
+      'any node',
+      [endpoint],
+      () => left.ms,
+      options,
+    );
+    if (call !== undefined) return call;
+    const address = formatEndpoint(endpoint);
+    throw errorAt(address, findings.get(address), options.cluster);
   }
 
   /** Resolves with the operation's final reply, or rejects with the node's error. */
   request(operation: readonly PackValue[]): Promise<Reply> {
-    if (this.ended !== null) return Promise.reject(this.ended);
-    const { connection } = this;
-    return new Promise((resolve, reject) => {
-      const correlation = connection.pending.add({ resolve, reject });
-      connection.append(correlation, clampDeadline(Math.ceil(this.timeoutMs)), operation);
-      connection.flush();
-    });
+    if (this.ended !== undefined) return Promise.reject(this.ended);
+    return this.connection.request([...operation], this.timeoutMs + REQUEST_SLACK_MS);
   }
 
   close(): void {
-    this.end('closed');
-  }
-
-  /** A failure at this stage suggests that the port is not a client port. */
-  private get isInHandshake(): boolean {
-    return this.connection.wasOpen && this.handshake === null;
-  }
-
-  private end(reason: string): void {
-    const { address } = this.connection;
-    const details = this.handshake === null ? { silent: [{ address, reason }] } : {};
-    const message = `${address}: ${reason}`;
-    this.endWith(new HoldfastError(ErrorCode.NoQuorum, { message, details }));
-  }
-
-  private endWith(error: HoldfastError): void {
-    if (this.ended !== null) return;
-    const { pending } = this.connection;
-    this.ended = error;
-    clearTimeout(this.timer);
-    this.connection.close();
-    for (const waiting of [this.hello, ...pending.values()]) waiting.reject(this.ended);
+    this.connection.close('closed');
   }
 }
 
-function settle(waiting: Waiting, reply: Reply): void {
-  if (reply.code === ErrorCode.Ok) waiting.resolve(reply);
-  else if (reply.code !== ErrorCode.Queued) waiting.reject(errorOf(reply, false));
+/**
+ * Connects to `member` at its advertised address or, from outside the cluster's network, through
+ * the given endpoints. Rejects with the reason why the advertised address failed.
+ */
+export async function openMember(
+  { nodeId, endpoint }: MemberAddress,
+  options: Omit<ClusterOptions, 'isTimeoutGiven'>,
+): Promise<NodeCall> {
+  const left = new TimeLeft(CLOCK, options.timeoutMs);
+  const candidates = [endpoint, ...options.endpoints];
+  const { call, findings } = await NodeCall.search(nodeId, candidates, () => left.ms, options);
+  if (call !== undefined) return call;
+  const address = formatEndpoint(endpoint);
+  const finding = findings.get(address);
+  if (finding?.kind !== 'other') throw errorAt(address, finding);
+  const { clusterId, nodeId: found } = finding.handshake ?? {};
+  const who = clusterId === options.cluster.id ? `node ${found}` : 'another cluster';
+  throw unreachable(address, `${who} answers`);
+}
+
+/** How a command reports that a search has failed at `address`. */
+export function errorAt(address: string, finding?: Finding, cluster?: ClusterPin): HoldfastError {
+  if (finding === undefined || finding.kind === 'notice')
+    return unreachable(address, WRONG_PROTOCOL);
+  if (finding.kind === 'silent') return unreachable(address, finding.reason);
+  if (finding.kind !== 'other' || finding.handshake === null) return finding.error;
+  const message = `no leader: ${finding.error.message}`;
+  const foreign = cluster?.mismatch(address, finding.handshake.clusterId);
+  return foreign ?? new HoldfastError(ErrorCode.NoQuorum, { message });
+}
+
+function unreachable(address: string, reason: string): HoldfastError {
+  const details = { silent: [{ address, reason }] };
+  return new HoldfastError(ErrorCode.NoQuorum, { message: `${address}: ${reason}`, details });
 }

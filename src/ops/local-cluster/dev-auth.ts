@@ -36,7 +36,7 @@ function sawAuthEnabled({ dataFolder }: LocalNode): boolean {
 async function isSettled(node: LocalNode, credentials: CommandCredentials): Promise<boolean> {
   const call = await NodeCall.open(node.client, NODE_TIMEOUT_MS, { credentials });
   try {
-    if (!call.handshake?.members.some(({ nodeId }) => nodeId === node.nodeId)) return true;
+    if (!call.handshake.members.some(({ nodeId }) => nodeId === node.nodeId)) return true;
     const [answer] = (await call.request(operationOf(Commands.WhoAmI, {}))).fields;
     return (answer as Json)['principal'] === LOCAL_ADMINISTRATOR;
   } finally {

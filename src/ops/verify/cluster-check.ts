@@ -10,7 +10,7 @@ import type { RepairRequest } from '../../storage/scrub/scrub-status.js';
 import type { Endpoint } from '../../wire/client/transport.js';
 import type { CommandCredentials } from '../cluster/credentials.js';
 import { checkHttpPorts } from '../cluster/http-status.js';
-import { type MemberAddress, openMember } from '../cluster/node-finder.js';
+import { type MemberAddress, openMember } from '../cluster/node-call.js';
 import {
   type NodeStatus,
   readStatus,

@@ -41,7 +41,7 @@ async function changesFrom(before: readonly MemberRecord[], ...refusals: ErrorCo
   };
   const handshake = { nodeId: 1, leaderId: 1, members: [] };
   const leader = { handshake, request, close: () => undefined };
-  NodeCall.open = () => Promise.resolve(leader as unknown as NodeCall);
+  NodeCall.search = async () => ({ call: leader as unknown as NodeCall, findings: new Map() });
   const sink = { write: () => undefined };
   const program = new Program(COMMANDS, {
     standardOutput: sink,
@@ -78,7 +78,7 @@ t.test('when the time is over, an unknown outcome is not told as one without eff
     request,
     close: () => undefined,
   };
-  NodeCall.open = () => Promise.resolve(leader as unknown as NodeCall);
+  NodeCall.search = async () => ({ call: leader as unknown as NodeCall, findings: new Map() });
   const endpoints = [1, 2].map((port) => ({ host: '127.0.0.1', port }));
   const options = { endpoints, timeoutMs: 300, isTimeoutGiven: true, cluster: new ClusterPin() };
   const asking = withLeader(options, (call) => call.request([]));

@@ -58,7 +58,7 @@ async function catchUp(words: string, matches: number[]) {
     return { fields: [{ ...numbers, ...rest, commit_index: 5_000 }] };
   };
   const leader = { handshake: { nodeId: 1, leaderId: 1, members: [] }, request, close: () => 0 };
-  NodeCall.open = async () => leader as unknown as NodeCall;
+  NodeCall.search = async () => ({ call: leader as unknown as NodeCall, findings: new Map() });
   let screen = '';
   const sink = { write: (text: string) => (screen += text) };
   const host = { standardOutput: sink, standardError: sink, terminal: sink, version: '1' };

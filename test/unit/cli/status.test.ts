@@ -18,10 +18,12 @@ function membersOf(voters: readonly number[], learners: readonly number[] = []):
 
 /** The nodes `up` answer, node 1 as the leader. `own` replaces fields of single nodes. */
 function script(up: readonly number[], members: unknown[], own: Record<number, Fields> = {}): void {
-  NodeCall.open = async ({ port: nodeId }) => {
+  NodeCall.search = async (_wanted, [first]) => {
+    const nodeId = first?.port ?? 0;
     if (!up.includes(nodeId)) {
-      const silent = [{ address: addressOf(nodeId), reason: 'refused' }];
-      throw new HoldfastError(ErrorCode.NoQuorum, { details: { silent } });
+      const error = new HoldfastError(ErrorCode.NoQuorum);
+      const finding = { kind: 'silent', reason: 'refused', error } as const;
+      return { call: undefined, findings: new Map([[addressOf(nodeId), finding]]) };
     }
     const status = {
       ...{ node_id: nodeId, role: nodeId === 1 ? 'leader' : 'follower', term: 2, leader_id: 1 },
@@ -29,12 +31,13 @@ function script(up: readonly number[], members: unknown[], own: Record<number, F
       ...{ digest: 'ab'.repeat(16), members, counters: { serving: Number(nodeId === 1) } },
       ...own[nodeId],
     };
-    return {
+    const call = {
       endpoint: { host: '127.0.0.1', port: nodeId },
       handshake: { nodeId, members: [] },
       request: async () => ({ fields: [status] }),
       close: () => undefined,
     } as unknown as NodeCall;
+    return { call, findings: new Map() };
   };
 }
 
