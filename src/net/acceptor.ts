@@ -7,6 +7,7 @@
  */
 import type { Socket } from 'node:net';
 import type { Duplex } from 'node:stream';
+import { assert } from '../collections/assert.js';
 import { LateFarewells } from './late-farewells.js';
 import { CLOSE_LINGER_MS, TLS_HANDSHAKE_MS_MAX } from './limits.js';
 import type { OpenPort, PortName, PortPolicy, Refusal } from './port-policy.js';
@@ -127,6 +128,7 @@ export class Acceptor implements OpenPort {
     this.prove(socket);
     this.accepted.delete(socket);
     clearTimeout(entry.timer);
+    assert(source.count > source.unproven.size, 'acceptor: a source counts all its connections');
     source.count -= 1;
     if (source.count === 0) this.sources.delete(source.address);
   }
@@ -236,6 +238,7 @@ export class Acceptor implements OpenPort {
   private serve(entry: Accepted): void {
     clearTimeout(entry.timer);
     entry.timer = undefined;
+    assert(!entry.isServed, 'acceptor: a connection is served once');
     entry.isServed = true;
     this.options.serve(entry.socket);
   }

@@ -1,6 +1,7 @@
 /** A connection to a peer port that has one request in flight at a time. */
 import type { Socket } from 'node:net';
 import { TLSSocket } from 'node:tls';
+import { assert } from '../../collections/assert.js';
 import { adviceFor, TlsFault } from '../../wire/client/tls-faults.js';
 import type { OutBuffer } from '../../wire/msgpack/out-buffer.js';
 import { decodePeerHelloReply, encodeCredential, PeerVerdict } from '../../wire/peer/messages.js';
@@ -89,6 +90,7 @@ export class PeerCall {
   /** Sends one request, and resolves with the decoded next frame. */
   ask<T>(encode: (out: OutBuffer) => void, decode: Decode<T>): Promise<T> {
     if (this.ended !== null) return Promise.reject(this.ended);
+    assert(this.waiting === null, 'peer call: one request is in flight at a time');
     const { answerMsMax } = this.options;
     return new Promise<T>((resolve, reject) => {
       const giveUp = (): void => this.link.destroy(`no answer within ${answerMsMax} ms`);

@@ -6,6 +6,7 @@
  */
 
 import { TLSSocket } from 'node:tls';
+import { assert } from '../../collections/assert.js';
 import type { Message } from '../../core/raft/message.js';
 import { type Endpoint, formatEndpoint } from '../../wire/client/transport.js';
 import { ADDRESSES_LEVEL, type Addresses, encodeAddresses } from '../../wire/peer/addresses.js';
@@ -91,6 +92,7 @@ export class PeerDialer implements PeerSocketOwner {
 
   /** A host name is resolved at each dial. */
   dial(): void {
+    assert(this.link === null && !this.isUp, 'dialer: the previous link has ended');
     const { address } = this;
     this.redialTimer = null;
     if (address === null) {
@@ -152,11 +154,11 @@ export class PeerDialer implements PeerSocketOwner {
 
   /** Closes the link if the peer cannot apply `level`. */
   demandLevel(level: number): void {
-    if (this.isUp && this.announced < level) this.link!.destroy(`it cannot apply level ${level}`);
+    if (this.isUp && this.announced < level) this.upLink.destroy(`it cannot apply level ${level}`);
   }
 
   flush(): void {
-    if (this.isUp) this.link!.flush();
+    if (this.isUp) this.upLink.flush();
   }
 
   /** Sends a liveness probe. After too many unanswered ones the link is closed and redialled. */
@@ -164,10 +166,10 @@ export class PeerDialer implements PeerSocketOwner {
     if (!this.isUp) return;
     this.probesLost += 1;
     if (this.probesLost > PEER_PROBES_LOST_MAX) {
-      this.link!.destroy(`no answer for ${PEER_PROBES_LOST_MAX * PEER_PROBE_MS} ms`);
+      this.upLink.destroy(`no answer for ${PEER_PROBES_LOST_MAX * PEER_PROBE_MS} ms`);
       return;
     }
-    this.shakeHands(this.link!);
+    this.shakeHands(this.upLink);
   }
 
   close(): void {
@@ -202,6 +204,12 @@ export class PeerDialer implements PeerSocketOwner {
     const pauseMs = PEER_BACKOFF_MS_MIN + Math.random() * (this.backoffMs - PEER_BACKOFF_MS_MIN);
     this.backoffMs = Math.min(PEER_BACKOFF_MS_MAX, this.backoffMs * 2);
     this.redialTimer = setTimeout(() => this.dial(), pauseMs);
+  }
+
+  /** Only while `isUp`. */
+  private get upLink(): PeerSocket {
+    assert(this.link !== null, 'dialer: a link that is up has a socket');
+    return this.link;
   }
 
   private get name(): string {

@@ -6,6 +6,7 @@
  * directions therefore fail independently, and a receiver has always validated the sender.
  */
 
+import { assert } from '../../collections/assert.js';
 import type { Message } from '../../core/raft/message.js';
 import type { PeerPort } from '../../replica/ports.js';
 import { FEATURE_LEVEL_FIRST } from '../../schema/define.js';
@@ -209,6 +210,7 @@ export class PeerLinks implements PeerPort, HandshakeValidator {
 
   /** Starts accepting members and dialling them. Lost links are redialled until close(). */
   start(): void {
+    assert(this.probeTimer === null, 'peer links: they are started once');
     this.options.server.setValidator(this);
     for (const dialer of this.dialers) dialer.dial();
     this.probeTimer = setInterval(() => this.probe(), PEER_PROBE_MS);

@@ -4,6 +4,7 @@
  */
 import type { Socket } from 'node:net';
 import { crc32 } from 'node:zlib';
+import { assert } from '../../collections/assert.js';
 import { PEER_FRAME_BYTES_MAX } from '../../limits.js';
 import { BATCH_BYTES_MAX } from '../../replica/limits.js';
 import { FrameAssembler } from '../../wire/client/frame-assembler.js';
@@ -81,6 +82,7 @@ export class PeerSocket {
 
   /** Hands the socket over to another protocol. The owner receives no more events. */
   detach(): Socket {
+    assert(!this.isDetached, 'peer socket: it is handed over once');
     this.isDetached = true;
     this.socket.off('data', this.onData);
     return this.socket;

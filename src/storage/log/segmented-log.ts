@@ -96,6 +96,8 @@ export class SegmentedLog {
   /** Makes everything appended durable, in one transaction. */
   commit(): void {
     if (this.pending.length === 0) return;
+    assert(this.pending[0]!.index >= this.newest.first, 'log: a commit stays in one segment');
+    assert(this.pending.at(-1)!.index === this.lastIndex, 'log: a commit ends at the last index');
     this.assertPendingChain();
     this.active.commit(() => {
       for (const { index, record } of this.pending) {
@@ -191,6 +193,8 @@ export class SegmentedLog {
   }
 
   private removeNewest(): void {
+    assert(this.segments.length > 1, 'log: one segment always stays');
+    assert(this.pending.length === 0, 'log: no record waits for a segment that is removed');
     const removed = this.segments.pop()!;
     this.active.close();
     Environment.delete(segmentFolder(this.folder, removed.first));
@@ -198,6 +202,7 @@ export class SegmentedLog {
   }
 
   private removeRecords(from: number): void {
+    assert(this.pending.length === 0, 'log: only committed records are removed');
     const segment = this.newest;
     this.active.commit(() => {
       for (let index = from; index <= segment.last; index++) this.active.delete(index);

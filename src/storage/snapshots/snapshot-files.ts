@@ -6,6 +6,7 @@
 import fs from 'node:fs';
 import path from 'node:path';
 import { crc32 } from 'node:zlib';
+import { assert } from '../../collections/assert.js';
 import {
   decodeManifest,
   encodeManifest,
@@ -77,6 +78,8 @@ export class SnapshotFiles {
 
   /** Returns when the whole snapshot is on disk, under the name that its folder has now. */
   finish(state: Omit<SnapshotManifest, 'chunks'>): SnapshotManifest {
+    const { index, keys } = this.encryption;
+    assert(!keys || index === state.index, 'snapshot: its chunks are encrypted for its index');
     const manifest = { ...state, chunks: this.chunks };
     writeManifest(this.folder, manifest);
     return manifest;
