@@ -7,7 +7,6 @@ import { setTimeout as delay } from 'node:timers/promises';
 import { ClusterPin } from '../../client/connection/cluster-pin.js';
 import { ErrorCode, HoldfastError } from '../../client/errors.js';
 import { messageOf } from '../../collections/error-message.js';
-import { isSameId } from '../../net/peers/membership.js';
 import { CredentialsRefused, NO_CREDENTIALS } from '../../net/peers/node-socket.js';
 import { readClusterOptions } from '../../ops/cluster/cluster-options.js';
 import { peerCredentialsOf } from '../../ops/cluster/credentials.js';
@@ -28,6 +27,7 @@ import type { FolderReport } from '../../storage/scrub/folder-check.js';
 import { hexOf } from '../../views/event-json.js';
 import type { Endpoint } from '../../wire/client/transport.js';
 import type { BootstrapRecord } from '../../wire/disk/bootstrap-record.js';
+import { isSameBytes } from '../../wire/disk/membership-record.js';
 import type { SnapshotManifest } from '../../wire/disk/snapshot-manifest.js';
 import { ENCRYPTION_FLAGS, readKeyFlags } from '../encryption-flags.js';
 
@@ -61,7 +61,7 @@ async function refreshMembers(input: CommandInput, task: RepairTask): Promise<Re
   const bootstrapRecord = await newestRecord(task.bootstrapRecord, peers, asker);
   if (bootstrapRecord === task.bootstrapRecord) return task;
   const isMember = bootstrapRecord.members.some((member) => {
-    return member.nodeId === nodeId && isSameId(member.diskId, diskId);
+    return member.nodeId === nodeId && isSameBytes(member.diskId, diskId);
   });
   if (!isMember) throw beyondRepair(dataFolder, 'the cluster has removed this node');
   return { ...task, bootstrapRecord };

@@ -5,8 +5,9 @@
  * link to whichever member answers there.
  */
 import { type Endpoint, formatEndpoint } from '../../wire/client/transport.js';
+import { isSameBytes } from '../../wire/disk/membership-record.js';
 import type { PeerHello } from '../../wire/peer/messages.js';
-import { isSameId, type PeerMember } from './membership.js';
+import type { PeerMember } from './membership.js';
 import type { NodeEndpoint } from './node-socket.js';
 
 export interface SearchPlan {
@@ -85,7 +86,7 @@ export class AddressSearch {
     if (answer instanceof Error) this.failures.set(address, answer.message);
     else if (answer.nodeId !== nodeId) {
       this.failures.set(address, `${address} is node ${answer.nodeId}`);
-    } else if (!isSameId(answer.diskId, diskId)) {
+    } else if (!isSameBytes(answer.diskId, diskId)) {
       this.failures.set(address, `${address} has another data directory`);
     } else if (this.found === null && !this.isCurrent(address)) {
       this.found = candidate;

@@ -6,7 +6,11 @@
  */
 
 import { hexOf } from '../../collections/bytes.js';
-import { decodeMembers, type MemberRecord } from '../../wire/disk/membership-record.js';
+import {
+  decodeMembers,
+  isSameBytes,
+  type MemberRecord,
+} from '../../wire/disk/membership-record.js';
 import {
   PEER_VERSION,
   type PeerHello,
@@ -34,10 +38,6 @@ export interface Membership {
   clusterFeatureLevel: number;
 }
 
-export function isSameId(left: Uint8Array, right: Uint8Array): boolean {
-  return left.length === right.length && left.every((byte, at) => byte === right[at]);
-}
-
 function refusal(verdict: PeerVerdict, text: string): PeerHelloReply {
   return { verdict, text };
 }
@@ -48,7 +48,7 @@ export function judgeBackup(hello: PeerHello, { clusterId }: Membership): PeerHe
     const text = `peer protocol ${hello.version} of node ${hello.nodeId}, wanted ${PEER_VERSION}`;
     return refusal(PeerVerdict.UnsupportedVersion, text);
   }
-  if (!isSameId(hello.clusterId, clusterId)) {
+  if (!isSameBytes(hello.clusterId, clusterId)) {
     const ids = `${hexOf(hello.clusterId)}, wanted ${hexOf(clusterId)}`;
     return refusal(PeerVerdict.OtherCluster, `node ${hello.nodeId} is of cluster ${ids}`);
   }
@@ -83,7 +83,7 @@ export function judgeHello(hello: PeerHello, membership: Membership): PeerHelloR
   if (member === undefined || nodeId === membership.nodeId) {
     return refusal(PeerVerdict.UnknownNode, `node ${nodeId} is no other member of this cluster`);
   }
-  if (!isSameId(hello.diskId, member.diskId)) {
+  if (!isSameBytes(hello.diskId, member.diskId)) {
     const ids = `${hexOf(hello.diskId)}, wanted ${hexOf(member.diskId)}`;
     return refusal(
       PeerVerdict.OtherDisk,

@@ -11,6 +11,7 @@ import type { Message } from '../../core/raft/message.js';
 import type { PeerPort } from '../../replica/ports.js';
 import { FEATURE_LEVEL_FIRST } from '../../schema/define.js';
 import { type Endpoint, formatEndpoint } from '../../wire/client/transport.js';
+import { isSameBytes } from '../../wire/disk/membership-record.js';
 import { ADDRESSES_LEVEL, type Addresses } from '../../wire/peer/addresses.js';
 import {
   type MembersResponse,
@@ -22,7 +23,6 @@ import {
 import { PEER_PROBE_MS } from '../limits.js';
 import { askHello } from './bootstrap-client.js';
 import {
-  isSameId,
   judgeBackup,
   judgeHello,
   type Membership,
@@ -76,13 +76,13 @@ export interface PeerLinksOptions {
 function isDialledBy({ member: known, address }: PeerDialer, member: PeerMember): boolean {
   const isAt = (at: Endpoint | null): boolean =>
     at?.host === member.host && at.port === member.port;
-  const isSame = known.nodeId === member.nodeId && isSameId(known.diskId, member.diskId);
+  const isSame = known.nodeId === member.nodeId && isSameBytes(known.diskId, member.diskId);
   return isSame && (isAt(known) || isAt(address));
 }
 
 /** A member with the same node id but another disk is this node's replacement. */
 function isAmong(members: ReportedMembers['members'], { nodeId, diskId }: PeerHello): boolean {
-  return members.some((member) => member.nodeId === nodeId && isSameId(member.diskId, diskId));
+  return members.some((member) => member.nodeId === nodeId && isSameBytes(member.diskId, diskId));
 }
 
 export class PeerLinks implements PeerPort, HandshakeValidator {
@@ -190,7 +190,7 @@ export class PeerLinks implements PeerPort, HandshakeValidator {
   /** Asks who is at `address`, and learns its members if they are newer. */
   private async identify(address: NodeEndpoint): Promise<PeerHello> {
     const hello = await askHello(address, this.owner.credentials());
-    if (!isSameId(hello.clusterId, this.hello.clusterId)) {
+    if (!isSameBytes(hello.clusterId, this.hello.clusterId)) {
       throw new Error(`${formatEndpoint(address)} belongs to another cluster`);
     }
     if (this.probeTimer !== null) this.learnFrom(hello);

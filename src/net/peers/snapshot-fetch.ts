@@ -19,6 +19,7 @@ import {
   writeManifest,
 } from '../../storage/snapshots/snapshot-files.js';
 import { incomingPath, removeOtherIncoming } from '../../storage/snapshots/snapshot-folder.js';
+import { isSameBytes } from '../../wire/disk/membership-record.js';
 import {
   bytesOfChunks,
   decodeManifest,
@@ -32,7 +33,6 @@ import {
   encodeChunkRequest,
   encodeSnapshotRequest,
 } from '../../wire/peer/snapshot-transfer.js';
-import { isSameId } from './membership.js';
 import { checksum } from './peer-socket.js';
 
 export interface FetchGoal {
@@ -98,7 +98,7 @@ export function* askManifest(clusterId: Uint8Array, leastIndex: number): Fetch<S
   if (bytes.length === 0) throw new NoSnapshotYet(leastIndex);
   const manifest = decodeManifest(copyOf(bytes, 0, bytes.length));
   if (typeof manifest === 'string') throw new Error(`its manifest ${manifest}`);
-  if (!isSameId(manifest.clusterId, clusterId)) throw new Error('of another cluster');
+  if (!isSameBytes(manifest.clusterId, clusterId)) throw new Error('of another cluster');
   if (manifest.index < leastIndex) throw new Error(`it offers index ${manifest.index}`);
   return manifest;
 }

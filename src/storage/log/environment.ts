@@ -9,6 +9,7 @@ import fs from 'node:fs';
 import path from 'node:path';
 import * as lmdb from 'lmdb';
 import { syncFolder } from '../sync-folder.js';
+import { isMetaPage, isPageSize, META } from './meta-page.js';
 import { setU64 } from './u64.js';
 
 /** Address space of one environment; a file never comes near it (SEGMENT_BYTES_MAX is less). */
@@ -20,19 +21,6 @@ const MAP_BYTES = 512 << 20;
  */
 const EVER_OPENED = Reflect.get(lmdb, 'allDbs') as Map<string, unknown>;
 
-/** Offsets in a meta page of LMDB's data format 2: page header, then MDB_meta, native order. */
-const META = {
-  magic: 24,
-  format: 28,
-  pageBytes: 48,
-  freeRoot: 88,
-  mainRoot: 136,
-  lastPage: 144,
-  transaction: 152,
-  bytes: 160,
-} as const;
-const META_MAGIC = 0xbeefc0de;
-const META_FORMAT = 2;
 const ROOT_EMPTY = 0xffff_ffff_ffff_ffffn;
 
 export function dataFile(folder: string): string {
@@ -51,8 +39,7 @@ interface Meta {
 function readMeta(handle: number, position: number, pageBytes: number): Meta | null {
   const page = new DataView(new ArrayBuffer(META.bytes));
   if (fs.readSync(handle, page, 0, META.bytes, position) !== META.bytes) return null;
-  if (page.getUint32(META.magic, true) !== META_MAGIC) return null;
-  if ((page.getUint32(META.format, true) & 0xffff) !== META_FORMAT) return null;
+  if (!isMetaPage(page)) return null;
   const lastPage = page.getBigUint64(META.lastPage, true);
   if (lastPage >= BigInt(MAP_BYTES / pageBytes)) return null;
   const roots = [META.freeRoot, META.mainRoot].map((at) => page.getBigUint64(at, true));
@@ -67,8 +54,7 @@ function readPageBytes(handle: number): number {
   const field = new DataView(new ArrayBuffer(4));
   fs.readSync(handle, field, 0, 4, META.pageBytes);
   const pageBytes = field.getUint32(0, true);
-  const isSound = pageBytes >= 512 && pageBytes <= 65_536 && (pageBytes & (pageBytes - 1)) === 0;
-  return isSound ? pageBytes : 0;
+  return isPageSize(pageBytes) ? pageBytes : 0;
 }
 
 /**

@@ -5,6 +5,7 @@
  */
 import fs from 'node:fs';
 import path from 'node:path';
+import { isMetaPage, isPageSize, META } from '../log/meta-page.js';
 import { getU64 } from '../log/u64.js';
 
 /** Page header: u64 number, u64 transaction, u16 pad, u16 flags, u16 lower, u16 upper. */
@@ -16,20 +17,6 @@ const NODE = { low: 0, high: 2, flags: 4, keyBytes: 6, bytes: 8 } as const;
 const NODE_BIG = 1;
 /** Of a big value: u64 page, u64 transaction, u64 pages. */
 const BIG_BYTES = 24;
-/** Meta page: MDB_meta after the page header. */
-const META = {
-  magic: 24,
-  format: 28,
-  pageBytes: 48,
-  mainDepth: 102,
-  mainEntries: 128,
-  mainRoot: 136,
-  lastPage: 144,
-  transaction: 152,
-  bytes: 160,
-} as const;
-const META_MAGIC = 0xbeefc0de;
-const META_FORMAT = 2;
 const KEY_BYTES = 8;
 const DEPTH_MAX = 32;
 const NONE = -1;
@@ -65,8 +52,7 @@ function getLong(view: DataView, at: number): number {
 }
 
 function metaOf(view: DataView): Meta | null {
-  if (view.getUint32(META.magic, true) !== META_MAGIC) return null;
-  if ((view.getUint32(META.format, true) & 0xffff) !== META_FORMAT) return null;
+  if (!isMetaPage(view)) return null;
   return {
     transaction: getLong(view, META.transaction),
     root: getLong(view, META.mainRoot),
@@ -261,8 +247,7 @@ function readPageBytes(handle: number): number {
   const field = new Uint8Array(4);
   readAt(handle, field, field.length, META.pageBytes);
   const pageBytes = new DataView(field.buffer).getUint32(0, true);
-  const isSound = pageBytes >= 512 && pageBytes <= 65_536 && (pageBytes & (pageBytes - 1)) === 0;
-  if (!isSound) throw new PageDamage(`the page size in ${DATA} is not valid`);
+  if (!isPageSize(pageBytes)) throw new PageDamage(`the page size in ${DATA} is not valid`);
   return pageBytes;
 }
 

@@ -68,7 +68,7 @@ export const STORAGE_PLANTS: readonly Plant[] = [
   {
     name: 'storage: a wiped disk is let in by its old node id',
     file: 'net/peers/membership.ts',
-    find: 'if (!isSameId(hello.diskId, member.diskId)) {',
+    find: 'if (!isSameBytes(hello.diskId, member.diskId)) {',
     replace: 'if (hello.diskId.length !== member.diskId.length) {',
   },
   {
