@@ -2,22 +2,17 @@
 import { hostname, userInfo } from 'node:os';
 import { OWNER_BYTES_MAX } from '../limits.js';
 import type { CommandInput, OptionSpec } from '../ops/terminal/command.js';
+import { anyText, optional } from '../ops/terminal/flag-rows.js';
 import { OptionError } from '../ops/terminal/option-error.js';
 
 export const ATTRIBUTION_OPTIONS: readonly OptionSpec[] = [
-  {
-    name: 'reason',
-    kind: 'text',
-    value: 'TEXT',
-    summary: 'the reason, recorded in the audit stream',
-  },
-  {
-    name: 'actor',
-    kind: 'text',
-    value: 'NAME',
-    summary: 'the operator’s name, recorded in the audit stream',
-    defaultText: 'user@host',
-  },
+  optional('reason', anyText('TEXT'), 'the reason, recorded in the audit stream'),
+  optional(
+    'actor',
+    anyText('NAME'),
+    'the operator’s name, recorded in the audit stream',
+    'user@host',
+  ),
 ];
 
 export interface Attribution {

@@ -4,6 +4,7 @@ import { BASE_PORT_DEFAULT, localNodes } from '../ops/local-cluster/layout.js';
 import type { NewCluster } from '../ops/recovery/new-cluster.js';
 import type { CommandInput, OptionSpec } from '../ops/terminal/command.js';
 import { formatDuration, parseDuration } from '../ops/terminal/duration.js';
+import { anyText, DIR, optional, TIME } from '../ops/terminal/flag-rows.js';
 import { parseWhole } from '../ops/terminal/flag-values.js';
 import { OptionError } from '../ops/terminal/option-error.js';
 import type { MemberAddress } from '../server/serve-options.js';
@@ -15,40 +16,35 @@ const REASON_BYTES_MAX = 512;
 const MINIMUM_HOLDS = 'minimum holds are not kept, so a job that relies on one may run again';
 
 export const NEW_CLUSTER_OPTIONS: readonly OptionSpec[] = [
-  {
-    name: 'to',
-    kind: 'text',
-    value: 'DIR',
-    summary: 'the directory that will hold node-ID for each member; it must be absent or empty',
-  },
-  {
-    name: 'peers',
-    kind: 'text',
-    value: 'ID=HOST:PORT,…',
-    summary: 'peer address of every member of the new cluster',
-    defaultText: 'the local cluster',
-  },
-  {
-    name: 'clients',
-    kind: 'text',
-    value: 'ID=HOST:PORT,…',
-    summary: 'client address of every member, as clients reach it',
-    defaultText: 'the hosts of --peers, and their ports - 200',
-  },
-  {
-    name: 'grace',
-    kind: 'text',
-    value: 'TIME',
-    summary: 'how long the new cluster grants no locks, at most 24h',
-    defaultText: 'the largest TTL plus lock delay in the state',
-  },
-  {
-    name: 'revision-floor',
-    kind: 'text',
-    value: 'N',
-    summary: 'a lower bound: every new token is larger than this',
-    defaultText: '0',
-  },
+  optional(
+    'to',
+    DIR,
+    'the directory that will hold node-ID for each member; it must be absent or empty',
+  ),
+  optional(
+    'peers',
+    anyText('ID=HOST:PORT,…'),
+    'peer address of every member of the new cluster',
+    'the local cluster',
+  ),
+  optional(
+    'clients',
+    anyText('ID=HOST:PORT,…'),
+    'client address of every member, as clients reach it',
+    'the hosts of --peers, and their ports - 200',
+  ),
+  optional(
+    'grace',
+    TIME,
+    'how long the new cluster grants no locks, at most 24h',
+    'the largest TTL plus lock delay in the state',
+  ),
+  optional(
+    'revision-floor',
+    anyText('N'),
+    'a lower bound: every new token is larger than this',
+    '0',
+  ),
 ];
 
 export interface NewClusterOptions {

@@ -8,6 +8,7 @@ import {
   type OptionSpec,
 } from '../../ops/terminal/command.js';
 import { CliError } from '../../ops/terminal/exit-codes.js';
+import { anyText, optional, repeated } from '../../ops/terminal/flag-rows.js';
 import { holdfastCommand } from '../../views/shell-quote.js';
 import {
   CHANGE_OPTIONS,
@@ -72,18 +73,8 @@ async function list(input: CommandInput): Promise<number> {
 
 const NAME = { name: 'NAME', summary: 'up to 64 letters, digits and . _ @ -', isRequired: true };
 const OPTIONS: readonly OptionSpec[] = [
-  {
-    name: 'role',
-    kind: 'list',
-    value: 'ROLE,…',
-    summary: 'all its roles; may be repeated; empty for none',
-  },
-  {
-    name: 'tenant',
-    kind: 'text',
-    value: 'TENANT',
-    summary: 'the group whose quota it shares; empty for none',
-  },
+  repeated('role', anyText('ROLE,…'), 'all its roles; may be repeated; empty for none'),
+  optional('tenant', anyText('TENANT'), 'the group whose quota it shares; empty for none'),
   ...CHANGE_OPTIONS,
 ];
 

@@ -6,6 +6,7 @@ import {
   type CommandSpec,
   type OptionSpec,
 } from '../../ops/terminal/command.js';
+import { anyText, optional } from '../../ops/terminal/flag-rows.js';
 import { OptionError } from '../../ops/terminal/option-error.js';
 import { GRANTABLE_VERBS, VERB_ROWS } from '../../schema/verbs.js';
 import {
@@ -90,13 +91,12 @@ const VERBS = {
   isList: true,
   choices: GRANTABLE_VERBS,
 };
-const PREFIX: OptionSpec = {
-  name: 'prefix',
-  kind: 'text',
-  value: 'PREFIX',
-  summary: 'the locks whose names start with it',
-  defaultText: 'every lock',
-};
+const PREFIX: OptionSpec = optional(
+  'prefix',
+  anyText('PREFIX'),
+  'the locks whose names start with it',
+  'every lock',
+);
 
 export const roleCommands: readonly CommandSpec[] = [
   {

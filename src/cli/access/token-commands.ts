@@ -9,6 +9,7 @@ import {
 } from '../../ops/terminal/command.js';
 import { parseDuration } from '../../ops/terminal/duration.js';
 import { ExitCode } from '../../ops/terminal/exit-codes.js';
+import { anyText, optional } from '../../ops/terminal/flag-rows.js';
 import { OptionError } from '../../ops/terminal/option-error.js';
 import {
   CHANGE_OPTIONS,
@@ -90,13 +91,12 @@ export const tokenCommands: readonly CommandSpec[] = [
       'token, deploy it, and revoke the old one.',
     arguments: [{ name: 'PRINCIPAL', summary: 'whom the token identifies', isRequired: true }],
     options: [
-      {
-        name: 'expires-in',
-        kind: 'text',
-        value: 'DURATION',
-        summary: 'how long the token is valid, such as 12h or 90d',
-        defaultText: 'until it is revoked',
-      },
+      optional(
+        'expires-in',
+        anyText('DURATION'),
+        'how long the token is valid, such as 12h or 90d',
+        'until it is revoked',
+      ),
       ...CHANGE_OPTIONS,
     ],
     examples: [

@@ -23,6 +23,7 @@ import {
 import { formatDuration } from '../../ops/terminal/duration.js';
 import { reworded } from '../../ops/terminal/error-hints.js';
 import { ExitCode } from '../../ops/terminal/exit-codes.js';
+import { anyText, optional, toggle } from '../../ops/terminal/flag-rows.js';
 import { parseWhole } from '../../ops/terminal/flag-values.js';
 import { OptionError } from '../../ops/terminal/option-error.js';
 import { holdfastCommand, PLACEHOLDER } from '../../views/shell-quote.js';
@@ -33,23 +34,17 @@ import { sharerLines } from './get.js';
 
 export const ADMIN_OPTIONS: readonly OptionSpec[] = [
   ...ATTRIBUTION_OPTIONS,
-  {
-    name: 'request',
-    kind: 'text',
-    value: 'ID',
-    summary: 'a request id; a retry with the same id has no second effect',
-  },
+  optional('request', anyText('ID'), 'a request id; a retry with the same id has no second effect'),
 ];
 
 /** Timeout for reading the holders before a forced release, which goes ahead without them. */
 const LOOK_MS_MAX = 1_000;
 
-const PREFIX: OptionSpec = {
-  name: 'prefix',
-  kind: 'text',
-  value: 'PREFIX',
-  summary: 'apply to every lock with this prefix instead of NAME; empty for all locks',
-};
+const PREFIX: OptionSpec = optional(
+  'prefix',
+  anyText('PREFIX'),
+  'apply to every lock with this prefix instead of NAME; empty for all locks',
+);
 
 function readAdminOptions(input: CommandInput, deadlineMs: number): AdminOptions {
   const requestId = input.text('request');
@@ -245,19 +240,9 @@ export const adminCommands: readonly CommandSpec[] = [
       'with the same --request.',
     arguments: [{ ...NAME, isRequired: true }],
     options: [
-      {
-        name: 'token',
-        kind: 'text',
-        value: 'N',
-        summary: 'release the lease with this fencing token',
-      },
-      { name: 'lease', kind: 'text', value: 'ID', summary: 'release the lease with this id' },
-      {
-        name: 'any',
-        kind: 'flag',
-        value: '',
-        summary: 'end every lease and delay of the lock',
-      },
+      optional('token', anyText('N'), 'release the lease with this fencing token'),
+      optional('lease', anyText('ID'), 'release the lease with this id'),
+      toggle('any', 'end every lease and delay of the lock'),
       ...ADMIN_OPTIONS,
       ...CLUSTER_OPTIONS,
     ],

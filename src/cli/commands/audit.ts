@@ -15,6 +15,7 @@ import {
   type OptionSpec,
 } from '../../ops/terminal/command.js';
 import { CliError, ExitCode } from '../../ops/terminal/exit-codes.js';
+import { anyText, FILE, optional, toggle } from '../../ops/terminal/flag-rows.js';
 import { parseWhole } from '../../ops/terminal/flag-values.js';
 import { OptionError } from '../../ops/terminal/option-error.js';
 import { stopSignal, stopWithReader } from '../../ops/terminal/shutdown.js';
@@ -25,31 +26,23 @@ const WAIT_MS = 5_000;
 const ATTEMPTS_DEFAULT = '5';
 const ATTEMPTS_MAX = 1_000;
 
-const PREFIX: OptionSpec = {
-  name: 'prefix',
-  kind: 'text',
-  value: 'PREFIX',
-  summary: 'only locks with this prefix',
-};
-const FROM: OptionSpec = {
-  name: 'from',
-  kind: 'text',
-  value: 'REVISION',
-  summary: 'start at this revision; `oldest` starts at the oldest retained one',
-};
-const LETTERS: OptionSpec = {
-  name: 'dead-letters',
-  kind: 'text',
-  value: 'FILE',
-  summary: 'the file for events that the sink refused',
-  defaultText: 'the checkpoint’s path plus .dead',
-};
-const TO: OptionSpec = {
-  name: 'to',
-  kind: 'text',
-  value: 'SINK',
-  summary: 'a file for JSON lines, or an http or https URL that accepts POST',
-};
+const PREFIX: OptionSpec = optional('prefix', anyText('PREFIX'), 'only locks with this prefix');
+const FROM: OptionSpec = optional(
+  'from',
+  anyText('REVISION'),
+  'start at this revision; `oldest` starts at the oldest retained one',
+);
+const LETTERS: OptionSpec = optional(
+  'dead-letters',
+  FILE,
+  'the file for events that the sink refused',
+  'the checkpoint’s path plus .dead',
+);
+const TO: OptionSpec = optional(
+  'to',
+  anyText('SINK'),
+  'a file for JSON lines, or an http or https URL that accepts POST',
+);
 
 /** The revision to start at; null means the next new event. */
 async function startOf(pages: AuditPages, from: string | undefined): Promise<number | null> {
@@ -247,13 +240,8 @@ const showCommand: CommandSpec = {
   options: [
     PREFIX,
     FROM,
-    {
-      name: 'follow',
-      kind: 'flag',
-      value: '',
-      summary: 'keep printing new events until interrupted',
-    },
-    { name: 'count', kind: 'text', value: 'N', summary: 'exit after N events; 0 for no limit' },
+    toggle('follow', 'keep printing new events until interrupted'),
+    optional('count', anyText('N'), 'exit after N events; 0 for no limit'),
     ...CLUSTER_OPTIONS,
   ],
   examples: [
@@ -277,40 +265,23 @@ const sendCommand: CommandSpec = {
   arguments: [],
   options: [
     TO,
-    {
-      name: 'checkpoint',
-      kind: 'text',
-      value: 'FILE',
-      summary: 'the file that records the delivery’s progress',
-    },
+    optional('checkpoint', FILE, 'the file that records the delivery’s progress'),
     PREFIX,
     { ...FROM, summary: `without a checkpoint: ${FROM.summary}`, defaultText: 'oldest' },
     LETTERS,
-    {
-      name: 'attempts',
-      kind: 'text',
-      value: 'N',
-      summary: 'delivery attempts before a refused event goes to the dead-letter file',
-      defaultText: ATTEMPTS_DEFAULT,
-    },
-    {
-      name: 'metrics',
-      kind: 'text',
-      value: 'FILE',
-      summary: 'write counts, lag and the sink’s state to this file, for the textfile collector',
-    },
-    {
-      name: 'once',
-      kind: 'flag',
-      value: '',
-      summary: 'exit when all current events are delivered',
-    },
-    {
-      name: 'skip-lost',
-      kind: 'flag',
-      value: '',
-      summary: 'if events were compacted, warn and continue at the oldest retained one',
-    },
+    optional(
+      'attempts',
+      anyText('N'),
+      'delivery attempts before a refused event goes to the dead-letter file',
+      ATTEMPTS_DEFAULT,
+    ),
+    optional(
+      'metrics',
+      FILE,
+      'write counts, lag and the sink’s state to this file, for the textfile collector',
+    ),
+    toggle('once', 'exit when all current events are delivered'),
+    toggle('skip-lost', 'if events were compacted, warn and continue at the oldest retained one'),
     ...CLUSTER_OPTIONS,
   ],
   examples: [
@@ -330,10 +301,7 @@ const retryCommand: CommandSpec = {
   path: ['audit', 'retry'],
   summary: 'send the events of a dead-letter file to a sink again',
   arguments: [],
-  options: [
-    TO,
-    { name: 'dead-letters', kind: 'text', value: 'FILE', summary: 'the dead-letter file' },
-  ],
+  options: [TO, optional('dead-letters', FILE, 'the dead-letter file')],
   examples: [
     {
       args: 'audit retry --to https://siem.example/in --dead-letters siem.dead',

@@ -11,6 +11,7 @@ import {
   type CommandSpec,
 } from '../../ops/terminal/command.js';
 import { CliError, ExitCode } from '../../ops/terminal/exit-codes.js';
+import { anyText, DIR, optional, toggle } from '../../ops/terminal/flag-rows.js';
 import { OptionError } from '../../ops/terminal/option-error.js';
 import { formatTable } from '../../ops/terminal/output.js';
 import { CHANGE_OPTIONS, changing, printChange, reading } from '../access/access-command.js';
@@ -161,14 +162,13 @@ export const authCommands: readonly CommandSpec[] = [
       'setting tls=required. Existing leases and sessions stay usable until they end.',
     arguments: [],
     options: [
-      {
-        name: 'anonymous-role',
-        kind: 'text',
-        value: 'ROLE',
-        summary: 'the role of callers without credentials',
-        defaultText: 'they are refused',
-      },
-      { name: 'yes', kind: 'flag', value: '', summary: 'do not ask; required without a terminal' },
+      optional(
+        'anonymous-role',
+        anyText('ROLE'),
+        'the role of callers without credentials',
+        'they are refused',
+      ),
+      toggle('yes', 'do not ask; required without a terminal'),
       ...CHANGE_OPTIONS,
     ],
     examples: [
@@ -200,7 +200,7 @@ export const authCommands: readonly CommandSpec[] = [
       'prints a token and leaves its hash in DIR. When that node is restarted, the cluster gives ' +
       'the token to the administrator `recovery`. The token expires an hour after this command.',
     arguments: [],
-    options: [{ name: 'data', kind: 'text', value: 'DIR', summary: 'the member’s data directory' }],
+    options: [optional('data', DIR, 'the member’s data directory')],
     examples: [{ args: 'auth recover --data /var/lib/holdfast', description: 'then restart it' }],
     run: recover,
   },

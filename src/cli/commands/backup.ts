@@ -9,19 +9,19 @@ import {
   type CommandInput,
   type CommandSpec,
 } from '../../ops/terminal/command.js';
-import { parseDuration } from '../../ops/terminal/duration.js';
 import { ExitCode } from '../../ops/terminal/exit-codes.js';
+import { anyText, DIR, defaulted, optional, TIME } from '../../ops/terminal/flag-rows.js';
 import { OptionError } from '../../ops/terminal/option-error.js';
 import { recordJson, recordLines } from '../../ops/verify/backup-report.js';
 import { formatEndpoint } from '../../wire/client/transport.js';
 import { KEY_FLAGS, readKeyFlags } from '../encryption-flags.js';
 
-const WAIT_DEFAULT = '10m';
+const WAIT = defaulted('wait', TIME, '10m', 'how long to wait for the node’s snapshot');
 
 async function run(input: CommandInput): Promise<number> {
   const to = input.text('to');
   if (to === undefined || to === '') throw new OptionError('--to', 'is required');
-  const waitMs = parseDuration('--wait', input.text('wait') ?? WAIT_DEFAULT);
+  const waitMs = WAIT.read(input);
   const { demandEmpty } = await import('../../ops/recovery/new-cluster.js');
   demandEmpty('--to', to);
   const masterKeys = await readKeyFlags(input);
@@ -55,26 +55,14 @@ export const backupCommand: CommandSpec = {
     'up. With a key the backup is encrypted, and a node that encrypts gives none without one.',
   arguments: [],
   options: [
-    {
-      name: 'to',
-      kind: 'text',
-      value: 'DIR',
-      summary: 'the directory to create; it must be absent or empty',
-    },
-    {
-      name: 'peers',
-      kind: 'text',
-      value: 'HOST:PORT,…',
-      summary: 'peer addresses of nodes; the first that answers supplies it, if it has a leader',
-      defaultText: 'all members, followers first',
-    },
-    {
-      name: 'wait',
-      kind: 'text',
-      value: 'TIME',
-      summary: 'how long to wait for the node’s snapshot',
-      defaultText: WAIT_DEFAULT,
-    },
+    optional('to', DIR, 'the directory to create; it must be absent or empty'),
+    optional(
+      'peers',
+      anyText('HOST:PORT,…'),
+      'peer addresses of nodes; the first that answers supplies it, if it has a leader',
+      'all members, followers first',
+    ),
+    WAIT,
     ...KEY_FLAGS,
     ...CLUSTER_OPTIONS,
   ],

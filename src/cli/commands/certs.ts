@@ -5,6 +5,7 @@ import { issueInto, LEAF_DAYS } from '../../ops/certificates/certificate-folder.
 import type { Subject } from '../../ops/certificates/issue.js';
 import type { CommandInput, CommandSpec, OptionSpec } from '../../ops/terminal/command.js';
 import { ExitCode } from '../../ops/terminal/exit-codes.js';
+import { anyText, DIR, optional, repeated, toggle } from '../../ops/terminal/flag-rows.js';
 import { parseWhole } from '../../ops/terminal/flag-values.js';
 import { OptionError } from '../../ops/terminal/option-error.js';
 
@@ -68,27 +69,15 @@ async function create(
 }
 
 const COMMON: readonly OptionSpec[] = [
-  {
-    name: 'dir',
-    kind: 'text',
-    value: 'DIR',
-    summary: 'the directory of the CA and of the new files',
-    defaultText: FOLDER_DEFAULT,
-  },
-  {
-    name: 'days',
-    kind: 'text',
-    value: 'N',
-    summary: 'how long a node or client certificate is valid',
-    defaultText: String(LEAF_DAYS),
-  },
+  optional('dir', DIR, 'the directory of the CA and of the new files', FOLDER_DEFAULT),
+  optional(
+    'days',
+    anyText('N'),
+    'how long a node or client certificate is valid',
+    String(LEAF_DAYS),
+  ),
 ];
-const FORCE: OptionSpec = {
-  name: 'force',
-  kind: 'flag',
-  value: '',
-  summary: 'replace the certificate and its key, to renew them',
-};
+const FORCE: OptionSpec = toggle('force', 'replace the certificate and its key, to renew them');
 
 export const certsCommands: readonly CommandSpec[] = [
   {
@@ -99,13 +88,12 @@ export const certsCommands: readonly CommandSpec[] = [
       'read the keys, and no file is replaced. The CA is valid for ten years.',
     arguments: [],
     options: [
-      {
-        name: 'node',
-        kind: 'list',
-        value: 'ID=HOST,…',
-        summary: 'a node, with the host names and addresses that clients dial; may be repeated',
-      },
-      { name: 'client', kind: 'list', value: 'NAME', summary: 'a principal; may be repeated' },
+      repeated(
+        'node',
+        anyText('ID=HOST,…'),
+        'a node, with the host names and addresses that clients dial; may be repeated',
+      ),
+      repeated('client', anyText('NAME'), 'a principal; may be repeated'),
       ...COMMON,
     ],
     examples: [
@@ -121,12 +109,11 @@ export const certsCommands: readonly CommandSpec[] = [
     summary: 'create or renew the certificate of a node',
     arguments: [{ name: 'ID', summary: 'the node’s id', isRequired: true }],
     options: [
-      {
-        name: 'host',
-        kind: 'list',
-        value: 'HOST',
-        summary: 'a host name or address that clients dial; may be repeated',
-      },
+      repeated(
+        'host',
+        anyText('HOST'),
+        'a host name or address that clients dial; may be repeated',
+      ),
       FORCE,
       ...COMMON,
     ],

@@ -31,7 +31,14 @@ import {
 } from '../../ops/local-cluster/layout.js';
 import type { CommandInput, CommandSpec } from '../../ops/terminal/command.js';
 import { CliError, ExitCode } from '../../ops/terminal/exit-codes.js';
-import { readFlags } from '../../ops/terminal/flag-rows.js';
+import {
+  anyText,
+  DIR,
+  optional,
+  readFlags,
+  repeated,
+  toggle,
+} from '../../ops/terminal/flag-rows.js';
 import { parseSettings, parseWhole } from '../../ops/terminal/flag-values.js';
 import { OptionError } from '../../ops/terminal/option-error.js';
 import { findFolderHolder } from '../../storage/log/folder-lock.js';
@@ -212,51 +219,30 @@ export const devCommand: CommandSpec = {
     'nodes reserve no disk space (--no-ballast). Their logs are in DIR/logs.',
   arguments: [],
   options: [
-    {
-      name: 'nodes',
-      kind: 'text',
-      value: NODE_COUNTS.join('|'),
-      summary: 'how many nodes a new cluster has',
-      defaultText: `the size of the cluster in DIR, else ${LOCAL_NODES}`,
-    },
-    {
-      name: 'data',
-      kind: 'text',
-      value: 'DIR',
-      summary: 'directory for the nodes’ data and logs',
-      defaultText: DATA_DEFAULT,
-    },
-    {
-      name: 'base-port',
-      kind: 'text',
-      value: 'PORT',
-      summary: 'the base from which the ports are numbered',
-      defaultText: String(BASE_PORT_DEFAULT),
-    },
-    {
-      name: 'setting',
-      kind: 'list',
-      value: 'NAME=VALUE',
-      summary: 'a replicated setting for bootstrap (docs/reference/constants.md); may be repeated',
-    },
-    {
-      name: 'encrypt',
-      kind: 'flag',
-      value: '',
-      summary: 'encrypt the nodes’ data from now on, with a key that is created as DIR/master.key',
-    },
-    {
-      name: 'tls',
-      kind: 'flag',
-      value: '',
-      summary: 'accept only TLS, with a CA and certificates that are created in DIR/certs',
-    },
-    {
-      name: 'auth',
-      kind: 'flag',
-      value: '',
-      summary: 'require credentials from now on, and print the token in DIR/admin.token',
-    },
+    optional(
+      'nodes',
+      anyText(NODE_COUNTS.join('|')),
+      'how many nodes a new cluster has',
+      `the size of the cluster in DIR, else ${LOCAL_NODES}`,
+    ),
+    optional('data', DIR, 'directory for the nodes’ data and logs', DATA_DEFAULT),
+    optional(
+      'base-port',
+      anyText('PORT'),
+      'the base from which the ports are numbered',
+      String(BASE_PORT_DEFAULT),
+    ),
+    repeated(
+      'setting',
+      anyText('NAME=VALUE'),
+      'a replicated setting for bootstrap (docs/reference/constants.md); may be repeated',
+    ),
+    toggle(
+      'encrypt',
+      'encrypt the nodes’ data from now on, with a key that is created as DIR/master.key',
+    ),
+    toggle('tls', 'accept only TLS, with a CA and certificates that are created in DIR/certs'),
+    toggle('auth', 'require credentials from now on, and print the token in DIR/admin.token'),
     ...Object.values(HTTP_FLAGS),
   ],
   examples: [

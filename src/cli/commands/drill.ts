@@ -15,14 +15,19 @@ import {
   type OptionSpec,
   type Output,
 } from '../../ops/terminal/command.js';
-import { parseDuration } from '../../ops/terminal/duration.js';
 import { EXIT_SIGNAL_BASE, ExitCode } from '../../ops/terminal/exit-codes.js';
+import { defaulted, TIME, toggle } from '../../ops/terminal/flag-rows.js';
 import { OptionError } from '../../ops/terminal/option-error.js';
 import { CleanupStack } from '../../server/cleanup-stack.js';
 import { reportFailure } from '../program.js';
 
 const ALL = 'all';
-const EVERY_DEFAULT = '1m';
+const EVERY = defaulted(
+  'every',
+  TIME,
+  '1m',
+  'with --canary: the interval between the starts of two runs',
+);
 const STOP_SIGNALS = ['SIGINT', 'SIGTERM', 'SIGHUP'] as const;
 /** Options that require --canary. */
 const CANARY_ONLY = [
@@ -93,7 +98,7 @@ async function playCanary(input: CommandInput, test: TestMode): Promise<number> 
   if (input.args[0] !== undefined) throw new OptionError('NAME', 'cannot be used with --canary');
   if (input.flag('keep')) throw new OptionError('--keep', 'cannot be used with --canary');
   const options = readClusterOptions(input);
-  const everyMs = parseDuration('--every', input.text('every') ?? EVERY_DEFAULT);
+  const everyMs = EVERY.read(input);
   const { runCanary, repeatCanary } = await import('../../ops/drills/canary.js');
   const cleanup = openCleanupStack();
   const play = async (): Promise<number> => {
@@ -130,31 +135,13 @@ async function run(input: CommandInput): Promise<number> {
 }
 
 const OPTIONS: readonly OptionSpec[] = [
-  {
-    name: 'keep',
-    kind: 'flag',
-    value: '',
-    summary: 'keep the directory with the nodes’ data and logs, and print its path',
-  },
-  {
-    name: 'canary',
-    kind: 'flag',
-    value: '',
-    summary: 'run the paused-owner drill on the cluster at --endpoints, under a reserved prefix',
-  },
-  {
-    name: 'every',
-    kind: 'text',
-    value: 'TIME',
-    summary: 'with --canary: the interval between the starts of two runs',
-    defaultText: EVERY_DEFAULT,
-  },
-  {
-    name: 'once',
-    kind: 'flag',
-    value: '',
-    summary: 'with --canary: run once and exit, for use with a scheduler',
-  },
+  toggle('keep', 'keep the directory with the nodes’ data and logs, and print its path'),
+  toggle(
+    'canary',
+    'run the paused-owner drill on the cluster at --endpoints, under a reserved prefix',
+  ),
+  EVERY,
+  toggle('once', 'with --canary: run once and exit, for use with a scheduler'),
   ...CLUSTER_OPTIONS,
 ];
 

@@ -10,14 +10,19 @@ import {
   type CommandInput,
   type CommandSpec,
 } from '../../ops/terminal/command.js';
-import { parseDuration } from '../../ops/terminal/duration.js';
 import { ExitCode } from '../../ops/terminal/exit-codes.js';
+import { defaulted, TIME, toggle } from '../../ops/terminal/flag-rows.js';
 import { OptionError } from '../../ops/terminal/option-error.js';
 import { setCutShortStatus, stopSignal } from '../../ops/terminal/shutdown.js';
 import { follow } from './watch.js';
 
-const WAIT_DEFAULT = '1h';
-const TTL_DEFAULT = '10s';
+const WAIT = defaulted('wait', TIME, '1h', 'how long to wait for leadership');
+const TTL = defaulted(
+  'ttl',
+  TIME,
+  '10s',
+  'how long a leader that stops renewing keeps its leadership',
+);
 
 function printLeader(input: CommandInput, name: string, view: LeaderView): void {
   if (view.type === 'no-leader') {
@@ -41,8 +46,8 @@ async function lead(
   value: string,
 ): Promise<number> {
   const signal = stopSignal();
-  const waitMs = parseDuration('--wait', input.text('wait') ?? WAIT_DEFAULT);
-  const ttlMs = parseDuration('--ttl', input.text('ttl') ?? TTL_DEFAULT);
+  const waitMs = WAIT.read(input);
+  const ttlMs = TTL.read(input);
   await using leadership = await client.elect(name, value, { waitMs, ttlMs, signal });
   setCutShortStatus(ExitCode.Ok);
   printLeader(input, name, { type: 'leader', token: leadership.token, value });
@@ -85,26 +90,9 @@ export const electCommand: CommandSpec = {
     { name: 'VALUE', summary: 'what observers see, such as an address', isRequired: false },
   ],
   options: [
-    {
-      name: 'observe',
-      kind: 'flag',
-      value: '',
-      summary: 'print the leader instead of campaigning',
-    },
-    {
-      name: 'wait',
-      kind: 'text',
-      value: 'TIME',
-      summary: 'how long to wait for leadership',
-      defaultText: WAIT_DEFAULT,
-    },
-    {
-      name: 'ttl',
-      kind: 'text',
-      value: 'TIME',
-      summary: 'how long a leader that stops renewing keeps its leadership',
-      defaultText: TTL_DEFAULT,
-    },
+    toggle('observe', 'print the leader instead of campaigning'),
+    WAIT,
+    TTL,
     ...CLUSTER_OPTIONS,
   ],
   examples: [

@@ -18,6 +18,7 @@ import {
 import { parseDuration } from '../../ops/terminal/duration.js';
 import { messageWithHint } from '../../ops/terminal/error-hints.js';
 import { CliError, ExitCode } from '../../ops/terminal/exit-codes.js';
+import { anyText, FILE, optional, TIME, toggle } from '../../ops/terminal/flag-rows.js';
 import { parseEndpoint, parseWhole } from '../../ops/terminal/flag-values.js';
 import { OptionError } from '../../ops/terminal/option-error.js';
 import { untilStopped } from '../../ops/terminal/shutdown.js';
@@ -29,12 +30,11 @@ import {
   withDeadline,
 } from './guard-store.js';
 
-const MARKS_OPTION: OptionSpec = {
-  name: 'marks',
-  kind: 'text',
-  value: 'FILE',
-  summary: 'the SQLite file for marks and quarantines; one per proxy',
-};
+const MARKS_OPTION: OptionSpec = optional(
+  'marks',
+  FILE,
+  'the SQLite file for marks and quarantines; one per proxy',
+);
 const LISTEN_DEFAULT = '127.0.0.1:8081';
 const UPSTREAM_TIMEOUT_DEFAULT = '30s';
 
@@ -192,34 +192,20 @@ export const guardProxyCommands: readonly CommandSpec[] = [
       'SIGINT or SIGTERM.',
     arguments: [],
     options: [
-      { name: 'upstream', kind: 'text', value: 'URL', summary: 'the service, http://HOST:PORT' },
+      optional('upstream', anyText('URL'), 'the service, http://HOST:PORT'),
       MARKS_OPTION,
-      {
-        name: 'listen',
-        kind: 'text',
-        value: 'HOST:PORT',
-        summary: 'where to listen',
-        defaultText: LISTEN_DEFAULT,
-      },
-      {
-        name: 'upstream-timeout',
-        kind: 'text',
-        value: 'TIME',
-        summary: 'how long the service may take to answer',
-        defaultText: UPSTREAM_TIMEOUT_DEFAULT,
-      },
-      {
-        name: 'refuse-shared-writes',
-        kind: 'flag',
-        value: '',
-        summary: 'answer 400 to a write that has holdfast-kind: shared',
-      },
-      {
-        name: 'report',
-        kind: 'flag',
-        value: '',
-        summary: 'report refused writes to the cluster, for its audit stream, watches and metrics',
-      },
+      optional('listen', anyText('HOST:PORT'), 'where to listen', LISTEN_DEFAULT),
+      optional(
+        'upstream-timeout',
+        TIME,
+        'how long the service may take to answer',
+        UPSTREAM_TIMEOUT_DEFAULT,
+      ),
+      toggle('refuse-shared-writes', 'answer 400 to a write that has holdfast-kind: shared'),
+      toggle(
+        'report',
+        'report refused writes to the cluster, for its audit stream, watches and metrics',
+      ),
       ...CLUSTER_OPTIONS,
     ],
     examples: [
@@ -236,12 +222,7 @@ export const guardProxyCommands: readonly CommandSpec[] = [
     arguments: [{ name: 'NAME', summary: 'the lock', isRequired: true }],
     options: [
       MARKS_OPTION,
-      {
-        name: 'barrier',
-        kind: 'text',
-        value: 'NUMBER',
-        summary: 'raise the mark to this token first',
-      },
+      optional('barrier', anyText('NUMBER'), 'raise the mark to this token first'),
       TIMEOUT_OPTION,
     ],
     examples: [

@@ -11,27 +11,26 @@ import { openGuard, STORES, type Store } from '../../guards/open-guard.js';
 import type { CommandInput, OptionSpec } from '../../ops/terminal/command.js';
 import { parseDuration } from '../../ops/terminal/duration.js';
 import { CliError } from '../../ops/terminal/exit-codes.js';
+import { anyText, FILE, optional, TIME } from '../../ops/terminal/flag-rows.js';
 import { OptionError } from '../../ops/terminal/option-error.js';
 
 const TIMEOUT_DEFAULT = '10s';
 const TIMEOUT_MS_MAX = 24 * 3_600_000;
 
-export const TIMEOUT_OPTION: OptionSpec = {
-  name: 'timeout',
-  kind: 'text',
-  value: 'TIME',
-  summary: 'how long the command may take, including connecting and waiting for locks',
-  defaultText: TIMEOUT_DEFAULT,
-};
+export const TIMEOUT_OPTION: OptionSpec = optional(
+  'timeout',
+  TIME,
+  'how long the command may take, including connecting and waiting for locks',
+  TIMEOUT_DEFAULT,
+);
 
 export const STORE_OPTIONS: readonly OptionSpec[] = [
-  { name: 'postgres', kind: 'text', value: 'URL', summary: 'a PostgreSQL database' },
-  {
-    name: 'redis',
-    kind: 'text',
-    value: 'URL',
-    summary: 'a Redis server or any node of a Redis Cluster, redis://HOST:PORT/DATABASE',
-  },
+  optional('postgres', anyText('URL'), 'a PostgreSQL database'),
+  optional(
+    'redis',
+    anyText('URL'),
+    'a Redis server or any node of a Redis Cluster, redis://HOST:PORT/DATABASE',
+  ),
   {
     name: 'redis-prefix',
     kind: 'text',
@@ -39,18 +38,12 @@ export const STORE_OPTIONS: readonly OptionSpec[] = [
     summary: "the prefix of the program's RedisGuard",
     defaultText: 'holdfast:mark:',
   },
-  {
-    name: 's3',
-    kind: 'text',
-    value: 'URL',
-    summary: 'a guarded object, https://HOST/BUCKET/KEY; credentials as AWS_ACCESS_KEY_ID …',
-  },
-  {
-    name: 'sqlite',
-    kind: 'text',
-    value: 'FILE',
-    summary: 'a SQLite file, such as the marks of a write proxy',
-  },
+  optional(
+    's3',
+    anyText('URL'),
+    'a guarded object, https://HOST/BUCKET/KEY; credentials as AWS_ACCESS_KEY_ID …',
+  ),
+  optional('sqlite', FILE, 'a SQLite file, such as the marks of a write proxy'),
   TIMEOUT_OPTION,
 ];
 

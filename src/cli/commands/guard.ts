@@ -15,6 +15,7 @@ import {
   type CommandSpec,
 } from '../../ops/terminal/command.js';
 import { ExitCode } from '../../ops/terminal/exit-codes.js';
+import { anyText, optional, repeated, toggle } from '../../ops/terminal/flag-rows.js';
 import { parseWhole } from '../../ops/terminal/flag-values.js';
 import { OptionError } from '../../ops/terminal/option-error.js';
 import { noMarkWarning, readStore, STORE_OPTIONS, withDeadline, withGuard } from './guard-store.js';
@@ -156,7 +157,7 @@ export const guardCommands: readonly CommandSpec[] = [
       'if there was no mark, because the program may keep its marks elsewhere.',
     arguments: [NAME_ARGUMENT],
     options: [
-      { name: 'token', kind: 'text', value: 'NUMBER', summary: 'the barrier token' },
+      optional('token', anyText('NUMBER'), 'the barrier token'),
       ...STORE_OPTIONS,
       ...CLUSTER_OPTIONS.filter(({ name }) => name !== 'timeout'),
     ],
@@ -185,13 +186,8 @@ export const guardCommands: readonly CommandSpec[] = [
     arguments: [],
     options: [
       ...STORE_OPTIONS,
-      {
-        name: 'grant',
-        kind: 'list',
-        value: 'ROLE',
-        summary: 'let this PostgreSQL role use the guard; can be repeated',
-      },
-      { name: 'print', kind: 'flag', value: '', summary: 'print the SQL for PostgreSQL instead' },
+      repeated('grant', anyText('ROLE'), 'let this PostgreSQL role use the guard; can be repeated'),
+      toggle('print', 'print the SQL for PostgreSQL instead'),
     ],
     examples: [
       {

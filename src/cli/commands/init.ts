@@ -3,8 +3,8 @@ import { existsSync } from 'node:fs';
 import { setTimeout as delay } from 'node:timers/promises';
 import { hexOf } from '../../collections/bytes.js';
 import type { CommandInput, CommandSpec, Output } from '../../ops/terminal/command.js';
-import { parseDuration } from '../../ops/terminal/duration.js';
 import { CliError, ExitCode } from '../../ops/terminal/exit-codes.js';
+import { DIR, defaulted, optional, TIME } from '../../ops/terminal/flag-rows.js';
 import { untilStopped } from '../../ops/terminal/shutdown.js';
 import {
   isInitRequested,
@@ -18,7 +18,7 @@ import { withVariable } from '../encryption-flags.js';
 import { CONFIG_FLAG } from '../serve/flags.js';
 
 const POLL_MS = 100;
-const TIMEOUT_DEFAULT = '1m';
+const TIMEOUT = defaulted('timeout', TIME, '1m', 'how long to wait for all members');
 const ADVICE = 'Run this on a member’s machine, as the node’s user or as root';
 
 function identityIn(folder: string): Identity | null {
@@ -67,7 +67,7 @@ async function initialize(folder: string, timeoutMs: number, output: Output): Pr
 }
 
 async function run(input: CommandInput): Promise<number> {
-  const timeoutMs = parseDuration('--timeout', input.text('timeout') ?? TIMEOUT_DEFAULT);
+  const timeoutMs = TIMEOUT.read(input);
   const { findDataFolder, reportProblems } = await import('../serve/configuration.js');
   const folder = await findDataFolder(input, process.env);
   if (typeof folder !== 'string') return reportProblems(folder, input.output);
@@ -88,19 +88,8 @@ export const initCommand: CommandSpec = {
   arguments: [],
   options: [
     withVariable(CONFIG_FLAG),
-    withVariable({
-      name: 'data',
-      kind: 'text',
-      value: 'DIR',
-      summary: 'the node’s data directory',
-    }),
-    {
-      name: 'timeout',
-      kind: 'text',
-      value: 'TIME',
-      summary: 'how long to wait for all members',
-      defaultText: TIMEOUT_DEFAULT,
-    },
+    withVariable(optional('data', DIR, 'the node’s data directory')),
+    TIMEOUT,
   ],
   examples: [
     { args: 'init --config /etc/holdfast/holdfast.yaml', description: 'on one of the machines' },

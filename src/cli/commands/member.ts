@@ -24,6 +24,7 @@ import {
 } from '../../ops/terminal/command.js';
 import { parseDuration } from '../../ops/terminal/duration.js';
 import { ExitCode } from '../../ops/terminal/exit-codes.js';
+import { anyText, optional } from '../../ops/terminal/flag-rows.js';
 import { parseEndpoint, parseZone } from '../../ops/terminal/flag-values.js';
 import { OptionError } from '../../ops/terminal/option-error.js';
 import { Commands } from '../../schema/commands.js';
@@ -48,23 +49,17 @@ interface NewNode {
 const NODE = { name: 'NODE', summary: 'id of the node', isRequired: true };
 
 const IDENTITY: readonly OptionSpec[] = [
-  {
-    name: 'disk',
-    kind: 'text',
-    value: 'ID',
-    summary: 'the node’s disk id, which it logs while it waits to be added',
-  },
-  { name: 'peer', kind: 'text', value: 'HOST:PORT', summary: 'where other nodes reach it' },
-  { name: 'client', kind: 'text', value: 'HOST:PORT', summary: 'where clients reach it' },
-  { name: 'zone', kind: 'text', value: 'ZONE', summary: 'label of its failure domain' },
+  optional('disk', anyText('ID'), 'the node’s disk id, which it logs while it waits to be added'),
+  optional('peer', anyText('HOST:PORT'), 'where other nodes reach it'),
+  optional('client', anyText('HOST:PORT'), 'where clients reach it'),
+  optional('zone', anyText('ZONE'), 'label of its failure domain'),
 ];
 
-const CATCH_UP: OptionSpec = {
-  name: 'catch-up',
-  kind: 'text',
-  value: 'DURATION',
-  summary: 'wait up to this long for the new node to catch up',
-};
+const CATCH_UP: OptionSpec = optional(
+  'catch-up',
+  anyText('DURATION'),
+  'wait up to this long for the new node to catch up',
+);
 
 function requiredOption(input: CommandInput, name: string): string {
   const text = input.text(name);
@@ -305,12 +300,7 @@ export const memberCommands: readonly CommandSpec[] = [
       'interrupted, run it again to continue.',
     arguments: [{ ...NODE, summary: 'id of the node to replace' }],
     options: [
-      {
-        name: 'by',
-        kind: 'text',
-        value: 'NODE',
-        summary: 'id of the new node, if it differs from the old one',
-      },
+      optional('by', anyText('NODE'), 'id of the new node, if it differs from the old one'),
       ...IDENTITY,
       { ...CATCH_UP, defaultText: CATCH_UP_DEFAULT },
       ...MEMBER_OPTIONS,

@@ -7,6 +7,7 @@ import {
   type CommandSpec,
   type OptionSpec,
 } from '../../ops/terminal/command.js';
+import { anyText, optional } from '../../ops/terminal/flag-rows.js';
 import { parseWhole } from '../../ops/terminal/flag-values.js';
 import { OptionError } from '../../ops/terminal/option-error.js';
 import {
@@ -95,12 +96,7 @@ const TARGET = [
   },
 ];
 const LIMIT_OPTIONS = QUOTA_FIELDS.map(({ limit, meaning }): OptionSpec => {
-  return {
-    name: limit,
-    kind: 'text',
-    value: 'N|none',
-    summary: meaning.replace(/; default.*/, ''),
-  };
+  return optional(limit, anyText('N|none'), meaning.replace(/; default.*/, ''));
 });
 
 export const quotaCommands: readonly CommandSpec[] = [

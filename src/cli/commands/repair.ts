@@ -17,8 +17,9 @@ import {
   type CommandInput,
   type CommandSpec,
 } from '../../ops/terminal/command.js';
-import { formatDuration, parseDuration } from '../../ops/terminal/duration.js';
+import { formatDuration } from '../../ops/terminal/duration.js';
 import { CliError, ExitCode } from '../../ops/terminal/exit-codes.js';
+import { anyText, DIR, defaulted, optional, TIME } from '../../ops/terminal/flag-rows.js';
 import { parseEndpoint, parseMemberList } from '../../ops/terminal/flag-values.js';
 import { OptionError } from '../../ops/terminal/option-error.js';
 import { demandClosed } from '../../ops/verify/closed-folder.js';
@@ -31,7 +32,7 @@ import { isSameBytes } from '../../wire/disk/membership-record.js';
 import type { SnapshotManifest } from '../../wire/disk/snapshot-manifest.js';
 import { ENCRYPTION_FLAGS, readKeyFlags } from '../encryption-flags.js';
 
-const WAIT_DEFAULT = '10m';
+const WAIT = defaulted('wait', TIME, '10m', 'how long to wait for a snapshot that is new enough');
 const ROUND_MS = 500;
 
 /** Peer addresses of the other members, from --peers or else from `record`. */
@@ -75,7 +76,7 @@ interface Fetched {
 /** Polls the members in turn until one has a snapshot that is new enough. */
 async function fetchAny(input: CommandInput, asked: RepairTask): Promise<Fetched> {
   const { fetchFrom } = await import('../../ops/recovery/repair.js');
-  const waitMs = parseDuration('--wait', input.text('wait') ?? WAIT_DEFAULT);
+  const waitMs = WAIT.read(input);
   const untilMs = performance.now() + waitMs;
   let hasWarned = false;
   for (let task = asked; ; ) {
@@ -197,20 +198,13 @@ export const repairCommand: CommandSpec = {
     'moved to `damaged-1` inside the directory. An encrypted directory needs its key.',
   arguments: [],
   options: [
-    { name: 'folder', kind: 'text', value: 'DIR', summary: 'the data directory' },
-    {
-      name: 'wait',
-      kind: 'text',
-      value: 'TIME',
-      summary: 'how long to wait for a snapshot that is new enough',
-      defaultText: WAIT_DEFAULT,
-    },
-    {
-      name: 'peers',
-      kind: 'text',
-      value: 'ID=HOST:PORT,…',
-      summary: 'peer addresses of members, if those in the data directory do not answer',
-    },
+    optional('folder', DIR, 'the data directory'),
+    WAIT,
+    optional(
+      'peers',
+      anyText('ID=HOST:PORT,…'),
+      'peer addresses of members, if those in the data directory do not answer',
+    ),
     ...ENCRYPTION_FLAGS,
     ...CLUSTER_OPTIONS,
   ],

@@ -2,6 +2,7 @@
 
 import type { CommandInput, CommandSpec } from '../../ops/terminal/command.js';
 import { ExitCode } from '../../ops/terminal/exit-codes.js';
+import { anyText, DIR, optional } from '../../ops/terminal/flag-rows.js';
 import { OptionError } from '../../ops/terminal/option-error.js';
 import { recordJson, recordLines } from '../../ops/verify/backup-report.js';
 import { ENCRYPTION_FLAGS, readKeyFlags } from '../encryption-flags.js';
@@ -41,15 +42,10 @@ export const restoreCommand: CommandSpec = {
     'records what was restored, by whom and why. With a key, the new directories are encrypted.',
   arguments: [],
   options: [
-    { name: 'from', kind: 'text', value: 'DIR', summary: 'the backup' },
+    optional('from', DIR, 'the backup'),
     ...NEW_CLUSTER_OPTIONS,
     ...ENCRYPTION_FLAGS,
-    {
-      name: 'reason',
-      kind: 'text',
-      value: 'TEXT',
-      summary: 'the reason, recorded in the audit stream',
-    },
+    optional('reason', anyText('TEXT'), 'the reason, recorded in the audit stream'),
   ],
   examples: [
     {

@@ -11,13 +11,13 @@ import {
   type CommandInput,
   type CommandSpec,
 } from '../../ops/terminal/command.js';
-import { parseDuration } from '../../ops/terminal/duration.js';
 import { CliError, ExitCode } from '../../ops/terminal/exit-codes.js';
+import { anyText, defaulted, optional, TIME } from '../../ops/terminal/flag-rows.js';
 
-const WAIT_DEFAULT = '10m';
+const WAIT = defaulted('wait', TIME, '10m', 'how long to wait for each node');
 
 async function run(input: CommandInput): Promise<number> {
-  const waitMs = parseDuration('--wait', input.text('wait') ?? WAIT_DEFAULT);
+  const waitMs = WAIT.read(input);
   const { peers, leastIndex, clusterId, credentials } = await readSnapshotSources(input);
   const { demandSnapshot } = await import('../../ops/recovery/request-snapshot.js');
   const snapshots: object[] = [];
@@ -46,20 +46,13 @@ export const snapshotCommand: CommandSpec = {
     'is unreachable, belongs to another cluster than --endpoints, or takes no snapshot in time.',
   arguments: [],
   options: [
-    {
-      name: 'peers',
-      kind: 'text',
-      value: 'HOST:PORT,…',
-      summary: 'peer addresses of the nodes',
-      defaultText: 'all members, the leader last',
-    },
-    {
-      name: 'wait',
-      kind: 'text',
-      value: 'TIME',
-      summary: 'how long to wait for each node',
-      defaultText: WAIT_DEFAULT,
-    },
+    optional(
+      'peers',
+      anyText('HOST:PORT,…'),
+      'peer addresses of the nodes',
+      'all members, the leader last',
+    ),
+    WAIT,
     ...CLUSTER_OPTIONS,
   ],
   examples: [

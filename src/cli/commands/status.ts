@@ -13,6 +13,7 @@ import {
 } from '../../ops/terminal/command.js';
 import { formatDuration } from '../../ops/terminal/duration.js';
 import { ExitCode } from '../../ops/terminal/exit-codes.js';
+import { toggle } from '../../ops/terminal/flag-rows.js';
 import { formatTable } from '../../ops/terminal/output.js';
 import { formatEndpoint } from '../../wire/client/transport.js';
 import { withLocalDefaults } from '../local-defaults.js';
@@ -167,12 +168,10 @@ export const statusCommand: CommandSpec = {
     '(docs/operations/deploying.md, Upgrade).',
   arguments: [],
   options: [
-    {
-      name: 'require-healthy',
-      kind: 'flag',
-      value: '',
-      summary: 'exit with 1 if a member, voter or learner, is missing or follows no leader',
-    },
+    toggle(
+      'require-healthy',
+      'exit with 1 if a member, voter or learner, is missing or follows no leader',
+    ),
     ...CLUSTER_OPTIONS,
   ],
   examples: [

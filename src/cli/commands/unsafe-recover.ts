@@ -6,6 +6,7 @@
 import type { Survey } from '../../ops/recovery/unsafe-recover.js';
 import type { CommandInput, CommandSpec } from '../../ops/terminal/command.js';
 import { ExitCode } from '../../ops/terminal/exit-codes.js';
+import { anyText, DIR, optional, repeated, toggle } from '../../ops/terminal/flag-rows.js';
 import { OptionError } from '../../ops/terminal/option-error.js';
 import { demandClosed } from '../../ops/verify/closed-folder.js';
 import { ENCRYPTION_FLAGS, readKeyFlags } from '../encryption-flags.js';
@@ -79,21 +80,11 @@ export const unsafeRecoverCommand: CommandSpec = {
     'changed. Without the confirmation flag it writes nothing and shows which state it would use.',
   arguments: [],
   options: [
-    {
-      name: 'folder',
-      kind: 'list',
-      value: 'DIR',
-      summary: 'the data directory of a stopped survivor; repeat for each',
-    },
+    repeated('folder', DIR, 'the data directory of a stopped survivor; repeat for each'),
     ...NEW_CLUSTER_OPTIONS,
     ...ENCRYPTION_FLAGS,
-    {
-      name: 'reason',
-      kind: 'text',
-      value: 'TEXT',
-      summary: 'the reason, recorded in the audit stream',
-    },
-    { name: CONSENT, kind: 'flag', value: '', summary: 'confirm that you accept the loss of data' },
+    optional('reason', anyText('TEXT'), 'the reason, recorded in the audit stream'),
+    toggle(CONSENT, 'confirm that you accept the loss of data'),
   ],
   examples: [
     {

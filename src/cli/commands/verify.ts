@@ -14,6 +14,7 @@ import {
   type CommandSpec,
 } from '../../ops/terminal/command.js';
 import { ExitCode } from '../../ops/terminal/exit-codes.js';
+import { anyText, DIR, optional, toggle } from '../../ops/terminal/flag-rows.js';
 import { parseWhole } from '../../ops/terminal/flag-values.js';
 import { OptionError } from '../../ops/terminal/option-error.js';
 import { demandClosed } from '../../ops/verify/closed-folder.js';
@@ -123,60 +124,23 @@ export const verifyCommand: CommandSpec = {
     'An encrypted directory or backup needs its key; without it the exit code is 78.',
   arguments: [],
   options: [
-    {
-      name: 'folder',
-      kind: 'text',
-      value: 'DIR',
-      summary: 'check this data directory, which no process may have open',
-    },
-    {
-      name: 'backup',
-      kind: 'text',
-      value: 'DIR',
-      summary: 'check this backup',
-    },
-    {
-      name: 'at',
-      kind: 'text',
-      value: 'INDEX',
-      summary: 'with --folder: show the state at this index of the log',
-      defaultText: 'the last',
-    },
+    optional('folder', DIR, 'check this data directory, which no process may have open'),
+    optional('backup', DIR, 'check this backup'),
+    optional(
+      'at',
+      anyText('INDEX'),
+      'with --folder: show the state at this index of the log',
+      'the last',
+    ),
     {
       ...HTTP_OPTION,
       summary: 'HTTP addresses of the nodes, for reading their scrub results',
     },
-    {
-      name: 'scrub',
-      kind: 'flag',
-      value: '',
-      summary: 'make every node scrub its disk now, and wait for the results',
-    },
-    {
-      name: 'every-node',
-      kind: 'flag',
-      value: '',
-      summary: 'read and compare the audit streams of all nodes instead of reading one',
-    },
-    {
-      name: 'repair',
-      kind: 'flag',
-      value: '',
-      summary: 'like --scrub --every-node, and nodes remove damaged history files',
-    },
-    {
-      name: 'reason',
-      kind: 'text',
-      value: 'TEXT',
-      summary: 'with --repair: the reason, which the nodes log',
-    },
-    {
-      name: 'actor',
-      kind: 'text',
-      value: 'NAME',
-      summary: 'with --repair: the operator’s name',
-      defaultText: 'user@host',
-    },
+    toggle('scrub', 'make every node scrub its disk now, and wait for the results'),
+    toggle('every-node', 'read and compare the audit streams of all nodes instead of reading one'),
+    toggle('repair', 'like --scrub --every-node, and nodes remove damaged history files'),
+    optional('reason', anyText('TEXT'), 'with --repair: the reason, which the nodes log'),
+    optional('actor', anyText('NAME'), 'with --repair: the operator’s name', 'user@host'),
     ...ENCRYPTION_FLAGS,
     ...CLUSTER_OPTIONS,
   ],

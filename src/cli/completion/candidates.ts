@@ -9,6 +9,7 @@ import {
   JSON_OPTION,
   type OptionSpec,
 } from '../../ops/terminal/command.js';
+import { toggle } from '../../ops/terminal/flag-rows.js';
 import { SETTING_RANGES } from '../../schema/settings.js';
 import { printable } from '../../views/shell-quote.js';
 import { arrangeArguments, optionLength } from '../command-line.js';
@@ -23,7 +24,7 @@ type Candidate = readonly [word: string, description: string];
 /** Paths are left to the shell, which knows about quoting, `~` and variables. */
 type Offer = 'files' | 'directories' | readonly Candidate[];
 
-const HELP: OptionSpec = { name: 'help', kind: 'flag', value: '', summary: 'print the help' };
+const HELP: OptionSpec = toggle('help', 'print the help');
 const VERSION: OptionSpec = { ...HELP, name: 'version', summary: 'print the version' };
 
 function plain(words: readonly string[]): Candidate[] {

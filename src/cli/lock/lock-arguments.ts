@@ -4,6 +4,7 @@ import { CAPACITY_MAX } from '../../limits.js';
 import type { CommandInput, OptionSpec } from '../../ops/terminal/command.js';
 import { parseDuration } from '../../ops/terminal/duration.js';
 import { describeRange } from '../../ops/terminal/error-hints.js';
+import { anyText, repeated } from '../../ops/terminal/flag-rows.js';
 import { OptionError } from '../../ops/terminal/option-error.js';
 import { ENDING_SIGNALS } from '../watchdog/signals.js';
 
@@ -36,7 +37,7 @@ function flag(name: string, summary: string): OptionSpec {
 export const LOCK_OPTIONS: readonly OptionSpec[] = [
   text('wait', 'TIME', 'how long to wait in the queue, at most 1h; 0 tries once', WAIT_DEFAULT),
   text('ttl', 'TIME', 'how long the lease lasts without a renewal', 'the cluster’s, 30s'),
-  { name: 'and', kind: 'list', value: 'NAME', summary: 'one more lock; all are granted at once' },
+  repeated('and', anyText('NAME'), 'one more lock; all are granted at once'),
   flag('shared', 'hold the lock together with other readers'),
   text('permits', 'N/CAPACITY', 'take N permits of a semaphore, as in 3/10'),
   text('hold-at-least', 'TIME', 'keep the lock this long, even if the command ends earlier'),

@@ -7,6 +7,7 @@
  */
 import type { Endpoint } from '../../wire/client/transport.js';
 import type { CommandInput, OptionSpec } from './command.js';
+import { parseDuration } from './duration.js';
 import { parseEndpoint, parseWhole } from './flag-values.js';
 import { OptionError, type OptionErrors } from './option-error.js';
 
@@ -55,6 +56,8 @@ export function oneOf<const Word extends string>(
 
 export const FILE: ValueType<string> = anyText('FILE');
 export const DIR: ValueType<string> = anyText('DIR');
+/** A duration, read as milliseconds. */
+export const TIME: ValueType<number> = { placeholder: 'TIME', parse: parseDuration };
 export const ADDRESS: ValueType<Endpoint> = { placeholder: 'HOST:PORT', parse: parseEndpoint };
 
 /** A flag without a value. */
