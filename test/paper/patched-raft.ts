@@ -28,15 +28,15 @@ export const PLANTS: readonly Plant[] = [
   {
     name: '§5.4.2: an entry of an earlier term is committed by counting',
     file: 'replication.ts',
-    find: 'if (index <= state.commitIndex || state.log.termAt(index) !== state.term) return;',
-    replace: 'if (index <= state.commitIndex) return;',
+    find: '(index <= state.commitIndex || state.log.termAt(index) !== state.term)',
+    replace: '(index <= state.commitIndex)',
     seed: 1_349,
   },
   {
     name: '§5.2: a vote is not stored, so a restart may vote again',
     file: 'election.ts',
-    find: 'state.votedFor = message.from;\n    saveHardState(state);',
-    replace: 'state.votedFor = message.from;',
+    find: 'message.from;\n    saveHardState(state);',
+    replace: 'message.from;',
   },
   {
     name: '§5.2: a vote leaves before it is on disk',
@@ -54,8 +54,8 @@ export const PLANTS: readonly Plant[] = [
   {
     name: '§5.2: a vote is forgotten within its term',
     file: 'election.ts',
-    find: '  if (term > state.term) {\n    state.term = term;',
-    replace: '  if (term >= state.term) {\n    state.term = term;',
+    find: 'if (term > state.term)',
+    replace: 'if (term >= state.term)',
   },
   {
     name: '§5.4.1: votes go to logs that are behind',

@@ -17,10 +17,8 @@ const TIME_PLANTS: readonly ClientPlant[] = [
     theme: 'recoveries',
     seed: 71,
     file: 'client/lease/acquire.ts',
-    find: 'this.#grantedAtMs = reply.clusterTimeMs;',
-    replace:
-      'this.#grantedAtMs = reply.isReplay ? ' +
-      'grant.deadlineMs - periodOf(grant) : reply.clusterTimeMs;',
+    find: 'reply.clusterTimeMs;',
+    replace: 'reply.isReplay ? grant.deadlineMs - periodOf(grant) : reply.clusterTimeMs;',
   },
   {
     name: "a session's renewal is given up after a third of the shortest TTL",
@@ -37,8 +35,8 @@ const TIME_PLANTS: readonly ClientPlant[] = [
     theme: 'late requests',
     seed: 30,
     file: 'client/lease/conversions.ts',
-    find: '{ lease: lease.leaseId, token },',
-    replace: '{ lease: lease.leaseId },',
+    find: 'lease.leaseId, token',
+    replace: 'lease.leaseId',
   },
 ];
 
@@ -79,8 +77,8 @@ const RESULT_PLANTS: readonly ClientPlant[] = [
     theme: 'stale holders',
     seed: 6,
     file: 'client/lease/locked-work.ts',
-    find: 'EXPIRIES.includes(leaseEnd) ? undefined : failure;',
-    replace: 'EXPIRIES.includes(leaseEnd) ? undefined : undefined;',
+    find: 'undefined : failure;',
+    replace: 'undefined : undefined;',
   },
   {
     name: 'acquireInOrder resolves with a lock that it has lost',
@@ -88,8 +86,8 @@ const RESULT_PLANTS: readonly ClientPlant[] = [
     theme: 'lock order',
     seed: 4,
     file: 'client/lease/in-order.ts',
-    find: 'if (this.acquirer.isClosed() && this.#leases.includes(undefined)) return;',
-    replace: 'if (signal.aborted) return;',
+    find: '(this.acquirer.isClosed() && this.#leases.includes(undefined))',
+    replace: '(signal.aborted)',
   },
   {
     name: 'acquireInOrder sends no owner, and deadlocks with a set',
@@ -106,8 +104,8 @@ const RESULT_PLANTS: readonly ClientPlant[] = [
     theme: 'lock order',
     seed: 4,
     file: 'client/lease/in-order.ts',
-    find: 'const owner = this.#owner ?? this.#madeUpOwner();',
-    replace: 'const owner = this.#owner;',
+    find: 'this.#owner ?? this.#madeUpOwner();',
+    replace: 'this.#owner;',
   },
 ];
 
@@ -184,8 +182,8 @@ const DELAY_PLANTS: readonly ClientPlant[] = [
     theme: 'stale holders',
     seed: 454,
     file: 'client/session/session-core.ts',
-    find: 'this.#tellLost(error);\n    if (error.number',
-    replace: 'this.#tellLost(error);\n    this.#isUnfinished = false;\n    if (error.number',
+    find: 'this.#tellLost(error);\n    if',
+    replace: 'this.#tellLost(error);\n    this.#isUnfinished = false;\n    if',
   },
   {
     name: 'closing a session under its work skips the lock delay',
@@ -193,8 +191,8 @@ const DELAY_PLANTS: readonly ClientPlant[] = [
     theme: 'stale holders',
     seed: 13,
     file: 'client/lease/owned-lease.ts',
-    find: 'if (this.hold.error !== undefined) this.markUnfinished();',
-    replace: "if (this.hold.state === 'lost') this.markUnfinished();",
+    find: '(this.hold.error !== undefined)',
+    replace: "(this.hold.state === 'lost')",
   },
   {
     name: 'an unfinished release skips the lock delay',

@@ -73,8 +73,8 @@ const PLAIN_PLANTS: readonly ClientPlant[] = [
     checker: 'held is alive',
     seed: 1,
     file: 'client/lease/hold.ts',
-    find: '    this.review();\n    return this.#state;',
-    replace: '    return this.#state;',
+    find: 'this.review();\n    return',
+    replace: 'return',
   },
   {
     name: 'a session never checks for a forced release',
@@ -107,8 +107,8 @@ const PLAIN_PLANTS: readonly ClientPlant[] = [
     checker: 'orphans',
     seed: 2,
     file: 'client/lease/acquire.ts',
-    find: "if (error.outcome === 'none') return false;",
-    replace: "if (error.outcome !== 'applied') return false;",
+    find: "(error.outcome === 'none')",
+    replace: "(error.outcome !== 'applied')",
   },
   {
     name: 'each queued reply adds the wait to the deadline again',

@@ -20,8 +20,8 @@ const BUGS: readonly Plant[] = [
   {
     name: 'access: a follower refuses a token that it has not applied yet',
     file: 'replica/read/hello.ts',
-    find: 'if (identity === NOBODY && tryConfirm(state, read)) return;',
-    replace: 'if (access.identities.isUnsure && tryConfirm(state, read)) return;',
+    find: '(identity === NOBODY && tryConfirm(state, read))',
+    replace: '(access.identities.isUnsure && tryConfirm(state, read))',
   },
   {
     name: 'access: a read is not authorized again at its read point',
@@ -32,8 +32,8 @@ const BUGS: readonly Plant[] = [
   {
     name: 'access: every principal may use the leases and sessions of an older one',
     file: 'core/locks/access/access-table.ts',
-    find: 'if (isAuthEnabled) return owner === PRINCIPAL_BUILT_IN;',
-    replace: 'if (isAuthEnabled) return owner < principal;',
+    find: 'owner === PRINCIPAL_BUILT_IN;',
+    replace: 'owner < principal;',
   },
 ];
 

@@ -6,8 +6,8 @@ export const LOCK_PLANTS: readonly Plant[] = [
   {
     name: 'locks: a dead waiter is granted',
     file: 'core/locks/grants/hand-over.ts',
-    find: 'waits.flags[wait] === 0 && waitDeadline(state, wait) > state.now',
-    replace: 'waits.flags[wait] === 0 && waitDeadline(state, wait) > 0',
+    find: 'waitDeadline(state, wait) > state.now',
+    replace: 'waitDeadline(state, wait) > 0',
   },
   {
     name: 'locks: the last waiter is granted first',
@@ -18,8 +18,8 @@ export const LOCK_PLANTS: readonly Plant[] = [
   {
     name: 'locks: a renewal revives a lease that is over',
     file: 'core/locks/commands/lease.ts',
-    find: 'if (leaseDeadline(state, lease) > state.now) return lease;',
-    replace: 'if (leaseDeadline(state, lease) > 0) return lease;',
+    find: '(leaseDeadline(state, lease) > state.now)',
+    replace: '(leaseDeadline(state, lease) > 0)',
   },
   {
     name: 'locks: a lease outlives its session',
@@ -55,8 +55,8 @@ export const LOCK_PLANTS: readonly Plant[] = [
   {
     name: 'locks: what expired answers released',
     file: 'core/locks/commands/lease.ts',
-    find: 'if (outcome.cause !== LeaseEnd.Released) return;',
-    replace: 'if (outcome.cause === LeaseEnd.Unknown) return;',
+    find: '(outcome.cause !== LeaseEnd.Released)',
+    replace: '(outcome.cause === LeaseEnd.Unknown)',
   },
   {
     name: 'locks: cluster time starts ahead of the log with each leader',
@@ -67,28 +67,26 @@ export const LOCK_PLANTS: readonly Plant[] = [
   {
     name: 'locks: a new leader goes on from what is committed, not from its log',
     file: 'replica/turn.ts',
-    find: 'const last = raft.entryAt(raft.lastIndex);',
-    replace: 'const last = raft.entryAt(Math.min(raft.commitIndex, raft.lastIndex));',
+    find: 'raft.entryAt(raft.lastIndex);',
+    replace: 'raft.entryAt(Math.min(raft.commitIndex, raft.lastIndex));',
   },
   {
     name: 'locks: an entry has the time of the turn before it',
     file: 'replica/batches/cluster-clock.ts',
-    find: 'this.advance(nowUs);\n    const stampMs',
-    replace: 'assert(nowUs >= this.lastRunUs, "time");\n    const stampMs',
+    find: 'this.advance(nowUs);',
+    replace: 'assert(nowUs >= this.lastRunUs, "time");',
   },
   {
     name: 'locks: a leader that nobody needs lets cluster time stand',
     file: 'replica/batches/batching.ts',
-    find: 'if (!machine.hasDeadlines) return',
-    replace: 'if (machine.counts.waits === 0) return',
+    find: '(!machine.hasDeadlines)',
+    replace: '(machine.counts.waits === 0)',
   },
   {
     name: 'results: a refusal is not stored',
     file: 'core/locks/dedup/requests.ts',
-    find: 'if (command.requestKind === RequestKind.None) return;\n  const slot = createRecord',
-    replace:
-      'if (command.requestKind === RequestKind.None || outcome.code !== 0) return;\n' +
-      '  const slot = createRecord',
+    find: '(command.requestKind === RequestKind.None) return;',
+    replace: '(command.requestKind === RequestKind.None || outcome.code !== 0) return;',
   },
   {
     name: 'results: an id with other parameters gets the result of the first',
@@ -99,8 +97,8 @@ export const LOCK_PLANTS: readonly Plant[] = [
   {
     name: 'results: a free-form result is forgotten after a tenth of a second',
     file: 'core/locks/dedup/requests.ts',
-    find: 'Math.max(now + settings.resultRetentionMs, results.notAfter[slot] as number)',
-    replace: 'Math.max(now + 100, results.notAfter[slot] as number)',
+    find: 'settings.resultRetentionMs, results.notAfter[slot]',
+    replace: '100, results.notAfter[slot]',
   },
   {
     name: 'results: an id is forgotten before its not_after',
@@ -112,14 +110,14 @@ export const LOCK_PLANTS: readonly Plant[] = [
     name: 'results: a first arrival at its not_after is carried out',
     every: AIM_EVERY['reused ids'],
     file: 'core/locks/dedup/requests.ts',
-    find: 'command.notAfter >= 0 && now >= command.notAfter',
-    replace: 'command.notAfter >= 0 && now > command.notAfter',
+    find: 'now >= command.notAfter',
+    replace: 'now > command.notAfter',
   },
   {
     name: 'results: one id of two principals is one request',
     file: 'core/locks/dedup/requests.ts',
-    find: 'const slot = results.findFree(principal, bytes, offset, length);',
-    replace: 'const slot = results.findFree(Math.min(principal, 1), bytes, offset, length);',
+    find: 'results.findFree(principal, bytes, offset, length);',
+    replace: 'results.findFree(Math.min(principal, 1), bytes, offset, length);',
   },
   {
     name: 'results: who steps down says NOT_LEADER of what may still commit',
@@ -161,8 +159,8 @@ export const LOCK_PLANTS: readonly Plant[] = [
   {
     name: 'locks: a renewal with metadata leaves the old ones',
     file: 'core/locks/commands/lease.ts',
-    find: 'if (command.metadataOffset !== -1) replaceMetadata(state, command, lease);',
-    replace: 'if (command.metadataOffset < -1) replaceMetadata(state, command, lease);',
+    find: '(command.metadataOffset !== -1)',
+    replace: '(command.metadataOffset < -1)',
   },
   {
     name: 'results: a cancel that comes too late says cancelled',
@@ -179,8 +177,8 @@ export const LOCK_PLANTS: readonly Plant[] = [
   {
     name: 'results: a read is answered before its read point is applied',
     file: 'replica/read/pending-reads.ts',
-    find: 'if (batch.index <= appliedIndex) this.ready.push(...batch.reads);',
-    replace: 'if (batch.index >= 0) this.ready.push(...batch.reads);',
+    find: '(batch.index <= appliedIndex)',
+    replace: '(batch.index >= 0)',
   },
   {
     name: 'events: a waiter leaves without an event',

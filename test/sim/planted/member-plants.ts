@@ -6,8 +6,8 @@ const BUGS: readonly Plant[] = [
   {
     name: 'members: a change that was cut from the log stays in force',
     file: 'core/raft/membership.ts',
-    find: 'if ((memberships[newest] as { index: number }).index < index) return;',
-    replace: 'if (index > 0) return;',
+    find: '((memberships[newest] as { index: number }).index < index)',
+    replace: '(index > 0)',
   },
   {
     name: 'members: a snapshot leaves those in force that were',
@@ -49,13 +49,13 @@ const BUGS: readonly Plant[] = [
   {
     name: 'members: they are not in the digest, and one who restores a snapshot has none',
     file: 'core/locks/commands/members.ts',
-    find: 'if (members === null) return;',
-    replace: 'if (members === null || members.index > 0) return;',
+    find: 'if (members === null)',
+    replace: 'if (members === null || members.index > 0)',
     also: [
       {
         file: 'replica/base/members.ts',
-        find: 'return reading === null ? null : knownMembers',
-        replace: 'return reading === null || reading.index > 0 ? null : knownMembers',
+        find: 'reading === null ? null',
+        replace: 'reading === null || reading.index > 0 ? null',
       },
     ],
   },
@@ -68,8 +68,8 @@ const BUGS: readonly Plant[] = [
   {
     name: 'members: a node that joins takes the members of its log for the newest',
     file: 'replica/base/members.ts',
-    find: 'if (reading === null || reading.index < membersIndex) return { members, membersIndex };',
-    replace: 'if (reading === null) return { members, membersIndex };',
+    find: '(reading === null || reading.index < membersIndex)',
+    replace: '(reading === null)',
   },
 ];
 

@@ -41,8 +41,8 @@ export const OPERATOR_PLANTS: readonly Plant[] = [
   {
     name: 'operators: a disabled prefix covers itself alone',
     file: 'core/locks/tables/disabled-names.ts',
-    find: 'if (rule.isPrefix ? length < ruled : length !== ruled) return false;',
-    replace: 'if (length !== ruled) return false;',
+    find: '(rule.isPrefix ? length < ruled : length !== ruled)',
+    replace: '(length !== ruled)',
   },
   {
     name: 'operators: a disabled name does not hand over to who waits',
@@ -81,8 +81,8 @@ export const OPERATOR_PLANTS: readonly Plant[] = [
     name: 'operators: rules are not in the digest, and one is lost by a snapshot',
     every: MANY_RULES_EVERY,
     file: 'core/locks/snapshot/writer.ts',
-    find: 'let position = 0; position < disabled.count;',
-    replace: 'let position = 1; position < disabled.count;',
+    find: '0; position < disabled.count;',
+    replace: '1; position < disabled.count;',
     also: [
       {
         file: 'core/locks/state-digest.ts',

@@ -6,8 +6,8 @@ export const RAFT_PLANTS: readonly Plant[] = [
   {
     name: 'raft: an entry of an earlier term is committed by counting',
     file: 'core/raft/replication.ts',
-    find: 'if (index <= state.commitIndex || state.log.termAt(index) !== state.term) return;',
-    replace: 'if (index <= state.commitIndex) return;',
+    find: '(index <= state.commitIndex || state.log.termAt(index) !== state.term)',
+    replace: '(index <= state.commitIndex)',
   },
   {
     name: 'raft: two of five are a majority',
@@ -18,8 +18,8 @@ export const RAFT_PLANTS: readonly Plant[] = [
   {
     name: 'raft: a vote is not stored',
     file: 'core/raft/election.ts',
-    find: 'state.votedFor = message.from;\n    saveHardState(state);',
-    replace: 'state.votedFor = message.from;',
+    find: 'message.from;\n    saveHardState(state);',
+    replace: 'message.from;',
   },
   {
     name: 'raft: votes go to logs that are behind',
@@ -83,13 +83,13 @@ export const RAFT_PLANTS: readonly Plant[] = [
   {
     name: 'raft: a snapshot leaves a tail of another term',
     file: 'core/raft/replication.ts',
-    find: 'if (state.log.isMatch(index, term)) {\n    advanceCommit',
-    replace: 'if (term > 0 && index <= state.log.lastIndex) {\n    advanceCommit',
+    find: '(state.log.isMatch(index, term))',
+    replace: '(term > 0 && index <= state.log.lastIndex)',
   },
   {
     name: 'raft: who steps down within a term forgets its vote',
     file: 'core/raft/election.ts',
-    find: 'if (term > state.term) {\n    state.term = term;',
-    replace: 'if (term >= state.term) {\n    state.term = term;',
+    find: 'if (term > state.term)',
+    replace: 'if (term >= state.term)',
   },
 ];

@@ -44,8 +44,8 @@ export const STORAGE_PLANTS: readonly Plant[] = [
   {
     name: 'storage: a file that was cut is mapped',
     file: 'storage/log/environment.ts',
-    find: 'if (size < newest.bytes) return',
-    replace: 'if (size < 0) return',
+    find: '(size < newest.bytes)',
+    replace: '(size < 0)',
   },
   {
     name: 'storage: what waits for the disk leaves when any write is done',
@@ -56,8 +56,8 @@ export const STORAGE_PLANTS: readonly Plant[] = [
   {
     name: 'storage: a segment with the first entry that is still needed is dropped',
     file: 'storage/log/segmented-log.ts',
-    find: 'this.segments[0]!.last < index',
-    replace: 'this.segments[0]!.first < index',
+    find: 'this.segments[0]!.last',
+    replace: 'this.segments[0]!.first',
   },
   {
     name: 'storage: an order is told durable before its commit',
@@ -74,8 +74,8 @@ export const STORAGE_PLANTS: readonly Plant[] = [
   {
     name: 'snapshots: request results are not written',
     file: 'core/locks/snapshot/writer.ts',
-    find: 'if (!results.isLive(slot)) continue;',
-    replace: 'if (results.isLive(slot) || slot >= 0) continue;',
+    find: '(!results.isLive(slot))',
+    replace: '(results.isLive(slot) || slot >= 0)',
   },
   {
     name: 'snapshots: waits get new places',
@@ -97,15 +97,15 @@ export const STORAGE_PLANTS: readonly Plant[] = [
     name: 'snapshots: one is taken whatever its digest is',
     every: AIM_EVERY['damaged data'],
     file: 'storage/snapshots/restore.ts',
-    find: 'return digest === manifest.digest ?',
-    replace: 'return digest.length > 0 ?',
+    find: 'digest === manifest.digest',
+    replace: 'digest.length > 0',
   },
   {
     name: 'snapshots: the checksum of a chunk is not looked at',
     every: AIM_EVERY['damaged data'],
     file: 'storage/snapshots/snapshot-files.ts',
-    find: 'return crc32(bytes) === chunk.crc ? null',
-    replace: 'return crc32(bytes) >= 0 ? null',
+    find: 'crc32(bytes) === chunk.crc',
+    replace: 'crc32(bytes) >= 0',
   },
   {
     name: 'snapshots: a chunk that an earlier try has left is not synced',
@@ -165,8 +165,8 @@ export const STORAGE_PLANTS: readonly Plant[] = [
   {
     name: 'wire: a refused append arrives as an accepted one',
     file: 'wire/peer/messages.ts',
-    find: 'message.reject = bytes[start + 2] === 1;',
-    replace: 'message.reject = bytes[start + 2] === 2;',
+    find: 'bytes[start + 2] === 1;',
+    replace: 'bytes[start + 2] === 2;',
   },
   {
     name: 'wire: the wait is read as the TTL',
@@ -177,13 +177,13 @@ export const STORAGE_PLANTS: readonly Plant[] = [
   {
     name: 'wire: a reply tells the deadline as its cluster time',
     file: 'wire/client/reply.ts',
-    find: 'return putHalves(bytes, at, highOf(outcome.entryTime), outcome.entryTime | 0);',
-    replace: 'return putHalves(bytes, at, 0, Math.max(0, outcome.entryTime - 300) | 0);',
+    find: 'highOf(outcome.entryTime), outcome.entryTime',
+    replace: '0, Math.max(0, outcome.entryTime - 300)',
   },
   {
     name: 'wire: acknowledged singles are read as a mark',
     file: 'wire/client/operation.ts',
-    find: 'command.acknowledged[single] = sequence;',
-    replace: 'command.cumulativeAck = sequence;',
+    find: 'command.acknowledged[single]',
+    replace: 'command.cumulativeAck',
   },
 ];
