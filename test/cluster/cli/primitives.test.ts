@@ -129,7 +129,8 @@ t.test('the lock delay follows a job that was cut short, and no other', async (t
 
 t.test('a job runs where the watchdog can start no thread', async (t) => {
   const gone = path.join(t.testdir(), 'gone');
-  for (const before of [`mkdir "${gone}"; cd "${gone}"; rmdir "${gone}"`, 'ulimit -v 1300000']) {
+  // The limit is below the 2 GiB that a thread needs, and above the 1.5 GiB that Node 24 takes.
+  for (const before of [`mkdir "${gone}"; cd "${gone}"; rmdir "${gone}"`, 'ulimit -v 2000000']) {
     const script = `${before}; ${HOLDFAST} lock threadless -- sh -c 'exit 3'`;
     const { status, err } = await runCli(t, lockWords('around', script), ENVIRONMENT);
     t.equal(status, 3, `${before}: ${err}`);
