@@ -14,6 +14,8 @@ const { scripts: _scripts, devDependencies: _tools, ...manifest } = readJson('pa
 /** @type {Record<string, { version: string, dev?: boolean, os?: string[] }>} by directory */
 const locked = readJson('package-lock.json').packages;
 const MODULES = 'node_modules/';
+/** Source maps, .bin links, declarations, and the tracing SDK's builds for bundlers. */
+const UNUSED = /\.(map|bin|d\.[cm]?ts)$|@opentelemetry\/(?!api\/).*\/build\/es(m|next)$/;
 
 /** The names of the direct and indirect runtime dependencies at the top of node_modules. */
 export const RUNTIME = Object.keys(locked)
@@ -38,7 +40,7 @@ function write(directory, file, text) {
 }
 
 /**
- * Copies those of the named packages that are installed, without source maps and .bin links.
+ * Copies those of the named packages that are installed, without their UNUSED files.
  *
  * @param {string} directory
  * @param {string[]} names
@@ -46,7 +48,7 @@ function write(directory, file, text) {
  */
 export function copyDependencies(directory, names, isWanted = () => true) {
   /** @type {(file: string) => boolean} */
-  const filter = (file) => !/\.(map|bin)$/.test(file) && isWanted(path.relative(root, file));
+  const filter = (file) => !UNUSED.test(file) && isWanted(path.relative(root, file));
   for (const name of names) {
     const [from, to] = [root, directory].map((top) => path.join(top, MODULES, name));
     if (fs.existsSync(from)) fs.cpSync(from, to, { recursive: true, filter });

@@ -20,7 +20,7 @@ const run = (program, ...args) => execFileSync(program, args, { cwd: output, enc
 
 /** @param {string} file Whether a supported Node with glibc on this architecture may load it. */
 function isLoadable(file) {
-  if (/\.(bare|c|cpp|h|d\.[cm]?ts)$/.test(file)) return false;
+  if (/\.(bare|c|cpp|h)$/.test(file)) return false;
   if (!file.endsWith('.node') || file.includes('/build/Release/')) return true;
   // uWebSockets.js has a binary for each ABI, and unused copies in its dist/.
   const abi = Number(/_(\d+)\.node$/.exec(file)?.[1] ?? ABI_MIN);
