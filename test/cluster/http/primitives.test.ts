@@ -225,7 +225,7 @@ t.test('a take-over gives the new session and all its leases', async (t) => {
   matchExactly(t, again, {
     replay: true,
     secret: taken.secret,
-    leases: [{ lease_id: set.lease_id }],
+    leases: taken.leases.map(({ lease_id }: { lease_id: string }) => ({ lease_id })),
   });
   await client.delete(`${base}/sessions/${taken.session_id}`, {
     'holdfast-session-secret': taken.secret,
