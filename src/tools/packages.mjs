@@ -14,8 +14,8 @@ const { scripts: _scripts, devDependencies: _tools, ...manifest } = readJson('pa
 /** @type {Record<string, { version: string, dev?: boolean, os?: string[] }>} by directory */
 const locked = readJson('package-lock.json').packages;
 const MODULES = 'node_modules/';
-/** Source maps, .bin links, declarations, and the tracing SDK's builds for bundlers. */
-const UNUSED = /\.(map|bin|d\.[cm]?ts)$|@opentelemetry\/(?!api\/).*\/build\/es(m|next)$/;
+/** Hidden files, source maps, declarations, and the tracing SDK's builds for bundlers. */
+const UNUSED = /\/\.[^/]*$|\.(map|d\.[cm]?ts)$|@opentelemetry\/(?!api\/).*\/build\/es(m|next)$/;
 
 /** The names of the direct and indirect runtime dependencies at the top of node_modules. */
 export const RUNTIME = Object.keys(locked)
