@@ -97,7 +97,7 @@ const PLAIN_PLANTS: readonly ClientPlant[] = [
   {
     name: "an aborted acquire's grant is never released",
     checker: 'orphans',
-    seed: 4,
+    seed: 5,
     file: 'client/lease/acquire.ts',
     find: 'if (!isInUse) await releases.release(lease, this.#stepMs).promise;',
     replace: '',
