@@ -10,7 +10,6 @@ const NODES = [1, 2, 3, 4, 5];
 /** Time between two samples, and what it is to the rules. */
 const STEP_MS = 100;
 const STEP_SEEN_S = 15;
-const ANSWER_MS_MAX = 2_000;
 const SAMPLE = /^(holdfast_\w+)(\{[^}]*\})? (\S+)$/;
 const ABSENT = '_';
 
@@ -63,13 +62,23 @@ export class Scrapes {
     this.isOver = true;
     await this.done;
     this.steps = this.stepNow() + 1;
+    // The start and the shutdown of the cluster are no outages, however long they take.
+    const isUp = ({ samples }: Scrape): boolean => samples.size > 1;
+    for (const [nodeId, scrapes] of this.byNode) {
+      this.byNode.set(
+        nodeId,
+        scrapes.slice(scrapes.findIndex(isUp), scrapes.findLastIndex(isUp) + 1),
+      );
+    }
   }
 
   /** A test for promtool: whether each of these alerts fires at any time. */
   ruleTest(rules: string, expected: ReadonlyMap<string, boolean>): string {
+    const used = new Set(readFileSync(rules, 'utf8').match(/\w+/g));
+    const isUsed = (series: string): boolean => used.has(series.slice(0, series.indexOf('{')));
     const input = [...this.byNode.values()].flatMap((scrapes) => {
       const names = new Set(scrapes.flatMap(({ samples }) => [...samples.keys()]));
-      return [...names].map((series) => {
+      return [...names].filter(isUsed).map((series) => {
         return { series, values: valuesOf(series, scrapes, this.steps) };
       });
     });
@@ -118,8 +127,8 @@ export class Scrapes {
     const labels = `job="holdfast",instance="node-${nodeId}"`;
     const samples = new Map<string, string>();
     try {
-      const signal = AbortSignal.timeout(ANSWER_MS_MAX);
-      const text = await (await fetch(`http://${place}/metrics`, { signal })).text();
+      // There is no timeout, because a slow node is not down. The drill ends every node.
+      const text = await (await fetch(`http://${place}/metrics`)).text();
       for (const line of text.split('\n')) {
         const [, name = '', more = '', value = ''] = SAMPLE.exec(line) ?? [];
         const own = more === '' ? '' : `,${more.slice(1, -1)}`;
