@@ -45,7 +45,9 @@ t.test('the binary protocol in WebSocket messages, by a public WebSocket client'
     socket.replies.filter((each) => each.code === 2).flatMap((each) => each.fields[0] as unknown[]);
   await waitFor('the event', () => (events().length > 0 ? true : null));
   t.equal(events().length, 1);
-  matchExactly(t, events(), [[granted.fields[2], 1, 'ws/a', granted.fields[1]]]);
+  matchExactly(t, events(), [
+    [granted.fields[2], 1, 'ws/a', granted.fields[1], 0, 0, Number, Number],
+  ]);
   const text = await new FrameClient(cluster.httpUrl(leader)).open();
   text.socket.send('hello');
   await waitFor('the end of who sends text', () => text.closed || null);
