@@ -27,7 +27,7 @@ const OPTIONS = {
 };
 /** Cluster tests mostly wait, so more files run at once than there are cores. */
 const JOBS_DEFAULT = Math.min(2 * os.availableParallelism(), 12);
-const FULL_FILE_MS_MAX = 1_800_000;
+const LONG_FILE_MS_MAX = 1_800_000;
 const SLOWEST_SHOWN = 8;
 const RAW_COVERAGE = path.join(root, 'coverage/tmp');
 /** These run programs that import the package by its name. */
@@ -107,7 +107,9 @@ async function runTests(files, options, outputOf) {
   const isShown = files.length === 1;
   const results = [];
   await inParallel(groups, options.jobs, async (group) => {
-    const timeMsMax = options.full ? FULL_FILE_MS_MAX : undefined;
+    // The package tests install and build whole clones, at the speed of the registry.
+    const isLong = options.full || group[0].startsWith('test/integration/package/');
+    const timeMsMax = isLong ? LONG_FILE_MS_MAX : undefined;
     const file = group.length === 1 ? group[0] : `${path.dirname(group[0])}/`;
     const run = await runFile(programFor(group.map(outputOf)), isShown, timeMsMax);
     const result = { ...run, file, fileCount: group.length, excerpt: excerptOf(run.text) };

@@ -21,7 +21,10 @@ export async function run(
   [program = '', ...words]: readonly string[],
   environment: Record<string, string> = {},
 ): Promise<string> {
-  const options = { cwd, env: { ...ENVIRONMENT, ...environment } };
+  const options = {
+    cwd,
+    env: { ...ENVIRONMENT, npm_config_prefer_offline: 'true', ...environment },
+  };
   try {
     return (await promisify(execFile)(program, words, options)).stdout;
   } catch (error) {
