@@ -44,7 +44,8 @@ export const BASIC_CLUSTER_TESTS = [
   'http/conformance',
   'http/primitives',
   'primitives/failover',
-  'streams/watch-client',
+  'security/primitives',
+  'tls/rotation',
 ].map((name) => `test/cluster/${name}.test.ts`);
 
 /** @param {string} file relative to the root */
