@@ -116,7 +116,7 @@ t.test(
     matchExactly(
       t,
       differences(rows.slice(0, -1), changes),
-      [/distinct ids/],
+      [/distinct ids/, /^delivered undefined, the log has/],
       'and would miss one',
     );
   },
