@@ -18,7 +18,7 @@ export function describeDelay({ delay, unavailableUntilMs, clusterTimeMs }: Lock
   return `delayed for ${formatDuration(unavailableUntilMs - clusterTimeMs)} by ${why}`;
 }
 
-/** `shared, owner "job-7", at most 1h`; '' for a plain exclusive lease or wait. */
+/** `shared, owner "job-7", at most 1h`; '' for an ordinary exclusive lease or wait. */
 export function describeOptions(options: TermsView): string {
   const { holdMsMin, holdMsMax, lockDelayMs } = options;
   const parts = [

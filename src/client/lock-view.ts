@@ -133,7 +133,7 @@ export function holderOf(row: readonly unknown[]): HolderView {
 
 type Use = Omit<LockSummary, 'name' | 'revision' | 'waiters' | 'fencing' | 'clusterTimeMs'>;
 
-/** A plain exclusive lock has no map of its use, and the map leaves out what is 0 or empty. */
+/** An ordinary exclusive lock has no map of its use, and the map leaves out what is 0 or empty. */
 function useOf(row: readonly unknown[]): Use {
   const holder = row[2] === null ? null : holderOf(listAt(row, 2));
   const oldest = holder === null ? [] : [holder];

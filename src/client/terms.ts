@@ -1,10 +1,10 @@
-/** What a lease, a wait or an event has beyond a plain exclusive lock, and its decoding. */
+/** What a lease, a wait or an event has beyond an ordinary exclusive lock, and its decoding. */
 import type { OptionsJson } from '../views/terms-json.js';
 
 /** `exclusive`: one holder. `shared`: any number of readers. `semaphore`: permits of a capacity. */
 export type LockMode = 'exclusive' | 'shared' | 'semaphore';
 
-/** A member is absent where it does not apply, and all are for a plain exclusive lock. */
+/** A member is absent where it does not apply, and all are for an ordinary exclusive lock. */
 export interface TermsView {
   /** Absent: exclusive. */
   readonly mode?: LockMode;

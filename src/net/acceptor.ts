@@ -1,6 +1,6 @@
 /**
  * Admits the connections of one port: bounds their number, tells TLS from plain text by the first
- * byte, and hands each over with its origin.
+ * byte, and passes each on with its origin.
  *
  * A connection is unproven until its protocol calls `prove`. When the port is full an unproven one
  * makes room, so callers without credentials cannot crowd out those that have some.
@@ -169,7 +169,7 @@ export class Acceptor implements OpenPort {
     }
   }
 
-  /** Closes the connections that were not handed over. */
+  /** Closes the connections that were not passed on. */
   close(): void {
     for (const { socket, isServed } of this.accepted.values()) if (!isServed) socket.destroy();
     this.farewells.close();

@@ -112,7 +112,7 @@ export class TcpServer {
     return Math.max(1, Math.min(this.frameTimeoutMs, CLOSE_LINGER_MS) / SWEEPS_A_TIMEOUT);
   }
 
-  /** Serves a connection that the peer port has handed over. */
+  /** Serves a connection that the peer port has passed on. */
   serve(socket: net.Socket): void {
     this.acceptor.adopt(socket);
   }

@@ -1,4 +1,4 @@
-/** What a lease or a wait has beyond a plain exclusive lock (docs/reference/semantics.md). */
+/** What a lease or a wait has beyond an ordinary exclusive lock (docs/reference/semantics.md). */
 
 /** The feature level of modes, sets, owners, hold limits, take-over and policies. */
 export const FEATURE_LEVEL_PRIMITIVES = 6;

@@ -52,8 +52,8 @@ import { TurnScheduler } from './turn-scheduler.js';
 import { readVersion } from './version.js';
 
 /** How long a stopping leader waits for its leadership transfer. */
-const HAND_OVER_MS_MAX = 2_000;
-const HAND_OVER_POLL_MS = 10;
+const TRANSFER_MS_MAX = 2_000;
+const TRANSFER_POLL_MS = 10;
 const SEED_MAX = 2 ** 31;
 
 const nowMs = (): number => performance.now();
@@ -388,7 +388,7 @@ export class Node {
   }
 
   async close(): Promise<void> {
-    if (this.ticker.isRunning) await this.handOver();
+    if (this.ticker.isRunning) await this.transferLeadership();
     this.gateway?.close();
     this.callers.close();
     this.server.onForwarder = null;
@@ -404,12 +404,12 @@ export class Node {
   }
 
   /** Transfers leadership before stopping, so that clients see no election timeout. */
-  private async handOver(): Promise<void> {
+  private async transferLeadership(): Promise<void> {
     this.replica.beginShutdown();
     const started = performance.now();
     while (this.replica.leaderId === this.nodeId && this.replica.members.records.length > 1) {
-      if (performance.now() - started > HAND_OVER_MS_MAX) return;
-      await delay(HAND_OVER_POLL_MS);
+      if (performance.now() - started > TRANSFER_MS_MAX) return;
+      await delay(TRANSFER_POLL_MS);
     }
   }
 }

@@ -46,7 +46,7 @@ export function membersOf(map: unknown, names: readonly string[]): Record<string
   return members;
 }
 
-/** For an event: no member at all if its lease or wait is plain and exclusive. */
+/** For an event: no member at all if its lease or wait is ordinary. */
 export function optionsJson(map: unknown): OptionsJson {
   return membersOf(map, TERM_NAMES);
 }
@@ -56,7 +56,7 @@ export function optionsWithMode(map: unknown): OptionsJson {
   return { mode: 'exclusive', ...optionsJson(map) };
 }
 
-/** `shared, set of 3, owner "job-7"`; '' for a plain exclusive lease or wait. */
+/** `shared, set of 3, owner "job-7"`; '' for an ordinary exclusive lease or wait. */
 export function optionsText({
   mode,
   permits,

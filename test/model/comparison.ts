@@ -57,7 +57,7 @@ function demandSame(got: unknown, wanted: unknown, place: string, about?: ModelC
   throw new Error(lines.join('\n'));
 }
 
-/** A log of plain locks passes through levels 1, 3 and 5 on its way to the newest. */
+/** A log of ordinary locks passes through levels 1, 3 and 5 on its way to the newest. */
 function levelAt(entry: number, kind: LogKind): number {
   if (kind === 'access') return FEATURE_LEVEL_MAX;
   if (kind === 'primitives') return entry < 2 ? 5 : FEATURE_LEVEL_MAX;

@@ -137,7 +137,7 @@ export interface ModelCompletion {
   readonly outcome: ModelOutcome;
 }
 
-/** What a lease or wait has beyond a plain exclusive lock. What does not apply is left out. */
+/** What a lease or wait has beyond an ordinary exclusive lock. What does not apply is left out. */
 export interface ModelOptions {
   readonly mode?: number;
   readonly permits?: number;
@@ -176,7 +176,7 @@ export interface ModelEvent {
   /** LeaseEnd of an Ended or Expelled, OutcomeCode of a Left, Refused or Fenced, else 0. */
   readonly cause: number;
   readonly principal: number;
-  /** Absent for a plain exclusive lease or wait. */
+  /** Absent for an ordinary exclusive lease or wait. */
   readonly options?: ModelOptions;
 }
 

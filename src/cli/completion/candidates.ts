@@ -27,7 +27,7 @@ type Offer = 'files' | 'directories' | readonly Candidate[];
 const HELP: OptionSpec = toggle('help', 'print the help');
 const VERSION: OptionSpec = { ...HELP, name: 'version', summary: 'print the version' };
 
-function plain(words: readonly string[]): Candidate[] {
+function bare(words: readonly string[]): Candidate[] {
   return words.map((word) => [word, '']);
 }
 
@@ -35,11 +35,10 @@ function plain(words: readonly string[]): Candidate[] {
 function valuesOf(placeholder: string): Offer {
   if (placeholder === 'FILE' || placeholder === 'SINK') return 'files';
   if (placeholder === 'DIR') return 'directories';
-  if (placeholder === 'SIGNAL')
-    return plain(ENDING_SIGNALS.map((each) => each.slice('SIG'.length)));
-  if (placeholder === 'LEVEL') return plain(LOG_LEVELS);
-  if (placeholder === 'NAME=VALUE') return plain(Object.keys(SETTING_RANGES).map((n) => `${n}=`));
-  return plain(placeholder.split('|').filter((word) => /^[a-z\d][a-z\d-]*$/.test(word)));
+  if (placeholder === 'SIGNAL') return bare(ENDING_SIGNALS.map((each) => each.slice('SIG'.length)));
+  if (placeholder === 'LEVEL') return bare(LOG_LEVELS);
+  if (placeholder === 'NAME=VALUE') return bare(Object.keys(SETTING_RANGES).map((n) => `${n}=`));
+  return bare(placeholder.split('|').filter((word) => /^[a-z\d][a-z\d-]*$/.test(word)));
 }
 
 function subcommandsOf(commands: readonly CommandSpec[], path: readonly string[]): Candidate[] {
@@ -89,7 +88,7 @@ function offerFor(
   const last = spec?.arguments.at(-1);
   const argument = spec?.arguments[position] ?? (last?.isList === true ? last : undefined);
   if (argument !== undefined) {
-    return argument.choices === undefined ? valuesOf(argument.name) : plain(argument.choices);
+    return argument.choices === undefined ? valuesOf(argument.name) : bare(argument.choices);
   }
   return position === 0 ? subcommandsOf(commands, path) : [];
 }

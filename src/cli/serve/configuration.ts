@@ -18,8 +18,8 @@ import {
   GivenValues,
   isPath,
   type Layer,
+  normalName,
   type Problem,
-  plainName,
   problemOf,
   suggestName,
 } from './given.js';
@@ -43,7 +43,7 @@ interface Sources {
 }
 
 /** In a path, this stands for the node's id, so that all nodes can have the same file. */
-const NODE_ID_MARK = '{node-id}';
+const NODE_ID_PLACEHOLDER = '{node-id}';
 const SETTING_NAMES = Object.keys(SETTING_RANGES);
 
 function readCommandLine(input: FlagInput): Layer {
@@ -76,7 +76,7 @@ function mergeSettings(layers: readonly Layer[]): Given[] {
   const merged: Given[] = [];
   for (const layer of layers) {
     const items = (layer.get('setting') ?? []).map((item) => {
-      const name = SETTING_NAMES.find((known) => plainName(known) === plainName(nameOf(item)));
+      const name = SETTING_NAMES.find((known) => normalName(known) === normalName(nameOf(item)));
       return { ...item, text: item.text.replace(/^[^=]*/, (typed) => name ?? typed) };
     });
     merged.push(...items.filter((item) => !merged.some((at) => nameOf(at) === nameOf(item))));
@@ -121,15 +121,15 @@ async function readSources(input: FlagInput, environment: NodeJS.ProcessEnv): Pr
   return { values, problems, warnings, isUnknown };
 }
 
-/** Replaces NODE_ID_MARK in all paths, if the id is known. */
+/** Replaces NODE_ID_PLACEHOLDER in all paths, if the id is known. */
 function fillPaths(values: Layer, machine?: Machine): GivenValues {
   const given = new GivenValues(values);
   const found = readServeOptions(given, new OptionErrors(), {}, machine)?.nodeId;
-  const nodeId = given.text('node-id') ?? found ?? NODE_ID_MARK;
+  const nodeId = given.text('node-id') ?? found ?? NODE_ID_PLACEHOLDER;
   const filled = new Map(values);
   for (const { name } of SERVE_FLAGS.filter((flag) => isPath(flag) && flag.name !== 'config')) {
     const items = (values.get(name) ?? []).map(({ text, source }) => {
-      return { text: text.replaceAll(NODE_ID_MARK, String(nodeId)), source };
+      return { text: text.replaceAll(NODE_ID_PLACEHOLDER, String(nodeId)), source };
     });
     filled.set(name, items);
   }
@@ -188,7 +188,7 @@ export async function findDataFolder(
   const { values, problems } = await readSources(input, environment);
   if (problems.length > 0) return problems;
   const folder = fillPaths(values).all('data')[0]?.text ?? '';
-  if (folder !== '' && !folder.includes(NODE_ID_MARK)) return folder;
+  if (folder !== '' && !folder.includes(NODE_ID_PLACEHOLDER)) return folder;
   return [problemOf('data', '', 'is required: name the node’s data directory, or its --config')];
 }
 

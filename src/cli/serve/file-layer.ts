@@ -9,8 +9,8 @@ import {
   isMemberList,
   isPath,
   type Layer,
+  normalName,
   type Problem,
-  plainName,
   problemOf,
   splitList,
   suggestName,
@@ -19,7 +19,7 @@ import {
 
 const NOT_IN_FILE = new Set(['config', 'check']);
 const KEYS = SERVE_FLAGS.map(({ name }) => name).filter((name) => !NOT_IN_FILE.has(name));
-/** Other names, in the form of plainName. */
+/** Other names, in the form of normalName. */
 const ALIASES = new Map([
   ['datadir', 'data'],
   ['id', 'nodeid'],
@@ -33,10 +33,10 @@ const BOOTSTRAP_REFUSAL =
   'and fencing tokens would start again. Remove it, and run `holdfast init` once';
 
 function flagOf(key: string): OptionSpec | undefined {
-  const plain = ALIASES.get(plainName(key)) ?? plainName(key);
+  const normal = ALIASES.get(normalName(key)) ?? normalName(key);
   return SERVE_FLAGS.find(
     ({ name, kind }) =>
-      plainName(name) === plain || (kind === 'list' && `${plainName(name)}s` === plain),
+      normalName(name) === normal || (kind === 'list' && `${normalName(name)}s` === normal),
   );
 }
 

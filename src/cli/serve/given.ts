@@ -32,20 +32,20 @@ export function problemOf(name: string, source: string, reason: string): Problem
 }
 
 /** Makes node-id, node_id, nodeId and NODE_ID equal. */
-export function plainName(name: string): string {
+export function normalName(name: string): string {
   return name.toLowerCase().replace(/[-_. ]/g, '');
 }
 
 /** The one of `names` that `typed` probably misspells. */
 export function suggestName(typed: string, names: readonly string[]): string | undefined {
-  const plain = plainName(typed);
+  const normal = normalName(typed);
   // The first wins a tie, and a wrong letter is likelier than an extra one: peerz means peers.
-  const longestFirst = names.map(plainName).sort((left, right) => right.length - left.length);
-  const nearest = nearestName(plain, longestFirst);
+  const longestFirst = names.map(normalName).sort((left, right) => right.length - left.length);
+  const nearest = nearestName(normal, longestFirst);
   const letters = (text: string): string => [...text].sort().join('');
   return (
-    names.find((name) => letters(plainName(name)) === letters(plain)) ??
-    names.find((name) => plainName(name) === nearest)
+    names.find((name) => letters(normalName(name)) === letters(normal)) ??
+    names.find((name) => normalName(name) === nearest)
   );
 }
 

@@ -23,7 +23,7 @@ export function usageText(lock: Usage): string {
   return mode === 'shared' && count > 0 ? counted(count, 'reader') : '';
 }
 
-/** `shared, set of 3`, or '' for a plain exclusive lease or wait. */
+/** `shared, set of 3`, or '' for an ordinary exclusive lease or wait. */
 export function optionsText({ mode, permits, set_size: size }: OptionsJson): string {
   const parts = [
     mode === 'shared' && mode,

@@ -64,10 +64,10 @@ export interface DevPlan {
  * many are empty, because a wiped node has forgotten its votes and must not rejoin.
  */
 export function planDev(folder: string, nodes: readonly LocalNode[]): DevPlan {
-  const mark = path.join(folder, BOOTSTRAP_MARKER);
+  const marker = path.join(folder, BOOTSTRAP_MARKER);
   const wiped = nodes.filter((node) => isEmpty(node.dataFolder));
-  if (wiped.length === nodes.length || existsSync(mark)) {
-    writeFileSync(mark, 'holdfast dev is bootstrapping a cluster in this directory\n');
+  if (wiped.length === nodes.length || existsSync(marker)) {
+    writeFileSync(marker, 'holdfast dev is bootstrapping a cluster in this directory\n');
     writeFileSync(path.join(folder, COUNT_FILE), `${nodes.length}\n`, { flush: true });
     return { isBootstrapping: true, started: nodes, wiped: [] };
   }

@@ -81,7 +81,7 @@ function whatOf({ type, token, place, cause }: ShownEvent): string {
   }
 }
 
-/** ` (shared, replaces token 7)`, or '' for a plain exclusive lease or wait. */
+/** ` (shared, replaces token 7)`, or '' for an ordinary exclusive lease or wait. */
 function optionsOf({ shownOptions: options = {}, clusterTimeMs }: ShownEvent): string {
   const { previous_token: previous, unavailable_until: until } = options;
   const parts = [

@@ -5,7 +5,7 @@
  */
 import { type LockEvent, report, type StreamFaults, StreamRule } from './stream-event.js';
 
-/** A lock's live state, as read from a node. The optional members default to a plain lock's. */
+/** A lock's live state, as read from a node. The optional members default to an ordinary lock's. */
 export interface ShownLock {
   readonly name: string;
   /** Revision of its last grant or end. */

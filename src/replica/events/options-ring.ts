@@ -1,6 +1,7 @@
 /**
  * The options of the newest events, by revision. They are packed into pages, because a full ring of
- * objects makes each major garbage collection take tens of milliseconds. Plain events cost nothing.
+ * objects makes each major garbage collection take tens of milliseconds. Ordinary events cost
+ * nothing.
  */
 import { OWNER_BYTES_MAX } from '../../limits.js';
 import type { EventOptions } from '../../schema/primitives.js';

@@ -12,9 +12,9 @@ import { BootstrapRefused } from './bootstrap.js';
 
 type Options = Pick<ServeOptions, 'dataFolder' | 'isStandalone' | 'members' | 'nodeId'>;
 
-const MARK = 'This data directory was created by `holdfast serve` without --peers.\n';
+const MARKER = 'This data directory was created by `holdfast serve` without --peers.\n';
 
-function markOf(dataFolder: string): string {
+function markerOf(dataFolder: string): string {
   return path.join(dataFolder, 'STANDALONE');
 }
 
@@ -45,7 +45,7 @@ export function checkStandaloneFolder({ dataFolder, isStandalone, nodeId }: Opti
   if (ids === null) return;
   if (ids !== 'none') {
     if (ids.some((id) => id !== nodeId)) refuseMember(dataFolder, ids);
-  } else if (!fs.existsSync(markOf(dataFolder))) {
+  } else if (!fs.existsSync(markerOf(dataFolder))) {
     // The other members may have stored a record that counts on this directory.
     throw new BootstrapRefused(
       `${dataFolder} belongs to a node that was waiting for its cluster. Start it with that ` +
@@ -56,15 +56,15 @@ export function checkStandaloneFolder({ dataFolder, isStandalone, nodeId }: Opti
 
 /** Marks a new directory of a node without peers, and unmarks one that never bootstrapped. */
 export function markStandaloneFolder({ dataFolder, isStandalone }: Options): void {
-  const mark = markOf(dataFolder);
+  const marker = markerOf(dataFolder);
   if (!isStandalone) {
-    if (fs.existsSync(mark) && !Array.isArray(recordedIds(dataFolder))) fs.rmSync(mark);
+    if (fs.existsSync(marker) && !Array.isArray(recordedIds(dataFolder))) fs.rmSync(marker);
     return;
   }
   if (fs.existsSync(statePath(dataFolder)) || isUnfinished(dataFolder)) return;
   try {
     makeFolders(dataFolder);
-    fs.writeFileSync(mark, MARK, { flush: true });
+    fs.writeFileSync(marker, MARKER, { flush: true });
   } catch {
     // Opening the log fails for the same reason, and says what to do.
   }
@@ -73,11 +73,11 @@ export function markStandaloneFolder({ dataFolder, isStandalone }: Options): voi
 /** Checks the current members, which may differ from the recorded ones. Throws BootstrapRefused. */
 export function checkStandaloneMembers(options: Options, memberIds: readonly number[]): void {
   const { dataFolder, isStandalone, members } = options;
-  const mark = markOf(dataFolder);
+  const marker = markerOf(dataFolder);
   if (memberIds.length > 1) {
     if (isStandalone) refuseMember(dataFolder, memberIds);
-    fs.rmSync(mark, { force: true });
-  } else if (members.length > 1 && fs.existsSync(mark)) {
+    fs.rmSync(marker, { force: true });
+  } else if (members.length > 1 && fs.existsSync(marker)) {
     throw new BootstrapRefused(
       `${dataFolder} holds a single-node cluster that was started without --peers, so it would ` +
         'grant locks without the other nodes. For a new cluster, use an empty directory. To ' +

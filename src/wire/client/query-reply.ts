@@ -138,7 +138,7 @@ function rowOf(lock: LockReading, queue: PackValue): PackValue[] {
 }
 
 /**
- * [name, last_revision, holder|nil, waiters, fencing], and unless the lock is plain, nil and use
+ * [name, last_revision, holder|nil, waiters, fencing], and unless the lock is ordinary, nil and use
  */
 export function lockRow(lock: LockReading): PackValue[] {
   return rowOf(lock, null);

@@ -32,7 +32,7 @@ export interface WaiterReading {
 }
 
 /**
- * The state of a lock beyond one plain holder. Counts include what is overdue and not yet swept.
+ * The state of a lock beyond one ordinary holder. Counts include what is overdue and not yet swept.
  */
 export interface UseReading {
   /** That of the holders or delays, else Semaphore if it has a capacity; null otherwise. */
@@ -57,7 +57,7 @@ export interface LockReading {
   readonly waiters: number;
   /** The first waiters, as many as were asked for. */
   readonly queue: readonly WaiterReading[];
-  /** Absent for a plain exclusive lock. */
+  /** Absent for an ordinary exclusive lock. */
   readonly use?: UseReading;
   /** By the holder's options or, without a holder, by the policy. */
   readonly isBestEffort?: true;

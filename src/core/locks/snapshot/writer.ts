@@ -168,7 +168,7 @@ function writeLeasesSorted(
   }
 }
 
-/** Plain leases need no sorting: each session's in list order, then those without a session. */
+/** Ordinary leases need no sorting: each session's in list order, then those without a session. */
 function writeLeases(state: MachineState, positions: RowPositions, chunks: ChunkWriter): void {
   const { sessions, leases } = state;
   for (let session = 0; session <= sessions.slots.highest; session += 1) {

@@ -1,7 +1,7 @@
 /**
  * The interface between the HTTP gateway and a server library (an "engine").
  *
- * An engine parses HTTP and WebSocket and knows no routes. It hands over the requests of one
+ * An engine parses HTTP and WebSocket and knows no routes. It passes on the requests of one
  * connection one at a time, in order. node-server.ts and uws-server.ts implement it.
  */
 import type { PortPolicy } from '../../../net/port-policy.js';

@@ -1,7 +1,7 @@
 /**
  * The HTTP engine on node:http. node-websockets.ts has its WebSockets.
  *
- * Node parses pipelined requests at once. They are handed over one after the other here, so that
+ * Node parses pipelined requests at once. They are passed on one after the other here, so that
  * each sees the effect of the one before it (RFC 9112 §9.3.2).
  */
 import http, { IncomingMessage, ServerResponse } from 'node:http';
