@@ -4,13 +4,6 @@
  * The cluster assumes that an owner releases nothing while it waits. Concurrent branches that
  * inherit one owner break that assumption, so an acquire sends an inherited owner only while all
  * that the owner has in the cluster was acquired by its own context or an enclosing one.
- *
- * For example, withOwner('job') runs withLock('a'), whose work starts two branches:
- * 1. The first calls withLock('b'). The owner has only 'a', which an enclosing scope keeps until
- *    this branch ends, so the acquire sends 'job'.
- * 2. The second calls withLock('b') too. The first branch will release 'b' without waiting for it,
- *    but the cluster would see 'job' wait for 'job' and answer DEADLOCK. So this acquire sends no
- *    owner and queues normally. In a real deadlock it would end with WAIT_TIMEOUT.
  */
 import { AsyncLocalStorage } from 'node:async_hooks';
 
@@ -83,6 +76,14 @@ interface Named {
   readonly names?: readonly string[] | undefined;
 }
 
+/**
+ * An example: withOwner('job') runs withLock('a'), whose work starts two branches:
+ * 1. The first calls withLock('b'). The owner has only 'a', which an enclosing scope keeps until
+ *    this branch ends, so the acquire sends 'job'.
+ * 2. The second calls withLock('b') too. The first branch will release 'b' without waiting for it,
+ *    but the cluster would see 'job' wait for 'job' and answer DEADLOCK. So this acquire sends no
+ *    owner and queues normally. In a real deadlock it would end with WAIT_TIMEOUT.
+ */
 export class Owners {
   /** Created on first use, because before Node 24 each enabled storage slows every promise. */
   #storage: AsyncLocalStorage<OwnerScope> | undefined;

@@ -2,15 +2,6 @@
  * The exact deadlock search. It assumes that the caller releases nothing, and spreads that to the
  * waits and owners that are blocked in consequence, until the caller's new wait is one of them.
  * Holders of permits can block a wait together although none does alone; searchPermits finds that.
- *
- * For example, A and B each hold 2 of 4 permits. A waits for one more, and now B asks for one more.
- * 1. search() blocks B, the caller. B's 2 permits leave room for either wait, so it finds no cycle.
- * 2. searchPermits() starts from the worst case, in which no holder returns a permit. That blocks
- *    A's wait, and so A. The blocked owners, A and B, are the keepers of the next round.
- * 3. That round counts only the keepers' permits. They have all 4, so it blocks the same owners.
- *    The result is stable, and B gets DEADLOCK.
- * If there were 6 permits, and C held the other 2 without waiting, C would not be a keeper. Both
- * waits would then fit in step 3, and B would be queued.
  */
 import { linkAt } from '../../../collections/slot-list.js';
 import { type LeaseOptions, Mode } from '../../../schema/primitives.js';
@@ -44,6 +35,16 @@ function adding(taken: Taken | undefined, mode: number, permits: number, by: Blo
   return { mode, permits: permits + (taken?.permits ?? 0), by };
 }
 
+/**
+ * An example: A and B each hold 2 of 4 permits. A waits for one more, and now B asks for one more.
+ * 1. search() blocks B, the caller. B's 2 permits leave room for either wait, so it finds no cycle.
+ * 2. searchPermits() starts from the worst case, in which no holder returns a permit. That blocks
+ *    A's wait, and so A. The blocked owners, A and B, are the keepers of the next round.
+ * 3. That round counts only the keepers' permits. They have all 4, so it blocks the same owners.
+ *    The result is stable, and B gets DEADLOCK.
+ * If there were 6 permits, and C held the other 2 without waiting, C would not be a keeper. Both
+ * waits would then fit in step 3, and B would be queued.
+ */
 export class Dependents {
   visits = 0;
   /** True if a wait for permits fitted beside those of blocked owners. */

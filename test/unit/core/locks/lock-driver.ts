@@ -159,7 +159,7 @@ export function answerAt(step: ModelStep, index: number): ModelOutcome {
   return outcome;
 }
 
-/** Adds the values that a refusal keeps in reused fields, under the names of Outcome's accessors. */
+/** Adds the values that a refusal keeps in reused fields, named as Outcome's accessors. */
 export function withDetails(answer: ModelOutcome): DetailedOutcome {
   const { capacity, cycleLength, nameIndex } = Object.assign(new Outcome(), answer);
   return { ...answer, capacity, cycleLength, nameIndex };
