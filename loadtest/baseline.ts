@@ -33,8 +33,8 @@ function perSecond(work: () => void, forMs: number): number {
 }
 
 export function measureBaseline(): Baseline {
-  const folder = mkdtempSync(path.join(tmpdir(), 'holdfast-baseline-'));
-  const handle = openSync(path.join(folder, 'log'), 'a');
+  const directory = mkdtempSync(path.join(tmpdir(), 'holdfast-baseline-'));
+  const handle = openSync(path.join(directory, 'log'), 'a');
   try {
     const block = Buffer.alloc(BLOCK_BYTES, 7);
     const syncs = perSecond(() => {
@@ -49,6 +49,6 @@ export function measureBaseline(): Baseline {
     };
   } finally {
     closeSync(handle);
-    rmSync(folder, { recursive: true, force: true });
+    rmSync(directory, { recursive: true, force: true });
   }
 }

@@ -86,9 +86,9 @@ export function bytesBetween(ports: readonly number[]): number | null {
   return sum;
 }
 
-/** Flushes that the disk under `folder` has completed; null when it has no counter. */
-export function flushesUnder(folder: string): number | null {
-  const { dev } = statSync(folder);
+/** Flushes that the disk under `directory` has completed; null when it has no counter. */
+export function flushesUnder(directory: string): number | null {
+  const { dev } = statSync(directory);
   // glibc's packing of major and minor, for the numbers that block devices have.
   const major = (dev >> 8) & 0xfff;
   const minor = (dev & 0xff) | ((dev >> 12) & 0xfff00);

@@ -5,7 +5,7 @@
 import { CommandKind } from '../src/schema/commands.js';
 import { LOGGED_COMMAND_MIN } from '../src/schema/define.js';
 import type { OptionalKeys } from '../src/storage/encryption/cipher.js';
-import { historySegments } from '../src/storage/history/history-folder.js';
+import { historySegments } from '../src/storage/history/history-directory.js';
 import { Environment } from '../src/storage/log/environment.js';
 import { RECORD_HEADER_BYTES, RecordHeader } from '../src/storage/log/record.js';
 import { EntryReader } from '../src/wire/disk/entry.js';
@@ -25,26 +25,26 @@ export interface LogCount {
 /** Receives one encoded operation, `start` … `end` of `data`, which is valid only in the call. */
 type Visit = (data: Uint8Array, start: number, end: number) => void;
 
-/** @param dataFolder of a node whose process has ended */
-export function countLog(dataFolder: string, keys?: OptionalKeys): LogCount {
+/** @param dataDirectory of a node whose process has ended */
+export function countLog(dataDirectory: string, keys?: OptionalKeys): LogCount {
   const operations = new Float64Array(COMMANDS_MAX);
   const count: Visit = (data, start, end) => countOperation(data, start, end, operations);
-  return { ...visitLog(dataFolder, count, keys), operations };
+  return { ...visitLog(dataDirectory, count, keys), operations };
 }
 
 /** Visits every operation in the log of a node whose process has ended, in order. */
 export function visitLog(
-  dataFolder: string,
+  dataDirectory: string,
   visit: Visit,
   keys?: OptionalKeys,
 ): Omit<LogCount, 'operations'> {
   const header = new RecordHeader();
   const reader = new EntryReader();
-  const segments = historySegments(dataFolder);
+  const segments = historySegments(dataDirectory);
   let entries = 0;
   let lastIndex = 0;
-  for (const folder of segments.values()) {
-    const environment = Environment.open(folder);
+  for (const directory of segments.values()) {
+    const environment = Environment.open(directory);
     for (const index of environment.keys()) {
       const stored = environment.get(index);
       const record = stored === null ? '' : header.open(keys, index, stored);

@@ -14,13 +14,13 @@ import { buildClient } from './library/library-load.js';
 import { type BenchOptions, helpText, parseBench } from './options.js';
 import { isSound } from './report.js';
 import { type Result, runRounds } from './rounds.js';
-import { useScratchFolder } from './scratch.js';
+import { useScratchDirectory } from './scratch.js';
 import { LeaderLost } from './target.js';
 import { textReport } from './text-report.js';
 import { EXIT_UNAVAILABLE, UsageError } from './usage-error.js';
 import { say } from './window.js';
 
-const PAGES_FOLDER = 'dist-test/bench/reports';
+const PAGES_DIRECTORY = 'dist-test/bench/reports';
 
 /** Fails before the run instead of after it, when minutes of measurements would be lost. */
 function checkWritable(flag: string, file: string | null): void {
@@ -36,8 +36,8 @@ function checkWritable(flag: string, file: string | null): void {
 }
 
 function defaultPage({ report }: Result): string {
-  mkdirSync(projectFile(PAGES_FOLDER), { recursive: true });
-  return projectFile(`${PAGES_FOLDER}/${report.profile}-${report.at.replaceAll(':', '')}.html`);
+  mkdirSync(projectFile(PAGES_DIRECTORY), { recursive: true });
+  return projectFile(`${PAGES_DIRECTORY}/${report.profile}-${report.at.replaceAll(':', '')}.html`);
 }
 
 function publish(options: BenchOptions, result: Result): void {
@@ -62,7 +62,7 @@ async function bench(options: BenchOptions): Promise<number> {
   const uws = options.httpEngine === 'both' || options.httpEngine === 'uws' ? loadUws() : null;
   if (typeof uws === 'string') throw new UsageError(`--http-engine: ${uws}`, EXIT_UNAVAILABLE);
   if (options.profile === 'client' || options.profile === 'peers') await buildClient();
-  useScratchFolder();
+  useScratchDirectory();
   const result = await runRounds(options);
   publish(options, result);
   const isValid = isSound(result.report);

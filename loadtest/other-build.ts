@@ -18,7 +18,7 @@ const OUTPUT_TAIL_LENGTH = 2_000;
 export interface OtherBuild {
   /** The abbreviated hash. */
   readonly commit: string;
-  readonly folder: string;
+  readonly directory: string;
   /** The paths of its `holdfast` command and of its client. */
   readonly command: string;
   readonly client: string;
@@ -42,27 +42,27 @@ function resolveCommit(given: string, root: string): string {
 }
 
 /** The prefix overrides the one that the surrounding `npm run` passes in the environment. */
-function npmWords(folder: string, ...words: string[]): string[] {
-  return [`--prefix=${folder}`, '--loglevel=error', ...words];
+function npmWords(directory: string, ...words: string[]): string[] {
+  return [`--prefix=${directory}`, '--loglevel=error', ...words];
 }
 
 /** Builds a commit of the clone at `root`, unless it is cached. Throws UsageError. */
 export function buildCommit(given: string, root: string = projectRoot): OtherBuild {
   const hash = resolveCommit(given, root);
   const commit = hash.slice(0, SHORT_HASH_LENGTH);
-  const folder = path.join(root, 'dist-test/bench/builds', hash);
-  const inside = (name: string): string => path.join(folder, name);
+  const directory = path.join(root, 'dist-test/bench/builds', hash);
+  const inside = (name: string): string => path.join(directory, name);
   const command = inside('dist/cli/main.js');
-  const build = { commit, folder, command, client: inside('dist/client/index.js') };
+  const build = { commit, directory, command, client: inside('dist/client/index.js') };
   if (existsSync(inside('.complete'))) return build;
-  say(`building ${commit} in ${folder}`);
-  rmSync(folder, { recursive: true, force: true });
-  mkdirSync(folder, { recursive: true });
+  say(`building ${commit} in ${directory}`);
+  rmSync(directory, { recursive: true, force: true });
+  mkdirSync(directory, { recursive: true });
   const step = (title: string, program: string, words: readonly string[]): void => {
-    const limits = { cwd: folder, encoding: 'utf8', maxBuffer: OUTPUT_BYTES_MAX } as const;
+    const limits = { cwd: directory, encoding: 'utf8', maxBuffer: OUTPUT_BYTES_MAX } as const;
     const ran = spawnSync(program, words, limits);
     if (ran.status === 0) return;
-    rmSync(folder, { recursive: true, force: true });
+    rmSync(directory, { recursive: true, force: true });
     const output = ran.error?.message ?? `${ran.stdout}${ran.stderr}`.slice(-OUTPUT_TAIL_LENGTH);
     const message = `--against ${given}: cannot build ${commit}, because ${title} failed:`;
     throw new UsageError(`${message}\n${output.trim()}`, EXIT_UNAVAILABLE);
@@ -70,20 +70,20 @@ export function buildCommit(given: string, root: string = projectRoot): OtherBui
   step('git archive', 'git', ['-C', root, 'archive', '-o', inside('sources.tar'), hash]);
   step('tar', 'tar', ['-xf', 'sources.tar']);
   rmSync(inside('sources.tar'));
-  step('npm ci', 'npm', npmWords(folder, 'ci', '--include=dev'));
-  step('npm run build', 'npm', npmWords(folder, 'run', 'build'));
+  step('npm ci', 'npm', npmWords(directory, 'ci', '--include=dev'));
+  step('npm run build', 'npm', npmWords(directory, 'run', 'build'));
   // This compiles its benchmark now instead of in the first round.
-  step('npm run bench', 'npm', npmWords(folder, 'run', 'bench', '--', '--help'));
+  step('npm run bench', 'npm', npmWords(directory, 'run', 'bench', '--', '--help'));
   writeFileSync(inside('.complete'), '');
   return build;
 }
 
 /** Runs one round of the build's own benchmark, with its own generator. Throws UsageError. */
 export function runOwnBenchmark(build: OtherBuild, flags: readonly string[]): Report {
-  const { folder, commit } = build;
-  const file = path.join(folder, `report-${process.pid}.json`);
-  const words = npmWords(folder, 'run', 'bench', '--', ...flags, '--json', file);
-  const ran = spawnSync('npm', words, { cwd: folder, stdio: ['ignore', 'ignore', 'inherit'] });
+  const { directory, commit } = build;
+  const file = path.join(directory, `report-${process.pid}.json`);
+  const words = npmWords(directory, 'run', 'bench', '--', ...flags, '--json', file);
+  const ran = spawnSync('npm', words, { cwd: directory, stdio: ['ignore', 'ignore', 'inherit'] });
   if (!existsSync(file)) {
     const end = ran.error?.message ?? ran.signal ?? `exit code ${ran.status}`;
     const message = `--against: the benchmark of ${commit} ended without a report (${end})`;

@@ -43,21 +43,21 @@ const TRANSFER_MS_MAX = 10_000;
 const PROFILED = 1;
 
 /** The command line that runs node PROFILED under a profiler of this kind. */
-function profiler(kind: string, folder: string, words: readonly string[]): string[] {
+function profiler(kind: string, directory: string, words: readonly string[]): string[] {
   const node = [process.execPath, ...NODE_FLAGS];
-  if (kind === 'cpu') return [...node, '--cpu-prof', `--cpu-prof-dir=${folder}`, ...words];
-  if (kind === 'heap') return [...node, '--heap-prof', `--heap-prof-dir=${folder}`, ...words];
+  if (kind === 'cpu') return [...node, '--cpu-prof', `--cpu-prof-dir=${directory}`, ...words];
+  if (kind === 'heap') return [...node, '--heap-prof', `--heap-prof-dir=${directory}`, ...words];
   const clinic = ['npm', 'exec', '--yes', `--package=${CLINIC}`, '--', 'clinic', kind];
-  return [...clinic, '--open=false', '--dest', folder, '--', ...node, ...words];
+  return [...clinic, '--open=false', '--dest', directory, '--', ...node, ...words];
 }
 
-function start(kind: string, folder: string, nodes: readonly LocalNode[]): ChildProcess[] {
+function start(kind: string, directory: string, nodes: readonly LocalNode[]): ChildProcess[] {
   return nodes.map((node) => {
     const isProfiled = node.nodeId === PROFILED;
     const script = compiledFile('src/cli/main.ts');
     const words = [script, ...serveArguments(nodes, node, isProfiled), '--log-level', 'warn'];
     const plain = [process.execPath, ...NODE_FLAGS, ...words];
-    const [program = '', ...rest] = isProfiled ? profiler(kind, folder, words) : plain;
+    const [program = '', ...rest] = isProfiled ? profiler(kind, directory, words) : plain;
     // NO_INSIGHT: without it Clinic.js asks a question and ends.
     const env = { ...process.env, ...NODE_ENVIRONMENT, NO_INSIGHT: '1' };
     const child = spawn(program, rest, { stdio: ['pipe', 2, 2], env });
@@ -121,9 +121,9 @@ async function drive(place: LocalNode, seconds: number, inflight: number): Promi
   say(`${Math.round(load.meter.operations / seconds)} ops/s with node ${PROFILED} profiled`);
 }
 
-function tell(folder: string): void {
-  for (const name of readdirSync(folder).sort()) {
-    const file = path.join(folder, name);
+function tell(directory: string): void {
+  for (const name of readdirSync(directory).sort()) {
+    const file = path.join(directory, name);
     if (name.endsWith('.html')) say(`written: ${file}`);
     if (!/\.(cpu|heap)profile$/.test(name)) continue;
     say(`\nwritten: ${file}`);
@@ -144,18 +144,18 @@ async function main(): Promise<number> {
     say(`usage: npm run profile -- ${KINDS.join('|')} [--duration S] [--inflight I]`);
     return EXIT_USAGE;
   }
-  const folder = projectFile(path.join(OUTPUT, `${kind}-${Date.now()}`));
-  const data = path.join(folder, 'nodes');
+  const directory = projectFile(path.join(OUTPUT, `${kind}-${Date.now()}`));
+  const data = path.join(directory, 'nodes');
   mkdirSync(data, { recursive: true });
   const nodes = localNodes(data, BASE_PORT);
-  const children = start(kind, folder, nodes);
+  const children = start(kind, directory, nodes);
   try {
     await drive(await lead(nodes), Number(values.duration), Number(values.inflight));
   } finally {
     await Promise.all(children.map(end));
     rmSync(data, { recursive: true, force: true });
   }
-  tell(folder);
+  tell(directory);
   return 0;
 }
 

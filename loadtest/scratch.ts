@@ -6,16 +6,16 @@ import { constants, tmpdir } from 'node:os';
 import path from 'node:path';
 
 /** Points TMPDIR, also for child processes, at a directory that is deleted at exit. */
-export function useScratchFolder(): void {
-  const folder = mkdtempSync(path.join(tmpdir(), 'holdfast-bench-'));
-  process.env['TMPDIR'] = folder;
+export function useScratchDirectory(): void {
+  const directory = mkdtempSync(path.join(tmpdir(), 'holdfast-bench-'));
+  process.env['TMPDIR'] = directory;
   const children: ChildProcess[] = [];
   subscribe('child_process', (event) =>
     children.push((event as { process: ChildProcess }).process),
   );
   process.on('exit', () => {
     for (const child of children) if (child.pid !== undefined) child.kill('SIGKILL');
-    rmSync(folder, { recursive: true, force: true, maxRetries: 5 });
+    rmSync(directory, { recursive: true, force: true, maxRetries: 5 });
   });
   for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP'] as const) {
     process.on(signal, () => process.exit(128 + constants.signals[signal]));

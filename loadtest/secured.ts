@@ -1,7 +1,7 @@
 /** Turns security features on for the nodes that a benchmark starts. */
 import path from 'node:path';
 import { connect } from '../src/client/index.js';
-import { unlockFolder } from '../src/storage/encryption/folder-keys.js';
+import { unlockDirectory } from '../src/storage/encryption/directory-keys.js';
 import { generateKeyFile, type MasterKey } from '../src/storage/encryption/master-key.js';
 import type { Cluster, ClusterOptions } from '../test/cluster/harness/cluster.js';
 
@@ -28,21 +28,25 @@ export class Secured {
 
   get clusterOptions(): ClusterOptions {
     const { hasTlsAndAuth, hasEncryption } = this.security;
-    const prepareFolder = (_: number, folder: string): void => {
-      const file = path.join(folder, 'master.key');
+    const prepareDirectory = (_: number, directory: string): void => {
+      const file = path.join(directory, 'master.key');
       this.key ??= { file, current: generateKeyFile(file) };
     };
-    return { ...(hasTlsAndAuth && { tls: 'required' }), ...(hasEncryption && { prepareFolder }) };
+    return {
+      ...(hasTlsAndAuth && { tls: 'required' }),
+      ...(hasEncryption && { prepareDirectory }),
+    };
   }
 
   get nodeArguments(): string[] {
     return this.key === null ? [] : ['--encryption-key-file', this.key.file];
   }
 
-  keysOf(dataFolder: string) {
+  keysOf(dataDirectory: string) {
     return (
       this.key &&
-      unlockFolder(dataFolder, { current: this.key.current, previous: [], problems: [] })?.keys
+      unlockDirectory(dataDirectory, { current: this.key.current, previous: [], problems: [] })
+        ?.keys
     );
   }
 

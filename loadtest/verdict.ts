@@ -53,8 +53,8 @@ export async function judge(
   const nodes = cluster.runningIds;
   await Promise.all(nodes.map((nodeId) => cluster.kill(nodeId)));
   const counts = nodes
-    .map((nodeId) => cluster.dataFolder(nodeId))
-    .map((folder) => countLog(folder, target.secured.keysOf(folder)));
+    .map((nodeId) => cluster.dataDirectory(nodeId))
+    .map((directory) => countLog(directory, target.secured.keysOf(directory)));
   for (const [at, count] of counts.entries()) {
     checks.push(logCheck(nodes[at] as number, count, meters, isRepeating));
   }

@@ -98,7 +98,7 @@ async function read(target: Target, load: Load): Promise<Reading> {
     heardAtMs: leader.heardAtMs,
     nodes,
     peerBytes: cluster === null ? null : bytesBetween(ports),
-    flushes: cluster === null ? null : flushesUnder(cluster.folder),
+    flushes: cluster === null ? null : flushesUnder(cluster.directory),
     own: load.cpu?.() ?? ownCpu(),
     clientBytes: load.bytes,
     atMs: performance.now(),

@@ -20,8 +20,8 @@ function resultsOf(name: string, measured: Paced): Measurement[] {
   ];
 }
 
-async function appends(folder: string): Promise<Measurement[]> {
-  const handle = openSync(path.join(folder, 'raw'), 'a');
+async function appends(directory: string): Promise<Measurement[]> {
+  const handle = openSync(path.join(directory, 'raw'), 'a');
   const block = Buffer.alloc(RECORD_BYTES, 7);
   const measured = await paced(() => {
     writeSync(handle, block);
@@ -32,8 +32,8 @@ async function appends(folder: string): Promise<Measurement[]> {
 }
 
 /** An environment whose commits are durable when they return. */
-export function openDatabase(folder: string) {
-  return open<Uint8Array, Uint8Array>(folder, {
+export function openDatabase(directory: string) {
+  return open<Uint8Array, Uint8Array>(directory, {
     encoding: 'binary',
     keyEncoding: 'binary',
     overlappingSync: false,
@@ -43,7 +43,7 @@ export function openDatabase(folder: string) {
   });
 }
 
-async function commits(folder: string): Promise<Measurement[]> {
+async function commits(directory: string): Promise<Measurement[]> {
   const record = Buffer.alloc(RECORD_BYTES, 7);
   const key = Buffer.alloc(8);
   let index = 0;
@@ -52,12 +52,12 @@ async function commits(folder: string): Promise<Measurement[]> {
     key.writeUInt32BE(index, 4);
     return key;
   };
-  const synchronous = openDatabase(path.join(folder, 'synchronous'));
+  const synchronous = openDatabase(path.join(directory, 'synchronous'));
   const inPlace = await paced(() => {
     synchronous.transactionSync(() => synchronous.putSync(nextKey(), record));
   }, FOR_MS);
   await synchronous.close();
-  const asynchronous = openDatabase(path.join(folder, 'asynchronous'));
+  const asynchronous = openDatabase(path.join(directory, 'asynchronous'));
   const queued = await paced(async () => {
     await asynchronous.put(Buffer.from(nextKey()), record);
   }, FOR_MS);
@@ -69,10 +69,10 @@ async function commits(folder: string): Promise<Measurement[]> {
 }
 
 export async function measure(): Promise<Measurement[]> {
-  const folder = mkdtempSync(path.join(process.cwd(), '.holdfast-native-'));
+  const directory = mkdtempSync(path.join(process.cwd(), '.holdfast-native-'));
   try {
-    return [...(await appends(folder)), ...(await commits(folder))];
+    return [...(await appends(directory)), ...(await commits(directory))];
   } finally {
-    rmSync(folder, { recursive: true, force: true });
+    rmSync(directory, { recursive: true, force: true });
   }
 }

@@ -3,8 +3,8 @@
  *
  * `node src/tools/exec.mjs native-bench/log-commit.ts [appends] [bytes]` writes so many append
  * requests of so many bytes (3,000 of 20,000) with one in flight and with eight, to a scratch
- * folder in the working directory, and prints a line for each. Run it on a quiet machine, more than
- * once.
+ * directory in the working directory, and prints a line for each. Run it on a quiet machine, more
+ * than once.
  */
 import fs from 'node:fs';
 import path from 'node:path';
@@ -83,11 +83,11 @@ async function main(): Promise<void> {
   const appends = Number(process.argv[2] ?? 3_000);
   const bytes = Number(process.argv[3] ?? 20_000);
   for (const inFlight of [1, 8]) {
-    const folder = fs.mkdtempSync(path.join(process.cwd(), '.holdfast-log-'));
-    const { log } = await openLog({ folder, nodeId: 1, onFatal: () => undefined });
+    const directory = fs.mkdtempSync(path.join(process.cwd(), '.holdfast-log-'));
+    const { log } = await openLog({ directory, nodeId: 1, onFatal: () => undefined });
     const results = await run(log, appends, bytes, inFlight);
     await log.close();
-    fs.rmSync(folder, { recursive: true });
+    fs.rmSync(directory, { recursive: true });
     const words = Object.entries(results).map(([name, value]) => `${name} ${value.toFixed(2)}`);
     console.log(`${bytes} bytes, ${inFlight} in flight: ${words.join(', ')}`);
   }

@@ -17,14 +17,14 @@ const RECORD_BYTES = 100;
 const FOR_MS = 3_000;
 
 interface Member {
-  readonly folder: string;
+  readonly directory: string;
   /** Ports of those whose answers it waits for. */
   readonly followers: readonly number[];
 }
 
 /** Answers each message once it is on its own disk and on those of its followers. */
-function serve({ folder, followers }: Member): void {
-  const database = openDatabase(folder);
+function serve({ directory, followers }: Member): void {
+  const database = openDatabase(directory);
   const links = followers.map((port) => net.connect({ host: HOST, port, noDelay: true }));
   const key = Buffer.alloc(8);
   const server = net.createServer({ noDelay: true }, (caller) => {
@@ -49,7 +49,7 @@ export async function measure(): Promise<Measurement[]> {
   const root = mkdtempSync(path.join(process.cwd(), '.holdfast-native-'));
   const threads: Worker[] = [];
   const start = async (name: string, followers: number[]): Promise<number> => {
-    const member: Member = { folder: path.join(root, name), followers };
+    const member: Member = { directory: path.join(root, name), followers };
     const thread = new Worker(new URL(import.meta.url), { workerData: member });
     threads.push(thread);
     return (await once(thread, 'message'))[0] as number;

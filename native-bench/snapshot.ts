@@ -54,7 +54,7 @@ function readBack(files: SnapshotFiles): [LockMachine, number] {
   let longestMs = 0;
   for (let position = 0; position < files.chunks.length; position += 1) {
     let isDone = false;
-    restorer.add(fs.readFileSync(chunkFile(files.folder, position)));
+    restorer.add(fs.readFileSync(chunkFile(files.directory, position)));
     while (!isDone) {
       const startedMs = performance.now();
       isDone = restorer.step(SNAPSHOT_ROWS_AT_ONCE);
@@ -66,7 +66,7 @@ function readBack(files: SnapshotFiles): [LockMachine, number] {
   return [machine, longestMs];
 }
 
-const folder = fs.mkdtempSync(path.join(os.tmpdir(), 'holdfast-snapshot-'));
+const directory = fs.mkdtempSync(path.join(os.tmpdir(), 'holdfast-snapshot-'));
 const settings = { ...defaultSettings(), freeResultsMax: 2_000_000 };
 const machine = new LockMachine(settings, wordsOf(clusterId));
 const replayer = new Replayer(machine);
@@ -76,14 +76,14 @@ const [, replayMs] = measure(() => {
   for (const [at, bytes] of data.entries()) replayer.apply(at + 1, bytes);
 });
 const [, digestMs] = measure(() => machine.digest());
-const files = new SnapshotFiles(path.join(folder, 'draft'));
+const files = new SnapshotFiles(path.join(directory, 'draft'));
 const [, writeMs] = measure(() => {
   machine.writeSnapshot(SNAPSHOT_CHUNK_BYTES, (chunk) => files.add(chunk));
 });
 const [[restored, longestMs], restoreMs] = measure(() => readBack(files));
 const [digest, restoredDigestMs] = measure(() => restored.digest());
 if (digest !== machine.digest()) throw new Error('the digests differ');
-fs.rmSync(folder, { recursive: true });
+fs.rmSync(directory, { recursive: true });
 process.stdout.write(
   `${JSON.stringify({
     machine: { cpu: os.cpus()[0]?.model, cores: os.cpus().length, node: process.version },

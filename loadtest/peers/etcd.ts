@@ -124,7 +124,7 @@ export class Etcd implements Peer {
     const peers = ports.slice(MEMBERS).map(url);
     const cluster = peers.map((peer, at) => `m${at}=${peer}`).join(',');
     for (const [at, port] of this.clients.entries()) {
-      const words = ['--name', `m${at}`, '--data-dir', this.members.folderOf(at)];
+      const words = ['--name', `m${at}`, '--data-dir', this.members.directoryOf(at)];
       words.push('--listen-client-urls', url(port), '--advertise-client-urls', url(port));
       words.push('--listen-peer-urls', String(peers[at]));
       words.push('--initial-advertise-peer-urls', String(peers[at]));

@@ -47,21 +47,21 @@ export const LOOPBACK = '127.0.0.1';
 
 /** The processes of a peer's members. */
 export class Members {
-  readonly folder = mkdtempSync(path.join(tmpdir(), 'holdfast-peer-'));
+  readonly directory = mkdtempSync(path.join(tmpdir(), 'holdfast-peer-'));
   private readonly children: ChildProcess[] = [];
 
-  /** A folder for one member. */
-  folderOf(member: number): string {
-    const folder = path.join(this.folder, `member-${member}`);
-    mkdirSync(folder, { recursive: true });
-    return folder;
+  /** A directory for one member. */
+  directoryOf(member: number): string {
+    const directory = path.join(this.directory, `member-${member}`);
+    mkdirSync(directory, { recursive: true });
+    return directory;
   }
 
   spawn(member: number, program: string, words: readonly string[]): void {
     const output = openSync(this.outputFile(member), 'a');
     const child = spawn(program, words, {
       stdio: ['ignore', output, output],
-      cwd: this.folderOf(member),
+      cwd: this.directoryOf(member),
     });
     closeSync(output);
     child.on('error', () => undefined); // a member that is not there is seen by who connects
@@ -75,11 +75,11 @@ export class Members {
 
   async end(): Promise<void> {
     await Promise.all(this.children.map(endOf));
-    rmSync(this.folder, { recursive: true, force: true });
+    rmSync(this.directory, { recursive: true, force: true });
   }
 
   private outputFile(member: number): string {
-    return path.join(this.folder, `output-${member}.log`);
+    return path.join(this.directory, `output-${member}.log`);
   }
 }
 

@@ -116,7 +116,7 @@ export class Redlock implements Peer {
     for (const [at, port] of this.ports.entries()) {
       const words = ['--port', String(port), '--bind', '127.0.0.1', '--save', ''];
       words.push('--appendonly', 'yes', '--appendfsync', 'always');
-      words.push('--dir', this.members.folderOf(at));
+      words.push('--dir', this.members.directoryOf(at));
       this.members.spawn(at, 'redis-server', words);
     }
     this.dues = this.ports.map(() => new Due());

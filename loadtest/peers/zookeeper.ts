@@ -195,13 +195,13 @@ export class ZooKeeper implements Peer {
       return `server.${at + 1}=${LOOPBACK}:${ports[MEMBERS + at]}:${ports[2 * MEMBERS + at]}`;
     });
     for (const [at, port] of this.clients.entries()) {
-      const folder = this.members.folderOf(at);
+      const directory = this.members.directoryOf(at);
       const lines = ['tickTime=2000', 'initLimit=10', 'syncLimit=5', 'maxClientCnxns=0'];
-      lines.push(`dataDir=${folder}`, `clientPort=${port}`, `clientPortAddress=${LOOPBACK}`);
+      lines.push(`dataDir=${directory}`, `clientPort=${port}`, `clientPortAddress=${LOOPBACK}`);
       lines.push('admin.enableServer=false', ...servers);
-      writeFileSync(path.join(folder, 'zoo.cfg'), `${lines.join('\n')}\n`);
-      writeFileSync(path.join(folder, 'myid'), `${at + 1}\n`);
-      const words = [HEAP, '-cp', JAR, MAIN, path.join(folder, 'zoo.cfg')];
+      writeFileSync(path.join(directory, 'zoo.cfg'), `${lines.join('\n')}\n`);
+      writeFileSync(path.join(directory, 'myid'), `${at + 1}\n`);
+      const words = [HEAP, '-cp', JAR, MAIN, path.join(directory, 'zoo.cfg')];
       this.members.spawn(at, 'java', words);
     }
     await this.connect();

@@ -91,21 +91,21 @@ export function newClusterJson(cluster: NewCluster): Record<string, unknown> {
     revision: cluster.revision,
     grace_ms: cluster.graceMs,
     digest: cluster.digest,
-    folders: cluster.folders,
+    folders: cluster.directories,
     warnings: cluster.warnings,
     notes: [MINIMUM_HOLDS],
   };
 }
 
 export function newClusterLines(cluster: NewCluster): string[] {
-  const { clusterId, index, revisionBefore, revision, graceMs, folders } = cluster;
+  const { clusterId, index, revisionBefore, revision, graceMs, directories } = cluster;
   return [
     `cluster    ${clusterId}, a new one, at index ${index}`,
     `tokens     above ${revision}; the restored state had ${revisionBefore}`,
     '           a column that stores them needs 64 bits, such as bigint',
     `grace      nothing is granted for ${formatDuration(graceMs)} after the start`,
     `           ${MINIMUM_HOLDS}`,
-    ...folders.map((folder) => `folder     ${folder}`),
+    ...directories.map((directory) => `folder     ${directory}`),
     ...cluster.warnings.map((warning) => `warning    ${warning}`),
     'Move each folder to its node, do not copy it, and start the nodes without --bootstrap.',
     'Nodes of the old cluster must never run again: what they grant is not known here.',

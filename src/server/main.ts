@@ -139,7 +139,7 @@ function servingFields(options: ServeOptions, node: RunningNode): Record<string,
     client: formatEndpoint(options.client),
     ...(options.http === null ? {} : { http: formatEndpoint(options.http) }),
     peer: formatEndpoint(options.peer),
-    data: options.dataFolder,
+    data: options.dataDirectory,
     durable: true,
   };
 }

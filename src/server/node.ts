@@ -37,9 +37,9 @@ import { PeerContacts } from './peer-contacts.js';
 import { ReplicaSecurity } from './security/replica-security.js';
 import type { TransportSecurity } from './security/transport-security.js';
 import type { ServeOptions } from './serve-options.js';
+import { levelToAnnounce } from './shard/directory-level.js';
 import { DiskSpace, spaceDevice } from './shard/disk-space.js';
 import { type EncryptionStatus, reportEncryption } from './shard/encryption.js';
-import { levelToAnnounce } from './shard/folder-level.js';
 import { NodeHistory } from './shard/history.js';
 import { NodeScrub } from './shard/scrub.js';
 import { firstScrubDelayMs, isNodeBehind } from './shard/scrub-policy.js';
@@ -123,21 +123,21 @@ export class Node {
     this.spans = spans;
     this.security = security;
     this.logger = logger;
-    this.encryption = reportEncryption(options.dataFolder, opened.encryption, logger);
+    this.encryption = reportEncryption(options.dataDirectory, opened.encryption, logger);
     const traced = spans === null ? null : new TracedRequests({ sink: spans, nowMs });
     this.traced = traced;
     const { clusterId, settings, members, membersIndex } = record;
     const featureLevel = levelToAnnounce(options.featureLevelMax, opened.state, start, logger);
     this.peers = this.openPeers(options, dependencies, featureLevel);
     server.snapshotSender = new SnapshotSender(
-      options.dataFolder,
+      options.dataDirectory,
       start?.index ?? 0,
       nowMs,
       this.keys,
     );
     server.onSnapshotWanted = (leastIndex) => this.replica.wantSnapshot(leastIndex);
     this.space = new DiskSpace({
-      device: spaceDevice(options.dataFolder),
+      device: spaceDevice(options.dataDirectory),
       hasBallast: options.hasBallast,
       snapshotBytes: () => this.replica.snapshotBytes,
       logger,
@@ -208,7 +208,7 @@ export class Node {
   }
 
   private openSnapshots(
-    { dataFolder }: ServeOptions,
+    { dataDirectory }: ServeOptions,
     { opened, record, server, logger }: NodeDependencies,
     pool: WorkerPool,
   ): NodeSnapshots {
@@ -217,7 +217,7 @@ export class Node {
     const { clusterId, settings } = record;
     return new NodeSnapshots(
       {
-        dataFolder,
+        dataDirectory,
         keys: this.keys,
         clusterId,
         settings,
@@ -298,9 +298,9 @@ export class Node {
     };
   }
 
-  private openScrub({ dataFolder, scrub, nodeId }: ServeOptions, logger: Logger): NodeScrub {
+  private openScrub({ dataDirectory, scrub, nodeId }: ServeOptions, logger: Logger): NodeScrub {
     return new NodeScrub({
-      dataFolder,
+      dataDirectory,
       keys: this.keys,
       ...scrub,
       startMs: firstScrubDelayMs(nodeId),
@@ -312,7 +312,7 @@ export class Node {
   }
 
   private openHistory(
-    { dataFolder, historyBytesMax: bytesMax }: ServeOptions,
+    { dataDirectory, historyBytesMax: bytesMax }: ServeOptions,
     { clusterId, settings }: BootstrapRecord,
     pool: WorkerPool,
     logger: Logger,
@@ -321,7 +321,7 @@ export class Node {
     const freeBytesMin = (): number => this.space.wantedBytes;
     return new NodeHistory(
       {
-        dataFolder,
+        dataDirectory,
         keys: this.keys,
         clusterId,
         settings,

@@ -35,7 +35,7 @@ export const CONNECTIONS_PER_ADDRESS_MAX: number = HTTP_CONNECTIONS_MAX;
 
 export interface ServeOptions extends NodeAddresses {
   /** The data directory; created if missing. */
-  readonly dataFolder: string;
+  readonly dataDirectory: string;
   readonly httpEngine: 'auto' | 'uws' | 'node';
   /** `NAME` or `NAME:PORT`: allowed in Host and Origin, beside addresses and localhost. */
   readonly httpNames: readonly string[];

@@ -13,16 +13,16 @@ import { answerInitRequest, removeInitRequest } from './bootstrap/init-request.j
 import { misplacedDataIn } from './bootstrap/misplaced-data.js';
 import { type CurrentMembers, openPeerPort } from './bootstrap/peer-port.js';
 import {
-  checkStandaloneFolder,
+  checkStandaloneDirectory,
   checkStandaloneMembers,
-  markStandaloneFolder,
+  markStandaloneDirectory,
 } from './bootstrap/standalone.js';
 import { CleanupStack } from './cleanup-stack.js';
 import { openHttpEngine } from './http-engine.js';
 import { drawSeeds, Node } from './node.js';
 import { TransportSecurity } from './security/transport-security.js';
 import type { ServeOptions } from './serve-options.js';
-import { refuseNewerFolder } from './shard/folder-level.js';
+import { refuseNewerDirectory } from './shard/directory-level.js';
 import { openRedactionKey } from './shard/redaction-key.js';
 import { restoreStartInSlices } from './shard/start-state.js';
 import { StartupPort } from './startup-port.js';
@@ -52,9 +52,9 @@ export async function startNode(
   try {
     const security = await TransportSecurity.open(options, logger);
     cleanup.add(() => security.close());
-    const misplaced = misplacedDataIn(options.dataFolder);
+    const misplaced = misplacedDataIn(options.dataDirectory);
     if (misplaced !== '') throw new BootstrapRefused(misplaced);
-    checkStandaloneFolder(options);
+    checkStandaloneDirectory(options);
     const chosen = await openHttpEngine(options, security, logger);
     const probes = chosen && options.http && new StartupPort(chosen, options.http, options);
     cleanup.add(() => probes?.close());
@@ -63,25 +63,25 @@ export async function startNode(
     const opened = await openNodeLog(options, logger);
     cleanup.add(() => opened.log.close());
     await probes?.listen();
-    refuseNewerFolder(options.dataFolder, opened.state);
-    if (names !== null) names.key = await openRedactionKey(options.dataFolder);
+    refuseNewerDirectory(options.dataDirectory, opened.state);
+    if (names !== null) names.key = await openRedactionKey(options.dataDirectory);
     const current: CurrentMembers = { read: null };
     const onWaiting = (text: string): void => {
       // Anybody may read the probe, and the text of a joining node has its disk id.
       probes?.setReason(options.joins ? 'waiting to be added to the cluster' : text);
-      answerInitRequest(options.dataFolder, text);
+      answerInitRequest(options.dataDirectory, text);
     };
     const port = { opened, current, security, logger, stop, onWaiting };
     const { bootstrap, server } = await openPeerPort(options, port);
     cleanup.add(() => server.close());
     const record = await bootstrap.run();
-    removeInitRequest(options.dataFolder);
+    removeInitRequest(options.dataDirectory);
     probes?.setReason('the node is loading its state');
     stop.throwIfAborted();
     warnOfSettings(options.settings, record, logger);
-    const { dataFolder } = options;
+    const { dataDirectory } = options;
     const { firstIndex } = opened.state;
-    const from = { dataFolder, snapshot: opened.snapshot, firstIndex, hashSeeds: drawSeeds() };
+    const from = { dataDirectory, snapshot: opened.snapshot, firstIndex, hashSeeds: drawSeeds() };
     const start = await restoreStartInSlices({ ...from, keys: opened.encryption?.keys }, logger);
     const spans = await openSpans(options, record, logger);
     if (spans !== null) cleanup.add(() => spans.close());
@@ -103,10 +103,10 @@ async function openNodeLog(options: ServeOptions, logger: Logger): Promise<Opene
   const masterKeys = await readMasterKeys(options.keySources);
   for (const problem of masterKeys?.problems ?? []) logger.warn({}, problem);
   // This is the last log line if a damaged file makes LMDB abort the process.
-  logger.info({ data: options.dataFolder }, 'opening the log');
-  markStandaloneFolder(options);
+  logger.info({ data: options.dataDirectory }, 'opening the log');
+  markStandaloneDirectory(options);
   return openLog({
-    folder: options.dataFolder,
+    directory: options.dataDirectory,
     nodeId: options.nodeId,
     masterKeys,
     onFatal: (reason) => logger.fatal({ reason }, 'the log has failed; this node ends'),

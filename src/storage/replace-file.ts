@@ -1,7 +1,7 @@
 /** Replaces a file atomically and durably: a reader sees the old content or the new. */
 import fs from 'node:fs';
 import path from 'node:path';
-import { syncFolder } from './sync-folder.js';
+import { syncDirectory } from './sync-directory.js';
 
 /** The text is first written to `draft`, with the other options, and then renamed. */
 export function replaceFile(
@@ -11,5 +11,5 @@ export function replaceFile(
 ): void {
   fs.writeFileSync(draft, text, { ...options, flush: true });
   fs.renameSync(draft, file);
-  syncFolder(path.dirname(file));
+  syncDirectory(path.dirname(file));
 }

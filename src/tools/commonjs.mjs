@@ -15,15 +15,15 @@ const ENTRIES = ['client/index', 'guards/index', 'testing/index'];
 /**
  * The files of a build that `entries` need, themselves included.
  *
- * @param {string} folder holds the build
- * @param {string[]} entries relative to `folder`, without an extension
+ * @param {string} directory holds the build
+ * @param {string[]} entries relative to `directory`, without an extension
  * @param {'.js' | '.d.ts'} extension
- * @returns {string[]} relative to `folder`
+ * @returns {string[]} relative to `directory`
  */
-export function importClosure(folder, entries, extension) {
+export function importClosure(directory, entries, extension) {
   const files = new Set(entries.map((entry) => entry + extension));
   for (const file of files) {
-    const text = fs.readFileSync(path.join(folder, file), 'utf8');
+    const text = fs.readFileSync(path.join(directory, file), 'utf8');
     for (const { fileName } of ts.preProcessFile(text, true, true).importedFiles) {
       if (!fileName.startsWith('.')) continue;
       files.add(path.join(path.dirname(file), fileName.replace(/\.js$/, extension)));

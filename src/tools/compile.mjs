@@ -10,7 +10,7 @@ import ts from 'typescript';
 import { constantBindings } from './constant-bindings.mjs';
 import { listFiles, root } from './project.mjs';
 
-const folders = ['src', 'test', 'loadtest', 'native-bench'];
+const directories = ['src', 'test', 'loadtest', 'native-bench'];
 const copied = new Set(['.html', '.css', '.svg', '.json', '.sql', '.lua']);
 const stepChangedMs = fs.statSync(path.join(root, 'src/tools/constant-bindings.mjs')).mtimeMs;
 
@@ -56,7 +56,7 @@ export function compile() {
   const options = readOptions();
   const wanted = new Set();
   let written = 0;
-  for (const file of listFiles(folders)) {
+  for (const file of listFiles(directories)) {
     const target = outputOf(file);
     if (target === undefined) continue;
     wanted.add(target);
@@ -78,7 +78,7 @@ export function compile() {
     writeWhole(output, result === null ? text : result.outputText);
     written += 1;
   }
-  const outputs = folders.map((folder) => path.join('dist-test', folder));
+  const outputs = directories.map((directory) => path.join('dist-test', directory));
   for (const file of listFiles(outputs)) {
     if (wanted.has(file) || !/\.(js|html|css)$/.test(file)) continue;
     fs.rmSync(path.join(root, file), { force: true });

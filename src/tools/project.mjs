@@ -14,14 +14,15 @@ import { fileURLToPath } from 'node:url';
 export const root = fileURLToPath(new URL('../..', import.meta.url)).replace(/\/$/, '');
 
 /**
- * The sorted paths of all files below `folders`, relative to the root. Missing ones are skipped.
+ * The sorted paths of all files below `directories`, relative to the root. Missing ones are
+ * skipped.
  */
-export function listFiles(folders) {
+export function listFiles(directories) {
   const found = [];
-  const visit = (folder) => {
-    const entries = fs.readdirSync(path.join(root, folder), { withFileTypes: true });
+  const visit = (directory) => {
+    const entries = fs.readdirSync(path.join(root, directory), { withFileTypes: true });
     for (const entry of entries) {
-      const name = path.join(folder, entry.name);
+      const name = path.join(directory, entry.name);
       if (entry.isDirectory()) {
         if (entry.name !== 'node_modules' && !entry.name.startsWith('.')) visit(name);
       } else if (entry.isFile()) {
@@ -29,8 +30,8 @@ export function listFiles(folders) {
       }
     }
   };
-  for (const folder of folders) {
-    if (fs.existsSync(path.join(root, folder))) visit(folder);
+  for (const directory of directories) {
+    if (fs.existsSync(path.join(root, directory))) visit(directory);
   }
   return found.sort();
 }

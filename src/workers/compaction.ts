@@ -16,15 +16,19 @@ import { FailedWrite } from '../storage/failed-write.js';
 import { SNAPSHOT_ROWS_AT_ONCE } from '../storage/limits.js';
 import { type EntryVisitor, readSealed } from '../storage/log/sealed-reader.js';
 import { restoreNow } from '../storage/snapshots/restore.js';
+import {
+  draftPath,
+  removeSnapshot,
+  snapshotPath,
+} from '../storage/snapshots/snapshot-directory.js';
 import { readManifest, SnapshotFiles } from '../storage/snapshots/snapshot-files.js';
-import { draftPath, removeSnapshot, snapshotPath } from '../storage/snapshots/snapshot-folder.js';
 import type { SnapshotManifest } from '../wire/disk/snapshot-manifest.js';
 import { Pace } from './pace.js';
 import { openImage, type StateImage } from './state-image.js';
 import { threadGuard } from './termination.js';
 
 export interface CompactionTask {
-  readonly dataFolder: string;
+  readonly dataDirectory: string;
   readonly keys?: OptionalKeys;
   /** The index of the draft; the log is sealed after it. */
   readonly index: number;
@@ -61,29 +65,37 @@ interface Drafted extends Base {
 }
 
 function openBase(task: CompactionTask): Base {
-  const { dataFolder, baseIndex, clusterId, settings } = task;
+  const { dataDirectory, baseIndex, clusterId, settings } = task;
   if (baseIndex === 0)
     return { machine: LockMachine.forWorker(settings, wordsOf(clusterId)), term: 0 };
-  const folder = snapshotPath(dataFolder, baseIndex);
-  const manifest = readManifest(folder);
-  if (typeof manifest === 'string') throw new Error(`snapshot ${folder}: ${manifest}`);
-  const machine = restoreNow(folder, manifest, new Uint32Array(2), task.keys, DigestMode.OnDemand);
-  if (typeof machine === 'string') throw new Error(`snapshot ${folder}: ${machine}`);
+  const directory = snapshotPath(dataDirectory, baseIndex);
+  const manifest = readManifest(directory);
+  if (typeof manifest === 'string') throw new Error(`snapshot ${directory}: ${manifest}`);
+  const machine = restoreNow(
+    directory,
+    manifest,
+    new Uint32Array(2),
+    task.keys,
+    DigestMode.OnDemand,
+  );
+  if (typeof machine === 'string') throw new Error(`snapshot ${directory}: ${machine}`);
   return { machine, term: manifest.term };
 }
 
 /** Reads through LMDB, so the pool must not terminate the thread meanwhile. */
 function readEntries(task: CompactionTask, from: number, visit: EntryVisitor): void {
-  const logFolder = path.join(task.dataFolder, 'log');
+  const logDirectory = path.join(task.dataDirectory, 'log');
   const visitUnlessClosing: EntryVisitor = (index, term, data) => {
     threadGuard.throwIfClosing();
     visit(index, term, data);
   };
-  threadGuard.protect(() => readSealed(logFolder, from, task.index, visitUnlessClosing, task.keys));
+  threadGuard.protect(() =>
+    readSealed(logDirectory, from, task.index, visitUnlessClosing, task.keys),
+  );
 }
 
-function newDraft({ dataFolder, index, keys }: CompactionTask): SnapshotFiles {
-  return new SnapshotFiles(draftPath(dataFolder, index), { index, keys });
+function newDraft({ dataDirectory, index, keys }: CompactionTask): SnapshotFiles {
+  return new SnapshotFiles(draftPath(dataDirectory, index), { index, keys });
 }
 
 function replay(task: CompactionTask, nowMs: () => number): Drafted {
@@ -112,7 +124,7 @@ function copy(task: CompactionTask, image: StateImage, nowMs: () => number): Dra
     const machine = copyRows(task, image, draft, new Pace(nowMs));
     return { machine, term, draft, builtMs: nowMs() };
   } catch (error) {
-    if (!(error instanceof FailedWrite)) removeSnapshot(draft.folder);
+    if (!(error instanceof FailedWrite)) removeSnapshot(draft.directory);
     throw error;
   }
 }

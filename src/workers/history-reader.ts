@@ -13,7 +13,7 @@ import {
   type HistoryBase,
   historyBases,
   snapshotPaths,
-} from '../storage/history/history-folder.js';
+} from '../storage/history/history-directory.js';
 import { SealedWalk } from '../storage/history/sealed-walk.js';
 import { restoreNow } from '../storage/snapshots/restore.js';
 import { readManifest } from '../storage/snapshots/snapshot-files.js';
@@ -25,7 +25,7 @@ import { HISTORY_CURSORS_MAX, HISTORY_SLICE_MS } from './limits.js';
 const ENTRIES_PER_CLOCK_CHECK = 16;
 
 export interface HistoryReaderOptions {
-  readonly dataFolder: string;
+  readonly dataDirectory: string;
   readonly keys?: OptionalKeys;
   /** ID_BYTES of the cluster. */
   readonly clusterId: Uint8Array;
@@ -72,10 +72,10 @@ class Cursor {
 
   constructor(
     private readonly machine: LockMachine,
-    { dataFolder, keys }: HistoryReaderOptions,
+    { dataDirectory, keys }: HistoryReaderOptions,
   ) {
     this.replayer = new Replayer(machine);
-    this.walk = new SealedWalk(dataFolder, machine.appliedIndex, keys);
+    this.walk = new SealedWalk(dataDirectory, machine.appliedIndex, keys);
   }
 
   /** Revision of the next event it gives. */
@@ -133,7 +133,7 @@ export class HistoryReader {
     for (;;) {
       let tried = -1;
       try {
-        const bases = historyBases(this.options.dataFolder);
+        const bases = historyBases(this.options.dataDirectory);
         const base = bases.findLast(({ revision }) => revision < ask.from);
         tried = base?.index ?? -1;
         return this.readFrom(base, ask);
@@ -192,18 +192,18 @@ export class HistoryReader {
   }
 
   private machineAt({ index }: HistoryBase): LockMachine {
-    const { clusterId, dataFolder, settings, keys } = this.options;
+    const { clusterId, dataDirectory, settings, keys } = this.options;
     if (index === 0) return LockMachine.forWorker(settings, wordsOf(clusterId));
     let fault = '';
     // The snapshot may move to the history while it is read, so try both paths.
-    for (const folder of snapshotPaths(dataFolder, index)) {
-      const manifest = readManifest(folder);
+    for (const directory of snapshotPaths(dataDirectory, index)) {
+      const manifest = readManifest(directory);
       const found =
         typeof manifest === 'string'
           ? manifest
-          : restoreNow(folder, manifest, new Uint32Array(2), keys, DigestMode.OnDemand);
+          : restoreNow(directory, manifest, new Uint32Array(2), keys, DigestMode.OnDemand);
       if (typeof found !== 'string') return found;
-      fault += `snapshot ${folder}: ${found}. `;
+      fault += `snapshot ${directory}: ${found}. `;
     }
     throw new Error(fault);
   }

@@ -9,19 +9,19 @@ import {
   keepSegments as linkSegments,
   keepSnapshots as moveSnapshots,
   trimHistory,
-} from '../storage/history/history-folder.js';
+} from '../storage/history/history-directory.js';
 import {
   draftPath,
   incomingPath,
   publishSnapshot,
   removeOlder,
   removeSnapshot,
-} from '../storage/snapshots/snapshot-folder.js';
+} from '../storage/snapshots/snapshot-directory.js';
 import { type CompactionResult, type CompactionTask, compactLog } from './compaction.js';
 import { threadGuard } from './termination.js';
 
 export interface SnapshotName {
-  readonly dataFolder: string;
+  readonly dataDirectory: string;
   readonly keys?: OptionalKeys;
   readonly index: number;
 }
@@ -36,32 +36,32 @@ export function fetch(task: FetchTask): Promise<Written<FetchResult>> {
   return threadGuard.terminable(() => written(() => fetchSnapshot(task)));
 }
 
-export function publishDraft({ dataFolder, index, keys }: SnapshotName): void {
-  publishSnapshot(dataFolder, draftPath(dataFolder, index), index, keys);
+export function publishDraft({ dataDirectory, index, keys }: SnapshotName): void {
+  publishSnapshot(dataDirectory, draftPath(dataDirectory, index), index, keys);
 }
 
 /** Publishes a fetched snapshot and deletes all older ones. */
-export function publishFetched({ dataFolder, index, keys }: SnapshotName): void {
-  publishSnapshot(dataFolder, incomingPath(dataFolder, index), index, keys);
-  removeOlder(dataFolder, index);
+export function publishFetched({ dataDirectory, index, keys }: SnapshotName): void {
+  publishSnapshot(dataDirectory, incomingPath(dataDirectory, index), index, keys);
+  removeOlder(dataDirectory, index);
 }
 
-export function discardDraft({ dataFolder, index }: SnapshotName): void {
-  removeSnapshot(draftPath(dataFolder, index));
+export function discardDraft({ dataDirectory, index }: SnapshotName): void {
+  removeSnapshot(draftPath(dataDirectory, index));
 }
 
-export function discardFetched({ dataFolder, index }: SnapshotName): void {
-  removeSnapshot(incomingPath(dataFolder, index));
+export function discardFetched({ dataDirectory, index }: SnapshotName): void {
+  removeSnapshot(incomingPath(dataDirectory, index));
 }
 
 /** Deletes the snapshots before `index`. */
-export function removeBefore({ dataFolder, index }: SnapshotName): void {
-  removeOlder(dataFolder, index);
+export function removeBefore({ dataDirectory, index }: SnapshotName): void {
+  removeOlder(dataDirectory, index);
 }
 
 /** Keeps the segments that the log is about to drop, those before `index`. */
-export function keepSegments({ dataFolder, index }: SnapshotName): void {
-  linkSegments(dataFolder, index);
+export function keepSegments({ dataDirectory, index }: SnapshotName): void {
+  linkSegments(dataDirectory, index);
 }
 
 export interface HistoryBound extends SnapshotName {
@@ -73,8 +73,8 @@ export interface HistoryBound extends SnapshotName {
 
 /** Moves the snapshots before `index` into the history, and trims it. */
 export function keepSnapshots(bound: HistoryBound): HistoryShape {
-  const { dataFolder, index, bytesMax, freeBytesMin } = bound;
-  if (bytesMax === 0) removeOlder(dataFolder, index);
-  else moveSnapshots(dataFolder, index);
-  return trimHistory(dataFolder, bytesMax, freeBytesMin);
+  const { dataDirectory, index, bytesMax, freeBytesMin } = bound;
+  if (bytesMax === 0) removeOlder(dataDirectory, index);
+  else moveSnapshots(dataDirectory, index);
+  return trimHistory(dataDirectory, bytesMax, freeBytesMin);
 }

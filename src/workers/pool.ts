@@ -8,7 +8,7 @@ import { Piscina } from 'piscina';
 import type { FetchTask } from '../net/peers/snapshot-client.js';
 import type { FetchResult } from '../net/peers/snapshot-fetch.js';
 import { receivedFrom, type Written } from '../storage/failed-write.js';
-import type { HistoryShape } from '../storage/history/history-folder.js';
+import type { HistoryShape } from '../storage/history/history-directory.js';
 import type { CompactionResult, CompactionTask } from './compaction.js';
 import type { HistoryBound, SnapshotName } from './jobs.js';
 import { TerminationGuard } from './termination.js';
@@ -29,7 +29,7 @@ const YOUNG_GENERATION_FLAG = '--max-semi-space-size=2';
 const CLOSE_POLL_MS = 5;
 
 /** Jobs on a snapshot that return nothing. */
-export type FolderJob =
+export type DirectoryJob =
   | 'publishDraft'
   | 'publishFetched'
   | 'discardDraft'
@@ -70,7 +70,7 @@ export class WorkerPool {
   }
 
   /** Resolves when the job is done, durably; rejects with the system's error. */
-  async run(job: FolderJob, name: SnapshotName): Promise<void> {
+  async run(job: DirectoryJob, name: SnapshotName): Promise<void> {
     await this.carryOut(job, name);
   }
 

@@ -9,7 +9,7 @@ import { SCRUB_REST, type ScrubResult, scrubPass } from '../storage/scrub/scrub-
 import { lowerThreadPriority } from './thread-priority.js';
 
 export interface ScrubTask {
-  readonly dataFolder: string;
+  readonly dataDirectory: string;
   readonly keys?: OptionalKeys;
   readonly bytesPerSecond: number;
   /** Delay before suspected damage is read again. */
@@ -44,7 +44,7 @@ async function keepPace(bytes: number, sinceMs: number): Promise<void> {
 }
 
 async function run(): Promise<void> {
-  const pass = scrubPass(task.dataFolder, (fault) => post({ kind: 'fault', fault }), task.keys);
+  const pass = scrubPass(task.dataDirectory, (fault) => post({ kind: 'fault', fault }), task.keys);
   let slice = 0;
   let sinceMs = performance.now();
   for (let step = pass.next(); ; step = pass.next()) {

@@ -85,7 +85,7 @@ class Site {
         String(HISTORY_MIB),
         ...(hasLogLife ? LOG_LIFE_WORDS : []),
       ],
-      prepareFolder: (nodeId, folder) => this.prepare(nodeId, folder),
+      prepareDirectory: (nodeId, directory) => this.prepare(nodeId, directory),
       ...(nodeProgram === undefined ? {} : { nodeProgram: () => nodeProgram }),
       ...(namespaces === null
         ? {}
@@ -96,7 +96,7 @@ class Site {
     });
   }
 
-  /** Before the nodes' folders are removed: a mount point cannot be. */
+  /** Before the nodes' directories are removed: a mount point cannot be. */
   unmount(): void {
     for (const disk of this.disks) disk.unmount();
   }
@@ -106,16 +106,16 @@ class Site {
     this.namespaces?.close();
   }
 
-  private prepare(nodeId: number, folder: string): void {
+  private prepare(nodeId: number, directory: string): void {
     if (nodeId === SMALL_DISK_NODE) {
-      const disk = SmallDisk.mount(folder);
+      const disk = SmallDisk.mount(directory);
       if (typeof disk === 'string') this.say(`SKIPPED: full disk, not permitted here: ${disk}`);
       else {
         this.disks.push(disk);
         this.smallDisk = { nodeId, disk };
       }
     }
-    if (hasShim()) this.shims.set(nodeId, new Shim(folder));
+    if (hasShim()) this.shims.set(nodeId, new Shim(directory));
   }
 }
 
@@ -289,9 +289,9 @@ function report(users: Users, faults: RealFaults, say: (line: string) => void): 
 }
 
 function keep(history: History, say: (line: string) => void): void {
-  const folder = projectFile('dist-test/chaos');
-  mkdirSync(folder, { recursive: true });
-  const file = path.join(folder, 'history.jsonl');
+  const directory = projectFile('dist-test/chaos');
+  mkdirSync(directory, { recursive: true });
+  const file = path.join(directory, 'history.jsonl');
   writeFileSync(file, history.toLines());
   say(`history: ${path.relative(projectFile(''), file)}`);
 }

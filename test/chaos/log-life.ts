@@ -112,7 +112,7 @@ export class LogLife {
     const { cluster } = this;
     this.wipedTimelines.push(this.timelineOf(nodeId));
     this.outputOffsets.set(nodeId, cluster.output(nodeId).length);
-    rmSync(cluster.dataFolder(nodeId), { recursive: true });
+    rmSync(cluster.dataDirectory(nodeId), { recursive: true });
     const joining = joiningWords(await cluster.join(nodeId));
     const more = ['--reason', 'chaos', '--catch-up', `${PATIENCE_MS}ms`];
     const words = ['member', 'replace', String(nodeId), ...joining, ...more];

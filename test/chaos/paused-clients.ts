@@ -94,7 +94,7 @@ class PausedClient {
 export async function runPausedClients({ minutes, seed, say }: ChaosPlan): Promise<number> {
   say(`clients stopped for ${STOP_MS} ms, TTL 2 s, for ${minutes} minutes, seed ${seed}`);
   const cluster = await Cluster.start({ logLevel: 'warn' });
-  const file = new FencedFile(path.join(cluster.folder, 'counter'));
+  const file = new FencedFile(path.join(cluster.directory, 'counter'));
   const { endpointList } = cluster;
   const clients = Array.from({ length: CLIENTS }, () => new PausedClient(endpointList, file));
   try {

@@ -7,13 +7,13 @@ import { LOG_FREE_BYTES_MIN } from '../../src/limits.js';
 const SIZE_MIB = 400;
 
 export class SmallDisk {
-  private constructor(private readonly folder: string) {}
+  private constructor(private readonly directory: string) {}
 
-  /** Mounts it on `folder`, or says why not. */
-  static mount(folder: string, mib = SIZE_MIB): SmallDisk | string {
-    const words = ['-t', 'tmpfs', '-o', `size=${mib}m`, 'tmpfs', folder];
+  /** Mounts it on `directory`, or says why not. */
+  static mount(directory: string, mib = SIZE_MIB): SmallDisk | string {
+    const words = ['-t', 'tmpfs', '-o', `size=${mib}m`, 'tmpfs', directory];
     const result = spawnSync('mount', words, { encoding: 'utf8' });
-    return result.status === 0 ? new SmallDisk(folder) : `mount: ${result.stderr.trim()}`;
+    return result.status === 0 ? new SmallDisk(directory) : `mount: ${result.stderr.trim()}`;
   }
 
   /**
@@ -21,7 +21,7 @@ export class SmallDisk {
    * filled by the next call.
    */
   fill(leftBytes = LOG_FREE_BYTES_MIN / 2): void {
-    const { bavail, bsize } = statfsSync(this.folder);
+    const { bavail, bsize } = statfsSync(this.directory);
     const bytes = bavail * bsize - leftBytes;
     if (bytes >= bsize) appendFileSync(this.filling, Buffer.alloc(bytes - (bytes % bsize), 1));
   }
@@ -31,10 +31,10 @@ export class SmallDisk {
   }
 
   unmount(): void {
-    spawnSync('umount', ['-l', this.folder]);
+    spawnSync('umount', ['-l', this.directory]);
   }
 
   private get filling(): string {
-    return path.join(this.folder, 'filling');
+    return path.join(this.directory, 'filling');
   }
 }

@@ -36,11 +36,11 @@ t.test('SIGTERM is an orderly end with status 0; --bootstrap again changes nothi
   await cluster.settled();
 });
 
-t.test('a second process on one folder is refused with 78', async (t) => {
+t.test('a second process on one directory is refused with 78', async (t) => {
   const second = await Cluster.start({
     test: t,
     nodes: 1,
-    nodeArguments: () => ['--data', cluster.dataFolder(1)],
+    nodeArguments: () => ['--data', cluster.dataDirectory(1)],
     waitsForLeader: false,
   });
   t.equal(await second.ended(1), 'status 78');
@@ -51,7 +51,7 @@ t.test('a wiped node is refused with 78 and does not touch the cluster', async (
   const leader = await cluster.leader();
   const victim = cluster.nodeIds.find((nodeId) => nodeId !== leader) ?? 0;
   await cluster.kill(victim);
-  rmSync(cluster.dataFolder(victim), { recursive: true });
+  rmSync(cluster.dataDirectory(victim), { recursive: true });
   for (const isBootstrap of [false, true]) {
     cluster.launchOnly(victim, isBootstrap);
     t.equal(await cluster.ended(victim), 'status 78');

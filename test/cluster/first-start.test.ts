@@ -3,7 +3,7 @@ import fs from 'node:fs';
 import { get } from 'node:http';
 import path from 'node:path';
 import t, { type Test } from 'tap';
-import { issueInto } from '../../src/ops/certificates/certificate-folder.js';
+import { issueInto } from '../../src/ops/certificates/certificate-directory.js';
 import { startCluster } from '../../src/testing/index.js';
 import { matchExactly } from '../repo/match-exactly.js';
 import { Cli, runCli } from './harness/cli.js';
@@ -78,12 +78,12 @@ t.test('a node without peers is a cluster, and stays that cluster', async (t) =>
 });
 
 t.test('a data directory inside the data directory is never passed over', async (t) => {
-  const folder = t.testdir();
-  const restored = path.join(folder, 'restored');
+  const directory = t.testdir();
+  const restored = path.join(directory, 'restored');
   const inner = new Cli(t, ['serve', '--data', restored, ...flagsOf(await reserve())]);
   await waitFor('the node to serve', () => inner.out.includes('"serving"'));
   await stop(t, inner);
-  const [at, other, data] = [await reserve(), await reserve(), path.join(folder, 'data')];
+  const [at, other, data] = [await reserve(), await reserve(), path.join(directory, 'data')];
   const peers = [`--peers=1=${at.peer},2=${other.peer}`, '--node-id=1'];
   const serve = ['serve', '--data', data, ...flagsOf(at), ...peers];
   const waiting = new Cli(t, serve);
@@ -93,12 +93,12 @@ t.test('a data directory inside the data directory is never passed over', async 
   matchExactly(t, await runCli(t, ['init', '--data', data]), { status: 78, err: found });
   await stop(t, waiting);
   matchExactly(t, await runCli(t, serve), { status: 78, out: found });
-  fs.renameSync(path.join(data, 'node-1'), path.join(folder, 'node-1'));
+  fs.renameSync(path.join(data, 'node-1'), path.join(directory, 'node-1'));
   fs.rmSync(data, { recursive: true });
-  const alone = ['serve', '--data', folder, ...flagsOf(at)];
+  const alone = ['serve', '--data', directory, ...flagsOf(at)];
   matchExactly(t, await runCli(t, alone), { status: 78, out: found });
   const check = ['serve', '--check', '--data'];
-  matchExactly(t, await runCli(t, [...check, folder]), { status: 78, err: found });
+  matchExactly(t, await runCli(t, [...check, directory]), { status: 78, err: found });
   matchExactly(t, await runCli(t, [...check, process.execPath]), {
     status: 78,
     err: /not a directory/,
@@ -106,12 +106,12 @@ t.test('a data directory inside the data directory is never passed over', async 
 });
 
 t.test('nodes with one file answer probes and wait, until init creates the cluster', async (t) => {
-  const folder = t.testdir();
+  const directory = t.testdir();
   const places = [await reserve(), await reserve()];
   const [first, second] = places as [Addresses, Addresses];
   const subjects = [1, 2].map((nodeId) => ({ nodeId, hosts: ['127.0.0.1'] }));
-  await issueInto({ folder, subjects, isNewAuthority: true, replaces: false });
-  const config = path.join(folder, 'holdfast.yaml');
+  await issueInto({ directory, subjects, isNewAuthority: true, replaces: false });
+  const config = path.join(directory, 'holdfast.yaml');
   const list = (port: keyof Addresses): string => places.map((at) => at[port]).join(', ');
   fs.writeFileSync(
     config,
@@ -124,7 +124,7 @@ http-prefix: /locks\ntls:\n  cert: node-{node-id}.crt\n  key: node-{node-id}.key
       HOLDFAST_NODE_ID: `${nodeId}`,
       HOLDFAST_HTTP: http,
     });
-  const data = path.join(folder, 'data-1');
+  const data = path.join(directory, 'data-1');
   const alone = ['serve', '--data', data, ...flagsOf(await reserve())];
   const init = (...flags: string[]) => runInProcess(['init', '--data', data, ...flags]);
   matchExactly(t, await init('--timeout=1ms'), { status: 69, err: /no node is running/ });

@@ -36,9 +36,9 @@ async function useGenerator(cluster: Cluster): Promise<void> {
 }
 
 /** The decoded operations in a log, from each opening of a session to the next. */
-function operationsBySession(dataFolder: string): unknown[][][] {
+function operationsBySession(dataDirectory: string): unknown[][][] {
   const sessions: unknown[][][] = [];
-  visitLog(dataFolder, (data, start, end) => {
+  visitLog(dataDirectory, (data, start, end) => {
     const operation = unpackValue(Uint8Array.from(data), start, end) as unknown[];
     if (operation[0] === CommandKind.SessionOpen) sessions.push([]);
     else sessions.at(-1)?.push(operation);
@@ -56,7 +56,7 @@ t.test('the generator’s acquires and releases have the fields of the client’
   await useClient(cluster);
   await useGenerator(cluster);
   await cluster.kill(1);
-  const [client, generator] = operationsBySession(cluster.dataFolder(1)).map((operations) => {
+  const [client, generator] = operationsBySession(cluster.dataDirectory(1)).map((operations) => {
     const acquires = operations.filter(([kind]) => kind === CommandKind.Acquire);
     const releases = operations.filter(([kind]) => kind === CommandKind.Release);
     return {

@@ -89,7 +89,7 @@ t.test('one that joins is killed while it catches up, and once more', async (t) 
   t.equal(new Set(statuses.map(({ digest }) => digest)).size, 1, 'one digest');
 });
 
-t.test('a damaged folder that knows nobody who is left is repaired by way of one', async (t) => {
+t.test('a damaged directory that knows nobody who is left is repaired by way of one', async (t) => {
   await cluster.kill(4);
   const { status, text } = await repair(4, 7);
   t.equal(status, 0, text);
@@ -104,11 +104,11 @@ async function repair(
   nodeId: number,
   known: number,
 ): Promise<{ status: number | string; text: string }> {
-  const folder = cluster.dataFolder(nodeId);
-  const [segment = ''] = readdirSync(path.join(folder, 'log'));
-  truncateSync(path.join(folder, 'log', segment, 'data.mdb'), 4_096);
+  const directory = cluster.dataDirectory(nodeId);
+  const [segment = ''] = readdirSync(path.join(directory, 'log'));
+  truncateSync(path.join(directory, 'log', segment, 'data.mdb'), 4_096);
   const peers = ['--peers', `${known}=${cluster.peerEndpoint(known)}`];
-  const words = ['repair', '--folder', folder, '--endpoints', cluster.endpointList, ...peers];
+  const words = ['repair', '--folder', directory, '--endpoints', cluster.endpointList, ...peers];
   const cli = new Cli(t, words);
   const isWaiting = (): boolean => (cli.out + cli.err).includes('waiting for a snapshot');
   await waitFor('the repair to wait or end', () => isWaiting() || cli.child.exitCode !== null);

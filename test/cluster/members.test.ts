@@ -60,11 +60,11 @@ t.test('all are replaced under load: every hold stays, who went ends by itself',
 t.test('a node whose disk is lost comes back by replacement only', async (t) => {
   const victim = 7;
   await cluster.kill(victim);
-  rmSync(cluster.dataFolder(victim), { recursive: true });
+  rmSync(cluster.dataDirectory(victim), { recursive: true });
   cluster.launchOnly(victim);
   t.equal(await cluster.ended(victim), 'status 78');
   t.match(cluster.output(victim), /start the node with --join .* holdfast member replace/);
-  rmSync(cluster.dataFolder(victim), { recursive: true });
+  rmSync(cluster.dataDirectory(victim), { recursive: true });
   const joining = await cluster.join(victim);
   await member('replace', String(victim), ...joiningWords(joining));
   const statuses = await cluster.settled();

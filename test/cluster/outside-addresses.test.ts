@@ -20,7 +20,7 @@ const cluster = await Cluster.start({
   nodes: 3,
   nodeArguments: () => ['--clients', advertised],
 });
-const folder = t.testdir();
+const directory = t.testdir();
 
 /** A TCP proxy to the client port of the node that `pick` names for each connection. */
 async function proxy(pick: () => number): Promise<string> {
@@ -85,7 +85,7 @@ await t.test('status through a follower’s port finds that the cluster serves',
 });
 
 await t.test('backup and snapshot learn the peers from the cluster of the endpoints', async (t) => {
-  const backup = await run(`backup --to ${path.join(folder, 'right')}`, forwarded);
+  const backup = await run(`backup --to ${path.join(directory, 'right')}`, forwarded);
   t.equal(backup.status, 0, backup.out);
   t.equal(backup.json.cluster_id, client.clusterId);
   const { snapshots } = (await run('snapshot', balancer)).json;
@@ -93,7 +93,7 @@ await t.test('backup and snapshot learn the peers from the cluster of the endpoi
 });
 
 await t.test('a peer or HTTP port of another cluster is refused', async (t) => {
-  const to = path.join(folder, 'wrong');
+  const to = path.join(directory, 'wrong');
   const peers = `--peers ${other.peerEndpoint(1)}`;
   const http = `--http ${new URL(other.httpUrl(1)).host}`;
   for (const words of [`backup --to ${to} ${peers}`, `snapshot ${peers}`, `verify ${http}`]) {

@@ -21,9 +21,9 @@ t.test('what a guard refuses shows in the audit stream and in metrics', async (t
   const cluster = await Cluster.start({ test: t, nodes: 1 });
   const client = await connect({ endpoints: cluster.endpoints });
   t.teardown(() => client.close());
-  const folder = mkdtempSync(path.join(tmpdir(), 'holdfast-refusals-'));
-  t.teardown(() => rmSync(folder, { recursive: true, force: true }));
-  const database = await openDatabase(path.join(folder, 'guarded.sqlite'));
+  const directory = mkdtempSync(path.join(tmpdir(), 'holdfast-refusals-'));
+  t.teardown(() => rmSync(directory, { recursive: true, force: true }));
+  const database = await openDatabase(path.join(directory, 'guarded.sqlite'));
   t.teardown(() => database.close());
 
   const refusals = new RefusalBatches(new ClusterReporter(client.admin));

@@ -54,12 +54,12 @@ for (const [how, ending] of [
   ['is killed', "process.kill(process.pid, 'SIGKILL');"],
 ]) {
   t.test(`the node ends with a program that ${how}`, async (t) => {
-    const folder = t.testdir({});
+    const directory = t.testdir({});
     const entry = pathToFileURL(compiledFile('src/testing/index.ts'));
     const program = `import { writeSync } from 'node:fs'; import { startCluster } from '${entry}';
       writeSync(1, (await startCluster()).httpUrl); ${ending}`;
     const words = ['--input-type=module', '-e', program];
-    const env = { ...process.env, TMPDIR: folder };
+    const env = { ...process.env, TMPDIR: directory };
     const { stdout } = await promisify(execFile)(process.execPath, words, { env }).catch((e) => e);
     t.match(stdout, /^http:/);
     const isGone = () =>
@@ -68,6 +68,6 @@ for (const [how, ending] of [
         () => true,
       );
     await waitFor('the node to end', isGone);
-    if (ending === '') t.strictSame(readdirSync(folder), []);
+    if (ending === '') t.strictSame(readdirSync(directory), []);
   });
 }

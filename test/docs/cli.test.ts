@@ -30,10 +30,10 @@ t.test('exit statuses differ and keep clear of the shell’s own', async (t) => 
 
 /** The text of every source file that can raise a CLI error. */
 function sources(): string[] {
-  const files = ['src/cli', 'src/ops', 'src/server'].flatMap((folder) =>
-    readdirSync(projectFile(folder), { recursive: true, encoding: 'utf8' })
+  const files = ['src/cli', 'src/ops', 'src/server'].flatMap((directory) =>
+    readdirSync(projectFile(directory), { recursive: true, encoding: 'utf8' })
       .filter((name) => name.endsWith('.ts'))
-      .map((name) => path.join(folder, name)),
+      .map((name) => path.join(directory, name)),
   );
   return files.map((file) => readFileSync(projectFile(file), 'utf8'));
 }

@@ -7,7 +7,7 @@ import { projectFile } from '../repo/paths.js';
 import { codeBlocks, readPage } from './markdown.js';
 
 /** Unique to this process, since two test runs may share a clone. */
-const FOLDER = projectFile(`dist-test/readme-types-${process.pid}`);
+const DIRECTORY = projectFile(`dist-test/readme-types-${process.pid}`);
 
 const OPTIONS: ts.CompilerOptions = {
   module: ts.ModuleKind.NodeNext,
@@ -28,20 +28,20 @@ const SOURCES = {
   'wrong.mts': "import { connect } from 'holdfast';\nawait connect({ endpoints: 7401 });\n",
 };
 
-mkdirSync(FOLDER, { recursive: true });
-t.teardown(() => rmSync(FOLDER, { recursive: true, force: true }));
+mkdirSync(DIRECTORY, { recursive: true });
+t.teardown(() => rmSync(DIRECTORY, { recursive: true, force: true }));
 for (const [name, text] of Object.entries(SOURCES))
-  writeFileSync(path.join(FOLDER, name), text ?? '');
+  writeFileSync(path.join(DIRECTORY, name), text ?? '');
 
 /** One program for both files, so that the client and the libraries are parsed once. */
 const program = ts.createProgram(
-  Object.keys(SOURCES).map((name) => path.join(FOLDER, name)),
+  Object.keys(SOURCES).map((name) => path.join(DIRECTORY, name)),
   OPTIONS,
 );
 
 /** The errors of a strict compiler for a program that imports the client by the package's name. */
 function diagnose(name: keyof typeof SOURCES): string[] {
-  const parsed = program.getSourceFile(path.join(FOLDER, name));
+  const parsed = program.getSourceFile(path.join(DIRECTORY, name));
   const found: ts.Diagnostic[] = [...program.getSyntacticDiagnostics(parsed)];
   found.push(...program.getSemanticDiagnostics(parsed));
   return found.map(({ messageText }) => ts.flattenDiagnosticMessageText(messageText, '\n'));

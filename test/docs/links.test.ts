@@ -80,7 +80,7 @@ t.test('every kind of disk fault names a runbook', async (t) => {
   }
 });
 
-t.test('the index of docs links to every page, or to its folder', async (t) => {
+t.test('the index of docs links to every page, or to its directory', async (t) => {
   const reached = linkTargets(readPage('docs/README.md')).map((target) => {
     return path.join('docs', target.split('#')[0] ?? '');
   });

@@ -54,12 +54,12 @@ async function promtool(file: string): Promise<string> {
   }
 }
 
-/** promtool's verdict on whether the drill's alerts fired, and no others. Writes to `folder`. */
-export function judgeAlerts(name: DrillName, scrapes: Scrapes, folder: string): Promise<string> {
+/** promtool's verdict on whether the drill's alerts fired, and no others. Writes to `directory`. */
+export function judgeAlerts(name: DrillName, scrapes: Scrapes, directory: string): Promise<string> {
   const rings = new Set(RINGS[name]);
   const judged = ALERTS.filter((alert) => rings.has(alert) || !OF_THE_MACHINE.has(alert));
   const expected = new Map(judged.map((alert) => [alert, rings.has(alert)]));
-  const file = path.join(folder, 'rule-test.yml');
+  const file = path.join(directory, 'rule-test.yml');
   writeFileSync(file, scrapes.ruleTest(RULES, expected));
   return promtool(file);
 }

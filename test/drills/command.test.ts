@@ -12,7 +12,7 @@ import { waitFor } from '../cluster/harness/wait-for.js';
 t.test(
   'a drill prints a readable timeline; --keep leaves data and logs, and says where',
   async (t) => {
-    const { folder, environment } = scratch(t);
+    const { directory, environment } = scratch(t);
     const { status, out, err } = await runCli(t, ['drill', 'paused-owner', '--keep'], environment);
     t.equal(status, ExitCode.Ok, err);
     t.match(out, /^paused-owner: an old owner resumes after a long pause\n/);
@@ -21,9 +21,9 @@ t.test(
     t.match(out, /ended: expired, by time/);
     t.match(out, /last durable revision +\d+/);
     t.match(out, /\ncomplete, in [\d.]+ s\n$/);
-    const [name = ''] = readdirSync(folder);
-    t.ok(out.includes(`kept in ${path.join(folder, name)}\n`), out);
-    t.equal(readdirSync(path.join(folder, name, 'logs')).length, 5);
+    const [name = ''] = readdirSync(directory);
+    t.ok(out.includes(`kept in ${path.join(directory, name)}\n`), out);
+    t.equal(readdirSync(path.join(directory, name, 'logs')).length, 5);
   },
 );
 

@@ -15,8 +15,8 @@ import { Scrapes } from './scrapes.js';
 
 for (const name of DRILL_NAMES) {
   t.test(`drill ${name} is complete on a fresh cluster`, async (t) => {
-    const { folder, environment } = scratch(t);
-    const scrapes = new Scrapes(folder);
+    const { directory, environment } = scratch(t);
+    const scrapes = new Scrapes(directory);
     const end = await runCli(t, ['drill', name, '--json'], environment);
     await scrapes.end();
     t.equal(end.status, ExitCode.Ok, end.err);
@@ -39,7 +39,11 @@ for (const name of DRILL_NAMES) {
     t.ok((record?.story.length ?? 0) >= 5, `${record?.story.length} steps`);
     const named = record?.events.filter((event) => event.request_id === record.operation_id);
     t.equal(named?.length, 1, 'the operation of the record is in the audit stream');
-    t.same(readdirSync(folder), [], 'nothing is left behind');
-    t.match(await judgeAlerts(name, scrapes, folder), /SUCCESS/, 'its alerts fire, and no others');
+    t.same(readdirSync(directory), [], 'nothing is left behind');
+    t.match(
+      await judgeAlerts(name, scrapes, directory),
+      /SUCCESS/,
+      'its alerts fire, and no others',
+    );
   });
 }

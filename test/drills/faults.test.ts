@@ -24,7 +24,7 @@ const VIOLATED: Readonly<Record<DrillName, RegExp>> = {
 
 for (const name of DRILL_NAMES) {
   t.test(`drill ${name} fails without what it relies on`, async (t) => {
-    const { folder, environment } = scratch(t);
+    const { directory, environment } = scratch(t);
     const mode = { HOLDFAST_DRILL_TEST: 'unprotected' };
     const end = await runCli(t, ['drill', name], { ...environment, ...mode });
     t.equal(end.status, ExitCode.Refused, end.err);
@@ -32,6 +32,6 @@ for (const name of DRILL_NAMES) {
     t.match(end.err, VIOLATED[name]);
     t.match(end.out, /UNDER TEST: what the drill relies on was left out/);
     t.match(end.out, /NOT complete, in [\d.]+ s\n$/);
-    t.same(readdirSync(folder), [], 'nothing is left behind');
+    t.same(readdirSync(directory), [], 'nothing is left behind');
   });
 }

@@ -14,15 +14,15 @@ const SAMPLE = /^(holdfast_\w+)(\{[^}]*\})? (\S+)$/;
 const ABSENT = '_';
 
 /** The address of a node's HTTP port, as its newest log line says; null before it serves. */
-function httpOf(folder: string, nodeId: number): string | null {
+function httpOf(directory: string, nodeId: number): string | null {
   try {
-    const logs = readdirSync(folder, { recursive: true, encoding: 'utf8' });
+    const logs = readdirSync(directory, { recursive: true, encoding: 'utf8' });
     const name = logs.find((entry) => path.basename(entry) === `node-${nodeId}.log`);
     if (name === undefined) return null;
-    const text = readFileSync(path.join(folder, name), 'utf8');
+    const text = readFileSync(path.join(directory, name), 'utf8');
     return [...text.matchAll(/"http":"([^"]+)"/g)].at(-1)?.[1] ?? null;
   } catch {
-    return null; // the drill has just taken its folder away
+    return null; // the drill has just taken its directory away
   }
 }
 
@@ -53,8 +53,8 @@ export class Scrapes {
   private isOver = false;
   private readonly done: Promise<unknown>;
 
-  /** @param folder where the drill puts what it makes */
-  constructor(private readonly folder: string) {
+  /** @param directory where the drill puts what it makes */
+  constructor(private readonly directory: string) {
     this.done = Promise.all(NODES.map((nodeId) => this.follow(nodeId)));
   }
 
@@ -106,7 +106,7 @@ export class Scrapes {
   private async follow(nodeId: number): Promise<void> {
     let place: string | null = null;
     while (!this.isOver && place === null) {
-      place = httpOf(this.folder, nodeId);
+      place = httpOf(this.directory, nodeId);
       if (place === null) await pause(STEP_MS);
     }
     if (place !== null) await this.scrapeAll(nodeId, place);

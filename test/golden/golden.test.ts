@@ -12,13 +12,13 @@ import { runScript } from './script.js';
 
 const isUpdate = process.env['HOLDFAST_UPDATE_GOLDEN'] === '1';
 
-for (const [folder, Script, least] of [
+for (const [directory, Script, least] of [
   ['raft', RaftScript, 11],
   ['locks', LockScript, 12],
   ['watches', LockScript, 3],
 ] as const) {
-  const files = filesBelow(`test/golden/${folder}`);
-  t.ok(files.length >= least, `the scripts of ${folder} are there`);
+  const files = filesBelow(`test/golden/${directory}`);
+  t.ok(files.length >= least, `the scripts of ${directory} are there`);
   for (const file of files) {
     t.test(file, async (t) => {
       const expected = readFileSync(projectFile(file), 'utf8');

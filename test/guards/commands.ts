@@ -14,13 +14,13 @@ import { runGuard as run } from './run-guard.js';
 import { S3_ACCESS, S3_SECRET } from './servers/s3-server.js';
 
 /** The option that names a resource. */
-function storeWords({ kind, port, folder }: Place, cell: string): string[] {
+function storeWords({ kind, port, directory }: Place, cell: string): string[] {
   const words: Readonly<Record<Kind, string[]>> = {
     postgres: ['--postgres', `postgres://postgres@127.0.0.1:${port}/postgres`],
     redis: ['--redis', `redis://127.0.0.1:${port}`],
     s3: ['--s3', `http://127.0.0.1:${port}/guarded/cells/${cell}`],
-    sqlite: ['--sqlite', path.join(folder, 'guarded.sqlite')],
-    proxy: ['--sqlite', marksFileOf(folder)],
+    sqlite: ['--sqlite', path.join(directory, 'guarded.sqlite')],
+    proxy: ['--sqlite', marksFileOf(directory)],
   };
   return [...words[kind], '--timeout', '60s'];
 }
@@ -57,11 +57,11 @@ export async function commandCases(t: Test, { place }: Resource): Promise<void> 
 }
 
 /** What needs no store: usage, unreachable stores, the quarantine, the printed migration. */
-export async function plainCommandCases(t: Test, folder: string): Promise<void> {
+export async function plainCommandCases(t: Test, directory: string): Promise<void> {
   matchExactly(t, await run(['show', 'x']), { status: 64, err: /name one of/ });
   const two = ['--redis', 'redis://127.0.0.1:1', '--sqlite', 'x'];
   matchExactly(t, await run(['show', 'x', ...two]), { status: 64, err: /name one of/ });
-  const typo = path.join(folder, 'no-such.sqlite');
+  const typo = path.join(directory, 'no-such.sqlite');
   for (const words of [
     ['--sqlite', typo],
     ['--redis', 'redis://127.0.0.1:1'],
@@ -77,7 +77,7 @@ export async function plainCommandCases(t: Test, folder: string): Promise<void> 
   }
   t.notOk(existsSync(typo), 'who looks makes no file');
   matchExactly(t, await run(['migrate', '--print']), { status: 0, out: /holdfast\.guard/ });
-  const marks = path.join(folder, 'lifted.sqlite');
+  const marks = path.join(directory, 'lifted.sqlite');
   const database = await openDatabase(marks);
   const flights = new FlightLog(database);
   flights.start({ lock: 'jobs/7', token: 41 }, 'PUT /value');

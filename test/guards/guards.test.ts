@@ -28,13 +28,13 @@ const chosen = process.env['HOLDFAST_GUARDS']?.split(',') ?? KINDS;
 const kinds = KINDS.filter((kind) => chosen.includes(kind));
 const scratch = mkdtempSync(path.join(tmpdir(), 'holdfast-guards-'));
 
-function folderOf(kind: Kind): string {
-  const folder = path.join(scratch, kind);
-  mkdirSync(folder);
-  return folder;
+function directoryOf(kind: Kind): string {
+  const directory = path.join(scratch, kind);
+  mkdirSync(directory);
+  return directory;
 }
 
-const starting = kinds.map((kind) => startResource(kind, folderOf(kind)));
+const starting = kinds.map((kind) => startResource(kind, directoryOf(kind)));
 const started = await Promise.allSettled(starting);
 
 t.teardown(async () => {

@@ -86,9 +86,9 @@ let cluster: Cluster | null = null;
 process.exitCode = 1;
 try {
   for (const kind of kinds) {
-    const folder = path.join(scratch, kind);
-    mkdirSync(folder);
-    resources.push(await startResource(kind, folder));
+    const directory = path.join(scratch, kind);
+    mkdirSync(directory);
+    resources.push(await startResource(kind, directory));
   }
   cluster = await Cluster.start({ logLevel: 'warn' });
   const run = runOf(cluster.endpoints, stopped.signal);

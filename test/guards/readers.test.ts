@@ -21,7 +21,7 @@ const released = await releasedGuards();
 const scratch = mkdtempSync(path.join(tmpdir(), 'holdfast-readers-'));
 t.teardown(() => rmSync(scratch, { recursive: true, force: true }));
 
-function folderOf(name: string): string {
+function directoryOf(name: string): string {
   mkdirSync(path.join(scratch, name));
   return path.join(scratch, name);
 }
@@ -74,7 +74,7 @@ t.test('SQLite', async (t) => {
 });
 
 t.test('Redis', async (t) => {
-  const server = await RedisServer.start(folderOf('redis'));
+  const server = await RedisServer.start(directoryOf('redis'));
   const client = await connectRedis(server.port);
   t.teardown(async () => {
     client.destroy();
@@ -130,7 +130,7 @@ t.test('Redis', async (t) => {
 });
 
 t.test('S3', async (t) => {
-  const resource = await startS3(folderOf('s3'));
+  const resource = await startS3(directoryOf('s3'));
   t.teardown(() => resource.close());
   const store = storeAt(resource.place);
   const textOf = (found: today.GuardedObject | null) => Buffer.from(found?.body ?? []).toString();

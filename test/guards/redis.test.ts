@@ -15,13 +15,13 @@ const RAISE = ['raise', LOCK, '--token', '42'];
 const STALE = { code: 'STALE_TOKEN', seen: 42 };
 
 async function start(t: Test, extra: readonly string[] = [], options: RedisGuardOptions = {}) {
-  const folder = mkdtempSync(path.join(tmpdir(), 'holdfast-redis-'));
-  const server = await RedisServer.start(folder, extra);
+  const directory = mkdtempSync(path.join(tmpdir(), 'holdfast-redis-'));
+  const server = await RedisServer.start(directory, extra);
   const client = await connectRedis(server.port);
   t.teardown(async () => {
     client.destroy();
     await server.close();
-    rmSync(folder, { recursive: true, force: true });
+    rmSync(directory, { recursive: true, force: true });
   });
   const send = (...words: (string | number)[]) => client.sendCommand(words.map(String));
   const guard = new RedisGuard((words) => client.sendCommand(words), options);

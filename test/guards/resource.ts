@@ -17,8 +17,8 @@ export interface Place {
   readonly kind: Kind;
   /** 0 for what has no port. A SQLite file with a port is written through a server there. */
   readonly port: number;
-  /** Folder of what has files. */
-  readonly folder: string;
+  /** Directory of what has files. */
+  readonly directory: string;
 }
 
 export interface ResourceAccess {

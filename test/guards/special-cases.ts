@@ -306,7 +306,7 @@ async function redisCases(t: Test, { place }: Resource): Promise<void> {
 
 async function sqliteCases(t: Test, { place }: Resource): Promise<void> {
   await t.test('work that fails, or is asynchronous, leaves nothing', async (t) => {
-    const database = new DatabaseSync(path.join(place.folder, 'special.sqlite'));
+    const database = new DatabaseSync(path.join(place.directory, 'special.sqlite'));
     t.teardown(() => database.close());
     database.exec('CREATE TABLE numbers (value INTEGER)');
     const guard = new SqliteGuard(database);
@@ -334,11 +334,11 @@ interface ProxyAnswer {
 }
 
 /** A proxy of its own, before a service that can be reached through a relay. */
-async function startSlowProxy(t: Test, folder: string) {
+async function startSlowProxy(t: Test, directory: string) {
   const service = new PlainService();
   await service.start();
   const relay = await HoldingRelay.start(service.port);
-  const database = new DatabaseSync(path.join(folder, 'slow.sqlite'));
+  const database = new DatabaseSync(path.join(directory, 'slow.sqlite'));
   const upstream = `http://127.0.0.1:${relay.port}`;
   // The writes that are not held must be answered within it, on a busy machine too.
   const options = { upstream, database, upstreamMsMax: 2_000 };
@@ -362,7 +362,7 @@ async function startSlowProxy(t: Test, folder: string) {
 
 async function proxyCases(t: Test, { place }: Resource): Promise<void> {
   await t.test('a write that is not answered puts its lock in quarantine', async (t) => {
-    const { service, relay, database, proxy, put } = await startSlowProxy(t, place.folder);
+    const { service, relay, database, proxy, put } = await startSlowProxy(t, place.directory);
     matchExactly(t, await put(40, 'first'), { status: 200 });
     relay.holdFrom('PUT');
     matchExactly(t, await put(41, 'by A'), { status: 504, code: 'UNKNOWN_OUTCOME' });
@@ -389,7 +389,7 @@ async function proxyCases(t: Test, { place }: Resource): Promise<void> {
   await t.test(
     'a proxy that ended during a write starts with that lock in quarantine',
     async (t) => {
-      const file = path.join(place.folder, 'crashed.sqlite');
+      const file = path.join(place.directory, 'crashed.sqlite');
       const database = new DatabaseSync(file);
       t.teardown(() => database.close());
       new FlightLog(database).start({ lock: 'crashed', token: 41 }, 'PUT /value');
@@ -401,7 +401,7 @@ async function proxyCases(t: Test, { place }: Resource): Promise<void> {
   );
 
   await t.test('what was never sent is no quarantine; what is no write is refused', async (t) => {
-    const database = new DatabaseSync(path.join(place.folder, 'nowhere.sqlite'));
+    const database = new DatabaseSync(path.join(place.directory, 'nowhere.sqlite'));
     t.teardown(() => database.close());
     const upstream = 'http://127.0.0.1:9';
     const proxy = await WriteProxy.start({ upstream, database }, '127.0.0.1', 0);

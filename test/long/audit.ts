@@ -40,8 +40,8 @@ const isOver = (): boolean => performance.now() >= untilMs;
 const pause = (ms: number): Promise<void> => new Promise((resolve) => setTimeout(resolve, ms));
 
 const execute = promisify(execFile);
-const folder = mkdtempSync(path.join(tmpdir(), 'holdfast-audit-'));
-const file = path.join(folder, 'audit.jsonl');
+const directory = mkdtempSync(path.join(tmpdir(), 'holdfast-audit-'));
+const file = path.join(directory, 'audit.jsonl');
 const cli = compiledFile('src/cli/main.ts');
 const cluster = await Cluster.start({
   settings: SETTINGS,
@@ -53,7 +53,7 @@ const counts = { consumers: 0, nodes: 0, all: 0, grants: 0 };
 const consumers: ChildProcess[] = [];
 
 function startConsumer(): void {
-  const words = ['audit', 'send', '--to', file, '--checkpoint', path.join(folder, 'checkpoint')];
+  const words = ['audit', 'send', '--to', file, '--checkpoint', path.join(directory, 'checkpoint')];
   const where = ['--endpoints', cluster.endpoints.join(','), '--timeout', '60s'];
   const all = [cli, ...words, ...where];
   consumers.push(spawn(process.execPath, all, { stdio: ['ignore', 'ignore', 'inherit'] }));
@@ -164,5 +164,5 @@ try {
 } finally {
   consumers.at(-1)?.kill('SIGKILL');
   await cluster.close();
-  rmSync(folder, { recursive: true, force: true });
+  rmSync(directory, { recursive: true, force: true });
 }

@@ -66,8 +66,10 @@ const untilMs = startedMs + minutes * 60_000;
 const isOver = (): boolean => performance.now() >= untilMs;
 const pause = (ms: number): Promise<void> => new Promise((resolve) => setTimeout(resolve, ms));
 
-/** MiB that the files under a folder take, but the ballast; one with several names counts once. */
-function diskMib(folder: string): number {
+/**
+ * MiB that the files under a directory take, but the ballast; one with several names counts once.
+ */
+function diskMib(directory: string): number {
   const sizes = new Map<number, number>();
   const visit = (place: string): void => {
     for (const entry of readdirSync(place, { withFileTypes: true })) {
@@ -84,7 +86,7 @@ function diskMib(folder: string): number {
       }
     }
   };
-  visit(folder);
+  visit(directory);
   return [...sizes.values()].reduce((sum, bytes) => sum + bytes, 0) / MIB;
 }
 
@@ -109,7 +111,7 @@ async function sample(cluster: Cluster, heapMib: number): Promise<Sample> {
     cluster.nodeIds.map(async (nodeId) => {
       const text = await (await fetch(`${cluster.httpUrl(nodeId)}/metrics`)).text();
       return {
-        diskMib: diskMib(cluster.dataFolder(nodeId)),
+        diskMib: diskMib(cluster.dataDirectory(nodeId)),
         residentMib: metricIn(text, 'resident_memory_bytes') / MIB,
         locks: metricIn(text, 'locks'),
         results: metricIn(text, 'results'),

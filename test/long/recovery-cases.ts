@@ -154,7 +154,7 @@ const diskLost = (): Promise<Cost> =>
     const victim = await stage.follower();
     const brokenAt = performance.now();
     await cluster.kill(victim);
-    fs.rmSync(cluster.dataFolder(victim), { recursive: true });
+    fs.rmSync(cluster.dataDirectory(victim), { recursive: true });
     const { disk, peer, client } = await cluster.join(victim);
     const joining = ['--disk', disk, '--peer', peer, '--client', client, '--reason', 'disk lost'];
     const where = ['--endpoints', cluster.endpointList];
@@ -162,7 +162,7 @@ const diskLost = (): Promise<Cost> =>
     return stage.cost(brokenAt);
   });
 
-const folderDamaged = (): Promise<Cost> =>
+const directoryDamaged = (): Promise<Cost> =>
   Stage.with(async (stage) => {
     const { cluster } = stage;
     const victim = await stage.follower();
@@ -172,18 +172,18 @@ const folderDamaged = (): Promise<Cost> =>
     await holdfast('verify', '--scrub', '--http', http, ...where);
     const brokenAt = performance.now();
     await cluster.kill(victim);
-    damageLog(cluster.dataFolder(victim), PROBE_LOCK);
-    await holdfast('repair', '--folder', cluster.dataFolder(victim), ...where);
+    damageLog(cluster.dataDirectory(victim), PROBE_LOCK);
+    await holdfast('repair', '--folder', cluster.dataDirectory(victim), ...where);
     await cluster.restart(victim);
     return stage.cost(brokenAt);
   });
 
-/** Starts what was written below `folder`; resolves when a lock is granted again. */
-async function startNew(folder: string): Promise<void> {
+/** Starts what was written below `directory`; resolves when a lock is granted again. */
+async function startNew(directory: string): Promise<void> {
   const cluster = await Cluster.start({
     logLevel: 'warn',
-    prepareFolder: (nodeId, place) => {
-      fs.renameSync(path.join(folder, `node-${nodeId}`), path.join(place, 'data'));
+    prepareDirectory: (nodeId, place) => {
+      fs.renameSync(path.join(directory, `node-${nodeId}`), path.join(place, 'data'));
     },
   });
   try {
@@ -205,11 +205,11 @@ function newMembers(): string[] {
 }
 
 /** Kills all, makes a new cluster by `command` and starts it. */
-async function madeAnew(stage: Stage, words: readonly string[], folder: string): Promise<Cost> {
+async function madeAnew(stage: Stage, words: readonly string[], directory: string): Promise<Cost> {
   const { cluster, newestRevision } = stage;
   const brokenAt = performance.now();
   await Promise.all(cluster.nodeIds.map((nodeId) => cluster.kill(nodeId)));
-  const to = path.join(folder, 'new');
+  const to = path.join(directory, 'new');
   const out = await holdfast(...words, '--to', to, '--reason', 'lost', ...newMembers(), '--json');
   const { revision_before: kept } = JSON.parse(out) as { revision_before: number };
   await startNew(to);
@@ -221,18 +221,18 @@ const majorityLost = (): Promise<Cost> =>
   Stage.with(async (stage) => {
     const { cluster } = stage;
     const survivors = cluster.nodeIds.slice(0, 2);
-    const folders = survivors.flatMap((nodeId) => ['--folder', cluster.dataFolder(nodeId)]);
-    return madeAnew(stage, ['unsafe-recover', ...folders, CONSENT], cluster.folder);
+    const directories = survivors.flatMap((nodeId) => ['--folder', cluster.dataDirectory(nodeId)]);
+    return madeAnew(stage, ['unsafe-recover', ...directories, CONSENT], cluster.directory);
   });
 
 const allLost = (): Promise<Cost> =>
   Stage.with(async (stage) => {
     const { cluster } = stage;
-    const backup = path.join(cluster.folder, 'backup');
+    const backup = path.join(cluster.directory, 'backup');
     const from = ['--endpoints', cluster.endpointList, '--peers', cluster.peerEndpoint(1)];
     await holdfast('backup', '--to', backup, ...from);
     await stage.hold(HELD);
-    return madeAnew(stage, ['restore', '--from', backup], cluster.folder);
+    return madeAnew(stage, ['restore', '--from', backup], cluster.directory);
   });
 
 const CERTAIN = { mayLose: false };
@@ -250,7 +250,7 @@ export const CASES: readonly FailureCase[] = [
     measure: allKilledBehindLoad,
   },
   { failure: 'a disk is lost', wayBack: '`member replace`', ...CERTAIN, measure: diskLost },
-  { failure: 'a folder is damaged', wayBack: '`repair`', ...CERTAIN, measure: folderDamaged },
+  { failure: 'a folder is damaged', wayBack: '`repair`', ...CERTAIN, measure: directoryDamaged },
   {
     failure: 'a majority is lost for ever',
     wayBack: '`unsafe-recover`',

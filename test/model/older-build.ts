@@ -66,7 +66,7 @@ function isInHistory(commit: string): boolean {
   }
 }
 
-function compileFolder(top: string, to: string): void {
+function compileDirectory(top: string, to: string): void {
   const compilerOptions = {
     target: ts.ScriptTarget.ES2022,
     module: ts.ModuleKind.ESNext,
@@ -85,10 +85,10 @@ function compileFolder(top: string, to: string): void {
   }
 }
 
-/** Builds `commit`, unless that is done. Returns the folder of its outputs. */
+/** Builds `commit`, unless that is done. Returns the directory of its outputs. */
 export function buildOldCommit(kind: keyof typeof PARTS = 'whole', commit = OLD_COMMIT): string {
-  const folder = projectFile(`dist-test/images/${kind}-${commit}`);
-  if (existsSync(folder)) return folder;
+  const directory = projectFile(`dist-test/images/${kind}-${commit}`);
+  if (existsSync(directory)) return directory;
   const draft = `dist-test/images/draft-${process.pid}`;
   const sources = path.join(draft, 'sources');
   mkdirSync(projectFile(sources), { recursive: true });
@@ -96,14 +96,14 @@ export function buildOldCommit(kind: keyof typeof PARTS = 'whole', commit = OLD_
   const archive = execFileSync('git', ['archive', '--format=tar', commit, ...PARTS[kind]], limits);
   execFileSync('tar', ['-x', '-C', projectFile(sources)], { input: archive });
   const outputs = projectFile(path.join(draft, 'outputs'));
-  compileFolder(sources, outputs);
+  compileDirectory(sources, outputs);
   cpSync(projectFile('package.json'), path.join(outputs, 'package.json'));
   try {
-    renameSync(outputs, folder);
+    renameSync(outputs, directory);
   } catch (error) {
-    // Another test may have been faster: then its folder stays.
-    if (!existsSync(folder)) throw error;
+    // Another test may have been faster: then its directory stays.
+    if (!existsSync(directory)) throw error;
   }
   rmSync(projectFile(draft), { recursive: true, force: true });
-  return folder;
+  return directory;
 }

@@ -81,12 +81,12 @@ const CURRENT = {
 type Codecs = typeof CURRENT;
 
 async function loadReleased(): Promise<Codecs> {
-  const folder = buildOldCommit('whole', RELEASED_COMMIT);
+  const directory = buildOldCommit('whole', RELEASED_COMMIT);
   const files = [
     ...['command', 'machine-state', 'outcome', 'parameters'].map((name) => `core/locks/${name}`),
     ...['operation', 'query', 'fault', 'reply', 'out-buffer', 'commands'].map((n) => `wire/${n}`),
   ];
-  const urls = files.map((file) => pathToFileURL(path.join(folder, `src/${file}.js`)).href);
+  const urls = files.map((file) => pathToFileURL(path.join(directory, `src/${file}.js`)).href);
   return Object.assign({}, ...(await Promise.all(urls.map((url) => import(url)))));
 }
 

@@ -10,7 +10,7 @@ import ts from 'typescript';
 import type { Raft } from '../../src/core/raft/raft.js';
 import { projectFile } from '../repo/paths.js';
 
-const RAFT_FOLDER = 'core/raft';
+const RAFT_DIRECTORY = 'core/raft';
 const NEEDED = ['limits.ts', 'core/limits.ts', 'collections/assert.ts', 'collections/prng.ts'];
 
 export interface Plant {
@@ -214,28 +214,28 @@ export async function buildRaft(
   limits: Readonly<Record<string, number>>,
   plant?: Plant,
 ): Promise<typeof Raft> {
-  const folder = mkdtempSync(path.join(tmpdir(), 'holdfast-raft-'));
+  const directory = mkdtempSync(path.join(tmpdir(), 'holdfast-raft-'));
   try {
-    writeFileSync(path.join(folder, 'package.json'), '{"type":"module"}');
-    const raftFiles = readdirSync(projectFile(`src/${RAFT_FOLDER}`)).filter((name) =>
+    writeFileSync(path.join(directory, 'package.json'), '{"type":"module"}');
+    const raftFiles = readdirSync(projectFile(`src/${RAFT_DIRECTORY}`)).filter((name) =>
       name.endsWith('.ts'),
     );
     const unapplied = new Map(Object.entries(limits));
-    for (const name of [...NEEDED, ...raftFiles.map((file) => `${RAFT_FOLDER}/${file}`)]) {
+    for (const name of [...NEEDED, ...raftFiles.map((file) => `${RAFT_DIRECTORY}/${file}`)]) {
       let text = readFileSync(projectFile(`src/${name}`), 'utf8');
       text = tighten(text, unapplied);
-      if (plant !== undefined && name === `${RAFT_FOLDER}/${plant.file}`) {
+      if (plant !== undefined && name === `${RAFT_DIRECTORY}/${plant.file}`) {
         text = replaceOnce(text, plant.find, plant.replace, plant.name);
       }
-      const target = path.join(folder, name.replace(/\.ts$/, '.js'));
+      const target = path.join(directory, name.replace(/\.ts$/, '.js'));
       mkdirSync(path.dirname(target), { recursive: true });
       writeFileSync(target, transpile(text));
     }
     if (unapplied.size > 0) throw new Error(`no such limit: ${[...unapplied.keys()]}`);
-    const url = pathToFileURL(path.join(folder, RAFT_FOLDER, 'raft.js')).href;
+    const url = pathToFileURL(path.join(directory, RAFT_DIRECTORY, 'raft.js')).href;
     const module = (await import(url)) as { Raft: typeof Raft };
     return module.Raft;
   } finally {
-    rmSync(folder, { recursive: true, force: true });
+    rmSync(directory, { recursive: true, force: true });
   }
 }

@@ -38,10 +38,10 @@ const UPPER = `
   export const offered = Object.keys(all);`;
 
 t.test('every form of import and export gives what it gave', async (t) => {
-  const folder = t.testdir();
-  writeFileSync(path.join(folder, 'lower.mjs'), compiled(LOWER));
-  writeFileSync(path.join(folder, 'upper.mjs'), compiled(UPPER));
-  const upper: object = await import(pathToFileURL(path.join(folder, 'upper.mjs')).href);
+  const directory = t.testdir();
+  writeFileSync(path.join(directory, 'lower.mjs'), compiled(LOWER));
+  writeFileSync(path.join(directory, 'upper.mjs'), compiled(UPPER));
+  const upper: object = await import(pathToFileURL(path.join(directory, 'upper.mjs')).href);
   t.strictSame(
     { ...upper },
     {

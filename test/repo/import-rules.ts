@@ -66,7 +66,7 @@ const withoutNode = ['limits', 'collections', 'schema', 'core', 'wire', 'views',
 /** Parts without third-party packages. Wire is left out: it owns the codec. */
 const withoutPackages = ['limits', 'collections', 'schema', 'core', 'views', 'replica'];
 
-function folderOf(part: string): string {
+function directoryOf(part: string): string {
   return part === 'limits' ? '^src/limits\\.ts$' : `^src/${part}/`;
 }
 
@@ -77,9 +77,9 @@ function rule(name: string, from: string, to: IRegularForbiddenRuleType['to']): 
 function downhillRules(): IForbiddenRuleType[] {
   const rules: IForbiddenRuleType[] = [];
   for (const [part, below] of Object.entries(reach)) {
-    const allowed = [...[part, ...below].map(folderOf), ...(singleFiles[part] ?? [])];
+    const allowed = [...[part, ...below].map(directoryOf), ...(singleFiles[part] ?? [])];
     rules.push(
-      rule(`${part}-imports-downhill`, folderOf(part), { path: '^src/', pathNot: allowed }),
+      rule(`${part}-imports-downhill`, directoryOf(part), { path: '^src/', pathNot: allowed }),
     );
   }
   return rules;
@@ -114,10 +114,10 @@ export const importRules: IForbiddenRuleType[] = [
   rule('no-cycles', '^src/', { circular: true }),
 ];
 
-/** Reads every import below src of the project in `folder`. */
-export async function readImports(folder: string): Promise<ICruiseResult> {
+/** Reads every import below src of the project in `directory`. */
+export async function readImports(directory: string): Promise<ICruiseResult> {
   const { output } = await cruise(['src'], {
-    baseDir: folder,
+    baseDir: directory,
     validate: true,
     ruleSet: { forbidden: importRules },
     tsPreCompilationDeps: true,

@@ -11,16 +11,16 @@ const biome = projectFile('node_modules/@biomejs/biome/bin/biome');
 
 /** Lints texts, each under its path, as the project does. Gives `path rule` for each break. */
 function lint(t: Test, texts: ReadonlyMap<string, string>): Set<string> {
-  // Outside the project, whose settings leave the folder of fixtures out.
-  const folder = mkdtempSync(path.join(tmpdir(), 'holdfast-lint-'));
-  t.teardown(() => rmSync(folder, { recursive: true, force: true }));
+  // Outside the project, whose settings leave the directory of fixtures out.
+  const directory = mkdtempSync(path.join(tmpdir(), 'holdfast-lint-'));
+  t.teardown(() => rmSync(directory, { recursive: true, force: true }));
   for (const [file, text] of texts) {
-    mkdirSync(path.dirname(path.join(folder, file)), { recursive: true });
-    writeFileSync(path.join(folder, file), text);
+    mkdirSync(path.dirname(path.join(directory, file)), { recursive: true });
+    writeFileSync(path.join(directory, file), text);
   }
-  copyFileSync(projectFile('test/repo/lint.json'), path.join(folder, 'biome.json'));
+  copyFileSync(projectFile('test/repo/lint.json'), path.join(directory, 'biome.json'));
   const words = ['lint', '--colors=off', '--max-diagnostics=none', '.'];
-  const run = spawnSync(process.execPath, [biome, ...words], { cwd: folder, encoding: 'utf8' });
+  const run = spawnSync(process.execPath, [biome, ...words], { cwd: directory, encoding: 'utf8' });
   const breaks = `${run.stdout}${run.stderr}`.matchAll(/^(\S+?):\d+:\d+ lint\/\w+\/(\w+) /gm);
   return new Set([...breaks].map(([, file, rule]) => `${file} ${rule}`));
 }

@@ -8,7 +8,7 @@ import { existsSync, readdirSync } from 'node:fs';
 import path from 'node:path';
 import { fileURLToPath } from 'node:url';
 
-/** The project's root folder, absolute. */
+/** The project's root directory, absolute. */
 export const projectRoot = fileURLToPath(new URL('../../..', import.meta.url));
 
 /** A file among the sources, such as a fixture: `projectFile('test/golden/election.txt')`. */
@@ -21,9 +21,9 @@ export function compiledFile(name: string): string {
   return path.join(projectRoot, 'dist-test', name.replace(/\.ts$/, '.js'));
 }
 
-/** Every file below a folder, both relative to the root; none if there is no such folder. */
-export function filesBelow(folder: string): string[] {
-  const top = projectFile(folder);
+/** Every file below a directory, both relative to the root; none if there is no such directory. */
+export function filesBelow(directory: string): string[] {
+  const top = projectFile(directory);
   if (!existsSync(top)) return [];
   return readdirSync(top, { withFileTypes: true, recursive: true })
     .filter((entry) => entry.isFile())

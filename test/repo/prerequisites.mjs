@@ -11,7 +11,7 @@ import path from 'node:path';
 import { pathToFileURL } from 'node:url';
 
 /** Debian installs servers outside an ordinary user's PATH. */
-function folders() {
+function directories() {
   const postgres = '/usr/lib/postgresql';
   const versions = fs.existsSync(postgres) ? fs.readdirSync(postgres) : [];
   const onPath = (process.env.PATH ?? '').split(path.delimiter).filter(Boolean);
@@ -21,8 +21,8 @@ function folders() {
 }
 
 function installed(name) {
-  return folders()
-    .map((folder) => path.join(folder, name))
+  return directories()
+    .map((directory) => path.join(directory, name))
     .filter(fs.existsSync);
 }
 

@@ -1,7 +1,7 @@
 /**
  * The test runner behind `npm test`: it installs what is missing, then runs checks and test files.
  *
- * Arguments name checks, suites, folders or files (selection.mjs). `--full` runs tests at their
+ * Arguments name checks, suites, directories or files (selection.mjs). `--full` runs tests at their
  * full size, `--strict-skips` fails on a skip that skips.mjs does not list, and `--jobs N` sets how
  * many files run at once. `--grep PATTERN` selects tests by name, and `--coverage` reports the
  * lines of src that ran. The last line is `N passed, N failed`: assertions, plus one a check.

@@ -37,8 +37,8 @@ const cases: [name: string, code: string, wanted: Partial<Result>][] = [
 
 for (const [name, code, wanted] of cases) {
   t.test(`a file that ${name}`, async (t) => {
-    const folder = t.testdir({ 'a.test.mjs': `import t from 'tap';\n${code}\n` });
-    const file = path.relative(projectRoot, path.join(folder, 'a.test.mjs'));
+    const directory = t.testdir({ 'a.test.mjs': `import t from 'tap';\n${code}\n` });
+    const file = path.relative(projectRoot, path.join(directory, 'a.test.mjs'));
     matchExactly(t, await runner.runFile(file, false), wanted);
   });
 }
@@ -48,7 +48,7 @@ function isRunning(pid: number): boolean {
   try {
     return !/^\d+ \(.*\) Z/.test(readFileSync(`/proc/${pid}/stat`, 'utf8'));
   } catch {
-    return false; // the process has gone, and its folder with it
+    return false; // the process has gone, and its directory with it
   }
 }
 
@@ -61,8 +61,8 @@ t.test('a process that a file leaves running ends with it', async (t) => {
     t.comment('pid ' + child.pid);
     t.pass();
   `;
-  const folder = t.testdir({ 'a.test.mjs': code });
-  const file = path.relative(projectRoot, path.join(folder, 'a.test.mjs'));
+  const directory = t.testdir({ 'a.test.mjs': code });
+  const file = path.relative(projectRoot, path.join(directory, 'a.test.mjs'));
   const result = await runner.runFile(file, false);
   const pid = Number(/pid (\d+)/.exec(result.text)?.[1]);
   matchExactly(t, result, { passed: 1, failed: 0 });

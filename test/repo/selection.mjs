@@ -19,7 +19,7 @@ const CHECKS = [
 ];
 
 /**
- * The folders of test/ and test/cluster/acceptance, those with the longest files first.
+ * The directories of test/ and test/cluster/acceptance, those with the longest files first.
  * A suite with fewer files than `least` fails, so that tests cannot vanish unnoticed. `npm test`
  * leaves out those that are `isExtra`, and the files of exhaustive.mjs.
  */
@@ -55,8 +55,8 @@ export function suiteOf(file) {
   return file.startsWith('test/cluster/acceptance/') ? 'acceptance' : file.split('/')[1];
 }
 
-function testFilesBelow(folder) {
-  return listFiles([folder]).filter((file) => file.endsWith('.test.ts'));
+function testFilesBelow(directory) {
+  return listFiles([directory]).filter((file) => file.endsWith('.test.ts'));
 }
 
 function add(selection, word) {

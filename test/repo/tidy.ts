@@ -21,26 +21,26 @@ const timers = ['setTimeout', 'setInterval', 'setImmediate', 'queueMicrotask'];
 const background = ['Promise', 'WeakRef', 'FinalizationRegistry', 'Atomics', 'SharedArrayBuffer'];
 const locales = ['Intl'];
 
-/** Names that may not stand in a folder's code, each with the reason that is told. */
-const bannedNames: readonly { folder: RegExp; names: Set<string>; reason: string }[] = [
+/** Names that may not stand in a directory's code, each with the reason that is told. */
+const bannedNames: readonly { directory: RegExp; names: Set<string>; reason: string }[] = [
   {
-    folder: /^src\/(limits\.ts$|schema\/|core\/|collections\/)/,
+    directory: /^src\/(limits\.ts$|schema\/|core\/|collections\/)/,
     names: new Set([...clocksAndChance, ...timers, ...background, ...locales, 'eval']),
     reason: 'the core sees only its arguments',
   },
   {
-    folder: /^src\/replica\//,
+    directory: /^src\/replica\//,
     names: new Set([...clocksAndChance, ...timers]),
     reason: 'the replica gets its clock and its chance from a port',
   },
   {
-    folder: /^src\/(wire|views)\//,
+    directory: /^src\/(wire|views)\//,
     names: new Set([...clocksAndChance, ...timers, 'Buffer', 'require']),
     reason: 'wire runs in browsers and does not know the time',
   },
 ];
 const isPure = /^src\/(limits\.ts$|schema\/|core\/|collections\/)/;
-const vagueFolders = /^src\/(.*\/)?(utils?|helpers?|types|common|misc|shared|lib)\//;
+const vagueDirectories = /^src\/(.*\/)?(utils?|helpers?|types|common|misc|shared|lib)\//;
 const kebabCase = /^[a-z0-9]+(-[a-z0-9]+)*(\.[a-z]+)*$/;
 
 function lineOf(source: ts.SourceFile, node: ts.Node): number {
@@ -83,7 +83,8 @@ function headerProblems(file: string, text: string): string[] {
 function nameProblems(file: string): string[] {
   const problems: string[] = [];
   if (!kebabCase.test(path.basename(file))) problems.push(`${file} is not named in kebab-case`);
-  if (vagueFolders.test(file)) problems.push(`${file} is in a folder named by kind, not by topic`);
+  if (vagueDirectories.test(file))
+    problems.push(`${file} is in a folder named by kind, not by topic`);
   return problems;
 }
 
@@ -115,7 +116,7 @@ function isAsync(node: ts.Node): boolean {
 
 function purityProblems(file: string, source: ts.SourceFile): string[] {
   const problems: string[] = [];
-  const bans = bannedNames.filter(({ folder }) => folder.test(file));
+  const bans = bannedNames.filter(({ directory }) => directory.test(file));
   if (bans.length === 0) return problems;
   const complain = (node: ts.Node, what: string): void => {
     problems.push(`${file}:${lineOf(source, node)} ${what}`);

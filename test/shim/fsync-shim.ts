@@ -36,9 +36,9 @@ export function buildShim(): string {
 export class Shim {
   private readonly control: string;
 
-  /** @param folder an existing folder of the test's own */
-  constructor(folder: string) {
-    this.control = path.join(folder, 'shim-control');
+  /** @param directory an existing directory of the test's own */
+  constructor(directory: string) {
+    this.control = path.join(directory, 'shim-control');
     this.pass();
   }
 

@@ -76,7 +76,7 @@ function interruptInstall(faults: Faults, done: () => void): void {
     onSnapshotStep(node, kind);
     if (node !== victim || !faults.isOn) return;
     // The step after a restore publishes the snapshot. A paused node does not hear of its end.
-    if (isRestored && kind === 'folder') {
+    if (isRestored && kind === 'directory') {
       const wake = faults.pause(victim);
       later(faults, [5_000, 5_000], () => {
         faults.crash([victim])();

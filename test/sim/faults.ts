@@ -14,7 +14,7 @@ const ZONES: readonly (readonly number[])[] = [[1, 2], [3, 4], [5]];
 /** Probability of a fault at each step of a snapshot job, in seeds that target snapshots. */
 const SNAPSHOT_FAULT_RATES: Readonly<Record<string, number>> = {
   compact: 0.02,
-  folder: 0.15,
+  directory: 0.15,
   drop: 0.1,
   fetch: 0.3,
   installed: 0.7,

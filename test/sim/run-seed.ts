@@ -11,7 +11,7 @@ import type { Scenario } from './sweep.js';
 
 export type RunSeed = (seed: number) => ChaosResult;
 
-/** Loads both builds; `image` is the folder of the tight one (withTightImage). */
+/** Loads both builds; `image` is the directory of the tight one (withTightImage). */
 export async function openRunner(image: string): Promise<RunSeed> {
   const url = pathToFileURL(path.join(image, 'test/sim/chaos.js')).href;
   const tight = (await import(url)) as { runChaos: RunSeed };

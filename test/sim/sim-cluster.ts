@@ -21,7 +21,7 @@ import { restoreStart } from '../../src/server/shard/start-state.js';
 import { FailedWrite } from '../../src/storage/failed-write.js';
 import { LogError } from '../../src/storage/log/log-error.js';
 import { decodeState } from '../../src/storage/log/state-record.js';
-import { openSnapshots } from '../../src/storage/snapshots/snapshot-folder.js';
+import { openSnapshots } from '../../src/storage/snapshots/snapshot-directory.js';
 import { DeviceError, PowerCut } from './devices/media.js';
 import { Ledger } from './ledger.js';
 import { SimDisk } from './sim-disk.js';
@@ -347,13 +347,13 @@ export class SimCluster {
   /** In the order of server/start-node.ts: snapshots, log, then the state that both give. */
   private openDisk(node: SimNode): OpenedNode {
     const { world } = this;
-    const { folder } = node.disk;
+    const { directory } = node.disk;
     const note = (text: string): void => this.onNote(`node ${node.nodeId}: ${text}`);
-    const snapshot = openSnapshots(folder, note);
+    const snapshot = openSnapshots(directory, note);
     node.chosenSnapshot = snapshot?.index ?? 0;
     const opened = openSimLog(world, node.disk, node.nodeId, snapshot);
     const { firstIndex } = opened.state;
-    const from = { dataFolder: folder, snapshot, firstIndex, hashSeeds: this.drawSeeds() };
+    const from = { dataDirectory: directory, snapshot, firstIndex, hashSeeds: this.drawSeeds() };
     const start = restoreStart(from, { info: () => undefined }, () => 0);
     node.startedFrom = start?.index ?? 0;
     return { ...opened, diskId: this.diskNamed(opened.diskId), start };
@@ -478,7 +478,7 @@ export class SimCluster {
     const { world, settings } = this;
     const { disk, nodeId } = node;
     const nowMs = (): number => world.nowUs * SENDER_MS_PER_US;
-    const snapshotSender = new SimSnapshotSender(disk.folder, start?.index ?? 0, nowMs);
+    const snapshotSender = new SimSnapshotSender(disk.directory, start?.index ?? 0, nowMs);
     snapshotSender.isRotten = () => node.isRotten;
     node.snapshotSender = snapshotSender;
     return new SimSnapshots({
@@ -589,8 +589,8 @@ export class SimCluster {
   /** Raft §5.2: a vote that leaves is on the voter's disk. */
   private checkVote(node: SimNode, { kind, to, term, reject }: Message): void {
     if (kind !== MessageKind.VoteReply || reject) return;
-    const { media, folder } = node.disk;
-    const record = media.environments.get(`${folder}/state`)?.values.get(0);
+    const { media, directory } = node.disk;
+    const record = media.environments.get(`${directory}/state`)?.values.get(0);
     const state = record === undefined ? 'is not there' : decodeState(record);
     if (typeof state !== 'string') {
       if (state.term > term || (state.term === term && state.votedFor === to)) return;

@@ -3,7 +3,7 @@
  * runs on it.
  */
 import { Entry, type EntryKind } from '../../src/core/raft/message.js';
-import { listSnapshots, snapshotPath } from '../../src/storage/snapshots/snapshot-folder.js';
+import { listSnapshots, snapshotPath } from '../../src/storage/snapshots/snapshot-directory.js';
 import { SimFile } from './devices/files.js';
 import { Media, type StoredEnvironment } from './devices/media.js';
 import type { World } from './world.js';
@@ -28,21 +28,21 @@ export class SimDisk {
   isCovered = false;
   silenceUsMax = SILENCE_US_MAX;
   segmentBytesMax = SEGMENT_BYTES_MAX;
-  readonly folder = `${this.media.root}/data`;
+  readonly directory = `${this.media.root}/data`;
 
-  readonly logFolder = `${this.folder}/log`;
+  readonly logDirectory = `${this.directory}/log`;
   /** The environment in which a record was found last: the next one is mostly there, too. */
   private lastFound = '';
 
   /** The record of `index` as it is durable now; read past every production rule. */
   private storedRecord(index: number): Uint8Array | undefined {
-    const { logFolder, lastFound, media } = this;
+    const { logDirectory, lastFound, media } = this;
     const near = media.environments.get(lastFound)?.values.get(index);
     if (near !== undefined) return near;
-    for (const [folder, stored] of media.environments) {
-      const record = folder.startsWith(logFolder) ? stored.values.get(index) : undefined;
+    for (const [directory, stored] of media.environments) {
+      const record = directory.startsWith(logDirectory) ? stored.values.get(index) : undefined;
       if (record === undefined) continue;
-      this.lastFound = folder;
+      this.lastFound = directory;
       return record;
     }
     return undefined;
@@ -82,10 +82,10 @@ export class SimDisk {
 
   /** Flips one bit of a file of the newest snapshot. Returns its index, 0 when there is none. */
   flipSnapshotBit(world: World): number {
-    const [index] = listSnapshots(this.folder);
+    const [index] = listSnapshots(this.directory);
     if (index === undefined) return 0;
     const { files } = this.media;
-    const place = snapshotPath(this.folder, index);
+    const place = snapshotPath(this.directory, index);
     const found = files.list().filter((path) => path.startsWith(place));
     const first = found.find((path) => path.endsWith('chunk-000000'));
     const any = found[world.prng.below(Math.max(1, found.length))];
@@ -106,7 +106,7 @@ export class SimDisk {
   damage(world: World, kind?: (typeof DAMAGES)[number]): string {
     this.isCovered = false;
     const segments = [...this.media.environments].filter(([place]) =>
-      place.startsWith(this.logFolder),
+      place.startsWith(this.logDirectory),
     );
     const [place, stored] = segments[world.prng.below(Math.max(1, segments.length))] ?? [];
     if (place === undefined || stored === undefined) return '';
@@ -123,7 +123,7 @@ export class SimDisk {
         const last = isNewest ? keys.length - 1 : keys.length;
         if (last < 1) return '';
         const key = keys[world.prng.below(last)] as number;
-        this.isCovered = key <= (listSnapshots(this.folder)[0] ?? 0);
+        this.isCovered = key <= (listSnapshots(this.directory)[0] ?? 0);
         stored.values.delete(key);
         return `key ${key} lost in ${where}`;
       }

@@ -8,8 +8,8 @@ import type { AppendRequest, LogEvents, LogPort, LogState } from '../../src/repl
 import {
   GroupCommit,
   type GroupEvents,
-  type OpenedFolder,
-  openFolder,
+  type OpenedDirectory,
+  openDirectory,
   type RequestSource,
 } from '../../src/storage/log/group-commit.js';
 import { LogError } from '../../src/storage/log/log-error.js';
@@ -63,9 +63,9 @@ export function openSimLog(
   nodeId: number,
   snapshot: LogBase | null = null,
 ): OpenedSimLog {
-  const { folder, segmentBytesMax } = disk;
-  const options = { folder, nodeId, segmentBytesMax, snapshot };
-  const opened = openFolder(options, { onProgress: () => undefined });
+  const { directory, segmentBytesMax } = disk;
+  const options = { directory, nodeId, segmentBytesMax, snapshot };
+  const opened = openDirectory(options, { onProgress: () => undefined });
   const { log, termStarts, commitIndex, memberships } = opened;
   const { term, votedFor, diskId } = opened.state.current;
   const { firstIndex, lastIndex } = log;
@@ -118,7 +118,7 @@ class Group implements RequestSource, GroupEvents {
     this.tell.push(() => log.tellDurable(appendId, orders));
   }
 
-  onRead(readId: number, records: OpenedFolder['tail']): void {
+  onRead(readId: number, records: OpenedDirectory['tail']): void {
     this.tell.push(() => this.log.events?.onRead(readId, unpackEntries(records)));
   }
 
@@ -141,7 +141,7 @@ export class SimLog implements LogPort {
   constructor(
     private readonly world: World,
     private readonly disk: SimDisk,
-    private readonly folder: OpenedFolder,
+    private readonly directory: OpenedDirectory,
   ) {}
 
   append(order: AppendRequest): void {
@@ -167,7 +167,7 @@ export class SimLog implements LogPort {
   }
 
   noteStored(fromIndex: number): void {
-    this.owner.onStored(fromIndex, this.folder.log.lastIndex);
+    this.owner.onStored(fromIndex, this.directory.log.lastIndex);
   }
 
   tellDurable(appendId: number, orders: number): void {
@@ -226,7 +226,7 @@ export class SimLog implements LogPort {
   /** Executes one group as the log thread does. Returns the events to report. */
   private carryOut(items: readonly Item[]): readonly (() => void)[] {
     const group = new Group(items, this);
-    new GroupCommit(group, group, this.folder.state, this.folder.log).run();
+    new GroupCommit(group, group, this.directory.state, this.directory.log).run();
     return group.tell;
   }
 

@@ -6,8 +6,8 @@ import { crc32 } from 'node:zlib';
 import { MachineRestorer } from '../../src/core/locks/snapshot/restorer.js';
 import { checksum } from '../../src/net/peers/peer-socket.js';
 import { FEATURE_LEVEL_WHOLE_DIGEST } from '../../src/schema/commands.js';
+import { snapshotPath } from '../../src/storage/snapshots/snapshot-directory.js';
 import { chunkFile } from '../../src/storage/snapshots/snapshot-files.js';
-import { snapshotPath } from '../../src/storage/snapshots/snapshot-folder.js';
 import { SnapshotSender } from '../../src/storage/snapshots/snapshot-sender.js';
 import { decodeManifest, encodeManifest } from '../../src/wire/disk/snapshot-manifest.js';
 import { OutBuffer } from '../../src/wire/msgpack/out-buffer.js';
@@ -47,8 +47,8 @@ export class SimSnapshotSender extends SnapshotSender {
     const name = decodeChunkRequest(frame, PEER_HEADER_BYTES, frame.length);
     if (leastIndex >= 0) {
       this.fetches += 1;
-      const folder = this.serveManifest(leastIndex);
-      const bytes = folder === '' ? NOTHING : bytesOf(media, `${folder}/MANIFEST`);
+      const directory = this.serveManifest(leastIndex);
+      const bytes = directory === '' ? NOTHING : bytesOf(media, `${directory}/MANIFEST`);
       const body = bytes.subarray(CRC_BYTES);
       encodeSnapshotResponse(
         out,
@@ -77,10 +77,10 @@ export class SimSnapshotSender extends SnapshotSender {
   }
 
   private readChunks(media: Media): Uint8Array[] {
-    const folder = snapshotPath(this.dataFolder, this.index);
+    const directory = snapshotPath(this.dataDirectory, this.index);
     const chunks: Uint8Array[] = [];
     for (;;) {
-      const chunk = bytesOf(media, chunkFile(folder, chunks.length));
+      const chunk = bytesOf(media, chunkFile(directory, chunks.length));
       if (chunk.length === 0) return chunks;
       chunks.push(chunk);
     }

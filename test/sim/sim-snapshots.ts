@@ -21,7 +21,7 @@ import {
   type Step,
 } from '../../src/server/shard/snapshot-jobs.js';
 import { FailedWrite } from '../../src/storage/failed-write.js';
-import { incomingPath } from '../../src/storage/snapshots/snapshot-folder.js';
+import { incomingPath } from '../../src/storage/snapshots/snapshot-directory.js';
 import { OutBuffer } from '../../src/wire/msgpack/out-buffer.js';
 import { isPeerFrameIntact, PEER_HEADER_BYTES } from '../../src/wire/peer/messages.js';
 import {
@@ -30,8 +30,8 @@ import {
   compactLog,
 } from '../../src/workers/compaction.js';
 import {
+  discardDraft as discardDirectory,
   discardFetched,
-  discardDraft as discardFolder,
   publishDraft,
   publishFetched,
   removeBefore,
@@ -43,17 +43,17 @@ import type { SimLog } from './sim-log.js';
 import type { SimSnapshotSender } from './sim-snapshot-sender.js';
 import type { World } from './world.js';
 
-const FOLDER_JOBS = {
+const DIRECTORY_JOBS = {
   publishDraft,
   publishFetched,
-  discardDraft: discardFolder,
+  discardDraft: discardDirectory,
   discardFetched,
   removeBefore,
 } as const;
 
 /** µs that a step takes, least and most. */
 const COMPACT_US = [1_000, 60_000] as const;
-const FOLDER_US = [100, 3_000] as const;
+const DIRECTORY_US = [100, 3_000] as const;
 const REST_US = [1, 200] as const;
 const CONNECT_US = [200, 3_000] as const;
 const ANSWER_US_MAX = 300_000;
@@ -99,7 +99,7 @@ export class SimSnapshots implements SnapshotPort {
 
   constructor(private readonly host: SnapshotHost) {
     const { disk, hashSeeds, snapshotSender, events } = host;
-    this.jobs = { ...SILENT, dataFolder: disk.folder, hashSeeds, snapshotSender, events };
+    this.jobs = { ...SILENT, dataDirectory: disk.directory, hashSeeds, snapshotSender, events };
   }
 
   get isPinned(): boolean {
@@ -170,18 +170,18 @@ export class SimSnapshots implements SnapshotPort {
         break;
       case 'compact': {
         const { clusterId, settings, chunkBytes } = host;
-        const task = { ...step, dataFolder: disk.folder, clusterId, settings, chunkBytes };
+        const task = { ...step, dataDirectory: disk.directory, clusterId, settings, chunkBytes };
         this.later(job, step.kind, COMPACT_US, () => this.compact(task));
         break;
       }
-      case 'folder': {
-        const name = { dataFolder: disk.folder, index: step.index };
-        this.later(job, step.kind, FOLDER_US, () => FOLDER_JOBS[step.job](name));
+      case 'directory': {
+        const name = { dataDirectory: disk.directory, index: step.index };
+        this.later(job, step.kind, DIRECTORY_US, () => DIRECTORY_JOBS[step.job](name));
         break;
       }
       case 'retire': {
-        const name = { dataFolder: disk.folder, index: step.index };
-        this.later(job, step.kind, FOLDER_US, () => removeBefore(name));
+        const name = { dataDirectory: disk.directory, index: step.index };
+        this.later(job, step.kind, DIRECTORY_US, () => removeBefore(name));
         break;
       }
       case 'rest':
@@ -240,7 +240,7 @@ export class SimSnapshots implements SnapshotPort {
   private download(job: Job, nodeId: number, leastIndex: number): void {
     const { host } = this;
     const { world, disk, clusterId } = host;
-    const fetch = fetchSteps({ dataFolder: disk.folder, clusterId, leastIndex });
+    const fetch = fetchSteps({ dataDirectory: disk.directory, clusterId, leastIndex });
     this.lastFetch += 1;
     const number = this.lastFetch;
     const fail = (reason: Error): void => {
@@ -302,8 +302,8 @@ export class SimSnapshots implements SnapshotPort {
 
   /** I10: a fetch that has ended would survive the power, whether or not this run takes it away. */
   private checkDurable({ manifest }: FetchResult): void {
-    const { media, folder } = this.host.disk;
-    for (const name of media.files.unsyncedIn(incomingPath(folder, manifest.index))) {
+    const { media, directory } = this.host.disk;
+    for (const name of media.files.unsyncedIn(incomingPath(directory, manifest.index))) {
       this.host.onProblem(`has fetched snapshot ${manifest.index}, and not synced its ${name}`);
     }
   }

@@ -6,12 +6,12 @@
 import t, { type Test } from 'tap';
 import { Prng } from '../../src/collections/prng.js';
 import { fetchSteps } from '../../src/net/peers/snapshot-fetch.js';
-import { SnapshotFiles } from '../../src/storage/snapshots/snapshot-files.js';
 import {
   draftPath,
   openSnapshots,
   publishSnapshot,
-} from '../../src/storage/snapshots/snapshot-folder.js';
+} from '../../src/storage/snapshots/snapshot-directory.js';
+import { SnapshotFiles } from '../../src/storage/snapshots/snapshot-files.js';
 import { OutBuffer } from '../../src/wire/msgpack/out-buffer.js';
 import { PEER_HEADER_BYTES } from '../../src/wire/peer/messages.js';
 import { publishFetched } from '../../src/workers/jobs.js';
@@ -26,19 +26,19 @@ const NEW = 60;
 const POWER_SEEDS = sized(2, 6);
 const MACHINES = { [OLD]: machineWith(OLD), [NEW]: machineWith(NEW) };
 
-function makeSnapshot({ folder }: SimDisk, index: typeof OLD | typeof NEW): void {
+function makeSnapshot({ directory }: SimDisk, index: typeof OLD | typeof NEW): void {
   const machine = MACHINES[index];
-  const files = new SnapshotFiles(draftPath(folder, index));
+  const files = new SnapshotFiles(draftPath(directory, index));
   machine.writeSnapshot(500, (chunk) => files.add(chunk));
   const { now: stampMs, revision } = machine;
   const state = { clusterId: CLUSTER_ID, index, term: 1, stampMs, revision };
   files.finish({ ...state, digest: machine.digest() });
-  publishSnapshot(folder, files.folder, index);
+  publishSnapshot(directory, files.directory, index);
 }
 
 /** Fetches and publishes the sender's snapshot. Returns how many chunks were there already. */
 function fetch(disk: SimDisk, source: SimDisk, snapshotSender: SimSnapshotSender): number {
-  const goal = { dataFolder: disk.folder, clusterId: CLUSTER_ID, leastIndex: 1 };
+  const goal = { dataDirectory: disk.directory, clusterId: CLUSTER_ID, leastIndex: 1 };
   const steps = fetchSteps(goal);
   let step = steps.next();
   while (step.done !== true) {
@@ -48,7 +48,7 @@ function fetch(disk: SimDisk, source: SimDisk, snapshotSender: SimSnapshotSender
     const answer = step.value.decode(frame, PEER_HEADER_BYTES, frame.length) as Uint8Array;
     step = steps.next(answer);
   }
-  publishFetched({ dataFolder: disk.folder, index: step.value.manifest.index });
+  publishFetched({ dataDirectory: disk.directory, index: step.value.manifest.index });
   return step.value.resumed;
 }
 
@@ -66,8 +66,8 @@ function killedAt(disk: SimDisk, at: number, work: () => void): boolean {
   }
 }
 
-function indexAtStart({ folder }: SimDisk, t: Test): number {
-  const manifest = openSnapshots(folder, (text) => t.fail(text));
+function indexAtStart({ directory }: SimDisk, t: Test): number {
+  const manifest = openSnapshots(directory, (text) => t.fail(text));
   return manifest?.index ?? 0;
 }
 
@@ -77,11 +77,11 @@ function setUp(t: Test) {
     disk.media.forget();
     source.media.forget();
   });
-  openSnapshots(disk.folder, () => undefined);
-  openSnapshots(source.folder, () => undefined);
+  openSnapshots(disk.directory, () => undefined);
+  openSnapshots(source.directory, () => undefined);
   makeSnapshot(disk, OLD);
   makeSnapshot(source, NEW);
-  return { disk, source, snapshotSender: new SimSnapshotSender(source.folder, NEW, () => 0) };
+  return { disk, source, snapshotSender: new SimSnapshotSender(source.directory, NEW, () => 0) };
 }
 
 type Room = ReturnType<typeof setUp>;

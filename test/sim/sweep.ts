@@ -86,9 +86,12 @@ async function problemsOf(result: SeedResult, { runSeed }: Scenario): Promise<re
 
 function traceLines(result: SeedResult, { name }: Scenario): string[] {
   const lines = result.trace();
-  const folder = projectFile('dist-test/sim');
-  mkdirSync(folder, { recursive: true });
-  const file = path.join(folder, `${name === undefined ? '' : `${name}-`}seed-${result.seed}.txt`);
+  const directory = projectFile('dist-test/sim');
+  mkdirSync(directory, { recursive: true });
+  const file = path.join(
+    directory,
+    `${name === undefined ? '' : `${name}-`}seed-${result.seed}.txt`,
+  );
   writeFileSync(file, `${lines.join('\n')}\n`);
   const last = lines.slice(-TRACE_LINES).map((line) => `  | ${line}`);
   return [...last, `  the full trace: ${path.relative(projectFile(''), file)}`];

@@ -123,10 +123,10 @@ async function disable(input: CommandInput): Promise<number> {
 async function recover(input: CommandInput): Promise<number> {
   const given = input.text('data');
   if (!given) throw new OptionError('--data', 'is required: the data directory of one member');
-  const folder = path.resolve(given);
+  const directory = path.resolve(given);
   const { recoverAccess } = await import('../../ops/recovery/lost-token.js');
-  const { token, principal, nodeId, expiresAtMs } = recoverAccess(folder);
-  const json = { token, principal, node_id: nodeId, expires_at: expiresAtMs, data: folder };
+  const { token, principal, nodeId, expiresAtMs } = recoverAccess(directory);
+  const json = { token, principal, node_id: nodeId, expires_at: expiresAtMs, data: directory };
   input.output.result(json, [token]);
   input.output.note(
     `restart node ${nodeId}; the token is then valid for the administrator ${principal}, until ` +

@@ -1,7 +1,7 @@
 /** `holdfast certs`: creates a CA, and the certificates of nodes and clients. */
 import { isIP } from 'node:net';
 import { NODE_ID_MAX } from '../../limits.js';
-import { issueInto, LEAF_DAYS } from '../../ops/certificates/certificate-folder.js';
+import { issueInto, LEAF_DAYS } from '../../ops/certificates/certificate-directory.js';
 import type { Subject } from '../../ops/certificates/issue.js';
 import type { CommandInput, CommandSpec, OptionSpec } from '../../ops/terminal/command.js';
 import { ExitCode } from '../../ops/terminal/exit-codes.js';
@@ -9,7 +9,7 @@ import { anyText, DIR, optional, repeated, toggle } from '../../ops/terminal/fla
 import { parseWhole } from '../../ops/terminal/flag-values.js';
 import { OptionError } from '../../ops/terminal/option-error.js';
 
-const FOLDER_DEFAULT = 'certs';
+const DIRECTORY_DEFAULT = 'certs';
 const DAYS_MAX = 7_300;
 const HOST_NAME = /^(\*\.)?[\w-]{1,63}(\.[\w-]{1,63})*$/;
 /** RFC 5280 allows a common name 64 characters. */
@@ -57,10 +57,10 @@ async function create(
   subjects: readonly Subject[],
   isNewAuthority: boolean,
 ): Promise<number> {
-  const folder = input.text('dir') ?? FOLDER_DEFAULT;
+  const directory = input.text('dir') ?? DIRECTORY_DEFAULT;
   const days = parseWhole('--days', input.text('days') ?? String(LEAF_DAYS), 1, DAYS_MAX);
   const replaces = !isNewAuthority && input.flag('force');
-  const files = await issueInto({ folder, subjects, isNewAuthority, replaces, days });
+  const files = await issueInto({ directory, subjects, isNewAuthority, replaces, days });
   const lines = files.map(({ cert, key }) => `wrote ${cert} and ${key}`);
   if (isNewAuthority)
     lines.push('Keep ca.key off the nodes: whoever has it can act as any of them.');
@@ -69,7 +69,7 @@ async function create(
 }
 
 const COMMON: readonly OptionSpec[] = [
-  optional('dir', DIR, 'the directory of the CA and of the new files', FOLDER_DEFAULT),
+  optional('dir', DIR, 'the directory of the CA and of the new files', DIRECTORY_DEFAULT),
   optional(
     'days',
     anyText('N'),

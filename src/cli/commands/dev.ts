@@ -41,8 +41,8 @@ import {
 } from '../../ops/terminal/flag-rows.js';
 import { parseSettings, parseWhole } from '../../ops/terminal/flag-values.js';
 import { OptionError } from '../../ops/terminal/option-error.js';
-import { findFolderHolder } from '../../storage/log/folder-lock.js';
-import { makeFolders } from '../../storage/log/folders.js';
+import { makeDirectories } from '../../storage/log/directories.js';
+import { findDirectoryHolder } from '../../storage/log/directory-lock.js';
 import { shellWord } from '../../views/shell-quote.js';
 import { type Endpoint, formatEndpoint } from '../../wire/client/transport.js';
 import { HTTP_FLAGS } from '../http-flags.js';
@@ -51,22 +51,22 @@ const DATA_DEFAULT = '.holdfast';
 const PORT_MAX = 65_535;
 
 /** Creates the cluster's directory. Throws CliError FOLDER_UNUSABLE. */
-function makeDataFolder(folder: string): void {
+function makeDataDirectory(directory: string): void {
   try {
-    makeFolders(folder);
+    makeDirectories(directory);
   } catch (error) {
     const { code = '' } = error as NodeJS.ErrnoException;
-    throw new CliError('FOLDER_UNUSABLE', `--data: cannot make the folder ${folder} (${code})`);
+    throw new CliError('FOLDER_UNUSABLE', `--data: cannot make the folder ${directory} (${code})`);
   }
 }
 
 /** Throws CliError FOLDER_IN_USE if a running node has one of the data directories open. */
-async function checkFoldersFree(nodes: readonly LocalNode[]): Promise<void> {
-  for (const { dataFolder } of nodes) {
-    if (isEmpty(dataFolder)) continue;
-    const holder = await findFolderHolder(dataFolder);
+async function checkDirectoriesFree(nodes: readonly LocalNode[]): Promise<void> {
+  for (const { dataDirectory } of nodes) {
+    if (isEmpty(dataDirectory)) continue;
+    const holder = await findDirectoryHolder(dataDirectory);
     if (holder === null) continue;
-    const sentence = `stop ${holder} first, or give another --data: ${dataFolder} is in use`;
+    const sentence = `stop ${holder} first, or give another --data: ${dataDirectory} is in use`;
     throw new CliError('FOLDER_IN_USE', sentence);
   }
 }
@@ -89,11 +89,11 @@ async function findTakenPort(nodes: readonly LocalNode[]): Promise<string> {
   return '';
 }
 
-function readNodes(input: CommandInput, folder: string): LocalNode[] {
+function readNodes(input: CommandInput, directory: string): LocalNode[] {
   const text = input.text('base-port') ?? String(BASE_PORT_DEFAULT);
   const greatest = PORT_MAX - 2 * LOCAL_NODES - 200;
   const basePort = parseWhole('--base-port', text, 1, greatest);
-  return localNodes(folder, basePort, nodeCountOf(folder, input.text('nodes')));
+  return localNodes(directory, basePort, nodeCountOf(directory, input.text('nodes')));
 }
 
 /** The flags of `serve` that every node gets. Throws OptionError. */
@@ -113,20 +113,20 @@ function nodeFlags(input: CommandInput): string[] {
 /** Runs all checks that are possible before a node starts. */
 async function prepare(
   input: CommandInput,
-  folder: string,
+  directory: string,
   nodes: readonly LocalNode[],
 ): Promise<DevPlan> {
-  await checkFoldersFree(nodes);
+  await checkDirectoriesFree(nodes);
   const taken = await findTakenPort(nodes);
   if (taken !== '') {
     // Without this check, a running cluster on these ports would be mistaken for the new one.
     const sentence = `cannot listen on ${taken}: is another cluster running? Try --base-port`;
     throw new CliError('PORT_TAKEN', sentence);
   }
-  makeDataFolder(folder);
-  const plan = planDev(folder, nodes);
+  makeDataDirectory(directory);
+  const plan = planDev(directory, nodes);
   if (!plan.isBootstrapping && input.list('setting').length > 0) {
-    throw new OptionError('--setting', `applies only to a new cluster, and ${folder} has one`);
+    throw new OptionError('--setting', `applies only to a new cluster, and ${directory} has one`);
   }
   return plan;
 }
@@ -162,19 +162,19 @@ async function adminTokenOf(auth: DevAuth, children: DevChildren): Promise<strin
 }
 
 async function run(input: CommandInput): Promise<number> {
-  const folder = path.resolve(input.text('data') ?? DATA_DEFAULT);
-  const nodes = readNodes(input, folder);
+  const directory = path.resolve(input.text('data') ?? DATA_DEFAULT);
+  const nodes = readNodes(input, directory);
   const flags = nodeFlags(input);
-  const { isBootstrapping, started, wiped } = await prepare(input, folder, nodes);
-  flags.push(...devKeyFlags(folder, nodes, input.flag('encrypt')));
+  const { isBootstrapping, started, wiped } = await prepare(input, directory, nodes);
+  flags.push(...devKeyFlags(directory, nodes, input.flag('encrypt')));
   const tls = input.flag('tls')
-    ? await prepareDevTls(folder, nodes, input.list('http-name'))
+    ? await prepareDevTls(directory, nodes, input.list('http-name'))
     : null;
-  const auth = new DevAuth(folder, started, input.flag('auth'), tls?.credentials);
-  const children = new DevChildren(path.join(folder, 'logs'), input.output);
-  for (const { nodeId, dataFolder } of wiped) {
+  const auth = new DevAuth(directory, started, input.flag('auth'), tls?.credentials);
+  const children = new DevChildren(path.join(directory, 'logs'), input.output);
+  for (const { nodeId, dataDirectory } of wiped) {
     const text = 'and a wiped node returns only by `holdfast member replace`';
-    children.skip(nodeId, `${dataFolder} is empty, ${text}`);
+    children.skip(nodeId, `${dataDirectory} is empty, ${text}`);
   }
   children.start(nodes, started, isBootstrapping, (id) => [...flags, ...(tls?.flagsOf(id) ?? [])]);
   const needed = isBootstrapping ? nodes.length : majorityOf(nodes);
@@ -184,7 +184,7 @@ async function run(input: CommandInput): Promise<number> {
     auth.credentials,
     () => children.isEnding || cannotServe(),
   );
-  if (leader !== null && !children.isEnding) endBootstrap(folder);
+  if (leader !== null && !children.isEnding) endBootstrap(directory);
   if (leader !== null) await waitForListeners(nodes, (nodeId) => children.isRunning(nodeId));
   const token = leader === null ? null : await adminTokenOf(auth, children);
   if (leader !== null && !children.isEnding && children.runningCount > 0) {
@@ -196,10 +196,10 @@ async function run(input: CommandInput): Promise<number> {
       ...(tls && { tls_ca: tls.caFile }),
       ...(token && { admin_token: token, admin_token_file: auth.tokenFile }),
     };
-    input.output.result({ ...ready, data: folder, ...secured }, [
+    input.output.result({ ...ready, data: directory, ...secured }, [
       ...(tls === null ? [] : tlsLines(tls.caFile, http)),
       ...(token === null ? [] : tokenLines(token, auth.tokenFile)),
-      `holdfast: cluster ready  leader ${leader}  ${ports}  data ${folder}`,
+      `holdfast: cluster ready  leader ${leader}  ${ports}  data ${directory}`,
     ]);
   } else if (leader === null && !children.isEnding) {
     children.end(`${children.runningCount} nodes are running, but ${needed} are needed`);

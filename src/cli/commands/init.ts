@@ -21,59 +21,60 @@ const POLL_MS = 100;
 const TIMEOUT = defaulted('timeout', TIME, '1m', 'how long to wait for all members');
 const ADVICE = 'Run this on a member’s machine, as the node’s user or as root';
 
-function identityIn(folder: string): Identity | null {
-  return existsSync(statePath(folder)) ? readIdentity(folder) : null;
+function identityIn(directory: string): Identity | null {
+  return existsSync(statePath(directory)) ? readIdentity(directory) : null;
 }
 
-function request(folder: string): void {
+function request(directory: string): void {
   try {
-    if (!isInitRequested(folder)) writeInitRequest(folder);
+    if (!isInitRequested(directory)) writeInitRequest(directory);
   } catch (error) {
     const { code } = error as NodeJS.ErrnoException;
     // Another `init` was faster.
     if (code === 'EEXIST') return;
-    throw new CliError('FOLDER_UNUSABLE', `cannot write to ${folder} (${code}). ${ADVICE}`);
+    throw new CliError('FOLDER_UNUSABLE', `cannot write to ${directory} (${code}). ${ADVICE}`);
   }
 }
 
 /** The request is withdrawn at the end, so that it cannot create a cluster later. */
-async function initialize(folder: string, timeoutMs: number, output: Output): Promise<void> {
+async function initialize(directory: string, timeoutMs: number, output: Output): Promise<void> {
   const stop = untilStopped();
   const deadline = performance.now() + timeoutMs;
   let isRequested = false;
   let waitsFor = '';
   try {
     do {
-      const identity = identityIn(folder);
+      const identity = identityIn(directory);
       if (identity?.bootstrapRecord) {
         const cluster = hexOf(identity.bootstrapRecord.clusterId);
         const line = `cluster ${cluster} ${isRequested ? 'is created' : 'exists already'}`;
         return output.result({ cluster_id: cluster, created: isRequested }, [line]);
       }
       if (identity?.state) {
-        request(folder);
+        request(directory);
         isRequested = true;
-        const answer = readInitAnswer(folder);
+        const answer = readInitAnswer(directory);
         if (answer !== '' && answer !== waitsFor) output.note(answer);
         waitsFor = answer || waitsFor;
       }
       await delay(POLL_MS);
     } while (performance.now() < deadline && !stop.aborted);
   } finally {
-    if (isRequested) removeInitRequest(folder);
+    if (isRequested) removeInitRequest(directory);
   }
-  const why = waitsFor || `no node is running on ${folder}; if it exited, see its log. ${ADVICE}`;
+  const why =
+    waitsFor || `no node is running on ${directory}; if it exited, see its log. ${ADVICE}`;
   throw new CliError('NOT_BOOTSTRAPPED', `${why}. It is safe to run this again`);
 }
 
 async function run(input: CommandInput): Promise<number> {
   const timeoutMs = TIMEOUT.read(input);
-  const { findDataFolder, reportProblems } = await import('../serve/configuration.js');
-  const folder = await findDataFolder(input, process.env);
-  if (typeof folder !== 'string') return reportProblems(folder, input.output);
-  const misplaced = misplacedDataIn(folder);
+  const { findDataDirectory, reportProblems } = await import('../serve/configuration.js');
+  const directory = await findDataDirectory(input, process.env);
+  if (typeof directory !== 'string') return reportProblems(directory, input.output);
+  const misplaced = misplacedDataIn(directory);
   if (misplaced !== '') throw new CliError('FOLDER_UNUSABLE', misplaced);
-  await initialize(folder, timeoutMs, input.output);
+  await initialize(directory, timeoutMs, input.output);
   return ExitCode.Ok;
 }
 

@@ -22,9 +22,9 @@ import { CliError, ExitCode } from '../../ops/terminal/exit-codes.js';
 import { anyText, DIR, defaulted, optional, TIME } from '../../ops/terminal/flag-rows.js';
 import { parseEndpoint, parseMemberList } from '../../ops/terminal/flag-values.js';
 import { OptionError } from '../../ops/terminal/option-error.js';
-import { demandClosed } from '../../ops/verify/closed-folder.js';
+import { demandClosed } from '../../ops/verify/closed-directory.js';
 import type { StateRecord } from '../../storage/log/state-record.js';
-import type { FolderReport } from '../../storage/scrub/folder-check.js';
+import type { DirectoryReport } from '../../storage/scrub/directory-check.js';
 import { hexOf } from '../../views/event-json.js';
 import type { Endpoint } from '../../wire/client/transport.js';
 import type { BootstrapRecord } from '../../wire/disk/bootstrap-record.js';
@@ -55,7 +55,7 @@ function peersOf(
 async function refreshMembers(input: CommandInput, task: RepairTask): Promise<RepairTask> {
   const { newestRecord } = await import('../../server/bootstrap/current-members.js');
   const { PeerBootstrap } = await import('../../server/bootstrap/bootstrap-peers.js');
-  const { state, dataFolder } = task;
+  const { state, dataDirectory } = task;
   const { nodeId, diskId } = state;
   const peers = peersOf(input, state, task.bootstrapRecord);
   const asker = new PeerBootstrap(() => task.credentials ?? NO_CREDENTIALS);
@@ -64,7 +64,7 @@ async function refreshMembers(input: CommandInput, task: RepairTask): Promise<Re
   const isMember = bootstrapRecord.members.some((member) => {
     return member.nodeId === nodeId && isSameBytes(member.diskId, diskId);
   });
-  if (!isMember) throw beyondRepair(dataFolder, 'the cluster has removed this node');
+  if (!isMember) throw beyondRepair(dataDirectory, 'the cluster has removed this node');
   return { ...task, bootstrapRecord };
 }
 
@@ -110,13 +110,13 @@ async function fetchAny(input: CommandInput, asked: RepairTask): Promise<Fetched
 
 async function fromSnapshot(
   input: CommandInput,
-  folder: string,
-  report: FolderReport,
+  directory: string,
+  report: DirectoryReport,
   { keys, replacement }: RepairKeys,
 ): Promise<number> {
   const { state, bootstrapRecord } = report.identity;
   if (state === null || bootstrapRecord === null)
-    throw beyondRepair(folder, 'it has no bootstrap record');
+    throw beyondRepair(directory, 'it has no bootstrap record');
   // The directory is locked by now, so this node cannot acknowledge anything above this bound.
   const cluster = new ClusterPin(hexOf(bootstrapRecord.clusterId));
   const options = readClusterOptions(input);
@@ -124,45 +124,52 @@ async function fromSnapshot(
   const leastIndex = Math.max(bound, report.log.last);
   const credentials = peerCredentialsOf(options.credentials);
   const { onProgress } = input.output;
-  const task = { dataFolder: folder, state, bootstrapRecord, leastIndex, keys, credentials };
+  const task = { dataDirectory: directory, state, bootstrapRecord, leastIndex, keys, credentials };
   const { nodeId, manifest } = await fetchAny(input, { ...task, onProgress });
   const { adoptSnapshot } = await import('../../ops/recovery/repair.js');
-  const aside = adoptSnapshot(folder, manifest, replacement);
+  const aside = adoptSnapshot(directory, manifest, replacement);
   const { index } = manifest;
-  input.output.result({ folder, repaired: 'snapshot', from_node: nodeId, index, aside }, [
-    `the folder has the snapshot of index ${index}, from node ${nodeId}: start the node`,
-    `the old files are in ${aside}: delete them when the node has caught up`,
-  ]);
+  input.output.result(
+    { folder: directory, repaired: 'snapshot', from_node: nodeId, index, aside },
+    [
+      `the folder has the snapshot of index ${index}, from node ${nodeId}: start the node`,
+      `the old files are in ${aside}: delete them when the node has caught up`,
+    ],
+  );
   return ExitCode.Ok;
 }
 
-function beyondRepair(folder: string, found: string): CliError {
+function beyondRepair(directory: string, found: string): CliError {
   const message =
-    `Leave the node of ${folder} stopped: ${found}. A node that does not know for whom it voted, ` +
+    `Leave the node of ${directory} stopped: ${found}. A node that does not know for whom it ` +
+    'voted, ' +
     'or is no member, must not come back as the same: put a new one in its place, holdfast ' +
     'member replace.';
-  return new CliError('BEYOND_REPAIR', message, { folder });
+  return new CliError('BEYOND_REPAIR', message, { folder: directory });
 }
 
 async function repairLocked(
   input: CommandInput,
-  folder: string,
+  directory: string,
   keys: RepairKeys,
 ): Promise<number> {
-  const { checkFolder } = await import('../../storage/scrub/folder-check.js');
-  const report = checkFolder(folder, { keys: keys.keys, onProgress: input.output.onProgress });
+  const { checkDirectory } = await import('../../storage/scrub/directory-check.js');
+  const report = checkDirectory(directory, {
+    keys: keys.keys,
+    onProgress: input.output.onProgress,
+  });
   const kinds = new Set(report.faults.map(({ kind }) => kind));
   const identity = report.faults.find(({ kind }) => kind === 'identity');
-  if (identity !== undefined) throw beyondRepair(folder, identity.found);
-  if (keys.replacement !== null) return fromSnapshot(input, folder, report, keys);
+  if (identity !== undefined) throw beyondRepair(directory, identity.found);
+  if (keys.replacement !== null) return fromSnapshot(input, directory, report, keys);
   if (kinds.size === 0) {
-    input.output.result({ folder, repaired: null }, ['nothing to repair: no fault']);
+    input.output.result({ folder: directory, repaired: null }, ['nothing to repair: no fault']);
     return ExitCode.Ok;
   }
-  if (kinds.size > 1 || !kinds.has('history')) return fromSnapshot(input, folder, report, keys);
+  if (kinds.size > 1 || !kinds.has('history')) return fromSnapshot(input, directory, report, keys);
   const { setHistoryAside } = await import('../../ops/recovery/repair.js');
-  const aside = setHistoryAside(folder);
-  input.output.result({ folder, repaired: 'history', aside }, [
+  const aside = setHistoryAside(directory);
+  input.output.result({ folder: directory, repaired: 'history', aside }, [
     `the audit stream of this node begins with its newest snapshot: start the node`,
     `the old files are in ${aside}: delete them when you no longer need them`,
   ]);
@@ -170,17 +177,17 @@ async function repairLocked(
 }
 
 async function run(input: CommandInput): Promise<number> {
-  const folder = input.text('folder');
-  if (folder === undefined || folder === '') throw new OptionError('--folder', 'is required');
-  await demandClosed(folder);
+  const directory = input.text('folder');
+  if (directory === undefined || directory === '') throw new OptionError('--folder', 'is required');
+  await demandClosed(directory);
   const { readRepairKeys } = await import('../../ops/recovery/repair.js');
   const masterKeys = await readKeyFlags(input);
   // Even taking the lock writes, and a wrong key must change nothing.
-  readRepairKeys(folder, masterKeys);
-  const { FolderLock } = await import('../../storage/log/folder-lock.js');
-  const lock = await FolderLock.take(folder);
+  readRepairKeys(directory, masterKeys);
+  const { DirectoryLock } = await import('../../storage/log/directory-lock.js');
+  const lock = await DirectoryLock.take(directory);
   try {
-    return await repairLocked(input, folder, readRepairKeys(folder, masterKeys));
+    return await repairLocked(input, directory, readRepairKeys(directory, masterKeys));
   } finally {
     await lock.release();
   }

@@ -8,7 +8,7 @@ import type { CommandInput, CommandSpec } from '../../ops/terminal/command.js';
 import { ExitCode } from '../../ops/terminal/exit-codes.js';
 import { anyText, DIR, optional, repeated, toggle } from '../../ops/terminal/flag-rows.js';
 import { OptionError } from '../../ops/terminal/option-error.js';
-import { demandClosed } from '../../ops/verify/closed-folder.js';
+import { demandClosed } from '../../ops/verify/closed-directory.js';
 import { ENCRYPTION_FLAGS, readKeyFlags } from '../encryption-flags.js';
 import {
   NEW_CLUSTER_OPTIONS,
@@ -21,9 +21,9 @@ const CONSENT = 'i-know-that-acknowledged-operations-may-be-lost';
 
 function surveyLines({ clusterId, survivors, taken, revision, missing }: Survey): string[] {
   const lines = [`cluster ${clusterId}: nodes ${missing.join(', ')} are missing`];
-  for (const { folder, nodeId, term, index, committedIndex } of survivors) {
+  for (const { directory, nodeId, term, index, committedIndex } of survivors) {
     const known = `known to be committed up to ${committedIndex}`;
-    lines.push(`node ${nodeId}: log up to index ${index} of term ${term}, ${known} (${folder})`);
+    lines.push(`node ${nodeId}: log up to index ${index} of term ${term}, ${known} (${directory})`);
   }
   lines.push(
     `node ${taken.nodeId} has the most advanced log: its state at index ${taken.index}, revision ` +
@@ -40,25 +40,31 @@ function surveyJson({ clusterId, survivors, taken, missing }: Survey): Record<st
     old_cluster_id: clusterId,
     taken_node_id: taken.nodeId,
     missing_node_ids: missing,
-    survivors: survivors.map(({ folder, nodeId, term, index, committedIndex }) => {
-      return { folder, node_id: nodeId, term, index, committed_index: committedIndex };
+    survivors: survivors.map(({ directory, nodeId, term, index, committedIndex }) => {
+      return { folder: directory, node_id: nodeId, term, index, committed_index: committedIndex };
     }),
   };
 }
 
 async function run(input: CommandInput): Promise<number> {
-  const folders = input.list('folder');
-  if (folders.length === 0) throw new OptionError('--folder', 'is required');
+  const directories = input.list('folder');
+  if (directories.length === 0) throw new OptionError('--folder', 'is required');
   const options = readNewCluster(input);
   if (options.reason === '') throw new OptionError('--reason', 'is required');
-  for (const folder of folders) await demandClosed(folder);
+  for (const directory of directories) await demandClosed(directory);
   const { recoverUnsafely } = await import('../../ops/recovery/unsafe-recover.js');
   const onSurvey = (survey: Survey): void => {
     for (const line of surveyLines(survey)) input.output.note(line);
     if (!input.flag(CONSENT)) throw new OptionError(`--${CONSENT}`, 'is required: read the above');
   };
   const masterKeys = await readKeyFlags(input);
-  const plan = { folders, ...options, onSurvey, masterKeys, onProgress: input.output.onProgress };
+  const plan = {
+    directories,
+    ...options,
+    onSurvey,
+    masterKeys,
+    onProgress: input.output.onProgress,
+  };
   const { survey, cluster } = await recoverUnsafely(plan);
   input.output.result(
     { ...surveyJson(survey), ...newClusterJson(cluster) },

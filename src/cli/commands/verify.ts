@@ -17,35 +17,40 @@ import { ExitCode } from '../../ops/terminal/exit-codes.js';
 import { anyText, DIR, optional, toggle } from '../../ops/terminal/flag-rows.js';
 import { parseWhole } from '../../ops/terminal/flag-values.js';
 import { OptionError } from '../../ops/terminal/option-error.js';
-import { demandClosed } from '../../ops/verify/closed-folder.js';
+import { demandClosed } from '../../ops/verify/closed-directory.js';
 import { readAttribution } from '../attribution.js';
 import { ENCRYPTION_FLAGS, readKeyFlags } from '../encryption-flags.js';
 import { withLocalDefaults } from '../local-defaults.js';
 
 const CLUSTER_FLAGS = ['scrub', 'every-node', 'repair'];
 
-async function verifyFolder(input: CommandInput, folder: string): Promise<number> {
+async function verifyDirectory(input: CommandInput, directory: string): Promise<number> {
   const at = input.text('at');
   const options =
     at === undefined ? {} : { at: parseWhole('--at', at, 0, Number.MAX_SAFE_INTEGER) };
-  await demandClosed(folder);
-  const { checkFolder } = await import('../../storage/scrub/folder-check.js');
-  const { folderJson, folderLines, isSound } = await import('../../ops/verify/folder-report.js');
-  const { unlockFolder } = await import('../../storage/encryption/folder-keys.js');
+  await demandClosed(directory);
+  const { checkDirectory } = await import('../../storage/scrub/directory-check.js');
+  const { directoryJson, directoryLines, isSound } = await import(
+    '../../ops/verify/directory-report.js'
+  );
+  const { unlockDirectory } = await import('../../storage/encryption/directory-keys.js');
   const { findPlainFiles } = await import('../../storage/encryption/plain-files.js');
-  const unlocked = unlockFolder(folder, await readKeyFlags(input));
-  const report = checkFolder(folder, {
+  const unlocked = unlockDirectory(directory, await readKeyFlags(input));
+  const report = checkDirectory(directory, {
     ...options,
     keys: unlocked?.keys,
     onProgress: input.output.onProgress,
   });
   const encryption = unlocked && {
     fingerprint: unlocked.fingerprint,
-    plainFiles: findPlainFiles(folder),
+    plainFiles: findPlainFiles(directory),
   };
   // If a node opened the directory meanwhile, its writes may have looked like damage.
-  await demandClosed(folder);
-  input.output.result(folderJson(folder, report, encryption), folderLines(report, encryption));
+  await demandClosed(directory);
+  input.output.result(
+    directoryJson(directory, report, encryption),
+    directoryLines(report, encryption),
+  );
   return isSound(report) ? ExitCode.Ok : ExitCode.Disk;
 }
 
@@ -80,7 +85,7 @@ async function verifyCluster(given: CommandInput): Promise<number> {
   return report.unproven.length === 0 ? ExitCode.Ok : ExitCode.Unavailable;
 }
 
-async function verifyBackup(input: CommandInput, folder: string): Promise<number> {
+async function verifyBackup(input: CommandInput, directory: string): Promise<number> {
   for (const name of CLUSTER_FLAGS) {
     if (input.flag(name)) throw new OptionError(`--${name}`, 'conflicts with --backup');
   }
@@ -88,11 +93,11 @@ async function verifyBackup(input: CommandInput, folder: string): Promise<number
     if (input.text(name) !== undefined)
       throw new OptionError(`--${name}`, 'conflicts with --backup');
   }
-  const { checkBackup, isBackup } = await import('../../storage/backup/backup-folder.js');
+  const { checkBackup, isBackup } = await import('../../storage/backup/backup-directory.js');
   const { backupJson, backupLines } = await import('../../ops/verify/backup-report.js');
-  if (!isBackup(folder)) throw new OptionError('--backup', `${folder} is not a backup`);
-  const report = checkBackup(folder, await readKeyFlags(input), input.output.onProgress);
-  input.output.result(backupJson(folder, report), backupLines(folder, report));
+  if (!isBackup(directory)) throw new OptionError('--backup', `${directory} is not a backup`);
+  const report = checkBackup(directory, await readKeyFlags(input), input.output.onProgress);
+  input.output.result(backupJson(directory, report), backupLines(directory, report));
   if (report.newerFormat > 0) return ExitCode.Configuration;
   return report.faults.length === 0 ? ExitCode.Ok : ExitCode.Disk;
 }
@@ -100,12 +105,12 @@ async function verifyBackup(input: CommandInput, folder: string): Promise<number
 function run(input: CommandInput): Promise<number> {
   const backup = input.text('backup');
   if (backup !== undefined) return verifyBackup(input, backup);
-  const folder = input.text('folder');
-  if (folder === undefined) return verifyCluster(input);
+  const directory = input.text('folder');
+  if (directory === undefined) return verifyCluster(input);
   for (const name of CLUSTER_FLAGS) {
     if (input.flag(name)) throw new OptionError(`--${name}`, 'conflicts with --folder');
   }
-  return verifyFolder(input, folder);
+  return verifyDirectory(input, directory);
 }
 
 export const verifyCommand: CommandSpec = {

@@ -62,19 +62,19 @@ function rowsOf(options: ServeOptions, given: GivenValues): (Given & { name: str
   });
 }
 
-async function checkDataFolder(folder: string): Promise<void> {
-  if (statSync(folder, { throwIfNoEntry: false })?.isDirectory() === false) {
-    throw new Error(`--data: ${folder} is not a directory`);
+async function checkDataDirectory(directory: string): Promise<void> {
+  if (statSync(directory, { throwIfNoEntry: false })?.isDirectory() === false) {
+    throw new Error(`--data: ${directory} is not a directory`);
   }
-  const misplaced = misplacedDataIn(folder);
+  const misplaced = misplacedDataIn(directory);
   if (misplaced !== '') throw new Error(misplaced);
 }
 
 /** Why the node could not use its data directory, its certificates or its key file. */
 async function fileFaults(options: ServeOptions): Promise<string[]> {
-  const { dataFolder, tlsFiles, nodeId, keySources } = options;
+  const { dataDirectory, tlsFiles, nodeId, keySources } = options;
   const results = await Promise.allSettled([
-    checkDataFolder(dataFolder),
+    checkDataDirectory(dataDirectory),
     tlsFiles && readTlsFiles(tlsFiles).then((files) => checkNodeCertificate(files, nodeId)),
     keySources?.current.kind === 'file' && readMasterKey(keySources.current),
   ]);

@@ -181,14 +181,14 @@ export async function configure(
 }
 
 /** The data directory of the node that has this configuration, or why it is unknown. */
-export async function findDataFolder(
+export async function findDataDirectory(
   input: FlagInput,
   environment: NodeJS.ProcessEnv,
 ): Promise<string | readonly Problem[]> {
   const { values, problems } = await readSources(input, environment);
   if (problems.length > 0) return problems;
-  const folder = fillPaths(values).all('data')[0]?.text ?? '';
-  if (folder !== '' && !folder.includes(NODE_ID_PLACEHOLDER)) return folder;
+  const directory = fillPaths(values).all('data')[0]?.text ?? '';
+  if (directory !== '' && !directory.includes(NODE_ID_PLACEHOLDER)) return directory;
   return [problemOf('data', '', 'is required: name the node’s data directory, or its --config')];
 }
 

@@ -67,7 +67,12 @@ export const SERVE_ROWS = {
     'this node’s id, 1 to 65535',
     'the one of --peers that has this machine’s host name or address',
   ),
-  dataFolder: defaulted('data', DIR, '', 'the data directory, for its log and identity; required'),
+  dataDirectory: defaulted(
+    'data',
+    DIR,
+    '',
+    'the data directory, for its log and identity; required',
+  ),
   client: optional(
     'client',
     ADDRESS,

@@ -88,7 +88,8 @@ export function readServeOptions(
   const flags = readFlags(SERVE_ROWS, input, errors);
   const isGiven = (name: string): boolean => input.text(name) !== undefined;
   const addresses = readAddresses({ ...flags, isGiven, machine }, errors);
-  if (flags.dataFolder === '') errors.add('--data', 'is required: name the node’s data directory');
+  if (flags.dataDirectory === '')
+    errors.add('--data', 'is required: name the node’s data directory');
   checkCombinations(flags, addresses, errors);
   const derived = {
     tlsFiles: readTlsFiles(flags, errors),

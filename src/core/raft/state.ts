@@ -1,4 +1,4 @@
-/** The mutable state of Raft. The rules are functions in the other files of this folder. */
+/** The mutable state of Raft. The rules are functions in the other files of this directory. */
 import type { Prng } from '../../collections/prng.js';
 import { ELECTION_TICKS_MIN, HEARTBEAT_TICKS, MEMBERS_MAX } from '../../limits.js';
 import { ELECTION_DOUBLINGS_MAX } from '../limits.js';

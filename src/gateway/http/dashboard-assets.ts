@@ -9,7 +9,7 @@ import path from 'node:path';
 import { fileURLToPath } from 'node:url';
 import type { Asset } from './http-gateway.js';
 
-const FOLDER = fileURLToPath(new URL('../../dashboard/', import.meta.url));
+const DIRECTORY = fileURLToPath(new URL('../../dashboard/', import.meta.url));
 const SCRIPT = 'text/javascript; charset=utf-8';
 const STYLE = 'text/css; charset=utf-8';
 const TYPES: Readonly<Record<string, string>> = { '.js': SCRIPT, '.css': STYLE };
@@ -52,13 +52,13 @@ const READ_ONLY = 'data-admin="no"';
 
 /** The files by URL path. Throws if the build lacks one. */
 export function dashboardAssets(isAdmin: boolean): ReadonlyMap<string, Asset> {
-  const own = (file: string): Buffer => readFileSync(path.join(FOLDER, file));
+  const own = (file: string): Buffer => readFileSync(path.join(DIRECTORY, file));
   const text = own('index.html').toString('utf8');
   if (!text.includes(READ_ONLY)) throw new Error('dashboard: index.html does not say data-admin');
   const page = isAdmin ? text.replace(READ_ONLY, 'data-admin="yes"') : text;
   const assets = new Map<string, Asset>();
   assets.set('/', asset('text/html; charset=utf-8', Buffer.from(page), policyFor(page)));
-  for (const file of readdirSync(FOLDER, { recursive: true, encoding: 'utf8' })) {
+  for (const file of readdirSync(DIRECTORY, { recursive: true, encoding: 'utf8' })) {
     const type = TYPES[path.extname(file)];
     if (type) assets.set(`/ui/${file.replaceAll(path.sep, '/')}`, asset(type, own(file)));
   }

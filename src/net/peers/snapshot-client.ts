@@ -20,7 +20,7 @@ import { checksum } from './peer-socket.js';
 import { askManifest, type Fetch, type FetchResult, fetchSteps } from './snapshot-fetch.js';
 
 export interface FetchTask {
-  readonly dataFolder: string;
+  readonly dataDirectory: string;
   readonly keys?: OptionalKeys;
   /** The peer address of the member to fetch from. */
   readonly address: NodeEndpoint;
@@ -39,7 +39,7 @@ export interface FetchTask {
 /** The node encrypts its data, and the backup would be stored in plain text. */
 export class BackupNeedsKey extends Error {}
 
-type ManifestTask = Omit<FetchTask, 'dataFolder'>;
+type ManifestTask = Omit<FetchTask, 'dataDirectory'>;
 
 async function shakeHands(
   connection: PeerCall,
@@ -59,9 +59,9 @@ async function shakeHands(
  * the fetched chunks stay for the next attempt.
  */
 export function fetchSnapshot(task: FetchTask): Promise<FetchResult> {
-  const { dataFolder, hello, leastIndex, keys, onProgress } = task;
+  const { dataDirectory, hello, leastIndex, keys, onProgress } = task;
   const { clusterId } = hello;
-  return runSteps(task, fetchSteps({ dataFolder, clusterId, leastIndex, keys, onProgress }));
+  return runSteps(task, fetchSteps({ dataDirectory, clusterId, leastIndex, keys, onProgress }));
 }
 
 /** Fetches only the manifest. Rejects with NoSnapshotYet if there is none that is new enough. */

@@ -11,6 +11,7 @@ import path from 'node:path';
 import type { OptionalKeys } from '../../storage/encryption/cipher.js';
 import { writing } from '../../storage/failed-write.js';
 import type { OnProgress } from '../../storage/progress.js';
+import { incomingPath, removeOtherIncoming } from '../../storage/snapshots/snapshot-directory.js';
 import {
   chunkFault,
   chunkFile,
@@ -18,7 +19,6 @@ import {
   writeChunk,
   writeManifest,
 } from '../../storage/snapshots/snapshot-files.js';
-import { incomingPath, removeOtherIncoming } from '../../storage/snapshots/snapshot-folder.js';
 import { isSameBytes } from '../../wire/disk/membership-record.js';
 import {
   bytesOfChunks,
@@ -36,7 +36,7 @@ import {
 import { checksum } from './peer-socket.js';
 
 export interface FetchGoal {
-  readonly dataFolder: string;
+  readonly dataDirectory: string;
   /** Encrypts the chunks as they are written. */
   readonly keys?: OptionalKeys;
   /** ID_BYTES long. A snapshot of another cluster is rejected. */
@@ -74,18 +74,18 @@ export type Fetch<T> = Generator<FetchRequest, T, Uint8Array>;
  */
 export function* fetchSteps(goal: FetchGoal): Fetch<FetchResult> {
   const manifest = yield* askManifest(goal.clusterId, goal.leastIndex);
-  const folder = incomingPath(goal.dataFolder, manifest.index);
-  removeOtherIncoming(goal.dataFolder, manifest.index);
-  writing(() => fs.mkdirSync(folder, { recursive: true }));
+  const directory = incomingPath(goal.dataDirectory, manifest.index);
+  removeOtherIncoming(goal.dataDirectory, manifest.index);
+  writing(() => fs.mkdirSync(directory, { recursive: true }));
   let resumed = 0;
   let bytes = 0;
   const total = bytesOfChunks(manifest);
   for (let position = 0; position < manifest.chunks.length; position += 1) {
-    if (yield* fetchChunk(folder, manifest, position, goal.keys)) resumed += 1;
+    if (yield* fetchChunk(directory, manifest, position, goal.keys)) resumed += 1;
     bytes += manifest.chunks[position]!.bytes;
     goal.onProgress?.({ step: 'fetching the snapshot', unit: 'bytes', done: bytes, total });
   }
-  writeManifest(folder, manifest);
+  writeManifest(directory, manifest);
   return { manifest, resumed, bytes };
 }
 
@@ -105,17 +105,17 @@ export function* askManifest(clusterId: Uint8Array, leastIndex: number): Fetch<S
 
 /** Makes one chunk durable. Returns true if it did not have to be fetched. */
 function* fetchChunk(
-  folder: string,
+  directory: string,
   manifest: SnapshotManifest,
   position: number,
   keys: OptionalKeys,
 ): Fetch<boolean> {
   const name = { index: manifest.index, position };
-  const kept = readChunk(folder, manifest, position, keys);
+  const kept = readChunk(directory, manifest, position, keys);
   if (typeof kept !== 'string') {
     // The earlier attempt may have crashed before its fsync, or the fsync may have failed. A
     // readable chunk is therefore not necessarily durable, and nothing checks it again later.
-    writeChunk(folder, name, kept, keys);
+    writeChunk(directory, name, kept, keys);
     return true;
   }
   const chunk = yield {
@@ -125,7 +125,8 @@ function* fetchChunk(
   // `chunk` points into the socket's buffer, so it must be written before the next read.
   if (chunk.length === 0) throw new Error(`its snapshot of index ${manifest.index} is gone`);
   const fault = chunkFault(chunk, manifest.chunks[position]!);
-  if (fault !== null) throw new Error(`its ${path.basename(chunkFile(folder, position))} ${fault}`);
-  writeChunk(folder, name, chunk, keys);
+  if (fault !== null)
+    throw new Error(`its ${path.basename(chunkFile(directory, position))} ${fault}`);
+  writeChunk(directory, name, chunk, keys);
   return false;
 }

@@ -26,12 +26,20 @@ export async function runCanary(
 ): Promise<RecoveryRecord> {
   const members = await withClient(options, 'leader', (client) => client.members());
   const endpoints = members.map(({ address }) => parseEndpoint('members', address));
-  const folder = mkdtempSync(path.join(tmpdir(), 'holdfast-canary-'));
+  const directory = mkdtempSync(path.join(tmpdir(), 'holdfast-canary-'));
   const own = new CleanupStack();
-  own.add(() => rmSync(folder, { recursive: true, force: true }));
+  own.add(() => rmSync(directory, { recursive: true, force: true }));
   cleanup.add(() => own.runAll());
   const drill = { ...pausedOwner, name: NAME };
-  const scenarioRun = { drill, endpoints, folder, isKept: false, isOwn: false, test, cleanup: own };
+  const scenarioRun = {
+    drill,
+    endpoints,
+    directory,
+    isKept: false,
+    isOwn: false,
+    test,
+    cleanup: own,
+  };
   try {
     return await runScenario({ ...scenarioRun, credentials: options.credentials }, playPausedOwner);
   } finally {

@@ -27,7 +27,7 @@ export interface ClusterPlan {
   /** Extra arguments for each node's `serve`. */
   readonly args?: (nodeId: number) => readonly string[];
   /** A node's data directory; null for the default inside the drill's directory. */
-  readonly dataFolder?: (nodeId: number) => string | null;
+  readonly dataDirectory?: (nodeId: number) => string | null;
 }
 
 interface Running {
@@ -48,26 +48,26 @@ export class DrillCluster {
   private readonly running = new Map<number, Running>();
 
   private constructor(
-    private readonly folder: string,
+    private readonly directory: string,
     private readonly plan: ClusterPlan,
   ) {}
 
   /**
-   * Bootstraps a cluster in `folder`, and resolves when a leader serves.
+   * Bootstraps a cluster in `directory`, and resolves when a leader serves.
    *
    * @param onMade is called before the first process starts, so that the caller can always clean
    * up.
    */
   static async start(
-    folder: string,
+    directory: string,
     plan: ClusterPlan,
     onMade: (cluster: DrillCluster) => void,
   ): Promise<DrillCluster> {
-    const cluster = new DrillCluster(folder, plan);
+    const cluster = new DrillCluster(directory, plan);
     onMade(cluster);
-    mkdirSync(path.join(folder, 'logs'), { recursive: true });
+    mkdirSync(path.join(directory, 'logs'), { recursive: true });
     for (const nodeId of cluster.nodeIds) {
-      mkdirSync(cluster.nodeFolder(nodeId), { recursive: true });
+      mkdirSync(cluster.nodeDirectory(nodeId), { recursive: true });
     }
     await cluster.bootstrap();
     return cluster;
@@ -151,7 +151,7 @@ export class DrillCluster {
     // The ballast holds no data, and the node recreates it.
     const filter = (source: string): boolean => path.basename(source) !== 'ballast';
     for (const nodeId of this.nodeIds) {
-      cpSync(this.dataFolder(nodeId), this.keptFolder(nodeId), { recursive: true, filter });
+      cpSync(this.dataDirectory(nodeId), this.keptDirectory(nodeId), { recursive: true, filter });
     }
     await this.restart(this.nodeIds);
     await this.leader();
@@ -161,8 +161,8 @@ export class DrillCluster {
   async setDisksBack(): Promise<void> {
     await this.kill(this.nodeIds);
     for (const nodeId of this.nodeIds) {
-      rmSync(this.dataFolder(nodeId), { recursive: true });
-      cpSync(this.keptFolder(nodeId), this.dataFolder(nodeId), { recursive: true });
+      rmSync(this.dataDirectory(nodeId), { recursive: true });
+      cpSync(this.keptDirectory(nodeId), this.dataDirectory(nodeId), { recursive: true });
     }
     await this.restart(this.nodeIds);
   }
@@ -189,7 +189,7 @@ export class DrillCluster {
         if (!isTaken || attempt === START_ATTEMPTS) throw error;
         await this.close();
         for (const nodeId of this.nodeIds) {
-          rmSync(this.dataFolder(nodeId), { recursive: true, force: true });
+          rmSync(this.dataDirectory(nodeId), { recursive: true, force: true });
           rmSync(this.logFile(nodeId), { force: true });
         }
       }
@@ -212,7 +212,7 @@ export class DrillCluster {
     const at = (index: number): Endpoint => ({ host: LOOPBACK, port: ports[index] ?? 0 });
     this.nodes = this.nodeIds.map((nodeId) => ({
       nodeId,
-      dataFolder: this.dataFolder(nodeId),
+      dataDirectory: this.dataDirectory(nodeId),
       client: at(3 * nodeId - 3),
       http: at(3 * nodeId - 2),
       peer: at(3 * nodeId - 1),
@@ -254,19 +254,19 @@ export class DrillCluster {
     if (this.running.size > 0) throw new CliError('DRILL_FAILED', 'nodes did not stop');
   }
 
-  private nodeFolder(nodeId: number): string {
-    return path.join(this.folder, `node-${nodeId}`);
+  private nodeDirectory(nodeId: number): string {
+    return path.join(this.directory, `node-${nodeId}`);
   }
 
-  private dataFolder(nodeId: number): string {
-    return this.plan.dataFolder?.(nodeId) ?? path.join(this.nodeFolder(nodeId), 'data');
+  private dataDirectory(nodeId: number): string {
+    return this.plan.dataDirectory?.(nodeId) ?? path.join(this.nodeDirectory(nodeId), 'data');
   }
 
-  private keptFolder(nodeId: number): string {
-    return path.join(this.nodeFolder(nodeId), 'kept');
+  private keptDirectory(nodeId: number): string {
+    return path.join(this.nodeDirectory(nodeId), 'kept');
   }
 
   private logFile(nodeId: number): string {
-    return path.join(this.folder, 'logs', `node-${nodeId}.log`);
+    return path.join(this.directory, 'logs', `node-${nodeId}.log`);
   }
 }

@@ -48,8 +48,8 @@ export interface Drill {
   readonly title: string;
   /** The safeguard that the drill relies on, which a test can remove. */
   readonly protection: string;
-  /** Prepares the nodes' setup in `folder`. Throws CliError DRILL_NOT_PERMITTED. */
-  build?(folder: string, isProtected: boolean): DrillSetup;
+  /** Prepares the nodes' setup in `directory`. Throws CliError DRILL_NOT_PERMITTED. */
+  build?(directory: string, isProtected: boolean): DrillSetup;
   /** Runs the scenario and undoes its faults. It records its checks in the timeline. */
   play(stage: Stage, cluster: DrillCluster, disk: SmallDisk | null): Promise<void>;
 }

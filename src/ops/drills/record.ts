@@ -41,7 +41,7 @@ export interface RecordInput {
   readonly service: ServiceRecord;
   readonly repeated: { readonly retries: number; readonly resends: number };
   /** The directory that --keep preserved, or ''. */
-  readonly folder: string;
+  readonly directory: string;
 }
 
 export interface RecoveryRecord {
@@ -127,7 +127,7 @@ function jsonOf(input: RecordInput, checks: readonly Check[], faults: readonly s
     story: inOrder(timeline.steps).map(stepJson),
     events: findings.events,
     explanation: input.explanation,
-    folder: input.folder === '' ? null : input.folder,
+    folder: input.directory === '' ? null : input.directory,
   };
 }
 
@@ -165,7 +165,7 @@ function recordRows(input: RecordInput, isReconciled: boolean): string[][] {
 }
 
 function linesOf(input: RecordInput, checks: readonly Check[], faults: readonly string[]) {
-  const { drill, title, protection, timeline, findings, explanation, test, folder } = input;
+  const { drill, title, protection, timeline, findings, explanation, test, directory } = input;
   const lines = [`${drill}: ${title}`, `  relies on: ${protection}`];
   if (test !== '') lines.push(`  UNDER TEST: ${test}`);
   lines.push(
@@ -180,7 +180,7 @@ function linesOf(input: RecordInput, checks: readonly Check[], faults: readonly 
   lines.push('  checks', ...formatTable(rows).map((line) => `    ${line}`));
   const record = recordRows(input, brokenOf(checks).length === 0);
   lines.push('  recovery record', ...formatTable(record).map((line) => `    ${line}`));
-  if (folder !== '') lines.push(`  kept in ${folder}`);
+  if (directory !== '') lines.push(`  kept in ${directory}`);
   const took = `${(timeline.elapsedMs / 1_000).toFixed(1)} s`;
   lines.push(faults.length === 0 ? `complete, in ${took}` : `NOT complete, in ${took}`);
   return lines;

@@ -28,22 +28,22 @@ const REMOVAL = { recursive: true, force: true, maxRetries: 10, retryDelay: 100 
  */
 export async function runDrill(drill: Drill, options: DrillOptions): Promise<RecoveryRecord> {
   const { test, isKept, cleanup } = options;
-  const folder = mkdtempSync(path.join(tmpdir(), 'holdfast-drill-'));
+  const directory = mkdtempSync(path.join(tmpdir(), 'holdfast-drill-'));
   let cluster: DrillCluster | null = null;
   try {
-    if (!isKept) cleanup.add(() => rmSync(folder, REMOVAL));
+    if (!isKept) cleanup.add(() => rmSync(directory, REMOVAL));
     const isProtected = test !== 'unprotected';
-    const { cluster: plan, disk } = drill.build?.(folder, isProtected) ?? {
+    const { cluster: plan, disk } = drill.build?.(directory, isProtected) ?? {
       cluster: {},
       disk: null,
     };
     if (disk !== null) cleanup.add(() => disk.unmount());
-    const started = await DrillCluster.start(folder, plan, (made) => {
+    const started = await DrillCluster.start(directory, plan, (made) => {
       cluster = made;
       cleanup.add(() => made.killNow());
     });
     const { endpoints } = started;
-    const scenarioRun = { drill, endpoints, folder, isKept, isOwn: true, test, cleanup };
+    const scenarioRun = { drill, endpoints, directory, isKept, isOwn: true, test, cleanup };
     return await runScenario(scenarioRun, async (stage) => {
       try {
         await drill.play(stage, started, disk);

@@ -38,8 +38,8 @@ export interface ScenarioRun {
   readonly endpoints: readonly Endpoint[];
   readonly credentials?: CommandCredentials | undefined;
   /** The directory for the guarded resource. */
-  readonly folder: string;
-  /** True if `folder` is kept afterwards. */
+  readonly directory: string;
+  /** True if `directory` is kept afterwards. */
   readonly isKept: boolean;
   /** True if nothing else uses the cluster. */
   readonly isOwn: boolean;
@@ -180,7 +180,7 @@ export async function runScenario(
   scenarioRun: ScenarioRun,
   play: (stage: Stage) => Promise<void>,
 ): Promise<RecoveryRecord> {
-  const { drill, endpoints, folder, isOwn, test, cleanup, credentials } = scenarioRun;
+  const { drill, endpoints, directory, isOwn, test, cleanup, credentials } = scenarioRun;
   const id = randomBytes(4).toString('hex');
   const prefix = `${RESERVED_PREFIX}${drill.name}/${id}/`;
   const isProtected = test !== 'unprotected';
@@ -192,7 +192,7 @@ export async function runScenario(
     endpoints: addresses,
     deadlineMs: CONNECT_MS,
   });
-  const resource = await Resource.open(path.join(folder, 'resource.sqlite'), isProtected);
+  const resource = await Resource.open(path.join(directory, 'resource.sqlite'), isProtected);
   const load = await SteadyLoad.start(endpoints, `${RESERVED_PREFIX}load/${id}/`, credentials);
   const [lock, operationId, ledger] = [`${prefix}lock`, `drill/${drill.name}/${id}`, new Ledger()];
   const reporter = isOwn ? new ClusterReporter(client.admin) : null;
@@ -226,7 +226,7 @@ export async function runScenario(
       ...(await readFinalState(client, scenarioRun, lock)),
       service,
       repeated: load.repeated,
-      folder: scenarioRun.isKept ? folder : '',
+      directory: scenarioRun.isKept ? directory : '',
     });
   } finally {
     actors.close();

@@ -12,13 +12,13 @@ import { CliError } from '../terminal/exit-codes.js';
 export class SmallDisk {
   private isMounted = true;
 
-  private constructor(private readonly folder: string) {}
+  private constructor(private readonly directory: string) {}
 
-  /** Mounts a tmpfs of `mib` MiB on `folder`. Throws CliError DRILL_NOT_PERMITTED. */
-  static mount(folder: string, mib: number): SmallDisk {
-    const args = ['-t', 'tmpfs', '-o', `size=${mib}m`, 'tmpfs', folder];
+  /** Mounts a tmpfs of `mib` MiB on `directory`. Throws CliError DRILL_NOT_PERMITTED. */
+  static mount(directory: string, mib: number): SmallDisk {
+    const args = ['-t', 'tmpfs', '-o', `size=${mib}m`, 'tmpfs', directory];
     const { status, stderr, error } = spawnSync('mount', args, { encoding: 'utf8' });
-    if (status === 0) return new SmallDisk(folder);
+    if (status === 0) return new SmallDisk(directory);
     const why = error?.message ?? stderr.trim();
     throw new CliError(
       'DRILL_NOT_PERMITTED',
@@ -28,7 +28,7 @@ export class SmallDisk {
 
   /** Leaves less free space than a node's log needs. Call again to fill what a node frees. */
   fill(): void {
-    const { bavail, bsize } = statfsSync(this.folder);
+    const { bavail, bsize } = statfsSync(this.directory);
     const chunk = Buffer.alloc(MIB, 1);
     const handle = openSync(this.filling, 'a');
     try {
@@ -47,11 +47,11 @@ export class SmallDisk {
 
   /** Unmounts it and discards its content, even while files are open. Idempotent. */
   unmount(): void {
-    if (this.isMounted) spawnSync('umount', ['-l', this.folder]);
+    if (this.isMounted) spawnSync('umount', ['-l', this.directory]);
     this.isMounted = false;
   }
 
   private get filling(): string {
-    return path.join(this.folder, 'filling');
+    return path.join(this.directory, 'filling');
   }
 }

@@ -23,9 +23,9 @@ const POLL_MS = 50;
 const NODE_TIMEOUT_MS = 2_000;
 
 /** A node with a damaged record says so itself when it is started. */
-function sawAuthEnabled({ dataFolder }: LocalNode): boolean {
+function sawAuthEnabled({ dataDirectory }: LocalNode): boolean {
   try {
-    return readSecurityRecord(dataFolder).isAuthEnabled;
+    return readSecurityRecord(dataDirectory).isAuthEnabled;
   } catch (error) {
     if (error instanceof SecurityRefused) return false;
     throw error;
@@ -53,15 +53,15 @@ export class DevAuth {
 
   /** Call it before the nodes start. A cluster that has authentication keeps it without --auth. */
   constructor(
-    folder: string,
+    directory: string,
     private readonly nodes: readonly LocalNode[],
     private readonly isWanted: boolean,
     private readonly tls: CommandCredentials = {},
   ) {
-    this.tokenFile = path.join(folder, 'admin.token');
+    this.tokenFile = path.join(directory, 'admin.token');
     const isKept = existsSync(this.tokenFile);
     this.earlierToken = (isKept && readFileSync(this.tokenFile, 'utf8').trim()) || undefined;
-    const secured = nodes.filter(sawAuthEnabled).map(({ dataFolder }) => dataFolder);
+    const secured = nodes.filter(sawAuthEnabled).map(({ dataDirectory }) => dataDirectory);
     const token =
       secured.length === 0 ? undefined : writeRecoveryToken(secured, DEV_RECOVERY_PRINCIPAL);
     this.recoveryToken = token;

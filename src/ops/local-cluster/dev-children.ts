@@ -67,7 +67,7 @@ export class DevChildren {
   private onAllEnded: () => void = () => undefined;
 
   constructor(
-    private readonly logFolder: string,
+    private readonly logDirectory: string,
     private readonly output: Output,
   ) {
     this.allEnded = new Promise((resolve) => {
@@ -110,7 +110,7 @@ export class DevChildren {
     isBootstrapping: boolean,
     flagsOf: (nodeId: number) => readonly string[],
   ): void {
-    mkdirSync(this.logFolder, { recursive: true });
+    mkdirSync(this.logDirectory, { recursive: true });
     const script = fileURLToPath(new URL('../../cli/main.js', import.meta.url));
     for (const node of started) {
       const args = serveArguments(nodes, node, isBootstrapping && node.nodeId === 1);
@@ -188,7 +188,7 @@ export class DevChildren {
   }
 
   private logFile(nodeId: number): string {
-    return path.join(this.logFolder, `node-${nodeId}.log`);
+    return path.join(this.logDirectory, `node-${nodeId}.log`);
   }
 
   private openLog(nodeId: number): { handle: number; from: number } {

@@ -10,14 +10,14 @@ import type { LocalNode } from './layout.js';
  * that is encrypted with some other key gets no new one.
  */
 export function devKeyFlags(
-  folder: string,
+  directory: string,
   nodes: readonly LocalNode[],
   isWanted: boolean,
 ): string[] {
-  const file = path.join(folder, 'master.key');
+  const file = path.join(directory, 'master.key');
   if (!existsSync(file)) {
-    const isEncrypted = nodes.some(({ dataFolder }) =>
-      existsSync(path.join(dataFolder, KEYS_FILE)),
+    const isEncrypted = nodes.some(({ dataDirectory }) =>
+      existsSync(path.join(dataDirectory, KEYS_FILE)),
     );
     if (!isWanted || isEncrypted) return [];
     generateKeyFile(file);

@@ -16,37 +16,38 @@ const BOOTSTRAP_MARKER = 'founding';
 const COUNT_FILE = 'nodes';
 export const NODE_COUNTS: readonly string[] = ['1', '3', '5'];
 
-export function isEmpty(folder: string): boolean {
-  return !existsSync(folder) || readdirSync(folder).length === 0;
+export function isEmpty(directory: string): boolean {
+  return !existsSync(directory) || readdirSync(directory).length === 0;
 }
 
 export function majorityOf(nodes: readonly LocalNode[]): number {
   return Math.floor(nodes.length / 2) + 1;
 }
 
-/** Null when `folder` has no cluster. */
-function storedCount(folder: string): number | null {
-  const all = localNodes(folder, BASE_PORT_DEFAULT);
-  if (all.every((node) => isEmpty(node.dataFolder))) return null;
-  const file = path.join(folder, COUNT_FILE);
+/** Null when `directory` has no cluster. */
+function storedCount(directory: string): number | null {
+  const all = localNodes(directory, BASE_PORT_DEFAULT);
+  if (all.every((node) => isEmpty(node.dataDirectory))) return null;
+  const file = path.join(directory, COUNT_FILE);
   const text = existsSync(file) ? readFileSync(file, 'utf8').trim() : '';
   return NODE_COUNTS.includes(text) ? Number(text) : LOCAL_NODES;
 }
 
 /**
- * The number of nodes to run: that of the cluster in `folder`, else that of `--nodes`, else five.
- * Throws OptionError.
+ * The number of nodes to run: that of the cluster in `directory`, else that of `--nodes`, else
+ * five. Throws OptionError.
  */
-export function nodeCountOf(folder: string, flag: string | undefined): number {
+export function nodeCountOf(directory: string, flag: string | undefined): number {
   if (flag !== undefined && !NODE_COUNTS.includes(flag)) {
     throw new OptionError('--nodes', `give 1, 3 or 5, not '${flag}'`);
   }
-  const stored = storedCount(folder);
+  const stored = storedCount(directory);
   if (flag === undefined) return stored ?? LOCAL_NODES;
   if (stored === null || stored === Number(flag)) return Number(flag);
   throw new OptionError(
     '--nodes',
-    `${folder} has a cluster of ${stored}, not ${flag}. Leave --nodes out to start it, or give ` +
+    `${directory} has a cluster of ${stored}, not ${flag}. Leave --nodes out to start it, or ` +
+      'give ' +
       'another --data for a new cluster',
   );
 }
@@ -60,29 +61,30 @@ export interface DevPlan {
 }
 
 /**
- * Inspects the data directories in `folder`, which must exist. Throws CliError FOLDER_WIPED if too
- * many are empty, because a wiped node has forgotten its votes and must not rejoin.
+ * Inspects the data directories in `directory`, which must exist. Throws CliError FOLDER_WIPED if
+ * too many are empty, because a wiped node has forgotten its votes and must not rejoin.
  */
-export function planDev(folder: string, nodes: readonly LocalNode[]): DevPlan {
-  const marker = path.join(folder, BOOTSTRAP_MARKER);
-  const wiped = nodes.filter((node) => isEmpty(node.dataFolder));
+export function planDev(directory: string, nodes: readonly LocalNode[]): DevPlan {
+  const marker = path.join(directory, BOOTSTRAP_MARKER);
+  const wiped = nodes.filter((node) => isEmpty(node.dataDirectory));
   if (wiped.length === nodes.length || existsSync(marker)) {
     writeFileSync(marker, 'holdfast dev is bootstrapping a cluster in this directory\n');
-    writeFileSync(path.join(folder, COUNT_FILE), `${nodes.length}\n`, { flush: true });
+    writeFileSync(path.join(directory, COUNT_FILE), `${nodes.length}\n`, { flush: true });
     return { isBootstrapping: true, started: nodes, wiped: [] };
   }
   const started = nodes.filter((node) => !wiped.includes(node));
   if (started.length >= majorityOf(nodes)) return { isBootstrapping: false, started, wiped };
-  const names = wiped.map((node) => path.basename(node.dataFolder)).join(', ');
+  const names = wiped.map((node) => path.basename(node.dataDirectory)).join(', ');
   throw new CliError(
     'FOLDER_WIPED',
-    `restore ${names} in ${folder}: empty, while the others are not, and ${started.length} ` +
-      `nodes of ${nodes.length} are no majority. Or delete all of ${folder} for a new cluster; ` +
+    `restore ${names} in ${directory}: empty, while the others are not, and ${started.length} ` +
+      `nodes of ${nodes.length} are no majority. Or delete all of ${directory} for a new ` +
+      'cluster; ' +
       'it counts its tokens from 1 again, so whatever has stored a larger token will refuse it',
   );
 }
 
 /** Records that the bootstrap is complete. */
-export function endBootstrap(folder: string): void {
-  rmSync(path.join(folder, BOOTSTRAP_MARKER), { force: true });
+export function endBootstrap(directory: string): void {
+  rmSync(path.join(directory, BOOTSTRAP_MARKER), { force: true });
 }

@@ -4,7 +4,7 @@
  */
 import { existsSync, readFileSync } from 'node:fs';
 import path from 'node:path';
-import { filesOf, issueInto, tlsArguments } from '../certificates/certificate-folder.js';
+import { filesOf, issueInto, tlsArguments } from '../certificates/certificate-directory.js';
 import type { CommandCredentials } from '../cluster/credentials.js';
 import type { LocalNode } from './layout.js';
 
@@ -20,18 +20,18 @@ const LOCAL_HOSTS = ['localhost', '127.0.0.1', '::1'];
 
 /** @param httpNames the values of --http-name */
 export async function prepareDevTls(
-  devFolder: string,
+  devDirectory: string,
   nodes: readonly LocalNode[],
   httpNames: readonly string[],
 ): Promise<DevTls> {
-  const folder = path.join(devFolder, 'certs');
-  const caFile = filesOf(folder, 'ca').cert;
+  const directory = path.join(devDirectory, 'certs');
+  const caFile = filesOf(directory, 'ca').cert;
   const hosts = [...LOCAL_HOSTS, ...httpNames.map((name) => name.replace(/:\d+$/, ''))];
   const subjects = nodes.map(({ nodeId }) => ({ nodeId, hosts }));
-  await issueInto({ folder, subjects, isNewAuthority: !existsSync(caFile), replaces: true });
+  await issueInto({ directory, subjects, isNewAuthority: !existsSync(caFile), replaces: true });
   return {
     caFile,
     credentials: { tls: { ca: readFileSync(caFile, 'utf8') } },
-    flagsOf: (nodeId) => [...tlsArguments(folder, nodeId), '--tls-required'],
+    flagsOf: (nodeId) => [...tlsArguments(directory, nodeId), '--tls-required'],
   };
 }

@@ -28,19 +28,19 @@ export function inheritedEnvironment(): NodeJS.ProcessEnv {
 
 export interface LocalNode {
   readonly nodeId: number;
-  readonly dataFolder: string;
+  readonly dataDirectory: string;
   readonly client: Endpoint;
   readonly http: Endpoint;
   readonly peer: Endpoint;
 }
 
-/** The nodes 1 … `count` under `folder`, with ports counted from `basePort`. */
-export function localNodes(folder: string, basePort: number, count = LOCAL_NODES): LocalNode[] {
+/** The nodes 1 … `count` under `directory`, with ports counted from `basePort`. */
+export function localNodes(directory: string, basePort: number, count = LOCAL_NODES): LocalNode[] {
   const nodes: LocalNode[] = [];
   for (let nodeId = 1; nodeId <= count; nodeId += 1) {
     nodes.push({
       nodeId,
-      dataFolder: path.join(folder, `node-${nodeId}`),
+      dataDirectory: path.join(directory, `node-${nodeId}`),
       client: { host: LOOPBACK, port: basePort + nodeId },
       http: { host: LOOPBACK, port: basePort + HTTP_OFFSET + nodeId },
       peer: { host: LOOPBACK, port: basePort + PEER_OFFSET + nodeId },
@@ -69,7 +69,7 @@ export function serveArguments(
   node: LocalNode,
   isBootstrap: boolean,
 ): string[] {
-  const args = ['serve', '--node-id', String(node.nodeId), '--data', node.dataFolder];
+  const args = ['serve', '--node-id', String(node.nodeId), '--data', node.dataDirectory];
   args.push('--client', formatEndpoint(node.client), '--peer', formatEndpoint(node.peer));
   args.push('--http', formatEndpoint(node.http));
   args.push(

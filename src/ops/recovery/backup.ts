@@ -22,7 +22,7 @@ import {
   checkBackup,
   stateOfManifest,
   writeBackupRecord,
-} from '../../storage/backup/backup-folder.js';
+} from '../../storage/backup/backup-directory.js';
 import type { BackupRecord } from '../../storage/backup/backup-record.js';
 import type { DataKeys } from '../../storage/encryption/cipher.js';
 import { withNewDataKey, wrapKeys, writeKeysFile } from '../../storage/encryption/keys-file.js';
@@ -30,7 +30,7 @@ import type { MasterKeys } from '../../storage/encryption/master-key.js';
 import { BACKUP_ROUND_MS } from '../../storage/limits.js';
 import { LogError, LogErrorCode } from '../../storage/log/log-error.js';
 import type { OnProgress } from '../../storage/progress.js';
-import { incomingPath } from '../../storage/snapshots/snapshot-folder.js';
+import { incomingPath } from '../../storage/snapshots/snapshot-directory.js';
 import { type Endpoint, formatEndpoint } from '../../wire/client/transport.js';
 import type { BootstrapRecord } from '../../wire/disk/bootstrap-record.js';
 import { storingNoPlainText } from '../../wire/peer/backup-hello.js';
@@ -126,7 +126,14 @@ async function fetchAny(draft: string, plan: BackupPlan, keys: DataKeys | null):
           credentials,
         );
         isReached = true;
-        const task = { dataFolder: draft, address, credentials, hello, leastIndex, isBackup: true };
+        const task = {
+          dataDirectory: draft,
+          address,
+          credentials,
+          hello,
+          leastIndex,
+          isBackup: true,
+        };
         const encrypted = keys && { keys, hello: storingNoPlainText(hello) };
         const fetched = await fetchSnapshot({ ...task, ...encrypted, onProgress: plan.onProgress });
         return { nodeId, bootstrapRecord, fetched };
@@ -167,17 +174,17 @@ export async function takeBackup(plan: BackupPlan): Promise<BackupRecord> {
   await writeWhole(plan.to, async (draft) => {
     fs.mkdirSync(path.join(draft, 'snapshots'));
     const { nodeId, bootstrapRecord, fetched } = await fetchAny(draft, plan, keys);
-    const folder = incomingPath(draft, fetched.manifest.index);
-    fs.chmodSync(folder, OWNER_ONLY);
+    const directory = incomingPath(draft, fetched.manifest.index);
+    fs.chmodSync(directory, OWNER_ONLY);
     const members = bootstrapRecord.members.map(({ nodeId: id, peer, client }) => {
       return { nodeId: id, peer, client };
     });
     const state = stateOfManifest(fetched.manifest);
     const encrypted = masterKeys && { keyFingerprint: masterKeys.current.fingerprint };
     const record = { ...state, nodeId, members, version: readVersion(), takenAt, ...encrypted };
-    if (masterKeys && keys) writeKeysFile(folder, wrapKeys(keys, masterKeys.current));
-    writeBackupRecord(folder, record);
-    const { faults } = checkBackup(folder, masterKeys, plan.onProgress);
+    if (masterKeys && keys) writeKeysFile(directory, wrapKeys(keys, masterKeys.current));
+    writeBackupRecord(directory, record);
+    const { faults } = checkBackup(directory, masterKeys, plan.onProgress);
     const [fault] = faults;
     if (fault !== undefined) {
       const cluster = hexOf(bootstrapRecord.clusterId);
@@ -186,7 +193,7 @@ export async function takeBackup(plan: BackupPlan): Promise<BackupRecord> {
       throw new RestoreRefused('BACKUP_DAMAGED', text);
     }
     taken = record;
-    return folder;
+    return directory;
   });
   if (taken === null) throw new Error('a backup was written without its record');
   return taken;

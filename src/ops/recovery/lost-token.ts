@@ -20,24 +20,24 @@ export interface Recovery {
 }
 
 /** The node may be running. Throws OptionError, or CliError FOLDER_UNUSABLE. */
-export function recoverAccess(folder: string): Recovery {
-  if (!existsSync(statePath(folder))) {
-    const inner = path.join(folder, 'node-1');
+export function recoverAccess(directory: string): Recovery {
+  if (!existsSync(statePath(directory))) {
+    const inner = path.join(directory, 'node-1');
     const advice = existsSync(statePath(inner)) ? `; give one node’s, such as ${inner}` : '';
-    throw new OptionError('--data', `${folder} is not a readable data directory${advice}`);
+    throw new OptionError('--data', `${directory} is not a readable data directory${advice}`);
   }
-  const { state, bootstrapRecord, found } = readIdentity(folder);
+  const { state, bootstrapRecord, found } = readIdentity(directory);
   if (state === null || bootstrapRecord === null) {
     const why = found[0] ?? 'its node has not joined a cluster';
-    throw new OptionError('--data', `${folder} is not the data directory of a member: ${why}`);
+    throw new OptionError('--data', `${directory} is not the data directory of a member: ${why}`);
   }
   const expiresAtMs = Date.now() + RECOVERY_TOKEN_MS;
   try {
-    const token = writeRecoveryToken(folder);
+    const token = writeRecoveryToken(directory);
     return { token, principal: RECOVERY_PRINCIPAL, nodeId: state.nodeId, expiresAtMs };
   } catch (error) {
     const { code } = error as NodeJS.ErrnoException;
     const advice = 'run this as the node’s user or as root';
-    throw new CliError('FOLDER_UNUSABLE', `cannot write to ${folder} (${code}); ${advice}`);
+    throw new CliError('FOLDER_UNUSABLE', `cannot write to ${directory} (${code}); ${advice}`);
   }
 }

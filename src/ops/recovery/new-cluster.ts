@@ -21,18 +21,18 @@ import { Commands } from '../../schema/commands.js';
 import { FEATURE_LEVEL_FIRST } from '../../schema/define.js';
 import type { MemberAddress } from '../../server/serve-options.js';
 import type { OptionalKeys } from '../../storage/encryption/cipher.js';
-import { unlockFolder } from '../../storage/encryption/folder-keys.js';
+import { unlockDirectory } from '../../storage/encryption/directory-keys.js';
 import { createKeysFile } from '../../storage/encryption/keys-file.js';
 import type { MasterKeys } from '../../storage/encryption/master-key.js';
+import { makeDirectories, UNFINISHED_MARK } from '../../storage/log/directories.js';
 import { writeFirstRecord } from '../../storage/log/first-record.js';
-import { makeFolders, UNFINISHED_MARK } from '../../storage/log/folders.js';
 import { StateStore } from '../../storage/log/state-store.js';
 import type { OnProgress } from '../../storage/progress.js';
-import { checkFolder } from '../../storage/scrub/folder-check.js';
-import { logFolder } from '../../storage/scrub/paths.js';
+import { checkDirectory } from '../../storage/scrub/directory-check.js';
+import { logDirectory } from '../../storage/scrub/paths.js';
+import { snapshotPath } from '../../storage/snapshots/snapshot-directory.js';
 import { SnapshotFiles } from '../../storage/snapshots/snapshot-files.js';
-import { snapshotPath } from '../../storage/snapshots/snapshot-folder.js';
-import { syncFolder } from '../../storage/sync-folder.js';
+import { syncDirectory } from '../../storage/sync-directory.js';
 import { operationOf } from '../../wire/client/encode.js';
 import { formatEndpoint } from '../../wire/client/transport.js';
 import { type BootstrapRecord, encodeBootstrap } from '../../wire/disk/bootstrap-record.js';
@@ -49,7 +49,7 @@ const CHUNK_BYTES = 1 << 20;
 
 export interface NewClusterPlan {
   /** The directory that will hold `node-<id>` for each member. It must be absent or empty. */
-  readonly folder: string;
+  readonly directory: string;
   readonly members: readonly MemberAddress[];
   /** The old state, and the term of its last entry. */
   readonly machine: LockMachine;
@@ -78,42 +78,42 @@ export interface NewCluster {
   /** The digest of the restored state. */
   readonly digest: string;
   /** The members' data directories. */
-  readonly folders: readonly string[];
+  readonly directories: readonly string[];
 }
 
 /** A member's data directory inside the cluster's directory. */
-export function memberFolder(folder: string, nodeId: number): string {
-  return path.join(folder, `node-${nodeId}`);
+export function memberDirectory(directory: string, nodeId: number): string {
+  return path.join(directory, `node-${nodeId}`);
 }
 
-/** Throws RestoreRefused FOLDER_NOT_EMPTY unless `folder` is absent or an empty directory. */
-export function demandEmpty(option: string, folder: string): void {
-  if (!fs.existsSync(folder)) return;
-  const isFolder = fs.statSync(folder).isDirectory();
-  if (isFolder && fs.readdirSync(folder).length === 0) return;
+/** Throws RestoreRefused FOLDER_NOT_EMPTY unless `directory` is absent or an empty directory. */
+export function demandEmpty(option: string, directory: string): void {
+  if (!fs.existsSync(directory)) return;
+  const isDirectory = fs.statSync(directory).isDirectory();
+  if (isDirectory && fs.readdirSync(directory).length === 0) return;
   const message =
-    `Name another folder with ${option}, or move ${folder} away: it is not empty, and nothing ` +
+    `Name another folder with ${option}, or move ${directory} away: it is not empty, and nothing ` +
     'is ever written over.';
   throw new RestoreRefused('FOLDER_NOT_EMPTY', message);
 }
 
 /**
- * Lets `fill` write into a temporary directory next to `folder`, then renames the path that `fill`
- * returns to `folder`. If `fill` fails, nothing is left behind.
+ * Lets `fill` write into a temporary directory next to `directory`, then renames the path that
+ * `fill` returns to `directory`. If `fill` fails, nothing is left behind.
  */
 export async function writeWhole(
-  folder: string,
+  directory: string,
   fill: (draft: string) => Promise<string>,
 ): Promise<void> {
-  const target = path.resolve(folder);
+  const target = path.resolve(directory);
   const parent = path.dirname(target);
-  makeFolders(parent);
+  makeDirectories(parent);
   const draft = fs.mkdtempSync(`${target}${UNFINISHED_MARK}`);
   try {
     const whole = await fill(draft);
-    syncFolder(path.dirname(whole));
+    syncDirectory(path.dirname(whole));
     fs.renameSync(whole, target);
-    syncFolder(parent);
+    syncDirectory(parent);
   } finally {
     fs.rmSync(draft, { recursive: true, force: true });
   }
@@ -169,21 +169,21 @@ function announcement(machine: LockMachine, term: number, reason: string): Entry
 }
 
 function writeSnapshot(
-  dataFolder: string,
+  dataDirectory: string,
   machine: LockMachine,
   state: Omit<SnapshotManifest, 'chunks'>,
   keys: OptionalKeys,
 ): void {
   const { index } = state;
-  const files = new SnapshotFiles(snapshotPath(dataFolder, index), { index, keys });
+  const files = new SnapshotFiles(snapshotPath(dataDirectory, index), { index, keys });
   machine.writeSnapshot(CHUNK_BYTES, (chunk) => files.add(chunk));
   files.finish(state);
-  syncFolder(path.dirname(files.folder));
+  syncDirectory(path.dirname(files.directory));
 }
 
 /** Writes one member's data directory: the log, the snapshot, and last its identity. */
 function writeMember(
-  dataFolder: string,
+  dataDirectory: string,
   nodeId: number,
   record: BootstrapRecord,
   machine: LockMachine,
@@ -192,8 +192,8 @@ function writeMember(
 ): void {
   const { clusterId, members } = record;
   const { term } = entry;
-  fs.mkdirSync(logFolder(dataFolder), { recursive: true });
-  writeFirstRecord(logFolder(dataFolder), entry, machine.appliedIndex, keys);
+  fs.mkdirSync(logDirectory(dataDirectory), { recursive: true });
+  writeFirstRecord(logDirectory(dataDirectory), entry, machine.appliedIndex, keys);
   const state = {
     clusterId,
     index: machine.appliedIndex,
@@ -202,28 +202,35 @@ function writeMember(
     revision: machine.revision,
     digest: machine.digest(),
   };
-  writeSnapshot(dataFolder, machine, state, keys);
+  writeSnapshot(dataDirectory, machine, state, keys);
   const { diskId } = members.find((member) => member.nodeId === nodeId)!;
   const bootstrapRecord = encodeBootstrap(record);
   const isEncrypted = Boolean(keys);
-  StateStore.write(dataFolder, { term, votedFor: 0, nodeId, diskId, bootstrapRecord, isEncrypted });
-  syncFolder(dataFolder);
+  StateStore.write(dataDirectory, {
+    term,
+    votedFor: 0,
+    nodeId,
+    diskId,
+    bootstrapRecord,
+    isEncrypted,
+  });
+  syncDirectory(dataDirectory);
 }
 
 /** Reads a whole data directory back, and throws unless it replays to the intended state. */
 function demandSound(
-  dataFolder: string,
+  dataDirectory: string,
   machine: LockMachine,
   masterKeys: MasterKeys | null,
 ): void {
-  const keys = unlockFolder(dataFolder, masterKeys)?.keys;
-  const { faults, replay } = checkFolder(dataFolder, { keys });
+  const keys = unlockDirectory(dataDirectory, masterKeys)?.keys;
+  const { faults, replay } = checkDirectory(dataDirectory, { keys });
   const [fault] = faults;
   const found = fault === undefined ? '' : `${fault.file}: ${fault.found}`;
   const end = replay?.end;
   const isRight = end?.index === machine.appliedIndex + 1 && end.revision === machine.revision + 1;
   if (found === '' && isRight) return;
-  throw new Error(`what was written to ${dataFolder} does not read back: ${found}`);
+  throw new Error(`what was written to ${dataDirectory} does not read back: ${found}`);
 }
 
 /**
@@ -231,14 +238,14 @@ function demandSound(
  * OptionError before anything is written. No error leaves files behind.
  */
 export async function writeNewCluster(plan: NewClusterPlan): Promise<NewCluster> {
-  const { folder, members, term, reason, masterKeys = null } = plan;
-  demandEmpty('--to', folder);
+  const { directory, members, term, reason, masterKeys = null } = plan;
+  demandEmpty('--to', directory);
   const inputs = await inputsOf(plan);
   const record = newBootstrapRecord(plan);
   const machine = plan.machine.restored(inputs, wordsOf(record.clusterId));
   const entry = announcement(machine, term, reason);
   const nodeIds = members.map(({ nodeId }) => nodeId);
-  await writeWhole(folder, async (draft) => {
+  await writeWhole(directory, async (draft) => {
     const writing = {
       step: 'writing the nodes',
       unit: 'directories',
@@ -246,13 +253,13 @@ export async function writeNewCluster(plan: NewClusterPlan): Promise<NewCluster>
     } as const;
     for (const [done, nodeId] of nodeIds.entries()) {
       plan.onProgress?.({ ...writing, done });
-      const dataFolder = memberFolder(draft, nodeId);
-      fs.mkdirSync(dataFolder);
-      const keys = createKeysFile(dataFolder, masterKeys);
-      writeMember(dataFolder, nodeId, record, machine, entry, keys);
-      demandSound(dataFolder, machine, masterKeys);
+      const dataDirectory = memberDirectory(draft, nodeId);
+      fs.mkdirSync(dataDirectory);
+      const keys = createKeysFile(dataDirectory, masterKeys);
+      writeMember(dataDirectory, nodeId, record, machine, entry, keys);
+      demandSound(dataDirectory, machine, masterKeys);
     }
-    syncFolder(draft);
+    syncDirectory(draft);
     plan.onProgress?.({ ...writing, done: nodeIds.length });
     // The revision bump depends on the current second. Wait it out, so that any later restore gets
     // larger tokens.
@@ -267,6 +274,6 @@ export async function writeNewCluster(plan: NewClusterPlan): Promise<NewCluster>
     warnings: floorWarnings(plan.machine.revision, inputs),
     graceMs: inputs.graceMs,
     digest: machine.digest(),
-    folders: nodeIds.map((nodeId) => memberFolder(folder, nodeId)),
+    directories: nodeIds.map((nodeId) => memberDirectory(directory, nodeId)),
   };
 }

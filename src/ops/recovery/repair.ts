@@ -16,7 +16,7 @@ import { fetchSnapshot } from '../../net/peers/snapshot-client.js';
 import { nodeIdIn } from '../../net/tls/node-identity.js';
 import { FEATURE_LEVEL_MAX } from '../../schema/commands.js';
 import type { DataKeys, OptionalKeys } from '../../storage/encryption/cipher.js';
-import { unlockFolder } from '../../storage/encryption/folder-keys.js';
+import { unlockDirectory } from '../../storage/encryption/directory-keys.js';
 import {
   KEYS_FILE,
   withNewDataKey,
@@ -24,12 +24,12 @@ import {
   writeKeysFile,
 } from '../../storage/encryption/keys-file.js';
 import type { MasterKeys } from '../../storage/encryption/master-key.js';
-import { historyFolder } from '../../storage/history/history-folder.js';
+import { historyDirectory } from '../../storage/history/history-directory.js';
 import { LogError, LogErrorCode } from '../../storage/log/log-error.js';
 import { createSegment } from '../../storage/log/segmented-log.js';
 import type { StateRecord } from '../../storage/log/state-record.js';
 import type { OnProgress } from '../../storage/progress.js';
-import { logFolder } from '../../storage/scrub/paths.js';
+import { logDirectory } from '../../storage/scrub/paths.js';
 import { loadSnapshot } from '../../storage/snapshots/restore.js';
 import {
   incomingPath,
@@ -37,15 +37,15 @@ import {
   publishSnapshot,
   removeSnapshot,
   snapshotPath,
-} from '../../storage/snapshots/snapshot-folder.js';
-import { syncFolder } from '../../storage/sync-folder.js';
+} from '../../storage/snapshots/snapshot-directory.js';
+import { syncDirectory } from '../../storage/sync-directory.js';
 import type { BootstrapRecord } from '../../wire/disk/bootstrap-record.js';
 import type { SnapshotManifest } from '../../wire/disk/snapshot-manifest.js';
 import { storingNoPlainText } from '../../wire/peer/backup-hello.js';
 import { PEER_VERSION } from '../../wire/peer/messages.js';
 
 export interface RepairTask {
-  readonly dataFolder: string;
+  readonly dataDirectory: string;
   /** The node's verified term, vote and identity. */
   readonly state: StateRecord;
   readonly bootstrapRecord: BootstrapRecord;
@@ -66,9 +66,9 @@ export interface RepairKeys {
 const ASIDE = 'damaged';
 
 /** The keys to repair with. It only reads. Throws LogError KEY_MISSING or KEY_WRONG. */
-export function readRepairKeys(dataFolder: string, given: MasterKeys | null): RepairKeys {
+export function readRepairKeys(dataDirectory: string, given: MasterKeys | null): RepairKeys {
   try {
-    return { keys: unlockFolder(dataFolder, given)?.keys ?? null, replacement: null };
+    return { keys: unlockDirectory(dataDirectory, given)?.keys ?? null, replacement: null };
   } catch (error) {
     const isLost = error instanceof LogError && error.code === LogErrorCode.KeysDamaged;
     if (!isLost || given === null) throw error;
@@ -78,26 +78,26 @@ export function readRepairKeys(dataFolder: string, given: MasterKeys | null): Re
 }
 
 /** Creates the first unused directory of damaged-1, damaged-2, …. */
-function makeAside(dataFolder: string): string {
+function makeAside(dataDirectory: string): string {
   for (let number = 1; ; number += 1) {
-    const folder = path.join(dataFolder, `${ASIDE}-${number}`);
-    if (fs.existsSync(folder)) continue;
-    fs.mkdirSync(folder);
-    return folder;
+    const directory = path.join(dataDirectory, `${ASIDE}-${number}`);
+    if (fs.existsSync(directory)) continue;
+    fs.mkdirSync(directory);
+    return directory;
   }
 }
 
 function moveInto(aside: string, location: string): void {
   if (!fs.existsSync(location)) return;
   fs.renameSync(location, path.join(aside, path.basename(location)));
-  syncFolder(aside);
-  syncFolder(path.dirname(location));
+  syncDirectory(aside);
+  syncDirectory(path.dirname(location));
 }
 
 /** Moves the history aside, which only the audit stream needs. Returns its new location. */
-export function setHistoryAside(dataFolder: string): string {
-  const aside = makeAside(dataFolder);
-  moveInto(aside, historyFolder(dataFolder));
+export function setHistoryAside(dataDirectory: string): string {
+  const aside = makeAside(dataDirectory);
+  moveInto(aside, historyDirectory(dataDirectory));
   return aside;
 }
 
@@ -116,7 +116,7 @@ export async function fetchFrom(
   task: RepairTask,
   address: NodeEndpoint,
 ): Promise<SnapshotManifest> {
-  const { dataFolder, state, bootstrapRecord, leastIndex, keys, credentials, onProgress } = task;
+  const { dataDirectory, state, bootstrapRecord, leastIndex, keys, credentials, onProgress } = task;
   const { nodeId, diskId } = state;
   const { clusterId } = bootstrapRecord;
   const hello = {
@@ -126,12 +126,12 @@ export async function fetchFrom(
     clusterId,
     diskId,
   };
-  fs.mkdirSync(path.join(dataFolder, 'snapshots'), { recursive: true });
+  fs.mkdirSync(path.join(dataDirectory, 'snapshots'), { recursive: true });
   const isBackup = !canActAs(nodeId, credentials);
-  const fetch = { dataFolder, address, credentials, leastIndex, isBackup, keys, onProgress };
+  const fetch = { dataDirectory, address, credentials, leastIndex, isBackup, keys, onProgress };
   const sent = isBackup && keys ? storingNoPlainText(hello) : hello;
   const { manifest } = await fetchSnapshot({ ...fetch, hello: sent });
-  const location = incomingPath(dataFolder, manifest.index);
+  const location = incomingPath(dataDirectory, manifest.index);
   const machine = loadSnapshot(location, manifest, keys, onProgress);
   if (typeof machine !== 'string') return manifest;
   removeSnapshot(location);
@@ -140,22 +140,22 @@ export async function fetchFrom(
 
 /** Installs the fetched snapshot with an empty log. Returns the location of the old files. */
 export function adoptSnapshot(
-  dataFolder: string,
+  dataDirectory: string,
   { index }: SnapshotManifest,
   newKeysFile: string | null = null,
 ): string {
-  const aside = makeAside(dataFolder);
+  const aside = makeAside(dataDirectory);
   if (newKeysFile !== null) {
-    moveInto(aside, path.join(dataFolder, KEYS_FILE));
-    writeKeysFile(dataFolder, newKeysFile);
+    moveInto(aside, path.join(dataDirectory, KEYS_FILE));
+    writeKeysFile(dataDirectory, newKeysFile);
   }
-  for (const old of listSnapshots(dataFolder)) moveInto(aside, snapshotPath(dataFolder, old));
-  publishSnapshot(dataFolder, incomingPath(dataFolder, index), index);
-  moveInto(aside, historyFolder(dataFolder));
+  for (const old of listSnapshots(dataDirectory)) moveInto(aside, snapshotPath(dataDirectory, old));
+  publishSnapshot(dataDirectory, incomingPath(dataDirectory, index), index);
+  moveInto(aside, historyDirectory(dataDirectory));
   // From here until the new segment exists, the node refuses to start because it has no log.
-  moveInto(aside, logFolder(dataFolder));
-  fs.mkdirSync(logFolder(dataFolder));
-  syncFolder(dataFolder);
-  createSegment(logFolder(dataFolder), index + 1, SEGMENT_BYTES_MAX).close();
+  moveInto(aside, logDirectory(dataDirectory));
+  fs.mkdirSync(logDirectory(dataDirectory));
+  syncDirectory(dataDirectory);
+  createSegment(logDirectory(dataDirectory), index + 1, SEGMENT_BYTES_MAX).close();
   return aside;
 }

@@ -2,7 +2,7 @@
 
 import { hostname, userInfo } from 'node:os';
 import type { MemberAddress } from '../../server/serve-options.js';
-import { checkBackup, isBackup } from '../../storage/backup/backup-folder.js';
+import { checkBackup, isBackup } from '../../storage/backup/backup-directory.js';
 import { BACKUP_FORMAT, type BackupRecord } from '../../storage/backup/backup-record.js';
 import type { MasterKeys } from '../../storage/encryption/master-key.js';
 import type { OnProgress } from '../../storage/progress.js';
@@ -70,5 +70,8 @@ export async function restoreBackup(
   const what = `from a backup of cluster ${clusterId} at index ${index}, revision ${revision}`;
   const reason = reasonOf(what, plan.reason);
   const rest = { machine, term, savedAt, revisionFloor, graceMs, reason, masterKeys };
-  return { record, cluster: await writeNewCluster({ folder: to, members, onProgress, ...rest }) };
+  return {
+    record,
+    cluster: await writeNewCluster({ directory: to, members, onProgress, ...rest }),
+  };
 }

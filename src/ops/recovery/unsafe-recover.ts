@@ -11,13 +11,13 @@ import { MS_PER_S } from '../../collections/units.js';
 import type { LockMachine } from '../../core/locks/lock-machine.js';
 import type { MembersReading } from '../../core/locks/machine-state.js';
 import type { MemberAddress } from '../../server/serve-options.js';
-import { unlockFolder } from '../../storage/encryption/folder-keys.js';
+import { unlockDirectory } from '../../storage/encryption/directory-keys.js';
 import type { MasterKeys } from '../../storage/encryption/master-key.js';
+import { DirectoryLock } from '../../storage/log/directory-lock.js';
 import { dataFile } from '../../storage/log/environment.js';
-import { FolderLock } from '../../storage/log/folder-lock.js';
 import type { OnProgress } from '../../storage/progress.js';
+import { checkDirectory, type DirectoryReport } from '../../storage/scrub/directory-check.js';
 import { FaultKind } from '../../storage/scrub/fault.js';
-import { checkFolder, type FolderReport } from '../../storage/scrub/folder-check.js';
 import { listLog } from '../../storage/scrub/paths.js';
 import type { BootstrapRecord } from '../../wire/disk/bootstrap-record.js';
 import { decodeMembers } from '../../wire/disk/membership-record.js';
@@ -28,7 +28,7 @@ import { RestoreRefused } from './restore-refused.js';
 
 export interface RecoverPlan {
   /** The data directories of the surviving nodes. */
-  readonly folders: readonly string[];
+  readonly directories: readonly string[];
   readonly to: string;
   readonly members: readonly MemberAddress[];
   readonly revisionFloor: number;
@@ -43,7 +43,7 @@ export interface RecoverPlan {
 
 /** A surviving data directory and the end of its log. */
 export interface Survivor {
-  readonly folder: string;
+  readonly directory: string;
   readonly nodeId: number;
   readonly term: number;
   readonly index: number;
@@ -67,28 +67,28 @@ interface Looked extends Survivor {
   readonly machine: LockMachine;
 }
 
-function refuseDamaged(folder: string, sentence: string): RestoreRefused {
+function refuseDamaged(directory: string, sentence: string): RestoreRefused {
   const way = 'Leave it out, or look at it with `holdfast verify --folder`';
-  return new RestoreRefused('FOLDER_DAMAGED', `${way}: ${folder} ${sentence}.`);
+  return new RestoreRefused('FOLDER_DAMAGED', `${way}: ${directory} ${sentence}.`);
 }
 
 /** Extracts a survivor's state from its check. Damage to the history alone is tolerated. */
-function lookAt(folder: string, report: FolderReport): Looked {
+function lookAt(directory: string, report: DirectoryReport): Looked {
   const { identity, replay, faults, committedIndex } = report;
   const fault = faults.find(({ kind }) => kind !== FaultKind.History);
   if (fault !== undefined) {
-    throw refuseDamaged(folder, `is damaged: ${fault.file} ${fault.found}`);
+    throw refuseDamaged(directory, `is damaged: ${fault.file} ${fault.found}`);
   }
   const { state, bootstrapRecord } = identity;
   if (state === null || bootstrapRecord === null)
-    throw refuseDamaged(folder, 'was never bootstrapped');
+    throw refuseDamaged(directory, 'was never bootstrapped');
   if (replay === null || replay.isCut || replay.end.index === 0) {
-    throw refuseDamaged(folder, 'gives no state');
+    throw refuseDamaged(directory, 'gives no state');
   }
   const { end, machine } = replay;
   const { nodeId } = state;
   return {
-    folder,
+    directory,
     nodeId,
     term: end.term,
     index: end.index,
@@ -117,17 +117,17 @@ function checkTogether(looked: readonly Looked[], taken: Looked): readonly numbe
   const [first] = looked;
   const clusterId = hexOf(first!.bootstrapRecord.clusterId);
   const seen = new Map<number, string>();
-  for (const { folder, nodeId, bootstrapRecord } of looked) {
+  for (const { directory, nodeId, bootstrapRecord } of looked) {
     const other = hexOf(bootstrapRecord.clusterId);
     if (other !== clusterId) {
-      const text = `${folder} is of cluster ${other}, ${first!.folder} of ${clusterId}`;
+      const text = `${directory} is of cluster ${other}, ${first!.directory} of ${clusterId}`;
       throw new OptionError('--folder', `give folders of one cluster: ${text}`);
     }
     const twin = seen.get(nodeId);
     if (twin !== undefined) {
-      throw new OptionError('--folder', `${twin} and ${folder} are both of node ${nodeId}`);
+      throw new OptionError('--folder', `${twin} and ${directory} are both of node ${nodeId}`);
     }
-    seen.set(nodeId, folder);
+    seen.set(nodeId, directory);
   }
   const voters = votersOf(taken.bootstrapRecord, taken.machine.members);
   const left = voters.filter((nodeId) => seen.has(nodeId)).length;
@@ -142,7 +142,7 @@ function checkTogether(looked: readonly Looked[], taken: Looked): readonly numbe
 
 /**
  * Resolves when the new cluster's data directories are complete and verified. Rejects with LogError
- * FOLDER_LOCKED or those of unlockFolder, OptionError, or RestoreRefused FOLDER_NOT_EMPTY,
+ * FOLDER_LOCKED or those of unlockDirectory, OptionError, or RestoreRefused FOLDER_NOT_EMPTY,
  * FOLDER_DAMAGED or MAJORITY_SURVIVES.
  */
 export async function recoverUnsafely(
@@ -150,10 +150,10 @@ export async function recoverUnsafely(
 ): Promise<{ readonly survey: Survey; readonly cluster: NewCluster }> {
   demandEmpty('--to', plan.to);
   // Even taking a lock writes, and a wrong key must change nothing.
-  for (const folder of plan.folders) unlockFolder(folder, plan.masterKeys ?? null);
-  const locks: FolderLock[] = [];
+  for (const directory of plan.directories) unlockDirectory(directory, plan.masterKeys ?? null);
+  const locks: DirectoryLock[] = [];
   try {
-    for (const folder of plan.folders) locks.push(await FolderLock.take(folder));
+    for (const directory of plan.directories) locks.push(await DirectoryLock.take(directory));
     return await recoverLocked(plan);
   } finally {
     for (const lock of locks) await lock.release();
@@ -161,12 +161,12 @@ export async function recoverUnsafely(
 }
 
 async function recoverLocked(plan: RecoverPlan) {
-  const { folders, to, members, revisionFloor, graceMs, masterKeys = null, onProgress } = plan;
+  const { directories, to, members, revisionFloor, graceMs, masterKeys = null, onProgress } = plan;
   let taken: Looked | null = null;
   const looked: Looked[] = [];
-  for (const folder of folders) {
-    const keys = unlockFolder(folder, masterKeys)?.keys;
-    const one = lookAt(fs.realpathSync(folder), checkFolder(folder, { keys, onProgress }));
+  for (const directory of directories) {
+    const keys = unlockDirectory(directory, masterKeys)?.keys;
+    const one = lookAt(fs.realpathSync(directory), checkDirectory(directory, { keys, onProgress }));
     looked.push(one);
     if (taken === null || isAhead(one, taken)) taken = one;
   }
@@ -182,17 +182,22 @@ async function recoverLocked(plan: RecoverPlan) {
     `unsafely from node ${nodeId} of cluster ${clusterId} at index ${index}, revision ` +
     `${revision}; nodes ${missing.join(', ')} are lost`;
   const reason = reasonOf(what, plan.reason);
-  const savedAt = Math.max(...folders.map(lastWrittenAt));
+  const savedAt = Math.max(...directories.map(lastWrittenAt));
   const rest = { machine, term, savedAt, revisionFloor, graceMs, reason, masterKeys };
-  return { survey, cluster: await writeNewCluster({ folder: to, members, onProgress, ...rest }) };
+  return {
+    survey,
+    cluster: await writeNewCluster({ directory: to, members, onProgress, ...rest }),
+  };
 }
 
 /** When the log of a data directory was last written, in seconds since 1970. */
-function lastWrittenAt(dataFolder: string): number {
-  const times = listLog(dataFolder).map(({ folder }) => fs.statSync(dataFile(folder)).mtimeMs);
+function lastWrittenAt(dataDirectory: string): number {
+  const times = listLog(dataDirectory).map(
+    ({ directory }) => fs.statSync(dataFile(directory)).mtimeMs,
+  );
   return Math.floor(Math.max(0, ...times) / MS_PER_S);
 }
 
-function survivorOf({ folder, nodeId, term, index, committedIndex }: Looked): Survivor {
-  return { folder, nodeId, term, index, committedIndex };
+function survivorOf({ directory, nodeId, term, index, committedIndex }: Looked): Survivor {
+  return { directory, nodeId, term, index, committedIndex };
 }

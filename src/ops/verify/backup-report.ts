@@ -2,7 +2,7 @@
 
 import path from 'node:path';
 import { MIB, MS_PER_S } from '../../collections/units.js';
-import type { BackupReport } from '../../storage/backup/backup-folder.js';
+import type { BackupReport } from '../../storage/backup/backup-directory.js';
 import { BACKUP_FORMAT, type BackupRecord } from '../../storage/backup/backup-record.js';
 
 export function recordJson(record: BackupRecord): Record<string, unknown> {
@@ -33,10 +33,10 @@ export function recordLines(record: BackupRecord): string[] {
   ];
 }
 
-export function backupJson(folder: string, report: BackupReport): Record<string, unknown> {
+export function backupJson(directory: string, report: BackupReport): Record<string, unknown> {
   const { record, faults, newerFormat, machine } = report;
   return {
-    backup: folder,
+    backup: directory,
     sound: faults.length === 0,
     ...(record === null ? {} : recordJson(record)),
     newer_format: newerFormat === 0 ? null : newerFormat,
@@ -45,11 +45,11 @@ export function backupJson(folder: string, report: BackupReport): Record<string,
   };
 }
 
-export function backupLines(folder: string, report: BackupReport): string[] {
+export function backupLines(directory: string, report: BackupReport): string[] {
   const { record, faults, newerFormat, machine } = report;
   if (newerFormat > 0) {
     return [
-      `${folder} has format ${newerFormat}, this build knows ${BACKUP_FORMAT}`,
+      `${directory} has format ${newerFormat}, this build knows ${BACKUP_FORMAT}`,
       '  do: verify and restore it with the release that made it, or a newer one',
     ];
   }

@@ -23,7 +23,7 @@ export interface ReplicaOptions {
   readonly nodeId: number;
   /** 16 random bytes, drawn at bootstrap. */
   readonly clusterId: Uint8Array;
-  /** 16 random bytes of this node's data folder. */
+  /** 16 random bytes of this node's data directory. */
   readonly diskId: Uint8Array;
   /** The members in this node's bootstrap record, and their entry's index. */
   readonly members: readonly MemberRecord[];

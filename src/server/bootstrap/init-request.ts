@@ -8,26 +8,26 @@ import path from 'node:path';
 import { ifThere } from '../../storage/if-exists.js';
 import { writeForNode } from '../security/recovery-token.js';
 
-function fileOf(dataFolder: string): string {
-  return path.join(dataFolder, 'init-request');
+function fileOf(dataDirectory: string): string {
+  return path.join(dataDirectory, 'init-request');
 }
 
-export function writeInitRequest(dataFolder: string): void {
-  writeForNode(fileOf(dataFolder), '');
+export function writeInitRequest(dataDirectory: string): void {
+  writeForNode(fileOf(dataDirectory), '');
 }
 
-export function isInitRequested(dataFolder: string): boolean {
-  return fs.existsSync(fileOf(dataFolder));
+export function isInitRequested(dataDirectory: string): boolean {
+  return fs.existsSync(fileOf(dataDirectory));
 }
 
-export function removeInitRequest(dataFolder: string): void {
-  fs.rmSync(fileOf(dataFolder), { force: true });
+export function removeInitRequest(dataDirectory: string): void {
+  fs.rmSync(fileOf(dataDirectory), { force: true });
 }
 
 /** Never creates the file, which would bring back a request that was withdrawn. */
-export function answerInitRequest(dataFolder: string, text: string): void {
+export function answerInitRequest(dataDirectory: string, text: string): void {
   try {
-    const handle = fs.openSync(fileOf(dataFolder), 'r+');
+    const handle = fs.openSync(fileOf(dataDirectory), 'r+');
     try {
       fs.ftruncateSync(handle, fs.writeSync(handle, `${text}\n`));
     } finally {
@@ -39,7 +39,7 @@ export function answerInitRequest(dataFolder: string, text: string): void {
 }
 
 /** What the node waits for; '' if it has not answered. */
-export function readInitAnswer(dataFolder: string): string {
-  const text = ifThere(() => fs.readFileSync(fileOf(dataFolder), 'utf8'), '');
+export function readInitAnswer(dataDirectory: string): string {
+  const text = ifThere(() => fs.readFileSync(fileOf(dataDirectory), 'utf8'), '');
   return text.slice(0, Math.max(0, text.indexOf('\n')));
 }

@@ -52,7 +52,7 @@ export async function openPeerPort(
   const bootstrap = new Bootstrap(store, peers, {
     members: options.members,
     bootstrap: options.bootstrap,
-    isRequested: () => isInitRequested(options.dataFolder),
+    isRequested: () => isInitRequested(options.dataDirectory),
     onWaiting,
     joins: options.joins,
     zone,

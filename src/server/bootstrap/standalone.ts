@@ -5,31 +5,31 @@
  */
 import fs from 'node:fs';
 import path from 'node:path';
-import { isUnfinished, makeFolders } from '../../storage/log/folders.js';
+import { isUnfinished, makeDirectories } from '../../storage/log/directories.js';
 import { readIdentity, statePath } from '../../storage/scrub/state-check.js';
 import type { ServeOptions } from '../serve-options.js';
 import { BootstrapRefused } from './bootstrap.js';
 
-type Options = Pick<ServeOptions, 'dataFolder' | 'isStandalone' | 'members' | 'nodeId'>;
+type Options = Pick<ServeOptions, 'dataDirectory' | 'isStandalone' | 'members' | 'nodeId'>;
 
 const MARKER = 'This data directory was created by `holdfast serve` without --peers.\n';
 
-function markerOf(dataFolder: string): string {
-  return path.join(dataFolder, 'STANDALONE');
+function markerOf(dataDirectory: string): string {
+  return path.join(dataDirectory, 'STANDALONE');
 }
 
-function refuseMember(dataFolder: string, memberIds: readonly number[]): never {
+function refuseMember(dataDirectory: string, memberIds: readonly number[]): never {
   throw new BootstrapRefused(
-    `${dataFolder} belongs to a cluster of the nodes ${memberIds.join(', ')}. Start it with ` +
+    `${dataDirectory} belongs to a cluster of the nodes ${memberIds.join(', ')}. Start it with ` +
       'that cluster’s --peers or --config.',
   );
 }
 
 /** Null if the directory is new or unreadable. Opening the log reports the latter. */
-function recordedIds(dataFolder: string): readonly number[] | 'none' | null {
-  if (!fs.existsSync(statePath(dataFolder))) return null;
+function recordedIds(dataDirectory: string): readonly number[] | 'none' | null {
+  if (!fs.existsSync(statePath(dataDirectory))) return null;
   try {
-    const { state, bootstrapRecord } = readIdentity(dataFolder);
+    const { state, bootstrapRecord } = readIdentity(dataDirectory);
     if (state?.bootstrapRecord === null) return 'none';
     return bootstrapRecord?.members.map(({ nodeId }) => nodeId) ?? null;
   } catch (error) {
@@ -39,31 +39,31 @@ function recordedIds(dataFolder: string): readonly number[] | 'none' | null {
 }
 
 /** Changes nothing on disk. Throws BootstrapRefused. */
-export function checkStandaloneFolder({ dataFolder, isStandalone, nodeId }: Options): void {
+export function checkStandaloneDirectory({ dataDirectory, isStandalone, nodeId }: Options): void {
   if (!isStandalone) return;
-  const ids = recordedIds(dataFolder);
+  const ids = recordedIds(dataDirectory);
   if (ids === null) return;
   if (ids !== 'none') {
-    if (ids.some((id) => id !== nodeId)) refuseMember(dataFolder, ids);
-  } else if (!fs.existsSync(markerOf(dataFolder))) {
+    if (ids.some((id) => id !== nodeId)) refuseMember(dataDirectory, ids);
+  } else if (!fs.existsSync(markerOf(dataDirectory))) {
     // The other members may have stored a record that counts on this directory.
     throw new BootstrapRefused(
-      `${dataFolder} belongs to a node that was waiting for its cluster. Start it with that ` +
+      `${dataDirectory} belongs to a node that was waiting for its cluster. Start it with that ` +
         'cluster’s --peers or --config, or give a single node an empty directory.',
     );
   }
 }
 
 /** Marks a new directory of a node without peers, and unmarks one that never bootstrapped. */
-export function markStandaloneFolder({ dataFolder, isStandalone }: Options): void {
-  const marker = markerOf(dataFolder);
+export function markStandaloneDirectory({ dataDirectory, isStandalone }: Options): void {
+  const marker = markerOf(dataDirectory);
   if (!isStandalone) {
-    if (fs.existsSync(marker) && !Array.isArray(recordedIds(dataFolder))) fs.rmSync(marker);
+    if (fs.existsSync(marker) && !Array.isArray(recordedIds(dataDirectory))) fs.rmSync(marker);
     return;
   }
-  if (fs.existsSync(statePath(dataFolder)) || isUnfinished(dataFolder)) return;
+  if (fs.existsSync(statePath(dataDirectory)) || isUnfinished(dataDirectory)) return;
   try {
-    makeFolders(dataFolder);
+    makeDirectories(dataDirectory);
     fs.writeFileSync(marker, MARKER, { flush: true });
   } catch {
     // Opening the log fails for the same reason, and says what to do.
@@ -72,14 +72,15 @@ export function markStandaloneFolder({ dataFolder, isStandalone }: Options): voi
 
 /** Checks the current members, which may differ from the recorded ones. Throws BootstrapRefused. */
 export function checkStandaloneMembers(options: Options, memberIds: readonly number[]): void {
-  const { dataFolder, isStandalone, members } = options;
-  const marker = markerOf(dataFolder);
+  const { dataDirectory, isStandalone, members } = options;
+  const marker = markerOf(dataDirectory);
   if (memberIds.length > 1) {
-    if (isStandalone) refuseMember(dataFolder, memberIds);
+    if (isStandalone) refuseMember(dataDirectory, memberIds);
     fs.rmSync(marker, { force: true });
   } else if (members.length > 1 && fs.existsSync(marker)) {
     throw new BootstrapRefused(
-      `${dataFolder} holds a single-node cluster that was started without --peers, so it would ` +
+      `${dataDirectory} holds a single-node cluster that was started without --peers, so it ` +
+        'would ' +
         'grant locks without the other nodes. For a new cluster, use an empty directory. To ' +
         'grow this one, name only this node in --peers until `holdfast member add` has run.',
     );

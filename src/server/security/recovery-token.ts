@@ -21,8 +21,8 @@ export const RECOVERY_TOKEN_MS = 3_600_000;
 
 const CONTENT = /^([0-9a-f]{64}) (\d{1,15})\n$/;
 
-function fileOf(dataFolder: string, principal: string): string {
-  return path.join(dataFolder, `${principal}-token`);
+function fileOf(dataDirectory: string, principal: string): string {
+  return path.join(dataDirectory, `${principal}-token`);
 }
 
 /** The node's user must be able to read the file, whoever writes it and with whatever umask. */
@@ -46,24 +46,25 @@ export function writeForNode(file: string, line: string): void {
  * several nodes, the first to reach the leader has it added.
  */
 export function writeRecoveryToken(
-  dataFolders: string | readonly string[],
+  dataDirectories: string | readonly string[],
   principal = RECOVERY_PRINCIPAL,
 ): string {
   const { token, hash } = newToken();
   const line = `${hexOf(hash)} ${Date.now() + RECOVERY_TOKEN_MS}\n`;
-  for (const folder of [dataFolders].flat()) writeForNode(fileOf(folder, principal), line);
+  for (const directory of [dataDirectories].flat())
+    writeForNode(fileOf(directory, principal), line);
   return token;
 }
 
 /** Has the tokens that wait in the data directory added, if there are any. */
 export async function submitRecoveryToken(
-  dataFolder: string,
+  dataDirectory: string,
   nodeId: number,
   requests: NodeRequests,
   logger: Logger,
 ): Promise<void> {
   for (const principal of [RECOVERY_PRINCIPAL, DEV_RECOVERY_PRINCIPAL]) {
-    await submitFile(fileOf(dataFolder, principal), principal, nodeId, requests, logger);
+    await submitFile(fileOf(dataDirectory, principal), principal, nodeId, requests, logger);
   }
 }
 

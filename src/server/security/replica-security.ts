@@ -38,7 +38,7 @@ export class ReplicaSecurity implements SecurityPort {
   start(replica: LeaderAwareReplica, forwarding: Forwarding): void {
     const { serve, logger } = this;
     this.requests = new NodeRequests(replica, serve.nodeId, forwarding);
-    submitRecoveryToken(serve.dataFolder, serve.nodeId, this.requests, logger).catch(
+    submitRecoveryToken(serve.dataDirectory, serve.nodeId, this.requests, logger).catch(
       (error: Error) => logger.error({}, `the recovery token cannot be used: ${error.message}`),
     );
   }

@@ -22,8 +22,8 @@ const FILE_NAME = 'security.json';
 const NEVER_SECURED: SecurityRecord = { isTlsRequired: false, isAuthEnabled: false, index: -1 };
 
 /** Throws SecurityRefused if the file is damaged. */
-export function readSecurityRecord(dataFolder: string): SecurityRecord {
-  const file = path.join(dataFolder, FILE_NAME);
+export function readSecurityRecord(dataDirectory: string): SecurityRecord {
+  const file = path.join(dataDirectory, FILE_NAME);
   if (!fs.existsSync(file)) return NEVER_SECURED;
   try {
     const {
@@ -44,8 +44,8 @@ export function readSecurityRecord(dataFolder: string): SecurityRecord {
 }
 
 /** Replaces the file atomically and durably. */
-export function writeSecurityRecord(dataFolder: string, record: SecurityRecord): void {
-  const file = path.join(dataFolder, FILE_NAME);
+export function writeSecurityRecord(dataDirectory: string, record: SecurityRecord): void {
+  const file = path.join(dataDirectory, FILE_NAME);
   const { isTlsRequired, isAuthEnabled, index } = record;
   const json = { tls_required: isTlsRequired, auth_enabled: isAuthEnabled, index };
   replaceFile(file, `${JSON.stringify(json)}\n`);

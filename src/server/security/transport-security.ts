@@ -67,8 +67,8 @@ export class TransportSecurity implements PortPolicy {
 
   /** Changes nothing on disk. Rejects with BadCertificate or SecurityRefused. */
   static async open(options: ServeOptions, logger: Logger): Promise<TransportSecurity> {
-    const { tlsFiles, nodeId, dataFolder } = options;
-    const record = readSecurityRecord(dataFolder);
+    const { tlsFiles, nodeId, dataDirectory } = options;
+    const record = readSecurityRecord(dataDirectory);
     if (record.isTlsRequired && tlsFiles === undefined) throw new SecurityRefused(NO_CERTIFICATES);
     const reloader = tlsFiles ? await CertificateReloader.open(tlsFiles, nodeId, logger) : null;
     const security = new TransportSecurity(options, reloader, record, logger);
@@ -225,7 +225,7 @@ export class TransportSecurity implements PortPolicy {
 
   private store(): void {
     try {
-      writeSecurityRecord(this.options.dataFolder, this.record);
+      writeSecurityRecord(this.options.dataDirectory, this.record);
       this.writeFault = '';
     } catch (error) {
       const { code } = error as NodeJS.ErrnoException;

@@ -24,11 +24,11 @@ export interface SpaceDevice {
   giveBack(): void;
 }
 
-export function spaceDevice(dataFolder: string): SpaceDevice {
+export function spaceDevice(dataDirectory: string): SpaceDevice {
   return {
-    read: () => readSpace(dataFolder),
-    grow: (bytes) => growBallast(dataFolder, bytes),
-    giveBack: () => void giveBallastBack(dataFolder),
+    read: () => readSpace(dataDirectory),
+    grow: (bytes) => growBallast(dataDirectory, bytes),
+    giveBack: () => void giveBallastBack(dataDirectory),
   };
 }
 

@@ -15,7 +15,7 @@ export interface EncryptionStatus {
 
 /** Logs the key in use, and what is left to the operator. Null for a plain node. */
 export function reportEncryption(
-  dataFolder: string,
+  dataDirectory: string,
   encryption: LogEncryption | null,
   logger: Pick<Logger, 'info' | 'warn'>,
 ): EncryptionStatus | null {
@@ -24,7 +24,7 @@ export function reportEncryption(
   const fields = { key_fingerprint: fingerprint };
   if (retired !== null) logger.info({ ...fields, retired }, 'the master key was rotated');
   logger.info(fields, 'the data directory is encrypted');
-  const plainFiles = findPlainFiles(dataFolder);
+  const plainFiles = findPlainFiles(dataDirectory);
   if (plainFiles.length > 0) {
     const text = 'files are not encrypted: delete the damaged-N directories that repair left';
     logger.warn({ files: plainFiles.length, first: plainFiles[0] }, text);

@@ -15,7 +15,7 @@ import {
   type HistoryShape,
   readHistory,
   wipeHistory,
-} from '../../storage/history/history-folder.js';
+} from '../../storage/history/history-directory.js';
 import type { RepairRequest } from '../../storage/scrub/scrub-status.js';
 import type { HistoryReaderOptions } from '../../workers/history-reader.js';
 import type { HistoryQuestion, HistoryReport } from '../../workers/history-thread.js';
@@ -23,7 +23,7 @@ import type { WorkerPool } from '../../workers/pool.js';
 import { HISTORY_IDLE_MS } from '../limits.js';
 
 export interface NodeHistoryOptions {
-  readonly dataFolder: string;
+  readonly dataDirectory: string;
   readonly keys?: OptionalKeys;
   readonly clusterId: Uint8Array;
   /** Settings of the bootstrap record. */
@@ -61,7 +61,7 @@ export class NodeHistory implements HistoryPort {
     private readonly options: NodeHistoryOptions,
     private readonly events: HistoryEvents,
   ) {
-    const shape = readHistory(options.dataFolder);
+    const shape = readHistory(options.dataDirectory);
     this.oldestRevision = oldestOf(shape);
     this.bytes = shape.bytes;
   }
@@ -76,23 +76,23 @@ export class NodeHistory implements HistoryPort {
 
   /** Retains the segments before `index`, which the log is about to drop. */
   async beforeDrop(index: number): Promise<void> {
-    const { pool, dataFolder, bytesMax } = this.options;
+    const { pool, dataDirectory, bytesMax } = this.options;
     if (bytesMax === 0) return;
-    const kept = this.change(() => pool.keepSegments({ dataFolder, index }));
+    const kept = this.change(() => pool.keepSegments({ dataDirectory, index }));
     await kept.catch((error: unknown) => this.lose(error));
   }
 
   /** Moves the snapshots before `index` into the history, or deletes them. */
   async afterDrop(index: number): Promise<void> {
-    const { pool, dataFolder, bytesMax } = this.options;
+    const { pool, dataDirectory, bytesMax } = this.options;
     try {
       const freeBytesMin = this.options.freeBytesMin?.() ?? 0;
-      const task = { dataFolder, index, bytesMax, freeBytesMin };
+      const task = { dataDirectory, index, bytesMax, freeBytesMin };
       this.take(await this.change(() => pool.keepSnapshots(task)));
     } catch (error) {
       this.lose(error);
-      await pool.run('removeBefore', { dataFolder, index });
-      this.take(readHistory(dataFolder));
+      await pool.run('removeBefore', { dataDirectory, index });
+      this.take(readHistory(dataDirectory));
     }
   }
 
@@ -101,21 +101,21 @@ export class NodeHistory implements HistoryPort {
    * between would leave a gap, and the node would offer revisions that it cannot serve.
    */
   beforeInstall(): Promise<void> {
-    const { dataFolder } = this.options;
+    const { dataDirectory } = this.options;
     return this.change(async () => {
       this.endWorker();
-      wipeHistory(dataFolder);
-      this.take(readHistory(dataFolder));
+      wipeHistory(dataDirectory);
+      this.take(readHistory(dataDirectory));
     });
   }
 
   /** Removes the `damaged` files, and logs the requester and the revisions lost. */
   async repair(damaged: readonly string[], request: RepairRequest): Promise<void> {
-    const { dataFolder, logger } = this.options;
+    const { dataDirectory, logger } = this.options;
     const oldestBefore = this.oldestRevision;
     try {
-      await this.change(() => cutHistory(dataFolder, damaged));
-      this.take(readHistory(dataFolder));
+      await this.change(() => cutHistory(dataDirectory, damaged));
+      this.take(readHistory(dataDirectory));
     } catch (error) {
       this.lose(error);
     }
@@ -125,12 +125,12 @@ export class NodeHistory implements HistoryPort {
 
   /** After an install, events before the snapshot are unavailable. */
   onInstalled(): void {
-    const { dataFolder } = this.options;
+    const { dataDirectory } = this.options;
     this.endWorker();
     this.sealedIndex = 0;
     this.sealedRevision = 0;
     // The log is reset only after this, so its remaining entries must be ignored.
-    const newest = readHistory(dataFolder).bases.at(-1);
+    const newest = readHistory(dataDirectory).bases.at(-1);
     this.oldestRevision = (newest?.revision ?? 0) + 1;
     this.bytes = 0;
     this.isGivenUp = false;
@@ -175,8 +175,8 @@ export class NodeHistory implements HistoryPort {
     if (this.idle !== null) clearTimeout(this.idle);
     this.idle = null;
     if (this.worker !== null) return this.worker;
-    const { dataFolder, clusterId, settings, keys } = this.options;
-    const workerData: HistoryReaderOptions = { dataFolder, clusterId, settings, keys };
+    const { dataDirectory, clusterId, settings, keys } = this.options;
+    const workerData: HistoryReaderOptions = { dataDirectory, clusterId, settings, keys };
     const worker = new Worker(new URL('../../workers/history-thread.js', import.meta.url), {
       workerData,
     });
@@ -192,7 +192,7 @@ export class NodeHistory implements HistoryPort {
 
   private onReport({ readId, answer, fault }: HistoryReport): void {
     if (fault !== '') {
-      wipeHistory(this.options.dataFolder);
+      wipeHistory(this.options.dataDirectory);
       this.bytes = 0;
       this.giveUp(fault);
       return;
@@ -220,13 +220,13 @@ export class NodeHistory implements HistoryPort {
 
   /** Restarts the history at the newest snapshot after a read failure. */
   private giveUp(reason: string): void {
-    const { dataFolder, logger } = this.options;
+    const { dataDirectory, logger } = this.options;
     logger.error(
       { reason },
       'the history cannot be read: older events are discarded, locks are not affected',
     );
     this.isGivenUp = true;
-    const newest = readHistory(dataFolder).bases.at(-1);
+    const newest = readHistory(dataDirectory).bases.at(-1);
     this.oldestRevision = (newest?.revision ?? 0) + 1;
     this.endWorker();
   }
@@ -236,7 +236,7 @@ export class NodeHistory implements HistoryPort {
     const reason = messageOf(error);
     if (this.isClosed) return;
     try {
-      wipeHistory(this.options.dataFolder);
+      wipeHistory(this.options.dataDirectory);
     } catch (fault) {
       this.options.logger.warn(
         { reason: String(fault) },

@@ -5,8 +5,8 @@ import { readMasterKey } from '../../storage/encryption/key-source.js';
 import { generateKeyFile } from '../../storage/encryption/master-key.js';
 
 /** Creates the key if there is none. Rejects with LogError KEY_UNUSABLE. */
-export async function openRedactionKey(dataFolder: string): Promise<Uint8Array> {
-  const file = path.join(dataFolder, 'redaction.key');
+export async function openRedactionKey(dataDirectory: string): Promise<Uint8Array> {
+  const file = path.join(dataDirectory, 'redaction.key');
   // A crash during its creation leaves an empty file.
   if (fs.statSync(file, { throwIfNoEntry: false })?.size === 0) fs.rmSync(file);
   if (!fs.existsSync(file)) return generateKeyFile(file).secret;

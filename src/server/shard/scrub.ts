@@ -7,7 +7,7 @@
 import { Worker } from 'node:worker_threads';
 import type { Logger } from '../../observe/logger.js';
 import type { OptionalKeys } from '../../storage/encryption/cipher.js';
-import { condemnedBy } from '../../storage/history/history-folder.js';
+import { condemnedBy } from '../../storage/history/history-directory.js';
 import { FAULT_ROWS, FaultKind, type ScrubFault } from '../../storage/scrub/fault.js';
 import type { ScrubResult } from '../../storage/scrub/scrub-pass.js';
 import type { RepairRequest, ScrubService, ScrubStatus } from '../../storage/scrub/scrub-status.js';
@@ -21,7 +21,7 @@ import {
 } from '../limits.js';
 
 export interface NodeScrubOptions {
-  readonly dataFolder: string;
+  readonly dataDirectory: string;
   readonly keys?: OptionalKeys;
   /** Bytes that a pass reads in a second; 0: there are no passes. */
   readonly bytesPerSecond: number;
@@ -134,7 +134,7 @@ export class NodeScrub implements ScrubService {
   }
 
   private async run(): Promise<void> {
-    const { dataFolder, bytesPerSecond, restMs = SCRUB_REST_MS, seal, keys } = this.options;
+    const { dataDirectory, bytesPerSecond, restMs = SCRUB_REST_MS, seal, keys } = this.options;
     this.isRunning = true;
     const { repairRequest } = this;
     this.repairRequest = null;
@@ -145,7 +145,7 @@ export class NodeScrub implements ScrubService {
     await seal();
     if (repairRequest !== null) await this.carryOut(repairRequest);
     if (this.isClosed) return;
-    const workerData: ScrubTask = { dataFolder, bytesPerSecond, restMs, keys };
+    const workerData: ScrubTask = { dataDirectory, bytesPerSecond, restMs, keys };
     const file = new URL('../../workers/scrub-thread.js', import.meta.url);
     const worker = new Worker(file, { workerData });
     this.worker = worker;
@@ -156,8 +156,8 @@ export class NodeScrub implements ScrubService {
 
   private async carryOut(repairRequest: RepairRequest): Promise<void> {
     const faults = this.last.faults.filter(({ kind }) => kind === FaultKind.History);
-    const { dataFolder } = this.options;
-    const files = faults.flatMap(({ file, index }) => condemnedBy(dataFolder, file, index));
+    const { dataDirectory } = this.options;
+    const files = faults.flatMap(({ file, index }) => condemnedBy(dataDirectory, file, index));
     const damaged = [...new Set(files)];
     if (damaged.length > 0 && !this.isClosed)
       await this.options.repairHistory(damaged, repairRequest);

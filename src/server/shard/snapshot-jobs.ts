@@ -11,10 +11,10 @@ import type { SnapshotEvents } from '../../replica/ports.js';
 import type { OptionalKeys } from '../../storage/encryption/cipher.js';
 import { FailedWrite } from '../../storage/failed-write.js';
 import { restoreSlices } from '../../storage/snapshots/restore.js';
-import { incomingPath } from '../../storage/snapshots/snapshot-folder.js';
+import { incomingPath } from '../../storage/snapshots/snapshot-directory.js';
 import type { SnapshotSender } from '../../storage/snapshots/snapshot-sender.js';
 import type { CompactionResult, CompactionTask } from '../../workers/compaction.js';
-import type { FolderJob } from '../../workers/pool.js';
+import type { DirectoryJob } from '../../workers/pool.js';
 import type { StateImage } from '../../workers/state-image.js';
 
 /** An asynchronous step. The driver sends its result, or throws its error, into the job. */
@@ -23,7 +23,7 @@ export type Step =
   | { readonly kind: 'seal' }
   /** Returns a CompactionResult. */
   | ({ readonly kind: 'compact' } & Pick<CompactionTask, 'index' | 'baseIndex' | 'image'>)
-  | { readonly kind: 'folder'; readonly job: FolderJob; readonly index: number }
+  | { readonly kind: 'directory'; readonly job: DirectoryJob; readonly index: number }
   /** Returns the first index that is left. */
   | { readonly kind: 'drop'; readonly before: number }
   /** The snapshots before `index` are no longer needed for a start. */
@@ -36,7 +36,7 @@ export type Step =
 export type Job = Generator<Step, void, unknown>;
 
 export interface JobOptions {
-  readonly dataFolder: string;
+  readonly dataDirectory: string;
   readonly keys?: OptionalKeys;
   /** Two u32 that only this node knows. */
   readonly hashSeeds: Uint32Array;
@@ -79,7 +79,7 @@ export function* makeDraft(options: JobOptions, index: number, image: StateImage
 /** Publishes the draft, and only then drops what it replaces. */
 export function* keepDraft(options: JobOptions, index: number, logFrom: number): Job {
   const { snapshotSender, events } = options;
-  yield { kind: 'folder', job: 'publishDraft', index };
+  yield { kind: 'directory', job: 'publishDraft', index };
   snapshotSender.index = index;
   const firstIndex = (yield { kind: 'drop', before: logFrom }) as number;
   yield { kind: 'retire', index };
@@ -89,7 +89,7 @@ export function* keepDraft(options: JobOptions, index: number, logFrom: number):
 export function* discardDraft(options: JobOptions, index: number, digest: string): Job {
   const text = 'a snapshot does not agree with the live state: it is discarded, the log is kept';
   options.logger.error({ index, digest }, text);
-  yield { kind: 'folder', job: 'discardDraft', index };
+  yield { kind: 'directory', job: 'discardDraft', index };
   options.events.onDiscarded();
 }
 
@@ -109,19 +109,24 @@ export function* fetchNewest(options: JobOptions, nodeId: number, leastIndex: nu
 }
 
 function* restoreFetched(options: JobOptions, { manifest, resumed, bytes }: FetchResult): Job {
-  const { dataFolder, snapshotSender, hashSeeds, logger, events, onInstalled } = options;
+  const { dataDirectory, snapshotSender, hashSeeds, logger, events, onInstalled } = options;
   const { index, term } = manifest;
-  const slices = restoreSlices(incomingPath(dataFolder, index), manifest, hashSeeds, options.keys);
+  const slices = restoreSlices(
+    incomingPath(dataDirectory, index),
+    manifest,
+    hashSeeds,
+    options.keys,
+  );
   let slice = slices.next();
   for (; slice.done !== true; slice = slices.next()) yield { kind: 'rest' };
   const machine = slice.value;
   if (typeof machine === 'string') {
     logger.error({ index, reason: machine }, 'a snapshot that was fetched is not sound');
-    yield { kind: 'folder', job: 'discardFetched', index };
+    yield { kind: 'directory', job: 'discardFetched', index };
     events.onFetched(null);
     return;
   }
-  yield { kind: 'folder', job: 'publishFetched', index };
+  yield { kind: 'directory', job: 'publishFetched', index };
   snapshotSender.index = index;
   onInstalled();
   const chunks = manifest.chunks.length;

@@ -111,17 +111,17 @@ export class NodeSnapshots implements SnapshotPort {
   }
 
   private async carryOut(step: Step): Promise<unknown> {
-    const { dataFolder, clusterId, settings, log, pool, history, keys } = this.options;
+    const { dataDirectory, clusterId, settings, log, pool, history, keys } = this.options;
     switch (step.kind) {
       case 'seal':
         return log.seal();
       case 'compact': {
         const chunkBytes = SNAPSHOT_CHUNK_BYTES;
-        return pool.compact({ ...step, dataFolder, clusterId, settings, chunkBytes, keys });
+        return pool.compact({ ...step, dataDirectory, clusterId, settings, chunkBytes, keys });
       }
-      case 'folder':
+      case 'directory':
         if (step.job === 'publishFetched') await history.beforeInstall();
-        return pool.run(step.job, { dataFolder, index: step.index, keys });
+        return pool.run(step.job, { dataDirectory, index: step.index, keys });
       case 'drop':
         await history.beforeDrop(step.before);
         return log.dropBefore(step.before);
@@ -135,13 +135,13 @@ export class NodeSnapshots implements SnapshotPort {
   }
 
   private async download(nodeId: number, leastIndex: number): Promise<FetchResult> {
-    const { dataFolder, hello, pool, addressOf, logger, keys } = this.options;
+    const { dataDirectory, hello, pool, addressOf, logger, keys } = this.options;
     const address = addressOf(nodeId);
     if (address === null) throw new Error(`node ${nodeId} is not a member`);
     logger.info({ from: nodeId, leastIndex }, 'fetching a snapshot');
     const credentials = this.options.credentials?.();
     return pool.fetch({
-      dataFolder,
+      dataDirectory,
       address: { ...address, nodeId },
       credentials,
       hello,

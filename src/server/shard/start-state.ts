@@ -8,11 +8,11 @@ import type { FetchedSnapshot } from '../../replica/ports.js';
 import type { OptionalKeys } from '../../storage/encryption/cipher.js';
 import { corruptLog } from '../../storage/log/log-error.js';
 import { restoreSlices } from '../../storage/snapshots/restore.js';
-import { snapshotPath } from '../../storage/snapshots/snapshot-folder.js';
+import { snapshotPath } from '../../storage/snapshots/snapshot-directory.js';
 import type { SnapshotManifest } from '../../wire/disk/snapshot-manifest.js';
 
 export interface StartOptions {
-  readonly dataFolder: string;
+  readonly dataDirectory: string;
   readonly keys?: OptionalKeys;
   /** The newest intact snapshot, null for none. */
   readonly snapshot: SnapshotManifest | null;
@@ -58,19 +58,24 @@ export async function restoreStartInSlices(
 }
 
 function* restoreSteps(
-  { dataFolder, snapshot, firstIndex, hashSeeds, keys }: StartOptions,
+  { dataDirectory, snapshot, firstIndex, hashSeeds, keys }: StartOptions,
   logger: Pick<Logger, 'info'>,
   nowMs: () => number,
 ): Generator<number, FetchedSnapshot | null> {
   const index = snapshot?.index ?? 0;
   if (firstIndex > index + 1) {
     const found = `the log begins at ${firstIndex}, the newest whole snapshot is ${index}`;
-    throw corruptLog(dataFolder, found);
+    throw corruptLog(dataDirectory, found);
   }
   if (snapshot === null) return null;
   const startedMs = nowMs();
-  const machine = yield* restoreSlices(snapshotPath(dataFolder, index), snapshot, hashSeeds, keys);
-  if (typeof machine === 'string') throw corruptLog(dataFolder, `snapshot ${index} ${machine}`);
+  const machine = yield* restoreSlices(
+    snapshotPath(dataDirectory, index),
+    snapshot,
+    hashSeeds,
+    keys,
+  );
+  if (typeof machine === 'string') throw corruptLog(dataDirectory, `snapshot ${index} ${machine}`);
   const ms = Math.round(nowMs() - startedMs);
   logger.info({ index, ms, ...machine.counts }, 'restored a snapshot');
   const { grantsFrom, now } = machine;

@@ -5,17 +5,17 @@
  */
 import fs from 'node:fs';
 import path from 'node:path';
-import { historyFolder } from '../history/history-folder.js';
+import { historyDirectory } from '../history/history-directory.js';
 import { ifThere } from '../if-exists.js';
 import { Environment } from '../log/environment.js';
 import { corruptLog } from '../log/log-error.js';
 import { encryptRecord } from '../log/record.js';
-import { listSegments, segmentFolder } from '../log/segment-files.js';
+import { listSegments, segmentDirectory } from '../log/segment-files.js';
 import { PageDamage, PageFile } from '../scrub/page-file.js';
-import { listStates, logFolder, type SnapshotPath } from '../scrub/paths.js';
+import { listStates, logDirectory, type SnapshotPath } from '../scrub/paths.js';
+import { removeOtherIncoming } from '../snapshots/snapshot-directory.js';
 import { writeDurably } from '../snapshots/snapshot-files.js';
-import { removeOtherIncoming } from '../snapshots/snapshot-folder.js';
-import { syncFolder } from '../sync-folder.js';
+import { syncDirectory } from '../sync-directory.js';
 import { type DataKeys, encrypt, isEncryptedWith, Purpose } from './cipher.js';
 
 export interface EncryptEvents {
@@ -59,12 +59,12 @@ class FileEncrypter {
   ) {}
 
   /** An empty segment is rewritten too, because a truncation leaves its records in freed pages. */
-  segment(folder: string): void {
-    const [first] = recordsIn(folder);
+  segment(directory: string): void {
+    const [first] = recordsIn(directory);
     if (first !== undefined && isEncryptedWith(this.keys, first[1])) return;
     const copy = path.join(this.scratch, 'segment');
     const environment = Environment.create(copy, 0);
-    const records = recordsIn(folder);
+    const records = recordsIn(directory);
     let isDone = false;
     while (!isDone) {
       environment.commit(() => {
@@ -72,7 +72,7 @@ class FileEncrypter {
       });
     }
     environment.close();
-    const { size } = fs.statSync(path.join(folder, DATA));
+    const { size } = fs.statSync(path.join(directory, DATA));
     const handle = fs.openSync(path.join(copy, DATA), 'r+');
     try {
       fs.ftruncateSync(handle, Math.max(size, fs.fstatSync(handle).size + SLACK_BYTES));
@@ -80,22 +80,22 @@ class FileEncrypter {
     } finally {
       fs.closeSync(handle);
     }
-    fs.renameSync(path.join(copy, DATA), path.join(folder, DATA));
+    fs.renameSync(path.join(copy, DATA), path.join(directory, DATA));
     fs.rmSync(copy, { recursive: true });
   }
 
-  snapshot({ folder, index }: SnapshotPath): void {
+  snapshot({ directory, index }: SnapshotPath): void {
     const copy = path.join(this.scratch, 'chunk');
-    for (const name of fs.readdirSync(folder)) {
+    for (const name of fs.readdirSync(directory)) {
       const position = /^chunk-(\d+)$/.exec(name)?.[1];
       if (position === undefined) continue;
-      const chunk = fs.readFileSync(path.join(folder, name));
+      const chunk = fs.readFileSync(path.join(directory, name));
       if (isEncryptedWith(this.keys, chunk)) continue;
       this.events.beforeWrite(chunk.length);
       writeDurably(copy, encrypt(this.keys, chunk, Purpose.Chunk, index, Number(position)));
-      fs.renameSync(copy, path.join(folder, name));
+      fs.renameSync(copy, path.join(directory, name));
     }
-    syncFolder(folder);
+    syncDirectory(directory);
   }
 
   /** Copies one transaction's worth of records. Returns true after the last. */
@@ -114,25 +114,25 @@ class FileEncrypter {
 }
 
 /** Returns when log, snapshots and history are durably encrypted. Partial downloads are deleted. */
-export function encryptFiles(dataFolder: string, keys: DataKeys, events: EncryptEvents): void {
-  const scratch = path.join(dataFolder, SCRATCH);
+export function encryptFiles(dataDirectory: string, keys: DataKeys, events: EncryptEvents): void {
+  const scratch = path.join(dataDirectory, SCRATCH);
   fs.rmSync(scratch, { recursive: true, force: true });
   fs.mkdirSync(scratch);
-  removeOtherIncoming(dataFolder, 0);
-  syncFolder(path.join(dataFolder, 'snapshots'));
+  removeOtherIncoming(dataDirectory, 0);
+  syncDirectory(path.join(dataDirectory, 'snapshots'));
   const encrypter = new FileEncrypter(scratch, keys, events);
-  const segments = [logFolder(dataFolder), historyFolder(dataFolder)]
+  const segments = [logDirectory(dataDirectory), historyDirectory(dataDirectory)]
     .flatMap((parent) =>
-      ifThere(() => listSegments(parent), []).map((first) => segmentFolder(parent, first)),
+      ifThere(() => listSegments(parent), []).map((first) => segmentDirectory(parent, first)),
     )
-    .filter((folder) => fs.existsSync(path.join(folder, DATA)));
-  for (const [at, folder] of segments.entries()) {
+    .filter((directory) => fs.existsSync(path.join(directory, DATA)));
+  for (const [at, directory] of segments.entries()) {
     events.onNote(`encrypting segment ${at + 1} of ${segments.length}`);
-    encrypter.segment(folder);
+    encrypter.segment(directory);
     // Also for a skipped segment: an earlier run may have crashed just after its rename.
-    syncFolder(folder);
+    syncDirectory(directory);
   }
-  const snapshots = listStates(dataFolder);
+  const snapshots = listStates(dataDirectory);
   for (const [at, snapshot] of snapshots.entries()) {
     events.onNote(`encrypting snapshot ${at + 1} of ${snapshots.length}`);
     encrypter.snapshot(snapshot);

@@ -69,18 +69,18 @@ export function wrapKeys({ list, acceptsPlain }: DataKeys, master: MasterKey): s
 }
 
 /** Replaces KEYS atomically and durably. */
-export function writeKeysFile(folder: string, text: string): void {
-  replaceFile(path.join(folder, KEYS_FILE), text, { mode: OWNER_ONLY });
+export function writeKeysFile(directory: string, text: string): void {
+  replaceFile(path.join(directory, KEYS_FILE), text, { mode: OWNER_ONLY });
 }
 
 /** Gives a new directory its KEYS, and returns the data key; null without a master key. */
 export function createKeysFile(
-  folder: string,
+  directory: string,
   given: MasterKeys | null | undefined,
 ): DataKeys | null {
   if (!given) return null;
   const keys = withNewDataKey();
-  writeKeysFile(folder, wrapKeys(keys, given.current));
+  writeKeysFile(directory, wrapKeys(keys, given.current));
   return keys;
 }
 
@@ -92,7 +92,7 @@ function readText(file: string): string | null {
     const { code = '' } = error as NodeJS.ErrnoException;
     if (code === 'ENOENT') return null;
     if (code === 'EIO') return '';
-    throw new LogError(LogErrorCode.FolderUnusable, `${file} cannot be read (${code}).`);
+    throw new LogError(LogErrorCode.DirectoryUnusable, `${file} cannot be read (${code}).`);
   }
 }
 
@@ -107,15 +107,15 @@ function parse(text: string): Fields | null {
 }
 
 /** Describes the damage to KEYS that shows without a master key; null if there is none. */
-export function findKeysDamage(folder: string): string | null {
-  const text = readText(path.join(folder, KEYS_FILE));
+export function findKeysDamage(directory: string): string | null {
+  const text = readText(path.join(directory, KEYS_FILE));
   if (text === null) return 'is missing';
   return parse(text) === null ? 'has a wrong checksum' : null;
 }
 
 /** The master key of this fingerprint. Throws LogError KEY_MISSING or KEY_WRONG. */
-function masterKeyFor(folder: string, fingerprint: string, given: MasterKeys | null): MasterKey {
-  const found = `${folder} is encrypted with the key of fingerprint ${fingerprint}`;
+function masterKeyFor(directory: string, fingerprint: string, given: MasterKeys | null): MasterKey {
+  const found = `${directory} is encrypted with the key of fingerprint ${fingerprint}`;
   if (given === null) {
     const advice = 'Give it with --encryption-key-file or --encryption-key-command.';
     throw new LogError(LogErrorCode.KeyMissing, `${found}, and no key was given. ${advice}`);
@@ -130,14 +130,14 @@ function masterKeyFor(folder: string, fingerprint: string, given: MasterKeys | n
 }
 
 /**
- * The data keys in `folder`, null if it has no KEYS, or a description of the damage. It only reads.
- * Throws LogError KEY_MISSING, KEY_WRONG, FORMAT_UNKNOWN or FOLDER_UNUSABLE.
+ * The data keys in `directory`, null if it has no KEYS, or a description of the damage. It only
+ * reads. Throws LogError KEY_MISSING, KEY_WRONG, FORMAT_UNKNOWN or FOLDER_UNUSABLE.
  */
 export function readKeysFile(
-  folder: string,
+  directory: string,
   given: MasterKeys | null,
 ): UnwrappedKeys | null | string {
-  const file = path.join(folder, KEYS_FILE);
+  const file = path.join(directory, KEYS_FILE);
   const text = readText(file);
   if (text === null) return null;
   const fields = parse(text);
@@ -147,7 +147,7 @@ export function readKeysFile(
     const found = `${file} has format ${format}; this version knows ${FORMAT}. Use a newer one.`;
     throw new LogError(LogErrorCode.FormatUnknown, found);
   }
-  const master = wrapping(masterKeyFor(folder, fingerprint, given));
+  const master = wrapping(masterKeyFor(directory, fingerprint, given));
   const rows = decrypt(master, Buffer.from(wrapped, 'base64'), Purpose.Keys, Number(acceptsPlain));
   if (typeof rows === 'string') return rows;
   const list: DataKey[] = [];

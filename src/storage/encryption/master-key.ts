@@ -3,7 +3,7 @@ import { hkdfSync, randomBytes } from 'node:crypto';
 import fs from 'node:fs';
 import path from 'node:path';
 import { hexOf } from '../../collections/bytes.js';
-import { syncFolder } from '../sync-folder.js';
+import { syncDirectory } from '../sync-directory.js';
 import { KEY_BYTES } from './cipher.js';
 
 export interface MasterKey {
@@ -83,6 +83,6 @@ export function generateKeyFile(file: string): MasterKey {
   } finally {
     fs.closeSync(handle);
   }
-  syncFolder(path.dirname(file));
+  syncDirectory(path.dirname(file));
   return key;
 }

@@ -7,10 +7,10 @@ import { ENVELOPE_HEADER_BYTES, looksEncrypted } from './cipher.js';
 const DIRECTORIES = /^(log|history|snapshots|(damaged|snapshot|incoming|draft)-\d+)$/;
 
 /** Null if the segment has no readable record. A segment is encrypted as a whole or not at all. */
-function isPlainSegment(folder: string): boolean | null {
+function isPlainSegment(directory: string): boolean | null {
   let file: PageFile | null = null;
   try {
-    file = PageFile.open(folder);
+    file = PageFile.open(directory);
     let isPlain: boolean | null = null;
     // The header of one record may be damaged, so a second one confirms it.
     for (const item of file.walk()) {
@@ -38,8 +38,8 @@ function isPlainChunk(file: string): boolean {
   }
 }
 
-function findIn(folder: string, isAside: boolean): string[] {
-  return fs.readdirSync(folder).flatMap((name) => findAt(path.join(folder, name), isAside));
+function findIn(directory: string, isAside: boolean): string[] {
+  return fs.readdirSync(directory).flatMap((name) => findAt(path.join(directory, name), isAside));
 }
 
 /** `isAside`: repair put it aside, so what cannot be read there may predate the encryption. */
@@ -58,6 +58,6 @@ function findAt(location: string, isAside: boolean): string[] {
 }
 
 /** The paths of the segments and chunks that may hold plain text, sorted. */
-export function findPlainFiles(dataFolder: string): string[] {
-  return findIn(dataFolder, false).sort();
+export function findPlainFiles(dataDirectory: string): string[] {
+  return findIn(dataDirectory, false).sort();
 }

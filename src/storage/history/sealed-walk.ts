@@ -8,7 +8,7 @@ import type { OptionalKeys } from '../encryption/cipher.js';
 import { corruptLog } from '../log/log-error.js';
 import { RECORD_HEADER_BYTES, RecordHeader } from '../log/record.js';
 import { PageDamage, PageFile, type PageItem } from '../scrub/page-file.js';
-import { historySegments } from './history-folder.js';
+import { historySegments } from './history-directory.js';
 
 interface OpenSegment {
   readonly first: number;
@@ -26,7 +26,7 @@ export class SealedWalk {
 
   /** `index`: that of the entry before the first one wanted. */
   constructor(
-    private readonly dataFolder: string,
+    private readonly dataDirectory: string,
     public index: number,
     private readonly keys?: OptionalKeys,
   ) {}
@@ -69,22 +69,22 @@ export class SealedWalk {
   private segmentOf(index: number): OpenSegment {
     if (this.segment !== null && index < this.segment.until) return this.segment;
     this.close();
-    this.segment = openSegment(this.dataFolder, index);
+    this.segment = openSegment(this.dataDirectory, index);
     return this.segment;
   }
 }
 
 /** Opens the segment that holds `index`, wherever it is by now. */
-function openSegment(dataFolder: string, index: number): OpenSegment {
+function openSegment(dataDirectory: string, index: number): OpenSegment {
   let tried = '';
   let fault = `the record of index ${index} is missing`;
   for (;;) {
-    const segments = [...historySegments(dataFolder)];
+    const segments = [...historySegments(dataDirectory)];
     const at = segments.findLastIndex(([first]) => first <= index);
     const [first, segmentPath] = segments[at] ?? [0, ''];
     // A segment moves at most once, so a second failure at the same path is damage.
     if (segmentPath === '' || segmentPath === tried)
-      throw corruptLog(segmentPath || dataFolder, fault);
+      throw corruptLog(segmentPath || dataDirectory, fault);
     try {
       const file = PageFile.open(segmentPath);
       const until = segments[at + 1]?.[0] ?? Number.POSITIVE_INFINITY;

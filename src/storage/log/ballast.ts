@@ -11,13 +11,13 @@ import { freeBytesIn } from '../free-space.js';
 const CHUNK_BYTES = 1 << 20;
 const execute = promisify(execFile);
 
-function fileOf(dataFolder: string): string {
-  return path.join(dataFolder, 'ballast');
+function fileOf(dataDirectory: string): string {
+  return path.join(dataDirectory, 'ballast');
 }
 
 /** Deletes the ballast. False when there is none. Throws the system's error. */
-export function giveBallastBack(dataFolder: string): boolean {
-  const file = fileOf(dataFolder);
+export function giveBallastBack(dataDirectory: string): boolean {
+  const file = fileOf(dataDirectory);
   if (!fs.existsSync(file)) return false;
   fs.rmSync(file, { force: true });
   return true;
@@ -30,9 +30,9 @@ export interface Space {
 }
 
 /** Rejects with the system's error. */
-export async function readSpace(dataFolder: string): Promise<Space> {
-  const freeBytes = freeBytesIn(await fs.promises.statfs(dataFolder));
-  const ballastBytes = await fs.promises.stat(fileOf(dataFolder)).then(
+export async function readSpace(dataDirectory: string): Promise<Space> {
+  const freeBytes = freeBytesIn(await fs.promises.statfs(dataDirectory));
+  const ballastBytes = await fs.promises.stat(fileOf(dataDirectory)).then(
     ({ size }) => size,
     () => 0, // it is not there
   );
@@ -40,8 +40,8 @@ export async function readSpace(dataFolder: string): Promise<Space> {
 }
 
 /** Grows the ballast to `bytes` of allocated blocks. Rejects if that fails. */
-export async function growBallast(dataFolder: string, bytes: number): Promise<void> {
-  const file = fileOf(dataFolder);
+export async function growBallast(dataDirectory: string, bytes: number): Promise<void> {
+  const file = fileOf(dataDirectory);
   try {
     // Allocates without writing, so that a starting node does not keep its disk busy.
     await execute('fallocate', ['-l', String(bytes), file]);

@@ -8,7 +8,7 @@
 import fs from 'node:fs';
 import path from 'node:path';
 import * as lmdb from 'lmdb';
-import { syncFolder } from '../sync-folder.js';
+import { syncDirectory } from '../sync-directory.js';
 import { isMetaPage, isPageSize, META } from './meta-page.js';
 import { setU64 } from './u64.js';
 
@@ -23,8 +23,8 @@ const EVER_OPENED = Reflect.get(lmdb, 'allDbs') as Map<string, unknown>;
 
 const ROOT_EMPTY = 0xffff_ffff_ffff_ffffn;
 
-export function dataFile(folder: string): string {
-  return path.join(folder, 'data.mdb');
+export function dataFile(directory: string): string {
+  return path.join(directory, 'data.mdb');
 }
 
 interface Meta {
@@ -58,11 +58,11 @@ function readPageBytes(handle: number): number {
 }
 
 /**
- * Describes why the environment in `folder` must not be mapped, or returns null. LMDB does not
+ * Describes why the environment in `directory` must not be mapped, or returns null. LMDB does not
  * check the file's length, and touching a page past its end raises SIGBUS.
  */
-export function findDamage(folder: string): string | null {
-  const file = dataFile(folder);
+export function findDamage(directory: string): string | null {
+  const file = dataFile(directory);
   if (!fs.existsSync(file)) return 'data.mdb is missing';
   const handle = fs.openSync(file, 'r');
   try {
@@ -87,8 +87,8 @@ export class Environment {
   private readonly key = new Uint8Array(8);
   private readonly keyView = new DataView(this.key.buffer);
 
-  private constructor(readonly folder: string) {
-    this.database = lmdb.open<Uint8Array, Uint8Array>(folder, {
+  private constructor(readonly directory: string) {
+    this.database = lmdb.open<Uint8Array, Uint8Array>(directory, {
       encoding: 'binary',
       keyEncoding: 'binary',
       overlappingSync: false,
@@ -101,9 +101,11 @@ export class Environment {
     EVER_OPENED.clear();
   }
 
-  /** Opens the environment in `folder`, which findDamage has passed; another thread may have it. */
-  static open(folder: string): Environment {
-    return new Environment(folder);
+  /**
+   * Opens the environment in `directory`, which findDamage has passed; another thread may have it.
+   */
+  static open(directory: string): Environment {
+    return new Environment(directory);
   }
 
   /**
@@ -111,8 +113,8 @@ export class Environment {
    * is extended sparsely to `fileBytes`, because LMDB may leave free trailing pages unwritten,
    * which findDamage would take for truncation.
    */
-  static create(folder: string, fileBytes: number): Environment {
-    const parent = path.dirname(folder);
+  static create(directory: string, fileBytes: number): Environment {
+    const parent = path.dirname(directory);
     const draft = path.join(parent, 'draft');
     fs.rmSync(draft, { recursive: true, force: true });
     fs.mkdirSync(draft);
@@ -125,22 +127,22 @@ export class Environment {
     } finally {
       fs.closeSync(handle);
     }
-    syncFolder(draft);
-    fs.renameSync(draft, folder);
-    syncFolder(parent);
-    return new Environment(folder);
+    syncDirectory(draft);
+    fs.renameSync(draft, directory);
+    syncDirectory(parent);
+    return new Environment(directory);
   }
 
   /**
    * Durably deletes a closed environment. It is renamed to `draft` first, because a half-deleted
    * directory would look damaged. A leftover draft is removed by the next create or open.
    */
-  static delete(folder: string): void {
-    const parent = path.dirname(folder);
+  static delete(directory: string): void {
+    const parent = path.dirname(directory);
     const draft = path.join(parent, 'draft');
     fs.rmSync(draft, { recursive: true, force: true });
-    if (fs.existsSync(folder)) fs.renameSync(folder, draft);
-    syncFolder(parent);
+    if (fs.existsSync(directory)) fs.renameSync(directory, draft);
+    syncDirectory(parent);
     fs.rmSync(draft, { recursive: true, force: true });
   }
 

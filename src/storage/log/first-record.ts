@@ -12,9 +12,9 @@ import {
 } from './record.js';
 import { createSegment } from './segmented-log.js';
 
-/** Makes the log in `folder`, which exists and is empty; durable when it returns. */
+/** Makes the log in `directory`, which exists and is empty; durable when it returns. */
 export function writeFirstRecord(
-  folder: string,
+  directory: string,
   entry: Entry,
   commitIndex: number,
   keys?: OptionalKeys,
@@ -24,7 +24,7 @@ export function writeFirstRecord(
   writeHeader(viewOf(record), 0, term, commitIndex, kind);
   record.set(data, RECORD_HEADER_BYTES);
   sealRecord(record, CHAIN_START);
-  const segment = createSegment(folder, index, SEGMENT_BYTES_MAX);
+  const segment = createSegment(directory, index, SEGMENT_BYTES_MAX);
   segment.commit(() => segment.put(index, encryptRecord(keys, index, record)));
   segment.close();
 }

@@ -139,7 +139,7 @@ function readTail(log: SegmentedLog): PackedRecords {
 }
 
 /** The open log and state store of a data directory, and what verification found. */
-export interface OpenedFolder {
+export interface OpenedDirectory {
   readonly state: StateStore;
   readonly log: SegmentedLog;
   readonly termStarts: readonly TermStart[];
@@ -148,9 +148,9 @@ export interface OpenedFolder {
   readonly tail: PackedRecords;
 }
 
-export interface FolderOptions {
-  /** The data folder; `log/` is in it. */
-  readonly folder: string;
+export interface DirectoryOptions {
+  /** The data directory; `log/` is in it. */
+  readonly directory: string;
   readonly nodeId: number;
   readonly segmentBytesMax: number;
   /** The newest intact snapshot, null for none. */
@@ -159,15 +159,15 @@ export interface FolderOptions {
 }
 
 /** Verifies and opens a data directory. Throws LogError if it is damaged. */
-export function openFolder(options: FolderOptions, events: VerifyEvents): OpenedFolder {
-  const { folder, nodeId, segmentBytesMax, snapshot, keys } = options;
-  const logFolder = `${folder}/log`;
-  const hasLog = listSegments(logFolder).length > 0;
-  const state = StateStore.open(folder, nodeId, hasLog || snapshot !== null);
+export function openDirectory(options: DirectoryOptions, events: VerifyEvents): OpenedDirectory {
+  const { directory, nodeId, segmentBytesMax, snapshot, keys } = options;
+  const logDirectory = `${directory}/log`;
+  const hasLog = listSegments(logDirectory).length > 0;
+  const state = StateStore.open(directory, nodeId, hasLog || snapshot !== null);
   // A bootstrapped node always has a segment. Without its log it must not vote.
   if (!hasLog && state.current.bootstrapRecord !== null)
-    throw corruptLog(logFolder, 'no segment is there');
-  const verified = openSegmentedLog(logFolder, segmentBytesMax, snapshot, events, keys);
+    throw corruptLog(logDirectory, 'no segment is there');
+  const verified = openSegmentedLog(logDirectory, segmentBytesMax, snapshot, events, keys);
   const { log, termStarts, commitIndex, memberships } = verified;
   return { state, log, termStarts, commitIndex, memberships, tail: readTail(log) };
 }

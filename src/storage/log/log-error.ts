@@ -1,18 +1,18 @@
 /** The errors with which a log refuses to open. Failures of a running log end the node (I10). */
 
 export const LogErrorCode = {
-  /** Another process has the data folder open. */
-  FolderLocked: 'FOLDER_LOCKED',
-  /** The folder belongs to another node id. */
-  FolderForeign: 'FOLDER_FOREIGN',
+  /** Another process has the data directory open. */
+  DirectoryLocked: 'FOLDER_LOCKED',
+  /** The directory belongs to another node id. */
+  DirectoryForeign: 'FOLDER_FOREIGN',
   /** A file was written by a build with another format. */
   FormatUnknown: 'FORMAT_UNKNOWN',
   /** The record of term, vote and identity is damaged. */
   StateCorrupt: 'STATE_CORRUPT',
   /** A segment is damaged or missing. */
   LogCorrupt: 'LOG_CORRUPT',
-  /** The data folder cannot be made. */
-  FolderUnusable: 'FOLDER_UNUSABLE',
+  /** The data directory cannot be made. */
+  DirectoryUnusable: 'FOLDER_UNUSABLE',
   /** The thread that owns the log ended before it had opened it. */
   ThreadFailed: 'THREAD_FAILED',
   /** The data is encrypted, and no master key was given. */

@@ -9,13 +9,13 @@ import { parentPort, receiveMessageOnPort, workerData } from 'node:worker_thread
 import { messageOf } from '../../collections/error-message.js';
 import { type EncryptEvents, encryptFiles } from '../encryption/encrypt-files.js';
 import { writeKeysFile } from '../encryption/keys-file.js';
-import { syncFolder } from '../sync-folder.js';
+import { syncDirectory } from '../sync-directory.js';
 import { giveBallastBack } from './ballast.js';
 import {
   GroupCommit,
   type GroupEvents,
-  type OpenedFolder,
-  openFolder,
+  type OpenedDirectory,
+  openDirectory,
   type RequestSource,
 } from './group-commit.js';
 import { LogError } from './log-error.js';
@@ -89,8 +89,8 @@ class RingSource implements RequestSource {
 class PortEvents implements GroupEvents, EncryptEvents {
   private readonly space: SpaceGuard;
 
-  constructor(folder: string) {
-    this.space = new SpaceGuard(folder, freeBytesOf, giveBallastBack);
+  constructor(directory: string) {
+    this.space = new SpaceGuard(directory, freeBytesOf, giveBallastBack);
     this.space.expect(0);
   }
 
@@ -106,7 +106,7 @@ class PortEvents implements GroupEvents, EncryptEvents {
     post(appendId);
   }
 
-  onRead(readId: number, records: OpenedFolder['tail']): void {
+  onRead(readId: number, records: OpenedDirectory['tail']): void {
     post({ kind: 'read', readId, records }, [records.bytes]);
   }
 
@@ -115,40 +115,40 @@ class PortEvents implements GroupEvents, EncryptEvents {
   }
 }
 
-function prepareFolders(folder: string): void {
-  fs.mkdirSync(path.join(folder, 'log'), { recursive: true });
-  syncFolder(folder);
-  syncFolder(path.dirname(path.resolve(folder)));
+function prepareDirectories(directory: string): void {
+  fs.mkdirSync(path.join(directory, 'log'), { recursive: true });
+  syncDirectory(directory);
+  syncDirectory(path.dirname(path.resolve(directory)));
 }
 
 /**
  * Verifies and opens the data directory. Only a sound one is encrypted or gets a new master key.
  * KEYS is durable before any file needs it, and older versions are locked out before one changes.
  */
-function openUnderKeys(options: ThreadOptions, events: PortEvents): OpenedFolder {
-  const { folder, keyPlan } = options;
+function openUnderKeys(options: ThreadOptions, events: PortEvents): OpenedDirectory {
+  const { directory, keyPlan } = options;
   const onProgress = (index: number): void => post({ kind: 'progress', index });
-  const opened = openFolder({ ...options, keys: keyPlan?.keys }, { onProgress });
+  const opened = openDirectory({ ...options, keys: keyPlan?.keys }, { onProgress });
   if (!keyPlan?.change) return opened;
   const { keys, change } = keyPlan;
   if (change.during === null) {
-    writeKeysFile(folder, change.after);
+    writeKeysFile(directory, change.after);
     return opened;
   }
-  writeKeysFile(folder, change.during);
+  writeKeysFile(directory, change.during);
   opened.state.markEncrypted();
   opened.state.close();
   opened.log.close();
-  encryptFiles(folder, keys, events);
-  writeKeysFile(folder, change.after);
-  return openFolder({ ...options, keys: { ...keys, acceptsPlain: false } }, { onProgress });
+  encryptFiles(directory, keys, events);
+  writeKeysFile(directory, change.after);
+  return openDirectory({ ...options, keys: { ...keys, acceptsPlain: false } }, { onProgress });
 }
 
 /** Opens the data directory and reports its contents to the main thread. */
 function open(options: ThreadOptions, source: RequestSource): GroupCommit {
-  prepareFolders(options.folder);
+  prepareDirectories(options.directory);
   // Created before LMDB writes, because on a full disk it must release the ballast first.
-  const events = new PortEvents(options.folder);
+  const events = new PortEvents(options.directory);
   const { state, log, memberships, tail, ...rest } = openUnderKeys(options, events);
   const { term, votedFor, diskId, bootstrapRecord } = state.current;
   const { firstIndex, lastIndex } = log;

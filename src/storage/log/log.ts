@@ -10,12 +10,12 @@ import { LOG_APPENDS_MAX, SEGMENT_BYTES_MAX } from '../../limits.js';
 import type { AppendRequest, LogEvents, LogPort, LogState } from '../../replica/ports.js';
 import type { SnapshotManifest } from '../../wire/disk/snapshot-manifest.js';
 import type { DataKeys } from '../encryption/cipher.js';
-import { planKeys, unlockFolder } from '../encryption/folder-keys.js';
+import { planKeys, unlockDirectory } from '../encryption/directory-keys.js';
 import type { MasterKeys } from '../encryption/master-key.js';
 import { LOG_SILENCE_MS_MAX, LOG_THREAD_HEAP_MIB_MAX } from '../limits.js';
-import { openSnapshots } from '../snapshots/snapshot-folder.js';
-import { FolderLock } from './folder-lock.js';
-import { isUnfinished, makeFolders } from './folders.js';
+import { openSnapshots } from '../snapshots/snapshot-directory.js';
+import { isUnfinished, makeDirectories } from './directories.js';
+import { DirectoryLock } from './directory-lock.js';
 import { LogError, LogErrorCode } from './log-error.js';
 import {
   type LogReply,
@@ -31,8 +31,8 @@ import { endProcess, Watchdog, writeFatalMessage } from './watchdog.js';
 
 export interface LogOptions {
   /** The data directory; created if missing. */
-  readonly folder: string;
-  /** 1 …; a folder of another node is refused. */
+  readonly directory: string;
+  /** 1 …; a directory of another node is refused. */
   readonly nodeId: number;
   /** Called once, just before the process ends by SIGKILL because the device failed. */
   onFatal(reason: string): void;
@@ -57,7 +57,7 @@ export interface LogEncryption {
 
 export interface NodeIdentity {
   readonly nodeId: number;
-  /** 16 random bytes, drawn when the folder was first opened. */
+  /** 16 random bytes, drawn when the directory was first opened. */
   readonly diskId: Uint8Array;
   /** Null until storeBootstrapRecord. */
   readonly bootstrapRecord: Uint8Array | null;
@@ -94,7 +94,7 @@ export class LmdbLog implements LogPort {
   constructor(
     private readonly worker: Worker,
     private readonly ring: RingWriter,
-    private readonly lock: FolderLock,
+    private readonly lock: DirectoryLock,
     private readonly options: LogOptions,
   ) {
     const silenceMsMax = options.silenceMsMax ?? LOG_SILENCE_MS_MAX;
@@ -252,32 +252,33 @@ function awaitOpened(worker: Worker, options: LogOptions): Promise<OpenedLog> {
   });
 }
 
-/** Makes the data folder. Throws LogError FOLDER_UNUSABLE with the system's code. */
-function makeDataFolder(folder: string): void {
-  if (isUnfinished(folder)) {
-    const text = `Delete ${folder}, and restore again: a restore was cut off before it was whole.`;
-    throw new LogError(LogErrorCode.FolderUnusable, text);
+/** Makes the data directory. Throws LogError FOLDER_UNUSABLE with the system's code. */
+function makeDataDirectory(directory: string): void {
+  if (isUnfinished(directory)) {
+    const cause = 'a restore was cut off before it was whole';
+    const text = `Delete ${directory}, and restore again: ${cause}.`;
+    throw new LogError(LogErrorCode.DirectoryUnusable, text);
   }
   try {
-    makeFolders(folder);
+    makeDirectories(directory);
   } catch (error) {
     const { code = '' } = error as NodeJS.ErrnoException;
-    const text = `Choose another data folder: ${folder} cannot be made (${code}).`;
-    throw new LogError(LogErrorCode.FolderUnusable, text);
+    const text = `Choose another data folder: ${directory} cannot be made (${code}).`;
+    throw new LogError(LogErrorCode.DirectoryUnusable, text);
   }
 }
 
 /**
- * Opens the log in `options.folder`: locks the folder, starts the log thread, verifies everything.
- * Rejects with LogError FOLDER_UNUSABLE, FOLDER_LOCKED, FOLDER_FOREIGN, STATE_CORRUPT, LOG_CORRUPT,
- * THREAD_FAILED, or those of unlockFolder.
+ * Opens the log in `options.directory`: locks the directory, starts the log thread, verifies
+ * everything. Rejects with LogError FOLDER_UNUSABLE, FOLDER_LOCKED, FOLDER_FOREIGN, STATE_CORRUPT,
+ * LOG_CORRUPT, THREAD_FAILED, or those of unlockDirectory.
  */
 export async function openLog(options: LogOptions): Promise<OpenedLogPort> {
-  const { folder, masterKeys = null } = options;
-  makeDataFolder(folder);
+  const { directory, masterKeys = null } = options;
+  makeDataDirectory(directory);
   // Even taking the lock writes, and a wrong key must change nothing.
-  unlockFolder(folder, masterKeys);
-  const lock = await FolderLock.take(folder);
+  unlockDirectory(directory, masterKeys);
+  const lock = await DirectoryLock.take(directory);
   if (lock.weakness !== '') options.onWarning?.(lock.weakness);
   try {
     return await openLocked(options, lock);
@@ -287,15 +288,15 @@ export async function openLog(options: LogOptions): Promise<OpenedLogPort> {
   }
 }
 
-async function openLocked(options: LogOptions, lock: FolderLock): Promise<OpenedLogPort> {
+async function openLocked(options: LogOptions, lock: DirectoryLock): Promise<OpenedLogPort> {
   const segmentBytesMax = options.segmentBytesMax ?? SEGMENT_BYTES_MAX;
-  const { folder, nodeId, masterKeys = null } = options;
-  const keyPlan = planKeys(folder, masterKeys);
+  const { directory, nodeId, masterKeys = null } = options;
+  const keyPlan = planKeys(directory, masterKeys);
   const ring = makeRing();
-  const snapshot = openSnapshots(folder, (text) => options.onNote?.(text), keyPlan?.keys);
+  const snapshot = openSnapshots(directory, (text) => options.onNote?.(text), keyPlan?.keys);
   const base = snapshot && { index: snapshot.index, term: snapshot.term };
   const threadOptions: ThreadOptions = {
-    folder,
+    directory,
     nodeId,
     segmentBytesMax,
     snapshot: base,

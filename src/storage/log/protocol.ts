@@ -5,7 +5,7 @@
 import type { EntryKind } from '../../core/raft/message.js';
 import { Entry } from '../../core/raft/message.js';
 import type { AppendRequest } from '../../replica/ports.js';
-import type { KeyPlan } from '../encryption/folder-keys.js';
+import type { KeyPlan } from '../encryption/directory-keys.js';
 import { RECORD_HEADER_BYTES, viewOf, writeHeader } from './record.js';
 import { copyShared } from './request-ring.js';
 import { getU64, setU64 } from './u64.js';
@@ -56,7 +56,7 @@ export type LogReply =
   | { readonly kind: 'read'; readonly readId: number; readonly records: PackedRecords }
   | { readonly kind: 'done'; readonly callId: number; readonly firstIndex: number };
 
-/** What the log thread found when it opened the folder. */
+/** What the log thread found when it opened the directory. */
 export interface OpenedLog {
   readonly term: number;
   readonly votedFor: number;
@@ -73,7 +73,7 @@ export interface OpenedLog {
 
 /** What the log thread is started with. */
 export interface ThreadOptions {
-  readonly folder: string;
+  readonly directory: string;
   readonly nodeId: number;
   readonly segmentBytesMax: number;
   /** The newest intact snapshot, null for none. */

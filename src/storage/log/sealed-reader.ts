@@ -7,7 +7,7 @@ import type { OptionalKeys } from '../encryption/cipher.js';
 import { Environment, findDamage } from './environment.js';
 import { corruptLog } from './log-error.js';
 import { RECORD_HEADER_BYTES, RecordHeader } from './record.js';
-import { listSegments, segmentFolder } from './segment-files.js';
+import { listSegments, segmentDirectory } from './segment-files.js';
 
 /** A segment is mapped again after this many bytes, because every page read stays resident. */
 const MAPPED_BYTES_MAX = 4 << 20;
@@ -17,20 +17,20 @@ export type EntryVisitor = (index: number, term: number, data: Uint8Array) => vo
 
 /** Visits the entries `from` … `to`. Throws LogError LOG_CORRUPT if one is missing or damaged. */
 export function readSealed(
-  logFolder: string,
+  logDirectory: string,
   from: number,
   to: number,
   visit: EntryVisitor,
   keys?: OptionalKeys,
 ): void {
   const header = new RecordHeader();
-  const firsts = listSegments(logFolder);
+  const firsts = listSegments(logDirectory);
   let index = from;
   let lastCrc = -1;
   for (const [position, first] of firsts.entries()) {
     const next = firsts[position + 1] ?? Number.POSITIVE_INFINITY;
     if (next <= index || first > to) continue;
-    const segmentPath = segmentFolder(logFolder, first);
+    const segmentPath = segmentDirectory(logDirectory, first);
     const damage = findDamage(segmentPath);
     if (damage !== null) throw corruptLog(segmentPath, damage);
     while (index <= to && index < next) {
@@ -54,5 +54,5 @@ export function readSealed(
       }
     }
   }
-  if (index <= to) throw corruptLog(logFolder, `the record of index ${index} is missing`);
+  if (index <= to) throw corruptLog(logDirectory, `the record of index ${index} is missing`);
 }

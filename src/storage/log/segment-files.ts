@@ -5,15 +5,15 @@ import path from 'node:path';
 const DIGITS = 16;
 const PATTERN = /^segment-(\d{16})$/;
 
-/** The folder of the segment whose first record has index `first`. */
-export function segmentFolder(logFolder: string, first: number): string {
-  return path.join(logFolder, `segment-${String(first).padStart(DIGITS, '0')}`);
+/** The directory of the segment whose first record has index `first`. */
+export function segmentDirectory(logDirectory: string, first: number): string {
+  return path.join(logDirectory, `segment-${String(first).padStart(DIGITS, '0')}`);
 }
 
-/** First indices of the segments in `logFolder`, ascending. */
-export function listSegments(logFolder: string): number[] {
+/** First indices of the segments in `logDirectory`, ascending. */
+export function listSegments(logDirectory: string): number[] {
   const firsts: number[] = [];
-  for (const name of fs.readdirSync(logFolder)) {
+  for (const name of fs.readdirSync(logDirectory)) {
     const match = PATTERN.exec(name);
     if (match !== null) firsts.push(Number(match[1]));
   }

@@ -15,7 +15,7 @@ import {
   sealRecord,
   termOfRecord,
 } from './record.js';
-import { segmentFolder } from './segment-files.js';
+import { segmentDirectory } from './segment-files.js';
 
 /** Bytes that LMDB needs beside a value: key, node and page headers. */
 const VALUE_OVERHEAD_BYTES = 40;
@@ -52,21 +52,21 @@ export class SegmentedLog {
   private readonly header = new RecordHeader();
 
   /**
-   * @param folder holds the segments
+   * @param directory holds the segments
    * @param segments ascending and consecutive, at least one
    * @param lastCrc checksum of the last record, CHAIN_START without one
    * @param lastTerm term of the last record, 0 without one. Invariant: no record has a higher one
    * @param segmentBytesMax bytes after which the next record begins a new segment
    */
   constructor(
-    private readonly folder: string,
+    private readonly directory: string,
     private readonly segments: Segment[],
     private lastCrc: number,
     private lastTerm: number,
     private readonly segmentBytesMax: number,
     private readonly keys?: OptionalKeys,
   ) {
-    this.active = Environment.open(segmentFolder(folder, this.newest.first));
+    this.active = Environment.open(segmentDirectory(directory, this.newest.first));
   }
 
   get firstIndex(): number {
@@ -138,7 +138,7 @@ export class SegmentedLog {
     if (oldest.first === base + 1) return;
     this.roll(base + 1);
     this.segments.shift();
-    Environment.delete(segmentFolder(this.folder, oldest.first));
+    Environment.delete(segmentDirectory(this.directory, oldest.first));
   }
 
   /** Starts a new segment, so that other threads may read all records so far. */
@@ -151,7 +151,7 @@ export class SegmentedLog {
     this.closeReader();
     while (this.segments.length > 1 && this.segments[0]!.last < index) {
       const oldest = this.segments.shift()!;
-      Environment.delete(segmentFolder(this.folder, oldest.first));
+      Environment.delete(segmentDirectory(this.directory, oldest.first));
     }
   }
 
@@ -167,7 +167,7 @@ export class SegmentedLog {
       const stored = this.environmentOf(index).get(index);
       const record = stored === null ? 'is missing' : this.header.open(this.keys, index, stored);
       if (typeof record === 'string') {
-        throw corruptLog(this.folder, `the record of index ${index} ${record}`);
+        throw corruptLog(this.directory, `the record of index ${index} ${record}`);
       }
       if (!visit(index, record)) break;
     }
@@ -188,7 +188,7 @@ export class SegmentedLog {
     assert(first !== this.newest.first, 'log: a new segment has a new name');
     this.commit();
     this.active.close();
-    this.active = createSegment(this.folder, first, this.segmentBytesMax);
+    this.active = createSegment(this.directory, first, this.segmentBytesMax);
     this.segments.push(new Segment(first, first - 1, 0));
   }
 
@@ -197,8 +197,8 @@ export class SegmentedLog {
     assert(this.pending.length === 0, 'log: no record waits for a segment that is removed');
     const removed = this.segments.pop()!;
     this.active.close();
-    Environment.delete(segmentFolder(this.folder, removed.first));
-    this.active = Environment.open(segmentFolder(this.folder, this.newest.first));
+    Environment.delete(segmentDirectory(this.directory, removed.first));
+    this.active = Environment.open(segmentDirectory(this.directory, this.newest.first));
   }
 
   private removeRecords(from: number): void {
@@ -232,10 +232,10 @@ export class SegmentedLog {
   private environmentOf(index: number): Environment {
     const segment = this.segmentOf(index);
     if (segment === this.newest) return this.active;
-    const folder = segmentFolder(this.folder, segment.first);
-    if (this.reader?.folder !== folder) {
+    const directory = segmentDirectory(this.directory, segment.first);
+    if (this.reader?.directory !== directory) {
       this.closeReader();
-      this.reader = Environment.open(folder);
+      this.reader = Environment.open(directory);
     }
     return this.reader!;
   }
@@ -253,6 +253,10 @@ export class SegmentedLog {
 }
 
 /** Creates the segment whose first record will be `first`. */
-export function createSegment(folder: string, first: number, segmentBytesMax: number): Environment {
-  return Environment.create(segmentFolder(folder, first), segmentBytesMax);
+export function createSegment(
+  directory: string,
+  first: number,
+  segmentBytesMax: number,
+): Environment {
+  return Environment.create(segmentDirectory(directory, first), segmentBytesMax);
 }

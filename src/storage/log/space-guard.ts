@@ -10,9 +10,9 @@ import { freeBytesIn } from '../free-space.js';
 const CHECK_BYTES = 1 << 20;
 const CHECK_MS = 200;
 
-/** Bytes that an ordinary user may still write on the disk that holds `folder`. */
-export function freeBytesOf(folder: string): number {
-  return freeBytesIn(fs.statfsSync(folder));
+/** Bytes that an ordinary user may still write on the disk that holds `directory`. */
+export function freeBytesOf(directory: string): number {
+  return freeBytesIn(fs.statfsSync(directory));
 }
 
 export class SpaceGuard {
@@ -21,13 +21,13 @@ export class SpaceGuard {
   private askedAtMs = Number.NEGATIVE_INFINITY;
 
   /**
-   * @param ask returns the free bytes of the disk that holds `folder`
+   * @param ask returns the free bytes of the disk that holds `directory`
    * @param giveBack releases the ballast; false if there is none
    */
   constructor(
-    private readonly folder: string,
-    private readonly ask: (folder: string) => number,
-    private readonly giveBack: (folder: string) => boolean,
+    private readonly directory: string,
+    private readonly ask: (directory: string) => number,
+    private readonly giveBack: (directory: string) => boolean,
   ) {}
 
   /** Throws when fewer than LOG_FREE_BYTES_MIN would be left after writing `bytes` more. */
@@ -37,13 +37,13 @@ export class SpaceGuard {
     if (isStale) this.measure(nowMs);
     this.writtenBytes += bytes;
     if (this.hasSpace()) return;
-    if (this.giveBack(this.folder)) {
+    if (this.giveBack(this.directory)) {
       this.measure(nowMs);
       this.writtenBytes = bytes;
       if (this.hasSpace()) return;
     }
     throw new Error(
-      `free space on the disk of ${this.folder}: the log stops below ${LOG_FREE_BYTES_MIN} ` +
+      `free space on the disk of ${this.directory}: the log stops below ${LOG_FREE_BYTES_MIN} ` +
         `bytes, there are ${this.freeBytes}`,
     );
   }
@@ -53,7 +53,7 @@ export class SpaceGuard {
   }
 
   private measure(nowMs: number): void {
-    this.freeBytes = this.ask(this.folder);
+    this.freeBytes = this.ask(this.directory);
     this.writtenBytes = 0;
     this.askedAtMs = nowMs;
   }

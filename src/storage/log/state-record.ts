@@ -14,7 +14,7 @@ const HEADER_BYTES = 41;
 const DISK_ID = 21;
 const NO_BOOTSTRAP_RECORD = 0xffff_ffff;
 
-/** Bytes of a disk id: 128 random bits, drawn when a data folder is first opened. */
+/** Bytes of a disk id: 128 random bits, drawn when a data directory is first opened. */
 export const DISK_ID_BYTES = 16;
 
 export interface StateRecord {

@@ -23,44 +23,46 @@ export class StateStore {
    * FOLDER_FOREIGN for another node's directory, and STATE_CORRUPT if the record is damaged or
    * lost, because a replica that forgot its vote must not take part (Raft §5.2).
    */
-  static open(folder: string, nodeId: number, hasLog: boolean): StateStore {
-    const stateFolder = path.join(folder, 'state');
-    if (!fs.existsSync(stateFolder)) {
-      if (hasLog) throw corruptState(stateFolder, 'the folder is missing beside a log');
-      return StateStore.create(stateFolder, nodeId);
+  static open(directory: string, nodeId: number, hasLog: boolean): StateStore {
+    const stateDirectory = path.join(directory, 'state');
+    if (!fs.existsSync(stateDirectory)) {
+      if (hasLog) throw corruptState(stateDirectory, 'the folder is missing beside a log');
+      return StateStore.create(stateDirectory, nodeId);
     }
-    const damage = findDamage(stateFolder);
-    if (damage !== null) throw corruptState(stateFolder, damage);
-    const environment = Environment.open(stateFolder);
+    const damage = findDamage(stateDirectory);
+    if (damage !== null) throw corruptState(stateDirectory, damage);
+    const environment = Environment.open(stateDirectory);
     const bytes = environment.get(KEY);
     if (bytes === null) {
       environment.close();
-      if (hasLog) throw corruptState(stateFolder, 'the record is missing beside a log');
+      if (hasLog) throw corruptState(stateDirectory, 'the record is missing beside a log');
       // A crash came before the first record was written. Nothing was acknowledged, so a new disk
       // id is safe.
-      Environment.delete(stateFolder);
-      return StateStore.create(stateFolder, nodeId);
+      Environment.delete(stateDirectory);
+      return StateStore.create(stateDirectory, nodeId);
     }
     const state = decodeState(bytes);
     environment.endReads();
-    if (typeof state === 'string') throw corruptState(stateFolder, `the record ${state}`);
+    if (typeof state === 'string') throw corruptState(stateDirectory, `the record ${state}`);
     if (state.nodeId !== nodeId) {
       throw new LogError(
-        LogErrorCode.FolderForeign,
-        `Give node ${nodeId} a folder of its own: ${folder} belongs to node ${state.nodeId}.`,
+        LogErrorCode.DirectoryForeign,
+        `Give node ${nodeId} a folder of its own: ${directory} belongs to node ${state.nodeId}.`,
       );
     }
     return new StateStore(environment, state);
   }
 
-  /** Makes `state/` below `folder`, which has none, with this record; durable when it returns. */
-  static write(folder: string, state: StateRecord): void {
-    StateStore.createWith(path.join(folder, 'state'), state).close();
+  /**
+   * Makes `state/` below `directory`, which has none, with this record; durable when it returns.
+   */
+  static write(directory: string, state: StateRecord): void {
+    StateStore.createWith(path.join(directory, 'state'), state).close();
   }
 
-  private static create(stateFolder: string, nodeId: number): StateStore {
+  private static create(stateDirectory: string, nodeId: number): StateStore {
     const diskId = new Uint8Array(randomBytes(DISK_ID_BYTES));
-    return StateStore.createWith(stateFolder, {
+    return StateStore.createWith(stateDirectory, {
       term: 0,
       votedFor: 0,
       nodeId,
@@ -69,8 +71,8 @@ export class StateStore {
     });
   }
 
-  private static createWith(stateFolder: string, state: StateRecord): StateStore {
-    const store = new StateStore(Environment.create(stateFolder, FILE_BYTES), state);
+  private static createWith(stateDirectory: string, state: StateRecord): StateStore {
+    const store = new StateStore(Environment.create(stateDirectory, FILE_BYTES), state);
     store.save(state);
     return store;
   }

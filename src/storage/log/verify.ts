@@ -9,7 +9,7 @@ import type { OptionalKeys } from '../encryption/cipher.js';
 import { Environment, findDamage } from './environment.js';
 import { corruptLog } from './log-error.js';
 import { CHAIN_START, RECORD_HEADER_BYTES, RecordHeader } from './record.js';
-import { listSegments, segmentFolder } from './segment-files.js';
+import { listSegments, segmentDirectory } from './segment-files.js';
 import { createSegment, Segment, SegmentedLog, storedBytes } from './segmented-log.js';
 
 /** Records between two reports of progress. */
@@ -93,13 +93,13 @@ class Verifier {
 }
 
 function verifySegment(
-  folder: string,
+  directory: string,
   first: number,
   mayBeEmpty: boolean,
   verifier: Verifier,
   events: VerifyEvents,
 ): Segment {
-  const segmentPath = segmentFolder(folder, first);
+  const segmentPath = segmentDirectory(directory, first);
   if (first !== verifier.last + 1) {
     throw corruptLog(segmentPath, `index ${verifier.last + 1} is missing before this segment`);
   }
@@ -136,7 +136,7 @@ interface Verified {
  * segments before it are superseded and are deleted.
  */
 function verifyAll(
-  folder: string,
+  directory: string,
   firsts: readonly number[],
   baseIndex: number,
   events: VerifyEvents,
@@ -146,13 +146,13 @@ function verifyAll(
   const segments: Segment[] = [];
   for (const [position, first] of firsts.entries()) {
     if (first !== verifier.last + 1 && first <= baseIndex + 1) {
-      for (const { first: old } of segments) Environment.delete(segmentFolder(folder, old));
+      for (const { first: old } of segments) Environment.delete(segmentDirectory(directory, old));
       segments.length = 0;
       verifier = new Verifier(first, keys);
     }
     const next = firsts[position + 1];
     const mayBeEmpty = next === undefined || next <= baseIndex + 1;
-    segments.push(verifySegment(folder, first, mayBeEmpty, verifier, events));
+    segments.push(verifySegment(directory, first, mayBeEmpty, verifier, events));
   }
   return { segments, verifier };
 }
@@ -166,27 +166,27 @@ function termIn(verifier: Verifier, firstIndex: number, index: number): number {
 }
 
 /**
- * Verifies and opens the log in `folder`, creating a first segment if needed. A log that ends
+ * Verifies and opens the log in `directory`, creating a first segment if needed. A log that ends
  * before the snapshot at `base`, or has another term there, predates its install and is reset (Raft
  * §7). Throws LogError LOG_CORRUPT.
  */
 export function openSegmentedLog(
-  folder: string,
+  directory: string,
   segmentBytesMax: number,
   base: LogBase | null,
   events: VerifyEvents,
   keys?: OptionalKeys,
 ): VerifiedLog {
-  fs.rmSync(`${folder}/draft`, { recursive: true, force: true });
+  fs.rmSync(`${directory}/draft`, { recursive: true, force: true });
   const baseIndex = base === null ? 0 : base.index;
-  let firsts = listSegments(folder);
+  let firsts = listSegments(directory);
   if (firsts.length === 0) {
-    createSegment(folder, baseIndex + 1, segmentBytesMax).close();
+    createSegment(directory, baseIndex + 1, segmentBytesMax).close();
     firsts = [baseIndex + 1];
   }
-  const { segments, verifier } = verifyAll(folder, firsts, baseIndex, events, keys);
+  const { segments, verifier } = verifyAll(directory, firsts, baseIndex, events, keys);
   const { lastCrc, term, termStarts, commitIndex, memberships } = verifier;
-  const log = new SegmentedLog(folder, segments, lastCrc, term, segmentBytesMax, keys);
+  const log = new SegmentedLog(directory, segments, lastCrc, term, segmentBytesMax, keys);
   const isBehind = base === null || log.firstIndex > baseIndex;
   if (isBehind || termIn(verifier, log.firstIndex, baseIndex) === base.term) {
     return { log, termStarts, commitIndex, memberships };

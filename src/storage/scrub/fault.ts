@@ -52,7 +52,7 @@ export const FAULT_ROWS: Readonly<Record<FaultKind, FaultRow>> = {
 
 export interface ScrubFault {
   readonly kind: FaultKind;
-  /** File or folder, as a path. */
+  /** File or directory, as a path. */
   readonly file: string;
   /** Index of the entry, or of the snapshot; 0 where the fault has none. */
   readonly index: number;

@@ -87,11 +87,11 @@ export class PageFile {
     private readonly meta: Meta,
   ) {}
 
-  /** Opens the data file of the environment in `folder`. Throws PageDamage. */
-  static open(folder: string): PageFile {
+  /** Opens the data file of the environment in `directory`. Throws PageDamage. */
+  static open(directory: string): PageFile {
     let handle: number;
     try {
-      handle = fs.openSync(path.join(folder, DATA), 'r');
+      handle = fs.openSync(path.join(directory, DATA), 'r');
     } catch (error) {
       if ((error as NodeJS.ErrnoException).code !== 'ENOENT') throw error;
       throw new PageDamage(`${DATA} is missing`);

@@ -42,7 +42,7 @@ export interface ReplayReport {
 }
 
 export interface ReplayTask {
-  readonly dataFolder: string;
+  readonly dataDirectory: string;
   readonly keys: OptionalKeys;
   readonly bootstrapRecord: BootstrapRecord;
   /** The intact snapshots, ascending. */
@@ -64,8 +64,8 @@ interface StoredEntry {
 }
 
 /** The consecutive entries after `from`, up to the first damage. */
-function* entriesAfter({ dataFolder, keys }: ReplayTask, from: number): Generator<StoredEntry> {
-  const segmentPaths = [...listHistory(dataFolder), ...listLog(dataFolder)];
+function* entriesAfter({ dataDirectory, keys }: ReplayTask, from: number): Generator<StoredEntry> {
+  const segmentPaths = [...listHistory(dataDirectory), ...listLog(dataDirectory)];
   const header = new RecordHeader();
   let last = from;
   for (const [at, segment] of segmentPaths.entries()) {
@@ -82,10 +82,10 @@ function* entriesAfter({ dataFolder, keys }: ReplayTask, from: number): Generato
   }
 }
 
-function* recordsOf({ folder }: SegmentPath): Generator<readonly [number, Uint8Array]> {
+function* recordsOf({ directory }: SegmentPath): Generator<readonly [number, Uint8Array]> {
   let file: PageFile;
   try {
-    file = PageFile.open(folder);
+    file = PageFile.open(directory);
   } catch (error) {
     if (error instanceof PageDamage) return; // the segment check reports it
     throw error;
@@ -133,7 +133,7 @@ class Replay {
     } catch (error) {
       const reason = messageOf(error);
       const found = `the entry is intact but cannot be applied: ${reason}`;
-      this.events.fault(FaultKind.State, this.task.dataFolder, index, found);
+      this.events.fault(FaultKind.State, this.task.dataDirectory, index, found);
       this.isBroken = true;
       return false;
     }
@@ -145,10 +145,10 @@ class Replay {
   }
 
   /** Continues from a snapshot, or reports a fault and returns false. */
-  continueFrom({ folder, index }: SnapshotPath, manifest: SnapshotManifest): boolean {
-    const machine = loadSnapshot(folder, manifest, this.task.keys, this.task.onProgress);
+  continueFrom({ directory, index }: SnapshotPath, manifest: SnapshotManifest): boolean {
+    const machine = loadSnapshot(directory, manifest, this.task.keys, this.task.onProgress);
     if (typeof machine === 'string') {
-      this.events.fault(FaultKind.State, folder, index, `the snapshot ${machine}`);
+      this.events.fault(FaultKind.State, directory, index, `the snapshot ${machine}`);
       return false;
     }
     this.machine = machine;
@@ -161,12 +161,12 @@ class Replay {
   }
 
   /** Compares the machine with the snapshot of the same index. */
-  compare({ folder, index }: SnapshotPath, { digest, term }: SnapshotManifest): void {
+  compare({ directory, index }: SnapshotPath, { digest, term }: SnapshotManifest): void {
     const own = this.machine.digest();
     if (own !== digest || this.term !== term) {
       const found = `the log gives digest ${own} in term ${this.term}`;
       const text = `${found}, the snapshot has ${digest} in term ${term}`;
-      this.events.fault(FaultKind.State, folder, index, text);
+      this.events.fault(FaultKind.State, directory, index, text);
       return;
     }
     this.compared.push(index);
@@ -174,18 +174,18 @@ class Replay {
 }
 
 /** Replays up to the index `at`. Null if there is no base to start from. */
-export function replayFolder(
+export function replayDirectory(
   task: ReplayTask,
   events: ReplayEvents,
   { at }: { readonly at: number },
 ): ReplayReport | null {
   const replay = new Replay(task, events);
-  const first = [...listHistory(task.dataFolder), ...listLog(task.dataFolder)][0]?.first ?? 1;
+  const first = [...listHistory(task.dataDirectory), ...listLog(task.dataDirectory)][0]?.first ?? 1;
   const bases = task.snapshots.filter(({ index }) => index <= at);
   let hasBase = first === 1;
   for (const base of bases) {
     if (hasBase) advance(replay, task, base.index);
-    const manifest = readManifest(base.folder);
+    const manifest = readManifest(base.directory);
     if (typeof manifest === 'string') continue; // the snapshot check reports it
     const isReached = hasBase && !replay.isBroken && replay.index === base.index;
     if (isReached) replay.compare(base, manifest);

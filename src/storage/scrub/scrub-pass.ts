@@ -38,12 +38,12 @@ interface Inspection {
 
 /** The directory that a pass reads. */
 interface Target {
-  readonly dataFolder: string;
+  readonly dataDirectory: string;
   readonly keys: OptionalKeys;
 }
 
-function sealedSegments(dataFolder: string): SegmentPath[] {
-  return [...listHistory(dataFolder), ...listLog(dataFolder).slice(0, -1)];
+function sealedSegments(dataDirectory: string): SegmentPath[] {
+  return [...listHistory(dataDirectory), ...listLog(dataDirectory).slice(0, -1)];
 }
 
 function startPoint(first: number): ChainPoint {
@@ -51,33 +51,33 @@ function startPoint(first: number): ChainPoint {
 }
 
 /** True if the segment is still sealed and at the same path. */
-function isUnchanged(dataFolder: string, segment: SegmentPath): boolean {
-  return sealedSegments(dataFolder).some(
-    ({ first, folder }) => first === segment.first && folder === segment.folder,
+function isUnchanged(dataDirectory: string, segment: SegmentPath): boolean {
+  return sealedSegments(dataDirectory).some(
+    ({ first, directory }) => first === segment.first && directory === segment.directory,
   );
 }
 
 /** Checks one segment, which follows `before` (null if unknown). */
 function* inspectSegment(
-  { dataFolder, keys }: Target,
+  { dataDirectory, keys }: Target,
   segment: SegmentPath,
   before: ChainPoint | null,
 ): Generator<number, Inspection> {
   const faults: ScrubFault[] = [];
-  const { first, folder, kind } = segment;
+  const { first, directory, kind } = segment;
   const report = (index: number, found: string) =>
-    faults.push({ kind, file: folder, index, found });
+    faults.push({ kind, file: directory, index, found });
   if (before !== null && first > before.index + 1) {
     report(before.index + 1, `${describeMissing(before.index + 1, first - 1)} before this segment`);
   }
   const isNext = before !== null && first === before.index + 1;
   const point = isNext ? before : startPoint(first);
-  const isOldest = kind === FaultKind.History || listLog(dataFolder)[0]?.first === first;
-  const reading = yield* checkSegment(folder, point, { onFault: report }, isOldest, keys);
+  const isOldest = kind === FaultKind.History || listLog(dataDirectory)[0]?.first === first;
+  const reading = yield* checkSegment(directory, point, { onFault: report }, isOldest, keys);
   const { records, hasChanged, isEndHidden } = reading;
   if (records === 0 && faults.length === 0) report(first, 'the segment is empty');
   const end = isEndHidden ? null : reading.end;
-  return { faults, end, counts: !hasChanged && isUnchanged(dataFolder, segment) };
+  return { faults, end, counts: !hasChanged && isUnchanged(dataDirectory, segment) };
 }
 
 /** Checks a suspect segment again, together with the one before it. */
@@ -103,7 +103,7 @@ function* passSegments(
   let count = 0;
   for (;;) {
     const after: number = previous?.first ?? 0;
-    const segment = sealedSegments(target.dataFolder).find(({ first }) => first > after);
+    const segment = sealedSegments(target.dataDirectory).find(({ first }) => first > after);
     if (segment === undefined) return count;
     const inspection: Inspection = yield* inspectSegment(target, segment, before);
     before = inspection.end;
@@ -126,24 +126,24 @@ function* inspectSnapshot(
   keys: OptionalKeys,
 ): Generator<number, ScrubFault[]> {
   const faults: ScrubFault[] = [];
-  const { kind, index, folder } = snapshot;
+  const { kind, index, directory } = snapshot;
   const onFault = (file: string, found: string) => faults.push({ kind, file, index, found });
-  yield* checkSnapshot(folder, index, { onFault }, keys);
+  yield* checkSnapshot(directory, index, { onFault }, keys);
   return faults;
 }
 
 function* passSnapshots(
-  { dataFolder, keys }: Target,
+  { dataDirectory, keys }: Target,
   report: (fault: ScrubFault) => void,
 ): Generator<number, number> {
-  const snapshots = listStates(dataFolder);
+  const snapshots = listStates(dataDirectory);
   for (const snapshot of snapshots) {
     const first = yield* inspectSnapshot(snapshot, keys);
     if (first.length === 0) continue;
     yield SCRUB_REST;
     const again = yield* inspectSnapshot(snapshot, keys);
     // A snapshot that is being deleted loses its manifest before its directory.
-    if (!fs.existsSync(snapshot.folder)) continue;
+    if (!fs.existsSync(snapshot.directory)) continue;
     for (const fault of again) if (first.some((each) => isSameFault(each, fault))) report(fault);
   }
   return snapshots.length;
@@ -154,7 +154,7 @@ function* passSnapshots(
  * fault.
  */
 export function* scrubPass(
-  dataFolder: string,
+  dataDirectory: string,
   onFault: (fault: ScrubFault) => void,
   keys?: OptionalKeys,
 ): Generator<number, ScrubResult> {
@@ -163,12 +163,12 @@ export function* scrubPass(
     faults.push(fault);
     onFault(fault);
   };
-  const damage = keys ? findKeysDamage(dataFolder) : null;
+  const damage = keys ? findKeysDamage(dataDirectory) : null;
   if (damage !== null) {
-    const file = path.join(dataFolder, KEYS_FILE);
+    const file = path.join(dataDirectory, KEYS_FILE);
     report({ kind: FaultKind.Log, file, index: 0, found: `the file ${damage}` });
   }
-  const snapshots = yield* passSnapshots({ dataFolder, keys }, report);
-  const segments = yield* passSegments({ dataFolder, keys }, report);
+  const snapshots = yield* passSnapshots({ dataDirectory, keys }, report);
+  const segments = yield* passSegments({ dataDirectory, keys }, report);
   return { segments, snapshots, faults };
 }

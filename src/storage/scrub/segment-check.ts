@@ -89,11 +89,11 @@ export function describeMissing(from: number, to: number): string {
 }
 
 /**
- * Checks the segment in `folder`, yielding the bytes read so that the caller can limit the rate.
+ * Checks the segment in `directory`, yielding the bytes read so that the caller can limit the rate.
  * Its first record must follow `before`. `isOldest`: it may have been the log's first segment.
  */
 export function* checkSegment(
-  folder: string,
+  directory: string,
   before: ChainPoint,
   events: SegmentEvents,
   isOldest: boolean,
@@ -106,7 +106,7 @@ export function* checkSegment(
   };
   let file: PageFile;
   try {
-    file = PageFile.open(folder);
+    file = PageFile.open(directory);
   } catch (error) {
     if (!(error instanceof PageDamage)) throw error;
     events.onFault(0, error.message);

@@ -21,25 +21,25 @@ function readable<T>(read: () => T): T | string {
 
 /** Yields the bytes read. Returns the manifest if the snapshot is intact, else null. */
 export function* checkSnapshot(
-  folder: string,
+  directory: string,
   index: number,
   events: SnapshotEvents,
   keys?: OptionalKeys,
 ): Generator<number, SnapshotManifest | null> {
-  const manifest = readable(() => readManifest(folder));
+  const manifest = readable(() => readManifest(directory));
   if (typeof manifest === 'string') {
-    events.onFault(folder, manifest);
+    events.onFault(directory, manifest);
     return null;
   }
   let isSound = true;
   if (manifest.index !== index) {
-    events.onFault(folder, `the manifest is of index ${manifest.index}`);
+    events.onFault(directory, `the manifest is of index ${manifest.index}`);
     isSound = false;
   }
   for (const [position, { bytes }] of manifest.chunks.entries()) {
-    const chunk = readable(() => readChunk(folder, manifest, position, keys));
+    const chunk = readable(() => readChunk(directory, manifest, position, keys));
     if (typeof chunk === 'string') {
-      events.onFault(chunkFile(folder, position), chunk);
+      events.onFault(chunkFile(directory, position), chunk);
       isSound = false;
     }
     yield bytes;

@@ -16,12 +16,12 @@ export interface Identity {
   readonly found: readonly string[];
 }
 
-export function statePath(dataFolder: string): string {
-  return path.join(dataFolder, 'state');
+export function statePath(dataDirectory: string): string {
+  return path.join(dataDirectory, 'state');
 }
 
-export function readIdentity(dataFolder: string): Identity {
-  const state = readState(statePath(dataFolder));
+export function readIdentity(dataDirectory: string): Identity {
+  const state = readState(statePath(dataDirectory));
   if (typeof state === 'string') return { state: null, bootstrapRecord: null, found: [state] };
   if (state.bootstrapRecord === null) return { state, bootstrapRecord: null, found: [] };
   const bootstrapRecord = decodeBootstrap(state.bootstrapRecord);
@@ -31,10 +31,10 @@ export function readIdentity(dataFolder: string): Identity {
   return { state, bootstrapRecord, found: membershipFaults(state, bootstrapRecord) };
 }
 
-function readState(stateFolder: string): StateRecord | string {
+function readState(stateDirectory: string): StateRecord | string {
   let file: PageFile | null = null;
   try {
-    file = PageFile.open(stateFolder);
+    file = PageFile.open(stateDirectory);
     for (const item of file.walk()) {
       if (item.kind === 'damage') return item.found;
       if (item.key !== KEY) continue;

@@ -19,7 +19,7 @@ export type Restored = LockMachine | string;
  * bytes of the chunks that it has completed.
  */
 export function* restoreSlices(
-  folder: string,
+  directory: string,
   manifest: SnapshotManifest,
   hashSeeds: Uint32Array,
   keys?: OptionalKeys,
@@ -31,7 +31,7 @@ export function* restoreSlices(
   const buffer = new Uint8Array(Math.min(largest, SNAPSHOT_CHUNK_BYTES_MAX) + ENVELOPE_BYTES);
   let loaded = 0;
   for (let position = 0; position < manifest.chunks.length; position += 1) {
-    const chunk = readChunk(folder, manifest, position, keys, buffer);
+    const chunk = readChunk(directory, manifest, position, keys, buffer);
     if (typeof chunk === 'string') return chunk;
     restorer.add(chunk);
     while (!restorer.step(SNAPSHOT_ROWS_AT_ONCE)) yield loaded;
@@ -56,13 +56,13 @@ export function differenceFrom(
 
 /** Like restoreSlices, without yielding. */
 export function restoreNow(
-  folder: string,
+  directory: string,
   manifest: SnapshotManifest,
   hashSeeds: Uint32Array,
   keys?: OptionalKeys,
   digestMode?: DigestMode,
 ): Restored {
-  const slices = restoreSlices(folder, manifest, hashSeeds, keys, digestMode);
+  const slices = restoreSlices(directory, manifest, hashSeeds, keys, digestMode);
   for (;;) {
     const { done, value } = slices.next();
     if (done) return value;
@@ -71,12 +71,12 @@ export function restoreNow(
 
 /** Like restoreNow, for a tool that reports its progress. */
 export function loadSnapshot(
-  folder: string,
+  directory: string,
   manifest: SnapshotManifest,
   keys: OptionalKeys,
   onProgress: OnProgress,
 ): Restored {
-  const slices = restoreSlices(folder, manifest, new Uint32Array(2), keys);
+  const slices = restoreSlices(directory, manifest, new Uint32Array(2), keys);
   const total = bytesOfChunks(manifest);
   for (;;) {
     const { done, value } = slices.next();

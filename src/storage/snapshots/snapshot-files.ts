@@ -18,14 +18,14 @@ import type { ChunkName } from '../../wire/peer/snapshot-transfer.js';
 import { decrypt, encrypt, type OptionalKeys, Purpose } from '../encryption/cipher.js';
 import { writing } from '../failed-write.js';
 import { ifThere } from '../if-exists.js';
-import { syncFolder } from '../sync-folder.js';
+import { syncDirectory } from '../sync-directory.js';
 
 export const MANIFEST_FILE = 'MANIFEST';
 const CRC_BYTES = 4;
 
 /** The file of a chunk, 0 for the first. */
-export function chunkFile(folder: string, position: number): string {
-  return path.join(folder, `chunk-${String(position).padStart(6, '0')}`);
+export function chunkFile(directory: string, position: number): string {
+  return path.join(directory, `chunk-${String(position).padStart(6, '0')}`);
 }
 
 /** Writes and syncs a new file, but not its directory. Throws FailedWrite. */
@@ -43,62 +43,65 @@ export function writeDurably(file: string, bytes: Uint8Array): void {
 
 /** Writes and syncs a chunk of the snapshot at `index`. Throws FailedWrite. */
 export function writeChunk(
-  folder: string,
+  directory: string,
   { index, position }: ChunkName,
   chunk: Uint8Array,
   keys: OptionalKeys,
 ): void {
-  writeDurably(chunkFile(folder, position), encrypt(keys, chunk, Purpose.Chunk, index, position));
+  writeDurably(
+    chunkFile(directory, position),
+    encrypt(keys, chunk, Purpose.Chunk, index, position),
+  );
 }
 
-/** Adds chunks to `folder`, which is empty, and at the end its manifest. */
+/** Adds chunks to `directory`, which is empty, and at the end its manifest. */
 export class SnapshotFiles {
   readonly chunks: SnapshotChunk[] = [];
   /** Bytes of the chunks so far. */
   bytes = 0;
 
-  /** Empties and makes `folder`. Encrypted chunks are bound to the snapshot's index. */
+  /** Empties and makes `directory`. Encrypted chunks are bound to the snapshot's index. */
   constructor(
-    readonly folder: string,
+    readonly directory: string,
     private readonly encryption: { index: number; keys: OptionalKeys } = { index: 0, keys: null },
   ) {
     writing(() => {
-      fs.rmSync(folder, { recursive: true, force: true });
-      fs.mkdirSync(folder, { recursive: true });
+      fs.rmSync(directory, { recursive: true, force: true });
+      fs.mkdirSync(directory, { recursive: true });
     });
   }
 
   /** Returns when the chunk's bytes are on disk. */
   add(chunk: Uint8Array): void {
     const { index, keys } = this.encryption;
-    writeChunk(this.folder, { index, position: this.chunks.length }, chunk, keys);
+    writeChunk(this.directory, { index, position: this.chunks.length }, chunk, keys);
     this.chunks.push({ bytes: chunk.length, crc: crc32(chunk) });
     this.bytes += chunk.length;
   }
 
-  /** Returns when the whole snapshot is on disk, under the name that its folder has now. */
+  /** Returns when the whole snapshot is on disk, under the name that its directory has now. */
   finish(state: Omit<SnapshotManifest, 'chunks'>): SnapshotManifest {
     const { index, keys } = this.encryption;
     assert(!keys || index === state.index, 'snapshot: its chunks are encrypted for its index');
     const manifest = { ...state, chunks: this.chunks };
-    writeManifest(this.folder, manifest);
+    writeManifest(this.directory, manifest);
     return manifest;
   }
 }
 
-/** Makes the manifest and every name in `folder` durable. Throws FailedWrite. */
-export function writeManifest(folder: string, manifest: SnapshotManifest): void {
+/** Makes the manifest and every name in `directory` durable. Throws FailedWrite. */
+export function writeManifest(directory: string, manifest: SnapshotManifest): void {
   const body = encodeManifest(manifest);
   const bytes = new Uint8Array(CRC_BYTES + body.length);
   new DataView(bytes.buffer).setUint32(0, crc32(body));
   bytes.set(body, CRC_BYTES);
-  writeDurably(path.join(folder, MANIFEST_FILE), bytes);
-  writing(() => syncFolder(folder));
+  writeDurably(path.join(directory, MANIFEST_FILE), bytes);
+  writing(() => syncDirectory(directory));
 }
 
-/** The manifest in `folder`, or an error message. */
-export function readManifest(folder: string): SnapshotManifest | string {
-  const file = path.join(folder, MANIFEST_FILE);
+/** The manifest in `directory`, or an error message. */
+export function readManifest(directory: string): SnapshotManifest | string {
+  const file = path.join(directory, MANIFEST_FILE);
   const size = ifThere(() => fs.statSync(file).size, 0);
   if (size > CRC_BYTES + MANIFEST_BYTES_MAX) return 'the manifest is too long';
   const bytes = ifThere(() => fs.readFileSync(file), null);
@@ -111,8 +114,8 @@ export function readManifest(folder: string): SnapshotManifest | string {
 }
 
 /** The manifest without its checksum, as it is sent to another node. */
-export async function manifestBody(folder: string): Promise<Uint8Array> {
-  return (await fs.promises.readFile(path.join(folder, MANIFEST_FILE))).subarray(CRC_BYTES);
+export async function manifestBody(directory: string): Promise<Uint8Array> {
+  return (await fs.promises.readFile(path.join(directory, MANIFEST_FILE))).subarray(CRC_BYTES);
 }
 
 /** Null when `bytes` is the chunk that the manifest names, else what is wrong. */
@@ -138,13 +141,13 @@ function readWhole(file: string, buffer: Uint8Array | undefined): Uint8Array {
 
 /** The chunk at `position`, or an error message. It may be a view of `buffer`. */
 export function readChunk(
-  folder: string,
+  directory: string,
   manifest: SnapshotManifest,
   position: number,
   keys?: OptionalKeys,
   buffer?: Uint8Array,
 ): Uint8Array | string {
-  const file = chunkFile(folder, position);
+  const file = chunkFile(directory, position);
   const name = path.basename(file);
   const stored = ifThere(() => readWhole(file, buffer), null);
   if (stored === null) return `${name} is missing`;
@@ -156,12 +159,12 @@ export function readChunk(
 
 /** Describes the first damaged chunk; null if all are intact. */
 export function findChunkDamage(
-  folder: string,
+  directory: string,
   manifest: SnapshotManifest,
   keys?: OptionalKeys,
 ): string | null {
   for (let position = 0; position < manifest.chunks.length; position += 1) {
-    const chunk = readChunk(folder, manifest, position, keys);
+    const chunk = readChunk(directory, manifest, position, keys);
     if (typeof chunk === 'string') return chunk;
   }
   return null;

@@ -7,8 +7,8 @@ import fs from 'node:fs/promises';
 import type { ChunkName } from '../../wire/peer/snapshot-transfer.js';
 import { decrypt, type OptionalKeys, Purpose } from '../encryption/cipher.js';
 import { SNAPSHOT_PINNED_MS } from '../limits.js';
+import { snapshotPath } from './snapshot-directory.js';
 import { chunkFile, manifestBody } from './snapshot-files.js';
-import { snapshotPath } from './snapshot-folder.js';
 
 const NOTHING = new Uint8Array(0);
 
@@ -19,7 +19,7 @@ export class SnapshotSender {
    * `index`: that of the newest snapshot, 0 for none. `nowMs`: elapsed time.
    */
   constructor(
-    protected readonly dataFolder: string,
+    protected readonly dataDirectory: string,
     public index: number,
     private readonly nowMs: () => number = () => performance.now(),
     private readonly keys?: OptionalKeys,
@@ -43,20 +43,20 @@ export class SnapshotSender {
     const { index } = this;
     if (index === 0 || index < leastIndex) return '';
     this.pinnedAtMs = this.nowMs();
-    return snapshotPath(this.dataFolder, index);
+    return snapshotPath(this.dataDirectory, index);
   }
 
   /** Pins the snapshot and returns the chunk's path; '' if it is no longer the newest. */
   serveChunk({ index, position }: ChunkName): string {
     if (index !== this.index) return '';
     this.pinnedAtMs = this.nowMs();
-    return chunkFile(snapshotPath(this.dataFolder, index), position);
+    return chunkFile(snapshotPath(this.dataDirectory, index), position);
   }
 
   /** The manifest's bytes, empty when there is no snapshot of `leastIndex` or later. */
   async manifest(leastIndex: number): Promise<Uint8Array> {
-    const folder = this.serveManifest(leastIndex);
-    return folder === '' ? NOTHING : this.read(() => manifestBody(folder));
+    const directory = this.serveManifest(leastIndex);
+    return directory === '' ? NOTHING : this.read(() => manifestBody(directory));
   }
 
   /** The chunk's bytes, empty when it is gone. The receiver checks them against the manifest. */

@@ -20,7 +20,7 @@ export const MEMBERS_FORMAT = 1;
 export interface MemberRecord {
   /** 1 … NODE_ID_MAX. */
   readonly nodeId: number;
-  /** ID_BYTES random bytes that the data folder got when it was made. */
+  /** ID_BYTES random bytes that the data directory got when it was made. */
   readonly diskId: Uint8Array;
   /** `host:port` for other nodes and for clients. */
   readonly peer: string;

@@ -98,7 +98,7 @@ export interface PeerHello {
   readonly nodeId: number;
   /** ID_BYTES; all zero before bootstrap. */
   readonly clusterId: Uint8Array;
-  /** ID_BYTES of the caller's data folder. */
+  /** ID_BYTES of the caller's data directory. */
   readonly diskId: Uint8Array;
   /** The newest committed members that the caller knows of; absent if they never changed. */
   readonly members?: MembersResponse;
@@ -197,7 +197,7 @@ export const PeerVerdict = {
   OtherCluster: 2,
   /** The node id is not a member's. */
   UnknownNode: 3,
-  /** The member has another disk id: the node was wiped or its folder was copied. */
+  /** The member has another disk id: the node was wiped or its directory was copied. */
   OtherDisk: 4,
   /** The caller cannot apply the cluster's feature level. */
   FeatureLevel: 5,

@@ -7,7 +7,7 @@ import path from 'node:path';
 import t from 'tap';
 import { ifThere } from '../../../src/storage/if-exists.js';
 import { listSegments } from '../../../src/storage/log/segment-files.js';
-import { listSnapshots, snapshotPath } from '../../../src/storage/snapshots/snapshot-folder.js';
+import { listSnapshots, snapshotPath } from '../../../src/storage/snapshots/snapshot-directory.js';
 import { Cluster } from '../harness/cluster.js';
 import { EntryDriver } from '../harness/entry-driver.js';
 import { LeaderCaller } from '../harness/leader-caller.js';
@@ -29,9 +29,9 @@ const FIXED_BYTES = 4 * 48 * 1_024;
 const WORDS = `--snapshot-entries ${ENTRIES} --log-tail-entries ${TAIL} --history-mib 0`.split(' ');
 
 const cluster = await Cluster.start({ test: t, nodes: 1, nodeArguments: () => WORDS });
-const folder = cluster.dataFolder(1);
+const directory = cluster.dataDirectory(1);
 
-/** What the files below a folder take on disk, without the ballast. */
+/** What the files below a directory take on disk, without the ballast. */
 function bytesBelow(parent: string): number {
   let bytes = 0;
   for (const entry of ifThere(() => fs.readdirSync(parent, { withFileTypes: true }), [])) {
@@ -45,20 +45,20 @@ function bytesBelow(parent: string): number {
 /** Gives entries until the next snapshot stands alone. Returns the most that was seen. */
 async function round(driver: EntryDriver): Promise<{ bytes: number; entries: number }> {
   const begun = async () => (await cluster.status(1)).counters['snapshots_begun'];
-  const [older = 0] = listSnapshots(folder);
-  const [first = 0] = listSegments(path.join(folder, 'log'));
+  const [older = 0] = listSnapshots(directory);
+  const [first = 0] = listSegments(path.join(directory, 'log'));
   for (const before = await begun(); (await begun()) === before; ) await driver.give(10);
   let bytes = 0;
   const sampler = setInterval(() => {
-    bytes = Math.max(bytes, bytesBelow(folder));
+    bytes = Math.max(bytes, bytesBelow(directory));
   }, 1).unref();
-  await waitFor('the older snapshot to go', () => (listSnapshots(folder).at(-1) ?? 0) > older);
+  await waitFor('the older snapshot to go', () => (listSnapshots(directory).at(-1) ?? 0) > older);
   const { appliedIndex } = await cluster.status(1);
   clearInterval(sampler);
-  return { bytes: Math.max(bytes, bytesBelow(folder)), entries: appliedIndex - first + 1 };
+  return { bytes: Math.max(bytes, bytesBelow(directory)), entries: appliedIndex - first + 1 };
 }
 
-t.test('a folder stays within twice the live data and the log that is configured', async (t) => {
+t.test('a directory stays within twice the live data and the log that is configured', async (t) => {
   const caller = new LeaderCaller(cluster);
   const names = Array.from({ length: LEASES }, (_, at) => `held/${at}`);
   await caller.callAll(names.map((name) => acquireOperation(name, name, 3_600_000)));
@@ -67,7 +67,7 @@ t.test('a folder stays within twice the live data and the log that is configured
   t.teardown(() => driver.close());
   // Until the large entries of the grants have left the log.
   for (let at = 0; at < 3; at += 1) await round(driver);
-  const liveBytes = bytesBelow(snapshotPath(folder, listSnapshots(folder)[0] ?? 0));
+  const liveBytes = bytesBelow(snapshotPath(directory, listSnapshots(directory)[0] ?? 0));
   const bytesMax = 2 * liveBytes + ENTRIES_MAX * ENTRY_BYTES_MAX + FIXED_BYTES;
   let most = 0;
   for (let at = 0; at < ROUNDS; at += 1) {

@@ -27,12 +27,12 @@ const NODES = sized(3, 5);
 
 const cluster = await Cluster.start({ test: t, nodes: NODES, hasSteadyLeader: false });
 
-async function newCounter(t: Test): Promise<{ folder: string; file: CounterFile }> {
-  const folder = mkdtempSync(path.join(tmpdir(), 'holdfast-counter-'));
-  t.teardown(() => rmSync(folder, { recursive: true, force: true }));
-  const file = new CounterFile(folder);
+async function newCounter(t: Test): Promise<{ directory: string; file: CounterFile }> {
+  const directory = mkdtempSync(path.join(tmpdir(), 'holdfast-counter-'));
+  t.teardown(() => rmSync(directory, { recursive: true, force: true }));
+  const file = new CounterFile(directory);
   await file.create();
-  return { folder, file };
+  return { directory, file };
 }
 
 /** Runs `work` while leaders die, then holds the gaps against the promise. */
@@ -84,10 +84,10 @@ t.test(`${WORKERS} tasks x ${ROUNDS} writes count exactly while leaders are kill
 });
 
 t.test(`${PROCESSES} processes write and count exactly while leaders are killed`, async (t) => {
-  const { folder, file } = await newCounter(t);
+  const { directory, file } = await newCounter(t);
   const processes = await CounterProcesses.start(t, {
     endpoints: cluster.endpointList,
-    folder,
+    directory,
     processes: PROCESSES,
     workers: WORKERS_A_PROCESS,
     rounds: ROUNDS,

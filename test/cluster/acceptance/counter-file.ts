@@ -15,10 +15,10 @@ export class CounterFile {
   private readonly file: string;
   private readonly journal: string;
 
-  /** @param folder an existing folder; every worker names the same one */
-  constructor(folder: string) {
-    this.file = path.join(folder, 'counter');
-    this.journal = path.join(folder, 'journal');
+  /** @param directory an existing directory; every worker names the same one */
+  constructor(directory: string) {
+    this.file = path.join(directory, 'counter');
+    this.journal = path.join(directory, 'journal');
   }
 
   /** Makes both files, with a count of 0. */

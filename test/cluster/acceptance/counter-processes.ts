@@ -9,7 +9,7 @@ import { addFailures, type Failures } from './counter-worker.js';
 
 export interface ProcessPlan {
   readonly endpoints: string;
-  readonly folder: string;
+  readonly directory: string;
   readonly processes: number;
   /** Workers in each process. */
   readonly workers: number;
@@ -32,7 +32,7 @@ class CounterProcess {
   constructor(plan: ProcessPlan) {
     const numbers = [plan.workers, plan.rounds, plan.workMs].map(String);
     const script = compiledFile('test/cluster/acceptance/worker-process.ts');
-    const words = [script, plan.endpoints, plan.folder, ...numbers];
+    const words = [script, plan.endpoints, plan.directory, ...numbers];
     this.child = spawn(process.execPath, words, { stdio: ['pipe', 'pipe', 'inherit'] });
     this.child.stdout?.on('data', (text: Buffer) => {
       this.out += text.toString();

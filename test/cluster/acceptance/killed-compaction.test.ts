@@ -6,8 +6,8 @@
 import fs from 'node:fs';
 import path from 'node:path';
 import t, { type Test } from 'tap';
+import { listSnapshots, snapshotPath } from '../../../src/storage/snapshots/snapshot-directory.js';
 import { readManifest } from '../../../src/storage/snapshots/snapshot-files.js';
-import { listSnapshots, snapshotPath } from '../../../src/storage/snapshots/snapshot-folder.js';
 import { runInProcess } from '../harness/cli-in-process.js';
 import { Cluster } from '../harness/cluster.js';
 import { EntryDriver } from '../harness/entry-driver.js';
@@ -89,7 +89,7 @@ const cluster = await Cluster.start({
   settings: { resultRetentionMs: TTL_MS },
   nodeProgram: () => program,
   nodeArguments: (nodeId) => (nodeId === victim ? WORDS : []),
-  prepareFolder: (nodeId, folder) => crashFiles.set(nodeId, path.join(folder, 'crashAt')),
+  prepareDirectory: (nodeId, directory) => crashFiles.set(nodeId, path.join(directory, 'crashAt')),
   nodeEnvironment: (nodeId) => ({
     HOLDFAST_CRASH_POINT: crashFiles.get(nodeId) ?? '',
     HOLDFAST_SOURCE: source,
@@ -103,7 +103,7 @@ const acquires = Array.from({ length: LEASES }, (_, at) =>
 );
 grants.push(...(await caller.callAll(acquires)).map(grantIn));
 const driver = await EntryDriver.open(cluster, 'entries');
-const folder = cluster.dataFolder(victim);
+const directory = cluster.dataDirectory(victim);
 const crashFile = crashFiles.get(victim) ?? '';
 
 async function counterOf(name: string): Promise<number> {
@@ -136,9 +136,9 @@ async function reach(word: 'die' | 'hang', boundary: number | string): Promise<v
   });
 }
 
-/** The folder of the draft that is on the victim's disk. */
-function draftFolder(): string {
-  const parent = path.join(folder, 'snapshots');
+/** The directory of the draft that is on the victim's disk. */
+function draftDirectory(): string {
+  const parent = path.join(directory, 'snapshots');
   const draft = fs.readdirSync(parent).find((name) => name.startsWith('draft-'));
   if (draft === undefined) throw new Error(`no draft in ${parent}`);
   return path.join(parent, draft);
@@ -146,7 +146,7 @@ function draftFolder(): string {
 
 /** Chunks of that draft, and whether it has a manifest. */
 function draftOnDisk(): { chunks: number; hasManifest: boolean } {
-  const files = fs.readdirSync(draftFolder());
+  const files = fs.readdirSync(draftDirectory());
   const chunks = files.filter((name) => name.startsWith('chunk-')).length;
   return { chunks, hasManifest: files.includes('MANIFEST') };
 }
@@ -157,7 +157,7 @@ async function demandSameGrants(t: Test): Promise<void> {
 }
 
 const stands = await makeSnapshot();
-const manifest = readManifest(snapshotPath(folder, stands));
+const manifest = readManifest(snapshotPath(directory, stands));
 if (typeof manifest === 'string') throw new Error(manifest);
 const chunkCount = manifest.chunks.length;
 const all: (number | string)[] = [...Array(chunkCount).keys(), 'last', 'whole'];
@@ -172,10 +172,10 @@ async function killAt(t: Test, boundaries: readonly (number | string)[]): Promis
     t.same(draft, { chunks, hasManifest: boundary === 'whole' }, `boundary ${boundary}`);
     await cluster.kill(victim);
     // A node that is back may begin the next draft at once: this one is known by a mark.
-    const mark = path.join(draftFolder(), 'mark');
+    const mark = path.join(draftDirectory(), 'mark');
     fs.writeFileSync(mark, '');
     const said = cluster.output(victim).length;
-    t.strictSame(listSnapshots(folder), [index], 'the one before stands');
+    t.strictSame(listSnapshots(directory), [index], 'the one before stands');
     await cluster.restart(victim);
     const restored = /"index":(\d+)[^\n]*"restored a snapshot"/.exec(
       cluster.output(victim).slice(said),
@@ -211,7 +211,7 @@ t.test('a worker that dies alone costs its draft, and the node serves on', async
       `boundary ${boundary}: the one before counts`,
     );
     t.equal(await counterOf('log_base_index'), base, 'the log is kept');
-    t.strictSame(listSnapshots(folder), [index], 'and so is the snapshot');
+    t.strictSame(listSnapshots(directory), [index], 'and so is the snapshot');
     t.ok((await makeSnapshot()) > index, 'the next one can be made');
   }
   noteMeasurement(t, 'worker threads ended at chunk boundaries', boundaries.length);

@@ -12,8 +12,8 @@ import { RawConnection } from './raw-connection.js';
 
 const HOUR_MS = 3_600_000;
 
-const folder = mkdtempSync(path.join(tmpdir(), 'holdfast-npm-start-'));
-t.teardown(() => rmSync(folder, { recursive: true, force: true }));
+const directory = mkdtempSync(path.join(tmpdir(), 'holdfast-npm-start-'));
+t.teardown(() => rmSync(directory, { recursive: true, force: true }));
 const port = await reserveBasePort();
 const endpoints = [1, 2, 3, 4, 5].map((nodeId) => `127.0.0.1:${port + nodeId}`);
 
@@ -57,7 +57,7 @@ async function end(t: Test, run: NpmStart, how: () => void): Promise<void> {
 }
 
 t.test('npm start says once that it is ready, and its end is the end of all five', async (t) => {
-  const run = new NpmStart(t, folder, port);
+  const run = new NpmStart(t, directory, port);
   await run.ready();
   t.equal(run.readyLines.length, 1);
   for (const endpoint of endpoints) t.match(run.readyLines[0], endpoint);
@@ -65,7 +65,7 @@ t.test('npm start says once that it is ready, and its end is the end of all five
   await end(t, run, () => run.pressControlC());
 
   await t.test('started again it knows its locks, and tokens go on rising', async (t) => {
-    const again = new NpmStart(t, folder, port);
+    const again = new NpmStart(t, directory, port);
     await again.ready();
     t.equal(await holderToken('acceptance/held'), held.token, 'held by the same token');
     t.ok((await renewAnywhere(held.leaseId)).includes(ErrorCode.Ok), 'its lease id renews it');

@@ -30,10 +30,10 @@ export class NpmStart {
 
   constructor(
     test: NpmTest,
-    private readonly folder: string,
+    private readonly directory: string,
     basePort: number,
   ) {
-    const words = ['start', '--', '--data', folder, '--base-port', String(basePort)];
+    const words = ['start', '--', '--data', directory, '--base-port', String(basePort)];
     this.child = spawn('npm', words, {
       cwd: projectRoot,
       detached: true,
@@ -66,7 +66,7 @@ export class NpmStart {
     await waitFor('the ready line of npm start', isReady, READY_MS_MAX);
   }
 
-  /** Process ids of the running `serve` processes that work in this run's folder. */
+  /** Process ids of the running `serve` processes that work in this run's directory. */
   servePids(): number[] {
     return readdirSync('/proc')
       .filter((name) => /^\d+$/.test(name))
@@ -87,7 +87,7 @@ export class NpmStart {
   private isServe(pid: number): boolean {
     try {
       const words = readFileSync(`/proc/${pid}/cmdline`, 'utf8').split('\0');
-      return words.includes('serve') && words.some((word) => word.startsWith(`${this.folder}/`));
+      return words.includes('serve') && words.some((word) => word.startsWith(`${this.directory}/`));
     } catch {
       return false; // it ended in between
     }

@@ -3,8 +3,8 @@
 import fs from 'node:fs';
 import path from 'node:path';
 import t, { type Test } from 'tap';
-import { historyFolder } from '../../../src/storage/history/history-folder.js';
-import { listSnapshots, snapshotPath } from '../../../src/storage/snapshots/snapshot-folder.js';
+import { historyDirectory } from '../../../src/storage/history/history-directory.js';
+import { listSnapshots, snapshotPath } from '../../../src/storage/snapshots/snapshot-directory.js';
 import { containing, matchExactly } from '../../repo/match-exactly.js';
 import { flipAt } from '../../unit/storage/scrub/scrub-fixture.js';
 import { Cluster } from '../harness/cluster.js';
@@ -19,8 +19,8 @@ const VICTIM = 2;
 const ROUNDS = 4;
 
 const cluster = await Cluster.start({ test: t, nodes: 3, nodeArguments: () => WORDS });
-const folder = cluster.dataFolder(VICTIM);
-const history = historyFolder(folder);
+const directory = cluster.dataDirectory(VICTIM);
+const history = historyDirectory(directory);
 const caller = new LeaderCaller(cluster);
 const driver = await EntryDriver.open(cluster, 'entries');
 const acquire = (name: string) => caller.call(acquireOperation(name, name, 3_600_000));
@@ -56,7 +56,7 @@ t.test('a damaged snapshot is taken out, and no event is lost', async (t) => {
 });
 
 t.test('a damaged segment costs the events before the next snapshot', async (t) => {
-  const place = damageLog(folder, 'round/1', 'history');
+  const place = damageLog(directory, 'round/1', 'history');
   const repaired = await repair(t);
   matchExactly(t, repaired, { status: 0, out: containing(`took out ${place}`) });
   t.ok(repaired.oldest > 1, `the stream begins at ${repaired.oldest}`);
@@ -64,7 +64,7 @@ t.test('a damaged segment costs the events before the next snapshot', async (t) 
 });
 
 t.test('damage in the log is told and left alone', async (t) => {
-  const place = damageLog(folder, 'the/last');
+  const place = damageLog(directory, 'the/last');
   const { status, out } = await repair(t);
   t.equal(status, 1, out);
   t.notMatch(out, 'took out');

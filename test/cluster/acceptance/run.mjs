@@ -15,9 +15,9 @@ import path from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { installMissing, listFiles, root } from '../../../src/tools/project.mjs';
 
-const folder = 'test/cluster/acceptance';
+const directory = 'test/cluster/acceptance';
 /** Those that need root or a C compiler. */
-const integrationFolder = 'test/integration/cluster/acceptance';
+const integrationDirectory = 'test/integration/cluster/acceptance';
 const fileTimeMsMax = 900_000;
 
 function git(...words) {
@@ -75,12 +75,12 @@ async function main() {
   const { compile, outputOf } = await import('../../../src/tools/compile.mjs');
   const { excerptOf, runFile } = await import('../../repo/tap.mjs');
   compile();
-  const measurementsFile = path.join(root, outputOf(`${folder}/measurements.ts`));
+  const measurementsFile = path.join(root, outputOf(`${directory}/measurements.ts`));
   const { measurementsIn } = await import(pathToFileURL(measurementsFile).href);
   process.env.HOLDFAST_TEST_SIZE = size === 'full' ? size : '';
   const before = load();
   const results = [];
-  const files = listFiles([folder, integrationFolder]);
+  const files = listFiles([directory, integrationDirectory]);
   for (const file of files.filter((name) => /\.(test|accept)\.ts$/.test(name))) {
     if (names.length > 0 && !names.some((name) => path.basename(file).includes(name))) continue;
     console.error(`running ${file}`);

@@ -24,8 +24,8 @@ const PATIENCE_MS = 60_000;
 
 t.setTimeout(600_000);
 
-const folder = fs.mkdtempSync(path.join(tmpdir(), 'holdfast-runbooks-'));
-t.teardown(() => fs.rmSync(folder, { recursive: true, force: true }));
+const directory = fs.mkdtempSync(path.join(tmpdir(), 'holdfast-runbooks-'));
+t.teardown(() => fs.rmSync(directory, { recursive: true, force: true }));
 const port = await reserveBasePort();
 const nodes = localNodes('', port);
 const endpoints = clientAddresses(nodes);
@@ -42,9 +42,11 @@ function listOf(kind: 'peer' | 'client'): string {
   return nodes.map((node) => `${node.nodeId}=${formatEndpoint(node[kind])}`).join(',');
 }
 
-/** `npm start` on folders that a command made: the lock is granted above every earlier token. */
+/**
+ * `npm start` on directories that a command made: the lock is granted above every earlier token.
+ */
 async function startAndGrant(t: Test, name: string): Promise<NpmStart> {
-  const started = new NpmStart(t, path.join(folder, name), port);
+  const started = new NpmStart(t, path.join(directory, name), port);
   await started.ready();
   const client = await connect({ endpoints: endpoints.split(','), deadlineMs: PATIENCE_MS });
   const { token } = await client.acquire(NAME, { waitMs: PATIENCE_MS });
@@ -74,7 +76,7 @@ t.test('replace a node', async (t) => {
 });
 
 t.test('back up', async (t) => {
-  const runbook = new Runbook(t, 'Back up', cluster.endpointList, folder);
+  const runbook = new Runbook(t, 'Back up', cluster.endpointList, directory);
   await runbook.run('backup', '--peers', cluster.peerEndpoint(1));
   await runbook.run('verify');
   t.strictSame(runbook.left, []);
@@ -82,32 +84,35 @@ t.test('back up', async (t) => {
 
 t.test('a majority is lost for ever', async (t) => {
   await Promise.all(cluster.runningIds.map((nodeId) => cluster.kill(nodeId)));
-  fs.mkdirSync(path.join(folder, '.holdfast'));
+  fs.mkdirSync(path.join(directory, '.holdfast'));
   for (const nodeId of [1, 2]) {
-    fs.renameSync(cluster.dataFolder(nodeId), path.join(folder, '.holdfast', `node-${nodeId}`));
+    fs.renameSync(
+      cluster.dataDirectory(nodeId),
+      path.join(directory, '.holdfast', `node-${nodeId}`),
+    );
   }
-  const runbook = new Runbook(t, 'A majority is lost permanently', endpoints, folder);
+  const runbook = new Runbook(t, 'A majority is lost permanently', endpoints, directory);
   const look = await runbook.tryRun('unsafe-recover');
   matchExactly(t, look, { status: ExitCode.Usage, err: /has the most advanced log/ });
-  t.notOk(fs.existsSync(path.join(folder, 'recovered')), 'the look writes nothing');
+  t.notOk(fs.existsSync(path.join(directory, 'recovered')), 'the look writes nothing');
   await runbook.run('unsafe-recover', ...NEW_WORDS);
   await stop(await startAndGrant(t, 'recovered'));
   t.strictSame(runbook.left, []);
 });
 
 t.test('restore', async (t) => {
-  fs.rmSync(path.join(folder, '.holdfast'), { recursive: true });
-  const runbook = new Runbook(t, 'Restore', endpoints, folder);
+  fs.rmSync(path.join(directory, '.holdfast'), { recursive: true });
+  const runbook = new Runbook(t, 'Restore', endpoints, directory);
   await runbook.run('verify');
   await runbook.run('restore', ...NEW_WORDS);
   t.strictSame(runbook.take('npm'), ['npm', 'start']);
   const started = await startAndGrant(t, '.holdfast');
-  const sink = path.join(folder, 'audit.jsonl');
+  const sink = path.join(directory, 'audit.jsonl');
   await runbook.run('audit send', '--to', sink, '--checkpoint', 'checkpoint', '--once');
   const [first = ''] = fs.readFileSync(sink, 'utf8').split('\n');
   matchExactly(t, JSON.parse(first), { type: 'restored', reason: /all five disks were lost/ });
   await stop(started);
-  const store = ['--sqlite', path.join(folder, 'marks.db')];
+  const store = ['--sqlite', path.join(directory, 'marks.db')];
   await runCli(t, ['guard', 'migrate', ...store]);
   await runCli(t, ['guard', 'raise', NAME, '--token', String(greatestToken), ...store]);
   t.match(await runbook.run('guard show', NAME, ...store), String(greatestToken));

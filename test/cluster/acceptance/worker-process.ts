@@ -1,5 +1,5 @@
 /**
- * Counter workers in one process: `worker-process.js ENDPOINTS FOLDER WORKERS ROUNDS WORK_MS`.
+ * Counter workers in one process: `worker-process.js ENDPOINTS DIRECTORY WORKERS ROUNDS WORK_MS`.
  * Prints `ready` once connected and starts when stdin closes. Then prints its failures by code as
  * one JSON line, and exits with 0 if all writes were made.
  */
@@ -8,11 +8,12 @@ import { connect } from '../../../src/client/index.js';
 import { CounterFile } from './counter-file.js';
 import { addAll } from './counter-worker.js';
 
-const [endpoints = '', folder = '', workers = '', rounds = '', workMs = ''] = process.argv.slice(2);
+const [endpoints = '', directory = '', workers = '', rounds = '', workMs = ''] =
+  process.argv.slice(2);
 const client = await connect({ endpoints: endpoints.split(','), deadlineMs: 60_000 });
 console.log('ready');
 await once(process.stdin.resume(), 'end');
-const file = new CounterFile(folder);
+const file = new CounterFile(directory);
 const work = { clients: [client], file, rounds: Number(rounds), workMs: Number(workMs) };
 const failures = await addAll(work, Number(workers));
 await client.close();

@@ -12,12 +12,12 @@ import { stateOf } from '../harness/process-state.js';
 import { waitFor } from '../harness/wait-for.js';
 
 const cluster = await Cluster.start({ test: t, nodes: 1 });
-const folder = t.testdir({});
+const directory = t.testdir({});
 let root = '';
 
 /** Runs a command line, whose words are separated by spaces, with this token or with none. */
 function run(line: string, token = root): Promise<CliEnd> {
-  const file = path.join(folder, `${token}.token`);
+  const file = path.join(directory, `${token}.token`);
   writeFileSync(file, token);
   const credentials = token === '' ? [] : ['--auth-token-file', file];
   return runInProcess([...credentials, ...line.split(' ')], cluster.endpointList);
@@ -165,11 +165,11 @@ t.test('verify accepts these events, and does not take hidden ones for damage', 
 
 t.test('auth recover gives a token that works after a restart', async (t) => {
   const recover = (data: string) => runInProcess(['auth', 'recover', '--data', data]);
-  matchExactly(t, await recover(folder), { status: ExitCode.Usage, out: /^$/ });
+  matchExactly(t, await recover(directory), { status: ExitCode.Usage, out: /^$/ });
   const umask = process.umask(0o077);
-  const { out, err } = await recover(cluster.dataFolder(1)).finally(() => process.umask(umask));
+  const { out, err } = await recover(cluster.dataDirectory(1)).finally(() => process.umask(umask));
   t.match(err, /restart node 1.*an hour/);
-  const file = path.join(cluster.dataFolder(1), 'recovery-token');
+  const file = path.join(cluster.dataDirectory(1), 'recovery-token');
   t.equal(statSync(file).mode & 0o777, 0o644);
   root = out.trim();
   matchExactly(t, await run('auth whoami'), { status: ExitCode.Forbidden });

@@ -10,12 +10,12 @@ import { reserveBasePort } from '../harness/ports.js';
 const TOKEN_BEFORE_READY = /^holdfast: admin token (\S+)$[\s\S]*^holdfast: cluster ready/m;
 
 async function withDev(
-  folder: string,
+  directory: string,
   port: number,
   flags: readonly string[],
   work: (token: string) => Promise<void>,
 ): Promise<string> {
-  const dev = await startDev(t, folder, port, flags);
+  const dev = await startDev(t, directory, port, flags);
   const token = TOKEN_BEFORE_READY.exec(dev.out)?.[1];
   if (token === undefined) throw new Error(`no token: ${dev.out}${dev.err}`);
   await work(token);
@@ -38,26 +38,26 @@ t.test('every node requires the token by the time that it is printed', async (t)
 });
 
 t.test('later starts print a valid token, also if its file was lost', async (t) => {
-  const folder = path.join(t.testdir({}), 'data');
+  const directory = path.join(t.testdir({}), 'data');
   const port = await reserveBasePort();
   const principalsFor = async (authToken: string, hasTls = false): Promise<string[]> => {
-    const tls = hasTls && { ca: readFileSync(path.join(folder, 'certs', 'ca.crt')) };
+    const tls = hasTls && { ca: readFileSync(path.join(directory, 'certs', 'ca.crt')) };
     await using client = await connect({ endpoints: `127.0.0.1:${port + 1}`, authToken, tls });
     return (await client.auth.status()).administrators.map(({ name }) => name);
   };
   const flags = ['--auth', '--tls', '--encrypt', '--nodes=1'];
-  const first = await withDev(folder, port, flags, async (token) => {
+  const first = await withDev(directory, port, flags, async (token) => {
     t.strictSame(await principalsFor(token, true), ['admin']);
   });
-  const file = path.join(folder, 'admin.token');
+  const file = path.join(directory, 'admin.token');
   t.equal(statSync(file).mode & 0o777, 0o600);
-  await withDev(folder, port, flags, async (token) => {
+  await withDev(directory, port, flags, async (token) => {
     t.equal(token, first);
     t.strictSame(await principalsFor(token, true), ['admin']);
   });
   rmSync(file);
-  const { out } = await runInProcess(['auth', 'recover', '--data', path.join(folder, 'node-1')]);
-  await withDev(folder, port, [], async (token) => {
+  const { out } = await runInProcess(['auth', 'recover', '--data', path.join(directory, 'node-1')]);
+  await withDev(directory, port, [], async (token) => {
     t.strictSame(await principalsFor(token), ['admin', 'recovery']);
     t.ok(await principalsFor(out.trim()), 'the operator’s own recovery is not disturbed');
   });

@@ -12,9 +12,9 @@ import { reserveBasePort } from '../harness/ports.js';
 import { childrenOf } from '../harness/process-state.js';
 
 t.test('one node grants locks, and starts again as one node with its data', async (t) => {
-  const folder = path.join(t.testdir({}), 'data');
+  const directory = path.join(t.testdir({}), 'data');
   const port = await reserveBasePort();
-  const first = await startDev(t, folder, port, ['--nodes', '1', '--http-prefix', 'locks']);
+  const first = await startDev(t, directory, port, ['--nodes', '1', '--http-prefix', 'locks']);
   t.match(first.out, `leader 1  clients 127.0.0.1:${port + 1}  http`);
   const tokenOf = async (): Promise<number> => {
     const words = ['lock', 'a', '--endpoints', `127.0.0.1:${port + 1}`, '--', 'printenv'];
@@ -25,12 +25,12 @@ t.test('one node grants locks, and starts again as one node with its data', asyn
   first.signal('SIGINT');
   t.equal((await first.ended).status, 0, first.err);
 
-  const other = new Cli(t, ['dev', '--data', folder, '--base-port', `${port}`, '--nodes', '3']);
+  const other = new Cli(t, ['dev', '--data', directory, '--base-port', `${port}`, '--nodes', '3']);
   matchExactly(t, await other.ended, { status: ExitCode.Usage, err: /has a cluster of 1, not 3/ });
 
-  const ballast = path.join(folder, 'node-1', 'ballast');
+  const ballast = path.join(directory, 'node-1', 'ballast');
   writeFileSync(ballast, 'left by a version whose dev clusters had one');
-  const second = await startDev(t, folder, port);
+  const second = await startDev(t, directory, port);
   t.equal(childrenOf(second.child.pid ?? 0).length, 1);
   t.ok(before > 0 && (await tokenOf()) > before, 'tokens go on rising');
   t.notOk(existsSync(ballast));
@@ -58,9 +58,9 @@ t.test('three nodes: commands that ask every node default to those three', async
 });
 
 t.test('another number of nodes is refused before anything is made', async (t) => {
-  const folder = path.join(t.testdir({}), 'data');
+  const directory = path.join(t.testdir({}), 'data');
   const port = String(await reserveBasePort());
-  const end = await runCli(t, ['dev', '--data', folder, '--base-port', port, '--nodes', '2']);
+  const end = await runCli(t, ['dev', '--data', directory, '--base-port', port, '--nodes', '2']);
   matchExactly(t, end, { status: ExitCode.Usage, err: /--nodes: give 1, 3 or 5, not '2'/ });
-  t.notOk(existsSync(folder));
+  t.notOk(existsSync(directory));
 });

@@ -23,17 +23,17 @@ const roles = mkdtempSync(path.join(tmpdir(), 'holdfast-roles-'));
 t.teardown(() => rmSync(roles, { recursive: true, force: true }));
 
 t.test('a drill that the machine does not permit is refused by a code', async (t) => {
-  const { folder, environment } = scratch(t);
+  const { directory, environment } = scratch(t);
   // Without a PATH there is no `mount` to be found, as there is none to be used without root.
-  const end = await runCli(t, ['drill', 'full-disk'], { ...environment, PATH: folder });
+  const end = await runCli(t, ['drill', 'full-disk'], { ...environment, PATH: directory });
   t.equal(end.status, ExitCode.Forbidden, end.err);
   t.match(end.err, /^holdfast: DRILL_NOT_PERMITTED: run this drill as root/);
   t.equal(end.out, '');
-  t.same(readdirSync(folder), [], 'nothing is left behind');
+  t.same(readdirSync(directory), [], 'nothing is left behind');
 });
 
-t.test('a signal ends a drill, its nodes and its folder', async (t) => {
-  const { folder, environment } = scratch(t);
+t.test('a signal ends a drill, its nodes and its directory', async (t) => {
+  const { directory, environment } = scratch(t);
   const steady = steadyLeaderEnvironment(roles);
   const cli = new Cli(t, ['drill', 'paused-owner'], { ...environment, ...steady });
   const pids = await waitFor(
@@ -47,7 +47,7 @@ t.test('a signal ends a drill, its nodes and its folder', async (t) => {
   cli.signal('SIGINT');
   t.equal((await cli.ended).status, 128 + 2, cli.err);
   await waitFor('every process to end', () => !pids.some(isAlive));
-  t.same(readdirSync(folder), [], 'nothing is left behind');
+  t.same(readdirSync(directory), [], 'nothing is left behind');
 });
 
 t.test('the canary plays on a cluster that others use', async (t) => {
@@ -58,7 +58,7 @@ t.test('the canary plays on a cluster that others use', async (t) => {
   const other = await client.acquire('of-others', { session: null, ttlMs: 3_600_000 });
 
   await t.test('once, for a timer', async (t) => {
-    const { folder, environment } = scratch(t);
+    const { directory, environment } = scratch(t);
     const words = ['drill', '--canary', '--once', '--json'];
     const end = await runCli(t, words, { ...endpoints, ...environment });
     const [record] = recordsIn(end.out);
@@ -73,7 +73,7 @@ t.test('the canary plays on a cluster that others use', async (t) => {
     const isBack = record?.service.not_back.length === 0;
     t.equal(record?.complete, isBack);
     t.equal(end.status, isBack ? ExitCode.Ok : ExitCode.Refused, end.err);
-    t.same(readdirSync(folder), [], 'nothing is left behind');
+    t.same(readdirSync(directory), [], 'nothing is left behind');
   });
 
   for (const [mode, fault] of [

@@ -31,8 +31,8 @@ async function pidIn(file: string): Promise<number> {
   return Number(text);
 }
 
-function loop(folder: string, name: string): string {
-  return `echo $$ > ${folder}/${name}; while :; do sleep 0.2; done`;
+function loop(directory: string, name: string): string {
+  return `echo $$ > ${directory}/${name}; while :; do sleep 0.2; done`;
 }
 
 /** Prints `alone` or `overlap`: a zombie that nobody has reaped yet does nothing any more. */
@@ -63,8 +63,8 @@ t.test('HOLDFAST_ENDPOINTS works inside the command', async (t) => {
 });
 
 t.test('two shells run one after the other', async (t) => {
-  const folder = t.testdir({});
-  const log = path.join(folder, 'log');
+  const directory = t.testdir({});
+  const log = path.join(directory, 'log');
   const script = (name: string): string =>
     `echo "${name} begin $HOLDFAST_TOKEN" >> ${log}; sleep 0.3; echo "${name} end" >> ${log}`;
   const runs = ['a', 'b'].map((name) =>
@@ -83,9 +83,9 @@ t.test('two shells run one after the other', async (t) => {
 });
 
 t.test('a busy lock is 75 at once, and says who holds it', async (t) => {
-  const folder = t.testdir({});
-  const holder = new Cli(t, lockWords('busy', loop(folder, 'pid')), ENDPOINTS);
-  await pidIn(path.join(folder, 'pid'));
+  const directory = t.testdir({});
+  const holder = new Cli(t, lockWords('busy', loop(directory, 'pid')), ENDPOINTS);
+  await pidIn(path.join(directory, 'pid'));
   const words = lockWords('busy', 'echo never', '--wait', '0s');
   const plain = await runCli(t, words, ENDPOINTS);
   t.equal(plain.status, ExitCode.Busy);
@@ -122,7 +122,7 @@ t.test('a busy lock is 75 at once, and says who holds it', async (t) => {
 
 t.test('with --json every failure of lock is one line on standard error', async (t) => {
   const cases: readonly (readonly [string, number, string])[] = [
-    // Not a bare name: a folder on PATH that this user may not read turns ENOENT into EACCES.
+    // Not a bare name: a directory on PATH that this user may not read turns ENOENT into EACCES.
     ['/no/such/command', ExitCode.NotFound, 'COMMAND_NOT_FOUND'],
     ['/etc/passwd', ExitCode.NotExecutable, 'COMMAND_NOT_STARTED'],
   ];
@@ -139,9 +139,9 @@ t.test('with --json every failure of lock is one line on standard error', async 
 });
 
 t.test('SIGTERM ends the command, frees the lock at once, and is 143', async (t) => {
-  const folder = t.testdir({});
-  const holder = new Cli(t, lockWords('term', loop(folder, 'pid'), '--ttl', '1m'), ENDPOINTS);
-  const pid = await pidIn(path.join(folder, 'pid'));
+  const directory = t.testdir({});
+  const holder = new Cli(t, lockWords('term', loop(directory, 'pid'), '--ttl', '1m'), ENDPOINTS);
+  const pid = await pidIn(path.join(directory, 'pid'));
   holder.signal('SIGTERM');
   t.equal((await holder.ended).status, 128 + 15);
   t.notOk(isAlive(pid));
@@ -149,10 +149,10 @@ t.test('SIGTERM ends the command, frees the lock at once, and is 143', async (t)
 });
 
 t.test('SIGTERM while waiting: the command never starts, the place is given up', async (t) => {
-  const folder = t.testdir({});
-  const holder = new Cli(t, lockWords('queue', loop(folder, 'pid')), ENDPOINTS);
-  await pidIn(path.join(folder, 'pid'));
-  const ran = path.join(folder, 'ran');
+  const directory = t.testdir({});
+  const holder = new Cli(t, lockWords('queue', loop(directory, 'pid')), ENDPOINTS);
+  await pidIn(path.join(directory, 'pid'));
+  const ran = path.join(directory, 'ran');
   const waiter = new Cli(t, lockWords('queue', `touch ${ran}`, '--wait', '1m'), ENDPOINTS);
   await waitFor('the waiter to stand in the queue', async () => {
     return (await client.get('queue')).waiters === 1;
@@ -166,13 +166,13 @@ t.test('SIGTERM while waiting: the command never starts, the place is given up',
 });
 
 t.test('kill -9 of the CLI: its command is gone before the next one starts', async (t) => {
-  const folder = t.testdir({});
+  const directory = t.testdir({});
   const first = new Cli(
     t,
-    lockWords('handover', loop(folder, 'first'), '--ttl', EXPIRING_TTL),
+    lockWords('handover', loop(directory, 'first'), '--ttl', EXPIRING_TTL),
     ENDPOINTS,
   );
-  const firstPid = await pidIn(path.join(folder, 'first'));
+  const firstPid = await pidIn(path.join(directory, 'first'));
   const words = lockWords('handover', lookFor(firstPid), '--wait', '30s');
   const second = runCli(t, words, ENDPOINTS);
   first.signal('SIGKILL');
@@ -183,10 +183,10 @@ t.test('kill -9 of the CLI: its command is gone before the next one starts', asy
 });
 
 t.test('a stopped CLI: its command is gone before the next one starts', async (t) => {
-  const folder = t.testdir({});
-  const script = `trap "" TERM; ${loop(folder, 'first')}`;
+  const directory = t.testdir({});
+  const script = `trap "" TERM; ${loop(directory, 'first')}`;
   const first = new Cli(t, lockWords('stopped', script, '--ttl', EXPIRING_TTL), ENDPOINTS);
-  const firstPid = await pidIn(path.join(folder, 'first'));
+  const firstPid = await pidIn(path.join(directory, 'first'));
   first.signal('SIGSTOP');
   const words = lockWords('stopped', lookFor(firstPid), '--wait', '30s');
   const second = await runCli(t, words, ENDPOINTS);
@@ -197,11 +197,11 @@ t.test('a stopped CLI: its command is gone before the next one starts', async (t
 });
 
 t.test('a lease that was ended by force while the command ran is 70, and says so', async (t) => {
-  const folder = t.testdir();
-  const go = path.join(folder, 'go');
-  const script = `echo $$ > ${folder}/pid; while [ ! -e ${go} ]; do sleep 0.1; done; exit 0`;
+  const directory = t.testdir();
+  const go = path.join(directory, 'go');
+  const script = `echo $$ > ${directory}/pid; while [ ! -e ${go} ]; do sleep 0.1; done; exit 0`;
   const cli = new Cli(t, lockWords('forced', script, '--ttl', '10m'), ENDPOINTS);
-  await pidIn(path.join(folder, 'pid'));
+  await pidIn(path.join(directory, 'pid'));
   const { holder } = await client.get('forced');
   const { token = 0 } = holder ?? {};
   const words = { actor: 'ops@bastion', reason: 'it hangs' };
@@ -219,9 +219,13 @@ t.test('on three nodes', async (t) => {
   t.teardown(() => client.close());
 
   await t.test('the lock survives a leader change', async (t) => {
-    const folder = t.testdir({});
-    const holder = new Cli(t, lockWords('steady', loop(folder, 'pid'), '--ttl', '10m'), endpoints);
-    const pid = await pidIn(path.join(folder, 'pid'));
+    const directory = t.testdir({});
+    const holder = new Cli(
+      t,
+      lockWords('steady', loop(directory, 'pid'), '--ttl', '10m'),
+      endpoints,
+    );
+    const pid = await pidIn(path.join(directory, 'pid'));
     const before = await client.get('steady');
     const leader = await cluster.leader();
     await cluster.kill(leader);

@@ -96,17 +96,17 @@ t.test('a nested command inherits the owner, and a sibling is no deadlock', asyn
 });
 
 t.test('commands that a job starts side by side take their permits in turn', async (t) => {
-  const folder = t.testdir();
+  const directory = t.testdir();
   const inner = `${HOLDFAST} lock builds --permits 1/2 --wait 2m --`;
-  const until = (file: string) => `until [ -e "${folder}/${file}" ]; do sleep 0.1; done`;
-  const first = `${inner} sh -c ': > "${folder}/first"; ${until('go')}'`;
+  const until = (file: string) => `until [ -e "${directory}/${file}" ]; do sleep 0.1; done`;
+  const first = `${inner} sh -c ': > "${directory}/first"; ${until('go')}'`;
   const script = `${first} & ${until('first')}; ${inner} true; echo $?; wait`;
   const job = new Cli(t, lockWords('builds --permits 1/2 --owner deploy', script), ENVIRONMENT);
   await waitFor(
     'the second',
     async () => job.out !== '' || (await client.get('builds')).waiters > 0,
   );
-  writeFileSync(path.join(folder, 'go'), '');
+  writeFileSync(path.join(directory, 'go'), '');
   await job.ended;
   t.equal(job.out, '0\n');
 });

@@ -12,7 +12,7 @@ import { waitFor } from '../harness/wait-for.js';
 
 const README = readPage('README.md');
 /** Inside the package, so that Node finds it by its own name, as a reader's file does. */
-const FOLDER = projectFile(`dist-test/readme-${process.pid}`);
+const DIRECTORY = projectFile(`dist-test/readme-${process.pid}`);
 
 interface Ended {
   readonly status: number | null;
@@ -46,7 +46,7 @@ function run(
  * one finds is a test of its own.
  */
 function runLine(line: string, endpoints: string): Promise<Ended> {
-  const PATH = `${path.join(FOLDER, 'bin')}:${process.env['PATH']}`;
+  const PATH = `${path.join(DIRECTORY, 'bin')}:${process.env['PATH']}`;
   return run(['sh', '-c', line], { HOLDFAST_ENDPOINTS: endpoints, PATH });
 }
 
@@ -70,17 +70,17 @@ function exampleFor(cluster: Cluster): string {
 }
 
 t.before(() => {
-  mkdirSync(path.join(FOLDER, 'bin'), { recursive: true });
+  mkdirSync(path.join(DIRECTORY, 'bin'), { recursive: true });
   const main = projectFile('dist/cli/main.js');
   const script = `#!/bin/sh\nshift\nexec '${process.execPath}' '${main}' "$@"\n`;
-  writeFileSync(path.join(FOLDER, 'bin/npx'), script, { mode: 0o755 });
+  writeFileSync(path.join(DIRECTORY, 'bin/npx'), script, { mode: 0o755 });
 });
 
-t.teardown(() => rmSync(FOLDER, { recursive: true, force: true }));
+t.teardown(() => rmSync(DIRECTORY, { recursive: true, force: true }));
 
 t.test('npx finds holdfast in the clone', async (t) => {
   // A cache of its own: npx remembers what a clone had to offer when it was first asked.
-  const cache = path.join(FOLDER, 'npm-cache');
+  const cache = path.join(DIRECTORY, 'npm-cache');
   const ended = await run(['npx', 'holdfast', '--version'], { npm_config_cache: cache });
   t.equal(ended.status, 0, ended.error);
   t.match(ended.out, /^\d+\.\d+\.\d+\n$/);
@@ -93,7 +93,7 @@ t.test('what the README shows works against a cluster', async (t) => {
   await t.test('the example runs in the clone and gives the lock back', async (t) => {
     const source = exampleFor(cluster);
     t.not(source, example(), 'the addresses were replaced');
-    const script = path.join(FOLDER, 'first-lock.mjs');
+    const script = path.join(DIRECTORY, 'first-lock.mjs');
     writeFileSync(script, source);
     const ended = await run([process.execPath, script], {});
     t.equal(ended.status, 0, ended.error);
@@ -107,7 +107,7 @@ t.test('what the README shows works against a cluster', async (t) => {
     t.match(holding, /^npx holdfast lock nightly -- sleep 10$/);
     t.equal(meanwhile.length, 3);
     // The command waits to be told to end, so that a slow machine does not outlast it.
-    const pipe = path.join(FOLDER, 'pipe');
+    const pipe = path.join(DIRECTORY, 'pipe');
     t.equal(spawnSync('mkfifo', [pipe]).status, 0);
     const holder = runLine(holding.replace('sleep 10', `cat '${pipe}'`), endpoints);
     await waitFor('the lock to be held', async () => {

@@ -21,7 +21,7 @@ import {
 } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
-import { issueInto, tlsArguments } from '../../../src/ops/certificates/certificate-folder.js';
+import { issueInto, tlsArguments } from '../../../src/ops/certificates/certificate-directory.js';
 import type { CommandCredentials } from '../../../src/ops/cluster/credentials.js';
 import { type NodeStatus, readStatus } from '../../../src/ops/cluster/node-status.js';
 import {
@@ -65,8 +65,8 @@ export interface ClusterOptions {
   readonly nodeHost?: (nodeId: number) => string;
   /** A prefix for the node's command, for example to enter its network namespace. */
   readonly nodePrefix?: (nodeId: number) => readonly string[];
-  /** Called with the folder of each node before its first start: a disk may be mounted there. */
-  readonly prepareFolder?: (nodeId: number, folder: string) => void;
+  /** Called with the directory of each node before its first start: a disk may be mounted there. */
+  readonly prepareDirectory?: (nodeId: number, directory: string) => void;
   /** Compiled program of a node instead of the product's: an image with some source changed. */
   readonly nodeProgram?: (nodeId: number) => string;
   /** Log level of the nodes, info by default. */
@@ -82,7 +82,7 @@ export interface ClusterOptions {
   readonly hasBallast?: boolean;
   /** False: the nodes open no HTTP port. */
   readonly hasHttp?: boolean;
-  /** Gives the nodes certificates from `certsFolder`. `required` adds --tls-required. */
+  /** Gives the nodes certificates from `certsDirectory`. `required` adds --tls-required. */
   readonly tls?: 'optional' | 'required';
 }
 
@@ -133,15 +133,15 @@ class HarnessNode {
 }
 
 export class Cluster {
-  /** The cluster's folder: node-1 … and their output. */
-  readonly folder: string;
+  /** The cluster's directory: node-1 … and their output. */
+  readonly directory: string;
   /** For connect(). The harness asks for statuses with them, so a test may add a token. */
   credentials: CommandCredentials = {};
   private nodes: HarnessNode[] = [];
   private isClosed = false;
 
   private constructor(private readonly options: ClusterOptions) {
-    this.folder = mkdtempSync(path.join(tmpdir(), 'holdfast-test-'));
+    this.directory = mkdtempSync(path.join(tmpdir(), 'holdfast-test-'));
   }
 
   /** Starts and bootstraps a cluster; resolves when a leader serves and every node follows it. */
@@ -192,23 +192,28 @@ export class Cluster {
   }
 
   /** Has ca.crt, node-1.crt, node-1.key and so on, after issueCertificates. */
-  get certsFolder(): string {
-    return path.join(this.folder, 'certs');
+  get certsDirectory(): string {
+    return path.join(this.directory, 'certs');
   }
 
   /** Creates or renews the certificates of these nodes, and the CA if there is none. */
   async issueCertificates(nodeIds: readonly number[] = this.nodeIds): Promise<{ ca: string }> {
-    const folder = this.certsFolder;
+    const directory = this.certsDirectory;
     const subjects = nodeIds.map((nodeId) => ({
       nodeId,
       hosts: [this.node(nodeId).place.client.host],
     }));
-    await issueInto({ folder, subjects, isNewAuthority: !existsSync(folder), replaces: true });
-    return { ca: readFileSync(path.join(folder, 'ca.crt'), 'utf8') };
+    await issueInto({
+      directory,
+      subjects,
+      isNewAuthority: !existsSync(directory),
+      replaces: true,
+    });
+    return { ca: readFileSync(path.join(directory, 'ca.crt'), 'utf8') };
   }
 
-  dataFolder(nodeId: number): string {
-    return this.node(nodeId).place.dataFolder;
+  dataDirectory(nodeId: number): string {
+    return this.node(nodeId).place.dataDirectory;
   }
 
   /** Process id of a running node. */
@@ -372,13 +377,13 @@ export class Cluster {
     return node.lastEnd;
   }
 
-  /** Ends every process and removes the folder. Idempotent. */
+  /** Ends every process and removes the directory. Idempotent. */
   async close(): Promise<void> {
     if (this.isClosed) return;
     this.isClosed = true;
     if (this.options.test !== undefined && !this.options.test.passing()) this.printOutput();
     await Promise.all(this.nodes.map((node) => this.endNode(node, 'SIGKILL')));
-    rmSync(this.folder, { recursive: true, force: true });
+    rmSync(this.directory, { recursive: true, force: true });
   }
 
   private node(nodeId: number): HarnessNode {
@@ -419,18 +424,18 @@ export class Cluster {
   }
 
   private newNode(nodeId: number, ports: readonly number[]): HarnessNode {
-    const folder = path.join(this.folder, `node-${nodeId}`);
-    mkdirSync(folder, { recursive: true });
-    this.options.prepareFolder?.(nodeId, folder);
+    const directory = path.join(this.directory, `node-${nodeId}`);
+    mkdirSync(directory, { recursive: true });
+    this.options.prepareDirectory?.(nodeId, directory);
     const host = this.options.nodeHost?.(nodeId) ?? '127.0.0.1';
     const place: LocalNode = {
       nodeId,
-      dataFolder: path.join(folder, 'data'),
+      dataDirectory: path.join(directory, 'data'),
       client: { host, port: ports[0] ?? 0 },
       http: { host, port: ports[1] ?? 0 },
       peer: { host, port: ports[2] ?? 0 },
     };
-    return new HarnessNode(place, path.join(folder, 'output.log'), () => this.credentials);
+    return new HarnessNode(place, path.join(directory, 'output.log'), () => this.credentials);
   }
 
   private launch(node: HarnessNode, isBootstrap: boolean, more: readonly string[] = []): void {
@@ -451,7 +456,7 @@ export class Cluster {
       words.push('--setting', `${name}=${value}`);
     }
     if (this.options.hasHttp === false) words.splice(words.indexOf('--http'), 2);
-    if (this.options.tls !== undefined) words.push(...tlsArguments(this.certsFolder, nodeId));
+    if (this.options.tls !== undefined) words.push(...tlsArguments(this.certsDirectory, nodeId));
     if (this.options.tls === 'required') words.push('--tls-required');
     if (!hasBallast) words.push('--no-ballast');
     words.push('--log-level', this.options.logLevel ?? 'info');
@@ -467,7 +472,7 @@ export class Cluster {
     const flags = [...NODE_FLAGS, ...(this.options.nodeFlags ?? []), ...maps];
     const start = [process.execPath, ...flags, script];
     const [command = '', ...rest] = [...prefix, ...start, ...words];
-    const steady = hasSteadyLeader ? steadyLeaderEnvironment(this.folder) : {};
+    const steady = hasSteadyLeader ? steadyLeaderEnvironment(this.directory) : {};
     const environment = {
       ...NODE_ENVIRONMENT,
       ...steady,

@@ -4,10 +4,10 @@ import path from 'node:path';
 
 /**
  * Flips a bit of the last entry that names `name`, in a segment that is written no more. Returns
- * the segment's folder.
+ * the segment's directory.
  */
-export function damageLog(dataFolder: string, name: string, part = 'log'): string {
-  const log = path.join(dataFolder, part);
+export function damageLog(dataDirectory: string, name: string, part = 'log'): string {
+  const log = path.join(dataDirectory, part);
   const segments = fs.readdirSync(log).sort().slice(0, -1).reverse();
   for (const segment of segments) {
     const file = path.join(log, segment, 'data.mdb');

@@ -11,20 +11,20 @@ export function readyLines(cli: Cli): string[] {
 /** Resolves when the ready line is printed, or the command has ended. */
 export async function startDev(
   test: CliTest,
-  folder: string,
+  directory: string,
   port: number,
   flags: readonly string[] = [],
 ): Promise<Cli> {
-  const cli = new Cli(test, ['dev', '--data', folder, '--base-port', String(port), ...flags]);
+  const cli = new Cli(test, ['dev', '--data', directory, '--base-port', String(port), ...flags]);
   const isOver = (): boolean => readyLines(cli).length > 0 || cli.child.exitCode !== null;
   await waitFor('the ready line', isOver, 120_000);
   return cli;
 }
 
 /** The blocks that a directory's files take, as `du` counts them. */
-export function diskBytesOf(folder: string): number {
-  const files = readdirSync(folder, { recursive: true, encoding: 'utf8' });
+export function diskBytesOf(directory: string): number {
+  const files = readdirSync(directory, { recursive: true, encoding: 'utf8' });
   const blocksOf = (file: string): number =>
-    statSync(path.join(folder, file), { throwIfNoEntry: false })?.blocks ?? 0;
+    statSync(path.join(directory, file), { throwIfNoEntry: false })?.blocks ?? 0;
   return 512 * files.reduce((sum, file) => sum + blocksOf(file), 0);
 }

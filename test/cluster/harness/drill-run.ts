@@ -15,8 +15,8 @@ export interface DrillRecord {
   readonly events: readonly { readonly type: string; readonly request_id: string | null }[];
 }
 
-/** What a scratch folder uses of a tap test. */
-interface FolderTest {
+/** What a scratch directory uses of a tap test. */
+interface DirectoryTest {
   testdir(content: Record<string, never>): string;
 }
 
@@ -26,8 +26,8 @@ export function recordsIn(out: string): DrillRecord[] {
   return lines.map((line) => JSON.parse(line) as DrillRecord);
 }
 
-/** A folder of its own for what a drill puts into the temporary folder. */
-export function scratch(test: FolderTest) {
-  const folder = test.testdir({});
-  return { folder, environment: { TMPDIR: folder } };
+/** A directory of its own for what a drill puts into the temporary directory. */
+export function scratch(test: DirectoryTest) {
+  const directory = test.testdir({});
+  return { directory, environment: { TMPDIR: directory } };
 }

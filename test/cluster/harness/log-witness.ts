@@ -70,7 +70,7 @@ export class LogWitness {
 
   private keepSegments(): void {
     for (const nodeId of this.cluster.nodeIds) {
-      const log = path.join(this.cluster.dataFolder(nodeId), 'log');
+      const log = path.join(this.cluster.dataDirectory(nodeId), 'log');
       for (const name of ifThere(() => fs.readdirSync(log), [])) {
         if (!name.startsWith('segment-')) continue;
         ifThere(() => this.keep(nodeId, path.join(log, name, 'data.mdb')), undefined);
@@ -79,18 +79,18 @@ export class LogWitness {
   }
 
   private keep(nodeId: number, file: string): void {
-    const folder = path.join(this.cluster.folder, 'witness', String(fs.statSync(file).ino));
-    if (this.kept.has(folder)) return;
-    fs.mkdirSync(folder, { recursive: true });
-    fs.linkSync(file, path.join(folder, 'data.mdb'));
-    this.kept.set(folder, nodeId);
+    const directory = path.join(this.cluster.directory, 'witness', String(fs.statSync(file).ino));
+    if (this.kept.has(directory)) return;
+    fs.mkdirSync(directory, { recursive: true });
+    fs.linkSync(file, path.join(directory, 'data.mdb'));
+    this.kept.set(directory, nodeId);
   }
 
   private async readCopies(): Promise<Map<number, Copy[]>> {
     const copies = new Map<number, Copy[]>();
     const form = { encoding: 'binary', keyEncoding: 'binary', overlappingSync: false } as const;
-    for (const [folder, nodeId] of this.kept) {
-      const database = open<Buffer, Buffer>(folder, { ...form, noSubdir: false });
+    for (const [directory, nodeId] of this.kept) {
+      const database = open<Buffer, Buffer>(directory, { ...form, noSubdir: false });
       for (const { key, value } of database.getRange({ start: Buffer.alloc(8) })) {
         const index = Number(Buffer.from(key).readBigUInt64BE());
         const isSound = crc32(value.subarray(RECORD.checked)) === value.readUInt32BE();

@@ -13,7 +13,7 @@ export interface ImageTest {
 
 /** Builds an image; returns its program, for `nodeProgram`. `name` is free in this test file. */
 export function buildNodeImage(test: ImageTest, name: string, patches: readonly Patch[]): string {
-  const folder = buildImage(`${name}-${process.pid}`, patches);
-  test.teardown(() => rmSync(folder, { recursive: true, force: true }));
-  return path.join(folder, 'src/cli/main.js');
+  const directory = buildImage(`${name}-${process.pid}`, patches);
+  test.teardown(() => rmSync(directory, { recursive: true, force: true }));
+  return path.join(directory, 'src/cli/main.js');
 }

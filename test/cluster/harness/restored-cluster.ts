@@ -31,9 +31,9 @@ const MEMBERS_MAX = 5;
 const UNUSED_PORTS = await reservePorts(2 * MEMBERS_MAX);
 
 export function scratch(t: Test): string {
-  const folder = fs.mkdtempSync(path.join(os.tmpdir(), 'holdfast-backup-'));
-  t.teardown(() => fs.rmSync(folder, { recursive: true, force: true }));
-  return folder;
+  const directory = fs.mkdtempSync(path.join(os.tmpdir(), 'holdfast-backup-'));
+  t.teardown(() => fs.rmSync(directory, { recursive: true, force: true }));
+  return directory;
 }
 
 /** Acquires `count` locks, many at once. */
@@ -71,9 +71,9 @@ export async function startRestored(t: Test, nodes: number, placeOf: (nodeId: nu
   const cluster = await Cluster.start({
     test: t,
     nodes,
-    waitsForLeader: false, // a folder may be another cluster's, whose node follows nobody
-    prepareFolder: (nodeId, folder) => {
-      fs.renameSync(placeOf(nodeId), path.join(folder, 'data'));
+    waitsForLeader: false, // a directory may be another cluster's, whose node follows nobody
+    prepareDirectory: (nodeId, directory) => {
+      fs.renameSync(placeOf(nodeId), path.join(directory, 'data'));
     },
   });
   await cluster.leader(120_000);
@@ -107,9 +107,9 @@ export async function checkRestored(
   return { grants, ms: Math.round(performance.now() - startedMs) };
 }
 
-/** `folder` was restored with a grace that outlasts the test. */
-export async function checkGrace(t: Test, folder: string): Promise<void> {
-  const cluster = await startRestored(t, 1, () => path.join(folder, 'node-1'));
+/** `directory` was restored with a grace that outlasts the test. */
+export async function checkGrace(t: Test, directory: string): Promise<void> {
+  const cluster = await startRestored(t, 1, () => path.join(directory, 'node-1'));
   const at = new LeaderCaller(cluster);
   const busy = await at.call(acquireOperation('try', 'after/try', TTL_MS));
   t.equal(busy.code, OutcomeCode.LockBusy, 'nothing is granted in the grace');

@@ -24,12 +24,12 @@ export class Runbook {
   /** Commands that were not taken yet, without `npx holdfast`. */
   readonly left: string[];
 
-  /** `endpoints`: of the cluster that stands for the local one. `folder`: where commands run. */
+  /** `endpoints`: of the cluster that stands for the local one. `directory`: where commands run. */
   constructor(
     private readonly test: CliTest,
     heading: string,
     private readonly endpoints: string,
-    private readonly folder?: string,
+    private readonly directory?: string,
   ) {
     const spans = codeSpans(sectionOf(heading)).filter((span) => span.startsWith('holdfast '));
     const lines = [...shellLines(heading), ...spans];
@@ -51,7 +51,7 @@ export class Runbook {
   /** Takes a command and runs it to its end. */
   tryRun(beginning: string, ...more: string[]): Promise<CliEnd> {
     const environment = { HOLDFAST_ENDPOINTS: this.endpoints };
-    return new Cli(this.test, this.take(beginning, ...more), environment, this.folder).ended;
+    return new Cli(this.test, this.take(beginning, ...more), environment, this.directory).ended;
   }
 
   /** The same; resolves with what it printed, rejects when its status is not 0. */

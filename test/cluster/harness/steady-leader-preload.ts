@@ -16,11 +16,11 @@ import { isAlive, stateOf } from './process-state.js';
 /** After this many ticks of silence the other process is looked at. Below ELECTION_TICKS_MIN. */
 const SILENT_TICKS = 15;
 
-const folder = process.env['HOLDFAST_TEST_ROLES_FOLDER'] ?? '';
+const directory = process.env['HOLDFAST_TEST_ROLES_FOLDER'] ?? '';
 let publishedTerm = -1;
 
 function fileOf(nodeId: number): string {
-  return path.join(folder, `role-${nodeId}`);
+  return path.join(directory, `role-${nodeId}`);
 }
 
 /** `leaderTerm` is 0 for a node that does not lead. */

@@ -12,12 +12,12 @@ import { compiledFile } from '../../repo/paths.js';
 /**
  * The environment for the nodes of one cluster, or for a program that starts them.
  *
- * @param folder an existing folder that no other running cluster uses
+ * @param directory an existing directory that no other running cluster uses
  */
-export function steadyLeaderEnvironment(folder: string): Record<string, string> {
+export function steadyLeaderEnvironment(directory: string): Record<string, string> {
   const preload = pathToFileURL(compiledFile('test/cluster/harness/steady-leader-preload.ts')).href;
   return {
     NODE_OPTIONS: `${process.env['NODE_OPTIONS'] ?? ''} --import=${preload}`.trim(),
-    HOLDFAST_TEST_ROLES_FOLDER: folder,
+    HOLDFAST_TEST_ROLES_FOLDER: directory,
   };
 }

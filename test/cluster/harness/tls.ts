@@ -27,8 +27,8 @@ export class TestCa {
   }
 
   /** The CA in a directory of `holdfast certs`. */
-  static read(folder: string): TestCa {
-    const read = (name: string): string => readFileSync(path.join(folder, name), 'utf8');
+  static read(directory: string): TestCa {
+    const read = (name: string): string => readFileSync(path.join(directory, name), 'utf8');
     return new TestCa({ cert: read('ca.crt'), key: read('ca.key') });
   }
 
@@ -45,12 +45,12 @@ export class TestCa {
   }
 }
 
-/** Writes the three files into `folder`, and returns their paths. */
-export function writePem(folder: string, pem: Pem): Pem {
-  mkdirSync(folder, { recursive: true });
+/** Writes the three files into `directory`, and returns their paths. */
+export function writePem(directory: string, pem: Pem): Pem {
+  mkdirSync(directory, { recursive: true });
   const write = (part: keyof Pem): string => {
-    writeFileSync(path.join(folder, part), pem[part]);
-    return path.join(folder, part);
+    writeFileSync(path.join(directory, part), pem[part]);
+    return path.join(directory, part);
   };
   return { cert: write('cert'), key: write('key'), ca: write('ca') };
 }

@@ -37,8 +37,8 @@ const LATER_GRANTS = sized(500, 5_000);
 t.setTimeout(300_000);
 
 t.test(`a backup under load, ${LATER_GRANTS} grants later, restored twice`, async (t) => {
-  const folder = scratch(t);
-  const place = (...names: string[]) => path.join(folder, ...names);
+  const directory = scratch(t);
+  const place = (...names: string[]) => path.join(directory, ...names);
   const old = await Cluster.start({ test: t, nodes: NODES });
   const at = new LeaderCaller(old);
   const before = await grantMany(at, 'before', GRANTS);
@@ -115,8 +115,8 @@ fs.renameSync = (from, to) => {
 }
 
 t.test('a restore that is killed leaves nothing to start from', async (t) => {
-  const folder = scratch(t);
-  const place = (...names: string[]) => path.join(folder, ...names);
+  const directory = scratch(t);
+  const place = (...names: string[]) => path.join(directory, ...names);
   const source = await Cluster.start({ test: t, nodes: 1 });
   const at = new LeaderCaller(source);
   const [grant] = await grantMany(at, 'before', AT_ONCE);
@@ -129,7 +129,7 @@ t.test('a restore that is killed leaves nothing to start from', async (t) => {
   const environment = { NODE_OPTIONS: `--require ${JSON.stringify(place('kill.cjs'))}` };
   const killed = await runCli(t, [...restore, ...memberArguments(3)], environment);
   t.equal(killed.status, 'SIGKILL', killed.err);
-  const name = fs.readdirSync(folder).find((each) => each.startsWith('new.unfinished-'));
+  const name = fs.readdirSync(directory).find((each) => each.startsWith('new.unfinished-'));
   const draft = place(name ?? '', 'node-1');
   t.ok(fs.existsSync(path.join(draft, 'state')), 'the draft is left behind');
   t.notOk(fs.existsSync(place('new')));
@@ -144,9 +144,9 @@ t.test('a restore that is killed leaves nothing to start from', async (t) => {
   again.close();
 });
 
-/** Starts node 1 from a folder and waits for its end. */
-function startRestoredAlone(t: Test, folder: string) {
+/** Starts node 1 from a directory and waits for its end. */
+function startRestoredAlone(t: Test, directory: string) {
   const addresses = ['--client', '127.0.0.1:1', '--peer', '127.0.0.1:2'];
   const members = ['--peers', '1=127.0.0.1:2', '--clients', '1=127.0.0.1:1'];
-  return runCli(t, ['serve', '--node-id', '1', '--data', folder, ...addresses, ...members]);
+  return runCli(t, ['serve', '--node-id', '1', '--data', directory, ...addresses, ...members]);
 }

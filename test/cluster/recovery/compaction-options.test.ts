@@ -79,7 +79,7 @@ t.test('with --history-mib 0 nothing is kept, and who comes late is told from wh
     return ((await countersOf(cluster))['log_base_index'] ?? 0) > 0;
   });
   driver.close();
-  t.notOk(fs.existsSync(path.join(cluster.dataFolder(1), 'history')), 'no folder');
+  t.notOk(fs.existsSync(path.join(cluster.dataDirectory(1), 'history')), 'no folder');
   // What is in memory can still be told; after a start only what the disk has.
   await cluster.kill(1);
   await cluster.restart(1);
@@ -98,7 +98,7 @@ t.test('by default the history is kept, and reaches back to the first revision',
   });
   driver.close();
   await waitFor('history to be counted', () => {
-    return fs.existsSync(path.join(cluster.dataFolder(1), 'history'));
+    return fs.existsSync(path.join(cluster.dataDirectory(1), 'history'));
   });
   await cluster.kill(1);
   await cluster.restart(1);

@@ -39,10 +39,10 @@ async function startOld(t: Test, commit: string, nodes: number) {
     nodeArguments: (nodeId) => [...NO_LOG_TAIL, ...(flags.get(nodeId) ?? [])],
   });
   const client = await connect({ endpoints: cluster.endpoints, deadlineMs: 60_000 });
-  const folder = scratch(t);
+  const directory = scratch(t);
   const newKey = async (name: string): Promise<string> => {
-    await json('key', 'generate', path.join(folder, name));
-    return path.join(folder, name);
+    await json('key', 'generate', path.join(directory, name));
+    return path.join(directory, name);
   };
   const restartWith = async (nodeId: number, ...given: string[]): Promise<void> => {
     flags.set(nodeId, given);
@@ -56,7 +56,7 @@ async function startOld(t: Test, commit: string, nodes: number) {
         resolve(`${error?.code ?? 0} ${out}${err}`),
       );
     });
-  return { cluster, client, folder, flags, newKey, restartWith, runOld };
+  return { cluster, client, directory, flags, newKey, restartWith, runOld };
 }
 
 /** Stops a node until the others have dropped the entries that it lacks. */
@@ -72,7 +72,7 @@ async function forceInstall(t: Test, cluster: Cluster, client: Client, nodeId: n
 /** Repairs a stopped node, while the others take the snapshots that it waits for. */
 async function repair(cluster: Cluster, nodeId: number, key: readonly string[]) {
   let isDone = false;
-  const words = ['repair', '--folder', cluster.dataFolder(nodeId), '--json', ...key];
+  const words = ['repair', '--folder', cluster.dataDirectory(nodeId), '--json', ...key];
   const repairing = runInProcess(words, cluster.endpointList).finally(() => {
     isDone = true;
   });
@@ -81,7 +81,7 @@ async function repair(cluster: Cluster, nodeId: number, key: readonly string[]) 
 }
 
 async function fromReleased(t: Test): Promise<void> {
-  const { cluster, client, folder, newKey, restartWith, runOld } = await startOld(
+  const { cluster, client, directory, newKey, restartWith, runOld } = await startOld(
     t,
     RELEASED_COMMIT,
     3,
@@ -91,7 +91,7 @@ async function fromReleased(t: Test): Promise<void> {
   const lease = await client.acquire(`${MARK}/held`, LEASE);
   await compact(cluster);
   await client.acquire(`${MARK}/in-the-log`, LEASE);
-  t.ok(filesContaining(cluster.dataFolder(1), MARK).length > 0);
+  t.ok(filesContaining(cluster.dataDirectory(1), MARK).length > 0);
 
   t.comment('nodes 1 and 2 get different keys, and node 3 stays old and plain');
   await restartWith(1, '--encryption-key-file', first);
@@ -101,7 +101,7 @@ async function fromReleased(t: Test): Promise<void> {
   const backup = [
     'backup',
     '--to',
-    path.join(folder, 'backup'),
+    path.join(directory, 'backup'),
     '--endpoints',
     cluster.endpointList,
   ];
@@ -111,7 +111,7 @@ async function fromReleased(t: Test): Promise<void> {
   t.comment('a rotation, and repairs from the plain node');
   const key = ['--encryption-key-file', third];
   await restartWith(1, ...key, '--previous-encryption-key-file', first);
-  const data = cluster.dataFolder(1);
+  const data = cluster.dataDirectory(1);
   for (const damage of [
     () => damageLastRecord(path.join(data, 'log')),
     () => fs.rmSync(path.join(data, 'KEYS')),
@@ -129,14 +129,15 @@ async function fromReleased(t: Test): Promise<void> {
   t.equal((await client.get(lease.name))?.holder?.token, lease.token, 'no lease was lost');
   await client.close();
   await Promise.all(cluster.nodeIds.map((nodeId) => cluster.kill(nodeId)));
-  for (const nodeId of [1, 2]) t.strictSame(filesContaining(cluster.dataFolder(nodeId), MARK), []);
+  for (const nodeId of [1, 2])
+    t.strictSame(filesContaining(cluster.dataDirectory(nodeId), MARK), []);
 
   t.comment('the old version does not repair it, and this one recovers from it');
   const dataFiles = () => hashesOf(data).filter((line) => !line.startsWith('LOCK'));
   const before = dataFiles();
   t.match(await runOld('repair', '--folder', data), /BEYOND_REPAIR.*has format 2, wanted 1/);
   t.strictSame(dataFiles(), before);
-  const to = path.join(folder, 'recovered');
+  const to = path.join(directory, 'recovered');
   await json(
     'unsafe-recover',
     '--folder',
@@ -171,7 +172,7 @@ async function fromFirstLevel(t: Test): Promise<void> {
   await lease.renew();
   await client.close();
   await cluster.terminate(1);
-  const data = cluster.dataFolder(1);
+  const data = cluster.dataDirectory(1);
   t.strictSame(filesContaining(data, MARK), []);
 
   const dataFiles = () => hashesOf(data).filter((line) => !line.includes('lock.mdb'));

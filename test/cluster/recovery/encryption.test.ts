@@ -21,8 +21,8 @@ import { waitFor } from '../harness/wait-for.js';
 
 const MARK = 'payroll';
 const TRACEPARENT = '00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-01';
-const folder = scratch(t);
-const place = (name: string): string => path.join(folder, name);
+const directory = scratch(t);
+const place = (name: string): string => path.join(directory, name);
 const keyFlag = (name: string): string[] => ['--encryption-key-file', place(name)];
 const { key_fingerprint: fingerprint } = await json('key', 'generate', place('a'));
 await json('key', 'generate', place('b'));
@@ -88,7 +88,7 @@ t.test('the audit stream and the scrub read encrypted history', async (t) => {
   await compact(cluster);
   await compact(cluster);
   await cluster.kill(1);
-  const data = cluster.dataFolder(1);
+  const data = cluster.dataDirectory(1);
   const redactionKey = fs.readFileSync(path.join(data, 'redaction.key'), 'utf8');
   t.ok(fs.readdirSync(path.join(data, 'history')).length > 1);
   t.strictSame(filesContaining(data, ...SECRETS), []);
@@ -105,7 +105,7 @@ t.test('a backup is encrypted or refused, and restores with its key', async (t) 
   const backup = place('backup');
   const forgotten = await runInProcess(['backup', '--to', backup, ...endpoints]);
   matchExactly(t, forgotten, { status: 78, err: /KEY_MISSING.*--encryption-key-file/ });
-  t.strictSame(fs.readdirSync(folder), ['a', 'b']);
+  t.strictSame(fs.readdirSync(directory), ['a', 'b']);
   await json('snapshot', ...endpoints);
   matchExactly(t, await json('backup', '--to', backup, ...keyFlag('a'), ...endpoints), {
     key_fingerprint: fingerprint,
@@ -139,7 +139,7 @@ t.test('a backup is encrypted or refused, and restores with its key', async (t) 
     test: t,
     nodes: 1,
     nodeArguments: () => keyFlag('b'),
-    prepareFolder: (_, parent) => fs.renameSync(place('new/node-1'), path.join(parent, 'data')),
+    prepareDirectory: (_, parent) => fs.renameSync(place('new/node-1'), path.join(parent, 'data')),
   });
   const client = await connect({ endpoints: restored.endpoints, deadlineMs: 60_000 });
   const lease = await client.acquire(`${MARK}-held`, { waitMs: 60_000 });
@@ -164,7 +164,7 @@ t.test('a node with another key joins from a snapshot', async (t) => {
   t.equal((await cluster.status(2)).counters['snapshots_installed'], 1);
   t.equal((await runInProcess(['verify'], cluster.endpointList)).status, 0);
   await cluster.kill(2);
-  t.strictSame(filesContaining(cluster.dataFolder(2), ...SECRETS), []);
+  t.strictSame(filesContaining(cluster.dataDirectory(2), ...SECRETS), []);
   await cluster.kill(1);
 });
 

@@ -13,8 +13,8 @@ const HOUR_MS = 3_600_000;
 const WHY = { actor: 'ops', reason: 'workers are stopped' };
 const GRACE = /nothing is granted for another (1h\d+m|2h), the grace period of a restore/;
 
-const folder = scratch(t);
-const [backup, restored] = [path.join(folder, 'backup'), path.join(folder, 'restored')];
+const directory = scratch(t);
+const [backup, restored] = [path.join(directory, 'backup'), path.join(directory, 'restored')];
 const nodeArguments = () => ['--feature-level-max', '1'];
 const old = await Cluster.start({ test: t, nodes: 1, nodeArguments });
 await json('backup', '--to', backup, '--endpoints', old.endpointList);

@@ -1,14 +1,14 @@
 /**
  * A node that ended while its log became history: the states between two steps of that, made by
- * hand in the folder of a node that does not run. It starts, and no event is missing.
+ * hand in the directory of a node that does not run. It starts, and no event is missing.
  */
 
 import fs from 'node:fs';
 import path from 'node:path';
 import t, { type Test } from 'tap';
-import { historyFolder } from '../../../src/storage/history/history-folder.js';
-import { listSegments, segmentFolder } from '../../../src/storage/log/segment-files.js';
-import { listSnapshots, snapshotPath } from '../../../src/storage/snapshots/snapshot-folder.js';
+import { historyDirectory } from '../../../src/storage/history/history-directory.js';
+import { listSegments, segmentDirectory } from '../../../src/storage/log/segment-files.js';
+import { listSnapshots, snapshotPath } from '../../../src/storage/snapshots/snapshot-directory.js';
 import { acquireOperation, grantIn } from '../acceptance/operations.js';
 import { RawConnection } from '../acceptance/raw-connection.js';
 import { readEvents } from '../harness/audit-pages.js';
@@ -22,35 +22,35 @@ const TTL_MS = 3_600_000;
 const WORDS = ['--log-tail-entries', '5'];
 const EVENTS_PER_SNAPSHOT = 10;
 
-/** The folders of a node, and the segment of its log that becomes history next. */
-interface Folders {
-  readonly dataFolder: string;
+/** The directories of a node, and the segment of its log that becomes history next. */
+interface Directories {
+  readonly dataDirectory: string;
   readonly history: string;
   readonly log: string;
   readonly oldest: number;
 }
 
-const STATES: readonly [string, (folders: Folders) => void][] = [
+const STATES: readonly [string, (directories: Directories) => void][] = [
   [
     'a segment has two names, in the log and in the history',
     ({ history, log, oldest }) => {
-      const folder = segmentFolder(history, oldest);
-      fs.mkdirSync(folder, { recursive: true });
-      const data = path.join(segmentFolder(log, oldest), 'data.mdb');
-      fs.linkSync(data, path.join(folder, 'data.mdb'));
+      const directory = segmentDirectory(history, oldest);
+      fs.mkdirSync(directory, { recursive: true });
+      const data = path.join(segmentDirectory(log, oldest), 'data.mdb');
+      fs.linkSync(data, path.join(directory, 'data.mdb'));
     },
   ],
   [
     'the folder of a segment is there, and its second name is not',
     ({ history, oldest }) => {
-      fs.mkdirSync(segmentFolder(history, oldest), { recursive: true });
+      fs.mkdirSync(segmentDirectory(history, oldest), { recursive: true });
     },
   ],
   [
     'the log was cut, and the older snapshot has not moved',
-    ({ history, dataFolder }) => {
+    ({ history, dataDirectory }) => {
       const index = listSnapshots(history)[0] ?? 0;
-      fs.renameSync(snapshotPath(history, index), snapshotPath(dataFolder, index));
+      fs.renameSync(snapshotPath(history, index), snapshotPath(dataDirectory, index));
     },
   ],
 ];
@@ -68,8 +68,8 @@ async function acquireAndSnapshot(): Promise<void> {
       names.push(name);
     }
     await takeSnapshots(cluster, [1]);
-    // The snapshot before leaves the folder last, when the log is cut.
-    await waitFor('one snapshot', () => listSnapshots(cluster.dataFolder(1)).length === 1);
+    // The snapshot before leaves the directory last, when the log is cut.
+    await waitFor('one snapshot', () => listSnapshots(cluster.dataDirectory(1)).length === 1);
   }
   caller.close();
 }
@@ -90,18 +90,18 @@ await acquireAndSnapshot();
 for (const [state, makeState] of STATES) {
   t.test(state, async (t) => {
     await cluster.kill(1);
-    const dataFolder = cluster.dataFolder(1);
-    const log = path.join(dataFolder, 'log');
+    const dataDirectory = cluster.dataDirectory(1);
+    const log = path.join(dataDirectory, 'log');
     const [oldest = 0] = listSegments(log);
     t.ok(listSegments(log).length > 1, 'the oldest segment is sealed');
-    makeState({ dataFolder, history: historyFolder(dataFolder), log, oldest });
+    makeState({ dataDirectory, history: historyDirectory(dataDirectory), log, oldest });
 
     await cluster.restart(1);
     await cluster.leader();
     await demandEvents(t);
     await acquireAndSnapshot();
     t.ok((listSegments(log)[0] ?? 0) > oldest, 'the segment is history by now');
-    t.equal(listSnapshots(dataFolder).length, 1, 'one snapshot, the others are history');
+    t.equal(listSnapshots(dataDirectory).length, 1, 'one snapshot, the others are history');
     await cluster.restart(1);
     await demandEvents(t);
     t.notMatch(cluster.output(1), /history cannot be read/);

@@ -44,11 +44,11 @@ function jsonLines(text: string): unknown[] {
 }
 
 class ReleasedBuild {
-  readonly folder = buildOldCommit('whole', RELEASED_COMMIT);
-  readonly program = path.join(this.folder, 'src/cli/main.js');
+  readonly directory = buildOldCommit('whole', RELEASED_COMMIT);
+  readonly program = path.join(this.directory, 'src/cli/main.js');
 
   library(): Promise<typeof Library> {
-    return import(pathToFileURL(path.join(this.folder, 'src/client/index.js')).href);
+    return import(pathToFileURL(path.join(this.directory, 'src/client/index.js')).href);
   }
 
   async json(...args: string[]): Promise<unknown[]> {
@@ -138,8 +138,8 @@ async function upgrade(t: Test): Promise<void> {
   const auditBefore = await readAudit();
 
   await cluster.kill(1);
-  const folder = ['verify', '--folder', cluster.dataFolder(1)];
-  t.strictSame(missing((await released.json(...folder))[0], await json(...folder)), []);
+  const directory = ['verify', '--folder', cluster.dataDirectory(1)];
+  t.strictSame(missing((await released.json(...directory))[0], await json(...directory)), []);
   program = compiledFile('src/cli/main.ts');
   await cluster.restart(1);
   await cluster.leader();

@@ -24,18 +24,18 @@ const clockFloor = (): number => Math.floor(Date.now() / 1_000) * REVISIONS_PER_
 
 /** A cluster of one node that is replaced at every restore. */
 class Site {
-  private readonly folder: string;
+  private readonly directory: string;
   private restores = 0;
 
   constructor(
     private readonly t: Test,
     public program: string,
   ) {
-    this.folder = scratch(t);
+    this.directory = scratch(t);
   }
 
   at(name: string): string {
-    return path.join(this.folder, name);
+    return path.join(this.directory, name);
   }
 
   async run(...words: string[]): Promise<string> {
@@ -49,8 +49,8 @@ class Site {
       nodes: 1,
       hasHttp: false,
       nodeProgram: () => this.program,
-      prepareFolder: (_nodeId, folder) => {
-        if (restored !== null) fs.renameSync(`${restored}/node-1`, path.join(folder, 'data'));
+      prepareDirectory: (_nodeId, directory) => {
+        if (restored !== null) fs.renameSync(`${restored}/node-1`, path.join(directory, 'data'));
       },
     });
     await using client = await connect({ endpoints: cluster.endpoints, deadlineMs: WAIT_MS });

@@ -1,4 +1,4 @@
-/** A backup into the data folders of a new cluster: what is refused, what is written, when. */
+/** A backup into the data directories of a new cluster: what is refused, what is written, when. */
 
 import fs from 'node:fs';
 import path from 'node:path';
@@ -14,7 +14,7 @@ import { type RestorePlan, restoreBackup } from '../../../src/ops/recovery/resto
 import { recoverUnsafely } from '../../../src/ops/recovery/unsafe-recover.js';
 import { restoreStart } from '../../../src/server/shard/start-state.js';
 import { openLog } from '../../../src/storage/log/log.js';
-import { checkFolder } from '../../../src/storage/scrub/folder-check.js';
+import { checkDirectory } from '../../../src/storage/scrub/directory-check.js';
 import { matchExactly } from '../../repo/match-exactly.js';
 import { makeBackup } from '../../unit/storage/backup-maker.js';
 import { flipAt, makeFixture, treeOf } from '../../unit/storage/scrub/scrub-fixture.js';
@@ -36,16 +36,16 @@ function fixture(t: Test, parent = t.testdir({})) {
   return { parent, from, to, record, plan };
 }
 
-/** Opens a data folder as a node does at its start. */
-async function start(folder: string, nodeId: number) {
+/** Opens a data directory as a node does at its start. */
+async function start(directory: string, nodeId: number) {
   const { log, state, snapshot, identity } = await openLog({
-    folder,
+    directory,
     nodeId,
     onFatal: (reason) => t.fail(reason),
   });
   try {
     const { firstIndex, lastIndex, hardState } = state;
-    const from = { dataFolder: folder, snapshot, firstIndex, hashSeeds: new Uint32Array(2) };
+    const from = { dataDirectory: directory, snapshot, firstIndex, hashSeeds: new Uint32Array(2) };
     const restored = restoreStart(from, { info: () => undefined });
     return { machine: restored?.machine, firstIndex, lastIndex, hardState, identity };
   } finally {
@@ -79,7 +79,7 @@ t.test('each refusal says what to do, and leaves nothing', async (t) => {
   t.notOk(fs.existsSync(to));
 });
 
-t.test('every member starts from its folder, with the same state', async (t) => {
+t.test('every member starts from its directory, with the same state', async (t) => {
   const { parent, to, record, plan } = fixture(t);
   fs.mkdirSync(to);
   const beforeS = Math.floor(Date.now() / 1_000);
@@ -95,8 +95,8 @@ t.test('every member starts from its folder, with the same state', async (t) => 
   t.strictSame(fs.readdirSync(to).sort(), ['node-1', 'node-2', 'node-5']);
   const disks = new Set<string>();
   for (const { nodeId } of MEMBERS) {
-    const folder = path.join(to, `node-${nodeId}`);
-    const { identity, log, faults, replay } = checkFolder(folder);
+    const directory = path.join(to, `node-${nodeId}`);
+    const { identity, log, faults, replay } = checkDirectory(directory);
     t.strictSame(faults, []);
     matchExactly(t, log, { first: INDEX + 1, last: INDEX + 1 });
     matchExactly(t, replay, { end: { index: INDEX + 1, revision: cluster.revision + 1 } });
@@ -105,7 +105,7 @@ t.test('every member starts from its folder, with the same state', async (t) => 
       [1, 2, 5],
     );
     disks.add(Buffer.from(identity.state!.diskId).toString('hex'));
-    const started = await start(folder, nodeId);
+    const started = await start(directory, nodeId);
     matchExactly(t, started, { firstIndex: INDEX + 1, lastIndex: INDEX + 1 });
     t.strictSame(started.hardState, { term: 3, votedFor: 0 });
     t.equal(started.machine?.digest(), cluster.digest);
@@ -179,13 +179,13 @@ t.test('cut off at any point, nothing is there that a node would start from', as
       if (name === 'restored') {
         named += 1;
         for (const { nodeId } of members) {
-          const folder = path.join(to, `node-${nodeId}`);
-          t.strictSame(checkFolder(folder).faults, [], `whole from its name on: ${points}`);
+          const directory = path.join(to, `node-${nodeId}`);
+          t.strictSame(checkDirectory(directory).faults, [], `whole from its name on: ${points}`);
         }
         continue;
       }
-      const folder = path.join(place, name, 'node-1');
-      await t.rejects(start(folder, 1), { code: 'FOLDER_UNUSABLE', message: /restore again/ });
+      const directory = path.join(place, name, 'node-1');
+      await t.rejects(start(directory, 1), { code: 'FOLDER_UNUSABLE', message: /restore again/ });
     }
     fs.rmSync(place, { recursive: true });
   }
@@ -195,18 +195,18 @@ t.test('cut off at any point, nothing is there that a node would start from', as
 
 t.test('what is left of a lost majority becomes a cluster, once it is meant', async (t) => {
   const parent = t.testdir({});
-  const folder = await makeFixture(t, {
+  const directory = await makeFixture(t, {
     snapshots: [150],
     last: 320,
-    folder: path.join(parent, 'node-1'),
+    directory: path.join(parent, 'node-1'),
   });
-  const plan = { ...BASE, to: path.join(parent, 'recovered'), folders: [folder] };
-  const before = treeOf(folder);
+  const plan = { ...BASE, to: path.join(parent, 'recovered'), directories: [directory] };
+  const before = treeOf(directory);
   const refuse = () => {
     throw new Error('not meant');
   };
   await t.rejects(recoverUnsafely({ ...plan, onSurvey: refuse }), /not meant/);
-  t.strictSame(treeOf(folder), before, 'the old folder is only read');
+  t.strictSame(treeOf(directory), before, 'the old folder is only read');
   t.strictSame(fs.readdirSync(parent).sort(), ['node-1']);
   const { survey, cluster } = await recoverUnsafely({ ...plan, onSurvey: () => undefined });
   matchExactly(t, survey, {
@@ -221,34 +221,40 @@ t.test('what is left of a lost majority becomes a cluster, once it is meant', as
   });
 });
 
-t.test('folders that are open, damaged, doubled or a majority are refused', async (t) => {
+t.test('directories that are open, damaged, doubled or a majority are refused', async (t) => {
   const parent = t.testdir({});
   const place = (name: string) => path.join(parent, name);
-  const one = await makeFixture(t, { last: 50, folder: place('one') });
+  const one = await makeFixture(t, { last: 50, directory: place('one') });
   const onSurvey = () => undefined;
   const plan = { ...BASE, to: place('recovered'), onSurvey };
-  const open = await openLog({ folder: one, nodeId: 1, onFatal: (reason) => t.fail(reason) });
-  await t.rejects(recoverUnsafely({ ...plan, folders: [one] }), { code: 'FOLDER_LOCKED' });
+  const open = await openLog({ directory: one, nodeId: 1, onFatal: (reason) => t.fail(reason) });
+  await t.rejects(recoverUnsafely({ ...plan, directories: [one] }), { code: 'FOLDER_LOCKED' });
   await open.log.close();
   fs.cpSync(one, place('twin'), { recursive: true });
-  const twins = { ...plan, folders: [one, place('twin')] };
+  const twins = { ...plan, directories: [one, place('twin')] };
   await t.rejects(recoverUnsafely(twins), { code: 'USAGE', message: /both of node 1/ });
   const damaged = place('twin');
   fs.truncateSync(path.join(damaged, 'state', 'data.mdb'), 5_000);
-  await t.rejects(recoverUnsafely({ ...plan, folders: [damaged] }), {
+  await t.rejects(recoverUnsafely({ ...plan, directories: [damaged] }), {
     code: 'FOLDER_DAMAGED',
     message: /Leave it out/,
   });
   const { plan: restore } = fixture(t, parent);
   const whole = await restoreBackup({ ...restore, to: place('whole') });
-  const [first = '', second = ''] = whole.cluster.folders;
-  await t.rejects(recoverUnsafely({ ...plan, folders: [first, second] }), {
+  const [first = '', second = ''] = whole.cluster.directories;
+  await t.rejects(recoverUnsafely({ ...plan, directories: [first, second] }), {
     code: 'MAJORITY_SURVIVES',
     message: /Start these nodes instead/,
   });
-  const mixed = { ...plan, folders: [one, first] };
+  const mixed = { ...plan, directories: [one, first] };
   await t.rejects(recoverUnsafely(mixed), { code: 'USAGE', message: /folders of one cluster/ });
-  const unfounded = await makeFixture(t, { last: 5, folder: place('new'), isBootstrapped: false });
-  await t.rejects(recoverUnsafely({ ...plan, folders: [unfounded] }), { code: 'FOLDER_DAMAGED' });
+  const unfounded = await makeFixture(t, {
+    last: 5,
+    directory: place('new'),
+    isBootstrapped: false,
+  });
+  await t.rejects(recoverUnsafely({ ...plan, directories: [unfounded] }), {
+    code: 'FOLDER_DAMAGED',
+  });
   t.notOk(fs.existsSync(plan.to));
 });

@@ -1,4 +1,4 @@
-/** `holdfast unsafe-recover` on the folders of real nodes. */
+/** `holdfast unsafe-recover` on the directories of real nodes. */
 
 import fs from 'node:fs';
 import path from 'node:path';
@@ -26,9 +26,9 @@ import {
 const CONSENT = '--i-know-that-acknowledged-operations-may-be-lost';
 
 t.test('what is left of a lost majority goes on, with the most advanced log', async (t) => {
-  const folder = scratch(t);
-  const place = (...names: string[]) => path.join(folder, ...names);
-  // Two folders are no majority of four.
+  const directory = scratch(t);
+  const place = (...names: string[]) => path.join(directory, ...names);
+  // Two directories are no majority of four.
   const old = await Cluster.start({ test: t, nodes: sized(4, 5) });
   const leader = await old.leader();
   const behind = old.nodeIds.find((nodeId) => nodeId !== leader)!;
@@ -39,10 +39,10 @@ t.test('what is left of a lost majority goes on, with the most advanced log', as
   at.close();
   await old.settled();
   await Promise.all(old.runningIds.map((nodeId) => old.kill(nodeId)));
-  const folders = [behind, leader].flatMap((nodeId) => ['--folder', old.dataFolder(nodeId)]);
+  const directories = [behind, leader].flatMap((nodeId) => ['--folder', old.dataDirectory(nodeId)]);
   const recover = (to: string, grace: string) => [
     'unsafe-recover',
-    ...folders,
+    ...directories,
     '--to',
     place(to),
     '--grace',

@@ -54,7 +54,7 @@ class Upgrade {
     private readonly load: Load,
   ) {}
 
-  /** Another build takes over the folder of a node. */
+  /** Another build takes over the directory of a node. */
   private async restart(
     nodeId: number,
     program: string,

@@ -58,7 +58,7 @@ function startLine(cluster: Cluster, nodeId: number, line: string) {
   const cli = `'${process.execPath}' '${compiledFile('src/cli/main.ts')}'`;
   const script = line
     .replace('npx holdfast', cli)
-    .replaceAll(`.holdfast/${NODE}`, cluster.dataFolder(nodeId))
+    .replaceAll(`.holdfast/${NODE}`, cluster.dataDirectory(nodeId))
     .replace('verify --scrub', `verify --scrub --http ${httpList(cluster)}`);
   const env = { ...process.env, HOLDFAST_ENDPOINTS: cluster.endpointList };
   const child = spawn('/bin/sh', ['-ec', script], { env });
@@ -107,7 +107,7 @@ t.test(
 
     const leader = await cluster.leader();
     const victim = cluster.nodeIds.find((nodeId) => nodeId !== leader) as number;
-    const folder = cluster.dataFolder(victim);
+    const directory = cluster.dataDirectory(victim);
 
     await t.test('words for people; what is not asked is said', async (t) => {
       const { status, out } = await verify(cluster);
@@ -120,7 +120,7 @@ t.test(
       const blind = await runInProcess(['verify', '--endpoints', cluster.endpointList]);
       t.equal(blind.status, 0, blind.out);
       t.match(blind.out, /disks {6}not asked: name the HTTP ports/);
-      const held = await runInProcess(['verify', '--folder', folder]);
+      const held = await runInProcess(['verify', '--folder', directory]);
       t.equal(held.status, 78);
       t.match(held.err, new RegExp(`FOLDER_IN_USE: Stop process ${cluster.pid(victim)} first`));
     });
@@ -130,7 +130,7 @@ t.test(
       await work.acquire(1);
       await cluster.settled();
       t.equal((await verify(cluster, '--scrub')).status, 0, 'everything is sealed now');
-      const place = damageLog(folder, `verify/${work.count}`);
+      const place = damageLog(directory, `verify/${work.count}`);
       const { status, out } = await verify(cluster, '--scrub', '--json');
       t.equal(status, 1, out);
       const { findings } = JSON.parse(out);

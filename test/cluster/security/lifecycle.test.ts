@@ -107,7 +107,7 @@ t.test('a backup needs its verb, and is audited', async (t) => {
       HOLDFAST_ENDPOINTS: cluster.endpointList,
       HOLDFAST_AUTH_TOKEN: await operator.principal(name, roles),
     };
-    return new Cli(t, ['backup', '--to', path.join(cluster.folder, name)], environment).ended;
+    return new Cli(t, ['backup', '--to', path.join(cluster.directory, name)], environment).ended;
   };
   await operator.grant('reader', 'status,read');
   t.not((await backUp('reader', 'reader')).status, 0);
@@ -134,7 +134,7 @@ t.test('a node that restarts without a quorum stays closed', async (t) => {
 t.test('a lost administrator token is replaced through a data directory', async (t) => {
   const follower = await cluster.follower();
   await cluster.terminate(follower);
-  const token = writeRecoveryToken(cluster.dataFolder(follower));
+  const token = writeRecoveryToken(cluster.dataDirectory(follower));
   await cluster.restart(follower);
   await waitFor('the recovery', () => cluster.output(follower).includes('recovery token is valid'));
   operator.token = token;

@@ -39,9 +39,12 @@ t.test(
     const witness = new LogWitness(cluster, defaultSettings());
     const endpoints = cluster.endpointList;
     const cli = compiledFile('src/cli/main.ts');
-    const folder = t.testdir({});
-    const [file, checkpoint] = [path.join(folder, 'out.jsonl'), path.join(folder, 'checkpoint')];
-    const metrics = path.join(folder, 'audit.prom');
+    const directory = t.testdir({});
+    const [file, checkpoint] = [
+      path.join(directory, 'out.jsonl'),
+      path.join(directory, 'checkpoint'),
+    ];
+    const metrics = path.join(directory, 'audit.prom');
     const send = ['audit', 'send', '--to', file, '--checkpoint', checkpoint, '--timeout', '60s'];
     send.push('--metrics', metrics);
     const consumer = () => {

@@ -16,9 +16,9 @@ import { ask, EXPIRED, type Pem, TestCa, tlsFlags, writePem } from '../harness/t
 import { waitFor } from '../harness/wait-for.js';
 
 t.test('certs creates a cluster’s files, and replaces none unless told to', async (t) => {
-  const folder = t.testdir();
-  const certs = (...words: string[]) => runInProcess(['certs', ...words, '--dir', folder]);
-  const read = (name: string): string => readFileSync(path.join(folder, name), 'utf8');
+  const directory = t.testdir();
+  const certs = (...words: string[]) => runInProcess(['certs', ...words, '--dir', directory]);
+  const read = (name: string): string => readFileSync(path.join(directory, name), 'utf8');
   matchExactly(t, await certs('client', 'a'), { status: 64, err: /certs init creates a CA/ });
   matchExactly(t, await certs('init', '--node', '1=db:7401'), {
     status: 64,
@@ -37,12 +37,12 @@ t.test('certs creates a cluster’s files, and replaces none unless told to', as
   matchExactly(t, await certs('node', '1', '--host', 'db-1', '--force'), { status: 0 });
   t.not(read('node-1.key'), before);
   for (const key of ['ca.key', 'node-1.key', 'node-2.key']) {
-    t.equal(statSync(path.join(folder, key)).mode & 0o777, 0o600, key);
+    t.equal(statSync(path.join(directory, key)).mode & 0o777, 0o600, key);
   }
 });
 
 t.test('each unusable file is refused with its cause', async (t) => {
-  const folder = t.testdir();
+  const directory = t.testdir();
   const ca = await TestCa.create();
   const good = await ca.node(1);
   const future = { notBefore: new Date('2090'), notAfter: new Date('2091') };
@@ -58,13 +58,13 @@ t.test('each unusable file is refused with its cause', async (t) => {
     [{ ...good, ca: good.ca + good.ca.slice(0, 200) }, /certificate 2 is damaged or incomplete/],
   ];
   for (const [pem, cause] of cases) {
-    await t.rejects(checkNodeCertificate(await readTlsFiles(writePem(folder, pem)), 1), cause);
+    await t.rejects(checkNodeCertificate(await readTlsFiles(writePem(directory, pem)), 1), cause);
   }
   const [client, peer] = (await reservePorts(2)).map((port) => `127.0.0.1:${port}`);
-  const data = path.join(folder, 'data');
+  const data = path.join(directory, 'data');
   const serve = ['serve', '--node-id=1', `--data=${data}`, `--client=${client}`, `--peer=${peer}`];
   serve.push(`--clients=1=${client}`, `--peers=1=${peer}`);
-  const missing = tlsFlags({ ...writePem(folder, good), key: path.join(folder, 'none') });
+  const missing = tlsFlags({ ...writePem(directory, good), key: path.join(directory, 'none') });
   matchExactly(t, await runCli(t, [...serve, ...missing]), {
     status: 78,
     out: /cannot be read \(ENOENT/,
@@ -79,10 +79,13 @@ t.test('each unusable file is refused with its cause', async (t) => {
 t.test(
   'a node with a foreign certificate is not bootstrapped, and both ends say why',
   async (t) => {
-    const folder = t.testdir();
+    const directory = t.testdir();
     const [ca, foreign] = [await TestCa.create(), await TestCa.create()];
     const trusting = { ...(await foreign.node(2)), ca: ca.pair.cert + foreign.pair.cert };
-    const files = [writePem(`${folder}/1`, await ca.node(1)), writePem(`${folder}/2`, trusting)];
+    const files = [
+      writePem(`${directory}/1`, await ca.node(1)),
+      writePem(`${directory}/2`, trusting),
+    ];
     const nodeArguments = (nodeId: number): string[] => tlsFlags(files[nodeId - 1]!);
     const cluster = await Cluster.start({
       test: t,
@@ -99,10 +102,10 @@ t.test(
 );
 
 t.test('a member that restarts with another CA is a warning on both sides', async (t) => {
-  const folder = t.testdir();
+  const directory = t.testdir();
   const [ca, foreign] = [await TestCa.create(), await TestCa.create()];
   const write = async (from: TestCa, id: number) =>
-    writePem(`${folder}/${id}`, await from.node(id));
+    writePem(`${directory}/${id}`, await from.node(id));
   const files = [await write(ca, 1), await write(ca, 2)];
   const nodeArguments = (nodeId: number): string[] => tlsFlags(files[nodeId - 1]!);
   const cluster = await Cluster.start({ test: t, nodes: 2, nodeArguments });

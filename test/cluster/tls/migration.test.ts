@@ -2,7 +2,7 @@
 import { once } from 'node:events';
 import t from 'tap';
 import { connect } from '../../../src/client/index.js';
-import { tlsArguments } from '../../../src/ops/certificates/certificate-folder.js';
+import { tlsArguments } from '../../../src/ops/certificates/certificate-directory.js';
 import { matchExactly } from '../../repo/match-exactly.js';
 import { runInProcess } from '../harness/cli-in-process.js';
 import { Cluster } from '../harness/cluster.js';
@@ -13,7 +13,8 @@ const secured = new Set<number>();
 const cluster: Cluster = await Cluster.start({
   test: t,
   nodes: 3,
-  nodeArguments: (nodeId) => (secured.has(nodeId) ? tlsArguments(cluster.certsFolder, nodeId) : []),
+  nodeArguments: (nodeId) =>
+    secured.has(nodeId) ? tlsArguments(cluster.certsDirectory, nodeId) : [],
 });
 const tls = await cluster.issueCertificates();
 const { endpoints } = cluster;

@@ -9,15 +9,15 @@ import { Cluster } from '../harness/cluster.js';
 import { ask, type Pem, TestCa, tlsFlags, writePem } from '../harness/tls.js';
 import { waitFor } from '../harness/wait-for.js';
 
-const folder = t.testdir();
+const directory = t.testdir();
 const [old, next] = [await TestCa.create(), await TestCa.create()];
 const both = old.pair.cert + next.pair.cert;
-const link = path.join(folder, 'current');
+const link = path.join(directory, 'current');
 let versions = 0;
 
 function mount(pem: Pem): void {
   versions += 1;
-  writePem(path.join(folder, `v${versions}`), pem);
+  writePem(path.join(directory, `v${versions}`), pem);
   symlinkSync(`v${versions}`, `${link}.new`);
   renameSync(`${link}.new`, link);
 }

@@ -30,10 +30,10 @@ const cluster = await Cluster.start({
     ['auto', 'uws'][nodeId - 1] ?? 'node',
   ],
 });
-const ca = TestCa.read(cluster.certsFolder);
+const ca = TestCa.read(cluster.certsDirectory);
 const foreign = await TestCa.create();
 const tls = { ca: ca.pair.cert };
-const caFile = path.join(cluster.certsFolder, 'ca.crt');
+const caFile = path.join(cluster.certsDirectory, 'ca.crt');
 const endpoints = cluster.endpoints;
 
 const root = await ca.client('root');
@@ -156,12 +156,12 @@ t.test('commands reach the client, HTTP and peer ports', async (t) => {
     status: 0,
     out: /segments/,
   });
-  matchExactly(t, await holdfast('backup', '--to', path.join(cluster.folder, 'backup')), {
+  matchExactly(t, await holdfast('backup', '--to', path.join(cluster.directory, 'backup')), {
     status: 0,
   });
   matchExactly(t, await holdfast('explain', 'web-1'), { status: 0 });
   matchExactly(t, await holdfast('admin', 'ls', 'connections'), { status: 0 });
-  const token = path.join(cluster.folder, 'token');
+  const token = path.join(cluster.directory, 'token');
   writeFileSync(token, '\ufeffsome-token\r\n');
   const environment = { HOLDFAST_TLS_CA: caFile, HOLDFAST_ENDPOINTS: cluster.endpointList };
   const lock = ['lock', '--auth-token-file', token, 'job', '--', 'echo', 'ran'];
@@ -198,8 +198,8 @@ t.test('a revoked token ends calls and watches, and a function supplies the next
     /may take backups/,
   );
   matchExactly(t, await holdfast('snapshot'), { status: 77 });
-  writeFileSync(path.join(cluster.folder, 'token'), authToken);
-  flags.push('--auth-token-file', path.join(cluster.folder, 'token'));
+  writeFileSync(path.join(cluster.directory, 'token'), authToken);
+  flags.push('--auth-token-file', path.join(cluster.directory, 'token'));
   t.notMatch(cluster.nodeIds.map((nodeId) => cluster.output(nodeId)).join(), 'hf_');
 });
 
@@ -241,7 +241,7 @@ t.test('repair fetches a snapshot without the certificate of the node', async (t
   // A scrub seals the log's segment.
   await holdfast('verify', '--scrub', '--http', cluster.httpUrl(nodeId).replace('https://', ''));
   await cluster.terminate(nodeId);
-  damageLog(cluster.dataFolder(nodeId), 'to-be-damaged');
-  const repaired = await holdfast('repair', '--folder', cluster.dataFolder(nodeId));
+  damageLog(cluster.dataDirectory(nodeId), 'to-be-damaged');
+  const repaired = await holdfast('repair', '--folder', cluster.dataDirectory(nodeId));
   matchExactly(t, repaired, { status: 0, out: /has the snapshot of index/ });
 });

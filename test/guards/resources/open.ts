@@ -4,19 +4,19 @@
  */
 import type { Kind, Place, Resource, ResourceAccess } from '../resource.js';
 
-/** @param folder an empty scratch folder of its own. */
-export async function startResource(kind: Kind, folder: string): Promise<Resource> {
+/** @param directory an empty scratch directory of its own. */
+export async function startResource(kind: Kind, directory: string): Promise<Resource> {
   switch (kind) {
     case 'postgres':
-      return (await import('./postgres-resource.js')).startPostgres(folder);
+      return (await import('./postgres-resource.js')).startPostgres(directory);
     case 'redis':
-      return (await import('./redis-resource.js')).startRedis(folder);
+      return (await import('./redis-resource.js')).startRedis(directory);
     case 's3':
-      return (await import('./s3-resource.js')).startS3(folder);
+      return (await import('./s3-resource.js')).startS3(directory);
     case 'sqlite':
-      return (await import('./sqlite-resource.js')).startSqlite(folder);
+      return (await import('./sqlite-resource.js')).startSqlite(directory);
     case 'proxy':
-      return (await import('./proxy-resource.js')).startProxy(folder);
+      return (await import('./proxy-resource.js')).startProxy(directory);
   }
 }
 

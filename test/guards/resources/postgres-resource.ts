@@ -47,9 +47,9 @@ export class PostgresAccess implements ResourceAccess {
   }
 }
 
-export async function startPostgres(folder: string): Promise<Resource> {
-  const server = await PostgresServer.start(folder);
-  const place: Place = { kind: 'postgres', port: server.port, folder };
+export async function startPostgres(directory: string): Promise<Resource> {
+  const server = await PostgresServer.start(directory);
+  const place: Place = { kind: 'postgres', port: server.port, directory };
   const access = new PostgresAccess(place, '');
   await access.guard.migrate();
   await access.close();

@@ -66,8 +66,8 @@ class ProxyMarks implements Guard {
   }
 }
 
-export function marksFileOf(folder: string): string {
-  return path.join(folder, 'marks.sqlite');
+export function marksFileOf(directory: string): string {
+  return path.join(directory, 'marks.sqlite');
 }
 
 export class ProxyAccess implements ResourceAccess {
@@ -76,7 +76,7 @@ export class ProxyAccess implements ResourceAccess {
 
   constructor(place: Place, cell: string) {
     this.url = `http://127.0.0.1:${place.port}/cells/${encodeURIComponent(cell)}`;
-    this.guard = new ProxyMarks(marksFileOf(place.folder));
+    this.guard = new ProxyMarks(marksFileOf(place.directory));
   }
 
   async write(fence: Fence, value: string): Promise<void> {
@@ -131,22 +131,22 @@ export class ProxyAccess implements ResourceAccess {
   }
 }
 
-export async function startProxy(folder: string): Promise<Resource> {
+export async function startProxy(directory: string): Promise<Resource> {
   const service = new PlainService();
   await service.start();
-  const database = new DatabaseSync(marksFileOf(folder));
+  const database = new DatabaseSync(marksFileOf(directory));
   database.exec('PRAGMA journal_mode = WAL');
   const upstream = `http://127.0.0.1:${service.port}`;
   const proxy = await WriteProxy.start({ upstream, database }, '127.0.0.1', 0);
   const row = database.prepare('SELECT sqlite_version() AS version').get();
   const { version } = row as { version: string };
   return {
-    place: { kind: 'proxy', port: proxy.port, folder },
+    place: { kind: 'proxy', port: proxy.port, directory },
     server: `write proxy, marks in SQLite ${version}`,
     decidingBytes: 'PUT ',
     counts: true,
     hasMarkForEachLock: true,
-    race: (writers) => raceOn(path.join(folder, 'race.sqlite'), writers, 1),
+    race: (writers) => raceOn(path.join(directory, 'race.sqlite'), writers, 1),
     close: async () => {
       await proxy.close();
       await service.close();

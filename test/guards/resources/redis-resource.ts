@@ -40,10 +40,10 @@ export class RedisAccess implements ResourceAccess {
   }
 }
 
-export async function startRedis(folder: string): Promise<Resource> {
-  const server = await RedisServer.start(folder);
+export async function startRedis(directory: string): Promise<Resource> {
+  const server = await RedisServer.start(directory);
   return {
-    place: { kind: 'redis', port: server.port, folder },
+    place: { kind: 'redis', port: server.port, directory },
     server: `${server.name} ${server.version}`,
     decidingBytes: 'EVALSHA',
     counts: true,

@@ -46,9 +46,9 @@ function textOf(body: Uint8Array | undefined): string {
   return body === undefined ? '' : new TextDecoder().decode(body);
 }
 
-export async function startS3(folder: string): Promise<Resource> {
-  const server = await S3Server.start(folder);
-  const place: Place = { kind: 's3', port: server.port, folder };
+export async function startS3(directory: string): Promise<Resource> {
+  const server = await S3Server.start(directory);
+  const place: Place = { kind: 's3', port: server.port, directory };
   await storeAt(place).createBucket();
   return {
     place,

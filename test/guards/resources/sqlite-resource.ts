@@ -13,7 +13,7 @@ const WRITE = `INSERT INTO cells VALUES (?, ?)
 const READ = 'SELECT value FROM cells WHERE name = ?';
 
 function fileOf(place: Place): string {
-  return path.join(place.folder, 'guarded.sqlite');
+  return path.join(place.directory, 'guarded.sqlite');
 }
 
 export class SqliteAccess implements ResourceAccess {
@@ -50,8 +50,8 @@ function cellValue(database: DatabaseSyncInstance, cell: string): string {
   return row?.value ?? '';
 }
 
-export async function startSqlite(folder: string): Promise<Resource> {
-  const place: Place = { kind: 'sqlite', port: 0, folder };
+export async function startSqlite(directory: string): Promise<Resource> {
+  const place: Place = { kind: 'sqlite', port: 0, directory };
   const database = new DatabaseSync(fileOf(place));
   database.exec('PRAGMA journal_mode = WAL');
   database.exec(CELLS);
@@ -65,7 +65,7 @@ export async function startSqlite(folder: string): Promise<Resource> {
     decidingBytes: 'fence',
     counts: true,
     hasMarkForEachLock: true,
-    race: (writers) => raceOn(path.join(folder, 'race.sqlite'), writers, 2),
+    race: (writers) => raceOn(path.join(directory, 'race.sqlite'), writers, 2),
     close: async () => undefined,
   };
 }

@@ -19,9 +19,9 @@ export class Daemon {
 
   constructor(
     readonly name: string,
-    folder: string,
+    directory: string,
   ) {
-    this.outputFile = path.join(folder, `${name}.log`);
+    this.outputFile = path.join(directory, `${name}.log`);
   }
 
   start(command: string, words: readonly string[], runAs?: RunAs): void {

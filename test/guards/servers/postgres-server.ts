@@ -14,8 +14,8 @@ const DEBIAN = '/usr/lib/postgresql';
 
 function programOf(name: string): string {
   const versions = existsSync(DEBIAN) ? readdirSync(DEBIAN).sort().reverse() : [];
-  const folders = versions.map((version) => `${DEBIAN}/${version}/bin`);
-  return findProgram(name, 'postgresql', folders);
+  const directories = versions.map((version) => `${DEBIAN}/${version}/bin`);
+  return findProgram(name, 'postgresql', directories);
 }
 
 async function userForServer(): Promise<RunAs | undefined> {
@@ -33,21 +33,21 @@ export class PostgresServer {
     private readonly daemon: Daemon,
   ) {}
 
-  /** @param folder an empty scratch folder, which outlives the server. */
-  static async start(folder: string): Promise<PostgresServer> {
+  /** @param directory an empty scratch directory, which outlives the server. */
+  static async start(directory: string): Promise<PostgresServer> {
     const [port = 0] = await reservePorts(1);
     const user = await userForServer();
-    const data = path.join(folder, 'data');
+    const data = path.join(directory, 'data');
     mkdirSync(data);
     if (user !== undefined) {
-      chmodSync(path.dirname(folder), 0o711); // so that the other user gets through
-      for (const each of [folder, data]) chownSync(each, user.uid, user.gid);
+      chmodSync(path.dirname(directory), 0o711); // so that the other user gets through
+      for (const each of [directory, data]) chownSync(each, user.uid, user.gid);
     }
     const found = ['-D', data, '-U', 'postgres', '-A', 'trust', '-E', 'UTF8', '-N'];
     await runTool(programOf('initdb'), [...found, '--locale=C', '--no-instructions'], user);
-    const server = new PostgresServer(port, new Daemon('postgres', folder));
+    const server = new PostgresServer(port, new Daemon('postgres', directory));
     const settings = ['fsync=off', 'max_connections=120', 'listen_addresses=127.0.0.1'];
-    settings.push(`unix_socket_directories=${folder}`, `port=${port}`);
+    settings.push(`unix_socket_directories=${directory}`, `port=${port}`);
     const words = settings.flatMap((each) => ['-c', each]);
     server.daemon.start(programOf('postgres'), ['-D', data, ...words], user);
     server.version = await waitFor('PostgreSQL to answer', () => server.ask());

@@ -27,11 +27,11 @@ export class RedisServer {
   ) {}
 
   /** @param extra more words for redis-server, such as settings that a guard must complain of. */
-  static async start(folder: string, extra: readonly string[] = []): Promise<RedisServer> {
+  static async start(directory: string, extra: readonly string[] = []): Promise<RedisServer> {
     const [port = 0] = await reservePorts(1);
-    const server = new RedisServer(port, new Daemon('redis', folder));
+    const server = new RedisServer(port, new Daemon('redis', directory));
     const program = findProgram('redis-server', 'redis-server');
-    const words = ['--port', String(port), '--bind', '127.0.0.1', '--dir', folder, '--save', ''];
+    const words = ['--port', String(port), '--bind', '127.0.0.1', '--dir', directory, '--save', ''];
     const durable = ['--appendonly', 'yes', '--appendfsync', 'always'];
     server.daemon.start(program, [...words, ...durable, ...extra]);
     server.version = await waitFor('Redis to answer', () => server.ask());

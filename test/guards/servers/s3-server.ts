@@ -15,22 +15,22 @@ import { Daemon, runTool } from './daemon.js';
 export const S3_ACCESS = 'holdfast';
 export const S3_SECRET = 'holdfast-secret';
 
-function settingsOf(folder: string, fsid: string, monitorPort: number, port: number): string {
+function settingsOf(directory: string, fsid: string, monitorPort: number, port: number): string {
   return `[global]
 fsid = ${fsid}
 mon host = v2:127.0.0.1:${monitorPort}
 auth cluster required = cephx
 auth service required = cephx
 auth client required = cephx
-keyring = ${folder}/keyring
-run dir = ${folder}
-admin socket = ${folder}/$name.$pid.asok
-log file = ${folder}/$name.log
+keyring = ${directory}/keyring
+run dir = ${directory}
+admin socket = ${directory}/$name.$pid.asok
+log file = ${directory}/$name.log
 log to stderr = false
-mon cluster log file = ${folder}/cluster.log
-mon data = ${folder}/mon
-osd data = ${folder}/osd
-rgw data = ${folder}/rgw
+mon cluster log file = ${directory}/cluster.log
+mon data = ${directory}/mon
+osd data = ${directory}/osd
+rgw data = ${directory}/rgw
 ms bind ipv6 = false
 public addr = 127.0.0.1
 cluster addr = 127.0.0.1
@@ -64,20 +64,20 @@ export class S3Server {
     private readonly daemons: readonly Daemon[],
   ) {}
 
-  static async start(folder: string): Promise<S3Server> {
+  static async start(directory: string): Promise<S3Server> {
     const gateway = findProgram('radosgw', 'radosgw');
     const monitor = findProgram('ceph-mon', 'ceph-mon');
     const storage = findProgram('ceph-osd', 'ceph-osd');
     const [port = 0, monitorPort = 0] = await reservePorts(2);
     const fsid = randomUUID();
-    const configuration = path.join(folder, 'ceph.conf');
-    for (const each of ['mon', 'osd', 'rgw']) mkdirSync(path.join(folder, each));
-    writeFileSync(configuration, settingsOf(folder, fsid, monitorPort, port));
-    const daemons = ['mon', 'osd', 'gateway'].map((name) => new Daemon(name, folder));
+    const configuration = path.join(directory, 'ceph.conf');
+    for (const each of ['mon', 'osd', 'rgw']) mkdirSync(path.join(directory, each));
+    writeFileSync(configuration, settingsOf(directory, fsid, monitorPort, port));
+    const daemons = ['mon', 'osd', 'gateway'].map((name) => new Daemon(name, directory));
     const server = new S3Server(port, daemons);
     const words = ['-c', configuration];
-    const keyring = await makeKeyring(folder);
-    const map = path.join(folder, 'monmap');
+    const keyring = await makeKeyring(directory);
+    const map = path.join(directory, 'monmap');
     const address = `[v2:127.0.0.1:${monitorPort}]`;
     await runTool('monmaptool', ['--create', '--fsid', fsid, '--addv', 'a', address, map]);
     await runTool(monitor, [...words, '--mkfs', '-i', 'a', '--monmap', map, '--keyring', keyring]);
@@ -109,8 +109,8 @@ export class S3Server {
   }
 }
 
-async function makeKeyring(folder: string): Promise<string> {
-  const file = path.join(folder, 'keyring');
+async function makeKeyring(directory: string): Promise<string> {
+  const file = path.join(directory, 'keyring');
   const all = 'allow *';
   const make = (words: readonly string[]) => runTool('ceph-authtool', words);
   await make(['-C', file, '--gen-key', '-n', 'mon.', '--cap', 'mon', all]);

@@ -3,7 +3,7 @@ import path from 'node:path';
 import type { Page } from 'playwright-core';
 import t from 'tap';
 import { connect, type Verb } from '../../../src/client/index.js';
-import { filesOf, issueInto } from '../../../src/ops/certificates/certificate-folder.js';
+import { filesOf, issueInto } from '../../../src/ops/certificates/certificate-directory.js';
 import { startCluster } from '../../../src/testing/index.js';
 import { Cluster } from '../../cluster/harness/cluster.js';
 import { matchExactly } from '../../repo/match-exactly.js';
@@ -129,10 +129,10 @@ t.test('an anonymous role needs no login, and can be left for a token', async (t
 
 t.test('a client certificate needs no login', async (t) => {
   await using secured = await startCluster({ tls: true, auth: true });
-  const folder = path.join(secured.directory, 'certs');
+  const directory = path.join(secured.directory, 'certs');
   const subject = { principal: 'admin' };
-  await issueInto({ folder, subjects: [subject], isNewAuthority: false });
-  const { cert: certPath, key: keyPath } = filesOf(folder, subject);
+  await issueInto({ directory, subjects: [subject], isNewAuthority: false });
+  const { cert: certPath, key: keyPath } = filesOf(directory, subject);
   const clientCertificates = [{ origin: secured.httpUrl, certPath, keyPath }];
   const options = { clientCertificates, ignoreHTTPSErrors: true };
   const { page, problems } = await open(browser, secured.httpUrl, options);

@@ -91,7 +91,7 @@ t.test('every new view is readable in light and dark, wide and narrow', async (t
     'locks?lock=cron/daily': ['#delay'],
     audit: ['#audit .badge'],
   };
-  const folder = process.env['HOLDFAST_TEST_SCREENSHOTS'];
+  const directory = process.env['HOLDFAST_TEST_SCREENSHOTS'];
   for (const [fragment, selectors] of Object.entries(places)) {
     await go(fragment);
     for (const selector of selectors) await page.waitForSelector(selector, { state: 'attached' });
@@ -101,7 +101,7 @@ t.test('every new view is readable in light and dark, wide and narrow', async (t
         await page.emulateMedia({ colorScheme });
         const label = `${fragment} ${colorScheme} ${viewport.width}`.replace(/\W/g, '-');
         t.strictSame(await colourProblems(page, selectors), [], label);
-        if (folder) await page.screenshot({ path: `${folder}/${label}.png`, fullPage: true });
+        if (directory) await page.screenshot({ path: `${directory}/${label}.png`, fullPage: true });
       }
     }
   }

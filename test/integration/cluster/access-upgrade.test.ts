@@ -37,7 +37,7 @@ async function createPrincipal(cluster: Cluster, nodeId: number): Promise<Reply>
 
 /** The node's directory is of level 4, and its program is the older build. */
 async function checkRefused(t: Test, cluster: Cluster, nodeId: number): Promise<void> {
-  const files = () => hashesOf(cluster.dataFolder(nodeId)).filter((line) => !/lock/i.test(line));
+  const files = () => hashesOf(cluster.dataDirectory(nodeId)).filter((line) => !/lock/i.test(line));
   const before = files();
   cluster.launchOnly(nodeId);
   t.equal(await cluster.ended(nodeId), 'status 78');

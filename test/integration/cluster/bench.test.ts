@@ -15,8 +15,8 @@ import { waitFor } from '../../cluster/harness/wait-for.js';
 import { matchExactly } from '../../repo/match-exactly.js';
 import { compiledFile } from '../../repo/paths.js';
 
-const folder = mkdtempSync(path.join(tmpdir(), 'holdfast-bench-'));
-t.teardown(() => rmSync(folder, { recursive: true, force: true }));
+const directory = mkdtempSync(path.join(tmpdir(), 'holdfast-bench-'));
+t.teardown(() => rmSync(directory, { recursive: true, force: true }));
 
 interface Ran {
   readonly status: number | null;
@@ -26,13 +26,13 @@ interface Ran {
 }
 
 function bench(...words: string[]): Ran {
-  const json = path.join(folder, 'report.json');
+  const json = path.join(directory, 'report.json');
   const script = compiledFile('loadtest/main.ts');
   const ran = spawnSync(process.execPath, [script, '--json', json, ...words], {
     encoding: 'utf8',
     timeout: 120_000,
     // A run whose leader changes is void.
-    env: { ...process.env, ...steadyLeaderEnvironment(folder) },
+    env: { ...process.env, ...steadyLeaderEnvironment(directory) },
   });
   const report = ran.status === 0 || ran.status === 1 ? readFileSync(json, 'utf8') : '{}';
   return { status: ran.status, report: JSON.parse(report), words: ran.stdout + ran.stderr };
@@ -62,8 +62,8 @@ const FIELDS = [
 ].flatMap((line) => line.split(' '));
 
 t.test('a closed loop: every field, a distribution, a page, and nothing wrong', async (t) => {
-  const hgrm = path.join(folder, 'run.hgrm');
-  const plot = path.join(folder, 'run.html');
+  const hgrm = path.join(directory, 'run.hgrm');
+  const plot = path.join(directory, 'run.html');
   const words = ['--profile', 'headline', '--duration', '1', '--inflight', '64'];
   const ran = bench(...words, '--hgrm', hgrm, '--plot', plot);
   t.equal(ran.status, 0, ran.words);
@@ -147,7 +147,7 @@ t.test('a running cluster of somebody else', async (t) => {
 
 t.test('wrong words end with a status of their own', async (t) => {
   t.equal(bench('--profile', 'none').status, 64);
-  const unwritable = bench('--html', path.join(folder, 'missing/page.html'));
+  const unwritable = bench('--html', path.join(directory, 'missing/page.html'));
   t.equal(unwritable.status, 64);
   t.match(unwritable.words, /^--html .*cannot write there/);
 });
@@ -197,9 +197,9 @@ if (isFull) {
 }
 
 t.test('an interrupted run leaves no files', async (t) => {
-  const scratch = mkdtempSync(path.join(folder, 'interrupted-'));
+  const scratch = mkdtempSync(path.join(directory, 'interrupted-'));
   const words = [compiledFile('loadtest/main.ts'), '--profile', 'latency', '--duration', '600'];
-  const env = { ...process.env, ...steadyLeaderEnvironment(folder), TMPDIR: scratch };
+  const env = { ...process.env, ...steadyLeaderEnvironment(directory), TMPDIR: scratch };
   const child = spawn(process.execPath, words, { env, stdio: ['ignore', 'ignore', 'pipe'] });
   const exited = once(child, 'exit');
   let progress = '';

@@ -1,6 +1,6 @@
 /**
- * Killed while a cluster is bootstrapped, on real folders: some members have the bootstrap record
- * on disk, one hangs in the sync of it. Whoever is started again ends in the one cluster.
+ * Killed while a cluster is bootstrapped, on real directories: some members have the bootstrap
+ * record on disk, one hangs in the sync of it. Whoever is started again ends in the one cluster.
  */
 
 import t, { type Test } from 'tap';
@@ -13,16 +13,16 @@ import { Shim } from '../../shim/fsync-shim.js';
 
 const NODES = 3;
 
-/** Folders are ready and nobody is bootstrapped: node 1, which will bootstrap, does not run. */
+/** Directories are ready and nobody is bootstrapped: node 1, which will bootstrap, does not run. */
 async function unfounded(t: Test): Promise<{ cluster: Cluster; shims: Map<number, Shim> }> {
   const shims = new Map<number, Shim>();
   const cluster = await Cluster.start({
     test: t,
     nodes: NODES,
     waitsForLeader: false,
-    prepareFolder: (nodeId, folder) => {
-      const shim = new Shim(folder);
-      // Its folder cannot be made: it bootstraps nothing.
+    prepareDirectory: (nodeId, directory) => {
+      const shim = new Shim(directory);
+      // Its directory cannot be made: it bootstraps nothing.
       if (nodeId === 1) shim.hold();
       shims.set(nodeId, shim);
     },
@@ -41,7 +41,7 @@ async function unfounded(t: Test): Promise<{ cluster: Cluster; shims: Map<number
 
 /** The cluster that a node which does not run was bootstrapped in, '' for none. */
 function bootstrappedIn(cluster: Cluster, nodeId: number): string {
-  const store = StateStore.open(cluster.dataFolder(nodeId), nodeId, false);
+  const store = StateStore.open(cluster.dataDirectory(nodeId), nodeId, false);
   const { bootstrapRecord } = store.current;
   const id = bootstrapRecord === null ? '' : hexOf(readRecord(bootstrapRecord).clusterId);
   store.close();

@@ -19,8 +19,8 @@ t.setTimeout(0);
 
 /** Restores the backup of a cluster of level 4, and returns the directory of the new members. */
 async function restoreLevel4(t: Test, oldProgram: string): Promise<string> {
-  const folder = scratch(t);
-  const [from, to] = [path.join(folder, 'backup'), path.join(folder, 'restored')];
+  const directory = scratch(t);
+  const [from, to] = [path.join(directory, 'backup'), path.join(directory, 'restored')];
   const source = await Cluster.start({ test: t, nodes: 1, nodeProgram: () => oldProgram });
   await waitFor('level 4', async () => (await source.status(1)).featureLevel === 4);
   await json('backup', '--to', from, '--endpoints', source.endpointList);
@@ -45,8 +45,8 @@ async function upgrade(t: Test): Promise<void> {
     test: t,
     nodes: NODES,
     nodeProgram: (nodeId) => (upgraded.has(nodeId) ? compiledFile('src/cli/main.ts') : oldProgram),
-    prepareFolder: (nodeId, folder) => {
-      fs.renameSync(path.join(restored, `node-${nodeId}`), path.join(folder, 'data'));
+    prepareDirectory: (nodeId, directory) => {
+      fs.renameSync(path.join(restored, `node-${nodeId}`), path.join(directory, 'data'));
     },
   });
   const levels = async () => new Set((await cluster.settled()).map((each) => each.featureLevel));

@@ -1,4 +1,4 @@
-/** A history folder that cannot have second names of the log's files: on a disk of its own. */
+/** A history directory that cannot have second names of the log's files: on a disk of its own. */
 
 import { execFileSync, spawnSync } from 'node:child_process';
 import { mkdirSync } from 'node:fs';
@@ -13,8 +13,8 @@ const cluster = await Cluster.start({
   test: t,
   nodes: 1,
   nodeArguments: () => WORDS,
-  prepareFolder: (_nodeId, folder) => {
-    place = path.join(folder, 'data', 'history');
+  prepareDirectory: (_nodeId, directory) => {
+    place = path.join(directory, 'data', 'history');
     mkdirSync(place, { recursive: true });
     const words = ['-t', 'tmpfs', '-o', 'size=64m', 'tmpfs', place];
     execFileSync('mount', words);

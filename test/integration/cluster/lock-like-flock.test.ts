@@ -30,24 +30,24 @@ const TOOLS = Object.keys(WRAPPERS) as Tool[];
 /** A bash with `locked` and `await FILE` on its PATH, with or without a terminal. */
 class Shell {
   text = '';
-  readonly folder: string;
+  readonly directory: string;
   readonly closed: Promise<unknown>;
   readonly type: (keys: string) => void;
   private seen = 0;
 
   constructor(test: Test, tool: Tool, script: string | 'terminal') {
-    this.folder = path.join(test.testdirName, tool);
-    mkdirSync(this.folder, { recursive: true });
+    this.directory = path.join(test.testdirName, tool);
+    mkdirSync(this.directory, { recursive: true });
     const programs = {
       locked: WRAPPERS[tool],
       holdfast: `exec ${HOLDFAST} "$@"`,
       await: 'until [ -e "$1" ]; do sleep 0.05; done',
     };
     for (const [name, line] of Object.entries(programs)) {
-      writeFileSync(path.join(this.folder, name), `#!/bin/bash\n${line}\n`, { mode: 0o755 });
+      writeFileSync(path.join(this.directory, name), `#!/bin/bash\n${line}\n`, { mode: 0o755 });
     }
     const env = {
-      PATH: `${this.folder}:/usr/bin:/bin`,
+      PATH: `${this.directory}:/usr/bin:/bin`,
       HOLDFAST_ENDPOINTS: cluster.endpointList,
       TERM: 'dumb',
     };
@@ -55,7 +55,7 @@ class Shell {
       script === 'terminal'
         ? [findProgram('script', 'bsdutils'), '-qfc', 'exec bash --norc --noediting', '/dev/null']
         : ['bash', '--norc', '-c', script];
-    const child = spawn(file, words, { cwd: this.folder, env, detached: true });
+    const child = spawn(file, words, { cwd: this.directory, env, detached: true });
     child.stderr.resume();
     child.stdout.on('data', (bytes: Buffer) => {
       this.text += bytes.toString('latin1');
@@ -75,7 +75,7 @@ class Shell {
   }
 
   pidIn(file: string): Promise<number> {
-    const read = (): string => readFileSync(path.join(this.folder, file), 'utf8');
+    const read = (): string => readFileSync(path.join(this.directory, file), 'utf8');
     return waitFor(`a process id in ${file}`, () => Number(read()) || null);
   }
 }
@@ -193,7 +193,7 @@ const DIALOGUES: readonly (readonly [string, (shell: Shell) => Promise<string>, 
     'Ctrl-C stops a loop in a script',
     async (shell) => {
       const job = `sh -c 'echo $$ >pid; exec sleep 600'`;
-      writeFileSync(path.join(shell.folder, 'loop'), `for i in 1 2; do locked a ${job}; done`);
+      writeFileSync(path.join(shell.directory, 'loop'), `for i in 1 2; do locked a ${job}; done`);
       shell.type('bash loop\n');
       await shell.pidIn('pid');
       shell.type('\x03');
@@ -208,11 +208,11 @@ const DIALOGUES: readonly (readonly [string, (shell: Shell) => Promise<string>, 
     async (shell) => {
       const job = `trap 'echo INT >>got' INT; trap 'echo "<$(echo $(cat got))>"; exit' WINCH
         echo $$ >pid; while :; do sleep 0.05; done`;
-      writeFileSync(path.join(shell.folder, 'job'), job);
+      writeFileSync(path.join(shell.directory, 'job'), job);
       shell.type('locked a locked b sh job\n');
       const pid = await shell.pidIn('pid');
       shell.type('\x03');
-      await waitFor('the trap', () => readFileSync(path.join(shell.folder, 'got')));
+      await waitFor('the trap', () => readFileSync(path.join(shell.directory, 'got')));
       // Signals are forwarded in order, so this one comes after any second SIGINT.
       const watchdog = readProcess(readProcess(pid)?.parent ?? 0);
       process.kill(watchdog?.name.startsWith('lock-') ? watchdog.parent : pid, 'SIGWINCH');

@@ -58,8 +58,8 @@ async function checkBackup(t: Test, cluster: Cluster, client: Client): Promise<v
   waiting.catch(() => undefined);
   await waitFor('the set to wait', async () => (await client.get('free')).waiters === 1);
   const above = (await client.acquire('last', LONG)).token;
-  const folder = scratch(t);
-  const [from, to] = [path.join(folder, 'backup'), path.join(folder, 'restored')];
+  const directory = scratch(t);
+  const [from, to] = [path.join(directory, 'backup'), path.join(directory, 'restored')];
   await json('backup', '--to', from, '--endpoints', cluster.endpointList);
   await json('verify', '--backup', from);
   await json('restore', '--from', from, '--to', to, '--grace', '1s', ...memberArguments(1));

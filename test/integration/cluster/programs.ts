@@ -2,7 +2,7 @@
 import { accessSync, constants, statSync } from 'node:fs';
 import path from 'node:path';
 
-const DEBIAN_FOLDERS = ['/usr/bin', '/usr/sbin'];
+const DEBIAN_DIRECTORIES = ['/usr/bin', '/usr/sbin'];
 
 function isExecutable(file: string): boolean {
   try {
@@ -14,19 +14,19 @@ function isExecutable(file: string): boolean {
 }
 
 /** Every installed program of this name, the preferred one first. */
-export function programsNamed(name: string, moreFolders: readonly string[] = []): string[] {
+export function programsNamed(name: string, moreDirectories: readonly string[] = []): string[] {
   const onPath = (process.env['PATH'] ?? '').split(path.delimiter).filter(Boolean);
-  const folders = new Set([...onPath, ...moreFolders, ...DEBIAN_FOLDERS]);
-  return [...folders].map((folder) => path.resolve(folder, name)).filter(isExecutable);
+  const directories = new Set([...onPath, ...moreDirectories, ...DEBIAN_DIRECTORIES]);
+  return [...directories].map((directory) => path.resolve(directory, name)).filter(isExecutable);
 }
 
 /** The path of a program. Throws, naming the Debian package, when it is not installed. */
 export function findProgram(
   name: string,
   debianPackage: string,
-  moreFolders: readonly string[] = [],
+  moreDirectories: readonly string[] = [],
 ): string {
-  const [found] = programsNamed(name, moreFolders);
+  const [found] = programsNamed(name, moreDirectories);
   if (found !== undefined) return found;
   throw new Error(`${name} was not found. Install it (Debian package ${debianPackage}).`);
 }

@@ -11,7 +11,7 @@ import { compiledFile, projectFile } from '../../repo/paths.js';
 import { findProgram } from './programs.js';
 
 const ERASE = '\x1b[K';
-const folder = scratch(t);
+const directory = scratch(t);
 const cluster = await Cluster.start({ test: t, nodes: 1 });
 const client = await connect({ endpoints: cluster.endpoints, deadlineMs: 60_000 });
 t.teardown(() => client.close());
@@ -30,7 +30,7 @@ function atTerminal(line: string, pressAt = 'never shown') {
   const command = line.replace('holdfast', '"$NODE" "$PROGRAM"');
   const words = [script, pressAt, 'sh', '-c', command];
   return new Promise<{ status: unknown; text: string; drawn: string[] }>((resolve) => {
-    execFile(findProgram('python3', 'python3'), words, { env, cwd: folder }, (error, text) => {
+    execFile(findProgram('python3', 'python3'), words, { env, cwd: directory }, (error, text) => {
       const drawn = text.split(ERASE).slice(0, -1);
       const lines = drawn.map((part) => part.slice(part.lastIndexOf('\r') + 1));
       resolve({ status: error?.code ?? 0, text, drawn: lines });
@@ -67,7 +67,7 @@ t.test('JSON, a pipe and a dumb terminal get none', async (t) => {
   }
   const { drawn } = await atTerminal(`${verify} > report`);
   t.not(drawn.length, 0, 'standard error is still a terminal');
-  t.notMatch(fs.readFileSync(path.join(folder, 'report'), 'utf8'), /\r|%/);
+  t.notMatch(fs.readFileSync(path.join(directory, 'report'), 'utf8'), /\r|%/);
 });
 
 t.test('a narrow terminal gets lines that fit', async (t) => {
@@ -85,5 +85,5 @@ t.test('Ctrl-C ends a backup at once, and leaves no backup and no terminal mode'
   const { status, text } = await atTerminal(line, 'waiting for a snapshot');
   t.equal(status, 256 - 2, 'it died of SIGINT');
   t.notMatch(text.replaceAll(ERASE, ''), '\x1b');
-  t.notOk(fs.existsSync(path.join(folder, 'never')));
+  t.notOk(fs.existsSync(path.join(directory, 'never')));
 });

@@ -37,10 +37,10 @@ class Site {
   cluster!: Cluster;
   private exports = '';
 
-  constructor(readonly folder: string) {}
+  constructor(readonly directory: string) {}
 
   read(file: string): string {
-    return fs.readFileSync(path.join(this.folder, file), 'utf8');
+    return fs.readFileSync(path.join(this.directory, file), 'utf8');
   }
 
   /** Runs a block of the page in a shell that has the variables of the blocks before. */
@@ -48,17 +48,17 @@ class Site {
     const npx = `npx() { shift; "${process.execPath}" "${HOLDFAST}" "$@"; }`;
     const script = ['set -e', npx, this.exports, block.replaceAll(/10\.0\.0\.\d/g, '127.0.0.1')];
     const env = { ...process.env, HOLDFAST_ENDPOINTS: this.cluster.endpointList };
-    await promisify(execFile)('sh', ['-c', script.join('\n')], { cwd: this.folder, env });
+    await promisify(execFile)('sh', ['-c', script.join('\n')], { cwd: this.directory, env });
     this.exports += `${block.match(/^export .*$/gm)?.join('\n') ?? ''}\n`;
   }
 
-  /** Restarts one node at a time with these flags, whose files are in the folder. */
+  /** Restarts one node at a time with these flags, whose files are in the directory. */
   async roll(text: string): Promise<void> {
     const { cluster } = this;
     for (const nodeId of cluster.nodeIds) {
       const words = text.replaceAll('node-1', `node-${nodeId}`).split(/\s+/).filter(Boolean);
       const located = (word: string) =>
-        word.startsWith('--') ? word : path.join(this.folder, word);
+        word.startsWith('--') ? word : path.join(this.directory, word);
       this.flags.set(nodeId, words.map(located));
       await cluster.terminate(nodeId);
       await cluster.restart(nodeId);
@@ -167,6 +167,6 @@ testWithOldBuild(t, 'a running cluster is secured and its keys are rotated', asy
   secure.close();
   await cluster.settled();
   for (const nodeId of cluster.nodeIds) {
-    t.strictSame(filesContaining(cluster.dataFolder(nodeId), 'payroll'), []);
+    t.strictSame(filesContaining(cluster.dataDirectory(nodeId), 'payroll'), []);
   }
 });

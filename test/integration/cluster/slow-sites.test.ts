@@ -15,7 +15,7 @@ async function startWithDisks(t: Test, options: ClusterOptions) {
   const cluster = await Cluster.start({
     test: t,
     ...options,
-    prepareFolder: (nodeId, folder) => shims.set(nodeId, new Shim(folder)),
+    prepareDirectory: (nodeId, directory) => shims.set(nodeId, new Shim(directory)),
     nodeEnvironment: (nodeId) => ({
       ...shims.get(nodeId)?.environment,
       ...options.nodeEnvironment?.(nodeId),

@@ -31,15 +31,15 @@ function pressControlC(test: Test, text: string, words: readonly string[]): Prom
 }
 
 t.test('Ctrl-C in npm start ends all five nodes in order, and says only that', async (t) => {
-  const folder = path.join(t.testdir({}), 'data');
+  const directory = path.join(t.testdir({}), 'data');
   const base = String(await reserveBasePort());
-  const words = ['npm', 'start', '--', '--data', folder, '--base-port', base];
+  const words = ['npm', 'start', '--', '--data', directory, '--base-port', base];
   const { text } = await pressControlC(t, 'holdfast: cluster ready', words);
   t.match(text, /holdfast: cluster ready/);
   t.match(text, /holdfast: stopping: SIGINT/);
   t.notMatch(text, /killing|NODE_ENDED|did not stop/);
   for (let nodeId = 1; nodeId <= 5; nodeId += 1) {
-    const log = readFileSync(path.join(folder, 'logs', `node-${nodeId}.log`), 'utf8');
+    const log = readFileSync(path.join(directory, 'logs', `node-${nodeId}.log`), 'utf8');
     t.match(log.trimEnd().split('\n').at(-1), /"message":"stopped"/, `node ${nodeId}`);
   }
 });

@@ -7,7 +7,7 @@ import { compiledFile } from '../../repo/paths.js';
 import { findProgram } from './programs.js';
 
 const cluster = await Cluster.start({ test: t, nodes: 1 });
-const folder = cluster.dataFolder(1);
+const directory = cluster.dataDirectory(1);
 
 function inContainer(...words: string[]) {
   const namespaces = ['--net', '--pid', '--fork', '--mount-proc', '--kill-child'];
@@ -23,7 +23,7 @@ function inContainer(...words: string[]) {
 t.test('a second node is refused, and the first one keeps its directory', async (t) => {
   const [client, peer] = [cluster.endpoint(1), cluster.peerEndpoint(1)];
   const { status, text } = inContainer(
-    ...['serve', '--node-id', '1', '--data', folder, '--client', client, '--peer', peer],
+    ...['serve', '--node-id', '1', '--data', directory, '--client', client, '--peer', peer],
     ...['--clients', `1=${client}`, '--peers', `1=${peer}`, '--until-stdin-ends'],
   );
   t.match(text, /FOLDER_LOCKED.*Stop the process of another container or host first/);
@@ -33,10 +33,10 @@ t.test('a second node is refused, and the first one keeps its directory', async 
 
 t.test('verify and repair are refused while the node runs, but not after kill -9', async (t) => {
   for (const command of ['verify', 'repair']) {
-    t.match(inContainer(command, '--folder', folder).text, /FOLDER_IN_USE/);
+    t.match(inContainer(command, '--folder', directory).text, /FOLDER_IN_USE/);
   }
   await cluster.kill(1);
-  t.match(inContainer('repair', '--folder', folder).text, /nothing to repair/);
+  t.match(inContainer('repair', '--folder', directory).text, /nothing to repair/);
   await cluster.restart(1);
   t.equal(await cluster.leader(), 1);
 });

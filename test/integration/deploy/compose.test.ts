@@ -35,7 +35,7 @@ t.test('Compose gives a secured cluster that survives new addresses', async (t) 
   const compose = `${toolPath('docker-compose')} config --format json`;
   site.operator.install('docker', `[ "$*" = "compose up -d" ] && ${compose} > up.json`);
   await site.shell(blocksOf('deploying.md', '2. ').join('') + up);
-  const project = fs.readFileSync(path.join(site.workFolder, 'up.json'), 'utf8');
+  const project = fs.readFileSync(path.join(site.workDirectory, 'up.json'), 'utf8');
   const services: Record<string, Service> = JSON.parse(project).services;
   t.strictSame(
     Object.keys(services),

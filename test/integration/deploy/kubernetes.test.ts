@@ -39,29 +39,33 @@ const SERVICE_LINKS = {
 };
 
 const site = await Site.open(t, ['holdfast-0', 'holdfast-1', 'holdfast-2']);
-const { operator, folder } = site;
+const { operator, directory } = site;
 const KUBECTL = `${toolPath('kubectl')} --server=https://127.0.0.1:6443 --token=test \
-  --certificate-authority=${folder}/api/apiserver.crt --warnings-as-errors`;
+  --certificate-authority=${directory}/api/apiserver.crt --warnings-as-errors`;
 
 /** On the loopback interface of the operator's namespace. */
 async function startApiServer() {
   const { privateKey } = generateKeyPairSync('ec', { namedCurve: 'P-256' });
-  fs.writeFileSync(`${folder}/accounts.key`, privateKey.export({ type: 'sec1', format: 'pem' }));
-  fs.writeFileSync(`${folder}/tokens.csv`, 'test,test,1,system:masters\n');
+  fs.writeFileSync(`${directory}/accounts.key`, privateKey.export({ type: 'sec1', format: 'pem' }));
+  fs.writeFileSync(`${directory}/tokens.csv`, 'test,test,1,system:masters\n');
   const url = 'http://127.0.0.1:2379';
   const etcd = operator.start([
-    ...[toolPath('etcd'), `--data-dir=${folder}/etcd`, '--listen-peer-urls=http://127.0.0.1:2380'],
+    ...[
+      toolPath('etcd'),
+      `--data-dir=${directory}/etcd`,
+      '--listen-peer-urls=http://127.0.0.1:2380',
+    ],
     ...[`--listen-client-urls=${url}`, `--advertise-client-urls=${url}`],
   ]);
   const server = operator.start([
-    ...[toolPath('kube-apiserver'), `--etcd-servers=${url}`, `--cert-dir=${folder}/api`],
+    ...[toolPath('kube-apiserver'), `--etcd-servers=${url}`, `--cert-dir=${directory}/api`],
     ...['--bind-address=127.0.0.1', '--advertise-address=10.1.0.4', '--secure-port=6443'],
-    ...[`--token-auth-file=${folder}/tokens.csv`, '--service-cluster-ip-range=10.96.0.0/24'],
-    `--service-account-key-file=${folder}/accounts.key`,
-    `--service-account-signing-key-file=${folder}/accounts.key`,
+    ...[`--token-auth-file=${directory}/tokens.csv`, '--service-cluster-ip-range=10.96.0.0/24'],
+    `--service-account-key-file=${directory}/accounts.key`,
+    `--service-account-signing-key-file=${directory}/accounts.key`,
     '--service-account-issuer=https://kubernetes.default.svc',
   ]);
-  const ask = `curl -sf --cacert ${folder}/api/apiserver.crt https://127.0.0.1:6443/readyz`;
+  const ask = `curl -sf --cacert ${directory}/api/apiserver.crt https://127.0.0.1:6443/readyz`;
   await server.until('the API server', () => operator.run(`${ask} --oauth2-bearer test`));
   return [server, etcd];
 }

@@ -117,9 +117,9 @@ export class Machine {
 }
 
 export class Site {
-  readonly folder = fs.mkdtempSync(path.join(tmpdir(), 'holdfast-site-'));
+  readonly directory = fs.mkdtempSync(path.join(tmpdir(), 'holdfast-site-'));
   /** Where the pages have the operator work. */
-  readonly workFolder = path.join(this.folder, 'holdfast-cluster');
+  readonly workDirectory = path.join(this.directory, 'holdfast-cluster');
   operator!: Machine;
   readonly servers: Machine[] = [];
   private readonly jobs: Job[] = [];
@@ -146,7 +146,7 @@ export class Site {
   }
 
   spawn([program = '', ...words]: readonly string[], environment: Environment): Job {
-    const env = { PATH, HOME: this.folder, ...environment };
+    const env = { PATH, HOME: this.directory, ...environment };
     const job = new Job(spawn(program, words, { env }));
     this.jobs.push(job);
     return job;
@@ -167,7 +167,7 @@ export class Site {
 
   /** Starts a script in the operator's shell, which keeps its directory, exports and functions. */
   type(script: string): Job {
-    const state = path.join(this.folder, 'shell');
+    const state = path.join(this.directory, 'shell');
     const save = `{ export -p; declare -f; umask -p; printf 'cd %q\\n' "$PWD"; } > ${state}.$$`;
     const all = `[ ! -f ${state} ] || . ${state}\n${script}\n${save}; mv ${state}.$$ ${state}`;
     const job = this.operator.start(['bash', '-eo', 'pipefail', '-c', all]);
@@ -181,9 +181,9 @@ export class Site {
   }
 
   private async boot(name: string): Promise<Machine> {
-    const folder = path.join(this.folder, name);
-    fs.mkdirSync(folder);
-    const script = ['bash', '-ec', BOOT, 'boot', folder, name, projectRoot, process.execPath];
+    const directory = path.join(this.directory, name);
+    fs.mkdirSync(directory);
+    const script = ['bash', '-ec', BOOT, 'boot', directory, name, projectRoot, process.execPath];
     const holder = this.spawn(['unshare', '--propagation=private', ...NAMESPACES, ...script], {});
     await holder.until(`${name} to boot`, () => holder.output.includes('booted'));
     const machine = new Machine(name, holder.child.pid ?? 0, this);
@@ -200,7 +200,7 @@ export class Site {
 
   private async close(): Promise<void> {
     for (const job of this.jobs.reverse()) await this.kill(job);
-    fs.rmSync(this.folder, { recursive: true, force: true });
+    fs.rmSync(this.directory, { recursive: true, force: true });
   }
 }
 

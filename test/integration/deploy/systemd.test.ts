@@ -135,7 +135,7 @@ t.test('nginx passes locks, waits, events and WebSockets', async (t) => {
     cp certs/ca.crt /etc/holdfast/certs; cat certs/node-9.{crt,key} > /etc/holdfast/proxy.pem
     for part in crt key; do cp certs/node-9.$part /etc/holdfast/proxy.$part; done
     mkdir /var/lib/nginx /var/log/nginx`);
-  const main = `daemon off; events {} http { include ${site.workFolder}/nginx.conf; }`;
+  const main = `daemon off; events {} http { include ${site.workDirectory}/nginx.conf; }`;
   fs.writeFileSync(operator.file('/etc/nginx/nginx.conf'), main);
   t.match(await operator.run('nginx -t'), /test is successful/);
   await useProxy(t, operator.start(['nginx']), 'nginx');

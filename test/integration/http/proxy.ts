@@ -35,16 +35,16 @@ function isListening(port: number): Promise<boolean> {
 async function start(
   t: Test,
   program: string,
-  flagsFor: (folder: string) => string[],
+  flagsFor: (directory: string) => string[],
   port: number,
 ): Promise<string> {
-  const folder = mkdtempSync(path.join(tmpdir(), 'holdfast-proxy-'));
-  const daemon = new Daemon(path.basename(program), folder);
+  const directory = mkdtempSync(path.join(tmpdir(), 'holdfast-proxy-'));
+  const daemon = new Daemon(path.basename(program), directory);
   t.teardown(async () => {
     await daemon.end();
-    rmSync(folder, { recursive: true, force: true });
+    rmSync(directory, { recursive: true, force: true });
   });
-  daemon.start(program, flagsFor(folder));
+  daemon.start(program, flagsFor(directory));
   await waitFor(`${program} to listen`, () => {
     daemon.checkAlive();
     return isListening(port);
@@ -59,13 +59,13 @@ export function startNginx(
   port: number,
   edit = (text: string): string => text,
 ): Promise<string> {
-  const flagsFor = (folder: string): string[] => {
+  const flagsFor = (directory: string): string[] => {
     const kinds = ['client_body', 'proxy', 'fastcgi', 'uwsgi', 'scgi'];
-    const paths = kinds.map((kind) => `${kind}_temp_path ${folder}/${kind};`).join('\n');
+    const paths = kinds.map((kind) => `${kind}_temp_path ${directory}/${kind};`).join('\n');
     const http = `access_log off;\n${paths}\n${edit(example('nginx', cluster, port))}`;
-    const top = `daemon off; master_process off; pid ${folder}/pid;\nevents {}`;
-    writeFileSync(path.join(folder, 'nginx.conf'), `${top}\nhttp {\n${http}}\n`);
-    return ['-p', folder, '-e', 'stderr', '-c', path.join(folder, 'nginx.conf')];
+    const top = `daemon off; master_process off; pid ${directory}/pid;\nevents {}`;
+    writeFileSync(path.join(directory, 'nginx.conf'), `${top}\nhttp {\n${http}}\n`);
+    return ['-p', directory, '-e', 'stderr', '-c', path.join(directory, 'nginx.conf')];
   };
   return start(t, findProgram('nginx', 'nginx-light'), flagsFor, port);
 }
@@ -77,10 +77,10 @@ export async function startHaproxy(
   edit = (text: string): string => text,
 ): Promise<string> {
   const [port = 0] = await reservePorts(1);
-  const flagsFor = (folder: string): string[] => {
+  const flagsFor = (directory: string): string[] => {
     const text = `${edit(example('haproxy', cluster, port)).trimEnd()}\n  stats uri /stats\n`;
-    writeFileSync(path.join(folder, 'haproxy.cfg'), text);
-    return ['-db', '-f', path.join(folder, 'haproxy.cfg')];
+    writeFileSync(path.join(directory, 'haproxy.cfg'), text);
+    return ['-db', '-f', path.join(directory, 'haproxy.cfg')];
   };
   return start(t, findProgram('haproxy', 'haproxy'), flagsFor, port);
 }

@@ -97,8 +97,8 @@ t.test('every alert rings in its trouble, and not while all is well', async (t) 
     const usual = RELATIVE.includes(alert) ? [ruleTest(alert, all, true, true)] : [];
     return [ruleTest(alert, all, false), ruleTest(alert, all, true), ...usual];
   });
-  const folder = t.testdir({ 'test.yml': JSON.stringify({ rule_files: [RULES], tests }) });
-  const words = ['test', 'rules', path.join(folder, 'test.yml')];
+  const directory = t.testdir({ 'test.yml': JSON.stringify({ rule_files: [RULES], tests }) });
+  const words = ['test', 'rules', path.join(directory, 'test.yml')];
   const { error, stdout, stderr } = spawnSync('promtool', words, { encoding: 'utf8' });
   t.error(error);
   t.match(stdout + stderr, /SUCCESS/);

@@ -5,7 +5,7 @@ import t, { type Test } from 'tap';
 import { Cluster } from '../../cluster/harness/cluster.js';
 import { diskBytesOf } from '../../cluster/harness/dev-run.js';
 import { projectFile, projectRoot } from '../../repo/paths.js';
-import { projectWith, run, scratchFolder, TAKE_LOCK } from './project.js';
+import { projectWith, run, scratchDirectory, TAKE_LOCK } from './project.js';
 
 const JEST = 'jest@29.7.0';
 const NODE = process.execPath;
@@ -22,7 +22,7 @@ const AS_OLDER_NODE = process.allowedNodeEnvironmentFlags.has('--no-experimental
   ? ['--no-experimental-require-module']
   : [];
 
-const tarballs = scratchFolder(t);
+const tarballs = scratchDirectory(t);
 
 async function pack(command: readonly string[]): Promise<string> {
   const out = await run(projectRoot, [...command, '--json', '--pack-destination', tarballs]);
@@ -35,45 +35,45 @@ const [cluster, jestProject] = await Promise.all([
 ]);
 const ENDPOINTS = `const endpoints = ${JSON.stringify(cluster.endpoints)};`;
 
-function writer(folder: string): (file: string, text: string) => string {
+function writer(directory: string): (file: string, text: string) => string {
   return (file, text) => {
-    writeFileSync(path.join(folder, file), text);
+    writeFileSync(path.join(directory, file), text);
     return file;
   };
 }
 
-function jest(folder: string): Promise<string> {
-  return run(folder, [NODE, path.join(jestProject, 'node_modules/jest/bin/jest.js'), '-i']);
+function jest(directory: string): Promise<string> {
+  return run(directory, [NODE, path.join(jestProject, 'node_modules/jest/bin/jest.js'), '-i']);
 }
 
 /** `types`: more TypeScript that must compile. */
-async function useEveryWay(t: Test, folder: string, name: string, types: string): Promise<void> {
-  const write = writer(folder);
+async function useEveryWay(t: Test, directory: string, name: string, types: string): Promise<void> {
+  const write = writer(directory);
   const imported = `import { connect } from '${name}'; ${ENDPOINTS}`;
   const required = `const { connect } = require('${name}'); ${ENDPOINTS}`;
   const main = `void (async () => { ${TAKE_LOCK} })();`;
-  await t.resolves(run(folder, [NODE, write('esm.mjs', imported + main)]), 'import');
+  await t.resolves(run(directory, [NODE, write('esm.mjs', imported + main)]), 'import');
   write('cjs.js', required + main);
-  await t.resolves(run(folder, [NODE, 'cjs.js']), 'require');
-  await t.resolves(run(folder, [NODE, ...AS_OLDER_NODE, 'cjs.js']), 'require, CommonJS build');
+  await t.resolves(run(directory, [NODE, 'cjs.js']), 'require');
+  await t.resolves(run(directory, [NODE, ...AS_OLDER_NODE, 'cjs.js']), 'require, CommonJS build');
   if (AS_OLDER_NODE.length > 0) {
     const same = `import('${name}').then((m) => console.log(m.Lease === require('${name}').Lease))`;
-    t.equal(await run(folder, [NODE, '-e', same]), 'true\n', 'one copy for import and require');
+    t.equal(await run(directory, [NODE, '-e', same]), 'true\n', 'one copy for import and require');
   }
   const source = `${imported}\n${types}\n// @ts-${'expect-error'} the types are not any
     const wrong = () => connect({ endpoints: 1 }); ${main}`;
   write('typed.ts', source);
-  await t.resolves(run(folder, [...TSC, '--module', 'commonjs', 'typed.ts']), 'tsc commonjs');
-  await t.resolves(run(folder, [NODE, 'typed.js']), 'what tsc wrote runs');
+  await t.resolves(run(directory, [...TSC, '--module', 'commonjs', 'typed.ts']), 'tsc commonjs');
+  await t.resolves(run(directory, [NODE, 'typed.js']), 'what tsc wrote runs');
   const node16 = [...TSC, '--module', 'node16', '--noEmit', 'typed.ts', write('typed.mts', source)];
-  await t.resolves(run(folder, node16), 'tsc node16, as CommonJS and as ESM');
+  await t.resolves(run(directory, node16), 'tsc node16, as CommonJS and as ESM');
   write('lock.test.js', `${required} test('a lock', async () => { ${TAKE_LOCK} }, 120000);`);
-  await t.resolves(jest(folder), 'jest');
+  await t.resolves(jest(directory), 'jest');
 }
 
 /** The guards compile and find their SQL and Lua files, as ESM and as CommonJS. */
-async function useClientGuards(t: Test, folder: string): Promise<void> {
-  const write = writer(folder);
+async function useClientGuards(t: Test, directory: string): Promise<void> {
+  const write = writer(directory);
   const source = `import { marksSql, RedisGuard } from 'holdfast-client/guards';
     // @ts-${'expect-error'} the types are not any
     const wrong: number = marksSql();
@@ -86,32 +86,32 @@ async function useClientGuards(t: Test, folder: string): Promise<void> {
     new RedisGuard(call).raise('a', 1).catch(() => undefined);`;
   const nodeTypes = ['--typeRoots', projectFile('node_modules/@types'), '--types', 'node'];
   const sources = [write('guards.cts', source), write('guards.mts', source)];
-  await run(folder, [...TSC, ...nodeTypes, '--module', 'node16', ...sources]);
+  await run(directory, [...TSC, ...nodeTypes, '--module', 'node16', ...sources]);
   for (const args of [['guards.mjs'], ['guards.cjs'], [...AS_OLDER_NODE, 'guards.cjs']]) {
-    t.match(await run(folder, [NODE, ...args]), /create schema.*redis\.call/is, args.join(' '));
+    t.match(await run(directory, [NODE, ...args]), /create schema.*redis\.call/is, args.join(' '));
   }
 }
 
 t.test('holdfast-client', async (t) => {
   const tarball = await pack(['npm', 'run', '--silent', 'pack:client', '--']);
-  const folder = await projectWith(t, [tarball]);
-  const bytes = diskBytesOf(path.join(folder, 'node_modules'));
+  const directory = await projectWith(t, [tarball]);
+  const bytes = diskBytesOf(path.join(directory, 'node_modules'));
   t.ok(bytes < 5e6, `${bytes} bytes installed`);
   // msgpackr's optional accelerator is the only native code.
-  await run(folder, ['npm', 'prune', '--omit=optional', '--no-audit', '--prefer-offline']);
-  t.equal(await run(folder, ['find', 'node_modules', '-name', '*.node']), '');
-  await useEveryWay(t, folder, 'holdfast-client', '');
-  t.notOk(existsSync(path.join(folder, 'node_modules/@opentelemetry')));
+  await run(directory, ['npm', 'prune', '--omit=optional', '--no-audit', '--prefer-offline']);
+  t.equal(await run(directory, ['find', 'node_modules', '-name', '*.node']), '');
+  await useEveryWay(t, directory, 'holdfast-client', '');
+  t.notOk(existsSync(path.join(directory, 'node_modules/@opentelemetry')));
   for (const flags of [[], AS_OLDER_NODE]) {
-    const traced = run(folder, [NODE, ...flags, 'cjs.js'], { OTEL_TRACES_EXPORTER: 'otlp' });
+    const traced = run(directory, [NODE, ...flags, 'cjs.js'], { OTEL_TRACES_EXPORTER: 'otlp' });
     await t.resolves(traced, 'tracing variables without OpenTelemetry');
   }
-  await useClientGuards(t, folder);
+  await useClientGuards(t, directory);
 });
 
 t.test('holdfast', async (t) => {
-  const folder = await projectWith(t, [await pack(['npm', 'pack']), '@types/node@20.19.43']);
-  const write = writer(folder);
+  const directory = await projectWith(t, [await pack(['npm', 'pack']), '@types/node@20.19.43']);
+  const write = writer(directory);
   write(
     'entries.test.js',
     `const { connect } = require('holdfast');
@@ -133,5 +133,5 @@ t.test('holdfast', async (t) => {
       fenceOf(permits);
       return [await client.acquire('a', { mode: 'shared' })].map(fenceOf);
     }`;
-  await useEveryWay(t, folder, 'holdfast', types);
+  await useEveryWay(t, directory, 'holdfast', types);
 });

@@ -4,10 +4,10 @@ import path from 'node:path';
 import { pathToFileURL } from 'node:url';
 import t from 'tap';
 import { projectFile, projectRoot } from '../../repo/paths.js';
-import { projectWith, run, scratchFolder, useInstalled } from './project.js';
+import { projectWith, run, scratchDirectory, useInstalled } from './project.js';
 
 // A repository of the working tree, so that uncommitted changes are tested too.
-const clone = scratchFolder(t);
+const clone = scratchDirectory(t);
 const listed = await run(projectRoot, ['git', 'ls-files', '-z', '-co', '--exclude-standard']);
 for (const file of listed.split('\0').filter((name) => name && existsSync(projectFile(name)))) {
   cpSync(projectFile(file), path.join(clone, file));
@@ -21,9 +21,9 @@ t.jobs = 2;
 
 t.test('npm pack; uWebSockets.js, which is optional, is then removed', async (t) => {
   const [{ filename }] = JSON.parse(await run(clone, ['npm', 'pack', '--json']));
-  const folder = await projectWith(t, [path.join(clone, filename)]);
-  await run(folder, ['rm', '-r', 'node_modules/uWebSockets.js']);
-  await useInstalled(t, folder);
+  const directory = await projectWith(t, [path.join(clone, filename)]);
+  await run(directory, ['rm', '-r', 'node_modules/uWebSockets.js']);
+  await useInstalled(t, directory);
 });
 
 t.test('npm install git+file://', async (t) => {

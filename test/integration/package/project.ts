@@ -34,18 +34,18 @@ export async function run(
 }
 
 /** Deleted at the end of the test. */
-export function scratchFolder(t: Test): string {
-  const folder = mkdtempSync(path.join(tmpdir(), 'holdfast package-'));
-  t.teardown(() => rmSync(folder, { recursive: true, force: true }));
-  return folder;
+export function scratchDirectory(t: Test): string {
+  const directory = mkdtempSync(path.join(tmpdir(), 'holdfast package-'));
+  t.teardown(() => rmSync(directory, { recursive: true, force: true }));
+  return directory;
 }
 
 /** Resolves with the directory of a new CommonJS project that has installed `specs`. */
 export async function projectWith(t: Test, specs: readonly string[]): Promise<string> {
-  const folder = scratchFolder(t);
-  writeFileSync(path.join(folder, 'package.json'), '{ "name": "user", "private": true }');
-  await run(folder, ['npm', 'install', '--no-audit', '--no-fund', '--prefer-offline', ...specs]);
-  return folder;
+  const directory = scratchDirectory(t);
+  writeFileSync(path.join(directory, 'package.json'), '{ "name": "user", "private": true }');
+  await run(directory, ['npm', 'install', '--no-audit', '--no-fund', '--prefer-offline', ...specs]);
+  return directory;
 }
 
 /** The body of an async function that takes a lock; `connect` and `endpoints` are in scope. */
@@ -58,11 +58,13 @@ export const TAKE_LOCK = `
 /** The installed `holdfast dev`, `holdfast lock`, dashboard and `import` work. */
 export async function useInstalled(
   t: Test,
-  folder: string,
-  holdfast = path.join(folder, 'node_modules/.bin/holdfast'),
+  directory: string,
+  holdfast = path.join(directory, 'node_modules/.bin/holdfast'),
 ): Promise<void> {
   const port = await reserveBasePort();
-  const dev = spawn(holdfast, ['dev', '--nodes', '1', '--base-port', `${port}`], { cwd: folder });
+  const dev = spawn(holdfast, ['dev', '--nodes', '1', '--base-port', `${port}`], {
+    cwd: directory,
+  });
   const ended = new Promise((resolve) => dev.once('exit', resolve));
   t.teardown(() => dev.kill('SIGKILL'));
   let output = '';
@@ -78,11 +80,11 @@ export async function useInstalled(
   await waitFor('the cluster', isReady, 120_000);
   const endpoint = `127.0.0.1:${port + 1}`;
   const lock = [holdfast, 'lock', 'a', '--endpoints', endpoint, '--', 'printenv', 'HOLDFAST_TOKEN'];
-  t.match(await run(folder, lock), /^\d+\n$/);
+  t.match(await run(directory, lock), /^\d+\n$/);
   t.equal((await fetch(`http://127.0.0.1:${port + 101}/ui/preact.js`)).status, 200);
   const program = `import { connect } from 'holdfast'; const endpoints = ['${endpoint}'];`;
-  writeFileSync(path.join(folder, 'lock.mjs'), program + TAKE_LOCK);
-  await t.resolves(run(folder, [process.execPath, 'lock.mjs']));
+  writeFileSync(path.join(directory, 'lock.mjs'), program + TAKE_LOCK);
+  await t.resolves(run(directory, [process.execPath, 'lock.mjs']));
   dev.kill('SIGINT');
   t.equal(await ended, 0, output);
 }

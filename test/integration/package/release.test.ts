@@ -3,13 +3,13 @@ import { readdirSync, readFileSync, symlinkSync } from 'node:fs';
 import path from 'node:path';
 import t from 'tap';
 import { projectFile, projectRoot } from '../../repo/paths.js';
-import { run, scratchFolder, useInstalled } from './project.js';
+import { run, scratchDirectory, useInstalled } from './project.js';
 
 const readJson = (file: string) => JSON.parse(readFileSync(file, 'utf8'));
 const { version } = readJson(projectFile('package.json'));
 const SERVER = `holdfast-server-${version}-linux-${process.arch}`;
 
-const release = scratchFolder(t);
+const release = scratchDirectory(t);
 await run(projectRoot, ['npm', 'run', '--silent', 'release', '--', release]);
 
 t.test('the checksums cover the three artifacts', async (t) => {
@@ -21,7 +21,7 @@ t.test('the checksums cover the three artifacts', async (t) => {
 });
 
 t.test('the server archive runs without an installation, also through a link', async (t) => {
-  const parent = scratchFolder(t);
+  const parent = scratchDirectory(t);
   await run(parent, ['tar', '-xzf', path.join(release, `${SERVER}.tar.gz`)]);
   const directory = path.join(parent, SERVER);
   const holdfast = path.join(parent, 'holdfast');
@@ -46,7 +46,7 @@ t.test('the server archive runs without an installation, also through a link', a
 });
 
 t.test('the tarball brings the locked dependencies, and installs globally', async (t) => {
-  const prefix = scratchFolder(t);
+  const prefix = scratchDirectory(t);
   const tarball = path.join(release, `holdfast-${version}.tgz`);
   const install = ['npm', 'install', '-g', '--no-audit', '--prefer-offline', '--prefix', prefix];
   await run(prefix, [...install, tarball]);

@@ -1,5 +1,5 @@
 /**
- * Makes one snapshot with the pool of a node and says how it went: compactor.js FOLDER INDEX.
+ * Makes one snapshot with the pool of a node and says how it went: compactor.js DIRECTORY INDEX.
  * Started by failed-write.test.ts, under a disk that fails.
  */
 import { defaultSettings } from '../../../src/schema/settings.js';
@@ -7,10 +7,10 @@ import { FailedWrite } from '../../../src/storage/failed-write.js';
 import { WorkerPool } from '../../../src/workers/pool.js';
 import { CLUSTER_ID } from '../../unit/storage/snapshots/snapshot-maker.js';
 
-const [dataFolder = '', index = '1'] = process.argv.slice(2);
+const [dataDirectory = '', index = '1'] = process.argv.slice(2);
 const pool = new WorkerPool();
 const settings = defaultSettings();
-const task = { dataFolder, baseIndex: 0, clusterId: CLUSTER_ID, settings, chunkBytes: 5_000 };
+const task = { dataDirectory, baseIndex: 0, clusterId: CLUSTER_ID, settings, chunkBytes: 5_000 };
 let said = '';
 try {
   const { entries } = await pool.compact({ ...task, index: Number(index) });

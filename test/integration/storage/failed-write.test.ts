@@ -11,9 +11,9 @@ import { lockEntry } from '../../unit/storage/snapshots/snapshot-maker.js';
 const COMPACTOR = 'test/integration/storage/compactor.ts';
 const ENTRIES = 50;
 
-async function fill(folder: string): Promise<void> {
+async function fill(directory: string): Promise<void> {
   const onFatal = (reason: string) => t.fail(reason);
-  const { log, state } = await openLog({ folder, nodeId: 1, onFatal });
+  const { log, state } = await openLog({ directory, nodeId: 1, onFatal });
   const driver = new LogDriver({ log, state, setEvents: log.setEvents.bind(log) });
   for (let index = 1; index <= ENTRIES; index += 1) {
     await driver.append({ entries: [lockEntry(index)] });
@@ -23,9 +23,9 @@ async function fill(folder: string): Promise<void> {
 }
 
 t.test('the pool tells a failed write from a job that could not be done', async (t) => {
-  const folder = t.testdir({ data: {} });
-  const data = path.join(folder, 'data');
-  const shim = new Shim(folder);
+  const directory = t.testdir({ data: {} });
+  const data = path.join(directory, 'data');
+  const shim = new Shim(directory);
   await fill(data);
   const compact = async (index: number): Promise<string> => {
     const child = new Child(t, COMPACTOR, [data, String(index)], shim.environment);

@@ -13,9 +13,9 @@ const SILENCE_MS = 3_000;
 
 t.test('on a disk that fails or fills up the node ends and never retries', async (t) => {
   for (const code of ['EIO', 'ENOSPC'] as const) {
-    const folder = t.testdir({ data: {} });
-    const shim = new Shim(folder);
-    const words = [path.join(folder, 'data'), '2000', '4'];
+    const directory = t.testdir({ data: {} });
+    const shim = new Shim(directory);
+    const words = [path.join(directory, 'data'), '2000', '4'];
     const child = new Child(t, WRITER, words, shim.environment);
     await child.reach('durable', 20);
     shim.fail(code);
@@ -24,16 +24,16 @@ t.test('on a disk that fails or fills up the node ends and never retries', async
     t.match(child.lines.at(-1), /^fatal/, 'nothing is reported durable after the failure');
     t.match(child.errors, /^holdfast: node 1 ends: /);
     const durable = child.last('durable');
-    const { log, state } = await openLog({ folder: words[0]!, nodeId: 1, onFatal: t.fail });
+    const { log, state } = await openLog({ directory: words[0]!, nodeId: 1, onFatal: t.fail });
     t.ok(state.lastIndex >= durable, `${code}: what was reported is still there`);
     await log.close();
   }
 });
 
 t.test('a disk that stays silent ends the node, one that is slow does not', async (t) => {
-  const folder = t.testdir({ data: {} });
-  const shim = new Shim(folder);
-  const words = [path.join(folder, 'data'), '2000', '4', String(64 << 20), String(SILENCE_MS)];
+  const directory = t.testdir({ data: {} });
+  const shim = new Shim(directory);
+  const words = [path.join(directory, 'data'), '2000', '4', String(64 << 20), String(SILENCE_MS)];
   const child = new Child(t, WRITER, words, shim.environment);
   await child.reach('durable', 20);
   shim.delay(100);
@@ -47,8 +47,14 @@ t.test('a disk that stays silent ends the node, one that is slow does not', asyn
 });
 
 t.test('a node that was stopped for longer than the silence allows goes on', async (t) => {
-  const folder = t.testdir({});
-  const child = new Child(t, WRITER, [folder, '2000', '4', String(64 << 20), String(SILENCE_MS)]);
+  const directory = t.testdir({});
+  const child = new Child(t, WRITER, [
+    directory,
+    '2000',
+    '4',
+    String(64 << 20),
+    String(SILENCE_MS),
+  ]);
   await child.reach('durable', 20);
   child.signal('SIGSTOP');
   const stoppedAt = performance.now();

@@ -35,22 +35,22 @@ export class SimFile {
   }
 }
 
-export type SimNode = SimFile | SimFolder;
+export type SimNode = SimFile | SimDirectory;
 
-export class SimFolder {
+export class SimDirectory {
   readonly names = new Map<string, SimNode>();
   synced = new Map<string, SimNode>();
   /** A name was given to what had another since the last sync. */
   private isRenamed = false;
 
-  copy(): SimFolder {
+  copy(): SimDirectory {
     const copies = new Map<SimNode, SimNode>();
     const copyOf = (node: SimNode): SimNode => {
       const known = copies.get(node) ?? node.copy();
       copies.set(node, known);
       return known;
     };
-    const copy = new SimFolder();
+    const copy = new SimDirectory();
     for (const [name, node] of this.names) copy.names.set(name, copyOf(node));
     for (const [name, node] of this.synced) copy.synced.set(name, copyOf(node));
     copy.isRenamed = this.isRenamed;
@@ -86,9 +86,9 @@ export class SimFolder {
 
 /** Paths below one root. */
 export class SimFiles {
-  private top = new SimFolder();
+  private top = new SimDirectory();
 
-  /** The system names what is in a folder in no order: another one each time. */
+  /** The system names what is in a directory in no order: another one each time. */
   private turns = 0;
 
   constructor(private readonly root: string) {}
@@ -97,35 +97,35 @@ export class SimFiles {
     let node: SimNode = this.top;
     for (const name of this.split(path)) {
       const next: SimNode | undefined =
-        node instanceof SimFolder ? node.names.get(name) : undefined;
+        node instanceof SimDirectory ? node.names.get(name) : undefined;
       if (next === undefined) return undefined;
       node = next;
     }
     return node;
   }
 
-  /** Makes the folder and what is missing above it. */
-  makeFolder(path: string): SimFolder {
-    let folder = this.top;
+  /** Makes the directory and what is missing above it. */
+  makeDirectory(path: string): SimDirectory {
+    let directory = this.top;
     for (const name of this.split(path)) {
-      let next = folder.names.get(name);
+      let next = directory.names.get(name);
       if (next === undefined) {
-        next = new SimFolder();
-        folder.names.set(name, next);
+        next = new SimDirectory();
+        directory.names.set(name, next);
       }
-      if (!(next instanceof SimFolder)) throw new Error(`ENOTDIR: ${path}`);
-      folder = next;
+      if (!(next instanceof SimDirectory)) throw new Error(`ENOTDIR: ${path}`);
+      directory = next;
     }
-    return folder;
+    return directory;
   }
 
   /** An empty file, which the path names from now on. */
   truncate(path: string): SimFile {
-    const [folder, name] = this.place(path);
-    const found = folder.names.get(name);
+    const [directory, name] = this.place(path);
+    const found = directory.names.get(name);
     const file = found instanceof SimFile ? found : new SimFile();
     file.bytes = NOTHING;
-    folder.names.set(name, file);
+    directory.names.set(name, file);
     return file;
   }
 
@@ -136,13 +136,13 @@ export class SimFiles {
   remove(path: string, before: () => void): void {
     const node = this.find(path);
     if (node === undefined) return;
-    if (node instanceof SimFolder) {
+    if (node instanceof SimDirectory) {
       for (const name of this.turned([...node.names.keys()]))
         this.remove(`${path}/${name}`, before);
     }
     before();
-    const [folder, name] = this.place(path);
-    folder.names.delete(name);
+    const [directory, name] = this.place(path);
+    directory.names.delete(name);
   }
 
   private turned(names: readonly string[]): readonly string[] {
@@ -152,36 +152,36 @@ export class SimFiles {
   }
 
   rename(from: string, to: string): void {
-    const [folder, name] = this.place(from);
+    const [directory, name] = this.place(from);
     const [target, newName] = this.place(to);
-    if (folder !== target || !folder.names.has(name)) throw new Error(`ENOENT: ${from}`);
-    if (folder.names.has(newName)) throw new Error(`ENOTEMPTY: ${to}`);
-    folder.rename(name, newName);
+    if (directory !== target || !directory.names.has(name)) throw new Error(`ENOENT: ${from}`);
+    if (directory.names.has(newName)) throw new Error(`ENOTEMPTY: ${to}`);
+    directory.rename(name, newName);
   }
 
-  /** The names in the root itself are durable: who makes a data folder sees to that. */
+  /** The names in the root itself are durable: who makes a data directory sees to that. */
   losePower(prng: Prng): void {
     for (const node of this.top.names.values()) node.losePower(prng);
   }
 
   clear(): void {
-    this.top = new SimFolder();
+    this.top = new SimDirectory();
   }
 
   /** A copy that nothing changes. */
-  backup(): SimFolder {
+  backup(): SimDirectory {
     return this.top.copy();
   }
 
-  restore(backup: SimFolder): void {
+  restore(backup: SimDirectory): void {
     this.top = backup.copy();
   }
 
-  /** Names of the files in a folder whose bytes a loss of power could change. */
+  /** Names of the files in a directory whose bytes a loss of power could change. */
   unsyncedIn(path: string): string[] {
-    const folder = this.find(path);
-    if (!(folder instanceof SimFolder)) return [];
-    return [...folder.names]
+    const directory = this.find(path);
+    if (!(directory instanceof SimDirectory)) return [];
+    return [...directory.names]
       .filter(([, node]) => node instanceof SimFile && node.bytes !== node.synced)
       .map(([name]) => name);
   }
@@ -189,9 +189,9 @@ export class SimFiles {
   /** Paths of all files, sorted. */
   list(): string[] {
     const found: string[] = [];
-    const visit = (folder: SimFolder, path: string): void => {
-      for (const [name, node] of folder.names) {
-        if (node instanceof SimFolder) visit(node, `${path}/${name}`);
+    const visit = (directory: SimDirectory, path: string): void => {
+      for (const [name, node] of directory.names) {
+        if (node instanceof SimDirectory) visit(node, `${path}/${name}`);
         else found.push(`${path}/${name}`);
       }
     };
@@ -206,10 +206,10 @@ export class SimFiles {
       .filter((name) => name !== '');
   }
 
-  private place(path: string): [SimFolder, string] {
+  private place(path: string): [SimDirectory, string] {
     const at = path.lastIndexOf('/');
-    const folder = this.find(path.slice(0, at));
-    if (!(folder instanceof SimFolder)) throw new Error(`ENOENT: ${path}`);
-    return [folder, path.slice(at + 1)];
+    const directory = this.find(path.slice(0, at));
+    if (!(directory instanceof SimDirectory)) throw new Error(`ENOENT: ${path}`);
+    return [directory, path.slice(at + 1)];
   }
 }

@@ -6,7 +6,7 @@
 import fs from 'node:fs';
 import type { Prng } from '../../../src/collections/prng.js';
 import { Environment } from '../../../src/storage/log/environment.js';
-import { SimFile, SimFiles, SimFolder, type SimNode } from './files.js';
+import { SimDirectory, SimFile, SimFiles, type SimNode } from './files.js';
 
 /** No such path exists on a real machine. */
 export const MEDIA_ROOT = '/holdfast-simulated-media/';
@@ -46,7 +46,7 @@ export class Media {
   stepsLeft = Number.POSITIVE_INFINITY;
   /** Fires at the next sync, whatever it is. */
   nextFault: SyncFault = 'none';
-  /** Fires at files and folders alone, those of snapshots, after so many of their syncs. */
+  /** Fires at files and directories alone, those of snapshots, after so many of their syncs. */
   fileFault: SyncFault = 'none';
   fileSyncsLeft = 0;
   /** Errors of the device so far, and who hears of each. */
@@ -127,7 +127,7 @@ class SimEnvironment {
   private changes: (() => void)[] | null = null;
 
   constructor(
-    readonly folder: string,
+    readonly directory: string,
     private readonly media: Media,
     private readonly stored: StoredEnvironment,
   ) {}
@@ -173,10 +173,10 @@ class SimEnvironment {
   }
 }
 
-function openEnvironment(media: Media, folder: string): SimEnvironment {
-  const stored = media.environments.get(folder);
-  if (stored === undefined) throw new Error(`no environment in ${folder}`);
-  return new SimEnvironment(folder, media, stored);
+function openEnvironment(media: Media, directory: string): SimEnvironment {
+  const stored = media.environments.get(directory);
+  if (stored === undefined) throw new Error(`no environment in ${directory}`);
+  return new SimEnvironment(directory, media, stored);
 }
 
 let isInstalled = false;
@@ -203,13 +203,13 @@ function divert(target: object, name: string, answer: (media: Media, words: unkn
 }
 
 function installEnvironments(): void {
-  divert(Environment, 'open', (media, [folder]) => openEnvironment(media, folder as string));
-  divert(Environment, 'create', (media, [folder]) => {
-    media.sync(() => media.environments.set(folder as string, new StoredEnvironment()));
-    return openEnvironment(media, folder as string);
+  divert(Environment, 'open', (media, [directory]) => openEnvironment(media, directory as string));
+  divert(Environment, 'create', (media, [directory]) => {
+    media.sync(() => media.environments.set(directory as string, new StoredEnvironment()));
+    return openEnvironment(media, directory as string);
   });
-  divert(Environment, 'delete', (media, [folder]) => {
-    media.sync(() => media.environments.delete(folder as string));
+  divert(Environment, 'delete', (media, [directory]) => {
+    media.sync(() => media.environments.delete(directory as string));
   });
 }
 
@@ -260,14 +260,18 @@ function installFiles(): void {
     return environmentOfFile(media, name) !== undefined;
   });
   divert(fs, 'readdirSync', (media, [path]) => {
-    const folder = `${path as string}/`;
-    const names = [...media.environments.keys()].filter((name) => name.startsWith(folder));
+    const directory = `${path as string}/`;
+    const names = [...media.environments.keys()].filter((name) => name.startsWith(directory));
     const found = media.files.find(path as string);
-    const files = found instanceof SimFolder ? [...found.names.keys()] : [];
-    return [...names.map((name) => name.slice(folder.length)), ...files].sort();
+    const files = found instanceof SimDirectory ? [...found.names.keys()] : [];
+    return [...names.map((name) => name.slice(directory.length)), ...files].sort();
   });
   divert(fs, 'rmSync', (media, [path]) => media.remove(path as string));
-  divert(fs, 'mkdirSync', (media, [path]) => media.files.makeFolder(path as string) && undefined);
+  divert(
+    fs,
+    'mkdirSync',
+    (media, [path]) => media.files.makeDirectory(path as string) && undefined,
+  );
   divert(fs, 'renameSync', (media, [from, to]) => media.files.rename(from as string, to as string));
   divert(fs, 'statSync', (media, [path]) => ({ size: fileAt(media, path as string).bytes.length }));
   divert(fs, 'readFileSync', (media, [path]) => {

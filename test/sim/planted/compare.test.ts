@@ -9,14 +9,14 @@ import { useVirtualTime } from '../../unit/virtual-time.js';
 import { Comparison } from './compare.js';
 
 function imageOf(body: string): string {
-  const folder = mkdtempSync(path.join(tmpdir(), 'holdfast-image-'));
-  t.teardown(() => rmSync(folder, { recursive: true }));
-  mkdirSync(path.join(folder, 'test/sim'), { recursive: true });
+  const directory = mkdtempSync(path.join(tmpdir(), 'holdfast-image-'));
+  t.teardown(() => rmSync(directory, { recursive: true }));
+  mkdirSync(path.join(directory, 'test/sim'), { recursive: true });
   writeFileSync(
-    path.join(folder, 'test/sim/chaos.js'),
+    path.join(directory, 'test/sim/chaos.js'),
     `exports.runChaos = (seed) => { ${body} };`,
   );
-  return folder;
+  return directory;
 }
 
 function compare(image: string, untouched: string, msMax?: number) {

@@ -25,7 +25,7 @@ export interface Patch {
 }
 
 const COPIED = ['src', 'test/sim', 'test/model'];
-/** The folders below src that run in the programs of the client simulation. */
+/** The directories below src that run in the programs of the client simulation. */
 const LIBRARY = ['client', 'guards'];
 
 /**
@@ -81,41 +81,41 @@ export function changedSources(patches: readonly Patch[]): Map<string, string> {
   return texts;
 }
 
-/** Builds the image `name` anew. Returns its folder. */
+/** Builds the image `name` anew. Returns its directory. */
 export function buildImage(name: string, patches: readonly Patch[]): string {
-  const folder = projectFile(`dist-test/images/${name}`);
-  rmSync(folder, { recursive: true, force: true });
-  mkdirSync(folder, { recursive: true });
+  const directory = projectFile(`dist-test/images/${name}`);
+  rmSync(directory, { recursive: true, force: true });
+  mkdirSync(directory, { recursive: true });
   for (const part of COPIED) {
-    cpSync(projectFile(`dist-test/${part}`), path.join(folder, part), { recursive: true });
+    cpSync(projectFile(`dist-test/${part}`), path.join(directory, part), { recursive: true });
   }
-  writeChanged(folder, patches);
-  return folder;
+  writeChanged(directory, patches);
+  return directory;
 }
 
 /**
  * Builds an image in which only the library is a copy. The rest links to the compiled product, so
- * that several clients can be loaded into one process beside one simulator. Returns its folder.
+ * that several clients can be loaded into one process beside one simulator. Returns its directory.
  */
 export function buildClientImage(name: string, patches: readonly Patch[]): string {
-  const folder = projectFile(`dist-test/images/${name}`);
+  const directory = projectFile(`dist-test/images/${name}`);
   const compiled = projectFile('dist-test/src');
-  rmSync(folder, { recursive: true, force: true });
-  mkdirSync(path.join(folder, 'src'), { recursive: true });
+  rmSync(directory, { recursive: true, force: true });
+  mkdirSync(path.join(directory, 'src'), { recursive: true });
   for (const part of readdirSync(compiled)) {
-    const [from, to] = [path.join(compiled, part), path.join(folder, 'src', part)];
+    const [from, to] = [path.join(compiled, part), path.join(directory, 'src', part)];
     if (LIBRARY.includes(part)) cpSync(from, to, { recursive: true });
     else symlinkSync(from, to);
   }
   const outside = patches.find(({ file }) => !LIBRARY.includes(file.split('/')[0] ?? ''));
   if (outside !== undefined) throw new Error(`src/${outside.file} is not part of the library`);
-  writeChanged(folder, patches);
-  return folder;
+  writeChanged(directory, patches);
+  return directory;
 }
 
-function writeChanged(folder: string, patches: readonly Patch[]): void {
+function writeChanged(directory: string, patches: readonly Patch[]): void {
   for (const [file, text] of changedSources(patches)) {
-    writeFileSync(path.join(folder, 'src', file.replace(/\.ts$/, '.js')), transpile(text));
+    writeFileSync(path.join(directory, 'src', file.replace(/\.ts$/, '.js')), transpile(text));
   }
 }
 

@@ -87,11 +87,12 @@ export const STORAGE_PLANTS: readonly Plant[] = [
     name: 'snapshots: log is dropped before the snapshot is durable',
     file: 'server/shard/snapshot-jobs.ts',
     find:
-      "  yield { kind: 'folder', job: 'publishDraft', index };\n  snapshotSender.index = index;\n" +
+      "  yield { kind: 'directory', job: 'publishDraft', index };\n" +
+      '  snapshotSender.index = index;\n' +
       "  const firstIndex = (yield { kind: 'drop', before: logFrom }) as number;",
     replace:
       "  const firstIndex = (yield { kind: 'drop', before: logFrom }) as number;\n" +
-      "  yield { kind: 'folder', job: 'publishDraft', index };\n  snapshotSender.index = index;",
+      "  yield { kind: 'directory', job: 'publishDraft', index };\n  snapshotSender.index = index;",
   },
   {
     name: 'snapshots: one is taken whatever its digest is',
@@ -110,7 +111,7 @@ export const STORAGE_PLANTS: readonly Plant[] = [
   {
     name: 'snapshots: a chunk that an earlier try has left is not synced',
     file: 'net/peers/snapshot-fetch.ts',
-    find: 'writeChunk(folder, name, kept, keys);',
+    find: 'writeChunk(directory, name, kept, keys);',
     replace: '',
   },
   {
@@ -134,7 +135,7 @@ export const STORAGE_PLANTS: readonly Plant[] = [
   },
   {
     name: 'snapshots: a failed sync of a folder is swallowed',
-    file: 'storage/sync-folder.ts',
+    file: 'storage/sync-directory.ts',
     find: '    fs.fsyncSync(handle);\n',
     replace: '    try {\n      fs.fsyncSync(handle);\n    } catch {}\n',
   },
@@ -152,8 +153,8 @@ export const STORAGE_PLANTS: readonly Plant[] = [
   },
   {
     name: 'snapshots: a rename counts before it is durable',
-    file: 'storage/snapshots/snapshot-folder.ts',
-    find: 'fs.renameSync(from, to);\n  syncFolder(path.dirname(to));',
+    file: 'storage/snapshots/snapshot-directory.ts',
+    find: 'fs.renameSync(from, to);\n  syncDirectory(path.dirname(to));',
     replace: 'fs.renameSync(from, to);',
   },
   {

@@ -6,14 +6,14 @@ import t from 'tap';
 import { variableOf } from '../../../src/cli/encryption-flags.js';
 import { type Configuration, configure } from '../../../src/cli/serve/configuration.js';
 import { SERVE_FLAGS } from '../../../src/cli/serve/flags.js';
-import { issueInto } from '../../../src/ops/certificates/certificate-folder.js';
+import { issueInto } from '../../../src/ops/certificates/certificate-directory.js';
 import { formatEndpoint } from '../../../src/wire/client/transport.js';
 import { runInProcess } from '../../cluster/harness/cli-in-process.js';
 import { matchExactly } from '../../repo/match-exactly.js';
 
-const folder = fs.mkdtempSync(path.join(os.tmpdir(), 'holdfast-configuration-'));
-t.teardown(() => fs.rmSync(folder, { recursive: true }));
-const FILE = path.join(folder, 'h.yaml');
+const directory = fs.mkdtempSync(path.join(os.tmpdir(), 'holdfast-configuration-'));
+t.teardown(() => fs.rmSync(directory, { recursive: true }));
+const FILE = path.join(directory, 'h.yaml');
 
 interface Sources {
   readonly file?: string | Buffer;
@@ -40,7 +40,7 @@ async function optionsOf(sources: Sources): Promise<NonNullable<Configuration['o
 }
 
 async function problemsOf(sources: Sources): Promise<string[]> {
-  return (await read(sources)).problems.map(({ message }) => message.replace(`${folder}/`, ''));
+  return (await read(sources)).problems.map(({ message }) => message.replace(`${directory}/`, ''));
 }
 
 const PLAIN = `data: /data
@@ -79,7 +79,7 @@ t.test('every spelling of a file gives the options of the same flags', async (t)
   for (const file of files)
     t.strictSame(await optionsOf({ file }), wanted, JSON.stringify(`${file}`));
   for (const file of ['', '# nothing\n', '---\n', '{}', '// nothing']) {
-    t.equal((await optionsOf({ file, flags: { data: 'd' } })).dataFolder, 'd');
+    t.equal((await optionsOf({ file, flags: { data: 'd' } })).dataDirectory, 'd');
   }
 });
 
@@ -116,9 +116,9 @@ t.test('every flag has a variable and a key', async (t) => {
 
 t.test('paths in a file are relative to it, and may hold the node id', async (t) => {
   const file = 'data: d\npeers: [db-1, db-2]\ntls: { cert: "n-{node-id}.crt", key: /k, ca: ~/ca }';
-  const { dataFolder, tlsFiles } = await optionsOf({ file });
-  t.equal(dataFolder, `${folder}/d`);
-  t.strictSame(tlsFiles, { cert: `${folder}/n-2.crt`, key: '/k', ca: `${os.homedir()}/ca` });
+  const { dataDirectory, tlsFiles } = await optionsOf({ file });
+  t.equal(dataDirectory, `${directory}/d`);
+  t.strictSame(tlsFiles, { cert: `${directory}/n-2.crt`, key: '/k', ca: `${os.homedir()}/ca` });
 });
 
 t.test('all problems are reported at once, each with its source', async (t) => {
@@ -163,7 +163,7 @@ t.test('a file that is not understood is refused with its line', async (t) => {
     ['data: d\nencryption-key-file: ""', /^h.yaml:2: encryption-key-file: is empty/],
   ];
   for (const [file, message] of cases) t.match((await problemsOf({ file }))[0], message, `${file}`);
-  t.strictSame(await problemsOf({ flags: { config: path.join(folder, 'none') } }), [
+  t.strictSame(await problemsOf({ flags: { config: path.join(directory, 'none') } }), [
     '--config: cannot read none (ENOENT)',
   ]);
 });
@@ -212,7 +212,7 @@ t.test('only a node without any sign of a cluster bootstraps itself', async (t) 
 
 t.test('the variables of Kubernetes and of client commands do not configure a node', async (t) => {
   const subjects = [{ nodeId: 1, hosts: ['a'] }, { principal: 'me' }];
-  await issueInto({ folder, subjects, isNewAuthority: true, replaces: false });
+  await issueInto({ directory, subjects, isNewAuthority: true, replaces: false });
   const flags = { data: 'd' };
   const { options } = await read({ flags });
   const others = `PORT SERVICE_HOST SERVICE_PORT PEER_PORT PEERS_PORT HTTP_PORT PORT_7401_TCP_ADDR
@@ -222,13 +222,13 @@ t.test('the variables of Kubernetes and of client commands do not configure a no
   t.strictSame([injected.options, injected.warnings], [options, []]);
   const tls = (name: string) => ({
     HOLDFAST_TLS_CA: 'ca',
-    HOLDFAST_TLS_CERT: `${folder}/${name}.crt`,
+    HOLDFAST_TLS_CERT: `${directory}/${name}.crt`,
     HOLDFAST_TLS_KEY: 'key',
   });
   t.strictSame(await optionsOf({ flags, env: tls('client-me') }), options);
   for (const name of ['node-1', 'missing']) {
     const { tlsFiles } = await optionsOf({ flags, env: tls(name) });
-    t.strictSame(tlsFiles, { cert: `${folder}/${name}.crt`, key: 'key', ca: 'ca' });
+    t.strictSame(tlsFiles, { cert: `${directory}/${name}.crt`, key: 'key', ca: 'ca' });
   }
   const file = 'data: d\ntls: { cert: /c, key: /k, ca: /a }';
   const { tlsFiles } = await optionsOf({ file, env: tls('client-me') });
@@ -259,5 +259,5 @@ t.test('--check prints values and sources, no secret, and creates nothing', asyn
   t.equal(wrong.status, 64);
   const options = JSON.parse(wrong.err).error.problems.map((at: { option: string }) => at.option);
   t.strictSame(options, ['--peer', '--zone']);
-  t.notOk(fs.existsSync(path.join(folder, 'fresh')));
+  t.notOk(fs.existsSync(path.join(directory, 'fresh')));
 });

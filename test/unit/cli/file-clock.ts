@@ -40,12 +40,12 @@ export class FileClock {
   private readonly file: string;
 
   constructor(t: Test) {
-    const folder = t.testdir({});
+    const directory = t.testdir({});
     const node = process.execPath;
     // The watchdog is started without NODE_OPTIONS, so a wrapper has to pass the flag.
     const wrapper = `#!/bin/sh\nexec "${node}" --import "${import.meta.url}" "$@"\n`;
-    writeFileSync(path.join(folder, 'node'), wrapper, { mode: 0o755 });
-    this.file = path.join(folder, 'clock');
+    writeFileSync(path.join(directory, 'node'), wrapper, { mode: 0o755 });
+    this.file = path.join(directory, 'clock');
     this.advance(0);
     process.env[VARIABLE] = this.file;
     preloadInChildren();

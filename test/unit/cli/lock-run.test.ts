@@ -98,19 +98,20 @@ function canRun(pid: number): boolean {
     const pending = Number.parseInt(/^ShdPnd:.*(\w{4})$/m.exec(status)?.[1] ?? '0', 16);
     return (pending & SIGKILL_BIT) === 0 && isAlive(pid);
   } catch {
-    return false; // the process has gone, and its folder with it
+    return false; // the process has gone, and its directory with it
   }
 }
 
 /** A command that records TERM in the file `term` and keeps running. */
-function stubborn(folder: string): string {
-  return `trap ": > ${folder}/term" TERM; echo $$ > ${folder}/pid; while :; do sleep 0.02; done`;
+function stubborn(directory: string): string {
+  const trap = `trap ": > ${directory}/term" TERM`;
+  return `${trap}; echo $$ > ${directory}/pid; while :; do sleep 0.02; done`;
 }
 
 /** Moves the clock to KILL_LEAD_MS before the end of a fresh lease; the command must then end. */
-async function runOutLease(t: Test, folder: string, pid: number): Promise<void> {
+async function runOutLease(t: Test, directory: string, pid: number): Promise<void> {
   clock.advance(TTL_MS - TERM_LEAD_MS);
-  await waitFor('TERM', () => existsSync(path.join(folder, 'term')));
+  await waitFor('TERM', () => existsSync(path.join(directory, 'term')));
   t.ok(canRun(pid), 'TERM comes first, and is ignored');
   clock.advance(TERM_LEAD_MS - KILL_LEAD_MS);
   await waitFor('the command to end before the deadline', () => !isAlive(pid));
@@ -140,8 +141,8 @@ t.test(
     const { run, lease, failed } = scene('');
     t.equal(await runUnderLock({ ...run, command: 'no-such-command' }), ExitCode.NotFound);
     t.equal(await runUnderLock({ ...run, command: '/nowhere/at/all' }), ExitCode.NotFound);
-    const folder = t.testdir({ plain: 'not a program' });
-    const plain = path.join(folder, 'plain');
+    const directory = t.testdir({ plain: 'not a program' });
+    const plain = path.join(directory, 'plain');
     t.equal(await runUnderLock({ ...run, command: plain }), ExitCode.NotExecutable);
     t.equal(lease.released, 3);
     t.same(failed, [
@@ -175,46 +176,46 @@ t.test(
 );
 
 t.test('a signal while the command runs is passed on to its whole group', async (t) => {
-  const folder = t.testdir({});
+  const directory = t.testdir({});
   const { run, lease } = scene(
     `trap "wait; exit 5" TERM; ` +
-      `sh -c 'trap "echo inner > ${folder}/inner; exit 3" TERM; echo $$ > ${folder}/pid; ` +
+      `sh -c 'trap "echo inner > ${directory}/inner; exit 3" TERM; echo $$ > ${directory}/pid; ` +
       `while :; do sleep 0.05; done' & wait`,
   );
   const status = runUnderLock(run);
-  await pidIn(path.join(folder, 'pid'));
+  await pidIn(path.join(directory, 'pid'));
   process.kill(process.pid, 'SIGTERM');
   t.equal(await status, 5);
-  t.equal(readFileSync(path.join(folder, 'inner'), 'utf8'), 'inner\n');
+  t.equal(readFileSync(path.join(directory, 'inner'), 'utf8'), 'inner\n');
   t.equal(lease.released, 1);
 });
 
 t.test('a lost lease ends the command: TERM first', async (t) => {
-  const folder = t.testdir({});
+  const directory = t.testdir({});
   const { run, lease, failed } = scene(
-    `trap "echo term > ${folder}/term; exit 0" TERM; echo $$ > ${folder}/pid; ` +
+    `trap "echo term > ${directory}/term; exit 0" TERM; echo $$ > ${directory}/pid; ` +
       'while :; do sleep 0.02; done',
   );
   const status = runUnderLock(run);
-  const pid = await pidIn(path.join(folder, 'pid'));
+  const pid = await pidIn(path.join(directory, 'pid'));
   lease.lossController.abort();
   t.equal(await status, ExitCode.Lost);
-  t.equal(readFileSync(path.join(folder, 'term'), 'utf8'), 'term\n');
+  t.equal(readFileSync(path.join(directory, 'term'), 'utf8'), 'term\n');
   t.notOk(canRun(pid));
   matchExactly(t, failed, [['LEASE_EXPIRED', /^the lease of jobs\/nightly is lost \(lost\)/]]);
 });
 
 t.test('a lost lease ends a command that ignores TERM, and its children: KILL', async (t) => {
-  const folder = t.testdir({});
+  const directory = t.testdir({});
   const { run, lease } = scene(
-    `sh -c 'trap "" TERM; echo $$ > ${folder}/inner; while :; do sleep 0.02; done' & ` +
-      stubborn(folder),
+    `sh -c 'trap "" TERM; echo $$ > ${directory}/inner; while :; do sleep 0.02; done' & ` +
+      stubborn(directory),
   );
   const status = runUnderLock(run);
-  const pid = await pidIn(path.join(folder, 'pid'));
-  const inner = await pidIn(path.join(folder, 'inner'));
+  const pid = await pidIn(path.join(directory, 'pid'));
+  const inner = await pidIn(path.join(directory, 'inner'));
   lease.lossController.abort();
-  await waitFor('TERM', () => existsSync(path.join(folder, 'term')));
+  await waitFor('TERM', () => existsSync(path.join(directory, 'term')));
   t.ok(canRun(pid) && canRun(inner));
   clock.advance(TERM_LEAD_MS);
   t.equal(await status, ExitCode.Lost);
@@ -223,12 +224,12 @@ t.test('a lost lease ends a command that ignores TERM, and its children: KILL', 
 });
 
 t.test('without renewals the command is gone before the safe deadline', async (t) => {
-  const folder = t.testdir({});
-  const { run, lease } = scene(stubborn(folder));
+  const directory = t.testdir({});
+  const { run, lease } = scene(stubborn(directory));
   const status = runUnderLock(run);
-  const pid = await pidIn(path.join(folder, 'pid'));
+  const pid = await pidIn(path.join(directory, 'pid'));
   lease.stopRenewing();
-  await runOutLease(t, folder, pid);
+  await runOutLease(t, directory, pid);
   t.equal(await status, ExitCode.Lost);
   t.notOk(canRun(pid));
 });
@@ -253,19 +254,19 @@ function advanceUntil<T>(ended: Promise<T>): Promise<T> {
 
 for (const sharesGroup of GROUP_MODES) {
   t.test(`leftovers get TERM, then KILL before the release (shared: ${sharesGroup})`, async (t) => {
-    const folder = t.testdir({ leftover: stubborn('$1') });
+    const directory = t.testdir({ leftover: stubborn('$1') });
     // The leftover is an orphan without the job's environment.
     const { run, lease } = scene(
-      `(env -i /bin/sh ${folder}/leftover ${folder} &); ` +
-        `while [ ! -s ${folder}/pid ]; do sleep 0.02; done; exit 3`,
+      `(env -i /bin/sh ${directory}/leftover ${directory} &); ` +
+        `while [ ! -s ${directory}/pid ]; do sleep 0.02; done; exit 3`,
     );
     const status = runUnderLock({ ...run, sharesGroup });
-    const pid = await pidIn(path.join(folder, 'pid'));
+    const pid = await pidIn(path.join(directory, 'pid'));
     let aliveAtRelease = true;
     lease.onRelease = () => {
       aliveAtRelease = canRun(pid);
     };
-    await waitFor('TERM', () => existsSync(path.join(folder, 'term')));
+    await waitFor('TERM', () => existsSync(path.join(directory, 'term')));
     t.ok(canRun(pid), 'it has a grace period');
     t.equal(lease.released, 0);
     clock.advance(TERM_LEAD_MS);
@@ -274,47 +275,48 @@ for (const sharesGroup of GROUP_MODES) {
   });
 
   t.test(`a nested job ends with the outer lock (shared: ${sharesGroup})`, async (t) => {
-    const folder = t.testdir({ job: stubborn('$1') });
+    const directory = t.testdir({ job: stubborn('$1') });
     const file = compiledFile('test/unit/cli/lock-run-process.ts');
-    const inner = `${process.execPath} ${file} 600000 /bin/sh ${folder}/job ${folder}`;
+    const inner = `${process.execPath} ${file} 600000 /bin/sh ${directory}/job ${directory}`;
     const { run, lease } = scene(`exec ${inner}`);
     const status = runUnderLock({ ...run, sharesGroup });
-    const pid = await pidIn(path.join(folder, 'pid'));
+    const pid = await pidIn(path.join(directory, 'pid'));
     lease.lossController.abort();
-    await waitFor('TERM', () => existsSync(path.join(folder, 'term')));
+    await waitFor('TERM', () => existsSync(path.join(directory, 'term')));
     clock.advance(TERM_LEAD_MS);
     t.equal(await status, ExitCode.Lost);
     t.notOk(canRun(pid), 'the longer grace period of the inner lock does not apply');
   });
 
   t.test(`a process that starts a session is left alone (shared: ${sharesGroup})`, async (t) => {
-    const folder = t.testdir({ daemon: stubborn('$1') });
+    const directory = t.testdir({ daemon: stubborn('$1') });
     const { run } = scene(
-      `setsid /bin/sh ${folder}/daemon ${folder} >/dev/null 2>&1 & ` +
-        `while [ ! -s ${folder}/pid ]; do sleep 0.02; done`,
+      `setsid /bin/sh ${directory}/daemon ${directory} >/dev/null 2>&1 & ` +
+        `while [ ! -s ${directory}/pid ]; do sleep 0.02; done`,
     );
     t.equal(await runUnderLock({ ...run, sharesGroup }), 0);
-    const pid = await pidIn(path.join(folder, 'pid'));
+    const pid = await pidIn(path.join(directory, 'pid'));
     t.ok(canRun(pid));
     process.kill(pid, 'SIGKILL');
   });
 }
 
 t.test('a filter of the output gets no TERM until its time is over', async (t) => {
-  const folder = t.testdir({ filter: stubborn('$1') });
+  const directory = t.testdir({ filter: stubborn('$1') });
   const other =
-    `trap ': > ${folder}/other; exit' TERM; ` + `: > ${folder}/ready; while :; do sleep 0.02; done`;
+    `trap ': > ${directory}/other; exit' TERM; ` +
+    `: > ${directory}/ready; while :; do sleep 0.02; done`;
   const { run, lease } = scene(
-    `: | /bin/sh ${folder}/filter ${folder} & (${other}) & ` +
-      `until [ -s ${folder}/pid -a -e ${folder}/ready ]; do sleep 0.02; done`,
+    `: | /bin/sh ${directory}/filter ${directory} & (${other}) & ` +
+      `until [ -s ${directory}/pid -a -e ${directory}/ready ]; do sleep 0.02; done`,
   );
   // The lease outlasts every jump of the clock.
   lease.remainingMs = () => 1_000 * FILTER_MS;
   const status = runUnderLock(run);
-  await waitFor('TERM to the other leftover', () => existsSync(path.join(folder, 'other')));
-  t.notOk(existsSync(path.join(folder, 'term')));
+  await waitFor('TERM to the other leftover', () => existsSync(path.join(directory, 'other')));
+  t.notOk(existsSync(path.join(directory, 'term')));
   clock.advance(FILTER_MS);
-  await waitFor('TERM to the filter', () => existsSync(path.join(folder, 'term')));
+  await waitFor('TERM to the filter', () => existsSync(path.join(directory, 'term')));
   clock.advance(TERM_LEAD_MS);
   t.equal(await status, 0);
   t.equal(lease.released, 1);
@@ -322,12 +324,12 @@ t.test('a filter of the output gets no TERM until its time is over', async (t) =
 
 t.test('after a signal, a cluster that does not answer is not waited for', async (t) => {
   const never = new Promise<never>(() => undefined);
-  const folder = t.testdir({});
-  const { run, lease, said } = scene(`echo $$ > ${folder}/pid; exec sleep 600`);
+  const directory = t.testdir({});
+  const { run, lease, said } = scene(`echo $$ > ${directory}/pid; exec sleep 600`);
   lease.release = () => never;
   const fatal: unknown[] = [];
   const status = runUnderLock({ ...run, close: () => never, onSignalled: (by) => fatal.push(by) });
-  await pidIn(path.join(folder, 'pid'));
+  await pidIn(path.join(directory, 'pid'));
   process.kill(process.pid, 'SIGUSR2');
   t.equal(await status, 128 + constants.signals.SIGUSR2);
   t.strictSame(fatal, [null]);
@@ -335,14 +337,14 @@ t.test('after a signal, a cluster that does not answer is not waited for', async
 });
 
 t.test('a child in a process group of its own is ended with the session', async (t) => {
-  const folder = t.testdir({});
+  const directory = t.testdir({});
   const { run, lease } = scene(
     // timeout(1) puts itself and its command into a new process group.
-    `timeout 600 sh -c 'trap "" TERM HUP; echo $$ > ${folder}/pid; ` +
+    `timeout 600 sh -c 'trap "" TERM HUP; echo $$ > ${directory}/pid; ` +
       `while :; do sleep 0.02; done' & wait`,
   );
   const status = runUnderLock(run);
-  const pid = await pidIn(path.join(folder, 'pid'));
+  const pid = await pidIn(path.join(directory, 'pid'));
   const place = readProcess(pid)!;
   t.not(place.group, place.session, 'its group is not that of the watchdog');
   lease.lossController.abort();
@@ -351,10 +353,10 @@ t.test('a child in a process group of its own is ended with the session', async 
 });
 
 t.test('a stopped command is ended too', async (t) => {
-  const folder = t.testdir({});
-  const { run, lease } = scene(`echo $$ > ${folder}/pid; while :; do sleep 0.02; done`);
+  const directory = t.testdir({});
+  const { run, lease } = scene(`echo $$ > ${directory}/pid; while :; do sleep 0.02; done`);
   const status = runUnderLock(run);
-  const pid = await pidIn(path.join(folder, 'pid'));
+  const pid = await pidIn(path.join(directory, 'pid'));
   process.kill(pid, 'SIGSTOP');
   await waitFor('the command to stop', () => stateOf(pid) === 'T');
   lease.lossController.abort();
@@ -363,13 +365,13 @@ t.test('a stopped command is ended too', async (t) => {
 });
 
 t.test('a killed watchdog: the CLI ends the command', async (t) => {
-  const folder = t.testdir({});
+  const directory = t.testdir({});
   const { run, lease, failed } = scene(
-    `echo $PPID > ${folder}/watchdog; echo $$ > ${folder}/pid; while :; do sleep 0.02; done`,
+    `echo $PPID > ${directory}/watchdog; echo $$ > ${directory}/pid; while :; do sleep 0.02; done`,
   );
   const status = runUnderLock(run);
-  const watchdog = await pidIn(path.join(folder, 'watchdog'));
-  const pid = await pidIn(path.join(folder, 'pid'));
+  const watchdog = await pidIn(path.join(directory, 'watchdog'));
+  const pid = await pidIn(path.join(directory, 'pid'));
   process.kill(watchdog, 'SIGKILL');
   t.equal(await status, ExitCode.Fault);
   matchExactly(t, failed, [['WATCHDOG_KILLED', /the command was ended/]]);
@@ -385,24 +387,24 @@ function startProcess(ttlMs: number, script: string): ChildProcess {
 }
 
 t.test('kill -9 of the CLI ends the command at once', async (t) => {
-  const folder = t.testdir({});
-  const cli = startProcess(60_000, `echo $$ > ${folder}/pid; while :; do sleep 0.02; done`);
-  const pid = await pidIn(path.join(folder, 'pid'));
+  const directory = t.testdir({});
+  const cli = startProcess(60_000, `echo $$ > ${directory}/pid; while :; do sleep 0.02; done`);
+  const pid = await pidIn(path.join(directory, 'pid'));
   cli.kill('SIGKILL');
   const ending = waitFor('the command to end', () => !isAlive(pid));
   await t.resolves(ending, 'the clock has not moved, so no deadline has ended it');
 });
 
 t.test('SIGTSTP stops the job with the CLI, and SIGCONT continues both', async (t) => {
-  const folder = t.testdir({});
+  const directory = t.testdir({});
   const file = compiledFile('test/unit/cli/lock-run-process.ts');
-  const job = `echo $$ > ${folder}/pid; exec sleep 600`;
+  const job = `echo $$ > ${directory}/pid; exec sleep 600`;
   // With set -m the CLI has its own group in the shell's session, so the kernel lets it stop.
-  const script = `set -m; "$@" & echo $! > ${folder}/cli; read -r line; kill -9 $!`;
+  const script = `set -m; "$@" & echo $! > ${directory}/cli; read -r line; kill -9 $!`;
   const args = ['-c', script, 'bash', process.execPath, file, '60000', '/bin/sh', '-c', job];
   const shell = spawn('bash', args, { stdio: ['pipe', 'ignore', 'ignore'], detached: true });
   t.teardown(() => shell.stdin.end());
-  const pids = [await pidIn(path.join(folder, 'cli')), await pidIn(path.join(folder, 'pid'))];
+  const pids = [await pidIn(path.join(directory, 'cli')), await pidIn(path.join(directory, 'pid'))];
   process.kill(pids[0]!, 'SIGTSTP');
   await t.resolves(waitFor('both to stop', () => pids.every((pid) => stateOf(pid) === 'T')));
   process.kill(pids[0]!, 'SIGCONT');
@@ -410,12 +412,12 @@ t.test('SIGTSTP stops the job with the CLI, and SIGCONT continues both', async (
 });
 
 t.test('a stopped CLI: the command is gone when the last deadline comes', async (t) => {
-  const folder = t.testdir({});
-  const cli = startProcess(TTL_MS, stubborn(folder));
-  const pid = await pidIn(path.join(folder, 'pid'));
+  const directory = t.testdir({});
+  const cli = startProcess(TTL_MS, stubborn(directory));
+  const pid = await pidIn(path.join(directory, 'pid'));
   cli.kill('SIGSTOP');
   await waitFor('the CLI to stop', () => stateOf(cli.pid!) === 'T');
-  await runOutLease(t, folder, pid);
+  await runOutLease(t, directory, pid);
   const status = new Promise((resolve) => cli.once('exit', resolve));
   cli.kill('SIGCONT');
   t.equal(await status, ExitCode.Lost);

@@ -40,7 +40,7 @@ t.test('a complete command line gives members by id and plain defaults', async (
   t.same(options.members[0]?.client, { host: '127.0.0.1', port: 7401 });
   matchExactly(t, options, {
     nodeId: 2,
-    dataFolder: '/data',
+    dataDirectory: '/data',
     bootstrap: false,
     zone: '',
     logLevel: 'info',

@@ -42,7 +42,7 @@ t.test('a commit is built once, and runs its own benchmark', async (t) => {
   commit('echo built >> builds');
   buildCommit('HEAD', root);
   const build = buildCommit('main', root);
-  t.equal(readFileSync(path.join(build.folder, 'builds'), 'utf8'), 'built\n');
+  t.equal(readFileSync(path.join(build.directory, 'builds'), 'utf8'), 'built\n');
   const report = runOwnBenchmark(build, ['--profile', 'hot']);
   matchExactly(t, report, {
     commit: build.commit,

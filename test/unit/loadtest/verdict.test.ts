@@ -9,9 +9,9 @@ import { logCheck } from '../../../loadtest/verdict.js';
 import { EntryKind } from '../../../src/core/raft/message.js';
 import { CommandKind } from '../../../src/schema/commands.js';
 import { ErrorCode, OutcomeCode } from '../../../src/schema/errors.js';
-import { keepSegments } from '../../../src/storage/history/history-folder.js';
+import { keepSegments } from '../../../src/storage/history/history-directory.js';
 import { RECORD_HEADER_BYTES, viewOf, writeHeader } from '../../../src/storage/log/record.js';
-import { listSegments, segmentFolder } from '../../../src/storage/log/segment-files.js';
+import { listSegments, segmentDirectory } from '../../../src/storage/log/segment-files.js';
 import { openSegmentedLog } from '../../../src/storage/log/verify.js';
 import { EntryWriter } from '../../../src/wire/disk/entry.js';
 import { OutBuffer } from '../../../src/wire/msgpack/out-buffer.js';
@@ -39,9 +39,9 @@ const acquire: PackValue[] = [CommandKind.Acquire, 1, ID, null, null, 'a'];
 const renew: PackValue[] = [CommandKind.Renew, null, null, null, null, ID];
 
 // Segments so small that the entries lie in several.
-const folder = path.join(data, 'log');
-mkdirSync(folder);
-const { log } = openSegmentedLog(folder, 1_000, null, { onProgress: () => undefined });
+const directory = path.join(data, 'log');
+mkdirSync(directory);
+const { log } = openSegmentedLog(directory, 1_000, null, { onProgress: () => undefined });
 for (let index = 1; index <= 40; index += 1) {
   const operations = index % 4 === 0 ? [] : [acquire, acquire, renew];
   log.append(index, record(operations));
@@ -99,10 +99,10 @@ t.test(
 
 t.test('what compaction has moved to the history is counted, and once', async (t) => {
   const whole = countLog(data);
-  const [first = 0, second = 0] = listSegments(folder);
+  const [first = 0, second = 0] = listSegments(directory);
   t.ok(second > first);
   keepSegments(data, second);
   t.same(countLog(data), whole, 'under both names');
-  rmSync(segmentFolder(folder, first), { recursive: true });
+  rmSync(segmentDirectory(directory, first), { recursive: true });
   t.same(countLog(data), whole, 'dropped from the log');
 });

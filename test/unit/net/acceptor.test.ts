@@ -18,10 +18,10 @@ import { type Pem, TestCa, writePem } from '../../cluster/harness/tls.js';
 import { waitFor } from '../../cluster/harness/wait-for.js';
 
 const host = '127.0.0.1';
-const folder = t.testdir();
+const directory = t.testdir();
 const ca = await TestCa.create();
 const certificate = await checkNodeCertificate(
-  await readTlsFiles(writePem(folder, await ca.node(1))),
+  await readTlsFiles(writePem(directory, await ca.node(1))),
   1,
 );
 
@@ -176,7 +176,7 @@ t.test('the peer port serves a backup client only with permission', async (t) =>
     clusterFeatureLevel: 1,
   };
   server.setValidator({ hello, judge: (each) => judgeBackup(each, membership), onMessage: String });
-  server.snapshotSender = new SnapshotSender(folder, 0);
+  server.snapshotSender = new SnapshotSender(directory, 0);
   const trusting = { ca: ca.pair.cert };
   const cases = [
     [trusting, undefined, false],

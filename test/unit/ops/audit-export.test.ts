@@ -94,7 +94,7 @@ t.test(
   },
 );
 
-/** A file of dead letters in a folder of its own. */
+/** A file of dead letters in a directory of its own. */
 function lettersOf(t: Test, ...revisions: number[]): string {
   const file = path.join(t.testdir({}), 'dead');
   for (const revision of revisions) addLetter(file, { reason: 'x', event: event(revision) });

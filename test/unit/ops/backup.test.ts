@@ -7,9 +7,9 @@ import { judgeBackup } from '../../../src/net/peers/membership.js';
 import { PeerServer } from '../../../src/net/peers/peer-server.js';
 import { fetchSnapshot } from '../../../src/net/peers/snapshot-client.js';
 import { type BackupPlan, takeBackup } from '../../../src/ops/recovery/backup.js';
-import { checkBackup } from '../../../src/storage/backup/backup-folder.js';
+import { checkBackup } from '../../../src/storage/backup/backup-directory.js';
+import { snapshotPath } from '../../../src/storage/snapshots/snapshot-directory.js';
 import { chunkFile, SnapshotFiles } from '../../../src/storage/snapshots/snapshot-files.js';
-import { snapshotPath } from '../../../src/storage/snapshots/snapshot-folder.js';
 import { SnapshotSender } from '../../../src/storage/snapshots/snapshot-sender.js';
 import { encodeBootstrap } from '../../../src/wire/disk/bootstrap-record.js';
 import { PEER_VERSION } from '../../../src/wire/peer/messages.js';
@@ -27,9 +27,9 @@ const DISK_ID = new Uint8Array(16).fill(1);
  */
 async function node(t: Test, { isBootstrapped = true, makes = true } = {}) {
   useVirtualTime(t);
-  const dataFolder = path.join(t.testdir({}), 'node');
+  const dataDirectory = path.join(t.testdir({}), 'node');
   const wanted: number[] = [];
-  const snapshotSender = new SnapshotSender(dataFolder, 0);
+  const snapshotSender = new SnapshotSender(dataDirectory, 0);
   const record = bootstrapRecordOf(DISK_ID);
   const server = new PeerServer({
     host: '127.0.0.1',
@@ -62,7 +62,7 @@ async function node(t: Test, { isBootstrapped = true, makes = true } = {}) {
     wanted.push(leastIndex);
     if (!makes || snapshotSender.index !== 0) return;
     const machine = machineWith(INDEX);
-    const files = new SnapshotFiles(snapshotPath(dataFolder, INDEX));
+    const files = new SnapshotFiles(snapshotPath(dataDirectory, INDEX));
     machine.writeSnapshot(5_000, (chunk) => files.add(chunk));
     files.finish({
       clusterId: CLUSTER_ID,
@@ -79,7 +79,7 @@ async function node(t: Test, { isBootstrapped = true, makes = true } = {}) {
   const notes: string[] = [];
   const onNote = (text: string) => notes.push(text);
   const plan: BackupPlan = { to, peers: [address], leastIndex: 150, waitMs: 5_000, onNote };
-  return { server, dataFolder, snapshotSender, wanted, plan, to, address, notes, hello };
+  return { server, dataDirectory, snapshotSender, wanted, plan, to, address, notes, hello };
 }
 
 t.test('a snapshot that is not there yet is asked for, fetched, checked and named', async (t) => {
@@ -121,16 +121,16 @@ t.test(
 t.test('a node that is not bootstrapped, or of another cluster, gives nothing', async (t) => {
   const { plan } = await node(t, { isBootstrapped: false });
   await t.rejects(takeBackup({ ...plan, waitMs: 0 }), { message: /it is not bootstrapped/ });
-  const { dataFolder, address, hello } = await node(t);
+  const { dataDirectory, address, hello } = await node(t);
   const other = { ...hello, clusterId: new Uint8Array(16).fill(8), diskId: DISK_ID };
-  const task = { dataFolder, address, hello: other, leastIndex: 1, isBackup: true };
+  const task = { dataDirectory, address, hello: other, leastIndex: 1, isBackup: true };
   await t.rejects(fetchSnapshot(task), /refuses this node.*of cluster 08/);
 });
 
 t.test('a chunk that is damaged on the node never becomes a backup', async (t) => {
-  const { plan, to, server, dataFolder } = await node(t);
+  const { plan, to, server, dataDirectory } = await node(t);
   server.onSnapshotWanted!(plan.leastIndex);
-  flipAt(chunkFile(snapshotPath(dataFolder, INDEX), 1), 10);
+  flipAt(chunkFile(snapshotPath(dataDirectory, INDEX), 1), 10);
   await t.rejects(takeBackup({ ...plan, waitMs: 0 }), {
     code: 'NO_SNAPSHOT',
     message: /chunk-000001 has a wrong checksum/,

@@ -247,7 +247,7 @@ function record(checks: readonly Check[], after: Service) {
       longestGapMs: 12,
     },
     repeated: { retries: 1, resends: 2 },
-    folder: '',
+    directory: '',
   });
 }
 

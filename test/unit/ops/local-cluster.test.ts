@@ -15,14 +15,14 @@ import {
 import { formatTable } from '../../../src/ops/terminal/output.js';
 import { parseServeOptions } from '../cli/serve-arguments.js';
 
-t.test('node i: clients 7400 + i, HTTP 7500 + i, peers 7600 + i, folder node-i', async (t) => {
+t.test('node i: clients 7400 + i, HTTP 7500 + i, peers 7600 + i, directory node-i', async (t) => {
   const nodes = localNodes('/data', 7_400);
   t.equal(nodes.length, 5);
-  for (const { nodeId, client, http, peer, dataFolder } of nodes) {
+  for (const { nodeId, client, http, peer, dataDirectory } of nodes) {
     t.equal(client.port, 7_400 + nodeId);
     t.equal(http.port, 7_500 + nodeId);
     t.equal(peer.port, 7_600 + nodeId);
-    t.equal(dataFolder, `/data/node-${nodeId}`);
+    t.equal(dataDirectory, `/data/node-${nodeId}`);
   }
   t.match(clientAddresses(nodes), /^127\.0\.0\.1:7401,.*,127\.0\.0\.1:7405$/);
 });
@@ -59,41 +59,41 @@ t.test('the words for a node are options that serve accepts', async (t) => {
 });
 
 function fill(node: LocalNode): void {
-  mkdirSync(node.dataFolder, { recursive: true });
-  writeFileSync(path.join(node.dataFolder, 'file'), 'x');
+  mkdirSync(node.dataDirectory, { recursive: true });
+  writeFileSync(path.join(node.dataDirectory, 'file'), 'x');
 }
 
 t.test(
-  'dev bootstraps when all five folders are empty, or a bootstrap was interrupted',
+  'dev bootstraps when all five directories are empty, or a bootstrap was interrupted',
   async (t) => {
-    const folder = t.testdir({});
-    const nodes = localNodes(folder, 20_000);
-    t.ok(planDev(folder, nodes).isBootstrapping, 'nothing is there');
-    for (const node of nodes) mkdirSync(node.dataFolder);
-    t.ok(planDev(folder, nodes).isBootstrapping, 'empty folders');
+    const directory = t.testdir({});
+    const nodes = localNodes(directory, 20_000);
+    t.ok(planDev(directory, nodes).isBootstrapping, 'nothing is there');
+    for (const node of nodes) mkdirSync(node.dataDirectory);
+    t.ok(planDev(directory, nodes).isBootstrapping, 'empty folders');
     fill(nodes[0]!);
-    t.ok(planDev(folder, nodes).isBootstrapping, 'the mark of the first decision stands');
+    t.ok(planDev(directory, nodes).isBootstrapping, 'the mark of the first decision stands');
   },
 );
 
-t.test('dev does not found over data: a majority of good folders starts alone', async (t) => {
-  const folder = t.testdir({});
-  const nodes = localNodes(folder, 20_000);
+t.test('dev does not found over data: a majority of good directories starts alone', async (t) => {
+  const directory = t.testdir({});
+  const nodes = localNodes(directory, 20_000);
   const [one, two, three, ...others] = nodes;
   for (const node of [one, two, three]) fill(node!);
-  const plan = planDev(folder, nodes);
+  const plan = planDev(directory, nodes);
   t.notOk(plan.isBootstrapping);
   t.same(plan.started, [one, two, three]);
   t.same(plan.wiped, others);
   for (const node of others) fill(node);
-  t.same(planDev(folder, nodes), { isBootstrapping: false, started: nodes, wiped: [] });
+  t.same(planDev(directory, nodes), { isBootstrapping: false, started: nodes, wiped: [] });
 });
 
-t.test('dev refuses a minority of good folders, and warns of the tokens', async (t) => {
-  const folder = t.testdir({});
-  const nodes = localNodes(folder, 20_000);
+t.test('dev refuses a minority of good directories, and warns of the tokens', async (t) => {
+  const directory = t.testdir({});
+  const nodes = localNodes(directory, 20_000);
   for (const node of nodes.slice(0, 2)) fill(node);
-  t.throws(() => planDev(folder, nodes), {
+  t.throws(() => planDev(directory, nodes), {
     code: 'FOLDER_WIPED',
     message: /restore node-3, node-4, node-5 .*counts its tokens from 1 again/,
   });

@@ -6,12 +6,12 @@ import t, { type Test } from 'tap';
 import { PeerServer } from '../../../src/net/peers/peer-server.js';
 import { fetchFrom } from '../../../src/ops/recovery/repair.js';
 import { readIdentity } from '../../../src/storage/scrub/state-check.js';
-import { SnapshotFiles } from '../../../src/storage/snapshots/snapshot-files.js';
 import {
   draftPath,
   incomingPath,
   publishSnapshot,
-} from '../../../src/storage/snapshots/snapshot-folder.js';
+} from '../../../src/storage/snapshots/snapshot-directory.js';
+import { SnapshotFiles } from '../../../src/storage/snapshots/snapshot-files.js';
 import { SnapshotSender } from '../../../src/storage/snapshots/snapshot-sender.js';
 import { PEER_VERSION, PeerVerdict } from '../../../src/wire/peer/messages.js';
 import { matchExactly } from '../../repo/match-exactly.js';
@@ -21,14 +21,14 @@ import { CLUSTER_ID, machineWith } from '../storage/snapshots/snapshot-maker.js'
 const INDEX = 60;
 
 /** A member that sends a snapshot of INDEX; `digest`: what its manifest says. */
-async function member(t: Test, folder: string, digest: string) {
+async function member(t: Test, directory: string, digest: string) {
   const machine = machineWith(INDEX);
-  const files = new SnapshotFiles(draftPath(folder, INDEX));
+  const files = new SnapshotFiles(draftPath(directory, INDEX));
   machine.writeSnapshot(500, (chunk) => files.add(chunk));
   const { now: stampMs, revision } = machine;
   const state = { clusterId: CLUSTER_ID, index: INDEX, term: 1, stampMs, revision };
   files.finish({ ...state, digest: digest || machine.digest() });
-  publishSnapshot(folder, files.folder, INDEX);
+  publishSnapshot(directory, files.directory, INDEX);
   const identity = () => ({
     nodeId: 2,
     diskId: new Uint8Array(16),
@@ -43,7 +43,7 @@ async function member(t: Test, folder: string, digest: string) {
     onNote: () => undefined,
   });
   const port = await server.listen();
-  server.snapshotSender = new SnapshotSender(folder, INDEX);
+  server.snapshotSender = new SnapshotSender(directory, INDEX);
   const diskId = new Uint8Array(16).fill(2);
   const asked: number[] = [];
   server.setValidator({
@@ -61,17 +61,17 @@ async function member(t: Test, folder: string, digest: string) {
 async function setUp(t: Test, digest = '') {
   const parent = t.testdir({});
   const { address, asked } = await member(t, path.join(parent, 'member'), digest);
-  const dataFolder = await makeFixture(t, { last: 20, folder: path.join(parent, 'own') });
-  const { state, bootstrapRecord } = readIdentity(dataFolder);
-  const task = { dataFolder, state: state!, bootstrapRecord: bootstrapRecord! };
-  return { address, asked, task, dataFolder };
+  const dataDirectory = await makeFixture(t, { last: 20, directory: path.join(parent, 'own') });
+  const { state, bootstrapRecord } = readIdentity(dataDirectory);
+  const task = { dataDirectory, state: state!, bootstrapRecord: bootstrapRecord! };
+  return { address, asked, task, dataDirectory };
 }
 
 t.test('the snapshot is fetched as this node, and lies ready', async (t) => {
-  const { address, asked, task, dataFolder } = await setUp(t);
+  const { address, asked, task, dataDirectory } = await setUp(t);
   const manifest = await fetchFrom({ ...task, leastIndex: INDEX }, address);
   matchExactly(t, manifest, { index: INDEX, digest: machineWith(INDEX).digest() });
-  t.ok(fs.existsSync(path.join(incomingPath(dataFolder, INDEX), 'MANIFEST')));
+  t.ok(fs.existsSync(path.join(incomingPath(dataDirectory, INDEX), 'MANIFEST')));
   t.strictSame(asked, [1]);
 });
 
@@ -82,8 +82,8 @@ t.test('one that is too old is not taken', async (t) => {
 });
 
 t.test('one that gives another state than it says is refused and forgotten', async (t) => {
-  const { address, task, dataFolder } = await setUp(t, '0'.repeat(32));
+  const { address, task, dataDirectory } = await setUp(t, '0'.repeat(32));
   const asking = fetchFrom({ ...task, leastIndex: INDEX }, address);
   await t.rejects(asking, { message: /its snapshot has digest [0-9a-f]{32}, wanted 000/ });
-  t.notOk(fs.existsSync(incomingPath(dataFolder, INDEX)));
+  t.notOk(fs.existsSync(incomingPath(dataDirectory, INDEX)));
 });

@@ -244,7 +244,7 @@ t.test('the data directory of another member is refused at the start', async (t)
   await t.rejects(stranger.start(false), BootstrapRefused);
 });
 
-t.test('two members with one disk id are a copied folder', async (t) => {
+t.test('two members with one disk id are a copied directory', async (t) => {
   const net = new Net(3);
   net.world(3).diskId = net.world(1).diskId;
   const error = await net

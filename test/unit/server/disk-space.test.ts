@@ -138,22 +138,22 @@ t.test('a ballast that cannot be made is told, and tried again after a pause', a
   t.equal(disk.ballastBytes, WHOLE);
 });
 
-function blocksOf(folder: string): number {
-  return fs.statSync(path.join(folder, 'ballast')).blocks * 512;
+function blocksOf(directory: string): number {
+  return fs.statSync(path.join(directory, 'ballast')).blocks * 512;
 }
 
 t.test('on a real disk it takes its room, however it is made', async (t: Test) => {
-  const folder = t.testdir({});
-  t.equal(giveBallastBack(folder), false, 'there is none');
-  t.equal((await readSpace(folder)).ballastBytes, 0);
-  await spaceDevice(folder).grow(3 * MIB);
-  t.equal((await readSpace(folder)).ballastBytes, 3 * MIB);
-  t.ok(blocksOf(folder) >= 3 * MIB, 'in blocks');
-  const file = path.join(folder, 'ballast');
+  const directory = t.testdir({});
+  t.equal(giveBallastBack(directory), false, 'there is none');
+  t.equal((await readSpace(directory)).ballastBytes, 0);
+  await spaceDevice(directory).grow(3 * MIB);
+  t.equal((await readSpace(directory)).ballastBytes, 3 * MIB);
+  t.ok(blocksOf(directory) >= 3 * MIB, 'in blocks');
+  const file = path.join(directory, 'ballast');
   fs.truncateSync(file, MIB + 1);
   await writeBallast(file, 3 * MIB);
-  t.equal((await readSpace(folder)).ballastBytes, 3 * MIB, 'written from where it ended');
-  t.ok(blocksOf(folder) >= 3 * MIB);
-  t.equal(giveBallastBack(folder), true);
-  t.equal((await readSpace(folder)).ballastBytes, 0);
+  t.equal((await readSpace(directory)).ballastBytes, 3 * MIB, 'written from where it ended');
+  t.ok(blocksOf(directory) >= 3 * MIB);
+  t.equal(giveBallastBack(directory), true);
+  t.equal((await readSpace(directory)).ballastBytes, 0);
 });

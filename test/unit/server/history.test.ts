@@ -7,14 +7,14 @@ import type { HistoryPage, SnapshotEvents } from '../../../src/replica/ports.js'
 import { defaultSettings } from '../../../src/schema/settings.js';
 import { NodeHistory } from '../../../src/server/shard/history.js';
 import { NodeSnapshots, type NodeSnapshotsOptions } from '../../../src/server/shard/snapshots.js';
-import { historyFolder, keepSegments } from '../../../src/storage/history/history-folder.js';
+import { historyDirectory, keepSegments } from '../../../src/storage/history/history-directory.js';
 import { openLog } from '../../../src/storage/log/log.js';
-import { readManifest, SnapshotFiles } from '../../../src/storage/snapshots/snapshot-files.js';
 import {
   draftPath,
   incomingPath,
   publishSnapshot,
-} from '../../../src/storage/snapshots/snapshot-folder.js';
+} from '../../../src/storage/snapshots/snapshot-directory.js';
+import { readManifest, SnapshotFiles } from '../../../src/storage/snapshots/snapshot-files.js';
 import { LogDriver } from '../../conformance/log-driver.js';
 import { damageEntry } from '../storage/scrub/scrub-fixture.js';
 import { CLUSTER_ID, lockEntry, machineWith } from '../storage/snapshots/snapshot-maker.js';
@@ -28,9 +28,9 @@ const NO_POOL = {
 t.test(
   'pages come from the log, sealed when it must be; damage is told and given up',
   async (t) => {
-    const dataFolder = t.testdir({});
+    const dataDirectory = t.testdir({});
     const { log, state } = await openLog({
-      folder: dataFolder,
+      directory: dataDirectory,
       nodeId: 1,
       onFatal: (reason) => t.fail(reason),
     });
@@ -47,7 +47,7 @@ t.test(
     const waiting = new Map<number, (page: HistoryPage | null) => void>();
     const history = new NodeHistory(
       {
-        dataFolder,
+        dataDirectory,
         clusterId: CLUSTER_ID,
         settings: defaultSettings(),
         log: { seal },
@@ -97,7 +97,7 @@ t.test(
     t.equal((await read(101, 101))?.rows.length, 1);
     t.equal(seals, 2, 'sealed anew for what came behind it');
 
-    damageEntry(dataFolder, 30);
+    damageEntry(dataDirectory, 30);
     history.onInstalled(); // forgets the places that have read it already
     t.equal(history.isGivenUp, false);
     t.equal(await read(1, 101), null);
@@ -111,15 +111,19 @@ t.test(
 t.test(
   'after an install it begins with the snapshot, though the old log is still there',
   async (t) => {
-    const dataFolder = t.testdir({});
-    const opened = await openLog({ folder: dataFolder, nodeId: 1, onFatal: (why) => t.fail(why) });
+    const dataDirectory = t.testdir({});
+    const opened = await openLog({
+      directory: dataDirectory,
+      nodeId: 1,
+      onFatal: (why) => t.fail(why),
+    });
     const { log, state } = opened;
     t.teardown(() => log.close());
     const driver = new LogDriver({ log, state, setEvents: log.setEvents.bind(log) });
     await driver.append({ entries: [lockEntry(1), lockEntry(2)] });
     const history = new NodeHistory(
       {
-        dataFolder,
+        dataDirectory,
         clusterId: CLUSTER_ID,
         settings: defaultSettings(),
         log,
@@ -132,46 +136,50 @@ t.test(
     t.teardown(() => history.close());
     t.equal(history.oldestRevision, 1);
     const machine = machineWith(50);
-    const files = new SnapshotFiles(draftPath(dataFolder, 50));
+    const files = new SnapshotFiles(draftPath(dataDirectory, 50));
     machine.writeSnapshot(10_000, (chunk) => files.add(chunk));
     const { now: stampMs, revision } = machine;
     const named = { clusterId: CLUSTER_ID, index: 50, term: 1, stampMs, revision };
     files.finish({ ...named, digest: machine.digest() });
-    publishSnapshot(dataFolder, files.folder, 50);
+    publishSnapshot(dataDirectory, files.directory, 50);
     history.onInstalled();
     t.equal(history.oldestRevision, 51, 'the entries before it are about to go');
   },
 );
 
 t.test('a node that dies as a fetched snapshot counts keeps no history with a gap', async (t) => {
-  const dataFolder = t.testdir({});
-  const opened = await openLog({ folder: dataFolder, nodeId: 1, onFatal: (why) => t.fail(why) });
+  const dataDirectory = t.testdir({});
+  const opened = await openLog({
+    directory: dataDirectory,
+    nodeId: 1,
+    onFatal: (why) => t.fail(why),
+  });
   const { log, state } = opened;
   t.teardown(() => log.close());
   const driver = new LogDriver({ log, state, setEvents: log.setEvents.bind(log) });
   await driver.append({ entries: [lockEntry(1)] });
   await log.seal();
   await driver.append({ entries: [lockEntry(2)] });
-  keepSegments(dataFolder, 2);
-  t.ok(fs.existsSync(historyFolder(dataFolder)));
+  keepSegments(dataDirectory, 2);
+  t.ok(fs.existsSync(historyDirectory(dataDirectory)));
   const machine = machineWith(50);
-  const files = new SnapshotFiles(incomingPath(dataFolder, 50));
+  const files = new SnapshotFiles(incomingPath(dataDirectory, 50));
   machine.writeSnapshot(10_000, (chunk) => files.add(chunk));
   const { now: stampMs, revision } = machine;
   const named = { clusterId: CLUSTER_ID, index: 50, term: 1, stampMs, revision };
   files.finish({ ...named, digest: machine.digest() });
   const logger = createLogger('info', {}, { write: () => undefined });
-  const node = { dataFolder, clusterId: CLUSTER_ID, settings: defaultSettings(), log, logger };
+  const node = { dataDirectory, clusterId: CLUSTER_ID, settings: defaultSettings(), log, logger };
   const events = { onHistory: () => undefined };
   const history = new NodeHistory({ ...node, pool: NO_POOL, bytesMax: 1 }, events);
   const lastJob = await new Promise((die) => {
     const pool = {
-      fetch: () => Promise.resolve({ manifest: readManifest(files.folder) }),
+      fetch: () => Promise.resolve({ manifest: readManifest(files.directory) }),
       run: (job: string) => new Promise(() => die(job)),
     };
     const parts = { ...node, history, pool, hashSeeds: new Uint32Array(2), addressOf: () => ({}) };
     new NodeSnapshots(parts as unknown as NodeSnapshotsOptions, {} as SnapshotEvents).fetch(2, 50);
   });
   t.equal(lastJob, 'publishFetched');
-  t.notOk(fs.existsSync(historyFolder(dataFolder)));
+  t.notOk(fs.existsSync(historyDirectory(dataDirectory)));
 });

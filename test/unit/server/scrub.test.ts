@@ -5,10 +5,10 @@ import path from 'node:path';
 import t, { type Test } from 'tap';
 import { createLogger } from '../../../src/observe/logger.js';
 import { NodeScrub, type NodeScrubOptions } from '../../../src/server/shard/scrub.js';
-import { historyFolder } from '../../../src/storage/history/history-folder.js';
-import { segmentFolder } from '../../../src/storage/log/segment-files.js';
+import { historyDirectory } from '../../../src/storage/history/history-directory.js';
+import { segmentDirectory } from '../../../src/storage/log/segment-files.js';
+import { snapshotPath } from '../../../src/storage/snapshots/snapshot-directory.js';
 import { chunkFile } from '../../../src/storage/snapshots/snapshot-files.js';
-import { snapshotPath } from '../../../src/storage/snapshots/snapshot-folder.js';
 import { waitFor } from '../../cluster/harness/wait-for.js';
 import { matchExactly } from '../../repo/match-exactly.js';
 import { sized } from '../../repo/size.js';
@@ -30,11 +30,11 @@ interface Line {
   readonly [field: string]: unknown;
 }
 
-function scrubOf(t: Test, dataFolder: string, options: Partial<NodeScrubOptions> = {}) {
+function scrubOf(t: Test, dataDirectory: string, options: Partial<NodeScrubOptions> = {}) {
   const lines: Line[] = [];
   const write = (line: string) => lines.push(JSON.parse(line) as Line);
   const scrub = new NodeScrub({
-    dataFolder,
+    dataDirectory,
     bytesPerSecond: FAST,
     pauseMs: 1_000_000,
     seal: async () => undefined,
@@ -58,13 +58,16 @@ function scrubOf(t: Test, dataFolder: string, options: Partial<NodeScrubOptions>
 const USUAL = { snapshots: [150, 400], last: 620 };
 
 t.test('everything but what is being written is read, and a sound disk has no fault', async (t) => {
-  const { folder, log } = await openFixture(t, USUAL);
+  const { directory, log } = await openFixture(t, USUAL);
   t.teardown(() => log.close());
-  const { pass, lines, scrub } = scrubOf(t, folder, { seal: () => log.seal() });
+  const { pass, lines, scrub } = scrubOf(t, directory, { seal: () => log.seal() });
   matchExactly(t, scrub.status, { passes: 0, isEnabled: true, isRunning: false, faults: [] });
   const { faults, segments, snapshots, bytes } = await pass();
   t.strictSame(faults, []);
-  const kept = new Set([...segmentsOf(logOf(folder)), ...segmentsOf(historyFolder(folder))]);
+  const kept = new Set([
+    ...segmentsOf(logOf(directory)),
+    ...segmentsOf(historyDirectory(directory)),
+  ]);
   t.equal(segments, kept.size - 1, 'the newest is being written');
   t.equal(snapshots, 2);
   t.ok(bytes > 20_000, `${bytes} bytes`);
@@ -74,14 +77,14 @@ t.test('everything but what is being written is read, and a sound disk has no fa
 });
 
 t.test('damage in log, history and snapshot is told by file, index and range', async (t) => {
-  const { folder, log } = await openFixture(t, USUAL);
+  const { directory, log } = await openFixture(t, USUAL);
   t.teardown(() => log.close());
-  const { pass, lines } = scrubOf(t, folder, { seal: () => log.seal() });
+  const { pass, lines } = scrubOf(t, directory, { seal: () => log.seal() });
   await pass();
   lines.length = 0;
-  const history = damageEntry(folder, 60);
-  const segment = damageEntry(folder, 500);
-  const chunk = chunkFile(snapshotPath(folder, 400), 1);
+  const history = damageEntry(directory, 60);
+  const segment = damageEntry(directory, 500);
+  const chunk = chunkFile(snapshotPath(directory, 400), 1);
   flipAt(chunk, 40);
   const { faults } = await pass();
   matchExactly(t, faults, [
@@ -101,11 +104,11 @@ t.test('damage in log, history and snapshot is told by file, index and range', a
 });
 
 t.test('a segment that is gone, emptied or cut short is told', async (t) => {
-  const { folder, log } = await openFixture(t, { last: 620 });
+  const { directory, log } = await openFixture(t, { last: 620 });
   t.teardown(() => log.close());
-  const { pass } = scrubOf(t, folder, { seal: () => log.seal() });
-  const [, second = 0, third = 0, fourth = 0] = segmentsOf(logOf(folder));
-  const place = segmentFolder(logOf(folder), third);
+  const { pass } = scrubOf(t, directory, { seal: () => log.seal() });
+  const [, second = 0, third = 0, fourth = 0] = segmentsOf(logOf(directory));
+  const place = segmentDirectory(logOf(directory), third);
   const data = path.join(place, 'data.mdb');
   const saved = fs.readFileSync(data);
   fs.truncateSync(data, 5_000);
@@ -116,10 +119,10 @@ t.test('a segment that is gone, emptied or cut short is told', async (t) => {
   matchExactly(t, (await pass()).faults, [{ file: place, found: /data.mdb is missing/ }]);
   fs.rmSync(place, { recursive: true });
   const missing = new RegExp(`records ${third} to ${fourth - 1} are missing before`);
-  const next = segmentFolder(logOf(folder), fourth);
+  const next = segmentDirectory(logOf(directory), fourth);
   matchExactly(t, (await pass()).faults, [{ file: next, index: third, found: missing }]);
   fs.mkdirSync(place);
-  fs.copyFileSync(path.join(segmentFolder(logOf(folder), second), 'data.mdb'), data);
+  fs.copyFileSync(path.join(segmentDirectory(logOf(directory), second), 'data.mdb'), data);
   const { faults } = await pass();
   matchExactly(t, faults[0], { file: place, index: second, found: /out of place, wanted/ });
   fs.writeFileSync(data, saved);
@@ -127,10 +130,10 @@ t.test('a segment that is gone, emptied or cut short is told', async (t) => {
 });
 
 t.test('a pass stands still while the node is behind, and one can be asked for', async (t) => {
-  const { folder, log } = await openFixture(t, { last: 3_000 });
+  const { directory, log } = await openFixture(t, { last: 3_000 });
   t.teardown(() => log.close());
   let isBehind = true;
-  const { scrub } = scrubOf(t, folder, {
+  const { scrub } = scrubOf(t, directory, {
     seal: () => log.seal(),
     isBehind: () => isBehind,
     bytesPerSecond: 20 << 20,
@@ -145,10 +148,10 @@ t.test('a pass stands still while the node is behind, and one can be asked for',
 });
 
 t.test('a pass keeps to its rate', async (t) => {
-  const { folder, log } = await openFixture(t, { last: 3_000 });
+  const { directory, log } = await openFixture(t, { last: 3_000 });
   t.teardown(() => log.close());
   const bytesPerSecond = 512 << 10;
-  const { pass } = scrubOf(t, folder, { seal: () => log.seal(), bytesPerSecond });
+  const { pass } = scrubOf(t, directory, { seal: () => log.seal(), bytesPerSecond });
   const startedMs = performance.now();
   const { bytes } = await pass();
   const tookMs = performance.now() - startedMs;
@@ -161,9 +164,9 @@ t.test('a pass keeps to its rate', async (t) => {
 
 t.test('what is cut, dropped and replaced while it is read is no damage', async (t) => {
   const fixture = await openFixture(t, { snapshots: [150], last: 400 });
-  const { folder, log, driver } = fixture;
+  const { directory, log, driver } = fixture;
   t.teardown(() => log.close());
-  const { scrub } = scrubOf(t, folder, { seal: async () => undefined, pauseMs: 1, startMs: 0 });
+  const { scrub } = scrubOf(t, directory, { seal: async () => undefined, pauseMs: 1, startMs: 0 });
   scrub.start();
   let at = 400;
   let base = 150;
@@ -189,21 +192,21 @@ t.test('what is cut, dropped and replaced while it is read is no damage', async 
   t.equal(scrub.status.passesFailed, 0, scrub.status.failure);
 });
 
-t.test('a folder that cannot be read is told, and tried again', async (t) => {
-  const folder = t.testdir({ log: 'no folder' });
-  const { pass, lines } = scrubOf(t, folder);
+t.test('a directory that cannot be read is told, and tried again', async (t) => {
+  const directory = t.testdir({ log: 'no folder' });
+  const { pass, lines } = scrubOf(t, directory);
   const { passesFailed, failure } = await pass();
   t.equal(passesFailed, 1);
   t.match(failure, /ENOTDIR/);
   matchExactly(t, lines, [
     { level: 'warn', message: 'the disk could not be checked', reason: /ENOTDIR/ },
   ]);
-  fs.rmSync(path.join(folder, 'log'));
+  fs.rmSync(path.join(directory, 'log'));
   matchExactly(t, await pass(), { passes: 2, passesFailed: 1, failure: '' });
 });
 
 t.test('passes that are asked for again and again keep a distance', async (t) => {
-  const { folder, log } = await openFixture(t, { last: 50 });
+  const { directory, log } = await openFixture(t, { last: 50 });
   t.teardown(() => log.close());
   let seals = 0;
   const seal = async () => {
@@ -211,7 +214,7 @@ t.test('passes that are asked for again and again keep a distance', async (t) =>
   };
   const time = useVirtualTime(t);
   const spacingMs = 2_000;
-  const { scrub, pass } = scrubOf(t, folder, { seal, spacingMs });
+  const { scrub, pass } = scrubOf(t, directory, { seal, spacingMs });
   await pass();
   for (let wanted = 2; wanted <= 4; wanted += 1) {
     for (let ask = 0; ask < 10; ask += 1) t.equal(scrub.begin(), wanted);

@@ -1,15 +1,18 @@
 /** Writes a backup directory with the state of snapshot-maker.ts. */
-import { stateOfManifest, writeBackupRecord } from '../../../src/storage/backup/backup-folder.js';
+import {
+  stateOfManifest,
+  writeBackupRecord,
+} from '../../../src/storage/backup/backup-directory.js';
 import type { BackupRecord } from '../../../src/storage/backup/backup-record.js';
 import { SnapshotFiles } from '../../../src/storage/snapshots/snapshot-files.js';
 import { CLUSTER_ID, machineWith } from './snapshots/snapshot-maker.js';
 
 export const TAKEN_AT = 1_800_000_000;
 
-/** Writes the backup of the state at `index` in term 3 into `folder`, in several chunks. */
-export function makeBackup(folder: string, index: number): BackupRecord {
+/** Writes the backup of the state at `index` in term 3 into `directory`, in several chunks. */
+export function makeBackup(directory: string, index: number): BackupRecord {
   const machine = machineWith(index);
-  const files = new SnapshotFiles(folder);
+  const files = new SnapshotFiles(directory);
   machine.writeSnapshot(5_000, (chunk) => files.add(chunk));
   const manifest = files.finish({
     clusterId: CLUSTER_ID,
@@ -26,6 +29,6 @@ export function makeBackup(folder: string, index: number): BackupRecord {
     version: '0.1.0',
     takenAt: TAKEN_AT,
   };
-  writeBackupRecord(folder, record);
+  writeBackupRecord(directory, record);
   return record;
 }

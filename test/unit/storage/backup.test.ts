@@ -3,7 +3,7 @@
 import fs from 'node:fs';
 import path from 'node:path';
 import t from 'tap';
-import { checkBackup } from '../../../src/storage/backup/backup-folder.js';
+import { checkBackup } from '../../../src/storage/backup/backup-directory.js';
 import { matchExactly } from '../../repo/match-exactly.js';
 import { makeBackup } from './backup-maker.js';
 import { flipAt } from './scrub/scrub-fixture.js';

@@ -6,7 +6,7 @@ import { setTimeout as delay } from 'node:timers/promises';
 import { WorkerPool } from '../../../src/workers/pool.js';
 
 const rounds = Number(process.argv[2]);
-const snapshot = { dataFolder: mkdtempSync(path.join(tmpdir(), 'holdfast-pool-')), index: 1 };
+const snapshot = { dataDirectory: mkdtempSync(path.join(tmpdir(), 'holdfast-pool-')), index: 1 };
 
 const first = new WorkerPool();
 const before = performance.now();
@@ -25,5 +25,5 @@ for (let round = 0; round < rounds; round += 1) {
   await pool.close();
   await job;
 }
-rmSync(snapshot.dataFolder, { recursive: true });
+rmSync(snapshot.dataDirectory, { recursive: true });
 console.log(`finished ${finished}`);

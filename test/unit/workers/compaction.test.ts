@@ -13,7 +13,7 @@ import {
   draftPath,
   openSnapshots,
   snapshotPath,
-} from '../../../src/storage/snapshots/snapshot-folder.js';
+} from '../../../src/storage/snapshots/snapshot-directory.js';
 import { WorkerPool } from '../../../src/workers/pool.js';
 import { ImageMemory } from '../../../src/workers/state-image.js';
 import { LogDriver } from '../../conformance/log-driver.js';
@@ -21,9 +21,9 @@ import { matchExactly } from '../../repo/match-exactly.js';
 import { damageEntry } from '../storage/scrub/scrub-fixture.js';
 import { CLUSTER_ID, lockEntry, machineWith } from '../storage/snapshots/snapshot-maker.js';
 
-async function open(folder: string) {
+async function open(directory: string) {
   const opened = await openLog({
-    folder,
+    directory,
     nodeId: 1,
     segmentBytesMax: 20_000,
     onFatal: (reason) => t.fail(reason),
@@ -33,9 +33,9 @@ async function open(folder: string) {
   return { ...opened, driver };
 }
 
-function task(dataFolder: string, index: number, baseIndex: number) {
+function task(dataDirectory: string, index: number, baseIndex: number) {
   const settings = defaultSettings();
-  return { dataFolder, index, baseIndex, clusterId: CLUSTER_ID, settings, chunkBytes: 5_000 };
+  return { dataDirectory, index, baseIndex, clusterId: CLUSTER_ID, settings, chunkBytes: 5_000 };
 }
 
 /** A log takes so many append requests before one of them must be durable. */
@@ -49,89 +49,89 @@ async function append(driver: LogDriver, from: number, to: number): Promise<void
 }
 
 t.test('snapshot after snapshot is the state that apply gives, whatever is dropped', async (t) => {
-  const folder = t.testdir({});
+  const directory = t.testdir({});
   const pool = new WorkerPool();
   t.teardown(() => pool.close());
-  const { log, driver } = await open(folder);
+  const { log, driver } = await open(directory);
   let base = 0;
   for (const index of [150, 151, 400]) {
     await append(driver, base + 1, index + 20);
     await log.seal();
     // Entries behind the index go on coming and being cut.
     await driver.append({ entries: [lockEntry(index + 21)] });
-    const made = pool.compact(task(folder, index, base));
+    const made = pool.compact(task(directory, index, base));
     await driver.append({ truncateFrom: index + 1 });
     const { manifest, entries } = await made;
     t.equal(entries, index - base);
     matchExactly(t, manifest, { index, term: 1, stampMs: 1_000 + index });
     t.equal(manifest.digest, machineWith(index).digest(), `at ${index}`);
-    await pool.run('publishDraft', { dataFolder: folder, index });
+    await pool.run('publishDraft', { dataDirectory: directory, index });
     await log.dropBefore(index - 10);
-    await pool.run('removeBefore', { dataFolder: folder, index });
+    await pool.run('removeBefore', { dataDirectory: directory, index });
     base = index;
   }
   await log.close();
-  const again = await open(folder);
+  const again = await open(directory);
   t.equal(again.snapshot?.index, 400);
   const { firstIndex } = again.state;
   t.ok(firstIndex > 1 && firstIndex <= 390, `whole segments went: it starts at ${firstIndex}`);
   t.equal(again.state.lastIndex, 400);
   await again.log.close();
-  t.strictSame(fs.readdirSync(path.join(folder, 'snapshots')), [
-    path.basename(snapshotPath(folder, 400)),
+  t.strictSame(fs.readdirSync(path.join(directory, 'snapshots')), [
+    path.basename(snapshotPath(directory, 400)),
   ]);
 });
 
 t.test('an image gives the snapshot that the replay gives, unless it is damaged', async (t) => {
-  const folder = t.testdir({});
+  const directory = t.testdir({});
   const pool = new WorkerPool();
   t.teardown(() => pool.close());
-  const { log, driver } = await open(folder);
+  const { log, driver } = await open(directory);
   await append(driver, 1, 170);
   await log.seal();
-  const replayed = await pool.compact(task(folder, 150, 0));
-  await pool.run('discardDraft', { dataFolder: folder, index: 150 });
+  const replayed = await pool.compact(task(directory, 150, 0));
+  await pool.run('discardDraft', { dataDirectory: directory, index: 150 });
   await log.dropBefore(150);
   const machine = machineWith(150);
   const images = new ImageMemory();
-  const copy = () => pool.compact({ ...task(folder, 150, 0), image: images.tryTake(machine) });
+  const copy = () => pool.compact({ ...task(directory, 150, 0), image: images.tryTake(machine) });
   t.strictSame((await copy()).manifest, replayed.manifest, 'term, digest, and every checksum');
-  await pool.run('discardDraft', { dataFolder: folder, index: 150 });
+  await pool.run('discardDraft', { dataDirectory: directory, index: 150 });
   const digest = machine.digest();
   const { leases } = Reflect.get(machine, 'state') as MachineState;
   leases.token[3]! += 1;
   t.not((await copy()).manifest.digest, digest, 'a flipped token');
   leases.lock[3] = 4;
   await t.rejects(copy(), /the state in memory: a lease of a lock that is not free/);
-  t.notOk(fs.existsSync(draftPath(folder, 150)), 'and nothing of it is left');
+  t.notOk(fs.existsSync(draftPath(directory, 150)), 'and nothing of it is left');
   await log.close();
 });
 
 t.test('a log that does not hold what it promised gives no snapshot, and says where', async (t) => {
-  const folder = t.testdir({});
+  const directory = t.testdir({});
   const pool = new WorkerPool();
   t.teardown(() => pool.close());
-  const { log, driver } = await open(folder);
+  const { log, driver } = await open(directory);
   await append(driver, 1, 300);
   await log.seal();
-  await t.rejects(pool.compact(task(folder, 301, 0)), /record of index 301 is missing/);
-  await t.rejects(pool.compact(task(folder, 100, 50)), /snapshot .*manifest is missing/);
-  damageEntry(folder, 17);
-  await t.rejects(pool.compact(task(folder, 200, 0)), /index 17 is damaged/);
+  await t.rejects(pool.compact(task(directory, 301, 0)), /record of index 301 is missing/);
+  await t.rejects(pool.compact(task(directory, 100, 50)), /snapshot .*manifest is missing/);
+  damageEntry(directory, 17);
+  await t.rejects(pool.compact(task(directory, 200, 0)), /index 17 is damaged/);
   await log.dropBefore(250);
-  await t.rejects(pool.compact(task(folder, 300, 0)), /record of index 1 is missing/);
+  await t.rejects(pool.compact(task(directory, 300, 0)), /record of index 1 is missing/);
   await log.close();
   t.equal(
-    openSnapshots(folder, () => t.fail('no snapshot is damaged')),
+    openSnapshots(directory, () => t.fail('no snapshot is damaged')),
     null,
   );
 });
 
 t.test('the thread ends soon after a replay, and stays for the next copy', async (t) => {
-  const folder = t.testdir({});
+  const directory = t.testdir({});
   const pool = new WorkerPool();
   t.teardown(() => pool.close());
-  const { log, driver } = await open(folder);
+  const { log, driver } = await open(directory);
   await append(driver, 1, 20);
   await log.seal();
   const threads: Worker[] = [];
@@ -140,15 +140,18 @@ t.test('the thread ends soon after a replay, and stays for the next copy', async
   t.teardown(() => process.off('worker', onThread));
   mock.timers.enable({ apis: ['setTimeout'] });
   t.teardown(() => mock.timers.reset());
-  await pool.compact(task(folder, 10, 0));
+  await pool.compact(task(directory, 10, 0));
   const image = new ImageMemory().tryTake(machineWith(20));
   mock.timers.tick(2_000); // longer than it waits after a replay
   // The next job comes while the first thread is still ending.
-  await Promise.all([once(threads[0]!, 'exit'), pool.compact({ ...task(folder, 20, 0), image })]);
+  await Promise.all([
+    once(threads[0]!, 'exit'),
+    pool.compact({ ...task(directory, 20, 0), image }),
+  ]);
   mock.timers.tick(60_000); // longer than from one copy to the next
-  await pool.run('discardDraft', { dataFolder: folder, index: 20 });
+  await pool.run('discardDraft', { dataDirectory: directory, index: 20 });
   t.equal(threads.length, 2);
   await pool.close();
-  await t.rejects(pool.compact(task(folder, 10, 0)), /closed/);
+  await t.rejects(pool.compact(task(directory, 10, 0)), /closed/);
   await log.close();
 });

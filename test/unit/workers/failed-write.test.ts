@@ -24,7 +24,7 @@ t.test('a job gives up for any reason but a failed write, which ends it', async 
   const told: string[] = [];
   const note = (): void => undefined;
   const options = {
-    dataFolder: '/none',
+    dataDirectory: '/none',
     hashSeeds: new Uint32Array(2),
     snapshotSender: { index: 0 },
     logger: { info: note, warn: note, error: note },

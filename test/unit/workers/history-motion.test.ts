@@ -5,16 +5,16 @@ import path from 'node:path';
 import t, { type Test } from 'tap';
 import { defaultSettings } from '../../../src/schema/settings.js';
 import {
-  historyFolder,
+  historyDirectory,
   keepSegments,
   keepSnapshots,
-} from '../../../src/storage/history/history-folder.js';
+} from '../../../src/storage/history/history-directory.js';
 import { Environment } from '../../../src/storage/log/environment.js';
 import { openLog } from '../../../src/storage/log/log.js';
-import { listSegments, segmentFolder } from '../../../src/storage/log/segment-files.js';
-import { checkFolder } from '../../../src/storage/scrub/folder-check.js';
+import { listSegments, segmentDirectory } from '../../../src/storage/log/segment-files.js';
+import { checkDirectory } from '../../../src/storage/scrub/directory-check.js';
 import { scrubPass } from '../../../src/storage/scrub/scrub-pass.js';
-import { listSnapshots } from '../../../src/storage/snapshots/snapshot-folder.js';
+import { listSnapshots } from '../../../src/storage/snapshots/snapshot-directory.js';
 import { HistoryReader } from '../../../src/workers/history-reader.js';
 import { WorkerPool } from '../../../src/workers/pool.js';
 import { LogDriver } from '../../conformance/log-driver.js';
@@ -25,10 +25,10 @@ import { CLUSTER_ID, lockEntry } from '../storage/snapshots/snapshot-maker.js';
 const EVERYTHING = new Uint8Array(0);
 const PAGE_ROWS = 33;
 
-function readerOf(dataFolder: string): HistoryReader {
+function readerOf(dataDirectory: string): HistoryReader {
   const settings = defaultSettings();
   return new HistoryReader({
-    dataFolder,
+    dataDirectory,
     clusterId: CLUSTER_ID,
     settings,
     sliceMs: Number.POSITIVE_INFINITY,
@@ -53,11 +53,11 @@ function numbers(from: number, to: number): number[] {
 }
 
 t.test('a log that was empty when it was opened goes on where its history ends', async (t) => {
-  const { folder, log, append, snapshot } = await openFixture(t, { tail: -1 });
+  const { directory, log, append, snapshot } = await openFixture(t, { tail: -1 });
   await append(50);
   await snapshot(50);
   await log.close();
-  const opened = await openLog({ folder, nodeId: 1, onFatal: (reason) => t.fail(reason) });
+  const opened = await openLog({ directory, nodeId: 1, onFatal: (reason) => t.fail(reason) });
   t.equal(opened.state.lastIndex, 50, 'the snapshot stands for all of it');
   t.equal(opened.state.firstIndex, 51);
   const setEvents = opened.log.setEvents.bind(opened.log);
@@ -65,21 +65,21 @@ t.test('a log that was empty when it was opened goes on where its history ends',
   await driver.append({ entries: [lockEntry(51), lockEntry(52)] });
   await opened.log.seal();
 
-  const reader = readerOf(folder);
+  const reader = readerOf(directory);
   t.strictSame(revisionsFrom(reader, 1, 52), numbers(1, 52));
   reader.forget();
   const faults: unknown[] = [];
-  for (const _ of scrubPass(folder, (fault) => faults.push(fault)));
+  for (const _ of scrubPass(directory, (fault) => faults.push(fault)));
   t.strictSame(faults, [], 'nor is it damage to the check of a node that serves');
   await opened.log.close();
-  t.strictSame(checkFolder(folder).faults, [], 'or of one that does not');
+  t.strictSame(checkDirectory(directory).faults, [], 'or of one that does not');
 });
 
 t.test('the log is read and cut while a reader has its segment open', async (t) => {
-  const { folder, log, driver, append } = await openFixture(t);
+  const { directory, log, driver, append } = await openFixture(t);
   await append(60);
   await log.seal();
-  const reader = readerOf(folder);
+  const reader = readerOf(directory);
   const ask = { from: 1, prefix: EVERYTHING, limit: PAGE_ROWS, sealedIndex: 50 };
   t.equal(reader.read(ask)?.next, PAGE_ROWS + 1);
   t.equal((await driver.read(1, 60)).length, 60, 'for a follower that is behind');
@@ -92,10 +92,10 @@ t.test('the log is read and cut while a reader has its segment open', async (t) 
 });
 
 t.test('so it is while a worker has it open with LMDB', async (t) => {
-  const { folder, log, driver, append } = await openFixture(t);
+  const { directory, log, driver, append } = await openFixture(t);
   await append(60);
   await log.seal();
-  const environment = Environment.open(segmentFolder(logOf(folder), 1));
+  const environment = Environment.open(segmentDirectory(logOf(directory), 1));
   t.ok(environment.get(1));
   t.equal((await driver.read(1, 60)).length, 60);
   await driver.append({ truncateFrom: 51, entries: [lockEntry(51, 2)] });
@@ -107,9 +107,9 @@ t.test('so it is while a worker has it open with LMDB', async (t) => {
   await log.close();
 });
 
-/** A folder whose newest snapshot was published, and nothing has become history for it yet. */
+/** A directory whose newest snapshot was published, and nothing has become history for it yet. */
 async function beforeMoves(t: Test): Promise<string> {
-  const { folder, log, append, snapshot } = await openFixture(t, { tail: 100 });
+  const { directory, log, append, snapshot } = await openFixture(t, { tail: 100 });
   for (const index of [10, 20]) {
     await append(index);
     await log.seal();
@@ -121,11 +121,17 @@ async function beforeMoves(t: Test): Promise<string> {
   const pool = new WorkerPool();
   t.teardown(() => pool.close());
   const settings = defaultSettings();
-  const task = { dataFolder: folder, index: 60, baseIndex: 30, clusterId: CLUSTER_ID, settings };
+  const task = {
+    dataDirectory: directory,
+    index: 60,
+    baseIndex: 30,
+    clusterId: CLUSTER_ID,
+    settings,
+  };
   await pool.compact({ ...task, chunkBytes: 5_000 });
-  await pool.run('publishDraft', { dataFolder: folder, index: 60 });
+  await pool.run('publishDraft', { dataDirectory: directory, index: 60 });
   await log.close();
-  return folder;
+  return directory;
 }
 
 /** A copy for whoever writes in no file: each of them gets a second name. */
@@ -139,13 +145,13 @@ function linkAll(from: string, to: string): void {
 }
 
 /** What a node does then, step by step. */
-function movesOf(dataFolder: string): (() => void)[] {
-  const log = logOf(dataFolder);
+function movesOf(dataDirectory: string): (() => void)[] {
+  const log = logOf(dataDirectory);
   const dropped = listSegments(log).filter((first) => first < 36);
   return [
-    () => keepSegments(dataFolder, 36),
-    ...dropped.map((first) => () => Environment.delete(segmentFolder(log, first))),
-    () => keepSnapshots(dataFolder, 60),
+    () => keepSegments(dataDirectory, 36),
+    ...dropped.map((first) => () => Environment.delete(segmentDirectory(log, first))),
+    () => keepSnapshots(dataDirectory, 60),
   ];
 }
 
@@ -188,12 +194,12 @@ t.test('whenever log and snapshots become history, a reader misses nothing', asy
   fs.fsyncSync = () => undefined;
   /** The moves begin before call `from`, `atOnce` of them before each call. */
   const readDuring = (from: number, atOnce: number, first: number): number => {
-    const folder = path.join(path.dirname(origin), `${from}-${atOnce}-${first}`);
-    linkAll(origin, folder);
-    const moves = movesOf(folder);
+    const directory = path.join(path.dirname(origin), `${from}-${atOnce}-${first}`);
+    linkAll(origin, directory);
+    const moves = movesOf(directory);
     let revisions: unknown[] = [];
     const work = (): void => {
-      const reader = readerOf(folder);
+      const reader = readerOf(directory);
       revisions = revisionsFrom(reader, first, 65);
       reader.forget();
     };
@@ -204,10 +210,10 @@ t.test('whenever log and snapshots become history, a reader misses nothing', asy
     const isWhole = revisions.join() === numbers(first, 65).join();
     if (!isWhole) t.fail(`from ${first}, moved before call ${from}: ${revisions.join()}`);
     if (from === 0) {
-      t.ok(listSegments(historyFolder(folder)).length > 2, 'segments have moved');
-      t.strictSame(listSnapshots(folder), [60], 'and a snapshot');
+      t.ok(listSegments(historyDirectory(directory)).length > 2, 'segments have moved');
+      t.strictSame(listSnapshots(directory), [60], 'and a snapshot');
     }
-    fs.rmSync(folder, { recursive: true });
+    fs.rmSync(directory, { recursive: true });
     return calls;
   };
   for (const first of [1, 32]) {
@@ -220,10 +226,10 @@ t.test('whenever log and snapshots become history, a reader misses nothing', asy
 });
 
 t.test('who runs out of files has lost no history', async (t) => {
-  const { folder, log, append } = await openFixture(t);
+  const { directory, log, append } = await openFixture(t);
   await append(20);
   await log.seal();
-  const reader = readerOf(folder);
+  const reader = readerOf(directory);
   const ask = { from: 1, prefix: EVERYTHING, limit: 20, sealedIndex: 20 };
   const real = fs.openSync;
   fs.openSync = () => {

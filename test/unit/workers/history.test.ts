@@ -5,14 +5,14 @@ import path from 'node:path';
 import t, { type Test } from 'tap';
 import { defaultSettings } from '../../../src/schema/settings.js';
 import {
-  historyFolder,
+  historyDirectory,
   historySegments,
   readHistory,
   trimHistory,
   wipeHistory,
-} from '../../../src/storage/history/history-folder.js';
+} from '../../../src/storage/history/history-directory.js';
 import { openLog } from '../../../src/storage/log/log.js';
-import { listSegments, segmentFolder } from '../../../src/storage/log/segment-files.js';
+import { listSegments, segmentDirectory } from '../../../src/storage/log/segment-files.js';
 import type { AuditRow } from '../../../src/wire/client/audit.js';
 import { HistoryReader } from '../../../src/workers/history-reader.js';
 import { LogDriver } from '../../conformance/log-driver.js';
@@ -31,9 +31,9 @@ async function fixture(
   bytesMax = NO_BOUND,
   segmentBytesMax = 20_000,
 ) {
-  const dataFolder = t.testdir({});
+  const dataDirectory = t.testdir({});
   const { log, state } = await openLog({
-    folder: dataFolder,
+    directory: dataDirectory,
     nodeId: 1,
     segmentBytesMax,
     onFatal: (reason) => t.fail(reason),
@@ -50,17 +50,17 @@ async function fixture(
   let baseIndex = 0;
   for (const index of indexes) {
     await append(index + 5);
-    await compactTo(log, { dataFolder, index, baseIndex }, TAIL, bytesMax);
+    await compactTo(log, { dataDirectory, index, baseIndex }, TAIL, bytesMax);
     baseIndex = index;
   }
   await append(last);
   t.teardown(() => log.close());
-  return { dataFolder, log, append, sealedIndex: last };
+  return { dataDirectory, log, append, sealedIndex: last };
 }
 
-function readerOf(dataFolder: string, sliceMs = Number.POSITIVE_INFINITY): HistoryReader {
+function readerOf(dataDirectory: string, sliceMs = Number.POSITIVE_INFINITY): HistoryReader {
   const settings = defaultSettings();
-  return new HistoryReader({ dataFolder, clusterId: CLUSTER_ID, settings, sliceMs });
+  return new HistoryReader({ dataDirectory, clusterId: CLUSTER_ID, settings, sliceMs });
 }
 
 /** Page after page, as a consumer asks for them. */
@@ -90,10 +90,12 @@ function demandRows(t: Test, rows: readonly AuditRow[], from: number, to: number
 t.test(
   'every event since bootstrap can be read after log and snapshots were dropped',
   async (t) => {
-    const { dataFolder } = await fixture(t, [150, 400, 420, 900], 1_000);
-    t.ok(fs.readdirSync(path.join(dataFolder, 'log')).length < historySegments(dataFolder).size);
+    const { dataDirectory } = await fixture(t, [150, 400, 420, 900], 1_000);
+    t.ok(
+      fs.readdirSync(path.join(dataDirectory, 'log')).length < historySegments(dataDirectory).size,
+    );
     t.strictSame(
-      readHistory(dataFolder).bases.map(({ index, revision }) => [index, revision]),
+      readHistory(dataDirectory).bases.map(({ index, revision }) => [index, revision]),
       [
         [0, 0],
         [150, 150],
@@ -102,10 +104,10 @@ t.test(
         [900, 900],
       ],
     );
-    const reader = readerOf(dataFolder);
+    const reader = readerOf(dataDirectory);
     demandRows(t, readAll(reader, 1, 1_000), 1, 1_000);
     for (const from of [2, 149, 150, 151, 399, 400, 401, 421, 899, 900, 901, 1_000]) {
-      demandRows(t, readAll(readerOf(dataFolder), from, 1_000, 999), from, 1_000);
+      demandRows(t, readAll(readerOf(dataDirectory), from, 1_000, 999), from, 1_000);
     }
     // Two readers in turn, each a page behind the other, and one that goes back.
     for (const from of [300, 700, 364, 764, 300]) {
@@ -119,15 +121,15 @@ t.test(
 t.test(
   'a prefix costs its rows alone, and a page that ran out of time says how far it is',
   async (t) => {
-    const { dataFolder } = await fixture(t, [150], 300);
+    const { dataDirectory } = await fixture(t, [150], 300);
     const prefix = new TextEncoder().encode('name-29');
-    const page = readerOf(dataFolder).read({ from: 1, prefix, limit: 500, sealedIndex: 300 });
+    const page = readerOf(dataDirectory).read({ from: 1, prefix, limit: 500, sealedIndex: 300 });
     t.same(
       page?.rows.map((row) => row[2]),
       ['name-29', ...Array.from({ length: 10 }, (_, at) => `name-29${at}`)],
     );
     t.equal(page?.next, 301);
-    const hasty = readerOf(dataFolder, 0);
+    const hasty = readerOf(dataDirectory, 0);
     let pages = 0;
     let next = 1;
     const names: unknown[] = [];
@@ -144,63 +146,67 @@ t.test(
 
 t.test('history within a bound: the oldest go, and what is left is whole', async (t) => {
   const indexes = [150, 300, 450, 600, 750];
-  const { dataFolder } = await fixture(t, indexes, 800);
-  const before = readHistory(dataFolder).bytes;
-  const { bavail, bsize } = fs.statfsSync(dataFolder);
-  t.equal(trimHistory(dataFolder, NO_BOUND, (bavail * bsize) / 2).bytes, before, 'there is room');
-  const { bases, bytes } = trimHistory(dataFolder, before / 2);
+  const { dataDirectory } = await fixture(t, indexes, 800);
+  const before = readHistory(dataDirectory).bytes;
+  const { bavail, bsize } = fs.statfsSync(dataDirectory);
+  t.equal(
+    trimHistory(dataDirectory, NO_BOUND, (bavail * bsize) / 2).bytes,
+    before,
+    'there is room',
+  );
+  const { bases, bytes } = trimHistory(dataDirectory, before / 2);
   t.ok(bytes > 0 && bytes <= before / 2, `${bytes} bytes of ${before}`);
   const oldest = (bases[0]?.revision ?? 0) + 1;
   t.ok(oldest > 1 && oldest < 751, `the oldest is ${oldest}`);
-  demandRows(t, readAll(readerOf(dataFolder), oldest, 800), oldest, 800);
+  demandRows(t, readAll(readerOf(dataDirectory), oldest, 800), oldest, 800);
   const gone = { from: oldest - 1, prefix: EVERYTHING, limit: 1, sealedIndex: 800 };
-  t.equal(readerOf(dataFolder).read(gone), null);
-  const late = readerOf(dataFolder);
+  t.equal(readerOf(dataDirectory).read(gone), null);
+  const late = readerOf(dataDirectory);
   readAll(late, oldest, oldest + 5, 5);
-  trimHistory(dataFolder, 0);
-  t.notOk(fs.existsSync(historyFolder(dataFolder)), 'nothing is kept when nothing may be');
-  t.equal(readHistory(dataFolder).bases[0]?.revision, 750);
+  trimHistory(dataDirectory, 0);
+  t.notOk(fs.existsSync(historyDirectory(dataDirectory)), 'nothing is kept when nothing may be');
+  t.equal(readHistory(dataDirectory).bases[0]?.revision, 750);
   const cut = { from: oldest + 6, prefix: EVERYTHING, limit: 500, sealedIndex: 800 };
   const rest = late.read(cut);
   if (rest !== null) demandRows(t, rest.rows, oldest + 6, oldest + 5 + rest.rows.length);
-  t.equal(readerOf(dataFolder).read(cut), null, 'who comes for it is told');
+  t.equal(readerOf(dataDirectory).read(cut), null, 'who comes for it is told');
   demandRows(t, readAll(late, 751, 800), 751, 800);
 });
 
 t.test('segments that end behind their snapshots: the oldest go, not everything', async (t) => {
   const segmentBytesMax = 64 << 20;
   const indexes = [150, 300, 450, 600, 750];
-  const { dataFolder } = await fixture(t, indexes, 800, NO_BOUND, segmentBytesMax);
-  const before = readHistory(dataFolder).bytes;
-  const { bases, bytes } = trimHistory(dataFolder, before * 0.9);
+  const { dataDirectory } = await fixture(t, indexes, 800, NO_BOUND, segmentBytesMax);
+  const before = readHistory(dataDirectory).bytes;
+  const { bases, bytes } = trimHistory(dataDirectory, before * 0.9);
   t.ok(bytes > before / 2 && bytes <= before * 0.9, `${bytes} bytes of ${before}`);
   const oldest = (bases[0]?.revision ?? 0) + 1;
   t.ok(oldest > 1 && oldest <= 301, `the oldest is ${oldest}`);
-  demandRows(t, readAll(readerOf(dataFolder), oldest, 800), oldest, 800);
+  demandRows(t, readAll(readerOf(dataDirectory), oldest, 800), oldest, 800);
 });
 
 t.test('history gives way to what the disk wants free', async (t) => {
-  const { dataFolder } = await fixture(t, [150, 300], 400);
-  t.ok(readHistory(dataFolder).bytes > 0);
-  trimHistory(dataFolder, NO_BOUND, Number.MAX_SAFE_INTEGER);
-  t.equal(readHistory(dataFolder).bytes, 0);
+  const { dataDirectory } = await fixture(t, [150, 300], 400);
+  t.ok(readHistory(dataDirectory).bytes > 0);
+  trimHistory(dataDirectory, NO_BOUND, Number.MAX_SAFE_INTEGER);
+  t.equal(readHistory(dataDirectory).bytes, 0);
 });
 
-t.test('a folder that was made for a segment, and not filled, is no segment', async (t) => {
-  const { dataFolder } = await fixture(t, [150, 300], 400);
-  const [first = 0] = listSegments(path.join(dataFolder, 'log'));
-  fs.mkdirSync(segmentFolder(historyFolder(dataFolder), first));
-  demandRows(t, readAll(readerOf(dataFolder), 1, 400), 1, 400);
+t.test('a directory that was made for a segment, and not filled, is no segment', async (t) => {
+  const { dataDirectory } = await fixture(t, [150, 300], 400);
+  const [first = 0] = listSegments(path.join(dataDirectory, 'log'));
+  fs.mkdirSync(segmentDirectory(historyDirectory(dataDirectory), first));
+  demandRows(t, readAll(readerOf(dataDirectory), 1, 400), 1, 400);
 });
 
 t.test('damage is told, never a wrong event', async (t) => {
-  const { dataFolder } = await fixture(t, [300], 400);
-  const place = damageEntry(dataFolder, 17);
-  const reader = readerOf(dataFolder);
+  const { dataDirectory } = await fixture(t, [300], 400);
+  const place = damageEntry(dataDirectory, 17);
+  const reader = readerOf(dataDirectory);
   t.throws(() => readAll(reader, 1, 400), /index 17 is damaged/);
   demandRows(t, readAll(reader, 301, 400), 301, 400);
   fs.rmSync(place, { recursive: true });
   t.equal(reader.read({ from: 5, prefix: EVERYTHING, limit: 5, sealedIndex: 400 }), null);
-  wipeHistory(dataFolder);
-  demandRows(t, readAll(readerOf(dataFolder), 301, 400), 301, 400);
+  wipeHistory(dataDirectory);
+  demandRows(t, readAll(readerOf(dataDirectory), 301, 400), 301, 400);
 });

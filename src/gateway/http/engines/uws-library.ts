@@ -69,16 +69,18 @@ export interface UwsLibrary {
 /** The native module, or a sentence that says why there is none. */
 export function loadUws(): UwsLibrary | string {
   const require = createRequire(import.meta.url);
-  let folder: string;
+  let directory: string;
   try {
-    folder = path.dirname(require.resolve('uWebSockets.js'));
+    directory = path.dirname(require.resolve('uWebSockets.js'));
   } catch {
     return 'uWebSockets.js is not installed';
   }
   const { platform, arch, versions, version } = process;
   const name = `uws_${platform}_${arch}_${versions.modules}.node`;
   // Upstream keeps its binaries beside the entry point, the registry's copy in binaries/.
-  const file = [path.join(folder, name), path.join(folder, '../binaries', name)].find(existsSync);
+  const file = [path.join(directory, name), path.join(directory, '../binaries', name)].find(
+    existsSync,
+  );
   if (file === undefined) {
     return `the installed uWebSockets.js has no build for Node ${version} on ${platform}-${arch}`;
   }

@@ -25,13 +25,13 @@ const TTL_MS = 30_000;
 /** Nodes whose data is on the small disk. */
 const sharers = (isProtected: boolean): readonly number[] => (isProtected ? [OWNER] : [1, 2, 3]);
 
-function build(folder: string, isProtected: boolean): DrillSetup {
-  const mountPoint = path.join(folder, 'small-disk');
+function build(directory: string, isProtected: boolean): DrillSetup {
+  const mountPoint = path.join(directory, 'small-disk');
   mkdirSync(mountPoint, { recursive: true });
   const disk = SmallDisk.mount(mountPoint, DISK_MIB * sharers(isProtected).length);
-  const dataFolder = (nodeId: number): string | null =>
+  const dataDirectory = (nodeId: number): string | null =>
     sharers(isProtected).includes(nodeId) ? path.join(mountPoint, `node-${nodeId}`) : null;
-  return { cluster: { dataFolder }, disk };
+  return { cluster: { dataDirectory }, disk };
 }
 
 /** The reason in a node's last fatal log line, or ''. */

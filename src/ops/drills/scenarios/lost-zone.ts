@@ -16,7 +16,7 @@ const TTL_MS = 30_000;
 
 const zonesOf = (isProtected: boolean): readonly string[] => (isProtected ? ZONES : BAD_ZONES);
 
-function build(_folder: string, isProtected: boolean): DrillSetup {
+function build(_directory: string, isProtected: boolean): DrillSetup {
   const zones = zonesOf(isProtected);
   return { cluster: { args: (nodeId) => ['--zone', zones[nodeId - 1] ?? ''] }, disk: null };
 }

@@ -42,14 +42,14 @@ const cluster = await Cluster.start({
   nodes: NODES,
   settings: { resultRetentionMs: TTL_MS },
   nodeArguments: () => WORDS,
-  prepareFolder: (nodeId, folder) => {
+  prepareDirectory: (nodeId, directory) => {
     if (nodeId !== SMALL) return;
-    const disk = SmallDisk.mount(folder, DISK_MIB);
+    const disk = SmallDisk.mount(directory, DISK_MIB);
     if (typeof disk === 'string') throw new Error(`a small disk needs root: ${disk}`);
     small = disk;
   },
 });
-// Before the folder is removed: a mount point cannot be.
+// Before the directory is removed: a mount point cannot be.
 t.teardown(() => small.unmount());
 const grants: Grant[] = [];
 const caller = new LeaderCaller(cluster);

@@ -4,8 +4,11 @@ import fs from 'node:fs';
 import path from 'node:path';
 import t, { type Test } from 'tap';
 import { ErrorCode } from '../../../../src/schema/errors.js';
+import {
+  listSnapshots,
+  snapshotPath,
+} from '../../../../src/storage/snapshots/snapshot-directory.js';
 import { chunkFile, readManifest } from '../../../../src/storage/snapshots/snapshot-files.js';
-import { listSnapshots, snapshotPath } from '../../../../src/storage/snapshots/snapshot-folder.js';
 import type { Reply } from '../../../../src/wire/client/reply-decoder.js';
 import type { PackValue } from '../../../../src/wire/msgpack/writer.js';
 import { Namespaces } from '../../../chaos/namespaces.js';
@@ -63,8 +66,8 @@ const cluster = await Cluster.start({
   settings: { resultRetentionMs: TTL_MS },
   nodeArguments: () => WORDS,
   nodeProgram: () => program,
-  prepareFolder: (nodeId, folder) => {
-    if (nodeId === AWAY) shims.set(nodeId, new Shim(folder));
+  prepareDirectory: (nodeId, directory) => {
+    if (nodeId === AWAY) shims.set(nodeId, new Shim(directory));
   },
   nodeEnvironment: (nodeId) => shims.get(nodeId)?.environment ?? {},
   ...(typeof network !== 'string' && {
@@ -133,10 +136,10 @@ async function counterOf(nodeId: number, name: string): Promise<number> {
   return (await cluster.status(nodeId)).counters[name] ?? 0;
 }
 
-/** Names in a folder, in order; none when it is not there, or no longer. */
-function namesIn(folder: string): string[] {
+/** Names in a directory, in order; none when it is not there, or no longer. */
+function namesIn(directory: string): string[] {
   try {
-    return fs.readdirSync(folder).sort();
+    return fs.readdirSync(directory).sort();
   } catch (error) {
     if ((error as NodeJS.ErrnoException).code === 'ENOENT') return [];
     throw error;
@@ -150,7 +153,7 @@ interface Gathered {
 }
 
 function gathered(): Gathered {
-  const parent = path.join(cluster.dataFolder(AWAY), 'snapshots');
+  const parent = path.join(cluster.dataDirectory(AWAY), 'snapshots');
   const newest = namesIn(parent)
     .filter((name) => name.startsWith('incoming-'))
     .at(-1);
@@ -230,8 +233,8 @@ t.test('killed ten times as it fetches and installs, it comes back whole and lea
   for (const nodeId of OTHERS) {
     await waitFor('a cut', async () => (await counterOf(nodeId, 'log_base_index')) > last);
   }
-  const folder = cluster.dataFolder(driver.leader);
-  const manifest = readManifest(snapshotPath(folder, listSnapshots(folder)[0] ?? 0));
+  const directory = cluster.dataDirectory(driver.leader);
+  const manifest = readManifest(snapshotPath(directory, listSnapshots(directory)[0] ?? 0));
   if (typeof manifest === 'string') throw new Error(manifest);
   const { chunks } = manifest;
   noteMeasurement(t, 'chunks of the snapshot', chunks.length);
@@ -246,7 +249,7 @@ t.test('killed ten times as it fetches and installs, it comes back whole and lea
   await killAt('an install', null, () => hasSaid('fetched a snapshot'));
   const resumed = /"resumed":(\d+)/.exec(cluster.output(AWAY))?.[1];
   t.equal(Number(resumed), chunks.length, 'nothing was fetched again');
-  const isInstalled = () => listSnapshots(cluster.dataFolder(AWAY)).includes(manifest.index);
+  const isInstalled = () => listSnapshots(cluster.dataDirectory(AWAY)).includes(manifest.index);
   await killAt('a start from it', null, () => hasSaid('"serving"') && isInstalled());
   t.equal(kills, 10, 'killed ten times');
   const upAtMs = performance.now();

@@ -35,16 +35,16 @@ const disks = new Map<number, SmallDisk>();
 const cluster = await Cluster.start({
   test: t,
   hasBallast: true,
-  prepareFolder: (nodeId, folder) => {
+  prepareDirectory: (nodeId, directory) => {
     // What a node prints is elsewhere: it has to say why it cannot go on.
-    const data = path.join(folder, 'data');
+    const data = path.join(directory, 'data');
     mkdirSync(data);
     const disk = SmallDisk.mount(data);
     if (typeof disk === 'string') throw new Error(`a small disk needs root: ${disk}`);
     disks.set(nodeId, disk);
   },
 });
-// Before the folders are removed: a mount point cannot be.
+// Before the directories are removed: a mount point cannot be.
 t.teardown(() => {
   for (const disk of disks.values()) disk.unmount();
 });
@@ -59,7 +59,7 @@ async function counterOf(nodeId: number, name: string): Promise<number> {
 }
 
 function ballastOf(nodeId: number): number {
-  const file = path.join(cluster.dataFolder(nodeId), 'ballast');
+  const file = path.join(cluster.dataDirectory(nodeId), 'ballast');
   return existsSync(file) ? statSync(file).size : 0;
 }
 
@@ -186,7 +186,7 @@ t.test('a disk without a byte left is started from, by its ballast', async (t) =
   const victim = cluster.nodeIds.find((nodeId) => nodeId !== leader) ?? 0;
   await cluster.kill(victim);
   disks.get(victim)?.fill(0);
-  t.equal(statfsSync(cluster.dataFolder(victim)).bavail, 0);
+  t.equal(statfsSync(cluster.dataDirectory(victim)).bavail, 0);
   t.equal(ballastOf(victim), ballastFor(0), 'what its last life has left');
   await cluster.restart(victim);
   t.equal(ballastOf(victim), 0);

@@ -18,10 +18,10 @@ const TTL_MS = 3_600_000;
 const HOLD_MS = sized(1_000, 2_000);
 const ASKED = sized(20, 200);
 
-const folder = mkdtempSync(path.join(tmpdir(), 'holdfast-disks-'));
+const directory = mkdtempSync(path.join(tmpdir(), 'holdfast-disks-'));
 const shims = new Map<number, Shim>();
 for (let nodeId = 1; nodeId <= 5; nodeId += 1) {
-  const own = path.join(folder, String(nodeId));
+  const own = path.join(directory, String(nodeId));
   mkdirSync(own);
   shims.set(nodeId, new Shim(own));
 }
@@ -29,7 +29,7 @@ const cluster = await Cluster.start({
   test: t,
   nodeEnvironment: (nodeId) => shim(nodeId).environment,
 });
-t.teardown(() => rmSync(folder, { recursive: true, force: true }));
+t.teardown(() => rmSync(directory, { recursive: true, force: true }));
 const client = await connect({ endpoints: cluster.endpoints, deadlineMs: 60_000 });
 t.teardown(() => client.close());
 

@@ -6,8 +6,11 @@
 import { existsSync } from 'node:fs';
 import t from 'tap';
 import { StateStore } from '../../../../src/storage/log/state-store.js';
+import {
+  listSnapshots,
+  snapshotPath,
+} from '../../../../src/storage/snapshots/snapshot-directory.js';
 import { readManifest } from '../../../../src/storage/snapshots/snapshot-files.js';
-import { listSnapshots, snapshotPath } from '../../../../src/storage/snapshots/snapshot-folder.js';
 import { noteMeasurement } from '../../../cluster/acceptance/measurements.js';
 import { acquireOperation, grantIn } from '../../../cluster/acceptance/operations.js';
 import { runInProcess } from '../../../cluster/harness/cli-in-process.js';
@@ -21,8 +24,8 @@ const TTL_MS = 3_600_000;
 const VICTIM = 3;
 
 /** Term, vote and identity as they are on the disk of a node that does not run. */
-function storedTerm(dataFolder: string): number {
-  const store = StateStore.open(dataFolder, VICTIM, true);
+function storedTerm(dataDirectory: string): number {
+  const store = StateStore.open(dataDirectory, VICTIM, true);
   const { term } = store.current;
   store.close();
   return term;
@@ -35,7 +38,7 @@ t.test('killed between a durable snapshot and its term, the node starts', async 
     nodes: 3,
     settings: { resultRetentionMs: TTL_MS },
     nodeArguments: () => NO_LOG_TAIL,
-    prepareFolder: (nodeId, folder) => shims.set(nodeId, new Shim(folder)),
+    prepareDirectory: (nodeId, directory) => shims.set(nodeId, new Shim(directory)),
     nodeEnvironment: (nodeId) => (nodeId === VICTIM ? (shims.get(VICTIM)?.environment ?? {}) : {}),
     // The thread that fetches yields to everybody, and must be done before the silent disk ends the
     // node: on a machine that does other things it needs a better place to yield from.
@@ -52,25 +55,25 @@ t.test('killed between a durable snapshot and its term, the node starts', async 
   const [settled] = await cluster.settled();
   const last = settled?.appliedIndex ?? 0;
   await cluster.kill(VICTIM);
-  const folder = cluster.dataFolder(VICTIM);
-  const oldTerm = storedTerm(folder);
+  const directory = cluster.dataDirectory(VICTIM);
+  const oldTerm = storedTerm(directory);
 
   await transfer((await cluster.leader()) === 1 ? 2 : 1);
   await compact(cluster);
   const shim = shims.get(VICTIM) as Shim;
   shim.holdIn('/state/');
   cluster.launchOnly(VICTIM);
-  const installed = (): number => listSnapshots(folder).find((index) => index > last) ?? 0;
+  const installed = (): number => listSnapshots(directory).find((index) => index > last) ?? 0;
   await waitFor('a snapshot to be installed', () => {
     if (cluster.runningIds.includes(VICTIM)) return installed() > 0;
     throw new Hopeless(`the node ended: ${cluster.lastEnd(VICTIM)}`);
   });
   await cluster.kill(VICTIM);
-  const manifest = readManifest(snapshotPath(folder, installed()));
+  const manifest = readManifest(snapshotPath(directory, installed()));
   if (typeof manifest === 'string') throw new Error(manifest);
-  t.equal(storedTerm(folder), oldTerm, 'the term was not stored');
+  t.equal(storedTerm(directory), oldTerm, 'the term was not stored');
   t.ok(manifest.term > oldTerm, `the snapshot is of term ${manifest.term}, not ${oldTerm}`);
-  t.ok(existsSync(snapshotPath(folder, manifest.index)));
+  t.ok(existsSync(snapshotPath(directory, manifest.index)));
   noteMeasurement(t, 'term on disk and of the snapshot', `${oldTerm} and ${manifest.term}`);
 
   shim.pass();

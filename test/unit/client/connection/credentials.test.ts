@@ -102,10 +102,10 @@ t.test('bad options are refused without quoting them', async (t) => {
 
 t.test('a token file may come from any editor, and a wrong path is not shown', async (t) => {
   const text = `\ufeff${TOKEN}\r\n`;
-  const folder = t.testdir({ utf8: text, utf16: Buffer.from(text, 'utf16le'), empty: '\n' });
+  const directory = t.testdir({ utf8: text, utf16: Buffer.from(text, 'utf16le'), empty: '\n' });
   const read = (name: string) => {
     const flags = {
-      text: (flag: string) => (flag === 'auth-token-file' ? `${folder}/${name}` : undefined),
+      text: (flag: string) => (flag === 'auth-token-file' ? `${directory}/${name}` : undefined),
       flag: () => false,
     };
     return readCredentials(flags, { HOLDFAST_AUTH_TOKEN: 'other' });

@@ -6,10 +6,10 @@ import { PageFile } from '../../../../src/storage/scrub/page-file.js';
 
 const BLOCK_BYTES = 1 << 20;
 
-function filesIn(folder: string): string[] {
-  const names = fs.readdirSync(folder, { recursive: true, encoding: 'utf8' }).sort();
+function filesIn(directory: string): string[] {
+  const names = fs.readdirSync(directory, { recursive: true, encoding: 'utf8' }).sort();
   return names.filter(
-    (name) => name !== 'ballast' && fs.statSync(path.join(folder, name)).isFile(),
+    (name) => name !== 'ballast' && fs.statSync(path.join(directory, name)).isFile(),
   );
 }
 
@@ -23,18 +23,18 @@ function writtenPart(file: string): Buffer {
   return bytes;
 }
 
-/** The files below `folder` that contain one of `texts`, in used or in freed pages. */
-export function filesContaining(folder: string, ...texts: (string | Uint8Array)[]): string[] {
-  return filesIn(folder).filter((name) => {
-    const bytes = writtenPart(path.join(folder, name));
+/** The files below `directory` that contain one of `texts`, in used or in freed pages. */
+export function filesContaining(directory: string, ...texts: (string | Uint8Array)[]): string[] {
+  return filesIn(directory).filter((name) => {
+    const bytes = writtenPart(path.join(directory, name));
     return texts.some((text) => bytes.includes(Buffer.from(text)));
   });
 }
 
 /** Each file with its size, time of change and a hash of its contents. */
-export function hashesOf(folder: string): string[] {
-  return filesIn(folder).map((name) => {
-    const file = path.join(folder, name);
+export function hashesOf(directory: string): string[] {
+  return filesIn(directory).map((name) => {
+    const file = path.join(directory, name);
     const { size, mtimeMs } = fs.statSync(file);
     const hash = createHash('sha1').update(writtenPart(file)).digest('hex');
     return `${name} ${size} ${mtimeMs} ${hash}`;

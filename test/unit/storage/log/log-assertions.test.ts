@@ -13,19 +13,19 @@ function recordOf(term: number): Uint8Array {
   return record;
 }
 
-function open(folder: string): SegmentedLog {
-  return openSegmentedLog(folder, 1 << 20, null, { onProgress: () => undefined }).log;
+function open(directory: string): SegmentedLog {
+  return openSegmentedLog(directory, 1 << 20, null, { onProgress: () => undefined }).log;
 }
 
 /** A reopened log whose entries 1 and 2 have the terms 2 and 5. */
 function twoEntries(t: Test): SegmentedLog {
-  const folder = t.testdir({});
-  const log = open(folder);
+  const directory = t.testdir({});
+  const log = open(directory);
   log.append(1, recordOf(2));
   log.append(2, recordOf(5));
   log.commit();
   log.close();
-  return open(folder);
+  return open(directory);
 }
 
 t.test('indexes are contiguous, and terms fall only by truncation or reset', async (t) => {

@@ -1,4 +1,4 @@
-/** The log across kills, and with a second process on its folder. */
+/** The log across kills, and with a second process on its directory. */
 
 import fs from 'node:fs';
 import path from 'node:path';
@@ -12,10 +12,10 @@ import { Child } from '../../child.js';
 
 const WRITER = 'test/unit/storage/log/log-writer.ts';
 
-async function open(folder: string, segmentBytesMax = 64 << 20) {
+async function open(directory: string, segmentBytesMax = 64 << 20) {
   const notes: string[] = [];
   const opened = await openLog({
-    folder,
+    directory,
     nodeId: 1,
     segmentBytesMax,
     onFatal: (reason) => t.fail(reason),
@@ -27,12 +27,12 @@ async function open(folder: string, segmentBytesMax = 64 << 20) {
 }
 
 async function killAndReopen(t: Test, words: string[], least: number) {
-  const folder = t.testdir({});
-  const child = new Child(t, WRITER, [folder, ...words]);
+  const directory = t.testdir({});
+  const child = new Child(t, WRITER, [directory, ...words]);
   await child.reach('durable', least);
   await child.kill();
   const durable = child.last('durable');
-  const { log, state, driver } = await open(folder, Number(words[2]));
+  const { log, state, driver } = await open(directory, Number(words[2]));
   t.ok(state.lastIndex >= durable, `index ${durable} was reported, ${state.lastIndex} is there`);
   const bytes = Number(words[0]);
   for (let from = 1; from <= state.lastIndex; from += 100) {
@@ -54,9 +54,9 @@ t.test('kill -9 with many append requests in flight, rolling segments all the ti
 });
 
 t.test('a process that was killed is followed by one that goes on', async (t) => {
-  const folder = t.testdir({});
+  const directory = t.testdir({});
   for (const from of [0, 1, 2]) {
-    const child = new Child(t, WRITER, [folder, '500', '4', '50000']);
+    const child = new Child(t, WRITER, [directory, '500', '4', '50000']);
     const opened = Number((await child.line(/^open/)).split(' ')[1]);
     if (from > 0) t.ok(opened > 0, 'it found what the last one wrote');
     await child.reach('durable', opened + 20);
@@ -65,43 +65,43 @@ t.test('a process that was killed is followed by one that goes on', async (t) =>
   }
 });
 
-t.test('a second process on the folder is refused and told who holds it', async (t) => {
-  const folder = t.testdir({});
-  const first = new Child(t, WRITER, [folder, '100', '1']);
+t.test('a second process on the directory is refused and told who holds it', async (t) => {
+  const directory = t.testdir({});
+  const first = new Child(t, WRITER, [directory, '100', '1']);
   await first.reach('durable', 2);
-  const second = new Child(t, WRITER, [folder, '100', '1']);
+  const second = new Child(t, WRITER, [directory, '100', '1']);
   const { code } = await second.ended;
   t.equal(code, 3);
   t.match(second.lines.join('\n'), /^refused FOLDER_LOCKED Stop process \d+ first/);
   await first.kill();
-  const third = new Child(t, WRITER, [folder, '100', '1']);
+  const third = new Child(t, WRITER, [directory, '100', '1']);
   t.match(await third.line(/^open|^refused/), /^open \d+/, 'a kill gives the folder free');
 });
 
-t.test('a folder is locked against this process too, until close', async (t) => {
-  const folder = t.testdir({});
-  const { log } = await open(folder);
-  await t.rejects(open(folder), { code: 'FOLDER_LOCKED' });
+t.test('a directory is locked against this process too, until close', async (t) => {
+  const directory = t.testdir({});
+  const { log } = await open(directory);
+  await t.rejects(open(directory), { code: 'FOLDER_LOCKED' });
   await log.close();
-  const again = await open(folder);
+  const again = await open(directory);
   await again.log.close();
 });
 
 t.test(
   'a LOCK file alone holds off another network namespace while its writer lives',
   async (t) => {
-    const folder = t.testdir({});
+    const directory = t.testdir({});
     const own = { pid: process.pid, startedAt: startOf(process.pid), bootId: bootId() };
-    const lock = path.join(folder, 'LOCK');
+    const lock = path.join(directory, 'LOCK');
     fs.writeFileSync(lock, JSON.stringify(own));
-    await t.rejects(open(folder), { code: 'FOLDER_LOCKED', message: `process ${process.pid}` });
+    await t.rejects(open(directory), { code: 'FOLDER_LOCKED', message: `process ${process.pid}` });
     for (const stale of [{ startedAt: '1' }, { bootId: 'another' }, { pid: 2 ** 22 + 1 }]) {
       fs.writeFileSync(lock, JSON.stringify({ ...own, ...stale }));
-      const { log } = await open(folder);
+      const { log } = await open(directory);
       await log.close();
     }
     fs.writeFileSync(lock, '{"pid":');
-    const { log } = await open(folder);
+    const { log } = await open(directory);
     await log.close();
     t.notOk(fs.existsSync(lock), 'a closed log leaves no LOCK');
   },
@@ -116,18 +116,18 @@ function bootId(): string {
   return fs.readFileSync('/proc/sys/kernel/random/boot_id', 'utf8').trim();
 }
 
-t.test('a folder of another node is refused, and the identity is kept', async (t) => {
-  const folder = t.testdir({});
-  const first = await open(folder);
+t.test('a directory of another node is refused, and the identity is kept', async (t) => {
+  const directory = t.testdir({});
+  const first = await open(directory);
   t.equal(first.identity.bootstrapRecord, null);
   t.equal(first.identity.diskId.length, 16);
   const bootstrapRecord = new Uint8Array([1, 2, 3]);
   await first.log.storeBootstrapRecord(bootstrapRecord);
   await first.driver.append({ hardState: { term: 5, votedFor: 1 } });
   await first.log.close();
-  const other = openLog({ folder, nodeId: 2, onFatal: () => undefined });
+  const other = openLog({ directory, nodeId: 2, onFatal: () => undefined });
   await t.rejects(other, { code: 'FOLDER_FOREIGN', message: /belongs to node 1/ });
-  const again = await open(folder);
+  const again = await open(directory);
   t.strictSame(again.identity, { ...first.identity, bootstrapRecord });
   t.strictSame(again.state.hardState, { term: 5, votedFor: 1 });
   await again.log.close();
@@ -137,15 +137,15 @@ t.test('a folder of another node is refused, and the identity is kept', async (t
 });
 
 t.test('whole old segments are dropped, and what is left opens', async (t) => {
-  const folder = t.testdir({});
-  const { log, driver } = await open(folder, 5_000);
+  const directory = t.testdir({});
+  const { log, driver } = await open(directory, 5_000);
   for (let index = 1; index <= 50; index++) driver.give({ entries: [makeEntry(index, 1, 1_000)] });
   await driver.durable(50);
   await log.dropBefore(23);
   t.strictSame(await driver.read(1, 5), [], 'what was dropped reads as nothing');
   t.strictSame(plain(await driver.read(23, 24)), plain(makeEntries(23, 24, 1, 1_000)));
   await log.close();
-  const again = await open(folder, 5_000);
+  const again = await open(directory, 5_000);
   const { firstIndex, lastIndex } = again.state;
   t.ok(firstIndex > 1 && firstIndex <= 23, `starts at ${firstIndex}`);
   t.equal(lastIndex, 50);
@@ -154,7 +154,7 @@ t.test('whole old segments are dropped, and what is left opens', async (t) => {
   t.strictSame(plain(await again.driver.read(50, 50)), plain([makeEntry(50, 1, 1_000)]));
   await again.driver.append({ truncateFrom: again.state.lastIndex });
   await again.log.close();
-  const last = await open(folder, 5_000);
+  const last = await open(directory, 5_000);
   t.equal(last.state.lastIndex, 49, 'the newest segment always stays, and goes on from its name');
   await last.log.close();
 });

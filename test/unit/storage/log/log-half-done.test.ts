@@ -1,4 +1,6 @@
-/** A process that ends in the middle of rebuilding its log, on real LMDB folders, at every step. */
+/**
+ * A process that ends in the middle of rebuilding its log, on real LMDB directories, at every step.
+ */
 
 import { createHash } from 'node:crypto';
 import fs from 'node:fs';
@@ -9,8 +11,11 @@ import { Environment } from '../../../../src/storage/log/environment.js';
 import { openLog } from '../../../../src/storage/log/log.js';
 import type { SegmentedLog } from '../../../../src/storage/log/segmented-log.js';
 import { openSegmentedLog } from '../../../../src/storage/log/verify.js';
+import {
+  draftPath,
+  publishSnapshot,
+} from '../../../../src/storage/snapshots/snapshot-directory.js';
 import { SnapshotFiles } from '../../../../src/storage/snapshots/snapshot-files.js';
-import { draftPath, publishSnapshot } from '../../../../src/storage/snapshots/snapshot-folder.js';
 import { LogDriver, makeEntries, makeEntry, plain } from '../../../conformance/log-driver.js';
 import { sized } from '../../../repo/size.js';
 import { CLUSTER_ID, machineWith } from '../snapshots/snapshot-maker.js';
@@ -20,9 +25,9 @@ const SEGMENT_BYTES_MAX = sized(10_000, 5_000);
 const LAST = 40;
 const NO_EVENTS = { onProgress: () => undefined };
 
-async function open(t: Test, folder: string) {
+async function open(t: Test, directory: string) {
   const opened = await openLog({
-    folder,
+    directory,
     nodeId: 1,
     segmentBytesMax: SEGMENT_BYTES_MAX,
     onFatal: (reason) => t.fail(reason),
@@ -32,9 +37,9 @@ async function open(t: Test, folder: string) {
   return { log, state, snapshot, driver };
 }
 
-/** A data folder whose log has the entries 1 … LAST of term 1, in several segments. */
-async function makeFolder(t: Test, folder: string): Promise<void> {
-  const { log, driver } = await open(t, folder);
+/** A data directory whose log has the entries 1 … LAST of term 1, in several segments. */
+async function makeDirectory(t: Test, directory: string): Promise<void> {
+  const { log, driver } = await open(t, directory);
   await driver.append({
     hardState: { term: 2, votedFor: 0 },
     entries: makeEntries(1, LAST, 1, 600),
@@ -42,30 +47,32 @@ async function makeFolder(t: Test, folder: string): Promise<void> {
   await log.close();
 }
 
-/** Puts a snapshot of `index` and `term` into the folder, as an install does before the reset. */
-function addSnapshot(folder: string, index: number, term: number): void {
+/**
+ * Puts a snapshot of `index` and `term` into the directory, as an install does before the reset.
+ */
+function addSnapshot(directory: string, index: number, term: number): void {
   const machine = machineWith(index);
-  const files = new SnapshotFiles(draftPath(folder, index));
+  const files = new SnapshotFiles(draftPath(directory, index));
   machine.writeSnapshot(10_000, (chunk) => files.add(chunk));
   const { now: stampMs, revision } = machine;
   const state = { clusterId: CLUSTER_ID, index, term, stampMs, revision };
   files.finish({ ...state, digest: machine.digest() });
-  publishSnapshot(folder, files.folder, index);
+  publishSnapshot(directory, files.directory, index);
 }
 
 class Crash extends Error {}
 
 const STEPS = ['rmSync', 'mkdirSync', 'renameSync', 'ftruncateSync', 'fsyncSync'] as const;
 
-/** A folder is deleted file by file: this is what is left when the first of two is gone. */
-function deleteHalf(folder: string): void {
-  const data = path.join(folder, 'data.mdb');
+/** A directory is deleted file by file: this is what is left when the first of two is gone. */
+function deleteHalf(directory: string): void {
+  const data = path.join(directory, 'data.mdb');
   if (fs.existsSync(data)) fs.unlinkSync(data);
 }
 
 /**
  * Runs `work` and ends it before its step `at` on the file system, or in the middle of it where
- * that is the deletion of a folder. False: it has fewer steps.
+ * that is the deletion of a directory. False: it has fewer steps.
  */
 function endsAt(at: number, isHalf: boolean, work: () => void): boolean {
   const calls = fs as unknown as Record<string, (...words: unknown[]) => unknown>;
@@ -119,11 +126,11 @@ async function* leftBehind(
   }
 }
 
-/** A hash of the names and contents below a folder, without LMDB's lock files. */
-function fingerprintOf(folder: string): string {
+/** A hash of the names and contents below a directory, without LMDB's lock files. */
+function fingerprintOf(directory: string): string {
   const hash = createHash('sha256');
-  for (const name of fs.readdirSync(folder, { recursive: true, encoding: 'utf8' }).sort()) {
-    const file = path.join(folder, name);
+  for (const name of fs.readdirSync(directory, { recursive: true, encoding: 'utf8' }).sort()) {
+    const file = path.join(directory, name);
     hash.update(name);
     if (fs.statSync(file).isFile() && !name.endsWith('lock.mdb'))
       hash.update(fs.readFileSync(file));
@@ -158,7 +165,7 @@ for (const [name, index, term] of [
   t.test(`a reset to a snapshot ${name} is finished by the next start`, async (t) => {
     const scratch = t.testdir({});
     const template = path.join(scratch, 'template');
-    await makeFolder(t, template);
+    await makeDirectory(t, template);
     addSnapshot(template, index, term);
     let steps = 0;
     const work = (log: SegmentedLog): void => log.reset(index);
@@ -202,7 +209,7 @@ t.test('a change of members in a log that is dropped at a start is in force no m
 t.test('a cut leaves a shorter log at each of its steps, never one with a gap', async (t) => {
   const scratch = t.testdir({});
   const template = path.join(scratch, 'template');
-  await makeFolder(t, template);
+  await makeDirectory(t, template);
   let steps = 0;
   const work = (log: SegmentedLog): void => log.truncate(5);
   for await (const found of bothWays(template, scratch, work)) {
@@ -220,7 +227,7 @@ t.test('a cut leaves a shorter log at each of its steps, never one with a gap', 
 t.test('a drop of old segments leaves a log that opens at each of its steps', async (t) => {
   const scratch = t.testdir({});
   const template = path.join(scratch, 'template');
-  await makeFolder(t, template);
+  await makeDirectory(t, template);
   addSnapshot(template, LAST - 5, 1);
   let steps = 0;
   const work = (log: SegmentedLog): void => log.dropBefore(LAST - 5);
@@ -236,10 +243,10 @@ t.test('a drop of old segments leaves a log that opens at each of its steps', as
   t.ok(steps > 4, `${steps} steps`);
 });
 
-t.test('a folder that ended before its first record was stored is drawn anew', async (t) => {
-  const folder = t.testdir({});
-  Environment.create(path.join(folder, 'state'), 1 << 20).close();
-  const { log, state } = await open(t, folder);
+t.test('a directory that ended before its first record was stored is drawn anew', async (t) => {
+  const directory = t.testdir({});
+  Environment.create(path.join(directory, 'state'), 1 << 20).close();
+  const { log, state } = await open(t, directory);
   t.same([state.hardState, state.lastIndex], [{ term: 0, votedFor: 0 }, 0]);
   await log.close();
 });

@@ -27,7 +27,7 @@ async function census(thread: Worker): Promise<(name: string) => number> {
 
 t.test('segments that were dropped, and reads that were served, leave nothing', async (t) => {
   const started = once(process, 'worker');
-  const { log } = await openLog({ folder: t.testdir({}), nodeId: 1, onFatal: t.fail });
+  const { log } = await openLog({ directory: t.testdir({}), nodeId: 1, onFatal: t.fail });
   const [thread] = (await started) as [Worker];
   for (let index = 1; index <= SEGMENTS; index += 1) {
     const entries = [makeEntry(index, 1, 100)];

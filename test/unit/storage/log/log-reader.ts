@@ -1,7 +1,7 @@
 /**
  * A process that opens a log and says what is in it, since a damaged file can also kill its reader.
  *
- * Arguments: folder, segment bytes. Prints `entries <count> <crc over all>` or `refused <code>`.
+ * Arguments: directory, segment bytes. Prints `entries <count> <crc over all>` or `refused <code>`.
  * Started by log-damage.test.ts.
  */
 import { writeSync } from 'node:fs';
@@ -10,12 +10,17 @@ import { openLog } from '../../../../src/storage/log/log.js';
 import { LogError } from '../../../../src/storage/log/log-error.js';
 import { LogDriver, plain } from '../../../conformance/log-driver.js';
 
-const [folder, segmentBytes] = process.argv.slice(2);
+const [directory, segmentBytes] = process.argv.slice(2);
 
 async function main(): Promise<void> {
   const segmentBytesMax = Number(segmentBytes);
   const onFatal = () => undefined;
-  const { log, state } = await openLog({ folder: folder!, nodeId: 1, segmentBytesMax, onFatal });
+  const { log, state } = await openLog({
+    directory: directory!,
+    nodeId: 1,
+    segmentBytesMax,
+    onFatal,
+  });
   const driver = new LogDriver({ log, state, setEvents: log.setEvents.bind(log) });
   let crc = 0;
   for (let from = 1; from <= state.lastIndex; ) {

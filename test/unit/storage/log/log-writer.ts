@@ -1,15 +1,15 @@
 /**
  * A process that writes to a log until it is killed, for the tests of crashes and of bad disks.
  *
- * Arguments: folder, bytes of an entry, append requests in flight, [segment bytes, [silence ms]].
- * Prints `open <last index>` and then `durable <last index>` for each notice.
+ * Arguments: directory, bytes of an entry, append requests in flight, [segment bytes, [silence
+ * ms]]. Prints `open <last index>` and then `durable <last index>` for each notice.
  */
 import { writeSync } from 'node:fs';
 import { openLog } from '../../../../src/storage/log/log.js';
 import { LogError } from '../../../../src/storage/log/log-error.js';
 import { makeEntry } from '../../../conformance/log-driver.js';
 
-const [folder, entryBytes, inFlight, segmentBytes, silenceMs] = process.argv.slice(2);
+const [directory, entryBytes, inFlight, segmentBytes, silenceMs] = process.argv.slice(2);
 
 /** Returns when the line has left. The pipe does not block, and is full after some 280 lines. */
 function say(line: string): void {
@@ -26,7 +26,7 @@ function say(line: string): void {
 
 async function main(): Promise<void> {
   const { log, state } = await openLog({
-    folder: folder!,
+    directory: directory!,
     nodeId: 1,
     onFatal: (reason) => say(`fatal ${reason}`),
     onNote: (text) => say(`note ${text}`),

@@ -9,15 +9,15 @@ import { openLog } from '../../../../src/storage/log/log.js';
 import { logConformance } from '../../../conformance/log-port.js';
 import { sized } from '../../../repo/size.js';
 
-let folders = 0;
+let directories = 0;
 
-function makeStorage(folder: string, segmentBytesMax: number) {
-  folders += 1;
-  const own = path.join(folder, String(folders));
+function makeStorage(directory: string, segmentBytesMax: number) {
+  directories += 1;
+  const own = path.join(directory, String(directories));
   return {
     open: async () => {
       const { log, state } = await openLog({
-        folder: own,
+        directory: own,
         nodeId: 1,
         segmentBytesMax,
         onFatal: (reason) => t.fail(reason),
@@ -28,12 +28,12 @@ function makeStorage(folder: string, segmentBytesMax: number) {
 }
 
 t.test('with small segments', async (t) => {
-  const folder = t.testdir({});
-  logConformance(t, () => makeStorage(folder, 2_000), sized(3, 6));
+  const directory = t.testdir({});
+  logConformance(t, () => makeStorage(directory, 2_000), sized(3, 6));
 });
 
 t.test('with segments of full size', async (t) => {
-  const folder = t.testdir({});
-  logConformance(t, () => makeStorage(folder, 64 << 20), sized(1, 3));
-  t.teardown(() => fs.rmSync(folder, { recursive: true, force: true }));
+  const directory = t.testdir({});
+  logConformance(t, () => makeStorage(directory, 64 << 20), sized(1, 3));
+  t.teardown(() => fs.rmSync(directory, { recursive: true, force: true }));
 });

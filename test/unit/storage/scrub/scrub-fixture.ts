@@ -4,9 +4,9 @@ import path from 'node:path';
 import type { Test } from 'tap';
 import { defaultSettings } from '../../../../src/schema/settings.js';
 import { receivedFrom } from '../../../../src/storage/failed-write.js';
-import { historyFolder } from '../../../../src/storage/history/history-folder.js';
+import { historyDirectory } from '../../../../src/storage/history/history-directory.js';
 import { type LmdbLog, openLog } from '../../../../src/storage/log/log.js';
-import { segmentFolder } from '../../../../src/storage/log/segment-files.js';
+import { segmentDirectory } from '../../../../src/storage/log/segment-files.js';
 import type { BootstrapRecord } from '../../../../src/wire/disk/bootstrap-record.js';
 import { encodeBootstrap } from '../../../../src/wire/disk/bootstrap-record.js';
 import type { CompactionTask } from '../../../../src/workers/compaction.js';
@@ -37,8 +37,8 @@ export interface FixtureOptions {
   readonly isBootstrapped?: boolean;
   /** Entries before a snapshot that stay in the log; TAIL by default. */
   readonly tail?: number;
-  /** Where; a folder of the test's own by default, one for each test. */
-  readonly folder?: string;
+  /** Where; a directory of the test's own by default, one for each test. */
+  readonly directory?: string;
 }
 
 /** The bootstrap record of a cluster of three in which node 1 has this disk. */
@@ -56,7 +56,7 @@ export function bootstrapRecordOf(diskId: Uint8Array, clusterId = CLUSTER_ID): B
 }
 
 export interface OpenFixture {
-  readonly folder: string;
+  readonly directory: string;
   readonly log: LmdbLog;
   readonly driver: LogDriver;
   /** Adds entries up to an index; what was added is committed but for the last. */
@@ -73,26 +73,26 @@ export interface OpenFixture {
  */
 export async function compactTo(
   log: LmdbLog,
-  task: Pick<CompactionTask, 'dataFolder' | 'index' | 'baseIndex'>,
+  task: Pick<CompactionTask, 'dataDirectory' | 'index' | 'baseIndex'>,
   tail: number,
   bytesMax: number,
 ): Promise<void> {
-  const { dataFolder, index } = task;
+  const { dataDirectory, index } = task;
   const settings = defaultSettings();
   receivedFrom(await compact({ ...task, clusterId: CLUSTER_ID, settings, chunkBytes: 5_000 }));
-  publishDraft({ dataFolder, index });
-  if (bytesMax > 0) keepSegments({ dataFolder, index: index - tail });
+  publishDraft({ dataDirectory, index });
+  if (bytesMax > 0) keepSegments({ dataDirectory, index: index - tail });
   await log.dropBefore(index - tail);
-  keepSnapshots({ dataFolder, index, bytesMax });
+  keepSnapshots({ dataDirectory, index, bytesMax });
 }
 
-/** Opens a folder below the test's own, and writes it. */
+/** Opens a directory below the test's own, and writes it. */
 export async function openFixture(t: Test, options: FixtureOptions = {}): Promise<OpenFixture> {
   const { snapshots = [], last = 0, keepsHistory = true, isBootstrapped = true } = options;
   const { tail = TAIL } = options;
-  const folder = options.folder ?? path.join(t.testdir({}), 'data');
+  const directory = options.directory ?? path.join(t.testdir({}), 'data');
   const { log, state, identity } = await openLog({
-    folder,
+    directory,
     nodeId: 1,
     segmentBytesMax: SEGMENT_BYTES,
     onFatal: (reason) => t.fail(reason),
@@ -114,7 +114,7 @@ export async function openFixture(t: Test, options: FixtureOptions = {}): Promis
     await log.seal();
     await compactTo(
       log,
-      { dataFolder: folder, index, baseIndex },
+      { dataDirectory: directory, index, baseIndex },
       tail,
       keepsHistory ? NO_BOUND : 0,
     );
@@ -125,14 +125,14 @@ export async function openFixture(t: Test, options: FixtureOptions = {}): Promis
     await snapshot(index);
   }
   await append(last);
-  return { folder, log, driver, append, snapshot };
+  return { directory, log, driver, append, snapshot };
 }
 
 /** The same, closed as a node leaves it. */
 export async function makeFixture(t: Test, options: FixtureOptions = {}): Promise<string> {
-  const { folder, log } = await openFixture(t, options);
+  const { directory, log } = await openFixture(t, options);
   await log.close();
-  return folder;
+  return directory;
 }
 
 export function flipAt(file: string, offset: number): void {
@@ -144,24 +144,24 @@ export function flipAt(file: string, offset: number): void {
   fs.closeSync(handle);
 }
 
-/** Segments of a folder by their first index. */
-export function segmentsOf(folder: string): number[] {
-  if (!fs.existsSync(folder)) return [];
-  const names = fs.readdirSync(folder).filter((name) => name.startsWith('segment-'));
+/** Segments of a directory by their first index. */
+export function segmentsOf(directory: string): number[] {
+  if (!fs.existsSync(directory)) return [];
+  const names = fs.readdirSync(directory).filter((name) => name.startsWith('segment-'));
   return names.map((name) => Number(name.slice('segment-'.length))).sort((a, b) => a - b);
 }
 
-export function logOf(dataFolder: string): string {
-  return path.join(dataFolder, 'log');
+export function logOf(dataDirectory: string): string {
+  return path.join(dataDirectory, 'log');
 }
 
 /** Flips a bit in the name that the entry of `index` locks. Returns the segment that has it. */
-export function damageEntry(dataFolder: string, index: number): string {
-  for (const parent of [logOf(dataFolder), historyFolder(dataFolder)]) {
+export function damageEntry(dataDirectory: string, index: number): string {
+  for (const parent of [logOf(dataDirectory), historyDirectory(dataDirectory)]) {
     const first = segmentsOf(parent).findLast((each) => each <= index);
     if (first === undefined) continue;
-    const folder = segmentFolder(parent, first);
-    const file = path.join(folder, 'data.mdb');
+    const directory = segmentDirectory(parent, first);
+    const file = path.join(directory, 'data.mdb');
     // The bytes of a name may be in a page that is free: each of them is damaged.
     const bytes = fs.readFileSync(file);
     const name = Buffer.from(`name-${index}`);
@@ -173,16 +173,16 @@ export function damageEntry(dataFolder: string, index: number): string {
       flipAt(file, at);
       hits += 1;
     }
-    if (hits > 0) return folder;
+    if (hits > 0) return directory;
   }
   throw new Error(`entry ${index} is in no segment`);
 }
 
-/** Every file below a folder with its size and time of change. */
-export function treeOf(folder: string): string[] {
+/** Every file below a directory with its size and time of change. */
+export function treeOf(directory: string): string[] {
   const lines: string[] = [];
-  for (const name of fs.readdirSync(folder, { recursive: true, encoding: 'utf8' }).sort()) {
-    const { size, mtimeMs } = fs.statSync(path.join(folder, name));
+  for (const name of fs.readdirSync(directory, { recursive: true, encoding: 'utf8' }).sort()) {
+    const { size, mtimeMs } = fs.statSync(path.join(directory, name));
     lines.push(`${name} ${size} ${mtimeMs}`);
   }
   return lines;

@@ -11,16 +11,16 @@ import { PageDamage, PageFile } from '../../../../src/storage/scrub/page-file.js
 const SIZES = [0, 1, 25, 200, 1_900, 2_100, 4_072, 4_073, 9_000, 70_000];
 
 interface Stored {
-  readonly folder: string;
+  readonly directory: string;
   readonly keys: number[];
 }
 
 /** An environment of many commits: values of every size, some of them deleted and written again. */
 function makeEnvironment(t: Test, seed: number, count: number, sizes = SIZES): Stored {
   const parent = t.testdir({});
-  const folder = path.join(parent, 'env');
+  const directory = path.join(parent, 'env');
   const random = new Prng(seed);
-  const environment = Environment.create(folder, 1 << 20);
+  const environment = Environment.create(directory, 1 << 20);
   const keys = new Set<number>();
   const makeValue = (key: number): Uint8Array => {
     const size = sizes[random.below(sizes.length)]!;
@@ -44,7 +44,7 @@ function makeEnvironment(t: Test, seed: number, count: number, sizes = SIZES): S
     });
   }
   environment.close();
-  return { folder, keys: [...keys].sort((left, right) => left - right) };
+  return { directory, keys: [...keys].sort((left, right) => left - right) };
 }
 
 interface Read {
@@ -52,12 +52,12 @@ interface Read {
   readonly damage: string[];
 }
 
-function readPages(folder: string): Read {
+function readPages(directory: string): Read {
   const records = new Map<number, Buffer>();
   const damage: string[] = [];
   let file: PageFile;
   try {
-    file = PageFile.open(folder);
+    file = PageFile.open(directory);
   } catch (error) {
     if (!(error instanceof PageDamage)) throw error;
     return { records, damage: [error.message] };
@@ -70,10 +70,10 @@ function readPages(folder: string): Read {
   return { records, damage };
 }
 
-function demandSame(t: Test, { folder, keys }: Stored, { records, damage }: Read): void {
+function demandSame(t: Test, { directory, keys }: Stored, { records, damage }: Read): void {
   t.strictSame(damage, []);
   t.equal([...records.keys()].join(), keys.join());
-  const environment = Environment.open(folder);
+  const environment = Environment.open(directory);
   const wrong = keys.find((key) => !records.get(key)?.equals(environment.get(key)!));
   environment.endReads();
   environment.close();
@@ -91,14 +91,14 @@ t.test(
       [5, 1_500],
     ] as const) {
       const stored = makeEnvironment(t, seed, count);
-      demandSame(t, stored, readPages(stored.folder));
+      demandSame(t, stored, readPages(stored.directory));
     }
   },
 );
 
 t.test('a tree of small records has branches over branches', async (t) => {
-  const folder = path.join(t.testdir({}), 'env');
-  const environment = Environment.create(folder, 1 << 20);
+  const directory = path.join(t.testdir({}), 'env');
+  const environment = Environment.create(directory, 1 << 20);
   const keys: number[] = [];
   environment.commit(() => {
     for (let key = 1; key <= 20_000; key += 1) {
@@ -107,10 +107,10 @@ t.test('a tree of small records has branches over branches', async (t) => {
     }
   });
   environment.close();
-  const read = readPages(folder);
-  demandSame(t, { folder, keys }, read);
+  const read = readPages(directory);
+  demandSame(t, { directory, keys }, read);
   for (const from of [1, 2, 37, 9_999, 19_999, 20_000, 20_001]) {
-    const file = PageFile.open(folder);
+    const file = PageFile.open(directory);
     const found = [...file.walk(from)].map((item) => (item.kind === 'record' ? item.key : item));
     t.equal(found.join(), keys.slice(from - 1).join(), `from key ${from} on`);
     const pages = file.bytesRead / 4_096;
@@ -120,10 +120,10 @@ t.test('a tree of small records has branches over branches', async (t) => {
 });
 
 t.test('a flipped bit is told, or changes nothing that is read', async (t) => {
-  const { folder } = makeEnvironment(t, 6, 400, [25, 200, 900]);
-  const file = path.join(folder, 'data.mdb');
+  const { directory } = makeEnvironment(t, 6, 400, [25, 200, 900]);
+  const file = path.join(directory, 'data.mdb');
   const saved = fs.readFileSync(file);
-  const intact = readPages(folder);
+  const intact = readPages(directory);
   const pages = Number(newestMeta(saved).getBigUint64(144, true)) + 1;
   const random = new Prng(77);
   const handle = fs.openSync(file, 'r+');
@@ -135,7 +135,7 @@ t.test('a flipped bit is told, or changes nothing that is read', async (t) => {
     const offset = page * 4_096 + random.below(flip % 2 === 0 ? 64 : 4_096);
     const flipped = saved[offset]! ^ (1 << random.below(8));
     fs.writeSync(handle, Uint8Array.of(flipped), 0, 1, offset);
-    const { records, damage } = readPages(folder);
+    const { records, damage } = readPages(directory);
     if (damage.length > 0) told += 1;
     // What is in a value is for the record's own checksum to find.
     else if (records.size !== intact.records.size) wrong += 1;
@@ -147,8 +147,8 @@ t.test('a flipped bit is told, or changes nothing that is read', async (t) => {
 });
 
 t.test('every kind of damage has its words', async (t) => {
-  const { folder } = makeEnvironment(t, 8, 200);
-  const file = path.join(folder, 'data.mdb');
+  const { directory } = makeEnvironment(t, 8, 200);
+  const file = path.join(directory, 'data.mdb');
   const saved = fs.readFileSync(file);
   const root = Number(newestMeta(saved).getBigUint64(136, true));
   const leaf = findLeaf(saved, root);
@@ -175,32 +175,32 @@ t.test('every kind of damage has its words', async (t) => {
     spoil(view);
     if (/keys that/.test(String(words))) view.setUint32(nodeOf(view, leaf, 1) + 12, 0, true);
     fs.writeFileSync(file, bytes);
-    t.match(readPages(folder).damage[0], words, String(words));
+    t.match(readPages(directory).damage[0], words, String(words));
   }
   fs.writeFileSync(file, saved.subarray(0, 50_000));
-  t.match(readPages(folder).damage[0], /data.mdb has 50000 bytes, wanted \d+/);
+  t.match(readPages(directory).damage[0], /data.mdb has 50000 bytes, wanted \d+/);
   fs.writeFileSync(file, saved.subarray(0, 100));
-  t.match(readPages(folder).damage[0], /data.mdb ends at 100/);
+  t.match(readPages(directory).damage[0], /data.mdb ends at 100/);
   fs.rmSync(file);
-  t.match(readPages(folder).damage[0], /data.mdb is missing/);
+  t.match(readPages(directory).damage[0], /data.mdb is missing/);
   // Reading there fails as a medium does that has gone bad.
   fs.symlinkSync('/proc/self/mem', file);
-  t.match(readPages(folder).damage[0], /cannot be read at 48 \(EIO\)/);
+  t.match(readPages(directory).damage[0], /cannot be read at 48 \(EIO\)/);
 });
 
 t.test('a big value that names pages behind the last is damage', async (t) => {
-  const folder = path.join(t.testdir({}), 'env');
-  const environment = Environment.create(folder, 1 << 20);
+  const directory = path.join(t.testdir({}), 'env');
+  const environment = Environment.create(directory, 1 << 20);
   environment.commit(() => environment.put(1, new Uint8Array(9_000).fill(3)));
   environment.close();
-  const file = path.join(folder, 'data.mdb');
+  const file = path.join(directory, 'data.mdb');
   const saved = fs.readFileSync(file);
   const root = Number(newestMeta(saved).getBigUint64(136, true));
   const bytes = new Uint8Array(saved);
   const view = new DataView(bytes.buffer);
   view.setUint32(nodeOf(view, root) + 16, 5_000, true);
   fs.writeFileSync(file, bytes);
-  t.match(readPages(folder).damage[0], /names pages behind the last/);
+  t.match(readPages(directory).damage[0], /names pages behind the last/);
 });
 
 function metaOf(view: DataView): DataView {

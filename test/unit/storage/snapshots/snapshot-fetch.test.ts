@@ -6,13 +6,13 @@ import t, { type Test } from 'tap';
 import { PeerServer } from '../../../../src/net/peers/peer-server.js';
 import { fetchSnapshot } from '../../../../src/net/peers/snapshot-client.js';
 import { restoreNow } from '../../../../src/storage/snapshots/restore.js';
-import { chunkFile, SnapshotFiles } from '../../../../src/storage/snapshots/snapshot-files.js';
 import {
   draftPath,
   incomingPath,
   publishSnapshot,
   snapshotPath,
-} from '../../../../src/storage/snapshots/snapshot-folder.js';
+} from '../../../../src/storage/snapshots/snapshot-directory.js';
+import { chunkFile, SnapshotFiles } from '../../../../src/storage/snapshots/snapshot-files.js';
 import { SnapshotSender } from '../../../../src/storage/snapshots/snapshot-sender.js';
 import { PEER_VERSION, type PeerHello, PeerVerdict } from '../../../../src/wire/peer/messages.js';
 import type { ChunkName } from '../../../../src/wire/peer/snapshot-transfer.js';
@@ -43,17 +43,17 @@ class OddSnapshotSender extends SnapshotSender {
 }
 
 async function setUp(t: Test) {
-  const folders = t.testdir({ leader: {}, follower: {} });
-  const leader = path.join(folders, 'leader');
-  const dataFolder = path.join(folders, 'follower');
-  fs.mkdirSync(path.join(dataFolder, 'snapshots'));
+  const directories = t.testdir({ leader: {}, follower: {} });
+  const leader = path.join(directories, 'leader');
+  const dataDirectory = path.join(directories, 'follower');
+  fs.mkdirSync(path.join(dataDirectory, 'snapshots'));
   const machine = machineWith(INDEX);
   const files = new SnapshotFiles(draftPath(leader, INDEX));
   machine.writeSnapshot(500, (chunk) => files.add(chunk));
   const { now: stampMs, revision } = machine;
   const state = { clusterId: CLUSTER_ID, index: INDEX, term: 1, stampMs, revision };
   const manifest = files.finish({ ...state, digest: machine.digest() });
-  publishSnapshot(leader, files.folder, INDEX);
+  publishSnapshot(leader, files.directory, INDEX);
   const snapshotSender = new OddSnapshotSender(leader, INDEX);
   const bootstrapRecord = {
     identity: () => ({ nodeId: 1, diskId: new Uint8Array(16), bootstrapRecord: null, zone: null }),
@@ -79,23 +79,23 @@ async function setUp(t: Test) {
   t.teardown(() => server.close());
   const fetch = (fields: { leastIndex?: number; nodeId?: number } = {}) =>
     fetchSnapshot({
-      dataFolder,
+      dataDirectory,
       address: { host: '127.0.0.1', port },
       hello: helloOf(fields.nodeId ?? 2),
       leastIndex: fields.leastIndex ?? 1,
       answerMsMax: 30_000,
     });
-  return { leader, dataFolder, snapshotSender, server, manifest, machine, fetch };
+  return { leader, dataDirectory, snapshotSender, server, manifest, machine, fetch };
 }
 
 t.test('a fetched snapshot is the machine that the leader had', async (t) => {
-  const { dataFolder, snapshotSender, manifest, machine, fetch } = await setUp(t);
+  const { dataDirectory, snapshotSender, manifest, machine, fetch } = await setUp(t);
   t.notOk(snapshotSender.isPinned);
   const result = await fetch({ leastIndex: INDEX });
   t.ok(snapshotSender.isPinned, 'nothing is compacted under it');
   t.strictSame(result.manifest, manifest);
   t.equal(result.resumed, 0);
-  const restored = restoreNow(incomingPath(dataFolder, INDEX), manifest, new Uint32Array(2));
+  const restored = restoreNow(incomingPath(dataDirectory, INDEX), manifest, new Uint32Array(2));
   t.ok(typeof restored !== 'string' && restored.digest() === machine.digest());
   const again = await fetch();
   t.equal(again.resumed, manifest.chunks.length, 'a second fetch finds everything there');
@@ -128,12 +128,12 @@ t.test('a fetch that breaks off at any chunk goes on there', async (t) => {
 });
 
 t.test('a chunk that arrives damaged is refused, and so is one damaged since', async (t) => {
-  const { dataFolder, snapshotSender, manifest, fetch } = await setUp(t);
+  const { dataDirectory, snapshotSender, manifest, fetch } = await setUp(t);
   snapshotSender.changes = 3;
   await t.rejects(fetch(), /its chunk-000003 has a wrong checksum/);
-  t.notOk(fs.existsSync(chunkFile(incomingPath(dataFolder, INDEX), 3)));
+  t.notOk(fs.existsSync(chunkFile(incomingPath(dataDirectory, INDEX), 3)));
   snapshotSender.changes = -1;
-  const first = chunkFile(incomingPath(dataFolder, INDEX), 0);
+  const first = chunkFile(incomingPath(dataDirectory, INDEX), 0);
   fs.writeFileSync(first, fs.readFileSync(first).subarray(1));
   const { resumed } = await fetch();
   t.equal(resumed, 2, 'of three, one was damaged on this disk');
@@ -141,21 +141,21 @@ t.test('a chunk that arrives damaged is refused, and so is one damaged since', a
 });
 
 t.test('no member, no snapshot, too old or gone: each is refused by name', async (t) => {
-  const { leader, dataFolder, snapshotSender, fetch } = await setUp(t);
+  const { leader, dataDirectory, snapshotSender, fetch } = await setUp(t);
   await t.rejects(fetch({ nodeId: 9 }), /refuses this node: who is that/);
   await t.rejects(fetch({ leastIndex: INDEX + 1 }), /no snapshot of index 61 or later/);
   fs.rmSync(chunkFile(snapshotPath(leader, INDEX), 2));
   await t.rejects(fetch(), /snapshot of index 60 is gone/);
   snapshotSender.index = 0;
   await t.rejects(fetch(), /no snapshot/);
-  t.notOk(fs.existsSync(path.join(incomingPath(dataFolder, INDEX), 'MANIFEST')));
+  t.notOk(fs.existsSync(path.join(incomingPath(dataDirectory, INDEX), 'MANIFEST')));
 });
 
 t.test('what was gathered of another snapshot goes when a newer one is fetched', async (t) => {
-  const { dataFolder, fetch } = await setUp(t);
-  fs.mkdirSync(incomingPath(dataFolder, 12));
+  const { dataDirectory, fetch } = await setUp(t);
+  fs.mkdirSync(incomingPath(dataDirectory, 12));
   await fetch();
-  t.strictSame(fs.readdirSync(path.join(dataFolder, 'snapshots')), [
-    path.basename(incomingPath(dataFolder, INDEX)),
+  t.strictSame(fs.readdirSync(path.join(dataDirectory, 'snapshots')), [
+    path.basename(incomingPath(dataDirectory, INDEX)),
   ]);
 });

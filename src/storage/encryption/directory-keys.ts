@@ -34,19 +34,20 @@ export interface KeyPlan {
  * The keys of a data directory, null for a plain one. Throws LogError KEY_MISSING, KEY_WRONG,
  * KEYS_DAMAGED or FORMAT_UNKNOWN.
  */
-export function unlockFolder(folder: string, given: MasterKeys | null): UnwrappedKeys | null {
-  const found = readKeysFile(folder, given);
-  if (found === null && readIdentity(folder).state?.isEncrypted !== true) return null;
+export function unlockDirectory(directory: string, given: MasterKeys | null): UnwrappedKeys | null {
+  const found = readKeysFile(directory, given);
+  if (found === null && readIdentity(directory).state?.isEncrypted !== true) return null;
   if (found !== null && typeof found !== 'string') return found;
   const text =
-    `${path.join(folder, KEYS_FILE)} ${found ?? 'is missing'}, so the encrypted data cannot be ` +
+    `${path.join(directory, KEYS_FILE)} ${found ?? 'is missing'}, so the encrypted data cannot ` +
+    'be ' +
     'read. Leave this node stopped: holdfast repair, given a key, fetches the state from another.';
   throw new LogError(LogErrorCode.KeysDamaged, text);
 }
 
-/** Null if the directory is plain and stays so. Throws as unlockFolder does. */
-export function planKeys(folder: string, given: MasterKeys | null): KeyPlan | null {
-  const found = unlockFolder(folder, given);
+/** Null if the directory is plain and stays so. Throws as unlockDirectory does. */
+export function planKeys(directory: string, given: MasterKeys | null): KeyPlan | null {
+  const found = unlockDirectory(directory, given);
   if (given === null) return null;
   const { current } = given;
   const isCurrent = found?.fingerprint === current.fingerprint;

@@ -1,4 +1,4 @@
-/** A failed fsync of a folder is always reported. Needs cc for the fsync shim. */
+/** A failed fsync of a directory is always reported. Needs cc for the fsync shim. */
 
 import fs from 'node:fs';
 import path from 'node:path';
@@ -7,12 +7,12 @@ import { matchExactly } from '../../repo/match-exactly.js';
 import { Shim } from '../../shim/fsync-shim.js';
 import { Child } from '../../unit/child.js';
 
-const SYNCER = 'test/integration/storage/folder-syncer.ts';
+const SYNCER = 'test/integration/storage/directory-syncer.ts';
 
-t.test('on a disk that fails, every way to sync a folder says so', async (t) => {
-  const folder = t.testdir({ data: { snapshots: { removed: { MANIFEST: 'a' } } } });
-  const data = path.join(folder, 'data');
-  const shim = new Shim(folder);
+t.test('on a disk that fails, every way to sync a directory says so', async (t) => {
+  const directory = t.testdir({ data: { snapshots: { removed: { MANIFEST: 'a' } } } });
+  const data = path.join(directory, 'data');
+  const shim = new Shim(directory);
   for (const code of ['EIO', 'ENOSPC'] as const) {
     fs.rmSync(path.join(data, 'snapshots'), { recursive: true });
     fs.mkdirSync(path.join(data, 'snapshots', 'removed'), { recursive: true });

@@ -12,11 +12,11 @@ import {
   listHistory,
   listLog,
   listStates,
-  logFolder,
+  logDirectory,
   type SegmentPath,
   type SnapshotPath,
 } from './paths.js';
-import { type ReplayReport, replayFolder } from './replay-check.js';
+import { type ReplayReport, replayDirectory } from './replay-check.js';
 import {
   type ChainPoint,
   CRC_UNKNOWN,
@@ -30,7 +30,7 @@ import { type Identity, readIdentity, statePath } from './state-check.js';
 /** Faults beyond this many are only counted. */
 export const FAULTS_REPORTED_MAX = 64;
 
-export interface FolderCheckOptions {
+export interface DirectoryCheckOptions {
   /** Replays up to this index; absent: to the end of the log. */
   readonly at?: number;
   /** The keys of an encrypted directory, which without them looks damaged. */
@@ -46,14 +46,14 @@ export interface RowReport {
   readonly segments: number;
 }
 
-export interface FolderReport {
+export interface DirectoryReport {
   readonly identity: Identity;
   readonly log: RowReport;
   readonly history: RowReport;
   /** Indexes of the intact snapshots, ascending. */
   readonly snapshots: readonly number[];
   readonly bytes: number;
-  /** Highest index that this folder knows to be committed. */
+  /** Highest index that this directory knows to be committed. */
   readonly committedIndex: number;
   /** The state at the end, null where none can be built. */
   readonly replay: ReplayReport | null;
@@ -64,7 +64,7 @@ export interface FolderReport {
   readonly remarks: readonly string[];
 }
 
-class FolderCheck {
+class DirectoryCheck {
   readonly faults: ScrubFault[] = [];
   readonly remarks: string[] = [];
   faultsLeftOut = 0;
@@ -74,7 +74,7 @@ class FolderCheck {
   /** Highest index of a snapshot that a node would start from, 0 for none. */
   startIndex = 0;
 
-  constructor(private readonly options: FolderCheckOptions) {}
+  constructor(private readonly options: DirectoryCheckOptions) {}
 
   fault(kind: ScrubFault['kind'], file: string, index: number, found: string): void {
     if (this.faults.length < FAULTS_REPORTED_MAX) this.faults.push({ kind, file, index, found });
@@ -91,15 +91,15 @@ class FolderCheck {
     }
   }
 
-  checkSnapshots(dataFolder: string, clusterId: string): void {
-    for (const snapshot of listStates(dataFolder)) {
-      const { kind, folder, index } = snapshot;
+  checkSnapshots(dataDirectory: string, clusterId: string): void {
+    for (const snapshot of listStates(dataDirectory)) {
+      const { kind, directory, index } = snapshot;
       const onFault = (file: string, found: string) => this.fault(kind, file, index, found);
-      const manifest = this.run(checkSnapshot(folder, index, { onFault }, this.options.keys));
+      const manifest = this.run(checkSnapshot(directory, index, { onFault }, this.options.keys));
       if (manifest === null) continue;
       const cluster = hexOf(manifest.clusterId);
       if (clusterId !== '' && cluster !== clusterId) {
-        onFault(folder, `it is of cluster ${cluster}, the folder of ${clusterId}`);
+        onFault(directory, `it is of cluster ${cluster}, the folder of ${clusterId}`);
         continue;
       }
       this.snapshots.push(snapshot);
@@ -116,24 +116,24 @@ class FolderCheck {
     let point = before ?? startOf(segmentPaths[0]);
     const row = { first: segmentPaths[0]?.first ?? 0, end: point, segments: segmentPaths.length };
     let isHidden = false;
-    for (const [at, { first, folder, kind }] of segmentPaths.entries()) {
+    for (const [at, { first, directory, kind }] of segmentPaths.entries()) {
       if (first > point.index + 1 && isHidden) {
         point = { index: first - 1, term: point.term, crc: CRC_UNKNOWN };
       } else if (first !== point.index + 1) {
         if (first <= superseded && first > point.index + 1) {
           this.remarks.push(
-            `what lies before ${folder} is superseded by a snapshot: the next start drops it`,
+            `what lies before ${directory} is superseded by a snapshot: the next start drops it`,
           );
           row.first = first;
         } else {
-          this.fault(kind, folder, point.index + 1, describeGap(point.index + 1, first));
+          this.fault(kind, directory, point.index + 1, describeGap(point.index + 1, first));
         }
         point = { index: first - 1, term: point.term, crc: CRC_UNKNOWN };
       }
-      const onFault = (index: number, found: string) => this.fault(kind, folder, index, found);
+      const onFault = (index: number, found: string) => this.fault(kind, directory, index, found);
       const isOldest = at === 0 || kind === FaultKind.History;
       const reading = this.run(
-        checkSegment(folder, point, { onFault }, isOldest, this.options.keys),
+        checkSegment(directory, point, { onFault }, isOldest, this.options.keys),
       );
       const { end, records, commitIndex, isEndHidden } = reading;
       this.committedIndex = Math.max(this.committedIndex, commitIndex);
@@ -172,34 +172,39 @@ function reportOf({ first, end, segments }: Row): RowReport {
 }
 
 /** Checks the conditions across log, snapshot and identity that a start requires. */
-function checkStart(check: FolderCheck, dataFolder: string, log: Row, identity: Identity): void {
-  const folder = logFolder(dataFolder);
+function checkStart(
+  check: DirectoryCheck,
+  dataDirectory: string,
+  log: Row,
+  identity: Identity,
+): void {
+  const directory = logDirectory(dataDirectory);
   const { state } = identity;
   if (log.segments === 0) {
     if (state !== null && state.bootstrapRecord !== null) {
-      check.fault(FaultKind.Log, folder, 0, 'no segment is there');
+      check.fault(FaultKind.Log, directory, 0, 'no segment is there');
     }
     return;
   }
   if (log.first > check.startIndex + 1) {
     const newest = `the newest whole snapshot is ${check.startIndex}`;
     const found = `the log begins at ${log.first}, ${newest}`;
-    check.fault(FaultKind.Snapshot, folder, log.first, found);
+    check.fault(FaultKind.Snapshot, directory, log.first, found);
   }
   if (state === null || log.end.index <= check.startIndex || log.end.term <= state.term) return;
   const found = `the last entry has term ${log.end.term}, the node has been in term ${state.term}`;
-  check.fault(FaultKind.Identity, statePath(dataFolder), log.end.index, found);
+  check.fault(FaultKind.Identity, statePath(dataDirectory), log.end.index, found);
 }
 
-function checkIdentity(check: FolderCheck, dataFolder: string): Identity {
-  const folder = statePath(dataFolder);
-  const isNew = !fs.existsSync(folder) && listLog(dataFolder).length === 0;
+function checkIdentity(check: DirectoryCheck, dataDirectory: string): Identity {
+  const directory = statePath(dataDirectory);
+  const isNew = !fs.existsSync(directory) && listLog(dataDirectory).length === 0;
   if (isNew) {
     check.remarks.push('the data directory is empty: no node has used it');
     return { state: null, bootstrapRecord: null, found: [] };
   }
-  const identity = readIdentity(dataFolder);
-  for (const found of identity.found) check.fault(FaultKind.Identity, folder, 0, found);
+  const identity = readIdentity(dataDirectory);
+  for (const found of identity.found) check.fault(FaultKind.Identity, directory, 0, found);
   if (identity.state !== null && identity.state.bootstrapRecord === null) {
     check.remarks.push('the node was never bootstrapped');
   }
@@ -209,31 +214,34 @@ function checkIdentity(check: FolderCheck, dataFolder: string): Identity {
 /**
  * Checks a data directory that no process is writing. Throws only system errors, such as EACCES.
  */
-export function checkFolder(dataFolder: string, options: FolderCheckOptions = {}): FolderReport {
-  const check = new FolderCheck(options);
-  const identity = checkIdentity(check, dataFolder);
+export function checkDirectory(
+  dataDirectory: string,
+  options: DirectoryCheckOptions = {},
+): DirectoryReport {
+  const check = new DirectoryCheck(options);
+  const identity = checkIdentity(check, dataDirectory);
   const { bootstrapRecord } = identity;
   check.checkSnapshots(
-    dataFolder,
+    dataDirectory,
     bootstrapRecord === null ? '' : hexOf(bootstrapRecord.clusterId),
   );
-  const kept = listHistory(dataFolder);
-  const own = listLog(dataFolder);
+  const kept = listHistory(dataDirectory);
+  const own = listLog(dataDirectory);
   const history = check.checkRow(kept, null, 0);
   const isJoined = kept.length > 0 && own[0]?.first === history.end.index + 1;
   if (kept.length > 0 && own.length > 0 && !isJoined) {
     const found = `history ends at ${history.end.index}, the log begins at ${own[0]?.first}`;
-    check.fault(FaultKind.History, kept.at(-1)!.folder, history.end.index + 1, found);
+    check.fault(FaultKind.History, kept.at(-1)!.directory, history.end.index + 1, found);
   }
   const log = check.checkRow(own, isJoined ? history.end : null, check.startIndex + 1);
-  checkStart(check, dataFolder, log, identity);
+  checkStart(check, dataDirectory, log, identity);
   const { snapshots, committedIndex, faults, remarks, bytes } = check;
   const lastIndex = log.segments === 0 ? 0 : log.end.index;
   const at = options.at ?? Number.POSITIVE_INFINITY;
   const { keys, onProgress } = options;
-  const task = { dataFolder, keys, snapshots, committedIndex, lastIndex, onProgress };
+  const task = { dataDirectory, keys, snapshots, committedIndex, lastIndex, onProgress };
   const replay =
-    bootstrapRecord === null ? null : replayFolder({ ...task, bootstrapRecord }, check, { at });
+    bootstrapRecord === null ? null : replayDirectory({ ...task, bootstrapRecord }, check, { at });
   return {
     identity,
     log: reportOf(log),

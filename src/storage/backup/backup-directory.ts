@@ -21,7 +21,7 @@ import {
   readManifest,
   writeDurably,
 } from '../snapshots/snapshot-files.js';
-import { syncFolder } from '../sync-folder.js';
+import { syncDirectory } from '../sync-directory.js';
 import { BACKUP_FILE, type BackupRecord, decodeBackup, encodeBackup } from './backup-record.js';
 
 export interface BackupFault {
@@ -40,15 +40,15 @@ export interface BackupReport {
   readonly newerFormat: number;
 }
 
-/** True if `folder` looks like a backup, intact or not. */
-export function isBackup(folder: string): boolean {
-  return fs.existsSync(path.join(folder, BACKUP_FILE));
+/** True if `directory` looks like a backup, intact or not. */
+export function isBackup(directory: string): boolean {
+  return fs.existsSync(path.join(directory, BACKUP_FILE));
 }
 
-/** Makes the record, and every name in `folder`, durable. */
-export function writeBackupRecord(folder: string, record: BackupRecord): void {
-  writeDurably(path.join(folder, BACKUP_FILE), Buffer.from(encodeBackup(record)));
-  syncFolder(folder);
+/** Makes the record, and every name in `directory`, durable. */
+export function writeBackupRecord(directory: string, record: BackupRecord): void {
+  writeDurably(path.join(directory, BACKUP_FILE), Buffer.from(encodeBackup(record)));
+  syncDirectory(directory);
 }
 
 /** The fields of a backup record that come from the manifest. */
@@ -70,15 +70,15 @@ export function stateOfManifest(manifest: SnapshotManifest) {
  * Reads and restores the whole backup. Throws system errors, and LogError KEY_MISSING or KEY_WRONG.
  */
 export function checkBackup(
-  folder: string,
+  directory: string,
   masterKeys: MasterKeys | null = null,
   onProgress?: OnProgress,
 ): BackupReport {
   const faults: BackupFault[] = [];
   const fault = (file: string, found: string): void => {
-    faults.push({ file: path.join(folder, file), found });
+    faults.push({ file: path.join(directory, file), found });
   };
-  const text = decodeBackup(fs.readFileSync(path.join(folder, BACKUP_FILE), 'utf8'));
+  const text = decodeBackup(fs.readFileSync(path.join(directory, BACKUP_FILE), 'utf8'));
   if ('newer' in text) {
     fault(BACKUP_FILE, `has format ${text.newer}`);
     return { record: null, machine: null, faults, newerFormat: text.newer };
@@ -86,19 +86,19 @@ export function checkBackup(
   const record = 'found' in text ? null : text;
   if ('found' in text) fault(BACKUP_FILE, text.found);
   const isPlain = record !== null && record.keyFingerprint === undefined;
-  const found = isPlain ? null : readKeysFile(folder, masterKeys);
+  const found = isPlain ? null : readKeysFile(directory, masterKeys);
   if (typeof found === 'string' || (found === null && record?.keyFingerprint !== undefined)) {
     fault(KEYS_FILE, found ?? 'is missing');
     return { record, machine: null, faults, newerFormat: 0 };
   }
   const keys = found?.keys;
-  const manifest = readManifest(folder);
+  const manifest = readManifest(directory);
   if (typeof manifest === 'string') fault(MANIFEST_FILE, manifest.replace('the manifest ', ''));
-  else checkChunks(folder, manifest, keys, fault, onProgress);
+  else checkChunks(directory, manifest, keys, fault, onProgress);
   let machine: LockMachine | null = null;
   if (faults.length === 0 && record !== null && typeof manifest !== 'string') {
     checkAgreement(record, manifest, fault);
-    const restored = loadSnapshot(folder, manifest, keys, onProgress);
+    const restored = loadSnapshot(directory, manifest, keys, onProgress);
     if (typeof restored === 'string') fault('', `the state ${restored}`);
     else machine = restored;
   }
@@ -109,7 +109,7 @@ export function checkBackup(
 type ReportFault = (file: string, found: string) => void;
 
 function checkChunks(
-  folder: string,
+  directory: string,
   manifest: SnapshotManifest,
   keys: OptionalKeys,
   fault: ReportFault,
@@ -119,14 +119,14 @@ function checkChunks(
   let done = 0;
   const own = new Set([BACKUP_FILE, MANIFEST_FILE, ...(keys ? [KEYS_FILE] : [])]);
   for (let position = 0; position < manifest.chunks.length; position += 1) {
-    const name = path.basename(chunkFile(folder, position));
+    const name = path.basename(chunkFile(directory, position));
     own.add(name);
-    const chunk = readChunk(folder, manifest, position, keys);
+    const chunk = readChunk(directory, manifest, position, keys);
     if (typeof chunk === 'string') fault(name, chunk.replace(`${name} `, ''));
     done += manifest.chunks[position]?.bytes ?? 0;
     onProgress?.({ step: 'checking the backup', unit: 'bytes', done, total });
   }
-  for (const name of fs.readdirSync(folder)) {
+  for (const name of fs.readdirSync(directory)) {
     if (!own.has(name)) fault(name, 'is not part of the backup');
   }
 }

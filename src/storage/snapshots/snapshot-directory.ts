@@ -9,34 +9,34 @@ import type { SnapshotManifest } from '../../wire/disk/snapshot-manifest.js';
 import type { OptionalKeys } from '../encryption/cipher.js';
 import { writing } from '../failed-write.js';
 import { ifThere } from '../if-exists.js';
-import { syncFolder } from '../sync-folder.js';
+import { syncDirectory } from '../sync-directory.js';
 import { findChunkDamage, readManifest } from './snapshot-files.js';
 
 const PARENT = 'snapshots';
 const DIGITS = 16;
 const PATTERN = /^snapshot-(\d{16})$/;
 
-function pathOf(dataFolder: string, kind: string, index: number): string {
-  return path.join(dataFolder, PARENT, `${kind}-${String(index).padStart(DIGITS, '0')}`);
+function pathOf(dataDirectory: string, kind: string, index: number): string {
+  return path.join(dataDirectory, PARENT, `${kind}-${String(index).padStart(DIGITS, '0')}`);
 }
 
-export function snapshotPath(dataFolder: string, index: number): string {
-  return pathOf(dataFolder, 'snapshot', index);
+export function snapshotPath(dataDirectory: string, index: number): string {
+  return pathOf(dataDirectory, 'snapshot', index);
 }
 
 /** Where this node makes a snapshot; deleted at the next start. */
-export function draftPath(dataFolder: string, index: number): string {
-  return pathOf(dataFolder, 'draft', index);
+export function draftPath(dataDirectory: string, index: number): string {
+  return pathOf(dataDirectory, 'draft', index);
 }
 
 /** Where chunks of another node's snapshot are gathered; kept over a restart. */
-export function incomingPath(dataFolder: string, index: number): string {
-  return pathOf(dataFolder, 'incoming', index);
+export function incomingPath(dataDirectory: string, index: number): string {
+  return pathOf(dataDirectory, 'incoming', index);
 }
 
-/** Indices of the folders named like snapshots, the newest first. */
-export function listSnapshots(dataFolder: string): number[] {
-  const parent = path.join(dataFolder, PARENT);
+/** Indices of the directories named like snapshots, the newest first. */
+export function listSnapshots(dataDirectory: string): number[] {
+  const parent = path.join(dataDirectory, PARENT);
   const indices: number[] = [];
   for (const name of ifThere(() => fs.readdirSync(parent), [])) {
     const match = PATTERN.exec(name);
@@ -45,10 +45,10 @@ export function listSnapshots(dataFolder: string): number[] {
   return indices.sort((left, right) => right - left);
 }
 
-/** Describes the damage to the snapshot in `folder`; null if it is intact. */
-function faultOf(folder: string, keys: OptionalKeys): string | null {
-  const manifest = readManifest(folder);
-  return typeof manifest === 'string' ? manifest : findChunkDamage(folder, manifest, keys);
+/** Describes the damage to the snapshot in `directory`; null if it is intact. */
+function faultOf(directory: string, keys: OptionalKeys): string | null {
+  const manifest = readManifest(directory);
+  return typeof manifest === 'string' ? manifest : findChunkDamage(directory, manifest, keys);
 }
 
 /**
@@ -56,12 +56,12 @@ function faultOf(folder: string, keys: OptionalKeys): string | null {
  * that index is kept instead: it has the same state, and cannot be replaced atomically.
  */
 export function publishSnapshot(
-  dataFolder: string,
+  dataDirectory: string,
   from: string,
   index: number,
   keys?: OptionalKeys,
 ): void {
-  const to = snapshotPath(dataFolder, index);
+  const to = snapshotPath(dataDirectory, index);
   if (fs.existsSync(to)) {
     if (faultOf(to, keys) === null) {
       removeSnapshot(from);
@@ -70,32 +70,32 @@ export function publishSnapshot(
     removeSnapshot(to);
   }
   fs.renameSync(from, to);
-  syncFolder(path.dirname(to));
+  syncDirectory(path.dirname(to));
 }
 
 /** Deletes a snapshot, draft or download, its manifest first. Throws FailedWrite. */
-export function removeSnapshot(folder: string): void {
-  const manifest = path.join(folder, 'MANIFEST');
+export function removeSnapshot(directory: string): void {
+  const manifest = path.join(directory, 'MANIFEST');
   writing(() => {
     if (fs.existsSync(manifest)) {
       fs.rmSync(manifest);
-      syncFolder(folder);
+      syncDirectory(directory);
     }
-    fs.rmSync(folder, { recursive: true, force: true });
+    fs.rmSync(directory, { recursive: true, force: true });
   });
 }
 
 /** Deletes the snapshots before `index`. */
-export function removeOlder(dataFolder: string, index: number): void {
-  for (const older of listSnapshots(dataFolder)) {
-    if (older < index) removeSnapshot(snapshotPath(dataFolder, older));
+export function removeOlder(dataDirectory: string, index: number): void {
+  for (const older of listSnapshots(dataDirectory)) {
+    if (older < index) removeSnapshot(snapshotPath(dataDirectory, older));
   }
 }
 
 /** Deletes the partial downloads of snapshots other than `index`. */
-export function removeOtherIncoming(dataFolder: string, index: number): void {
-  const parent = path.join(dataFolder, PARENT);
-  const kept = path.basename(incomingPath(dataFolder, index));
+export function removeOtherIncoming(dataDirectory: string, index: number): void {
+  const parent = path.join(dataDirectory, PARENT);
+  const kept = path.basename(incomingPath(dataDirectory, index));
   for (const name of fs.readdirSync(parent)) {
     if (name.startsWith('incoming-') && name !== kept) removeSnapshot(path.join(parent, name));
   }
@@ -106,28 +106,28 @@ export function removeOtherIncoming(dataFolder: string, index: number): void {
  * intact snapshot, or null. Damaged ones are reported to `note` and left for inspection.
  */
 export function openSnapshots(
-  dataFolder: string,
+  dataDirectory: string,
   note: (text: string) => void,
   keys?: OptionalKeys,
 ): SnapshotManifest | null {
-  const parent = path.join(dataFolder, PARENT);
+  const parent = path.join(dataDirectory, PARENT);
   fs.mkdirSync(parent, { recursive: true });
-  syncFolder(dataFolder);
+  syncDirectory(dataDirectory);
   // A crash may have come between a rename and its sync. The snapshot must be durable before this
   // process drops log entries because of it.
-  syncFolder(parent);
+  syncDirectory(parent);
   for (const name of fs.readdirSync(parent)) {
     if (name.startsWith('draft-')) fs.rmSync(path.join(parent, name), { recursive: true });
   }
-  for (const index of listSnapshots(dataFolder)) {
-    const folder = snapshotPath(dataFolder, index);
-    if (!fs.existsSync(path.join(folder, 'MANIFEST'))) {
-      removeSnapshot(folder);
+  for (const index of listSnapshots(dataDirectory)) {
+    const directory = snapshotPath(dataDirectory, index);
+    if (!fs.existsSync(path.join(directory, 'MANIFEST'))) {
+      removeSnapshot(directory);
       continue;
     }
-    const damage = faultOf(folder, keys);
-    if (damage === null) return readManifest(folder) as SnapshotManifest;
-    note(`damaged snapshot ${folder}: ${damage}`);
+    const damage = faultOf(directory, keys);
+    if (damage === null) return readManifest(directory) as SnapshotManifest;
+    note(`damaged snapshot ${directory}: ${damage}`);
   }
   return null;
 }

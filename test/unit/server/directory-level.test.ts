@@ -1,11 +1,16 @@
-/** A folder of a later feature level is refused; one that is at the level cannot be held below. */
+/**
+ * A directory of a later feature level is refused; one that is at the level cannot be held below.
+ */
 
 import t from 'tap';
 import { LockMachine } from '../../../src/core/locks/lock-machine.js';
 import { Entry, EntryKind } from '../../../src/core/raft/message.js';
 import { FEATURE_LEVEL_MAX } from '../../../src/schema/commands.js';
 import { defaultSettings } from '../../../src/schema/settings.js';
-import { levelToAnnounce, refuseNewerFolder } from '../../../src/server/shard/folder-level.js';
+import {
+  levelToAnnounce,
+  refuseNewerDirectory,
+} from '../../../src/server/shard/directory-level.js';
 import { LogErrorCode } from '../../../src/storage/log/log-error.js';
 import { EntryWriter } from '../../../src/wire/disk/entry.js';
 import { matchExactly } from '../../repo/match-exactly.js';
@@ -21,9 +26,9 @@ function logOf(...levels: number[]): { tail: Entry[] } {
 }
 
 t.test('a log of a later level than this build knows is refused at the start', async (t) => {
-  refuseNewerFolder('data', logOf());
-  refuseNewerFolder('data', logOf(1, FEATURE_LEVEL_MAX));
-  t.throws(() => refuseNewerFolder('data', logOf(1, FEATURE_LEVEL_MAX + 1)), {
+  refuseNewerDirectory('data', logOf());
+  refuseNewerDirectory('data', logOf(1, FEATURE_LEVEL_MAX));
+  t.throws(() => refuseNewerDirectory('data', logOf(1, FEATURE_LEVEL_MAX + 1)), {
     code: LogErrorCode.FormatUnknown,
     message: new RegExp(
       `^data is of feature level ${FEATURE_LEVEL_MAX + 1}; this build knows up to ` +
@@ -32,7 +37,7 @@ t.test('a log of a later level than this build knows is refused at the start', a
   });
 });
 
-t.test('a node announces what it is told to, and no less than its folder has', async (t) => {
+t.test('a node announces what it is told to, and no less than its directory has', async (t) => {
   const warnings: string[] = [];
   const logger = { warn: (_: object, text: string) => warnings.push(text) };
   const announce = (wanted: number, levels: number[], machine?: LockMachine): number => {

@@ -16,11 +16,11 @@ function levelOfLog({ tail }: Pick<LogState, 'tail'>): number {
 }
 
 /** Throws LogError FORMAT_UNKNOWN when the log is of a later level than this build can apply. */
-export function refuseNewerFolder(dataFolder: string, state: Pick<LogState, 'tail'>): void {
+export function refuseNewerDirectory(dataDirectory: string, state: Pick<LogState, 'tail'>): void {
   const level = levelOfLog(state);
   if (level <= FEATURE_LEVEL_MAX) return;
   const text =
-    `${dataFolder} is of feature level ${level}; this build knows up to ${FEATURE_LEVEL_MAX}. ` +
+    `${dataDirectory} is of feature level ${level}; this build knows up to ${FEATURE_LEVEL_MAX}. ` +
     'Start the newer build again: once its level is raised, a cluster does not go back.';
   throw new LogError(LogErrorCode.FormatUnknown, text);
 }

@@ -21,9 +21,9 @@ const AUTHORITY_DAYS = 3_650;
 const MODES = { key: 0o600, cert: 0o644 } as const;
 
 export interface IssuePlan {
-  readonly folder: string;
+  readonly directory: string;
   readonly subjects: readonly Subject[];
-  /** True: create the CA. False: use the one in `folder`. */
+  /** True: create the CA. False: use the one in `directory`. */
   readonly isNewAuthority: boolean;
   /** True: the subjects' files may exist, and are replaced. */
   readonly replaces?: boolean;
@@ -32,17 +32,17 @@ export interface IssuePlan {
 }
 
 /** The paths of a subject's files, or of the CA's. */
-export function filesOf(folder: string, subject: Subject | 'ca'): KeyPair {
+export function filesOf(directory: string, subject: Subject | 'ca'): KeyPair {
   let name = 'ca';
   if (subject !== 'ca' && 'nodeId' in subject) name = `node-${subject.nodeId}`;
   else if (subject !== 'ca') name = `client-${encodeURIComponent(subject.principal)}`;
-  return { cert: path.join(folder, `${name}.crt`), key: path.join(folder, `${name}.key`) };
+  return { cert: path.join(directory, `${name}.crt`), key: path.join(directory, `${name}.key`) };
 }
 
-/** The flags of `serve` for the node's files in `folder`. */
-export function tlsArguments(folder: string, nodeId: number): string[] {
-  const { cert, key } = filesOf(folder, { nodeId, hosts: [] });
-  return [`--tls-cert=${cert}`, `--tls-key=${key}`, `--tls-ca=${filesOf(folder, 'ca').cert}`];
+/** The flags of `serve` for the node's files in `directory`. */
+export function tlsArguments(directory: string, nodeId: number): string[] {
+  const { cert, key } = filesOf(directory, { nodeId, hosts: [] });
+  return [`--tls-cert=${cert}`, `--tls-key=${key}`, `--tls-ca=${filesOf(directory, 'ca').cert}`];
 }
 
 function readFile(label: string): PemFile {
@@ -54,8 +54,8 @@ function readFile(label: string): PemFile {
 }
 
 /** During a rotation ca.crt may be a bundle, so the certificate is chosen by the key. */
-function readAuthority(folder: string): KeyPair {
-  const files = filesOf(folder, 'ca');
+function readAuthority(directory: string): KeyPair {
+  const files = filesOf(directory, 'ca');
   if (!fs.existsSync(files.key)) {
     throw new OptionError('--dir', `there is no ${files.key}; holdfast certs init creates a CA`);
   }
@@ -91,18 +91,18 @@ function demandAbsent(files: KeyPair, advice: string): void {
 
 /** Resolves with the paths that it wrote. Throws OptionError before it writes anything. */
 export async function issueInto(plan: IssuePlan): Promise<KeyPair[]> {
-  const { folder, subjects, isNewAuthority, replaces = false, days = LEAF_DAYS } = plan;
-  const caFiles = filesOf(folder, 'ca');
-  const known = isNewAuthority ? null : readAuthority(folder);
+  const { directory, subjects, isNewAuthority, replaces = false, days = LEAF_DAYS } = plan;
+  const caFiles = filesOf(directory, 'ca');
+  const known = isNewAuthority ? null : readAuthority(directory);
   if (isNewAuthority) demandAbsent(caFiles, 'a CA is never replaced, so give another directory');
   const advice = isNewAuthority ? 'give another directory' : '--force replaces it';
-  for (const subject of replaces ? [] : subjects) demandAbsent(filesOf(folder, subject), advice);
+  for (const subject of replaces ? [] : subjects) demandAbsent(filesOf(directory, subject), advice);
   const { createAuthority, issue, validFor } = await import('./issue.js');
   const authority = known ?? (await createAuthority(validFor(Math.max(days, AUTHORITY_DAYS))));
   const pairs = await Promise.all(subjects.map((each) => issue(authority, each, validFor(days))));
-  fs.mkdirSync(folder, { recursive: true });
+  fs.mkdirSync(directory, { recursive: true });
   if (isNewAuthority) write(caFiles, authority, false);
-  const written = subjects.map((subject) => filesOf(folder, subject));
+  const written = subjects.map((subject) => filesOf(directory, subject));
   for (const [at, files] of written.entries()) write(files, pairs[at] as KeyPair, replaces);
   return isNewAuthority ? [caFiles, ...written] : written;
 }

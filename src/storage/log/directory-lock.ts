@@ -65,22 +65,22 @@ function isHeld(holder: Holder): boolean {
 }
 
 /** Describes the holder. A process id from another PID namespace is meaningless here. */
-function nameHolder(folder: string): string {
-  const holder = readHolder(path.join(folder, FILE));
+function nameHolder(directory: string): string {
+  const holder = readHolder(path.join(directory, FILE));
   if (holder === null) return 'another process';
   return isHeld(holder) ? `process ${holder.pid}` : 'the process of another container or host';
 }
 
-function refuse(folder: string): LogError {
+function refuse(directory: string): LogError {
   return new LogError(
-    LogErrorCode.FolderLocked,
-    `Stop ${nameHolder(folder)} first, or choose another data folder: ${folder} is in use.`,
+    LogErrorCode.DirectoryLocked,
+    `Stop ${nameHolder(directory)} first, or choose another data folder: ${directory} is in use.`,
   );
 }
 
 /** Listens on the directory's abstract socket; rejects if another process does. */
-function listen(folder: string): Promise<net.Server> {
-  const { dev, ino } = fs.statSync(folder);
+function listen(directory: string): Promise<net.Server> {
+  const { dev, ino } = fs.statSync(directory);
   const server = net.createServer((socket) => socket.destroy());
   server.unref();
   return new Promise((resolve, reject) => {
@@ -89,9 +89,9 @@ function listen(folder: string): Promise<net.Server> {
   });
 }
 
-function isKernelLocked(folder: string): boolean {
+function isKernelLocked(directory: string): boolean {
   try {
-    const descriptor = tryKernelLock(path.join(folder, KERNEL_FILE), 'shared');
+    const descriptor = tryKernelLock(path.join(directory, KERNEL_FILE), 'shared');
     if (descriptor !== null) fs.closeSync(descriptor);
     return descriptor === null;
   } catch (error) {
@@ -101,14 +101,14 @@ function isKernelLocked(folder: string): boolean {
   }
 }
 
-/** Describes the process that has `folder` open, or returns null. Keeps no lock. */
-export async function findFolderHolder(folder: string): Promise<string | null> {
-  const holder = readHolder(path.join(folder, FILE));
+/** Describes the process that has `directory` open, or returns null. Keeps no lock. */
+export async function findDirectoryHolder(directory: string): Promise<string | null> {
+  const holder = readHolder(path.join(directory, FILE));
   if (holder !== null && isHeld(holder)) return `process ${holder.pid}`;
-  if (isKernelLocked(folder)) return nameHolder(folder);
+  if (isKernelLocked(directory)) return nameHolder(directory);
   if (process.platform !== 'linux') return null;
   try {
-    const server = await listen(folder);
+    const server = await listen(directory);
     await new Promise<void>((resolve) => server.close(() => resolve()));
     return null;
   } catch (error) {
@@ -118,28 +118,28 @@ export async function findFolderHolder(folder: string): Promise<string | null> {
 }
 
 /** Retries a write after deleting the ballast, so that a node can start on a full disk. */
-function onFullDisk<T>(folder: string, write: () => T): T {
+function onFullDisk<T>(directory: string, write: () => T): T {
   try {
     return write();
   } catch (error) {
     const isFull = (error as NodeJS.ErrnoException).code === 'ENOSPC';
-    if (!isFull || !giveBallastBack(folder)) throw error;
+    if (!isFull || !giveBallastBack(directory)) throw error;
     return write();
   }
 }
 
-/** A folder that this process holds until release() or its end. */
-export class FolderLock {
+/** A directory that this process holds until release() or its end. */
+export class DirectoryLock {
   /** Why there is no kernel lock; '' when there is one. */
   weakness = '';
   private descriptor: number | null = null;
   private server: net.Server | null = null;
 
-  private constructor(private readonly folder: string) {}
+  private constructor(private readonly directory: string) {}
 
-  /** Takes `folder`, which exists. Rejects with LogError FOLDER_LOCKED when it is taken. */
-  static async take(folder: string): Promise<FolderLock> {
-    const lock = new FolderLock(folder);
+  /** Takes `directory`, which exists. Rejects with LogError FOLDER_LOCKED when it is taken. */
+  static async take(directory: string): Promise<DirectoryLock> {
+    const lock = new DirectoryLock(directory);
     try {
       lock.takeKernelLock();
       await lock.takeOlderLocks();
@@ -151,37 +151,37 @@ export class FolderLock {
   }
 
   async release(): Promise<void> {
-    fs.rmSync(path.join(this.folder, FILE), { force: true });
+    fs.rmSync(path.join(this.directory, FILE), { force: true });
     await this.unlock();
   }
 
   private takeKernelLock(): void {
-    const { folder } = this;
-    const file = path.join(folder, KERNEL_FILE);
+    const { directory } = this;
+    const file = path.join(directory, KERNEL_FILE);
     try {
-      this.descriptor = onFullDisk(folder, () => tryKernelLock(file, 'exclusive'));
+      this.descriptor = onFullDisk(directory, () => tryKernelLock(file, 'exclusive'));
     } catch (error) {
       if (!(error instanceof NoKernelLocks)) throw error;
-      this.weakness = `another container could open ${folder} as well: ${error.message}`;
+      this.weakness = `another container could open ${directory} as well: ${error.message}`;
       return;
     }
-    if (this.descriptor === null) throw refuse(folder);
+    if (this.descriptor === null) throw refuse(directory);
   }
 
   private async takeOlderLocks(): Promise<void> {
-    const { folder } = this;
-    const file = path.join(folder, FILE);
+    const { directory } = this;
+    const file = path.join(directory, FILE);
     const holder = readHolder(file);
-    if (holder !== null && isHeld(holder)) throw refuse(folder);
+    if (holder !== null && isHeld(holder)) throw refuse(directory);
     if (process.platform === 'linux') {
-      this.server = await listen(folder).catch((error: NodeJS.ErrnoException) => {
-        throw error.code === 'EADDRINUSE' ? refuse(folder) : error;
+      this.server = await listen(directory).catch((error: NodeJS.ErrnoException) => {
+        throw error.code === 'EADDRINUSE' ? refuse(directory) : error;
       });
     }
     const { pid } = process;
     const own: Holder = { pid, startedAt: readStart(pid), bootId: readBootId() };
     // Written whole and renamed: a reader never sees half of it.
-    onFullDisk(folder, () => fs.writeFileSync(`${file}.${pid}`, `${JSON.stringify(own)}\n`));
+    onFullDisk(directory, () => fs.writeFileSync(`${file}.${pid}`, `${JSON.stringify(own)}\n`));
     fs.renameSync(`${file}.${pid}`, file);
   }
 

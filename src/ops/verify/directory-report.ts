@@ -1,17 +1,17 @@
 /** Formats the result of `holdfast verify --folder`, as text and as JSON. */
 import { hexOf } from '../../collections/bytes.js';
 import { MIB } from '../../collections/units.js';
+import type { DirectoryReport, RowReport } from '../../storage/scrub/directory-check.js';
 import { FAULT_ROWS, type ScrubFault } from '../../storage/scrub/fault.js';
-import type { FolderReport, RowReport } from '../../storage/scrub/folder-check.js';
 import type { StatePoint } from '../../storage/scrub/replay-check.js';
 
-export interface FolderEncryption {
+export interface DirectoryEncryption {
   /** The fingerprint of the master key. */
   readonly fingerprint: string;
   readonly plainFiles: readonly string[];
 }
 
-function encryptionLines(encryption: FolderEncryption | null): string[] {
+function encryptionLines(encryption: DirectoryEncryption | null): string[] {
   if (encryption === null) return ['encrypted  no'];
   const { fingerprint, plainFiles } = encryption;
   const lines = [`encrypted  with the key ${fingerprint}; ${plainFiles.length} plain files remain`];
@@ -21,7 +21,7 @@ function encryptionLines(encryption: FolderEncryption | null): string[] {
 }
 
 /** True if the check found no faults. */
-export function isSound({ faults, faultsLeftOut }: FolderReport): boolean {
+export function isSound({ faults, faultsLeftOut }: DirectoryReport): boolean {
   return faults.length + faultsLeftOut === 0;
 }
 
@@ -41,7 +41,7 @@ function faultLines({ kind, file, index, found }: ScrubFault): string[] {
   ];
 }
 
-function stateLines({ replay, committedIndex, log }: FolderReport): string[] {
+function stateLines({ replay, committedIndex, log }: DirectoryReport): string[] {
   if (replay === null) return [];
   const { end, isCut, compared } = replay;
   const { index, term, revision, digest } = end;
@@ -55,9 +55,9 @@ function stateLines({ replay, committedIndex, log }: FolderReport): string[] {
   return lines;
 }
 
-export function folderLines(
-  report: FolderReport,
-  encryption: FolderEncryption | null = null,
+export function directoryLines(
+  report: DirectoryReport,
+  encryption: DirectoryEncryption | null = null,
 ): string[] {
   const { identity, log, history, snapshots, bytes, faults, faultsLeftOut, remarks } = report;
   const { state, bootstrapRecord } = identity;
@@ -84,15 +84,15 @@ function pointJson(point: StatePoint | null): unknown {
   return { index, term, revision, cluster_time: clusterTimeMs, digest };
 }
 
-export function folderJson(
-  folder: string,
-  report: FolderReport,
-  encryption: FolderEncryption | null = null,
+export function directoryJson(
+  directory: string,
+  report: DirectoryReport,
+  encryption: DirectoryEncryption | null = null,
 ): Record<string, unknown> {
   const { identity, log, history, snapshots, replay } = report;
   const { state, bootstrapRecord } = identity;
   return {
-    folder,
+    folder: directory,
     sound: isSound(report),
     node_id: state?.nodeId ?? null,
     disk_id: state === null ? null : hexOf(state.diskId),

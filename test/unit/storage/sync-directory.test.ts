@@ -4,22 +4,22 @@ import fs from 'node:fs';
 import path from 'node:path';
 import t from 'tap';
 import { FailedWrite, writing } from '../../../src/storage/failed-write.js';
-import { syncFolder } from '../../../src/storage/sync-folder.js';
+import { syncDirectory } from '../../../src/storage/sync-directory.js';
 
-/** Linux has folders of its own that refuse fsync with EINVAL. */
+/** Linux has directories of its own that refuse fsync with EINVAL. */
 const REFUSES = '/proc/self';
 const noProc = fs.existsSync(REFUSES) ? false : `there is no ${REFUSES}`;
 
-t.test('a folder that the system will not sync is an error', { skip: noProc }, async (t) => {
-  t.throws(() => syncFolder(REFUSES), { code: 'EINVAL', syscall: 'fsync' });
-  t.throws(() => writing(() => syncFolder(REFUSES)), FailedWrite);
+t.test('a directory that the system will not sync is an error', { skip: noProc }, async (t) => {
+  t.throws(() => syncDirectory(REFUSES), { code: 'EINVAL', syscall: 'fsync' });
+  t.throws(() => writing(() => syncDirectory(REFUSES)), FailedWrite);
   const before = fs.readdirSync('/proc/self/fd').length;
-  t.throws(() => syncFolder(REFUSES), { code: 'EINVAL' });
+  t.throws(() => syncDirectory(REFUSES), { code: 'EINVAL' });
   t.equal(fs.readdirSync('/proc/self/fd').length, before, 'it leaves nothing open');
 });
 
-t.test('a folder that is not there is an error', async (t) => {
-  t.throws(() => syncFolder(path.join(t.testdir({}), 'none')), { code: 'ENOENT' });
+t.test('a directory that is not there is an error', async (t) => {
+  t.throws(() => syncDirectory(path.join(t.testdir({}), 'none')), { code: 'ENOENT' });
 });
 
 t.test('what is no error of the system keeps its name', async (t) => {

@@ -1,10 +1,10 @@
-/** A data folder is checked as a whole: each kind of damage is told with its place. */
+/** A data directory is checked as a whole: each kind of damage is told with its place. */
 
 import { execFileSync } from 'node:child_process';
 import fs from 'node:fs';
 import path from 'node:path';
 import t, { type Test } from 'tap';
-import { historyFolder } from '../../../../src/storage/history/history-folder.js';
+import { historyDirectory } from '../../../../src/storage/history/history-directory.js';
 import { Environment } from '../../../../src/storage/log/environment.js';
 import {
   predecessorCrcOf,
@@ -12,13 +12,16 @@ import {
   viewOf,
   writeHeader,
 } from '../../../../src/storage/log/record.js';
-import { segmentFolder } from '../../../../src/storage/log/segment-files.js';
+import { segmentDirectory } from '../../../../src/storage/log/segment-files.js';
 import { StateStore } from '../../../../src/storage/log/state-store.js';
+import {
+  checkDirectory,
+  FAULTS_REPORTED_MAX,
+} from '../../../../src/storage/scrub/directory-check.js';
 import { FAULT_ROWS, type ScrubFault } from '../../../../src/storage/scrub/fault.js';
-import { checkFolder, FAULTS_REPORTED_MAX } from '../../../../src/storage/scrub/folder-check.js';
 import { listLog } from '../../../../src/storage/scrub/paths.js';
+import { snapshotPath } from '../../../../src/storage/snapshots/snapshot-directory.js';
 import { chunkFile, SnapshotFiles } from '../../../../src/storage/snapshots/snapshot-files.js';
-import { snapshotPath } from '../../../../src/storage/snapshots/snapshot-folder.js';
 import { encodeBootstrap } from '../../../../src/wire/disk/bootstrap-record.js';
 import { makeEntry } from '../../../conformance/log-driver.js';
 import { matchExactly } from '../../../repo/match-exactly.js';
@@ -37,22 +40,24 @@ import {
 const USUAL = { snapshots: [150, 400], last: 620 };
 
 const template = path.join(t.testdir({}), 'usual');
-t.before(() => makeFixture(t, { ...USUAL, folder: template }));
+t.before(() => makeFixture(t, { ...USUAL, directory: template }));
 
-/** A copy of the usual folder. Log and history share files, and `cp -a` keeps those hard links. */
+/**
+ * A copy of the usual directory. Log and history share files, and `cp -a` keeps those hard links.
+ */
 function copyUsual(t: Test): string {
-  const folder = path.join(t.testdir({}), 'data');
-  execFileSync('cp', ['-a', template, folder]);
-  return folder;
+  const directory = path.join(t.testdir({}), 'data');
+  execFileSync('cp', ['-a', template, directory]);
+  return directory;
 }
 
 /** Demands exactly these faults: kind, index, words. */
 function demandFaults(
   t: Test,
-  folder: string,
+  directory: string,
   wanted: readonly (readonly [ScrubFault['kind'], number, RegExp])[],
 ): readonly ScrubFault[] {
-  const { faults } = checkFolder(folder);
+  const { faults } = checkDirectory(directory);
   t.equal(faults.length, wanted.length, JSON.stringify(faults, null, 1));
   for (const [at, [kind, index, words]] of wanted.entries()) {
     matchExactly(t, faults[at], { kind, index, found: words });
@@ -60,11 +65,11 @@ function demandFaults(
   return faults;
 }
 
-t.test('a sound folder has no fault, and the state that its entries give', async (t) => {
-  const folder = copyUsual(t);
-  const before = treeOf(folder);
+t.test('a sound directory has no fault, and the state that its entries give', async (t) => {
+  const directory = copyUsual(t);
+  const before = treeOf(directory);
   const last = new Map<string, unknown>();
-  const report = checkFolder(folder, {
+  const report = checkDirectory(directory, {
     onProgress: ({ step, done, total }) => last.set(step, [done, total]),
   });
   t.strictSame(last.get('checking the files'), [report.bytes, undefined]);
@@ -81,22 +86,22 @@ t.test('a sound folder has no fault, and the state that its entries give', async
   matchExactly(t, replay?.end, { index: 620, term: 1, revision: 620, digest: machine.digest() });
   matchExactly(t, replay?.committed, { index: 619, digest: machineWith(619).digest() });
   t.equal(report.identity.state?.nodeId, 1);
-  t.strictSame(treeOf(folder), before, 'nothing was written');
+  t.strictSame(treeOf(directory), before, 'nothing was written');
 });
 
 t.test('the state at an index before the end can be asked for', async (t) => {
-  const folder = copyUsual(t);
+  const directory = copyUsual(t);
   for (const at of [1, 149, 150, 151, 400, 500]) {
-    const { replay } = checkFolder(folder, { at });
+    const { replay } = checkDirectory(directory, { at });
     matchExactly(t, replay?.end, { index: at, digest: machineWith(at).digest() }, `at ${at}`);
     t.equal(replay?.isCut, false);
   }
 });
 
 t.test('flipped bits are told by segment and index, all of them', async (t) => {
-  const folder = copyUsual(t);
-  const places = [500, 501, 610].map((index) => damageEntry(folder, index));
-  const faults = demandFaults(t, folder, [
+  const directory = copyUsual(t);
+  const places = [500, 501, 610].map((index) => damageEntry(directory, index));
+  const faults = demandFaults(t, directory, [
     ['log', 500, /has a wrong checksum/],
     ['log', 501, /has a wrong checksum/],
     ['log', 610, /has a wrong checksum/],
@@ -105,7 +110,7 @@ t.test('flipped bits are told by segment and index, all of them', async (t) => {
     faults.map(({ file }) => file),
     places,
   );
-  const { replay } = checkFolder(folder);
+  const { replay } = checkDirectory(directory);
   matchExactly(
     t,
     replay,
@@ -115,11 +120,11 @@ t.test('flipped bits are told by segment and index, all of them', async (t) => {
 });
 
 t.test('damage in what only the audit stream needs is told as such', async (t) => {
-  const folder = copyUsual(t);
-  damageEntry(folder, 60);
-  const [fault] = demandFaults(t, folder, [['history', 60, /has a wrong checksum/]]);
+  const directory = copyUsual(t);
+  damageEntry(directory, 60);
+  const [fault] = demandFaults(t, directory, [['history', 60, /has a wrong checksum/]]);
   t.match(fault?.file, /\/history\/segment-0000000000000001$/);
-  const { replay } = checkFolder(folder);
+  const { replay } = checkDirectory(directory);
   matchExactly(
     t,
     replay,
@@ -129,63 +134,66 @@ t.test('damage in what only the audit stream needs is told as such', async (t) =
 });
 
 t.test('a snapshot that is not whole is told with its chunk', async (t) => {
-  const folder = copyUsual(t);
-  const place = snapshotPath(folder, 400);
+  const directory = copyUsual(t);
+  const place = snapshotPath(directory, 400);
   flipAt(chunkFile(place, 2), 77);
-  const [fault] = demandFaults(t, folder, [
+  const [fault] = demandFaults(t, directory, [
     ['snapshot', 400, /chunk-000002 has a wrong checksum/],
-    ['snapshot', segmentsOf(logOf(folder))[0]!, /the log begins at \d+, .* snapshot is 0/],
+    ['snapshot', segmentsOf(logOf(directory))[0]!, /the log begins at \d+, .* snapshot is 0/],
   ]);
   t.equal(fault?.file, chunkFile(place, 2));
-  matchExactly(t, checkFolder(folder).replay?.end, {
+  matchExactly(t, checkDirectory(directory).replay?.end, {
     index: 620,
     digest: machineWith(620).digest(),
   });
   fs.truncateSync(chunkFile(place, 1), 10);
   fs.rmSync(chunkFile(place, 0));
-  matchExactly(t, checkFolder(folder).faults, [
+  matchExactly(t, checkDirectory(directory).faults, [
     { found: /chunk-000000 is missing/ },
     { found: /chunk-000001 has 10 bytes, wanted \d+/ },
     { found: /chunk-000002 has a wrong checksum/ },
     { found: /the log begins at \d+, the newest whole snapshot is 0/ },
   ]);
   fs.symlinkSync('/proc/self/mem', chunkFile(place, 0));
-  t.match(checkFolder(folder).faults[0]?.found, /cannot be read \(EIO\)/);
+  t.match(checkDirectory(directory).faults[0]?.found, /cannot be read \(EIO\)/);
   flipAt(path.join(place, 'MANIFEST'), 9);
-  matchExactly(t, checkFolder(folder).faults[0], {
+  matchExactly(t, checkDirectory(directory).faults[0], {
     file: place,
     found: /manifest has a wrong checksum/,
   });
-  fs.renameSync(snapshotPath(historyFolder(folder), 150), snapshotPath(historyFolder(folder), 151));
-  matchExactly(t, checkFolder(folder).faults[0], {
+  fs.renameSync(
+    snapshotPath(historyDirectory(directory), 150),
+    snapshotPath(historyDirectory(directory), 151),
+  );
+  matchExactly(t, checkDirectory(directory).faults[0], {
     kind: 'history',
     found: /manifest is of index 150/,
   });
 });
 
 t.test('a missing segment, an emptied one and two that were swapped are told', async (t) => {
-  const folder = await makeFixture(t, { last: 620 });
-  const log = logOf(folder);
+  const directory = await makeFixture(t, { last: 620 });
+  const log = logOf(directory);
   const firsts = segmentsOf(log);
   t.ok(firsts.length >= 5, `${firsts.length} segments`);
   const [, second = 0, third = 0, fourth = 0] = firsts;
-  const aside = path.join(folder, 'aside');
-  fs.renameSync(segmentFolder(log, second), aside);
+  const aside = path.join(directory, 'aside');
+  fs.renameSync(segmentDirectory(log, second), aside);
   const missing = new RegExp(`the records ${second} to ${third - 1} are missing before this`);
-  demandFaults(t, folder, [['log', second, missing]]);
-  fs.mkdirSync(segmentFolder(log, second));
-  const [emptied] = demandFaults(t, folder, [['log', 0, /data.mdb is missing/]]);
-  t.equal(emptied?.file, segmentFolder(log, second));
-  fs.rmdirSync(segmentFolder(log, second));
-  fs.renameSync(segmentFolder(log, third), segmentFolder(log, second));
-  fs.renameSync(aside, segmentFolder(log, third));
-  const { faults } = checkFolder(folder);
+  demandFaults(t, directory, [['log', second, missing]]);
+  fs.mkdirSync(segmentDirectory(log, second));
+  const [emptied] = demandFaults(t, directory, [['log', 0, /data.mdb is missing/]]);
+  t.equal(emptied?.file, segmentDirectory(log, second));
+  fs.rmdirSync(segmentDirectory(log, second));
+  fs.renameSync(segmentDirectory(log, third), segmentDirectory(log, second));
+  fs.renameSync(aside, segmentDirectory(log, third));
+  const { faults } = checkDirectory(directory);
   matchExactly(t, faults[0], {
-    file: segmentFolder(log, second),
+    file: segmentDirectory(log, second),
     found: /records \d+ to \d+ are missing/,
   });
   matchExactly(t, faults[1], {
-    file: segmentFolder(log, third),
+    file: segmentDirectory(log, third),
     index: fourth,
     found: /its name says/,
   });
@@ -193,13 +201,13 @@ t.test('a missing segment, an emptied one and two that were swapped are told', a
 });
 
 t.test('a file that was cut short is told, and what lies behind it is still read', async (t) => {
-  const folder = await makeFixture(t, { last: 620 });
-  damageEntry(folder, 600);
-  const log = logOf(folder);
+  const directory = await makeFixture(t, { last: 620 });
+  damageEntry(directory, 600);
+  const log = logOf(directory);
   const second = segmentsOf(log)[1]!;
-  const file = path.join(segmentFolder(log, second), 'data.mdb');
+  const file = path.join(segmentDirectory(log, second), 'data.mdb');
   fs.truncateSync(file, 6_000);
-  demandFaults(t, folder, [
+  demandFaults(t, directory, [
     ['log', 0, /data.mdb has 6000 bytes, wanted \d+/],
     ['log', 600, /wrong checksum/],
   ]);
@@ -207,15 +215,15 @@ t.test('a file that was cut short is told, and what lies behind it is still read
 
 t.test('a segment of another log does not follow, though its checksums are right', async (t) => {
   const parent = t.testdir({});
-  const one = await makeFixture(t, { last: 400, folder: path.join(parent, 'one') });
-  const other = await openFixture(t, { folder: path.join(parent, 'other') });
+  const one = await makeFixture(t, { last: 400, directory: path.join(parent, 'one') });
+  const other = await openFixture(t, { directory: path.join(parent, 'other') });
   for (let index = 1; index <= 400; index += 1) {
     await other.driver.append({ entries: [lockEntry(index)], commitIndex: 0 });
   }
   await other.log.close();
   const second = segmentsOf(logOf(one))[1]!;
-  const from = segmentFolder(logOf(other.folder), second);
-  const to = segmentFolder(logOf(one), second);
+  const from = segmentDirectory(logOf(other.directory), second);
+  const to = segmentDirectory(logOf(one), second);
   t.ok(fs.existsSync(from), 'both roll at the same index');
   fs.cpSync(from, to, { recursive: true, force: true });
   const third = segmentsOf(logOf(one))[2]!;
@@ -226,55 +234,57 @@ t.test('a segment of another log does not follow, though its checksums are right
 });
 
 t.test('a term that falls, and one that the node has not been in, are told', async (t) => {
-  const { folder, log, driver, append } = await openFixture(t, {});
+  const { directory, log, driver, append } = await openFixture(t, {});
   await append(3);
   await driver.append({ entries: [lockEntry(4, 3)], commitIndex: 3 });
   await driver.append({ entries: [lockEntry(5, 3)], commitIndex: 3 });
   await log.close();
   // The log writer refuses a falling term, so the last record is rewritten in place.
-  const segment = Environment.open(listLog(folder).at(-1)!.folder);
+  const segment = Environment.open(listLog(directory).at(-1)!.directory);
   const record = segment.get(5)!.slice();
   writeHeader(viewOf(record), 0, 2, 3, lockEntry(5, 2).kind);
   sealRecord(record, predecessorCrcOf(record));
   segment.commit(() => segment.put(5, record));
   segment.close();
-  demandFaults(t, folder, [
+  demandFaults(t, directory, [
     ['log', 5, /has term 2 after 3/],
     ['identity', 5, /the last entry has term 3, the node has been in term 1/],
   ]);
 });
 
-t.test('a folder of another disk, or a snapshot of another cluster, is told', async (t) => {
-  const folder = copyUsual(t);
-  const store = StateStore.open(folder, 1, true);
+t.test('a directory of another disk, or a snapshot of another cluster, is told', async (t) => {
+  const directory = copyUsual(t);
+  const store = StateStore.open(directory, 1, true);
   store.saveBootstrapRecord(encodeBootstrap(bootstrapRecordOf(new Uint8Array(16).fill(9))));
   store.close();
-  demandFaults(t, folder, [['identity', 0, /the disk id is .*, the members know node 1 by 0909/]]);
-  const again = StateStore.open(folder, 1, true);
+  demandFaults(t, directory, [
+    ['identity', 0, /the disk id is .*, the members know node 1 by 0909/],
+  ]);
+  const again = StateStore.open(directory, 1, true);
   const other = bootstrapRecordOf(again.current.diskId, new Uint8Array(16).fill(8));
   again.saveBootstrapRecord(encodeBootstrap(other));
   again.close();
-  const { faults } = checkFolder(folder);
+  const { faults } = checkDirectory(directory);
   matchExactly(t, faults[0], { kind: 'history', index: 150, found: /it is of cluster 0707/ });
   matchExactly(t, faults[1], { kind: 'snapshot', index: 400, found: /it is of cluster 0707/ });
-  const last = StateStore.open(folder, 1, true);
+  const last = StateStore.open(directory, 1, true);
   last.saveBootstrapRecord(Uint8Array.of(1, 2, 3));
   last.close();
-  matchExactly(t, checkFolder(folder).faults[0], {
+  matchExactly(t, checkDirectory(directory).faults[0], {
     kind: 'identity',
     found: /the bootstrap record/,
   });
   const stranger = bootstrapRecordOf(new Uint8Array(16).fill(9));
   const members = stranger.members.slice(1);
-  const lone = StateStore.open(folder, 1, true);
+  const lone = StateStore.open(directory, 1, true);
   lone.saveBootstrapRecord(encodeBootstrap({ ...stranger, members }));
   lone.close();
-  t.match(checkFolder(folder).faults[0]?.found, /node 1 is not a member/);
+  t.match(checkDirectory(directory).faults[0]?.found, /node 1 is not a member/);
 });
 
 t.test('a state record that is damaged or lost is told', async (t) => {
-  const folder = await makeFixture(t, { last: 30 });
-  const file = path.join(folder, 'state', 'data.mdb');
+  const directory = await makeFixture(t, { last: 30 });
+  const file = path.join(directory, 'state', 'data.mdb');
   const bytes = fs.readFileSync(file);
   // Every stored version of the record: the cluster id is in it.
   const id = Buffer.from(CLUSTER_ID);
@@ -284,36 +294,36 @@ t.test('a state record that is damaged or lost is told', async (t) => {
     hits += 1;
   }
   t.ok(hits > 0);
-  demandFaults(t, folder, [['identity', 0, /the record has a wrong checksum/]]);
+  demandFaults(t, directory, [['identity', 0, /the record has a wrong checksum/]]);
   fs.truncateSync(file, 5_000);
-  demandFaults(t, folder, [['identity', 0, /data.mdb has 5000 bytes/]]);
-  fs.rmSync(path.join(folder, 'state'), { recursive: true });
-  demandFaults(t, folder, [['identity', 0, /data.mdb is missing/]]);
-  fs.rmSync(logOf(folder), { recursive: true });
-  matchExactly(t, checkFolder(folder), { faults: [], remarks: [/is empty/] });
+  demandFaults(t, directory, [['identity', 0, /data.mdb has 5000 bytes/]]);
+  fs.rmSync(path.join(directory, 'state'), { recursive: true });
+  demandFaults(t, directory, [['identity', 0, /data.mdb is missing/]]);
+  fs.rmSync(logOf(directory), { recursive: true });
+  matchExactly(t, checkDirectory(directory), { faults: [], remarks: [/is empty/] });
 });
 
 t.test('a log that is gone, or begins behind the snapshot, is told', async (t) => {
-  const folder = await makeFixture(t, { ...USUAL, keepsHistory: false });
-  const first = segmentsOf(logOf(folder))[0]!;
-  const snapshot = snapshotPath(folder, 400);
-  fs.renameSync(snapshot, path.join(folder, 'aside'));
-  demandFaults(t, folder, [
+  const directory = await makeFixture(t, { ...USUAL, keepsHistory: false });
+  const first = segmentsOf(logOf(directory))[0]!;
+  const snapshot = snapshotPath(directory, 400);
+  fs.renameSync(snapshot, path.join(directory, 'aside'));
+  demandFaults(t, directory, [
     ['snapshot', first, new RegExp(`the log begins at ${first}, .* snapshot is 0`)],
   ]);
-  t.equal(checkFolder(folder).replay, null, 'there is nothing to begin with');
-  fs.renameSync(path.join(folder, 'aside'), snapshot);
-  fs.rmSync(logOf(folder), { recursive: true });
-  demandFaults(t, folder, [['log', 0, /no segment is there/]]);
+  t.equal(checkDirectory(directory).replay, null, 'there is nothing to begin with');
+  fs.renameSync(path.join(directory, 'aside'), snapshot);
+  fs.rmSync(logOf(directory), { recursive: true });
+  demandFaults(t, directory, [['log', 0, /no segment is there/]]);
 });
 
 t.test('what a snapshot has superseded is a remark, as a start takes it', async (t) => {
-  const folder = await makeFixture(t, { ...USUAL, keepsHistory: false, tail: 250 });
-  const log = logOf(folder);
+  const directory = await makeFixture(t, { ...USUAL, keepsHistory: false, tail: 250 });
+  const log = logOf(directory);
   const [first = 0, second = 0, third = 0] = segmentsOf(log);
   t.ok(third > 0 && third <= 401, `the third begins at ${third}`);
-  fs.rmSync(segmentFolder(log, second), { recursive: true });
-  const report = checkFolder(folder);
+  fs.rmSync(segmentDirectory(log, second), { recursive: true });
+  const report = checkDirectory(directory);
   t.strictSame(report.faults, []);
   matchExactly(t, report.remarks, [/is superseded by a snapshot: the next start drops it/]);
   t.equal(report.log.first, third);
@@ -321,53 +331,53 @@ t.test('what a snapshot has superseded is a remark, as a start takes it', async 
 });
 
 t.test('history that does not reach the log is told', async (t) => {
-  const folder = copyUsual(t);
-  const history = historyFolder(folder);
+  const directory = copyUsual(t);
+  const history = historyDirectory(directory);
   const newest = segmentsOf(history).at(-1)!;
-  fs.rmSync(segmentFolder(history, newest), { recursive: true });
-  const { faults } = checkFolder(folder);
+  fs.rmSync(segmentDirectory(history, newest), { recursive: true });
+  const { faults } = checkDirectory(directory);
   matchExactly(t, faults, [
     { kind: 'history', index: newest, found: /history ends at \d+, the log begins/ },
   ]);
 });
 
 t.test('a snapshot that is whole and of another state is told by its digest', async (t) => {
-  const folder = copyUsual(t);
+  const directory = copyUsual(t);
   const machine = machineWith(399);
-  const files = new SnapshotFiles(snapshotPath(folder, 400));
+  const files = new SnapshotFiles(snapshotPath(directory, 400));
   machine.writeSnapshot(5_000, (chunk) => files.add(chunk));
   const { revision } = machine;
   const state = { clusterId: CLUSTER_ID, index: 400, term: 1, stampMs: 1_400, revision };
   files.finish({ ...state, digest: machine.digest() });
-  const [, second] = demandFaults(t, folder, [
+  const [, second] = demandFaults(t, directory, [
     ['state', 400, /the log gives digest .*, the snapshot has/],
     ['state', 400, /the snapshot is of index 399/],
   ]);
-  t.equal(second?.file, snapshotPath(folder, 400));
+  t.equal(second?.file, snapshotPath(directory, 400));
 });
 
 t.test('an entry that is intact but cannot be applied is told', async (t) => {
-  const { folder, log, driver, append } = await openFixture(t, {});
+  const { directory, log, driver, append } = await openFixture(t, {});
   await append(20);
   await driver.append({ entries: [makeEntry(21, 1)], commitIndex: 20 });
   await log.close();
-  demandFaults(t, folder, [['state', 21, /is intact but cannot be applied: /]]);
-  t.equal(checkFolder(folder).replay, null);
-  matchExactly(t, checkFolder(folder, { at: 20 }).replay?.end, {
+  demandFaults(t, directory, [['state', 21, /is intact but cannot be applied: /]]);
+  t.equal(checkDirectory(directory).replay, null);
+  matchExactly(t, checkDirectory(directory, { at: 20 }).replay?.end, {
     digest: machineWith(20).digest(),
   });
 });
 
 t.test('a node that was never bootstrapped is a remark', async (t) => {
-  const folder = await makeFixture(t, { isBootstrapped: false });
-  const report = checkFolder(folder);
+  const directory = await makeFixture(t, { isBootstrapped: false });
+  const report = checkDirectory(directory);
   matchExactly(t, report, { faults: [], remarks: [/never bootstrapped/], replay: null });
 });
 
-t.test('a folder with very many faults is told with their number', async (t) => {
-  const folder = await makeFixture(t, { last: 110 });
-  for (let index = 1; index <= 80; index += 1) damageEntry(folder, index);
-  const report = checkFolder(folder);
+t.test('a directory with very many faults is told with their number', async (t) => {
+  const directory = await makeFixture(t, { last: 110 });
+  for (let index = 1; index <= 80; index += 1) damageEntry(directory, index);
+  const report = checkDirectory(directory);
   t.equal(report.faults.length, FAULTS_REPORTED_MAX);
   t.equal(report.faultsLeftOut, 80 - FAULTS_REPORTED_MAX);
 });

@@ -1,0 +1,226 @@
+/**
+ * The `history/` directory, which retains dropped segments (by hard link) and old snapshots (by
+ * rename) for the audit stream. A node never needs it to start. Files only move into it, so a
+ * reader that looks in the live directories first and here second misses none.
+ */
+import fs from 'node:fs';
+import path from 'node:path';
+import { freeBytesIn } from '../free-space.js';
+import { ifThere } from '../if-exists.js';
+import { listSegments, segmentDirectory } from '../log/segment-files.js';
+import { listSnapshots, removeSnapshot, snapshotPath } from '../snapshots/snapshot-directory.js';
+import { readManifest } from '../snapshots/snapshot-files.js';
+import { syncDirectory } from '../sync-directory.js';
+
+const DATA = 'data.mdb';
+
+/** Where a replay may begin. */
+export interface HistoryBase {
+  /** Index of the snapshot, 0 for the initial state. */
+  readonly index: number;
+  /** Revision of the state there. */
+  readonly revision: number;
+  /** Directory of the snapshot, '' for the initial state. */
+  readonly directory: string;
+}
+
+export interface HistoryShape {
+  /** Bases, the oldest first; never empty where a node has served. */
+  readonly bases: readonly HistoryBase[];
+  /** Bytes that the directory takes on disk. */
+  readonly bytes: number;
+}
+
+/** It is laid out like a data directory, with `snapshots/` and segments. */
+export function historyDirectory(dataDirectory: string): string {
+  return path.join(dataDirectory, 'history');
+}
+
+function logDirectory(dataDirectory: string): string {
+  return path.join(dataDirectory, 'log');
+}
+
+/** Skips empty segment directories, which a crash between mkdir and link leaves. */
+function listIfThere(directory: string): number[] {
+  const firsts = ifThere(() => listSegments(directory), []);
+  return firsts.filter((first) =>
+    fs.existsSync(path.join(segmentDirectory(directory, first), DATA)),
+  );
+}
+
+/** Every segment of history and log, ascending: its first index and its directory. */
+export function historySegments(dataDirectory: string): ReadonlyMap<number, string> {
+  const paths = new Map<number, string>();
+  for (const directory of [logDirectory(dataDirectory), historyDirectory(dataDirectory)]) {
+    for (const first of listIfThere(directory))
+      paths.set(first, segmentDirectory(directory, first));
+  }
+  return new Map([...paths].sort(([left], [right]) => left - right));
+}
+
+/** Durably hard-links the sealed segments that lie wholly before `before` into the history. */
+export function keepSegments(dataDirectory: string, before: number): void {
+  const log = logDirectory(dataDirectory);
+  const history = historyDirectory(dataDirectory);
+  const firsts = listSegments(log);
+  const dropped = firsts.filter((_, at) => (firsts[at + 1] ?? Number.POSITIVE_INFINITY) <= before);
+  if (dropped.length === 0) return;
+  fs.mkdirSync(history, { recursive: true });
+  for (const first of dropped) {
+    const directory = segmentDirectory(history, first);
+    fs.mkdirSync(directory, { recursive: true });
+    const file = path.join(directory, DATA);
+    if (fs.existsSync(file)) continue;
+    fs.linkSync(path.join(segmentDirectory(log, first), DATA), file);
+    syncDirectory(directory);
+  }
+  syncDirectory(history);
+  syncDirectory(dataDirectory);
+}
+
+/** Moves the snapshots before `index` into the history; one that is damaged is deleted. */
+export function keepSnapshots(dataDirectory: string, index: number): void {
+  const history = historyDirectory(dataDirectory);
+  for (const older of listSnapshots(dataDirectory)) {
+    if (older >= index) continue;
+    const from = snapshotPath(dataDirectory, older);
+    const to = snapshotPath(history, older);
+    if (typeof readManifest(from) === 'string' || fs.existsSync(to)) {
+      removeSnapshot(from);
+      continue;
+    }
+    fs.mkdirSync(path.dirname(to), { recursive: true });
+    fs.renameSync(from, to);
+    syncDirectory(path.dirname(to));
+    syncDirectory(path.dirname(from));
+  }
+}
+
+/**
+ * The directories in which the snapshot at `index` may be: it moves from the first to the second.
+ */
+export function snapshotPaths(dataDirectory: string, index: number): readonly string[] {
+  return [dataDirectory, historyDirectory(dataDirectory)].map((parent) =>
+    snapshotPath(parent, index),
+  );
+}
+
+/** The bases from which entries can be replayed, oldest first. */
+export function historyBases(dataDirectory: string): HistoryBase[] {
+  const firstIndex = [...historySegments(dataDirectory).keys()][0] ?? 1;
+  const bases: HistoryBase[] = [];
+  if (firstIndex === 1) bases.push({ index: 0, revision: 0, directory: '' });
+  const found = [dataDirectory, historyDirectory(dataDirectory)].flatMap(listSnapshots);
+  for (const index of [...new Set(found)].sort((left, right) => left - right)) {
+    if (index + 1 < firstIndex) continue;
+    for (const directory of snapshotPaths(dataDirectory, index)) {
+      const manifest = readManifest(directory);
+      if (typeof manifest === 'string') continue;
+      bases.push({ index, revision: manifest.revision, directory });
+      break;
+    }
+  }
+  return bases;
+}
+
+export function readHistory(dataDirectory: string): HistoryShape {
+  return { bases: historyBases(dataDirectory), bytes: bytesBelow(historyDirectory(dataDirectory)) };
+}
+
+/** Bytes that the files below a directory take on disk; a sparse file takes what was written. */
+function bytesBelow(directory: string): number {
+  let bytes = 0;
+  for (const entry of ifThere(() => fs.readdirSync(directory, { withFileTypes: true }), [])) {
+    const entryPath = path.join(directory, entry.name);
+    if (entry.isDirectory()) bytes += bytesBelow(entryPath);
+    else bytes += ifThere(() => fs.statSync(entryPath).blocks, 0) * 512;
+  }
+  return bytes;
+}
+
+/**
+ * Drops the oldest bases and their entries until the history is at most `bytesMax` and at most the
+ * free space, and at least `freeBytesMin` are free. The newest snapshot is not counted.
+ */
+export function trimHistory(
+  dataDirectory: string,
+  bytesMax: number,
+  freeBytesMin = 0,
+): HistoryShape {
+  for (;;) {
+    const shape = readHistory(dataDirectory);
+    const freeBytes = freeBytesIn(fs.statfsSync(dataDirectory));
+    const bound = Math.min(bytesMax, freeBytes);
+    if (shape.bytes <= bound && bound > 0 && freeBytes >= freeBytesMin) return shape;
+    if (bound === 0 || !dropOldest(dataDirectory, shape.bases)) {
+      wipeHistory(dataDirectory);
+      return readHistory(dataDirectory);
+    }
+  }
+}
+
+/**
+ * Finds the first base that does not need the oldest segment, and drops the earlier bases and the
+ * segments that only they needed. A segment ends after the snapshot it was sealed for, so the next
+ * base may need it too. Bases are deleted last, so that an interrupted drop is detectable. Returns
+ * false if nothing could be dropped.
+ */
+function dropOldest(dataDirectory: string, bases: readonly HistoryBase[]): boolean {
+  const history = historyDirectory(dataDirectory);
+  const firsts = [...historySegments(dataDirectory).keys()];
+  const second = firsts[1];
+  if (second === undefined) return false;
+  const kept = bases.findIndex(({ index }, at) => at > 0 && second <= index + 1);
+  const base = bases[kept];
+  if (base === undefined) return false;
+  const own = new Set(listIfThere(history));
+  const dropped = firsts.filter((first, at) => {
+    return own.has(first) && (firsts[at + 1] ?? Number.POSITIVE_INFINITY) <= base.index + 1;
+  });
+  for (const first of dropped) {
+    fs.rmSync(segmentDirectory(history, first), { recursive: true, force: true });
+  }
+  const gone = bases.slice(0, kept).filter(({ directory }) => directory.startsWith(history));
+  for (const { directory } of gone) removeSnapshot(directory);
+  return dropped.length + gone.length > 0;
+}
+
+/** The paths to remove for a fault at `index` in `file`; for a gap, all segments before it. */
+export function condemnedBy(dataDirectory: string, file: string, index: number): string[] {
+  const history = historyDirectory(dataDirectory);
+  const firsts = ifThere(() => listSegments(history), []);
+  const own = firsts.find((first) => segmentDirectory(history, first) === file);
+  if (own === undefined || index === 0 || index >= own) return [file];
+  return firsts.filter((first) => first < own).map((first) => segmentDirectory(history, first));
+}
+
+/**
+ * Removes damaged paths from the history, and whatever cannot be replayed without them. A damaged
+ * segment takes all older ones with it, oldest first, so that no gap opens. Paths outside
+ * `history/` are ignored.
+ */
+export async function cutHistory(dataDirectory: string, damaged: readonly string[]): Promise<void> {
+  const history = historyDirectory(dataDirectory);
+  const isDamaged = (directory: string): boolean =>
+    damaged.some((file) => file === directory || path.dirname(file) === directory);
+  const segments = ifThere(() => listSegments(history), []).map((at) =>
+    segmentDirectory(history, at),
+  );
+  for (const directory of segments.slice(0, segments.findLastIndex(isDamaged) + 1)) {
+    await fs.promises.rm(directory, { recursive: true, force: true });
+  }
+  const bases = new Set(historyBases(dataDirectory).map(({ directory }) => directory));
+  for (const index of listSnapshots(history)) {
+    const directory = snapshotPath(history, index);
+    if (bases.has(directory) && !isDamaged(directory)) continue;
+    // Delete the manifest first, so that a partly deleted snapshot is not taken for a base.
+    await fs.promises.rm(path.join(directory, 'MANIFEST'), { force: true });
+    await fs.promises.rm(directory, { recursive: true, force: true });
+  }
+}
+
+/** Deletes the whole history. */
+export function wipeHistory(dataDirectory: string): void {
+  fs.rmSync(historyDirectory(dataDirectory), { recursive: true, force: true });
+  syncDirectory(dataDirectory);
+}
