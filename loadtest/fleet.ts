@@ -5,8 +5,7 @@
  */
 import { SESSION_SEQUENCES_MAX, WAIT_DEFAULT_MS } from '../src/client/bounds.js';
 import { CommandKind } from '../src/schema/commands.js';
-import { ErrorCode, OutcomeCode } from '../src/schema/errors.js';
-import { codeName } from '../src/views/event-json.js';
+import { codeName, ErrorCode, OutcomeCode } from '../src/schema/errors.js';
 import { integerBytes, unsignedAt } from '../src/wire/msgpack/reader.js';
 import type { PackValue } from '../src/wire/msgpack/writer.js';
 import { encodeAcquire, encodeLeaseRelease, encodeRenew } from './fast-requests.js';

@@ -1,8 +1,12 @@
 /** Describes how a lock is used: its mode, holders, permits and delay, as text and as JSON. */
-import type { LockSummary } from '../client/lock-view.js';
-import { optionsJsonOf, type TermsView } from '../client/terms.js';
+
+import type { LockSummary } from '../client/row-views.js';
 import { formatDuration } from '../ops/terminal/duration.js';
-import { optionsText } from '../views/terms-json.js';
+import { LISTED_LOCK } from '../schema/rows/lock-rows.js';
+import type { Json } from '../views/event-json.js';
+import type { OptionsJson } from '../views/json-types.js';
+import { optionsText } from '../views/options-text.js';
+import { viewJson } from '../views/row-json.js';
 
 /** `shared, 3 holders` or `7 of 10 permits taken, 2 holders`; '' for an exclusive lock. */
 export function describeUse({ mode, holderCount, capacity, permitsTaken }: LockSummary): string {
@@ -19,28 +23,22 @@ export function describeDelay({ delay, unavailableUntilMs, clusterTimeMs }: Lock
 }
 
 /** `shared, owner "job-7", at most 1h`; '' for an ordinary exclusive lease or wait. */
-export function describeOptions(options: TermsView): string {
-  const { holdMsMin, holdMsMax, lockDelayMs } = options;
+export function describeOptions(options: OptionsJson): string {
+  const { hold_ms_min: holdMsMin, hold_ms_max: holdMsMax, lock_delay_ms: lockDelayMs } = options;
   const parts = [
-    optionsText(optionsJsonOf(options)),
+    optionsText(options),
     holdMsMin && `at least ${formatDuration(holdMsMin)}`,
     holdMsMax && `at most ${formatDuration(holdMsMax)}`,
     lockDelayMs && `lock delay ${formatDuration(lockDelayMs)}`,
-    options.askYield && 'asks to yield',
-    options.bestEffort && 'best-effort',
+    options.ask_yield && 'asks to yield',
+    options.best_effort && 'best-effort',
   ];
   return parts.filter(Boolean).join(', ');
 }
 
-/** The members that a lock's JSON has beside its holder. Those that do not apply are undefined. */
-export function useJson(lock: LockSummary): Record<string, unknown> {
-  return {
-    mode: lock.mode,
-    holder_count: lock.holderCount,
-    capacity: lock.capacity,
-    permits_taken: lock.permitsTaken,
-    delay: lock.delay,
-    unavailable_until: lock.unavailableUntilMs,
-    yield_requested: lock.yieldRequested,
-  };
+/** A lock's JSON as in HTTP, but without `fencing`, and with `revision` for `last_revision`. */
+export function shownLockJson(lock: LockSummary): Json {
+  const json: Json = viewJson(LISTED_LOCK, lock, lock.clusterTimeMs);
+  const { name, last_revision: revision, fencing: _fencing, ...rest } = json;
+  return { name, revision, ...rest };
 }

@@ -5,30 +5,22 @@
 import { GUARD_KIND_BYTES_MAX, METADATA_BYTES_MAX, OWNER_BYTES_MAX } from '../limits.js';
 import { Commands } from '../schema/commands.js';
 import type { CommandRow } from '../schema/define.js';
+import { INVENTORY_ROWS } from '../schema/rows/inventory-rows.js';
 import { type Arguments, operationOf } from '../wire/client/encode.js';
 import type { InventoryKind } from '../wire/client/inventory.js';
 import type { Reply } from '../wire/client/reply-decoder.js';
 import type { PackValue } from '../wire/msgpack/writer.js';
 import { checkFlag, checkInteger, checkOptions } from './arguments.js';
 import { type CallOptions, checkDeadline } from './call-options.js';
-import { listAt, numberAt, resultOf } from './connection/reply.js';
+import { numberAt, resultOf } from './connection/reply.js';
 import type { ClientDependencies } from './dependencies.js';
 import { badRequest, explainUnknown } from './errors.js';
-import {
-  connectionOf,
-  type InventoryOptions,
-  inventoryPages,
-  type ListedConnection,
-  type ListedSession,
-  type ListedWait,
-  type ListedWatch,
-  sessionOf,
-  waitOf,
-  watchOf,
-} from './inventory.js';
+import { type InventoryOptions, inventoryPages } from './inventory.js';
 import { markHandled } from './mark-handled.js';
 import { checkLine, checkName, checkPrefix, checkRequestId } from './options.js';
 import { bytesOfId } from './reads.js';
+import { readRow } from './row-reader.js';
+import type { ListedConnection, ListedSession, ListedWait, ListedWatch } from './row-views.js';
 
 /** How an operator's command is sent. */
 export interface AdminCallOptions extends CallOptions {
@@ -175,12 +167,12 @@ export class Admin {
    * for await (const { id, hasLeases } of client.admin.sessions()) console.log(id, hasLeases);
    */
   sessions(options: InventoryOptions = {}): AsyncIterable<ListedSession> {
-    return this.#list('sessions', sessionOf, options);
+    return this.#list('sessions', options);
   }
 
   /** The queued acquires of all locks, in no order. Throws as sessions does. */
   waits(options: InventoryOptions = {}): AsyncIterable<ListedWait> {
-    return this.#list('waits', waitOf, options);
+    return this.#list('waits', options);
   }
 
   /**
@@ -188,17 +180,16 @@ export class Admin {
    * that answers. `nodeId` says which. Throws as sessions does.
    */
   connections(options: InventoryOptions = {}): AsyncIterable<ListedConnection> {
-    return this.#list('connections', connectionOf, options);
+    return this.#list('connections', options);
   }
 
   /** The watches of one node, the oldest first; as connections. */
   watches(options: InventoryOptions = {}): AsyncIterable<ListedWatch> {
-    return this.#list('watches', watchOf, options);
+    return this.#list('watches', options);
   }
 
   async *#list<Item>(
     kind: InventoryKind,
-    itemOf: (row: readonly unknown[], page: Reply) => Item,
     given: InventoryOptions,
   ): AsyncGenerator<Item, void, undefined> {
     const options = checkOptions(kind, given, ['deadlineMs', 'pageSize']);
@@ -207,8 +198,9 @@ export class Admin {
       this.#dependencies.leader.call({ operation, deadlineMs, isLogged: false, isRead: true })
         .result;
     for await (const page of inventoryPages(ask, kind, options.pageSize)) {
-      const rows = listAt(page.fields, 0);
-      for (let at = 0; at < rows.length; at += 1) yield itemOf(listAt(rows, at), page);
+      const { rows, nodeId } = resultOf(Commands.Inventory, page);
+      const context = { nowMs: page.clusterTimeMs, nodeId };
+      for (const row of rows) yield readRow<Item>(INVENTORY_ROWS[kind], row, context);
     }
   }
 

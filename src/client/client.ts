@@ -18,7 +18,7 @@ import { type ExplainQuestion, type Explanation, explain } from './explain.js';
 import type { InOrderOptions } from './lease/in-order.js';
 import type { Lease, SemaphoreLease } from './lease/lease.js';
 import type { LeaseSet } from './lease/lease-set.js';
-import type { LockSummary, LockView, LookupView } from './lock-view.js';
+import type { LockView, LookupView } from './lock-view.js';
 import { Locking, type TakenOver, type Work } from './locking.js';
 import { checked, markHandled } from './mark-handled.js';
 import { type AcquireOptions, checkName, checkPrefix, type SemaphoreOptions } from './options.js';
@@ -29,6 +29,7 @@ import {
   type RequestName,
   type TokenCheck,
 } from './reads.js';
+import type { LockSummary } from './row-views.js';
 import type { Session, SessionCredentials, SessionOptions } from './session/session.js';
 import { type AuditOptions, type AuditPage, AuditStreams, checkAudit } from './streams/audit.js';
 import {

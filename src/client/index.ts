@@ -50,46 +50,49 @@ export {
   type ReleasedGrant,
 } from './errors.js';
 export type { ExplainQuestion, Explanation } from './explain.js';
-export type {
-  InventoryOptions,
-  ListedCaller,
-  ListedConnection,
-  ListedSession,
-  ListedWait,
-  ListedWatch,
-} from './inventory.js';
+export type { InventoryOptions } from './inventory.js';
 export type { HoldState as LeaseState } from './lease/hold.js';
 export type { InOrderOptions } from './lease/in-order.js';
 export { Lease, type Released, SemaphoreLease } from './lease/lease.js';
 export { LeaseSet } from './lease/lease-set.js';
 export type { RenewOptions } from './lease/owned-lease.js';
 export type {
-  DisabledView,
   GrantView,
-  HolderView,
-  LockSummary,
   LockView,
   LookupView,
-  WaiterView,
 } from './lock-view.js';
 export type { TakenOver, Work } from './locking.js';
 export type { AcquireOptions, SemaphoreOptions } from './options.js';
 export type { GetOptions, ListOptions, RequestName, TokenCheck } from './reads.js';
+export type {
+  AuditEvent,
+  DisabledView,
+  EventTermsView,
+  EventType,
+  HolderView,
+  ListedCaller,
+  ListedConnection,
+  ListedSession,
+  ListedWait,
+  ListedWatch,
+  LockEvent,
+  LockMode,
+  LockSummary,
+  TermsView,
+  WaiterView,
+} from './row-views.js';
 export {
   Session,
   type SessionCredentials,
   type SessionOptions,
   type SessionState,
 } from './session/session.js';
-export type { AuditCheckpoint, AuditEvent, AuditOptions, AuditPage } from './streams/audit.js';
+export type { AuditCheckpoint, AuditOptions, AuditPage } from './streams/audit.js';
 export { Leadership, type LeaderView } from './streams/election.js';
 export type {
-  EventType,
-  LockEvent,
   ProgressMark,
   SnapshotPart,
   WatchItem,
   WatchOptions,
 } from './streams/watch.js';
-export type { EventTermsView, LockMode, TermsView } from './terms.js';
 export type { TracerProvider } from './tracing.js';

@@ -2,6 +2,7 @@
  * The options of an acquire and their validation. The ranges of TTLs and waits are replicated
  * settings, so the cluster checks those.
  */
+
 import { types } from 'node:util';
 import {
   CAPACITY_MAX,
@@ -23,8 +24,8 @@ import { checkDeadline } from './call-options.js';
 import { badRequest } from './errors.js';
 import { optionOfField } from './field-options.js';
 import { checkCombination, checkMode, checkSet, type KeptOptions } from './lease/kept-options.js';
+import type { LockMode } from './row-views.js';
 import type { Session } from './session/session.js';
-import type { LockMode } from './terms.js';
 
 /** How to acquire one lock. Times are in ms. */
 export interface AcquireOptions {

@@ -12,18 +12,18 @@ import type { PackValue } from '../wire/msgpack/writer.js';
 import { checkFlag, checkInteger, checkOptions, propertyOf, shown } from './arguments.js';
 import { CALL_OPTIONS, type CallOptions, checkDeadline } from './call-options.js';
 import type { Leader } from './connection/leader.js';
-import { listAt, membersAt, resultOf } from './connection/reply.js';
+import { membersAt, resultOf } from './connection/reply.js';
 import { badRequest } from './errors.js';
 import {
-  type LockSummary,
   type LockView,
   type LookupView,
   lockViewOf,
   lookupViewOf,
   nameAt,
-  summaryOf,
+  summariesAt,
 } from './lock-view.js';
 import { checkName, checkPrefix, checkRequestId } from './options.js';
+import type { LockSummary } from './row-views.js';
 
 /** How to read one lock. */
 export interface GetOptions extends CallOptions {
@@ -86,12 +86,9 @@ export class Reads {
     let cursor: string | null = options.after === undefined ? null : checkName(options.after);
     do {
       const operation = operationOf(Commands.List, { prefix, cursor, limit, stale });
-      const { fields, clusterTimeMs } = await this.#read(operation, options);
-      const rows = listAt(fields, 0);
-      for (let index = 0; index < rows.length; index += 1) {
-        yield summaryOf(listAt(rows, index), clusterTimeMs);
-      }
-      cursor = fields[1] === null ? null : nameAt(fields, 1);
+      const page = await this.#read(operation, options);
+      for (const lock of summariesAt(page, 0)) yield lock;
+      cursor = page.fields[1] === null ? null : nameAt(page.fields, 1);
     } while (cursor !== null);
   }
 

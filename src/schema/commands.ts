@@ -96,6 +96,11 @@ export function commandRow(kind: number): CommandRow | undefined {
   return kind >= 0 && kind < BY_NUMBER.length ? BY_NUMBER[kind] : undefined;
 }
 
+/** The name of the command with this number; null for none. */
+export function commandName(kind: unknown): string | null {
+  return commandRow(Number(kind))?.name ?? null;
+}
+
 /** From this level on, the digest also covers when results and sessions are forgotten. */
 export const FEATURE_LEVEL_WHOLE_DIGEST = 3;
 

@@ -150,9 +150,10 @@ export function snakeCase(name: string): string {
   return name.replace(/(?<!^)[A-Z]/g, (letter) => `_${letter}`).toLowerCase();
 }
 
-/** V8 reads a property fastest by an internalized string, which is what an object's keys are. */
-function propertyName(name: string): string {
-  return Object.keys({ [name]: 0 })[0] as string;
+/** The result is an object's key, because V8 reads a property fastest by such a string. */
+export function camelCase(name: string): string {
+  const key = name.replace(/_(.)/g, (_, letter: string) => letter.toUpperCase());
+  return Object.keys({ [key]: 0 })[0] as string;
 }
 
 function field<Name extends string, Type extends FieldType, IsNeeded extends boolean>(
@@ -160,7 +161,7 @@ function field<Name extends string, Type extends FieldType, IsNeeded extends boo
   attributes: Partial<FieldAttributes>,
 ): FieldRow<Name, Type, IsNeeded> {
   const { name, type, isNeeded, meaning } = row;
-  const key = propertyName(name.replace(/_(.)/g, (_, letter: string) => letter.toUpperCase()));
+  const key = camelCase(name);
   const defaults = {
     name,
     key,

@@ -257,3 +257,9 @@ const UNKNOWN_ROW: ErrorRow = {
 export function errorRow(number: number): ErrorRow {
   return BY_NUMBER.get(number) ?? UNKNOWN_ROW;
 }
+
+/** The public name of a code: OK, QUEUED, or that of the error. */
+export function codeName(code: number): string {
+  if (code === ErrorCode.Ok) return 'OK';
+  return code === ErrorCode.Queued ? 'QUEUED' : errorRow(code).code;
+}

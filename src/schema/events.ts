@@ -1,5 +1,6 @@
 /** All events, as watches and the audit stream show them. The numbers are on the wire for ever. */
-import { type FieldRow, needed, numbersOf, optional, snakeCase } from './define.js';
+import { numbersOf, snakeCase } from './define.js';
+import { codeName } from './errors.js';
 
 /** How a lease ended. Unknown: it never existed, or ended too long ago. */
 export const LeaseEnd = {
@@ -23,78 +24,103 @@ export type MembersAction = (typeof MembersAction)[keyof typeof MembersAction];
 export interface EventDeclaration {
   readonly number: number;
   readonly meaning: string;
-  /** The names of the values of `cause`. Without them, `cause` is a result code or 0. */
+  /** What the event has in these three. Each is 0 if it is not described. */
+  readonly token?: string;
+  readonly place?: string;
+  readonly cause?: string;
+  /** The names of the values of `cause`. Without them, it is a result code. */
   readonly causes?: Readonly<Record<string, number>>;
-  /** What `place` holds if it is not a place in the queue. JSON has it under this name too. */
-  readonly place?: FieldRow;
 }
 
-const IS_PREFIX = needed('is_prefix', 'bool', 'true when the name is a prefix');
+const LEASE = { token: 'the lease’s' } as const;
+const END = { ...LEASE, cause: 'how it ended', causes: LeaseEnd } as const;
+const WAIT = { place: 'the waiter’s' } as const;
+const RULE = { place: '1 for a prefix (`is_prefix` in JSON)' } as const;
 
 const EVENTS = {
-  Granted: { number: 1, meaning: 'A lease was granted, upgraded or taken over.' },
-  Ended: {
-    number: 2,
-    meaning: 'A lease ended, and the lock has no other holder.',
-    causes: LeaseEnd,
+  Granted: {
+    number: 1,
+    meaning: 'A lease was granted, upgraded or taken over.',
+    ...LEASE,
+    place: 'the waiter’s, if it waited',
   },
-  Queued: { number: 3, meaning: 'An acquire joined the queue.' },
-  Left: { number: 4, meaning: 'A waiter left the queue without a grant.' },
-  Disabled: { number: 5, meaning: 'A name or a prefix was disabled.', place: IS_PREFIX },
-  Enabled: { number: 6, meaning: 'A name or a prefix was enabled.', place: IS_PREFIX },
-  Refused: { number: 7, meaning: 'An admin command was rejected.' },
+  Ended: { number: 2, meaning: 'A lease ended, and the lock has no other holder.', ...END },
+  Queued: { number: 3, meaning: 'An acquire joined the queue.', ...WAIT },
+  Left: {
+    number: 4,
+    meaning: 'A waiter left the queue without a grant.',
+    ...WAIT,
+    cause: 'the result code',
+  },
+  Disabled: { number: 5, meaning: 'A name or a prefix was disabled.', ...RULE },
+  Enabled: { number: 6, meaning: 'A name or a prefix was enabled.', ...RULE },
+  Refused: {
+    number: 7,
+    meaning: 'An admin command or a privileged read was rejected.',
+    cause: 'the error code',
+  },
   Fenced: {
     number: 8,
-    meaning: 'A guard rejected the token.',
-    place: needed('mark', 'uint', 'the highest token that the resource had seen'),
+    meaning: 'A guard rejected a token.',
+    token: 'the rejected one',
+    place: 'the highest token that the resource had seen (`mark` in JSON)',
+    cause: 'STALE_TOKEN',
   },
-  Expelled: { number: 9, meaning: 'An operator ended a session.', causes: LeaseEnd },
+  Expelled: {
+    number: 9,
+    meaning: 'An operator ended a session.',
+    cause: 'forced',
+    causes: LeaseEnd,
+  },
   Members: {
     number: 10,
     meaning: 'The membership changed.',
+    place: 'the node (`node_id` in JSON)',
+    cause: 'added (1), promoted (2) or removed (3)',
     causes: MembersAction,
-    place: needed('node_id', 'uint', 'the node that was added, promoted or removed'),
   },
   Access: { number: 11, meaning: 'A principal, token or role, or authentication, was changed.' },
   Settings: { number: 12, meaning: 'A setting, quota or policy was changed.' },
-  Read: { number: 13, meaning: 'A principal made a privileged read.' },
-  Restored: { number: 16, meaning: 'The state was restored, and the revision was bumped.' },
+  Read: { number: 13, meaning: 'A principal made a privileged read. The name is its prefix.' },
+  Restored: { number: 16, meaning: 'A restore ended every lease, and bumped the revision.' },
   Grace: {
     number: 17,
     meaning: 'An operator shortened the grace period of a restore.',
-    place: needed('grace_ms_left', 'uint', 'what was left of it afterwards'),
+    place: 'the ms that are left (`grace_ms_left` in JSON)',
   },
-  ShareEnded: {
-    number: 18,
-    meaning: 'A lease ended, and others still hold the lock.',
-    causes: LeaseEnd,
-  },
-  Downgraded: { number: 19, meaning: 'An exclusive lease became shared.' },
-  DelayEnded: {
-    number: 20,
-    meaning: 'The lock delay or minimum hold of an ended lease is over.',
-    causes: LeaseEnd,
-  },
-  YieldRequested: { number: 21, meaning: 'A waiter asks the holders to give way.' },
+  ShareEnded: { number: 18, meaning: 'A lease ended, and others still hold the lock.', ...END },
+  Downgraded: { number: 19, meaning: 'An exclusive lease became shared.', ...LEASE },
+  DelayEnded: { number: 20, meaning: 'The lock delay or minimum hold of a lease is over.', ...END },
+  YieldRequested: { number: 21, meaning: 'A waiter asks the holders to give way.', ...WAIT },
 } as const satisfies Record<string, EventDeclaration>;
 
 export const EventKind = numbersOf(EVENTS);
 export type EventKind = (typeof EventKind)[keyof typeof EventKind];
 
-/** All events with their public names, in the order of their numbers. */
-export const EVENT_ROWS: readonly (EventDeclaration & { readonly name: string })[] = Object.entries(
-  EVENTS,
-).map(([key, event]) => ({ ...event, name: snakeCase(key) }));
+type NamedEvent = EventDeclaration & { readonly name: string };
 
-/** The elements of an event row. */
-export const EVENT_FIELDS = [
-  needed('revision', 'uint', 'the revision of the event'),
-  needed('kind', 'uint', 'the number of the event'),
-  needed('name', 'text', 'the lock; empty when the event has none'),
-  needed('token', 'uint', 'the fencing token concerned, or 0'),
-  needed('place', 'uint', 'the revision at which the waiter was queued, or 0'),
-  needed('cause', 'uint', 'why it happened, or 0'),
-  needed('principal', 'uint', 'the owner of the lease or the wait'),
-  needed('cluster_time', 'uint', 'cluster time of the entry, ms'),
-  optional('options', 'map', 'absent for a plain exclusive lease or wait'),
-] as const;
+/** All events with their public names, in the order of their numbers. */
+export const EVENT_TYPES: readonly NamedEvent[] = Object.entries(EVENTS).map(([key, event]) => {
+  return { ...event, name: snakeCase(key) };
+});
+
+export function eventType(kind: number): NamedEvent | undefined {
+  return EVENT_TYPES.find(({ number }) => number === kind);
+}
+
+function nameIn(numbers: Readonly<Record<string, number>>, number: number): string {
+  const key = Object.keys(numbers).find((each) => numbers[each] === number);
+  return key === undefined ? 'unknown' : snakeCase(key);
+}
+
+/** The public name of a LeaseEnd. */
+export function leaseEndName(cause: number): string {
+  return nameIn(LeaseEnd, cause);
+}
+
+/** The public name of an event's cause; null if it has none. */
+export function causeName(kind: number, cause: number): string | null {
+  const causes = eventType(kind)?.causes;
+  if (causes !== undefined) return nameIn(causes, cause);
+  return cause === 0 ? null : codeName(cause);
+}

@@ -1,37 +1,14 @@
 /** The JSON of audit rows and pages. */
-import { AUDIT_ROW, AUDIT_SCHEMA, commandName } from '../wire/client/audit.js';
+
+import { AUDIT_ROW } from '../schema/rows/event-rows.js';
 import type { Reply } from '../wire/client/reply-decoder.js';
-import { eventOf, hexOf, type Json } from './event-json.js';
+import { hexOf, type Json } from './event-json.js';
+import type { AuditJson } from './json-types.js';
+import { rowJson } from './row-json.js';
 
 /** One row as JSON. `clusterId`: 32 hexadecimal digits; with the revision it is the event's id. */
-export function auditEventOf(row: unknown, clusterId: string): Json {
-  const fields: readonly unknown[] = Array.isArray(row) ? row : [];
-  const [index, actor, command, request, session, trace, askedBy, reason, refusals] =
-    fields.slice(8);
-  const [detail, principalName, actorName] = fields.slice(AUDIT_ROW.detail);
-  const hasDetail = typeof detail === 'object' && detail !== null;
-  // A note stands for the operation that it names.
-  const noted = hasDetail && 'operation' in detail ? String(detail.operation) : null;
-  const isSequence = typeof request === 'number';
-  return {
-    id: `${clusterId}-${String(fields[0])}`,
-    schema: AUDIT_SCHEMA,
-    ...eventOf(row),
-    log_index: Number(index),
-    actor: Number(actor),
-    command: noted ?? commandName(command),
-    request_id: typeof request === 'string' ? request : null,
-    ...(request instanceof Uint8Array ? { request_id_hex: hexOf(request) } : {}),
-    sequence: isSequence ? request : null,
-    session_id: session instanceof Uint8Array ? hexOf(session) : null,
-    trace_id: trace instanceof Uint8Array ? hexOf(trace) : null,
-    asked_by: typeof askedBy === 'string' ? askedBy : null,
-    reason: typeof reason === 'string' ? reason : null,
-    ...(typeof refusals === 'number' ? { refusals } : {}),
-    ...(hasDetail ? { detail } : {}),
-    ...(typeof principalName === 'string' ? { principal_name: principalName } : {}),
-    ...(typeof actorName === 'string' ? { actor_name: actorName } : {}),
-  };
+export function auditEventOf(row: unknown, clusterId: string): AuditJson {
+  return rowJson(AUDIT_ROW, row, { nowMs: 0, clusterId });
 }
 
 export function auditPageOf(reply: Reply): Json {

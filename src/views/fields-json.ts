@@ -1,7 +1,8 @@
 /** Turns the fields of a reply into JSON, with the names and types of the schema. */
 import type { FieldRow } from '../schema/define.js';
 import { hexOf } from './event-json.js';
-import { countAt, textOrBytes } from './lock-json.js';
+import { countAt } from './lock-json.js';
+import { textOrBytes } from './row-json.js';
 
 /** For flat fields only. Bytes that are not UTF-8 become null, with `NAME_base64` beside them. */
 export function fieldsJson(

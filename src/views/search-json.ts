@@ -8,7 +8,7 @@ function foundJson(row: readonly unknown[], owners: readonly unknown[], now: num
     const [session, name] = listAt(owners, at);
     return { ...json, session_id: hexOf(session) || null, principal_name: name ?? null };
   };
-  const lock = lockJson(row, now) as Json & { holders: Json[]; queue: Json[] };
+  const lock = lockJson(row, now);
   // The owners are those of the oldest holder, of the waiters, and then of the other holders.
   const holders = lock.holders.map((holder, at) => withOwner(holder, at && lock.queue.length + at));
   const queue = lock.queue.map((waiter, at) => withOwner(waiter, at + 1));

@@ -11,9 +11,9 @@ import {
   type StreamNode,
   type StreamPage,
 } from '../../src/ops/verify/stream-check.js';
-import { OutcomeCode } from '../../src/schema/errors.js';
-import { EventKind, LeaseEnd, MembersAction } from '../../src/schema/events.js';
-import { codeName, type Json, leaseEndName } from '../../src/views/event-json.js';
+import { codeName, OutcomeCode } from '../../src/schema/errors.js';
+import { EventKind, LeaseEnd, leaseEndName, MembersAction } from '../../src/schema/events.js';
+import type { Json } from '../../src/views/event-json.js';
 import { endpointOf } from '../cluster/acceptance/raw-connection.js';
 import { checkDurability } from '../sim/checkers/durability.js';
 import { checkEventStream } from '../sim/checkers/event-stream.js';

@@ -7,9 +7,11 @@
 import { hexOf } from '../../src/collections/bytes.js';
 import { COMMAND_ROWS, CommandKind } from '../../src/schema/commands.js';
 import type { CommandRow, FieldRow } from '../../src/schema/define.js';
-import { ERROR_CODE_MIN, ErrorCode, errorRow } from '../../src/schema/errors.js';
+import { codeName, ERROR_CODE_MIN, ErrorCode, errorRow } from '../../src/schema/errors.js';
+import { leaseEndName } from '../../src/schema/events.js';
 import { HEAD_ROWS, QUEUED_FIELDS } from '../../src/schema/fields.js';
-import { codeName, eventOf, leaseEndName } from '../../src/views/event-json.js';
+import type { Json } from '../../src/views/event-json.js';
+import { eventOf } from '../../src/views/event-json.js';
 import { SimClient } from '../sim/sim-client.js';
 import { SimCluster, type SimNode } from '../sim/sim-cluster.js';
 import { hashOf } from '../sim/sim-security.js';
@@ -168,7 +170,7 @@ function describeMap(map: unknown): string[] {
 function describeWatch([events, , locks]: readonly unknown[]): string[] {
   const snapshot = ((locks ?? []) as unknown[]).map((row) => `snapshot ${describeLock(row)}`);
   const lines = (events as unknown[][]).map((row) => {
-    const event = eventOf(row);
+    const event: Json = eventOf(row);
     const details = ['fencing_token', 'place', 'cause'].filter((key) => event[key]);
     const head = ['event', event['revision'], event['type'], event['name']].filter(Boolean);
     return [...head, ...details.map((key) => `${key}=${event[key]}`), ...describeMap(row[8])].join(

@@ -6,7 +6,7 @@ import type { MachineState } from '../../src/core/locks/machine-state.js';
 import { SessionState } from '../../src/core/locks/tables/session-table.js';
 import { NONE, type Table } from '../../src/core/locks/tables/table.js';
 import { PrincipalCounts } from '../../src/core/locks/tables/usage.js';
-import type { EventOptions } from '../../src/schema/primitives.js';
+import type { EventOptions } from '../../src/schema/rows/lease-options.js';
 import { compactOptions, type ModelOptions, type ModelUse } from './model-types.js';
 import { givenLimits } from './naive-policies.js';
 import { accessText, emptyAccess, type Policy } from './naive-records.js';

@@ -7,7 +7,7 @@ import type { Command } from '../../src/core/locks/command.js';
 import type { LockMachine } from '../../src/core/locks/lock-machine.js';
 import type { Outcome } from '../../src/core/locks/outcome.js';
 import { type Entry, EntryKind } from '../../src/core/raft/message.js';
-import type { EventOptions } from '../../src/schema/primitives.js';
+import type { EventOptions } from '../../src/schema/rows/lease-options.js';
 import { decodeMembers, type MemberRecord } from '../../src/wire/disk/membership-record.js';
 import { operationsOf } from './checkers/logged-operation.js';
 

@@ -6,7 +6,6 @@
 
 import { HoldfastError } from '../../client/errors.js';
 import { inventoryPages } from '../../client/inventory.js';
-import { optionsOf } from '../../client/terms.js';
 import { type ClusterOptions, readClusterOptions } from '../../ops/cluster/cluster-options.js';
 import { withLeader } from '../../ops/cluster/leader-call.js';
 import { NodeCall } from '../../ops/cluster/node-call.js';
@@ -72,7 +71,7 @@ const COLUMNS: Readonly<Record<InventoryKind, Readonly<Record<string, Cell>>>> =
     waited: duration('waited_ms'),
     session: plain('session_id'),
     metadata: plain('metadata'),
-    terms: (row) => describeOptions(optionsOf(row)) || '-',
+    terms: (row) => describeOptions(row) || '-',
   },
   connections: {
     ...CALLER,

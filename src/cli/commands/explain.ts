@@ -12,7 +12,7 @@ import {
   type CommandInput,
   type CommandSpec,
 } from '../../ops/terminal/command.js';
-import { formatEvent, shownEventOf } from '../../ops/terminal/event-text.js';
+import { formatEvent } from '../../ops/terminal/event-text.js';
 import { ExitCode } from '../../ops/terminal/exit-codes.js';
 import { parseWhole } from '../../ops/terminal/flag-values.js';
 import { OptionError } from '../../ops/terminal/option-error.js';
@@ -20,7 +20,8 @@ import type { Json } from '../../views/event-json.js';
 import { isUnavailable } from '../../views/explain/question.js';
 import { type ExplainTarget, explainSteps } from '../../views/explain/search.js';
 import { capitalized } from '../../views/explain/words.js';
-import { optionsText } from '../../views/terms-json.js';
+import type { EventJson } from '../../views/json-types.js';
+import { optionsText } from '../../views/options-text.js';
 import type { Reply } from '../../wire/client/reply-decoder.js';
 import { waiterLine } from './get.js';
 
@@ -65,13 +66,13 @@ export function explanationLines(explanation: Json, session: string | null): str
   const lines = [`${name ?? nameless}: ${cause}`];
   for (const sentence of explanation['says'] as readonly string[]) lines.push(`  ${sentence}`);
   if (name !== null) lines.push(...lockLines(explanation));
-  const events = explanation['events'] as readonly Json[];
+  const events = explanation['events'] as readonly EventJson[];
   const attributions = explanation['said'] as readonly Json[];
   for (const event of events) {
     const asked =
       attributions.find((each) => each['revision'] === event['revision'])?.['asked_by'] ?? null;
     const by = asked === null ? '' : `, by ${asked}`;
-    lines.push(`  ${formatEvent(shownEventOf(event), Number(explanation['cluster_time']))}${by}`);
+    lines.push(`  ${formatEvent(event, Number(explanation['cluster_time']))}${by}`);
   }
   return lines;
 }

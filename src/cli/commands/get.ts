@@ -3,14 +3,8 @@
  * cluster times as ages.
  */
 
-import type {
-  DisabledView,
-  HolderView,
-  LockSummary,
-  LockView,
-  WaiterView,
-} from '../../client/lock-view.js';
-import { optionsJsonOf } from '../../client/terms.js';
+import type { LockView } from '../../client/lock-view.js';
+import type { DisabledView, HolderView, LockSummary, WaiterView } from '../../client/row-views.js';
 import { AGE_MS_UNKNOWN } from '../../limits.js';
 import { readClusterOptions } from '../../ops/cluster/cluster-options.js';
 import {
@@ -23,9 +17,13 @@ import { formatDuration } from '../../ops/terminal/duration.js';
 import { explainField } from '../../ops/terminal/error-hints.js';
 import { ExitCode } from '../../ops/terminal/exit-codes.js';
 import { formatTable } from '../../ops/terminal/output.js';
+import { OPTIONS } from '../../schema/rows/lease-options.js';
+import { LOCK_ROW, RULE_ROW } from '../../schema/rows/lock-rows.js';
+import type { Json } from '../../views/event-json.js';
+import { viewJson } from '../../views/row-json.js';
 import { decodeText } from '../../wire/msgpack/utf8.js';
 import { describeGrace } from '../grace-text.js';
-import { describeDelay, describeOptions, describeUse, useJson } from '../use-text.js';
+import { describeDelay, describeOptions, describeUse, shownLockJson } from '../use-text.js';
 
 const STALE_OPTION: OptionSpec = {
   name: 'stale',
@@ -38,63 +36,28 @@ function metadataText(metadata: Uint8Array | null): string | null {
   return metadata === null || metadata.length === 0 ? null : decodeText(metadata);
 }
 
-export function holderJson(holder: HolderView | null, clusterTimeMs: number): unknown {
-  if (holder === null) return null;
-  return {
-    fencing_token: holder.token,
-    since: holder.sinceMs,
-    expires_at: holder.deadlineMs,
-    expires_in_ms: Math.max(0, holder.deadlineMs - clusterTimeMs),
-    last_renewed: holder.lastRenewedMs,
-    principal: holder.principal,
-    in_session: holder.inSession,
-    metadata: metadataText(holder.metadata),
-    mode: 'exclusive',
-    ...optionsJsonOf(holder),
-  };
-}
-
-function waiterJson(waiter: WaiterView, at: number, clusterTimeMs: number): unknown {
-  return {
-    position: at + 1,
-    place: waiter.place,
-    since: waiter.sinceMs,
-    until: waiter.untilMs,
-    until_in_ms: Math.max(0, waiter.untilMs - clusterTimeMs),
-    principal: waiter.principal,
-    metadata: metadataText(waiter.metadata),
-    mode: 'exclusive',
-    ...optionsJsonOf(waiter),
-  };
-}
-
-function disabledJson(rule: DisabledView | null): unknown {
-  if (rule === null) return null;
-  return {
-    name: rule.name,
-    is_prefix: rule.isPrefix,
-    revision: rule.revision,
-    since: rule.sinceMs,
-    principal: rule.principal,
-    asked_by: rule.actor,
-    reason: rule.reason,
-  };
-}
-
 /** A prefix rule is shown as `jobs/*`. */
 function disabledLine({ name, isPrefix, revision, actor, reason }: DisabledView): string {
   const which = isPrefix ? ` (${name}*)` : '';
   return `disabled  since revision ${revision}${which} by ${actor}: ${reason}`;
 }
 
-function summaryJson(lock: LockSummary): Record<string, unknown> {
+function summaryJson(lock: LockSummary): Json {
+  return { ...shownLockJson(lock), cluster_time: lock.clusterTimeMs };
+}
+
+/** The output of `get --json`. */
+export function lockViewJson(lock: LockView): Json {
+  const { clusterTimeMs: nowMs, disabled } = lock;
+  const { holders, queue } = viewJson(LOCK_ROW, lock, nowMs);
   return {
-    name: lock.name,
-    revision: lock.revision,
-    holder: holderJson(lock.holder, lock.clusterTimeMs),
-    ...useJson(lock),
-    waiters: lock.waiters,
-    cluster_time: lock.clusterTimeMs,
+    ...summaryJson(lock),
+    holders,
+    queue: queue.map((waiter) => ({ ...waiter, until_in_ms: Math.max(0, waiter.until - nowMs) })),
+    disabled: disabled && viewJson(RULE_ROW, disabled),
+    ...(lock.graceMsLeft !== undefined && { grace_ms_left: lock.graceMsLeft }),
+    state_revision: lock.stateRevision,
+    age_ms: lock.ageMs,
   };
 }
 
@@ -117,15 +80,15 @@ export function holderLines(holder: HolderView, clusterTimeMs: number): string[]
   ];
   const metadata = metadataText(holder.metadata);
   if (metadata !== null) lines.push(`holder    ${metadata}`);
-  if (describeOptions(holder) !== '') lines.push(`terms     ${describeOptions(holder)}`);
+  const options = describeOptions(viewJson(OPTIONS, holder));
+  if (options !== '') lines.push(`terms     ${options}`);
   return lines;
 }
 
 /** The options and the metadata of a holder or waiter; null if it has neither. */
 function describeCaller(caller: HolderView | WaiterView): string | null {
-  return (
-    [describeOptions(caller), metadataText(caller.metadata)].filter(Boolean).join('  ') || null
-  );
+  const options = describeOptions(viewJson(OPTIONS, caller));
+  return [options, metadataText(caller.metadata)].filter(Boolean).join('  ') || null;
 }
 
 /** One line for each reader or holder of permits. */
@@ -182,16 +145,7 @@ async function get(input: CommandInput): Promise<number> {
   const reading = { deadlineMs: options.timeoutMs, stale: input.flag('stale') };
   const { withClient } = await loadClient();
   const lock = await withClient(options, 'node', (client) => client.get(name, reading));
-  const json = {
-    ...summaryJson(lock),
-    holders: lock.holders.map((holder) => holderJson(holder, lock.clusterTimeMs)),
-    queue: lock.queue.map((waiter, at) => waiterJson(waiter, at, lock.clusterTimeMs)),
-    disabled: disabledJson(lock.disabled),
-    ...(lock.graceMsLeft !== undefined && { grace_ms_left: lock.graceMsLeft }),
-    state_revision: lock.stateRevision,
-    age_ms: lock.ageMs,
-  };
-  input.output.result(json, lockLines(lock));
+  input.output.result(lockViewJson(lock), lockLines(lock));
   return ExitCode.Ok;
 }
 

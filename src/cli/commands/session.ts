@@ -23,7 +23,7 @@ import { OptionError } from '../../ops/terminal/option-error.js';
 import { Commands } from '../../schema/commands.js';
 import type { Json } from '../../views/event-json.js';
 import { sessionLeasesOf } from '../../views/inventory-json.js';
-import { optionsText } from '../../views/terms-json.js';
+import { optionsText } from '../../views/options-text.js';
 import { operationOf } from '../../wire/client/encode.js';
 import type { Reply } from '../../wire/client/reply-decoder.js';
 

@@ -5,7 +5,6 @@
 
 import { isHoldfastError } from '../../client/errors.js';
 import type { Client, WatchItem } from '../../client/index.js';
-import { optionsJsonOf } from '../../client/terms.js';
 import { readClusterOptions } from '../../ops/cluster/cluster-options.js';
 import {
   CLUSTER_OPTIONS,
@@ -17,7 +16,9 @@ import { ExitCode } from '../../ops/terminal/exit-codes.js';
 import { parseWhole } from '../../ops/terminal/flag-values.js';
 import { OptionError } from '../../ops/terminal/option-error.js';
 import { stopSignal, stopWithReader } from '../../ops/terminal/shutdown.js';
-import { describeDelay, describeUse, useJson } from '../use-text.js';
+import { EVENT_ROW } from '../../schema/rows/event-rows.js';
+import { viewJson } from '../../views/row-json.js';
+import { describeDelay, describeUse, shownLockJson } from '../use-text.js';
 
 /** Runs `work` until it ends or the command is stopped, which is a success in every phase. */
 export async function follow(
@@ -40,14 +41,12 @@ function jsonOf(item: WatchItem): unknown {
   if (item.type === 'progress') return { type: 'progress', revision: item.revision };
   if (item.type === 'snapshot') {
     const locks = item.locks.map((lock) => {
-      const { name, revision, holder, waiters } = lock;
-      return { name, revision, fencing_token: holder?.token ?? null, waiters, ...useJson(lock) };
+      const { holder: _holder, ...shown } = shownLockJson(lock);
+      return { ...shown, fencing_token: lock.holder?.token ?? null };
     });
     return { type: 'snapshot', first: item.isFirst, locks };
   }
-  const { type, revision, name, place, cause, principal, token, clusterTimeMs } = item;
-  const event = { type, revision, name, place, cause, principal };
-  return { ...event, fencing_token: token, cluster_time: clusterTimeMs, ...optionsJsonOf(item) };
+  return viewJson(EVENT_ROW, item);
 }
 
 function linesOf(item: WatchItem): string[] {
@@ -60,7 +59,7 @@ function linesOf(item: WatchItem): string[] {
       return `${revision}  ${name}  is ${state || 'free'}, ${waiters} waiting`;
     });
   }
-  return [formatEvent({ ...item, shownOptions: optionsJsonOf(item) })];
+  return [formatEvent(viewJson(EVENT_ROW, item))];
 }
 
 async function run(input: CommandInput): Promise<number> {

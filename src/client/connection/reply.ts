@@ -5,8 +5,8 @@
 
 import { hexOf } from '../../collections/bytes.js';
 import type { CamelCase, CommandRow, FieldRow } from '../../schema/define.js';
+import { leaseEndName } from '../../schema/events.js';
 import { HOLDER } from '../../schema/fields.js';
-import { leaseEndName } from '../../views/event-json.js';
 import type { Member } from '../../wire/client/handshake.js';
 import type { Reply } from '../../wire/client/reply-decoder.js';
 import { decodeText } from '../../wire/msgpack/utf8.js';

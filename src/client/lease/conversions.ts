@@ -5,6 +5,7 @@
  * whose outcome is unknown may still be applied, so it is settled before the next is sent. A
  * duplicate that arrives still later has an outdated token, so the cluster refuses it.
  */
+
 import { Commands } from '../../schema/commands.js';
 import { operationOf } from '../../wire/client/encode.js';
 import type { PackValue } from '../../wire/msgpack/writer.js';
@@ -20,7 +21,7 @@ import {
   isHoldfastError,
 } from '../errors.js';
 import { ignore } from '../mark-handled.js';
-import type { LockMode } from '../terms.js';
+import type { LockMode } from '../row-views.js';
 import { TimeLeft } from '../time/time-left.js';
 import { withinDeadline } from '../time/within-deadline.js';
 import type { Hold } from './hold.js';

@@ -1,4 +1,5 @@
 /** The options of an acquire that go beyond one exclusive lock: which of them go together. */
+
 import {
   METADATA_BYTES_MAX,
   NAME_SET_MAX,
@@ -8,7 +9,7 @@ import {
 import { MODE_NAMES } from '../../schema/primitives.js';
 import { shown } from '../arguments.js';
 import { badRequest } from '../errors.js';
-import type { LockMode } from '../terms.js';
+import type { LockMode } from '../row-views.js';
 
 /** What a lease keeps of its acquire. A number is 0 where it does not apply. */
 export interface KeptOptions {

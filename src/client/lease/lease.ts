@@ -1,4 +1,5 @@
 /** The public Lease: a handle to an owned lease. Reentrant acquires give several handles to one. */
+
 import { REQUEST_DEADLINE_DEFAULT_MS } from '../../limits.js';
 import { checkOptions } from '../arguments.js';
 import {
@@ -12,7 +13,7 @@ import type { Counters } from '../counters.js';
 import { badRequest, ErrorCode, HoldfastError } from '../errors.js';
 import { checked, markHandled } from '../mark-handled.js';
 import { checkMetadata, checkTtl } from '../options.js';
-import type { LockMode } from '../terms.js';
+import type { LockMode } from '../row-views.js';
 import type { Handle } from './handle.js';
 import type { HoldState } from './hold.js';
 import type { OwnedLease, RenewOptions } from './owned-lease.js';

@@ -19,7 +19,7 @@ import { type Grant, resultOf } from '../connection/reply.js';
 import type { Sample } from '../connection/time-sample.js';
 import type { ClientDependencies } from '../dependencies.js';
 import { ErrorCode, HoldfastError, isBadRequest } from '../errors.js';
-import type { LockMode } from '../terms.js';
+import type { LockMode } from '../row-views.js';
 import type { Instant } from '../time/clock.js';
 import { TimeLeft } from '../time/time-left.js';
 import { Conversions } from './conversions.js';

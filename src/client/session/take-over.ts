@@ -1,12 +1,15 @@
 /** Reads the leases that a session has taken over, and makes this client keep them alive. */
 import { Commands } from '../../schema/commands.js';
+import { HOLDER_ROW } from '../../schema/rows/lock-rows.js';
 import { operationOf } from '../../wire/client/encode.js';
 import { bytesAt, listAt, numberAt, resultOf } from '../connection/reply.js';
 import type { Sample } from '../connection/time-sample.js';
 import type { ClientDependencies } from '../dependencies.js';
 import { ErrorCode, HoldfastError } from '../errors.js';
 import { OwnedLease, type OwnedLeaseInit } from '../lease/owned-lease.js';
-import { holderOf, nameAt } from '../lock-view.js';
+import { nameAt } from '../lock-view.js';
+import { readRow } from '../row-reader.js';
+import type { HolderView } from '../row-views.js';
 import type { TimeLeft } from '../time/time-left.js';
 import type { SessionCore } from './session-core.js';
 
@@ -44,7 +47,7 @@ export async function adoptLeases(
 /** Reads lease id, names, TTL and holder. */
 function leaseOf(row: readonly unknown[]): Omit<OwnedLeaseInit, 'leaseSession' | 'sample' | 'now'> {
   const names = listAt(row, 1).map((_, at, all) => nameAt(all, at));
-  const holder = holderOf(listAt(row, 3));
+  const holder = readRow<HolderView>(HOLDER_ROW, row[3]);
   const { token, deadlineMs, holdMsMax = 0, bestEffort = false } = holder;
   const { mode = 'exclusive', permits = 0, capacity = 0, lockDelayMs = 0, holdMsMin = 0 } = holder;
   const grant = { leaseId: bytesAt(row, 0), token, revision: token, ttlMs: numberAt(row, 2) };

@@ -3,6 +3,7 @@
  * at any node, without skipping or repeating an event.
  */
 import { AUDIT_ROWS_MAX } from '../../limits.js';
+import { AUDIT_ROW } from '../../schema/rows/event-rows.js';
 import type { Json } from '../../views/event-json.js';
 import {
   checkFlag,
@@ -16,54 +17,9 @@ import { checkMs } from '../call-options.js';
 import type { ClientContext } from '../context.js';
 import { badRequest, clientClosed, type HoldfastError, isHoldfastError } from '../errors.js';
 import { checkPrefix } from '../options.js';
-import { type EventTermsView, optionsOf } from '../terms.js';
+import { viewOf } from '../row-reader.js';
+import type { AuditEvent } from '../row-views.js';
 import { AuditPages, type AuditPlan, type PageRequest, type WirePage } from './audit-pages.js';
-import type { EventType } from './watch.js';
-
-/** One committed event, with what caused it. */
-export interface AuditEvent extends EventTermsView {
-  /** The same for ever, and different from every other event's: cluster id and revision. */
-  readonly id: string;
-  /** Version of the form of events. */
-  readonly schema: number;
-  readonly type: EventType;
-  readonly revision: number;
-  /** These three as in a watch: see LockEvent. */
-  readonly name: string;
-  readonly token: number;
-  readonly place: number;
-  readonly cause: string | null;
-  /** Whose lease, wait or session it is; else who asked. */
-  readonly principal: number;
-  /** Cluster time of the entry. */
-  readonly clusterTimeMs: number;
-  readonly logIndex: number;
-  /** Who caused it; 0: the cluster, as for an expiry. */
-  readonly actor: number;
-  /** The command that caused it; null: time did. */
-  readonly command: string | null;
-  /** Free-form request id of that command; bytes that are no text as `hex:` and digits. */
-  readonly requestId: string | null;
-  /** Sequence of that command in its session. */
-  readonly sequence: number | null;
-  /** 32 hexadecimal digits; of expire_session the one that was ended. */
-  readonly sessionId: string | null;
-  /** Trace id of that command, 32 hexadecimal digits. */
-  readonly traceId: string | null;
-  /** The operator's self-reported name, and the reason. For report_refusal, the kind of guard. */
-  readonly askedBy: string | null;
-  readonly reason: string | null;
-  /** report_refusal: how many stale tokens the guard refused. refused: how many attempts. */
-  readonly refusals: number | null;
-  /**
-   * A change of access or settings: the command's fields, by their names in HTTP. A privileged read
-   * or an attempt without the verb: `operation`, `node_id` and `address`. It never has a secret.
-   */
-  readonly detail: Readonly<Record<string, string | number>> | null;
-  /** The names of `principal` and `actor`; null for the cluster and for anonymous callers. */
-  readonly principalName: string | null;
-  readonly actorName: string | null;
-}
 
 /** A consumer's position in the stream. Store it as JSON. */
 export interface AuditCheckpoint {
@@ -245,37 +201,8 @@ function pageOf({ events, next, oldest, revision, clusterId }: WirePage, prefix:
   };
 }
 
-function textOf(value: unknown): string | null {
-  return typeof value === 'string' ? value : null;
-}
-
 function eventOf(event: Json): AuditEvent {
-  const hex = textOf(event['request_id_hex']);
-  const { sequence, refusals } = event;
-  return {
-    id: String(event['id']),
-    schema: Number(event['schema']),
-    type: event['type'] as EventType,
-    revision: Number(event['revision']),
-    name: String(event['name']),
-    token: Number(event['fencing_token']),
-    place: Number(event['place']),
-    cause: textOf(event['cause']),
-    principal: Number(event['principal']),
-    clusterTimeMs: Number(event['cluster_time']),
-    logIndex: Number(event['log_index']),
-    actor: Number(event['actor']),
-    command: textOf(event['command']),
-    requestId: hex === null ? textOf(event['request_id']) : `hex:${hex}`,
-    sequence: typeof sequence === 'number' ? sequence : null,
-    sessionId: textOf(event['session_id']),
-    traceId: textOf(event['trace_id']),
-    askedBy: textOf(event['asked_by']),
-    reason: textOf(event['reason']),
-    refusals: typeof refusals === 'number' ? refusals : null,
-    detail: (event['detail'] ?? null) as AuditEvent['detail'],
-    principalName: textOf(event['principal_name']),
-    actorName: textOf(event['actor_name']),
-    ...optionsOf(event),
-  };
+  const view = viewOf<AuditEvent>(AUDIT_ROW, event, { nowMs: 0 });
+  const hex = event['request_id_hex'];
+  return hex === undefined ? view : { ...view, requestId: `hex:${hex}` };
 }

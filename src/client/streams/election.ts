@@ -10,10 +10,10 @@ import type { ClientContext } from '../context.js';
 import { ErrorCode, HoldfastError } from '../errors.js';
 import type { HoldState } from '../lease/hold.js';
 import type { Lease } from '../lease/lease.js';
-import type { HolderView, LockView } from '../lock-view.js';
+import type { LockView } from '../lock-view.js';
 import { checked, ignore, markHandled } from '../mark-handled.js';
 import { checkValue } from '../options.js';
-import type { TermsView } from '../terms.js';
+import type { HolderView, TermsView } from '../row-views.js';
 import { withinDeadline } from '../time/within-deadline.js';
 import type { WatchItem } from './watch.js';
 

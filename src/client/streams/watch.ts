@@ -8,7 +8,7 @@
 
 import { WATCH_PROGRESS_MS } from '../../limits.js';
 import { CommandKind } from '../../schema/commands.js';
-import { eventOf } from '../../views/event-json.js';
+import { EVENT_ROW } from '../../schema/rows/event-rows.js';
 import type { Reply } from '../../wire/client/reply-decoder.js';
 import type { Dial } from '../../wire/client/transport.js';
 import type { PackValue } from '../../wire/msgpack/writer.js';
@@ -21,71 +21,11 @@ import { errorOf, listAt, numberAt } from '../connection/reply.js';
 import { fullJitterMs } from '../connection/retry-budget.js';
 import type { ClientContext } from '../context.js';
 import { badRequest, clientClosed, ErrorCode, type HoldfastError } from '../errors.js';
-import { type LockSummary, summaryOf } from '../lock-view.js';
-import { type EventTermsView, optionsAt } from '../terms.js';
+import { summariesAt } from '../lock-view.js';
+import { readRow } from '../row-reader.js';
+import type { LockEvent, LockSummary } from '../row-views.js';
 import type { Timer } from '../time/clock.js';
 import { NodeRotation } from './node-rotation.js';
-
-/** The kind of an event. Those from `disabled` on come from operators and guards. */
-export type EventType =
-  /** A new lease, or with `previousToken` an upgrade or a take-over of one. */
-  | 'granted'
-  /** A lease ended, and the lock has no other holder. */
-  | 'ended'
-  /** A lease ended, and others still hold the lock. */
-  | 'share_ended'
-  | 'downgraded'
-  /** The lock delay or minimum hold of the ended lease with `token` is over. */
-  | 'delay_ended'
-  /** A waiter asks the holders to give way. */
-  | 'yield_requested'
-  | 'queued'
-  | 'left'
-  /** New acquires of `name` are rejected. `name` is a prefix when `place` is 1. */
-  | 'disabled'
-  | 'enabled'
-  /** An operator's command or a privileged read was refused. `cause` is the error code. */
-  | 'refused'
-  /** A guard rejected `token`, because its resource had seen the token `place`. */
-  | 'fenced'
-  /** An operator ended a session; `name` is empty. */
-  | 'expelled'
-  /** A membership change. `place` is the node id, and `cause` is added, promoted or removed. */
-  | 'members'
-  /** A principal, token or role, or authentication, was changed. `name` is empty. */
-  | 'access'
-  /** A setting, quota or policy was changed. `name` is empty. */
-  | 'settings'
-  /** `principal` made a privileged read. `name` is the prefix that it asked for, or empty. */
-  | 'read'
-  /** The cluster was restored from a backup, which ends every lease. `name` is empty. */
-  | 'restored'
-  /** An operator shortened the grace period of a restore. `place` is what is left, ms. */
-  | 'grace';
-
-/** One committed event. */
-export interface LockEvent extends EventTermsView {
-  readonly type: EventType;
-  readonly revision: number;
-  /** The lock's name. It may be a prefix for disabled and enabled, and is '' for restored. */
-  readonly name: string;
-  /** The fencing token of the lease, or the one that a guard rejected. Otherwise 0. */
-  readonly token: number;
-  /**
-   * queued, left, and granted after a wait: the waiter's place in the queue. disabled, enabled: 1
-   * when `name` is a prefix. fenced: the newest token that the resource had seen. members: the node
-   * id. grace: the ms that are left. Otherwise 0.
-   */
-  readonly place: number;
-  /**
-   * ended, share_ended, delay_ended: how it ended. expelled: `forced`. left, refused, fenced: the
-   * result code. members: the kind of change. Otherwise null.
-   */
-  readonly cause: string | null;
-  readonly principal: number;
-  /** Cluster time of the log entry. */
-  readonly clusterTimeMs: number;
-}
 
 /** A part of the locks' state when the watch started or restarted. Later items are newer. */
 export interface SnapshotPart {
@@ -256,15 +196,14 @@ export class WatchStream implements ConnectionListener {
     const revision = numberAt(fields, 1);
     const locks = fields[2];
     if (Array.isArray(locks)) {
-      const rows = listAt(fields, 2);
-      const summaries = rows.map((_, at) => summaryOf(listAt(rows, at), reply.clusterTimeMs));
+      const summaries = summariesAt(reply, 2);
       this.#items.push({ type: 'snapshot', isFirst: !this.#isInSnapshot, locks: summaries });
       this.#isInSnapshot = true;
       return;
     }
     const isBeforeSnapshot = this.#wantsSnapshot && !this.#isInSnapshot;
     if (isBeforeSnapshot) return;
-    for (const row of listAt(fields, 0)) this.#items.push(lockEventOf(row));
+    for (const row of listAt(fields, 0)) this.#items.push(readRow<LockEvent>(EVENT_ROW, row));
     if (listAt(fields, 0).length === 0) this.#items.push({ type: 'progress', revision });
     // The snapshot is complete, so from here on a revision is enough to resume.
     this.#wantsSnapshot = false;
@@ -316,21 +255,6 @@ export class WatchStream implements ConnectionListener {
     if (leftMs <= 0) this.#reconnect();
     else this.#timer = this.#context.after(leftMs, () => this.#checkSilence(connection));
   }
-}
-
-function lockEventOf(row: unknown): LockEvent {
-  const event = eventOf(row);
-  return {
-    type: event['type'] as LockEvent['type'],
-    revision: Number(event['revision']),
-    name: String(event['name']),
-    token: Number(event['fencing_token']),
-    place: Number(event['place']),
-    cause: event['cause'] as string | null,
-    principal: Number(event['principal']),
-    clusterTimeMs: Number(event['cluster_time']),
-    ...optionsAt(row, 8),
-  };
 }
 
 /** The watches of one client. Closing the client ends them. */

@@ -1,5 +1,5 @@
 /** The events of the entry that is being applied. schema/events.ts describes each kind. */
-import type { EventOptions } from '../../schema/primitives.js';
+import type { EventOptions } from '../../schema/rows/lease-options.js';
 
 /** One committed event. Reused by its batch: copy what outlives the entry. */
 export class LockEvent {

@@ -8,6 +8,7 @@
  * call `resume` until that returns true, before each command and before the end of the entry.
  */
 import { assert } from '../../collections/assert.js';
+import type { IdWords } from '../../schema/rows/define.js';
 import type { Settings } from '../../schema/settings.js';
 import type { AccessTable } from './access/access-table.js';
 import type { Command } from './command.js';
@@ -20,8 +21,8 @@ import { beginSweep } from './grants/sweep.js';
 import { OUT_OF_STEPS } from './jobs.js';
 import { MachineState, type MembersReading } from './machine-state.js';
 import type { Outcome } from './outcome.js';
+import type { ListedSession, ListedWait } from './queries/inventory.js';
 import { listSessions, listWaits, type Page, type PageBounds } from './queries/inventory.js';
-import type { IdWords, ListedSession, ListedWait } from './queries/inventory-rows.js';
 import { LockSearch, type SearchCriteria, sessionsOf } from './queries/lock-search.js';
 import {
   isHolder,

@@ -7,7 +7,7 @@ import { DeadlineHeap } from '../../collections/deadline-heap.js';
 import { RecordHash } from '../../collections/digest.js';
 import { sipHash128 } from '../../collections/sip-hash.js';
 import { NAME_SET_MAX } from '../../limits.js';
-import type { LeaseOptions } from '../../schema/primitives.js';
+import type { LeaseOptions } from '../../schema/rows/lease-options.js';
 import type { Settings } from '../../schema/settings.js';
 import { AccessTable } from './access/access-table.js';
 import { EventBatch } from './event.js';

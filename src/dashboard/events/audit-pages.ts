@@ -1,18 +1,10 @@
 /** Reads the audit log backwards. The API reads only forwards, so this asks for ranges. */
-import { read } from '../node.js';
-import type { ClusterEvent } from './event-text.js';
 
-export interface AuditEvent extends ClusterEvent {
-  readonly command: string | null;
-  readonly asked_by: string | null;
-  readonly reason: string | null;
-  readonly session_id: string | null;
-  readonly actor_name?: string;
-  readonly detail?: Readonly<Record<string, unknown>>;
-}
+import type { AuditJson } from '../../views/json-types.js';
+import { read } from '../node.js';
 
 interface Answer {
-  readonly events: readonly AuditEvent[];
+  readonly events: readonly AuditJson[];
   readonly next_revision: number;
   readonly oldest_revision: number;
   readonly revision: number;
@@ -21,7 +13,7 @@ interface Answer {
 
 export interface AuditPage {
   /** All matching events of the revisions `from` to `to`, the newest first. */
-  readonly events: readonly AuditEvent[];
+  readonly events: readonly AuditJson[];
   readonly from: number;
   readonly to: number;
   readonly hasOlder: boolean;
@@ -35,8 +27,8 @@ const SEARCHED_EVENTS_MAX = 5_000;
 /** Old events are read from disk. */
 const DEADLINE_MS = 20_000;
 
-async function readRange(from: number, to: number): Promise<AuditEvent[]> {
-  const events: AuditEvent[] = [];
+async function readRange(from: number, to: number): Promise<AuditJson[]> {
+  const events: AuditJson[] = [];
   for (let revision = from; revision <= to; ) {
     const answer = await read<Answer>(
       'v1/audit',
@@ -54,14 +46,14 @@ async function readRange(from: number, to: number): Promise<AuditEvent[]> {
 /** @param last the newest revision wanted; Infinity for the present */
 export async function readAuditPage(
   last: number,
-  isWanted: (event: AuditEvent) => boolean,
+  isWanted: (event: AuditJson) => boolean,
 ): Promise<AuditPage> {
   const head = await read<Answer>('v1/audit', { limit: 1 });
   const clockOffsetMs = Date.now() - head.cluster_time;
   const oldest = Math.max(1, head.oldest_revision);
   const to = Math.min(last, head.revision);
   const floor = Math.max(oldest, to - SEARCHED_EVENTS_MAX + 1);
-  const found: AuditEvent[] = [];
+  const found: AuditJson[] = [];
   let from = to + 1;
   for (
     let size = PAGE_EVENTS;

@@ -1,4 +1,6 @@
 /** The audit view: committed events with their causes, the newest first. */
+
+import type { AuditJson } from '../../views/json-types.js';
 import { shellWord } from '../../views/shell-quote.js';
 import { linkWith } from '../address.js';
 import { html } from '../markup.js';
@@ -7,17 +9,17 @@ import { usePolled } from '../poll.js';
 import { allowsSome, Narrowed, Needs } from '../rights.js';
 import { type ClientNames, useClients } from '../sessions/client-names.js';
 import type { ViewProps } from '../view.js';
-import { type AuditEvent, type AuditPage, readAuditPage } from './audit-pages.js';
+import { type AuditPage, readAuditPage } from './audit-pages.js';
 import { EventBadge, EventSubject, labelOf } from './event-text.js';
 
 /** The person or client that asked, and its principal. */
-function whoOf(event: AuditEvent, clientName?: string | null): string {
+function whoOf(event: AuditJson, clientName?: string | null): string {
   const { asked_by: askedBy, actor_name: principal, session_id: session } = event;
   const name = askedBy ?? clientName ?? (session && `session ${session.slice(0, 8)}`);
   return name && principal ? `${name} (${principal})` : (name ?? principal ?? '');
 }
 
-function detailsOf({ command, reason, detail, mark }: AuditEvent): string {
+function detailsOf({ command, reason, detail, mark }: AuditJson): string {
   // The operation of a note is its command already.
   const fields = Object.entries({ ...detail, mark, operation: null }).flatMap(([name, value]) => {
     if (value === undefined || value === null) return [];
@@ -27,12 +29,12 @@ function detailsOf({ command, reason, detail, mark }: AuditEvent): string {
   return reason === null ? what : `${what}: ${reason}`;
 }
 
-function isMatch(event: AuditEvent, text: string): boolean {
+function isMatch(event: AuditJson, text: string): boolean {
   const texts = [event.name, labelOf(event), whoOf(event), detailsOf(event)];
   return texts.some((each) => each.toLowerCase().includes(text.toLowerCase()));
 }
 
-function Row(shown: { event: AuditEvent; offsetMs: number; clients: ClientNames }) {
+function Row(shown: { event: AuditJson; offsetMs: number; clients: ClientNames }) {
   const { event, offsetMs, clients } = shown;
   const who = whoOf(event, clients.of(event.session_id)?.client_name);
   return html`<tr>

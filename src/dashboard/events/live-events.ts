@@ -4,9 +4,10 @@
  * It prefers a WebSocket, which does not count against the browser's six connections to a host.
  * When none opens, as behind nginx with its default settings, it tries server-sent events.
  */
+
+import type { EventJson } from '../../views/json-types.js';
 import { browser } from '../browser.js';
 import { tokenHeaders, tokenProtocols } from '../token.js';
-import type { ClusterEvent } from './event-text.js';
 
 const RETRY_MS = 1_000;
 const SSE_MESSAGE = /event: ([^\n]*)\ndata: ([^\n]*)/;
@@ -16,7 +17,7 @@ export class LiveEvents {
   private revision = 0;
 
   constructor(
-    private readonly onEvent: (event: ClusterEvent) => void,
+    private readonly onEvent: (event: EventJson) => void,
     private readonly onLive: (isLive: boolean) => void,
   ) {
     void this.follow();
@@ -51,7 +52,7 @@ export class LiveEvents {
       this.onLive(true);
     };
     socket.onmessage = ({ data: text }) => {
-      const { event, data } = JSON.parse(text) as { event: string; data: ClusterEvent };
+      const { event, data } = JSON.parse(text) as { event: string; data: EventJson };
       this.take(event, data);
     };
     return new Promise((resolve) => {
@@ -80,7 +81,7 @@ export class LiveEvents {
     }
   }
 
-  private take(event: string, data: ClusterEvent): void {
+  private take(event: string, data: EventJson): void {
     // An error means that the revision was compacted or the caller was refused, so the next watch
     // starts from now.
     this.revision = event === 'error' ? 0 : data.revision;

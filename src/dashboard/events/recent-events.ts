@@ -3,11 +3,11 @@
  * would cost the node more than the operations themselves.
  */
 import { useEffect, useState } from 'preact/hooks';
-import type { ClusterEvent } from './event-text.js';
+import type { EventJson } from '../../views/json-types.js';
 import { LiveEvents } from './live-events.js';
 
 /** `unixMs`: when the page received it. */
-type Received = ClusterEvent & { readonly unixMs: number };
+type Received = EventJson & { readonly unixMs: number };
 
 export interface Recent {
   /** The newest first. */
@@ -31,7 +31,7 @@ export function useRecentEvents(isAllowed: boolean): Recent {
     if (!isAllowed) return undefined;
     let arrived: Received[] = [];
     let restUntilMs = 0;
-    const onEvent = (event: ClusterEvent): void => {
+    const onEvent = (event: EventJson): void => {
       if (live === null) return;
       if (arrived.push({ ...event, unixMs: Date.now() }) < BURST_EVENTS_MAX) return;
       live.close();

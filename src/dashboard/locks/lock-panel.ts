@@ -1,5 +1,6 @@
 /** One lock: its holders, its queue, the explanation of its state, and its recent events. */
 import { useLayoutEffect, useRef } from 'preact/hooks';
+import type { RuleJson } from '../../views/json-types.js';
 import { goWith, linkTo, linkWith } from '../address.js';
 import type { Element } from '../browser.js';
 import { EventBadge } from '../events/event-text.js';
@@ -19,7 +20,6 @@ import {
   hasPath,
   isStale,
   type LockDetails,
-  type Rule,
   readLock,
 } from './requests.js';
 import { DELAYS, optionsText, usageText } from './usage-text.js';
@@ -83,7 +83,7 @@ function Delay({ lock }: { lock: LockDetails }) {
   </p>`;
 }
 
-function Disabled({ rule }: { rule: Rule }) {
+function Disabled({ rule }: { rule: RuleJson }) {
   const which = rule.is_prefix ? `every lock under '${rule.name}'` : 'this lock';
   const text = `No new acquires of ${which}, by ${rule.asked_by}: ${rule.reason}`;
   return html`<p class="notice warning" id="disabled"><${UserText} text=${text} /></p>`;

@@ -1,57 +1,38 @@
 /** The requests about locks. Searches read the serving node's own state, and need no leader. */
-import type { OptionsJson } from '../../views/terms-json.js';
-import type { ClusterEvent } from '../events/event-text.js';
+
+import type {
+  EventJson,
+  HolderJson,
+  LockJson,
+  RuleJson,
+  WaiterJson,
+} from '../../views/json-types.js';
 import { formatDuration } from '../format.js';
 import { type Parameters, post, read } from '../node.js';
-import type { Usage } from './usage-text.js';
 
-/** A holder or a waiter. The optional fields need further verbs. */
-export interface Owner extends OptionsJson {
-  readonly principal: number;
-  readonly since: number;
-  readonly metadata: string | null;
+/** What a search adds to a holder or a waiter, if the caller has the verbs for it. */
+interface Found {
   readonly session_id?: string | null;
   readonly principal_name?: string | null;
 }
 
-export interface Holder extends Owner {
-  readonly fencing_token: number;
-  readonly expires_in_ms: number;
-  readonly in_session: boolean;
-}
+export type Holder = HolderJson & Found;
+export type Waiter = WaiterJson & Found;
+export type Owner = Holder | Waiter;
 
-export interface Waiter extends Owner {
-  readonly place: number;
-}
-
-export interface Lock extends Usage {
-  readonly name: string;
-  /** The oldest holder. */
+export interface Lock extends Omit<LockJson, 'last_revision' | 'fencing'> {
   readonly holder: Holder | null;
-  /** The oldest ones; in a page of locks, only one. */
   readonly holders: readonly Holder[];
-  readonly waiters: number;
   readonly queue: readonly Waiter[];
-  readonly unavailable_until?: number;
-  readonly delay?: 'lock_delay' | 'hold_ms_min';
-  readonly yield_requested?: boolean;
 }
 
 const FREE = { mode: null, holder: null, holders: [], holder_count: 0, waiters: 0, queue: [] };
-
-/** A rule that disables acquires. */
-export interface Rule {
-  readonly name: string;
-  readonly is_prefix: boolean;
-  readonly asked_by: string | null;
-  readonly reason: string | null;
-}
 
 interface ReadPoint {
   readonly cluster_time: number;
   /** Time since the node last heard from a leader. */
   readonly age_ms: number;
-  readonly disabled: Rule | null;
+  readonly disabled: RuleJson | null;
 }
 
 export interface LockPage extends ReadPoint {
@@ -67,7 +48,7 @@ export type LockDetails = Lock & ReadPoint;
 export interface Explanation {
   readonly says: readonly string[];
   readonly frees: string | null;
-  readonly events: readonly ClusterEvent[];
+  readonly events: readonly EventJson[];
   readonly cluster_time: number;
 }
 

@@ -1,14 +1,8 @@
 /** Short texts for how a lock is in use, and for the options of a holder, waiter or event. */
-import type { ModeName, OptionsJson } from '../../views/terms-json.js';
-import { formatCount } from '../format.js';
 
-/** How a lock is in use. */
-export interface Usage {
-  readonly mode: ModeName | null;
-  readonly holder_count: number;
-  readonly capacity?: number;
-  readonly permits_taken?: number;
-}
+import type { OptionsJson } from '../../views/json-types.js';
+import { formatCount } from '../format.js';
+import type { Lock } from './requests.js';
 
 export const DELAYS = { lock_delay: 'lock delay', hold_ms_min: 'minimum hold' } as const;
 
@@ -17,7 +11,7 @@ export function counted(count: number, noun: string): string {
 }
 
 /** `3 readers`, `7 of 10 permits`, or '' for an exclusive or free lock. */
-export function usageText(lock: Usage): string {
+export function usageText(lock: Lock): string {
   const { mode, holder_count: count, capacity, permits_taken: taken = 0 } = lock;
   if (capacity !== undefined) return `${formatCount(taken)} of ${counted(capacity, 'permit')}`;
   return mode === 'shared' && count > 0 ? counted(count, 'reader') : '';

@@ -1,4 +1,6 @@
 /** The sessions view: the live sessions of the cluster, each with its client and its locks. */
+
+import type { SessionJson } from '../../views/json-types.js';
 import { linkTo, linkWith } from '../address.js';
 import { formatDuration, NO_VALUE } from '../format.js';
 import { html } from '../markup.js';
@@ -9,24 +11,15 @@ import { allowsSome, Needs } from '../rights.js';
 import type { ViewProps } from '../view.js';
 import { type Client, useClients } from './client-names.js';
 
-interface Session {
-  readonly session_id: string;
-  readonly ttl_ms: number;
-  readonly last_renewed: number;
-  readonly expires_in_ms: number;
-  readonly has_leases: boolean;
-  readonly metadata: string | null;
-}
-
 interface SessionPage {
-  readonly sessions: readonly Session[];
+  readonly sessions: readonly SessionJson[];
   readonly next_cursor: string | null;
   readonly cluster_time: number;
 }
 
 const PAGE_ROWS = 50;
 
-function Row(shown: { session: Session; client: Client | undefined; nowMs: number }) {
+function Row(shown: { session: SessionJson; client: Client | undefined; nowMs: number }) {
   const { session, client, nowMs } = shown;
   const { session_id: id, metadata } = session;
   const name = client?.client_name ?? null;

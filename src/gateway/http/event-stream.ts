@@ -9,8 +9,9 @@ import type { Credential } from '../../replica/connections/identity.js';
 import { WATCH_OUT_BYTES_MAX } from '../../replica/limits.js';
 import { Commands } from '../../schema/commands.js';
 import { ErrorCode } from '../../schema/errors.js';
+import { LISTED_LOCK, LOCK_SUMMARY } from '../../schema/rows/lock-rows.js';
 import { eventOf, type Json } from '../../views/event-json.js';
-import { lockRowOf, lockWithHolders } from '../../views/lock-json.js';
+import { rowJson } from '../../views/row-json.js';
 import { operationOf } from '../../wire/client/encode.js';
 import { decodeReplies, type Reply } from '../../wire/client/reply-decoder.js';
 import type { PackValue } from '../../wire/msgpack/writer.js';
@@ -112,8 +113,8 @@ export class EventStream {
     const revision = Number(reply.fields[1]);
     const locks = reply.fields[2];
     if (Array.isArray(locks)) {
-      const jsonOf = this.plan.name === null ? lockRowOf : lockWithHolders;
-      const rows = locks.map((row) => jsonOf(row, reply.clusterTimeMs));
+      const shown = this.plan.name === null ? LISTED_LOCK : LOCK_SUMMARY;
+      const rows = locks.map((row) => rowJson(shown, row, { nowMs: reply.clusterTimeMs }));
       this.sink.send('snapshot', revision, { locks: rows, revision, first: !this.hasSentLocks });
       return;
     }
@@ -124,7 +125,7 @@ export class EventStream {
     }
     for (const row of events) {
       const event = eventOf(row);
-      this.sink.send(String(event['type']), Number(event['revision']), event);
+      this.sink.send(event.type, event.revision, event);
     }
   }
 
@@ -141,8 +142,7 @@ export class EventStream {
   private onLeaderRead(reply: Reply): void {
     const watched = this.heldBack.shift();
     if (watched === undefined) return;
-    const lock: unknown = reply.fields[0];
-    const leader = leaderOf(Array.isArray(lock) ? lock[2] : null, reply.clusterTimeMs);
+    const leader = leaderOf(reply.fields[0], reply.clusterTimeMs);
     const point = { revision: Number(watched.fields[1]), cluster_time: watched.clusterTimeMs };
     const rows: readonly unknown[] = Array.isArray(watched.fields[0]) ? watched.fields[0] : [];
     const changes = Array.isArray(watched.fields[2])

@@ -8,7 +8,7 @@ import { Commands } from '../../schema/commands.js';
 import { ErrorCode } from '../../schema/errors.js';
 import { hexOf, type Json } from '../../views/event-json.js';
 import { sessionLeasesOf } from '../../views/inventory-json.js';
-import { listAt, lockRowOf } from '../../views/lock-json.js';
+import { listAt, listedLockJson } from '../../views/lock-json.js';
 import { operationOf } from '../../wire/client/encode.js';
 import type { Reply } from '../../wire/client/reply-decoder.js';
 import type { PackValue } from '../../wire/msgpack/writer.js';
@@ -37,7 +37,11 @@ export interface ForwardedRequest {
 function leaseNowOf({ fields, clusterTimeMs }: Reply): Json {
   const [state, , token] = listAt(fields, 3);
   if (state !== 'held') return { held: false };
-  return { held: true, fencing_token: token, mode: lockRowOf(fields[0], clusterTimeMs)['mode'] };
+  return {
+    held: true,
+    fencing_token: token,
+    mode: listedLockJson(fields[0], clusterTimeMs)['mode'],
+  };
 }
 
 export class Exchange implements Caller {

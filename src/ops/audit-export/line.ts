@@ -1,6 +1,7 @@
 /** Formats an audit event and its cause as a line of text. */
 import type { Json } from '../../views/event-json.js';
-import { formatEvent, shownEventOf } from '../terminal/event-text.js';
+import type { EventJson } from '../../views/json-types.js';
+import { formatEvent } from '../terminal/event-text.js';
 
 /** Formats the self-declared actor and the reason, or the number of refusals. */
 function attributionIn(event: Json): string {
@@ -36,5 +37,5 @@ function byWhom(event: Json): string {
  */
 export function auditLine(event: Json, nowMs: number | null = null): string {
   const by = event['type'] === 'restored' ? ` (${event['reason']})` : `, ${byWhom(event)}`;
-  return `${formatEvent(shownEventOf(event), nowMs)}${by}`;
+  return `${formatEvent(event as EventJson, nowMs)}${by}`;
 }

@@ -1,42 +1,16 @@
 /** Formats a committed event as text, for `watch`, `explain` and `audit`. */
 
 import { MS_PER_S } from '../../collections/units.js';
-import type { Json } from '../../views/event-json.js';
-import { type OptionsJson, optionsJson, optionsText } from '../../views/terms-json.js';
+import type { EventJson } from '../../views/json-types.js';
+import { optionsText } from '../../views/options-text.js';
 import { formatDuration } from './duration.js';
-
-export interface ShownEvent {
-  readonly type: string;
-  readonly revision: number;
-  readonly name: string;
-  readonly token: number;
-  readonly place: number;
-  readonly cause: string | null;
-  readonly clusterTimeMs: number;
-  readonly shownOptions?: OptionsJson;
-}
-
-/** Converts an event from its JSON form. */
-export function shownEventOf(event: Json): ShownEvent {
-  const { cause } = event;
-  return {
-    type: String(event['type']),
-    revision: Number(event['revision']),
-    name: String(event['name']),
-    token: Number(event['fencing_token']),
-    place: Number(event['place']),
-    cause: cause === null ? null : String(cause),
-    clusterTimeMs: Number(event['cluster_time']),
-    shownOptions: optionsJson(event),
-  };
-}
 
 /** A queue ticket (`place`) is the revision at which the waiter queued. */
 function waited(place: number): string {
   return place === 0 ? '' : `, to the waiter queued at revision ${place}`;
 }
 
-function whatOf({ type, token, place, cause }: ShownEvent): string {
+function whatOf({ type, fencing_token: token, place, cause }: EventJson): string {
   switch (type) {
     case 'granted':
       return `granted with token ${token}${waited(place)}`;
@@ -82,18 +56,18 @@ function whatOf({ type, token, place, cause }: ShownEvent): string {
 }
 
 /** ` (shared, replaces token 7)`, or '' for an ordinary exclusive lease or wait. */
-function optionsOf({ shownOptions: options = {}, clusterTimeMs }: ShownEvent): string {
-  const { previous_token: previous, unavailable_until: until } = options;
+function optionsOf(event: EventJson): string {
+  const { previous_token: previous, unavailable_until: until } = event;
   const parts = [
-    optionsText(options),
+    optionsText(event),
     previous && `replaces token ${previous}`,
-    until && `unavailable for ${formatDuration(until - clusterTimeMs)}`,
+    until && `unavailable for ${formatDuration(until - event.cluster_time)}`,
   ].filter(Boolean);
   return parts.length === 0 ? '' : ` (${parts.join(', ')})`;
 }
 
 /** The lock; `jobs/*` for a prefix, `-` for none. */
-function subjectOf({ type, name, place }: ShownEvent): string {
+function subjectOf({ type, name, place }: EventJson): string {
   const isPrefix = (type === 'disabled' || type === 'enabled') && place === 1;
   if (isPrefix) return `${name}*`;
   return name === '' ? '-' : name;
@@ -104,8 +78,8 @@ function subjectOf({ type, name, place }: ShownEvent): string {
  *
  * @param nowMs the current cluster time, or null to omit the age
  */
-export function formatEvent(event: ShownEvent, nowMs: number | null = null): string {
-  const { revision, clusterTimeMs } = event;
+export function formatEvent(event: EventJson, nowMs: number | null = null): string {
+  const { revision, cluster_time: clusterTimeMs } = event;
   const age = nowMs === null ? '' : `, ${formatDuration(nowMs - clusterTimeMs)} ago`;
   const time = `at ${(clusterTimeMs / MS_PER_S).toFixed(3)} s${age}`;
   return `${revision}  ${time}  ${subjectOf(event)}  ${whatOf(event)}${optionsOf(event)}`;

@@ -13,7 +13,7 @@ import { AUDIT_ROWS_MAX, LIST_ROWS_MAX } from '../../limits.js';
 import { Commands } from '../../schema/commands.js';
 import type { OnProgress } from '../../storage/progress.js';
 import type { Json } from '../../views/event-json.js';
-import { lockRowOf } from '../../views/lock-json.js';
+import { listedLockJson } from '../../views/lock-json.js';
 import { operationOf } from '../../wire/client/encode.js';
 import type { Reply } from '../../wire/client/reply-decoder.js';
 import type { Endpoint } from '../../wire/client/transport.js';
@@ -170,15 +170,15 @@ export async function checkStream(
 
 /** Converts a lock row. */
 export function shownOf(row: unknown): ShownLock {
-  const lock = lockRowOf(row, 0);
+  const lock = listedLockJson(row, 0);
   return {
-    name: String(lock['name']),
-    lastRevision: Number(lock['last_revision']),
-    token: Number((lock['holder'] as Json | null)?.['fencing_token'] ?? 0),
-    waiters: Number(lock['waiters']),
-    holders: Number(lock['holder_count']),
-    mode: String(lock['mode']),
-    permitsTaken: Number(lock['permits_taken'] ?? 0),
+    name: lock.name,
+    lastRevision: lock.last_revision,
+    token: lock.holder?.fencing_token ?? 0,
+    waiters: lock.waiters,
+    holders: lock.holder_count,
+    mode: String(lock.mode),
+    permitsTaken: lock.permits_taken ?? 0,
     isDelayed: 'delay' in lock,
   };
 }

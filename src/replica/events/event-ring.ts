@@ -7,7 +7,8 @@ import { assert } from '../../collections/assert.js';
 import type { LockEvent } from '../../core/locks/event.js';
 import type { LockMachine } from '../../core/locks/lock-machine.js';
 import { NAME_BYTES_MAX } from '../../limits.js';
-import type { EventOptions } from '../../schema/primitives.js';
+import type { EventOptions } from '../../schema/rows/lease-options.js';
+import type { AuditedEvent } from '../../wire/client/audit.js';
 import { WATCH_EVENTS_KEPT, WATCH_EVENTS_LEAST, WATCH_NAME_BYTES_KEPT } from '../limits.js';
 import { OptionsRing } from './options-ring.js';
 
@@ -105,9 +106,21 @@ export class EventRing {
   indexOf(revision: number): number {
     return this.indexes[this.slotOf(revision)] as number;
   }
-  /** Position in the entry of the command that caused it; -1: the sweep did. */
-  positionOf(revision: number): number {
-    return this.positions[this.slotOf(revision)] as number;
+
+  /** The whole event. Its name is valid until the next record(). */
+  eventAt(revision: number): AuditedEvent & { name: Uint8Array; clusterTime: number } {
+    return {
+      revision,
+      kind: this.kindOf(revision),
+      name: this.nameOf(revision),
+      token: this.tokenOf(revision),
+      place: this.placeOf(revision),
+      cause: this.causeOf(revision),
+      principal: this.principalOf(revision),
+      clusterTime: this.stampOf(revision),
+      position: this.positions[this.slotOf(revision)] as number,
+      options: this.optionsOf(revision),
+    };
   }
 
   /** The lock's name: a view that is valid until the next record(). */

@@ -4,26 +4,14 @@
  * nothing.
  */
 import { OWNER_BYTES_MAX } from '../../limits.js';
-import type { EventOptions } from '../../schema/primitives.js';
+import type { Values } from '../../schema/rows/define.js';
+import type { EventOptions } from '../../schema/rows/lease-options.js';
+import { DEFAULT_OPTIONS, EVENT_OPTIONS } from '../../schema/rows/lease-options.js';
 
 const PAGE_ROWS = 1_024;
-/** The numbers of a row. The last three are ABSENT where the options have no such field. */
-const Field = {
-  Revision: 0,
-  Mode: 1,
-  Permits: 2,
-  Capacity: 3,
-  SetSize: 4,
-  LockDelayMs: 5,
-  HoldMsMax: 6,
-  HoldMsMin: 7,
-  AsksYield: 8,
-  IsBestEffort: 9,
-  OwnerLength: 10,
-  PreviousToken: 11,
-  UnavailableUntil: 12,
-} as const;
-const FIELDS = Object.keys(Field).length;
+/** A row has its revision, the length of its owner, and these. Each but the first may be ABSENT. */
+const NUMBERS = EVENT_OPTIONS.entries.filter(({ key }) => key !== 'owner');
+const FIELDS = 2 + NUMBERS.length;
 const ABSENT = -1;
 
 interface Page {
@@ -46,20 +34,10 @@ export class OptionsRing {
     const page = this.pages.get(this.pageNumberOf(revision)) ?? this.addPage(revision);
     const { numbers } = page;
     const row = this.rowOf(revision);
-    const at = row * FIELDS;
-    numbers[at + Field.Revision] = revision;
-    numbers[at + Field.Mode] = options.mode;
-    numbers[at + Field.Permits] = options.permits;
-    numbers[at + Field.Capacity] = options.capacity;
-    numbers[at + Field.SetSize] = options.setSize;
-    numbers[at + Field.LockDelayMs] = options.lockDelayMs;
-    numbers[at + Field.HoldMsMax] = options.holdMsMax;
-    numbers[at + Field.HoldMsMin] = options.holdMsMin;
-    numbers[at + Field.AsksYield] = Number(options.asksYield);
-    numbers[at + Field.IsBestEffort] = Number(options.isBestEffort);
-    numbers[at + Field.OwnerLength] = options.owner?.length ?? ABSENT;
-    numbers[at + Field.PreviousToken] = options.previousToken ?? ABSENT;
-    numbers[at + Field.UnavailableUntil] = options.unavailableUntil ?? ABSENT;
+    let at = row * FIELDS;
+    numbers[at++] = revision;
+    numbers[at++] = options.owner?.length ?? ABSENT;
+    for (const { key } of NUMBERS) numbers[at++] = Number((options as Values)[key] ?? ABSENT);
     if (options.owner === null) return;
     page.owners ??= new Uint8Array(PAGE_ROWS * OWNER_BYTES_MAX);
     page.owners.set(options.owner, row * OWNER_BYTES_MAX);
@@ -70,7 +48,7 @@ export class OptionsRing {
     if (this.pages.size === 0) return null;
     const page = this.pages.get(this.pageNumberOf(revision));
     const row = this.rowOf(revision);
-    const isKept = page?.numbers[row * FIELDS + Field.Revision] === revision;
+    const isKept = page?.numbers[row * FIELDS] === revision;
     return isKept ? optionsIn(page, row) : null;
   }
 
@@ -90,23 +68,14 @@ export class OptionsRing {
 }
 
 function optionsIn({ numbers, owners }: Page, row: number): EventOptions {
-  const read = (field: number): number => numbers[row * FIELDS + field] as number;
+  const options: Record<string, unknown> = { ...DEFAULT_OPTIONS };
+  let at = row * FIELDS + 1;
+  const ownerLength = numbers[at++] as number;
   const ownerAt = row * OWNER_BYTES_MAX;
-  const ownerLength = read(Field.OwnerLength);
-  const previousToken = read(Field.PreviousToken);
-  const unavailableUntil = read(Field.UnavailableUntil);
-  return {
-    mode: read(Field.Mode),
-    permits: read(Field.Permits),
-    capacity: read(Field.Capacity),
-    setSize: read(Field.SetSize),
-    owner: ownerLength === ABSENT ? null : (owners?.slice(ownerAt, ownerAt + ownerLength) ?? null),
-    lockDelayMs: read(Field.LockDelayMs),
-    holdMsMax: read(Field.HoldMsMax),
-    holdMsMin: read(Field.HoldMsMin),
-    asksYield: read(Field.AsksYield) === 1,
-    isBestEffort: read(Field.IsBestEffort) === 1,
-    ...(previousToken !== ABSENT && { previousToken }),
-    ...(unavailableUntil !== ABSENT && { unavailableUntil }),
-  };
+  if (ownerLength !== ABSENT) options['owner'] = owners?.slice(ownerAt, ownerAt + ownerLength);
+  for (const { key, type } of NUMBERS) {
+    const value = numbers[at++];
+    if (value !== ABSENT) options[key] = type === 'bool' ? value === 1 : value;
+  }
+  return options as EventOptions;
 }

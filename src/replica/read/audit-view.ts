@@ -1,7 +1,7 @@
 /** Prepares audit rows for one reader: leaves out what it may not see, and names the principals. */
 import type { AccessTable } from '../../core/locks/access/access-table.js';
 import { AUDIT_ROWS_MAX } from '../../limits.js';
-import { AUDIT_ROW, type AuditRow, revisionOf } from '../../wire/client/audit.js';
+import { AUDIT_AT, type AuditRow, revisionOf } from '../../wire/client/audit.js';
 import { ALL_RIGHTS, type Rights } from '../connections/rights.js';
 
 const UTF8 = new TextEncoder();
@@ -9,15 +9,15 @@ const UTF8 = new TextEncoder();
 const LONG_ROWS_MAX = AUDIT_ROWS_MAX / 2;
 
 function withNames(access: AccessTable, row: AuditRow): AuditRow {
-  const names = [row[AUDIT_ROW.principal], row[AUDIT_ROW.actor]].map(
+  const names = [row[AUDIT_AT.principal], row[AUDIT_AT.actor]].map(
     (number) => access.nameOf(Number(number)) ?? null,
   );
   if (names.every((name) => name === null)) return row;
   return [
-    ...row.slice(0, AUDIT_ROW.detail),
-    row[AUDIT_ROW.detail] ?? null,
+    ...row.slice(0, AUDIT_AT.detail),
+    row[AUDIT_AT.detail] ?? null,
     ...names,
-    ...row.slice(AUDIT_ROW.options),
+    ...row.slice(AUDIT_AT.options),
   ];
 }
 
@@ -29,9 +29,9 @@ export function shownRows(
   next: number,
 ): { readonly shown: readonly AuditRow[]; readonly next: number } {
   const isShown = (row: AuditRow): boolean =>
-    rights === ALL_RIGHTS || rights.allows('audit', UTF8.encode(String(row[AUDIT_ROW.name])));
+    rights === ALL_RIGHTS || rights.allows('audit', UTF8.encode(String(row[AUDIT_AT.name])));
   const shown = rows.filter(isShown).map((row) => withNames(access, row));
-  const cut = shown.some((row) => row.length > AUDIT_ROW.detail) ? shown[LONG_ROWS_MAX] : undefined;
+  const cut = shown.some((row) => row.length > AUDIT_AT.detail) ? shown[LONG_ROWS_MAX] : undefined;
   if (cut === undefined) return { shown, next };
   return { shown: shown.slice(0, LONG_ROWS_MAX), next: revisionOf(cut) };
 }

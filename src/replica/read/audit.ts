@@ -129,20 +129,10 @@ export function auditedRow(state: ReadContext, revision: number): AuditRow | nul
 
 function rowOf(state: ReadContext, revision: number): AuditRow {
   const { events, raft, audits } = state;
-  const name = events.nameOf(revision);
   const index = events.indexOf(revision);
   audits.rows.open(index, raft.entryAt(index)?.data as Uint8Array);
-  const event = {
-    revision,
-    kind: events.kindOf(revision),
-    token: events.tokenOf(revision),
-    place: events.placeOf(revision),
-    cause: events.causeOf(revision),
-    principal: events.principalOf(revision),
-    position: events.positionOf(revision),
-    options: events.optionsOf(revision),
-  };
-  return audits.rows.row(event, name);
+  const event = events.eventAt(revision);
+  return audits.rows.row(event, event.name);
 }
 
 function readHistory(state: ReadContext, read: AuditRead, revision: number): void {

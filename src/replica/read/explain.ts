@@ -9,12 +9,12 @@ import { EXPLAIN_EVENTS_MAX, EXPLAIN_VISITS_MAX } from '../../limits.js';
 import { CommandKind } from '../../schema/commands.js';
 import { OutcomeCode } from '../../schema/errors.js';
 import { EventKind, LeaseEnd } from '../../schema/events.js';
+import { EVENT_ROW } from '../../schema/rows/event-rows.js';
 import { RequestKind } from '../../schema/slots.js';
 import { attributionIn } from '../../wire/client/audit.js';
 import { encodeExplanation, type RequestReading } from '../../wire/client/explain-reply.js';
-import { withOptions } from '../../wire/client/terms.js';
+import { packPartial } from '../../wire/client/rows.js';
 import { isSameBytes } from '../../wire/disk/membership-record.js';
-import { decodeText } from '../../wire/msgpack/utf8.js';
 import type { PackValue } from '../../wire/msgpack/writer.js';
 import { rightsOf } from '../access/authorize.js';
 import type { PendingRead } from '../connections/connection.js';
@@ -44,7 +44,7 @@ export function answerExplain(state: ReadContext, read: PendingRead): void {
   encodeExplanation(connection.beginItem(), correlation, {
     clusterTime: machine.now,
     lock: isReadable ? machine.get(name, 0, name.length, GET_WAITERS_MAX) : null,
-    events: revisions.map((revision) => eventRow(state, revision)),
+    events: revisions.map((revision) => packPartial(EVENT_ROW, state.events.eventAt(revision))),
     request,
     lease,
     revision: machine.revision,
@@ -91,20 +91,6 @@ function newestEvents({ events }: ReadContext, name: Uint8Array): number[] {
     if (revisions.length === EXPLAIN_EVENTS_MAX) break;
   }
   return revisions.reverse();
-}
-
-function eventRow({ events }: ReadContext, revision: number): PackValue {
-  const row = [
-    revision,
-    events.kindOf(revision),
-    decodeText(events.nameOf(revision)),
-    events.tokenOf(revision),
-    events.placeOf(revision),
-    events.causeOf(revision),
-    events.principalOf(revision),
-    events.stampOf(revision),
-  ];
-  return withOptions(row, events.optionsOf(revision));
 }
 
 /** The attributions of these events and of the lease's end, if still in memory. */

@@ -6,20 +6,19 @@
 
 import type { Page } from '../../core/locks/queries/inventory.js';
 import { OutcomeCode } from '../../schema/errors.js';
+import type { Reading } from '../../schema/rows/define.js';
+import { type CALLER, INVENTORY_ROWS } from '../../schema/rows/inventory-rows.js';
 import {
-  connectionRow,
   cursorText,
   INVENTORY_KINDS,
   type InventoryKind,
   type InventoryQuery,
-  sessionRow,
-  waitRow,
-  watchRow,
 } from '../../wire/client/inventory.js';
 import { encodeFields } from '../../wire/client/reply.js';
+import { packRow } from '../../wire/client/rows.js';
 import type { PackValue } from '../../wire/msgpack/writer.js';
 import { rightsOf } from '../access/authorize.js';
-import type { PendingRead } from '../connections/connection.js';
+import type { Connection, PendingRead } from '../connections/connection.js';
 import { finishReply, replyRefusal } from '../connections/replies.js';
 import type { Rights } from '../connections/rights.js';
 import { LIST_VISIT_BYTES, LIST_VISITS_MAX } from '../limits.js';
@@ -68,27 +67,40 @@ function readPage(
   switch (kind) {
     case 'sessions': {
       const page = machine.listSessions(bounds);
-      return { ...page, rows: page.rows.map(sessionRow) };
+      return { ...page, rows: page.rows.map((row) => packRow(INVENTORY_ROWS.sessions, row)) };
     }
     case 'waits': {
       const page = machine.listWaits(bounds);
-      return {
-        ...page,
-        rows: page.rows.filter(({ name }) => rights.allows('read', name)).map(waitRow),
-      };
+      const shown = page.rows.filter(({ name }) => rights.allows('read', name));
+      return { ...page, rows: shown.map((row) => packRow(INVENTORY_ROWS.waits, row)) };
     }
     case 'connections':
       return pageOf(state.connections, from, limit, (each) => {
-        const unsentBytes = each.out.length + each.transport.backlogBytes;
-        return connectionRow(each, watches.countOf(each), unsentBytes);
+        return packRow(INVENTORY_ROWS.connections, {
+          ...callerOf(each),
+          unanswered: each.unanswered,
+          waits: each.waiting,
+          watches: watches.countOf(each),
+          unsentBytes: each.out.length + each.transport.backlogBytes,
+        });
       });
     case 'watches':
       return pageOf(watches.all, from, limit, (each) => {
         if (!each.topic.names.every((name) => rights.allows('read', name))) return null;
-        const next = each.isLive ? watches.seen : each.next;
-        return watchRow(each.connection, each.topic, next, each.isBlocked);
+        return packRow(INVENTORY_ROWS.watches, {
+          ...callerOf(each.connection),
+          name: each.topic.name,
+          isPrefix: each.topic.isPrefix,
+          nextRevision: each.isLive ? watches.seen : each.next,
+          isBlocked: each.isBlocked,
+        });
       });
   }
+}
+
+function callerOf(connection: Connection): Reading<typeof CALLER> {
+  const { number, remoteAddress: address, clientName: name, principal } = connection;
+  return { connection: number, address, clientName: name.length === 0 ? null : name, principal };
 }
 
 /**

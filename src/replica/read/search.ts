@@ -13,10 +13,10 @@ import {
 import type { LockReading } from '../../core/locks/queries/lock-state.js';
 import { SEARCH_ROWS_DEFAULT } from '../../limits.js';
 import { OutcomeCode } from '../../schema/errors.js';
-import { idOf } from '../../wire/client/audit.js';
+import { LOCK_ROW, RULE_ROW } from '../../schema/rows/lock-rows.js';
 import type { Query } from '../../wire/client/query.js';
-import { lockRowWithQueue, ruleRow } from '../../wire/client/query-reply.js';
 import { encodeFields } from '../../wire/client/reply.js';
+import { idOf, packRow } from '../../wire/client/rows.js';
 import { decodeText } from '../../wire/msgpack/utf8.js';
 import type { PackValue } from '../../wire/msgpack/writer.js';
 import { rightsOf } from '../access/authorize.js';
@@ -115,7 +115,7 @@ function reply(state: ReadContext, read: PendingRead, result: SearchResult | nul
   const { isServing, ageMs } = readHealth(state);
   const before = connection.out.length;
   encodeFields(connection.beginItem(), correlation, OutcomeCode.Ok, machine.now, [
-    locks.map(lockRowWithQueue),
+    locks.map((lock) => packRow(LOCK_ROW, lock)),
     locks.map((lock) => ownerRows(machine, rights, lock)),
     total,
     offset,
@@ -124,7 +124,7 @@ function reply(state: ReadContext, read: PendingRead, result: SearchResult | nul
     machine.revision,
     state.appliedIndex,
     isServing ? 0 : ageMs,
-    rule && ruleRow(rule),
+    rule && packRow(RULE_ROW, rule),
   ]);
   finishReply(state, connection);
   return connection.out.length - before;

@@ -1,8 +1,8 @@
 /** Answers the query for a session's leases. They include lease ids, so it needs the secret. */
 import { OutcomeCode } from '../../schema/errors.js';
-import { idOf } from '../../wire/client/audit.js';
-import { holderRow } from '../../wire/client/query-reply.js';
+import { HOLDER_ROW } from '../../schema/rows/lock-rows.js';
 import { encodeFields } from '../../wire/client/reply.js';
+import { idOf, packRow } from '../../wire/client/rows.js';
 import { decodeText } from '../../wire/msgpack/utf8.js';
 import type { PendingRead } from '../connections/connection.js';
 import { finishReply, replyRefusal } from '../connections/replies.js';
@@ -19,7 +19,7 @@ export function answerSessionLeases(state: ReadContext, read: PendingRead): void
   }
   const { leases, nextToken } = machine.listOwnLeases(session.slot, query.afterToken);
   const rows = leases.map(({ id, names, ttlMs, holder }) => {
-    return [idOf(...id), names.map((name) => decodeText(name)), ttlMs, holderRow(holder)];
+    return [idOf(...id), names.map((name) => decodeText(name)), ttlMs, packRow(HOLDER_ROW, holder)];
   });
   encodeFields(connection.beginItem(), correlation, OutcomeCode.Ok, machine.now, [rows, nextToken]);
   finishReply(state, connection);

@@ -8,9 +8,8 @@ import { hexOf } from '../../collections/bytes.js';
 import { newToken } from '../../net/bearer-token.js';
 import type { Logger } from '../../observe/logger.js';
 import { Commands } from '../../schema/commands.js';
-import { ErrorCode } from '../../schema/errors.js';
+import { codeName, ErrorCode } from '../../schema/errors.js';
 import { ADMIN_ROLE } from '../../schema/verbs.js';
-import { codeName } from '../../views/event-json.js';
 import { operationOf } from '../../wire/client/encode.js';
 import type { NodeRequests } from './node-requests.js';
 

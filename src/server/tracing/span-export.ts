@@ -16,7 +16,7 @@ import { BatchSpanProcessor, type ReadableSpan, type SpanExporter } from '@opent
 import { MS_PER_S } from '../../collections/units.js';
 import type { Logger } from '../../observe/logger.js';
 import { COMMAND_ROWS } from '../../schema/commands.js';
-import { codeName } from '../../views/event-json.js';
+import { codeName } from '../../schema/errors.js';
 import type { TracedRequest, TraceSink } from './traced-requests.js';
 
 /** Spans that wait to be sent. Full: a further one is dropped and counted. */

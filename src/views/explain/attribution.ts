@@ -2,9 +2,11 @@
  * The sentences of an explanation that say which operator disabled a lock or ended a lease, and
  * why.
  */
-import { commandName } from '../../wire/client/audit.js';
+
+import { commandName } from '../../schema/commands.js';
 import type { Json } from '../event-json.js';
-import { countAt, textOrBytes } from '../lock-json.js';
+import { countAt } from '../lock-json.js';
+import { textOrBytes } from '../row-json.js';
 import { holdfastCommand } from '../shell-quote.js';
 
 /** Rows [revision, command, actor, asked_by|nil, reason|nil] as JSON. */

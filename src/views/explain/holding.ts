@@ -1,14 +1,14 @@
 /** The sentences of an explanation about a lock's holders and delays, and about what ends them. */
 import type { Json } from '../event-json.js';
+import type { HolderJson, LockJson } from '../json-types.js';
 import { holdfastCommand, PLACEHOLDER } from '../shell-quote.js';
-import type { HolderFacts, LockFacts } from './lock-facts.js';
 import { counted, durationOf } from './words.js';
 
 /** Of several holders, this many get a sentence each. */
 const HOLDERS_NAMED = 5;
 
 /** `ownToken`: that of the caller's lease, if it named one. */
-export function holdingSentences(lock: LockFacts, now: number, ownToken: unknown): string[] {
+export function holdingSentences(lock: LockJson, now: number, ownToken: unknown): string[] {
   const { holder, mode } = lock;
   const isSole = holder !== null && mode === 'exclusive';
   return [
@@ -17,12 +17,12 @@ export function holdingSentences(lock: LockFacts, now: number, ownToken: unknown
   ];
 }
 
-function whoIs({ principal, owner, metadata }: HolderFacts): string {
+function whoIs({ principal, owner, metadata }: HolderJson): string {
   const owned = owner === undefined ? '' : `, owner "${owner}"`;
   return `principal ${principal}${owned}${metadata ? `, "${metadata}"` : ''}`;
 }
 
-function soleSentences(holder: HolderFacts, now: number): string[] {
+function soleSentences(holder: HolderJson, now: number): string[] {
   // The renewals of a session are not in last_renewed.
   const kept = holder.in_session
     ? 'its session is renewed, and the lease with it'
@@ -36,17 +36,17 @@ function soleSentences(holder: HolderFacts, now: number): string[] {
   ];
 }
 
-function isAtMaximum(holder: HolderFacts, now: number): boolean {
+function isAtMaximum(holder: HolderJson, now: number): boolean {
   return (
     holder.since + (holder.hold_ms_max ?? Number.POSITIVE_INFINITY) <= now + holder.expires_in_ms
   );
 }
 
-function minimumLeftMs({ since, hold_ms_min: minimum = 0 }: HolderFacts, now: number): number {
+function minimumLeftMs({ since, hold_ms_min: minimum = 0 }: HolderJson, now: number): number {
   return since + minimum - now;
 }
 
-function termSentences(holder: HolderFacts, now: number): string[] {
+function termSentences(holder: HolderJson, now: number): string[] {
   const { since, set_size: size, hold_ms_max: maximum, lock_delay_ms: delay } = holder;
   const minimumLeft = minimumLeftMs(holder, now);
   const sentences: string[] = [];
@@ -59,7 +59,7 @@ function termSentences(holder: HolderFacts, now: number): string[] {
   return sentences;
 }
 
-function shareSentences(lock: LockFacts, now: number, ownToken: unknown): string[] {
+function shareSentences(lock: LockJson, now: number, ownToken: unknown): string[] {
   const { holders, holder_count: count, capacity, permits_taken: taken } = lock;
   const sentences: string[] = [];
   const by = count === 0 ? '' : `, and it has ${counted(count, 'holder')}`;
@@ -80,12 +80,12 @@ function shareSentences(lock: LockFacts, now: number, ownToken: unknown): string
   return sentences;
 }
 
-function upgradeSentence({ holder_count: count, delay }: LockFacts): string {
+function upgradeSentence({ holder_count: count, delay }: LockJson): string {
   if (count > 1) return `an upgrade is refused while it has ${counted(count - 1, 'other reader')}.`;
   return delay ? 'an upgrade is refused during a delay.' : 'no other reader prevents an upgrade.';
 }
 
-function delaySentences(lock: LockFacts, now: number): string[] {
+function delaySentences(lock: LockJson, now: number): string[] {
   const { delay, mode, unavailable_until: until = 0 } = lock;
   if (delay === undefined) return [];
   const which =
@@ -98,7 +98,7 @@ function delaySentences(lock: LockFacts, now: number): string[] {
 }
 
 /** Says how a present holder got its token, if it replaced an earlier one. */
-export function replacementSentences({ holders }: LockFacts, events: readonly Json[]): string[] {
+export function replacementSentences({ holders }: LockJson, events: readonly Json[]): string[] {
   const lastOf = (token: unknown): Json | undefined =>
     events.findLast(({ type, fencing_token: own }) => {
       return own === token && (type === 'granted' || type === 'downgraded');
@@ -118,7 +118,7 @@ export function replacementSentences({ holders }: LockFacts, events: readonly Js
 }
 
 /** What would free a lock that has a holder or a delay. `isOwn`: the caller is a holder. */
-export function whatEndsUse(lock: LockFacts, now: number, isOwn: boolean): string {
+export function whatEndsUse(lock: LockJson, now: number, isOwn: boolean): string {
   const { name, holder, holders, holder_count: count, unavailable_until: until = now } = lock;
   const delay = `the end of the delay in ${durationOf(until - now)}`;
   if (holder === null) {

@@ -2,10 +2,12 @@
  * Explains the state of a lock, as a cause for programs and as sentences for people. The result
  * depends only on the reply, so the CLI and HTTP agree.
  */
-import { ErrorCode } from '../../schema/errors.js';
+import { codeName, ErrorCode } from '../../schema/errors.js';
+import { leaseEndName } from '../../schema/events.js';
 import type { Reply } from '../../wire/client/reply-decoder.js';
-import { codeName, eventOf, type Json, leaseEndName } from '../event-json.js';
-import { lockJson, ruleJson } from '../lock-json.js';
+import { eventOf, type Json } from '../event-json.js';
+import type { LockJson } from '../json-types.js';
+import { lockJson, ruleJson, unusedLockRow } from '../lock-json.js';
 import {
   attributionJson,
   enableCommand,
@@ -14,7 +16,6 @@ import {
   ruleSentence,
 } from './attribution.js';
 import { holdingSentences, replacementSentences, whatEndsUse } from './holding.js';
-import type { LockFacts } from './lock-facts.js';
 import { queueSentences, waitsForOtherLocks } from './waiting.js';
 import { capitalized, durationOf } from './words.js';
 
@@ -81,7 +82,7 @@ export type ExplainCause = keyof typeof EXPLAIN_CAUSES;
 interface Facts {
   readonly name: string;
   readonly now: number;
-  readonly lock: LockFacts | null;
+  readonly lock: LockJson | null;
   readonly events: readonly Json[];
   readonly request: Json | null;
   readonly lease: Json | null;
@@ -132,7 +133,7 @@ export function explanationOf(reply: Reply, name: string): Json {
   const facts: Facts = {
     name,
     now,
-    lock: lockJson(listAt(fields, 0), now) as LockFacts | null,
+    lock: fields[0] ? lockJson(fields[0], now) : null,
     events: (listAt(fields, 1) ?? []).map(eventOf),
     request: requestJson(listAt(fields, 2)),
     lease: leaseJson(listAt(fields, 3)),
@@ -146,7 +147,7 @@ export function explanationOf(reply: Reply, name: string): Json {
     name: _name,
     last_revision: _revision,
     ...shown
-  } = (lock ?? lockJson([name], now)) as Json;
+  } = lock ?? lockJson(unusedLockRow(name), now);
   return {
     name,
     cause,

@@ -11,9 +11,9 @@ import { operationOf } from '../../wire/client/encode.js';
 import type { Reply } from '../../wire/client/reply-decoder.js';
 import { auditEventOf } from '../audit-json.js';
 import { hexOf, type Json } from '../event-json.js';
+import type { LockJson } from '../json-types.js';
 import { countAt, listAt, lockJson } from '../lock-json.js';
 import { EXPLAIN_CAUSES, type ExplainCause, explanationOf } from './lock.js';
-import type { LockFacts } from './lock-facts.js';
 import { answered, type ExplainSteps, UNNAMED_LOCK } from './question.js';
 import { capitalized, counted, durationOf } from './words.js';
 
@@ -105,7 +105,7 @@ interface SessionActivity {
 
 /** Finds the session's leases and waits at one lock. */
 function inspectLock(
-  lock: LockFacts,
+  lock: LockJson,
   history: SessionHistory,
   now: number,
   activity: SessionActivity,
@@ -171,7 +171,7 @@ export function* sessionSteps(session: Uint8Array): ExplainSteps {
   const names = new Set([...history.holds.values(), ...history.waits.values()]);
   for (const name of [...names].slice(0, EXPLAIN_EVENTS_MAX)) {
     const reply = yield* answered(operationOf(Commands.Get, { name }));
-    const lock = lockJson(listAt(reply.fields, 0), reply.clusterTimeMs) as LockFacts | null;
+    const lock = reply.fields[0] ? lockJson(reply.fields[0], reply.clusterTimeMs) : null;
     if (lock !== null) inspectLock(lock, history, reply.clusterTimeMs, activity);
   }
   const cause = causeOf(history, activity, state !== 'session_gone');

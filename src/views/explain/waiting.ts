@@ -1,26 +1,23 @@
 /** The sentences of an explanation about a lock's queue, and about what a waiter waits for. */
-import { freePermits, type LockFacts, type WaiterFacts } from './lock-facts.js';
+
+import type { LockJson, WaiterJson } from '../json-types.js';
 import { counted, durationOf } from './words.js';
 
 /** True if the holders and delays leave room for the waiter. */
-function fits(lock: LockFacts, { mode, permits = 0 }: WaiterFacts): boolean {
+function fits(lock: LockJson, { mode, permits = 0 }: WaiterJson): boolean {
   if (mode === 'semaphore') return permits <= freePermits(lock);
   if (lock.holder === null && lock.delay === undefined) return true;
   return mode === 'shared' && lock.mode === 'shared';
 }
 
 /** True if the first waiter could have this lock, but not yet the rest of its set. */
-export function waitsForOtherLocks(lock: LockFacts): boolean {
+export function waitsForOtherLocks(lock: LockJson): boolean {
   const [first] = lock.queue;
   return first?.set_size !== undefined && fits(lock, first);
 }
 
 /** `place`: the caller's queue ticket, or null if it asks about the lock. */
-export function queueSentences(
-  lock: LockFacts | null,
-  place: number | null,
-  now: number,
-): string[] {
+export function queueSentences(lock: LockJson | null, place: number | null, now: number): string[] {
   const own = lock?.queue.find((waiter) => waiter.place === place);
   // Too far back in the queue, or queued for another lock.
   if (place !== null && own === undefined) {
@@ -42,7 +39,7 @@ export function queueSentences(
 }
 
 /** What keeps a waiter from its grant; null if that is only an exclusive holder or its rank. */
-function obstacleOf(lock: LockFacts, waiter: WaiterFacts): string | null {
+function obstacleOf(lock: LockJson, waiter: WaiterJson): string | null {
   const { mode, position, permits = 0, set_size: size } = waiter;
   const writer = lock.queue.find((each) => each.position < position && each.mode === 'exclusive');
   if (mode === 'shared' && writer !== undefined) {
@@ -56,4 +53,8 @@ function obstacleOf(lock: LockFacts, waiter: WaiterFacts): string | null {
   }
   if (position > 1) return 'would fit now, but the waiters ahead of it keep their places';
   return size ? `could have this lock, but waits for the rest of its set of ${size} locks` : null;
+}
+
+function freePermits({ capacity = 0, permits_taken: taken = 0 }: LockJson): number {
+  return capacity - taken;
 }

@@ -6,14 +6,18 @@ import { Command, PRINCIPAL_CLUSTER } from '../../core/locks/command.js';
 import { TRACE_ID_BYTES } from '../../limits.js';
 import { FEATURE_LEVEL_ACCESS } from '../../schema/access-commands.js';
 import { CommandKind, commandRow } from '../../schema/commands.js';
+import type { IdWords, Reading } from '../../schema/rows/define.js';
+import { AUDIT_ROW } from '../../schema/rows/event-rows.js';
 import { isPresent, RequestKind } from '../../schema/slots.js';
 import { EntryReader } from '../disk/entry.js';
 import { copyOf } from '../msgpack/copy.js';
 import { decodeText } from '../msgpack/utf8.js';
 import type { PackValue } from '../msgpack/writer.js';
-import { AUDIT_ROW, type AuditedEvent, type AuditRow, idOf } from './audit.js';
+import type { AuditedEvent, AuditRow } from './audit.js';
 import { decodeOperation } from './operation.js';
-import { withOptions } from './terms.js';
+import { packPartial } from './rows.js';
+
+type AuditReading = Reading<typeof AUDIT_ROW>;
 
 /** The row has these elsewhere, except `administrators`, which can be too long for one. */
 const NOT_IN_DETAIL = new Set([
@@ -28,7 +32,7 @@ const NOT_IN_DETAIL = new Set([
 const STRICT = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true });
 
 /** Decodes valid UTF-8, and returns other bytes unchanged. */
-function textOrBytes(bytes: Uint8Array): PackValue {
+function textOrBytes(bytes: Uint8Array): string | Uint8Array {
   try {
     return STRICT.decode(bytes);
   } catch {
@@ -56,17 +60,14 @@ export class AuditRows {
 
   /** The row of an event of the open entry. `name` is valid UTF-8. */
   row(event: AuditedEvent, name: Uint8Array): AuditRow {
-    const { revision, kind, token, place, cause, principal, position } = event;
-    const { stampMs } = this.reader;
-    const head = [revision, kind, decodeText(name), token, place, cause, principal, stampMs];
-    const row = [...head, this.index, ...this.causeAt(position)];
-    while (event.options && row.length < AUDIT_ROW.options) row.push(null);
-    return withOptions(row, event.options);
+    const { revision, kind, token, place, cause, principal, options } = event;
+    const shown = { revision, kind, name, token, place, cause, principal, options };
+    const entry = { clusterTime: this.reader.stampMs, logIndex: this.index };
+    return packPartial(AUDIT_ROW, Object.assign(shown, entry, this.causeAt(event.position)));
   }
 
-  /** actor, command, request, session, trace, asked_by, reason, refusals */
-  private causeAt(position: number): PackValue[] {
-    if (position < 0) return [PRINCIPAL_CLUSTER, null, null, null, null, null, null, null];
+  private causeAt(position: number): Partial<AuditReading> {
+    if (position < 0) return { actor: PRINCIPAL_CLUSTER };
     const { reader, command, data } = this;
     if (position < this.position) {
       reader.open(data);
@@ -79,33 +80,29 @@ export class AuditRows {
     if (decodeOperation(data, reader.start, reader.end, command) !== 0) {
       throw new Error(`audit: operation ${position} of entry ${this.index} does not decode`);
     }
-    const { kind } = command;
-    const actor = kind === CommandKind.Note ? command.caller : reader.principal;
-    const cause = [actor, kind, requestOf(command), sessionOf(command), this.trace()];
-    return [...cause, ...attributionOf(command), ...detailOf(command)];
+    const { kind, refusals, traceOffset } = command;
+    return {
+      actor: kind === CommandKind.Note ? command.caller : reader.principal,
+      commandNumber: kind,
+      request: requestOf(command),
+      sessionId: sessionOf(command),
+      traceId: traceOffset < 0 ? null : copyOf(data, traceOffset, traceOffset + TRACE_ID_BYTES),
+      askedBy:
+        textAt(data, command.actorOffset, command.actorBytes) ??
+        textAt(data, command.guardOffset, command.guardBytes),
+      reason: textAt(data, command.reasonOffset, command.reasonBytes),
+      refusals: refusals < 0 ? null : refusals,
+      detail: detailOf(command),
+    };
   }
-
-  private trace(): PackValue {
-    const { traceOffset } = this.command;
-    return traceOffset < 0 ? null : copyOf(this.data, traceOffset, traceOffset + TRACE_ID_BYTES);
-  }
-}
-
-/** asked_by, reason, refusals. For a guard's report, asked_by is the kind of guard. */
-function attributionOf(command: Command): PackValue[] {
-  const { bytes, refusals } = command;
-  const actor = textAt(bytes, command.actorOffset, command.actorBytes);
-  return [
-    actor ?? textAt(bytes, command.guardOffset, command.guardBytes),
-    textAt(bytes, command.reasonOffset, command.reasonBytes),
-    refusals < 0 ? null : refusals,
-  ];
 }
 
 /** For a change of the access state or a policy, or a note: its fields, by their names in HTTP. */
-function detailOf(command: Command): PackValue[] {
+function detailOf(command: Command): AuditReading['detail'] {
   const { kind } = command;
-  if (commandRow(kind)?.level !== FEATURE_LEVEL_ACCESS && kind !== CommandKind.PolicySet) return [];
+  if (commandRow(kind)?.level !== FEATURE_LEVEL_ACCESS && kind !== CommandKind.PolicySet) {
+    return null;
+  }
   const detail: Record<string, PackValue> = {};
   for (const layout of command.fields) {
     const { name, json, type } = layout.field;
@@ -115,7 +112,7 @@ function detailOf(command: Command): PackValue[] {
   }
   const { bytes, tokenHashOffset: at } = command;
   if (at >= 0) detail['token_id'] = hexOf(bytes.subarray(at, at + TOKEN_ID_DIGITS / 2));
-  return [detail];
+  return detail;
 }
 
 /** The text of an already validated range; null if the field is absent. */
@@ -123,7 +120,7 @@ function textAt(bytes: Uint8Array, offset: number, length: number): string | nul
   return offset < 0 ? null : decodeText(bytes.subarray(offset, offset + length));
 }
 
-function requestOf(command: Command): PackValue {
+function requestOf(command: Command): AuditReading['request'] {
   if (command.requestKind === RequestKind.Sequence) return command.sequence;
   if (command.requestKind === RequestKind.None) return null;
   const { bytes, requestOffset, requestBytes } = command;
@@ -131,10 +128,10 @@ function requestOf(command: Command): PackValue {
 }
 
 /** The requesting session, or the session that an operator ended. */
-function sessionOf(command: Command): PackValue {
+function sessionOf(command: Command): IdWords | null {
   if (command.kind === CommandKind.ExpireSession) {
-    return idOf(command.target0, command.target1, command.target2, command.target3);
+    return [command.target0, command.target1, command.target2, command.target3];
   }
   if (!command.hasSession) return null;
-  return idOf(command.session0, command.session1, command.session2, command.session3);
+  return [command.session0, command.session1, command.session2, command.session3];
 }

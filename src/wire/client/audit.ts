@@ -1,24 +1,14 @@
-/**
- * Audit rows: an event together with the operation that caused it.
- *
- * A row is [revision, kind, name, token, place, cause, principal, cluster_time, log_index, actor,
- * command|nil, request|nil, session|nil, trace|nil, asked_by|nil, reason|nil, refusals|nil], and
- * where there are any [detail|nil, principal_name|nil, actor_name|nil, options] after these. It has
- * no lease id, secret or token hash, so reading it permits nothing.
- */
-import { ID_BYTES } from '../../limits.js';
+/** Reads single elements of audit rows, which stay in their wire form inside a node. */
 import { commandRow } from '../../schema/commands.js';
-import type { EventOptions } from '../../schema/primitives.js';
+import type { Reading } from '../../schema/rows/define.js';
+import { AUDIT_ROW, type EVENT_ROW } from '../../schema/rows/event-rows.js';
+import type { EventOptions } from '../../schema/rows/lease-options.js';
 import type { PackValue } from '../msgpack/writer.js';
+import { positionOf, unpackRow } from './rows.js';
 
 /** The lock machine's fields of an event. */
-export interface AuditedEvent {
-  readonly revision: number;
-  readonly kind: number;
-  readonly token: number;
-  readonly place: number;
-  readonly cause: number;
-  readonly principal: number;
+export interface AuditedEvent
+  extends Omit<Reading<typeof EVENT_ROW>, 'name' | 'clusterTime' | 'options'> {
   /** Position in the entry of the command that caused it; -1 for expiry or a closed session. */
   readonly position: number;
   readonly options?: EventOptions | null;
@@ -26,42 +16,23 @@ export interface AuditedEvent {
 
 export type AuditRow = readonly PackValue[];
 
-/** The row's version, for consumers that store it. */
-export const AUDIT_SCHEMA = 1;
 /** Positions in a row. */
-export const AUDIT_ROW = {
-  revision: 0,
-  name: 2,
-  principal: 6,
-  actor: 9,
-  detail: 17,
-  options: 20,
+export const AUDIT_AT = {
+  revision: positionOf(AUDIT_ROW, 'revision'),
+  name: positionOf(AUDIT_ROW, 'name'),
+  principal: positionOf(AUDIT_ROW, 'principal'),
+  actor: positionOf(AUDIT_ROW, 'actor'),
+  detail: positionOf(AUDIT_ROW, 'detail'),
+  options: AUDIT_ROW.elements.length,
 } as const;
 
 export function revisionOf(row: AuditRow): number {
-  return Number(row[AUDIT_ROW.revision]);
-}
-
-/** The 16 bytes of an id that is kept as four big-endian words. */
-export function idOf(word0: number, word1: number, word2: number, word3: number): Uint8Array {
-  const id = new Uint8Array(ID_BYTES);
-  const view = new DataView(id.buffer);
-  view.setInt32(0, word0);
-  view.setInt32(4, word1);
-  view.setInt32(8, word2);
-  view.setInt32(12, word3);
-  return id;
+  return Number(row[AUDIT_AT.revision]);
 }
 
 /** [revision, command, actor, asked_by|nil, reason|nil] of an operator's or a guard's command. */
 export function attributionIn(row: AuditRow): PackValue | null {
-  const [revision] = row;
-  const [, actor, command, , , , askedBy = null, reason = null] = row.slice(8);
+  const { revision, command_number: command, actor, asked_by, reason } = unpackRow(AUDIT_ROW, row);
   if (!commandRow(Number(command))?.isAdmin) return null;
-  return [revision ?? null, command ?? null, actor ?? null, askedBy, reason];
-}
-
-/** The name of a command's number, null for none. */
-export function commandName(command: unknown): string | null {
-  return commandRow(Number(command))?.name ?? null;
+  return [revision, command, actor, asked_by ?? null, reason ?? null] as PackValue;
 }

@@ -6,11 +6,12 @@
 import type { LockReading, RuleReading } from '../../core/locks/queries/lock-state.js';
 import type { LeaseReading, LookupState } from '../../core/locks/queries/lookups.js';
 import { OutcomeCode } from '../../schema/errors.js';
+import { LOCK_ROW, RULE_ROW } from '../../schema/rows/lock-rows.js';
 import type { OutBuffer } from '../msgpack/out-buffer.js';
 import { decodeText } from '../msgpack/utf8.js';
 import type { PackValue } from '../msgpack/writer.js';
-import { lockRowWithQueue, ruleRow } from './query-reply.js';
 import { encodeFields } from './reply.js';
+import { packRow } from './rows.js';
 
 /** The state of a request. */
 export interface RequestReading {
@@ -44,13 +45,13 @@ export function encodeExplanation(out: OutBuffer, correlation: number, facts: Ex
   const { clusterTime, lock, events, request, lease, revision, appliedIndex } = facts;
   const { rule = null, attributions = [], grantsFrom } = facts;
   encodeFields(out, correlation, OutcomeCode.Ok, clusterTime, [
-    lock === null ? null : lockRowWithQueue(lock),
+    lock === null ? null : packRow(LOCK_ROW, lock),
     events,
     request && [request.state, request.code, request.place, request.token, request.revision],
     lease && leaseRow(lease),
     revision,
     appliedIndex,
-    rule === null ? null : ruleRow(rule),
+    rule === null ? null : packRow(RULE_ROW, rule),
     attributions,
     grantsFrom > clusterTime ? grantsFrom : null,
   ]);

@@ -5,8 +5,8 @@ import type { QuerySlots } from '../../schema/layouts.js';
 import { OutBuffer } from '../msgpack/out-buffer.js';
 import { decodeText } from '../msgpack/utf8.js';
 import { writeValue } from '../msgpack/writer.js';
-import { idOf } from './audit.js';
 import { operationOf } from './encode.js';
+import { idOf } from './rows.js';
 
 interface MemberChange {
   readonly action: MembersAction;

@@ -3,21 +3,15 @@
  * lease ids, so reading a lock does not permit releasing it.
  */
 
-import type {
-  HolderReading,
-  LockReading,
-  RuleReading,
-  UseReading,
-  WaiterReading,
-} from '../../core/locks/queries/lock-state.js';
+import type { LockReading, RuleReading } from '../../core/locks/queries/lock-state.js';
 import { OutcomeCode } from '../../schema/errors.js';
-import { MODE_NAMES } from '../../schema/primitives.js';
+import { LOCK_ROW, RULE_ROW } from '../../schema/rows/lock-rows.js';
 import type { OutBuffer } from '../msgpack/out-buffer.js';
 import { decodeText } from '../msgpack/utf8.js';
 import type { PackValue } from '../msgpack/writer.js';
 import type { AuditRow } from './audit.js';
 import { encodeFields } from './reply.js';
-import { compactMap, withOptions } from './terms.js';
+import { packPartial, packRow } from './rows.js';
 
 /** A member as reported to clients. */
 export interface MemberRow {
@@ -97,64 +91,9 @@ export function encodeAttached(
   encodeFields(out, correlation, OutcomeCode.Ok, clusterTime, [deadline, ttlMs, hasEnded]);
 }
 
-/** [token, since, deadline, last_renewed, principal, has_session, metadata|nil, options] */
-export function holderRow(holder: HolderReading): PackValue {
-  const { token, since, deadline, renewedAt, principal, hasSession, metadata, options } = holder;
-  return withOptions([token, since, deadline, renewedAt, principal, hasSession, metadata], options);
-}
-
-/** [place, since, until, principal, metadata|nil, options] */
-function waiterRow({
-  place,
-  since,
-  until,
-  principal,
-  metadata,
-  options,
-}: WaiterReading): PackValue {
-  return withOptions([place, since, until, principal, metadata], options);
-}
-
-function useMap(use: UseReading): PackValue {
-  const { mode, holders, unavailableUntil } = use;
-  return compactMap({
-    mode: mode !== null && MODE_NAMES[mode],
-    capacity: use.capacity,
-    permits_taken: use.permitsTaken,
-    holder_count: use.holderCount,
-    holders: holders.length > 0 && holders.map(holderRow),
-    unavailable_until: unavailableUntil,
-    delay: unavailableUntil > 0 && (use.isMinimumHold ? 'hold_ms_min' : 'lock_delay'),
-    yield_requested: use.isYieldRequested,
-  });
-}
-
-function rowOf(lock: LockReading, queue: PackValue): PackValue[] {
-  const holder = lock.holder && holderRow(lock.holder);
-  const fencing = lock.isBestEffort ? 'best-effort' : 'required';
-  const row = [decodeText(lock.name), lock.revision, holder, lock.waiters, fencing];
-  if (lock.use) return [...row, queue, useMap(lock.use)];
-  return queue === null ? row : [...row, queue];
-}
-
-/**
- * [name, last_revision, holder|nil, waiters, fencing], and unless the lock is ordinary, nil and use
- */
-export function lockRow(lock: LockReading): PackValue[] {
-  return rowOf(lock, null);
-}
-
-/** A lock row with the queue in place of the nil. */
-export function lockRowWithQueue(lock: LockReading): PackValue[] {
-  return rowOf(lock, lock.queue.map(waiterRow));
-}
-
-/** [name, is_prefix, revision, since, principal, asked_by|nil, reason|nil] */
-export function ruleRow(rule: RuleReading): PackValue {
-  const textOf = (bytes: Uint8Array | null): PackValue => bytes && decodeText(bytes);
-  const { isPrefix, revision, since, principal } = rule;
-  const attribution = [textOf(rule.actor), textOf(rule.reason)];
-  return [textOf(rule.name), isPrefix, revision, since, principal, ...attribution];
+/** A lock row for a list, which has no queue. */
+export function listedLockRow(lock: LockReading): PackValue[] {
+  return packPartial(LOCK_ROW, { ...lock, queue: null });
 }
 
 /**
@@ -169,10 +108,10 @@ export function encodeLock(
   rule: RuleReading | null = null,
   grantsFrom = 0,
 ): void {
-  const row = lock === null ? null : lockRowWithQueue(lock);
+  const row = lock === null ? null : packRow(LOCK_ROW, lock);
   const fields = [row, ...pointFields(point)];
   const isInGrace = grantsFrom > point.clusterTime;
-  if (rule !== null || isInGrace) fields.push(rule === null ? null : ruleRow(rule));
+  if (rule !== null || isInGrace) fields.push(rule === null ? null : packRow(RULE_ROW, rule));
   if (isInGrace) fields.push(grantsFrom);
   encodeFields(out, correlation, OutcomeCode.Ok, point.clusterTime, fields);
 }
@@ -189,7 +128,7 @@ export function encodeLockPage(
   cursor: Uint8Array | null,
   point: ReadPoint,
 ): void {
-  const rows = locks.map(lockRow);
+  const rows = locks.map(listedLockRow);
   const next = cursor === null ? null : decodeText(cursor);
   const fields = [rows, next, ...pointFields(point)];
   encodeFields(out, correlation, OutcomeCode.Ok, point.clusterTime, fields);

@@ -1,11 +1,11 @@
 /**
  * Encodes watch messages: [correlation, 2, cluster_time, false, events, revision, locks|nil]. An
- * event row, [revision, kind, name, token, place, cause, principal, cluster_time, options], is
- * encoded once and copied to each connection.
+ * event row is encoded once and copied to each connection.
  */
 import type { LockReading } from '../../core/locks/queries/lock-state.js';
 import { ErrorCode } from '../../schema/errors.js';
-import type { EventOptions } from '../../schema/primitives.js';
+import { EVENT_ROW } from '../../schema/rows/event-rows.js';
+import type { EventOptions } from '../../schema/rows/lease-options.js';
 import type { OutBuffer } from '../msgpack/out-buffer.js';
 import {
   HEADER_BYTES_MAX,
@@ -16,15 +16,15 @@ import {
   putUtf8,
   writeValue,
 } from '../msgpack/writer.js';
-import { lockRow } from './query-reply.js';
+import { listedLockRow } from './query-reply.js';
 import { encodeRefusal } from './reply.js';
-import { optionsMap } from './terms.js';
+import { packEntries } from './rows.js';
 
-const EVENT_FIELDS = 8;
+const EVENT_FIELDS = EVENT_ROW.elements.length;
 const PART_FIELDS = 6;
 const EVENT_BYTES_MAX = (EVENT_FIELDS - 1) * INTEGER_BYTES_MAX + 2 * HEADER_BYTES_MAX;
 
-/** Appends one event row. `name` is valid UTF-8. */
+/** Appends an EVENT_ROW: the fast path of packRow, without allocation. `name` is valid UTF-8. */
 export function putEvent(
   out: OutBuffer,
   revision: number,
@@ -48,7 +48,7 @@ export function putEvent(
   at = putUnsigned(bytes, at, cause);
   at = putUnsigned(bytes, at, principal);
   out.length = putUnsigned(bytes, at, stampMs);
-  if (options !== null) writeValue(out, optionsMap(options));
+  if (options !== null) writeValue(out, packEntries(EVENT_ROW, options));
 }
 
 /**
@@ -82,7 +82,7 @@ export function encodeSnapshotPart(
   let at = putHead(out, PART_FIELDS + 1, correlation, clusterTime);
   at = putArrayHeader(out.bytes, at, 0);
   out.length = putUnsigned(out.bytes, at, revision);
-  writeValue(out, locks.map(lockRow));
+  writeValue(out, locks.map(listedLockRow));
 }
 
 function putHead(out: OutBuffer, fields: number, correlation: number, clusterTime: number): number {

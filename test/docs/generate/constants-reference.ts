@@ -3,7 +3,7 @@ import { readFileSync } from 'node:fs';
 import ts from 'typescript';
 import { OPERATION_VERSION } from '../../../src/core/locks/command.js';
 import { EntryKind, MessageKind } from '../../../src/core/raft/message.js';
-import { EVENT_FIELDS, EVENT_ROWS, LeaseEnd } from '../../../src/schema/events.js';
+import { LeaseEnd } from '../../../src/schema/events.js';
 import { faultField } from '../../../src/schema/faults.js';
 import { Mode } from '../../../src/schema/primitives.js';
 import {
@@ -119,14 +119,6 @@ function enumerationTable(name: string, numbers: Numbers): string {
   );
 }
 
-function eventsTable(): string {
-  const rows = EVENT_ROWS.map(({ number, name, meaning, place }) => {
-    const inPlace = place === undefined ? '' : `\`${place.name}\`: ${place.meaning}`;
-    return [String(number), `\`${name}\``, meaning, inPlace];
-  });
-  return table(['number', 'name', 'meaning', '`place`, and its other name in JSON'], rows);
-}
-
 function settingsTable(): string {
   const defaults = defaultSettings();
   const rows = (Object.keys(SettingNumber) as SettingName[]).map((name) => {
@@ -174,10 +166,7 @@ export function constantsPage(): string[] {
     'Limits are fixed in each version. Those of the protocol come first, then those of each part.',
     ...[...LIMITS].flatMap(([file, values]) => [`### \`${file}\``, limitsTable(file, values)]),
     '## Numbers on the wire and on disk',
-    'These never change. See also [Commands](commands.md) and [Errors](errors.md).',
-    '### Events',
-    `An event row is [${EVENT_FIELDS.map(({ name }) => name).join(', ')}].`,
-    eventsTable(),
+    'These never change. See also [Commands](commands.md), [Events](rows.md#event-types) and [Errors](errors.md).',
     ...Object.entries(ENUMERATIONS).flatMap(([heading, named]) => [
       `### ${heading}`,
       ...Object.entries(named).map(([name, numbers]) => enumerationTable(name, numbers)),

@@ -4,10 +4,12 @@ import { currentPage, readHistory } from '../../../loadtest/history.js';
 import { faultTable } from '../../../src/storage/scrub/fault.js';
 import { readPage } from '../markdown.js';
 import { cliPage } from './cli-reference.js';
+import { VIEWS_FILE, viewsSource } from './client-views.js';
 import { constantsPage } from './constants-reference.js';
 import { degradationTable } from './degradation.js';
 import { metricsPage } from './metrics-reference.js';
 import { commandsPage, errorsPage, examplesPage, httpPage } from './protocol-reference.js';
+import { rowsPage } from './rows-reference.js';
 
 /** Replaces the contents of a marked block. Throws if the page lacks the block. */
 export function withBlock(page: string, name: string, text: string): string {
@@ -18,7 +20,10 @@ export function withBlock(page: string, name: string, text: string): string {
 
 /** The expected text of each file, by its path from the project root. */
 export async function generatedPages(): Promise<Map<string, string>> {
-  const pages = new Map([[PAGE_FILE, currentPage()]]);
+  const pages = new Map([
+    [PAGE_FILE, currentPage()],
+    [VIEWS_FILE, viewsSource()],
+  ]);
   const references = {
     cli: cliPage(),
     commands: commandsPage(),
@@ -27,6 +32,7 @@ export async function generatedPages(): Promise<Map<string, string>> {
     'http-api': httpPage(),
     metrics: await metricsPage(),
     'protocol-examples': examplesPage(),
+    rows: rowsPage(),
   };
   for (const [name, paragraphs] of Object.entries(references)) {
     pages.set(`docs/reference/${name}.md`, `${GENERATED_MARK}\n${paragraphs.join('\n\n')}\n`);

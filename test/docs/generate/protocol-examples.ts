@@ -320,6 +320,7 @@ const HELD = {
     metadata: HOST,
   },
   waiters: 1,
+  fencing: 0,
   queue: [{ place: 46, since: 8_000, until: 18_000, principal: 1, metadata: null }],
 };
 

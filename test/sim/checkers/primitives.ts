@@ -5,7 +5,9 @@
 import { CommandKind } from '../../../src/schema/commands.js';
 import { OutcomeCode } from '../../../src/schema/errors.js';
 import { EventKind, LeaseEnd } from '../../../src/schema/events.js';
-import { DEFAULT_OPTIONS, type EventOptions, Mode } from '../../../src/schema/primitives.js';
+import { Mode } from '../../../src/schema/primitives.js';
+import type { EventOptions } from '../../../src/schema/rows/lease-options.js';
+import { DEFAULT_OPTIONS } from '../../../src/schema/rows/lease-options.js';
 import type { LedgerEntry, SeenEvent } from '../ledger.js';
 import { operationsOf } from './logged-operation.js';
 import { Verdict } from './verdict.js';

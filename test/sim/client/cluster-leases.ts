@@ -3,7 +3,7 @@ import { GET_WAITERS_MAX } from '../../../src/replica/limits.js';
 import { CommandKind } from '../../../src/schema/commands.js';
 import { OutcomeCode } from '../../../src/schema/errors.js';
 import { EventKind, LeaseEnd } from '../../../src/schema/events.js';
-import { DEFAULT_OPTIONS } from '../../../src/schema/primitives.js';
+import { DEFAULT_OPTIONS } from '../../../src/schema/rows/lease-options.js';
 import { operationsOf, textOf } from '../checkers/logged-operation.js';
 import type { Ledger, LedgerEntry, SeenEvent } from '../ledger.js';
 import type { SimCluster } from '../sim-cluster.js';

@@ -1,5 +1,6 @@
 /** Callers that read, follow streams and act as an operator. */
-import type { LockEvent } from '../../../src/client/streams/watch.js';
+
+import type { LockEvent } from '../../../src/client/row-views.js';
 import { AMPLE_MS, type Caller, type Settle } from './caller.js';
 import type { StreamRecord } from './history.js';
 import { LOCK_PREFIX, pick } from './plan.js';

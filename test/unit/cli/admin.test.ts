@@ -8,6 +8,8 @@ import { Program } from '../../../src/cli/program.js';
 import { auditLine } from '../../../src/ops/audit-export/line.js';
 import { formatEvent } from '../../../src/ops/terminal/event-text.js';
 import { ExitCode } from '../../../src/ops/terminal/exit-codes.js';
+import { EVENT_ROW } from '../../../src/schema/rows/event-rows.js';
+import { viewJson } from '../../../src/views/row-json.js';
 
 async function shown(words: readonly string[]) {
   let [out, err] = ['', ''];
@@ -91,7 +93,7 @@ t.test('every kind of event has words, in a watch and in the audit stream', asyn
     clusterTimeMs: 1_500,
   };
   const wordsOf = (type: string, more: object = {}): string =>
-    formatEvent({ ...event, type, ...more });
+    formatEvent(viewJson(EVENT_ROW, { ...event, type, ...more }));
   t.equal(wordsOf('granted', { token: 7 }), '7  at 1.500 s  jobs/a  granted with token 7');
   const waited = '7  at 1.500 s  jobs/a  granted with token 7, to the waiter queued at revision 3';
   t.equal(wordsOf('granted', { token: 7, place: 3 }), waited);

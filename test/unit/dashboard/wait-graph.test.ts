@@ -5,10 +5,28 @@ import { type Group, groupsOf, PARTIES_DRAWN_MAX } from '../../../src/dashboard/
 import { matchExactly } from '../../repo/match-exactly.js';
 
 function lock(name: string, holding: string[], waiting: string[], options = {}): Lock {
-  const party = (session_id: string) => ({ session_id, since: 0, principal: 1, metadata: null });
-  const lease = { fencing_token: 1, expires_in_ms: 1, in_session: true };
+  const party = (session_id: string) => ({
+    session_id,
+    since: 0,
+    principal: 1,
+    metadata: null,
+    mode: 'exclusive' as const,
+  });
+  const lease = {
+    fencing_token: 1,
+    expires_at: 1,
+    expires_in_ms: 1,
+    last_renewed: 0,
+    in_session: true,
+  };
   const holders = holding.map((id) => ({ ...party(id), ...lease }));
-  const queue = waiting.map((id) => ({ ...party(id), place: 1, ...options }));
+  const queue = waiting.map((id) => ({
+    ...party(id),
+    place: 1,
+    position: 1,
+    until: 1,
+    ...options,
+  }));
   const counts = { holder_count: holders.length, waiters: queue.length };
   return { name, mode: 'shared', holder: holders[0] ?? null, holders, queue, ...counts };
 }

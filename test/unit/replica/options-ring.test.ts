@@ -2,7 +2,8 @@
 import t from 'tap';
 import { OWNER_BYTES_MAX } from '../../../src/limits.js';
 import { OptionsRing } from '../../../src/replica/events/options-ring.js';
-import { DEFAULT_OPTIONS, type EventOptions } from '../../../src/schema/primitives.js';
+import type { EventOptions } from '../../../src/schema/rows/lease-options.js';
+import { DEFAULT_OPTIONS } from '../../../src/schema/rows/lease-options.js';
 
 const CAPACITY = 2_048;
 const FIRST = 2 ** 40;

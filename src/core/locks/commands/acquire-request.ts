@@ -1,7 +1,14 @@
 /** Checks the fields of an acquire, and applies defaults and policies to them. It reads no lock. */
 import { CAPACITY_MAX } from '../../../limits.js';
 import { OutcomeCode } from '../../../schema/errors.js';
-import { type LeaseOptions, Mode } from '../../../schema/primitives.js';
+import { Mode } from '../../../schema/primitives.js';
+import type { LeaseOptions } from '../../../schema/rows/lease-options.js';
+import {
+  DEFAULT_OPTIONS,
+  OPTION_COLUMNS,
+  optionsOrNull,
+  setOption,
+} from '../../../schema/rows/lease-options.js';
 import {
   BEST_EFFORT,
   leastOf,
@@ -13,7 +20,6 @@ import { byteText } from '../access/records.js';
 import type { Command } from '../command.js';
 import { refuseField } from '../dedup/requests.js';
 import { fieldAbove } from '../feature-levels.js';
-import { optionsOrNull } from '../grants/lease-rules.js';
 import type { MachineState } from '../machine-state.js';
 import type { Outcome } from '../outcome.js';
 
@@ -132,20 +138,17 @@ function readOptions(state: MachineState, command: Command, policies: Policies):
 
 function optionsOf(command: Command, holdMsMax: number, policies: Policies): LeaseOptions {
   const { mode, bytes, ownerOffset, ownerBytes } = command;
-  return {
-    mode: Math.max(Mode.Exclusive, mode),
-    permits: mode === Mode.Semaphore ? Math.max(1, command.permits) : 0,
-    capacity: Math.max(0, command.capacity),
-    setSize: command.nameCount,
+  const options = { ...DEFAULT_OPTIONS };
+  for (const column of OPTION_COLUMNS) setOption(options, column, Number(command[column.key]));
+  options.mode = Math.max(Mode.Exclusive, mode);
+  if (mode === Mode.Semaphore) options.permits ||= 1;
+  options.setSize = command.nameCount;
+  if (ownerOffset >= 0) {
     // A copy, because events keep their options. Buffer's slice would be a view.
-    owner:
-      ownerOffset < 0
-        ? null
-        : Uint8Array.from(bytes.subarray(ownerOffset, ownerOffset + ownerBytes)),
-    lockDelayMs: Math.max(0, command.lockDelayMs),
-    holdMsMax,
-    holdMsMin: Math.max(0, command.holdMsMin),
-    asksYield: command.askYield,
-    isBestEffort: policies.some((policy) => policy?.fencing === BEST_EFFORT),
-  };
+    options.owner = Uint8Array.from(bytes.subarray(ownerOffset, ownerOffset + ownerBytes));
+  }
+  options.holdMsMax = holdMsMax;
+  options.asksYield = command.askYield;
+  options.isBestEffort = policies.some((policy) => policy?.fencing === BEST_EFFORT);
+  return options;
 }

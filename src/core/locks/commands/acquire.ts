@@ -1,7 +1,7 @@
 /** The acquire command: grants its locks, queues the request or rejects it (I1, I7). */
 
 import { OutcomeCode } from '../../../schema/errors.js';
-import { DEFAULT_OPTIONS } from '../../../schema/primitives.js';
+import { DEFAULT_OPTIONS } from '../../../schema/rows/lease-options.js';
 import { RequestKind } from '../../../schema/slots.js';
 import { byteText } from '../access/records.js';
 import type { Command } from '../command.js';

@@ -3,7 +3,8 @@
  * follows the chain of holders, which settles most cases, and leaves the rest to dependents.ts.
  */
 import { linkAt } from '../../../collections/slot-list.js';
-import { type LeaseOptions, Mode } from '../../../schema/primitives.js';
+import { Mode } from '../../../schema/primitives.js';
+import type { LeaseOptions } from '../../../schema/rows/lease-options.js';
 import type { MachineState } from '../machine-state.js';
 import { NONE } from '../tables/table.js';
 import { leaseDeadline, waitDeadline } from './deadlines.js';

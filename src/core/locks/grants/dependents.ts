@@ -4,7 +4,8 @@
  * Holders of permits can block a wait together although none does alone; searchPermits finds that.
  */
 import { linkAt } from '../../../collections/slot-list.js';
-import { type LeaseOptions, Mode } from '../../../schema/primitives.js';
+import { Mode } from '../../../schema/primitives.js';
+import type { LeaseOptions } from '../../../schema/rows/lease-options.js';
 import type { MachineState } from '../machine-state.js';
 import { NONE } from '../tables/table.js';
 import { leaseDeadline, waitDeadline } from './deadlines.js';

@@ -4,7 +4,8 @@
  */
 import { assert } from '../../../collections/assert.js';
 import { appendSlot, linkAt, removeSlot } from '../../../collections/slot-list.js';
-import { type LeaseOptions, Mode } from '../../../schema/primitives.js';
+import { Mode } from '../../../schema/primitives.js';
+import type { LeaseOptions } from '../../../schema/rows/lease-options.js';
 import type { MachineState } from '../machine-state.js';
 import { NONE } from '../tables/table.js';
 

@@ -5,12 +5,9 @@
 import { assert } from '../../../collections/assert.js';
 import { OutcomeCode } from '../../../schema/errors.js';
 import { EventKind, LeaseEnd } from '../../../schema/events.js';
-import {
-  DEFAULT_OPTIONS,
-  type EventOptions,
-  type LeaseOptions,
-  Mode,
-} from '../../../schema/primitives.js';
+import { Mode } from '../../../schema/primitives.js';
+import type { EventOptions, LeaseOptions } from '../../../schema/rows/lease-options.js';
+import { DEFAULT_OPTIONS, optionsOrNull } from '../../../schema/rows/lease-options.js';
 import type { LockEvent } from '../event.js';
 import { DrawPurpose, type MachineState } from '../machine-state.js';
 import type { Outcome } from '../outcome.js';
@@ -73,14 +70,6 @@ export function grantWithOptions(
   for (const lock of locks) {
     leaseEvent(state, lease, lock, EventKind.Granted, optionsOrNull(options)).place = place;
   }
-}
-
-/** Null if the options are those of an ordinary exclusive lock. */
-export function optionsOrNull(options: LeaseOptions): LeaseOptions | null {
-  const { mode, setSize, owner, lockDelayMs, holdMsMax, holdMsMin, asksYield } = options;
-  const numbers = mode + lockDelayMs + holdMsMax + holdMsMin;
-  const hasDefaultValues = numbers === 0 && setSize === 1 && owner === null;
-  return hasDefaultValues && !asksYield && !options.isBestEffort ? null : options;
 }
 
 /** Fills the outcome of an acquire that was granted. */

@@ -5,7 +5,7 @@
 import { assert } from '../../../collections/assert.js';
 import { linkAt } from '../../../collections/slot-list.js';
 import { EventKind } from '../../../schema/events.js';
-import type { LeaseOptions } from '../../../schema/primitives.js';
+import type { LeaseOptions } from '../../../schema/rows/lease-options.js';
 import { finishPending } from '../dedup/requests.js';
 import type { MachineState } from '../machine-state.js';
 import { ClaimFlag } from '../tables/claim-table.js';

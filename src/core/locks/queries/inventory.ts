@@ -5,11 +5,16 @@
  * once. Slots differ between nodes and change when a snapshot is installed.
  */
 
+import type { IdWords, Reading } from '../../../schema/rows/define.js';
+import type { INVENTORY_ROWS } from '../../../schema/rows/inventory-rows.js';
 import { waitDeadline } from '../grants/deadlines.js';
 import type { MachineState } from '../machine-state.js';
 import { SessionState } from '../tables/session-table.js';
 import { NONE, type Table } from '../tables/table.js';
-import type { IdWords, ListedSession, ListedWait } from './inventory-rows.js';
+import { copyBytes, readWaiter } from './lock-state.js';
+
+export type ListedSession = Reading<typeof INVENTORY_ROWS.sessions>;
+export type ListedWait = Reading<typeof INVENTORY_ROWS.waits>;
 
 /** A page starts at a position and has at most `limit` rows from at most `visitsMax` slots. */
 export interface PageBounds {
@@ -39,7 +44,7 @@ export function listSessions(state: MachineState, bounds: PageBounds): Page<List
       deadline,
       hasLeases: sessions.firstLease[slot] !== NONE,
       principal: sessions.principal[slot] as number,
-      metadata: metadataOf(state, sessions.metadata[slot] as number),
+      metadata: copyBytes(state, sessions.metadata[slot] as number),
     };
   });
 }
@@ -49,19 +54,12 @@ export function listWaits(state: MachineState, bounds: PageBounds): Page<ListedW
   const { waits, locks, store, now } = state;
   return walk(waits, bounds, (row) => {
     const slot = waits.primaryOf(row);
-    const options = waits.optionsOf(slot);
-    const until = waitDeadline(state, slot);
-    if (until <= now) return null;
+    if (waitDeadline(state, slot) <= now) return null;
     const session = waits.session[slot] as number;
     return {
       name: store.copyOf(locks.name[waits.lock[row] as number] as number),
-      place: waits.place[slot] as number,
-      since: waits.queuedAt[slot] as number,
-      until,
       session: session === NONE ? null : idWords(state, session),
-      principal: waits.principal[slot] as number,
-      metadata: metadataOf(state, waits.metadata[slot] as number),
-      ...(options && { options }),
+      ...readWaiter(state, slot),
     };
   });
 }
@@ -85,8 +83,4 @@ function walk<Row>(
 export function idWords({ sessions }: MachineState, slot: number): IdWords {
   const { id0, id1, id2, id3 } = sessions;
   return [id0[slot] as number, id1[slot] as number, id2[slot] as number, id3[slot] as number];
-}
-
-function metadataOf({ store }: MachineState, handle: number): Uint8Array | null {
-  return handle === 0 ? null : store.copyOf(handle);
 }

@@ -4,12 +4,12 @@
  * A lock that changes during the scan is ranked as it was when the scan passed it.
  */
 
+import type { IdWords } from '../../../schema/rows/define.js';
 import { leaseDeadline } from '../grants/deadlines.js';
 import { holdersOf, holderWithToken } from '../grants/holders.js';
 import type { MachineState } from '../machine-state.js';
 import { NONE } from '../tables/table.js';
 import { idWords } from './inventory.js';
-import type { IdWords } from './inventory-rows.js';
 import type { HolderReading, LockReading } from './lock-state.js';
 
 export const LOCK_SORTS = ['name', 'waiters', 'age', 'expiry'] as const;

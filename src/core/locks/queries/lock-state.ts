@@ -3,65 +3,27 @@
  * without ending anything.
  */
 
-import { type LeaseOptions, Mode } from '../../../schema/primitives.js';
+import { Mode } from '../../../schema/primitives.js';
+import type { Entries, Reading } from '../../../schema/rows/define.js';
+import {
+  DELAY_NAMES,
+  FENCING_NAMES,
+  type HOLDER_ROW,
+  type LOCK_ROW,
+  type RULE_ROW,
+  type WAITER_ROW,
+} from '../../../schema/rows/lock-rows.js';
 import { BEST_EFFORT } from '../access/policy-rules.js';
 import { leaseDeadline, waitDeadline } from '../grants/deadlines.js';
 import { delaysOf, firstClaim, holdersOf, holderWithToken } from '../grants/holders.js';
 import type { MachineState } from '../machine-state.js';
 import { NONE } from '../tables/table.js';
 
-export interface HolderReading {
-  readonly token: number;
-  /** Cluster time in ms of the grant, the end of the lease, the last renewal. */
-  readonly since: number;
-  readonly deadline: number;
-  readonly renewedAt: number;
-  readonly principal: number;
-  readonly hasSession: boolean;
-  readonly metadata: Uint8Array | null;
-  readonly options?: LeaseOptions;
-}
-
-export interface WaiterReading {
-  readonly place: number;
-  readonly since: number;
-  readonly until: number;
-  readonly principal: number;
-  readonly metadata: Uint8Array | null;
-  readonly options?: LeaseOptions;
-}
-
-/**
- * The state of a lock beyond one ordinary holder. Counts include what is overdue and not yet swept.
- */
-export interface UseReading {
-  /** That of the holders or delays, else Semaphore if it has a capacity; null otherwise. */
-  readonly mode: number | null;
-  readonly capacity: number;
-  readonly permitsTaken: number;
-  readonly holderCount: number;
-  /** The oldest holders, as many as waiters were asked for. */
-  readonly holders: readonly HolderReading[];
-  /** The end of the oldest delay, or 0, and whether a minimum hold caused it. */
-  readonly unavailableUntil: number;
-  readonly isMinimumHold: boolean;
-  readonly isYieldRequested: boolean;
-}
-
-export interface LockReading {
-  readonly name: Uint8Array;
-  /** Revision of the last grant or end. */
-  readonly revision: number;
-  /** The oldest holder that is not overdue. */
-  readonly holder: HolderReading | null;
-  readonly waiters: number;
-  /** The first waiters, as many as were asked for. */
-  readonly queue: readonly WaiterReading[];
-  /** Absent for an ordinary exclusive lock. */
-  readonly use?: UseReading;
-  /** By the holder's options or, without a holder, by the policy. */
-  readonly isBestEffort?: true;
-}
+export type HolderReading = Reading<typeof HOLDER_ROW>;
+export type WaiterReading = Reading<typeof WAITER_ROW>;
+/** Its rows leave out what is overdue, but its counts include that until it is swept. */
+export type LockReading = Reading<typeof LOCK_ROW>;
+export type RuleReading = Reading<typeof RULE_ROW>;
 
 export interface LockPage {
   readonly locks: readonly LockReading[];
@@ -122,20 +84,6 @@ function isBefore(left: Uint8Array, right: Uint8Array): boolean {
   return at < 0 ? left.length < right.length : (left[at] as number) < (right[at] ?? -1);
 }
 
-/** The rule that disables a lock. */
-export interface RuleReading {
-  /** The lock's name or a prefix of it. */
-  readonly name: Uint8Array;
-  readonly isPrefix: boolean;
-  /** The revision of the Disabled event, and its entry's timestamp in ms. */
-  readonly revision: number;
-  readonly since: number;
-  readonly principal: number;
-  /** The operator's self-reported name, and the reason. */
-  readonly actor: Uint8Array | null;
-  readonly reason: Uint8Array | null;
-}
-
 /** The oldest rule that disables the lock of this name, or null. */
 export function readRule(
   state: MachineState,
@@ -147,7 +95,7 @@ export function readRule(
   if (rule === undefined) return null;
   const { isPrefix, revision, since, principal } = rule;
   const name = state.store.copyOf(rule.name);
-  const [actor, reason] = [readBytes(state, rule.actor), readBytes(state, rule.reason)];
+  const [actor, reason] = [copyBytes(state, rule.actor), copyBytes(state, rule.reason)];
   return { name, isPrefix, revision, since, principal, actor, reason };
 }
 
@@ -189,7 +137,7 @@ function readSlot(state: MachineState, lock: number, queueMax: number): LockRead
     waiters: locks.waiters[lock] as number,
     queue,
     ...(use && { use }),
-    ...(isBestEffort && { isBestEffort }),
+    fencing: FENCING_NAMES.indexOf(isBestEffort ? 'best-effort' : 'required'),
   };
 }
 
@@ -206,7 +154,7 @@ function readUse(
   state: MachineState,
   lock: number,
   holders: readonly HolderReading[],
-): UseReading | null {
+): Entries<typeof LOCK_ROW> | null {
   const { locks, leases } = state;
   const claim = firstClaim(state, lock);
   const capacity = locks.capacity[lock] as number;
@@ -223,11 +171,18 @@ function readUse(
     holderCount: locks.holder[lock] === NONE ? 0 : Math.max(1, locks.shares[lock] as number),
     holders,
     unavailableUntil: until,
-    isMinimumHold:
-      delay !== NONE &&
-      until === (leases.grantedAt[delay] as number) + (leases.holdMsMin[delay] as number),
+    delay: delay === NONE ? null : DELAY_NAMES.indexOf(causeOfDelay(state, delay, until)),
     isYieldRequested,
   };
+}
+
+function causeOfDelay(
+  { leases }: MachineState,
+  delay: number,
+  until: number,
+): (typeof DELAY_NAMES)[number] {
+  const heldUntil = (leases.grantedAt[delay] as number) + (leases.holdMsMin[delay] as number);
+  return until === heldUntil ? 'hold_ms_min' : 'lock_delay';
 }
 
 /** Null if the lease is overdue. */
@@ -243,7 +198,7 @@ export function readHolder(state: MachineState, lease: number): HolderReading | 
     renewedAt: leases.renewedAt(lease),
     principal: leases.principal[lease] as number,
     hasSession: leases.session[lease] !== NONE,
-    metadata: readBytes(state, leases.metadata[lease] as number),
+    metadata: copyBytes(state, leases.metadata[lease] as number),
     ...(options && { options }),
   };
 }
@@ -255,7 +210,7 @@ export function isHolder(state: MachineState, name: Uint8Array, token: number): 
   return lease !== NONE && leaseDeadline(state, lease) > state.now;
 }
 
-function readWaiter(state: MachineState, wait: number): WaiterReading {
+export function readWaiter(state: MachineState, wait: number): WaiterReading {
   const { waits } = state;
   const options = waits.optionsOf(wait);
   return {
@@ -263,11 +218,11 @@ function readWaiter(state: MachineState, wait: number): WaiterReading {
     since: waits.queuedAt[wait] as number,
     until: waitDeadline(state, wait),
     principal: waits.principal[wait] as number,
-    metadata: readBytes(state, waits.metadata[wait] as number),
+    metadata: copyBytes(state, waits.metadata[wait] as number),
     ...(options && { options }),
   };
 }
 
-function readBytes(state: MachineState, handle: number): Uint8Array | null {
+export function copyBytes(state: MachineState, handle: number): Uint8Array | null {
   return handle === 0 ? null : state.store.copyOf(handle);
 }

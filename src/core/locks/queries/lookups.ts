@@ -1,10 +1,11 @@
 /** Read-only queries of a principal's own requests and leases. */
+
+import type { IdWords } from '../../../schema/rows/define.js';
 import { leaseDeadline } from '../grants/deadlines.js';
 import type { MachineState } from '../machine-state.js';
 import type { Outcome } from '../outcome.js';
 import { ResultState } from '../tables/result-table.js';
 import { NONE } from '../tables/table.js';
-import type { IdWords } from './inventory-rows.js';
 import { type HolderReading, readHolder } from './lock-state.js';
 
 /** The state of a request id. */

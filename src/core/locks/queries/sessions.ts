@@ -1,10 +1,11 @@
 /** Read-only queries of one session. */
+
+import type { IdWords } from '../../../schema/rows/define.js';
 import type { Command } from '../command.js';
 import type { MachineState } from '../machine-state.js';
 import { ResultState } from '../tables/result-table.js';
 import { SessionState } from '../tables/session-table.js';
 import { NONE } from '../tables/table.js';
-import type { IdWords } from './inventory-rows.js';
 
 /** What a session attach needs to know. */
 export interface SessionReading {

@@ -1,7 +1,9 @@
 /** Reads and validates the snapshot rows of locks, and of the leases, delays and waits on them. */
 import type { RowReader } from '../../../collections/row-bytes.js';
 import { CAPACITY_MAX, NAME_SET_MAX, OWNER_BYTES_MAX } from '../../../limits.js';
-import { DEFAULT_OPTIONS, type LeaseOptions, Mode } from '../../../schema/primitives.js';
+import { Mode } from '../../../schema/primitives.js';
+import type { LeaseOptions } from '../../../schema/rows/lease-options.js';
+import { DEFAULT_OPTIONS, OPTION_COLUMNS, setOption } from '../../../schema/rows/lease-options.js';
 import { leaseDeadline } from '../grants/deadlines.js';
 import { claimLocks, firstClaim, fits } from '../grants/holders.js';
 import { appendToSession } from '../grants/lease-rules.js';
@@ -72,16 +74,20 @@ export class ClaimReader {
     return true;
   }
 
-  readOptions(input: RowReader): boolean {
-    const flags = { mode: input.u8(), asksYield: input.u8() === 1, isBestEffort: input.u8() === 1 };
-    const counts = { permits: input.u32(), capacity: input.u32() };
-    const times = { lockDelayMs: input.u32(), holdMsMax: input.u32(), holdMsMin: input.u32() };
+  readOptions(input: RowReader, featureLevel: number): boolean {
+    const options = { ...DEFAULT_OPTIONS };
+    options.mode = input.u8();
+    options.asksYield = input.u8() === 1;
+    options.isBestEffort = input.u8() === 1;
+    for (const column of OPTION_COLUMNS) {
+      if (column.level <= featureLevel) setOption(options, column, input.u32());
+    }
     input.string();
     const { bytes, stringOffset: at, stringBytes } = input;
-    const owner = at < 0 ? null : bytes.subarray(at, at + stringBytes);
-    const setSize = input.u8();
-    this.options = { ...flags, ...counts, ...times, owner, setSize };
-    for (let name = 1; name < setSize; name += 1) this.moreLocks.push(input.u32());
+    if (at >= 0) options.owner = bytes.subarray(at, at + stringBytes);
+    options.setSize = input.u8();
+    for (let name = 1; name < options.setSize; name += 1) this.moreLocks.push(input.u32());
+    this.options = options;
     return areValid(this.options);
   }
 

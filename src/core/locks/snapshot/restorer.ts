@@ -85,7 +85,8 @@ export class MachineRestorer {
     const { input } = this;
     const first = input.u8();
     const hasOptions = first === WITH_OPTIONS;
-    const areOptionsValid = !hasOptions || this.claims.readOptions(input);
+    const areOptionsValid =
+      !hasOptions || this.claims.readOptions(input, this.state?.featureLevel ?? 0);
     const kind = hasOptions ? input.u8() : first;
     if (!areOptionsValid || (hasOptions && !WITH_OPTIONS_KINDS.includes(kind))) {
       this.refuse('options that are invalid, or of no lease or wait');

@@ -4,6 +4,7 @@
  * wait by its ticket. Slots, indexes, heaps and lists are not stored.
  */
 import type { RowWriter } from '../../../collections/row-bytes.js';
+import { OPTION_COLUMNS } from '../../../schema/rows/lease-options.js';
 import { type SettingName, SettingNumber } from '../../../schema/settings.js';
 import { textBytes } from '../access/records.js';
 import type { MachineState, MembersReading } from '../machine-state.js';
@@ -126,7 +127,9 @@ export function writeLock(state: MachineState, slot: number, out: RowWriter): vo
   writeBytes(state, locks.name[slot] as number, out);
 }
 
+/** A snapshot has the option columns of its feature level, which an earlier row states. */
 function writeOptions(
+  { featureLevel }: MachineState,
   claims: ClaimTable,
   slot: number,
   positions: RowPositions,
@@ -138,8 +141,10 @@ function writeOptions(
   out.u8(options.mode);
   out.u8(options.asksYield ? 1 : 0);
   out.u8(options.isBestEffort ? 1 : 0);
-  const { permits, capacity, lockDelayMs, holdMsMax, holdMsMin, owner } = options;
-  for (const value of [permits, capacity, lockDelayMs, holdMsMax, holdMsMin]) out.u32(value);
+  for (const { key, level } of OPTION_COLUMNS) {
+    if (level <= featureLevel) out.u32(Number(options[key]));
+  }
+  const { owner } = options;
   if (owner === null) out.absent();
   else out.string(owner, 0, owner.length);
   out.u8(options.setSize);
@@ -154,7 +159,7 @@ export function writeLease(
   out: RowWriter,
 ): void {
   const { leases } = state;
-  writeOptions(leases, slot, positions, out);
+  writeOptions(state, leases, slot, positions, out);
   out.u8(leases.isDelay(slot) ? RowKind.Delay : RowKind.Lease);
   if (leases.isDelay(slot)) out.number(leases.endedRevision[slot] as number);
   out.u32(leases.id0[slot] as number);
@@ -179,7 +184,7 @@ export function writeWait(
   out: RowWriter,
 ): void {
   const { waits } = state;
-  writeOptions(waits, slot, positions, out);
+  writeOptions(state, waits, slot, positions, out);
   out.u8(RowKind.Wait);
   out.number(waits.place[slot] as number);
   out.u32(positions.locks[waits.lock[slot] as number] as number);

@@ -3,9 +3,13 @@
  * for each name. The first, its primary, holds everything else; a set entry only stands in its
  * lock's list. The columns of options are 0 for an ordinary row, which never writes them.
  */
+
+import type { ByteStore } from '../../../collections/byte-store.js';
 import type { RecordHash } from '../../../collections/digest.js';
 import { appendSlot, linkAt, removeSlot } from '../../../collections/slot-list.js';
-import type { LeaseOptions } from '../../../schema/primitives.js';
+import { FEATURE_LEVEL_PRIMITIVES } from '../../../schema/primitives.js';
+import type { ColumnKey, LeaseOptions, OptionColumn } from '../../../schema/rows/lease-options.js';
+import { DEFAULT_OPTIONS, OPTION_COLUMNS, setOption } from '../../../schema/rows/lease-options.js';
 import type { LockTable } from './lock-table.js';
 import type { OwnerTable } from './owner-table.js';
 import type { SessionTable } from './session-table.js';
@@ -15,7 +19,13 @@ const TAG_SET_ENTRY = 17;
 
 export const ClaimFlag = { Options: 1, SetEntry: 2, AsksYield: 4, BestEffort: 8 } as const;
 
-export abstract class ClaimTable extends Table {
+/** A table that has a column for each of OPTION_COLUMNS, such as `permits` and `holdMsMax`. */
+const TableWithOptions = Table as abstract new (
+  store: ByteStore,
+  hash: RecordHash,
+) => Table & Record<ColumnKey, Uint32Array>;
+
+export abstract class ClaimTable extends TableWithOptions {
   lock = new Int32Array(CAPACITY_INITIAL);
   /** Session slot, or NONE. */
   session = new Int32Array(CAPACITY_INITIAL);
@@ -23,11 +33,6 @@ export abstract class ClaimTable extends Table {
   /** Bits of ClaimFlag; 0 for an ordinary exclusive claim on one lock. */
   flags = new Uint8Array(CAPACITY_INITIAL);
   mode = new Uint8Array(CAPACITY_INITIAL);
-  permits = new Uint32Array(CAPACITY_INITIAL);
-  capacity = new Uint32Array(CAPACITY_INITIAL);
-  lockDelayMs = new Uint32Array(CAPACITY_INITIAL);
-  holdMsMax = new Uint32Array(CAPACITY_INITIAL);
-  holdMsMin = new Uint32Array(CAPACITY_INITIAL);
   /** Links as in slot-list.ts. */
   private owner = new Int32Array(CAPACITY_INITIAL);
   private previousOfOwner = new Int32Array(CAPACITY_INITIAL);
@@ -42,6 +47,15 @@ export abstract class ClaimTable extends Table {
   locks!: LockTable;
   sessions!: SessionTable;
   owners!: OwnerTable;
+
+  constructor(store: ByteStore, hash: RecordHash) {
+    super(store, hash);
+    for (const { key } of OPTION_COLUMNS) {
+      const value = new Uint32Array(CAPACITY_INITIAL);
+      // Unlike assignment, this keeps V8's fast object layout.
+      Object.defineProperty(this, key, { value, writable: true, enumerable: true });
+    }
+  }
 
   /** The columns of the owner table with the first and last row of this table. */
   protected abstract ownerEnds(): readonly [Int32Array, Int32Array];
@@ -79,18 +93,16 @@ export abstract class ClaimTable extends Table {
     const flags = this.flags[primary] as number;
     if (flags === 0) return null;
     const owner = this.ownerOf(primary);
-    return {
-      mode: this.mode[primary] as number,
-      permits: this.permits[primary] as number,
-      capacity: this.capacity[primary] as number,
-      setSize: this.isSet(primary) ? this.rowsOf(primary).length : 1,
-      owner: owner === NONE ? null : this.owners.nameOf(owner),
-      lockDelayMs: this.lockDelayMs[primary] as number,
-      holdMsMax: this.holdMsMax[primary] as number,
-      holdMsMin: this.holdMsMin[primary] as number,
-      asksYield: (flags & ClaimFlag.AsksYield) !== 0,
-      isBestEffort: (flags & ClaimFlag.BestEffort) !== 0,
-    };
+    const options = { ...DEFAULT_OPTIONS };
+    options.mode = this.mode[primary] as number;
+    if (this.isSet(primary)) options.setSize = this.rowsOf(primary).length;
+    if (owner !== NONE) options.owner = this.owners.nameOf(owner);
+    options.asksYield = (flags & ClaimFlag.AsksYield) !== 0;
+    options.isBestEffort = (flags & ClaimFlag.BestEffort) !== 0;
+    for (const column of OPTION_COLUMNS) {
+      setOption(options, column, this[column.key][primary] as number);
+    }
+    return options;
   }
 
   /** Gives options to an ordinary row that has its principal, and a set entry per further lock. */
@@ -129,8 +141,8 @@ export abstract class ClaimTable extends Table {
       this.setEntryCount -= 1;
       this.give(row);
     }
-    this.mode[primary] = this.permits[primary] = this.capacity[primary] = 0;
-    this.lockDelayMs[primary] = this.holdMsMax[primary] = this.holdMsMin[primary] = 0;
+    this.mode[primary] = 0;
+    for (const { key } of OPTION_COLUMNS) this[key][primary] = 0;
     this.optionsCount -= 1;
   }
 
@@ -138,26 +150,14 @@ export abstract class ClaimTable extends Table {
     const asks = options.asksYield ? ClaimFlag.AsksYield : 0;
     this.flags[slot] = ClaimFlag.Options | asks | (options.isBestEffort ? ClaimFlag.BestEffort : 0);
     this.mode[slot] = options.mode;
-    this.permits[slot] = options.permits;
-    this.capacity[slot] = options.capacity;
-    this.lockDelayMs[slot] = options.lockDelayMs;
-    this.holdMsMax[slot] = options.holdMsMax;
-    this.holdMsMin[slot] = options.holdMsMin;
+    for (const { key } of OPTION_COLUMNS) this[key][slot] = Number(options[key]);
   }
 
   override columnsNotInSnapshot(): unknown[] {
     const links = [this.previousOfOwner, this.nextOfOwner, this.primary];
     if (this.optionsCount > 0) return links;
-    const times = [this.lockDelayMs, this.holdMsMax, this.holdMsMin];
-    return [
-      ...links,
-      ...times,
-      this.mode,
-      this.permits,
-      this.capacity,
-      this.owner,
-      this.nextSetEntry,
-    ];
+    const options = OPTION_COLUMNS.map(({ key }) => this[key]);
+    return [...links, ...options, this.mode, this.owner, this.nextSetEntry];
   }
 
   protected abstract hashClaim(slot: number, hash: RecordHash): void;
@@ -171,9 +171,12 @@ export abstract class ClaimTable extends Table {
     this.hashClaim(slot, hash);
     if (this.flags[slot] === 0) return;
     hash.words(this.flags[slot] as number, this.mode[slot] as number);
-    const { permits, capacity, lockDelayMs, holdMsMax, holdMsMin } = this;
-    for (const column of [permits, capacity, lockDelayMs, holdMsMax, holdMsMin]) {
-      hash.wordAt(column, slot);
+    for (let at = 0; at < OPTION_COLUMNS.length; at += 1) {
+      const { key, level } = OPTION_COLUMNS[at] as OptionColumn;
+      const column = this[key];
+      if (level === FEATURE_LEVEL_PRIMITIVES) hash.wordAt(column, slot);
+      // A row that does not use a later option must hash as it does in versions without it.
+      else if (column[slot] !== 0) hash.words(at, column[slot] as number);
     }
     const owner = this.ownerOf(slot);
     this.hashBytes(owner === NONE ? 0 : (this.owners.name[owner] as number), hash);

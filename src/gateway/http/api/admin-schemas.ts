@@ -1,17 +1,9 @@
 /** The JSON Schemas of the status, the disk scrub and the inventory. */
-import {
-  COUNT,
-  FLAG,
-  ID,
-  METADATA,
-  nullable,
-  object,
-  PLACE,
-  type Schema,
-  TEXT,
-  TIME,
-  withOptions,
-} from './json-schema.js';
+
+import { INVENTORY_ROWS } from '../../../schema/rows/inventory-rows.js';
+import type { InventoryKind } from '../../../wire/client/inventory.js';
+import { COUNT, FLAG, ID, nullable, object, type Schema, TEXT, TIME } from './json-schema.js';
+import { rowSchema } from './row-schema.js';
 
 const MEMBER = object({
   node_id: COUNT,
@@ -70,58 +62,9 @@ export const SCRUB = object({
   asked_pass: nullable(COUNT),
 });
 
-export const LISTED_SESSION = object(
-  {
-    session_id: ID,
-    ttl_ms: COUNT,
-    last_renewed: TIME,
-    expires_at: TIME,
-    expires_in_ms: COUNT,
-    has_leases: FLAG,
-    principal: COUNT,
-    metadata: METADATA,
-    metadata_base64: TEXT,
-  },
-  ['metadata_base64'],
-);
-
-export const LISTED_WAIT = withOptions({
-  name: TEXT,
-  place: PLACE,
-  since: TIME,
-  waited_ms: COUNT,
-  until: TIME,
-  session_id: nullable(ID),
-  principal: COUNT,
-});
-
-const CALLER = {
-  node: COUNT,
-  connection: { ...COUNT, description: 'numbered per node, from the start of that node' },
-  address: { ...TEXT, description: 'an IP address, "http" or "websocket"' },
-  client_name: nullable(TEXT),
-  principal: COUNT,
-};
-
-export const LISTED_CONNECTION = object({
-  ...CALLER,
-  unanswered: COUNT,
-  waits: COUNT,
-  watches: COUNT,
-  unsent_bytes: COUNT,
-});
-
-export const LISTED_WATCH = object({
-  ...CALLER,
-  name: TEXT,
-  is_prefix: FLAG,
-  next_revision: { ...COUNT, description: 'every earlier event has been sent' },
-  blocked: { ...FLAG, description: 'paused because the client reads too slowly' },
-});
-
-export function inventoryPage(kind: string, row: Schema): Schema {
+export function inventoryPage(kind: InventoryKind): Schema {
   return object({
-    [kind]: { type: 'array', items: row },
+    [kind]: { type: 'array', items: rowSchema(INVENTORY_ROWS[kind]) },
     next_cursor: { type: ['string', 'null'] },
     node: {
       ...COUNT,

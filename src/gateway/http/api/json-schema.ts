@@ -1,6 +1,7 @@
 /** Building blocks for JSON Schemas, and the schemas that are derived from commands. */
 import type { CommandRow, FieldRow } from '../../../schema/define.js';
 import { MODE_NAMES } from '../../../schema/primitives.js';
+import { FENCING_NAMES } from '../../../schema/rows/lock-rows.js';
 import { echoedBy, mayBeReplay, type Route } from './route.js';
 
 /** A JSON Schema (2020-12). */
@@ -21,26 +22,7 @@ export const PLACE: Schema = {
 export const METADATA: Schema = { type: ['string', 'null'] };
 
 export const MODE: Schema = { enum: MODE_NAMES };
-export const FENCING: Schema = { enum: ['required', 'best-effort'] };
-
-/** The options of a lease or wait besides its mode. Each is absent where it does not apply. */
-export const OPTIONS: Properties = {
-  permits: COUNT,
-  capacity: COUNT,
-  set_size: { ...COUNT, description: 'the number of names in its set' },
-  owner: TEXT,
-  lock_delay_ms: COUNT,
-  hold_ms_max: COUNT,
-  hold_ms_min: COUNT,
-  ask_yield: FLAG,
-  best_effort: FLAG,
-};
-
-/** A holder or waiter: `properties`, its metadata and its options. */
-export function withOptions(properties: Properties): ObjectSchema {
-  const own = { metadata: METADATA, metadata_base64: TEXT, mode: MODE, ...OPTIONS };
-  return object({ ...properties, ...own }, ['metadata_base64', ...Object.keys(OPTIONS)]);
-}
+export const FENCING: Schema = { enum: FENCING_NAMES };
 
 /** An object whose properties are all required, except those in `optional`. */
 export function object(properties: Properties, optional: readonly string[] = []): ObjectSchema {

@@ -2,16 +2,16 @@
 import { Commands } from '../../../schema/commands.js';
 import { ERROR_ROWS } from '../../../schema/errors.js';
 import { HOLDER as HOLDER_FIELDS } from '../../../schema/fields.js';
-import { ACCESS_SCHEMAS, NEW_TOKEN } from './access-schemas.js';
+import { AUDIT_ROW, AUDIT_SCHEMA, EVENT_ROW } from '../../../schema/rows/event-rows.js';
 import {
-  inventoryPage,
-  LISTED_CONNECTION,
-  LISTED_SESSION,
-  LISTED_WAIT,
-  LISTED_WATCH,
-  SCRUB,
-  STATUS,
-} from './admin-schemas.js';
+  HOLDER_ROW,
+  LISTED_LOCK,
+  LOCK_ROW,
+  RULE_ROW,
+  WAITER_ROW,
+} from '../../../schema/rows/lock-rows.js';
+import { ACCESS_SCHEMAS, NEW_TOKEN } from './access-schemas.js';
+import { inventoryPage, SCRUB, STATUS } from './admin-schemas.js';
 import { HEALTH, TRAFFIC } from './health-schemas.js';
 import {
   COUNT,
@@ -32,20 +32,14 @@ import {
   TIME,
 } from './json-schema.js';
 import {
-  AUDIT_EVENT,
   ELECTION,
-  EVENT,
   EXPLANATION,
   FOUND_LOCK,
-  HOLDER,
-  HOLDERS,
-  ROW,
-  RULE,
+  LAST_REVISION,
   SESSION_LEASES,
-  USE_NAMES,
-  WAITER,
 } from './lock-schemas.js';
 import { ROUTES } from './routes.js';
+import { rowSchema } from './row-schema.js';
 
 const READ_POINT = {
   revision: COUNT,
@@ -92,21 +86,20 @@ const ERROR = object({
 
 /** The responses that are more than the flat fields of a reply. */
 const STRUCTURED: Properties = {
-  Holder: HOLDER,
-  Waiter: WAITER,
-  LockRow: object(ROW, USE_NAMES),
-  Lock: object(
+  Holder: rowSchema(HOLDER_ROW),
+  Waiter: rowSchema(WAITER_ROW),
+  LockRow: rowSchema(LISTED_LOCK, LAST_REVISION),
+  Lock: rowSchema(
+    LOCK_ROW,
     {
-      ...ROW,
-      holders: HOLDERS,
-      queue: { type: 'array', items: ref('Waiter') },
+      ...LAST_REVISION,
       disabled: nullable(ref('Rule')),
       grace_ms_left: { ...COUNT, description: 'after a restore: nothing is granted for this long' },
       ...READ_POINT,
     },
-    ['age_ms', 'grace_ms_left', ...USE_NAMES],
+    ['age_ms', 'grace_ms_left'],
   ),
-  Rule: RULE,
+  Rule: rowSchema(RULE_ROW),
   LockPage: object(
     {
       locks: { type: 'array', items: ref('LockRow') },
@@ -144,9 +137,9 @@ const STRUCTURED: Properties = {
   ),
   SessionLeases: object({ session_id: ID, ...SESSION_LEASES, cluster_time: TIME }),
   Election: ELECTION,
-  Event: EVENT,
+  Event: rowSchema(EVENT_ROW),
   Explanation: EXPLANATION,
-  AuditEvent: AUDIT_EVENT,
+  AuditEvent: rowSchema(AUDIT_ROW, { schema: { const: AUDIT_SCHEMA } }),
   AuditPage: object({
     events: { type: 'array', items: ref('AuditEvent') },
     next_revision: COUNT,
@@ -155,10 +148,10 @@ const STRUCTURED: Properties = {
     cluster_id: ID,
     cluster_time: TIME,
   }),
-  SessionPage: inventoryPage('sessions', LISTED_SESSION),
-  WaitPage: inventoryPage('waits', LISTED_WAIT),
-  ConnectionPage: inventoryPage('connections', LISTED_CONNECTION),
-  WatchPage: inventoryPage('watches', LISTED_WATCH),
+  SessionPage: inventoryPage('sessions'),
+  WaitPage: inventoryPage('waits'),
+  ConnectionPage: inventoryPage('connections'),
+  WatchPage: inventoryPage('watches'),
   Clients: object({
     clients: listOf(object({ session_id: ID, client_name: nullable(TEXT), address: TEXT })),
     node: COUNT,

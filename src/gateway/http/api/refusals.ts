@@ -1,7 +1,8 @@
 /** Converts the replica's rejections into the members and the message of an HTTP error. */
 import { ErrorCode, errorRow } from '../../../schema/errors.js';
+import { leaseEndName } from '../../../schema/events.js';
 import { HOLDER } from '../../../schema/fields.js';
-import { type Json, leaseEndName } from '../../../views/event-json.js';
+import type { Json } from '../../../views/event-json.js';
 import { fieldsJson } from '../../../views/fields-json.js';
 import { countAt } from '../../../views/lock-json.js';
 import type { Reply } from '../../../wire/client/reply-decoder.js';

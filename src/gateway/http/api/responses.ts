@@ -2,19 +2,19 @@
 
 import { Commands } from '../../../schema/commands.js';
 import type { CommandRow, FieldRow } from '../../../schema/define.js';
-import { ErrorCode } from '../../../schema/errors.js';
+import { codeName, ErrorCode } from '../../../schema/errors.js';
 import { auditPageOf } from '../../../views/audit-json.js';
-import { codeName, type Json } from '../../../views/event-json.js';
+import type { Json } from '../../../views/event-json.js';
 import { explanationOf } from '../../../views/explain/lock.js';
 import { fieldsJson } from '../../../views/fields-json.js';
 import { inventoryPageOf, sessionLeasesOf } from '../../../views/inventory-json.js';
 import {
   countAt,
   listAt,
+  listedLockJson,
   lockJson,
-  lockRowOf,
   ruleJson,
-  textOrBytes,
+  unusedLockRow,
 } from '../../../views/lock-json.js';
 import { searchPageOf } from '../../../views/search-json.js';
 import { isInventoryKind } from '../../../wire/client/inventory.js';
@@ -100,18 +100,15 @@ function lockOf(reply: Reply, asked: Asked): Json {
   const grantsFrom = countAt(reply.fields, 5);
   const grace = grantsFrom === 0 ? null : { grace_ms_left: grantsFrom - reply.clusterTimeMs };
   const point = { ...grace, ...readPointOf(reply, 1) };
-  const lock = lockJson(Array.isArray(row) ? row : null, reply.clusterTimeMs);
-  const disabled = ruleJson(reply.fields[4]);
-  if (lock === null) {
-    return { ...lockJson([asked.subject], 0), last_revision: null, disabled, ...point };
-  }
-  return { ...lock, disabled, ...point };
+  const lock = lockJson(row ?? unusedLockRow(asked.subject), reply.clusterTimeMs);
+  const revision = row ? lock.last_revision : null;
+  return { ...lock, last_revision: revision, disabled: ruleJson(reply.fields[4]), ...point };
 }
 
 function pageOf(reply: Reply): Json {
   const now = reply.clusterTimeMs;
   return {
-    locks: listAt(reply.fields, 0).map((row) => lockRowOf(row, now)),
+    locks: listAt(reply.fields, 0).map((row) => listedLockJson(row, now)),
     next_cursor: typeof reply.fields[1] === 'string' ? reply.fields[1] : null,
     ...readPointOf(reply, 2),
   };
@@ -120,27 +117,22 @@ function pageOf(reply: Reply): Json {
 function electionOf(reply: Reply, asked: Asked): Json {
   const row = reply.fields[0];
   const now = reply.clusterTimeMs;
-  const holder: unknown = Array.isArray(row) ? row[2] : null;
   return {
     name: asked.subject,
-    leader: leaderOf(holder, now),
-    candidates: Array.isArray(row) ? countAt(row, 3) : 0,
+    leader: leaderOf(row, now),
+    candidates: row ? listedLockJson(row, now).waiters : 0,
     revision: countAt(reply.fields, 1),
     cluster_time: now,
   };
 }
 
-/** An election's leader, from the holder of its lock. */
-export function leaderOf(holder: unknown, now: number): Json | null {
-  if (!Array.isArray(holder)) return null;
-  const expiresAt = countAt(holder, 2);
-  return {
-    ...textOrBytes('value', holder[6]),
-    fencing_token: countAt(holder, 0),
-    since: countAt(holder, 1),
-    expires_at: expiresAt,
-    expires_in_ms: Math.max(0, expiresAt - now),
-  };
+/** An election's leader, from the row of its lock. */
+export function leaderOf(lock: unknown, now: number): Json | null {
+  const holder: Json | null = lock ? listedLockJson(lock, now).holder : null;
+  if (holder === null) return null;
+  const { metadata, metadata_base64, fencing_token, since, expires_at, expires_in_ms } = holder;
+  const bytes = metadata_base64 !== undefined && { value_base64: metadata_base64 };
+  return { value: metadata, ...bytes, fencing_token, since, expires_at, expires_in_ms };
 }
 
 /** A stored reply does not name its command, but these differ in their number of fields. */

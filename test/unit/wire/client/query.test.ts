@@ -271,6 +271,7 @@ const LOCK: LockReading = {
     metadata: UTF8.encode('host-1'),
   },
   waiters: 2,
+  fencing: 0,
   queue: [
     { place: 41, since: 3_000, until: 9_000, principal: 1, metadata: null },
     { place: 42, since: 4_000, until: 9_500, principal: 1, metadata: UTF8.encode('b') },

@@ -1,0 +1,57 @@
+/** Derives the JSON Schema of a row. */
+
+import type { Property, Row, ValueType } from '../../../schema/rows/define.js';
+import { HOLDER_ROW, WAITER_ROW } from '../../../schema/rows/lock-rows.js';
+import {
+  COUNT,
+  FLAG,
+  ID,
+  listOf,
+  nullable,
+  object,
+  type Properties,
+  ref,
+  type Schema,
+  TEXT,
+} from './json-schema.js';
+
+const BY_TYPE: Partial<Record<ValueType, Schema>> = {
+  uint: COUNT,
+  time: COUNT,
+  bool: FLAG,
+  id: ID,
+  map: { type: 'object' },
+};
+/** The rows that occur inside others, as components of the document. */
+const COMPONENTS = new Map<Row | null, Schema>([
+  [HOLDER_ROW, ref('Holder')],
+  [WAITER_ROW, ref('Waiter')],
+]);
+
+function schemaOf({ type, words, of, isNullable, isSparse }: Property): Schema {
+  const one = words === null ? (COMPONENTS.get(of) ?? BY_TYPE[type] ?? TEXT) : { enum: words };
+  if (type === 'rows') return listOf(one);
+  if (!isNullable || isSparse) return one;
+  return one === TEXT || one === COUNT ? { type: [one['type'], 'null'] } : nullable(one);
+}
+
+/** `more` adds or replaces properties. They are required, except those in `optional`. */
+export function rowSchema(
+  row: Row,
+  more: Properties = {},
+  optional: readonly string[] = [],
+): Schema {
+  const properties: Record<string, Schema> = {};
+  const sparse = [...optional];
+  for (const property of row.properties) {
+    const { name, type, meaning, isInJson, isSparse } = property;
+    if (!isInJson || name in properties) continue;
+    const description = type === 'time' ? `${meaning}; cluster time, ms` : meaning;
+    properties[name] = { ...schemaOf(property), description };
+    if (isSparse) sparse.push(name);
+    if (type !== 'bytes') continue;
+    properties[`${name}_base64`] = TEXT;
+    sparse.push(`${name}_base64`);
+  }
+  return object({ ...properties, ...more }, sparse);
+}
