@@ -5,14 +5,15 @@ import { ErrorCode, HoldfastError } from '../errors.js';
 import { describeSilentNodes, type SilentNode } from './unreachable.js';
 
 /** Why the wanted node was not found at an address. */
-export type Finding = { readonly error: HoldfastError } & /** Nothing answered. */
-(
+export type Finding = { readonly error: HoldfastError } & Reason;
+
+type Reason =
+  /** Nothing answered. */
   | { readonly kind: 'silent'; readonly reason: string }
   /** The node rejected a request, or with a notice the whole connection. */
   | { readonly kind: 'refusal' | 'notice' }
   /** Another node answered, perhaps of another cluster. Null: its handshake is malformed. */
-  | { readonly kind: 'other'; readonly handshake: Handshake | null }
-);
+  | { readonly kind: 'other'; readonly handshake: Handshake | null };
 
 export class Findings {
   /** The latest finding at each address. */
