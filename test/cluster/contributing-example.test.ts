@@ -35,12 +35,13 @@ function patchesOf(heading: string): Patch[] {
 }
 
 const [field, command] = [patchesOf('A field'), patchesOf('A command')];
+const option = patchesOf('A stored option');
 
 t.test('each example touches at most four files, and compiles', async (t) => {
   const check = new TypeCheck();
   const dispatch = { file: 'core/locks/commands/dispatch.ts', find: 'const HANDLERS' };
   const checkDispatch = { ...dispatch, replace: dispatch.find };
-  for (const patches of [field, command]) {
+  for (const patches of [field, command, option]) {
     t.ok([3, 4].includes(new Set(patches.map(({ file }) => file)).size));
     t.strictSame(check.faultsOf([...patches, checkDispatch]), []);
   }
@@ -94,4 +95,55 @@ t.test('the field and the command work', async (t) => {
     await t.rejects(waiter, { code: 'CANCELLED' });
   }
   await t.rejects(client.acquire('jobs', { waitersMax: -1 }), { code: 'BAD_REQUEST' });
+});
+
+t.test('the stored option is shown everywhere, and survives a snapshot', async (t) => {
+  const program = buildNodeImage(t, 'stored-option', option);
+  let flags = ['--feature-level-max', '7'];
+  const cluster = await Cluster.start({
+    test: t,
+    nodes: 1,
+    nodeProgram: () => program,
+    nodeArguments: () => flags,
+  });
+  const { connect } = await import(pathToFileURL(path.join(program, '../../client/index.js')).href);
+  const client = await connect({ endpoints: cluster.endpoints, deadlineMs: 60_000 });
+  const http = new HttpClient();
+  t.teardown(() => Promise.all([client.close(), http.close()]));
+  const cli = async (...words: string[]) => {
+    const where = ['--timeout', '60s', '--endpoints', cluster.endpointList];
+    return (await promisify(execFile)(process.execPath, [program, ...words, ...where])).stdout;
+  };
+  const options = { ttlMs: LONG_MS, waitMs: LONG_MS, deadlineMs: 60_000, session: null };
+
+  const first = await client.acquire('jobs', { ...options, owner: 'before' });
+  await t.rejects(client.acquire('jobs', { ...options, jobId: 7 }), {
+    code: 'UNSUPPORTED_VERSION',
+  });
+  await cli('snapshot');
+  flags = [];
+  await cluster.restart(1);
+  await waitFor('the new level', async () => (await cluster.status(1)).featureLevel === 8);
+  t.equal((await client.get('jobs')).holder.owner, 'before', 'a snapshot without the option opens');
+
+  const waiter = client.acquire('jobs', { ...options, jobId: 7 });
+  await waitFor('the waiter', async () => (await client.get('jobs')).queue.length === 1);
+  t.equal((await client.get('jobs')).queue[0].jobId, 7);
+  await first.release({ deadlineMs: 60_000 });
+  const { token } = await waiter;
+  for await (const item of client.watch('jobs', { fromRevision: token })) {
+    if (item.type === 'progress') continue;
+    t.strictSame([item.type, item.jobId], ['granted', 7]);
+    break;
+  }
+  t.match(await cli('watch', 'jobs', '--from', `${token}`, '--count', '1'), /granted.*\(job 7\)/);
+  const url = `${cluster.httpUrl(1)}/v1/locks`;
+  t.equal((await http.post(`${url}/other/acquire`, { ttl_ms: LONG_MS, job_id: 9 })).status, 200);
+
+  await cli('snapshot');
+  await cluster.restart(1);
+  t.equal((await client.get('other', { deadlineMs: 60_000 })).holder.jobId, 9);
+  t.equal((await (await fetch(`${url}/jobs`)).json()).holder.job_id, 7);
+  t.equal(JSON.parse(await cli('get', 'jobs', '--json')).holder.job_id, 7);
+  t.match(await cli('get', 'jobs'), /job 7/);
 });

@@ -1,5 +1,5 @@
 /**
- * The options that a lease or a wait stores, beyond those of an ordinary exclusive lock. The tables,
+ * The options that a lease or wait stores, beyond those of an ordinary exclusive lock. The tables,
  * the digest, snapshots, the event ring and every row that shows options follow from this list.
  */
 import { assert } from '../../collections/assert.js';

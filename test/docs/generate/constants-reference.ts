@@ -166,7 +166,8 @@ export function constantsPage(): string[] {
     'Limits are fixed in each version. Those of the protocol come first, then those of each part.',
     ...[...LIMITS].flatMap(([file, values]) => [`### \`${file}\``, limitsTable(file, values)]),
     '## Numbers on the wire and on disk',
-    'These never change. See also [Commands](commands.md), [Events](rows.md#event-types) and [Errors](errors.md).',
+    'These never change. See also [Commands](commands.md), [Events](rows.md#event-types) ' +
+      'and [Errors](errors.md).',
     ...Object.entries(ENUMERATIONS).flatMap(([heading, named]) => [
       `### ${heading}`,
       ...Object.entries(named).map(([name, numbers]) => enumerationTable(name, numbers)),

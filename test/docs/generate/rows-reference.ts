@@ -8,17 +8,23 @@ import { HOLDER_ROW, LOCK_ROW, RULE_ROW, WAITER_ROW } from '../../../src/schema/
 import { INVENTORY_KINDS, type InventoryKind } from '../../../src/wire/client/inventory.js';
 import { table } from './markdown-table.js';
 
-const INTRODUCTION = `A row is what a node shows of a lock, a holder, a waiter, an event or an item of the inventory.
-Each table gives a property's name in JSON, its name in the TypeScript client, and its place in the [binary protocol](protocol.md).
-For example, a holder's expiry is \`expires_at\` over HTTP, \`deadlineMs\` in the client, and element 2 on the wire.
+const INTRODUCTION = `A row is what a node shows of a lock, a holder, a waiter, an event or an
+item of the inventory.
+Each table gives a property's name in JSON, its name in the TypeScript client, and its place in
+the [binary protocol](protocol.md).
+For example, a holder's expiry is \`expires_at\` over HTTP, \`deadlineMs\` in the client, and
+element 2 on the wire.
 
 - A \`time\` is cluster time in ms. Compare it only with the cluster time of the same reply.
 - An \`id\` is 16 bytes on the wire, and 32 hexadecimal digits elsewhere.
-- JSON shows \`bytes\` as text. If they are not UTF-8, the property is null and \`NAME_base64\` has them.
+- JSON shows \`bytes\` as text. If they are not UTF-8, the property is null and \`NAME_base64\`
+  has them.
 - JSON leaves out an *optional* property where it does not apply.
-- On the wire, a row is an array of the numbered elements. A map may follow them, whose keys are the JSON names.
+- On the wire, a row is an array of the numbered elements. A map may follow them, whose keys are
+  the JSON names.
   It leaves out what is 0, false or empty. Ignore keys that you do not know.
-- A row without a map may end before a *trailing* element. Readers compute the properties that are not on the wire.`;
+- A row without a map may end before a *trailing* element. Readers compute the properties that are
+  not on the wire.`;
 
 function typeText({ name, type, words, of, isNullable, isSparse }: Property): string {
   let text: string = type === 'string' ? 'text' : type;
@@ -59,14 +65,16 @@ export function rowsPage(): string[] {
     '# Rows',
     INTRODUCTION,
     '## Lock',
-    'An exclusive lock without options has no map. `holders` is sent only with a queue, and in the snapshot of one name.',
+    'An exclusive lock without options has no map. `holders` is sent only with a queue, and ' +
+      'in the snapshot of one name.',
     rowTable(LOCK_ROW),
     '## Holder',
     rowTable(HOLDER_ROW),
     '## Waiter',
     rowTable(WAITER_ROW),
     '## Options',
-    'A lease or wait shows the [options](semantics.md) of its acquire. A default exclusive one has none.',
+    'A lease or wait shows the [options](semantics.md) of its acquire. An ordinary ' +
+      'exclusive one has none.',
     rowTable(OPTIONS, null),
     '## Rule',
     'The oldest rule that disables a lock.',
@@ -74,10 +82,12 @@ export function rowsPage(): string[] {
     '## Event',
     rowTable(EVENT_ROW),
     '## Event types',
-    'An empty cell means 0, or a null cause. Causes are [lease ends](constants.md#lease-ends) or [codes](errors.md).',
+    'An empty cell means 0, or a null cause. Causes are [lease ' +
+      'ends](constants.md#lease-ends) or [codes](errors.md).',
     eventsTable(),
     '## Audit event',
-    'An [event](#event) with the operation that caused it. On the wire, the map follows these elements.',
+    'An [event](#event) with the operation that caused it. On the wire, the map follows ' +
+      'these elements.',
     rowTable(AUDIT_ROW, EVENT_ROW),
     ...Object.entries(INVENTORY_ROWS).flatMap(([kind, row]) => [
       `## Inventory: ${kind}`,

@@ -1,5 +1,5 @@
 import t from 'tap';
-import { lockLines } from '../../../src/cli/commands/get.js';
+import { lockLines, lockViewJson } from '../../../src/cli/commands/get.js';
 import { explainDisks, explainLevel } from '../../../src/cli/commands/status.js';
 import { findTarget } from '../../../src/cli/commands/transfer.js';
 import { explainLeaderless } from '../../../src/cli/status/health.js';
@@ -177,4 +177,13 @@ t.test('status says who holds the feature level, and nothing once it has risen',
   t.equal(at(1, 2, 2, 2), '', 'it is being raised');
   t.equal(at(2, 2, 2, 0), '', 'one is away');
   t.equal(at(1), '', 'a leader of an older build does not tell');
+});
+
+t.test('metadata that is not UTF-8 is base64 in JSON, as over HTTP', async (t) => {
+  const claim = { sinceMs: 1, principal: 1, metadata: Uint8Array.of(0xff, 0xfe, 1) };
+  const holder = { ...claim, token: 1, deadlineMs: 2, lastRenewedMs: 1, inSession: false };
+  const queue = [{ ...claim, place: 2, untilMs: 3 }];
+  const shown = { metadata: null, metadata_base64: '//4B' };
+  const json = lockViewJson({ ...FREE, holder, holders: [holder], queue });
+  matchExactly(t, json, { holder: shown, holders: [shown], queue: [shown] });
 });
