@@ -89,17 +89,24 @@ function failureOf(findings: SearchResult['findings'], options: ClusterOptions):
 
 /**
  * Rejects with OtherCluster if a given endpoint that no member advertises is of another cluster.
+ * The first endpoint that answers decides which cluster is meant, so its refusal is final too.
  */
 async function checkEndpoints(
   call: NodeCall,
   { endpoints, cluster, credentials }: ClusterOptions,
 ): Promise<void> {
-  if (cluster.areEndpointsChecked) return;
+  if (cluster.areEndpointsChecked || endpoints.length === 1) return;
   cluster.areEndpointsChecked = true;
-  const probes = endpoints
-    .filter((at) => endpoints.length > 1 && !isAdvertised(call.handshake, formatEndpoint(at)))
-    .map(async (at) =>
-      (await NodeCall.open(at, CHECK_TIMEOUT_MS, { cluster, credentials })).close(),
-    );
+  const isMember = endpoints.map((at) => isAdvertised(call.handshake, formatEndpoint(at)));
+  const probes = endpoints.map(async (at, index) => {
+    if (isMember[index]) return;
+    const mayDecide = index === 0 || index < isMember.indexOf(true);
+    const timeoutMs = mayDecide ? NODE_TIMEOUT_MS : CHECK_TIMEOUT_MS;
+    (await NodeCall.open(at, timeoutMs, { cluster, credentials })).close();
+  });
   await requireOneCluster(probes);
+  for (const probe of await Promise.allSettled(probes)) {
+    if (probe.status === 'fulfilled') return;
+    if (!RETRYABLE_CODES.has(probe.reason.number)) throw probe.reason;
+  }
 }

@@ -107,6 +107,14 @@ await t.test('refused credentials and an endpoint of another cluster are final',
   }
 });
 
+await t.test('a refusal is not bypassed at a later endpoint of another cluster', async (t) => {
+  const hosts = { meant: [{ nodeId: 1, refusal: ErrorCode.Unauthenticated }], n3: nodes(3) };
+  for (const given of ['meant n3', 'down meant n3']) {
+    await t.rejects(withLeader(network(hosts, given), whoAnswers), { code: 'UNAUTHENTICATED' });
+  }
+  t.equal(await withLeader(network(hosts, 'n3 meant'), whoAnswers), LEADER);
+});
+
 await t.test('a member is found through the endpoints, or its address is explained', async (t) => {
   const member = { nodeId: 2, endpoint: at('n2') };
   const hosts = { forward: nodes(1), balancer: nodes(1, 1, 1, 1, 3, 3, 1, 2) };
