@@ -50,6 +50,8 @@ function valuesOfView({ properties }: Row, source: object): Values {
   for (const { name, view, of } of properties) {
     if (view === null) continue;
     const value = (source as Values)[view];
+    // The CLI shows empty metadata as null.
+    if (value instanceof Uint8Array && value.length === 0) continue;
     if (of === null || !value) values[name] = value;
     else if (Array.isArray(value)) values[name] = value.map((each) => valuesOfView(of, each));
     else values[name] = valuesOfView(of, value);

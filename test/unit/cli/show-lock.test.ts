@@ -186,4 +186,6 @@ t.test('metadata that is not UTF-8 is base64 in JSON, as over HTTP', async (t) =
   const shown = { metadata: null, metadata_base64: '//4B' };
   const json = lockViewJson({ ...FREE, holder, holders: [holder], queue });
   matchExactly(t, json, { holder: shown, holders: [shown], queue: [shown] });
+  const empty = lockViewJson({ ...FREE, holder: { ...holder, metadata: new Uint8Array(0) } });
+  t.hasStrict(empty, { holder: { metadata: null } }, 'empty metadata is none');
 });
