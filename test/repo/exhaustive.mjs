@@ -27,11 +27,11 @@ export const SWEEPS = [
   'unit/loadtest/other-build',
   'unit/replica/long-turns',
   'unit/server/scrub',
-  'unit/storage/encryption/encrypted-folder',
+  'unit/storage/encryption/encrypted-directory',
   'unit/storage/log/log-crash',
   'unit/storage/log/log-damage',
   'unit/storage/log/log-half-done',
-  'unit/storage/scrub/scrub-folder',
+  'unit/storage/scrub/scrub-directory',
   'unit/workers/history-motion',
 ].map((name) => `test/${name}.test.ts`);
 

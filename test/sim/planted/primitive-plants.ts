@@ -160,7 +160,7 @@ export const PRIMITIVE_PLANTS: readonly Plant[] = [
   plant(
     'a snapshot loses the lock delay of a lease',
     'core/locks/snapshot/rows.ts',
-    '[permits, capacity, lockDelayMs, holdMsMax, holdMsMin]',
-    '[permits, capacity, 0 * lockDelayMs, holdMsMax, holdMsMin]',
+    'Number(options[key])',
+    "key === 'lockDelayMs' ? 0 : Number(options[key])",
   ),
 ];
