@@ -42,7 +42,7 @@ export type EventType =
   | 'share_ended'
   /** An exclusive lease became shared. */
   | 'downgraded'
-  /** The lock delay or minimum hold of a lease is over. cause: how it ended. */
+  /** The lock delay or minimum hold of a lease is over. cause: expired or forced. */
   | 'delay_ended'
   /** A waiter asks the holders to give way. place: the waiter’s. */
   | 'yield_requested';
@@ -103,7 +103,7 @@ export interface WaiterView extends TermsView {
   readonly place: number;
   /** When it was queued. Cluster time, ms. */
   readonly sinceMs: number;
-  /** When it stops waiting. Cluster time, ms. */
+  /** When it runs out, or its session does. Cluster time, ms. */
   readonly untilMs: number;
   /** The principal that it belongs to. */
   readonly principal: number;

@@ -90,7 +90,12 @@ const EVENTS = {
   },
   ShareEnded: { number: 18, meaning: 'A lease ended, and others still hold the lock.', ...END },
   Downgraded: { number: 19, meaning: 'An exclusive lease became shared.', ...LEASE },
-  DelayEnded: { number: 20, meaning: 'The lock delay or minimum hold of a lease is over.', ...END },
+  DelayEnded: {
+    number: 20,
+    meaning: 'The lock delay or minimum hold of a lease is over.',
+    ...END,
+    cause: 'expired or forced',
+  },
   YieldRequested: { number: 21, meaning: 'A waiter asks the holders to give way.', ...WAIT },
 } as const satisfies Record<string, EventDeclaration>;
 

@@ -29,7 +29,7 @@ export const QUEUED = [
   element('place', 'uint', 'the revision at which it was queued; smaller is earlier, not a rank'),
   element('since', 'time', 'when it was queued'),
 ] as const;
-export const UNTIL = element('until', 'time', 'when it stops waiting');
+export const UNTIL = element('until', 'time', 'when it runs out, or its session does');
 export const READ_AT = derived('cluster_time', 'time', 'when the state was read', {
   isInJson: false,
   derive: (_row, { nowMs }) => nowMs,

@@ -19,7 +19,11 @@ element 2 on the wire.
 - An \`id\` is 16 bytes on the wire, and 32 hexadecimal digits elsewhere.
 - JSON shows \`bytes\` as text. If they are not UTF-8, the property is null and \`NAME_base64\`
   has them.
-- JSON leaves out an *optional* property where it does not apply.
+- JSON leaves out an *optional* property where it does not apply. So does the client, except that
+  those of an audit event are null.
+- JSON means the HTTP API. The CLI's \`get\`, \`ls\` and \`watch\` have \`revision\` for
+  \`last_revision\`. They omit \`fencing\` and the event properties that repeat \`place\`, and a
+  snapshot shows only the token of a holder.
 - On the wire, a row is an array of the numbered elements. A map may follow them, whose keys are
   the JSON names.
   It leaves out what is 0, false or empty. Ignore keys that you do not know.
@@ -68,6 +72,8 @@ export function rowsPage(): string[] {
     'An exclusive lock without options has no map. `holders` is sent only with a queue, and ' +
       'in the snapshot of one name.',
     rowTable(LOCK_ROW),
+    'HTTP omits `holders` in a list. For a name of which the cluster has no record, it shows ' +
+      '`last_revision` as null, and `fencing` as required under any policy.',
     '## Holder',
     rowTable(HOLDER_ROW),
     '## Waiter',
@@ -77,7 +83,7 @@ export function rowsPage(): string[] {
       'exclusive one has none.',
     rowTable(OPTIONS, null),
     '## Rule',
-    'The oldest rule that disables a lock.',
+    'The oldest rule that disables a lock. `get` returns it as `disabled`.',
     rowTable(RULE_ROW),
     '## Event',
     rowTable(EVENT_ROW),
