@@ -12,7 +12,7 @@ import type { Reply } from '../wire/client/reply-decoder.js';
 import type { PackValue } from '../wire/msgpack/writer.js';
 import { checkFlag, checkInteger, checkOptions } from './arguments.js';
 import { type CallOptions, checkDeadline } from './call-options.js';
-import { numberAt, resultOf } from './connection/reply.js';
+import { listAt, numberAt, resultOf } from './connection/reply.js';
 import type { ClientDependencies } from './dependencies.js';
 import { badRequest, explainUnknown } from './errors.js';
 import { type InventoryOptions, inventoryPages } from './inventory.js';
@@ -198,7 +198,7 @@ export class Admin {
       this.#dependencies.leader.call({ operation, deadlineMs, isLogged: false, isRead: true })
         .result;
     for await (const page of inventoryPages(ask, kind, options.pageSize)) {
-      const { rows, nodeId } = resultOf(Commands.Inventory, page);
+      const [rows, nodeId] = [listAt(page.fields, 0), numberAt(page.fields, 2)];
       const context = { nowMs: page.clusterTimeMs, nodeId };
       for (const row of rows) yield readRow<Item>(INVENTORY_ROWS[kind], row, context);
     }

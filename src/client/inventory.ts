@@ -10,7 +10,7 @@ import type { Reply } from '../wire/client/reply-decoder.js';
 import type { PackValue } from '../wire/msgpack/writer.js';
 import { checkInteger } from './arguments.js';
 import type { CallOptions } from './call-options.js';
-import { resultOf } from './connection/reply.js';
+import { textAt } from './connection/reply.js';
 
 /** How to list. `deadlineMs` is that of each page. */
 export interface InventoryOptions extends CallOptions {
@@ -31,6 +31,6 @@ export async function* inventoryPages(
       operationOf(Commands.Inventory, { kind: INVENTORY_KINDS[kind], cursor, limit: pageSize }),
     );
     yield reply;
-    cursor = resultOf(Commands.Inventory, reply).nextCursor;
+    cursor = reply.fields[1] === null ? null : textAt(reply.fields, 1);
   } while (cursor !== null);
 }
