@@ -57,6 +57,9 @@ export async function withLeader<T>(
       return await work(call);
     } catch (error) {
       if (!(error instanceof HoldfastError) || !RETRYABLE_CODES.has(error.number)) throw error;
+      // Silence in a round that the timeout cut short says less than an earlier answer.
+      const isCutShort = timeoutMs - elapsedMs() < ROUND_MS_MIN && error.details.silent;
+      if (isCutShort && lastError !== undefined) break;
       // A later error does not replace UNKNOWN_OUTCOME, because that attempt may have applied.
       if (lastError?.number !== ErrorCode.UnknownOutcome) lastError = error;
     } finally {

@@ -91,6 +91,16 @@ await t.test('a follower does a read if its leader cannot be reached', async (t)
   await t.rejects(withLeader({ ...options, timeoutMs: 100 }, whoAnswers), { code: 'NO_QUORUM' });
 });
 
+await t.test('a round that the timeout cuts short does not hide an earlier answer', async (t) => {
+  // The second connection comes just before the timeout, whatever the machine's speed.
+  const options = network({ n1: [{ nodeId: 1 }, { nodeId: 1, hangs: true }] }, 'n1');
+  const before = sockets.length;
+  const isLast = () => sockets.length > before + 2;
+  const now = performance.now.bind(performance);
+  t.capture(performance, 'now', () => now() + (isLast() ? options.timeoutMs : 0));
+  await t.rejects(withLeader(options, whoAnswers), { message: /n1:1 does not lead/ });
+});
+
 await t.test('silent endpoints are listed once, in the given order', async (t) => {
   const options = network({ http: [{ nodeId: 0, closesAt: 1 }] }, 'b http a b', 300);
   const message = /^no node answers at b:1 \(refused\), http:1 \(accepts .*\), a:1 \(refused\)\. C/;
