@@ -100,10 +100,16 @@ export async function checkDeployment(t: Test, deployment: Deployment): Promise<
   await site.shell(blocksOf('deploying.md', '5. ').join(''));
   const lock = 'holdfast lock jobs/a -- printenv HOLDFAST_TOKEN';
   t.equal(await site.type(`HOLDFAST_AUTH_TOKEN= ${lock}`).ended, 77, 'a stranger is refused');
-  const before = Number(await site.shell(lock));
+  // The output includes standard error, where the command may print notes.
+  const takeToken = async (): Promise<number> => {
+    const output = await site.shell(lock);
+    t.comment(output);
+    return Number(/^\d+$/m.exec(output)?.[0]);
+  };
+  const before = await takeToken();
   t.strictSame(await Promise.all(containers.map((container) => container.stop())), [0, 0, 0]);
   await deployment.move();
   for (const container of containers) container.start();
   await untilReady();
-  t.ok(Number(await site.shell(lock)) > before, 'tokens go on rising at the new addresses');
+  t.ok((await takeToken()) > before, 'tokens go on rising at the new addresses');
 }

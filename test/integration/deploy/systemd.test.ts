@@ -40,7 +40,7 @@ async function untilReady(): Promise<void> {
 t.test('serve --data alone is a single node at the default addresses', async (t) => {
   const node = operator.start(['holdfast', 'serve', '--data', '/var/lib/alone']);
   await node.until('readiness', () => operator.run('curl -sf localhost:7501/readyz'));
-  t.match(await operator.run('holdfast lock a -- printenv HOLDFAST_TOKEN'), /^\d+\n$/);
+  t.match(await operator.run('holdfast lock a -- printenv HOLDFAST_TOKEN'), /^\d+$/m);
   const addresses = (await operator.run('ss -Htln')).match(/\S+:\d+/g)?.sort();
   t.strictSame(addresses, ['127.0.0.1:7401', '127.0.0.1:7501', '127.0.0.1:7601']);
   await site.kill(node);
