@@ -27,7 +27,10 @@ done
 package=/usr/local/lib/node_modules/holdfast
 mkdir -p $package /usr/local/bin; mount --bind "$3" $package
 mkdir -p /usr/local/node; mount --bind layers/node /usr/local/node
-ln -sfn /usr/local/node/bin/node /usr/local/bin/node
+# Such a build also reads openssl.cnf at its original path, which other users may not enter.
+rm -f /usr/local/bin/node
+printf '#!/bin/sh\\nOPENSSL_CONF=/dev/null exec /usr/local/node/bin/node "$@"' > /usr/local/bin/node
+chmod 755 /usr/local/bin/node
 ln -sfn $package/src/cli/holdfast.mjs /usr/local/bin/holdfast
 mount --bind lib /var/lib; mount -t tmpfs tmpfs /var/log; mount -t tmpfs tmpfs /run
 rm -f /etc/hosts; echo 'hosts: files' > layers/nsswitch.conf
