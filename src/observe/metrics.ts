@@ -4,10 +4,11 @@
  */
 
 import { getHeapStatistics } from 'node:v8';
-import { Histogram, type Metric, Registry } from 'prom-client';
+import { type Metric, Registry } from 'prom-client';
 import { MS_PER_S, US_PER_S } from '../collections/units.js';
 import { counter, type Family, gauge, labelled } from './families.js';
 import { type DelayMetrics, LoopDelays } from './loop-delays.js';
+import { REQUEST_DURATIONS, RequestDurations } from './request-durations.js';
 
 /** Open requests, event streams and WebSockets of the HTTP gateway. */
 export interface GatewayMetrics {
@@ -56,8 +57,6 @@ const PROCESS_METRICS: readonly Family<ProcessReadings>[] = [
   ),
 ];
 
-const SECONDS = [0.000_5, 0.001, 0.002_5, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 10, 60];
-
 /** Reads each family now. The results have the part of a metric that a registry uses. */
 export function readFamilies<Source>(
   families: readonly Family<Source>[],
@@ -71,26 +70,24 @@ export function readFamilies<Source>(
 
 export class Metrics {
   readonly loopDelays = new LoopDelays();
-  private readonly requests = new Histogram({
-    name: 'holdfast_http_request_duration_seconds',
-    help: 'Time from an HTTP request to its answer, long polls included; status 0: hung up.',
-    labelNames: ['route', 'status'],
-    buckets: SECONDS,
-    registers: [],
-  });
+  private readonly requests = new RequestDurations();
 
   /** @param readNode called at each scrape */
   constructor(private readonly readNode: () => Metric[]) {}
 
   onAnswered(routeId: string, status: number, seconds: number): void {
-    this.requests.observe({ route: routeId, status }, seconds);
+    this.requests.observe(routeId, status, seconds);
   }
 
   /** Everything as text, with its media type. */
   async read(gateway: GatewayMetrics): Promise<{ readonly type: string; readonly text: string }> {
     const { calls, streams, sockets } = gateway;
     const now = { calls, streams, sockets, ...this.loopDelays.read(), ...process.memoryUsage() };
-    const metrics = [...this.readNode(), this.requests, ...readFamilies(PROCESS_METRICS, now)];
+    const metrics = [
+      ...this.readNode(),
+      ...readFamilies([REQUEST_DURATIONS], this.requests),
+      ...readFamilies(PROCESS_METRICS, now),
+    ];
     const registry = new Registry();
     for (const metric of metrics) registry.registerMetric(metric);
     return { type: registry.contentType, text: await registry.metrics() };
