@@ -23,6 +23,8 @@ export const PACKED_ID_BYTES = 18;
 export const HEADER_BYTES_MAX = 5;
 
 const TWO_MINUS_32 = 2 ** -32;
+/** The encoder allocates a buffer, which costs more than copying this many characters. */
+const COPIED_TEXT_MAX = 128;
 const TEXT_ENCODER = new TextEncoder();
 
 /** Writes the lower 32 bits of an integer, big-endian. */
@@ -172,11 +174,12 @@ export function putUtf8(bytes: Uint8Array, at: number, content: Uint8Array): num
   return start + content.length;
 }
 
-/** Writes a string of JavaScript; ASCII up to 31 bytes is copied without an encoder. */
+/** Writes a string of JavaScript; short ASCII is copied without an encoder. */
 export function writeText(out: OutBuffer, text: string): void {
   out.reserve(HEADER_BYTES_MAX + text.length);
-  if (text.length < 0x20 && putShortAscii(out.bytes, out.length, text)) {
-    out.length += 1 + text.length;
+  const start = putStringHeader(out.bytes, out.length, text.length);
+  if (text.length <= COPIED_TEXT_MAX && putAscii(out.bytes, start, text)) {
+    out.length = start + text.length;
     return;
   }
   const content = TEXT_ENCODER.encode(text);
@@ -185,12 +188,11 @@ export function writeText(out: OutBuffer, text: string): void {
 }
 
 /** Returns false, with garbage after `at`, when `text` is not all ASCII. */
-function putShortAscii(bytes: Uint8Array, at: number, text: string): boolean {
-  bytes[at] = 0xa0 | text.length;
+function putAscii(bytes: Uint8Array, at: number, text: string): boolean {
   for (let index = 0; index < text.length; index += 1) {
     const unit = text.charCodeAt(index);
     if (unit >= 0x80) return false;
-    bytes[at + 1 + index] = unit;
+    bytes[at + index] = unit;
   }
   return true;
 }
