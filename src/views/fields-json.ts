@@ -4,13 +4,15 @@ import { hexOf } from './event-json.js';
 import { countAt } from './lock-json.js';
 import { textOrBytes } from './row-json.js';
 
-/** For flat fields only. Bytes that are not UTF-8 become null, with `NAME_base64` beside them. */
+/**
+ * Adds flat fields to `json`. Bytes that are not UTF-8 become null, with `NAME_base64` beside them.
+ */
 export function fieldsJson(
   fields: readonly FieldRow[],
   values: readonly unknown[],
   from = 0,
+  json: Record<string, unknown> = {},
 ): Record<string, unknown> {
-  const json: Record<string, unknown> = {};
   for (let at = 0; at < fields.length; at += 1) {
     const { json: name, type } = fields[at] as FieldRow;
     const value = values[from + at];

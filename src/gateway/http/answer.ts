@@ -10,6 +10,7 @@ import type { Headers, HttpCall } from './http-call.js';
 const JSON_TYPE = ['content-type', 'application/json'] as const;
 const NO_STORE = ['cache-control', 'no-store'] as const;
 const NO_SNIFF = ['x-content-type-options', 'nosniff'] as const;
+const NO_HEADERS: Headers = [];
 const UNAUTHORIZED = 401;
 const TOO_MANY = 429;
 const UNAVAILABLE = 503;
@@ -25,6 +26,9 @@ export interface NodeInfo {
   readonly leaderId: number;
 }
 
+/** The headers of every JSON answer, and the node information from which they were made. */
+let common = { nodeId: -1, leaderId: -1, headers: NO_HEADERS };
+
 export function nodeHeaders(node: NodeInfo): Headers {
   return [
     ['holdfast-node', String(node.nodeId)],
@@ -32,19 +36,28 @@ export function nodeHeaders(node: NodeInfo): Headers {
   ];
 }
 
+/** Returns the same objects until the leader changes, so that an engine can cache their text. */
+function jsonHeaders(node: NodeInfo): Headers {
+  const { nodeId, leaderId } = node;
+  if (nodeId !== common.nodeId || leaderId !== common.leaderId) {
+    common = { nodeId, leaderId, headers: [JSON_TYPE, NO_STORE, NO_SNIFF, ...nodeHeaders(node)] };
+  }
+  return common.headers;
+}
+
 export function answerJson(
   call: HttpCall,
   node: NodeInfo,
   status: number,
   body: Json,
-  more: Headers = [],
+  more: Headers = NO_HEADERS,
 ): void {
   if (call.isEventSource && isTemporary(status)) {
     const stream = retryStream(body);
     call.answer(200, [...stream.headers, NO_SNIFF, ...nodeHeaders(node)], stream.body);
     return;
   }
-  const headers = [JSON_TYPE, NO_STORE, NO_SNIFF, ...nodeHeaders(node), ...more];
+  const headers = more.length === 0 ? jsonHeaders(node) : [...jsonHeaders(node), ...more];
   const { drawnKey } = call;
   if (drawnKey === '') {
     call.answer(status, headers, JSON.stringify(body));

@@ -22,6 +22,8 @@ import type { HttpCall } from './http-call.js';
 /** The answer of a take-over asks for no further page of leases once it has this many. */
 const TAKE_OVER_LEASES_MAX = 10_000;
 
+const HELD = { held: true };
+
 /** The operation that an exchange forwards. */
 export interface ForwardedRequest {
   readonly route: Route;
@@ -152,7 +154,7 @@ export class Exchange implements Caller {
     if (route.command === Commands.SessionTakeOver) this.readLeases(reply, body, [], 0);
     else if (route.answer !== 'Grant') this.succeed(body);
     else if (reply.isReplay) this.checkHeld(body, reply.fields[0] as Uint8Array);
-    else this.succeed({ ...body, held: true });
+    else this.succeed(Object.assign(body, HELD));
   }
 
   private succeed(body: Json): void {
@@ -206,8 +208,8 @@ export class Exchange implements Caller {
   private noteSession(reply: Reply): void {
     if (reply.code !== ErrorCode.Ok) return;
     const { route, session } = this.forwarded;
-    const [id, secret] = reply.fields;
     if (route.id === 'session-open' && !reply.isReplay) {
+      const [id, secret] = reply.fields;
       this.upstream.noteAttached(hexOf(id), hexOf(secret));
     }
     if (route.id === 'session-close' && session !== null) {

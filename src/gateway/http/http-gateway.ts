@@ -18,7 +18,13 @@ import {
   answerOverloaded,
   type NodeInfo,
 } from './answer.js';
-import { BadParameter, readBody, readKnownMembers, type Values } from './api/requests.js';
+import {
+  BadParameter,
+  NO_VALUES,
+  readBody,
+  readKnownMembers,
+  type Values,
+} from './api/requests.js';
 import { pathParameter, type Route, WEBSOCKET_PATH } from './api/route.js';
 import { Authentication, type GatedReplica, type HttpCaller, tokenOf } from './authentication.js';
 import type { HttpServer, SocketListener } from './engines/engine.js';
@@ -78,7 +84,7 @@ export interface HttpGatewayOptions extends NodeRoutesOptions, OperationRoutesOp
 
 /** Orchestrators and scrapers use names that the operator may not know, so any Host will do. */
 const PROBES: ReadonlySet<string> = new Set(['/livez', '/readyz', '/metrics']);
-const NO_VALUES: Values = new Map();
+const JSON_TYPE = 'application/json';
 const WEBSOCKET_VERSION = '13';
 const WEBSOCKET_ADVICE = 'ask for a WebSocket; a proxy must pass Upgrade and Connection on';
 
@@ -144,6 +150,7 @@ export class HttpGateway {
   /** The request's path without the prefix; '' for the prefix itself. */
   private pathOf({ head: { path } }: HttpCall): string {
     const { prefix } = this.options;
+    if (prefix === '') return path;
     const isBelow = path.startsWith(prefix) && (path[prefix.length] ?? '/') === '/';
     return isBelow ? path.slice(prefix.length) : path;
   }
@@ -194,10 +201,12 @@ export class HttpGateway {
   /** Returns false after it has refused the call. */
   private isAllowed(call: HttpCall, path: string): boolean {
     const { host, origin } = call.head;
-    const hostRefusal = PROBES.has(path) ? '' : this.origins.hostRefusal(host);
+    let refusal = this.origins.hostRefusal(host);
+    if (refusal !== '' && PROBES.has(path)) refusal = '';
     // The dashboard's files are public. Without them a refusal would show as a blank page.
-    const isAsset = this.options.assets.has(path);
-    const refusal = hostRefusal || (isAsset ? '' : this.origins.originRefusal(origin, host));
+    if (refusal === '' && origin !== '' && !this.options.assets.has(path)) {
+      refusal = this.origins.originRefusal(origin, host);
+    }
     if (refusal !== '') answerError(call, this.nodeInfo(), ErrorCode.Forbidden, refusal);
     return refusal === '';
   }
@@ -303,10 +312,10 @@ export class HttpGateway {
 
 /** The parsed body, or a BadParameter. */
 function parseJson(body: Buffer): unknown {
-  // Decoding replaces invalid bytes with U+FFFD, which could make two request ids equal.
-  if (!isUtf8(body)) return new BadParameter('body', 'is not UTF-8');
   if (body.length === 0) return new BadParameter('body', 'is empty; send {} for no parameters');
-  const text = body.toString('utf8');
+  const text = body.toString();
+  // Decoding replaces invalid bytes with U+FFFD, which could make two request ids equal.
+  if (text.includes('\ufffd') && !isUtf8(body)) return new BadParameter('body', 'is not UTF-8');
   try {
     // RFC 8259 §8.1 allows a parser to ignore a byte order mark.
     return JSON.parse(text.startsWith('\ufeff') ? text.slice(1) : text);
@@ -316,5 +325,7 @@ function parseJson(body: Buffer): unknown {
 }
 
 function isJson({ head }: HttpCall): boolean {
-  return head.contentType.split(';')[0]?.trim().toLowerCase() === 'application/json';
+  const { contentType } = head;
+  if (contentType === JSON_TYPE) return true;
+  return contentType !== '' && contentType.split(';')[0]?.trim().toLowerCase() === JSON_TYPE;
 }

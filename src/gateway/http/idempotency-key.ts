@@ -20,6 +20,7 @@ const TOKEN_LENGTH_MIN = 20;
  */
 export function keyFault({ key, hasTwoKeys }: RequestHead, mayBeCut: boolean): string {
   if (hasTwoKeys) return 'the header was sent twice with different values; send one';
+  if (key === '') return '';
   if (!PRINTABLE.test(key)) return 'give printable ASCII, or any text as request_id in the body';
   if (!mayBeCut || key.length >= TOKEN_LENGTH_MIN || !DANGLING.test(key)) return '';
   return `'${key}' may have lost what is not ASCII at an end: put it in quotes, or give request_id`;

@@ -24,9 +24,9 @@ import {
   BadParameter,
   checkTogether,
   type Names,
-  readQuery,
   routeOperation,
   type Values,
+  withQuery,
 } from './api/requests.js';
 import { bytesOfHex } from './api/responses.js';
 import { HttpHeader, pathParameter, type Route } from './api/route.js';
@@ -97,12 +97,11 @@ export class OperationRoutes {
   }
 
   start(call: HttpCall, caller: HttpCaller, route: Route, subject: string, body: Values): void {
-    const query = readQuery(new URLSearchParams(call.head.query), route.query);
-    if (query instanceof BadParameter) {
-      answerBad(call, this.nodeInfo(), query.field, query.message);
+    const values = withQuery(body, call.head.query, route.query);
+    if (values instanceof BadParameter) {
+      answerBad(call, this.nodeInfo(), values.field, values.message);
       return;
     }
-    const values = query.size === 0 ? body : new Map([...query, ...body]);
     const fault = checkTogether(route, values);
     if (fault !== null) {
       answerBad(call, this.nodeInfo(), fault.field, fault.message);
@@ -199,7 +198,7 @@ export class OperationRoutes {
     const given = head.key !== '' ? head.key : values.get('request_id');
     if (route.isNamed && given === undefined) call.drawnKey = randomUUID();
     const key = String(given ?? call.drawnKey);
-    const keyBytes = Buffer.byteLength(key);
+    const keyBytes = given === undefined ? key.length : Buffer.byteLength(key);
     if (route.isNamed && (keyBytes === 0 || keyBytes > REQUEST_ID_BYTES_MAX)) {
       const message = `the key has ${keyBytes} bytes; give 1 to ${REQUEST_ID_BYTES_MAX}, or no key`;
       answerBad(call, this.nodeInfo(), 'request_id', message);

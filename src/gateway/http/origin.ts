@@ -23,6 +23,8 @@ function advice(value: string): string {
 export class OriginPolicy {
   private readonly hosts: ReadonlySet<string>;
   private readonly origins: ReadonlySet<string>;
+  /** Most requests repeat the Host of the one before, which then needs no parsing. */
+  private lastAllowedHost = '';
 
   /** @param names the values of --http-name: `NAME` or `NAME:PORT` */
   constructor(listenHost: string, names: readonly string[]) {
@@ -32,8 +34,12 @@ export class OriginPolicy {
 
   /** Why a Host header is refused, or ''. Browsers always send one, so its absence is allowed. */
   hostRefusal(header: string): string {
+    if (header === '' || header === this.lastAllowedHost) return '';
     const host = hostOf(header);
-    if (header === '' || net.isIP(host) !== 0 || this.hosts.has(host)) return '';
+    if (net.isIP(host) !== 0 || this.hosts.has(host)) {
+      this.lastAllowedHost = header;
+      return '';
+    }
     return `Host ${JSON.stringify(header)} is not allowed. Add it with ${advice(host)}`;
   }
 

@@ -1,6 +1,5 @@
 /**
- * Matches a path to a route, segment by segment. A `{parameter}` matches any non-empty segment and
- * is percent-decoded.
+ * Matches a path to a route. A `{parameter}` matches any non-empty segment and is percent-decoded.
  */
 
 import type { Route } from './api/route.js';
@@ -18,46 +17,51 @@ export interface Match {
 
 interface Pattern {
   readonly route: Route;
-  readonly segments: readonly string[];
-  /** Position of the `{parameter}` segment; -1 for none. */
-  readonly parameterAt: number;
+  readonly method: string;
+  /** The path up to its `{parameter}`, or all of it. */
+  readonly before: string;
+  /** The path after its `{parameter}`; null if it has none. */
+  readonly after: string | null;
 }
 
-function patternsBySize(): ReadonlyMap<number, readonly Pattern[]> {
-  const bySize = new Map<number, Pattern[]>();
+const NO_METHODS: readonly string[] = [];
+
+function slashesIn(path: string): number {
+  let count = 0;
+  for (let at = path.indexOf('/'); at >= 0; at = path.indexOf('/', at + 1)) count += 1;
+  return count;
+}
+
+function patternsBySlashes(): ReadonlyMap<number, readonly Pattern[]> {
+  const bySlashes = new Map<number, Pattern[]>();
   for (const route of ROUTES) {
-    const segments = route.path.split('/');
-    const parameterAt = segments.findIndex((segment) => segment.startsWith('{'));
-    const known = bySize.get(segments.length) ?? [];
-    bySize.set(segments.length, known);
-    known.push({ route, segments, parameterAt });
+    const [before = '', after = null] = route.path.split(/\{\w+\}/);
+    const slashes = slashesIn(route.path);
+    const known = bySlashes.get(slashes) ?? [];
+    bySlashes.set(slashes, known);
+    known.push({ route, method: route.method, before, after });
   }
-  return bySize;
+  return bySlashes;
 }
 
-const PATTERNS = patternsBySize();
+const PATTERNS = patternsBySlashes();
 
-function isMatch(pattern: Pattern, segments: readonly string[]): boolean {
-  for (let at = 0; at < segments.length; at += 1) {
-    const isParameter = at === pattern.parameterAt;
-    if (isParameter ? segments[at] === '' : segments[at] !== pattern.segments[at]) return false;
-  }
-  return true;
+/** The path has as many slashes as the pattern, so its parameter cannot contain one. */
+function isMatch({ before, after }: Pattern, path: string): boolean {
+  if (after === null) return path === before;
+  const hasParameter = path.length > before.length + after.length;
+  return hasParameter && path.startsWith(before) && path.endsWith(after);
 }
 
 export function matchRoute(method: string, path: string): Match {
-  const segments = path.split('/');
-  const allowed: string[] = [];
-  for (const pattern of PATTERNS.get(segments.length) ?? []) {
-    if (!isMatch(pattern, segments)) continue;
-    if (pattern.route.method !== method) {
-      allowed.push(pattern.route.method);
-      continue;
-    }
-    const text = pattern.parameterAt < 0 ? '' : (segments[pattern.parameterAt] ?? '');
-    const subject = decode(text);
-    return { route: pattern.route, subject: subject ?? '', allowed, isBroken: subject === null };
+  const patterns = PATTERNS.get(slashesIn(path)) ?? [];
+  for (const pattern of patterns) {
+    if (pattern.method !== method || !isMatch(pattern, path)) continue;
+    const { route, before, after } = pattern;
+    const subject = decode(path.slice(before.length, path.length - (after?.length ?? 0)));
+    return { route, subject: subject ?? '', allowed: NO_METHODS, isBroken: subject === null };
   }
+  const allowed = patterns.filter((each) => isMatch(each, path)).map((each) => each.method);
   return { route: null, subject: '', allowed, isBroken: false };
 }
 

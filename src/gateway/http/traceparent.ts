@@ -12,6 +12,7 @@ const SAMPLED = 0x01;
 
 /** Null when the header is absent, invalid, or of a trace that is not sampled. */
 export function sampledTraceId(header: string): Uint8Array | null {
+  if (header === '') return null;
   const [, version, traceId = '', parentId = '', flags = '', more] = FORM.exec(header) ?? [];
   if (version === undefined || version === 'ff') return null;
   if (version === '00' && more !== undefined) return null;

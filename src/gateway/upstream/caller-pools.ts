@@ -3,7 +3,7 @@
  * for one principal, so requests of different callers never share one.
  */
 
-import type { Identity } from '../../replica/connections/identity.js';
+import { type Identity, OPEN } from '../../replica/connections/identity.js';
 import { isBeyondShare } from '../../replica/quotas/share.js';
 import {
   HTTP_CALLER_IDLE_MS,
@@ -31,6 +31,8 @@ export class CallerPools {
   /** Unanswered requests: as last counted, plus those that were started since. */
   private readonly byTenant = new Map<string, number>();
   private total = 0;
+  /** The latest caller's key in `byTenant`. A new string would have to be hashed again. */
+  private last = { identity: OPEN, tenant: tenantKeyOf(OPEN) };
   private readonly sweeper = setInterval(
     () => this.closeIdle(HTTP_CALLER_IDLE_MS),
     HTTP_CALLER_IDLE_MS,
@@ -49,16 +51,12 @@ export class CallerPools {
 
   /** The pool for one more request. Null if the gateway, or the caller's share of it, is full. */
   take(caller: UpstreamCaller, identity: Identity, hasReserve: boolean): UpstreamPool | null {
-    const tenant = tenantKeyOf(identity);
+    if (identity !== this.last.identity) this.last = { identity, tenant: tenantKeyOf(identity) };
+    const { tenant } = this.last;
     const capacity = HTTP_CALLS_MAX + (hasReserve ? HTTP_CALLS_RESERVE : 0);
-    const isFull = (): boolean =>
-      identity.kind === 'open'
-        ? this.total >= capacity
-        : this.total >= capacity ||
-          isBeyondShare(this.byTenant.get(tenant) ?? 0, this.total, capacity);
-    if (isFull()) {
+    if (this.isFull(identity, tenant, capacity)) {
       this.recount();
-      if (isFull()) return null;
+      if (this.isFull(identity, tenant, capacity)) return null;
     }
     const entry = this.entryOf(caller);
     if (entry === null) return null;
@@ -73,6 +71,11 @@ export class CallerPools {
   close(): void {
     clearInterval(this.sweeper);
     for (const { pool } of this.entries.values()) pool.close();
+  }
+
+  private isFull({ kind }: Identity, tenant: string, capacity: number): boolean {
+    if (this.total >= capacity) return true;
+    return kind !== 'open' && isBeyondShare(this.byTenant.get(tenant) ?? 0, this.total, capacity);
   }
 
   private recount(): void {

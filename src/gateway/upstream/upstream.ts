@@ -27,10 +27,22 @@ export const NOBODY: Caller = { onReply: () => undefined, onLost: () => undefine
  * Contains a caller's exceptions, which must not break the replica's turn or a shared connection.
  */
 export function guarded(call: HttpCall, caller: Caller): Caller {
-  return {
-    onReply: (reply) => call.guard(() => caller.onReply(reply)),
-    onLost: (mayHaveTakenEffect) => call.guard(() => caller.onLost(mayHaveTakenEffect)),
-  };
+  return new GuardedCaller(call, caller);
+}
+
+class GuardedCaller implements Caller {
+  constructor(
+    private readonly call: HttpCall,
+    private readonly caller: Caller,
+  ) {}
+
+  onReply(reply: Reply): void {
+    this.call.guard(() => this.caller.onReply(reply));
+  }
+
+  onLost(mayHaveTakenEffect: boolean): void {
+    this.call.guard(() => this.caller.onLost(mayHaveTakenEffect));
+  }
 }
 
 export interface Waiting {

@@ -26,6 +26,8 @@ export class BadParameter {
   ) {}
 }
 
+export const NO_VALUES: Values = new Map();
+
 const UTF8 = new TextEncoder();
 const DIGITS = /^\d{1,16}$/;
 
@@ -35,7 +37,8 @@ export function readBody(body: unknown, parameters: readonly Parameter[]): Value
     return new BadParameter('body', 'is JSON, but not an object');
   }
   const values: Values = new Map();
-  for (const [name, value] of Object.entries(body)) {
+  for (const name of Object.keys(body)) {
+    const value = (body as Json)[name];
     const parameter = parameters.find((each) => each.name === name);
     if (parameter === undefined) return unknownName(name, parameters);
     if (value === null) continue;
@@ -69,6 +72,17 @@ export function readQuery(
     values.set(name, read);
   }
   return missing(values, parameters) ?? values;
+}
+
+/** The parameters of a query string together with those of the body, which take precedence. */
+export function withQuery(
+  body: Values,
+  query: string,
+  parameters: readonly Parameter[],
+): Values | BadParameter {
+  if (query === '') return missing(NO_VALUES, parameters) ?? body;
+  const values = readQuery(new URLSearchParams(query), parameters);
+  return values instanceof BadParameter ? values : new Map([...values, ...body]);
 }
 
 function unknownName(name: string, parameters: readonly Parameter[]): BadParameter {
@@ -182,16 +196,17 @@ export function routeOperation(
   if (command === undefined) throw new Error(`http: no operation for route ${id}`);
   const subject = command.fields.find(({ json }) => json === names.subjectName);
   if (subject !== undefined) fields[subject.key] = names.subject;
-  for (const { name, field } of route.method === 'POST' ? route.body : route.query) {
-    const value = values.get(name);
-    if (field === undefined || value === undefined) continue;
+  const parameters = route.method === 'POST' ? route.body : route.query;
+  for (const [name, value] of values) {
+    const field = parameters.find((each) => each.name === name)?.field;
+    if (field === undefined) continue;
     // False is the default, and a cluster below the field's feature level would refuse it.
     if (value === false && field.level >= FEATURE_LEVEL_UNFINISHED) continue;
     fields[field.key] = field.type === 'bytes' ? UTF8.encode(String(value)) : value;
   }
   // Whoever asks for a maximum hold knows that the lease ends then.
   if (command === Commands.Acquire && values.has('hold_ms_max')) fields['acceptsHoldMax'] ??= true;
-  if (isInventoryKind(id)) fields['kind'] = INVENTORY_KINDS[id];
+  if (command === Commands.Inventory && isInventoryKind(id)) fields['kind'] = INVENTORY_KINDS[id];
   const { key: request, session, trace } = names;
   return operationOf(command, fields, { request, session, trace });
 }
@@ -206,7 +221,8 @@ export function askedOptions(
   if (command === Commands.Downgrade) return { mode: 'shared' };
   if (command !== Commands.Acquire) return undefined;
   const mode = Number(values.get('mode') ?? Mode.Exclusive);
-  const names = [subject, ...((values.get('more_names') ?? []) as string[])];
+  const more = values.get('more_names') as string[] | undefined;
+  const names = more === undefined ? [subject] : [subject, ...more];
   const options = { mode: MODE_NAMES[mode], names };
   if (mode !== Mode.Semaphore) return options;
   return { ...options, permits: values.get('permits') ?? 1, capacity: values.get('capacity') };

@@ -57,8 +57,9 @@ function flatJson(
   reply: Reply,
   values = reply.fields,
   from = 0,
+  json: Record<string, unknown> = {},
 ): Json {
-  const json = fieldsJson(fields, values, from);
+  fieldsJson(fields, values, from, json);
   if ('ttl_ms' in json && !reply.isReplay) {
     const nowMs = Math.max(0, reply.clusterTimeMs);
     json['expires_in_ms'] = Math.max(0, Number(json['expires_at']) - nowMs);
@@ -78,7 +79,8 @@ function flatAnswer(route: Route, command: CommandRow, reply: Reply, asked: Aske
   if (echoed !== '')
     json[echoed] = asked.leaseId !== '' && echoed === 'lease_id' ? asked.leaseId : asked.subject;
   if (route.confirms !== undefined) json[route.confirms] = true;
-  Object.assign(json, flatJson(command.replyFields, reply), asked.more);
+  flatJson(command.replyFields, reply, reply.fields, 0, json);
+  if (asked.more !== undefined) Object.assign(json, asked.more);
   json['cluster_time'] = reply.clusterTimeMs;
   if (mayBeReplay(command)) json['replay'] = reply.isReplay;
   if (route.isNamed) json['request_id'] = asked.key;
@@ -194,7 +196,7 @@ const STRUCTURED: Readonly<Record<string, (reply: Reply, asked: Asked) => Json>>
 /** The JSON of a successful reply. */
 export function answerOf(route: Route, reply: Reply, asked: Asked): Json {
   const { id, command } = route;
-  if (isInventoryKind(id)) return inventoryPageOf(id, reply);
+  if (command === Commands.Inventory && isInventoryKind(id)) return inventoryPageOf(id, reply);
   const structured = STRUCTURED[id];
   if (structured !== undefined) return structured(reply, asked);
   if (command === undefined) throw new Error(`http: no answer for route ${id}`);

@@ -68,9 +68,16 @@ const SESSION_ID = optionalParameter(
 );
 const REQUEST_ID = optionalParameter('request_id', 'text', 'an alternative to Idempotency-Key');
 
-/** The name of the parameter in a path; '' for none. */
+const PATH_PARAMETERS = new Map<string, string>();
+
+/** The name of the parameter in the path of a route; '' for none. */
 export function pathParameter(path: string): string {
-  return /\{(\w+)\}/.exec(path)?.[1] ?? '';
+  let name = PATH_PARAMETERS.get(path);
+  if (name === undefined) {
+    name = /\{(\w+)\}/.exec(path)?.[1] ?? '';
+    PATH_PARAMETERS.set(path, name);
+  }
+  return name;
 }
 
 export function parameterOf(field: FieldRow): Parameter {
