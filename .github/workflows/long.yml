@@ -21,12 +21,14 @@ jobs:
         script:
           - test:long
           - test:long -- drills
+          - test -- --io-threads 2 cluster
           - acceptance
           - sim -- --seeds 1000
           - sim -- --client --seeds 3000
           - sim -- --primitives --seeds 5000
           - sim -- --planted
           - chaos -- --minutes 10
+          - chaos -- --minutes 10 --io-threads 2
           - guards -- --minutes 10
           - retries -- --operations 10000000 --clients 1000
           - audit-soak -- --minutes 10

@@ -6,6 +6,9 @@ import { CONNECTIONS_MAX } from '../replica/limits.js';
 export const HTTP_BODY_BYTES_MAX = 64 * 1_024;
 /** A request that has not arrived completely after this long gets status 408. */
 export const HTTP_RECEIVE_MS_MAX = 60_000;
+/** The fast path takes a request of this size, and waits this long for its body. */
+export const HTTP_SIMPLE_BYTES_MAX = 8 * 1_024;
+export const HTTP_SIMPLE_WAIT_MS = 100;
 /** Pipelined requests that wait on one connection. Further ones: OVERLOADED. */
 export const HTTP_PIPELINED_MAX = 1_024;
 /** Connections of the node:http engine. Full: the new one is closed. */

@@ -1,21 +1,20 @@
 /**
- * Admits the connections of one port: bounds their number, tells TLS from plain text by the first
- * byte, and passes each on with its origin.
+ * Admits the connections of one port: bounds their number, gives them to I/O threads, awaits
+ * their TLS handshakes, and passes each on with its origin.
  *
  * A connection is unproven until its protocol calls `prove`. When the port is full an unproven one
  * makes room, so callers without credentials cannot crowd out those that have some.
  */
 import type { Socket } from 'node:net';
-import type { Duplex } from 'node:stream';
 import { assert } from '../collections/assert.js';
+import type { ByteSocket } from './byte-socket.js';
 import { LateFarewells } from './late-farewells.js';
 import { CLOSE_LINGER_MS, TLS_HANDSHAKE_MS_MAX } from './limits.js';
 import type { OpenPort, PortName, PortPolicy, Refusal } from './port-policy.js';
 import { addressOf, originOf, type SocketOrigin, setOrigin } from './socket-origin.js';
+import type { IoThreads } from './threads/io-threads.js';
 import { TlsHandshakes } from './tls/tls-handshakes.js';
 
-/** The first byte of a TLS handshake record. No frame and no HTTP request begins with it. */
-const TLS_FIRST_BYTE = 0x16;
 /** An address with this many unproven connections makes room itself, instead of the others. */
 const UNPROVEN_OWN_MIN = 8;
 /** A connection that is no longer allowed has this long to receive the replies under way. */
@@ -32,13 +31,15 @@ export interface AcceptorOptions {
   readonly handshakeMs?: number;
   /** True if the protocol gets plain text even while TLS is required, and refuses it itself. */
   readonly screensPlainText?: boolean;
-  serve(socket: Socket): void;
+  /** Without threads, every socket that is served is a net.Socket. */
+  readonly threads?: IoThreads | null;
+  serve(socket: ByteSocket): void;
   /** The last bytes for a refused caller, in the port's protocol. */
   farewell(refusal: ToldRefusal, head?: string): Uint8Array | string;
   /** True if the farewell of a connection beyond a bound needs the head of its HTTP request. */
   readonly readsHead?: boolean;
   /** A served connection will be closed shortly, because TLS has become required. */
-  onPlainTextEnded?(socket: Socket): void;
+  onPlainTextEnded?(socket: ByteSocket): void;
 }
 
 /** The connections of one source address. */
@@ -49,8 +50,8 @@ interface Source {
 }
 
 interface Accepted {
-  /** The TCP socket, and after a handshake the TLS socket. */
-  socket: Socket;
+  /** The TCP socket, and later the TLS socket or the socket on an I/O thread. */
+  socket: ByteSocket;
   readonly source: Source;
   isServed: boolean;
   timer: NodeJS.Timeout | undefined;
@@ -61,7 +62,7 @@ function first<Item>(items: ReadonlySet<Item>): Item | undefined {
 }
 
 export class Acceptor implements OpenPort {
-  private readonly accepted = new Map<Duplex, Accepted>();
+  private readonly accepted = new Map<ByteSocket, Accepted>();
   /** Oldest first. */
   private readonly unproven = new Set<Accepted>();
   private readonly sources = new Map<string, Source>();
@@ -70,13 +71,11 @@ export class Acceptor implements OpenPort {
 
   constructor(private readonly options: AcceptorOptions) {
     const { policy, port } = options;
-    this.handshakes = new TlsHandshakes(policy, {
+    this.handshakes = new TlsHandshakes(() => policy.certificate?.pem, {
+      onPlainText: (raw) => this.onPlainText(raw),
       onSecure: (raw, socket, origin, fault) => this.onSecure(raw, socket, origin, fault),
       onCrowded: (oldest) => this.drop(oldest, 'evicted'),
-      onFailed: (address, code) => {
-        const refusal = code === 'ECONNRESET' ? 'tls_abandoned' : 'tls_handshake';
-        policy.onRefused(port, refusal, address, code);
-      },
+      onFailed: (refusal, address, code) => policy.onRefused(port, refusal, address, code),
     });
     policy.addPort(this);
   }
@@ -93,35 +92,29 @@ export class Acceptor implements OpenPort {
   accept(socket: Socket): void {
     // 'close' follows every error.
     socket.on('error', () => undefined);
-    const entry = this.admit(socket, this.options.port !== 'peer');
-    if (entry === null) return;
-    if (this.options.policy.certificate === null) {
-      this.onPlainText(entry);
+    const { port, policy, threads, handshakeMs = TLS_HANDSHAKE_MS_MAX } = this.options;
+    const source = this.admit(socket, port !== 'peer');
+    if (source === null) return;
+    const moved = threads?.take(socket, port) ?? null;
+    const entry = this.track(moved ?? socket, source);
+    if (policy.certificate === null) {
+      this.onPlainText(entry.socket);
       return;
     }
-    const { handshakeMs = TLS_HANDSHAKE_MS_MAX } = this.options;
     entry.timer = setTimeout(() => this.drop(entry.socket, 'timeout'), handshakeMs);
-    socket.once('readable', () => {
-      const bytes: Buffer | null = socket.read();
-      if (bytes === null) {
-        socket.destroy();
-        return;
-      }
-      socket.unshift(bytes);
-      if (bytes[0] === TLS_FIRST_BYTE) this.handshakes.add(socket);
-      // The stream leaves its 'readable' mode only on the next tick.
-      else process.nextTick(() => this.onPlainText(entry));
-    });
+    if (moved === null) this.handshakes.add(socket);
+    moved?.on('plainText', () => this.onPlainText(moved));
+    moved?.on('secure', (origin, fault) => this.onSecure(moved, moved, origin, fault));
   }
 
   /** Serves a connection that another port has accepted and released. */
   adopt(socket: Socket): void {
-    const entry = this.admit(socket, false);
-    if (entry !== null) this.serve(entry);
+    const source = this.admit(socket, false);
+    if (source !== null) this.serve(this.track(socket, source));
   }
 
   /** Stops tracking a connection. */
-  release(socket: Duplex): void {
+  release(socket: ByteSocket): void {
     const entry = this.accepted.get(socket);
     if (entry === undefined) return;
     const { source } = entry;
@@ -134,20 +127,20 @@ export class Acceptor implements OpenPort {
   }
 
   /** The caller has shown that it may use the port, so its connection keeps its place. */
-  prove(socket: Duplex): void {
+  prove(socket: ByteSocket): void {
     const entry = this.accepted.get(socket);
     if (entry !== undefined && this.unproven.delete(entry)) entry.source.unproven.delete(entry);
   }
 
   /** Closes a connection at once, and counts it as refused. */
-  drop(socket: Duplex, refusal: Refusal): void {
+  drop(socket: ByteSocket, refusal: Refusal): void {
     this.count(socket, refusal);
     this.release(socket);
     socket.destroy();
   }
 
   /** Counts and logs a refusal that the protocol carries out itself. */
-  count(socket: Duplex, refusal: Refusal, detail?: string): void {
+  count(socket: ByteSocket, refusal: Refusal, detail?: string): void {
     const address = this.accepted.get(socket)?.source.address ?? addressOf(socket);
     this.options.policy.onRefused(this.options.port, refusal, address, detail);
   }
@@ -176,7 +169,7 @@ export class Acceptor implements OpenPort {
   }
 
   /** Null after it has refused the connection. */
-  private admit(socket: Socket, isAddressBounded: boolean): Accepted | null {
+  private admit(socket: Socket, isAddressBounded: boolean): Source | null {
     const { policy, connectionsMax } = this.options;
     const address = addressOf(socket);
     const known = this.sources.get(address);
@@ -189,11 +182,14 @@ export class Acceptor implements OpenPort {
       if (victim === undefined) return this.turnAway(socket, 'full');
       this.drop(victim.socket, 'evicted');
     }
-    const source = known ?? { address, count: 0, unproven: new Set<Accepted>() };
+    return known ?? { address, count: 0, unproven: new Set<Accepted>() };
+  }
+
+  private track(socket: ByteSocket, source: Source): Accepted {
     const entry: Accepted = { socket, source, isServed: false, timer: undefined };
     source.count += 1;
     source.unproven.add(entry);
-    this.sources.set(address, source);
+    this.sources.set(source.address, source);
     this.unproven.add(entry);
     this.accepted.set(socket, entry);
     socket.once('close', () => this.release(entry.socket));
@@ -214,14 +210,15 @@ export class Acceptor implements OpenPort {
     return null;
   }
 
-  private onPlainText(entry: Accepted): void {
+  private onPlainText(socket: ByteSocket): void {
     const { policy, screensPlainText = false } = this.options;
-    if (entry.socket.destroyed) return;
+    const entry = this.accepted.get(socket);
+    if (entry === undefined || socket.destroyed) return;
     if (policy.isTlsRequired && !screensPlainText) this.refuse(entry, 'plain_text');
     else this.serve(entry);
   }
 
-  private onSecure(raw: Socket, socket: Socket, origin: SocketOrigin, fault: string): void {
+  private onSecure(raw: ByteSocket, socket: ByteSocket, origin: SocketOrigin, fault: string): void {
     const entry = this.accepted.get(raw);
     if (entry === undefined) {
       socket.destroy();
@@ -230,7 +227,8 @@ export class Acceptor implements OpenPort {
     this.accepted.delete(raw);
     this.accepted.set(socket, entry);
     entry.socket = socket;
-    setOrigin(socket, origin);
+    const isMember = origin.nodeId !== 0 && this.options.policy.isMember(origin.nodeId);
+    setOrigin(socket, { ...origin, isMember });
     if (fault === '') this.serve(entry);
     else this.refuse(entry, 'certificate', fault);
   }
@@ -249,6 +247,8 @@ export class Acceptor implements OpenPort {
     this.count(socket, refusal, detail);
     clearTimeout(entry.timer);
     entry.timer = setTimeout(() => socket.destroy(), CLOSE_LINGER_MS);
-    socket.end(this.options.farewell(refusal)).resume();
+    socket.write(this.options.farewell(refusal));
+    socket.end();
+    socket.resume();
   }
 }

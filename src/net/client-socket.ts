@@ -2,7 +2,7 @@
  * One accepted client socket. It splits the incoming bytes into frames, writes the replies, and
  * applies back-pressure in both directions.
  */
-import type { Socket } from 'node:net';
+
 import { Connection } from '../replica/connections/connection.js';
 import { CONNECTION_OUT_BYTES_MAX } from '../replica/limits.js';
 import type { Transport } from '../replica/ports.js';
@@ -11,6 +11,7 @@ import { FRAME_HEADER_BYTES, frameBytesAt } from '../wire/client/frame.js';
 import { FrameAssembler } from '../wire/client/frame-assembler.js';
 import { encodeRefusal } from '../wire/client/reply.js';
 import { INVALID, u32At } from '../wire/msgpack/reader.js';
+import type { ByteSocket } from './byte-socket.js';
 import { originOf } from './socket-origin.js';
 import { writeOut } from './socket-writer.js';
 
@@ -51,7 +52,7 @@ export class ClientSocket implements Transport {
   constructor(
     id: number,
     principal: number,
-    private readonly socket: Socket,
+    private readonly socket: ByteSocket,
     private readonly handlers: ConnectionHandlers,
   ) {
     this.connection = new Connection(id, principal, this, socket.remoteAddress ?? '');

@@ -17,7 +17,7 @@ export const EARLY_FRAMES_MAX = 32;
 export const EARLY_FRAME_BYTES = 4_096;
 /** The time from accepting a connection to the end of its TLS handshake. */
 export const TLS_HANDSHAKE_MS_MAX = 10_000;
-/** Unfinished TLS handshakes on one port. Full: an older one is closed. */
+/** Unfinished TLS handshakes on one port and thread. Full: an older one is closed. */
 export const TLS_HANDSHAKES_MAX = 512;
 /** TLS handshakes that one port starts between two turns, since each takes about 1 ms of CPU. */
 export const TLS_HANDSHAKES_PER_TURN = 4;
@@ -25,6 +25,17 @@ export const TLS_HANDSHAKES_PER_TURN = 4;
 export const CLOSE_LINGER_MS = 2_000;
 /** An idle connection is probed by TCP after this long: half-open ones go away. */
 export const KEEPALIVE_MS = 30_000;
+
+/** The most I/O threads that a node may be given. */
+export const IO_THREADS_MAX = 16;
+/** Connections of one I/O thread. Full: the new one stays on the main thread. */
+export const IO_SLOTS = 65_536;
+/** Each of the two rings of an I/O thread, a power of two. Full: reading or writing waits. */
+export const IO_RING_BYTES = 256 * 1_024;
+/** The bytes of one record in a ring. Longer data takes several. */
+export const RECORD_BYTES_MAX = 64 * 1_024;
+/** An I/O thread that makes no room in its full ring for this long has failed. */
+export const IO_STALL_MS_MAX = 5_000;
 
 /** Bytes queued for one peer. Past it messages are dropped; raft sends again. */
 export const PEER_OUT_BYTES_MAX = 32 << 20;
@@ -47,3 +58,4 @@ assertLimit(
   SNAPSHOT_ANSWER_MS_MAX < SNAPSHOT_PINNED_MS,
   'a snapshot is not replaced under a node that still fetches it',
 );
+assertLimit(3 * RECORD_BYTES_MAX <= IO_RING_BYTES, 'an empty ring takes a record and padding');

@@ -11,6 +11,7 @@ import { beginFrame, endFrame } from '../wire/client/frame.js';
 import { encodeRefusal } from '../wire/client/reply.js';
 import { OutBuffer } from '../wire/msgpack/out-buffer.js';
 import { Acceptor, type ToldRefusal } from './acceptor.js';
+import type { ByteSocket } from './byte-socket.js';
 import { ClientSocket, type ConnectionHandlers } from './client-socket.js';
 import {
   CLOSE_LINGER_MS,
@@ -21,6 +22,7 @@ import {
   UNREAD_MS_MAX,
 } from './limits.js';
 import { OPEN_POLICY, type PortPolicy } from './port-policy.js';
+import type { IoThreads } from './threads/io-threads.js';
 
 const BACKLOG = 1_024;
 const SWEEPS_A_TIMEOUT = 8;
@@ -49,14 +51,15 @@ export interface TcpServerOptions {
   /** Default CONNECTIONS_MAX. */
   readonly connectionsMax?: number;
   readonly policy?: PortPolicy;
+  readonly threads?: IoThreads | null;
 }
 
 export class TcpServer {
   private readonly server: net.Server;
   private readonly acceptor: Acceptor;
-  private readonly sockets = new Map<net.Socket, ClientSocket>();
+  private readonly sockets = new Map<ByteSocket, ClientSocket>();
   /** Those that hold a large incomplete frame before their handshake, oldest first. */
-  private readonly earlyFrames = new Set<net.Socket>();
+  private readonly earlyFrames = new Set<ByteSocket>();
   private readonly frameTimeoutMs: number;
   private sweepTimer: NodeJS.Timeout | null = null;
   private lastId = 0;
@@ -67,6 +70,7 @@ export class TcpServer {
       port: 'client',
       policy: options.policy ?? OPEN_POLICY,
       connectionsMax: options.connectionsMax ?? CONNECTIONS_MAX,
+      threads: options.threads ?? null,
       serve: (socket) => this.open(socket),
       farewell: noticeFrame,
       onPlainTextEnded: (socket) => this.sockets.get(socket)?.closeWith(...NOTICES.plain_text),
@@ -102,7 +106,7 @@ export class TcpServer {
     for (const client of this.sockets.values()) client.close();
     const linger = setTimeout(() => this.destroyAll(), CLOSE_LINGER_MS);
     await isClosed;
-    // net.Server does not count sockets from the peer port, and releases its own a tick early.
+    // net.Server counts only the sockets that it still has, and releases them a tick early.
     while (this.sockets.size > 0) await delay(1);
     clearTimeout(linger);
     if (this.sweepTimer !== null) clearInterval(this.sweepTimer);
@@ -117,7 +121,7 @@ export class TcpServer {
     this.acceptor.adopt(socket);
   }
 
-  private open(socket: net.Socket): void {
+  private open(socket: ByteSocket): void {
     this.lastId += 1;
     const { handlers, principal } = this.options;
     const client = new ClientSocket(this.lastId, principal, socket, handlers);
@@ -139,7 +143,7 @@ export class TcpServer {
     watchHandshake();
   }
 
-  private addEarlyFrame(socket: net.Socket): void {
+  private addEarlyFrame(socket: ByteSocket): void {
     this.earlyFrames.add(socket);
     for (const oldest of this.earlyFrames) {
       if (this.earlyFrames.size <= EARLY_FRAMES_MAX) break;

@@ -10,6 +10,7 @@ import { chooseEngine } from '../gateway/http/engines/choose-engine.js';
 import type { HttpEngine } from '../gateway/http/engines/engine.js';
 import { withPolicy } from '../gateway/http/engines/refusals.js';
 import type { PortPolicy } from '../net/port-policy.js';
+import type { IoThreads } from '../net/threads/io-threads.js';
 import type { Logger } from '../observe/logger.js';
 import type { ServeOptions } from './serve-options.js';
 
@@ -30,6 +31,7 @@ export async function openHttpEngine(
   options: ServeOptions,
   policy: PortPolicy,
   logger: Logger,
+  threads: IoThreads | null,
 ): Promise<HttpEngine | null> {
   if (options.http === null) return null;
   const lack = options.httpEngine === 'node' ? '' : lackOfUws(options);
@@ -44,7 +46,7 @@ export async function openHttpEngine(
   if (engine.name === 'uws' && uwsProblem !== '') {
     logger.warn({}, `${uwsProblem}${engine.cutsHeaderValues ? KEY_WARNING : ''}`);
   }
-  return withPolicy(engine, policy, options.httpPrefix);
+  return withPolicy(engine, policy, options.httpPrefix, threads);
 }
 
 /** The values of --http-name, and the hosts under which this node is a member. */

@@ -15,9 +15,10 @@ import { LogError } from '../storage/log/log-error.js';
 import { killProcess } from '../storage/log/watchdog.js';
 import { formatEndpoint } from '../wire/client/transport.js';
 import { BootstrapRefused } from './bootstrap/bootstrap.js';
+import { IoThreadsUnavailable } from './io-threads.js';
 import { SecurityRefused } from './security/security-record.js';
 import { optionWarnings, type ServeOptions } from './serve-options.js';
-import { type RunningNode, startNode } from './start-node.js';
+import { type NodeEvents, type RunningNode, startNode } from './start-node.js';
 
 /** The process is killed if a graceful shutdown takes longer. */
 export const SHUTDOWN_MS_MAX = 8_000;
@@ -38,20 +39,28 @@ const INLINING_FLAG = '--max-inlined-bytecode-size-cumulative=1800';
  */
 const OWN_THREAD_FLAG = '--no-concurrent-recompilation';
 
+const REMOVED = 'the other members have removed this node: it can be deleted, with its folder';
 const STOP_SIGNALS = ['SIGTERM', 'SIGINT', 'SIGHUP'] as const;
 
 /** Errors whose message says what an operator must do. */
-const REFUSALS = [BootstrapRefused, EngineUnavailable, BadCertificate, SecurityRefused];
+const REFUSALS = [
+  BootstrapRefused,
+  EngineUnavailable,
+  IoThreadsUnavailable,
+  BadCertificate,
+  SecurityRefused,
+];
 /** Errors of listen() that an operator can fix. */
 const ADDRESS_ERRORS = new Set(['EADDRINUSE', 'EADDRNOTAVAIL', 'EACCES', 'ENOTFOUND']);
 /** Errors of openLog that say the disk's contents are damaged. */
 const DISK_ERRORS = new Set(['STATE_CORRUPT', 'LOG_CORRUPT', 'KEYS_DAMAGED']);
 
-/** Records the first reason to stop: a signal, the end of standard input, or a removal. */
+/** Records the first reason to stop: a signal, the end of standard input, a removal or a fault. */
 class StopRequest {
   private readonly controller = new AbortController();
   readonly signal = this.controller.signal;
   reason = '';
+  end: ServeEnd = 'stopped';
   private readonly onStdinEnd = (): void => this.stop('standard input ended');
 
   constructor(private readonly isStdinWatched: boolean) {
@@ -61,9 +70,10 @@ class StopRequest {
     process.stdin.resume();
   }
 
-  stop(reason: string): void {
+  stop(reason: string, end: ServeEnd = 'stopped'): void {
     if (this.signal.aborted) return;
     this.reason = reason;
+    this.end = end;
     this.controller.abort(new Error(`stop requested: ${reason}`));
   }
 
@@ -98,15 +108,13 @@ export async function serve(
   for (const warning of [...warnings, ...optionWarnings(options)]) logger.warn({}, warning);
   const stopRequest = new StopRequest(options.untilStdinEnds);
   let node: RunningNode;
-  let wasRemoved = false;
-  const onRemoved = (): void => {
-    wasRemoved = true;
-    stopRequest.stop(
-      'the other members have removed this node: it can be deleted, with its folder',
-    );
+  const events: NodeEvents = {
+    onRemoved: () => stopRequest.stop(REMOVED, 'refused'),
+    // An I/O thread has no replicated state, so the node can still hand leadership over.
+    onThreadFailure: (reason) => stopRequest.stop(`an I/O thread has failed: ${reason}`, 'fault'),
   };
   try {
-    node = await startNode(options, logger, stopRequest.signal, onRemoved, names);
+    node = await startNode(options, logger, stopRequest.signal, events, names);
   } catch (error) {
     stopRequest.close();
     return explainStart(error, logger, stopRequest);
@@ -114,7 +122,7 @@ export async function serve(
   logger.info(servingFields(options, node), 'serving');
   setFlagsFromString(OWN_THREAD_FLAG);
   await stopRequest.stopped;
-  if (wasRemoved) logger.fatal({}, stopRequest.reason);
+  if (stopRequest.end !== 'stopped') logger.fatal({}, stopRequest.reason);
   else logger.info({ reason: stopRequest.reason }, 'stopping');
   const deadline = setTimeout(() => {
     logger.error({ afterMs: SHUTDOWN_MS_MAX }, 'stopping took too long; killing the process');
@@ -124,7 +132,7 @@ export async function serve(
   clearTimeout(deadline);
   stopRequest.close();
   logger.info({}, 'stopped');
-  return wasRemoved ? 'refused' : 'stopped';
+  return stopRequest.end;
 }
 
 function logFields(options: ServeOptions): Record<string, unknown> {
@@ -148,7 +156,7 @@ function servingFields(options: ServeOptions, node: RunningNode): Record<string,
 function explainStart(error: unknown, logger: Logger, stopRequest: StopRequest): ServeEnd {
   if (stopRequest.signal.aborted) {
     logger.info({ reason: stopRequest.reason }, 'stopped before serving');
-    return 'stopped';
+    return stopRequest.end;
   }
   if (REFUSALS.some((kind) => error instanceof kind)) {
     logger.fatal({}, (error as Error).message);

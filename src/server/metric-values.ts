@@ -36,6 +36,8 @@ export interface NodeReadings {
   readonly silencesMs: ReadonlyMap<number, number>;
   readonly version: string;
   readonly notesDropped: number;
+  /** The connections of each I/O thread. */
+  readonly threadConnections: readonly number[];
   /** One zone has more than half of the voters. */
   readonly hasZoneMajority: boolean;
   readonly transport: TransportReadings;
@@ -185,6 +187,9 @@ const NODE_METRICS: readonly Family<NodeReadings & { pendingAgeMs: number; statu
     'holdfast_history_bytes',
     'Disk space used by the audit history.',
     (node) => node.historyBytes,
+  ),
+  gauge('holdfast_io_thread_connections', 'Client connections on each I/O thread.', (node) =>
+    node.threadConnections.map((value, at) => ({ labels: { thread: String(at + 1) }, value })),
   ),
   gauge('holdfast_zone_majority', '1 while one zone holds a majority of the voters.', (node) =>
     Number(node.hasZoneMajority),

@@ -16,6 +16,7 @@ import type { ConnectionHandlers } from '../net/client-socket.js';
 import type { PeerServer } from '../net/peers/peer-server.js';
 import { originOf, setOrigin } from '../net/socket-origin.js';
 import { TcpServer } from '../net/tcp-server.js';
+import type { IoThreads } from '../net/threads/io-threads.js';
 import type { Logger } from '../observe/logger.js';
 import { Metrics } from '../observe/metrics.js';
 import type { NewestMembers } from '../replica/base/membership-view.js';
@@ -71,6 +72,7 @@ export interface NodeDependencies {
   readonly spans: SpanExport | null;
   /** Null for a node without an HTTP port. */
   readonly engine: HttpEngine | null;
+  readonly threads: IoThreads | null;
   readonly security: TransportSecurity;
   readonly logger: Logger;
   /** Called when this node learns that it was removed from the cluster. */
@@ -91,6 +93,7 @@ export class Node {
   private readonly turn = new TurnScheduler(() => this.runTurn());
   private readonly peers: NodePeers;
   private readonly clients: TcpServer;
+  private readonly threads: IoThreads | null;
   private readonly history: NodeHistory;
   private readonly snapshots: NodeSnapshots;
   private readonly scrub: NodeScrub;
@@ -182,7 +185,8 @@ export class Node {
     const asked = traced === null ? this.replica : new TracedReplica(this.replica, traced);
     const handlers = handlersOf(asked, traced);
     const port = { ...options.client, principal: PRINCIPAL_BUILT_IN, policy: security };
-    this.clients = new TcpServer({ ...port, handlers });
+    this.threads = dependencies.threads;
+    this.clients = new TcpServer({ ...port, handlers, threads: this.threads });
     this.scrub = this.openScrub(options, logger);
     this.gateway = this.openGateway(options, dependencies, asked, handlers);
   }
@@ -291,6 +295,7 @@ export class Node {
       silencesMs: contacts.silencesMs(),
       version,
       notesDropped: this.callers.notesDropped,
+      threadConnections: this.threads?.connectionCounts ?? [],
       hasZoneMajority: peers.zones.majority !== null,
       scrub: scrub.status,
       encryption: this.encryption,

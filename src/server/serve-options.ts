@@ -36,6 +36,8 @@ export const CONNECTIONS_PER_ADDRESS_MAX: number = HTTP_CONNECTIONS_MAX;
 export interface ServeOptions extends NodeAddresses {
   /** The data directory; created if missing. */
   readonly dataDirectory: string;
+  /** The threads that read and write client sockets; with 0 the main thread does. */
+  readonly ioThreads: 'auto' | number;
   readonly httpEngine: 'auto' | 'uws' | 'node';
   /** `NAME` or `NAME:PORT`: allowed in Host and Origin, beside addresses and localhost. */
   readonly httpNames: readonly string[];

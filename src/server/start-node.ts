@@ -19,6 +19,7 @@ import {
 } from './bootstrap/standalone.js';
 import { CleanupStack } from './cleanup-stack.js';
 import { openHttpEngine } from './http-engine.js';
+import { openIoThreads } from './io-threads.js';
 import { drawSeeds, Node } from './node.js';
 import { TransportSecurity } from './security/transport-security.js';
 import type { ServeOptions } from './serve-options.js';
@@ -36,16 +37,22 @@ export interface RunningNode {
   close(): Promise<void>;
 }
 
+/** The reasons for which a node asks to be stopped. */
+export interface NodeEvents {
+  onRemoved(): void;
+  onThreadFailure(reason: string): void;
+}
+
 /**
  * Starts a node and resolves when it serves clients. Rejects with LogError, BootstrapRefused,
- * BadCertificate, SecurityRefused, EngineUnavailable, a listen error or the reason of `stop`,
- * after closing what it had opened.
+ * BadCertificate, SecurityRefused, EngineUnavailable, IoThreadsUnavailable, a listen error or
+ * the reason of `stop`, after closing what it had opened.
  */
 export async function startNode(
   options: ServeOptions,
   logger: Logger,
   stop: AbortSignal,
-  onRemoved: () => void,
+  { onRemoved, onThreadFailure }: NodeEvents,
   names: NameRedaction | null,
 ): Promise<RunningNode> {
   const cleanup = new CleanupStack();
@@ -55,7 +62,9 @@ export async function startNode(
     const misplaced = misplacedDataIn(options.dataDirectory);
     if (misplaced !== '') throw new BootstrapRefused(misplaced);
     checkStandaloneDirectory(options);
-    const chosen = await openHttpEngine(options, security, logger);
+    const threads = await openIoThreads(options.ioThreads, security, logger, onThreadFailure);
+    cleanup.add(() => threads?.close());
+    const chosen = await openHttpEngine(options, security, logger, threads);
     const probes = chosen && options.http && new StartupPort(chosen, options.http, options);
     cleanup.add(() => probes?.close());
     // If the port is taken because this node runs already, the log's lock says so more clearly.
@@ -87,7 +96,8 @@ export async function startNode(
     if (spans !== null) cleanup.add(() => spans.close());
     const engine = probes?.engine ?? null;
     const made = { opened, record, server, start, spans, engine, security, logger, onRemoved };
-    const node = new Node(options, made);
+    await threads?.started();
+    const node = new Node(options, { ...made, threads });
     current.read = () => node.currentRecord(record);
     cleanup.add(() => node.close());
     checkStandaloneMembers(options, node.memberIds);

@@ -12,6 +12,7 @@ const { values } = parseArgs({
     seed: { type: 'string', default: String(Date.now() % 1_000_000) },
     'paused-clients': { type: 'boolean', default: false },
     'log-life': { type: 'boolean', default: false },
+    'io-threads': { type: 'string', default: 'auto' },
   },
 });
 const minutes = Number(values.minutes);
@@ -20,6 +21,7 @@ if (!(minutes > 0) || !Number.isSafeInteger(seed) || seed < 0) {
   process.stderr.write('chaos: --minutes takes a number above 0, --seed a whole one from 0\n');
   process.exit(64);
 }
+process.env['HOLDFAST_TEST_IO_THREADS'] = values['io-threads'];
 const hasLogLife = values['log-life'];
 if (hasLogLife && values['paused-clients']) {
   process.stderr.write('chaos: give --log-life or --paused-clients, not both\n');

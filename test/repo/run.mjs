@@ -4,7 +4,8 @@
  * Arguments name checks, suites, directories or files (selection.mjs). `--full` runs tests at their
  * full size, `--strict-skips` fails on a skip that skips.mjs does not list, and `--jobs N` sets how
  * many files run at once. `--grep PATTERN` selects tests by name, and `--coverage` reports the
- * lines of src that ran. The last line is `N passed, N failed`: assertions, plus one a check.
+ * lines of src that ran. `--io-threads N` gives that flag to the nodes of the cluster tests.
+ * The last line is `N passed, N failed`: assertions, plus one a check.
  */
 
 import { spawn, spawnSync } from 'node:child_process';
@@ -22,6 +23,7 @@ const OPTIONS = {
   full: { type: 'boolean', default: false },
   'strict-skips': { type: 'boolean', default: false },
   jobs: { type: 'string' },
+  'io-threads': { type: 'string', default: '0' },
   grep: { type: 'string' },
   coverage: { type: 'boolean', default: false },
 };
@@ -161,6 +163,7 @@ async function main() {
   const { checks, files, options } = readArguments();
   if (options.full) process.env.HOLDFAST_TEST_SIZE = 'full';
   if (options.grep !== undefined) process.env.TAP_GREP = String(new RegExp(options.grep));
+  process.env.HOLDFAST_TEST_IO_THREADS = options['io-threads'];
   demandPrograms(files);
   // The build runs below, in its own process, while this one compiles the tests.
   installMissing({ HOLDFAST_PREPARE: 'skip' });

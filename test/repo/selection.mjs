@@ -42,12 +42,13 @@ const SUITES = [
 /**
  * `surface`: the tests of HTTP, the command line and the packages, which CI repeats on Node 20.
  * They include every test of uWebSockets.js, which has no binary for a later version.
+ * CI forces I/O threads on in that run, so they also include the tests of tenants and of TLS.
  */
 const SURFACE = [
   /^test\/cluster\/(acceptance\/(npm-start|http)|http\/|streams\/(http-streams|stalled))/,
   /^test\/cluster\/(cli\/(commands|lock|shutdown|unreachable|dev|readme)|start-cluster)/,
-  /^test\/integration\/(http|package)\//,
-  /^test\/cluster\/security\/matrix/,
+  /^test\/integration\/(http\/|package\/(consumers|release))/,
+  /^test\/cluster\/(security\/(matrix|tenants)|tls\/(secured|rotation)|io-threads)/,
   /^test\/unit\/(cli|gateway|ops\/(audit|drills|duration|local-cluster|verify))/,
 ];
 

@@ -45,7 +45,7 @@ import { makeDirectories } from '../../storage/log/directories.js';
 import { findDirectoryHolder } from '../../storage/log/directory-lock.js';
 import { shellWord } from '../../views/shell-quote.js';
 import { type Endpoint, formatEndpoint } from '../../wire/client/transport.js';
-import { HTTP_FLAGS } from '../http-flags.js';
+import { PORT_FLAGS } from '../port-flags.js';
 
 const DATA_DEFAULT = '.holdfast';
 const PORT_MAX = 65_535;
@@ -100,9 +100,10 @@ function readNodes(input: CommandInput, directory: string): LocalNode[] {
 function nodeFlags(input: CommandInput): string[] {
   const settings = input.list('setting');
   parseSettings('--setting', settings);
-  const { httpEngine, httpNames, httpPrefix } = readFlags(HTTP_FLAGS, input);
+  const { ioThreads, httpEngine, httpNames, httpPrefix } = readFlags(PORT_FLAGS, input);
   return [
     '--no-ballast',
+    ...(ioThreads === 'auto' ? [] : [`--io-threads=${ioThreads}`]),
     `--http-engine=${httpEngine}`,
     ...httpNames.map((name) => `--http-name=${name}`),
     ...(httpPrefix === '' ? [] : [`--http-prefix=${httpPrefix}`]),
@@ -243,7 +244,7 @@ export const devCommand: CommandSpec = {
     ),
     toggle('tls', 'accept only TLS, with a CA and certificates that are created in DIR/certs'),
     toggle('auth', 'require credentials from now on, and print the token in DIR/admin.token'),
-    ...Object.values(HTTP_FLAGS),
+    ...Object.values(PORT_FLAGS),
   ],
   examples: [
     { args: 'dev', description: 'five nodes, clients at 127.0.0.1:7401 to 7405' },

@@ -36,7 +36,7 @@ import { FEATURE_LEVEL_FIRST } from '../../schema/define.js';
 import { HISTORY_BYTES_KEPT, SCRUB_BYTES_PER_SECOND, SCRUB_PAUSE_MS } from '../../server/limits.js';
 import { CONNECTIONS_PER_ADDRESS_MAX } from '../../server/serve-options.js';
 import { KEY_ROWS } from '../encryption-flags.js';
-import { HTTP_FLAGS } from '../http-flags.js';
+import { PORT_FLAGS } from '../port-flags.js';
 import { parseCollectorUrl } from './span-options.js';
 
 /** Reports of free space and readiness lapse after a second without a heartbeat. */
@@ -85,7 +85,7 @@ export const SERVE_ROWS = {
     'the address to listen on for HTTP and WebSockets, or `off`',
     'the client port + 100; off if --client, --clients, --peer and --peers are given',
   ),
-  ...HTTP_FLAGS,
+  ...PORT_FLAGS,
   dashboardAdmin: toggle(
     'dashboard-admin',
     'allow forced releases from the dashboard, which is otherwise read-only',

@@ -104,7 +104,7 @@ export class PeerServer implements InboundPeerOwner {
       policy,
       connectionsMax: PEER_CONNECTIONS_MAX,
       handshakeMs: PEER_HANDSHAKE_MS_MAX,
-      serve: (socket) => {
+      serve: (socket: net.Socket) => {
         this.peers.add(new InboundPeer(socket, new PeerAccess(originOf(socket), policy), this));
       },
       farewell,

@@ -1,21 +1,31 @@
 /**
- * Runs the server side of one port's TLS handshakes. Only a few start between two turns of the
- * event loop, so that a flood of them cannot hold up consensus.
+ * Tells TLS from plain text by a connection's first byte, and runs the server side of the
+ * handshake. Only a few start between two turns of the event loop, so that a flood of them cannot
+ * hold up consensus.
  */
 import type { Socket } from 'node:net';
 import tls from 'node:tls';
 import { TLS_HANDSHAKES_MAX, TLS_HANDSHAKES_PER_TURN } from '../limits.js';
-import type { PortPolicy } from '../port-policy.js';
+import type { Refusal } from '../port-policy.js';
 import { addressOf, type SocketOrigin } from '../socket-origin.js';
-import { type NodeCertificate, serverOptionsOf } from './node-certificate.js';
+import { serverOptionsOf, type TlsParts } from './node-certificate.js';
 import { nodeIdIn } from './node-identity.js';
 
+/** The first byte of a TLS handshake record. No frame and no HTTP request begins with it. */
+const TLS_FIRST_BYTE = 0x16;
+/** The caller chooses the name in its certificate. No principal's name is nearly this long. */
+const NAME_LENGTH_MAX = 1_024;
+
 export interface HandshakeEvents {
-  /** `fault` says why the peer's certificate is unacceptable; '' if it is good or absent. */
+  onPlainText(raw: Socket): void;
+  /**
+   * `fault` says why the peer's certificate is unacceptable; '' if it is good or absent.
+   * `origin.isMember` is false: the callee knows the members.
+   */
   onSecure(raw: Socket, socket: tls.TLSSocket, origin: SocketOrigin, fault: string): void;
   /** Too many handshakes are unfinished. The callee closes `oldest`. */
   onCrowded(oldest: Socket): void;
-  onFailed(address: string, code: string): void;
+  onFailed(refusal: Refusal, address: string, code: string): void;
 }
 
 /** A TLS socket has no public link to the socket under it, but it has the same addresses. */
@@ -26,16 +36,31 @@ function keyOf({ localAddress, remoteAddress, remotePort }: Socket): string {
 export class TlsHandshakes {
   private readonly waiting = new Set<Socket>();
   private readonly running = new Map<string, Socket>();
-  private server: { readonly of: NodeCertificate; readonly tls: tls.Server } | null = null;
+  private server: { readonly of: TlsParts<string>; readonly tls: tls.Server } | null = null;
   private isScheduled = false;
 
   constructor(
-    private readonly policy: PortPolicy,
+    /** A reload replaces the object. */
+    private readonly currentPem: () => TlsParts<string> | undefined,
     private readonly events: HandshakeEvents,
   ) {}
 
   /** Takes a socket whose first bytes are still unread. The caller enforces the timeout. */
   add(raw: Socket): void {
+    raw.once('readable', () => {
+      const bytes: Buffer | null = raw.read();
+      if (bytes === null) {
+        raw.destroy();
+        return;
+      }
+      raw.unshift(bytes);
+      if (bytes[0] === TLS_FIRST_BYTE) this.enqueue(raw);
+      // The stream leaves its 'readable' mode only on the next tick.
+      else process.nextTick(() => raw.destroyed || this.events.onPlainText(raw));
+    });
+  }
+
+  private enqueue(raw: Socket): void {
     const key = keyOf(raw);
     this.waiting.add(raw);
     raw.once('close', () => {
@@ -61,8 +86,8 @@ export class TlsHandshakes {
   }
 
   private start(raw: Socket): void {
-    const { certificate } = this.policy;
-    if (certificate === null || raw.remoteAddress === undefined) {
+    const pem = this.currentPem();
+    if (pem === undefined || raw.remoteAddress === undefined) {
       raw.destroy();
       return;
     }
@@ -71,17 +96,16 @@ export class TlsHandshakes {
       this.running.delete(key);
       this.events.onCrowded(oldest);
     }
-    if (this.server?.of !== certificate) {
-      this.server = { of: certificate, tls: this.createServer(certificate) };
-    }
+    if (this.server?.of !== pem) this.server = { of: pem, tls: this.createServer(pem) };
     this.running.set(keyOf(raw), raw);
     this.server.tls.emit('connection', raw);
   }
 
-  private createServer({ pem }: NodeCertificate): tls.Server {
+  private createServer(pem: TlsParts<string>): tls.Server {
     const server = tls.createServer(serverOptionsOf(pem), (socket) => this.onSecure(socket));
     return server.on('tlsClientError', (error: NodeJS.ErrnoException, socket) => {
-      this.events.onFailed(addressOf(socket), error.code ?? error.message);
+      const refusal = error.code === 'ECONNRESET' ? 'tls_abandoned' : 'tls_handshake';
+      this.events.onFailed(refusal, addressOf(socket), error.code ?? error.message);
       socket.destroy();
     });
   }
@@ -105,12 +129,15 @@ export class TlsHandshakes {
     const origin = {
       address: addressOf(socket),
       isTls: true,
-      certificateName: isVerified && nodeId === 0 && typeof name === 'string' ? name : null,
-      isMember: nodeId !== 0 && this.policy.isMember(nodeId),
+      certificateName:
+        isVerified && nodeId === 0 && typeof name === 'string'
+          ? name.slice(0, NAME_LENGTH_MAX)
+          : null,
+      isMember: false,
       nodeId,
     };
     const fault =
       isPresented && !isVerified ? `${socket.authorizationError}, ${JSON.stringify(name)}` : '';
-    this.events.onSecure(raw, socket, origin, fault);
+    this.events.onSecure(raw, socket, origin, fault.slice(0, NAME_LENGTH_MAX));
   }
 }

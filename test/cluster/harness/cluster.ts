@@ -464,6 +464,10 @@ export class Cluster {
     const engine = process.env['HOLDFAST_TEST_HTTP_ENGINE'] ?? 'node';
     if (this.options.test !== undefined && this.options.hasHttp !== false)
       words.push('--http-engine', engine);
+    // An older build, which a test names as `nodeProgram`, does not know this flag.
+    const threads = process.env['HOLDFAST_TEST_IO_THREADS'];
+    if (threads !== undefined && this.options.nodeProgram?.(nodeId) === undefined)
+      words.push('--io-threads', threads);
     words.push(...(this.options.nodeArguments?.(nodeId) ?? []), ...more);
     const output = openSync(node.outputFile, 'a');
     const script = this.options.nodeProgram?.(nodeId) ?? compiledFile('src/cli/main.ts');

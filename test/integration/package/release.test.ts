@@ -31,7 +31,9 @@ t.test('the server archive runs without an installation, also through a link', a
 
   // `dev` does not load all of the dependencies.
   const names = Object.keys(readJson(projectFile('package.json')).dependencies);
-  const imports = ['reflect-metadata', ...names].map((name) => `await import('${name}');`).join('');
+  const imports = ['reflect-metadata', 'koffi', ...names]
+    .map((name) => `await import('${name}');`)
+    .join('');
   await t.resolves(run(directory, [process.execPath, '--input-type=module', '-e', imports]));
 
   const files = readdirSync(directory, { recursive: true, encoding: 'utf8' });

@@ -16,6 +16,7 @@ import { checkNodeCertificate, readTlsFiles } from '../../../src/net/tls/node-ce
 import { SnapshotSender } from '../../../src/storage/snapshots/snapshot-sender.js';
 import { type Pem, TestCa, writePem } from '../../cluster/harness/tls.js';
 import { waitFor } from '../../cluster/harness/wait-for.js';
+import { testBothWays, threadsFor } from './both-ways.js';
 
 const host = '127.0.0.1';
 const directory = t.testdir();
@@ -54,9 +55,12 @@ async function listen(
 ) {
   const { refusals, policy } = recording(overrides);
   const served: net.Socket[] = [];
-  const serve = (socket: net.Socket): void => void served.push(socket.resume());
+  const serve = (socket: net.Socket): void => {
+    socket.resume();
+    served.push(socket);
+  };
   const base = { port: 'client', policy, connectionsMax: 1_000, serve, farewell: String } as const;
-  const acceptor = new Acceptor({ ...base, ...options });
+  const acceptor = new Acceptor({ ...base, ...options, threads: await threadsFor(t, policy) });
   const server = net.createServer((socket) => acceptor.accept(socket)).listen(0, host);
   await once(server, 'listening');
   t.teardown(() => void server.close());
@@ -72,7 +76,7 @@ async function listen(
   return { acceptor, policy, port, refusals, served, secure };
 }
 
-t.test('a certificate names a principal or a member, never both', async (t) => {
+testBothWays('a certificate names a principal or a member, never both', async (t) => {
   const { acceptor, policy, secure } = await listen(t, { certificate, isMember: (id) => id === 2 });
   const anonymous = {
     address: host,
@@ -93,7 +97,7 @@ t.test('a certificate names a principal or a member, never both', async (t) => {
   t.notOk(client.destroyed);
 });
 
-t.test('a full port closes an unproven connection of the busiest address', async (t) => {
+testBothWays('a full port closes an unproven connection of the busiest address', async (t) => {
   const { acceptor, port, refusals, served } = await listen(t, {}, { connectionsMax: 12 });
   for (let count = 0; count < 40; count += 1) {
     await dial(t, port, undefined, count === 1 ? '127.0.0.2' : host);
@@ -107,33 +111,39 @@ t.test('a full port closes an unproven connection of the busiest address', async
   t.strictSame(refusals, Array(28).fill('evicted'));
 });
 
-t.test('one address gets only its share of connections', async (t) => {
+testBothWays('one address gets only its share of connections', async (t) => {
   const { port, refusals, served } = await listen(t, { connectionsPerAddress: 2 });
   const first = await dial(t, port);
   for (const address of [host, host, '127.0.0.2']) await dial(t, port, undefined, address);
   await waitFor('the connections', () => served.length === 3);
   t.strictSame(refusals, ['address_limit']);
   first.destroy();
-  await waitFor('the close', () => served[0]?.closed);
+  await once(served[0]!, 'close');
   await dial(t, port);
   await waitFor('the place to be free again', () => served.length === 4);
 });
 
-t.test('a silent connection and an unfinished handshake time out', async (t) => {
+testBothWays('a silent connection and an unfinished handshake time out', async (t) => {
   const { port, refusals } = await listen(t, { certificate }, { handshakeMs: 20 });
   const sockets = [await dial(t, port), await dial(t, port, Uint8Array.of(0x16, 3))];
   await waitFor('the closes', () => sockets.every(({ destroyed }) => destroyed));
   t.equal(refusals.filter((refusal) => refusal === 'timeout').length, 2);
 });
 
-t.test('unfinished handshakes are bounded, and a new caller still gets through', async (t) => {
-  const { port, refusals, secure } = await listen(t, { certificate }, { handshakeMs: 600_000 });
-  for (let count = 0; count < TLS_HANDSHAKES_MAX + 5; count += 1) {
-    await dial(t, port, Uint8Array.of(0x16));
-  }
-  await waitFor('the evictions', () => refusals.filter((each) => each === 'evicted').length === 5);
-  t.ok(originOf(await secure()).isTls);
-});
+testBothWays(
+  'unfinished handshakes are bounded, and a new caller still gets through',
+  async (t) => {
+    const { port, refusals, secure } = await listen(t, { certificate }, { handshakeMs: 600_000 });
+    for (let count = 0; count < TLS_HANDSHAKES_MAX + 5; count += 1) {
+      await dial(t, port, Uint8Array.of(0x16));
+    }
+    await waitFor(
+      'the evictions',
+      () => refusals.filter((each) => each === 'evicted').length === 5,
+    );
+    t.ok(originOf(await secure()).isTls);
+  },
+);
 
 t.test('only a few connections may buffer a large frame before their hello', async (t) => {
   const { refusals, policy } = recording({});

@@ -12,6 +12,7 @@ import { CONNECTION_OUT_BYTES_MAX } from '../../../src/replica/limits.js';
 import { ErrorCode } from '../../../src/schema/errors.js';
 import { waitFor } from '../../cluster/harness/wait-for.js';
 import { useVirtualTime } from '../virtual-time.js';
+import { testBothWays, threadsFor } from './both-ways.js';
 import { frameOf, RawClient } from './raw-client.js';
 
 /** Handlers that accept every handshake, echo each frame at once, and record all events. */
@@ -47,7 +48,7 @@ async function serve(t: Test, options: Partial<TcpServerOptions> = {}) {
   const time = useVirtualTime(t);
   const echo = new Echo();
   const base = { host: '127.0.0.1', port: 0, handlers: echo, principal: 1 };
-  const server = new TcpServer({ ...base, ...options });
+  const server = new TcpServer({ ...base, ...options, threads: await threadsFor(t) });
   const port = await server.listen();
   t.teardown(() => server.close());
   return { echo, server, port, time };
@@ -82,7 +83,7 @@ t.test('frames come out whole wherever the stream is split', (t) => {
   t.end();
 });
 
-t.test('a stream that comes byte by byte is served', async (t) => {
+testBothWays('a stream that comes byte by byte is served', async (t) => {
   const { port } = await serve(t);
   const client = new RawClient(t, port);
   const frame = frameOf(Buffer.from('slow but whole'));
@@ -90,7 +91,7 @@ t.test('a stream that comes byte by byte is served', async (t) => {
   t.strictSame(await client.bytes(frame.length), frame);
 });
 
-t.test('a length of 0 or beyond the bound gets an error, then is closed', async (t) => {
+testBothWays('a length of 0 or beyond the bound gets an error, then is closed', async (t) => {
   const { echo, server, port } = await serve(t);
   const cases: [length: number, code: number][] = [
     [0, ErrorCode.BadRequest],
@@ -119,7 +120,7 @@ t.test('a length of 0 or beyond the bound gets an error, then is closed', async 
   t.ok(process.memoryUsage().arrayBuffers - before < 4 << 20, 'no length was allocated');
 });
 
-t.test('the largest frame is served', async (t) => {
+testBothWays('the largest frame is served', async (t) => {
   const { port } = await serve(t);
   const client = new RawClient(t, port);
   const frame = frameOf(Buffer.alloc(FRAME_BYTES_MAX, 9));
@@ -127,7 +128,7 @@ t.test('the largest frame is served', async (t) => {
   t.ok((await client.bytes(frame.length)).equals(frame));
 });
 
-t.test('a handler that returns false closes the connection after its reply', async (t) => {
+testBothWays('a handler that returns false closes the connection after its reply', async (t) => {
   const { echo, port } = await serve(t);
   echo.verdict = false;
   const client = new RawClient(t, port);
@@ -136,7 +137,7 @@ t.test('a handler that returns false closes the connection after its reply', asy
   t.equal(echo.bodies.length, 1, 'the frame behind it is not handled');
 });
 
-t.test('a frame that does not end in time ends its connection and no other', async (t) => {
+testBothWays('a frame that does not end in time ends its connection and no other', async (t) => {
   const { echo, port, time } = await serve(t);
   const good = new RawClient(t, port);
   const slow = new RawClient(t, port);
@@ -161,7 +162,7 @@ t.test('a frame that does not end in time ends its connection and no other', asy
   t.equal(echo.closed.length, 1);
 });
 
-t.test('a connection that sends no Hello in time is closed', async (t) => {
+testBothWays('a connection that sends no Hello in time is closed', async (t) => {
   const { echo, port, time } = await serve(t, { frameTimeoutMs: 1_000 });
   echo.sendsHello = false;
   const client = new RawClient(t, port);
@@ -171,7 +172,7 @@ t.test('a connection that sends no Hello in time is closed', async (t) => {
   t.equal(echo.bodies.length, 0);
 });
 
-t.test('a connection beyond the limit gets OVERLOADED', async (t) => {
+testBothWays('a connection beyond the limit gets OVERLOADED', async (t) => {
   const { server, port } = await serve(t, { connectionsMax: 2 });
   const [first] = [new RawClient(t, port), new RawClient(t, port)];
   await waitFor('two connections', () => server.connectionCount === 2);
@@ -184,7 +185,7 @@ t.test('a connection beyond the limit gets OVERLOADED', async (t) => {
   await fourth.bytes(8);
 });
 
-t.test('many connections are served at once, and each close is reported once', async (t) => {
+testBothWays('many connections are served at once, and each close is reported once', async (t) => {
   const { echo, server, port } = await serve(t);
   const clients = Array.from({ length: 400 }, () => new RawClient(t, port));
   for (const [at, client] of clients.entries()) client.send(frameOf(Buffer.from(`client ${at}`)));
@@ -206,7 +207,7 @@ t.test('many connections are served at once, and each close is reported once', a
   t.ok(echo.closed.every(({ closed }) => closed));
 });
 
-t.test('a client that does not read is paused, and loses no replies', async (t) => {
+testBothWays('a client that does not read is paused, and loses no replies', async (t) => {
   const { echo, port } = await serve(t);
   const client = new RawClient(t, port);
   client.socket.pause();
@@ -228,11 +229,11 @@ t.test('a client that does not read is paused, and loses no replies', async (t) 
   t.ok(bytes.equals(wanted), 'every byte, in order');
 });
 
-t.test('a client that never reads its replies is disconnected in the end', async (t) => {
+testBothWays('a client that never reads its replies is disconnected in the end', async (t) => {
   const { echo, port, time } = await serve(t);
   new RawClient(t, port).socket.pause();
   const { out, transport } = await waitFor('the connection', () => echo.open[0]);
-  while (transport.backlogBytes <= CONNECTION_OUT_BYTES_MAX) {
+  while (!(transport as ClientSocket).isPaused) {
     out.reserve(1 << 20);
     out.length += 1 << 20;
     transport.flush();
@@ -242,7 +243,7 @@ t.test('a client that never reads its replies is disconnected in the end', async
   t.ok(echo.closed[0]?.closed);
 });
 
-t.test('a client that is behind by twice the bound is disconnected', async (t) => {
+testBothWays('a client that is behind by twice the bound is disconnected', async (t) => {
   const { echo, port } = await serve(t);
   const client = new RawClient(t, port);
   client.socket.pause();
@@ -263,7 +264,7 @@ t.test('a client that is behind by twice the bound is disconnected', async (t) =
   t.equal(out.length, 0, 'a flush after the end throws the bytes away');
 });
 
-t.test('a paused connection delivers nothing until it is resumed', async (t) => {
+testBothWays('a paused connection delivers nothing until it is resumed', async (t) => {
   const { echo, port } = await serve(t);
   const client = new RawClient(t, port);
   client.send(frameOf(Buffer.from('first')));
@@ -281,7 +282,7 @@ t.test('a paused connection delivers nothing until it is resumed', async (t) => 
   t.equal(echo.bodies.length, 3);
 });
 
-t.test('closing flushes the last replies, once, and frees the port', async (t) => {
+testBothWays('closing flushes the last replies, once, and frees the port', async (t) => {
   const { echo, server, port } = await serve(t);
   const client = new RawClient(t, port);
   client.send(frameOf(Buffer.from('hello')));

@@ -68,6 +68,7 @@ async function nodeText(): Promise<string> {
     encryption: null,
     hasZoneMajority: true,
     notesDropped: 0,
+    threadConnections: [3, 2],
     transport: {
       isTlsRequired: true,
       plainTextCount: 1,

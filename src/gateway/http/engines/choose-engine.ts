@@ -24,7 +24,7 @@ export interface EngineChoice {
 const NODE_ENGINE: HttpEngine = {
   name: 'node',
   cutsHeaderValues: false,
-  createServer: (handlers, policy) => new NodeServer(handlers, policy),
+  createServer: (handlers, policy, threads) => new NodeServer(handlers, policy, threads),
 };
 
 /** Rejects with EngineUnavailable. */

@@ -5,6 +5,7 @@
  * connection one at a time, in order. node-server.ts and uws-server.ts implement it.
  */
 import type { PortPolicy } from '../../../net/port-policy.js';
+import type { IoThreads } from '../../../net/threads/io-threads.js';
 import type { HttpCall } from '../http-call.js';
 
 /** A WebSocket that sends nothing for this long, not even a pong, is closed. */
@@ -57,6 +58,6 @@ export interface HttpEngine {
   readonly name: 'node' | 'uws';
   /** True when the parser removes non-ASCII bytes from the ends of header values. */
   readonly cutsHeaderValues: boolean;
-  /** Only Node's engine applies a policy. */
-  createServer(handlers: HttpHandlers, policy?: PortPolicy): HttpServer;
+  /** Only Node's engine applies a policy and uses I/O threads. */
+  createServer(handlers: HttpHandlers, policy?: PortPolicy, threads?: IoThreads | null): HttpServer;
 }

@@ -4,9 +4,10 @@
  * A malformed request or a WebSocket handshake may follow them. It waits for their responses,
  * because those requests may have taken effect.
  */
-import { type IncomingMessage, type ServerResponse, STATUS_CODES } from 'node:http';
+import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { Duplex } from 'node:stream';
 import type { HttpCall } from '../http-call.js';
+import { closingResponse } from './response-head.js';
 
 interface Exchange {
   readonly request: IncomingMessage;
@@ -49,8 +50,7 @@ export class Pipeline {
     const { newest, socket } = this;
     const close = (text: string): void => void socket.end(text, () => socket.destroy());
     if (newest === null || newest.request.complete) {
-      const fields = 'content-length: 0\r\nconnection: close';
-      this.endWith(() => close(`HTTP/1.1 ${status} ${STATUS_CODES[status]}\r\n${fields}\r\n\r\n`));
+      this.endWith(() => close(closingResponse(status)));
       return;
     }
     // The fault is in the body of the newest request, which has a response of its own.

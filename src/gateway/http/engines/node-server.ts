@@ -1,16 +1,19 @@
 /**
- * The HTTP engine on node:http. node-websockets.ts has its WebSockets.
+ * The HTTP engine on node:http. simple-connection.ts has its fast path, which gets each
+ * connection first, and node-websockets.ts its WebSockets.
  *
  * Node parses pipelined requests at once. They are passed on one after the other here, so that
  * each sees the effect of the one before it (RFC 9112 §9.3.2).
  */
 import http, { IncomingMessage, ServerResponse } from 'node:http';
 import type { AddressInfo, Socket } from 'node:net';
-import type { Duplex } from 'node:stream';
+import { Duplex } from 'node:stream';
 import { Acceptor } from '../../../net/acceptor.js';
+import type { ByteSocket } from '../../../net/byte-socket.js';
 import { HTTP_HEADER_BYTES_MAX, KEEPALIVE_MS, UNREAD_MS_MAX } from '../../../net/limits.js';
 import { OPEN_POLICY } from '../../../net/port-policy.js';
-import { originOf, setOrigin } from '../../../net/socket-origin.js';
+import { originOf } from '../../../net/socket-origin.js';
+import type { IoThreads } from '../../../net/threads/io-threads.js';
 import { ErrorCode } from '../../../schema/errors.js';
 import {
   HTTP_CONNECTIONS_MAX,
@@ -26,15 +29,12 @@ import { Pipeline } from './node-pipeline.js';
 import { NodeWebSockets } from './node-websockets.js';
 import { EscapedConnection, type ParseError } from './raw-target.js';
 import { refusalResponse } from './refusals.js';
+import { NO_CONTENT, provesCaller } from './response-head.js';
+import { SimpleConnection, type SimpleHost, STREAM_BACKLOG_BYTES } from './simple-connection.js';
+import { acceptedSocketOf, SocketStream } from './socket-stream.js';
 
-/** The backlog at which an event stream applies back-pressure. */
-const STREAM_BACKLOG_BYTES = 64 * 1_024;
 const SMALL_RESPONSE_BYTES = 2_048;
-const NO_CONTENT = 204;
-/** Statuses that a caller without credentials can get from the API. */
-const ANONYMOUS_STATUSES: ReadonlySet<number> = new Set([
-  400, 401, 403, 404, 405, 408, 413, 429, 431, 503,
-]);
+const SWEEP_MS = HTTP_RECEIVE_MS_MAX / 10;
 const NO_BYTES = Buffer.alloc(0);
 const STATUS_BY_PARSE_ERROR: Readonly<Record<string, number>> = {
   HPE_HEADER_OVERFLOW: 431,
@@ -77,14 +77,12 @@ class NodeResponsePort implements ResponsePort {
     if (status !== NO_CONTENT) fields.push('content-length', String(Buffer.byteLength(body)));
     const { request, response, acceptor } = this;
     const { socket } = request;
-    // Probes and the dashboard's files are public, so they prove nothing about the caller.
-    // Nor does the refusal of an EventSource, which has status 200 and Retry-After.
-    const isRefusal = ANONYMOUS_STATUSES.has(status) || fields.includes('retry-after');
-    if (!isRefusal && this.path.includes('/v1/')) acceptor.prove(socket);
+    const accepted = acceptedSocketOf(socket);
+    if (provesCaller(this.path, status, headers)) acceptor.prove(accepted);
     response.writeHead(status, fields).end(body);
     // A TLS socket always completes a write later, so a small backlog says nothing.
     if (socket.writableLength <= (originOf(socket).isTls ? SMALL_RESPONSE_BYTES : 0)) return;
-    const timer = setTimeout(() => acceptor.drop(socket, 'timeout'), UNREAD_MS_MAX).unref();
+    const timer = setTimeout(() => acceptor.drop(accepted, 'timeout'), UNREAD_MS_MAX).unref();
     response.once('close', () => clearTimeout(timer));
   }
 
@@ -96,7 +94,7 @@ class NodeResponsePort implements ResponsePort {
   closeOnHangUp(): void {
     const { response } = this;
     const { socket } = this.request;
-    this.acceptor.prove(socket);
+    this.acceptor.prove(acceptedSocketOf(socket));
     const close = (): void => void socket.destroy();
     if (socket.readableEnded) close();
     socket.once('end', close);
@@ -141,7 +139,7 @@ export class NodeServer implements HttpServer {
     keepAliveTimeout: HTTP_KEEP_ALIVE_MS,
     headersTimeout: HTTP_RECEIVE_MS_MAX,
     requestTimeout: HTTP_RECEIVE_MS_MAX,
-    connectionsCheckingInterval: HTTP_RECEIVE_MS_MAX / 10,
+    connectionsCheckingInterval: SWEEP_MS,
     keepAlive: true,
     keepAliveInitialDelay: KEEPALIVE_MS,
     // Load balancers' health checks often send no Host header.
@@ -150,12 +148,17 @@ export class NodeServer implements HttpServer {
   private readonly webSockets = new NodeWebSockets();
   private readonly pipelines = new WeakMap<Duplex, Pipeline>();
   private readonly acceptor: Acceptor;
+  private readonly simple = new Set<SimpleConnection>();
+  private readonly sweeper = setInterval(() => {
+    for (const connection of this.simple) connection.sweep(SWEEP_MS);
+  }, SWEEP_MS).unref();
   /** Gives a connection to the HTTP parser. */
   private readonly parse: (socket: Duplex) => void;
 
   constructor(
     private readonly handlers: HttpHandlers,
     policy = OPEN_POLICY,
+    threads: IoThreads | null = null,
   ) {
     const { server } = this;
     // The server still listens itself, because only then does it enforce its timeouts.
@@ -168,10 +171,17 @@ export class NodeServer implements HttpServer {
       policy,
       connectionsMax: HTTP_CONNECTIONS_MAX,
       screensPlainText: true,
-      serve: this.parse,
+      threads,
+      serve: (socket) => new SimpleConnection(socket, host),
       farewell: refusalResponse,
       readsHead: true,
     });
+    const host: SimpleHost = {
+      acceptor: this.acceptor,
+      connections: this.simple,
+      onCall: (call) => handlers.onCall(call),
+      passOn: (socket, unread, hasEnded) => this.parseRest(socket, unread, hasEnded),
+    };
     server.removeAllListeners('connection');
     server.on('connection', (socket) => this.acceptor.accept(socket));
     // Limit headers by size only. With a count limit, Node silently drops the excess.
@@ -203,6 +213,17 @@ export class NodeServer implements HttpServer {
     this.server.close();
     this.acceptor.close();
     this.server.closeAllConnections();
+    clearInterval(this.sweeper);
+    for (const connection of this.simple) connection.abort();
+  }
+
+  private parseRest(socket: ByteSocket, unread: Buffer, hasEnded: boolean): void {
+    // Node's parser reads its own sockets fastest without a stream in between.
+    if (socket instanceof Duplex && !hasEnded && socket.readableLength === 0) {
+      socket.unshift(unread);
+      this.parse(socket);
+      socket.resume();
+    } else this.parse(new SocketStream(socket, unread, hasEnded));
   }
 
   private pipelineOf(socket: Duplex): Pipeline {
@@ -256,7 +277,7 @@ export class NodeServer implements HttpServer {
     const listener = this.handlers.onUpgrade(call);
     if (listener === null || call.isOver) return;
     call.isOver = true;
-    this.acceptor.prove(socket);
+    this.acceptor.prove(acceptedSocketOf(socket));
     response.detachSocket(socket as Socket);
     this.webSockets.accept(request, socket, rest, listener);
   }
@@ -272,13 +293,12 @@ export class NodeServer implements HttpServer {
     const escaped = pipeline.length === 0 ? EscapedConnection.replace(socket, error) : null;
     if (escaped === null) {
       this.acceptor.count(
-        socket,
+        acceptedSocketOf(socket),
         error.code === 'ERR_HTTP_REQUEST_TIMEOUT' ? 'timeout' : 'malformed',
       );
       pipeline.refuse(STATUS_BY_PARSE_ERROR[error.code ?? ''] ?? 400);
       return;
     }
-    setOrigin(escaped, originOf(socket));
     pipeline.endWith(() => this.parse(escaped));
   }
 }

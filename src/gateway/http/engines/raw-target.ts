@@ -4,7 +4,8 @@
  * Node's parser rejects such bytes, and the API accepts them. The rejected request is given to a
  * new parser with those bytes percent-encoded. Its connection closes after the response.
  */
-import { Duplex } from 'node:stream';
+import type { Duplex } from 'node:stream';
+import { SocketStream } from './socket-stream.js';
 
 /** An error of node:http's 'clientError' event. */
 export interface ParseError extends Error {
@@ -19,23 +20,7 @@ const REQUEST_LINE = /^[A-Z]+ [^ ]+ HTTP\/1\.[01]\r\n$/;
 const NON_ASCII = /[\x80-\xff]/g;
 
 /** Wraps a socket, and delivers the corrected request before the socket's remaining bytes. */
-export class EscapedConnection extends Duplex {
-  private constructor(
-    private readonly socket: Duplex,
-    first: Buffer,
-  ) {
-    super();
-    this.push(first);
-    // Detach the failed parser from the socket.
-    socket.removeAllListeners('data').on('data', (chunk: Buffer) => {
-      if (!this.push(chunk)) socket.pause();
-    });
-    socket
-      .removeAllListeners('end')
-      .on('end', () => this.push(null))
-      .on('close', () => this.destroy());
-  }
-
+export class EscapedConnection extends SocketStream {
   /** Returns null when `error` has another cause. */
   static replace(socket: Duplex, error: ParseError): EscapedConnection | null {
     if (error.code !== 'HPE_INVALID_URL' || socket instanceof EscapedConnection) return null;
@@ -44,26 +29,8 @@ export class EscapedConnection extends Duplex {
     const escaped = line.replace(NON_ASCII, (byte) => `%${byte.charCodeAt(0).toString(16)}`);
     const hasFailedInLine = (error.bytesParsed ?? 0) < line.length;
     if (escaped === line || !hasFailedInLine || !REQUEST_LINE.test(line)) return null;
+    // Detach the failed parser from the socket.
+    socket.removeAllListeners('data').removeAllListeners('end');
     return new EscapedConnection(socket, Buffer.from(escaped + text.slice(line.length), 'latin1'));
-  }
-
-  override _read(): void {
-    this.socket.resume();
-  }
-
-  override _write(chunk: Buffer, _encoding: string, done: (error?: Error | null) => void): void {
-    this.socket.write(chunk, done);
-  }
-
-  override _final(done: () => void): void {
-    this.socket.end(() => {
-      done();
-      this.destroy();
-    });
-  }
-
-  override _destroy(error: Error | null, done: (error: Error | null) => void): void {
-    this.socket.destroy();
-    done(error);
   }
 }

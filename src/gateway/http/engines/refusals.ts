@@ -2,6 +2,7 @@
 import { STATUS_CODES } from 'node:http';
 import type { ToldRefusal } from '../../../net/acceptor.js';
 import type { PortPolicy } from '../../../net/port-policy.js';
+import type { IoThreads } from '../../../net/threads/io-threads.js';
 import { ErrorCode, errorRow } from '../../../schema/errors.js';
 import { errorBody } from '../answer.js';
 import { isEventSource, isTemporary, retryStream } from '../event-source.js';
@@ -51,7 +52,12 @@ export function refusalResponse(refusal: ToldRefusal, head = ''): string {
  *
  * @param prefix the value of --http-prefix
  */
-export function withPolicy(engine: HttpEngine, policy: PortPolicy, prefix: string): HttpEngine {
+export function withPolicy(
+  engine: HttpEngine,
+  policy: PortPolicy,
+  prefix: string,
+  threads: IoThreads | null = null,
+): HttpEngine {
   const probes = new Set(PROBES.flatMap((path) => [path, prefix + path]));
   const isRefused = (call: HttpCall): boolean => {
     const { peer, path } = call.head;
@@ -70,6 +76,7 @@ export function withPolicy(engine: HttpEngine, policy: PortPolicy, prefix: strin
           onUpgrade: (call) => (isRefused(call) ? null : handlers.onUpgrade(call)),
         },
         policy,
+        threads,
       ),
   };
 }

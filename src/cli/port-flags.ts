@@ -1,4 +1,5 @@
-/** The flags of the HTTP port, which `serve` takes and `dev` passes on to its nodes. */
+/** The flags of the client and HTTP ports, which `serve` takes and `dev` passes on to its nodes. */
+import { IO_THREADS_MAX } from '../net/limits.js';
 import { defaulted, oneOf, repeated } from '../ops/terminal/flag-rows.js';
 import { OptionError } from '../ops/terminal/option-error.js';
 
@@ -22,7 +23,20 @@ function parsePrefix(option: string, text: string): string {
   throw new OptionError(option, `'${text}' begins like a path that the node serves`);
 }
 
-export const HTTP_FLAGS = {
+function parseThreads(option: string, text: string): 'auto' | number {
+  if (text === 'auto') return text;
+  if (/^\d+$/.test(text) && Number(text) <= IO_THREADS_MAX) return Number(text);
+  throw new OptionError(option, `give auto or a number from 0 to ${IO_THREADS_MAX}, not '${text}'`);
+}
+
+export const PORT_FLAGS = {
+  ioThreads: defaulted(
+    'io-threads',
+    { placeholder: 'N', parse: parseThreads },
+    'auto',
+    'threads that read and write client connections, or 0 for none; auto starts two to four on ' +
+      'a Linux machine with at least four cores',
+  ),
   httpEngine: defaulted(
     'http-engine',
     oneOf(['auto', 'uws', 'node']),

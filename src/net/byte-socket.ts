@@ -1,0 +1,18 @@
+/** What the ports use of a socket, so that a socket on an I/O thread can stand in for Node's. */
+import type { EventEmitter } from 'node:events';
+
+/** The members and the events `data`, `drain`, `end`, `finish` and `close` are net.Socket's. */
+export interface ByteSocket extends EventEmitter {
+  readonly remoteAddress?: string | undefined;
+  readonly destroyed: boolean;
+  readonly writable: boolean;
+  /** Bytes that were written, and that the kernel has not taken yet. */
+  readonly writableLength: number;
+  /** True if `write` copies its bytes. Otherwise it borrows them until the kernel has them. */
+  readonly copiesWrites?: boolean;
+  write(data: Uint8Array | string): boolean;
+  end(): unknown;
+  pause(): unknown;
+  resume(): unknown;
+  destroy(): unknown;
+}
