@@ -47,9 +47,10 @@ export class Identities {
     if (this.isOpen) return OPEN;
     if (this.isUnsure) return NOBODY;
     if (tokenHash !== null) {
-      const expiresAt = this.tokenOf(tokenHash)?.expiresAt;
+      const owner = this.ownerOf(tokenHash);
+      const expiresAt = this.tokenOf(tokenHash, owner)?.expiresAt;
       const isValid = expiresAt !== undefined && (expiresAt === 0 || unixMs < expiresAt);
-      return isValid ? this.named(this.ownerOf(tokenHash)) : NOBODY;
+      return isValid ? this.named(owner) : NOBODY;
     }
     const certified = certificateName === null ? NOBODY : this.named(certificateName);
     return certified === NOBODY ? this.anonymous() : certified;
@@ -74,8 +75,11 @@ export class Identities {
 
   /** The wall clock time in ms at which the credential expires; Infinity if it does not. */
   expiryOf({ tokenHash }: Credential): number {
-    const token = tokenHash === null || this.isOpen ? undefined : this.tokenOf(tokenHash);
-    return token?.expiresAt || Number.POSITIVE_INFINITY;
+    if (tokenHash === null || this.isOpen) return Number.POSITIVE_INFINITY;
+    for (const { hash, expiresAt } of this.tokensOf(this.ownerOf(tokenHash))) {
+      if (expiresAt !== 0 && isSameHash(hash, tokenHash)) return expiresAt;
+    }
+    return Number.POSITIVE_INFINITY;
   }
 
   /** Why a credential is not valid. It is for the operator's log, and holds no secret. */
@@ -93,9 +97,12 @@ export class Identities {
     return this.table.ownerOfToken(hash.slice(0, TOKEN_ID_DIGITS)) ?? '';
   }
 
-  private tokenOf(hash: string): TokenRecord | undefined {
-    const tokens = this.table.get('principal', this.ownerOf(hash))?.tokens;
-    return tokens?.find((token) => isSameHash(token.hash, hash));
+  private tokensOf(owner: string): readonly TokenRecord[] {
+    return this.table.get('principal', owner)?.tokens ?? [];
+  }
+
+  private tokenOf(hash: string, owner = this.ownerOf(hash)): TokenRecord | undefined {
+    return this.tokensOf(owner).find((token) => isSameHash(token.hash, hash));
   }
 
   private named(name: string): Identity {
@@ -105,7 +112,8 @@ export class Identities {
     if (record === undefined) return NOBODY;
     const { number: principal, tenant, roles } = record;
     const rights = this.rightsOf(roles);
-    const records = [record, ...roles.map((role) => this.table.get('role', role))];
+    const records: unknown[] = [record];
+    for (const role of roles) records.push(this.table.get('role', role));
     const identity: Identity = { kind: 'named', principal, name, tenant, roles, rights, records };
     this.identities.set(name, identity);
     return identity;
@@ -120,9 +128,14 @@ export class Identities {
 
   private rightsOf(roles: readonly string[]): Rights {
     const key = roles.join();
-    const rulesOf = (role: string): readonly Rule[] =>
-      role === ADMIN_ROLE ? ADMIN_RULES : (this.table.get('role', role)?.rules ?? []);
-    const rights = this.rights.get(key) ?? new Rights(roles.flatMap(rulesOf));
+    const known = this.rights.get(key);
+    if (known !== undefined) return known;
+    let rules: readonly Rule[] = [];
+    for (const role of roles) {
+      const own = role === ADMIN_ROLE ? ADMIN_RULES : (this.table.get('role', role)?.rules ?? []);
+      rules = rules.length === 0 ? own : rules.concat(own);
+    }
+    const rights = new Rights(rules);
     this.rights.set(key, rights);
     return rights;
   }

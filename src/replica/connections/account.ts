@@ -17,7 +17,7 @@ export class Account {
   /** The key of the bucket for requests of high priority. */
   readonly priorityKey: string;
   private principals: readonly number[] = [];
-  private sum = new PrincipalCounts();
+  private sum: PrincipalCounts | null = null;
   private summedAt = -1;
 
   /** @param key `scope:subject` */
@@ -36,7 +36,7 @@ export class Account {
   counts(usage: Usage, appliedIndex: number): PrincipalCounts {
     const { principals } = this;
     if (principals.length === 1) return usage.of(principals[0] as number);
-    if (this.summedAt === appliedIndex) return this.sum;
+    if (this.sum !== null && this.summedAt === appliedIndex) return this.sum;
     const sum = new PrincipalCounts();
     for (const principal of principals) {
       const counts = usage.of(principal);

@@ -11,6 +11,7 @@ export const Tally = {
 export type Tally = (typeof Tally)[keyof typeof Tally];
 
 const TALLIES = 6;
+const ZEROS: readonly number[] = Array.from({ length: TALLIES }, () => 0);
 
 interface EntryTallies {
   readonly index: number;
@@ -18,7 +19,7 @@ interface EntryTallies {
 }
 
 export class InFlight {
-  private readonly totals = new Array<number>(TALLIES).fill(0);
+  private readonly totals = ZEROS.slice();
   /** In the order in which they were opened. */
   private readonly entries: EntryTallies[] = [];
 
@@ -35,7 +36,7 @@ export class InFlight {
     const { entries, totals } = this;
     let last = entries.length === 0 ? undefined : entries[entries.length - 1];
     if (last === undefined || last.index !== index) {
-      last = { index, counts: new Array<number>(TALLIES).fill(0) };
+      last = { index, counts: ZEROS.slice() };
       entries.push(last);
     }
     const { counts } = last;

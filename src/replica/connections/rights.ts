@@ -24,7 +24,7 @@ function minimal(prefixes: readonly string[]): Uint8Array[] {
 }
 
 export class Rights {
-  private readonly prefixes = new Map<Verb, readonly Uint8Array[]>();
+  private prefixes: Map<Verb, readonly Uint8Array[]> | null = null;
 
   constructor(readonly rules: readonly Rule[]) {}
 
@@ -49,7 +49,7 @@ export class Rights {
   }
 
   private prefixesOf(verb: Verb): readonly Uint8Array[] {
-    return this.prefixes.get(verb) ?? this.collect(verb);
+    return this.prefixes?.get(verb) ?? this.collect(verb);
   }
 
   /** Runs at a verb's first use, because one turn may make the rights of every connection. */
@@ -60,6 +60,7 @@ export class Rights {
       (verb === 'status' && VERB_ROWS[each].includesStatus === true);
     const granting = this.rules.filter(({ verbs }) => verbs.some(grants));
     const prefixes = minimal(granting.map(({ prefix }) => prefix));
+    this.prefixes ??= new Map();
     this.prefixes.set(verb, prefixes);
     return prefixes;
   }

@@ -63,7 +63,7 @@ export function admitUnwatch(state: WatchContext, read: PendingRead): void {
 /** Ends the watches that cover a name which the connection's principal may no longer watch. */
 export function endForbiddenWatches(state: WatchContext, connection: Connection): void {
   const { rights, kind } = connection.identity;
-  if (rights === ALL_RIGHTS) return;
+  if (rights === ALL_RIGHTS || state.watches.countOf(connection) === 0) return;
   for (const { topic, correlation } of state.watches.of(connection)) {
     if (topic.names.every((name) => rights.allows('watch', name))) continue;
     state.watches.remove(connection, correlation);

@@ -9,6 +9,10 @@ import type { Connection } from '../connections/connection.js';
 import { InFlight } from '../connections/in-flight.js';
 import { RateBuckets } from './rate-buckets.js';
 
+function isSameList(left: readonly unknown[], right: readonly unknown[]): boolean {
+  return left.length === right.length && left.every((item, at) => item === right[at]);
+}
+
 export class Accounts {
   /** The operations of all callers. */
   readonly inFlight = new InFlight();
@@ -50,13 +54,17 @@ export class Accounts {
     this.lockLengths = [...lengths].sort((left, right) => right - left);
     const before = this.inputs;
     this.inputs = inputs;
-    return inputs.length !== before.length || inputs.some((input, at) => input !== before[at]);
+    return !isSameList(inputs, before);
   }
 
   /** The subject's own quota, else that of `*`. */
   quotaOf(scope: QuotaScope, subject: string): QuotaRecord {
     if (this.quotas.size === 0) return NO_QUOTA;
-    return this.quotas.get(`${scope}:${subject}`) ?? this.quotas.get(`${scope}:*`) ?? NO_QUOTA;
+    return this.quotaAt(scope, `${scope}:${subject}`);
+  }
+
+  private quotaAt(scope: QuotaScope, key: string): QuotaRecord {
+    return this.quotas.get(key) ?? this.quotas.get(`${scope}:*`) ?? NO_QUOTA;
   }
 
   /** The quota of the longest prefix of this name. */
@@ -71,8 +79,11 @@ export class Accounts {
 
   /** Moves a connection and its watches to the accounts of its present identity. */
   assign(connection: Connection, watches: number): void {
+    const before = connection.accounts;
+    const accounts = connection.closed ? [] : this.accountsOf(connection);
+    if (isSameList(accounts, before)) return;
     this.count(connection, -1, watches);
-    connection.accounts = connection.closed ? [] : this.accountsOf(connection);
+    connection.accounts = accounts;
     this.count(connection, 1, watches);
   }
 
@@ -110,13 +121,15 @@ export class Accounts {
   private accountsOf({ identity, origin, principal }: Connection): Account[] {
     const { kind, name, tenant } = identity;
     if (kind === 'node' || kind === 'nobody') return [];
-    const accounts = [this.open('principal', name, [principal], tenant === '')];
-    if (tenant !== '')
-      accounts.push(this.open('tenant', tenant, this.tenants.get(tenant) ?? [], true));
-    if (origin.address !== '' && !origin.isMember) {
-      accounts.push(this.open('address', origin.address, [], false));
-    }
-    return accounts.filter((account) => account !== null);
+    const own = this.open('principal', name, [principal], tenant === '');
+    const accounts = own === null ? [] : [own];
+    const shared =
+      tenant === '' ? null : this.open('tenant', tenant, this.tenants.get(tenant) ?? [], true);
+    if (shared !== null) accounts.push(shared);
+    const hasAddress = origin.address !== '' && !origin.isMember;
+    const source = hasAddress ? this.open('address', origin.address, [], false) : null;
+    if (source !== null) accounts.push(source);
+    return accounts;
   }
 
   /** `isTenant`: the account stands for a whole tenant, or for a principal that is in none. */
@@ -126,12 +139,15 @@ export class Accounts {
     principals: readonly number[],
     isTenant: boolean,
   ): Account | null {
-    const quota = this.quotaOf(scope, subject);
+    const key = `${scope}:${subject}`;
+    const quota = this.quotas.size === 0 ? NO_QUOTA : this.quotaAt(scope, key);
     const hasShare = isTenant && this.isAuthEnabled;
     if (quota === NO_QUOTA && !hasShare) return null;
-    const key = `${scope}:${subject}`;
-    const account = this.byKey.get(key) ?? new Account(key);
-    this.byKey.set(key, account);
+    let account = this.byKey.get(key);
+    if (account === undefined) {
+      account = new Account(key);
+      this.byKey.set(key, account);
+    }
     account.configure(quota, principals, hasShare);
     return account;
   }
