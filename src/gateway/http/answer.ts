@@ -57,16 +57,26 @@ export function answerJson(
     call.answer(200, [...stream.headers, NO_SNIFF, ...nodeHeaders(node)], stream.body);
     return;
   }
-  const headers = more.length === 0 ? jsonHeaders(node) : [...jsonHeaders(node), ...more];
   const { drawnKey } = call;
-  if (drawnKey === '') {
-    call.answer(status, headers, JSON.stringify(body));
-    return;
-  }
-  // With the key, the caller can look up or repeat a request whose outcome is unknown.
   const { error } = body;
-  const named = error === undefined ? body : { error: { ...error, request_id: drawnKey } };
-  call.answer(status, [...headers, ['idempotency-key', drawnKey]], JSON.stringify(named));
+  // With the key, the caller can look up or repeat a request whose outcome is unknown.
+  const isNamed = drawnKey !== '' && error !== undefined;
+  const named = isNamed ? { error: { ...error, request_id: drawnKey } } : body;
+  answerJsonText(call, node, status, JSON.stringify(named), more);
+}
+
+/** Sends a body that is JSON text already. */
+export function answerJsonText(
+  call: HttpCall,
+  node: NodeInfo,
+  status: number,
+  text: string,
+  more: Headers = NO_HEADERS,
+): void {
+  let headers = jsonHeaders(node);
+  if (more.length > 0) headers = [...headers, ...more];
+  if (call.drawnKey !== '') headers = [...headers, ['idempotency-key', call.drawnKey]];
+  call.answer(status, headers, text);
 }
 
 /** The `{"error":{…}}` body for a code of the error table. `detail` adds members. */

@@ -14,15 +14,14 @@ import type { Reply } from '../../wire/client/reply-decoder.js';
 import type { PackValue } from '../../wire/msgpack/writer.js';
 import { FORWARD_SLACK_MS } from '../limits.js';
 import { type Caller, guarded, type Upstream } from '../upstream/upstream.js';
-import { answerError, answerJson, answerRefusal, type NodeInfo } from './answer.js';
+import { answerError, answerJson, answerJsonText, answerRefusal, type NodeInfo } from './answer.js';
+import { fastResponse } from './api/fast-response.js';
 import { type Asked, answerOf } from './api/responses.js';
 import type { Route } from './api/route.js';
 import type { HttpCall } from './http-call.js';
 
 /** The answer of a take-over asks for no further page of leases once it has this many. */
 const TAKE_OVER_LEASES_MAX = 10_000;
-
-const HELD = { held: true };
 
 /** The operation that an exchange forwards. */
 export interface ForwardedRequest {
@@ -150,11 +149,17 @@ export class Exchange implements Caller {
       this.done(answerRefusal(call, this.nodeInfo(), reply, named, names));
       return;
     }
+    const text = fastResponse(route, reply, asked);
+    if (text !== null) {
+      answerJsonText(call, this.nodeInfo(), 200, text);
+      this.done(200);
+      return;
+    }
     const body = answerOf(route, reply, asked);
     if (route.command === Commands.SessionTakeOver) this.readLeases(reply, body, [], 0);
     else if (route.answer !== 'Grant') this.succeed(body);
     else if (reply.isReplay) this.checkHeld(body, reply.fields[0] as Uint8Array);
-    else this.succeed(Object.assign(body, HELD));
+    else this.succeed({ ...body, held: true });
   }
 
   private succeed(body: Json): void {

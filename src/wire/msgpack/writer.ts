@@ -203,9 +203,6 @@ export function writeValue(out: OutBuffer, value: PackValue): void {
     writeText(out, value);
   } else if (typeof value === 'number') {
     writeNumber(out, value);
-  } else if (value instanceof Uint8Array) {
-    out.reserve(HEADER_BYTES_MAX + value.length);
-    out.length = putBinary(out.bytes, out.length, value);
   } else if (value === null || typeof value === 'boolean') {
     out.reserve(1);
     out.length =
@@ -213,7 +210,10 @@ export function writeValue(out: OutBuffer, value: PackValue): void {
   } else if (isArray(value)) {
     out.reserve(HEADER_BYTES_MAX);
     out.length = putArrayHeader(out.bytes, out.length, value.length);
-    for (const element of value) writeValue(out, element);
+    for (let at = 0; at < value.length; at += 1) writeValue(out, value[at] as PackValue);
+  } else if (value instanceof Uint8Array) {
+    out.reserve(HEADER_BYTES_MAX + value.length);
+    out.length = putBinary(out.bytes, out.length, value);
   } else {
     writeMap(out, value);
   }

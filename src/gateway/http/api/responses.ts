@@ -36,17 +36,24 @@ export interface Asked {
 
 /** Decodes 32 hexadecimal digits. Returns null for any other text. */
 export function bytesOfHex(text: string): Uint8Array | null {
-  if (!/^[0-9a-fA-F]{32}$/.test(text)) return null;
+  if (text.length !== 32) return null;
   const bytes = new Uint8Array(16);
-  for (let at = 0; at < 16; at += 1)
-    bytes[at] = 16 * digitAt(text, 2 * at) + digitAt(text, 2 * at + 1);
+  for (let at = 0; at < 16; at += 1) {
+    const byte = (digitAt(text, 2 * at) << 4) | digitAt(text, 2 * at + 1);
+    if (byte < 0) return null;
+    bytes[at] = byte;
+  }
   return bytes;
 }
 
-/** The low four bits of an ASCII digit are its value. For a letter of either case, add 9. */
+/** A table, because the CPU cannot predict branches on the digits of a random id. */
+const DIGIT_BY_CODE = Int8Array.from({ length: 128 }, (_, code) =>
+  '0123456789abcdef'.indexOf(String.fromCharCode(code).toLowerCase()),
+);
+
+/** -1 for a character that is no hexadecimal digit. */
 function digitAt(text: string, at: number): number {
-  const code = text.charCodeAt(at);
-  return (code & 0xf) + (code > 0x39 ? 9 : 0);
+  return DIGIT_BY_CODE[text.charCodeAt(at)] ?? -1;
 }
 
 const BEST_EFFORT_AT = Commands.Acquire.replyFields.findIndex(({ name }) => name === 'best_effort');

@@ -1,0 +1,62 @@
+/**
+ * Writes the JSON text of a new grant, a renewal or a release without building an object. Anything
+ * else is left to responses.ts, whose results it must match.
+ */
+import { Commands } from '../../../schema/commands.js';
+import { hexOf } from '../../../views/event-json.js';
+import { countAt } from '../../../views/lock-json.js';
+import type { Reply } from '../../../wire/client/reply-decoder.js';
+import type { Asked } from './responses.js';
+import type { Route } from './route.js';
+
+/** Printable ASCII that JSON does not escape. */
+const PLAIN = /^[ !#-[\]-~]*$/;
+
+/** The body for a successful reply, or null if it needs answerOf. */
+export function fastResponse({ command }: Route, reply: Reply, asked: Asked): string | null {
+  if (reply.isReplay) return null;
+  if (command === Commands.Acquire) return grantText(reply, asked);
+  // The lease id was validated as hexadecimal digits, so it needs no escaping.
+  const leaseId = asked.leaseId || asked.subject;
+  if (command === Commands.Release) return releaseText(reply, leaseId);
+  return command === Commands.Renew ? renewalText(reply, leaseId) : null;
+}
+
+function escaped(text: string): string {
+  return PLAIN.test(text) ? text : JSON.stringify(text).slice(1, -1);
+}
+
+function leftMs(expiresAt: number, clusterTimeMs: number): number {
+  return Math.max(0, expiresAt - Math.max(0, clusterTimeMs));
+}
+
+function grantText({ fields, clusterTimeMs }: Reply, { subject, key, more }: Asked): string | null {
+  if (more === undefined || more['mode'] === 'semaphore') return null;
+  if ((more['names'] as readonly string[]).length > 1) return null;
+  const name = escaped(subject);
+  const expiresAt = countAt(fields, 3);
+  return (
+    `{"name":"${name}","lease_id":"${hexOf(fields[0])}","fencing_token":${countAt(fields, 1)}` +
+    `,"revision":${countAt(fields, 2)},"expires_at":${expiresAt},"ttl_ms":${countAt(fields, 4)}` +
+    `,"hold_ms_max":${countAt(fields, 5)},"expires_in_ms":${leftMs(expiresAt, clusterTimeMs)}` +
+    `,"fencing":"${fields[6] === 1 ? 'best-effort' : 'required'}","mode":"${more['mode']}` +
+    `","names":["${name}"],"cluster_time":${clusterTimeMs}` +
+    `,"replay":false,"request_id":"${escaped(key)}","held":true}`
+  );
+}
+
+function renewalText({ fields, clusterTimeMs }: Reply, leaseId: string): string {
+  const expiresAt = countAt(fields, 0);
+  return (
+    `{"lease_id":"${leaseId}","expires_at":${expiresAt},"ttl_ms":${countAt(fields, 1)}` +
+    `,"fencing_token":${countAt(fields, 2)},"expires_in_ms":${leftMs(expiresAt, clusterTimeMs)}` +
+    `,"cluster_time":${clusterTimeMs}}`
+  );
+}
+
+function releaseText({ fields, clusterTimeMs }: Reply, leaseId: string): string {
+  return (
+    `{"lease_id":"${leaseId}","released":true,"revision":${countAt(fields, 0)}` +
+    `,"cluster_time":${clusterTimeMs},"replay":false}`
+  );
+}
