@@ -63,6 +63,11 @@ export class Replica implements LogEvents, SnapshotEvents, HistoryEvents {
     return isServing(this.state);
   }
 
+  /** True while commits are behind, so that a new operation waits for its batch to close. */
+  get isPacing(): boolean {
+    return this.state.pacer.isBehind;
+  }
+
   /** `host:port` of the leader's client port, '' when no leader is known. */
   get leaderAddress(): string {
     return leaderAddress(this.state);

@@ -45,6 +45,7 @@ export function runTurn(state: ReplicaState): void {
   if (isBetweenEntries) answerAudits(state);
   raft.trimWindow(state.appliedIndex, LOG_WINDOW_ENTRIES, LOG_WINDOW_BYTES);
   flushConnections(state);
+  state.pacer.observe(options.clock.nowUs(), state.pending.operations);
 }
 
 /**

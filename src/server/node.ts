@@ -367,6 +367,7 @@ export class Node {
   }
 
   async open(): Promise<void> {
+    if (this.threads !== null) this.threads.mayDefer = () => this.replica.isPacing;
     this.security.attach({
       access: () => this.replica.access,
       appliedIndex: () => this.replica.summary().appliedIndex,

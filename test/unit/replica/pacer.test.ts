@@ -12,6 +12,43 @@ function run(pacer: Pacer, operations: number, everyUs: number, unanswered: numb
   return nowUs - everyUs;
 }
 
+/** Offers a steady load for a second. Returns the longest wait in its second half, in µs. */
+function longestWaitUs(pacer: Pacer, second: number, perSecond: number, commitUs: number): number {
+  let batches: { size: number; doneUs: number }[] = [];
+  let [open, openedUs, longestUs] = [0, 0, 0];
+  for (let arrival = 0; arrival < perSecond; arrival += 1) {
+    const nowUs = (second + arrival / perSecond) * 1_000_000;
+    batches = batches.filter(({ doneUs }) => doneUs > nowUs);
+    const unanswered = batches.reduce((sum, { size }) => sum + size, 0);
+    pacer.observe(nowUs, unanswered);
+    if (open === 0) openedUs = nowUs;
+    open += 1;
+    if (pacer.waitUs(nowUs, open, unanswered) > 0) continue;
+    if (arrival > perSecond / 2) longestUs = Math.max(longestUs, nowUs - openedUs);
+    pacer.onClosed(nowUs, open, unanswered);
+    batches.push({ size: open, doneUs: nowUs + commitUs });
+    open = 0;
+  }
+  return longestUs;
+}
+
+t.test('no rate causes a wait while commits keep up', async (t) => {
+  t.equal(longestWaitUs(new Pacer(), 1, 6_000, 2_000), 0);
+  t.equal(longestWaitUs(new Pacer(), 1, 50_000, 300), 0);
+});
+
+t.test('the same load waits while commits are slow, and no longer afterwards', async (t) => {
+  const pacer = new Pacer();
+  t.ok(longestWaitUs(pacer, 1, 6_000, 10_000) > 0.9 * BATCH_GAP_US_MAX);
+  t.ok(pacer.isBehind);
+  t.equal(longestWaitUs(pacer, 2, 6_000, 1_000), 0);
+  t.notOk(pacer.isBehind);
+});
+
+t.test('distant followers alone cause no wait', async (t) => {
+  t.equal(longestWaitUs(new Pacer(), 1, 900, 80_000), 0);
+});
+
 t.test('a first operation never waits', async (t) => {
   t.equal(new Pacer().waitUs(5, 1, 0), 0);
 });
@@ -37,6 +74,7 @@ t.test('a stream on a fast disk makes no more commits than the gap allows', asyn
   for (let nowUs = closedUs + stepUs; nowUs <= 3_000_000; nowUs += stepUs) {
     open += operationsAStep;
     const unanswered = nowUs - closedUs < commitUs ? last : 0;
+    pacer.observe(nowUs, unanswered);
     if (pacer.waitUs(nowUs, open, unanswered) > 0) continue;
     pacer.onClosed(nowUs, open, unanswered);
     [last, open, closedUs] = [open, 0, nowUs];
@@ -55,7 +93,7 @@ t.test('a batch waits longer only while a large one is under way', async (t) => 
   t.ok(pacer.waitUs(nowUs + BATCH_GAP_US_MAX, 100, 0) <= 0, 'not when the nodes have no work');
 });
 
-t.test('a steady stream waits for the whole gap', async (t) => {
+t.test('a steady stream with a backlog waits for the whole gap', async (t) => {
   const pacer = new Pacer();
   const nowUs = run(pacer, 30, 5_000, 30);
   t.ok(Math.abs(pacer.waitUs(nowUs, 1, 0) - BATCH_GAP_US_MAX) < BATCH_GAP_US_MAX / 10);
