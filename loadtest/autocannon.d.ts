@@ -20,7 +20,8 @@ declare module 'autocannon' {
   }
 
   export interface Options {
-    readonly url: string;
+    /** Connection i goes to the URL at i modulo their number. */
+    readonly url: string | readonly string[];
     readonly connections: number;
     readonly pipelining: number;
     /** Seconds. */

@@ -51,7 +51,7 @@ function histogramsHtml(result: Result): string {
 }
 
 export function htmlReport(result: Result): string {
-  const { report, meter } = result;
+  const { report } = result;
   const title = `Holdfast benchmark: ${report.profile}`;
   return `<!doctype html>
 <html lang="en">
@@ -64,11 +64,12 @@ ${element('title', title)}
 <body>
 ${element('h1', title)}
 <p>${element('code', report.command)} at ${escaped(`${report.commit}, ${report.at}`)}</p>
+<div id="load-curves"></div>
 ${tablesOf(report).map(tableHtml).join('\n')}
 ${histogramsHtml(result)}
 <h2>The round with the median rate</h2>
 ${element('pre', summary(report).join('\n'))}
-${report.ops === 0 ? '' : plots(meter)}
+${report.ops === 0 ? '' : plots(result)}
 </body>
 </html>
 `;

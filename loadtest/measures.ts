@@ -1,6 +1,7 @@
 /** What each profile measures over its rounds, as paths into the report of one round. */
 import type { Report } from './report.js';
 import type { ConnectionStep } from './run-connections.js';
+import { type CurvePoint, nodesTitle } from './run-curve.js';
 import { format, ratioOf, type Spread, spreadOf } from './spread.js';
 
 export interface Measure extends Spread {
@@ -26,7 +27,28 @@ const COMMON: Definitions = {
   cpu_us_per_op: ['all CPU, µs/op', 'cpu_us_per_op.total'],
 };
 
+/** `own` and `bare` are the paths of two samples, each empty or with its final dot. */
+function threadDefinitions(own: string, bare: string): Definitions {
+  const threads = 'thread_cpu_us_per_op';
+  const [busiest, bareBusiest] = [`${own}${threads}.busiest`, `${bare}${threads}.busiest`];
+  return {
+    busiest_thread_us_per_op: ['busiest thread, µs/op', busiest],
+    all_threads_us_per_op: ['all threads, µs/op', `${own}${threads}.all`],
+    bare_us_per_op: ['bare server, µs/op', bareBusiest],
+    busiest_over_bare: ['busiest thread ÷ bare server', busiest, bareBusiest],
+  };
+}
+
+const HTTP: Definitions = {
+  ...threadDefinitions('', 'bare.'),
+  etcd_ops_per_second: ['etcd’s JSON gateway, ops/s', `etcd.${OPS}`],
+  http_over_etcd: ['HTTP ÷ etcd’s JSON gateway', OPS, `etcd.${OPS}`],
+};
+
 const BY_PROFILE: Readonly<Record<string, Definitions>> = {
+  fleet: threadDefinitions('', 'bare.'),
+  http: HTTP,
+  'http-fleet': HTTP,
   client: {
     raw_ops_per_second: ['raw, ops/s', `raw.${OPS}`],
     with_lock_ops_per_second: ['withLock, ops/s', `with_lock.${OPS}`],
@@ -47,6 +69,7 @@ const BY_PROFILE: Readonly<Record<string, Definitions>> = {
   },
   interview: {
     acquire_p99_ms: ['acquire p99, ms', 'acquire_p99_ms'],
+    snapshots: ['snapshots made', 'cluster.snapshots.made'],
     lost_leases: ['leases lost', 'renewals.lost_leases'],
   },
   burst: {
@@ -84,16 +107,51 @@ function connectionDefinitions(report: Report): Definitions {
   const found: Record<string, Definition> = {
     leader_mib_before: ['leader memory before, MiB', 'leader_mib_before'],
   };
-  const labels = {
-    ops_per_second: 'ops/s',
-    leader_cpu_us_per_op: 'leader CPU, µs/op',
-    leader_mib: 'leader memory, MiB',
-  };
   for (const [at, { connections }] of (report['connection_steps'] as ConnectionStep[]).entries()) {
-    for (const [field, label] of Object.entries(labels)) {
+    const step = `connection_steps.${at}.`;
+    const definitions: Definitions = {
+      ops_per_second: ['ops/s', `${step}${OPS}`],
+      leader_cpu_us_per_op: ['leader CPU, µs/op', `${step}leader_cpu_us_per_op`],
+      leader_mib: ['leader memory, MiB', `${step}leader_mib`],
+      ...threadDefinitions(step, `bare_steps.${at}.`),
+    };
+    for (const [name, [label, ...paths]] of Object.entries(definitions)) {
       const title = `${format(connections)} connections: ${label}`;
-      found[`${field}_at_${connections}`] = [title, `connection_steps.${at}.${field}`];
+      found[`${name}_at_${connections}`] = [title, ...paths];
     }
+  }
+  return found;
+}
+
+export const CURVE_LABELS = {
+  ops_per_second: 'ops/s',
+  acquire_p50_ms: 'acquire p50, ms',
+  acquire_p99_ms: 'acquire p99, ms',
+};
+
+/** The name of the measure of one field of a point. */
+export function curveMeasure(
+  field: string,
+  { nodes, rate }: Pick<CurvePoint, 'nodes' | 'rate'>,
+): string {
+  return `${field}_at_${rate}_on_${nodes}`;
+}
+
+function curveDefinitions(points: readonly CurvePoint[]): Definitions {
+  const found: Record<string, Definition> = {};
+  for (const [at, point] of points.entries()) {
+    const { nodes, rate } = point;
+    for (const [field, label] of Object.entries(CURVE_LABELS)) {
+      const title = `${nodesTitle(nodes)}, ${format(rate)}/s: ${label}`;
+      found[curveMeasure(field, point)] = [title, `curve.${at}.${field}`];
+    }
+    const light = points.findIndex((each) => each.nodes === nodes && each.rate === 1_000);
+    if (rate !== 6_000 || light < 0) continue;
+    found[`p50_6000_over_1000_on_${nodes}`] = [
+      `${nodesTitle(nodes)}: acquire p50 at 6,000/s ÷ at 1,000/s`,
+      `curve.${at}.acquire_p50_ms`,
+      `curve.${light}.acquire_p50_ms`,
+    ];
   }
   return found;
 }
@@ -101,6 +159,7 @@ function connectionDefinitions(report: Report): Definitions {
 function definitionsOf(report: Report): Definitions {
   const { profile } = report;
   if (profile === 'connections') return connectionDefinitions(report);
+  if (profile === 'load-curve') return curveDefinitions(report['curve'] as CurvePoint[]);
   if (profile === 'idle') return { idle_cpu_percent: ['CPU, % of a core', 'idle_cpu_percent'] };
   return { ...COMMON, ...BY_PROFILE[profile] };
 }

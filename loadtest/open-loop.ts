@@ -13,6 +13,8 @@ import { Schedule } from './schedule.js';
 
 /** Polling interval of the schedule; the generator adds at most this much to a latency. */
 const PUMP_MS = 1;
+/** Node rounds timers to whole ms, so an undisturbed poll comes within this time of the last. */
+const TIMER_WAIT_MS_MAX = 2;
 /** Requests in flight while the initial leases are acquired. */
 const SETUP_INFLIGHT = 512;
 /** Share of the churning virtual clients that hold a lease when the load begins. */
@@ -32,6 +34,8 @@ export interface OpenLoopOptions {
   readonly held: number;
   /** Virtual clients that acquire and release in turn. */
   readonly churning: number;
+  /** Latency leaves out the wait for the next poll. A longer delay in sending still counts. */
+  readonly omitsTimerWait?: boolean;
 }
 
 export class OpenLoop implements Load, FleetHandler {
@@ -52,6 +56,8 @@ export class OpenLoop implements Load, FleetHandler {
   private readonly queue: VirtualClient[] = [];
   private onPhaseDone: (() => void) | null = null;
   private isRunning = false;
+  private omittedMs = 0;
+  private omissions = 0;
 
   constructor(private readonly options: OpenLoopOptions) {
     const { held, churning, acquiresPerSecond, renewalsPerSecond } = options;
@@ -73,6 +79,11 @@ export class OpenLoop implements Load, FleetHandler {
 
   get bytes(): number {
     return this.fleet.bytes;
+  }
+
+  /** The mean time that `omitsTimerWait` took off a latency. */
+  get timerWaitMs(): number {
+    return this.omittedMs / Math.max(1, this.omissions);
   }
 
   /** Opens the sessions and takes the leases that are held from the beginning. */
@@ -142,6 +153,14 @@ export class OpenLoop implements Load, FleetHandler {
     this.timer = setTimeout(this.pump, PUMP_MS);
   };
 
+  private beganMs(dueMs: number, nowMs: number): number {
+    if (this.options.omitsTimerWait !== true) return dueMs;
+    const waitMs = Math.min(nowMs - dueMs, TIMER_WAIT_MS_MAX);
+    this.omittedMs += waitMs;
+    this.omissions += 1;
+    return dueMs + waitMs;
+  }
+
   private pumpAcquires(nowMs: number): void {
     for (;;) {
       const dueMs = this.acquires.next(nowMs);
@@ -152,7 +171,7 @@ export class OpenLoop implements Load, FleetHandler {
         this.acquires.putBack();
         return;
       }
-      virtualClient.lane.acquire(virtualClient, this.churnNames.take(), dueMs);
+      virtualClient.lane.acquire(virtualClient, this.churnNames.take(), this.beganMs(dueMs, nowMs));
     }
   }
 
@@ -165,7 +184,7 @@ export class OpenLoop implements Load, FleetHandler {
         this.releases.putBack();
         return;
       }
-      virtualClient.lane.release(virtualClient, dueMs);
+      virtualClient.lane.release(virtualClient, this.beganMs(dueMs, nowMs));
     }
   }
 
@@ -178,7 +197,7 @@ export class OpenLoop implements Load, FleetHandler {
         this.renewals.putBack();
         return;
       }
-      virtualClient.lane.renew(virtualClient, dueMs);
+      virtualClient.lane.renew(virtualClient, this.beganMs(dueMs, nowMs));
     }
   }
 

@@ -1,5 +1,12 @@
 /** The flags and profiles of `npm run bench`. Scripts rely on their names. */
 import { parseArgs } from 'node:util';
+import { IO_THREADS_MAX } from '../src/net/limits.js';
+import {
+  isSettingValid,
+  SETTING_RANGES,
+  type SettingName,
+  type Settings,
+} from '../src/schema/settings.js';
 import { parseSystems, SYSTEM_KEYS, type SystemChoice } from './peers/systems.js';
 import { EXIT_UNAVAILABLE, EXIT_USAGE, UsageError } from './usage-error.js';
 
@@ -12,6 +19,8 @@ export interface ProfileDefaults {
   /** Operations a second that a schedule asks for; null in a closed loop. */
   readonly rate: number | null;
   readonly durationS: number;
+  /** Of new nodes, where it does not follow from the duration. */
+  readonly warmUpS?: number;
   readonly leases?: number;
   readonly rounds?: number;
   /** Entries between snapshots, for runs that would end before the default count is reached. */
@@ -26,6 +35,16 @@ function open(says: string, rate: number, durationS: number): ProfileDefaults {
   return { says, connections: 8, inflight: null, rate, durationS };
 }
 
+/** After this long under load, V8's compiler threads no longer add to the nodes' CPU time. */
+const COMPILED_S = 25;
+/** With the warm-up, this outlasts the default `resultRetentionMs`. */
+const HTTP_DURATION_S = 45;
+
+/** A profile that takes neither --inflight nor --rate, and waits for the compiler. */
+function steady(says: string, connections: number, durationS: number): ProfileDefaults {
+  return { says, connections, inflight: null, rate: null, durationS, warmUpS: COMPILED_S };
+}
+
 /** The profiles, in the order of the help. */
 export const PROFILES: Readonly<Record<string, ProfileDefaults>> = {
   headline: closed('closed loop, acquire and release, 100,000 names, 2,048 in flight', 8, 2_048),
@@ -34,12 +53,11 @@ export const PROFILES: Readonly<Record<string, ProfileDefaults>> = {
   client: closed('the shipped client with 1,024 in flight, beside raw and withLock', 8, 1_024),
   security: closed('headline with TLS and authentication, beside plain and encrypted', 8, 2_048),
   'open-loop': open('a fixed schedule of 50,000/s, latency from the moment due', 50_000, 10),
+  'load-curve': steady('acquire latency at 1,000 to 24,000/s, on 1, 3 and 5 nodes', 8, 3),
   latency: closed('one connection, one in flight', 1, 1),
   unpipelined: closed('256 connections, one in flight each', 256, 256),
-  connections: {
-    ...closed('leader CPU and memory with 1,000 to 10,000 connections, one in flight each', 0, 0),
-    inflight: null,
-  },
+  connections: steady('CPU and memory with 1,000 to 9,990 connections, one in flight each', 0, 10),
+  fleet: steady('1,000 shipped clients, one in flight each; beside a bare echo server', 1_000, 10),
   idle: { ...closed('CPU of five nodes without a client', 0, 0), inflight: null, durationS: 20 },
   interview: {
     ...open(
@@ -66,7 +84,19 @@ export const PROFILES: Readonly<Record<string, ProfileDefaults>> = {
     ...open('a million leases, snapshots under a light load: restart, memory, pauses', 1_000, 10),
     leases: 1_000_000,
   },
-  http: closed('HTTP/JSON by autocannon: 64 keep-alive connections, each in a session', 64, 64),
+  http: {
+    ...steady(
+      'autocannon: 64 connections to the leader, in sessions; beside etcd',
+      64,
+      HTTP_DURATION_S,
+    ),
+    inflight: 64,
+  },
+  'http-fleet': steady(
+    'autocannon: 500 connections over all nodes; beside a bare server and etcd',
+    500,
+    HTTP_DURATION_S,
+  ),
 };
 
 export interface BenchOptions {
@@ -82,6 +112,15 @@ export interface BenchOptions {
   readonly snapshotEntries: number | null;
   /** Null: the nodes' default, and watch-fanout uses TCP. */
   readonly httpEngine: 'node' | 'uws' | 'both' | null;
+  /** For the nodes of this build only; null for their default. */
+  readonly ioThreads: number | null;
+  /** Replicated settings that differ from the defaults. */
+  readonly settings: Partial<Settings>;
+  /** Of new nodes, and the limit of every other warm-up; null if it follows from the duration. */
+  readonly warmUpS: number | null;
+  /** The cluster sizes and offered rates of `load-curve`, ascending. */
+  readonly nodes: readonly number[];
+  readonly rates: readonly number[];
   readonly rounds: number;
   /** The commit to compare with, as given. */
   readonly against: string | null;
@@ -104,9 +143,38 @@ export type BenchRequest =
 
 const LEASES_DEFAULT = 100_000;
 /** Profiles that must start and stop their own nodes. */
-const OWN_NODES = ['failover', 'peers', 'snapshot', 'idle', 'connections', 'security'];
+const OWN_NODES = [
+  'failover',
+  'peers',
+  'snapshot',
+  'idle',
+  'connections',
+  'security',
+  'load-curve',
+  'http',
+  'http-fleet',
+];
+/**
+ * With --against, these profiles use this benchmark with the other build's nodes and client,
+ * because older builds lack them or their measures. All others run that build's own benchmark.
+ */
+export const DRIVEN_FROM_HERE = [
+  'client',
+  'idle',
+  'connections',
+  'fleet',
+  'load-curve',
+  'http',
+  'http-fleet',
+];
+const CURVE_NODES = '1,3,5';
+const CURVE_RATES = '1000,3000,6000,12000,24000';
+/** The sessions of a load outlast its measured time by ten minutes. */
+const WARM_UP_S_MAX = 300;
 /** A target is judged on at least this many rounds. */
 export const ROUNDS_MIN = 5;
+/** The target for the time until tail latency has recovered from a burst. */
+export const RECOVERY_S_MAX = 5;
 
 export function helpText(): string {
   const lines = Object.entries(PROFILES).map(([name, { says }]) => {
@@ -122,18 +190,23 @@ ${lines.join('\n')}
 
 Options:
   --duration S      seconds that are measured, after a warm-up
+  --warm-up S       seconds for which new nodes are warmed up; no other warm-up is longer
   --rate R          operations a second, in an open loop; for open-loop also "half", which is
                     half of what headline reaches in the same round
-  --connections C   connections to the leader
+  --rates LIST      for load-curve: the offered rates (${CURVE_RATES})
+  --nodes LIST      for load-curve: the cluster sizes (${CURVE_NODES})
+  --connections C   connections to the nodes; for fleet, clients
   --inflight I      requests in flight over all of them, in a closed loop
   --leases N        leases that end together (expiry: ${LEASES_DEFAULT}), or are held (snapshot)
   --snapshot-entries N  entries after which each node makes a snapshot
+  --io-threads N    I/O threads of each node, or auto; not passed to the nodes of --against
+  --setting NAME=N  a replicated setting, such as freeResultsMax=4000000; may be repeated
   --rounds N        rounds, each on new nodes; reports medians and ranges (also --repeats)
   --against COMMIT  builds that commit, alternates with it (${ROUNDS_MIN} rounds), prints ratios
   --systems LIST    for peers: NAME[:INFLIGHT…],… or "targets", which is what the targets need;
                     ${SYSTEM_KEYS.join(', ')}
-  --http-engine E   node, uws, or both in turns with their ratio; for http, and for watch-fanout,
-                    whose watchers then use WebSockets
+  --http-engine E   node, uws, or both in turns with their ratio; for http, http-fleet, and
+                    watch-fanout, whose watchers then use WebSockets
   --json FILE       the report as JSON; with -, on the standard output instead of the text
   --hgrm FILE       the whole latency distribution
   --html FILE       where the page is written (also --plot)
@@ -155,6 +228,11 @@ const WORDS = {
   leases: { type: 'string' },
   'snapshot-entries': { type: 'string' },
   'http-engine': { type: 'string' },
+  'io-threads': { type: 'string' },
+  'warm-up': { type: 'string' },
+  setting: { type: 'string', multiple: true },
+  nodes: { type: 'string' },
+  rates: { type: 'string' },
   rounds: { type: 'string' },
   repeats: { type: 'string' },
   against: { type: 'string' },
@@ -200,6 +278,11 @@ export function parseBench(words: readonly string[]): BenchRequest {
       leases: number('leases', defaults.leases ?? LEASES_DEFAULT),
       snapshotEntries: number('snapshot-entries', defaults.snapshotEntries ?? null),
       httpEngine: parseEngine(values['http-engine'], profile, values.endpoints),
+      ioThreads: parseThreads(values['io-threads'] ?? 'auto'),
+      settings: Object.fromEntries((values.setting ?? []).map(parseSetting)),
+      warmUpS: number('warm-up', defaults.warmUpS ?? null),
+      nodes: ascending('nodes', values.nodes ?? CURVE_NODES),
+      rates: ascending('rates', values.rates ?? CURVE_RATES),
       rounds: number('rounds', number('repeats', rounds)),
       against,
       systems: values.systems === undefined ? null : parseSystems(values.systems),
@@ -212,7 +295,7 @@ export function parseBench(words: readonly string[]): BenchRequest {
   };
 }
 
-type NumberFlag = keyof Omit<Values, 'help' | 'report'>;
+type NumberFlag = keyof Omit<Values, 'help' | 'report' | 'setting'>;
 
 /** Rejects flags that do not apply to the profile, or to each other. */
 function checkCombination(values: Values, defaults: ProfileDefaults): void {
@@ -223,6 +306,18 @@ function checkCombination(values: Values, defaults: ProfileDefaults): void {
   const hasEndpoints = values.endpoints !== undefined;
   const isHalfRate = values.rate === 'half';
   const isPeers = profile === 'peers';
+  const isCurve = profile === 'load-curve';
+  const isDelegated = values.against !== undefined && !DRIVEN_FROM_HERE.includes(profile);
+  const delegated = `with --against, only for ${DRIVEN_FROM_HERE.join(', ')}`;
+  refuse('warm-up', isDelegated, delegated);
+  refuse('warm-up', Number(values['warm-up']) > WARM_UP_S_MAX, `the most is ${WARM_UP_S_MAX}`);
+  refuse('setting', isDelegated, delegated);
+  refuse('setting', hasEndpoints, 'not with --endpoints');
+  refuse('io-threads', hasEndpoints, 'not with --endpoints');
+  refuse('nodes', !isCurve, 'only for the profile load-curve');
+  refuse('nodes', !/^[135](,[135])*$/.test(values.nodes ?? ''), 'each size is 1, 3 or 5');
+  refuse('rates', !isCurve, 'only for the profile load-curve');
+  refuse('rate', isCurve, 'load-curve takes --rates');
   refuse('rate', defaults.rate === null, `${profile} is not an open loop`);
   refuse('rate', isHalfRate && profile !== 'open-loop', '"half" is only for open-loop');
   refuse('inflight', defaults.rate !== null, `${profile} is an open loop, use --rate`);
@@ -246,6 +341,10 @@ export function loadFlags(options: BenchOptions): string[] {
   return [
     ...flag('profile', options.profile),
     ...flag('duration', options.durationS),
+    ...flag('warm-up', options.warmUpS, defaults.warmUpS),
+    ...flag('nodes', options.nodes.join(), CURVE_NODES),
+    ...flag('rates', options.rates.join(), CURVE_RATES),
+    ...Object.entries(options.settings).flatMap((pair) => flag('setting', pair.join('='))),
     ...flag('connections', options.connections, defaults.connections),
     ...flag('inflight', options.inflight, defaults.inflight),
     ...flag('rate', options.isHalfRate ? 'half' : options.rate, defaults.rate),
@@ -262,11 +361,35 @@ function parseEngine(
   endpoints: string | undefined,
 ): BenchOptions['httpEngine'] {
   if (text === undefined) return null;
-  if (!['http', 'watch-fanout'].includes(profile) || endpoints !== undefined) {
-    throw new UsageError('--http-engine: only for http and watch-fanout, without --endpoints');
+  if (!['http', 'http-fleet', 'watch-fanout'].includes(profile) || endpoints !== undefined) {
+    throw new UsageError(
+      '--http-engine: only for http, http-fleet and watch-fanout, without --endpoints',
+    );
   }
   if (text === 'node' || text === 'uws' || text === 'both') return text;
   throw new UsageError(`--http-engine ${text}: give node, uws or both`);
+}
+
+function parseThreads(text: string): number | null {
+  if (text === 'auto') return null;
+  if (/^\d+$/.test(text) && Number(text) <= IO_THREADS_MAX) return Number(text);
+  throw new UsageError(`--io-threads ${text}: give auto or a number from 0 to ${IO_THREADS_MAX}`);
+}
+
+function parseSetting(text: string): [SettingName, number] {
+  const [, given, digits] = /^(\w+)=(\d+)$/.exec(text) ?? [];
+  const names = Object.keys(SETTING_RANGES) as SettingName[];
+  const name = names.find((each) => each === given);
+  if (name === undefined) {
+    throw new UsageError(`--setting ${text}: give NAME=NUMBER with one of ${names.join(', ')}`);
+  }
+  if (isSettingValid(name, Number(digits))) return [name, Number(digits)];
+  const { least, greatest } = SETTING_RANGES[name];
+  throw new UsageError(`--setting ${text}: give a number from ${least} to ${greatest}`);
+}
+
+function ascending(name: string, list: string): number[] {
+  return [...new Set(list.split(',').map((text) => positive(name, text)))].sort((a, b) => a - b);
 }
 
 function parseWords(words: readonly string[]) {
@@ -279,8 +402,9 @@ function parseWords(words: readonly string[]) {
 
 function positive(name: string, text: string): number {
   const value = Number(text);
-  const isWhole = Number.isInteger(value) || name === 'duration';
+  const isSeconds = name === 'duration' || name === 'warm-up';
+  const isWhole = Number.isInteger(value) || isSeconds;
   if (value > 0 && Number.isFinite(value) && isWhole) return value;
-  const wanted = name === 'duration' ? 'a number' : 'a whole number';
+  const wanted = isSeconds ? 'a number' : 'a whole number';
   throw new UsageError(`--${name} ${text}: wanted ${wanted} above 0`);
 }

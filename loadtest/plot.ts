@@ -1,7 +1,10 @@
-/** Draws one round with uPlot: latency by percentile, and a per-second series. */
+/** Draws with uPlot: one round by percentile and by second, and latency against offered load. */
 import { readFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
+import { curveMeasure } from './measures.js';
 import { MEASURED, Meter, type SecondRow } from './meter.js';
+import type { Result, Summary } from './rounds.js';
+import { type CurvePoint, nodesTitle } from './run-curve.js';
 
 const require = createRequire(import.meta.url);
 /** The curve's last point is the percentile 1 - 1 / this. */
@@ -47,16 +50,30 @@ function secondCurves(rows: readonly SecondRow[]): { ops: Curves; latency: Curve
   };
 }
 
+/** The medians over the rounds, with a line for each cluster size of each build. */
+function loadCurves({ curve, measures, against }: Summary, field: string): Curves {
+  const points = curve as CurvePoint[];
+  const rates = [...new Set(points.map(({ rate }) => rate))];
+  const sizes = [...new Set(points.map(({ nodes }) => nodes))];
+  const builds = [{ commit: '', measures }, ...(against === undefined ? [] : [against])];
+  const lines = builds.flatMap((build) => sizes.map((nodes) => ({ ...build, nodes })));
+  const rows = lines.map(({ measures: found, nodes }) =>
+    rates.map((rate) => found[curveMeasure(field, { nodes, rate })]?.median ?? null),
+  );
+  const labels = lines.map(({ commit, nodes }) => nodesTitle(nodes) + (commit && `, ${commit}`));
+  return { labels, data: [rates, ...rows] };
+}
+
 const SCRIPT = `
-const colours = ['#1f77b4', '#d62728', '#2ca02c', '#9467bd'];
+const colours = ['#1f77b4', '#d62728', '#2ca02c', '#9467bd', '#ff7f0e', '#8c564b'];
 const width = Math.min(1100, document.body.clientWidth - 40);
 function chart(title, curves, options) {
   const series = curves.labels.map((label, at) =>
     ({ label, stroke: colours[at % colours.length], width: 1.5,
-      points: { show: curves.data[0].length === 1 } }));
+      points: { show: options.hasPoints || curves.data[0].length === 1 } }));
   const plot = { title, width, height: 320, series: [options.x, ...series],
     scales: options.scales, axes: options.axes, legend: { live: true } };
-  new uPlot(plot, curves.data, document.getElementById('charts'));
+  new uPlot(plot, curves.data, document.getElementById(options.parent ?? 'charts'));
 }
 const percentile = (tail) =>
   tail == null ? '' : Number((100 * (1 - 1 / tail)).toPrecision(6)) + ' %';
@@ -73,11 +90,20 @@ const seconds = (label) => ({ x: { label: 'second' }, scales: { x: { time: false
   axes: [{ label: 'second' }, { label, size: 70 }] });
 chart('operations in each second', curves.ops, seconds('a second'));
 chart('latency in each second', curves.latency, seconds('ms'));
+for (const [name, lines] of curves.byLoad) {
+  chart('acquire ' + name + ' against offered load', lines, {
+    parent: 'load-curves', hasPoints: true, x: { label: 'offered' },
+    scales: { x: { time: false }, y: { range: (u, least, most) => [0, 1.1 * most] } },
+    axes: [{ label: 'operations offered a second' }, { label: 'ms', size: 70 }],
+  });
+}
 `;
 
 /** HTML with the charts and the library that draws them, so that it loads nothing. */
-export function plots(meter: Meter): string {
-  const curves = { percentiles: percentileCurves(meter), ...secondCurves(meter.seconds) };
+export function plots({ meter, report }: Result): string {
+  const names = 'curve' in report ? ['p50', 'p99'] : [];
+  const byLoad = names.map((name) => [name, loadCurves(report, `acquire_${name}_ms`)]);
+  const curves = { percentiles: percentileCurves(meter), ...secondCurves(meter.seconds), byLoad };
   const data = JSON.stringify(curves).replaceAll('<', '\\u003c');
   return `<style>${libraryFile('uPlot.min.css')}</style>
 <script>${libraryFile('uPlot.iife.min.js')}</script>

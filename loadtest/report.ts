@@ -8,7 +8,9 @@ import type { Latency, LatencySummary } from './latency.js';
 import { type Machine, nodeSettings, readCommit, readMachine } from './machine.js';
 import { MEASURED, Meter } from './meter.js';
 import { DURABILITY } from './target.js';
+import type { ThreadCpu } from './thread-cpu.js';
 import type { Check, Verdict } from './verdict.js';
+import type { WarmUpStep } from './warm-ups.js';
 import type { Window } from './window.js';
 
 const MS_PER_S = 1_000;
@@ -58,6 +60,10 @@ export interface Report {
   readonly latency_ms: LatencySummary;
   readonly latency_ms_by_operation: Readonly<Record<string, LatencySummary>>;
   readonly cpu_us_per_op: PerProcess & { readonly user: PerProcess; readonly system: PerProcess };
+  /** Of the nodes' threads, without the client. */
+  readonly thread_cpu_us_per_op: ThreadCpu | null;
+  /** Absent from the reports of older builds. */
+  readonly warm_up?: readonly WarmUpStep[];
   readonly bytes_per_op: { readonly client: number; readonly peer: number | null };
   readonly commits_per_second: number;
   readonly ops_per_commit: number;
@@ -171,6 +177,7 @@ export function reportOf(
     latency_ms: latency.summarize(),
     latency_ms_by_operation: byOperation(meter),
     cpu_us_per_op: cpuPerOp(window),
+    thread_cpu_us_per_op: window.threads,
     bytes_per_op: {
       client: perOp(window.clientBytes),
       peer: window.peerBytes === null ? null : perOp(window.peerBytes),

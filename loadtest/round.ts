@@ -6,13 +6,15 @@ import { readLoad } from './machine.js';
 import type { Meter } from './meter.js';
 import type { BenchOptions } from './options.js';
 import { peersRound } from './peers/peers-round.js';
+import { References } from './references/references.js';
 import { type Report, reportOf, rounded } from './report.js';
-import type { Judged, Round, Runner } from './run.js';
+import type { Judged, OnNodes, Round, Runner } from './run.js';
+import { curveRound } from './run-curve.js';
 import { securityRound } from './run-security.js';
 import { RUNNERS } from './runs.js';
-import { NO_SECURITY, type Security } from './secured.js';
-import { Target } from './target.js';
+import { type NodeChoices, Target } from './target.js';
 import { judge } from './verdict.js';
+import { WarmUps } from './warm-ups.js';
 
 export interface Finished {
   readonly report: Report;
@@ -25,13 +27,15 @@ async function onCluster(
   runner: Runner,
   options: BenchOptions,
   round: Round,
-  security: Security,
+  choices: Partial<NodeChoices>,
 ): Promise<Judged> {
-  const { endpoints, snapshotEntries, httpEngine } = options;
+  const { endpoints, snapshotEntries, httpEngine, ioThreads, settings } = options;
+  const program = round.build?.command ?? null;
+  const usual = { snapshotEntries, httpEngine, ioThreads, settings, program };
   const target =
     endpoints === null
-      ? await Target.start(snapshotEntries, httpEngine, round.build?.command ?? null, security)
-      : Target.at(endpoints);
+      ? await Target.start({ ...usual, ...choices }, round.warmUps)
+      : Target.at(endpoints, round.warmUps);
   try {
     const run = await target.whileLed(runner(target, options, round));
     return { run, verdict: await judge(target, run.meters, run.isRepeating), nodes: target.nodes };
@@ -40,17 +44,26 @@ async function onCluster(
   }
 }
 
-export async function runRound(options: BenchOptions, round: Round): Promise<Finished> {
+export async function runRound(
+  options: BenchOptions,
+  place: Omit<Round, 'warmUps'>,
+): Promise<Finished> {
+  const round = { ...place, warmUps: new WarmUps(options.warmUpS) };
   const { profile, endpoints, snapshotEntries, httpEngine } = options;
   const baseline = measureBaseline();
   const machineLoad = readLoad();
-  const measure = (runner: Runner, security = NO_SECURITY): Promise<Judged> =>
-    onCluster(runner, options, round, security);
-  const ownRound = { peers: peersRound, security: securityRound }[profile];
+  const measure: OnNodes = (runner, choices = {}) => onCluster(runner, options, round, choices);
+  const ownRound = { peers: peersRound, security: securityRound, 'load-curve': curveRound }[
+    profile
+  ];
+  const references = new References(options, round.warmUps);
+  // They run once a round, before or after this build's nodes in turn.
+  if (round.build === null && round.index % 2 === 1) await references.measure();
   const { run, verdict, nodes } =
     ownRound !== undefined
       ? await ownRound(options, round, measure)
       : await measure(RUNNERS[profile] as Runner);
+  if (round.build === null && round.index % 2 === 0) await references.measure();
   const { window } = run;
   const shape = {
     connections: options.connections,
@@ -61,13 +74,17 @@ export async function runRound(options: BenchOptions, round: Round): Promise<Fin
   };
   const extra = {
     ...run.extra,
+    ...references.extra,
+    warm_up: round.warmUps.steps,
+    io_threads: endpoints === null ? (options.ioThreads ?? 'auto') : null,
+    settings: options.settings,
     ...(httpEngine === null ? {} : { http_engine: httpEngine }),
     renewals_logged: verdict.renewalsLogged,
     snapshot_entries: endpoints === null ? (snapshotEntries ?? SNAPSHOT_ENTRIES) : null,
     baseline,
     ratio_to_baseline: rounded(window.ops / window.seconds / baseline.append_fdatasync_per_second),
   };
-  const judged = { ...verdict, checks: [...verdict.checks, ...run.checks] };
+  const judged = { ...verdict, checks: [...verdict.checks, ...run.checks, ...references.checks] };
   return {
     report: reportOf(profile, machineLoad, nodes, shape, window, judged, extra),
     meter: window.meter,

@@ -6,7 +6,7 @@ import { engineRatios } from './engines.js';
 import { Latency } from './latency.js';
 import { type Measures, measuresOf, ratiosBetween } from './measures.js';
 import type { Meter } from './meter.js';
-import { type BenchOptions, loadFlags } from './options.js';
+import { type BenchOptions, DRIVEN_FROM_HERE, loadFlags } from './options.js';
 import { buildCommit, type OtherBuild, runOwnBenchmark } from './other-build.js';
 import { type Comparison, comparePeers } from './peers/compare.js';
 import { isSound, type Report } from './report.js';
@@ -15,12 +15,6 @@ import { inTurn } from './run.js';
 import { type Spread, spreadOf } from './spread.js';
 import type { Check } from './verdict.js';
 import { say } from './window.js';
-
-/**
- * These profiles use this benchmark with the other build's nodes and client, because older builds
- * lack them. All others run the other build's own benchmark.
- */
-const DRIVEN_FROM_HERE = ['client', 'idle', 'connections'];
 
 /** The report of the round with the median rate, and what was measured over all rounds. */
 export interface Summary extends Report, Partial<Omit<Comparison, 'measures'>> {
@@ -87,6 +81,7 @@ export function summarize(
   const byRate = [...rounds].sort((a, b) => a.report.ops_per_second - b.report.ops_per_second);
   const middle = byRate[(byRate.length - 1) >> 1] as Finished;
   const flags = [...loadFlags(options), '--rounds', String(rounds.length)];
+  if (options.ioThreads !== null) flags.push('--io-threads', String(options.ioThreads));
   if (otherCommit !== null) flags.push('--against', otherCommit);
   const against = (commit: string): NonNullable<Summary['against']> => {
     return { commit, measures: measuresOf(others), ratios: ratiosBetween(reports, others) };
@@ -115,7 +110,8 @@ async function runOther(
   if (build !== null && !DRIVEN_FROM_HERE.includes(options.profile)) {
     return runOwnBenchmark(build, loadFlags(options));
   }
-  const own: BenchOptions = build === null ? { ...options, httpEngine: 'uws' } : options;
+  const own: BenchOptions =
+    build === null ? { ...options, httpEngine: 'uws' } : { ...options, ioThreads: null };
   return (await runRound(own, { index, build })).report;
 }
 

@@ -1,6 +1,6 @@
 /**
- * The `client` profile: the built client with default options. The raw generator and `withLock`
- * run on the same nodes, with the same names and the same number in flight.
+ * The profiles of the built client with default options. In `client`, the raw generator and
+ * `withLock` run on the same nodes, with the same names and the same number in flight.
  */
 import { LibraryLoad } from './library/library-load.js';
 import type { Load } from './load.js';
@@ -14,6 +14,14 @@ import { runLoad, type Window, warmUpMsFor } from './window.js';
 /** The report's field for each load, and its title. */
 const TITLES = { raw: 'raw', client: 'client', with_lock: 'withLock' } as const;
 type Side = keyof typeof TITLES;
+
+/** Many clients, each with a connection, a session and one request in flight. */
+export async function runFleet(target: Target, options: BenchOptions, round: Round): Promise<Run> {
+  const { connections, durationS, profile } = options;
+  const load = LibraryLoad.holdfast(target, connections, false, round.build, connections);
+  const window = await runLoad(target, load, durationS, profile);
+  return { ...plain(window), shape: { inflight: connections } };
+}
 
 export async function runClient(target: Target, options: BenchOptions, round: Round): Promise<Run> {
   const loadOf = async (side: Side): Promise<Load> => {

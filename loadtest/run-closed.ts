@@ -5,7 +5,7 @@ import type { Meter } from './meter.js';
 import type { BenchOptions } from './options.js';
 import { plain, type Run, type Runner } from './run.js';
 import type { Target } from './target.js';
-import { runLoad, warmUp } from './window.js';
+import { runLoad, runUnrecorded } from './window.js';
 
 type Shape = Pick<BenchOptions, 'connections' | 'inflight' | 'durationS'>;
 
@@ -31,12 +31,7 @@ export async function runClosed(target: Target, options: BenchOptions): Promise<
 /** Runs an unrecorded load, so that the nodes compile their code and grow their tables. */
 export async function warmNodes(target: Target, ms: number, stem = 'load'): Promise<Meter> {
   const load = await closedLoop(target, WARMING, stem);
-  await load.open();
-  load.start();
-  await warmUp(target, ms);
-  await load.stop();
-  await load.close();
-  return load.meter;
+  return runUnrecorded(target, load, ms, 'closed loop');
 }
 
 /**

@@ -12,24 +12,31 @@ import { type Sample, sampleOf } from './sample.js';
 import { format } from './spread.js';
 import type { Target } from './target.js';
 import { UsageError } from './usage-error.js';
-import { record, WARM_UP_MS, type Window, warmUp, warmUpMsFor } from './window.js';
+import { record, type Window, warmUp, warmUpMsFor } from './window.js';
 
 /** A node's limit, less a few connections for the benchmark's status requests. */
 const COUNT_MAX = CONNECTIONS_MAX - 10;
 const COUNTS = [1_000, 3_000, COUNT_MAX];
+const STEP_WARM_UP_MS = 5_000;
 
 export interface ConnectionStep extends Sample {
   readonly connections: number;
   readonly leader_mib: number;
 }
 
+/** The numbers of connections that a run measures. Throws UsageError. */
+export function connectionCounts({ connections }: BenchOptions): readonly number[] {
+  if (connections > COUNT_MAX) {
+    throw new UsageError(`--connections ${connections}: the most is ${COUNT_MAX}`);
+  }
+  return connections === 0 ? COUNTS : [connections];
+}
+
 export async function runConnections(target: Target, options: BenchOptions): Promise<Run> {
   const { cluster } = target;
   const { durationS } = options;
   if (cluster === null) throw new Error('connections reads the memory of nodes that it started');
-  if (options.connections > COUNT_MAX) {
-    throw new UsageError(`--connections ${options.connections}: the most is ${COUNT_MAX}`);
-  }
+  const counts = connectionCounts(options);
   const meters = [await warmNodes(target, warmUpMsFor(durationS))];
   const pid = cluster.pid((await target.leader()).nodeId);
   const beforeMib = anonymousMibOf(pid);
@@ -37,12 +44,12 @@ export async function runConnections(target: Target, options: BenchOptions): Pro
   const latencies = new Map<string, Latency>();
   const windows: Window[] = [];
   // The counts always ascend, because a process rarely returns memory.
-  for (const connections of options.connections === 0 ? COUNTS : [options.connections]) {
+  for (const connections of counts) {
     const title = `${format(connections)} connections`;
     const load = await closedLoop(target, { connections, inflight: connections, durationS });
     await load.open();
     load.start();
-    await warmUp(target, WARM_UP_MS);
+    await warmUp(target, STEP_WARM_UP_MS, title);
     const window = await record(target, load, durationS, title);
     steps.push({ connections, ...sampleOf(window), leader_mib: anonymousMibOf(pid) });
     await load.stop();

@@ -20,7 +20,7 @@ export async function runIdle(target: Target, options: BenchOptions): Promise<Ru
   const { cluster } = target;
   if (cluster === null) throw new Error('idle reads the CPU time of nodes that it started');
   const usedUs = (): number => totalUs(cpuSum(cluster.nodeIds.map((id) => cpuOf(cluster.pid(id)))));
-  await sleep(warmUpMsFor(options.durationS));
+  await sleep(target.beginWarmUp('no load', warmUpMsFor(options.durationS)));
   let share = 0;
   // The window's own CPU readings would include the status requests at its ends.
   const window = await record(target, noLoad(), options.durationS, options.profile, async () => {

@@ -3,10 +3,10 @@
  * TLS and authentication, and one also encrypts its data.
  */
 import type { BenchOptions } from './options.js';
-import { inTurn, type Judged, type Round, type Runner } from './run.js';
+import { inTurn, type Judged, type OnNodes, type Round, type Runner } from './run.js';
 import { runClosed } from './run-closed.js';
 import { sampleOf } from './sample.js';
-import { NO_SECURITY, type Security } from './secured.js';
+import { NO_SECURITY } from './secured.js';
 
 /** By the report's field. The report itself is that of `secured`. */
 const SIDES = {
@@ -18,12 +18,12 @@ const SIDES = {
 export async function securityRound(
   options: BenchOptions,
   round: Round,
-  measure: (runner: Runner, security: Security) => Promise<Judged>,
+  measure: OnNodes,
 ): Promise<Judged> {
   const results = new Map<string, Judged>();
   for (const [side, security] of inTurn(Object.entries(SIDES), round.index)) {
     const runner: Runner = (target) => runClosed(target, { ...options, profile: side });
-    results.set(side, await measure(runner, security));
+    results.set(side, await measure(runner, { security }));
   }
   const own = results.get('secured') as Judged;
   const others = [...results].filter(([side]) => side !== 'secured');

@@ -94,7 +94,7 @@ async function snapshotUnderLoad(target: Target, cluster: Cluster, options: Benc
   });
   await load.open();
   load.start();
-  await sleep(WARM_UP_MS);
+  await sleep(target.beginWarmUp(profile, WARM_UP_MS));
   const rounds: Round[] = [];
   const window = await record(target, load, durationS, profile, async () => {
     const least = sleep(durationS * MS_PER_S);

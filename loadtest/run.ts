@@ -4,8 +4,9 @@ import type { Meter } from './meter.js';
 import type { BenchOptions } from './options.js';
 import type { OtherBuild } from './other-build.js';
 import type { LoadShape } from './report.js';
-import type { Target } from './target.js';
+import type { NodeChoices, Target } from './target.js';
 import type { Check, Verdict } from './verdict.js';
+import type { WarmUps } from './warm-ups.js';
 import type { Window } from './window.js';
 
 export interface Round {
@@ -13,6 +14,7 @@ export interface Round {
   readonly index: number;
   /** The build whose nodes and client are measured; null for this one. */
   readonly build: OtherBuild | null;
+  readonly warmUps: WarmUps;
 }
 
 export interface Run {
@@ -38,6 +40,9 @@ export interface Judged {
 }
 
 export type Runner = (target: Target, options: BenchOptions, round: Round) => Promise<Run>;
+
+/** Runs a profile on new nodes, checks it and stops them. */
+export type OnNodes = (runner: Runner, choices?: Partial<NodeChoices>) => Promise<Judged>;
 
 /** The result of a round with one load and no checks of its own. */
 export function plain(window: Window, extra: Readonly<Record<string, unknown>> = {}): Run {

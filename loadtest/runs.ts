@@ -9,10 +9,10 @@ import { Hot } from './hot.js';
 import { Latency } from './latency.js';
 import { NAMES_DEFAULT, sessionTtlMs } from './load.js';
 import { OpenLoop } from './open-loop.js';
-import type { BenchOptions } from './options.js';
+import { type BenchOptions, RECOVERY_S_MAX } from './options.js';
 import { acquireP99 } from './report.js';
 import { plain, type Run, type Runner } from './run.js';
-import { runClient } from './run-client.js';
+import { runClient, runFleet } from './run-client.js';
 import { closedLoop, runClosed, warmed } from './run-closed.js';
 import { runConnections } from './run-connections.js';
 import { runFanOut } from './run-fan-out.js';
@@ -117,7 +117,7 @@ async function runBurst(target: Target, options: BenchOptions): Promise<Run> {
   const load = await mixedLoad(target, options, MIXED_RATE, wholeS);
   await load.open();
   load.start();
-  await sleep(WARM_UP_MS);
+  await warmUp(target, WARM_UP_MS, options.profile);
   let calmRows = 0;
   let burstRows = 0;
   const window = await record(target, load, wholeS, options.profile, async () => {
@@ -156,7 +156,8 @@ async function runBurst(target: Target, options: BenchOptions): Promise<Run> {
   };
   const back: Check = {
     name: 'p99 back',
-    isKept: lastBad + 1 <= 5,
+    // A slow recovery misses a target. Discarding such runs would publish only the good ones.
+    isKept: lastBad + 1 <= RECOVERY_S_MAX ? true : null,
     detail: `${lastBad + 1} s after the burst, to ${limitMs.toFixed(1)} ms or less`,
   };
   return { ...plain(window, extra), checks: [leaseCheck(load), back] };
@@ -239,7 +240,7 @@ async function runExpiry(target: Target, options: BenchOptions): Promise<Run> {
   const beside = await closedLoop(target, options, 'beside');
   await beside.open();
   beside.start();
-  await warmUp(target, WARM_UP_MS);
+  await warmUp(target, WARM_UP_MS, 'closed loop');
   const scenarioRun = await takeExpiring(target, options, Math.min(options.leases, WARM_UP_LEASES));
   await scenarioRun.freed();
   await scenarioRun.close();
@@ -295,7 +296,7 @@ async function runFailover(target: Target, options: BenchOptions): Promise<Run> 
   if (cluster === null) throw new Error('failover kills nodes: it wants a cluster of its own');
   const load = new Failover(target.endpoints, options.inflight ?? 1);
   load.start();
-  await sleep(WARM_UP_MS);
+  await warmUp(target, WARM_UP_MS, options.profile);
   const gaps = new Latency();
   const each: number[] = [];
   const handle = {
@@ -361,6 +362,7 @@ export const RUNNERS: Readonly<Record<string, Runner>> = {
   latency: warmed(runClosed),
   unpipelined: warmed(runClosed),
   connections: runConnections,
+  fleet: runFleet,
   idle: runIdle,
   'open-loop': runOpen,
   interview: runMixed,
@@ -371,5 +373,6 @@ export const RUNNERS: Readonly<Record<string, Runner>> = {
   failover: runFailover,
   snapshot: runSnapshot,
   http: runHttp,
+  'http-fleet': runHttp,
   'watch-fanout': runFanOut,
 };

@@ -1,14 +1,16 @@
 /**
- * The cluster under load: five nodes started in a scratch directory, or an existing cluster. The
+ * The cluster under load: nodes started in a scratch directory, or an existing cluster. The
  * nodes have the same durability as under `npm start`.
  */
 import { findLeader, type NodeStatus, readStatus } from '../src/ops/cluster/node-status.js';
 import { parseEndpoint } from '../src/ops/terminal/flag-values.js';
+import type { Settings } from '../src/schema/settings.js';
 import type { Endpoint } from '../src/wire/client/transport.js';
 import { Cluster } from '../test/cluster/harness/cluster.js';
 import type { Leader } from './fleet.js';
 import { NO_SECURITY, Secured, type Security } from './secured.js';
 import { EXIT_UNAVAILABLE } from './usage-error.js';
+import { WarmUps } from './warm-ups.js';
 
 export const DURABILITY = 'fdatasync of every entry on a majority before it is acknowledged';
 /** What compaction drops from the log stays in the history, to be counted after the run. */
@@ -34,7 +36,21 @@ export interface HeardStatus extends NodeStatus {
   readonly heardAtMs: number;
 }
 
+/** How nodes are started. What is null or absent has their default. */
+export interface NodeChoices {
+  readonly nodes?: number;
+  readonly security?: Security;
+  /** Entries between two snapshots. */
+  readonly snapshotEntries: number | null;
+  readonly httpEngine: string | null;
+  readonly ioThreads: number | null;
+  readonly settings: Partial<Settings>;
+  /** The `holdfast` command of another build. */
+  readonly program: string | null;
+}
+
 export class Target {
+  private isNew = true;
   private onLost: (error: LeaderLost) => void = () => undefined;
   private readonly lost = new Promise<never>((_, reject) => {
     this.onLost = reject;
@@ -44,29 +60,29 @@ export class Target {
     /** Null for a cluster that somebody else runs. */
     readonly cluster: Cluster | null,
     readonly endpoints: readonly Endpoint[],
+    private readonly warmUps: WarmUps,
     readonly secured = new Secured(NO_SECURITY),
   ) {
     this.lost.catch(() => undefined); // Reported through whileLed.
   }
 
-  /**
-   * Five nodes of our own.
-   *
-   * @param snapshotEntries between two snapshots, null for their default
-   * @param program the `holdfast` command of another build, null for this one
-   */
-  static async start(
-    snapshotEntries: number | null = null,
-    httpEngine: string | null = null,
-    program: string | null = null,
-    security: Security = NO_SECURITY,
-  ): Promise<Target> {
-    const often = snapshotEntries === null ? [] : ['--snapshot-entries', String(snapshotEntries)];
-    const engine = httpEngine === null ? [] : ['--http-engine', httpEngine];
+  /** Starts nodes of our own, five by default. */
+  static async start(choices: NodeChoices, warmUps: WarmUps): Promise<Target> {
+    const { nodes = 5, security = NO_SECURITY, settings, program } = choices;
+    const flag = (name: string, value: string | number | null): string[] =>
+      value === null ? [] : [name, String(value)];
     const secured = new Secured(security);
-    const nodeArguments = () => [...WHOLE_HISTORY, ...often, ...engine, ...secured.nodeArguments];
+    const nodeArguments = (): string[] => [
+      ...WHOLE_HISTORY,
+      ...flag('--snapshot-entries', choices.snapshotEntries),
+      ...flag('--http-engine', choices.httpEngine),
+      ...flag('--io-threads', choices.ioThreads),
+      ...secured.nodeArguments,
+    ];
     const cluster = await Cluster.start({
       ...secured.clusterOptions,
+      nodes,
+      settings,
       logLevel: 'warn',
       nodeArguments,
       hasSourceMaps: false,
@@ -76,12 +92,19 @@ export class Target {
       await cluster.close();
       throw error;
     });
-    return new Target(cluster, cluster.endpoints.map(endpointOf), secured);
+    return new Target(cluster, cluster.endpoints.map(endpointOf), warmUps, secured);
   }
 
   /** @param list host:port,… of the client ports */
-  static at(list: string): Target {
-    return new Target(null, list.split(',').map(endpointOf));
+  static at(list: string, warmUps = new WarmUps(null)): Target {
+    return new Target(null, list.split(',').map(endpointOf), warmUps);
+  }
+
+  /** Notes a warm-up for the report, and returns how long it lasts, in ms. */
+  beginWarmUp(label: string, usualMs: number): number {
+    const ms = this.warmUps.begin(label, usualMs, this.isNew);
+    this.isNew = false;
+    return ms;
   }
 
   /** Empty for a cluster that somebody else runs. */

@@ -33,7 +33,9 @@ function processes(values: PerProcess): string {
 }
 
 function loadLines(report: Report): string[] {
-  const { load, cpu_us_per_op: cpu, bytes_per_op: bytes } = report;
+  const { load, cpu_us_per_op: cpu, bytes_per_op: bytes, thread_cpu_us_per_op: threads } = report;
+  const byThread =
+    threads && `busiest ${threads.busiest}, main ${threads.main}, all ${threads.all}`;
   const asked = load.rate === null ? `${load.inflight} in flight` : `${load.rate}/s asked for`;
   return [
     `load        ${asked}; connections: ${load.connections}`,
@@ -42,6 +44,7 @@ function loadLines(report: Report): string[] {
     `CPU µs/op   ${processes(cpu)}`,
     `  user      ${processes(cpu.user)}`,
     `  kernel    ${processes(cpu.system)}`,
+    `  threads   ${byThread ?? 'not counted'}`,
     `bytes/op    client ${bytes.client}, between nodes ${bytes.peer ?? 'not counted'}`,
     `commits     ${report.commits_per_second}/s, ${report.ops_per_commit} ops each`,
   ];
@@ -57,6 +60,10 @@ export function summary(report: Report): string[] {
     `            load before ${report.machine_load}; commit ${report.commit}`,
     `cluster     ${cluster.nodes} nodes, ${cluster.durability}`,
     `            ${cluster.settings}`,
+    `I/O threads ${report['io_threads'] ?? 'not known'}`,
+    ...(report.warm_up ?? []).map((step, at) => {
+      return `${(at === 0 ? 'warm-up' : '').padEnd(12)}${step.seconds} s: ${step.load}`;
+    }),
     ...(report.ops === 0 ? [] : loadLines(report)),
     `snapshots   ${cluster.snapshots.begun} begun, ${cluster.snapshots.made} made, by all nodes`,
   ];

@@ -14,6 +14,7 @@ import {
 import type { Load } from './load.js';
 import type { Meter } from './meter.js';
 import type { HeardStatus, Target } from './target.js';
+import { readThreads, type ThreadCpu, threadCpuBetween } from './thread-cpu.js';
 
 export const WARM_UP_MS = 3_000;
 /** Five new nodes on two cores take about this long to compile their code and grow their tables. */
@@ -57,6 +58,8 @@ export interface Window {
   /** All followers together, and how many. */
   readonly followers: CpuTime | null;
   readonly followerCount: number;
+  /** Of the nodes, over exactly the recorded time. */
+  readonly threads: ThreadCpu | null;
   readonly client: CpuTime;
   readonly clientBytes: number;
   readonly peerBytes: number | null;
@@ -116,7 +119,7 @@ function riseOf(counter: string, before: Reading, after: Reading): number {
   return rise;
 }
 
-function difference(meter: Meter, before: Reading, after: Reading): Window {
+function difference(meter: Meter, before: Reading, after: Reading): Omit<Window, 'threads'> {
   let leader: CpuTime | null = null;
   const followers: CpuTime[] = [];
   for (const [nodeId, now] of after.nodes) {
@@ -197,6 +200,9 @@ export async function record(
 ): Promise<Window> {
   const before = await read(target, load);
   await sleep(AFTER_READING_MS);
+  const { cluster } = target;
+  const pids = cluster?.runningIds.map((id) => cluster.pid(id)) ?? [];
+  const threadsBefore = readThreads(pids);
   const beganMs = performance.now();
   load.meter.isRecording = true;
   const progress = new Progress(load.meter, label);
@@ -207,16 +213,33 @@ export async function record(
     load.meter.isRecording = false;
   }
   const endedMs = performance.now();
+  const threads = threadCpuBetween(threadsBefore, readThreads(pids), load.meter.operations);
   const after = await read(target, load);
   const window = difference(load.meter, before, after);
-  return { ...window, seconds: (endedMs - beganMs) / MS_PER_S };
+  return { ...window, threads, seconds: (endedMs - beganMs) / MS_PER_S };
 }
 
 /** Runs a load unrecorded. A node's first status request deoptimizes code, so it is made here. */
-export async function warmUp(target: Target, ms: number): Promise<void> {
+export async function warmUp(target: Target, usualMs: number, label: string): Promise<void> {
+  const ms = target.beginWarmUp(label, usualMs);
   await sleep(ms / 4);
   await target.statuses();
   await sleep((3 * ms) / 4);
+}
+
+/** The whole life of a load that only warms the nodes up. */
+export async function runUnrecorded(
+  target: Target,
+  load: Load,
+  usualMs: number,
+  label: string,
+): Promise<Meter> {
+  await load.open();
+  load.start();
+  await warmUp(target, usualMs, label);
+  await load.stop();
+  await load.close();
+  return load.meter;
 }
 
 /** The whole life of a load: open, warm up, record, stop, close. */
@@ -229,7 +252,7 @@ export async function runLoad(
 ): Promise<Window> {
   await load.open();
   load.start();
-  await warmUp(target, warmUpMs);
+  await warmUp(target, warmUpMs, label);
   const window = await record(target, load, seconds, label);
   await load.stop();
   await load.close();

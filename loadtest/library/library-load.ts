@@ -37,6 +37,7 @@ export class LibraryLoad implements Load {
     private readonly library: LibraryChoice,
     private readonly endpoints: readonly string[],
     private readonly inflight: number,
+    private readonly clients = 1,
   ) {
     this.child = fork(compiledFile('loadtest/library/library-process.ts'), {
       execArgv: [],
@@ -56,10 +57,11 @@ export class LibraryLoad implements Load {
     inflight: number,
     isWithLock: boolean,
     build: OtherBuild | null,
+    clients = 1,
   ): LibraryLoad {
     const file = build?.client ?? projectFile('dist/client/index.js');
     const endpoints = target.endpoints.map(formatEndpoint);
-    return new LibraryLoad({ name: 'holdfast', file, isWithLock }, endpoints, inflight);
+    return new LibraryLoad({ name: 'holdfast', file, isWithLock }, endpoints, inflight, clients);
   }
 
   cpu(): CpuTime {
@@ -69,8 +71,9 @@ export class LibraryLoad implements Load {
   }
 
   async open(): Promise<void> {
-    const { library, inflight } = this;
-    const options = { library, endpoints: [...this.endpoints], inflight, names: NAMES_DEFAULT };
+    const { library, inflight, clients } = this;
+    const endpoints = [...this.endpoints];
+    const options = { library, endpoints, inflight, clients, names: NAMES_DEFAULT };
     await this.step({ kind: 'open', options });
   }
 
@@ -85,8 +88,10 @@ export class LibraryLoad implements Load {
   async close(): Promise<void> {
     await this.step({ kind: 'close' });
     // The log also has the session that Holdfast's client opened and closed by itself.
-    this.meter.onAnswer(CommandKind.SessionOpen, OutcomeCode.Ok, 0);
-    this.meter.onAnswer(CommandKind.SessionClose, OutcomeCode.Ok, 0);
+    for (let client = 0; client < this.clients; client += 1) {
+      this.meter.onAnswer(CommandKind.SessionOpen, OutcomeCode.Ok, 0);
+      this.meter.onAnswer(CommandKind.SessionClose, OutcomeCode.Ok, 0);
+    }
     this.child.kill('SIGKILL');
     await this.ended;
   }

@@ -47,17 +47,19 @@ class Callers {
   private running: Promise<void>[] = [];
 
   constructor(
-    readonly library: Library,
+    private readonly clients: readonly Library[],
     private readonly options: LibraryOptions,
   ) {
     this.names = Array.from({ length: options.names }, (_, at) => `load/${at}`);
   }
 
   start(): void {
-    const { withLock } = this.library;
     setInterval(() => this.report(), REPORT_EVERY_MS);
-    this.running = Array.from({ length: this.options.inflight }, () => {
-      const caller = withLock === undefined ? this.acquireAndRelease() : this.underLock(withLock);
+    this.running = Array.from({ length: this.options.inflight }, (_, at) => {
+      const client = this.clients[at % this.clients.length] as Library;
+      const { withLock } = client;
+      const caller =
+        withLock === undefined ? this.acquireAndRelease(client) : this.underLock(withLock);
       // A caller ends at its first error, which invalidates the run anyway.
       return caller.catch((error: unknown) => tell({ kind: 'failed', reason: String(error) }));
     });
@@ -69,10 +71,14 @@ class Callers {
     this.report();
   }
 
-  private async acquireAndRelease(): Promise<void> {
+  async close(): Promise<void> {
+    await Promise.all(this.clients.map((client) => client.close()));
+  }
+
+  private async acquireAndRelease(client: Library): Promise<void> {
     let beganMs = performance.now();
     while (this.isRunning) {
-      const held = await this.library.acquire(this.takeName());
+      const held = await client.acquire(this.takeName());
       const heldMs = performance.now();
       this.acquires.add(heldMs - beganMs);
       await held.release();
@@ -113,10 +119,14 @@ let callers: Callers | undefined;
 async function carryOut(step: Step): Promise<void> {
   if (step.kind === 'open') {
     const { options } = step;
-    callers = new Callers(await openLibrary(options.library, options.endpoints), options);
+    const clients: Library[] = [];
+    while (clients.length < options.clients) {
+      clients.push(await openLibrary(options.library, options.endpoints));
+    }
+    callers = new Callers(clients, options);
   } else if (step.kind === 'start') callers?.start();
   else if (step.kind === 'stop') await callers?.stop();
-  else await callers?.library.close();
+  else await callers?.close();
   if (step.kind !== 'start') tell({ kind: 'done' });
 }
 

@@ -5,6 +5,8 @@ export interface LibraryOptions {
   readonly library: LibraryChoice;
   readonly endpoints: string[];
   readonly inflight: number;
+  /** Instances of the library, over which the callers are spread. */
+  readonly clients: number;
   /** How many lock names are used in rotation. */
   readonly names: number;
 }

@@ -7,7 +7,14 @@ import { type Report, rounded } from '../report.js';
 import type { Sample } from '../sample.js';
 import { format, ratioOf, spreadOf } from '../spread.js';
 import type { OwnLoader } from './peer.js';
-import { type Slice, SYSTEM_KEYS, SYSTEMS, type System, type SystemKey } from './systems.js';
+import {
+  FEW_IN_FLIGHT,
+  type Slice,
+  SYSTEM_KEYS,
+  SYSTEMS,
+  type System,
+  type SystemKey,
+} from './systems.js';
 
 export interface PeerSample extends Slice, Sample {
   readonly version: string;
@@ -147,6 +154,8 @@ function ratiosOf(samples: Samples): Measures {
   }
   const alone = [samples.at('raw', 1), samples.at('etcd', 1)];
   add('alone_over_etcd', 'one in flight: raw ÷ etcd', alone);
+  const few = [samples.at('client', FEW_IN_FLIGHT), samples.at('node-redlock', FEW_IN_FLIGHT)];
+  add('few_over_node_redlock', `${FEW_IN_FLIGHT} in flight: client ÷ node-redlock`, few);
   return found;
 }
 

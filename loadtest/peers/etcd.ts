@@ -180,7 +180,7 @@ export class Etcd implements Peer {
   }
 
   /** Client port of the member that leads, once there is one. */
-  private async leader(): Promise<number> {
+  async leader(): Promise<number> {
     const untilMs = performance.now() + START_MS_MAX;
     for (;;) {
       const metrics = await Promise.all(this.endpoints.map(metricsOf));

@@ -4,38 +4,38 @@
  */
 import { readFileSync } from 'node:fs';
 import { projectFile } from '../../test/repo/paths.js';
-import { type CpuTime, cpuSince, ownCpu, totalUs } from '../gauges.js';
 import type { Latency } from '../latency.js';
 import { LibraryLoad } from '../library/library-load.js';
 import type { Load } from '../load.js';
 import { Meter } from '../meter.js';
 import type { BenchOptions } from '../options.js';
-import { rounded } from '../report.js';
 import { inTurn, plain, type Round, type Run, type Runner } from '../run.js';
 import { closedLoop, warmNodes } from '../run-closed.js';
-import { SAMPLE_WARM_UP_MS, type Sample, sampleOf } from '../sample.js';
+import { SAMPLE_WARM_UP_MS, type Sample, sampleOf, sampleOutside } from '../sample.js';
 import { format } from '../spread.js';
 import { DURABILITY, type Target } from '../target.js';
 import type { Check } from '../verdict.js';
-import { runLoad, say, sleep, type Window, warmUpMsFor } from '../window.js';
+import { runLoad, say, type Window, warmUpMsFor } from '../window.js';
 import type { PeerSample } from './compare.js';
 import { Etcd } from './etcd.js';
 import type { OwnLoader, Peer } from './peer.js';
 import { Redlock } from './redlock.js';
-import { type Service, type Slice, SYSTEMS, type System, slicesOf } from './systems.js';
+import {
+  FEW_IN_FLIGHT,
+  type Service,
+  type Slice,
+  SYSTEMS,
+  type System,
+  slicesOf,
+} from './systems.js';
 import { ZooKeeper } from './zookeeper.js';
 
-const MS_PER_S = 1_000;
 /** From this duration on, the services' own load tools run for their full time. */
 const OWN_LOADER_DURATION_S = 10;
 const OWN_LOADER_S = 60;
 const SHORT_LOADER_S = 5;
-/** A load of about a thousand operations a second needs longer to get its code compiled. */
+/** A load of a few thousand operations a second needs longer to get its code compiled. */
 const SLOW_WARM_UP_MS = 4_000;
-/** Callers finish in waves, so a sample with fewer operations for each would be mostly chance. */
-const OPERATIONS_PER_CALLER_MIN = 8;
-const EXTENSION_MS_MAX = 20_000;
-const POLL_MS = 50;
 
 /** Each other service, and the Debian package that has it. */
 const PEERS = {
@@ -67,36 +67,11 @@ function loadOn(peer: Peer, { key, inflight }: Slice): Load {
 }
 
 function warmUpMsOf({ key, inflight }: Slice): number {
-  return inflight === 1 || key === 'etcd3' ? SLOW_WARM_UP_MS : SAMPLE_WARM_UP_MS;
+  return inflight <= FEW_IN_FLIGHT || key === 'etcd3' ? SLOW_WARM_UP_MS : SAMPLE_WARM_UP_MS;
 }
 
-async function samplePeer(load: Load, slice: Slice, seconds: number): Promise<Sample> {
-  const { meter } = load;
-  const cpu = (): CpuTime => load.cpu?.() ?? ownCpu();
-  await load.open();
-  load.start();
-  await sleep(warmUpMsOf(slice));
-  const before = cpu();
-  const beganMs = performance.now();
-  meter.isRecording = true;
-  await sleep(seconds * MS_PER_S);
-  for (let extraMs = 0; extraMs < EXTENSION_MS_MAX; extraMs += POLL_MS) {
-    if (meter.operations >= OPERATIONS_PER_CALLER_MIN * slice.inflight) break;
-    await sleep(POLL_MS);
-  }
-  meter.isRecording = false;
-  const elapsedS = (performance.now() - beganMs) / MS_PER_S;
-  const usedUs = totalUs(cpuSince(cpu(), before));
-  await load.stop();
-  await load.close();
-  const latency = meter.total();
-  return {
-    ops_per_second: Math.round(meter.operations / elapsedS),
-    p50_ms: latency.at(50),
-    p99_ms: latency.at(99),
-    client_cpu_us_per_op: rounded(usedUs / meter.operations),
-    leader_cpu_us_per_op: null,
-  };
+function titleOf({ key, inflight }: Slice): string {
+  return `${SYSTEMS[key].name}, ${format(inflight)} in flight`;
 }
 
 class PeersRound {
@@ -123,7 +98,7 @@ class PeersRound {
         key === 'raw'
           ? await closedLoop(target, { connections, inflight, durationS })
           : LibraryLoad.holdfast(target, inflight, false, null);
-      const window = await runLoad(target, load, durationS, SYSTEMS[key].name, warmUpMsOf(slice));
+      const window = await runLoad(target, load, durationS, titleOf(slice), warmUpMsOf(slice));
       this.add(slice, HOLDFAST, sampleOf(window), load.meter);
       meters.push(load.meter);
       windows.set(slice, window);
@@ -152,7 +127,8 @@ class PeersRound {
       await peer.start();
       for (const slice of inTurn(slices, this.round.index)) {
         const load = loadOn(peer, slice);
-        const sample = await samplePeer(load, slice, durationS);
+        const warmUpMs = this.round.warmUps.begin(titleOf(slice), warmUpMsOf(slice));
+        const sample = await sampleOutside(load, { ...slice, warmUpMs, seconds: durationS });
         this.add(slice, { version, durability, settings }, sample, load.meter);
         errors += load.meter.errors;
         first ||= load.meter.firstWrong;
@@ -169,10 +145,10 @@ class PeersRound {
   }
 
   private add(slice: Slice, description: Description, sample: Sample, meter: Meter): void {
-    const { name, packages = [] }: System = SYSTEMS[slice.key];
+    const { packages = [] }: System = SYSTEMS[slice.key];
     const version = [...packages.map(packageVersion), description.version].join(' on ');
     this.samples.push({ ...slice, ...description, version, ...sample });
-    const title = `${name}, ${format(slice.inflight)} in flight`;
+    const title = titleOf(slice);
     this.latencies.set(title, meter.total());
     say(`${title}: ${format(sample.ops_per_second)} ops/s, p99 ${format(sample.p99_ms)} ms`);
   }

@@ -33,10 +33,12 @@ export const SYSTEMS = {
 export type SystemKey = keyof typeof SYSTEMS;
 export const SYSTEM_KEYS = Object.keys(SYSTEMS) as SystemKey[];
 
-/** What the targets need: each system around its best, and one in flight for Holdfast and etcd. */
+/** The load of a small application, at which the client and node-redlock are also compared. */
+export const FEW_IN_FLIGHT = 16;
+/** What the targets need: each system around its best, and some with one or few in flight. */
 const TARGETS =
-  'raw:1:8192,client:1024:2048,etcd:1:1024,etcd-put:1024,etcd3:1024,redlock:1024,' +
-  'node-redlock:256:1024';
+  'raw:1:8192,client:16:1024:2048,etcd:1:1024,etcd-put:1024,etcd3:1024,redlock:1024,' +
+  'node-redlock:16:256:1024';
 const INFLIGHT_MAX = 32_768;
 
 export interface SystemChoice {

@@ -25,10 +25,13 @@ interface Ran {
   readonly words: string;
 }
 
+/** Flags for the shortest useful run. Later flags override them. */
+const BRIEF = ['--warm-up', '0.1', '--duration', '1'];
+
 function bench(...words: string[]): Ran {
   const json = path.join(directory, 'report.json');
   const script = compiledFile('loadtest/main.ts');
-  const ran = spawnSync(process.execPath, [script, '--json', json, ...words], {
+  const ran = spawnSync(process.execPath, [script, '--json', json, ...BRIEF, ...words], {
     encoding: 'utf8',
     timeout: 120_000,
     // A run whose leader changes is void.
@@ -64,7 +67,7 @@ const FIELDS = [
 t.test('a closed loop: every field, a distribution, a page, and nothing wrong', async (t) => {
   const hgrm = path.join(directory, 'run.hgrm');
   const plot = path.join(directory, 'run.html');
-  const words = ['--profile', 'headline', '--duration', '1', '--inflight', '64'];
+  const words = ['--profile', 'headline', '--inflight', '64'];
   const ran = bench(...words, '--hgrm', hgrm, '--plot', plot);
   t.equal(ran.status, 0, ran.words);
   const found = paths(ran.report);
@@ -81,7 +84,7 @@ t.test('a closed loop: every field, a distribution, a page, and nothing wrong', 
 });
 
 t.test('the client profile has the same fields, and ratios to raw and to withLock', async (t) => {
-  const ran = bench('--profile', 'client', '--duration', '1', '--inflight', '16');
+  const ran = bench('--profile', 'client', '--inflight', '16');
   t.equal(ran.status, 0, ran.words);
   const found = paths(ran.report);
   for (const field of FIELDS) t.ok(found.includes(field), field);
@@ -93,15 +96,40 @@ t.test('the client profile has the same fields, and ratios to raw and to withLoc
 });
 
 t.test('connections reports CPU and memory of the leader', async (t) => {
-  const ran = bench('--profile', 'connections', '--duration', '1', '--connections', '300');
+  const ran = bench('--profile', 'connections', '--connections', '300');
   t.equal(ran.status, 0, ran.words);
   const { measures } = ran.report as Summary;
   t.ok(Number(measures['leader_cpu_us_per_op_at_300']?.median) > 0);
   t.ok(Number(measures['leader_mib_at_300']?.median) > 0);
+  t.ok(Number(measures['busiest_over_bare_at_300']?.median) > 0);
+});
+
+for (const profile of ['fleet', 'http-fleet']) {
+  t.test(`${profile} compares the busiest thread with a bare server's`, async (t) => {
+    const ran = bench('--profile', profile, '--connections', '5');
+    t.equal(ran.status, 0, ran.words);
+    const { measures, thread_cpu_us_per_op: own, bare, warm_up: warmUp } = ran.report as Summary;
+    const ratio = Number(own?.busiest) / Number((bare as Sample).thread_cpu_us_per_op?.busiest);
+    t.equal(measures['busiest_over_bare']?.median, ratio);
+    t.ok(Number(own?.busiest) < Number(own?.all));
+    t.strictSame(warmUp?.[0], { load: profile, seconds: 0.1 });
+    if (profile === 'http-fleet') t.match(ran.words, /^(HTTP ÷ etcd|\?\? etcd +SKIPPED)/m);
+  });
+}
+
+t.test('load-curve plots the latency at each rate', async (t) => {
+  const page = path.join(directory, 'curve.html');
+  const words = ['--profile', 'load-curve', '--nodes', '1', '--rates', '200,100'];
+  const ran = bench(...words, '--io-threads', '1', '--html', page);
+  t.equal(ran.status, 0, ran.words);
+  matchExactly(t, ran.report, { cluster: { nodes: 1 }, io_threads: 1 });
+  const { measures } = ran.report as Summary;
+  const medians = [100, 200].map((rate) => measures[`acquire_p50_ms_at_${rate}_on_1`]?.median);
+  t.ok(readFileSync(page, 'utf8').includes(`"data":[[100,200],[${medians}]]`));
 });
 
 t.test('with --json -, the standard output is the JSON report alone', async (t) => {
-  const words = ['--profile', 'idle', '--duration', '1', '--json', '-'];
+  const words = ['--profile', 'idle', ...BRIEF, '--json', '-'];
   const ran = spawnSync(process.execPath, [compiledFile('loadtest/main.ts'), ...words], {
     encoding: 'utf8',
   });
@@ -114,7 +142,7 @@ t.test('a running cluster of somebody else', async (t) => {
   const cluster = await Cluster.start({ nodes: 3, test: t, hasSteadyLeader: true });
 
   await t.test('what cannot be seen is null and said', async (t) => {
-    const words = ['--profile', 'latency', '--duration', '1', '--endpoints', cluster.endpointList];
+    const words = ['--profile', 'latency', '--endpoints', cluster.endpointList];
     const ran = bench(...words);
     t.equal(ran.status, 0, ran.words);
     matchExactly(t, ran.report, { cluster: { nodes: 3 }, cpu_us_per_op: { leader: null } });
@@ -125,7 +153,7 @@ t.test('a running cluster of somebody else', async (t) => {
     const leader = await cluster.leader();
     const other = cluster.nodeIds.find((nodeId) => nodeId !== leader);
     const endpoints = ['--endpoints', cluster.endpointList];
-    const words = ['--duration', '120', '--inflight', '8', ...endpoints];
+    const words = [...BRIEF, '--duration', '120', '--inflight', '8', ...endpoints];
     const child = spawn(process.execPath, [compiledFile('loadtest/main.ts'), ...words]);
     t.teardown(() => child.kill('SIGKILL'));
     let said = '';
@@ -155,7 +183,7 @@ t.test('wrong words end with a status of their own', async (t) => {
 // Each of these starts five nodes and warms them up under load.
 if (isFull) {
   t.test('the mixed workload in small: renewals in the log, no lease lost', async (t) => {
-    const ran = bench('--profile', 'interview', '--duration', '1', '--rate', '300');
+    const ran = bench('--profile', 'interview', '--rate', '300');
     checkOpenLoop(t, ran);
     const renewals = ran.report['renewals'] as Record<string, number>;
     t.equal(renewals['lost_leases'], 0);
@@ -165,7 +193,7 @@ if (isFull) {
   t.test(
     'HTTP by autocannon, in small: every answer looked at, all of it in the log',
     async (t) => {
-      const ran = bench('--profile', 'http', '--duration', '1', '--connections', '4');
+      const ran = bench('--profile', 'http', '--connections', '4');
       t.equal(ran.status, 0, ran.words);
       t.ok(Number(ran.report['ops']) > 0);
       t.match(ran.words, /ok statuses +autocannon counted 0/);
@@ -173,7 +201,7 @@ if (isFull) {
   );
 
   t.test('watchers in small: every event told to each of them, once, in order', async (t) => {
-    const words = ['--profile', 'watch-fanout', '--duration', '1', '--rate', '50'];
+    const words = ['--profile', 'watch-fanout', '--rate', '50'];
     const ran = bench(...words, '--connections', '10');
     checkOpenLoop(t, ran);
     t.match(ran.words, /ok deliveries +\d+ told, 0 missing/);
@@ -183,7 +211,7 @@ if (isFull) {
   });
 
   t.test('snapshots in small: made by every node, started from, no lease lost', async (t) => {
-    const ran = bench('--profile', 'snapshot', '--leases', '5000', '--duration', '1');
+    const ran = bench('--profile', 'snapshot', '--leases', '5000');
     t.equal(ran.status, 0, ran.words);
     matchExactly(t, ran.report, {
       cluster: { compaction: true, snapshots: { begun: 6, made: 6 } },
@@ -198,7 +226,14 @@ if (isFull) {
 
 t.test('an interrupted run leaves no files', async (t) => {
   const scratch = mkdtempSync(path.join(directory, 'interrupted-'));
-  const words = [compiledFile('loadtest/main.ts'), '--profile', 'latency', '--duration', '600'];
+  const words = [
+    compiledFile('loadtest/main.ts'),
+    ...BRIEF,
+    '--inflight',
+    '8',
+    '--duration',
+    '600',
+  ];
   const env = { ...process.env, ...steadyLeaderEnvironment(directory), TMPDIR: scratch };
   const child = spawn(process.execPath, words, { env, stdio: ['ignore', 'ignore', 'pipe'] });
   const exited = once(child, 'exit');
@@ -206,7 +241,7 @@ t.test('an interrupted run leaves no files', async (t) => {
   child.stderr.on('data', (chunk) => {
     progress += chunk;
   });
-  await waitFor('the warm-up', () => progress.includes('ops/s'), 120_000);
+  await waitFor('the load to run', () => progress.includes('ops/s'), 120_000);
   t.not(readdirSync(scratch).length, 0);
   child.kill('SIGINT');
   await exited;

@@ -19,6 +19,7 @@ const cpu = { userUs: 8, systemUs: 4 };
 const window: Window = {
   ...{ meter, seconds: 1, readingSeconds: 1, ops: 4, commits: 4, appliedOperations: 4 },
   ...{ leader: cpu, followers: cpu, followerCount: 4, client: cpu, clusterTimeRate: 1 },
+  threads: { busiest: 2, main: 2, all: 6 },
   ...{ clientBytes: 400, peerBytes: null, flushes: null, snapshots: { begun: 0, made: 0 } },
 };
 const base = reportOf(

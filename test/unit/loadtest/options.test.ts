@@ -8,6 +8,7 @@ import {
   parseBench,
 } from '../../../loadtest/options.js';
 import { slicesOf } from '../../../loadtest/peers/systems.js';
+import { retentionCheck } from '../../../loadtest/run-http.js';
 import { EXIT_USAGE, UsageError } from '../../../loadtest/usage-error.js';
 import { matchExactly } from '../../repo/match-exactly.js';
 
@@ -50,6 +51,13 @@ t.test('options of another kind of loop, and numbers that are none, are refused'
     ['--profile', 'open-loop', '--rate', 'half', '--against', 'HEAD'],
     ['--profile', 'http', '--http-engine', 'both', '--against', 'HEAD'],
     ['--systems', 'raw'],
+    ['--io-threads', '17'],
+    ['--warm-up', '5', '--against', 'HEAD'],
+    ['--setting', 'constructor=1'],
+    ['--setting', 'resultRetentionMs=1'],
+    ['--rates', '1000'],
+    ['--profile', 'load-curve', '--rates', '1000,'],
+    ['--profile', 'load-curve', '--nodes', '2'],
     ...['', 'etcd', 'raw,consul', 'raw:0', 'raw:', 'raw:1e3', 'raw:99999'].map((list) => {
       return ['--profile', 'peers', '--systems', list];
     }),
@@ -82,8 +90,15 @@ t.test('the earlier names of flags still work, and --against takes five rounds',
 
 t.test('another build is given the flags of the load and no others', async (t) => {
   const load = '--profile burst --duration 2 --connections 3 --rate 900 --snapshot-entries 50';
-  const options = optionsOf(`${load} --json a --keep b --against c --rounds 2`);
+  const options = optionsOf(`${load} --json a --keep b --against c --rounds 2 --io-threads 2`);
   t.equal(loadFlags(options).join(' '), load);
+});
+
+t.test('an HTTP load outlasts its stored results by default, or the report says so', async (t) => {
+  const short = 'http --duration 5';
+  const lines = ['http', 'http-fleet', short, `${short} --setting resultRetentionMs=1000`];
+  const checks = lines.map((line) => retentionCheck(optionsOf(`--profile ${line}`)).isKept);
+  t.strictSame(checks, [true, true, null, true]);
 });
 
 t.test('--systems chooses systems and numbers in flight', async (t) => {

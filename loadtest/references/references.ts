@@ -1,0 +1,105 @@
+/**
+ * Measures the servers that a profile is compared with: a bare Node server, and etcd's JSON
+ * gateway. They get the profile's load while no Holdfast node runs.
+ */
+import { fork } from 'node:child_process';
+import { once } from 'node:events';
+import { compiledFile } from '../../test/repo/paths.js';
+import { bareCaller, etcdCaller } from '../http-callers.js';
+import { HttpLoad } from '../http-load.js';
+import type { Load } from '../load.js';
+import type { BenchOptions } from '../options.js';
+import { Etcd } from '../peers/etcd.js';
+import { LOOPBACK } from '../peers/peer.js';
+import { connectionCounts } from '../run-connections.js';
+import { type Sample, sampleOutside } from '../sample.js';
+import { format } from '../spread.js';
+import type { Check } from '../verdict.js';
+import type { WarmUps } from '../warm-ups.js';
+import { say } from '../window.js';
+import { EchoLoad } from './echo-load.js';
+
+/** These servers have little code to compile and no stored results, so short samples suffice. */
+const WARM_UP_MS = 4_000;
+const DURATION_S_MAX = 10;
+
+export class References {
+  /** Further fields of the report. */
+  readonly extra: Record<string, unknown> = {};
+  readonly checks: Check[] = [];
+
+  constructor(
+    private readonly options: BenchOptions,
+    private readonly warmUps: WarmUps,
+  ) {}
+
+  async measure(): Promise<void> {
+    const { options, extra } = this;
+    const { profile, connections } = options;
+    if (profile === 'connections') {
+      const steps: Sample[] = [];
+      for (const count of connectionCounts(options)) steps.push(await this.onBare('echo', count));
+      extra['bare_steps'] = steps;
+    } else if (profile === 'fleet') {
+      extra['bare'] = await this.onBare('echo', connections);
+    } else if (profile === 'http' || profile === 'http-fleet') {
+      if (profile === 'http-fleet') extra['bare'] = await this.onBare('http', connections);
+      extra['etcd'] = await this.onEtcd(profile === 'http-fleet');
+    }
+  }
+
+  private async onBare(kind: 'echo' | 'http', connections: number): Promise<Sample> {
+    const program = compiledFile('loadtest/references/bare-process.ts');
+    const child = fork(program, [kind], { execArgv: [], stdio: ['ignore', 2, 2, 'ipc'] });
+    const exited = once(child, 'exit').then(() => []);
+    try {
+      const [port] = await Promise.race([once(child, 'message'), exited]);
+      if (port === undefined) throw new Error(`the bare ${kind} server did not start`);
+      const load =
+        kind === 'echo'
+          ? new EchoLoad(port, connections)
+          : new HttpLoad([`${LOOPBACK}:${port}`], connections, bareCaller);
+      return await this.sample(`bare ${kind}`, load, connections, [child.pid as number]);
+    } finally {
+      child.kill('SIGKILL');
+      await exited;
+    }
+  }
+
+  private async onEtcd(isSpread: boolean): Promise<(Sample & { version: string }) | null> {
+    const etcd = new Etcd();
+    const version = etcd.version();
+    if (version === null) {
+      const detail = 'SKIPPED: it is not installed; Debian has it as etcd-server';
+      this.checks.push({ name: 'etcd', isKept: null, detail });
+      return null;
+    }
+    try {
+      await etcd.start();
+      const { connections } = this.options;
+      const hosts = isSpread ? etcd.endpoints : [`${LOOPBACK}:${await etcd.leader()}`];
+      const load = new HttpLoad(hosts, connections, etcdCaller);
+      return { version, ...(await this.sample('etcd', load, connections, [])) };
+    } finally {
+      await etcd.stop();
+    }
+  }
+
+  private async sample(
+    name: string,
+    load: Load,
+    inflight: number,
+    pids: number[],
+  ): Promise<Sample> {
+    const title = `${name}, ${format(inflight)} connections`;
+    const warmUpMs = this.warmUps.begin(title, WARM_UP_MS);
+    const seconds = Math.min(this.options.durationS, DURATION_S_MAX);
+    const sample = await sampleOutside(load, { inflight, warmUpMs, seconds, pids });
+    say(`${title}: ${format(sample.ops_per_second)} ops/s`);
+    const { firstWrong, operations } = load.meter;
+    const errors = Math.max(load.meter.errors, load instanceof HttpLoad ? load.faults : 0);
+    const detail = `${operations} answers, ${errors} errors${firstWrong && `: ${firstWrong}`}`;
+    this.checks.push({ name, isKept: errors === 0 && operations > 0, detail });
+    return sample;
+  }
+}
