@@ -1,13 +1,15 @@
 /**
- * The speed targets, and where each finds its value among the kept runs. All but the designed rate
- * and two bounds on resources are ratios, because the speed of a machine drifts.
+ * The speed targets, and where each finds its value among the kept runs. Most are ratios,
+ * because the speed of a machine drifts.
  */
-import { ROUNDS_MIN } from './options.js';
+import { RECOVERY_S_MAX, ROUNDS_MIN } from './options.js';
 import type { Summary } from './rounds.js';
-import type { Spread } from './spread.js';
+import { nodesTitle } from './run-curve.js';
+import { format, type Spread } from './spread.js';
 
-/** The release that ratios between builds refer to. */
+/** Ratios between builds refer to the first release, or to a commit without I/O threads. */
 const RELEASE = '37d15af';
+const UNTHREADED = 'cf2fba9';
 
 /** The part of a line of native-bench/history.jsonl that is read here. */
 export interface NativeRun {
@@ -39,13 +41,18 @@ export interface Target {
 
 /** True if a run had nodes of its own and the profile's own load. */
 export function hasDefaultLoad(run: Summary): boolean {
-  const isChanged = /--(connections|inflight|leases|rate \d|systems (?!targets))/.test(run.command);
-  return !isChanged && run['snapshot_entries'] !== null;
+  const changed = /--(connections|inflight|leases|nodes|rates|rate \d|systems (?!targets))/;
+  return !changed.test(run.command) && run['snapshot_entries'] !== null;
+}
+
+/** True if a command sets the nodes' I/O threads or settings. */
+export function isTuned(command: string): boolean {
+  return /--(io-threads|setting) /.test(command);
 }
 
 /**
  * The measure `name` of the newest run of a profile with enough rounds. If `flags` has --against,
- * the value is its ratio to the release.
+ * the value is its ratio to that commit. A run with tuned nodes counts only if `flags` tunes them.
  */
 function kept(
   profile: string,
@@ -53,13 +60,15 @@ function kept(
   name: string,
   qualifies: (run: Summary) => boolean = () => true,
 ): Pick<Target, 'command' | 'find'> {
-  const isRatio = flags.includes('--against');
+  const commit = /--against (\w+)/.exec(flags)?.[1];
+  const isRatio = commit !== undefined;
   const spreadIn = ({ against, measures }: Summary): Spread | undefined => {
     if (!isRatio) return measures[name];
-    return against?.commit === RELEASE ? against.ratios[name] : undefined;
+    return against?.commit === commit ? against.ratios[name] : undefined;
   };
   const find = (history: readonly Summary[]): Found | undefined => {
     const run = history.findLast((each) => {
+      if (isTuned(each.command) !== isTuned(flags)) return false;
       const isUsual = each.profile === profile && hasDefaultLoad(each) && qualifies(each);
       return isUsual && each.repeats.count >= ROUNDS_MIN && spreadIn(each) !== undefined;
     });
@@ -93,17 +102,90 @@ function atMost(value: number, measure: string, source: Pick<Target, 'command' |
 const ROUNDS = `--rounds ${ROUNDS_MIN}`;
 const AGAINST = `--against ${RELEASE}`;
 const client = (name: string) => kept('client', `--duration 5 ${ROUNDS}`, name);
-const peers = (name: string) => kept('peers', `--duration 3 --systems targets ${ROUNDS}`, name);
+const peers = (name: string) =>
+  kept('peers', `--duration 3 --warm-up 25 --systems targets ${ROUNDS}`, name);
 
 /** True if an open loop ran at half of headline's rate, with a snapshot in its median round. */
 function isHalfWithSnapshots({ measures }: Summary): boolean {
   return 'headline_ops_per_second' in measures && (measures['snapshots']?.median ?? 0) > 0;
 }
 
+/** False if an HTTP load ended before its first stored results expired. */
+function isSustained({ verified }: Summary): boolean {
+  return verified.every(({ name, isKept }) => name !== 'retention' || isKept === true);
+}
+
+function hasSnapshotsInEachRound({ measures }: Summary): boolean {
+  return (measures['snapshots']?.min ?? 0) > 0;
+}
+
+/** These targets count CPU time, so they force I/O threads on even without cores for them. */
+const FORCED = '--io-threads 4';
+const BEFORE = `--against ${UNTHREADED}`;
+
+function threadTargets(load: string, profile: string, bound: number, suffix = ''): Target[] {
+  return [
+    atMost(
+      bound,
+      `${load}: busiest thread ÷ a bare Node server’s`,
+      kept(profile, `${FORCED} ${ROUNDS}`, `busiest_over_bare${suffix}`, isSustained),
+    ),
+    atMost(
+      1.25,
+      `${load}: CPU of all threads ÷ that of \`${UNTHREADED}\``,
+      kept(profile, `${FORCED} ${BEFORE}`, `all_threads_us_per_op${suffix}`, isSustained),
+    ),
+  ];
+}
+
+const FLEET_TARGETS: readonly Target[] = [
+  ...[1_000, 9_990].flatMap((count) =>
+    threadTargets(`${format(count)} connections`, 'connections', 0.7, `_at_${count}`),
+  ),
+  atMost(
+    1.25,
+    `9,990 connections: leader memory ÷ that of \`${UNTHREADED}\``,
+    kept('connections', `${FORCED} ${BEFORE}`, 'leader_mib_at_9990'),
+  ),
+  ...threadTargets('1,000 shipped clients', 'fleet', 1),
+  ...threadTargets('HTTP over five nodes', 'http-fleet', 0.35),
+  atLeast(
+    1.5,
+    `\`http\` ÷ \`http\` at \`${UNTHREADED}\``,
+    kept('http', BEFORE, 'ops_per_second', isSustained),
+  ),
+  atLeast(3, '`http` ÷ etcd’s JSON gateway', kept('http', ROUNDS, 'http_over_etcd', isSustained)),
+  ...[1, 3].map((nodes) =>
+    atMost(
+      1.2,
+      `median acquire at 6,000 a second ÷ that at 1,000, on ${nodesTitle(nodes)}`,
+      kept('load-curve', ROUNDS, `p50_6000_over_1000_on_${nodes}`),
+    ),
+  ),
+  ...['headline', 'client'].map((profile) =>
+    atLeast(
+      0.95,
+      `\`${profile}\` ÷ \`${profile}\` at \`${UNTHREADED}\``,
+      kept(profile, BEFORE, 'ops_per_second'),
+    ),
+  ),
+  atMost(
+    200,
+    '`interview`, with a replica down and compaction: p99, ms',
+    kept('interview', ROUNDS, 'p99_ms', hasSnapshotsInEachRound),
+  ),
+  atMost(
+    RECOVERY_S_MAX,
+    '`burst`: seconds until p99 has recovered',
+    kept('burst', ROUNDS, 'recovered_after_s'),
+  ),
+];
+
 export const TARGETS: readonly Target[] = [
   atLeast(100_000, '`headline`: operations a second', kept('headline', ROUNDS, 'ops_per_second')),
   atLeast(0.55, 'client ÷ raw, both at 1,024 in flight', client('client_over_raw')),
-  atLeast(4.5, 'client ÷ node-redlock, each at its best', peers('client_over_node_redlock')),
+  atLeast(6.5, 'client ÷ node-redlock, each at its best', peers('client_over_node_redlock')),
+  atLeast(1.2, 'client ÷ node-redlock at 16 in flight', peers('few_over_node_redlock')),
   atLeast(55, 'client ÷ the etcd3 library, each at its best', peers('client_over_etcd3')),
   atMost(0.2, 'client CPU per operation ÷ node-redlock’s', peers('cpu_client_over_node_redlock')),
   atLeast(0.9, '`withLock` ÷ acquire and release', client('with_lock_over_client')),
@@ -141,4 +223,5 @@ export const TARGETS: readonly Target[] = [
     '`headline`: TLS and authentication on ÷ off',
     kept('security', `--duration 5 ${ROUNDS}`, 'secured_over_plain'),
   ),
+  ...FLEET_TARGETS,
 ];

@@ -7,13 +7,15 @@ import type { Baseline } from './baseline.js';
 import {
   type Found,
   hasDefaultLoad,
+  isTuned,
   type NativeRun,
   TARGETS,
   type Target,
 } from './benchmark-targets.js';
-import type { Measure } from './measures.js';
+import { CURVE_LABELS, curveMeasure, type Measure } from './measures.js';
 import { PROFILES, ROUNDS_MIN } from './options.js';
 import type { Summary } from './rounds.js';
+import { type CurvePoint, nodesTitle } from './run-curve.js';
 import { format, formatRange } from './spread.js';
 import { engineNotes, peerTable } from './tables.js';
 
@@ -74,13 +76,14 @@ function withRange(measure: Measure): string {
   return `${format(measure.median)}${range && ` (${range})`}`;
 }
 
-/** The newest run of a profile with its own load; watchers on WebSockets count separately. */
+/** The newest run of a profile with its own load; WebSockets and tuned nodes count separately. */
 function currentRuns(history: readonly Kept[], profile: string): Kept[] {
-  const byTransport = new Map<unknown, Kept>();
+  const byKind = new Map<string, Kept>();
   for (const run of history.filter((each) => each.profile === profile && hasDefaultLoad(each))) {
-    byTransport.set((run['watch_fanout'] as { transport: string } | undefined)?.transport, run);
+    const fanOut = run['watch_fanout'] as { transport: string } | undefined;
+    byKind.set(`${fanOut?.transport} ${isTuned(run.command)}`, run);
   }
-  return [...byTransport.values()];
+  return [...byKind.values()];
 }
 
 /** The measures of a run that stand in no column and in no target. */
@@ -106,7 +109,9 @@ function resultRow(run: Kept, isTarget: IsTarget): string[] {
 }
 
 function resultsSection(history: readonly Kept[], isTarget: IsTarget): string[] {
-  const profiles = Object.keys(PROFILES).filter((profile) => profile !== 'peers');
+  const profiles = Object.keys(PROFILES).filter(
+    (profile) => profile !== 'peers' && profile !== 'load-curve',
+  );
   const head = ['profile', ...Object.values(COLUMNS), 'details', 'flags', 'commit'];
   const rows = profiles.flatMap((profile) => {
     const runs = currentRuns(history, profile);
@@ -120,6 +125,24 @@ function resultsSection(history: readonly Kept[], isTarget: IsTarget): string[] 
     table(head, rows),
     table(['profile', 'load'], loads),
   ];
+}
+
+function curveSection(runs: readonly Kept[]): string[] {
+  const parts = runs.flatMap(({ curve, measures, command, commit }) => {
+    const rows = (curve as CurvePoint[]).map((point) => [
+      nodesTitle(point.nodes),
+      format(point.rate),
+      ...Object.keys(CURVE_LABELS).map((field) =>
+        withRange(measures[curveMeasure(field, point)] as Measure),
+      ),
+    ]);
+    return [
+      `\`${command}\` at \`${commit}\`. Its HTML report has the plot.`,
+      table(['cluster', 'offered a second', ...Object.values(CURVE_LABELS)], rows),
+    ];
+  });
+  const none = `\`npm run bench -- --profile load-curve\`: ${NOT_MEASURED}.`;
+  return ['## Latency against offered load', ...(runs.length === 0 ? [none] : parts)];
 }
 
 function comparisonSection(run: Kept | undefined, isTarget: IsTarget): string[] {
@@ -192,6 +215,7 @@ export function benchmarksPage(history: readonly Kept[], native: readonly Native
       TARGETS.map((target, at) => targetRow(target, found[at])),
     ),
     ...resultsSection(history, isTarget),
+    ...curveSection(currentRuns(history, 'load-curve')),
     ...comparisonSection(currentRuns(history, 'peers')[0], isTarget),
     ...machineSection(Object.keys(PROFILES).flatMap((profile) => currentRuns(history, profile))),
   ];

@@ -7,6 +7,18 @@ import { type Fields, keptOf, rates } from './kept-runs.js';
 
 const FIVE = rates(130_000, 90_000, 101_000, 100_500, 120_000);
 const HEADLINE = '--profile headline';
+const BARE = { thread_cpu_us_per_op: { busiest: 8, main: 8, all: 9 } };
+const CURVE = [1, 3].flatMap((nodes) =>
+  [1_000, 6_000].map((rate) => {
+    return {
+      nodes,
+      rate,
+      ops_per_second: rate,
+      acquire_p50_ms: nodes + rate / 1_000,
+      acquire_p99_ms: 20,
+    };
+  }),
+);
 
 /** The median, range and result in the target row that starts with `measure`. */
 function row(measure: string, history: Kept[], native: NativeRun[] = []): string {
@@ -38,6 +50,26 @@ t.test('a ratio between builds counts only against the release', async (t) => {
   t.equal(row('raw ÷ raw at', against('1234567')), '; ; not measured');
 });
 
+t.test('forced I/O threads count only for CPU time, and HTTP only if it lasts', async (t) => {
+  const forced = keptOf(`${HEADLINE} --io-threads 2`, FIVE);
+  t.equal(row('`headline`: operations', [forced]), '; ; not measured');
+  const http = (isKept: boolean | null): string => {
+    const fields = { bare: BARE, verified: [{ name: 'retention', isKept, detail: '' }] };
+    const run = keptOf('--profile http-fleet --io-threads 2', Array(5).fill(fields));
+    return row('HTTP over five nodes: busiest', [run]);
+  };
+  t.strictSame([http(true), http(null)], ['0.25; ; met', '; ; not measured']);
+});
+
+t.test('latencies at two rates are compared on the same number of nodes', async (t) => {
+  const history = [keptOf('--profile load-curve', Array(5).fill({ curve: CURVE }))];
+  t.equal(
+    row('median acquire at 6,000 a second ÷ that at 1,000, on 3', history),
+    '2.25; ; **missed**',
+  );
+  t.match(benchmarksPage(history, []), '| 1 node | 6,000 | 6,000 | 7 | 20 |');
+});
+
 t.test('the longest turn comes from the newest native run that has one', async (t) => {
   const figure = (name: string, value: number) => {
     return { name, unit: 'ms', value, least: value - 1, most: value + 1 };
@@ -51,14 +83,21 @@ t.test('the longest turn comes from the newest native run that has one', async (
 });
 
 t.test('the command of each target fills its row', async (t) => {
-  const sample = { ops_per_second: 5, p50_ms: 1, p99_ms: 2, client_cpu_us_per_op: 3 };
+  const sample = { ops_per_second: 5, p50_ms: 1, p99_ms: 2, client_cpu_us_per_op: 3, ...BARE };
   const keys = ['raw', 'client', 'etcd', 'etcd3', 'redlock', 'node-redlock'];
   const { cluster } = keptOf(HEADLINE, FIVE);
   const fields: Fields = {
     ...{ raw: sample, with_lock: sample, hand_overs_per_second: 1, idle_cpu_percent: 1 },
     ...{ snapshot: { peak_mib: 1 }, headline_ops_per_second: 1, own_loaders: {} },
     ...{ plain: sample, encrypted: sample },
-    samples: keys.map((key) => ({ key, inflight: 1, ...sample })),
+    samples: keys.flatMap((key) => [1, 16].map((inflight) => ({ key, inflight, ...sample }))),
+    ...{ bare: sample, etcd: sample, bare_steps: [sample, sample], curve: CURVE },
+    connection_steps: [1_000, 9_990].map((connections) => ({
+      connections,
+      leader_mib: 1,
+      ...sample,
+    })),
+    burst: { p99_back_after_s: 1 },
     cluster: { ...cluster, snapshots: { begun: 1, made: 1 } },
   };
   const rounds = FIVE.map(() => fields);
