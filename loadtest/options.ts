@@ -118,8 +118,9 @@ export interface BenchOptions {
   readonly settings: Partial<Settings>;
   /** Of new nodes, and the limit of every other warm-up; null if it follows from the duration. */
   readonly warmUpS: number | null;
-  /** The cluster sizes and offered rates of `load-curve`, ascending. */
+  /** Cluster sizes, ascending. Only `load-curve` has several. */
   readonly nodes: readonly number[];
+  /** The offered rates of `load-curve`, ascending. */
   readonly rates: readonly number[];
   readonly rounds: number;
   /** The commit to compare with, as given. */
@@ -167,6 +168,8 @@ export const DRIVEN_FROM_HERE = [
   'http',
   'http-fleet',
 ];
+/** Profiles that take --nodes. */
+const ANY_SIZE = ['load-curve', 'connections', 'fleet', 'client', 'idle'];
 const CURVE_NODES = '1,3,5';
 const CURVE_RATES = '1000,3000,6000,12000,24000';
 /** The sessions of a load outlast its measured time by ten minutes. */
@@ -194,7 +197,8 @@ Options:
   --rate R          operations a second, in an open loop; for open-loop also "half", which is
                     half of what headline reaches in the same round
   --rates LIST      for load-curve: the offered rates (${CURVE_RATES})
-  --nodes LIST      for load-curve: the cluster sizes (${CURVE_NODES})
+  --nodes LIST      for load-curve: the cluster sizes (${CURVE_NODES}); one size for
+                    ${ANY_SIZE.slice(1).join(', ')}
   --connections C   connections to the nodes; for fleet, clients
   --inflight I      requests in flight over all of them, in a closed loop
   --leases N        leases that end together (expiry: ${LEASES_DEFAULT}), or are held (snapshot)
@@ -281,7 +285,7 @@ export function parseBench(words: readonly string[]): BenchRequest {
       ioThreads: parseThreads(values['io-threads'] ?? 'auto'),
       settings: Object.fromEntries((values.setting ?? []).map(parseSetting)),
       warmUpS: number('warm-up', defaults.warmUpS ?? null),
-      nodes: ascending('nodes', values.nodes ?? CURVE_NODES),
+      nodes: ascending('nodes', values.nodes ?? usualNodes(profile)),
       rates: ascending('rates', values.rates ?? CURVE_RATES),
       rounds: number('rounds', number('repeats', rounds)),
       against,
@@ -314,7 +318,9 @@ function checkCombination(values: Values, defaults: ProfileDefaults): void {
   refuse('setting', isDelegated, delegated);
   refuse('setting', hasEndpoints, 'not with --endpoints');
   refuse('io-threads', hasEndpoints, 'not with --endpoints');
-  refuse('nodes', !isCurve, 'only for the profile load-curve');
+  refuse('nodes', hasEndpoints, 'not with --endpoints');
+  refuse('nodes', !ANY_SIZE.includes(profile), `only for ${ANY_SIZE.join(', ')}`);
+  refuse('nodes', !isCurve && values.nodes?.includes(',') === true, `${profile} takes one size`);
   refuse('nodes', !/^[135](,[135])*$/.test(values.nodes ?? ''), 'each size is 1, 3 or 5');
   refuse('rates', !isCurve, 'only for the profile load-curve');
   refuse('rate', isCurve, 'load-curve takes --rates');
@@ -342,7 +348,7 @@ export function loadFlags(options: BenchOptions): string[] {
     ...flag('profile', options.profile),
     ...flag('duration', options.durationS),
     ...flag('warm-up', options.warmUpS, defaults.warmUpS),
-    ...flag('nodes', options.nodes.join(), CURVE_NODES),
+    ...flag('nodes', options.nodes.join(), usualNodes(options.profile)),
     ...flag('rates', options.rates.join(), CURVE_RATES),
     ...Object.entries(options.settings).flatMap((pair) => flag('setting', pair.join('='))),
     ...flag('connections', options.connections, defaults.connections),
@@ -368,6 +374,10 @@ function parseEngine(
   }
   if (text === 'node' || text === 'uws' || text === 'both') return text;
   throw new UsageError(`--http-engine ${text}: give node, uws or both`);
+}
+
+function usualNodes(profile: string): string {
+  return profile === 'load-curve' ? CURVE_NODES : '5';
 }
 
 function parseThreads(text: string): number | null {

@@ -31,7 +31,8 @@ async function onCluster(
 ): Promise<Judged> {
   const { endpoints, snapshotEntries, httpEngine, ioThreads, settings } = options;
   const program = round.build?.command ?? null;
-  const usual = { snapshotEntries, httpEngine, ioThreads, settings, program };
+  const nodes = Math.max(...options.nodes);
+  const usual = { nodes, snapshotEntries, httpEngine, ioThreads, settings, program };
   const target =
     endpoints === null
       ? await Target.start({ ...usual, ...choices }, round.warmUps)

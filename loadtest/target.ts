@@ -38,7 +38,7 @@ export interface HeardStatus extends NodeStatus {
 
 /** How nodes are started. What is null or absent has their default. */
 export interface NodeChoices {
-  readonly nodes?: number;
+  readonly nodes: number;
   readonly security?: Security;
   /** Entries between two snapshots. */
   readonly snapshotEntries: number | null;
@@ -66,9 +66,9 @@ export class Target {
     this.lost.catch(() => undefined); // Reported through whileLed.
   }
 
-  /** Starts nodes of our own, five by default. */
+  /** Starts nodes of our own. */
   static async start(choices: NodeChoices, warmUps: WarmUps): Promise<Target> {
-    const { nodes = 5, security = NO_SECURITY, settings, program } = choices;
+    const { nodes, security = NO_SECURITY, settings, program } = choices;
     const flag = (name: string, value: string | number | null): string[] =>
       value === null ? [] : [name, String(value)];
     const secured = new Secured(security);

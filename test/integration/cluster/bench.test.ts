@@ -27,6 +27,8 @@ interface Ran {
 
 /** Flags for the shortest useful run. Later flags override them. */
 const BRIEF = ['--warm-up', '0.1', '--duration', '1'];
+/** Starting nodes is most of the cost of a brief run. */
+const ONE_NODE = ['--nodes', '1'];
 
 function bench(...words: string[]): Ran {
   const json = path.join(directory, 'report.json');
@@ -84,11 +86,11 @@ t.test('a closed loop: every field, a distribution, a page, and nothing wrong', 
 });
 
 t.test('the client profile has the same fields, and ratios to raw and to withLock', async (t) => {
-  const ran = bench('--profile', 'client', '--inflight', '16');
+  const ran = bench('--profile', 'client', '--inflight', '16', ...ONE_NODE);
   t.equal(ran.status, 0, ran.words);
   const found = paths(ran.report);
   for (const field of FIELDS) t.ok(found.includes(field), field);
-  t.match(ran.words, /ok log of node 5 +\d+ operations/, 'the logs hold what the client counted');
+  t.match(ran.words, /ok log of node 1 +\d+ operations/, 'the log holds what the client counted');
   const { measures, ops_per_second: rate, raw, bytes_per_op: bytes } = ran.report as Summary;
   t.equal(measures['client_over_raw']?.median, rate / (raw as Sample).ops_per_second);
   t.ok(Number(measures['with_lock_over_client']?.median) > 0);
@@ -96,7 +98,7 @@ t.test('the client profile has the same fields, and ratios to raw and to withLoc
 });
 
 t.test('connections reports CPU and memory of the leader', async (t) => {
-  const ran = bench('--profile', 'connections', '--connections', '300');
+  const ran = bench('--profile', 'connections', '--connections', '300', ...ONE_NODE);
   t.equal(ran.status, 0, ran.words);
   const { measures } = ran.report as Summary;
   t.ok(Number(measures['leader_cpu_us_per_op_at_300']?.median) > 0);
@@ -106,7 +108,8 @@ t.test('connections reports CPU and memory of the leader', async (t) => {
 
 for (const profile of ['fleet', 'http-fleet']) {
   t.test(`${profile} compares the busiest thread with a bare server's`, async (t) => {
-    const ran = bench('--profile', profile, '--connections', '5');
+    const nodes = profile === 'fleet' ? ONE_NODE : [];
+    const ran = bench('--profile', profile, '--connections', '5', ...nodes);
     t.equal(ran.status, 0, ran.words);
     const { measures, thread_cpu_us_per_op: own, bare, warm_up: warmUp } = ran.report as Summary;
     const ratio = Number(own?.busiest) / Number((bare as Sample).thread_cpu_us_per_op?.busiest);
@@ -129,7 +132,7 @@ t.test('load-curve plots the latency at each rate', async (t) => {
 });
 
 t.test('with --json -, the standard output is the JSON report alone', async (t) => {
-  const words = ['--profile', 'idle', ...BRIEF, '--json', '-'];
+  const words = ['--profile', 'idle', ...BRIEF, ...ONE_NODE, '--json', '-'];
   const ran = spawnSync(process.execPath, [compiledFile('loadtest/main.ts'), ...words], {
     encoding: 'utf8',
   });
@@ -231,6 +234,9 @@ t.test('an interrupted run leaves no files', async (t) => {
     ...BRIEF,
     '--inflight',
     '8',
+    ...ONE_NODE,
+    '--profile',
+    'client',
     '--duration',
     '600',
   ];
@@ -241,7 +247,7 @@ t.test('an interrupted run leaves no files', async (t) => {
   child.stderr.on('data', (chunk) => {
     progress += chunk;
   });
-  await waitFor('the load to run', () => progress.includes('ops/s'), 120_000);
+  await waitFor('the measurement', () => progress.includes('ops/s'), 120_000);
   t.not(readdirSync(scratch).length, 0);
   child.kill('SIGINT');
   await exited;

@@ -23,6 +23,6 @@ t.test('a ratio is the median over pairs of neighbouring runs', async (t) => {
 t.test('--http-engine is for the profiles that use HTTP', async (t) => {
   const both = parseBench(['--profile', 'watch-fanout', '--http-engine', 'both']);
   matchExactly(t, both, { options: { httpEngine: 'both' } });
-  t.throws(() => parseBench(['--http-engine', 'uws']), /only for http and watch-fanout/);
+  t.throws(() => parseBench(['--http-engine', 'uws']), /only for http, http-fleet and/);
   t.throws(() => parseBench(['--profile', 'http', '--http-engine', 'x']), /node, uws or both/);
 });
