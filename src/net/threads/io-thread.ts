@@ -84,7 +84,7 @@ export class IoThread implements SocketThread {
 
   /**
    * Blocks while the ring is full, as the writes themselves would. A queue without a bound would
-   * let a flood of events delay a renewal's reply. The thread never blocks, so there is no deadlock.
+   * let a flood of events delay a renewal's reply. The I/O thread itself never blocks.
    */
   send(order: number, slot: number, bytes: Uint8Array, length: number): void {
     // Waits are counted instead of time, so that a pause of the whole process is no stall.

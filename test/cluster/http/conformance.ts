@@ -338,7 +338,7 @@ const EXCEPTIONS: Record<string, Case> = {
     const connection = open();
     const afterBody = acquire('a').replace('/acquire', '/acquire?throw-in-request');
     const beforeBody = request('GET /v1/locks/a?throw-in-request');
-    for (const bytes of [beforeBody, afterBody, acquire('throw-in-answer-1')]) {
+    for (const bytes of [beforeBody, afterBody, acquire('throw-in-answer-%221')]) {
       const response = await connection.send(bytes).next();
       assert.deepEqual([response.status, errorOf(response)['outcome']], [500, 'unknown']);
     }
@@ -352,7 +352,7 @@ const EXCEPTIONS: Record<string, Case> = {
       await openEvents(open, upgradeTo(path).toString()),
     ];
     const other = await openEvents(open, request('GET /v1/watch?prefix=beside'));
-    await expect(open, acquire('throw-in-answer-2'), 500);
+    await expect(open, acquire('throw-in-answer-%222'), 500);
     for (const each of broken) await each.until('the close', () => each.isClosed);
     await expect(open, acquire('beside'), 200);
     await other.until('the event', () => other.pending.includes('"name":"beside"'));

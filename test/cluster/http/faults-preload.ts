@@ -1,6 +1,6 @@
 /**
  * Preloaded into a node: makes built-in functions throw for requests with certain texts, as a bug
- * in the HTTP gateway would.
+ * in the HTTP gateway would. A grant calls JSON.stringify only for a name that needs escaping.
  */
 const { stringify } = JSON;
 JSON.stringify = ((...given: Parameters<typeof stringify>): string => {

@@ -1,4 +1,4 @@
-/** Writes the head of a response as node:http does, and tells what a response says of its caller. */
+/** Writes a response's head as node:http does, and tells what a response says of its caller. */
 import { STATUS_CODES } from 'node:http';
 import { MS_PER_S } from '../../../collections/units.js';
 import { HTTP_KEEP_ALIVE_MS } from '../../limits.js';
@@ -10,7 +10,8 @@ const ANONYMOUS_STATUSES: ReadonlySet<number> = new Set([
   400, 401, 403, 404, 405, 408, 413, 429, 431, 503,
 ]);
 const UNPRINTABLE = /[^ -~]/;
-const KEEP_ALIVE = `Connection: keep-alive\r\nKeep-Alive: timeout=${HTTP_KEEP_ALIVE_MS / MS_PER_S}\r\n`;
+const KEEP_ALIVE_S = HTTP_KEEP_ALIVE_MS / MS_PER_S;
+const KEEP_ALIVE = `Connection: keep-alive\r\nKeep-Alive: timeout=${KEEP_ALIVE_S}\r\n`;
 
 /** The last response's headers by position, with their lines. Most responses repeat them. */
 const lastHeaders: Headers[number][] = [];
