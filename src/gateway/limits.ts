@@ -9,6 +9,8 @@ export const HTTP_RECEIVE_MS_MAX = 60_000;
 /** The fast path takes a request of this size, and waits this long for its body. */
 export const HTTP_SIMPLE_BYTES_MAX = 8 * 1_024;
 export const HTTP_SIMPLE_WAIT_MS = 100;
+/** Bytes that may be pipelined behind a wait on the fast path. More: the connection is closed. */
+export const HTTP_BEHIND_WAIT_BYTES_MAX = 1 << 20;
 /** Pipelined requests that wait on one connection. Further ones: OVERLOADED. */
 export const HTTP_PIPELINED_MAX = 1_024;
 /** Connections of the node:http engine. Full: the new one is closed. */

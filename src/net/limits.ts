@@ -34,7 +34,9 @@ export const IO_SLOTS = 65_536;
 export const IO_RING_BYTES = 256 * 1_024;
 /** The bytes of one record in a ring. Longer data takes several. */
 export const RECORD_BYTES_MAX = 64 * 1_024;
-/** An I/O thread that makes no room in its full ring for this long has failed. */
+/** Input that an I/O thread queues beside its full ring. Past it: the thread reads no socket. */
+export const IO_QUEUE_BYTES_MAX = 512 * 1_024;
+/** An I/O thread that leaves an order in its ring for this long has failed. */
 export const IO_STALL_MS_MAX = 5_000;
 
 /** Bytes queued for one peer. Past it messages are dropped; raft sends again. */

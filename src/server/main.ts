@@ -155,7 +155,8 @@ function servingFields(options: ServeOptions, node: RunningNode): Record<string,
 /** Logs why the node did not start. Rethrows unexpected errors. */
 function explainStart(error: unknown, logger: Logger, stopRequest: StopRequest): ServeEnd {
   if (stopRequest.signal.aborted) {
-    logger.info({ reason: stopRequest.reason }, 'stopped before serving');
+    if (stopRequest.end !== 'stopped') logger.fatal({}, stopRequest.reason);
+    else logger.info({ reason: stopRequest.reason }, 'stopped before serving');
     return stopRequest.end;
   }
   if (REFUSALS.some((kind) => error instanceof kind)) {

@@ -97,6 +97,7 @@ export async function startNode(
     const engine = probes?.engine ?? null;
     const made = { opened, record, server, start, spans, engine, security, logger, onRemoved };
     await threads?.started();
+    threads?.supervise();
     const node = new Node(options, { ...made, threads });
     current.read = () => node.currentRecord(record);
     cleanup.add(() => node.close());

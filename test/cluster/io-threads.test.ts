@@ -6,12 +6,14 @@ import { NEEDS_THREADS } from '../unit/net/both-ways.js';
 import { Cluster } from './harness/cluster.js';
 import { waitFor } from './harness/wait-for.js';
 
+const PRELOAD = new URL('./thread-fault-preload.js', import.meta.url).href;
+
 t.test('a failed thread ends its node, and no lease or wait is lost', NEEDS_THREADS, async (t) => {
   const cluster = await Cluster.start({
     test: t,
     nodes: 3,
     nodeArguments: () => ['--io-threads', '2'],
-    nodeFlags: ['--import', new URL('./thread-fault-preload.js', import.meta.url).href],
+    nodeFlags: ['--import', PRELOAD],
   });
   const { endpoints } = cluster;
   const [holder, waiter] = [await connect({ endpoints }), await connect({ endpoints })];
@@ -27,7 +29,23 @@ t.test('a failed thread ends its node, and no lease or wait is lost', NEEDS_THRE
   t.equal(await cluster.ended(leader), `status ${ExitCode.Fault}`);
   t.match(cluster.output(leader), /an I\/O thread has failed: Error: planted fault.*"stopped"/s);
   await cluster.leaderOtherThan(leader);
-  t.equal(lease.state, 'held');
+  await t.resolves(lease.ready());
   await lease.release();
   t.ok((await next).token > lease.token);
+});
+
+t.test('a thread that hangs ends its node too', NEEDS_THREADS, async (t) => {
+  const cluster = await Cluster.start({
+    test: t,
+    nodes: 1,
+    nodeArguments: () => ['--io-threads', '1'],
+    nodeFlags: ['--import', PRELOAD],
+    nodeEnvironment: () => ({ THREAD_FAULT: 'hang' }),
+  });
+  process.kill(cluster.pid(1), 'SIGUSR2');
+  await waitFor('the stall to be found', async () => {
+    await cluster.status(1).catch(() => undefined);
+    return cluster.output(1).includes('an I/O thread has failed: it has stalled');
+  });
+  t.equal(await cluster.ended(1), `status ${ExitCode.Fault}`);
 });

@@ -15,6 +15,8 @@ import {
 } from './records.js';
 import { type SocketThread, ThreadSocket } from './thread-socket.js';
 
+const STALLED = `it has stalled for ${IO_STALL_MS_MAX} ms`;
+
 export interface ThreadEvents {
   /** The thread has written a report after `reports.trySleep`. */
   onWake(): void;
@@ -34,6 +36,9 @@ export class IoThread implements SocketThread {
   private readonly sockets: (ThreadSocket | null)[] = [];
   private readonly freeSlots: number[] = [];
   private sentCertificate: PortPolicy['certificate'] = null;
+  /** The oldest order at the last check, and for how long it had been the oldest. */
+  private oldestOrder: number | null = null;
+  private stalledMs = 0;
   private isWakeDue = false;
   private isOver = false;
 
@@ -70,32 +75,42 @@ export class IoThread implements SocketThread {
 
   /** Gives the thread `descriptor`, a duplicate of that of `accepted`. */
   open(accepted: Socket, descriptor: number, port: PortName): ThreadSocket {
-    const { certificate } = this.policy;
-    if (certificate !== this.sentCertificate) this.certificates.port1.postMessage(certificate?.pem);
-    this.sentCertificate = certificate;
+    this.sendCertificate();
     const slot = this.freeSlots.pop() ?? this.sockets.length;
     const socket = new ThreadSocket(this, slot, accepted.remoteAddress, accepted.allowHalfOpen);
     this.sockets[slot] = socket;
     Atomics.store(this.backlogs, slot, 0);
-    const order = Buffer.from(JSON.stringify([descriptor, port] satisfies OpenOrder));
+    const order = Buffer.from(
+      JSON.stringify([descriptor, port, accepted.allowHalfOpen] satisfies OpenOrder),
+    );
     this.send(Order.Open, slot, order, order.length);
     return socket;
   }
 
   /**
    * Blocks while the ring is full, as the writes themselves would. A queue without a bound would
-   * let a flood of events delay a renewal's reply. The I/O thread itself never blocks.
+   * let a flood of events delay a renewal's reply. A thread takes orders even while it waits.
    */
   send(order: number, slot: number, bytes: Uint8Array, length: number): void {
     // Waits are counted instead of time, so that a pause of the whole process is no stall.
     for (let waits = 0; !this.isOver && !this.orders.put(order, slot, bytes, length); waits += 1) {
-      if (waits === IO_STALL_MS_MAX) this.fail(`it has stalled for ${IO_STALL_MS_MAX} ms`);
+      if (waits === IO_STALL_MS_MAX) this.fail(STALLED);
       this.wake();
       this.orders.waitForReader(1);
     }
     if (this.isWakeDue) return;
     this.isWakeDue = true;
     process.nextTick(this.wake);
+  }
+
+  /** Passes a reloaded certificate on, and finds a stall. It must be called every `intervalMs`. */
+  check(intervalMs: number): void {
+    this.sendCertificate();
+    const oldest = this.orders.oldestUnread();
+    const isStalled = oldest !== null && oldest === this.oldestOrder;
+    this.stalledMs = isStalled ? this.stalledMs + intervalMs : 0;
+    this.oldestOrder = oldest;
+    if (this.stalledMs >= IO_STALL_MS_MAX) this.fail(STALLED);
   }
 
   /** Handles the thread's reports, and returns their number. */
@@ -134,6 +149,12 @@ export class IoThread implements SocketThread {
     else if (report === Report.PlainText) socket.emit('plainText');
     else socket.emit('secure', ...this.jsonAt<SecureReport>(start, end));
   };
+
+  private sendCertificate(): void {
+    const { certificate } = this.policy;
+    if (certificate !== this.sentCertificate) this.certificates.port1.postMessage(certificate?.pem);
+    this.sentCertificate = certificate;
+  }
 
   private jsonAt<Value>(start: number, end: number): Value {
     return JSON.parse(this.reports.bytes.toString('utf8', start, end));

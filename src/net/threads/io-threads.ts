@@ -8,6 +8,8 @@ import type { Duplicate } from './descriptors.js';
 import { IoThread } from './io-thread.js';
 import type { ThreadSocket } from './thread-socket.js';
 
+const CHECK_MS = 1_000;
+
 export interface IoThreadsOptions {
   readonly count: number;
   /** This many connections stay on the main thread, where a request needs no hand-off. */
@@ -21,6 +23,7 @@ export class IoThreads {
   /** True while input may wait for a millisecond, because its batch would wait anyway. */
   mayDefer: () => boolean = () => false;
   private readonly threads: readonly IoThread[];
+  private checker: NodeJS.Timeout | undefined;
   private kept = 0;
   private isPolling = false;
 
@@ -66,7 +69,15 @@ export class IoThreads {
     return moved;
   }
 
+  /** From now on, finds stalled threads and passes reloaded certificates on. */
+  supervise(): void {
+    this.checker = setInterval(() => {
+      for (const thread of this.threads) thread.check(CHECK_MS);
+    }, CHECK_MS).unref();
+  }
+
   async close(): Promise<void> {
+    clearInterval(this.checker);
     await Promise.all(this.threads.map((thread) => thread.close()));
   }
 

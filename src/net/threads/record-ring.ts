@@ -67,10 +67,16 @@ export class RecordRing {
     return Atomics.exchange(this.cells, IS_READER_ASLEEP, 0) === 1;
   }
 
+  /** Writer: the position of the oldest record, or null if the ring is empty. */
+  oldestUnread(): number | null {
+    const read = Atomics.load(this.cells, READ);
+    return read === this.cells[WRITTEN] ? null : read;
+  }
+
   /** Writer: blocks until the reader ends a `drain`, for at most `ms`. */
   waitForReader(ms: number): void {
-    const read = Atomics.load(this.cells, READ);
-    if (read !== this.cells[WRITTEN]) Atomics.wait(this.cells, READ, read, ms);
+    const read = this.oldestUnread();
+    if (read !== null) Atomics.wait(this.cells, READ, read, ms);
   }
 
   /** Reader: handles the records that are there now, and returns their number. */

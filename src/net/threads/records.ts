@@ -38,7 +38,7 @@ export const Report = {
   Refused: 8,
 } as const;
 
-export type OpenOrder = readonly [descriptor: number, port: PortName];
+export type OpenOrder = readonly [descriptor: number, port: PortName, allowHalfOpen: boolean];
 export type SecureReport = readonly [origin: SocketOrigin, fault: string];
 export type RefusedReport = readonly [PortName, Refusal, address: string, detail?: string];
 

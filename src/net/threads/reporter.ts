@@ -1,5 +1,5 @@
-/** Sends an I/O thread's reports in order. It never blocks: what the ring cannot take is queued. */
-import { RECORD_BYTES_MAX } from '../limits.js';
+/** Sends an I/O thread's reports in order. What the ring cannot take is queued. */
+import { IO_QUEUE_BYTES_MAX, RECORD_BYTES_MAX } from '../limits.js';
 import type { RecordRing } from './record-ring.js';
 import { NO_BYTES } from './records.js';
 
@@ -12,6 +12,7 @@ interface Queued {
 
 export class Reporter {
   private readonly queue: Queued[] = [];
+  private queuedBytes = 0;
   private isFlushDue = false;
 
   constructor(
@@ -33,6 +34,7 @@ export class Reporter {
     this.isFlushDue = true;
     if (this.queue.length === 0 && this.ring.put(report, slot, bytes, length)) return true;
     this.queue.push({ report, slot, bytes: Buffer.from(bytes.subarray(0, length)), onSent });
+    this.queuedBytes += length;
     return false;
   }
 
@@ -42,17 +44,31 @@ export class Reporter {
     this.send(report, slot, bytes, bytes.length);
   }
 
-  private readonly flush = (): void => {
+  /** Blocks while too much is queued, so that further input stays in the kernel. */
+  waitForRoom(meanwhile: () => void): void {
+    while (this.queuedBytes > IO_QUEUE_BYTES_MAX) {
+      meanwhile();
+      this.ring.waitForReader(1);
+      this.sendQueued();
+    }
+  }
+
+  private sendQueued(): void {
     const { queue, ring } = this;
     let sent = 0;
     for (const { report, slot, bytes, onSent } of queue) {
       if (!ring.put(report, slot, bytes, bytes.length)) break;
       sent += 1;
+      this.queuedBytes -= bytes.length;
       onSent?.();
     }
     if (sent > 0) queue.splice(0, sent);
     if (ring.takeSleeper()) this.wakeReader();
-    this.isFlushDue = queue.length > 0;
+  }
+
+  private readonly flush = (): void => {
+    this.sendQueued();
+    this.isFlushDue = this.queue.length > 0;
     if (this.isFlushDue) setTimeout(this.flush, 1);
   };
 }

@@ -8,6 +8,9 @@ import type { Reporter } from './reporter.js';
 /** All plain sockets of a thread read into this, which saves an allocation for each read. */
 const readBuffer = Buffer.allocUnsafeSlow(RECORD_BYTES_MAX);
 
+/** A TLS socket writes later, and gets this long for its last bytes before it is destroyed. */
+const LAST_WRITE_MS_MAX = 250;
+
 function ignore(): void {
   // 'close' follows every error.
 }
@@ -15,6 +18,8 @@ function ignore(): void {
 export interface PumpHost {
   readonly reporter: Reporter;
   readonly backlogs: Int32Array;
+  /** A pump's input did not fit the ring. */
+  onQueued(): void;
   onClose(slot: number): void;
 }
 
@@ -27,20 +32,28 @@ export class SocketPump {
   /** True while its last chunk waits for room in the ring. It then reads no more. */
   private isQueued = false;
   private awaitsDrain = false;
+  private destroyTimer: NodeJS.Timeout | undefined = undefined;
 
-  /** If it `mayBeTls`, it reports no data before `begin`. */
+  /** If it `mayBeTls`, it reports no data before `begin`. From then on the main thread ends it. */
   constructor(
     private readonly host: PumpHost,
     readonly slot: number,
     private readonly descriptor: number,
     mayBeTls: boolean,
+    allowHalfOpen: boolean,
   ) {
     const callback = (length: number): boolean => this.onData(readBuffer, length);
-    const options = { fd: descriptor, allowHalfOpen: true, readable: true, writable: true };
+    const options = {
+      fd: descriptor,
+      allowHalfOpen: allowHalfOpen || !mayBeTls,
+      readable: true,
+      writable: true,
+    };
     const onread = mayBeTls ? {} : { onread: { buffer: readBuffer, callback } };
     this.socket = new Socket({ ...options, ...onread }).on('error', ignore);
     this.socket.on('close', () => {
       this.isClosed = true;
+      clearTimeout(this.destroyTimer);
       host.onClose(slot);
     });
     if (!mayBeTls) this.socket.on('end', () => this.report(Report.Ended));
@@ -50,6 +63,7 @@ export class SocketPump {
   begin(socket: Socket): void {
     this.isTls = socket !== this.socket;
     this.socket = socket;
+    socket.allowHalfOpen = true;
     socket.on('data', (chunk: Buffer) => this.onData(chunk, chunk.length));
     socket.on('end', () => this.report(Report.Ended));
   }
@@ -81,6 +95,12 @@ export class SocketPump {
     this.socket.end(() => this.report(Report.Finished));
   }
 
+  destroy(): void {
+    const { socket } = this;
+    if (!this.isTls || socket.writableLength === 0) socket.destroy();
+    else this.destroyTimer ??= setTimeout(() => socket.destroy(), LAST_WRITE_MS_MAX);
+  }
+
   /** A write past the stream allocates nothing. The stream deals with EAGAIN and with failures. */
   private tryWrite(bytes: Buffer, start: number, end: number): number {
     try {
@@ -93,6 +113,7 @@ export class SocketPump {
   private onTaken(count: number): void {
     if (this.isClosed) return;
     Atomics.sub(this.host.backlogs, this.slot, count);
+    if (this.destroyTimer !== undefined) this.destroy();
     if (!this.awaitsDrain || this.socket.writableLength > 0) return;
     this.awaitsDrain = false;
     this.report(Report.Drained);
@@ -103,6 +124,7 @@ export class SocketPump {
     if (!this.host.reporter.send(Report.Data, this.slot, bytes, length, this.onSent)) {
       this.isQueued = true;
       this.updateReading();
+      this.host.onQueued();
     }
     return true;
   }

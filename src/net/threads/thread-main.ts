@@ -25,10 +25,15 @@ const pumps: (SocketPump | null)[] = [];
 const pumpOf = new WeakMap<Socket, SocketPump>();
 const handshakes: Partial<Record<PortName, TlsHandshakes>> = {};
 let pem: TlsParts<string> | undefined;
+let isTakingOrders = false;
 
 const host: PumpHost = {
   reporter,
   backlogs: setup.backlogs,
+  onQueued(): void {
+    // The main thread may be waiting for room in the other ring.
+    if (!isTakingOrders) reporter.waitForRoom(takeOrders);
+  },
   onClose(slot: number): void {
     pumps[slot] = null;
     reporter.send(Report.Closed, slot);
@@ -63,9 +68,9 @@ function openHandshakes(port: PortName): TlsHandshakes {
   });
 }
 
-function open(slot: number, [descriptor, port]: OpenOrder): void {
+function open(slot: number, [descriptor, port, allowHalfOpen]: OpenOrder): void {
   const mayBeTls = newestPem() !== undefined;
-  const pump = new SocketPump(host, slot, descriptor, mayBeTls);
+  const pump = new SocketPump(host, slot, descriptor, mayBeTls, allowHalfOpen);
   pumps[slot] = pump;
   if (!mayBeTls) return;
   pumpOf.set(pump.socket, pump);
@@ -79,15 +84,27 @@ function onOrder(order: number, slot: number, start: number, end: number): void 
   else if (order === Order.Open) open(slot, JSON.parse(orders.bytes.toString('utf8', start, end)));
   else if (order === Order.AwaitDrain) pump?.awaitDrain();
   else if (order === Order.End) pump?.end();
-  else if (order === Order.Destroy) pump?.socket.destroy();
-  // In a worker this ends only the thread, and closes its sockets.
-  else if (order === Order.Stop) process.exit(0);
+  else if (order === Order.Destroy) pump?.destroy();
+  else if (order === Order.Stop) stop();
   else pump?.setPaused(order === Order.Pause);
+}
+
+function takeOrders(): void {
+  isTakingOrders = true;
+  orders.drain(onOrder);
+  isTakingOrders = false;
+}
+
+function stop(): void {
+  // In a worker, exit ends only the thread.
+  if (pumps.every((pump) => pump === null)) process.exit(0);
+  for (const pump of pumps) pump?.destroy();
+  setTimeout(stop, 1);
 }
 
 /** The sockets are read between two rounds, so that orders cannot hold up input. */
 function poll(): void {
-  orders.drain(onOrder);
+  takeOrders();
   setImmediate(sleep);
 }
 

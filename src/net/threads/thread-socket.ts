@@ -11,6 +11,8 @@ import { NO_BYTES, Order } from './records.js';
 
 /** From this backlog on `write` returns false, and `drain` follows. */
 const HIGH_WATER_BYTES = 64 * 1_024;
+/** A paused socket reads this many chunks, so that it still notices a disconnect. */
+const HELD_CHUNKS_MAX = 2;
 /** A UTF-16 code unit takes at most three bytes of UTF-8. */
 const SHORT_TEXT_MAX = 4_096;
 const encodedText = Buffer.allocUnsafeSlow(3 * SHORT_TEXT_MAX);
@@ -27,7 +29,7 @@ export class ThreadSocket extends EventEmitter implements ByteSocket {
   writable = true;
   private isPaused = false;
   private awaitsDrain = false;
-  /** What the thread read before it learned of a pause. Null in it stands for the end. */
+  /** What the thread has read during a pause. Null in it stands for the end. */
   private held: (Buffer | null)[] | null = null;
 
   constructor(
@@ -56,15 +58,13 @@ export class ThreadSocket extends EventEmitter implements ByteSocket {
   }
 
   pause(): void {
-    if (!this.isPaused) this.order(Order.Pause);
     this.isPaused = true;
   }
 
   resume(): void {
     if (!this.isPaused) return;
     this.isPaused = false;
-    if (this.held === null) this.order(Order.Resume);
-    else process.nextTick(() => this.deliverHeld());
+    if (this.held !== null) process.nextTick(() => this.deliverHeld());
   }
 
   destroy(): void {
@@ -74,9 +74,9 @@ export class ThreadSocket extends EventEmitter implements ByteSocket {
 
   /** The thread has read `chunk`, or with null the end of the input. */
   onInput(chunk: Buffer | null): void {
-    if (this.isPaused) this.held ??= [];
+    if (this.isPaused && chunk !== null) this.held ??= [];
     if (this.held === null) this.deliver(chunk);
-    else this.held.push(chunk);
+    else if (this.held.push(chunk) === HELD_CHUNKS_MAX) this.order(Order.Pause);
   }
 
   onDrained(): void {

@@ -1,7 +1,10 @@
 /** The fast path of Node's engine must be indistinguishable from node:http. */
+
+import { PassThrough } from 'node:stream';
 import t, { type Test } from 'tap';
 import { NodeServer } from '../../../src/gateway/http/engines/node-server.js';
 import { parseSimpleRequest } from '../../../src/gateway/http/engines/simple-request.js';
+import { SocketStream } from '../../../src/gateway/http/engines/socket-stream.js';
 import type { HttpCall } from '../../../src/gateway/http/http-call.js';
 import { HTTP_KEEP_ALIVE_MS, HTTP_RECEIVE_MS_MAX } from '../../../src/gateway/limits.js';
 import { UNREAD_MS_MAX } from '../../../src/net/limits.js';
@@ -101,12 +104,12 @@ testBothWays('requests and a half-close behind an open call are served in order'
   t.match(String(await client.ended()), /first.*second.*third/s);
 });
 
-testBothWays('a half-close ends a wait', async (t) => {
+testBothWays('a half-close ends a wait, also behind many requests', async (t) => {
   const { connect, held } = await serve(t);
   const client = connect(get('/held'));
   const call = await waitFor('the call', () => held[0]);
   call.beginWait();
-  client.socket.end();
+  client.socket.end(get(`/${'a'.repeat(400)}`).repeat(1_000));
   t.ok(await waitFor('the disconnect', () => call.isGone));
 });
 
@@ -119,6 +122,9 @@ testBothWays('silent, unread and idle connections time out, and a wait does not'
   const [idle, waiting] = [connect(''), connect(get('/held'))];
   const wait = await waitFor('the wait', () => held[1]);
   await ask(idle, POST);
+  // An empty line is no request, so the connection stays idle.
+  idle.send(bytesOf('\r\n'));
+  await ask(connect(''), POST);
   time.advance(1.1 * HTTP_RECEIVE_MS_MAX);
   t.match(String(await silent.ended()), /^HTTP\/1.1 408/);
   time.advance(UNREAD_MS_MAX);
@@ -129,4 +135,26 @@ testBothWays('silent, unread and idle connections time out, and a wait does not'
   await idle.ended();
   wait.answer(200, [], '');
   t.match(String(await waiting.bytes(12)), /^HTTP\/1.1 200/);
+});
+
+testBothWays('long input behind a wait is served whole afterwards', async (t) => {
+  const { connect, held } = await serve(t);
+  const client = connect(get('/held'));
+  const call = await waitFor('the call', () => held[0]);
+  call.beginWait();
+  client.send(bytesOf(`${get(`/${'a'.repeat(400)}`).repeat(500)}GET / HTTP/1.0\r\n\r\n`));
+  await ask(connect(''), POST);
+  call.answer(200, [], '');
+  t.equal(String(await client.ended()).match(/200 OK/g)?.length, 502);
+});
+
+t.test('a stream counts the backlog of its socket, and reports when it stays', async (t) => {
+  const time = useVirtualTime(t);
+  const stream = new SocketStream(new PassThrough({ write: () => undefined }), Buffer.alloc(0));
+  stream.end('last');
+  await new Promise((resolve) => setImmediate(resolve));
+  t.equal(stream.writableLength + stream.bytesBelow, 4);
+  const reported = t.emits(stream, 'unread');
+  time.advance(UNREAD_MS_MAX);
+  await reported;
 });

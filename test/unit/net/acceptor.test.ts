@@ -1,6 +1,7 @@
 /** What a port does with new connections: their origin, and its bounds under stalled callers. */
 import { once } from 'node:events';
 import net from 'node:net';
+import { text as textOf } from 'node:stream/consumers';
 import tls from 'node:tls';
 import t, { type Test } from 'tap';
 import { Acceptor, type AcceptorOptions } from '../../../src/net/acceptor.js';
@@ -16,7 +17,7 @@ import { checkNodeCertificate, readTlsFiles } from '../../../src/net/tls/node-ce
 import { SnapshotSender } from '../../../src/storage/snapshots/snapshot-sender.js';
 import { type Pem, TestCa, writePem } from '../../cluster/harness/tls.js';
 import { waitFor } from '../../cluster/harness/wait-for.js';
-import { testBothWays, threadsFor } from './both-ways.js';
+import { NEEDS_THREADS, startThreads, testBothWays, threadsFor } from './both-ways.js';
 
 const host = '127.0.0.1';
 const directory = t.testdir();
@@ -60,7 +61,7 @@ async function listen(
     served.push(socket);
   };
   const base = { port: 'client', policy, connectionsMax: 1_000, serve, farewell: String } as const;
-  const acceptor = new Acceptor({ ...base, ...options, threads: await threadsFor(t, policy) });
+  const acceptor = new Acceptor({ ...base, threads: await threadsFor(t, policy), ...options });
   const server = net.createServer((socket) => acceptor.accept(socket)).listen(0, host);
   await once(server, 'listening');
   t.teardown(() => void server.close());
@@ -207,4 +208,22 @@ t.test('the peer port serves a backup client only with permission', async (t) =>
     );
     t.equal(isAnswered, isAllowed || pem === null, 'plain-text peers are trusted');
   }
+});
+
+testBothWays('an abandoned handshake gives up its place at once', async (t) => {
+  const { port, refusals } = await listen(t, { certificate }, { handshakeMs: 600_000 });
+  const socket = await dial(t, port, Uint8Array.of(0x16, 3));
+  await once(socket.end(), 'close');
+  t.notOk(refusals.includes('timeout'));
+});
+
+t.test('a thread sends its last TLS writes before it stops', NEEDS_THREADS, async (t) => {
+  const threads = await startThreads(t, { policy: { ...OPEN_POLICY, certificate } });
+  const { port, served } = await listen(t, { certificate }, { threads });
+  const received = textOf(tls.connect({ host, port, ca: ca.pair.cert }));
+  const socket = await waitFor('the connection', () => served[0]);
+  for (const part of ['last', ' words']) socket.write(part);
+  socket.destroy();
+  await threads.close();
+  t.equal(await received, 'last words');
 });

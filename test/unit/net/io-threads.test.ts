@@ -83,11 +83,13 @@ t.test('a closed socket cannot reach the next one in its slot', NEEDS_THREADS, a
 t.test('floods far larger than the rings arrive whole', NEEDS_THREADS, async (t) => {
   const { connect } = await echoServer(t);
   const flood = async (pattern: string): Promise<boolean> => {
-    const [client, bytes] = [await connect(), Buffer.alloc(30 * IO_RING_BYTES, pattern)];
+    const [client, bytes] = [await connect(), Buffer.alloc(8 * IO_RING_BYTES, pattern)];
     client.send(bytes);
     return (await client.bytes(1 + bytes.length)).subarray(1).equals(bytes);
   };
-  t.strictSame(await Promise.all(['abcdefg', '12345', 'XYZ'].map(flood)), [true, true, true]);
+  // So many also exceed the thread's queue, and both threads then wait for room.
+  const floods = Array.from({ length: 24 }, (_, at) => flood(`flood ${at}, `));
+  t.strictSame(await Promise.all(floods), Array(24).fill(true));
 });
 
 t.test('a failed thread closes its sockets and is reported once', NEEDS_THREADS, async (t) => {

@@ -311,3 +311,15 @@ testBothWays('closing flushes the last replies, once, and frees the port', async
   await t.rejects(taken.listen(), { code: 'EADDRINUSE' });
   await again.close();
 });
+
+testBothWays('a paused connection notices that its client has gone', async (t) => {
+  const { echo, port } = await serve(t);
+  for (const [at, leave] of (['end', 'resetAndDestroy'] as const).entries()) {
+    const client = new RawClient(t, port);
+    client.send(frameOf(Buffer.from('hello')));
+    await client.bytes(9);
+    echo.open[at]!.transport.pauseReading();
+    client.socket[leave]();
+    t.ok(await waitFor('the close', () => echo.closed[at]));
+  }
+});

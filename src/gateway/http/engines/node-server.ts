@@ -223,7 +223,12 @@ export class NodeServer implements HttpServer {
       socket.unshift(unread);
       this.parse(socket);
       socket.resume();
-    } else this.parse(new SocketStream(socket, unread, hasEnded));
+    } else this.parseStream(new SocketStream(socket, unread, hasEnded));
+  }
+
+  private parseStream(stream: SocketStream): void {
+    stream.on('unread', () => this.acceptor.drop(acceptedSocketOf(stream), 'timeout'));
+    this.parse(stream);
   }
 
   private pipelineOf(socket: Duplex): Pipeline {
@@ -299,6 +304,6 @@ export class NodeServer implements HttpServer {
       pipeline.refuse(STATUS_BY_PARSE_ERROR[error.code ?? ''] ?? 400);
       return;
     }
-    pipeline.endWith(() => this.parse(escaped));
+    pipeline.endWith(() => this.parseStream(escaped));
   }
 }

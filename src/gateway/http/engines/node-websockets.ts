@@ -17,6 +17,7 @@ import {
   WEBSOCKET_IDLE_S,
   WEBSOCKET_SUBPROTOCOL,
 } from './engine.js';
+import { SocketStream } from './socket-stream.js';
 
 /** A peer is closed at the second check in a row that finds it silent. */
 const CHECK_MS = (WEBSOCKET_IDLE_S * 1_000) / 2;
@@ -39,19 +40,20 @@ class NodeSocketHandle implements SocketHandle {
       if (this.isOpen) listener.onMessage(bytes as Buffer, isBinary);
     });
     webSocket.on('ping', (bytes) => {
-      if (webSocket.bufferedAmount < PONG_BACKLOG_BYTES) webSocket.pong(bytes);
+      if (this.backlogBytes < PONG_BACKLOG_BYTES) webSocket.pong(bytes);
     });
     webSocket.on('error', () => this.closed()).on('close', () => this.closed());
   }
 
   get backlogBytes(): number {
-    return this.isOpen ? this.webSocket.bufferedAmount : 0;
+    const below = this.socket instanceof SocketStream ? this.socket.bytesBelow : 0;
+    return this.isOpen ? this.webSocket.bufferedAmount + below : 0;
   }
 
   send(message: string | Uint8Array): void {
     if (!this.isOpen) return;
     const { socket, webSocket } = this;
-    if (webSocket.bufferedAmount > 2 * CONNECTION_OUT_BYTES_MAX) {
+    if (this.backlogBytes > 2 * CONNECTION_OUT_BYTES_MAX) {
       webSocket.terminate();
       return;
     }

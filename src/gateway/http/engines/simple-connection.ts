@@ -8,7 +8,14 @@ import type { ByteSocket } from '../../../net/byte-socket.js';
 import { HTTP_HEADER_BYTES_MAX, UNREAD_MS_MAX } from '../../../net/limits.js';
 import { originOf } from '../../../net/socket-origin.js';
 import type { Origin } from '../../../replica/base/origin.js';
-import { HTTP_KEEP_ALIVE_MS, HTTP_RECEIVE_MS_MAX, HTTP_SIMPLE_WAIT_MS } from '../../limits.js';
+import { OutBuffer } from '../../../wire/msgpack/out-buffer.js';
+import {
+  HTTP_BEHIND_WAIT_BYTES_MAX,
+  HTTP_KEEP_ALIVE_MS,
+  HTTP_RECEIVE_MS_MAX,
+  HTTP_SIMPLE_BYTES_MAX,
+  HTTP_SIMPLE_WAIT_MS,
+} from '../../limits.js';
 import { type Headers, HttpCall, type ResponsePort, SSE_COMMENT } from '../http-call.js';
 import { closesConnection, closingResponse, provesCaller, responseHead } from './response-head.js';
 import { parseSimpleRequest } from './simple-request.js';
@@ -16,6 +23,8 @@ import { parseSimpleRequest } from './simple-request.js';
 /** The backlog at which an event stream applies back-pressure. */
 export const STREAM_BACKLOG_BYTES = 64 * 1_024;
 const REQUEST_TIMEOUT = 408;
+const [CR, LF] = [0x0d, 0x0a];
+const EMPTY_LINES_BYTES = 8;
 const NO_BYTES: Buffer = Buffer.alloc(0);
 
 export interface SimpleHost {
@@ -39,6 +48,8 @@ export class SimpleConnection implements ResponsePort {
   private body = NO_BYTES;
   /** Input that belongs to no call yet. */
   private unread = NO_BYTES;
+  /** The memory of `unread` once it is too long for a simple request. */
+  private joined: OutBuffer | null = null;
   private bodyTimer: NodeJS.Timeout | undefined = undefined;
   private hasEnded = false;
   private closesOnHangUp = false;
@@ -60,12 +71,13 @@ export class SimpleConnection implements ResponsePort {
   sweep(intervalMs: number): void {
     this.phaseMs = this.phaseMs < 0 ? 0 : this.phaseMs + intervalMs;
     const { phase, phaseMs, socket, host } = this;
+    const isUnread = phase === 'closing' || (phase !== 'busy' && socket.writableLength > 0);
     if (phase === 'new' && phaseMs >= HTTP_RECEIVE_MS_MAX) {
       host.acceptor.count(socket, 'timeout');
       socket.write(closingResponse(REQUEST_TIMEOUT));
       this.close();
     } else if (phase === 'idle' && phaseMs >= HTTP_KEEP_ALIVE_MS) socket.destroy();
-    else if ((phase === 'draining' || phase === 'closing') && phaseMs >= UNREAD_MS_MAX) {
+    else if (isUnread && phaseMs >= UNREAD_MS_MAX) {
       host.acceptor.drop(socket, 'timeout');
     }
   }
@@ -92,6 +104,7 @@ export class SimpleConnection implements ResponsePort {
     this.prove();
     this.closesOnHangUp = true;
     if (this.hasEnded) this.abort();
+    else this.socket.resume();
   }
 
   write(text: string): boolean {
@@ -102,8 +115,7 @@ export class SimpleConnection implements ResponsePort {
 
   endStream(): void {
     this.onWritable = null;
-    this.flushStream();
-    this.finish('0\r\n\r\n');
+    this.finish(`${this.takeChunk()}0\r\n\r\n`);
   }
 
   abort(): void {
@@ -113,8 +125,10 @@ export class SimpleConnection implements ResponsePort {
 
   private readonly onData = (chunk: Buffer): void => {
     if (this.phase === 'closing' || this.socket.destroyed) return;
-    this.unread = this.unread.length === 0 ? chunk : Buffer.concat([this.unread, chunk]);
-    if (this.unread.length > HTTP_HEADER_BYTES_MAX) this.socket.pause();
+    this.unread = this.unread.length === 0 ? chunk : this.join(chunk);
+    // Only a socket that is read shows that a waiting caller has gone.
+    if (!this.closesOnHangUp && this.unread.length > HTTP_HEADER_BYTES_MAX) this.socket.pause();
+    else if (this.unread.length > HTTP_BEHIND_WAIT_BYTES_MAX) this.abort();
     this.serveNext();
   };
 
@@ -141,6 +155,19 @@ export class SimpleConnection implements ResponsePort {
     this.socket[method]('drain', this.onDrain)[method]('close', this.onClose);
   }
 
+  private join(chunk: Buffer): Buffer {
+    const { unread } = this;
+    const length = unread.length + chunk.length;
+    // A head and its body are cheapest to copy. A long input must not be copied for each chunk.
+    if (length <= HTTP_SIMPLE_BYTES_MAX) return Buffer.concat([unread, chunk]);
+    const added = this.joined === null ? Buffer.concat([unread, chunk]) : chunk;
+    this.joined ??= new OutBuffer();
+    this.joined.reserve(added.length);
+    this.joined.bytes.set(added, this.joined.length);
+    this.joined.length = length;
+    return Buffer.from(this.joined.bytes.buffer, 0, length);
+  }
+
   private enter(phase: Phase): void {
     this.phase = phase;
     this.phaseMs = -1;
@@ -149,7 +176,9 @@ export class SimpleConnection implements ResponsePort {
   private serveNext(): void {
     const { phase, unread, hasEnded } = this;
     if ((phase !== 'new' && phase !== 'idle') || !this.socket.writable) return;
-    if (unread.length === 0) {
+    // RFC 9112 §2.2: some clients send an empty line after a body.
+    if (unread.length <= EMPTY_LINES_BYTES && unread.every((byte) => byte === CR || byte === LF)) {
+      this.unread = NO_BYTES;
       if (hasEnded) this.close();
       return;
     }
@@ -179,12 +208,14 @@ export class SimpleConnection implements ResponsePort {
     if (this.hasEnded || this.unread.length > 0) process.nextTick(() => this.serveNext());
   }
 
-  private flushStream(): void {
+  private takeChunk(): string {
     const { unsent } = this;
-    if (unsent === '') return;
     this.unsent = '';
-    const chunk = `${Buffer.byteLength(unsent).toString(16)}\r\n${unsent}\r\n`;
-    if (this.socket.write(chunk)) this.onWritable?.();
+    return unsent === '' ? '' : `${Buffer.byteLength(unsent).toString(16)}\r\n${unsent}\r\n`;
+  }
+
+  private flushStream(): void {
+    if (this.unsent !== '' && this.socket.write(this.takeChunk())) this.onWritable?.();
   }
 
   private prove(): void {
