@@ -17,5 +17,6 @@ t.test('the history and scrub threads are asked to exit, not terminated', async 
     /[wW]orker\??\.terminate\(/.test(readFileSync(projectFile(file), 'utf8')),
   );
   // The log thread is terminated only after it has reported that it cannot open the log.
-  t.strictSame(terminating, ['src/storage/log/log.ts']);
+  // An I/O thread has no LMDB, and is terminated only after it has failed, when the node ends.
+  t.strictSame(terminating, ['src/net/threads/io-thread.ts', 'src/storage/log/log.ts']);
 });
