@@ -17,6 +17,10 @@ const UNREAD_BYTES_MAX = 12 << 20;
 const EVENTS = 50_000;
 const AT_ONCE = 500;
 const SSE = 'server-sent events';
+const JSON_SOCKET = 'JSON in a WebSocket';
+/** uWebSockets.js drops what is still unread some seconds after the node has ended a WebSocket. */
+const MAY_BE_CLOSED =
+  process.env['HOLDFAST_TEST_HTTP_ENGINE'] === 'uws' ? [SSE, JSON_SOCKET] : [SSE];
 
 interface Pausable {
   pause(): unknown;
@@ -45,7 +49,7 @@ class Watcher {
 
   /** HTTP hangs up on who takes nothing for 10 s, which the load lasts on a busy machine. */
   get isTold(): boolean {
-    return this.tail.includes('too slowly') || (this.kind === SSE && this.isClosed);
+    return this.tail.includes('too slowly') || (MAY_BE_CLOSED.includes(this.kind) && this.isClosed);
   }
 }
 
@@ -63,7 +67,7 @@ async function watchersOf(cluster: Cluster): Promise<Watcher[]> {
   return [
     new Watcher('TCP', tcp),
     new Watcher('frames in a WebSocket', frames.socket),
-    new Watcher('JSON in a WebSocket', new WebSocket(`ws://${host}/v1/watch`)),
+    new Watcher(JSON_SOCKET, new WebSocket(`ws://${host}/v1/watch`)),
     new Watcher(SSE, sse),
   ];
 }
