@@ -34,7 +34,7 @@ t.test('a failed thread ends its node, and no lease or wait is lost', NEEDS_THRE
   t.ok((await next).token > lease.token);
 });
 
-t.test('a thread that hangs ends its node too', NEEDS_THREADS, async (t) => {
+t.test('a thread that hangs ends its node, even without traffic', NEEDS_THREADS, async (t) => {
   const cluster = await Cluster.start({
     test: t,
     nodes: 1,
@@ -43,9 +43,6 @@ t.test('a thread that hangs ends its node too', NEEDS_THREADS, async (t) => {
     nodeEnvironment: () => ({ THREAD_FAULT: 'hang' }),
   });
   process.kill(cluster.pid(1), 'SIGUSR2');
-  await waitFor('the stall to be found', async () => {
-    await cluster.status(1).catch(() => undefined);
-    return cluster.output(1).includes('an I/O thread has failed: it has stalled');
-  });
   t.equal(await cluster.ended(1), `status ${ExitCode.Fault}`);
+  t.match(cluster.output(1), 'an I/O thread has failed: it has stalled');
 });

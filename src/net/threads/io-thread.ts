@@ -111,6 +111,7 @@ export class IoThread implements SocketThread {
     this.stalledMs = isStalled ? this.stalledMs + intervalMs : 0;
     this.oldestOrder = oldest;
     if (this.stalledMs >= IO_STALL_MS_MAX) this.fail(STALLED);
+    if (oldest === null) this.send(Order.Probe, 0, NO_BYTES, 0);
   }
 
   /** Handles the thread's reports, and returns their number. */

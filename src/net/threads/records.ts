@@ -18,6 +18,8 @@ export const Order = {
   Destroy: 7,
   /** Ends the thread. */
   Stop: 8,
+  /** Does nothing. If it stays in the ring, the thread has stalled. */
+  Probe: 9,
 } as const;
 
 /** From an I/O thread. */

@@ -86,7 +86,7 @@ function onOrder(order: number, slot: number, start: number, end: number): void 
   else if (order === Order.End) pump?.end();
   else if (order === Order.Destroy) pump?.destroy();
   else if (order === Order.Stop) stop();
-  else pump?.setPaused(order === Order.Pause);
+  else if (order !== Order.Probe) pump?.setPaused(order === Order.Pause);
 }
 
 function takeOrders(): void {
