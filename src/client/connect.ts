@@ -120,6 +120,9 @@ async function tracingOf(provider: TracerProvider | undefined): Promise<Tracing 
   }
 }
 
+/** The clients of a process share one clock, and with it each reading of the uptime. */
+const PROCESS_CLOCK = new SystemClock();
+
 /**
  * Connects to a cluster and resolves when its leader was found, or any node (see `needs`). Rejects
  * with BAD_REQUEST `endpoints`, with NO_QUORUM if there was no leader within the deadline or TLS
@@ -131,7 +134,7 @@ async function tracingOf(provider: TracerProvider | undefined): Promise<Tracing 
  */
 export function connect(options: ConnectOptions): Promise<Client> {
   return markHandled(
-    connectWith(options, { clock: new SystemClock(), leaseUsers: PROCESS_LEASE_USERS }),
+    connectWith(options, { clock: PROCESS_CLOCK, leaseUsers: PROCESS_LEASE_USERS }),
   );
 }
 
