@@ -60,6 +60,8 @@ export class TcpServer {
   private readonly sockets = new Map<ByteSocket, ClientSocket>();
   /** Those that hold a large incomplete frame before their handshake, oldest first. */
   private readonly earlyFrames = new Set<ByteSocket>();
+  /** Those that the acceptor still counts as without a handshake. */
+  private readonly unproven = new Map<ByteSocket, ClientSocket>();
   private readonly frameTimeoutMs: number;
   private sweepTimer: NodeJS.Timeout | null = null;
   private lastId = 0;
@@ -130,17 +132,24 @@ export class TcpServer {
       if (connection.hasHandshake) {
         socket.off('data', watchHandshake);
         this.earlyFrames.delete(socket);
-        this.acceptor.prove(socket);
+        this.prove(socket);
       } else if (client.pendingBytes > EARLY_FRAME_BYTES) this.addEarlyFrame(socket);
     };
     this.sockets.set(socket, client);
+    this.unproven.set(socket, client);
     socket.on('data', watchHandshake).once('close', () => {
       this.sockets.delete(socket);
+      this.unproven.delete(socket);
       this.earlyFrames.delete(socket);
     });
     client.onViolation = () => this.acceptor.count(socket, 'malformed');
     handlers.onOpen(connection);
     watchHandshake();
+  }
+
+  private prove(socket: ByteSocket): void {
+    this.unproven.delete(socket);
+    this.acceptor.prove(socket);
   }
 
   private addEarlyFrame(socket: ByteSocket): void {
@@ -162,8 +171,10 @@ export class TcpServer {
       if (client.closedSinceMs !== 0) {
         if (now - client.closedSinceMs > CLOSE_LINGER_MS) client.destroy();
       } else if (this.isOverdue(client, now)) this.acceptor.drop(socket, 'timeout');
-      // The replica may accept a hello in a later turn than the one that received it.
-      else if (client.connection.hasHandshake) this.acceptor.prove(socket);
+    }
+    // The replica may accept a hello in a later turn than the one that received it.
+    for (const [socket, client] of this.unproven) {
+      if (client.closedSinceMs === 0 && client.connection.hasHandshake) this.prove(socket);
     }
   }
 

@@ -9,9 +9,11 @@ import type { Account } from './account.js';
 import { type Credential, type Identity, NO_CREDENTIAL, NOBODY } from './identity.js';
 
 const NO_NAME = new Uint8Array(0);
+/** Most connections of a large fleet never have more than one short reply to send. */
+const OUT_BYTES_INITIAL = 256;
 
 export class Connection {
-  readonly out = new OutBuffer();
+  readonly out = new OutBuffer(OUT_BYTES_INITIAL);
   /** The principal's number; every request of the connection acts for it. */
   principal: number;
   /** Set by the transport before the connection is opened. */

@@ -5,9 +5,15 @@ const BYTES_INITIAL = 4_096;
 const BYTES_KEPT = 1 << 20;
 
 export class OutBuffer {
-  bytes: Uint8Array = new Uint8Array(BYTES_INITIAL);
-  view: DataView = new DataView(this.bytes.buffer);
+  bytes: Uint8Array;
+  view: DataView;
   length = 0;
+
+  /** @param initialBytes the capacity before the buffer first grows; at least 1 */
+  constructor(initialBytes = BYTES_INITIAL) {
+    this.bytes = new Uint8Array(initialBytes);
+    this.view = new DataView(this.bytes.buffer);
+  }
 
   /** Ensures capacity for `count` more bytes; the caller then writes and advances `length`. */
   reserve(count: number): void {
