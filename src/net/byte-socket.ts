@@ -10,6 +10,11 @@ export interface ByteSocket extends EventEmitter {
   readonly writableLength: number;
   /** True if `write` copies its bytes. Otherwise it borrows them until the kernel has them. */
   readonly copiesWrites?: boolean;
+  /**
+   * If the socket has this member, its only `data` listener may set it. Input then arrives here
+   * where that saves an allocation. The first `length` bytes are valid until the call returns.
+   */
+  onBorrowedData?: ((bytes: Uint8Array, length: number) => void) | null;
   write(data: Uint8Array | string): boolean;
   end(): unknown;
   pause(): unknown;

@@ -58,7 +58,7 @@ export class ClientSocket implements Transport {
     this.connection = new Connection(id, principal, this, socket.remoteAddress ?? '');
     this.connection.origin = originOf(socket);
     this.assembler = new FrameAssembler((bytes, start, end) => this.measure(bytes, start, end));
-    socket.on('data', (chunk: Buffer) => this.onChunk(chunk));
+    socket.on('data', (chunk: Buffer) => this.onChunk(chunk, chunk.length));
     socket.on('drain', () => this.onDrain());
     // 'close' follows every error.
     socket.on('error', () => undefined);
@@ -123,6 +123,11 @@ export class ClientSocket implements Transport {
     this.resumeIfAllowed();
   }
 
+  /** Takes input the cheapest way that the socket has. Other `data` listeners then miss it. */
+  borrowInput(): void {
+    if (this.socket.onBorrowedData === null) this.socket.onBorrowedData = this.onChunk.bind(this);
+  }
+
   /** Closes without flushing. */
   destroy(): void {
     this.socket.destroy();
@@ -141,12 +146,12 @@ export class ClientSocket implements Transport {
   }
 
   /** If a handler pauses reading, the remaining frames of this chunk are still handled. */
-  private onChunk(chunk: Uint8Array): void {
+  private onChunk(chunk: Uint8Array, length: number): void {
     if (this.closedSinceMs !== 0) return;
     const { assembler, connection, handlers } = this;
     const wasPending = assembler.pendingBytes > 0;
     let frames = 0;
-    assembler.push(chunk);
+    assembler.push(chunk, length);
     while (assembler.next()) {
       frames += 1;
       const start = assembler.frameStart + FRAME_HEADER_BYTES;

@@ -131,6 +131,7 @@ export class TcpServer {
     const watchHandshake = (): void => {
       if (connection.hasHandshake) {
         socket.off('data', watchHandshake);
+        client.borrowInput();
         this.earlyFrames.delete(socket);
         this.prove(socket);
       } else if (client.pendingBytes > EARLY_FRAME_BYTES) this.addEarlyFrame(socket);

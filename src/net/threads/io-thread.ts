@@ -143,7 +143,7 @@ export class IoThread implements SocketThread {
       socket.onClosed();
     }
     if (socket.destroyed) return;
-    if (report === Report.Data) socket.onInput(this.reports.copy(start, end));
+    if (report === Report.Data) socket.onRecord(this.reports, start, end);
     else if (report === Report.Ended) socket.onInput(null);
     else if (report === Report.Drained) socket.onDrained();
     else if (report === Report.Finished) socket.emit('finish');

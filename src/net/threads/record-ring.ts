@@ -98,11 +98,10 @@ export class RecordRing {
     return count;
   }
 
-  /** Reader: a copy of a record's bytes. */
-  copy(start: number, end: number): Buffer {
+  /** Reader: copies a record's bytes to the start of `copy`, which is by default a new buffer. */
+  copy(start: number, end: number, copy: Buffer = Buffer.allocUnsafe(end - start)): Buffer {
     const { bytes } = this;
-    const copy = Buffer.allocUnsafe(end - start);
-    if (copy.length > SHORT_BYTES) bytes.copy(copy, 0, start, end);
+    if (end - start > SHORT_BYTES) bytes.copy(copy, 0, start, end);
     else for (let at = start; at < end; at += 1) copy[at - start] = bytes[at] as number;
     return copy;
   }

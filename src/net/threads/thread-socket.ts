@@ -7,6 +7,7 @@
 import { EventEmitter } from 'node:events';
 import type { ByteSocket } from '../byte-socket.js';
 import { RECORD_BYTES_MAX } from '../limits.js';
+import type { RecordRing } from './record-ring.js';
 import { NO_BYTES, Order } from './records.js';
 
 /** From this backlog on `write` returns false, and `drain` follows. */
@@ -16,6 +17,7 @@ const HELD_CHUNKS_MAX = 2;
 /** A UTF-16 code unit takes at most three bytes of UTF-8. */
 const SHORT_TEXT_MAX = 4_096;
 const encodedText = Buffer.allocUnsafeSlow(3 * SHORT_TEXT_MAX);
+const borrowedInput = Buffer.allocUnsafeSlow(RECORD_BYTES_MAX);
 
 /** What a socket uses of its thread. */
 export interface SocketThread {
@@ -27,6 +29,7 @@ export class ThreadSocket extends EventEmitter implements ByteSocket {
   readonly copiesWrites = true;
   destroyed = false;
   writable = true;
+  onBorrowedData: ((bytes: Uint8Array, length: number) => void) | null = null;
   private isPaused = false;
   private awaitsDrain = false;
   /** What the thread has read during a pause. Null in it stands for the end. */
@@ -70,6 +73,13 @@ export class ThreadSocket extends EventEmitter implements ByteSocket {
   destroy(): void {
     this.order(Order.Destroy);
     this.onClosed();
+  }
+
+  /** The thread has read the bytes `start` … `end` of `reports`. */
+  onRecord(reports: RecordRing, start: number, end: number): void {
+    if (this.onBorrowedData === null || this.isPaused || this.held !== null) {
+      this.onInput(reports.copy(start, end));
+    } else this.onBorrowedData(reports.copy(start, end, borrowedInput), end - start);
   }
 
   /** The thread has read `chunk`, or with null the end of the input. */

@@ -40,20 +40,20 @@ export class FrameAssembler {
     return this.end - this.position;
   }
 
-  /** Takes the next chunk, which must stay unchanged until next() has returned false. */
-  push(chunk: Uint8Array): void {
+  /** Takes the first `length` bytes, which must stay unchanged until next() has returned false. */
+  push(chunk: Uint8Array, length: number = chunk.length): void {
     const pending = this.end - this.position;
     if (pending === 0) {
       this.bytes = chunk;
       this.position = 0;
-      this.end = chunk.length;
+      this.end = length;
       return;
     }
-    this.ensureCapacity(pending, pending + chunk.length);
-    this.kept.set(chunk, pending);
+    this.ensureCapacity(pending, pending + length);
+    this.kept.set(chunk.subarray(0, length), pending);
     this.bytes = this.kept;
     this.position = 0;
-    this.end = pending + chunk.length;
+    this.end = pending + length;
   }
 
   /**
