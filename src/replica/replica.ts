@@ -149,6 +149,7 @@ export class Replica implements LogEvents, SnapshotEvents, HistoryEvents {
 
   connectionClosed(connection: Connection): void {
     this.state.connections.delete(connection);
+    this.state.access.unreviewed.delete(connection);
     this.state.attachments.detach(connection);
     this.state.watches.removeAll(connection);
     bind(this.state, connection, NOBODY);

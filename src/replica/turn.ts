@@ -7,7 +7,7 @@ import { Role } from '../core/raft/effects.js';
 import { type Message, MessageKind } from '../core/raft/message.js';
 import { APPEND_BYTES_MAX, LOG_WINDOW_BYTES, LOG_WINDOW_ENTRIES } from '../limits.js';
 import { levelIn, stampOf } from '../wire/disk/entry.js';
-import { followAccess } from './access/review.js';
+import { advanceReview } from './access/review.js';
 import { newestMembers } from './base/context.js';
 import { closeWhenDue, refuseOpenBatch } from './batches/batching.js';
 import { flushConnections, replyNotLeader } from './connections/replies.js';
@@ -34,8 +34,15 @@ export function runTurn(state: ReplicaState): void {
   // Flush before apply, which takes milliseconds under load, so that peers work meanwhile.
   options.peers.flush();
   noteCommit(state);
-  if (!isApplyPutOff(state)) applyCommitted(state);
-  followAccess(state);
+  const wasReviewing = state.access.isReviewing;
+  if (!wasReviewing && !isApplyPutOff(state)) applyCommitted(state);
+  if (advanceReview(state)) serveAppliedState(state);
+  if (wasReviewing || state.access.isReviewing) options.turn.soon();
+  state.pacer.observe(options.clock.nowUs(), state.pending.operations);
+}
+
+function serveAppliedState(state: ReplicaState): void {
+  const { raft } = state;
   state.digestWork.onTurn();
   // Nobody sees the state inside an entry, but its events are committed and may be delivered.
   const isBetweenEntries = !state.applying.isInEntry;
@@ -45,7 +52,6 @@ export function runTurn(state: ReplicaState): void {
   if (isBetweenEntries) answerAudits(state);
   raft.trimWindow(state.appliedIndex, LOG_WINDOW_ENTRIES, LOG_WINDOW_BYTES);
   flushConnections(state);
-  state.pacer.observe(options.clock.nowUs(), state.pending.operations);
 }
 
 /**

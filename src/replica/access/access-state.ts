@@ -1,5 +1,6 @@
 /** A replica's own, unreplicated state for authentication and audit notes. */
 import type { AccessTable } from '../../core/locks/access/access-table.js';
+import type { Connection } from '../connections/connection.js';
 import type { SecurityPort } from '../ports.js';
 import { Identities } from './identities.js';
 import { Notes } from './notes.js';
@@ -24,6 +25,10 @@ export class AccessState {
   nextExpiryMs = Number.POSITIVE_INFINITY;
   /** Set when the connections must be checked again before anything is served. */
   isReviewDue = true;
+  /** The connections that the current review has not reached. */
+  unreviewed = new Set<Connection>();
+  /** True if the current review must assign each connection's accounts again. */
+  areAccountsNew = false;
 
   constructor(
     table: AccessTable,
@@ -32,5 +37,9 @@ export class AccessState {
   ) {
     this.identities = new Identities(table, port.wasAuthEnabled, false);
     this.notes = new Notes(nodeId, (operation) => port.submit(operation));
+  }
+
+  get isReviewing(): boolean {
+    return this.unreviewed.size > 0;
   }
 }

@@ -2,6 +2,9 @@
  * Keeps every connection's identity in step with the access state. A connection whose credential
  * is no longer valid is closed, and a watch that is no longer allowed is ended, before the events
  * of later entries are delivered.
+ *
+ * A review of many connections takes several turns. Meanwhile the node answers its peers, but it
+ * applies nothing and holds its replies back. A connection that sends a request is reviewed first.
  */
 import { PRINCIPAL_BUILT_IN } from '../../core/locks/command.js';
 import { ErrorCode } from '../../schema/errors.js';
@@ -10,6 +13,7 @@ import type { Connection } from '../connections/connection.js';
 import { type Identity, NOBODY } from '../connections/identity.js';
 import { replyRefusal } from '../connections/replies.js';
 import { endForbiddenWatches } from '../events/watch-admission.js';
+import { APPLY_SLICE_STEPS, APPLY_US_MAX } from '../limits.js';
 import { settledIndex } from '../quotas/context.js';
 import type { AccessContext } from './context.js';
 import { Identities } from './identities.js';
@@ -33,8 +37,7 @@ function isUnsure(state: AccessContext): boolean {
   return !machine.access.cluster.isAuthEnabled || appliedIndex < options.logState.commitIndex;
 }
 
-/** Call it before serving anything, whenever entries may have been applied. */
-export function followAccess(state: AccessContext): void {
+function needsReview(state: AccessContext): boolean {
   const { access, machine } = state;
   const { identities } = access;
   if (!access.isCaughtUp) {
@@ -47,7 +50,35 @@ export function followAccess(state: AccessContext): void {
   if (mayExpire && access.port.unixMs() >= access.nextExpiryMs) access.isReviewDue = true;
   const isSame =
     identities.table === machine.access && identities.version === machine.access.version;
-  if (!isSame || access.isReviewDue || identities.hasHolders !== hasHolders(state)) review(state);
+  return !isSame || access.isReviewDue || identities.hasHolders !== hasHolders(state);
+}
+
+/**
+ * Call it before serving anything. It completes a review that it begins, but not one that a turn
+ * has begun, so between turns call `reviewConnection` too.
+ */
+export function followAccess(state: AccessContext): void {
+  if (!needsReview(state)) return;
+  beginReview(state);
+  for (const connection of state.access.unreviewed) reviewConnection(state, connection);
+}
+
+/** Reviews connections within a turn's budget. Returns true once all are up to date. */
+export function advanceReview(state: AccessContext): boolean {
+  const { access, options } = state;
+  // A review that must start over runs to its end, so that expiring tokens cannot prolong it.
+  if (access.isReviewing) followAccess(state);
+  else if (needsReview(state)) beginReview(state);
+  if (!access.isReviewing) return true;
+  const untilUs = options.clock.nowUs() + APPLY_US_MAX;
+  let steps = 0;
+  for (const connection of access.unreviewed) {
+    reviewConnection(state, connection);
+    steps += 1;
+    if (steps === options.applyStepsMax) break;
+    if (steps % APPLY_SLICE_STEPS === 0 && options.clock.nowUs() >= untilUs) break;
+  }
+  return !access.isReviewing;
 }
 
 export function onAccessTick(state: AccessContext, nowUs: number): void {
@@ -55,29 +86,35 @@ export function onAccessTick(state: AccessContext, nowUs: number): void {
   state.accounts.onTick(settledIndex(state), nowUs);
 }
 
-function review(state: AccessContext): void {
+function beginReview(state: AccessContext): void {
   const { access, machine } = state;
   access.identities = new Identities(machine.access, isUnsure(state), hasHolders(state));
   access.isReviewDue = false;
   access.nextExpiryMs = Number.POSITIVE_INFINITY;
-  const areAccountsNew = state.accounts.configure(machine.access);
-  const unixMs = access.port.unixMs();
-  for (const connection of state.connections) {
-    if (!connection.hasHandshake) continue;
-    if (unixMs < connection.expiryMs && access.identities.isCurrent(connection.identity)) {
-      access.nextExpiryMs = Math.min(access.nextExpiryMs, connection.expiryMs);
-      if (areAccountsNew) state.accounts.assign(connection, state.watches.countOf(connection));
-      continue;
-    }
-    const identity = access.identities.identify(connection.credential, unixMs);
-    if (identity === NOBODY) {
-      disconnect(state, connection, 0);
-      continue;
-    }
-    bind(state, connection, identity);
-    endForbiddenWatches(state, connection);
-  }
+  const wereAccountsNew = access.isReviewing && access.areAccountsNew;
+  access.areAccountsNew = state.accounts.configure(machine.access) || wereAccountsNew;
+  access.unreviewed = new Set(state.connections);
   state.options.onAccess?.();
+}
+
+/** Brings one connection up to date, unless the current review has reached it already. */
+export function reviewConnection(state: AccessContext, connection: Connection): void {
+  const { access } = state;
+  if (!access.isReviewing || !access.unreviewed.delete(connection)) return;
+  if (!connection.hasHandshake) return;
+  const unixMs = access.port.unixMs();
+  if (unixMs < connection.expiryMs && access.identities.isCurrent(connection.identity)) {
+    access.nextExpiryMs = Math.min(access.nextExpiryMs, connection.expiryMs);
+    if (access.areAccountsNew) state.accounts.assign(connection, state.watches.countOf(connection));
+    return;
+  }
+  const identity = access.identities.identify(connection.credential, unixMs);
+  if (identity === NOBODY) {
+    disconnect(state, connection, 0);
+    return;
+  }
+  bind(state, connection, identity);
+  endForbiddenWatches(state, connection);
 }
 
 /** From now on the connection acts as `identity`. */

@@ -50,7 +50,7 @@ export interface ReplicaOptions {
   readonly history?: HistoryPort | null;
   /** When a snapshot is made and what of the log stays; the limits by default. */
   readonly compaction?: CompactionPolicy;
-  /** Steps after which a turn pauses an entry, whatever the clock says; no limit by default. */
+  /** Steps after which a turn pauses an entry or an access review; no limit by default. */
   readonly applyStepsMax?: number;
   /** The snapshot that this node starts from, null for index 0. */
   readonly start?: FetchedSnapshot | null;

@@ -10,7 +10,7 @@ import type { Query } from '../../wire/client/query.js';
 import { encodeAuditPage } from '../../wire/client/query-reply.js';
 import { encodeCompacted } from '../../wire/client/watch.js';
 import { rightsOf } from '../access/authorize.js';
-import { followAccess } from '../access/review.js';
+import { followAccess, reviewConnection } from '../access/review.js';
 import type { Connection } from '../connections/connection.js';
 import { finishReply, replyRefusal } from '../connections/replies.js';
 import { hasPrefix } from '../connections/rights.js';
@@ -161,6 +161,7 @@ export function onHistory(state: ReadContext, readId: number, page: HistoryPage 
   audits.reading.delete(readId);
   if (read === undefined || read.connection.closed) return;
   followAccess(state);
+  reviewConnection(state, read.connection);
   if (page === null) {
     refuse(state, read);
     return;

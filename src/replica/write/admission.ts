@@ -15,7 +15,7 @@ import { ErrorCode, OutcomeCode } from '../../schema/errors.js';
 import { decodeOperation } from '../../wire/client/operation.js';
 import { isPrintable } from '../../wire/msgpack/utf8.js';
 import { mayRunCommand, replyDenied } from '../access/authorize.js';
-import { followAccess } from '../access/review.js';
+import { followAccess, reviewConnection } from '../access/review.js';
 import { unsafeChange } from '../access/safe-changes.js';
 import { isServing } from '../base/context.js';
 import { closeIfFull, isLogBehind } from '../batches/batching.js';
@@ -50,6 +50,7 @@ export function admitFrame(
   const { frame } = state;
   const nowUs = state.options.clock.nowUs();
   followAccess(state);
+  reviewConnection(state, connection);
   if (frame.open(bytes, start, end) === 0) {
     while (frame.next()) {
       connection.unanswered += 1;

@@ -98,14 +98,14 @@ const LEAKS: readonly Plant[] = [
   [
     'a watch outlives its verb',
     'replica/access/review.ts',
-    '    endForbiddenWatches(state, connection);\n',
+    '  endForbiddenWatches(state, connection);\n',
     '',
     /^a watch after a revoked verb/,
   ],
   [
     'a connection outlives its token',
     'replica/access/review.ts',
-    '      disconnect(state, connection, 0);\n',
+    '    disconnect(state, connection, 0);\n',
     '',
     /^a connection after a revoked token/,
   ],

@@ -6,16 +6,16 @@ const BUGS: readonly Plant[] = [
   {
     name: 'access: a connection outlives the revocation of its token',
     file: 'replica/access/review.ts',
-    find: '      disconnect(state, connection, 0);\n',
+    find: '    disconnect(state, connection, 0);\n',
     replace: '',
   },
   {
     name: 'access: a connection keeps the verbs that it had at its hello',
     file: 'replica/access/review.ts',
-    find: '    bind(state, connection, identity);\n    endForbiddenWatches',
+    find: '  bind(state, connection, identity);\n  endForbiddenWatches',
     replace:
-      '    if (identity.name !== connection.identity.name) bind(state, connection, identity);\n' +
-      '    endForbiddenWatches',
+      '  if (identity.name !== connection.identity.name) bind(state, connection, identity);\n' +
+      '  endForbiddenWatches',
   },
   {
     name: 'access: a follower refuses a token that it has not applied yet',

@@ -116,7 +116,10 @@ export class LoneLeader {
   private ids = 0;
   private term = 0;
 
-  constructor(private readonly settings: Partial<Settings> = {}) {
+  constructor(
+    private readonly settings: Partial<Settings> = {},
+    private readonly applyStepsMax = Number.POSITIVE_INFINITY,
+  ) {
     this.start(false);
     this.lead();
   }
@@ -136,6 +139,7 @@ export class LoneLeader {
       settings: { ...defaultSettings(), ...this.settings },
       featureLevel: FEATURE_LEVEL_MAX,
       seed: 1,
+      applyStepsMax: this.applyStepsMax,
       log: {
         append: ({ appendId, entries, hardState }) => {
           log.push(...entries);
@@ -182,9 +186,14 @@ export class LoneLeader {
         this.nowUs += 100;
         this.replica.runTimers();
       }
-      this.replica.turn();
-      for (const done of this.onDisk.splice(0)) done();
+      this.step();
     }
+  }
+
+  /** Runs one turn. */
+  step(): void {
+    this.replica.turn();
+    for (const done of this.onDisk.splice(0)) done();
   }
 
   pass(ms: number): void {
