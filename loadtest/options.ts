@@ -203,7 +203,7 @@ Options:
   --inflight I      requests in flight over all of them, in a closed loop
   --leases N        leases that end together (expiry: ${LEASES_DEFAULT}), or are held (snapshot)
   --snapshot-entries N  entries after which each node makes a snapshot
-  --io-threads N    I/O threads of each node, or auto; not passed to the nodes of --against
+  --io-threads N    I/O threads of each node, 0 to ${IO_THREADS_MAX} or auto; --against gets none
   --setting NAME=N  a replicated setting, such as freeResultsMax=4000000; may be repeated
   --rounds N        rounds, each on new nodes; reports medians and ranges (also --repeats)
   --against COMMIT  builds that commit, alternates with it (${ROUNDS_MIN} rounds), prints ratios
@@ -219,7 +219,7 @@ Options:
   --report          writes docs/BENCHMARKS.md from the history, and runs nothing
 
 Exits with 0 when the run is valid: no error, no wrong or missing reply, equal digests,
-every operation found in the log. 1: it may not. ${EXIT_USAGE}: wrong options.
+every operation found in the log. 1: the run is invalid. ${EXIT_USAGE}: wrong options.
 ${EXIT_UNAVAILABLE}: not on this machine, or the leader was lost under load.`;
 }
 

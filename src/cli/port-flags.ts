@@ -34,8 +34,8 @@ export const PORT_FLAGS = {
     'io-threads',
     { placeholder: 'N', parse: parseThreads },
     'auto',
-    'threads that read and write client connections, or 0 for none; auto starts two to four on ' +
-      'a Linux machine with at least four cores',
+    `threads that read and write client connections, from 0 to ${IO_THREADS_MAX}; ` +
+      'auto starts two to four on a Linux machine with at least four cores',
   ),
   httpEngine: defaulted(
     'http-engine',

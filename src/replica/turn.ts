@@ -22,7 +22,7 @@ import type { HeldMessages, ReplicaState } from './state.js';
 import { applyCommitted } from './write/apply.js';
 
 export function runTurn(state: ReplicaState): void {
-  const { options, raft, clusterClock } = state;
+  const { options, raft, clusterClock, access } = state;
   state.nowUs = options.clock.nowUs();
   if (raft.role === Role.Leader) clusterClock.advance(state.nowUs);
   notifyMembers(state);
@@ -34,10 +34,11 @@ export function runTurn(state: ReplicaState): void {
   // Flush before apply, which takes milliseconds under load, so that peers work meanwhile.
   options.peers.flush();
   noteCommit(state);
-  const wasReviewing = state.access.isReviewing;
-  if (!wasReviewing && !isApplyPutOff(state)) applyCommitted(state);
-  if (advanceReview(state)) serveAppliedState(state);
-  if (wasReviewing || state.access.isReviewing) options.turn.soon();
+  if (access.isServingPutOff) options.turn.soon();
+  else if (!isApplyPutOff(state)) applyCommitted(state);
+  access.isServingPutOff = !advanceReview(state);
+  if (access.isServingPutOff) options.turn.soon();
+  else serveAppliedState(state);
   state.pacer.observe(options.clock.nowUs(), state.pending.operations);
 }
 

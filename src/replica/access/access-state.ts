@@ -29,6 +29,8 @@ export class AccessState {
   unreviewed = new Set<Connection>();
   /** True if the current review must assign each connection's accounts again. */
   areAccountsNew = false;
+  /** True if the last turn served no client, because it ended within a review. */
+  isServingPutOff = false;
 
   constructor(
     table: AccessTable,

@@ -60,14 +60,29 @@ function needsReview(state: AccessContext): boolean {
 export function followAccess(state: AccessContext): void {
   if (!needsReview(state)) return;
   beginReview(state);
+  finishReview(state);
+}
+
+function finishReview(state: AccessContext): void {
   for (const connection of state.access.unreviewed) reviewConnection(state, connection);
+}
+
+/** Call it before checking this quota: a new account counts only the reviewed connections. */
+export function completeCount(
+  state: AccessContext,
+  { accounts }: Connection,
+  limit: 'connections' | 'watches',
+): void {
+  const { isReviewing, areAccountsNew } = state.access;
+  if (!isReviewing || !areAccountsNew) return;
+  if (accounts.some(({ quota }) => quota[limit] !== undefined)) finishReview(state);
 }
 
 /** Reviews connections within a turn's budget. Returns true once all are up to date. */
 export function advanceReview(state: AccessContext): boolean {
   const { access, options } = state;
-  // A review that must start over runs to its end, so that expiring tokens cannot prolong it.
-  if (access.isReviewing) followAccess(state);
+  // A second review in a row runs to its end, so that expiring tokens cannot starve the clients.
+  if (access.isServingPutOff) followAccess(state);
   else if (needsReview(state)) beginReview(state);
   if (!access.isReviewing) return true;
   const untilUs = options.clock.nowUs() + APPLY_US_MAX;

@@ -4,7 +4,7 @@ import { ErrorCode } from '../../schema/errors.js';
 import { FRAME_VERSION } from '../../wire/client/frame.js';
 import { encodeHello } from '../../wire/client/query-reply.js';
 import { decodeText } from '../../wire/msgpack/utf8.js';
-import { bind, disconnect } from '../access/review.js';
+import { bind, completeCount, disconnect } from '../access/review.js';
 import type { PendingRead } from '../connections/connection.js';
 import { type Credential, NOBODY } from '../connections/identity.js';
 import { finishReply, replyRefusal } from '../connections/replies.js';
@@ -45,6 +45,7 @@ export function handleHello(state: ReadContext, read: PendingRead): void {
   }
   state.watches.removeAll(connection);
   bind(state, connection, identity);
+  completeCount(state, connection, 'connections');
   connection.hasHandshake = !refuseConnection(state, connection, correlation);
   if (!connection.hasHandshake) {
     bind(state, connection, NOBODY);

@@ -12,6 +12,7 @@ import { isReplicated } from '../../wire/client/inventory.js';
 import { decodeQuery, Query } from '../../wire/client/query.js';
 import { encodePong } from '../../wire/client/query-reply.js';
 import { attemptOf, mayRunQuery, note, replyDenied, rightsOf } from '../access/authorize.js';
+import { completeCount } from '../access/review.js';
 import { unsafeMember } from '../access/safe-changes.js';
 import { replyFault } from '../connections/bad-request.js';
 import type { Connection, PendingRead } from '../connections/connection.js';
@@ -73,7 +74,10 @@ const HANDLERS_BY_NAME: Record<keyof QueryCommands, Handler> = {
   Ping: replyOk,
   Transfer: transfer,
   Abandon: abandon,
-  Watch: (state, read) => admitWatch(state, read, rightsOf(state, read.connection)),
+  Watch: (state, read) => {
+    completeCount(state, read.connection, 'watches');
+    admitWatch(state, read, rightsOf(state, read.connection));
+  },
   Unwatch: admitUnwatch,
   Audit: (state, { connection, correlation, query, deadlineUs }) =>
     admitAudit(state, connection, correlation, query, deadlineUs),
