@@ -189,7 +189,7 @@ const DELAY_PLANTS: readonly ClientPlant[] = [
     name: 'closing a session under its work skips the lock delay',
     checker: 'lock delays',
     theme: 'stale holders',
-    seed: 13,
+    seed: 6,
     file: 'client/lease/owned-lease.ts',
     find: '(this.hold.error !== undefined)',
     replace: "(this.hold.state === 'lost')",
