@@ -34,6 +34,7 @@ export function runTurn(state: ReplicaState): void {
   // Flush before apply, which takes milliseconds under load, so that peers work meanwhile.
   options.peers.flush();
   noteCommit(state);
+  // Apply waits for an access review to end, and then needs a turn of its own.
   if (access.isServingPutOff) options.turn.soon();
   else if (!isApplyPutOff(state)) applyCommitted(state);
   access.isServingPutOff = !advanceReview(state);
