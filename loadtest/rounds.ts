@@ -9,6 +9,7 @@ import type { Meter } from './meter.js';
 import { type BenchOptions, DRIVEN_FROM_HERE, loadFlags } from './options.js';
 import { buildCommit, type OtherBuild, runOwnBenchmark } from './other-build.js';
 import { type Comparison, comparePeers } from './peers/compare.js';
+import { repeatIfLeaderLost } from './repeat.js';
 import { isSound, type Report } from './report.js';
 import { type Finished, runRound } from './round.js';
 import { inTurn } from './run.js';
@@ -27,6 +28,8 @@ export interface Summary extends Report, Partial<Omit<Comparison, 'measures'>> {
     readonly measures: Measures;
     /** This build ÷ the other. */
     readonly ratios: Measures;
+    /** How often a round of the other build was repeated because it lost its leader. */
+    readonly lost_leaders?: number;
   };
 }
 
@@ -84,7 +87,9 @@ export function summarize(
   if (options.ioThreads !== null) flags.push('--io-threads', String(options.ioThreads));
   if (otherCommit !== null) flags.push('--against', otherCommit);
   const against = (commit: string): NonNullable<Summary['against']> => {
-    return { commit, measures: measuresOf(others), ratios: ratiosBetween(reports, others) };
+    const lost = others.reduce((sum, other) => sum + Number(other['lost_leaders'] ?? 0), 0);
+    const ratios = ratiosBetween(reports, others);
+    return { commit, measures: measuresOf(others), ratios, lost_leaders: lost };
   };
   const report: Summary = {
     ...middle.report,
@@ -110,9 +115,17 @@ async function runOther(
   if (build !== null && !DRIVEN_FROM_HERE.includes(options.profile)) {
     return runOwnBenchmark(build, loadFlags(options));
   }
-  const own: BenchOptions =
-    build === null ? { ...options, httpEngine: 'uws' } : { ...options, ioThreads: null };
-  return (await runRound(own, { index, build })).report;
+  const place = { index, build };
+  if (build === null) return (await runRound({ ...options, httpEngine: 'uws' }, place)).report;
+  let lostLeaders = 0;
+  const { report } = await repeatIfLeaderLost(
+    () => runRound({ ...options, ioThreads: null }, place),
+    () => {
+      lostLeaders += 1;
+      say(`${build.commit} lost its leader, so its round is repeated`);
+    },
+  );
+  return { ...report, lost_leaders: lostLeaders };
 }
 
 export async function runRounds(options: BenchOptions): Promise<Result> {
