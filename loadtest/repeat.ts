@@ -1,22 +1,22 @@
 /**
- * Repeats a round of another build that lost its leader. An older build may do so under a load
- * that this one bears, and the comparison would then never finish.
+ * Repeats a round of another build that lost its leader or was invalid. An older build may fail
+ * under a load that this one bears, and the comparison would then never finish.
  */
 import { LeaderLost } from './target.js';
 
-const ATTEMPTS_MAX = 3;
+const REPEATS_MAX = 2;
 
-/** `onRepeat` is called before each repetition. The last attempt's error is thrown. */
-export async function repeatIfLeaderLost<T>(
+/** The last attempt counts, whatever its outcome. */
+export async function repeatUntilValid<T>(
   round: () => Promise<T>,
-  onRepeat: (error: LeaderLost) => void,
-): Promise<T> {
-  for (let attempt = 1; ; attempt += 1) {
+  isValid: (result: T) => boolean,
+): Promise<{ result: T; repeats: number }> {
+  for (let repeats = 0; ; repeats += 1) {
     try {
-      return await round();
+      const result = await round();
+      if (isValid(result) || repeats === REPEATS_MAX) return { result, repeats };
     } catch (error) {
-      if (!(error instanceof LeaderLost) || attempt === ATTEMPTS_MAX) throw error;
-      onRepeat(error);
+      if (!(error instanceof LeaderLost) || repeats === REPEATS_MAX) throw error;
     }
   }
 }

@@ -9,7 +9,7 @@ import type { Meter } from './meter.js';
 import { type BenchOptions, DRIVEN_FROM_HERE, loadFlags } from './options.js';
 import { buildCommit, type OtherBuild, runOwnBenchmark } from './other-build.js';
 import { type Comparison, comparePeers } from './peers/compare.js';
-import { repeatIfLeaderLost } from './repeat.js';
+import { repeatUntilValid } from './repeat.js';
 import { isSound, type Report } from './report.js';
 import { type Finished, runRound } from './round.js';
 import { inTurn } from './run.js';
@@ -28,8 +28,8 @@ export interface Summary extends Report, Partial<Omit<Comparison, 'measures'>> {
     readonly measures: Measures;
     /** This build ÷ the other. */
     readonly ratios: Measures;
-    /** How often a round of the other build was repeated because it lost its leader. */
-    readonly lost_leaders?: number;
+    /** How often a round of the other build was repeated because it failed. */
+    readonly repeated?: number;
   };
 }
 
@@ -87,9 +87,9 @@ export function summarize(
   if (options.ioThreads !== null) flags.push('--io-threads', String(options.ioThreads));
   if (otherCommit !== null) flags.push('--against', otherCommit);
   const against = (commit: string): NonNullable<Summary['against']> => {
-    const lost = others.reduce((sum, other) => sum + Number(other['lost_leaders'] ?? 0), 0);
+    const repeated = others.reduce((sum, other) => sum + Number(other['repeated'] ?? 0), 0);
     const ratios = ratiosBetween(reports, others);
-    return { commit, measures: measuresOf(others), ratios, lost_leaders: lost };
+    return { commit, measures: measuresOf(others), ratios, repeated };
   };
   const report: Summary = {
     ...middle.report,
@@ -117,15 +117,12 @@ async function runOther(
   }
   const place = { index, build };
   if (build === null) return (await runRound({ ...options, httpEngine: 'uws' }, place)).report;
-  let lostLeaders = 0;
-  const { report } = await repeatIfLeaderLost(
-    () => runRound({ ...options, ioThreads: null }, place),
-    () => {
-      lostLeaders += 1;
-      say(`${build.commit} lost its leader, so its round is repeated`);
-    },
+  const { result, repeats } = await repeatUntilValid(
+    async () => (await runRound({ ...options, ioThreads: null }, place)).report,
+    isSound,
   );
-  return { ...report, lost_leaders: lostLeaders };
+  if (repeats > 0) say(`${build.commit} needed ${repeats + 1} attempts at this round`);
+  return { ...result, repeated: repeats };
 }
 
 export async function runRounds(options: BenchOptions): Promise<Result> {

@@ -1,24 +1,22 @@
-/** A round of another build is repeated only if it lost its leader, and only twice. */
+/** A round of another build is repeated only if it lost its leader or was invalid. */
 import t from 'tap';
-import { repeatIfLeaderLost } from '../../../loadtest/repeat.js';
+import { repeatUntilValid } from '../../../loadtest/repeat.js';
 import { LeaderLost } from '../../../loadtest/target.js';
 
-async function outcomeAfter(errors: Error[]) {
-  let repeats = 0;
+function after(...outcomes: (Error | string)[]) {
   const round = async () => {
-    if (errors.length > 0) throw errors.shift();
-    return 'report';
+    const outcome = outcomes.shift() ?? 'good';
+    if (outcome instanceof Error) throw outcome;
+    return outcome;
   };
-  const result = await repeatIfLeaderLost(round, () => {
-    repeats += 1;
-  }).catch((error) => error.message);
-  return [result, repeats];
+  return repeatUntilValid(round, (result) => result === 'good');
 }
 
-t.test('a round is repeated after a lost leader', async (t) => {
-  const lost = (count: number) => Array.from({ length: count }, () => new LeaderLost('lost'));
-  t.same(await outcomeAfter([]), ['report', 0]);
-  t.same(await outcomeAfter(lost(2)), ['report', 2]);
-  t.same(await outcomeAfter(lost(3)), ['lost', 2]);
-  t.same(await outcomeAfter([new Error('other')]), ['other', 0]);
+t.test('a failed round is repeated at most twice', async (t) => {
+  const lost = new LeaderLost('lost');
+  t.strictSame(await after(), { result: 'good', repeats: 0 });
+  t.strictSame(await after(lost, 'bad'), { result: 'good', repeats: 2 });
+  t.strictSame(await after('bad', 'bad', 'bad'), { result: 'bad', repeats: 2 });
+  await t.rejects(after(lost, lost, lost), /lost/);
+  await t.rejects(after(new Error('other')), /other/);
 });
