@@ -28,7 +28,7 @@ export interface Kept extends Summary {
   readonly note: string;
 }
 
-const NOT_MEASURED = 'not measured';
+export const NOT_MEASURED = 'not measured';
 
 const INTRODUCTION = `# Benchmarks
 
@@ -77,7 +77,7 @@ function withRange(measure: Measure): string {
 }
 
 /** The newest run of a profile with its own load; WebSockets and tuned nodes count separately. */
-function currentRuns(history: readonly Kept[], profile: string): Kept[] {
+export function currentRuns(history: readonly Kept[], profile: string): Kept[] {
   const byKind = new Map<string, Kept>();
   for (const run of history.filter((each) => each.profile === profile && hasDefaultLoad(each))) {
     const fanOut = run['watch_fanout'] as { transport: string } | undefined;
@@ -161,26 +161,6 @@ function comparisonSection(run: Kept | undefined, isTarget: IsTarget): string[] 
     ...(ratios.length === 0 ? [] : [table(['ratio', 'median', 'range'], ratios)]),
     notes.map((note) => `- ${note.replace('this commit', `commit \`${run.commit}\``)}`).join('\n'),
   ];
-}
-
-/** The README's summary of the comparison, with the commit that was measured. */
-export function comparisonSummary(history: readonly Kept[]): string {
-  const [run] = currentRuns(history, 'peers');
-  if (run === undefined) return NOT_MEASURED;
-  const best = (system: string): string => {
-    const peer = run.comparison?.find(({ name, is_best }) => is_best && name === system);
-    return peer === undefined ? NOT_MEASURED : format(peer.ops_per_second);
-  };
-  const head = ['five durable nodes, best operations/s', 'through the library', 'raw protocol'];
-  return table(head, [
-    [`Holdfast at commit \`${run.commit}\``, best('Holdfast client'), best('Holdfast')],
-    ['Redlock (no consensus, no token)', best('node-redlock'), best('Redlock')],
-    [
-      run.comparison?.find(({ name }) => name === 'etcd')?.version ?? 'etcd',
-      best('etcd3'),
-      best('etcd'),
-    ],
-  ]);
 }
 
 function machineSection(runs: readonly Kept[]): string[] {

@@ -1,6 +1,8 @@
 /** Lists everything that `npm run docs` writes: whole pages, and marked blocks in other pages. */
-import { comparisonSummary, GENERATED_MARK, PAGE_FILE } from '../../../loadtest/benchmarks-page.js';
+
+import { GENERATED_MARK, PAGE_FILE } from '../../../loadtest/benchmarks-page.js';
 import { currentPage, readHistory } from '../../../loadtest/history.js';
+import { comparisonSummary, loadSummary } from '../../../loadtest/readme-tables.js';
 import { faultTable } from '../../../src/storage/scrub/fault.js';
 import { readPage } from '../markdown.js';
 import { cliPage } from './cli-reference.js';
@@ -38,10 +40,13 @@ export async function generatedPages(): Promise<Map<string, string>> {
     pages.set(`docs/reference/${name}.md`, `${GENERATED_MARK}\n${paragraphs.join('\n\n')}\n`);
   }
   const blocks = [
+    ['README.md', 'loads', loadSummary(readHistory())],
     ['README.md', 'comparison', comparisonSummary(readHistory())],
     ['docs/operations/monitoring.md', 'degradation', degradationTable()],
     ['docs/operations/runbooks.md', 'faults', faultTable()],
   ] as const;
-  for (const [file, name, text] of blocks) pages.set(file, withBlock(readPage(file), name, text));
+  for (const [file, name, text] of blocks) {
+    pages.set(file, withBlock(pages.get(file) ?? readPage(file), name, text));
+  }
   return pages;
 }
