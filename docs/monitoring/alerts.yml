@@ -276,20 +276,22 @@ groups:
       - alert: HoldfastCertificateExpiresSoon
         expr: >-
           holdfast_tls_expiry_time_seconds - time() < 14 * 86400
+          unless holdfast_tls_expiry_time_seconds - time() > holdfast_tls_lifetime_seconds / 5
         for: 10m
         labels:
           severity: warning
         annotations:
-          summary: "The certificate of a node or its CA expires within 14 days."
+          summary: "A certificate in a node's chain has under 14 days, and a fifth of its life, left."
           runbook: docs/operations/runbooks.md#a-certificate-expires
       - alert: HoldfastCertificateExpires
         expr: >-
           holdfast_tls_expiry_time_seconds - time() < 2 * 86400
+          unless holdfast_tls_expiry_time_seconds - time() > holdfast_tls_lifetime_seconds / 10
         for: 10m
         labels:
           severity: critical
         annotations:
-          summary: "The certificate of a node or its CA expires within 2 days."
+          summary: "A certificate in a node's chain has under 2 days, and a tenth of its life, left."
           runbook: docs/operations/runbooks.md#a-certificate-expires
       - alert: HoldfastCertificateReloadFails
         expr: >-

@@ -19,9 +19,12 @@ import { TlsHandshakes } from './tls/tls-handshakes.js';
 const UNPROVEN_OWN_MIN = 8;
 /** A connection that is no longer allowed has this long to receive the replies under way. */
 const DISMISS_MS = 250;
+/** A whole fleet may share one certificate, and closing it at once would hold up consensus. */
+const EXPIRIES_PER_TURN = 128;
+const NEVER = Number.POSITIVE_INFINITY;
 
 /** The refusals that a caller is told about. */
-export type ToldRefusal = Extract<Refusal, 'full' | 'address_limit' | 'plain_text' | 'certificate'>;
+export type ToldRefusal = Extract<Refusal, 'full' | 'address_limit' | 'plain_text'>;
 
 export interface AcceptorOptions {
   readonly port: PortName;
@@ -68,12 +71,14 @@ export class Acceptor implements OpenPort {
   private readonly sources = new Map<string, Source>();
   private readonly handshakes: TlsHandshakes;
   private readonly farewells = new LateFarewells();
+  /** No client certificate of an open connection expires before this wall-clock time. */
+  private nextExpiryMs = NEVER;
 
   constructor(private readonly options: AcceptorOptions) {
     const { policy, port } = options;
     this.handshakes = new TlsHandshakes(() => policy.certificate?.pem, {
       onPlainText: (raw) => this.onPlainText(raw),
-      onSecure: (raw, socket, origin, fault) => this.onSecure(raw, socket, origin, fault),
+      onSecure: (raw, socket, origin) => this.onSecure(raw, socket, origin),
       onCrowded: (oldest) => this.drop(oldest, 'evicted'),
       onFailed: (refusal, address, code) => policy.onRefused(port, refusal, address, code),
     });
@@ -104,7 +109,7 @@ export class Acceptor implements OpenPort {
     entry.timer = setTimeout(() => this.drop(entry.socket, 'timeout'), handshakeMs);
     if (moved === null) this.handshakes.add(socket);
     moved?.on('plainText', () => this.onPlainText(moved));
-    moved?.on('secure', (origin, fault) => this.onSecure(moved, moved, origin, fault));
+    moved?.on('secure', (origin) => this.onSecure(moved, moved, origin));
   }
 
   /** Serves a connection that another port has accepted and released. */
@@ -160,6 +165,22 @@ export class Acceptor implements OpenPort {
       entry.timer = setTimeout(() => socket.destroy(), DISMISS_MS);
       if (isPlainRefused) this.options.onPlainTextEnded?.(socket);
     }
+  }
+
+  /** The caller gets no refusal, because it may have a renewed certificate to connect with. */
+  closeExpired(unixMs: number): void {
+    if (unixMs < this.nextExpiryMs) return;
+    let [closed, nextExpiryMs] = [0, NEVER];
+    for (const { socket, isServed } of this.accepted.values()) {
+      const expiryMs = (isServed ? originOf(socket).expiryMs : undefined) ?? NEVER;
+      if (expiryMs > unixMs) nextExpiryMs = Math.min(nextExpiryMs, expiryMs);
+      else if (closed++ < EXPIRIES_PER_TURN) this.drop(socket, 'certificate_expired');
+      else {
+        setImmediate(() => this.closeExpired(unixMs));
+        return;
+      }
+    }
+    this.nextExpiryMs = nextExpiryMs;
   }
 
   /** Closes the connections that were not passed on. */
@@ -218,7 +239,7 @@ export class Acceptor implements OpenPort {
     else this.serve(entry);
   }
 
-  private onSecure(raw: ByteSocket, socket: ByteSocket, origin: SocketOrigin, fault: string): void {
+  private onSecure(raw: ByteSocket, socket: ByteSocket, origin: SocketOrigin): void {
     const entry = this.accepted.get(raw);
     if (entry === undefined) {
       socket.destroy();
@@ -229,8 +250,8 @@ export class Acceptor implements OpenPort {
     entry.socket = socket;
     const isMember = origin.nodeId !== 0 && this.options.policy.isMember(origin.nodeId);
     setOrigin(socket, { ...origin, isMember });
-    if (fault === '') this.serve(entry);
-    else this.refuse(entry, 'certificate', fault);
+    this.nextExpiryMs = Math.min(this.nextExpiryMs, origin.expiryMs ?? NEVER);
+    this.serve(entry);
   }
 
   private serve(entry: Accepted): void {
@@ -242,9 +263,9 @@ export class Acceptor implements OpenPort {
   }
 
   /** Keeps reading for a while, because closing with unread bytes would discard the reply. */
-  private refuse(entry: Accepted, refusal: ToldRefusal, detail?: string): void {
+  private refuse(entry: Accepted, refusal: ToldRefusal): void {
     const { socket } = entry;
-    this.count(socket, refusal, detail);
+    this.count(socket, refusal);
     clearTimeout(entry.timer);
     entry.timer = setTimeout(() => socket.destroy(), CLOSE_LINGER_MS);
     socket.write(this.options.farewell(refusal));

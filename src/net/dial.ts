@@ -3,6 +3,7 @@
  *
  * The client package includes this file, so it imports nothing else from the server.
  */
+import { X509Certificate } from 'node:crypto';
 import net from 'node:net';
 import tls from 'node:tls';
 import type { Endpoint, Transport, TransportEvents } from '../wire/client/transport.js';
@@ -35,6 +36,9 @@ export function isLoopback(host: string): boolean {
 
 /** The common name is ignored, because in a client certificate it names a principal. */
 export function checkHostName(host: string, certificate: tls.PeerCertificate): Error | undefined {
+  // In several releases of Node, checkServerIdentity matches no IPv6 address (nodejs/node#64144).
+  const address = host.replace(/%.*/, '');
+  if (net.isIPv6(address) && new X509Certificate(certificate.raw).checkIP(address)) return undefined;
   const subject = { ...certificate.subject, CN: '' };
   return tls.checkServerIdentity(host, { ...certificate, subject });
 }

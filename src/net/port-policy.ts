@@ -15,6 +15,7 @@ export const REFUSALS = {
   tls_handshake: 'the TLS handshake failed',
   tls_abandoned: 'the caller closed during the TLS handshake',
   certificate: 'its certificate was not accepted',
+  certificate_expired: 'the certificate that it was opened with has expired',
   credentials: 'it may not take a backup',
 } as const;
 export type Refusal = keyof typeof REFUSALS;
@@ -24,6 +25,8 @@ export interface OpenPort {
   readonly plainTextCount: number;
   /** Closes the connections that the policy no longer allows. */
   review(): void;
+  /** Closes the connections whose client certificate has expired by this wall-clock time. */
+  closeExpired(unixMs: number): void;
 }
 
 export interface PortPolicy {

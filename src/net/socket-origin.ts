@@ -6,6 +6,8 @@ import type { ByteSocket } from './byte-socket.js';
 export interface SocketOrigin extends Origin {
   /** The node that a verified node certificate names; 0 without one. It need not be a member. */
   readonly nodeId: number;
+  /** The wall-clock time at which the chain of the certificate with `certificateName` expires. */
+  readonly expiryMs?: number;
 }
 
 const origins = new WeakMap<ByteSocket, SocketOrigin>();

@@ -33,10 +33,6 @@ const NOTICES: Readonly<Record<ToldRefusal, readonly [number, string | null]>> =
     ErrorCode.Unauthenticated,
     'this node accepts only TLS: connect with the option tls, or with --tls-ca',
   ],
-  certificate: [
-    ErrorCode.Unauthenticated,
-    'the client certificate was not accepted; the log of the node says why',
-  ],
 };
 
 export interface TcpServerOptions {

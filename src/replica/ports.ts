@@ -165,6 +165,8 @@ export interface EntropyPort {
 export interface SecurityPort {
   /** True when this node enforced authentication before it was started. */
   readonly wasAuthEnabled: boolean;
+  /** True while new callers cannot verify this node, because its certificate has expired. */
+  readonly isCertificateExpired?: boolean;
   /** The SHA-256 of a bearer token, in hexadecimal. */
   hashToken(token: Uint8Array): string;
   /** The wall clock, which only the expiry of tokens uses. */
@@ -177,6 +179,8 @@ export interface SecurityPort {
   submit(operation: PackValue[]): void;
   /** `cause` is for the operator, and holds no secret. */
   onUnauthenticated(cause: string, origin: Origin): void;
+  /** A caller without a token was refused because of its `certificateFault`. */
+  onBadCertificate?(origin: Origin): void;
 }
 
 /** Schedules a turn. Requests made before it runs are coalesced. */

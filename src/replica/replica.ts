@@ -15,7 +15,7 @@ import { isDiskBehind } from './batches/batching.js';
 import type { Connection } from './connections/connection.js';
 import { NOBODY } from './connections/identity.js';
 import { type HotSpots, readHotSpots } from './events/hot-spots.js';
-import { transferLeadership } from './members/leader-transfer.js';
+import { mostAdvanced, transferLeadership } from './members/leader-transfer.js';
 import type { ReplicaMetrics } from './metrics.js';
 import type {
   FetchedSnapshot,
@@ -256,6 +256,15 @@ export class Replica implements LogEvents, SnapshotEvents, HistoryEvents {
 
   turn(): void {
     runTurn(this.state);
+  }
+
+  /** Begins a transfer to the most up-to-date of these voters. Returns that one, or 0 for none. */
+  transferToOneOf(nodeIds: readonly number[]): number {
+    const { state } = this;
+    const target = isServing(state) ? mostAdvanced(state, (id) => nodeIds.includes(id)) : 0;
+    if (target === 0 || !state.raft.transfer(target)) return 0;
+    state.options.turn.soon();
+    return target;
   }
 
   /**

@@ -3,6 +3,7 @@
  * scrub and client ports. The client ports open last, when the replica can answer.
  */
 
+import { ExpiredLeader } from './security/expired-leader.js';
 import { randomInt } from 'node:crypto';
 import { setTimeout as delay } from 'node:timers/promises';
 import { assert } from '../collections/assert.js';
@@ -368,6 +369,7 @@ export class Node {
 
   async open(): Promise<void> {
     if (this.threads !== null) this.threads.mayDefer = () => this.replica.isPacing;
+    const expiredLeader = new ExpiredLeader(this.replica, this.nodeId, this.logger);
     this.security.attach({
       access: () => this.replica.access,
       appliedIndex: () => this.replica.summary().appliedIndex,
@@ -375,6 +377,11 @@ export class Node {
       review: () => {
         this.peers.links.reviewTls();
         this.server.revalidateBackups();
+      },
+      checkExpiries: () => {
+        this.server.revalidateBackups();
+        const { certificate, isCertificateExpired } = this.security;
+        if (certificate && isCertificateExpired) void expiredLeader.handOver(certificate.pem.ca);
       },
     });
     await this.space.start();

@@ -51,6 +51,7 @@ const PREREQUISITES = [
   condaProgram('kube-apiserver', 'kubernetes-server', /deploy\/kubernetes/),
   condaProgram('kubectl', 'kubernetes-client', /deploy\/kubernetes/),
   condaProgram('etcd', 'etcd', /deploy\/kubernetes/),
+  program('openssl', 'openssl', /openssl-chains/),
   program('flock', 'util-linux', /like-flock/),
   program('script', 'bsdutils', /like-flock/),
   program('make', 'make', /like-flock/),

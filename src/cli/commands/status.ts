@@ -147,7 +147,8 @@ async function run(input: CommandInput): Promise<number> {
     lines.push(`nodes ${disagreeing.join(' and ')} applied the same entries and disagree`);
   }
   const cluster = { cluster_id: options.cluster.id ?? null, leader, ...healthJson(health) };
-  const healthy = isHealthy(health) && disagreeing.length === 0;
+  const hasExpired = statuses.some(({ fields }) => fields['certificate_expired'] === true);
+  const healthy = isHealthy(health) && disagreeing.length === 0 && !hasExpired;
   input.output.result({ ...cluster, healthy, disagreeing, nodes: rows.map(nodeJson) }, lines);
   if (disagreeing.length > 0) return ExitCode.Refused;
   if (leader === 0) return ExitCode.Unavailable;
@@ -170,7 +171,7 @@ export const statusCommand: CommandSpec = {
   options: [
     toggle(
       'require-healthy',
-      'exit with 1 if a member, voter or learner, is missing or follows no leader',
+      'exit with 1 if any member is missing, follows no leader or has an expired certificate',
     ),
     ...CLUSTER_OPTIONS,
   ],

@@ -101,18 +101,23 @@ async function readSources(input: FlagInput, environment: NodeJS.ProcessEnv): Pr
   const warnings: string[] = [];
   const flags = readCommandLine(input);
   const variables = readEnvironment(environment, problems);
-  const clientCa = separateClientTls(variables, warnings);
   const [named] = flags.get('config') ?? variables.get('config') ?? [];
   const file = named === undefined ? undefined : await readFile(named, problems);
+  const hasCertificate = flags.has('tls-cert') || file?.values.has('tls-cert') === true;
+  const clientCa = separateClientTls(variables, hasCertificate, warnings);
   const layers = [flags, variables, ...(file ? [file.values] : [])];
   if (layers.some((layer) => layer.has('tls-cert'))) layers.push(clientCa);
   const values = merge(layers);
   const isUnknown = (name: string): boolean => file === null || file?.refused.has(name) === true;
   // Without peers the node would start as a cluster by itself.
   const lacksPeers = !values.has('peers') && !isUnknown('peers');
+  // Without a certificate it would serve plain text.
+  const lacksTls = !values.has('tls-cert') && !isUnknown('tls-cert');
   for (const [variable, meant] of findMisspelt(environment)) {
     const reason = `is not a variable; did you mean ${variableOf(meant)}?`;
-    if (meant.startsWith('peer') && lacksPeers) problems.push(problemOf(meant, variable, reason));
+    const asksForTls = /^tls-(cert|key|required)$/.test(meant) && Boolean(environment[variable]);
+    const isUnsafe = (meant.startsWith('peer') && lacksPeers) || (asksForTls && lacksTls);
+    if (isUnsafe) problems.push(problemOf(meant, variable, reason));
     else warnings.push(`${variable} ${reason}`);
   }
   if (lacksPeers && environment[variableOf('peers')] !== undefined) {

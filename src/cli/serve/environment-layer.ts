@@ -2,9 +2,10 @@
  * Reads the values of `serve`'s flags from the environment. An unknown variable is never an error,
  * because Kubernetes and the other commands use the same prefix.
  */
-import { X509Certificate } from 'node:crypto';
 import { readFileSync, statSync } from 'node:fs';
-import { nodeIdIn } from '../../net/tls/node-identity.js';
+import { nodeIdsIn } from '../../net/tls/node-identity.js';
+import { allowsUsage, certificatesIn } from '../../net/tls/pem.js';
+import { decodeTextFile } from '../../net/tls/pem-text.js';
 import { variableOf } from '../encryption-flags.js';
 import { SERVE_FLAGS } from './flags.js';
 import { type Layer, type Problem, problemOf, splitList, suggestName, switchOf } from './given.js';
@@ -12,6 +13,7 @@ import { type Layer, type Problem, problemOf, splitList, suggestName, switchOf }
 const PREFIX = variableOf('');
 /** What Kubernetes and Docker define for a service whose name begins with holdfast. */
 const INJECTED = /_(PORT|SERVICE_HOST)(_|$)/;
+const PATH_SUFFIX = /_DIR$|(?<=^TLS_\w+)_(FILE|PATH)$/;
 
 export function readEnvironment(environment: NodeJS.ProcessEnv, problems: Problem[]): Layer {
   const layer: Layer = new Map();
@@ -37,17 +39,20 @@ export function findMisspelt(environment: NodeJS.ProcessEnv): [string, string][]
   const known = new Set(names.map(variableOf));
   return Object.keys(environment).flatMap((variable): [string, string][] => {
     if (!variable.startsWith(PREFIX) || known.has(variable) || INJECTED.test(variable)) return [];
-    const meant = suggestName(variable.slice(PREFIX.length).replace(/_DIR$/, ''), names);
+    const meant = suggestName(variable.slice(PREFIX.length).replace(PATH_SUFFIX, ''), names);
     return meant === undefined ? [] : [[variable, meant]];
   });
 }
 
 /** False for a file that cannot be read: the node then refuses to start, instead of ignoring it. */
-function isClientCertificate(file: string): boolean {
+function isClientCertificate(file: string, hasOther: boolean): boolean {
   try {
     // Reading a pipe would use it up.
     if (!statSync(file).isFile()) return false;
-    return nodeIdIn(new X509Certificate(readFileSync(file)).subjectAltName) === 0;
+    const [leaf] = certificatesIn({ label: file, text: decodeTextFile(readFileSync(file)) });
+    if (nodeIdsIn(leaf.subjectAltName).length > 0) return false;
+    // One that a server could use may be meant for the node, which must not serve plain text then.
+    return hasOther || !allowsUsage(leaf, 'serverAuth');
   } catch {
     return false;
   }
@@ -56,10 +61,12 @@ function isClientCertificate(file: string): boolean {
 /**
  * The TLS variables also hold the credentials of client commands. This removes them from `layer`
  * if they name only a CA or a client's certificate, and returns the CA as a layer of its own.
+ *
+ * @param hasOther true if a flag or the file gives the node a certificate
  */
-export function separateClientTls(layer: Layer, warnings: string[]): Layer {
+export function separateClientTls(layer: Layer, hasOther: boolean, warnings: string[]): Layer {
   const [cert] = layer.get('tls-cert') ?? [];
-  const isClients = cert === undefined ? !layer.has('tls-key') : isClientCertificate(cert.text);
+  const isClients = cert === undefined ? !layer.has('tls-key') : isClientCertificate(cert.text, hasOther);
   if (!isClients) return new Map();
   if (cert !== undefined) warnings.push(`${cert.source} is ignored: it is not a node certificate`);
   const ca = layer.get('tls-ca');

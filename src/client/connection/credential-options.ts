@@ -3,7 +3,7 @@
 /** Certificates and keys are the contents of PEM files, as text or bytes. */
 export interface TlsOptions {
   /** The CAs that may sign the nodes' certificates. Default: those that Node trusts. */
-  readonly ca?: string | Uint8Array | undefined;
+  readonly ca?: string | Uint8Array | readonly (string | Uint8Array)[] | undefined;
   /** A client certificate, whose common name is the name of a principal. */
   readonly cert?: string | Uint8Array | undefined;
   /** The private key of `cert`. */
@@ -13,8 +13,11 @@ export interface TlsOptions {
 }
 
 export interface Credentials {
-  /** Use TLS and verify every node. `true` trusts the CAs that Node trusts. Default: plain text. */
-  readonly tls?: boolean | TlsOptions | undefined;
+  /**
+   * Use TLS and verify every node. `true` trusts the CAs that Node trusts. A function is asked at
+   * every new connection, so the client can follow a rotation. Default: plain text.
+   */
+  readonly tls?: boolean | TlsOptions | (() => TlsOptions | Promise<TlsOptions>) | undefined;
   /**
    * A bearer token, or a function that is asked for the current one at every new connection.
    * Default: HOLDFAST_AUTH_TOKEN.

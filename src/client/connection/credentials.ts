@@ -2,23 +2,18 @@
  * The options that say how a client secures its connections and proves who it is. A token is kept
  * only inside a function, and no message quotes it.
  */
-import { createSecureContext } from 'node:tls';
-import { types } from 'node:util';
 import { CREDENTIAL_BYTES_MAX } from '../../limits.js';
-import { type DialTls, TLS_VERSION_MIN } from '../../net/dial.js';
-import { checkOptions } from '../arguments.js';
 import { badRequest } from '../errors.js';
-import type { Credentials, TlsOptions } from './credential-options.js';
+import type { Credentials } from './credential-options.js';
+import { type TlsSource, tlsSourceOf } from './tls-source.js';
 
 /** Credentials that have passed the checks. */
 export interface DialPlan {
-  readonly tls: DialTls | undefined;
+  readonly tls: TlsSource;
   /** Rejects with an error whose message may be shown. */
   readonly token: (() => Promise<Uint8Array>) | undefined;
   readonly allowsPlainTextToken: boolean;
 }
-
-const PEM_OPTIONS = ['ca', 'cert', 'key'] as const;
 
 /** What is wrong with a token, as the end of a sentence; '' if nothing is. */
 export function tokenFault(token: unknown): string {
@@ -55,42 +50,11 @@ function tokenSourceOf(authToken: Credentials['authToken']): DialPlan['token'] {
   };
 }
 
-function pemOf(name: string, value: unknown): string {
-  const text = types.isUint8Array(value) ? new TextDecoder().decode(value) : value;
-  if (typeof text === 'string' && text.includes('-----BEGIN ')) return text;
-  throw badRequest('tls', `tls.${name} is not PEM; give the contents of the file, not its path`);
-}
-
-function dialTlsOf(given: Credentials['tls']): DialTls | undefined {
-  if (given === undefined || given === false) return undefined;
-  const names = [...PEM_OPTIONS, 'servername'];
-  const options = checkOptions<TlsOptions>('connect: tls', given === true ? {} : given, names);
-  const { servername, cert, key } = options;
-  if (servername !== undefined && (typeof servername !== 'string' || servername === '')) {
-    throw badRequest('tls', 'tls.servername is not a host name');
-  }
-  if ((cert === undefined) !== (key === undefined)) {
-    throw badRequest('tls', 'tls.cert and tls.key must be given together');
-  }
-  const pem: Record<string, string> = {};
-  for (const name of PEM_OPTIONS) if (name in options) pem[name] = pemOf(name, options[name]);
-  try {
-    return {
-      secureContext: createSecureContext({ ...pem, minVersion: TLS_VERSION_MIN }),
-      servername,
-    };
-  } catch (error) {
-    const isMismatch = (error as NodeJS.ErrnoException).code?.endsWith('MISMATCH') === true;
-    const why = isMismatch ? 'the key does not match the certificate' : (error as Error).message;
-    throw badRequest('tls', `tls.cert and tls.key cannot be used: ${why}`);
-  }
-}
-
 /** Throws BAD_REQUEST. */
 export function checkCredentials({ tls, authToken, allowPlainTextToken }: Credentials): DialPlan {
   if (typeof (allowPlainTextToken ?? false) !== 'boolean') {
     throw badRequest('allow_plain_text_token', 'allowPlainTextToken must be true or false');
   }
   const allowsPlainTextToken = allowPlainTextToken === true;
-  return { tls: dialTlsOf(tls), token: tokenSourceOf(authToken), allowsPlainTextToken };
+  return { tls: tlsSourceOf(tls), token: tokenSourceOf(authToken), allowsPlainTextToken };
 }

@@ -1,17 +1,15 @@
 /** The Dial of the client and the CLI. */
 import { isIP, Socket } from 'node:net';
-import { dialSocket, isLoopback, SocketTransport } from '../../net/dial.js';
+import { type DialTls, dialSocket, isLoopback, SocketTransport } from '../../net/dial.js';
 import { lookupHost } from '../../net/name-lookup.js';
 import { TlsFault } from '../../wire/client/tls-faults.js';
-import type { Dial } from '../../wire/client/transport.js';
+import type { Dial, Transport } from '../../wire/client/transport.js';
 import type { Credentials } from './credential-options.js';
-import { checkCredentials } from './credentials.js';
+import { checkCredentials, type DialPlan } from './credentials.js';
 
 const OPTIONS = { keepAliveMs: 10_000, lookup: lookupHost };
 
-/** A Dial that uses these credentials on every connection. Throws BAD_REQUEST. */
-export function dialWith(credentials: Credentials = {}): Dial {
-  const { tls, token, allowsPlainTextToken } = checkCredentials(credentials);
+function dialOf({ token, allowsPlainTextToken }: DialPlan, tls: DialTls | undefined): Dial {
   const needsLoopback = token !== undefined && tls === undefined && !allowsPlainTextToken;
   const refuse = (socket: Socket): Socket => socket.destroy(new Error(TlsFault.PlainTextToken));
   return (endpoint, events) => {
@@ -32,6 +30,38 @@ export function dialWith(credentials: Credentials = {}): Dial {
     const socket = dialSocket(endpoint, onOpen, { ...OPTIONS, tls });
     return new SocketTransport(socket, events);
   };
+}
+
+/** Connects once `prepare` has resolved. Nobody writes to a transport before it is open. */
+function deferred(prepare: () => Promise<Dial>): Dial {
+  return (endpoint, events) => {
+    let inner: Transport | undefined;
+    let isEnded = false;
+    const end = (error?: Error): void => {
+      if (!isEnded) process.nextTick(() => events.onClose(error));
+      isEnded = true;
+    };
+    prepare()
+      .then((dial) => {
+        if (!isEnded) inner = dial(endpoint, events);
+      })
+      .catch(end);
+    return {
+      get unsentBytes(): number {
+        return inner?.unsentBytes ?? 0;
+      },
+      write: (bytes) => inner?.write(bytes) ?? false,
+      close: () => (inner === undefined ? end() : inner.close()),
+    };
+  };
+}
+
+/** A Dial that uses these credentials on every connection. Throws BAD_REQUEST. */
+export function dialWith(credentials: Credentials = {}): Dial {
+  const plan = checkCredentials(credentials);
+  const { tls } = plan;
+  if (typeof tls !== 'function') return dialOf(plan, tls);
+  return deferred(async () => dialOf(plan, await tls()));
 }
 
 /** Plain text, without a token. */

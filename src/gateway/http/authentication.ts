@@ -2,7 +2,7 @@
  * Authenticates HTTP requests, and authorizes those that the gateway answers itself. A request that
  * becomes a command is authorized by the replica that runs it.
  */
-import { CREDENTIAL_BYTES_MAX, REQUEST_DEADLINE_DEFAULT_MS } from '../../limits.js';
+import { REQUEST_DEADLINE_DEFAULT_MS } from '../../limits.js';
 import { hasVerb } from '../../replica/access/authorize.js';
 import type { AccessGate } from '../../replica/access/gate.js';
 import { type Identity, NOBODY } from '../../replica/connections/identity.js';
@@ -15,11 +15,7 @@ import { type LocalReplica, LocalUpstream } from '../upstream/local-upstream.js'
 import { NODE_CALLER, type UpstreamCaller } from '../upstream/upstream-caller.js';
 import { answerError, answerOverloaded, type NodeInfo } from './answer.js';
 import type { HttpCall } from './http-call.js';
-import { deadlineOf, type RequestHead } from './request-head.js';
-
-const BEARER = /^bearer +(\S+) *$/i;
-/** Browsers cannot set a header on a WebSocket, so the token may be offered as a subprotocol. */
-const BEARER_PROTOCOL = /(?:^|,) *bearer\.([^ ,]+)/;
+import { deadlineOf, tokenOf } from './request-head.js';
 
 export interface HttpCaller extends UpstreamCaller {
   readonly identity: Identity;
@@ -38,13 +34,6 @@ export interface Need {
 
 export interface GatedReplica extends LocalReplica {
   readonly access: AccessGate;
-}
-
-/** Other schemes of Authorization are meant for a proxy, and are ignored. */
-export function tokenOf({ authorization, websocketProtocols }: RequestHead): Uint8Array | null {
-  if (authorization === '' && websocketProtocols === '') return null;
-  const text = BEARER.exec(authorization)?.[1] ?? BEARER_PROTOCOL.exec(websocketProtocols)?.[1];
-  return text === undefined ? null : Buffer.from(text.slice(0, CREDENTIAL_BYTES_MAX), 'latin1');
 }
 
 function meets(identity: Identity, { verb, name, isPrefix }: Need): boolean {

@@ -5,6 +5,7 @@
  * The route's kind selects operation-routes.ts, stream-routes.ts or node-routes.ts. Every path is
  * served both with and without the configured prefix.
  */
+import { tokenOf } from './request-head.js';
 import { isUtf8 } from 'node:buffer';
 import type { ConnectionHandlers } from '../../net/client-socket.js';
 import type { Logger } from '../../observe/logger.js';
@@ -26,7 +27,7 @@ import {
   type Values,
 } from './api/requests.js';
 import { pathParameter, type Route, WEBSOCKET_PATH } from './api/route.js';
-import { Authentication, type GatedReplica, type HttpCaller, tokenOf } from './authentication.js';
+import { Authentication, type GatedReplica, type HttpCaller } from './authentication.js';
 import type { HttpServer, SocketListener } from './engines/engine.js';
 import { isEventSource } from './event-source.js';
 import { FrameSocket } from './frame-socket.js';

@@ -138,6 +138,7 @@ export class NodeRoutes {
 /** The reason for a 503 of /readyz; '' if the node is ready. */
 export function whyNotReady(health: Health): string {
   if (health.isShuttingDown) return 'the node is stopping';
+  if (health.isCertificateExpired) return 'the certificate of this node or of its CA has expired';
   if (health.leaderId === 0) return 'no leader is known';
   if (health.role === 'leader') {
     return health.isServing ? '' : 'this node is the leader but is not ready yet';

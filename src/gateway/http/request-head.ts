@@ -4,6 +4,7 @@
  * An absent header is the empty string. Of a repeated header the first value counts.
  * Other headers, such as cookies, are not kept.
  */
+import { CREDENTIAL_BYTES_MAX } from '../../limits.js';
 import { REQUEST_DEADLINE_DEFAULT_MS, REQUEST_DEADLINE_MAX_MS } from '../../limits.js';
 import { type Origin, UNKNOWN_ORIGIN } from '../../replica/base/origin.js';
 import { HttpHeader } from './api/route.js';
@@ -115,3 +116,15 @@ export function deadlineOf({ deadline }: RequestHead): number {
   const value = /^\d{1,6}$/.test(deadline) ? Number(deadline) : 0;
   return value <= REQUEST_DEADLINE_MAX_MS ? value : 0;
 }
+
+const BEARER = /^bearer +(\S+) *$/i;
+/** Browsers cannot set a header on a WebSocket, so the token may be offered as a subprotocol. */
+const BEARER_PROTOCOL = /(?:^|,) *bearer\.([^ ,]+)/;
+
+/** Other schemes of Authorization are meant for a proxy, and are ignored. */
+export function tokenOf({ authorization, websocketProtocols }: RequestHead): Uint8Array | null {
+  if (authorization === '' && websocketProtocols === '') return null;
+  const text = BEARER.exec(authorization)?.[1] ?? BEARER_PROTOCOL.exec(websocketProtocols)?.[1];
+  return text === undefined ? null : Buffer.from(text.slice(0, CREDENTIAL_BYTES_MAX), 'latin1');
+}
+

@@ -13,6 +13,11 @@ const NOT_READY: PeerHelloReply = {
   text: 'it cannot check credentials yet',
 };
 
+const BAD_CERTIFICATE: PeerHelloReply = {
+  verdict: PeerVerdict.Unauthenticated,
+  text: 'the certificate was not accepted; the log of the refusing node says why',
+};
+
 /** Each check returns null if the request is allowed, and otherwise the reply that refuses it. */
 export class PeerAccess {
   #token: Uint8Array | null = null;
@@ -56,7 +61,8 @@ export class PeerAccess {
   }
 
   recheckBackup(): PeerHelloReply | null {
-    const isAllowed = this.policy.mayBackUp(this.origin, this.#token);
+    const lacksToken = this.origin.certificateFault !== undefined && this.#token === null;
+    const isAllowed = !lacksToken && this.policy.mayBackUp(this.origin, this.#token);
     this.isBackupAllowed = isAllowed === true;
     if (isAllowed === null) return NOT_READY;
     if (isAllowed) return null;
@@ -70,7 +76,12 @@ export class PeerAccess {
   }
 
   private refuse(refusal: Refusal, text: string, detail?: string): PeerHelloReply {
-    this.policy.onRefused('peer', refusal, this.origin.address, detail);
+    const { address, certificateFault } = this.origin;
+    if (certificateFault !== undefined && this.#token === null) {
+      this.policy.onRefused('peer', 'certificate', address, certificateFault);
+      return BAD_CERTIFICATE;
+    }
+    this.policy.onRefused('peer', refusal, address, detail);
     return { verdict: PeerVerdict.Unauthenticated, text };
   }
 }

@@ -79,9 +79,6 @@ function farewell(refusal: ToldRefusal): Uint8Array {
   const verdict = PeerVerdict.Unauthenticated;
   if (refusal === 'plain_text') {
     encodePeerHelloReply(out, { verdict, text: 'this node accepts only TLS' }, checksum);
-  } else if (refusal === 'certificate') {
-    const text = 'the certificate was not accepted; the log of the refusing node says why';
-    encodePeerHelloReply(out, { verdict, text }, checksum);
   }
   return out.take();
 }

@@ -41,7 +41,7 @@ export const Report = {
 } as const;
 
 export type OpenOrder = readonly [descriptor: number, port: PortName, allowHalfOpen: boolean];
-export type SecureReport = readonly [origin: SocketOrigin, fault: string];
+export type SecureReport = readonly [origin: SocketOrigin];
 export type RefusedReport = readonly [PortName, Refusal, address: string, detail?: string];
 
 /** The `workerData` of an I/O thread. */

@@ -55,9 +55,9 @@ function openHandshakes(port: PortName): TlsHandshakes {
       reporter.send(Report.PlainText, pump.slot);
       pump.begin(raw);
     },
-    onSecure: (raw, socket, origin, fault) => {
+    onSecure: (raw, socket, origin) => {
       const pump = pumpOf.get(raw) as SocketPump;
-      reporter.sendJson(Report.Secure, pump.slot, [origin, fault] satisfies SecureReport);
+      reporter.sendJson(Report.Secure, pump.slot, [origin] satisfies SecureReport);
       pump.begin(socket);
     },
     onCrowded: (oldest) => {

@@ -2,9 +2,11 @@
  * Keeps a node's certificate current. It compares the contents of the files, so it notices every
  * way of replacing them, including a swapped symbolic link. Unusable files never replace good ones.
  */
+import { expiryMsOf } from './pem-text.js';
 import type { X509Certificate } from 'node:crypto';
 import type { Logger } from '../../observe/logger.js';
 import {
+  chainParts,
   checkNodeCertificate,
   type NodeCertificate,
   readTlsFiles,
@@ -16,13 +18,14 @@ const EXPIRY_WARNING_MS = 30 * 86_400_000;
 /** A short-lived certificate is reported only in this last part of its life. */
 const EXPIRY_WARNING_SHARE = 0.2;
 
-export function expiryMsOf(certificate: X509Certificate): number {
-  return Date.parse(certificate.validTo);
+export function lifetimeMsOf(certificate: X509Certificate): number {
+  return expiryMsOf(certificate) - Date.parse(certificate.validFrom);
 }
 
-function expiryWarning(what: string, certificate: X509Certificate): string[] {
+function expiryWarning([part, certificate]: [string, X509Certificate]): string[] {
+  const what = `the ${part === 'ca' ? 'CA' : part} certificate`;
   const endMs = expiryMsOf(certificate);
-  const lifeMs = endMs - Date.parse(certificate.validFrom);
+  const lifeMs = lifetimeMsOf(certificate);
   const leftMs = endMs - Date.now();
   if (leftMs > Math.min(EXPIRY_WARNING_MS, lifeMs * EXPIRY_WARNING_SHARE)) return [];
   return [`${what} ${leftMs < 0 ? 'expired' : 'expires'} at ${new Date(endMs).toISOString()}`];
@@ -55,8 +58,7 @@ export class CertificateReloader {
   /** Sentences for the operator, about expiry and about files that were not loaded. */
   get warnings(): string[] {
     return [
-      ...expiryWarning('the node certificate', this.current.leaf),
-      ...expiryWarning('the CA certificate', this.current.issuer),
+      ...chainParts(this.current).flatMap(expiryWarning),
       ...(this.isFaultReported ? [`the previous certificates stay in use: ${this.fault}`] : []),
     ];
   }

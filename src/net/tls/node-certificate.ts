@@ -2,14 +2,16 @@
  * Reads and checks a node's certificate, key and CA bundle. The last check is a TLS handshake of
  * the node with itself, so that what passes here is also accepted by peers with the same bundle.
  */
+import { chainExpiryMs, firstToExpire, type Issuers, issuersOf } from './chain.js';
+import { decodeTextFile, expiryMsOf, normalizePem, trustedCas } from './pem-text.js';
 import { constants, type X509Certificate } from 'node:crypto';
 import { readFile } from 'node:fs/promises';
 import { Duplex, PassThrough } from 'node:stream';
 import tls from 'node:tls';
 import { TlsFault, tlsFaultOf } from '../../wire/client/tls-faults.js';
 import { TLS_VERSION_MIN } from '../dial.js';
-import { nodeIdIn, nodeUri } from './node-identity.js';
-import { BadCertificate, certificatesIn, checkKeyPair, type PemFile, unreadable } from './pem.js';
+import { nodeIdsIn, nodeUri } from './node-identity.js';
+import { allowsUsage, BadCertificate, certificatesIn, checkKeyPair, type PemFile, unreadable } from './pem.js';
 
 /** A certificate, its key and the trusted CAs. */
 export interface TlsParts<Part> {
@@ -18,17 +20,27 @@ export interface TlsParts<Part> {
   readonly ca: Part;
 }
 
-export interface NodeCertificate {
+export interface NodeCertificate extends Issuers {
   readonly pem: TlsParts<string>;
   readonly leaf: X509Certificate;
-  /** The certificate of the bundle that the chain of `leaf` ends at. */
-  readonly issuer: X509Certificate;
+  /** The wall-clock time at which the first certificate of the chain expires. */
+  readonly expiryMs: number;
+}
+
+/** The first certificate to expire in each part of the chain: `node`, `intermediate` and `ca`. */
+export function chainParts(chain: NodeCertificate): [string, X509Certificate][] {
+  const parts = { node: [chain.leaf], intermediate: chain.intermediates, ca: chain.authorities };
+  return Object.entries(parts).flatMap(([part, all]): [string, X509Certificate][] => {
+    const first = firstToExpire(all);
+    return first === undefined ? [] : [[part, first]];
+  });
 }
 
 /** Client certificates are requested, and whoever accepts the connection checks the result. */
 export function serverOptionsOf(pem: TlsParts<string>): tls.TlsOptions {
   return {
     ...pem,
+    ca: trustedCas(pem.ca),
     minVersion: TLS_VERSION_MIN,
     requestCert: true,
     rejectUnauthorized: false,
@@ -42,7 +54,7 @@ export async function readTlsFiles(paths: TlsParts<string>): Promise<TlsParts<Pe
   const read = async (part: keyof typeof paths): Promise<PemFile> => {
     const label = `--tls-${part} ${paths[part]}`;
     try {
-      return { label, text: await readFile(paths[part], 'utf8') };
+      return { label, text: normalizePem(decodeTextFile(await readFile(paths[part]))) };
     } catch (error) {
       throw unreadable(label, error);
     }
@@ -63,7 +75,7 @@ function shakeHandsWithSelf(pem: TlsParts<string>): Promise<NodeJS.ErrnoExceptio
     server.emit('connection', Duplex.from({ readable: up, writable: down }).on('error', resolve));
     const socket = Duplex.from({ readable: down, writable: up }).on('error', resolve);
     const checks = { rejectUnauthorized: true, checkServerIdentity: () => undefined };
-    tls.connect({ ...pem, socket, ...checks }).on('error', resolve);
+    tls.connect({ ...pem, ca: trustedCas(pem.ca), socket, ...checks }).on('error', resolve);
   })
     .catch((error: Error) => error)
     .finally(() => {
@@ -72,16 +84,49 @@ function shakeHandsWithSelf(pem: TlsParts<string>): Promise<NodeJS.ErrnoExceptio
     });
 }
 
-function explain(error: Error, { cert, ca }: TlsParts<PemFile>): string {
-  switch (tlsFaultOf(error)) {
-    case TlsFault.UnknownCa:
-      return `${cert.label} is not signed by a CA in ${ca.label}, or its chain is incomplete`;
-    case TlsFault.Expired:
-      return `the CA that signed ${cert.label} has expired`;
-    case TlsFault.NotServer:
-      return `${cert.label} must allow both serverAuth and clientAuth as extended key usages`;
-    default:
-      return `${cert.label} cannot be used for TLS: ${error.message}`;
+function describeCa({ subject = '' }: X509Certificate, cert: PemFile): string {
+  return `the CA ${JSON.stringify(subject.replaceAll('\n', ', '))} in the chain of ${cert.label}`;
+}
+
+function explain(
+  error: Error,
+  { cert, ca }: TlsParts<PemFile>,
+  chain: readonly X509Certificate[],
+): string {
+  const fault = tlsFaultOf(error);
+  if (fault === TlsFault.UnknownCa) {
+    return `${cert.label} is not signed by a CA in ${ca.label}, or its chain is incomplete`;
+  }
+  if (fault !== TlsFault.NotServer) return `${cert.label} cannot be used for TLS: ${error.message}`;
+  const narrow = chain.find(
+    (each) => !allowsUsage(each, 'serverAuth') || !allowsUsage(each, 'clientAuth'),
+  );
+  if (narrow === undefined) {
+    return `${cert.label} needs the key usage digitalSignature, and each CA in its chain CA:TRUE`;
+  }
+  const which = narrow === chain[0] ? cert.label : describeCa(narrow, cert);
+  return `${which} must allow both serverAuth and clientAuth as extended key usages`;
+}
+
+function checkNodeName({ label }: PemFile, leaf: X509Certificate, nodeId: number): void {
+  const ids = nodeIdsIn(leaf.subjectAltName);
+  if (ids.length > 1) {
+    const advice = 'each node needs a certificate that names only itself';
+    throw new BadCertificate(`${label} names several nodes (${ids.join(', ')}); ${advice}`);
+  }
+  if (ids[0] === nodeId) return;
+  const found = ids.length === 0 ? 'is not a node certificate' : `is that of node ${ids[0]}`;
+  const wanted = `node ${nodeId} needs the subject alternative name URI:${nodeUri(nodeId)}`;
+  throw new BadCertificate(`${label} ${found}; ${wanted}`);
+}
+
+function checkValidity(ca: X509Certificate, cert: PemFile): void {
+  const [from, to] = [new Date(ca.validFrom), new Date(expiryMsOf(ca))];
+  if (to.getTime() <= Date.now()) {
+    throw new BadCertificate(`${describeCa(ca, cert)} expired at ${to.toISOString()}`);
+  }
+  if (from.getTime() > Date.now()) {
+    throw new BadCertificate(`${describeCa(ca, cert)} is not valid before ${from.toISOString()}`);
   }
 }
 
@@ -91,17 +136,13 @@ export async function checkNodeCertificate(
   nodeId: number,
 ): Promise<NodeCertificate> {
   const leaf = checkKeyPair(files.cert, files.key);
-  const authorities = certificatesIn(files.ca);
-  const named = nodeIdIn(leaf.subjectAltName);
-  if (named !== nodeId) {
-    const found = named === 0 ? 'is not a node certificate' : `is that of node ${named}`;
-    const wanted = `node ${nodeId} needs the subject alternative name URI:${nodeUri(nodeId)}`;
-    throw new BadCertificate(`${files.cert.label} ${found}; ${wanted}`);
-  }
+  const issuers = issuersOf(leaf, certificatesIn(files.cert).slice(1), certificatesIn(files.ca));
+  checkNodeName(files.cert, leaf, nodeId);
   const pem = { cert: files.cert.text, key: files.key.text, ca: files.ca.text };
+  const expiryMs = chainExpiryMs(leaf, issuers);
   const error = await shakeHandsWithSelf(pem);
-  if (error !== null) throw new BadCertificate(explain(error, files));
-  const chain = certificatesIn(files.cert);
-  const issuer = authorities.find((ca) => chain.some((link) => link.checkIssued(ca)));
-  return { pem, leaf, issuer: issuer ?? authorities[0] };
+  const cas = [...issuers.intermediates, ...issuers.authorities];
+  if (error !== null || expiryMs <= Date.now()) for (const ca of cas) checkValidity(ca, files.cert);
+  if (error !== null) throw new BadCertificate(explain(error, files, [leaf, ...cas]));
+  return { pem, leaf, ...issuers, expiryMs };
 }

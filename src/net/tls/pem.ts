@@ -1,5 +1,6 @@
 /** Reads certificates and keys from PEM files. Each error names the file and the cause. */
-import { createPrivateKey, type KeyObject, X509Certificate } from 'node:crypto';
+import { createPrivateKey, type KeyObject, type X509Certificate } from 'node:crypto';
+import { certificateOf, normalizePem, pemBlocksIn } from './pem-text.js';
 
 /** A certificate, key or CA that cannot be used. */
 export class BadCertificate extends Error {
@@ -13,7 +14,13 @@ export interface PemFile {
   readonly text: string;
 }
 
-const BLOCK = /-----BEGIN CERTIFICATE-----[^-]*(-----END CERTIFICATE-----)?/g;
+const CERTIFICATE = /^-----BEGIN (TRUSTED )?CERTIFICATE-----/;
+const USAGE_IDS = { serverAuth: '1.3.6.1.5.5.7.3.1', clientAuth: '1.3.6.1.5.5.7.3.2' } as const;
+
+/** A certificate without extended key usages allows all of them. */
+export function allowsUsage(certificate: X509Certificate, usage: keyof typeof USAGE_IDS): boolean {
+  return certificate.keyUsage?.includes(USAGE_IDS[usage]) ?? true;
+}
 
 export function unreadable(label: string, error: unknown): BadCertificate {
   return new BadCertificate(`${label} cannot be read (${(error as NodeJS.ErrnoException).code})`);
@@ -21,12 +28,11 @@ export function unreadable(label: string, error: unknown): BadCertificate {
 
 /** Every certificate in the file, at least one. Throws BadCertificate. */
 export function certificatesIn({ label, text }: PemFile): [X509Certificate, ...X509Certificate[]] {
-  const [first, ...others] = (text.match(BLOCK) ?? []).map((block, at) => {
-    try {
-      return new X509Certificate(block);
-    } catch {
-      throw new BadCertificate(`${label}: certificate ${at + 1} is damaged or incomplete`);
-    }
+  const blocks = pemBlocksIn(text).filter((block) => CERTIFICATE.test(block));
+  const [first, ...others] = blocks.map((block, at) => {
+    const certificate = certificateOf(block);
+    if (certificate !== null) return certificate;
+    throw new BadCertificate(`${label}: certificate ${at + 1} is damaged or incomplete`);
   });
   if (first === undefined) throw new BadCertificate(`${label} contains no PEM certificate`);
   return [first, ...others];
@@ -38,7 +44,7 @@ export function privateKeyIn({ label, text }: PemFile): KeyObject {
     throw new BadCertificate(`${label} is protected by a passphrase; give an unencrypted key`);
   }
   try {
-    return createPrivateKey(text);
+    return createPrivateKey(normalizePem(text));
   } catch {
     throw new BadCertificate(`${label} contains no PEM private key`);
   }

@@ -9,20 +9,17 @@ import { TLS_HANDSHAKES_MAX, TLS_HANDSHAKES_PER_TURN } from '../limits.js';
 import type { Refusal } from '../port-policy.js';
 import { addressOf, type SocketOrigin } from '../socket-origin.js';
 import { serverOptionsOf, type TlsParts } from './node-certificate.js';
-import { nodeIdIn } from './node-identity.js';
+import { secureOriginOf } from './caller-certificate.js';
+import { certificatesIn } from './pem.js';
+import type { X509Certificate } from 'node:crypto';
 
 /** The first byte of a TLS handshake record. No frame and no HTTP request begins with it. */
 const TLS_FIRST_BYTE = 0x16;
-/** The caller chooses the name in its certificate. No principal's name is nearly this long. */
-const NAME_LENGTH_MAX = 1_024;
 
 export interface HandshakeEvents {
   onPlainText(raw: Socket): void;
-  /**
-   * `fault` says why the peer's certificate is unacceptable; '' if it is good or absent.
-   * `origin.isMember` is false: the callee knows the members.
-   */
-  onSecure(raw: Socket, socket: tls.TLSSocket, origin: SocketOrigin, fault: string): void;
+  /** `origin.isMember` is false: the callee knows the members. */
+  onSecure(raw: Socket, socket: tls.TLSSocket, origin: SocketOrigin): void;
   /** Too many handshakes are unfinished. The callee closes `oldest`. */
   onCrowded(oldest: Socket): void;
   onFailed(refusal: Refusal, address: string, code: string): void;
@@ -102,7 +99,8 @@ export class TlsHandshakes {
   }
 
   private createServer(pem: TlsParts<string>): tls.Server {
-    const server = tls.createServer(serverOptionsOf(pem), (socket) => this.onSecure(socket));
+    const bundle = certificatesIn({ label: '--tls-ca', text: pem.ca });
+    const server = tls.createServer(serverOptionsOf(pem), (socket) => this.onSecure(socket, bundle));
     return server.on('tlsClientError', (error: NodeJS.ErrnoException, socket) => {
       const refusal = error.code === 'ECONNRESET' ? 'tls_abandoned' : 'tls_handshake';
       this.events.onFailed(refusal, addressOf(socket), error.code ?? error.message);
@@ -110,7 +108,7 @@ export class TlsHandshakes {
     });
   }
 
-  private onSecure(socket: tls.TLSSocket): void {
+  private onSecure(socket: tls.TLSSocket, bundle: readonly X509Certificate[]): void {
     // Node only reports a bad TLS record, and would leave the connection open.
     socket.on('error', () => socket.destroy());
     const key = keyOf(socket);
@@ -120,24 +118,6 @@ export class TlsHandshakes {
       return;
     }
     this.running.delete(key);
-    const certificate: Partial<tls.PeerCertificate> = socket.getPeerCertificate() ?? {};
-    const isPresented = certificate.raw !== undefined;
-    const isVerified = isPresented && socket.authorized;
-    const nodeId = isVerified ? nodeIdIn(certificate.subjectaltname) : 0;
-    // Several common names arrive as an array, and name nobody.
-    const name: unknown = certificate.subject?.CN;
-    const origin = {
-      address: addressOf(socket),
-      isTls: true,
-      certificateName:
-        isVerified && nodeId === 0 && typeof name === 'string'
-          ? name.slice(0, NAME_LENGTH_MAX)
-          : null,
-      isMember: false,
-      nodeId,
-    };
-    const fault =
-      isPresented && !isVerified ? `${socket.authorizationError}, ${JSON.stringify(name)}` : '';
-    this.events.onSecure(raw, socket, origin, fault.slice(0, NAME_LENGTH_MAX));
+    this.events.onSecure(raw, socket, secureOriginOf(socket, bundle));
   }
 }

@@ -2,6 +2,8 @@
  * Reads the TLS files and the token of a command from its flags and the environment. A token is
  * never a flag's value, because other users of the machine can read a process's arguments.
  */
+import type { TlsTexts } from '../../client/connection/tls-source.js';
+import { decodeTextFile, normalizePem } from '../../net/tls/pem-text.js';
 import { readFileSync, statSync } from 'node:fs';
 import { tokenBytes, tokenFault } from '../../client/connection/credentials.js';
 import type { PeerCredentials } from '../../net/peers/node-socket.js';
@@ -11,8 +13,7 @@ import { OptionError } from '../terminal/option-error.js';
 
 /** Options of connect(), in the forms that a command has them. */
 export interface CommandCredentials {
-  /** PEM texts, and the server name. */
-  readonly tls?: Readonly<Partial<Record<'ca' | 'cert' | 'key' | 'servername', string>>>;
+  readonly tls?: TlsTexts | (() => TlsTexts);
   readonly authToken?: () => string;
   readonly allowPlainTextToken?: boolean;
 }
@@ -32,8 +33,7 @@ function readText(option: string, file: string, isPathShown: boolean): string {
   try {
     const bytes = piped.get(file) ?? readFileSync(file);
     if (!statSync(file).isFile()) piped.set(file, bytes);
-    // Windows PowerShell redirects output as UTF-16.
-    return bytes.toString(bytes[0] === 0xff && bytes[1] === 0xfe ? 'utf16le' : 'utf8');
+    return decodeTextFile(bytes);
   } catch (error) {
     const { code } = error as NodeJS.ErrnoException;
     throw new OptionError(option, `cannot read ${isPathShown ? file : 'the file'} (${code})`);
@@ -46,7 +46,7 @@ function readPem(input: Flags, environment: NodeJS.ProcessEnv, part: string): Gi
   const file = flag ?? (environment[option] || undefined);
   if (file === undefined) return null;
   if (file.includes('-----BEGIN')) throw new OptionError(option, 'give a path, not the contents');
-  return { option, label: file, text: readText(option, file, true) };
+  return { option, label: file, text: normalizePem(readText(option, file, true)) };
 }
 
 function check({ option }: GivenFile, work: () => unknown): void {
@@ -57,18 +57,17 @@ function check({ option }: GivenFile, work: () => unknown): void {
   }
 }
 
-function readTls(input: Flags, environment: NodeJS.ProcessEnv): Pick<CommandCredentials, 'tls'> {
+function readTls(input: Flags, environment: NodeJS.ProcessEnv): TlsTexts {
   const ca = readPem(input, environment, 'ca');
   const cert = readPem(input, environment, 'cert');
   const key = readPem(input, environment, 'key');
   const servername = input.text('tls-server-name') || undefined;
-  if ((ca ?? cert ?? key ?? servername) === undefined) return {};
   if (cert !== null && key === null) throw new OptionError(cert.option, 'give --tls-key too');
   if (cert === null && key !== null) throw new OptionError(key.option, 'give --tls-cert too');
   if (ca !== null) check(ca, () => certificatesIn(ca));
   if (cert !== null && key !== null) check(cert, () => checkKeyPair(cert, key));
   const pair = cert !== null && key !== null && { cert: cert.text, key: key.text };
-  return { tls: { ...(ca && { ca: ca.text }), ...pair, ...(servername && { servername }) } };
+  return { ...(ca && { ca: ca.text }), ...pair, ...(servername && { servername }) };
 }
 
 function checkToken(option: string, text: string): string {
@@ -77,7 +76,22 @@ function checkToken(option: string, text: string): string {
   return text.trim();
 }
 
-/** A file is read again for each connection, so a long-running command follows a rotation. */
+/**
+ * Files are read again for each connection, so a long-running command follows a rotation. Only the
+ * first reading throws.
+ */
+function rereading<Value>(read: () => Value): () => Value {
+  let value = read();
+  return () => {
+    try {
+      value = read();
+    } catch {
+      // The files are being replaced, so their previous contents are the best there is.
+    }
+    return value;
+  };
+}
+
 function readToken(input: Flags, environment: NodeJS.ProcessEnv): (() => string) | undefined {
   const option = '--auth-token-file';
   const file = input.text('auth-token-file');
@@ -86,31 +100,29 @@ function readToken(input: Flags, environment: NodeJS.ProcessEnv): (() => string)
     const token = variable && checkToken('HOLDFAST_AUTH_TOKEN', variable);
     return token === undefined ? undefined : () => token;
   }
-  const read = (): string => checkToken(option, readText(option, file, false));
-  let token = read();
-  return () => {
-    try {
-      token = read();
-    } catch {
-      // The file is being replaced, so the previous token is the best there is.
-    }
-    return token;
-  };
+  return rereading(() => checkToken(option, readText(option, file, false)));
 }
 
 /** Throws OptionError. */
 export function readCredentials(input: Flags, environment = process.env): CommandCredentials {
   const authToken = readToken(input, environment);
+  const tls = rereading(() => readTls(input, environment));
   return {
-    ...readTls(input, environment),
+    ...(Object.keys(tls()).length > 0 && { tls }),
     ...(authToken && { authToken }),
     ...(input.flag('allow-plain-text-token') && { allowPlainTextToken: true }),
   };
 }
 
+/** What the TLS files hold now; undefined for plain text. */
+export function currentTls({ tls }: CommandCredentials): TlsTexts | undefined {
+  return typeof tls === 'function' ? tls() : tls;
+}
+
 /** The same credentials for a peer port. With TLS they never fall back to plain text. */
 export function peerCredentialsOf(credentials: CommandCredentials = {}): PeerCredentials {
-  const { tls = null, authToken, allowPlainTextToken: allowsPlainTextToken } = credentials;
+  const tls = currentTls(credentials) ?? null;
+  const { authToken, allowPlainTextToken: allowsPlainTextToken } = credentials;
   const token = authToken && tokenBytes(authToken());
   return { tls, isTlsRequired: tls !== null, token, allowsPlainTextToken };
 }

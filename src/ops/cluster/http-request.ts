@@ -40,7 +40,8 @@ export async function requestJson<Answer>(
 ): Promise<Answer> {
   // Most commands never use HTTP, and loading it would slow their start.
   const { request } = await import('node:http');
-  const { tls, allowsPlainTextToken } = checkCredentials(credentials);
+  const { tls: source, allowsPlainTextToken } = checkCredentials(credentials);
+  const tls = typeof source === 'function' ? await source() : source;
   const signal = AbortSignal.timeout(timeoutMs);
   let socket: Socket | undefined;
   try {

@@ -5,7 +5,7 @@
 import { type ChildProcess, fork } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
-import type { CommandCredentials } from '../cluster/credentials.js';
+import { type CommandCredentials, currentTls } from '../cluster/credentials.js';
 import { CliError } from '../terminal/exit-codes.js';
 import { Hopeless, until } from './until.js';
 
@@ -91,7 +91,7 @@ export class Actor {
   ) {
     this.child = fork(SCRIPT, [JSON.stringify(plan)], { stdio: ['ignore', 'ignore', 2, 'ipc'] });
     // The first message carries the credentials, because arguments are visible to other users.
-    this.child.send({ ...credentials, authToken: credentials.authToken?.() });
+    this.child.send({ ...credentials, tls: currentTls(credentials), authToken: credentials.authToken?.() });
     this.child.on('message', (message: ActorMessage) => {
       if (message.type === 'lost') this.loss = message;
       else this.inbox.push(message);

@@ -6,9 +6,14 @@ export interface Origin {
   readonly isTls: boolean;
   /** The principal that a verified client certificate names; null without one. */
   readonly certificateName: string | null;
+  /** Why its certificate was not accepted, for the log. Such a caller must present a token. */
+  readonly certificateFault?: string;
   /** True when a verified node certificate proved that the peer is a member of this cluster. */
   readonly isMember: boolean;
 }
+
+export const CERTIFICATE_REFUSED =
+  'the client certificate was not accepted; the log of the node says why';
 
 export const UNKNOWN_ORIGIN: Origin = {
   address: '',

@@ -1,4 +1,5 @@
 /** The handshake of a client connection, which authenticates it. */
+import { CERTIFICATE_REFUSED } from '../base/origin.js';
 import { FRAME_BYTES_MAX } from '../../limits.js';
 import { ErrorCode } from '../../schema/errors.js';
 import { FRAME_VERSION } from '../../wire/client/frame.js';
@@ -36,6 +37,12 @@ export function handleHello(state: ReadContext, read: PendingRead): void {
     return;
   }
   const credential = credentialOf(state, read);
+  if (connection.origin.certificateFault !== undefined && credential.tokenHash === null) {
+    access.port.onBadCertificate?.(connection.origin);
+    replyRefusal(state, connection, correlation, ErrorCode.Unauthenticated, CERTIFICATE_REFUSED);
+    connection.transport.close();
+    return;
+  }
   const identity = access.identities.identify(credential, access.port.unixMs());
   if (identity === NOBODY && tryConfirm(state, read)) return;
   connection.credential = credential;

@@ -59,6 +59,7 @@ export interface Health {
   /** Ms since this node last heard the leader. It stays low while the node catches up. */
   readonly silenceMs: number;
   readonly isFetchingSnapshot: boolean;
+  readonly isCertificateExpired?: boolean;
 }
 
 export function readHealth(state: ReadContext): Health {
@@ -72,6 +73,7 @@ export function readHealth(state: ReadContext): Health {
     ageMs: state.freshness.ageMs(state.appliedIndex, nowUs),
     silenceMs: Math.max(0, Math.round((nowUs - state.lastCommitUs) / US_PER_MS)),
     isFetchingSnapshot: state.compaction.phase === Phase.Fetching,
+    isCertificateExpired: state.access.port.isCertificateExpired === true,
   };
 }
 

@@ -34,6 +34,10 @@ export class ReplicaSecurity implements SecurityPort {
     this.log = new RateLimitedLog((text) => logger.warn({}, text));
   }
 
+  get isCertificateExpired(): boolean {
+    return this.transport.isCertificateExpired;
+  }
+
   /** Call it before the client ports open. */
   start(replica: LeaderAwareReplica, forwarding: Forwarding): void {
     const { serve, logger } = this;
@@ -71,6 +75,10 @@ export class ReplicaSecurity implements SecurityPort {
     void this.requests?.send(operation).then((reply) => {
       if (reply?.code !== ErrorCode.Ok) this.notesDropped += 1;
     });
+  }
+
+  onBadCertificate({ address, certificateFault }: Origin): void {
+    this.transport.onRefused('client', 'certificate', address, certificateFault);
   }
 
   onUnauthenticated(cause: string, { address }: Origin): void {

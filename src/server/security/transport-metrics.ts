@@ -8,8 +8,9 @@ export interface TransportReadings {
   readonly plainTextCount: number;
   /** By port and reason, with a space between them. */
   readonly refused: ReadonlyMap<string, number>;
-  /** Wall-clock times. Null without TLS. */
-  readonly expiryMs: { readonly node: number; readonly ca: number } | null;
+  /** Wall-clock times, by the label `certificate`. Empty without TLS. */
+  readonly expiryMs: Readonly<Record<string, number>>;
+  readonly lifetimeMs: Readonly<Record<string, number>>;
   /** Null without TLS. */
   readonly reloads: { readonly loaded: number; readonly failed: number } | null;
 }
@@ -34,8 +35,13 @@ export const TRANSPORT_METRICS: readonly Family<TransportReadings>[] = [
   ),
   gauge(
     'holdfast_tls_expiry_time_seconds',
-    'When the certificate of the node or its CA expires, in seconds since 1970.',
-    ({ expiryMs }) => labelled('certificate', Object.entries(expiryMs ?? {}), MS_PER_S),
+    'When the certificate of the node, an intermediate or the CA expires, in seconds since 1970.',
+    ({ expiryMs }) => labelled('certificate', Object.entries(expiryMs), MS_PER_S),
+  ),
+  gauge(
+    'holdfast_tls_lifetime_seconds',
+    'For how long the certificate of the node, an intermediate or the CA was issued.',
+    ({ lifetimeMs }) => labelled('certificate', Object.entries(lifetimeMs), MS_PER_S),
   ),
   counter(
     'holdfast_tls_reloads_total',

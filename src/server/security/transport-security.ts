@@ -13,8 +13,9 @@ import {
   REFUSALS,
   type Refusal,
 } from '../../net/port-policy.js';
-import { CertificateReloader, expiryMsOf } from '../../net/tls/certificate-reloader.js';
-import type { NodeCertificate } from '../../net/tls/node-certificate.js';
+import { CertificateReloader, lifetimeMsOf } from '../../net/tls/certificate-reloader.js';
+import { chainParts, type NodeCertificate } from '../../net/tls/node-certificate.js';
+import { expiryMsOf } from '../../net/tls/pem-text.js';
 import type { Logger } from '../../observe/logger.js';
 import type { AccessPolicy } from '../../replica/access/policy.js';
 import type { Origin } from '../../replica/base/origin.js';
@@ -41,6 +42,8 @@ export interface SecuredNode {
   isMember(nodeId: number): boolean;
   /** Closes the node's own connections that the policy no longer allows. */
   review(): void;
+  /** Called every second, for what depends on the wall clock. */
+  checkExpiries(): void;
 }
 
 export class TransportSecurity implements PortPolicy {
@@ -78,6 +81,11 @@ export class TransportSecurity implements PortPolicy {
 
   get certificate(): NodeCertificate | null {
     return this.reloader?.current ?? null;
+  }
+
+  /** True if any certificate of this node's chain has expired. */
+  get isCertificateExpired(): boolean {
+    return this.certificate !== null && this.certificate.expiryMs <= Date.now();
   }
 
   get isTlsRequired(): boolean {
@@ -150,6 +158,7 @@ export class TransportSecurity implements PortPolicy {
     return {
       tls: certificate === null ? 'off' : mode,
       certificate_expires: certificate && new Date(expiryMsOf(certificate.leaf)).toISOString(),
+      certificate_expired: this.isCertificateExpired,
       plain_text_connections: this.plainTextCount,
       warnings: this.warnings,
     };
@@ -157,11 +166,10 @@ export class TransportSecurity implements PortPolicy {
 
   readings(): TransportReadings {
     const { certificate, reloader, isTlsRequired, plainTextCount, refused } = this;
-    const expiryMs = certificate && {
-      node: expiryMsOf(certificate.leaf),
-      ca: expiryMsOf(certificate.issuer),
-    };
-    return { isTlsRequired, plainTextCount, refused, expiryMs, reloads: reloader?.reloads ?? null };
+    const chain = certificate === null ? [] : chainParts(certificate);
+    const byPart = (msOf: typeof expiryMsOf): Record<string, number> =>
+      Object.fromEntries(chain.map(([part, each]) => [part, msOf(each)]));
+    return { isTlsRequired, plainTextCount, refused, expiryMs: byPart(expiryMsOf), lifetimeMs: byPart(lifetimeMsOf), reloads: reloader?.reloads ?? null };
   }
 
   private get plainTextCount(): number {
@@ -198,6 +206,8 @@ export class TransportSecurity implements PortPolicy {
 
   private check(): void {
     if (this.isRecordStale || this.writeFault !== '') this.review();
+    for (const port of this.ports) port.closeExpired(Date.now());
+    this.node?.checkExpiries();
     void this.reloader?.check().then(() => this.logWarnings());
   }
 

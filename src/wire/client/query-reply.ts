@@ -174,6 +174,8 @@ export interface TransportStatus {
   readonly tls: 'off' | 'optional' | 'required';
   /** ISO 8601; null without certificates. */
   readonly certificate_expires: string | null;
+  /** True if that certificate, or a CA of its chain, has expired. */
+  readonly certificate_expired: boolean;
   readonly plain_text_connections: number;
   /** Sentences for the operator. */
   readonly warnings: readonly string[];

@@ -9,6 +9,7 @@
  *     await cluster.restart(leader);
  */
 
+import type { TlsTexts } from '../../../src/client/connection/tls-source.js';
 import { type ChildProcess, spawn } from 'node:child_process';
 import {
   closeSync,
@@ -136,7 +137,7 @@ export class Cluster {
   /** The cluster's directory: node-1 … and their output. */
   readonly directory: string;
   /** For connect(). The harness asks for statuses with them, so a test may add a token. */
-  credentials: CommandCredentials = {};
+  credentials: Omit<CommandCredentials, 'tls'> & { readonly tls?: TlsTexts } = {};
   private nodes: HarnessNode[] = [];
   private isClosed = false;
 

@@ -64,10 +64,11 @@ export function open(
   url: string,
   pem: Partial<Pem> = {},
   body?: object,
+  token?: string,
 ): Promise<http.IncomingMessage> {
   const { request } = url.startsWith('https') ? https : http;
   const method = body === undefined ? 'GET' : 'POST';
-  const headers = { 'content-type': 'application/json' };
+  const headers = { 'content-type': 'application/json', ...(token && { authorization: `Bearer ${token}` }) };
   return new Promise((resolve, reject) => {
     request(url, { ...pem, method, headers, agent: false }, resolve)
       .on('error', reject)

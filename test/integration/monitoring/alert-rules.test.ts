@@ -20,6 +20,13 @@ const slow = (ofThousand: number): Series[] => [
   ['holdfast_operation_duration_seconds_bucket{le="0.25"}', '0+999', `0+${1_000 - ofThousand}`],
   ['holdfast_operation_duration_seconds_count', '0+1000', '0+1000'],
 ];
+/** A certificate for a year, beside one for a day that has a third of its life left. */
+const expiring = (well: number, ill: number): Series[] => [
+  ...stands('holdfast_tls_expiry_time_seconds{certificate="ca"}', well, ill),
+  ...stands('holdfast_tls_lifetime_seconds{certificate="ca"}', 365 * DAY_S, 365 * DAY_S),
+  ...stands('holdfast_tls_expiry_time_seconds{certificate="node"}', DAY_S / 3, DAY_S / 3),
+  ...stands('holdfast_tls_lifetime_seconds{certificate="node"}', DAY_S, DAY_S),
+];
 
 const CASES: Readonly<Record<string, readonly Series[]>> = {
   HoldfastNoLeader: stands('holdfast_leader', 1, 0),
@@ -64,12 +71,8 @@ const CASES: Readonly<Record<string, readonly Series[]>> = {
   ],
   HoldfastAuditNotesDropped: rises('holdfast_audit_notes_dropped_total'),
   // The clock of promtool starts at 0.
-  HoldfastCertificateExpiresSoon: stands(
-    'holdfast_tls_expiry_time_seconds',
-    15 * DAY_S,
-    13 * DAY_S,
-  ),
-  HoldfastCertificateExpires: stands('holdfast_tls_expiry_time_seconds', 3 * DAY_S, DAY_S),
+  HoldfastCertificateExpiresSoon: expiring(15 * DAY_S, 13 * DAY_S),
+  HoldfastCertificateExpires: expiring(3 * DAY_S, DAY_S),
   HoldfastCertificateReloadFails: rises('holdfast_tls_reloads_total{outcome="failed"}'),
 };
 

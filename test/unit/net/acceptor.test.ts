@@ -1,4 +1,6 @@
 /** What a port does with new connections: their origin, and its bounds under stalled callers. */
+import { X509Certificate } from 'node:crypto';
+import { validFor } from '../../../src/ops/certificates/issue.js';
 import { once } from 'node:events';
 import net from 'node:net';
 import { text as textOf } from 'node:stream/consumers';
@@ -87,15 +89,20 @@ testBothWays('a certificate names a principal or a member, never both', async (t
     nodeId: 0,
   };
   t.strictSame(originOf(await secure()), anonymous);
-  const client = await secure(await ca.client('billing'));
-  t.strictSame(originOf(client), { ...anonymous, certificateName: 'billing' });
+  const pem = await ca.client('billing', validFor(1));
+  const client = await secure(pem);
+  const expiryMs = Date.parse(new X509Certificate(pem.cert).validTo);
+  t.strictSame(originOf(client), { ...anonymous, certificateName: 'billing', expiryMs });
   t.strictSame(originOf(await secure(await ca.node(3))), { ...anonymous, nodeId: 3 });
   const member = await secure(await ca.node(2));
   t.strictSame(originOf(member), { ...anonymous, nodeId: 2, isMember: true });
   policy.isMember = () => false;
   acceptor.review();
   await waitFor('the removed member to be closed', () => member.destroyed);
+  acceptor.closeExpired(expiryMs - 1);
   t.notOk(client.destroyed);
+  acceptor.closeExpired(expiryMs);
+  t.ok(client.destroyed, 'a connection ends with its client certificate');
 });
 
 testBothWays('a full port closes an unproven connection of the busiest address', async (t) => {

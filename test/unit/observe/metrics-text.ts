@@ -74,6 +74,7 @@ async function nodeText(): Promise<string> {
       plainTextCount: 1,
       refused: new Map([['client timeout', 2]]),
       expiryMs: { node: 3_000, ca: 4_000 },
+      lifetimeMs: { node: 1_000, ca: 2_000 },
       reloads: { loaded: 1, failed: 1 },
     },
     scrub,

@@ -31,6 +31,7 @@ export const STATUS = object({
   zone_majority: nullable(TEXT),
   tls: { enum: ['off', 'optional', 'required'] },
   certificate_expires: nullable(TEXT),
+  certificate_expired: FLAG,
   plain_text_connections: COUNT,
   warnings: { type: 'array', items: TEXT },
   counters: { type: 'object', additionalProperties: { type: 'integer' } },

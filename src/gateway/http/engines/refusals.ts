@@ -1,4 +1,6 @@
 /** The HTTP answers to callers that are refused before any route: plain text, and connections. */
+import { CERTIFICATE_REFUSED } from '../../../replica/base/origin.js';
+import { tokenOf } from '../request-head.js';
 import { STATUS_CODES } from 'node:http';
 import type { ToldRefusal } from '../../../net/acceptor.js';
 import type { PortPolicy } from '../../../net/port-policy.js';
@@ -9,13 +11,15 @@ import { isEventSource, isTemporary, retryStream } from '../event-source.js';
 import type { Headers, HttpCall } from '../http-call.js';
 import type { HttpEngine } from './engine.js';
 
-const ERRORS: Readonly<Record<ToldRefusal, readonly [number, string]>> = {
+type HttpRefusal = ToldRefusal | 'certificate';
+
+const ERRORS: Readonly<Record<HttpRefusal, readonly [number, string]>> = {
   full: [ErrorCode.Overloaded, 'this node has too many connections'],
   address_limit: [ErrorCode.Overloaded, 'this address has too many connections to the node'],
   plain_text: [ErrorCode.Forbidden, 'this node accepts only TLS: use https:// or wss://'],
   certificate: [
     ErrorCode.Unauthenticated,
-    'the client certificate was not accepted; the log of the node says why',
+    CERTIFICATE_REFUSED,
   ],
 };
 const CLOSE = ['connection', 'close'] as const;
@@ -29,7 +33,7 @@ interface Answer {
   readonly body: string;
 }
 
-function answerOf(refusal: ToldRefusal, wantsEvents = false): Answer {
+function answerOf(refusal: HttpRefusal, wantsEvents = false): Answer {
   const [code, message] = ERRORS[refusal];
   const { status } = errorRow(code);
   const error = errorBody(code, message, {});
@@ -48,7 +52,8 @@ export function refusalResponse(refusal: ToldRefusal, head = ''): string {
 }
 
 /**
- * `engine` under `policy`. While TLS is required, only the probes answer in plain text.
+ * `engine` under `policy`. While TLS is required, only the probes answer in plain text. A caller
+ * whose certificate was not accepted needs a token.
  *
  * @param prefix the value of --http-prefix
  */
@@ -61,9 +66,12 @@ export function withPolicy(
   const probes = new Set(PROBES.flatMap((path) => [path, prefix + path]));
   const isRefused = (call: HttpCall): boolean => {
     const { peer, path } = call.head;
-    if (!policy.isTlsRequired || peer.isTls || probes.has(path)) return false;
-    policy.onRefused('http', 'plain_text', peer.address);
-    const { status, headers, body } = answerOf('plain_text');
+    const isPlain = policy.isTlsRequired && !peer.isTls && !probes.has(path);
+    const lacksToken = peer.certificateFault !== undefined && tokenOf(call.head) === null;
+    if (!isPlain && !lacksToken) return false;
+    const refusal = isPlain ? 'plain_text' : 'certificate';
+    policy.onRefused('http', refusal, peer.address, peer.certificateFault);
+    const { status, headers, body } = answerOf(refusal);
     call.answer(status, [...headers, CLOSE], body);
     return true;
   };

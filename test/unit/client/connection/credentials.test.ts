@@ -1,4 +1,6 @@
 /** How the client sends its token and checks nodes, against servers that only answer Hello. */
+import { dialWith } from '../../../../src/client/connection/tcp.js';
+import { splitAddress } from '../../../../src/wire/client/transport.js';
 import { once } from 'node:events';
 import net from 'node:net';
 import tls from 'node:tls';
@@ -98,6 +100,34 @@ t.test('bad options are refused without quoting them', async (t) => {
   for (const [options, message] of cases) {
     await t.rejects(connect({ endpoints, ...options }), { code: 'BAD_REQUEST', message });
   }
+});
+
+t.test('tls.ca may be a list, or joined without a line end, or come from a function', async (t) => {
+  const [other, ca] = [await TestCa.create(), await TestCa.create()];
+  const { address: endpoints } = await refuser(t, await ca.node(1));
+  const both = [other.pair.cert.trim(), Buffer.from(ca.pair.cert)];
+  for (const tls of [{ ca: both }, { ca: both.join('') }, () => ({ ca: both })]) {
+    await t.rejects(connect({ endpoints, tls }), { code: 'UNAUTHENTICATED' });
+  }
+  const damaged = { ca: ca.pair.cert.slice(0, 200) };
+  await t.rejects(connect({ endpoints, tls: damaged }), /only damaged ones/);
+});
+
+t.test('a function tls that fails opens no connection, and its error is not quoted', async (t) => {
+  const { hellos, address } = await refuser(t);
+  const cases = [
+    [() => Promise.reject(new Error(TOKEN)), /^the function tls threw an error$/],
+    [() => undefined as never, /must return an object/],
+    [() => ({ ca: 'ca.crt' }), /not its path/],
+  ] as const;
+  for (const [tls, message] of cases) {
+    const error = await new Promise<Error | undefined>((onClose) => {
+      const events = { onOpen: String, onBytes: String, onDrain: String, onClose };
+      dialWith({ tls })(splitAddress(address), events);
+    });
+    t.match(error?.message, message);
+  }
+  t.strictSame(hellos, []);
 });
 
 t.test('a token file may come from any editor, and a wrong path is not shown', async (t) => {

@@ -1,0 +1,9 @@
+/**
+ * Preloaded into a node, so that a test can let certificates expire without waiting. It adds the
+ * milliseconds in the file of TEST_CLOCK_FILE to Date.now(). OpenSSL keeps the true time.
+ */
+import { readFileSync } from 'node:fs';
+
+const file = process.env['TEST_CLOCK_FILE'] ?? '';
+const trueNow = Date.now;
+Date.now = (): number => trueNow() + Number(readFileSync(file, 'utf8'));
