@@ -1,7 +1,7 @@
 /** `holdfast certs`: creates a CA, and the certificates of nodes and clients. */
 import { isIP } from 'node:net';
 import { NODE_ID_MAX } from '../../limits.js';
-import { issueInto, LEAF_DAYS } from '../../ops/certificates/certificate-directory.js';
+import { certifiedHosts, issueInto, LEAF_DAYS } from '../../ops/certificates/certificate-directory.js';
 import type { Subject } from '../../ops/certificates/issue.js';
 import type { CommandInput, CommandSpec, OptionSpec } from '../../ops/terminal/command.js';
 import { ExitCode } from '../../ops/terminal/exit-codes.js';
@@ -24,7 +24,7 @@ function parseHost(option: string, text: string): string {
   throw new OptionError(option, `give a host name or IP address without a port, not '${text}'`);
 }
 
-function nodeOf(options: readonly [string, string], id: string, hosts: readonly string[]): Subject {
+function nodeOf(options: readonly [string, string], id: string, hosts: readonly string[]): Extract<Subject, { nodeId: number }> {
   const [idOption, hostOption] = options;
   const nodeId = parseWhole(idOption, id, 1, NODE_ID_MAX);
   if (hosts.length === 0) throw new OptionError(hostOption, 'name the hosts that clients dial');
@@ -68,6 +68,22 @@ async function create(
   return ExitCode.Ok;
 }
 
+async function createNode(input: CommandInput): Promise<number> {
+  const [id = ''] = input.args;
+  const directory = input.text('dir') ?? DIRECTORY_DEFAULT;
+  const present = certifiedHosts(directory, parseWhole('ID', id, 1, NODE_ID_MAX));
+  const given = input.list('host');
+  const node = nodeOf(['ID', '--host'], id, given.length > 0 ? given : present);
+  const status = await create(input, [node], false);
+  const kept = certifiedHosts(directory, node.nodeId).map((host) => host.toLowerCase());
+  const dropped = present.filter((host) => !kept.includes(host.toLowerCase()));
+  if (dropped.length > 0) {
+    const advice = 'If callers still dial that, run this again with a --host for it too';
+    input.output.note(`warning: the certificate no longer names ${dropped.join(', ')}. ${advice}`);
+  }
+  return status;
+}
+
 const COMMON: readonly OptionSpec[] = [
   optional('dir', DIR, 'the directory of the CA and of the new files', DIRECTORY_DEFAULT),
   optional(
@@ -107,6 +123,7 @@ export const certsCommands: readonly CommandSpec[] = [
   {
     path: ['certs', 'node'],
     summary: 'create or renew the certificate of a node',
+    details: 'Without --host, a renewal keeps the hosts of the present certificate.',
     arguments: [{ name: 'ID', summary: 'the node’s id', isRequired: true }],
     options: [
       repeated(
@@ -117,11 +134,11 @@ export const certsCommands: readonly CommandSpec[] = [
       FORCE,
       ...COMMON,
     ],
-    examples: [{ args: 'certs node 4 --host db-4 --host 10.0.0.4', description: 'a new member' }],
-    run: async (input) => {
-      const node = nodeOf(['ID', '--host'], input.args[0] ?? '', input.list('host'));
-      return create(input, [node], false);
-    },
+    examples: [
+      { args: 'certs node 4 --host db-4 --host 10.0.0.4', description: 'a new member' },
+      { args: 'certs node 4 --force', description: 'renew it for the same hosts' },
+    ],
+    run: createNode,
   },
   {
     path: ['certs', 'client'],

@@ -2,6 +2,7 @@
  * A directory of certificates: `ca`, `node-ID` and `client-NAME`, each as a .crt and a .key file.
  * Only the owner can read a key, and a CA is never replaced. The X.509 library is loaded on use.
  */
+import { decodeTextFile, normalizePem } from '../../net/tls/pem-text.js';
 import fs from 'node:fs';
 import path from 'node:path';
 import {
@@ -47,9 +48,21 @@ export function tlsArguments(directory: string, nodeId: number): string[] {
 
 function readFile(label: string): PemFile {
   try {
-    return { label, text: fs.readFileSync(label, 'utf8') };
+    return { label, text: normalizePem(decodeTextFile(fs.readFileSync(label))) };
   } catch (error) {
     throw unreadable(label, error);
+  }
+}
+
+/** The host names and addresses in a node's present certificate; none if it cannot be read. */
+export function certifiedHosts(directory: string, nodeId: number): string[] {
+  try {
+    const [leaf] = certificatesIn(readFile(filesOf(directory, { nodeId, hosts: [] }).cert));
+    const names = leaf.subjectAltName?.split(', ') ?? [];
+    return names.flatMap((name) => /^(?:DNS|IP Address):([\w.:*-]+)$/.exec(name)?.[1] ?? []);
+  } catch (error) {
+    if (error instanceof BadCertificate) return [];
+    throw error;
   }
 }
 

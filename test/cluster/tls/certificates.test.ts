@@ -34,7 +34,13 @@ t.test('certs creates a cluster’s files, and replaces none unless told to', as
   matchExactly(t, await certs('init'), { status: 64, err: /never replaced/ });
   matchExactly(t, await certs('node', '1', '--host', 'db-1'), { status: 64, err: /--force/ });
   t.equal(read('node-1.key'), before);
-  matchExactly(t, await certs('node', '1', '--host', 'db-1', '--force'), { status: 0 });
+  matchExactly(t, await certs('node', '1', '--force'), { status: 0, err: /^$/ });
+  t.equal(new X509Certificate(read('node-1.crt')).subjectAltName, node.subjectAltName);
+  matchExactly(t, await certs('node', '3'), { status: 64, err: /name the hosts/ });
+  matchExactly(t, await certs('node', '1', '--host', 'db-1', '--force'), {
+    status: 0,
+    err: /no longer names 10\.0\.0\.1, /,
+  });
   t.not(read('node-1.key'), before);
   for (const key of ['ca.key', 'node-1.key', 'node-2.key']) {
     t.equal(statSync(path.join(directory, key)).mode & 0o777, 0o600, key);
