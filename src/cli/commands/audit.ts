@@ -43,6 +43,7 @@ const TO: OptionSpec = optional(
   anyText('SINK'),
   'a file for JSON lines, or an http or https URL that accepts POST',
 );
+const HEADERS: OptionSpec = optional('header-file', FILE, 'lines of "Name: value" for an HTTP sink, such as Authorization; read for each request');
 
 /** The revision to start at; null means the next new event. */
 async function startOf(pages: AuditPages, from: string | undefined): Promise<number | null> {
@@ -171,7 +172,7 @@ async function openDelivery(
   ]);
   const attempts = input.text('attempts') ?? ATTEMPTS_DEFAULT;
   return new Opened({
-    sink: sinkOf(requiredOption(input, 'to')),
+    sink: sinkOf(requiredOption(input, 'to'), false, input.text('header-file')),
     deadLetters: input.text('dead-letters') ?? `${file}.dead`,
     attemptsMax: parseWhole('--attempts', attempts, 1, ATTEMPTS_MAX),
     signal,
@@ -221,8 +222,8 @@ async function retry(input: CommandInput): Promise<number> {
     import('../../ops/audit-export/sinks.js'),
   ]);
   const file = requiredOption(input, 'dead-letters');
-  const to = requiredOption(input, 'to');
-  const result = await retryLetters(file, sinkOf(to, true), stopSignal());
+  const sink = sinkOf(requiredOption(input, 'to'), true, input.text('header-file'));
+  const result = await retryLetters(file, sink, stopSignal());
   input.output.result(result, [`delivered ${result.delivered}, left ${result.left}`]);
   return result.left === 0 ? ExitCode.Ok : ExitCode.Refused;
 }
@@ -261,10 +262,13 @@ const sendCommand: CommandSpec = {
     'The checkpoint is written after the sink has the events, so a crash may repeat events ' +
     'but loses none. A file sink gets no duplicates. The command waits for an unreachable ' +
     'sink or cluster. An event that the sink refuses --attempts times goes to the ' +
-    'dead-letter file, from which `audit retry` sends it again.',
+    'dead-letter file, from which `audit retry` sends it again. A user and password in the URL ' +
+    'are sent as Basic authentication. Other users of the machine can see a URL, so prefer ' +
+    '--header-file.',
   arguments: [],
   options: [
     TO,
+    HEADERS,
     optional('checkpoint', FILE, 'the file that records the delivery’s progress'),
     PREFIX,
     { ...FROM, summary: `without a checkpoint: ${FROM.summary}`, defaultText: 'oldest' },
@@ -301,7 +305,7 @@ const retryCommand: CommandSpec = {
   path: ['audit', 'retry'],
   summary: 'send the events of a dead-letter file to a sink again',
   arguments: [],
-  options: [TO, optional('dead-letters', FILE, 'the dead-letter file')],
+  options: [TO, HEADERS, optional('dead-letters', FILE, 'the dead-letter file')],
   examples: [
     {
       args: 'audit retry --to https://siem.example/in --dead-letters siem.dead',

@@ -2,6 +2,8 @@
  * Sinks for audit events: a file of JSON lines, or an HTTP URL. An event is delivered once it is on
  * disk or the response status is 2xx. A full disk counts as an unreachable sink.
  */
+import { OptionError } from '../terminal/option-error.js';
+import { headerSource, type SinkHeaders, splitCredentials } from './sink-credentials.js';
 import type { Json } from '../../views/event-json.js';
 import { appendLines, cutTornLine } from './checkpoint.js';
 
@@ -62,7 +64,7 @@ function revisionIn(line: string): number {
 
 /** POST of `{"events":[…]}`; a single event has its id as Idempotency-Key. */
 export class HttpSink implements Sink {
-  constructor(private readonly url: string) {}
+  constructor(private readonly url: string, private readonly moreHeaders: () => SinkHeaders = () => ({})) {}
 
   async deliver(events: readonly Json[], signal: AbortSignal): Promise<Delivered> {
     const headers: Record<string, string> = { 'content-type': 'application/json' };
@@ -77,7 +79,7 @@ export class HttpSink implements Sink {
     try {
       const answer = await fetch(this.url, {
         method: 'POST',
-        headers,
+        headers: { ...headers, ...this.moreHeaders() },
         body: JSON.stringify({ events }),
         redirect: 'error',
         signal: request.signal,
@@ -102,6 +104,12 @@ function reasonOf(error: unknown): string {
 }
 
 /** An HTTP sink for an http or https URL, and a file sink for anything else. */
-export function sinkOf(target: string, isRetry = false): Sink {
-  return /^https?:\/\//.test(target) ? new HttpSink(target) : new FileSink(target, isRetry);
+export function sinkOf(target: string, isRetry = false, headerFile?: string): Sink {
+  if (!/^\s*https?:\/\//i.test(target)) {
+    if (headerFile === undefined) return new FileSink(target, isRetry);
+    throw new OptionError('--header-file', 'needs an http or https URL as --to');
+  }
+  const { url, headers } = splitCredentials(target);
+  const fromFile = headerFile === undefined ? undefined : headerSource(headerFile);
+  return new HttpSink(url, () => ({ ...headers, ...fromFile?.() }));
 }
