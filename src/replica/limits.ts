@@ -155,3 +155,6 @@ assertLimit(
 assertLimit(BATCH_BUSY_GAP_US_MAX < PULSE_MS * 1_000, 'a batch that waits delays no pulse');
 assertLimit(PULSE_MS < CLOCK_STEP_MS_MAX, 'a pulse never runs into the clock cap');
 assertLimit(BATCHES_IN_FLIGHT_MAX < LOG_APPENDS_PAUSE, 'the log queue holds every batch in flight');
+
+/** Connections to a node that each principal with `settings` or `auth` may have beyond a quota. */
+export const OPERATOR_CONNECTIONS_RESERVE = 8;

@@ -188,8 +188,8 @@ export class Auth {
   }
 
   /**
-   * Gives a principal one more token, up to 16. Each call draws a new one, so repeating a
-   * `requestId` rejects REQUEST_MISMATCH. After UNKNOWN_OUTCOME a token that nobody knows may be
+   * Gives a principal one more token, up to 16 valid ones. Each call draws a new one, so repeating
+   * a `requestId` rejects REQUEST_MISMATCH. After UNKNOWN_OUTCOME a token that nobody knows may be
    * listed.
    */
   createToken(principal: string, terms: TokenTerms, options: AdminOptions): Promise<CreatedToken> {

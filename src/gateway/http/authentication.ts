@@ -115,6 +115,8 @@ export class Authentication {
     const { access } = this.replica;
     const { peer, method } = call.head;
     if (!call.mayWait || !access.mayBeBehind) {
+      // A failed login counts against its address.
+      if (identity === NOBODY && !this.isWithinRate(call, false)) return;
       const attempt = { name: '', ...need, identity, address: peer.address };
       const { code, message } = access.deny(attempt, credential, peer);
       answerError(call, this.nodeInfo(), code, message);

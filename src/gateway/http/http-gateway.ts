@@ -5,6 +5,7 @@
  * The route's kind selects operation-routes.ts, stream-routes.ts or node-routes.ts. Every path is
  * served both with and without the configured prefix.
  */
+import { isOperating } from '../../replica/quotas/operator-reserve.js';
 import { tokenOf } from './request-head.js';
 import { isUtf8 } from 'node:buffer';
 import type { ConnectionHandlers } from '../../net/client-socket.js';
@@ -196,7 +197,8 @@ export class HttpGateway {
     const { kind, verb, id: subject, command } = route;
     const isOwn = kind === 'own' && verb !== null;
     if (isOwn && !this.authentication.authorize(call, caller, { verb, subject })) return false;
-    return this.authentication.isWithinRate(call, isOwn || command?.priority === 'high');
+    const isHigh = command && (command.priority === 'high' || isOperating(command, caller.identity));
+    return this.authentication.isWithinRate(call, isOwn || isHigh === true);
   }
 
   /** Returns false after it has refused the call. */

@@ -31,8 +31,11 @@ export class InFlight {
     return this.totals[tally] as number;
   }
 
-  /** Counts an operation of the entry at `index`. Bit t of `tallies` stands for Tally t. */
-  add(index: number, tallies: number): void {
+  /**
+   * Counts an operation of the entry at `index`. Bit t of `tallies` stands for Tally t. An acquire
+   * and its wait count once for each of its `names`.
+   */
+  add(index: number, tallies: number, names = 1): void {
     const { entries, totals } = this;
     let last = entries.length === 0 ? undefined : entries[entries.length - 1];
     if (last === undefined || last.index !== index) {
@@ -42,8 +45,9 @@ export class InFlight {
     const { counts } = last;
     for (let left = tallies; left !== 0; left &= left - 1) {
       const tally = 31 - Math.clz32(left & -left);
-      counts[tally] = (counts[tally] as number) + 1;
-      totals[tally] = (totals[tally] as number) + 1;
+      const count = tally === Tally.Acquires || tally === Tally.Waits ? names : 1;
+      counts[tally] = (counts[tally] as number) + count;
+      totals[tally] = (totals[tally] as number) + count;
     }
   }
 

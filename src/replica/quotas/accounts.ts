@@ -2,6 +2,7 @@
  * What each principal, tenant and source address uses of this node, and which quota applies to it.
  * Without authentication and without quotas there are no accounts.
  */
+import { ConnectionReserve } from './operator-reserve.js';
 import type { AccessTable } from '../../core/locks/access/access-table.js';
 import { byteText, type QuotaRecord, type QuotaScope } from '../../core/locks/access/records.js';
 import { Account, NO_QUOTA } from '../connections/account.js';
@@ -21,6 +22,9 @@ export class Accounts {
   /** By session slot: the entry of a request that was admitted because it frees a result. */
   readonly freeing = new Map<number, number>();
   readonly buckets = new RateBuckets();
+  readonly reserve = new ConnectionReserve();
+  /** The commands that add a token. */
+  readonly newTokens = new InFlight();
   /** Sockets with an account, which excludes the gateway's connections within this process. */
   sockets = 0;
   private readonly byKey = new Map<string, Account>();
@@ -91,6 +95,7 @@ export class Accounts {
   onTick(index: number, nowUs: number): void {
     this.buckets.onTick(nowUs);
     this.inFlight.settle(index);
+    this.newTokens.settle(index);
     for (const [name, inFlight] of this.acquires) {
       inFlight.settle(index);
       if (inFlight.isEmpty) this.acquires.delete(name);

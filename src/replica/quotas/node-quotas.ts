@@ -89,6 +89,21 @@ export function addressRetryMs(state: QuotaContext, address: string, isHigh: boo
   return waitMs;
 }
 
+/** Counts a failed login against its address. Replies and returns true if that is over its rate. */
+export function refuseFailedLogin(
+  state: QuotaContext,
+  connection: Connection,
+  correlation: number,
+): boolean {
+  const { address, isMember } = connection.origin;
+  const { rate } = state.accounts.quotaOf('address', address);
+  if (rate === undefined || isMember || address === '') return false;
+  const key = `address:${address}`;
+  const waitMs = takeToken(state, key, rate);
+  if (waitMs > 0) replyLimit(state, connection, correlation, 'rate', key, waitMs);
+  return waitMs > 0;
+}
+
 /** Replies and returns true if the connection, which is counted already, is one too many. */
 export function refuseConnection(
   state: QuotaContext,
@@ -101,8 +116,9 @@ export function refuseConnection(
     if (quota.connections !== undefined) return sockets > quota.connections;
     return hasShare && isBeyondShare(sockets - 1, others, CONNECTIONS_MAX);
   });
-  if (full !== undefined) replyLimit(state, connection, correlation, 'connections', full.key);
-  return full !== undefined;
+  if (full === undefined || state.accounts.reserve.tryAdmit(connection, full)) return false;
+  replyLimit(state, connection, correlation, 'connections', full.key);
+  return true;
 }
 
 /** The key of an account that may not have another watch; null if there is none. */

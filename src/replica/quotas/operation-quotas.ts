@@ -12,6 +12,7 @@
  * A retry of a decided acquire is admitted even at the quota, because it adds nothing (isExempt).
  */
 
+import { isOperating } from './operator-reserve.js';
 import { byteText } from '../../core/locks/access/records.js';
 import type { Command } from '../../core/locks/command.js';
 import { freeResultsBound, reservesOf, withReserves } from '../../core/locks/dedup/reserve.js';
@@ -39,6 +40,7 @@ const SESSIONS = 1 << Tally.Sessions;
 const FREE_RESULTS = 1 << Tally.FreeResults;
 const SESSION_RESULTS = 1 << Tally.SessionResults;
 const RETRY_IN_FLIGHT_MS = 50;
+const NO_ACCOUNTS: readonly Account[] = [];
 const NO_WAITERS: readonly number[] = [];
 
 /** The limit that an operation would exceed, and whose it is: an account's key, or ''. */
@@ -61,7 +63,8 @@ export function tryCharge(
   const countsWaits = command.kind === CommandKind.Acquire && boundsWaits(state, connection);
   const waiters = countsWaits ? waitersAhead(state, command) : NO_WAITERS;
   if (countsWaits && command.waitMs > 0 && Math.max(...waiters) >= 0) tallies |= WAITS;
-  const excess = findExcess(state, connection, tallies, waiters);
+  const bounding = row.isAdmin && isOperating(row, connection.identity) ? NO_ACCOUNTS : accounts;
+  const excess = findExcess(state, bounding, tallies, waiters);
   if (excess !== null && !isExempt(state, excess)) {
     replyLimit(state, connection, correlation, excess.field, excess.key, excess.retryAfterMs);
     return false;
@@ -76,7 +79,7 @@ export function tryCharge(
   const index = raft.lastIndex + 1;
   state.accounts.inFlight.add(index, tallies & (FREE_RESULTS | SESSION_RESULTS));
   for (let at = 0; at < accounts.length; at += 1) {
-    (accounts[at] as Account).inFlight.add(index, tallies);
+    (accounts[at] as Account).inFlight.add(index, tallies, command.nameCount);
   }
   for (let at = 0; at < waiters.length; at += 1) {
     const name = nameOf(command, at);
@@ -139,7 +142,7 @@ function waitersAhead(state: QuotaContext, command: Command): number[] {
 
 function findExcess(
   state: QuotaContext,
-  { accounts }: Connection,
+  accounts: readonly Account[],
   tallies: number,
   waiters: readonly number[],
 ): Excess | null {

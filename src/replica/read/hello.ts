@@ -6,10 +6,10 @@ import { FRAME_VERSION } from '../../wire/client/frame.js';
 import { encodeHello } from '../../wire/client/query-reply.js';
 import { decodeText } from '../../wire/msgpack/utf8.js';
 import { bind, completeCount, disconnect } from '../access/review.js';
-import type { PendingRead } from '../connections/connection.js';
+import type { Connection, PendingRead } from '../connections/connection.js';
 import { type Credential, NOBODY } from '../connections/identity.js';
 import { finishReply, replyRefusal } from '../connections/replies.js';
-import { refuseConnection } from '../quotas/node-quotas.js';
+import { refuseConnection, refuseFailedLogin } from '../quotas/node-quotas.js';
 import { tryConfirm } from './confirm.js';
 import type { ReadContext } from './context.js';
 import { memberRows } from './status.js';
@@ -27,6 +27,14 @@ function credentialOf({ access }: ReadContext, { connection, query }: PendingRea
   };
 }
 
+/** Closes a connection whose hello has been refused. */
+function dismiss(state: ReadContext, connection: Connection): void {
+  state.watches.removeAll(connection);
+  bind(state, connection, NOBODY);
+  connection.hasHandshake = false;
+  connection.transport.close();
+}
+
 export function handleHello(state: ReadContext, read: PendingRead): void {
   const { options, raft, access } = state;
   const { connection, correlation, query } = read;
@@ -40,25 +48,25 @@ export function handleHello(state: ReadContext, read: PendingRead): void {
   if (connection.origin.certificateFault !== undefined && credential.tokenHash === null) {
     access.port.onBadCertificate?.(connection.origin);
     replyRefusal(state, connection, correlation, ErrorCode.Unauthenticated, CERTIFICATE_REFUSED);
-    connection.transport.close();
+    dismiss(state, connection);
     return;
   }
   const identity = access.identities.identify(credential, access.port.unixMs());
   if (identity === NOBODY && tryConfirm(state, read)) return;
   connection.credential = credential;
   if (identity === NOBODY) {
-    disconnect(state, connection, correlation);
+    if (refuseFailedLogin(state, connection, correlation)) dismiss(state, connection);
+    else disconnect(state, connection, correlation);
     return;
   }
   state.watches.removeAll(connection);
   bind(state, connection, identity);
   completeCount(state, connection, 'connections');
-  connection.hasHandshake = !refuseConnection(state, connection, correlation);
-  if (!connection.hasHandshake) {
-    bind(state, connection, NOBODY);
-    connection.transport.close();
+  if (refuseConnection(state, connection, correlation)) {
+    dismiss(state, connection);
     return;
   }
+  connection.hasHandshake = true;
   connection.clientName = query.clientName;
   encodeHello(connection.beginItem(), correlation, {
     version: FRAME_VERSION,

@@ -2,6 +2,7 @@
  * Handles requests that bypass the log: answers handshakes and status at once, and passes on reads
  * that need a read point.
  */
+import { isOperating } from '../quotas/operator-reserve.js';
 import { assert } from '../../collections/assert.js';
 import type { QueryCommands } from '../../schema/commands.js';
 import { CommandKind, commandRow } from '../../schema/commands.js';
@@ -46,7 +47,7 @@ export function admitQuery(
     return;
   }
   const row = commandRow(query.command) as CommandRow;
-  const isHigh = row.verb === 'self' || row.verb === 'members' || row.verb === 'auth';
+  const isHigh = row.verb === 'self' || row.verb === 'members' || isOperating(row, connection.identity);
   const nowUs = state.options.clock.nowUs();
   if (refuseOverRate(state, connection, correlation, isHigh, nowUs)) return;
   runQuery(state, { connection, correlation, query, deadlineUs });

@@ -3,6 +3,7 @@
  * in place and copied once; that copy is both the log value and the replication payload.
  */
 
+import { makeRoomForToken } from './expired-tokens.js';
 import { US_PER_MS } from '../../collections/units.js';
 import { type Command, OPERATION_VERSION } from '../../core/locks/command.js';
 import { fieldAbove } from '../../core/locks/feature-levels.js';
@@ -124,6 +125,7 @@ function admitOperation(
     return;
   }
   if (!tryCharge(state, connection, correlation, row)) return;
+  if (command.kind === CommandKind.TokenAdd) makeRoomForToken(state);
   writer.addOperation(
     connection.principal,
     OPERATION_VERSION,

@@ -47,6 +47,25 @@ t.test('a quota of leases holds within one burst, over all principals of the ten
   t.equal(outcomeOf(a2.call(node.acquire('again'))), 'OK', 'a release makes room');
 });
 
+t.test('each name of a set counts while the set is in flight', async (t) => {
+  const sets = (node: LoneLeader, fields: object) =>
+    times(10, (at) => node.acquire(`${at}`, { moreNames: [`${at}/a`, `${at}/b`], ...fields }));
+  const leases = tenants({ leasesMax: 10 });
+  t.strictSame(tally(leases.a1.burst(sets(leases.node, {}))), { OK: 3, 'LIMIT leases': 7 });
+  const { node, a1, b } = tenants({ waitsMax: 10 });
+  b.burst(sets(node, {}));
+  t.strictSame(tally(a1.burst(sets(node, { waitMs: 60_000 }))), { QUEUED: 3, 'LIMIT waits': 7 });
+});
+
+t.test('failed logins count against the rate of their address', async (t) => {
+  const node = new LoneLeader().enable();
+  node.change(Commands.QuotaSet, { scope: 'address', subject: '*', rateMax: 3 });
+  const logins = (address: string) => times(5, () => node.connect('wrong', { address }).hello);
+  for (const address of ['10.0.0.1', '10.0.0.2']) {
+    t.strictSame(tally(logins(address)), { UNAUTHENTICATED: 3, 'LIMIT rate': 2 });
+  }
+});
+
 t.test('a retry of a granted request is answered although the quota is full', async (t) => {
   const { node, a1 } = tenants({ leasesMax: 1 });
   const acquire = node.acquire('a');

@@ -1,0 +1,42 @@
+/**
+ * Keeps quotas from locking out those who can change them. An operator is a caller with the verb
+ * `settings`, or with `auth`, by which it can gain that verb.
+ */
+import { CommandKind } from '../../schema/commands.js';
+import type { CommandRow } from '../../schema/define.js';
+import type { Account } from '../connections/account.js';
+import type { Connection } from '../connections/connection.js';
+import type { Identity } from '../connections/identity.js';
+import { OPERATOR_CONNECTIONS_RESERVE } from '../limits.js';
+
+const OWN_MACHINE = ['127.0.0.1', '::1'];
+
+function isOperator({ rights }: Identity): boolean {
+  return rights.has('settings') || rights.has('auth');
+}
+
+/** True for the commands and queries with which an operator finds and undoes a quota. */
+export function isOperating({ verb, number }: CommandRow, identity: Identity): boolean {
+  const isNeeded = number === CommandKind.Status || number === CommandKind.SettingsGet;
+  return (isNeeded || verb === 'settings' || verb === 'auth') && isOperator(identity);
+}
+
+/** The connections that were admitted beyond a quota. */
+export class ConnectionReserve {
+  private readonly admitted = new Set<Connection>();
+
+  /**
+   * Without authentication every caller is an operator. The reserve then applies only to a quota
+   * that admits nobody, and only to callers on the node's own machine.
+   */
+  tryAdmit(connection: Connection, full: Account): boolean {
+    const { identity, origin } = connection;
+    const isLastResort = full.quota.connections === 0 && OWN_MACHINE.includes(origin.address);
+    if (!(identity.kind === 'open' ? isLastResort : isOperator(identity))) return false;
+    const { admitted } = this;
+    for (const each of admitted) if (each.closed || !isOperator(each.identity)) admitted.delete(each);
+    const own = [...admitted].filter(({ principal }) => principal === connection.principal);
+    if (own.length < OPERATOR_CONNECTIONS_RESERVE) admitted.add(connection);
+    return admitted.has(connection);
+  }
+}

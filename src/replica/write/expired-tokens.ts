@@ -1,0 +1,35 @@
+/**
+ * Makes room for a principal's new token by revoking its expired ones. The lock machine has no wall
+ * clock, so the leader logs the revocations, in the same entry and ahead of the new token.
+ */
+import { subjectOf } from '../../core/locks/access/change.js';
+import { TOKEN_ID_DIGITS, TOKENS_PER_PRINCIPAL_MAX } from '../../core/locks/access/records.js';
+import { OPERATION_VERSION, PRINCIPAL_CLUSTER } from '../../core/locks/command.js';
+import { Commands } from '../../schema/commands.js';
+import { operationOf } from '../../wire/client/encode.js';
+import { OutBuffer } from '../../wire/msgpack/out-buffer.js';
+import { writeValue } from '../../wire/msgpack/writer.js';
+import { Tally } from '../connections/in-flight.js';
+import { settledIndex } from '../quotas/context.js';
+import type { ReadContext } from '../read/context.js';
+
+/** Call it when `state.command`, which adds a token, has been admitted. */
+export function makeRoomForToken(state: ReadContext): void {
+  const { newTokens } = state.accounts;
+  newTokens.settle(settledIndex(state));
+  newTokens.add(state.raft.lastIndex + 1, 1 << Tally.Operations);
+  const tokens = state.machine.access.get('principal', subjectOf(state.command))?.tokens ?? [];
+  if (tokens.length + newTokens.count(Tally.Operations) <= TOKENS_PER_PRINCIPAL_MAX) return;
+  const unixMs = state.access.port.unixMs();
+  for (const { hash, expiresAt } of tokens) {
+    if (expiresAt === 0 || expiresAt > unixMs) continue;
+    const subject = hash.slice(0, TOKEN_ID_DIGITS);
+    const fields = { subject, actor: 'cluster', reason: 'the token has expired' };
+    // With this request id, a second revocation in flight is a retry and not a refusal.
+    const request = `expired-${subject}-${expiresAt}`;
+    const out = new OutBuffer();
+    writeValue(out, operationOf(Commands.TokenRevoke, fields, { request }));
+    state.writer.addOperation(PRINCIPAL_CLUSTER, OPERATION_VERSION, out.bytes, 0, out.length);
+    state.open.add(null, 0, Number.POSITIVE_INFINITY);
+  }
+}
