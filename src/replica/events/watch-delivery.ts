@@ -3,6 +3,8 @@
  * behind. A watch gets its snapshot first and then every event exactly once. Its unread bytes
  * exceed WATCH_OUT_BYTES_MAX by at most one message.
  */
+import { ErrorCode } from '../../schema/errors.js';
+import { EventKind } from '../../schema/events.js';
 import { US_PER_MS } from '../../collections/units.js';
 import { LIST_ROWS_MAX, WATCH_PROGRESS_MS } from '../../limits.js';
 import {
@@ -67,12 +69,33 @@ function sendLive(state: WatchContext): void {
       untilUs = Math.min(untilUs, nowUs + READ_US_MAX);
     }
     const name = events.nameOf(revision);
-    watches.forEachTopic(name, (topic) => addRow(state, topic, revision, name));
+    const deliver = isForAuditors(state, revision) ? sendToAuditors : addRow;
+    watches.forEachTopic(name, (topic) => deliver(state, topic, revision, name));
     watches.seen = revision + 1;
   }
   for (const topic of watches.touched) sendRows(state, topic);
   watches.touched.length = 0;
   if (watches.seen < events.next) turn.soon();
+}
+
+/** True for a denied attempt or a privileged read, whose name a caller may choose freely. */
+function isForAuditors({ events }: WatchContext, revision: number): boolean {
+  const kind = events.kindOf(revision);
+  if (kind !== EventKind.Refused) return kind === EventKind.Read;
+  const cause = events.causeOf(revision);
+  return cause === ErrorCode.Forbidden || cause === ErrorCode.Unauthenticated;
+}
+
+function mayAudit({ connection }: Watch, name: Uint8Array): boolean {
+  return connection.identity.rights.allows('audit', name);
+}
+
+/** The watches of a topic share its rows, so this event gets a message of its own. */
+function sendToAuditors(state: WatchContext, topic: Topic, revision: number, name: Uint8Array): void {
+  sendRows(state, topic);
+  addRow(state, topic, revision, name);
+  const auditors = [...topic.live].filter((watch) => mayAudit(watch, name));
+  sendRows(state, topic, auditors);
 }
 
 function addRow(state: WatchContext, topic: Topic, revision: number, name: Uint8Array): void {
@@ -82,9 +105,7 @@ function addRow(state: WatchContext, topic: Topic, revision: number, name: Uint8
   topic.rowCount += 1;
   topic.lastRevision = revision;
   if (topic.rowCount === 1) topic.firstRevision = revision;
-  if (topic.rowCount < WATCH_ROWS_MAX) return;
-  sendRows(state, topic);
-  state.watches.touched.splice(state.watches.touched.indexOf(topic), 1);
+  if (topic.rowCount === WATCH_ROWS_MAX) sendRows(state, topic);
 }
 
 function putRow(state: WatchContext, out: OutBuffer, revision: number, name: Uint8Array): void {
@@ -104,9 +125,10 @@ function putRow(state: WatchContext, out: OutBuffer, revision: number, name: Uin
 }
 
 /** Copies the topic's encoded rows to each live watch, or leaves the watch to catch up. */
-function sendRows(state: WatchContext, topic: Topic): void {
+function sendRows(state: WatchContext, topic: Topic, to: Iterable<Watch> = topic.live): void {
+  if (topic.rowCount === 0) return;
   const { machine, counters, watches } = state;
-  for (const watch of topic.live) {
+  for (const watch of to) {
     const { connection } = watch;
     if (isFull(connection)) {
       watch.isBlocked = true;
@@ -201,6 +223,7 @@ function sendKept(state: WatchContext, watch: Watch): number {
     const name = events.nameOf(revision);
     watch.next += 1;
     if (!watch.topic.matches(name) || isInSnapshot(watch, name, revision)) continue;
+    if (isForAuditors(state, revision) && !mayAudit(watch, name)) continue;
     putRow(state, rows, revision, name);
     count += 1;
   }

@@ -85,7 +85,7 @@ export class Watches {
   seen = 1;
   /** What this turn may still copy to live watches. */
   bytesLeft = 0;
-  /** Topics with unsent rows. */
+  /** Topics that may have unsent rows. One may be listed twice. */
   readonly touched: Topic[] = [];
   /** Watches that are not live, in the order in which they are served. Ended ones are skipped. */
   behind: Watch[] = [];
