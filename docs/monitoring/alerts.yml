@@ -255,6 +255,15 @@ groups:
         annotations:
           summary: "Callers keep presenting no valid credentials."
           runbook: docs/operations/runbooks.md#authentication-fails
+      - alert: HoldfastAuthenticationOff
+        expr: >-
+          holdfast_open_to_network == 1
+        for: 15m
+        labels:
+          severity: warning
+        annotations:
+          summary: "A node listens beyond loopback, and authentication is off."
+          runbook: docs/operations/runbooks.md#authentication-is-off
       - alert: HoldfastQuotaRefusals
         expr: >-
           sum(rate(holdfast_quota_refusals_total[5m])) > 1 or sum(rate(holdfast_rate_limited_total[5m])) > 1

@@ -18,6 +18,7 @@ const mayRunJob = args.includes('lock');
 const inheritedFds = mayRunJob ? findInheritedDescriptors() : [];
 // By default Node opens a debugger port on SIGUSR1.
 if (mayRunJob) resetSignal('SIGUSR1');
+else process.on('SIGUSR1', () => undefined);
 
 // A message that cannot be written is dropped: it must not end a command that holds a lock.
 process.stderr.on('error', () => undefined);

@@ -165,6 +165,8 @@ export interface EntropyPort {
 export interface SecurityPort {
   /** True when this node enforced authentication before it was started. */
   readonly wasAuthEnabled: boolean;
+  /** For a node that joined: the index of the membership that it joined with. */
+  readonly joinedIndex?: number;
   /** True while new callers cannot verify this node, because its certificate has expired. */
   readonly isCertificateExpired?: boolean;
   /** The SHA-256 of a bearer token, in hexadecimal. */

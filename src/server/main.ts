@@ -4,6 +4,7 @@
  * blocked in the kernel.
  */
 
+import { hideNewFiles, permissionWarning } from '../storage/private-files.js';
 import { writeSync } from 'node:fs';
 import { setFlagsFromString } from 'node:v8';
 import { hexOf } from '../collections/bytes.js';
@@ -101,6 +102,7 @@ export async function serve(
 ): Promise<ServeEnd> {
   setFlagsFromString(HEAP_GROWTH_FLAG);
   setFlagsFromString(INLINING_FLAG);
+  hideNewFiles();
   const names = options.redactsNames ? new NameRedaction() : null;
   const logger = createLogger(options.logLevel, logFields(options), undefined, names);
   process.on('uncaughtException', (error) => endByFault(logger, error));
@@ -119,6 +121,8 @@ export async function serve(
     stopRequest.close();
     return explainStart(error, logger, stopRequest);
   }
+  const exposure = permissionWarning(options.dataDirectory);
+  if (exposure !== '') logger.warn({ data: options.dataDirectory }, exposure);
   logger.info(servingFields(options, node), 'serving');
   setFlagsFromString(OWN_THREAD_FLAG);
   await stopRequest.stopped;

@@ -150,7 +150,7 @@ export class Node {
     const pool = new WorkerPool();
     this.history = this.openHistory(options, record, pool, logger);
     this.snapshots = this.openSnapshots(options, dependencies, pool);
-    this.callers = new ReplicaSecurity(options, security, this.peers.links, logger);
+    this.callers = new ReplicaSecurity(options, security, this.peers.links, logger, membersIndex);
     this.replica = new Replica({
       security: this.callers,
       onAccess: () => security.reviewSoon(),
@@ -180,7 +180,7 @@ export class Node {
       turn: this.turn,
       freeMib: () => this.space.freeMib,
       version: this.version,
-      transportStatus: () => security.status(),
+      transportStatus: () => ({ ...security.status(), encrypted: this.encryption !== null }),
     });
     opened.log.setEvents(this.replica);
     const asked = traced === null ? this.replica : new TracedReplica(this.replica, traced);

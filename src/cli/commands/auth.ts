@@ -2,6 +2,7 @@
  * `holdfast auth …`: shows and switches authentication, and recovers from a lost token. The
  * commands for principals, roles and tokens are in ../access.
  */
+import { describePrivileged } from '../access/cautions.js';
 import path from 'node:path';
 import { createInterface } from 'node:readline';
 import type { Administrator, AuthStatus } from '../../client/index.js';
@@ -103,6 +104,7 @@ async function enable(input: CommandInput): Promise<number> {
     for (const each of found.administrators) {
       input.output.note(`administrator ${describeAdministrator(each)}`);
     }
+    for (const line of await describePrivileged(client, deadline)) input.output.note(line);
     if (found.anonymousRole !== null && found.anonymousRole !== anonymousRole) {
       input.output.note(`anonymous callers will lose the role ${found.anonymousRole}`);
     }
@@ -157,8 +159,9 @@ export const authCommands: readonly CommandSpec[] = [
     path: ['auth', 'enable'],
     summary: 'turn authentication on, or change the role of anonymous callers',
     details:
-      'It lists the administrators with their tokens and asks for confirmation. It refuses if ' +
-      'none could log in, if the list changes meanwhile, and outside loopback without the ' +
+      'It lists the administrators with their tokens, and other principals with privileged ' +
+      'verbs, and asks for confirmation. It refuses if no administrator ' +
+      'could log in, if the list changes meanwhile, and outside loopback without the ' +
       'setting tls=required. Existing leases and sessions stay usable until they end.',
     arguments: [],
     options: [

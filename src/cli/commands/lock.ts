@@ -3,6 +3,7 @@
  * which runs the command.
  */
 
+import { replacedVariables } from '../../ops/cluster/credentials.js';
 import { hostname } from 'node:os';
 import type { Client } from '../../client/client.js';
 import { isHoldfastError } from '../../client/errors.js';
@@ -134,6 +135,7 @@ async function run(input: CommandInput): Promise<number> {
     sharesGroup: readProcess(process.pid)?.hasTerminal === true,
     ignoresHangUp: input.flag('ignore-hup'),
     endpoints: options.endpoints.map(formatEndpoint).join(','),
+    withheldVariables: replacedVariables(input),
     acquire: acquireLease,
     close: () => connections.close().then(turn.end),
     onSignalled: endAbruptly,

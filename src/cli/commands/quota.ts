@@ -1,4 +1,5 @@
 /** `holdfast quota …`: sets, removes and lists rate limits and quotas. */
+import { appliesToNobody } from '../access/cautions.js';
 import { checkQuotaTarget, QUOTA_FIELDS } from '../../client/access/quotas.js';
 import type { ListedQuota, QuotaLimits, QuotaTarget } from '../../client/index.js';
 import {
@@ -58,7 +59,12 @@ async function set(input: CommandInput): Promise<number> {
       ({ scope, subject }) => scope === target.scope && subject === target.subject,
     );
     const limits = { ...known?.limits, ...named };
+    const isUnused = await appliesToNobody(client, target, deadline);
     const change = await client.quotas.set(target, limits, why);
+    if (isUnused) {
+      const missing = `there is no ${target.scope} ${target.subject}`;
+      input.output.note(`warning: ${missing}, so this quota limits nobody yet`);
+    }
     const kept = LIMITS.filter((limit) => limits[limit] !== undefined);
     const has = kept.map((limit) => `${limit} ${limits[limit]}`).join(', ') || 'no quota';
     const done = `${target.scope} ${subjectText(target)} has ${has}`;

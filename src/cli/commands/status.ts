@@ -103,6 +103,14 @@ export function explainDisks(statuses: readonly NodeStatus[]): string[] {
   return lines;
 }
 
+/** Names the members that store plain text while others encrypt. Older builds report neither. */
+function explainEncryption(statuses: readonly NodeStatus[]): string[] {
+  const plain = statuses.filter(({ fields }) => fields['encrypted'] === false);
+  if (!statuses.some(({ fields }) => fields['encrypted'] === true)) return [];
+  const text = 'it has no master key and stores plain text, while other members encrypt';
+  return plain.map(({ nodeId }) => `warning: node ${nodeId}: ${text}`);
+}
+
 /** The table. It has a column for TLS only if some node has certificates. */
 function tableOf(rows: readonly Row[]): string[] {
   const tlsOf = (status: NodeStatus): string => String(status.fields['tls'] ?? 'off');
@@ -143,6 +151,7 @@ async function run(input: CommandInput): Promise<number> {
     lines.push(`node ${leader} leads and serves, as a read at a follower confirms`);
   } else if (statuses.length > 0) lines.push(explainLeaderless(statuses));
   lines.push(...tlsAdvice(rows), ...explainDisks(statuses), ...statuses.flatMap(warningLines));
+  lines.push(...explainEncryption(statuses));
   if (disagreeing.length > 0) {
     lines.push(`nodes ${disagreeing.join(' and ')} applied the same entries and disagree`);
   }

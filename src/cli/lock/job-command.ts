@@ -62,12 +62,14 @@ function runByShell(script: Latin1, environment: Readonly<Record<string, string>
  * Plans the start of a job with this process's environment.
  *
  * @param args the command and its arguments, as bytes.
+ * @param withheld the names of variables that the job must not get.
  * @returns a command that passes on variables added to its `environment`. Throws OptionError for a
  *   command that cannot be started unchanged.
  */
-export function planJob(args: readonly Buffer[], ignoresHangUp: boolean): JobCommand {
+export function planJob(args: readonly Buffer[], ignoresHangUp: boolean, withheld: readonly string[] = []): JobCommand {
   const environment = { ...process.env } as Record<string, string>;
-  const binary = binaryVariables();
+  for (const name of withheld) delete environment[name];
+  const binary = binaryVariables().filter((entry) => !withheld.includes(nameOf(entry)));
   const [file = '', ...rest] = args.map(String);
   if (!ignoresHangUp && binary.length === 0 && args.every((arg) => isUtf8(arg))) {
     return { file, args: rest, environment };

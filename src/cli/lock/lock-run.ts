@@ -49,6 +49,8 @@ export interface LockRun extends WatchdogOptions {
   readonly args: readonly string[];
   /** The raw bytes of `command` and `args`, which need not be UTF-8. */
   readonly bytes?: readonly Buffer[];
+  /** Variables of this process that the job must not inherit. */
+  readonly withheldVariables?: readonly string[];
   /** The value of HOLDFAST_ENDPOINTS for the job. */
   readonly endpoints: string;
   /** Waits for the grant; rejects with the cluster's refusal, or when the signal aborts. */
@@ -81,7 +83,7 @@ export function exitCodeOfSignal(signal: NodeJS.Signals): number {
 export async function runUnderLock(run: LockRun): Promise<number> {
   const { ignoresHangUp = false } = run;
   const bytes = run.bytes ?? [run.command, ...run.args].map((arg) => Buffer.from(arg));
-  const job = planJob(bytes, ignoresHangUp);
+  const job = planJob(bytes, ignoresHangUp, run.withheldVariables);
   const watchdog = new WatchdogProcess(run);
   let isInterruptedLate = false;
   const signals = new LockSignals((signal) => {

@@ -3,6 +3,8 @@
  * the values in effect with their sources. It runs no key command, opens no port and prints no
  * secret.
  */
+import { demandSafeSetup } from '../../server/security/exposure.js';
+import { readSecurityRecord } from '../../server/security/security-record.js';
 import { statSync } from 'node:fs';
 import { TICK_MS } from '../../limits.js';
 import { checkNodeCertificate, readTlsFiles } from '../../net/tls/node-certificate.js';
@@ -62,19 +64,21 @@ function rowsOf(options: ServeOptions, given: GivenValues): (Given & { name: str
   });
 }
 
-async function checkDataDirectory(directory: string): Promise<void> {
+async function checkDataDirectory(options: ServeOptions): Promise<void> {
+  const { dataDirectory: directory } = options;
   if (statSync(directory, { throwIfNoEntry: false })?.isDirectory() === false) {
     throw new Error(`--data: ${directory} is not a directory`);
   }
   const misplaced = misplacedDataIn(directory);
   if (misplaced !== '') throw new Error(misplaced);
+  demandSafeSetup(options, readSecurityRecord(directory));
 }
 
 /** Why the node could not use its data directory, its certificates or its key file. */
 async function fileFaults(options: ServeOptions): Promise<string[]> {
-  const { dataDirectory, tlsFiles, nodeId, keySources } = options;
+  const { tlsFiles, nodeId, keySources } = options;
   const results = await Promise.allSettled([
-    checkDataDirectory(dataDirectory),
+    checkDataDirectory(options),
     tlsFiles && readTlsFiles(tlsFiles).then((files) => checkNodeCertificate(files, nodeId)),
     keySources?.current.kind === 'file' && readMasterKey(keySources.current),
   ]);

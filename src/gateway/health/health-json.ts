@@ -113,6 +113,10 @@ function memberWarnings(view: View): Warning[] {
   add('disks_short', refused, counts('disks_short'));
   const damage = 'Damaged state was found on %. Its log has the details.';
   add('damaged', damage, counts('records_flipped', 'snapshots_discarded'));
+  if (view.members.some(({ report }) => report?.encrypted === true)) {
+    const text = 'The data of % is not encrypted, unlike that of other members.';
+    add('transport', text, ({ report }) => report?.encrypted === false);
+  }
   for (const { nodeId, report } of view.members) {
     const plain = report?.tls === 'optional' ? (report.plain_text_connections ?? 0) : 0;
     const texts = [...(report?.warnings ?? [])];

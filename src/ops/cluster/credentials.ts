@@ -114,6 +114,13 @@ export function readCredentials(input: Flags, environment = process.env): Comman
   };
 }
 
+/** The variables with credentials that a flag has replaced. They may be another principal's. */
+export function replacedVariables(input: Flags): string[] {
+  const certificate = ['HOLDFAST_TLS_CERT', 'HOLDFAST_TLS_KEY'];
+  if (input.text('auth-token-file') !== undefined) return ['HOLDFAST_AUTH_TOKEN', ...certificate];
+  return input.text('tls-cert') === undefined ? [] : certificate;
+}
+
 /** What the TLS files hold now; undefined for plain text. */
 export function currentTls({ tls }: CommandCredentials): TlsTexts | undefined {
   return typeof tls === 'function' ? tls() : tls;

@@ -24,7 +24,7 @@ import type { OptionalKeys } from '../../storage/encryption/cipher.js';
 import { unlockDirectory } from '../../storage/encryption/directory-keys.js';
 import { createKeysFile } from '../../storage/encryption/keys-file.js';
 import type { MasterKeys } from '../../storage/encryption/master-key.js';
-import { makeDirectories, UNFINISHED_MARK } from '../../storage/log/directories.js';
+import { DATA_DIRECTORY_MODE, makeDirectories, UNFINISHED_MARK } from '../../storage/log/directories.js';
 import { writeFirstRecord } from '../../storage/log/first-record.js';
 import { StateStore } from '../../storage/log/state-store.js';
 import type { OnProgress } from '../../storage/progress.js';
@@ -254,7 +254,7 @@ export async function writeNewCluster(plan: NewClusterPlan): Promise<NewCluster>
     for (const [done, nodeId] of nodeIds.entries()) {
       plan.onProgress?.({ ...writing, done });
       const dataDirectory = memberDirectory(draft, nodeId);
-      fs.mkdirSync(dataDirectory);
+      fs.mkdirSync(dataDirectory, DATA_DIRECTORY_MODE);
       const keys = createKeysFile(dataDirectory, masterKeys);
       writeMember(dataDirectory, nodeId, record, machine, entry, keys);
       demandSound(dataDirectory, machine, masterKeys);

@@ -37,7 +37,8 @@ export class AccessState {
     nodeId: number,
     readonly port: SecurityPort = NO_SECURITY,
   ) {
-    this.identities = new Identities(table, port.wasAuthEnabled, false);
+    const isUnsure = port.wasAuthEnabled || (port.joinedIndex ?? 0) > 0;
+    this.identities = new Identities(table, isUnsure, false);
     this.notes = new Notes(nodeId, (operation) => port.submit(operation));
   }
 

@@ -21,6 +21,10 @@ export class AccessGate implements AccessPolicy {
     return machine.access.cluster.isAuthEnabled || access.identities.isUnsure;
   }
 
+  get isUnsure(): boolean {
+    return this.state.access.identities.isUnsure;
+  }
+
   /** True when this node may be behind, so that a refusal should wait for a linearizable read. */
   get mayBeBehind(): boolean {
     return needsConfirmation(this.state);

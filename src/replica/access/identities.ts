@@ -31,7 +31,7 @@ export class Identities {
 
   constructor(
     readonly table: AccessTable,
-    /** True while a restarted node has not applied what it knew before: it admits nobody. */
+    /** True while a restarted or joining node is catching up: it admits nobody. */
     readonly isUnsure: boolean,
     /** True while the built-in principal has no role, but leases, waits or sessions. */
     readonly hasHolders: boolean,

@@ -30,9 +30,15 @@ function hasHolders({ machine }: AccessContext): boolean {
   return leases + waits + sessions > 0;
 }
 
+/** A node that joins cannot tell whether authentication is on, until it has caught up. */
+function isJoining({ access, appliedIndex }: AccessContext): boolean {
+  return appliedIndex < (access.port.joinedIndex ?? 0);
+}
+
 /** A node that enforced authentication before a restart must not be open while it replays. */
 function isUnsure(state: AccessContext): boolean {
   const { access, appliedIndex, machine, options } = state;
+  if (isJoining(state)) return true;
   if (access.isCaughtUp || !access.port.wasAuthEnabled) return false;
   return !machine.access.cluster.isAuthEnabled || appliedIndex < options.logState.commitIndex;
 }
@@ -40,7 +46,7 @@ function isUnsure(state: AccessContext): boolean {
 function needsReview(state: AccessContext): boolean {
   const { access, machine } = state;
   const { identities } = access;
-  if (!access.isCaughtUp) {
+  if (!access.isCaughtUp && !isJoining(state)) {
     const { lastIndex } = state.options.logState;
     access.isCaughtUp =
       state.appliedIndex >= lastIndex || isServing(state) || state.reads.wasEverCurrent;

@@ -35,6 +35,7 @@ export type StatusFacts = {
   readonly counters: { readonly [name: string]: number };
   readonly warnings?: readonly string[];
   readonly tls?: string;
+  readonly encrypted?: boolean;
   readonly plain_text_connections?: number;
 };
 

@@ -5,7 +5,7 @@
  */
 import fs from 'node:fs';
 import path from 'node:path';
-import { isUnfinished, makeDirectories } from '../../storage/log/directories.js';
+import { DATA_DIRECTORY_MODE, isUnfinished, makeDirectories } from '../../storage/log/directories.js';
 import { readIdentity, statePath } from '../../storage/scrub/state-check.js';
 import type { ServeOptions } from '../serve-options.js';
 import { BootstrapRefused } from './bootstrap.js';
@@ -63,7 +63,7 @@ export function markStandaloneDirectory({ dataDirectory, isStandalone }: Options
   }
   if (fs.existsSync(statePath(dataDirectory)) || isUnfinished(dataDirectory)) return;
   try {
-    makeDirectories(dataDirectory);
+    makeDirectories(dataDirectory, DATA_DIRECTORY_MODE);
     fs.writeFileSync(marker, MARKER, { flush: true });
   } catch {
     // Opening the log fails for the same reason, and says what to do.

@@ -29,6 +29,7 @@ export class ReplicaSecurity implements SecurityPort {
     private readonly transport: TransportSecurity,
     private readonly links: PeerLinks,
     private readonly logger: Logger,
+    readonly joinedIndex: number,
   ) {
     this.wasAuthEnabled = transport.wasAuthEnabled;
     this.log = new RateLimitedLog((text) => logger.warn({}, text));

@@ -3,7 +3,6 @@
  * settings and the replicated ones, and reports the result in the log, the status and the metrics.
  */
 import { isIP } from 'node:net';
-import { isLoopback } from '../../net/dial.js';
 import type { PeerCredentials } from '../../net/peers/node-socket.js';
 import { RateLimitedLog } from '../../net/peers/rate-limited-log.js';
 import {
@@ -20,20 +19,16 @@ import type { Logger } from '../../observe/logger.js';
 import type { AccessPolicy } from '../../replica/access/policy.js';
 import type { Origin } from '../../replica/base/origin.js';
 import type { TransportStatus } from '../../wire/client/query-reply.js';
-import { formatEndpoint } from '../../wire/client/transport.js';
+import { demandSafeSetup, exposedListeners, unsafeSetup } from './exposure.js';
 import type { ServeOptions } from '../serve-options.js';
 import {
   readSecurityRecord,
   type SecurityRecord,
-  SecurityRefused,
   writeSecurityRecord,
 } from './security-record.js';
 import type { TransportReadings } from './transport-metrics.js';
 
 const CHECK_MS = 1_000;
-const NO_CERTIFICATES =
-  'the cluster requires TLS, and this node has no certificates. Start it with --tls-cert, ' +
-  '--tls-key and --tls-ca';
 
 /** The running node, as far as the policy needs it. */
 export interface SecuredNode {
@@ -72,7 +67,7 @@ export class TransportSecurity implements PortPolicy {
   static async open(options: ServeOptions, logger: Logger): Promise<TransportSecurity> {
     const { tlsFiles, nodeId, dataDirectory } = options;
     const record = readSecurityRecord(dataDirectory);
-    if (record.isTlsRequired && tlsFiles === undefined) throw new SecurityRefused(NO_CERTIFICATES);
+    demandSafeSetup(options, record);
     const reloader = tlsFiles ? await CertificateReloader.open(tlsFiles, nodeId, logger) : null;
     const security = new TransportSecurity(options, reloader, record, logger);
     security.logWarnings();
@@ -106,7 +101,7 @@ export class TransportSecurity implements PortPolicy {
   attach(node: SecuredNode): void {
     this.node = node;
     this.review();
-    if (this.isTlsRequired && this.reloader === null) throw new SecurityRefused(NO_CERTIFICATES);
+    demandSafeSetup(this.options, this.record);
   }
 
   /** The replicated state or the membership has changed. The turn that changed it ends first. */
@@ -130,7 +125,7 @@ export class TransportSecurity implements PortPolicy {
 
   mayBackUp(origin: Origin, token: Uint8Array | null): boolean | null {
     const access = this.node?.access();
-    if (access === undefined) return null;
+    if (access === undefined || access.isUnsure) return null;
     if (access.isAuthEnabled) return access.mayBackUp(origin, token);
     // The replay has not yet reached the entry that enabled authentication.
     return this.record.isAuthEnabled ? null : true;
@@ -152,7 +147,7 @@ export class TransportSecurity implements PortPolicy {
     this.ports.push(port);
   }
 
-  status(): TransportStatus {
+  status(): Omit<TransportStatus, 'encrypted'> {
     const { certificate } = this;
     const mode = this.isTlsRequired ? 'required' : 'optional';
     return {
@@ -169,7 +164,7 @@ export class TransportSecurity implements PortPolicy {
     const chain = certificate === null ? [] : chainParts(certificate);
     const byPart = (msOf: typeof expiryMsOf): Record<string, number> =>
       Object.fromEntries(chain.map(([part, each]) => [part, msOf(each)]));
-    return { isTlsRequired, plainTextCount, refused, expiryMs: byPart(expiryMsOf), lifetimeMs: byPart(lifetimeMsOf), reloads: reloader?.reloads ?? null };
+    return { isTlsRequired, isOpenToNetwork: this.openWarning() !== '', plainTextCount, refused, expiryMs: byPart(expiryMsOf), lifetimeMs: byPart(lifetimeMsOf), reloads: reloader?.reloads ?? null };
   }
 
   private get plainTextCount(): number {
@@ -177,9 +172,9 @@ export class TransportSecurity implements PortPolicy {
   }
 
   private get warnings(): string[] {
-    const isCutOff = this.isTlsRequired && this.reloader === null;
     return [
-      isCutOff ? NO_CERTIFICATES : this.plainTextWarning(),
+      unsafeSetup(this.options, this.record) || this.plainTextWarning(),
+      this.openWarning(),
       this.hostWarning(),
       this.writeFault,
       ...(this.reloader?.warnings ?? []),
@@ -187,12 +182,17 @@ export class TransportSecurity implements PortPolicy {
   }
 
   private plainTextWarning(): string {
-    const { client, http, peer } = this.options;
-    const exposed = [client, http, peer].flatMap((at) => (at && !isLoopback(at.host) ? [at] : []));
-    if (this.isTlsRequired || exposed.length === 0) return '';
+    const addresses = exposedListeners(this.options);
+    if (this.isTlsRequired || addresses === '') return '';
     const remedy = this.reloader === null ? 'see docs/operations/tls.md' : 'set tls=required';
-    const addresses = exposed.map(formatEndpoint).join(', ');
     return `plain text is accepted beyond loopback, on ${addresses}; ${remedy}`;
+  }
+
+  private openWarning(): string {
+    const addresses = exposedListeners(this.options);
+    if (addresses === '' || this.node?.access().isAuthEnabled !== false) return '';
+    const remedy = 'see docs/operations/security.md';
+    return `authentication is off, so whoever reaches ${addresses} can do everything; ${remedy}`;
   }
 
   private hostWarning(): string {
@@ -211,9 +211,17 @@ export class TransportSecurity implements PortPolicy {
     void this.reloader?.check().then(() => this.logWarnings());
   }
 
+  /** The settings as applied. A node that is catching up goes by what it knew of authentication. */
+  private get applied(): Omit<SecurityRecord, 'index'> {
+    const access = this.node?.access();
+    if (access === undefined) return this.record;
+    const { isAuthEnabled } = access.isUnsure ? this.record : access;
+    return { isTlsRequired: access.isTlsRequired, isAuthEnabled };
+  }
+
   private get isRecordStale(): boolean {
     const { record } = this;
-    const { isTlsRequired, isAuthEnabled } = this.node?.access() ?? record;
+    const { isTlsRequired, isAuthEnabled } = this.applied;
     return isTlsRequired !== record.isTlsRequired || isAuthEnabled !== record.isAuthEnabled;
   }
 
@@ -221,7 +229,7 @@ export class TransportSecurity implements PortPolicy {
     const { node } = this;
     if (node === null) return;
     if (this.isRecordStale && node.appliedIndex() > this.record.index) {
-      const { isTlsRequired, isAuthEnabled } = node.access();
+      const { isTlsRequired, isAuthEnabled } = this.applied;
       if (isTlsRequired !== this.record.isTlsRequired) {
         this.logger.info({}, `the setting tls is ${isTlsRequired ? 'required' : 'optional'}`);
       }

@@ -14,7 +14,7 @@ import { planKeys, unlockDirectory } from '../encryption/directory-keys.js';
 import type { MasterKeys } from '../encryption/master-key.js';
 import { LOG_SILENCE_MS_MAX, LOG_THREAD_HEAP_MIB_MAX } from '../limits.js';
 import { openSnapshots } from '../snapshots/snapshot-directory.js';
-import { isUnfinished, makeDirectories } from './directories.js';
+import { DATA_DIRECTORY_MODE, isUnfinished, makeDirectories } from './directories.js';
 import { DirectoryLock } from './directory-lock.js';
 import { LogError, LogErrorCode } from './log-error.js';
 import {
@@ -260,7 +260,7 @@ function makeDataDirectory(directory: string): void {
     throw new LogError(LogErrorCode.DirectoryUnusable, text);
   }
   try {
-    makeDirectories(directory);
+    makeDirectories(directory, DATA_DIRECTORY_MODE);
   } catch (error) {
     const { code = '' } = error as NodeJS.ErrnoException;
     const text = `Choose another data folder: ${directory} cannot be made (${code}).`;

@@ -168,7 +168,7 @@ export interface StatusReply {
   readonly transport?: TransportStatus | undefined;
 }
 
-/** The state of a node's ports. Its fields are part of the status under these names. */
+/** How a node is protected. Its fields are part of the status under these names. */
 export interface TransportStatus {
   /** `off` without certificates, and `optional` while plain text is accepted too. */
   readonly tls: 'off' | 'optional' | 'required';
@@ -177,6 +177,8 @@ export interface TransportStatus {
   /** True if that certificate, or a CA of its chain, has expired. */
   readonly certificate_expired: boolean;
   readonly plain_text_connections: number;
+  /** True if the node encrypts its data directory. */
+  readonly encrypted: boolean;
   /** Sentences for the operator. */
   readonly warnings: readonly string[];
 }

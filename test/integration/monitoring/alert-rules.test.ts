@@ -65,6 +65,7 @@ const CASES: Readonly<Record<string, readonly Series[]>> = {
   HoldfastForbidden: [['holdfast_forbidden_total', '0+1', '0+100']],
   HoldfastWatchFanOut: stands('holdfast_watch_fan_out', 100, 2_000),
   HoldfastAuthenticationFails: [['holdfast_unauthenticated_total', '0+1', '0+100']],
+  HoldfastAuthenticationOff: stands('holdfast_open_to_network', 0, 1),
   HoldfastQuotaRefusals: [
     ...rises('holdfast_quota_refusals_total'),
     ...rises('holdfast_rate_limited_total'),

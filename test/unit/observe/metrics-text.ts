@@ -71,6 +71,7 @@ async function nodeText(): Promise<string> {
     threadConnections: [3, 2],
     transport: {
       isTlsRequired: true,
+      isOpenToNetwork: false,
       plainTextCount: 1,
       refused: new Map([['client timeout', 2]]),
       expiryMs: { node: 3_000, ca: 4_000 },

@@ -33,6 +33,7 @@ export const STATUS = object({
   certificate_expires: nullable(TEXT),
   certificate_expired: FLAG,
   plain_text_connections: COUNT,
+  encrypted: FLAG,
   warnings: { type: 'array', items: TEXT },
   counters: { type: 'object', additionalProperties: { type: 'integer' } },
 });

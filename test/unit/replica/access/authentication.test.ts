@@ -1,4 +1,5 @@
 /** Tokens, certificates, the migration to authentication, restarts and audit notes. */
+import { NO_CREDENTIAL } from '../../../../src/replica/connections/identity.js';
 import t from 'tap';
 import { newToken } from '../../../../src/net/bearer-token.js';
 import { NOTE_NAMES_MAX, NOTE_READ_MS, NOTE_REFUSAL_MS } from '../../../../src/replica/limits.js';
@@ -157,6 +158,20 @@ t.test('a restarted node is not open before it has replayed its log', async (t) 
     'OK',
     'a valid token waits for the replay',
   );
+});
+
+t.test('a joining node is closed until it has applied its own addition', async (t) => {
+  for (const hasAuth of [true, false]) {
+    const node = new LoneLeader();
+    if (hasAuth) node.enable();
+    node.joinedIndex = node.replica.status().appliedIndex;
+    node.start(false);
+    const stranger = () => node.replica.access.identify(NO_CREDENTIAL).kind;
+    t.equal(stranger(), 'nobody');
+    t.notOk(node.replica.access.mayBackUp(node.root.connection.origin, null));
+    node.lead();
+    t.equal(stranger(), hasAuth ? 'nobody' : 'open');
+  }
 });
 
 t.test(

@@ -109,6 +109,7 @@ export class LoneLeader {
   readonly causes: string[] = [];
   exposed: string | null = null;
   plain: number[] = [];
+  joinedIndex = 0;
   root!: Caller;
   rootToken: string | null = null;
   private readonly log: Entry[] = [];
@@ -240,6 +241,7 @@ export class LoneLeader {
   private security(wasAuthEnabled: boolean): SecurityPort {
     return {
       wasAuthEnabled,
+      joinedIndex: this.joinedIndex,
       hashToken: (token) => hashToken(token).toString('hex'),
       unixMs: () => this.unixMs,
       exposedAddress: () => this.exposed,
