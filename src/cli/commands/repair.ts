@@ -3,6 +3,7 @@
  * refuses a damaged identity, because a node that has forgotten its vote must not rejoin.
  */
 
+import { hideNewFiles } from '../../storage/private-files.js';
 import { setTimeout as delay } from 'node:timers/promises';
 import { ClusterPin } from '../../client/connection/cluster-pin.js';
 import { ErrorCode, HoldfastError } from '../../client/errors.js';
@@ -185,6 +186,7 @@ async function run(input: CommandInput): Promise<number> {
   // Even taking the lock writes, and a wrong key must change nothing.
   readRepairKeys(directory, masterKeys);
   const { DirectoryLock } = await import('../../storage/log/directory-lock.js');
+  hideNewFiles();
   const lock = await DirectoryLock.take(directory);
   try {
     return await repairLocked(input, directory, readRepairKeys(directory, masterKeys));
