@@ -38,7 +38,8 @@ export function isLoopback(host: string): boolean {
 export function checkHostName(host: string, certificate: tls.PeerCertificate): Error | undefined {
   // In several releases of Node, checkServerIdentity matches no IPv6 address (nodejs/node#64144).
   const address = host.replace(/%.*/, '');
-  if (net.isIPv6(address) && new X509Certificate(certificate.raw).checkIP(address)) return undefined;
+  if (net.isIPv6(address) && new X509Certificate(certificate.raw).checkIP(address))
+    return undefined;
   const subject = { ...certificate.subject, CN: '' };
   return tls.checkServerIdentity(host, { ...certificate, subject });
 }

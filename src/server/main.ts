@@ -4,7 +4,6 @@
  * blocked in the kernel.
  */
 
-import { hideNewFiles, permissionWarning } from '../storage/private-files.js';
 import { writeSync } from 'node:fs';
 import { setFlagsFromString } from 'node:v8';
 import { hexOf } from '../collections/bytes.js';
@@ -14,6 +13,7 @@ import { createLogger, type Logger } from '../observe/logger.js';
 import { NameRedaction } from '../observe/name-redaction.js';
 import { LogError } from '../storage/log/log-error.js';
 import { killProcess } from '../storage/log/watchdog.js';
+import { hideNewFiles, permissionWarning } from '../storage/private-files.js';
 import { formatEndpoint } from '../wire/client/transport.js';
 import { BootstrapRefused } from './bootstrap/bootstrap.js';
 import { IoThreadsUnavailable } from './io-threads.js';

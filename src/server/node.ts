@@ -3,7 +3,6 @@
  * scrub and client ports. The client ports open last, when the replica can answer.
  */
 
-import { ExpiredLeader } from './security/expired-leader.js';
 import { randomInt } from 'node:crypto';
 import { setTimeout as delay } from 'node:timers/promises';
 import { assert } from '../collections/assert.js';
@@ -36,6 +35,7 @@ import { MEMORY_SCRUB_SLOTS_PER_TICK } from './limits.js';
 import { metricValuesOf, type NodeReadings } from './metric-values.js';
 import { NodePeers } from './node-peers.js';
 import { PeerContacts } from './peer-contacts.js';
+import { ExpiredLeader } from './security/expired-leader.js';
 import { ReplicaSecurity } from './security/replica-security.js';
 import type { TransportSecurity } from './security/transport-security.js';
 import type { ServeOptions } from './serve-options.js';

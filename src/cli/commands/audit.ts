@@ -43,7 +43,11 @@ const TO: OptionSpec = optional(
   anyText('SINK'),
   'a file for JSON lines, or an http or https URL that accepts POST',
 );
-const HEADERS: OptionSpec = optional('header-file', FILE, 'lines of "Name: value" for an HTTP sink, such as Authorization; read for each request');
+const HEADERS: OptionSpec = optional(
+  'header-file',
+  FILE,
+  'lines of "Name: value" for an HTTP sink, such as Authorization; read for each request',
+);
 
 /** The revision to start at; null means the next new event. */
 async function startOf(pages: AuditPages, from: string | undefined): Promise<number | null> {

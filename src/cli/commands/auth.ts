@@ -2,7 +2,7 @@
  * `holdfast auth …`: shows and switches authentication, and recovers from a lost token. The
  * commands for principals, roles and tokens are in ../access.
  */
-import { describePrivileged } from '../access/cautions.js';
+
 import path from 'node:path';
 import { createInterface } from 'node:readline';
 import type { Administrator, AuthStatus } from '../../client/index.js';
@@ -16,6 +16,7 @@ import { anyText, DIR, optional, toggle } from '../../ops/terminal/flag-rows.js'
 import { OptionError } from '../../ops/terminal/option-error.js';
 import { formatTable } from '../../ops/terminal/output.js';
 import { CHANGE_OPTIONS, changing, printChange, reading } from '../access/access-command.js';
+import { describePrivileged } from '../access/cautions.js';
 import { principalCommands } from '../access/principal-commands.js';
 import { roleCommands, ruleCells } from '../access/role-commands.js';
 import { describeExpiry, isExpired, tokenCommands, tokenJson } from '../access/token-commands.js';

@@ -1,7 +1,11 @@
 /** `holdfast certs`: creates a CA, and the certificates of nodes and clients. */
 import { isIP } from 'node:net';
 import { NODE_ID_MAX } from '../../limits.js';
-import { certifiedHosts, issueInto, LEAF_DAYS } from '../../ops/certificates/certificate-directory.js';
+import {
+  certifiedHosts,
+  issueInto,
+  LEAF_DAYS,
+} from '../../ops/certificates/certificate-directory.js';
 import type { Subject } from '../../ops/certificates/issue.js';
 import type { CommandInput, CommandSpec, OptionSpec } from '../../ops/terminal/command.js';
 import { ExitCode } from '../../ops/terminal/exit-codes.js';
@@ -24,7 +28,11 @@ function parseHost(option: string, text: string): string {
   throw new OptionError(option, `give a host name or IP address without a port, not '${text}'`);
 }
 
-function nodeOf(options: readonly [string, string], id: string, hosts: readonly string[]): Extract<Subject, { nodeId: number }> {
+function nodeOf(
+  options: readonly [string, string],
+  id: string,
+  hosts: readonly string[],
+): Extract<Subject, { nodeId: number }> {
   const [idOption, hostOption] = options;
   const nodeId = parseWhole(idOption, id, 1, NODE_ID_MAX);
   if (hosts.length === 0) throw new OptionError(hostOption, 'name the hosts that clients dial');

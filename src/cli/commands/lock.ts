@@ -3,13 +3,13 @@
  * which runs the command.
  */
 
-import { replacedVariables } from '../../ops/cluster/credentials.js';
 import { hostname } from 'node:os';
 import type { Client } from '../../client/client.js';
 import { isHoldfastError } from '../../client/errors.js';
 import type { Lease } from '../../client/lease/lease.js';
 import type { AcquireOptions } from '../../client/options.js';
 import { readClusterOptions } from '../../ops/cluster/cluster-options.js';
+import { replacedVariables } from '../../ops/cluster/credentials.js';
 import {
   CLUSTER_OPTIONS,
   type CommandInput,

@@ -1,5 +1,5 @@
 /** `holdfast quota …`: sets, removes and lists rate limits and quotas. */
-import { appliesToNobody } from '../access/cautions.js';
+
 import { checkQuotaTarget, QUOTA_FIELDS } from '../../client/access/quotas.js';
 import type { ListedQuota, QuotaLimits, QuotaTarget } from '../../client/index.js';
 import {
@@ -19,6 +19,7 @@ import {
   printList,
   reading,
 } from '../access/access-command.js';
+import { appliesToNobody } from '../access/cautions.js';
 
 const LIMITS = QUOTA_FIELDS.map(({ limit }) => limit);
 

@@ -3,7 +3,6 @@
  * refuses a damaged identity, because a node that has forgotten its vote must not rejoin.
  */
 
-import { hideNewFiles } from '../../storage/private-files.js';
 import { setTimeout as delay } from 'node:timers/promises';
 import { ClusterPin } from '../../client/connection/cluster-pin.js';
 import { ErrorCode, HoldfastError } from '../../client/errors.js';
@@ -25,6 +24,7 @@ import { parseEndpoint, parseMemberList } from '../../ops/terminal/flag-values.j
 import { OptionError } from '../../ops/terminal/option-error.js';
 import { demandClosed } from '../../ops/verify/closed-directory.js';
 import type { StateRecord } from '../../storage/log/state-record.js';
+import { hideNewFiles } from '../../storage/private-files.js';
 import type { DirectoryReport } from '../../storage/scrub/directory-check.js';
 import { hexOf } from '../../views/event-json.js';
 import type { Endpoint } from '../../wire/client/transport.js';

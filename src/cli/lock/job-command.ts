@@ -66,7 +66,11 @@ function runByShell(script: Latin1, environment: Readonly<Record<string, string>
  * @returns a command that passes on variables added to its `environment`. Throws OptionError for a
  *   command that cannot be started unchanged.
  */
-export function planJob(args: readonly Buffer[], ignoresHangUp: boolean, withheld: readonly string[] = []): JobCommand {
+export function planJob(
+  args: readonly Buffer[],
+  ignoresHangUp: boolean,
+  withheld: readonly string[] = [],
+): JobCommand {
   const environment = { ...process.env } as Record<string, string>;
   for (const name of withheld) delete environment[name];
   const binary = binaryVariables().filter((entry) => !withheld.includes(nameOf(entry)));

@@ -3,8 +3,7 @@
  * the values in effect with their sources. It runs no key command, opens no port and prints no
  * secret.
  */
-import { demandSafeSetup } from '../../server/security/exposure.js';
-import { readSecurityRecord } from '../../server/security/security-record.js';
+
 import { statSync } from 'node:fs';
 import { TICK_MS } from '../../limits.js';
 import { checkNodeCertificate, readTlsFiles } from '../../net/tls/node-certificate.js';
@@ -12,6 +11,8 @@ import type { OptionSpec, Output } from '../../ops/terminal/command.js';
 import { ExitCode } from '../../ops/terminal/exit-codes.js';
 import { formatTable } from '../../ops/terminal/output.js';
 import { misplacedDataIn } from '../../server/bootstrap/misplaced-data.js';
+import { demandSafeSetup } from '../../server/security/exposure.js';
+import { readSecurityRecord } from '../../server/security/security-record.js';
 import { optionWarnings, type ServeOptions } from '../../server/serve-options.js';
 import { readMasterKey } from '../../storage/encryption/key-source.js';
 import { parseMasterKey } from '../../storage/encryption/master-key.js';

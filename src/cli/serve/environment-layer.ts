@@ -66,7 +66,8 @@ function isClientCertificate(file: string, hasOther: boolean): boolean {
  */
 export function separateClientTls(layer: Layer, hasOther: boolean, warnings: string[]): Layer {
   const [cert] = layer.get('tls-cert') ?? [];
-  const isClients = cert === undefined ? !layer.has('tls-key') : isClientCertificate(cert.text, hasOther);
+  const isClients =
+    cert === undefined ? !layer.has('tls-key') : isClientCertificate(cert.text, hasOther);
   if (!isClients) return new Map();
   if (cert !== undefined) warnings.push(`${cert.source} is ignored: it is not a node certificate`);
   const ca = layer.get('tls-ca');

@@ -5,12 +5,12 @@
  * The route's kind selects operation-routes.ts, stream-routes.ts or node-routes.ts. Every path is
  * served both with and without the configured prefix.
  */
-import { isOperating } from '../../replica/quotas/operator-reserve.js';
-import { tokenOf } from './request-head.js';
+
 import { isUtf8 } from 'node:buffer';
 import type { ConnectionHandlers } from '../../net/client-socket.js';
 import type { Logger } from '../../observe/logger.js';
 import { CONNECTIONS_MAX } from '../../replica/limits.js';
+import { isOperating } from '../../replica/quotas/operator-reserve.js';
 import { ErrorCode } from '../../schema/errors.js';
 import type { LeaderAwareReplica } from '../upstream/upstream-pool.js';
 import {
@@ -47,6 +47,7 @@ import {
 } from './operation-routes.js';
 import { OriginPolicy } from './origin.js';
 import { failCall } from './request-errors.js';
+import { tokenOf } from './request-head.js';
 import { matchRoute } from './route-match.js';
 import { isStreamed, StreamRoutes } from './stream-routes.js';
 
@@ -197,7 +198,8 @@ export class HttpGateway {
     const { kind, verb, id: subject, command } = route;
     const isOwn = kind === 'own' && verb !== null;
     if (isOwn && !this.authentication.authorize(call, caller, { verb, subject })) return false;
-    const isHigh = command && (command.priority === 'high' || isOperating(command, caller.identity));
+    const isHigh =
+      command && (command.priority === 'high' || isOperating(command, caller.identity));
     return this.authentication.isWithinRate(call, isOwn || isHigh === true);
   }
 

@@ -4,8 +4,11 @@
  * An absent header is the empty string. Of a repeated header the first value counts.
  * Other headers, such as cookies, are not kept.
  */
-import { CREDENTIAL_BYTES_MAX } from '../../limits.js';
-import { REQUEST_DEADLINE_DEFAULT_MS, REQUEST_DEADLINE_MAX_MS } from '../../limits.js';
+import {
+  CREDENTIAL_BYTES_MAX,
+  REQUEST_DEADLINE_DEFAULT_MS,
+  REQUEST_DEADLINE_MAX_MS,
+} from '../../limits.js';
 import { type Origin, UNKNOWN_ORIGIN } from '../../replica/base/origin.js';
 import { HttpHeader } from './api/route.js';
 
@@ -127,4 +130,3 @@ export function tokenOf({ authorization, websocketProtocols }: RequestHead): Uin
   const text = BEARER.exec(authorization)?.[1] ?? BEARER_PROTOCOL.exec(websocketProtocols)?.[1];
   return text === undefined ? null : Buffer.from(text.slice(0, CREDENTIAL_BYTES_MAX), 'latin1');
 }
-

@@ -2,7 +2,7 @@
  * Opens a socket to another node. With TLS, the other end must have the certificate of the node
  * that is wanted; its host name does not matter, because members are known by their ids.
  */
-import { trustedCas } from '../tls/pem-text.js';
+
 import type { Socket } from 'node:net';
 import tls from 'node:tls';
 import { TlsFault, tlsFaultOf } from '../../wire/client/tls-faults.js';
@@ -11,6 +11,7 @@ import { type DialTls, dialSocket, TLS_VERSION_MIN } from '../dial.js';
 import { KEEPALIVE_MS } from '../limits.js';
 import { lookupHost } from '../name-lookup.js';
 import { nodeIdIn } from '../tls/node-identity.js';
+import { trustedCas } from '../tls/pem-text.js';
 
 /** How a caller identifies itself to nodes. It is plain data, so a worker thread can have it. */
 export interface PeerCredentials {
@@ -44,7 +45,12 @@ const contexts = new WeakMap<object, tls.SecureContext>();
 
 function dialTlsOf(pem: NonNullable<PeerCredentials['tls']>, wanted: number | undefined): DialTls {
   const secureContext =
-    contexts.get(pem) ?? tls.createSecureContext({ ...pem, ca: pem.ca && trustedCas(pem.ca), minVersion: TLS_VERSION_MIN });
+    contexts.get(pem) ??
+    tls.createSecureContext({
+      ...pem,
+      ca: pem.ca && trustedCas(pem.ca),
+      minVersion: TLS_VERSION_MIN,
+    });
   contexts.set(pem, secureContext);
   const checkIdentity = ({ subjectaltname }: tls.PeerCertificate): Error | undefined => {
     const found = nodeIdIn(subjectaltname);

@@ -2,7 +2,7 @@
  * Keeps a node's certificate current. It compares the contents of the files, so it notices every
  * way of replacing them, including a swapped symbolic link. Unusable files never replace good ones.
  */
-import { expiryMsOf } from './pem-text.js';
+
 import type { X509Certificate } from 'node:crypto';
 import type { Logger } from '../../observe/logger.js';
 import {
@@ -13,6 +13,7 @@ import {
   type TlsParts,
 } from './node-certificate.js';
 import { BadCertificate } from './pem.js';
+import { expiryMsOf } from './pem-text.js';
 
 const EXPIRY_WARNING_MS = 30 * 86_400_000;
 /** A short-lived certificate is reported only in this last part of its life. */

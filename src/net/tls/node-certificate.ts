@@ -2,16 +2,24 @@
  * Reads and checks a node's certificate, key and CA bundle. The last check is a TLS handshake of
  * the node with itself, so that what passes here is also accepted by peers with the same bundle.
  */
-import { chainExpiryMs, firstToExpire, type Issuers, issuersOf } from './chain.js';
-import { decodeTextFile, expiryMsOf, normalizePem, trustedCas } from './pem-text.js';
+
 import { constants, type X509Certificate } from 'node:crypto';
 import { readFile } from 'node:fs/promises';
 import { Duplex, PassThrough } from 'node:stream';
 import tls from 'node:tls';
 import { TlsFault, tlsFaultOf } from '../../wire/client/tls-faults.js';
 import { TLS_VERSION_MIN } from '../dial.js';
+import { chainExpiryMs, firstToExpire, type Issuers, issuersOf } from './chain.js';
 import { nodeIdsIn, nodeUri } from './node-identity.js';
-import { allowsUsage, BadCertificate, certificatesIn, checkKeyPair, type PemFile, unreadable } from './pem.js';
+import {
+  allowsUsage,
+  BadCertificate,
+  certificatesIn,
+  checkKeyPair,
+  type PemFile,
+  unreadable,
+} from './pem.js';
+import { decodeTextFile, expiryMsOf, normalizePem, trustedCas } from './pem-text.js';
 
 /** A certificate, its key and the trusted CAs. */
 export interface TlsParts<Part> {

@@ -3,15 +3,16 @@
  * handshake. Only a few start between two turns of the event loop, so that a flood of them cannot
  * hold up consensus.
  */
+
+import type { X509Certificate } from 'node:crypto';
 import type { Socket } from 'node:net';
 import tls from 'node:tls';
 import { TLS_HANDSHAKES_MAX, TLS_HANDSHAKES_PER_TURN } from '../limits.js';
 import type { Refusal } from '../port-policy.js';
 import { addressOf, type SocketOrigin } from '../socket-origin.js';
-import { serverOptionsOf, type TlsParts } from './node-certificate.js';
 import { secureOriginOf } from './caller-certificate.js';
+import { serverOptionsOf, type TlsParts } from './node-certificate.js';
 import { certificatesIn } from './pem.js';
-import type { X509Certificate } from 'node:crypto';
 
 /** The first byte of a TLS handshake record. No frame and no HTTP request begins with it. */
 const TLS_FIRST_BYTE = 0x16;
@@ -100,7 +101,9 @@ export class TlsHandshakes {
 
   private createServer(pem: TlsParts<string>): tls.Server {
     const bundle = certificatesIn({ label: '--tls-ca', text: pem.ca });
-    const server = tls.createServer(serverOptionsOf(pem), (socket) => this.onSecure(socket, bundle));
+    const server = tls.createServer(serverOptionsOf(pem), (socket) =>
+      this.onSecure(socket, bundle),
+    );
     return server.on('tlsClientError', (error: NodeJS.ErrnoException, socket) => {
       const refusal = error.code === 'ECONNRESET' ? 'tls_abandoned' : 'tls_handshake';
       this.events.onFailed(refusal, addressOf(socket), error.code ?? error.message);

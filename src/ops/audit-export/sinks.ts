@@ -2,10 +2,11 @@
  * Sinks for audit events: a file of JSON lines, or an HTTP URL. An event is delivered once it is on
  * disk or the response status is 2xx. A full disk counts as an unreachable sink.
  */
-import { OptionError } from '../terminal/option-error.js';
-import { headerSource, type SinkHeaders, splitCredentials } from './sink-credentials.js';
+
 import type { Json } from '../../views/event-json.js';
+import { OptionError } from '../terminal/option-error.js';
 import { appendLines, cutTornLine } from './checkpoint.js';
+import { headerSource, type SinkHeaders, splitCredentials } from './sink-credentials.js';
 
 /** The events were accepted or refused, or the sink could not be reached. */
 export type Delivered = 'taken' | { readonly refused: string } | { readonly unreachable: string };
@@ -64,7 +65,10 @@ function revisionIn(line: string): number {
 
 /** POST of `{"events":[…]}`; a single event has its id as Idempotency-Key. */
 export class HttpSink implements Sink {
-  constructor(private readonly url: string, private readonly moreHeaders: () => SinkHeaders = () => ({})) {}
+  constructor(
+    private readonly url: string,
+    private readonly moreHeaders: () => SinkHeaders = () => ({}),
+  ) {}
 
   async deliver(events: readonly Json[], signal: AbortSignal): Promise<Delivered> {
     const headers: Record<string, string> = { 'content-type': 'application/json' };

@@ -2,7 +2,7 @@
  * A directory of certificates: `ca`, `node-ID` and `client-NAME`, each as a .crt and a .key file.
  * Only the owner can read a key, and a CA is never replaced. The X.509 library is loaded on use.
  */
-import { decodeTextFile, normalizePem } from '../../net/tls/pem-text.js';
+
 import fs from 'node:fs';
 import path from 'node:path';
 import {
@@ -13,6 +13,7 @@ import {
   privateKeyIn,
   unreadable,
 } from '../../net/tls/pem.js';
+import { decodeTextFile, normalizePem } from '../../net/tls/pem-text.js';
 import { replaceFile } from '../../storage/replace-file.js';
 import { OptionError } from '../terminal/option-error.js';
 import type { KeyPair, Subject } from './issue.js';

@@ -2,12 +2,13 @@
  * Reads the TLS files and the token of a command from its flags and the environment. A token is
  * never a flag's value, because other users of the machine can read a process's arguments.
  */
-import type { TlsTexts } from '../../client/connection/tls-source.js';
-import { decodeTextFile, normalizePem } from '../../net/tls/pem-text.js';
+
 import { readFileSync, statSync } from 'node:fs';
 import { tokenBytes, tokenFault } from '../../client/connection/credentials.js';
+import type { TlsTexts } from '../../client/connection/tls-source.js';
 import type { PeerCredentials } from '../../net/peers/node-socket.js';
 import { BadCertificate, certificatesIn, checkKeyPair, type PemFile } from '../../net/tls/pem.js';
+import { decodeTextFile, normalizePem } from '../../net/tls/pem-text.js';
 import type { CommandInput } from '../terminal/command.js';
 import { OptionError } from '../terminal/option-error.js';
 

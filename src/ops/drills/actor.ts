@@ -91,7 +91,11 @@ export class Actor {
   ) {
     this.child = fork(SCRIPT, [JSON.stringify(plan)], { stdio: ['ignore', 'ignore', 2, 'ipc'] });
     // The first message carries the credentials, because arguments are visible to other users.
-    this.child.send({ ...credentials, tls: currentTls(credentials), authToken: credentials.authToken?.() });
+    this.child.send({
+      ...credentials,
+      tls: currentTls(credentials),
+      authToken: credentials.authToken?.(),
+    });
     this.child.on('message', (message: ActorMessage) => {
       if (message.type === 'lost') this.loss = message;
       else this.inbox.push(message);

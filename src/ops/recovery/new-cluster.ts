@@ -24,7 +24,11 @@ import type { OptionalKeys } from '../../storage/encryption/cipher.js';
 import { unlockDirectory } from '../../storage/encryption/directory-keys.js';
 import { createKeysFile } from '../../storage/encryption/keys-file.js';
 import type { MasterKeys } from '../../storage/encryption/master-key.js';
-import { DATA_DIRECTORY_MODE, makeDirectories, UNFINISHED_MARK } from '../../storage/log/directories.js';
+import {
+  DATA_DIRECTORY_MODE,
+  makeDirectories,
+  UNFINISHED_MARK,
+} from '../../storage/log/directories.js';
 import { writeFirstRecord } from '../../storage/log/first-record.js';
 import { StateStore } from '../../storage/log/state-store.js';
 import type { OnProgress } from '../../storage/progress.js';

@@ -3,10 +3,11 @@
  * behind. A watch gets its snapshot first and then every event exactly once. Its unread bytes
  * exceed WATCH_OUT_BYTES_MAX by at most one message.
  */
-import { ErrorCode } from '../../schema/errors.js';
-import { EventKind } from '../../schema/events.js';
+
 import { US_PER_MS } from '../../collections/units.js';
 import { LIST_ROWS_MAX, WATCH_PROGRESS_MS } from '../../limits.js';
+import { ErrorCode } from '../../schema/errors.js';
+import { EventKind } from '../../schema/events.js';
 import {
   encodeCompacted,
   encodeEvents,
@@ -91,7 +92,12 @@ function mayAudit({ connection }: Watch, name: Uint8Array): boolean {
 }
 
 /** The watches of a topic share its rows, so this event gets a message of its own. */
-function sendToAuditors(state: WatchContext, topic: Topic, revision: number, name: Uint8Array): void {
+function sendToAuditors(
+  state: WatchContext,
+  topic: Topic,
+  revision: number,
+  name: Uint8Array,
+): void {
   sendRows(state, topic);
   addRow(state, topic, revision, name);
   const auditors = [...topic.live].filter((watch) => mayAudit(watch, name));

@@ -2,12 +2,13 @@
  * What each principal, tenant and source address uses of this node, and which quota applies to it.
  * Without authentication and without quotas there are no accounts.
  */
-import { ConnectionReserve } from './operator-reserve.js';
+
 import type { AccessTable } from '../../core/locks/access/access-table.js';
 import { byteText, type QuotaRecord, type QuotaScope } from '../../core/locks/access/records.js';
 import { Account, NO_QUOTA } from '../connections/account.js';
 import type { Connection } from '../connections/connection.js';
 import { InFlight } from '../connections/in-flight.js';
+import { ConnectionReserve } from './operator-reserve.js';
 import { RateBuckets } from './rate-buckets.js';
 
 function isSameList(left: readonly unknown[], right: readonly unknown[]): boolean {

@@ -12,7 +12,6 @@
  * A retry of a decided acquire is admitted even at the quota, because it adds nothing (isExempt).
  */
 
-import { isOperating } from './operator-reserve.js';
 import { byteText } from '../../core/locks/access/records.js';
 import type { Command } from '../../core/locks/command.js';
 import { freeResultsBound, reservesOf, withReserves } from '../../core/locks/dedup/reserve.js';
@@ -32,6 +31,7 @@ import { replyRefusal } from '../connections/replies.js';
 import { LIGHT_SESSION_RESULTS_MAX } from '../limits.js';
 import { type QuotaContext, settledIndex } from './context.js';
 import { replyLimit, takeToken } from './node-quotas.js';
+import { isOperating } from './operator-reserve.js';
 import { isBeyondShare } from './share.js';
 
 const ACQUIRES = 1 << Tally.Acquires;

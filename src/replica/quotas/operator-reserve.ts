@@ -34,7 +34,8 @@ export class ConnectionReserve {
     const isLastResort = full.quota.connections === 0 && OWN_MACHINE.includes(origin.address);
     if (!(identity.kind === 'open' ? isLastResort : isOperator(identity))) return false;
     const { admitted } = this;
-    for (const each of admitted) if (each.closed || !isOperator(each.identity)) admitted.delete(each);
+    for (const each of admitted)
+      if (each.closed || !isOperator(each.identity)) admitted.delete(each);
     const own = [...admitted].filter(({ principal }) => principal === connection.principal);
     if (own.length < OPERATOR_CONNECTIONS_RESERVE) admitted.add(connection);
     return admitted.has(connection);

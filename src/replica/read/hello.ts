@@ -1,11 +1,12 @@
 /** The handshake of a client connection, which authenticates it. */
-import { CERTIFICATE_REFUSED } from '../base/origin.js';
+
 import { FRAME_BYTES_MAX } from '../../limits.js';
 import { ErrorCode } from '../../schema/errors.js';
 import { FRAME_VERSION } from '../../wire/client/frame.js';
 import { encodeHello } from '../../wire/client/query-reply.js';
 import { decodeText } from '../../wire/msgpack/utf8.js';
 import { bind, completeCount, disconnect } from '../access/review.js';
+import { CERTIFICATE_REFUSED } from '../base/origin.js';
 import type { Connection, PendingRead } from '../connections/connection.js';
 import { type Credential, NOBODY } from '../connections/identity.js';
 import { finishReply, replyRefusal } from '../connections/replies.js';

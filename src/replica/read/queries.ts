@@ -2,7 +2,7 @@
  * Handles requests that bypass the log: answers handshakes and status at once, and passes on reads
  * that need a read point.
  */
-import { isOperating } from '../quotas/operator-reserve.js';
+
 import { assert } from '../../collections/assert.js';
 import type { QueryCommands } from '../../schema/commands.js';
 import { CommandKind, commandRow } from '../../schema/commands.js';
@@ -22,6 +22,7 @@ import { admitUnwatch, admitWatch } from '../events/watch-admission.js';
 import { PENDING_READS_MAX } from '../limits.js';
 import { changeMembers } from '../members/change-members.js';
 import { refuseOverRate, replyLimit } from '../quotas/node-quotas.js';
+import { isOperating } from '../quotas/operator-reserve.js';
 import { admitAudit } from './audit.js';
 import { tryConfirm } from './confirm.js';
 import type { ReadContext } from './context.js';
@@ -47,7 +48,8 @@ export function admitQuery(
     return;
   }
   const row = commandRow(query.command) as CommandRow;
-  const isHigh = row.verb === 'self' || row.verb === 'members' || isOperating(row, connection.identity);
+  const isHigh =
+    row.verb === 'self' || row.verb === 'members' || isOperating(row, connection.identity);
   const nowUs = state.options.clock.nowUs();
   if (refuseOverRate(state, connection, correlation, isHigh, nowUs)) return;
   runQuery(state, { connection, correlation, query, deadlineUs });

@@ -3,7 +3,6 @@
  * in place and copied once; that copy is both the log value and the replication payload.
  */
 
-import { makeRoomForToken } from './expired-tokens.js';
 import { US_PER_MS } from '../../collections/units.js';
 import { type Command, OPERATION_VERSION } from '../../core/locks/command.js';
 import { fieldAbove } from '../../core/locks/feature-levels.js';
@@ -29,6 +28,7 @@ import { RETRY_LIMIT_MS, refuseOverRate } from '../quotas/node-quotas.js';
 import { isDecided, tryCharge } from '../quotas/operation-quotas.js';
 import type { ReadContext } from '../read/context.js';
 import { admitQuery } from '../read/queries.js';
+import { makeRoomForToken } from './expired-tokens.js';
 
 /** The retry delay when there is no leader, or the leader is not ready yet. */
 const RETRY_SOON_MS = 20;

@@ -5,7 +5,11 @@
  */
 import fs from 'node:fs';
 import path from 'node:path';
-import { DATA_DIRECTORY_MODE, isUnfinished, makeDirectories } from '../../storage/log/directories.js';
+import {
+  DATA_DIRECTORY_MODE,
+  isUnfinished,
+  makeDirectories,
+} from '../../storage/log/directories.js';
 import { readIdentity, statePath } from '../../storage/scrub/state-check.js';
 import type { ServeOptions } from '../serve-options.js';
 import { BootstrapRefused } from './bootstrap.js';

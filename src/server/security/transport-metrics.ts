@@ -31,7 +31,11 @@ export const TRANSPORT_METRICS: readonly Family<TransportReadings>[] = [
     'Accepted connections without TLS, except those of the uws engine.',
     ({ plainTextCount }) => plainTextCount,
   ),
-  gauge('holdfast_open_to_network', '1 while authentication is off and this node listens beyond loopback.', ({ isOpenToNetwork }) => Number(isOpenToNetwork)),
+  gauge(
+    'holdfast_open_to_network',
+    '1 while authentication is off and this node listens beyond loopback.',
+    ({ isOpenToNetwork }) => Number(isOpenToNetwork),
+  ),
   gauge('holdfast_tls_required', '1 while this node refuses plain text.', ({ isTlsRequired }) =>
     Number(isTlsRequired),
   ),

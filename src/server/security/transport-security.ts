@@ -19,13 +19,9 @@ import type { Logger } from '../../observe/logger.js';
 import type { AccessPolicy } from '../../replica/access/policy.js';
 import type { Origin } from '../../replica/base/origin.js';
 import type { TransportStatus } from '../../wire/client/query-reply.js';
-import { demandSafeSetup, exposedListeners, unsafeSetup } from './exposure.js';
 import type { ServeOptions } from '../serve-options.js';
-import {
-  readSecurityRecord,
-  type SecurityRecord,
-  writeSecurityRecord,
-} from './security-record.js';
+import { demandSafeSetup, exposedListeners, unsafeSetup } from './exposure.js';
+import { readSecurityRecord, type SecurityRecord, writeSecurityRecord } from './security-record.js';
 import type { TransportReadings } from './transport-metrics.js';
 
 const CHECK_MS = 1_000;
@@ -164,7 +160,15 @@ export class TransportSecurity implements PortPolicy {
     const chain = certificate === null ? [] : chainParts(certificate);
     const byPart = (msOf: typeof expiryMsOf): Record<string, number> =>
       Object.fromEntries(chain.map(([part, each]) => [part, msOf(each)]));
-    return { isTlsRequired, isOpenToNetwork: this.openWarning() !== '', plainTextCount, refused, expiryMs: byPart(expiryMsOf), lifetimeMs: byPart(lifetimeMsOf), reloads: reloader?.reloads ?? null };
+    return {
+      isTlsRequired,
+      isOpenToNetwork: this.openWarning() !== '',
+      plainTextCount,
+      refused,
+      expiryMs: byPart(expiryMsOf),
+      lifetimeMs: byPart(lifetimeMsOf),
+      reloads: reloader?.reloads ?? null,
+    };
   }
 
   private get plainTextCount(): number {

@@ -9,7 +9,6 @@
  *     await cluster.restart(leader);
  */
 
-import type { TlsTexts } from '../../../src/client/connection/tls-source.js';
 import { type ChildProcess, spawn } from 'node:child_process';
 import {
   closeSync,
@@ -22,6 +21,7 @@ import {
 } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
+import type { TlsTexts } from '../../../src/client/connection/tls-source.js';
 import { issueInto, tlsArguments } from '../../../src/ops/certificates/certificate-directory.js';
 import type { CommandCredentials } from '../../../src/ops/cluster/credentials.js';
 import { type NodeStatus, readStatus } from '../../../src/ops/cluster/node-status.js';

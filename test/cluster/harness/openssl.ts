@@ -41,7 +41,9 @@ export class OpenSsl {
   private issue(name: string, isCa: boolean, { by, days = 365, usages, names }: Terms): Issued {
     const stem = path.join(this.directory, `issued-${++this.count}`);
     const words = [
-      ...'req -x509 -config /dev/null -nodes -newkey ec -pkeyopt ec_paramgen_curve:P-256'.split(' '),
+      ...'req -x509 -config /dev/null -nodes -newkey ec -pkeyopt ec_paramgen_curve:P-256'.split(
+        ' ',
+      ),
       ...['-subj', `/CN=${name}`, '-days', `${days}`, '-out', `${stem}.crt`],
       ...['-keyout', `${stem}.key`, '-addext', `basicConstraints=critical,CA:${isCa}`],
       ...(by ? ['-CA', `${by.stem}.crt`, '-CAkey', `${by.stem}.key`] : []),

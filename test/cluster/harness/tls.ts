@@ -68,7 +68,10 @@ export function open(
 ): Promise<http.IncomingMessage> {
   const { request } = url.startsWith('https') ? https : http;
   const method = body === undefined ? 'GET' : 'POST';
-  const headers = { 'content-type': 'application/json', ...(token && { authorization: `Bearer ${token}` }) };
+  const headers = {
+    'content-type': 'application/json',
+    ...(token && { authorization: `Bearer ${token}` }),
+  };
   return new Promise((resolve, reject) => {
     request(url, { ...pem, method, headers, agent: false }, resolve)
       .on('error', reject)

@@ -1,5 +1,5 @@
 /** What a node, a watch and a job must not give away, and what an operator is warned of. */
-import { mkdirSync, readdirSync, statSync, writeFileSync } from 'node:fs';
+import { readdirSync, rmdirSync, statSync, writeFileSync } from 'node:fs';
 import t from 'tap';
 import { type Client, connect } from '../../../src/client/index.js';
 import { matchExactly } from '../../repo/match-exactly.js';
@@ -18,7 +18,7 @@ const cluster = await Cluster.start({
   nodes: 2,
   nodeFlags: ['--inspect-port=127.0.0.1:0'],
   nodeArguments: (id) => (id === 1 ? [`--encryption-key-file=${directory}/key`] : []),
-  prepareDirectory: (id, made) => void (id === 2 && mkdirSync(made, { recursive: true })),
+  prepareDirectory: (id, made) => void (id === 1 && rmdirSync(made)),
 });
 const { endpoints, endpointList } = cluster;
 const cli = (...words: string[]) =>
@@ -61,7 +61,9 @@ t.test('other users can read nothing in a data directory', async (t) => {
   const modeOf = (file: string): number => statSync(file).mode & 0o777;
   const [made, given] = [cluster.dataDirectory(1), cluster.dataDirectory(2)];
   t.strictSame([made, given].map(modeOf), [0o700, 0o755]);
-  const readable = readdirSync(given).filter((name) => !name.includes('.') && modeOf(`${given}/${name}`) & 0o007);
+  const readable = readdirSync(given).filter(
+    (name) => !name.includes('.') && modeOf(`${given}/${name}`) & 0o007,
+  );
   t.strictSame(readable, []);
 });
 

@@ -57,23 +57,28 @@ t.test('a leader whose certificate expires hands over, and is unready until rene
   t.equal((await ask(`${urlOf(leader)}/v1/locks`, trusting)).status, 200);
 });
 
-t.test('a client certificate’s expiry ends its connections, and a renewal spares the lease', async (t) => {
-  const { endpoints, passDays, urlOf } = await start(t, 1);
-  const expiring = await ca.client('shop', validFor(1));
-  let current = expiring;
-  await using renewed = await connect({ endpoints, tls: async () => current });
-  await using stale = await connect({ endpoints, tls: expiring });
-  const lease = await renewed.acquire('held', LONG);
-  const stream = await open(`${urlOf(1)}/v1/events`, expiring);
-  t.equal(stream.on('error', String).resume().statusCode, 200);
-  current = await ca.client('shop');
-  passDays(2);
-  await waitFor('the connections to end', () => {
-    return stream.destroyed && [renewed, stale].every((each) => each.counters.connectionsLost > 0);
-  });
-  await t.rejects(stale.get('held'), { code: 'UNAUTHENTICATED' });
-  await t.resolves(lease.renew());
-});
+t.test(
+  'a client certificate’s expiry ends its connections, and a renewal spares the lease',
+  async (t) => {
+    const { endpoints, passDays, urlOf } = await start(t, 1);
+    const expiring = await ca.client('shop', validFor(1));
+    let current = expiring;
+    await using renewed = await connect({ endpoints, tls: async () => current });
+    await using stale = await connect({ endpoints, tls: expiring });
+    const lease = await renewed.acquire('held', LONG);
+    const stream = await open(`${urlOf(1)}/v1/watch?prefix=a`, expiring);
+    t.equal(stream.on('error', String).resume().statusCode, 200);
+    current = await ca.client('shop');
+    passDays(2);
+    await waitFor('the connections to end', () => {
+      return (
+        stream.destroyed && [renewed, stale].every((each) => each.counters.connectionsLost > 0)
+      );
+    });
+    await t.rejects(stale.get('held'), { code: 'UNAUTHENTICATED' });
+    await t.resolves(lease.renew());
+  },
+);
 
 t.test('a job keeps its lock through a CA rotation and a restart of the leader', async (t) => {
   const { directory, cluster } = await start(t, 1);

@@ -3,11 +3,11 @@ import { mock } from 'node:test';
 import t from 'tap';
 import { connect } from '../../../src/client/index.js';
 import { CertificateReloader } from '../../../src/net/tls/certificate-reloader.js';
-import { matchExactly } from '../../repo/match-exactly.js';
 import { runCli } from '../../cluster/harness/cli.js';
 import { Cluster } from '../../cluster/harness/cluster.js';
 import { type Issued, OpenSsl } from '../../cluster/harness/openssl.js';
 import { ask, type Pem, tlsFlags, writePem } from '../../cluster/harness/tls.js';
+import { matchExactly } from '../../repo/match-exactly.js';
 
 const DAY_MS = 86_400_000;
 const directory = t.testdir();

@@ -1,6 +1,5 @@
 /** What a port does with new connections: their origin, and its bounds under stalled callers. */
 import { X509Certificate } from 'node:crypto';
-import { validFor } from '../../../src/ops/certificates/issue.js';
 import { once } from 'node:events';
 import net from 'node:net';
 import { text as textOf } from 'node:stream/consumers';
@@ -16,6 +15,7 @@ import { OPEN_POLICY, type PortPolicy } from '../../../src/net/port-policy.js';
 import { originOf } from '../../../src/net/socket-origin.js';
 import { TcpServer } from '../../../src/net/tcp-server.js';
 import { checkNodeCertificate, readTlsFiles } from '../../../src/net/tls/node-certificate.js';
+import { validFor } from '../../../src/ops/certificates/issue.js';
 import { SnapshotSender } from '../../../src/storage/snapshots/snapshot-sender.js';
 import { type Pem, TestCa, writePem } from '../../cluster/harness/tls.js';
 import { waitFor } from '../../cluster/harness/wait-for.js';

@@ -1,14 +1,15 @@
 /** The HTTP answers to callers that are refused before any route: plain text, and connections. */
-import { CERTIFICATE_REFUSED } from '../../../replica/base/origin.js';
-import { tokenOf } from '../request-head.js';
+
 import { STATUS_CODES } from 'node:http';
 import type { ToldRefusal } from '../../../net/acceptor.js';
 import type { PortPolicy } from '../../../net/port-policy.js';
 import type { IoThreads } from '../../../net/threads/io-threads.js';
+import { CERTIFICATE_REFUSED } from '../../../replica/base/origin.js';
 import { ErrorCode, errorRow } from '../../../schema/errors.js';
 import { errorBody } from '../answer.js';
 import { isEventSource, isTemporary, retryStream } from '../event-source.js';
 import type { Headers, HttpCall } from '../http-call.js';
+import { tokenOf } from '../request-head.js';
 import type { HttpEngine } from './engine.js';
 
 type HttpRefusal = ToldRefusal | 'certificate';
@@ -17,10 +18,7 @@ const ERRORS: Readonly<Record<HttpRefusal, readonly [number, string]>> = {
   full: [ErrorCode.Overloaded, 'this node has too many connections'],
   address_limit: [ErrorCode.Overloaded, 'this address has too many connections to the node'],
   plain_text: [ErrorCode.Forbidden, 'this node accepts only TLS: use https:// or wss://'],
-  certificate: [
-    ErrorCode.Unauthenticated,
-    CERTIFICATE_REFUSED,
-  ],
+  certificate: [ErrorCode.Unauthenticated, CERTIFICATE_REFUSED],
 };
 const CLOSE = ['connection', 'close'] as const;
 const API_REQUEST = /^(\w+) \S*\/v1\//;

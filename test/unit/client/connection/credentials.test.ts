@@ -1,16 +1,17 @@
 /** How the client sends its token and checks nodes, against servers that only answer Hello. */
-import { dialWith } from '../../../../src/client/connection/tcp.js';
-import { splitAddress } from '../../../../src/wire/client/transport.js';
+
 import { once } from 'node:events';
 import net from 'node:net';
 import tls from 'node:tls';
 import { inspect } from 'node:util';
 import t, { type Test } from 'tap';
+import { dialWith } from '../../../../src/client/connection/tcp.js';
 import { connect } from '../../../../src/client/index.js';
 import { readCredentials } from '../../../../src/ops/cluster/credentials.js';
 import { ErrorCode } from '../../../../src/schema/errors.js';
 import { beginFrame, endFrame } from '../../../../src/wire/client/frame.js';
 import { encodeRefusal } from '../../../../src/wire/client/reply.js';
+import { splitAddress } from '../../../../src/wire/client/transport.js';
 import { OutBuffer } from '../../../../src/wire/msgpack/out-buffer.js';
 import { reservePorts } from '../../../cluster/harness/ports.js';
 import { type Pem, TestCa } from '../../../cluster/harness/tls.js';

@@ -1,7 +1,8 @@
 /** Tokens, certificates, the migration to authentication, restarts and audit notes. */
-import { NO_CREDENTIAL } from '../../../../src/replica/connections/identity.js';
+
 import t from 'tap';
 import { newToken } from '../../../../src/net/bearer-token.js';
+import { NO_CREDENTIAL } from '../../../../src/replica/connections/identity.js';
 import { NOTE_NAMES_MAX, NOTE_READ_MS, NOTE_REFUSAL_MS } from '../../../../src/replica/limits.js';
 import { Commands } from '../../../../src/schema/commands.js';
 import { operationOf } from '../../../../src/wire/client/encode.js';
