@@ -5,9 +5,11 @@
  * A connection is unproven until its protocol calls `prove`. When the port is full an unproven one
  * makes room, so callers without credentials cannot crowd out those that have some.
  */
+
 import type { Socket } from 'node:net';
 import { assert } from '../collections/assert.js';
 import type { ByteSocket } from './byte-socket.js';
+import { isLoopback } from './dial.js';
 import { LateFarewells } from './late-farewells.js';
 import { CLOSE_LINGER_MS, TLS_HANDSHAKE_MS_MAX } from './limits.js';
 import type { OpenPort, PortName, PortPolicy, Refusal } from './port-policy.js';
@@ -41,6 +43,8 @@ export interface AcceptorOptions {
   farewell(refusal: ToldRefusal, head?: string): Uint8Array | string;
   /** True if the farewell of a connection beyond a bound needs the head of its HTTP request. */
   readonly readsHead?: boolean;
+  /** True if a token identifies this connection for good, so that its certificate may expire. */
+  hasToken?(socket: ByteSocket): boolean;
   /** A served connection will be closed shortly, because TLS has become required. */
   onPlainTextEnded?(socket: ByteSocket): void;
 }
@@ -174,6 +178,7 @@ export class Acceptor implements OpenPort {
     for (const { socket, isServed } of this.accepted.values()) {
       const expiryMs = (isServed ? originOf(socket).expiryMs : undefined) ?? NEVER;
       if (expiryMs > unixMs) nextExpiryMs = Math.min(nextExpiryMs, expiryMs);
+      else if (this.options.hasToken?.(socket) === true) continue;
       else if (closed++ < EXPIRIES_PER_TURN) this.drop(socket, 'certificate_expired');
       else {
         setImmediate(() => this.closeExpired(unixMs));
@@ -232,10 +237,13 @@ export class Acceptor implements OpenPort {
   }
 
   private onPlainText(socket: ByteSocket): void {
-    const { policy, screensPlainText = false } = this.options;
+    const { port, policy, screensPlainText = false } = this.options;
     const entry = this.accepted.get(socket);
     if (entry === undefined || socket.destroyed) return;
-    if (policy.isTlsRequired && !screensPlainText) this.refuse(entry, 'plain_text');
+    // In plain text the peer port would trust this caller as a member.
+    const isStranger =
+      port === 'peer' && policy.wasAuthEnabled && !isLoopback(entry.source.address);
+    if (isStranger || (policy.isTlsRequired && !screensPlainText)) this.refuse(entry, 'plain_text');
     else this.serve(entry);
   }
 

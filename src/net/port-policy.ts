@@ -33,6 +33,8 @@ export interface PortPolicy {
   /** Null for a node without TLS. A reload replaces the object. */
   readonly certificate: NodeCertificate | null;
   readonly isTlsRequired: boolean;
+  /** True while authentication is on. Plain text then reaches the peer port only over loopback. */
+  readonly wasAuthEnabled?: boolean;
   /** The bound for one source address on the client port and on the HTTP port. */
   readonly connectionsPerAddress: number;
   isMember(nodeId: number): boolean;

@@ -71,6 +71,7 @@ export class TcpServer {
       threads: options.threads ?? null,
       serve: (socket) => this.open(socket),
       farewell: noticeFrame,
+      hasToken: (socket) => Boolean(this.sockets.get(socket)?.connection.credential.tokenHash),
       onPlainTextEnded: (socket) => this.sockets.get(socket)?.closeWith(...NOTICES.plain_text),
     });
     const settings = { noDelay: true, keepAlive: true, keepAliveInitialDelay: KEEPALIVE_MS };

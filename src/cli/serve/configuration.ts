@@ -111,12 +111,13 @@ async function readSources(input: FlagInput, environment: NodeJS.ProcessEnv): Pr
   const isUnknown = (name: string): boolean => file === null || file?.refused.has(name) === true;
   // Without peers the node would start as a cluster by itself.
   const lacksPeers = !values.has('peers') && !isUnknown('peers');
-  // Without a certificate it would serve plain text.
-  const lacksTls = !values.has('tls-cert') && !isUnknown('tls-cert');
   for (const [variable, meant] of findMisspelt(environment)) {
     const reason = `is not a variable; did you mean ${variableOf(meant)}?`;
+    // Ignoring one of these would leave plain text open.
     const asksForTls = /^tls-(cert|key|required)$/.test(meant) && Boolean(environment[variable]);
-    const isUnsafe = (meant.startsWith('peer') && lacksPeers) || (asksForTls && lacksTls);
+    const isUnsafe =
+      (meant.startsWith('peer') && lacksPeers) ||
+      (asksForTls && !values.has(meant) && !isUnknown(meant));
     if (isUnsafe) problems.push(problemOf(meant, variable, reason));
     else warnings.push(`${variable} ${reason}`);
   }

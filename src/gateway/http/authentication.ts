@@ -100,11 +100,15 @@ export class Authentication {
   isWithinRate(call: HttpCall, isHighPriority: boolean): boolean {
     const { address } = call.head.peer;
     const retryMs = this.replica.access.addressRetryMs(address, isHighPriority);
-    if (retryMs === 0) return true;
+    if (retryMs > 0) this.answerOverRate(call, retryMs);
+    return retryMs === 0;
+  }
+
+  private answerOverRate(call: HttpCall, retryMs: number): void {
+    const { address } = call.head.peer;
     const message = `the address ${address} has reached its limit of requests a second`;
     const detail = { field: 'rate', retry_after_ms: retryMs };
     answerError(call, this.nodeInfo(), ErrorCode.Limit, message, detail);
-    return false;
   }
 
   close(): void {
@@ -115,11 +119,11 @@ export class Authentication {
     const { access } = this.replica;
     const { peer, method } = call.head;
     if (!call.mayWait || !access.mayBeBehind) {
-      // A failed login counts against its address.
-      if (identity === NOBODY && !this.isWithinRate(call, false)) return;
       const attempt = { name: '', ...need, identity, address: peer.address };
       const { code, message } = access.deny(attempt, credential, peer);
-      answerError(call, this.nodeInfo(), code, message);
+      const retryMs = identity === NOBODY ? access.failedLoginRetryMs(peer) : 0;
+      if (retryMs > 0) this.answerOverRate(call, retryMs);
+      else answerError(call, this.nodeInfo(), code, message);
     } else if (this.confirming >= HTTP_CONFIRMING_MAX) {
       answerOverloaded(call, this.nodeInfo());
     } else {

@@ -1,9 +1,11 @@
 /** Reads who the certificate of an accepted TLS connection names, and for how long. */
+
 import { X509Certificate } from 'node:crypto';
 import type { DetailedPeerCertificate, TLSSocket } from 'node:tls';
 import { addressOf, type SocketOrigin } from '../socket-origin.js';
 import { chainExpiryMs, issuersOf } from './chain.js';
 import { nodeIdIn } from './node-identity.js';
+import { expiryMsOf } from './pem-text.js';
 
 /** The caller chooses the name in its certificate. No principal's name is nearly this long. */
 const NAME_LENGTH_MAX = 1_024;
@@ -19,7 +21,10 @@ function expiryOf(peer: DetailedPeerCertificate, bundle: readonly X509Certificat
     sent.push(new X509Certificate(issuer.raw));
   }
   const leaf = new X509Certificate(peer.raw);
-  return chainExpiryMs(leaf, issuersOf(leaf, sent, bundle));
+  const { intermediates, authorities } = issuersOf(leaf, sent, bundle);
+  // If an expired intermediate was sent beside its renewal, Node may report the unused one.
+  const used = intermediates.filter((each) => expiryMsOf(each) > Date.now());
+  return chainExpiryMs(leaf, { intermediates: used, authorities });
 }
 
 /** `isMember` is false, because only the port knows the members. */

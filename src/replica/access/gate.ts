@@ -3,7 +3,7 @@ import { wordsOf } from '../../collections/bytes.js';
 import type { Verb } from '../../schema/verbs.js';
 import type { Origin } from '../base/origin.js';
 import { type Credential, type Identity, NOBODY } from '../connections/identity.js';
-import { addressRetryMs } from '../quotas/node-quotas.js';
+import { addressRetryMs, failedLoginRetryMs } from '../quotas/node-quotas.js';
 import { type Attempt, hasVerb, note, onDenied } from './authorize.js';
 import type { AccessContext } from './context.js';
 import type { AccessPolicy } from './policy.js';
@@ -72,6 +72,11 @@ export class AccessGate implements AccessPolicy {
   /** Counts a request against its address's rate. Returns 0, or the ms until it may be sent. */
   addressRetryMs(address: string, isHighPriority: boolean): number {
     return addressRetryMs(this.state, address, isHighPriority);
+  }
+
+  /** The same for a failed login. */
+  failedLoginRetryMs(origin: Origin): number {
+    return failedLoginRetryMs(this.state, origin);
   }
 
   mayBackUp(origin: Origin, token: Uint8Array | null): boolean {

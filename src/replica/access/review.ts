@@ -6,6 +6,7 @@
  * A review of many connections takes several turns. Meanwhile the node answers its peers, but it
  * applies nothing and holds its replies back. A connection that sends a request is reviewed first.
  */
+
 import { PRINCIPAL_BUILT_IN } from '../../core/locks/command.js';
 import { ErrorCode } from '../../schema/errors.js';
 import { isServing } from '../base/context.js';
@@ -15,6 +16,7 @@ import { replyRefusal } from '../connections/replies.js';
 import { endForbiddenWatches } from '../events/watch-admission.js';
 import { APPLY_SLICE_STEPS, APPLY_US_MAX } from '../limits.js';
 import { settledIndex } from '../quotas/context.js';
+import { failedLoginRetryMs, replyLimit } from '../quotas/node-quotas.js';
 import type { AccessContext } from './context.js';
 import { Identities } from './identities.js';
 
@@ -149,7 +151,10 @@ export function bind(state: AccessContext, connection: Connection, identity: Ide
   if (identity !== NOBODY) access.nextExpiryMs = Math.min(access.nextExpiryMs, expiryMs);
 }
 
-/** Answers UNAUTHENTICATED and closes the connection. Correlation 0 makes the answer a notice. */
+/**
+ * Answers UNAUTHENTICATED, or LIMIT to a login beyond its address's rate, and closes the
+ * connection. Correlation 0 makes the answer a notice.
+ */
 export function disconnect(
   state: AccessContext,
   connection: Connection,
@@ -165,7 +170,18 @@ export function disconnect(
     counters.unauthenticated += 1;
     access.port.onUnauthenticated(access.identities.causeOf(credential), origin);
   }
-  replyRefusal(state, connection, correlation, ErrorCode.Unauthenticated, UNAUTHENTICATED_MESSAGE);
+  const retryMs = correlation === 0 ? 0 : failedLoginRetryMs(state, origin);
+  if (retryMs > 0) {
+    replyLimit(state, connection, correlation, 'rate', `address:${origin.address}`, retryMs);
+  } else {
+    replyRefusal(
+      state,
+      connection,
+      correlation,
+      ErrorCode.Unauthenticated,
+      UNAUTHENTICATED_MESSAGE,
+    );
+  }
   connection.transport.close();
 }
 

@@ -6,8 +6,6 @@
 
 import { US_PER_MS } from '../../collections/units.js';
 import { LIST_ROWS_MAX, WATCH_PROGRESS_MS } from '../../limits.js';
-import { ErrorCode } from '../../schema/errors.js';
-import { EventKind } from '../../schema/events.js';
 import {
   encodeCompacted,
   encodeEvents,
@@ -27,6 +25,7 @@ import {
   WATCH_OUT_BYTES_MAX,
   WATCH_ROWS_MAX,
 } from '../limits.js';
+import { isForAuditors, isHiddenFrom } from './audit-only.js';
 import type { WatchContext } from './context.js';
 import { isInSnapshot, isPassed, keyOf, type Topic, type Watch } from './watch-table.js';
 
@@ -70,25 +69,13 @@ function sendLive(state: WatchContext): void {
       untilUs = Math.min(untilUs, nowUs + READ_US_MAX);
     }
     const name = events.nameOf(revision);
-    const deliver = isForAuditors(state, revision) ? sendToAuditors : addRow;
+    const deliver = isForAuditors(events, revision) ? sendToAuditors : addRow;
     watches.forEachTopic(name, (topic) => deliver(state, topic, revision, name));
     watches.seen = revision + 1;
   }
   for (const topic of watches.touched) sendRows(state, topic);
   watches.touched.length = 0;
   if (watches.seen < events.next) turn.soon();
-}
-
-/** True for a denied attempt or a privileged read, whose name a caller may choose freely. */
-function isForAuditors({ events }: WatchContext, revision: number): boolean {
-  const kind = events.kindOf(revision);
-  if (kind !== EventKind.Refused) return kind === EventKind.Read;
-  const cause = events.causeOf(revision);
-  return cause === ErrorCode.Forbidden || cause === ErrorCode.Unauthenticated;
-}
-
-function mayAudit({ connection }: Watch, name: Uint8Array): boolean {
-  return connection.identity.rights.allows('audit', name);
 }
 
 /** The watches of a topic share its rows, so this event gets a message of its own. */
@@ -100,7 +87,9 @@ function sendToAuditors(
 ): void {
   sendRows(state, topic);
   addRow(state, topic, revision, name);
-  const auditors = [...topic.live].filter((watch) => mayAudit(watch, name));
+  const auditors = [...topic.live].filter(
+    (watch) => !isHiddenFrom(watch.connection, state.events, revision),
+  );
   sendRows(state, topic, auditors);
 }
 
@@ -229,7 +218,7 @@ function sendKept(state: WatchContext, watch: Watch): number {
     const name = events.nameOf(revision);
     watch.next += 1;
     if (!watch.topic.matches(name) || isInSnapshot(watch, name, revision)) continue;
-    if (isForAuditors(state, revision) && !mayAudit(watch, name)) continue;
+    if (isHiddenFrom(watch.connection, events, revision)) continue;
     putRow(state, rows, revision, name);
     count += 1;
   }

@@ -4,6 +4,7 @@
  */
 
 import { OutcomeCode } from '../../schema/errors.js';
+import type { Origin } from '../base/origin.js';
 import type { Connection } from '../connections/connection.js';
 import { replyRefusal } from '../connections/replies.js';
 import {
@@ -89,19 +90,14 @@ export function addressRetryMs(state: QuotaContext, address: string, isHigh: boo
   return waitMs;
 }
 
-/** Counts a failed login against its address. Replies and returns true if that is over its rate. */
-export function refuseFailedLogin(
-  state: QuotaContext,
-  connection: Connection,
-  correlation: number,
-): boolean {
-  const { address, isMember } = connection.origin;
+/**
+ * Counts a failed login against its address. Returns 0, or the ms until the next may be tried. The
+ * bucket is a separate one, so that valid callers behind the same proxy keep their rate.
+ */
+export function failedLoginRetryMs(state: QuotaContext, { address, isMember }: Origin): number {
   const { rate } = state.accounts.quotaOf('address', address);
-  if (rate === undefined || isMember || address === '') return false;
-  const key = `address:${address}`;
-  const waitMs = takeToken(state, key, rate);
-  if (waitMs > 0) replyLimit(state, connection, correlation, 'rate', key, waitMs);
-  return waitMs > 0;
+  if (rate === undefined || isMember || address === '') return 0;
+  return takeToken(state, `logins:${address}`, rate);
 }
 
 /** Replies and returns true if the connection, which is counted already, is one too many. */

@@ -19,6 +19,7 @@ import type { PackValue } from '../../wire/msgpack/writer.js';
 import { rightsOf } from '../access/authorize.js';
 import type { PendingRead } from '../connections/connection.js';
 import { finishReply } from '../connections/replies.js';
+import { isHiddenFrom } from '../events/audit-only.js';
 import { GET_WAITERS_MAX } from '../limits.js';
 import { auditedRow } from './audit.js';
 import type { ReadContext } from './context.js';
@@ -40,7 +41,7 @@ export function answerExplain(state: ReadContext, read: PendingRead): void {
   }
   // Only a placeholder, sent to ask about a request or a lease, can be unreadable here.
   const isReadable = rightsOf(state, connection).allows('read', name);
-  const revisions = isReadable ? newestEvents(state, name) : [];
+  const revisions = isReadable ? newestEvents(state, read, name) : [];
   encodeExplanation(connection.beginItem(), correlation, {
     clusterTime: machine.now,
     lock: isReadable ? machine.get(name, 0, name.length, GET_WAITERS_MAX) : null,
@@ -82,11 +83,16 @@ function readRequest(state: ReadContext, read: PendingRead): RequestReading | nu
 }
 
 /** Revisions of the newest events of one lock, the oldest first. */
-function newestEvents({ events }: ReadContext, name: Uint8Array): number[] {
+function newestEvents(
+  { events }: ReadContext,
+  { connection }: PendingRead,
+  name: Uint8Array,
+): number[] {
   const revisions: number[] = [];
   const last = Math.max(events.oldest, events.next - EXPLAIN_VISITS_MAX);
   for (let revision = events.next - 1; revision >= last; revision -= 1) {
     if (!isSameBytes(events.nameOf(revision), name)) continue;
+    if (isHiddenFrom(connection, events, revision)) continue;
     revisions.push(revision);
     if (revisions.length === EXPLAIN_EVENTS_MAX) break;
   }

@@ -10,7 +10,7 @@ import { CERTIFICATE_REFUSED } from '../base/origin.js';
 import type { Connection, PendingRead } from '../connections/connection.js';
 import { type Credential, NOBODY } from '../connections/identity.js';
 import { finishReply, replyRefusal } from '../connections/replies.js';
-import { refuseConnection, refuseFailedLogin } from '../quotas/node-quotas.js';
+import { refuseConnection } from '../quotas/node-quotas.js';
 import { tryConfirm } from './confirm.js';
 import type { ReadContext } from './context.js';
 import { memberRows } from './status.js';
@@ -56,8 +56,7 @@ export function handleHello(state: ReadContext, read: PendingRead): void {
   if (identity === NOBODY && tryConfirm(state, read)) return;
   connection.credential = credential;
   if (identity === NOBODY) {
-    if (refuseFailedLogin(state, connection, correlation)) dismiss(state, connection);
-    else disconnect(state, connection, correlation);
+    disconnect(state, connection, correlation);
     return;
   }
   state.watches.removeAll(connection);

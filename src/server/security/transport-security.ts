@@ -210,7 +210,8 @@ export class TransportSecurity implements PortPolicy {
 
   private check(): void {
     if (this.isRecordStale || this.writeFault !== '') this.review();
-    for (const port of this.ports) port.closeExpired(Date.now());
+    // Without authentication a client certificate grants nothing.
+    if (this.record.isAuthEnabled) for (const port of this.ports) port.closeExpired(Date.now());
     this.node?.checkExpiries();
     void this.reloader?.check().then(() => this.logWarnings());
   }

@@ -100,6 +100,18 @@ t.test('only an auditor’s watch shows denied attempts and privileged reads', a
   await waitFor('the attempt', () => live[0].types.includes('refused'));
   await ask(`${cluster.httpUrl(1)}/v1/audit?prefix=shop/a`, {}, undefined, tokens['root']);
   await waitFor('the read', () => live[0].types.includes('read'));
+  const explain = async (name: string) => {
+    const url = `${cluster.httpUrl(1)}/v1/locks/shop%2Ftext/explain`;
+    const { status, body } = await ask(url, {}, undefined, tokens[name]);
+    return [status, body.includes('refused')];
+  };
+  t.strictSame(
+    [await explain('root'), await explain('shop')],
+    [
+      [200, true],
+      [200, false],
+    ],
+  );
   await lease.release();
   for (const [auditor, tenant] of [live, [watch(root), watch(shop)]]) {
     t.strictSame(await auditor!.done, ['granted', 'refused', 'read', 'ended']);

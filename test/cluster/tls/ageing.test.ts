@@ -13,6 +13,7 @@ import { waitFor } from '../harness/wait-for.js';
 
 const ca = await TestCa.create();
 const trusting = { ca: ca.pair.cert };
+const why = { actor: 'test', reason: 'a test' };
 const LONG = { ttlMs: 600_000 };
 
 async function start(t: Test, nodes: number) {
@@ -65,6 +66,10 @@ t.test(
     let current = expiring;
     await using renewed = await connect({ endpoints, tls: async () => current });
     await using stale = await connect({ endpoints, tls: expiring });
+    await renewed.auth.setPrincipal('shop', { roles: ['admin'] }, why);
+    const { token: authToken } = await renewed.auth.createToken('shop', {}, why);
+    await renewed.auth.enable({}, why);
+    await using withToken = await connect({ endpoints, tls: expiring, authToken });
     const lease = await renewed.acquire('held', LONG);
     const stream = await open(`${urlOf(1)}/v1/watch?prefix=a`, expiring);
     t.equal(stream.on('error', String).resume().statusCode, 200);
@@ -75,6 +80,8 @@ t.test(
         stream.destroyed && [renewed, stale].every((each) => each.counters.connectionsLost > 0)
       );
     });
+    await withToken.get('held');
+    t.equal(withToken.counters.connectionsLost, 0, 'a token does not depend on the certificate');
     await t.rejects(stale.get('held'), { code: 'UNAUTHENTICATED' });
     await t.resolves(lease.renew());
   },
@@ -101,7 +108,6 @@ t.test('a job keeps its lock through a CA rotation and a restart of the leader',
 
 t.test('a token takes precedence over a certificate that is not accepted', async (t) => {
   const { cluster, endpoints, urlOf } = await start(t, 1);
-  const why = { actor: 'test', reason: 'a test' };
   await using first = await connect({ endpoints });
   await first.auth.setPrincipal('root', { roles: ['admin'] }, why);
   const { token } = await first.auth.createToken('root', {}, why);

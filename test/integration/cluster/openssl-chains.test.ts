@@ -1,4 +1,6 @@
 /** Certificates of a company's CA, made by `openssl`: intermediates, names and usages. */
+import { execFileSync } from 'node:child_process';
+import { X509Certificate } from 'node:crypto';
 import { mock } from 'node:test';
 import t from 'tap';
 import { connect } from '../../../src/client/index.js';
@@ -7,6 +9,7 @@ import { runCli } from '../../cluster/harness/cli.js';
 import { Cluster } from '../../cluster/harness/cluster.js';
 import { type Issued, OpenSsl } from '../../cluster/harness/openssl.js';
 import { ask, type Pem, tlsFlags, writePem } from '../../cluster/harness/tls.js';
+import { waitFor } from '../../cluster/harness/wait-for.js';
 import { matchExactly } from '../../repo/match-exactly.js';
 
 const DAY_MS = 86_400_000;
@@ -52,6 +55,20 @@ t.test('an intermediate is trusted by itself, and its siblings are not', async (
   }
   const { body } = await ask(`${cluster.httpUrl(1)}/metrics`);
   t.match(body, /^holdfast_tls_lifetime_seconds\{certificate="ca"\} 864000[01]$/m);
+});
+
+t.test('an expired copy of a renewed intermediate does not spoil a chain', async (t) => {
+  const files = writePem(`${directory}/copy`, pemOf(openssl.node({ by: root }), [], [root]));
+  const cluster = await Cluster.start({ test: t, nodes: 1, nodeArguments: () => tlsFlags(files) });
+  const signer = ['-CA', `${root.stem}.crt`, '-CAkey', `${root.stem}.key`, '-set_serial', '7'];
+  const words = ['x509', '-in', `${own.stem}.crt`, ...signer, '-days', '0'];
+  const cert = execFileSync('openssl', words, { encoding: 'utf8' });
+  await waitFor(
+    'its expiry',
+    () => Date.now() > Date.parse(new X509Certificate(cert).validTo) + 1_000,
+  );
+  const pem = pemOf(openssl.client('app', { by: own }), [{ ...own, cert }, own], [root]);
+  t.equal((await ask(`${cluster.httpUrl(1).replace('http', 'https')}/livez`, pem)).status, 200);
 });
 
 t.test('the expiry of each certificate in the chain is a warning', async (t) => {
@@ -110,5 +127,7 @@ t.test('a server’s certificate in the variables never leads to plain text', as
   }
   const misspelt = await runCli(t, check, { HOLDFAST_TLS_CERT_FILE: good.cert });
   t.not(misspelt.status, 0);
+  const required = await runCli(t, [...check, ...tlsFlags(good)], { HOLDFAST_TLS_REQUIRE: 'true' });
+  t.equal(required.status, misspelt.status);
   t.match(misspelt.err, /HOLDFAST_TLS_CERT_FILE.*did you mean HOLDFAST_TLS_CERT\?/);
 });

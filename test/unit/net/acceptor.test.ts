@@ -105,6 +105,19 @@ testBothWays('a certificate names a principal or a member, never both', async (t
   t.ok(client.destroyed, 'a connection ends with its client certificate');
 });
 
+t.test('with authentication, the peer port takes plain text only over loopback', async (t) => {
+  const { acceptor, port, refusals, served } = await listen(
+    t,
+    { wasAuthEnabled: true },
+    { port: 'peer' },
+  );
+  await dial(t, port);
+  await waitFor('the local caller', () => served[0]);
+  const remote = Object.defineProperty(new net.Socket(), 'remoteAddress', { value: '192.0.2.1' });
+  acceptor.accept(remote);
+  t.strictSame([served.length, refusals], [1, ['plain_text']]);
+});
+
 testBothWays('a full port closes an unproven connection of the busiest address', async (t) => {
   const { acceptor, port, refusals, served } = await listen(t, {}, { connectionsMax: 12 });
   for (let count = 0; count < 40; count += 1) {

@@ -63,7 +63,10 @@ t.test('failed logins count against the rate of their address', async (t) => {
   const logins = (address: string) => times(5, () => node.connect('wrong', { address }).hello);
   for (const address of ['10.0.0.1', '10.0.0.2']) {
     t.strictSame(tally(logins(address)), { UNAUTHENTICATED: 3, 'LIMIT rate': 2 });
+    const valid = node.connect(node.rootToken, { address });
+    t.equal(outcomeOf(valid.call(node.acquire(address))), 'OK', 'valid callers keep their rate');
   }
+  t.equal(node.causes.filter((cause) => cause.includes('unknown')).length, 10, 'all are logged');
 });
 
 t.test('a retry of a granted request is answered although the quota is full', async (t) => {
