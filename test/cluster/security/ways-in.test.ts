@@ -1,5 +1,5 @@
 /** What a node, a watch and a job must not give away, and what an operator is warned of. */
-import { readdirSync, rmdirSync, statSync, writeFileSync } from 'node:fs';
+import { mkdirSync, readdirSync, statSync, writeFileSync } from 'node:fs';
 import t from 'tap';
 import { type Client, connect } from '../../../src/client/index.js';
 import { matchExactly } from '../../repo/match-exactly.js';
@@ -18,7 +18,7 @@ const cluster = await Cluster.start({
   nodes: 2,
   nodeFlags: ['--inspect-port=127.0.0.1:0'],
   nodeArguments: (id) => (id === 1 ? [`--encryption-key-file=${directory}/key`] : []),
-  prepareDirectory: (id, made) => void (id === 1 && rmdirSync(made)),
+  prepareDirectory: (id, made) => void (id === 2 && mkdirSync(`${made}/data`)),
 });
 const { endpoints, endpointList } = cluster;
 const cli = (...words: string[]) =>

@@ -61,8 +61,18 @@ t.test('an expired copy of a renewed intermediate does not spoil a chain', async
   const files = writePem(`${directory}/copy`, pemOf(openssl.node({ by: root }), [], [root]));
   const cluster = await Cluster.start({ test: t, nodes: 1, nodeArguments: () => tlsFlags(files) });
   const signer = ['-CA', `${root.stem}.crt`, '-CAkey', `${root.stem}.key`, '-set_serial', '7'];
-  const words = ['x509', '-in', `${own.stem}.crt`, ...signer, '-days', '0'];
-  const cert = execFileSync('openssl', words, { encoding: 'utf8' });
+  const input = execFileSync('openssl', [
+    'req',
+    '-new',
+    '-key',
+    `${own.stem}.key`,
+    '-subj',
+    '/CN=Cluster CA',
+    '-addext',
+    'basicConstraints=CA:true',
+  ]);
+  const words = ['x509', '-req', '-copy_extensions', 'copy', ...signer, '-days', '0'];
+  const cert = execFileSync('openssl', words, { input, encoding: 'utf8', stdio: 'pipe' });
   await waitFor(
     'its expiry',
     () => Date.now() > Date.parse(new X509Certificate(cert).validTo) + 1_000,
