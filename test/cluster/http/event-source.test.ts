@@ -47,6 +47,7 @@ async function refusing(t: Test, wanted: 'node' | 'uws', refuse: () => number) {
     credentialOf: () => NO_CREDENTIAL,
     identify: () => NOBODY,
     knows: () => false,
+    failedLoginRetryMs: () => 0,
     deny: () => ({ code: refuse(), message: '' }),
   };
   const gateway = new HttpGateway({
