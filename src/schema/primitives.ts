@@ -12,3 +12,6 @@ export const Mode = { Exclusive: 0, Shared: 1, Semaphore: 2 } as const;
 export type Mode = (typeof Mode)[keyof typeof Mode];
 /** The public names of the modes, by number. */
 export const MODE_NAMES = ['exclusive', 'shared', 'semaphore'] as const;
+
+/** The level of workload identity, policies on delays, and revocation that reaches waits. */
+export const FEATURE_LEVEL_ISOLATION = 8;
