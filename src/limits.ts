@@ -45,7 +45,7 @@ export const LIST_ROWS_MAX = 250;
 export const INVENTORY_CURSOR_BYTES_MAX = 64;
 /** Bytes of a client name, and of a credential. */
 export const CLIENT_NAME_BYTES_MAX = 64;
-export const CREDENTIAL_BYTES_MAX = 1_024;
+export const CREDENTIAL_BYTES_MAX = 8_192;
 /** Bytes of the name of a principal, role or tenant, and of a list of roles, verbs or settings. */
 export const ACCESS_NAME_BYTES_MAX = 64;
 export const ACCESS_LIST_BYTES_MAX = 1_024;

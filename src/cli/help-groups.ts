@@ -36,6 +36,7 @@ export const GROUP_SUMMARIES: Readonly<Record<string, string>> = {
   'auth principal': 'manage principals, the identities of callers',
   'auth role': 'manage roles, which grant verbs on prefixes of lock names',
   'auth token': 'manage bearer tokens',
+  'auth issuer': 'manage the issuers whose JSON Web Tokens workloads log in with',
   quota: 'manage rate limits and quotas',
   policy: 'manage the limits on acquires under a prefix',
   lease: 'change the mode of a lease',

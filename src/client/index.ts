@@ -17,12 +17,14 @@ export type {
   ListedPrincipal,
   ListedRole,
   ListedToken,
+  Login,
   Rule,
   Verb,
 } from './access/auth-views.js';
 export type { ListedPolicy, Policies, PolicyLimits } from './access/policies.js';
 export type { ListedQuota, QuotaLimits, Quotas, QuotaTarget } from './access/quotas.js';
 export type { ClusterSettings, SettingValues } from './access/settings.js';
+export type { Binding, IssuerTerms, ListedBinding, ListedIssuer } from './access/workloads.js';
 export type {
   Admin,
   AdminCallOptions,

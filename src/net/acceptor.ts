@@ -15,6 +15,7 @@ import { CLOSE_LINGER_MS, TLS_HANDSHAKE_MS_MAX } from './limits.js';
 import type { OpenPort, PortName, PortPolicy, Refusal } from './port-policy.js';
 import { addressOf, originOf, type SocketOrigin, setOrigin } from './socket-origin.js';
 import type { IoThreads } from './threads/io-threads.js';
+import { trustedOrigin } from './tls/caller-certificate.js';
 import { TlsHandshakes } from './tls/tls-handshakes.js';
 
 /** An address with this many unproven connections makes room itself, instead of the others. */
@@ -188,6 +189,21 @@ export class Acceptor implements OpenPort {
     this.nextExpiryMs = nextExpiryMs;
   }
 
+  closeDistrusted(): void {
+    const trust = this.options.policy.certificate?.trust;
+    let closed = 0;
+    for (const { socket, isServed } of this.accepted.values()) {
+      const origin = isServed ? originOf(socket) : null;
+      if (origin === null || trustedOrigin(origin, trust) === origin) continue;
+      if (origin.nodeId === 0 && this.options.hasToken?.(socket) === true) continue;
+      if (closed++ === EXPIRIES_PER_TURN) {
+        setImmediate(() => this.closeDistrusted());
+        return;
+      }
+      this.drop(socket, 'certificate_revoked');
+    }
+  }
+
   /** Closes the connections that were not passed on. */
   close(): void {
     for (const { socket, isServed } of this.accepted.values()) if (!isServed) socket.destroy();
@@ -247,7 +263,8 @@ export class Acceptor implements OpenPort {
     else this.serve(entry);
   }
 
-  private onSecure(raw: ByteSocket, socket: ByteSocket, origin: SocketOrigin): void {
+  private onSecure(raw: ByteSocket, socket: ByteSocket, verified: SocketOrigin): void {
+    const origin = trustedOrigin(verified, this.options.policy.certificate?.trust);
     const entry = this.accepted.get(raw);
     if (entry === undefined) {
       socket.destroy();

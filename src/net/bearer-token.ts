@@ -32,5 +32,5 @@ export function newToken(): NewToken {
 
 /** Hides the tokens in a message that quotes what a user typed. */
 export function withoutTokens(text: string): string {
-  return text.replace(/hf_[\w-]{43}/g, 'hf_…');
+  return text.replace(/hf_[\w-]{43}/g, 'hf_…').replace(/\beyJ[\w-]+\.[\w-]+\.[\w-]+/g, 'eyJ…');
 }

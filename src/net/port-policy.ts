@@ -16,6 +16,7 @@ export const REFUSALS = {
   tls_abandoned: 'the caller closed during the TLS handshake',
   certificate: 'its certificate was not accepted',
   certificate_expired: 'the certificate that it was opened with has expired',
+  certificate_revoked: 'its certificate was revoked, or its CA is no longer trusted',
   credentials: 'it may not take a backup',
 } as const;
 export type Refusal = keyof typeof REFUSALS;
@@ -27,6 +28,8 @@ export interface OpenPort {
   review(): void;
   /** Closes the connections whose client certificate has expired by this wall-clock time. */
   closeExpired(unixMs: number): void;
+  /** Closes the connections whose certificate the current CAs and revocation lists refuse. */
+  closeDistrusted(): void;
 }
 
 export interface PortPolicy {
@@ -40,6 +43,8 @@ export interface PortPolicy {
   isMember(nodeId: number): boolean;
   /** Always true while authentication is off. Null while the node cannot tell yet. */
   mayBackUp(origin: Origin, token: Uint8Array | null): boolean | null;
+  /** Calls `then` once `mayBackUp` can judge this token, whose signature may need a check. */
+  prepareToken?(origin: Origin, token: Uint8Array, then: () => void): void;
   /** Counts and logs a refusal. `detail` is for the operator only. */
   onRefused(port: PortName, refusal: Refusal, address: string, detail?: string): void;
   addPort(port: OpenPort): void;

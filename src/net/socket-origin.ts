@@ -2,12 +2,15 @@
 
 import { type Origin, UNKNOWN_ORIGIN } from '../replica/base/origin.js';
 import type { ByteSocket } from './byte-socket.js';
+import type { ChainSummary } from './tls/trust.js';
 
 export interface SocketOrigin extends Origin {
   /** The node that a verified node certificate names; 0 without one. It need not be a member. */
   readonly nodeId: number;
   /** The wall-clock time at which the chain of the certificate with `certificateName` expires. */
   readonly expiryMs?: number;
+  /** Present if a certificate was accepted. */
+  readonly chain?: ChainSummary;
 }
 
 const origins = new WeakMap<ByteSocket, SocketOrigin>();

@@ -2,12 +2,14 @@
  * The interfaces through which a replica does I/O. Each has a real and a simulated implementation,
  * and both pass the same conformance tests.
  */
+
 import type { LockMachine } from '../core/locks/lock-machine.js';
 import type { HardState } from '../core/raft/effects.js';
 import type { Entry, Message } from '../core/raft/message.js';
 import type { AuditRow } from '../wire/client/audit.js';
 import type { PackValue } from '../wire/msgpack/writer.js';
 import type { Origin } from './base/origin.js';
+import type { TokenVerifier } from './base/signed-token.js';
 
 /** One write to the log. Requests are carried out strictly in order. */
 export interface AppendRequest {
@@ -169,6 +171,16 @@ export interface SecurityPort {
   readonly joinedIndex?: number;
   /** True while new callers cannot verify this node, because its certificate has expired. */
   readonly isCertificateExpired?: boolean;
+  /** True if this node admits nobody while authentication is off. */
+  readonly isAuthRequired?: boolean;
+  /** True if the cluster admits nobody until `init --auth` has added its token. */
+  readonly startsClosed?: boolean;
+  /** Absent: no JSON Web Token is valid. */
+  readonly verifier?: TokenVerifier;
+  /** The members that are not known to encrypt their data, this node included. */
+  unencryptedMembers?(): readonly number[];
+  /** As `submit`, for the last uses of tokens. Their loss is no loss of an audit note. */
+  submitUses?(operation: PackValue[]): void;
   /** The SHA-256 of a bearer token, in hexadecimal. */
   hashToken(token: Uint8Array): string;
   /** The wall clock, which only the expiry of tokens uses. */

@@ -1,7 +1,9 @@
 /** The commands that manage principals, tokens, roles, quotas and settings, and their queries. */
+
 import { ACCESS_LIST_BYTES_MAX, ACCESS_NAME_BYTES_MAX, NAME_BYTES_MAX } from '../limits.js';
 import { type CommandDeclaration, type FieldRow, needed, optional } from './define.js';
 import { ATTRIBUTION, revisionField } from './fields.js';
+import { FEATURE_LEVEL_ISOLATION } from './primitives.js';
 
 /** The feature level of the access state. */
 export const FEATURE_LEVEL_ACCESS = 4;
@@ -16,7 +18,7 @@ const CHANGE = {
   priority: 'high',
   replyFields: [revisionField('the revision of the change; 0 when nothing changed')],
 } as const;
-const AUTH = { ...CHANGE, verb: 'auth' } as const;
+export const AUTH = { ...CHANGE, verb: 'auth' } as const;
 const SETTINGS = { ...CHANGE, verb: 'settings' } as const;
 
 const NAME = { max: ACCESS_NAME_BYTES_MAX };
@@ -27,11 +29,11 @@ function shownAs(json: string): { json: string; fault: string } {
   return { json, fault: json };
 }
 
-function subject(json: string, meaning: string): FieldRow<'subject', 'text', true> {
+export function subject(json: string, meaning: string): FieldRow<'subject', 'text', true> {
   return needed('subject', 'text', meaning, { ...NAME, min: 1, ...shownAs(json) });
 }
 
-function post(path: string): { method: 'POST'; path: string; answer: string } {
+export function post(path: string): { method: 'POST'; path: string; answer: string } {
   return { method: 'POST', path, answer: 'AdminChange' };
 }
 
@@ -42,7 +44,13 @@ function quota<Name extends string>(
   return optional(`${name}_max`, 'uint', `${what}; default: no limit`, shownAs(name));
 }
 
-const PRINCIPAL = subject('principal', 'the name of the principal');
+export const PRINCIPAL = subject('principal', 'the name of the principal');
+export const TOKEN_HASH = needed(
+  'token_hash',
+  'bytes',
+  'the SHA-256 of the token; its first 8 bytes are its id',
+  { min: TOKEN_HASH_BYTES, max: TOKEN_HASH_BYTES, json: null },
+);
 const ROLE = subject('role', 'the name of the role');
 const RULE_PREFIX = optional('rule_prefix', 'text', 'a prefix of lock names; default: every lock', {
   max: NAME_BYTES_MAX,
@@ -53,12 +61,16 @@ export const ACCESS_COMMANDS = {
   PrincipalSet: {
     ...AUTH,
     number: 64,
-    meaning: 'Creates a principal, or changes its roles or its tenant.',
+    meaning: 'Creates a principal, or changes its roles, its tenant or how it may log in.',
     fields: [
       PRINCIPAL,
       optional('roles', 'text', 'all its roles, separated by commas; default: unchanged', LIST),
       optional('tenant', 'text', 'its tenant; empty for none; default: unchanged', NAME),
       ...ATTRIBUTION,
+      optional('login', 'text', '"token", "certificate" or "any"; default: unchanged', {
+        ...NAME,
+        level: FEATURE_LEVEL_ISOLATION,
+      }),
     ],
     http: post('/v1/auth/principals/{principal}'),
   },
@@ -66,8 +78,8 @@ export const ACCESS_COMMANDS = {
     ...AUTH,
     number: 65,
     meaning:
-      'Removes a principal with its tokens, and ends its connections. Its leases last until ' +
-      'they expire.',
+      'Removes a principal with its tokens and bindings, and ends its connections and waits. ' +
+      'Its leases last until they expire.',
     fields: [PRINCIPAL, ...ATTRIBUTION],
     http: post('/v1/auth/principals/{principal}/remove'),
   },
@@ -77,11 +89,7 @@ export const ACCESS_COMMANDS = {
     meaning: 'Adds a bearer token to a principal. Only its hash is stored.',
     fields: [
       PRINCIPAL,
-      needed('token_hash', 'bytes', 'the SHA-256 of the token; its first 8 bytes are its id', {
-        min: TOKEN_HASH_BYTES,
-        max: TOKEN_HASH_BYTES,
-        json: null,
-      }),
+      TOKEN_HASH,
       optional('expires_at', 'uint', 'wall clock, ms since 1970; default: never', { min: 1 }),
       ...ATTRIBUTION,
     ],
@@ -204,12 +212,12 @@ export const ACCESS_COMMANDS = {
   },
 } as const satisfies Record<string, CommandDeclaration>;
 
-const PAGE = [
+export const PAGE = [
   optional('cursor', 'bytes', 'next_cursor of the previous page', { max: 2 * NAME_BYTES_MAX }),
 ] as const;
 
 /** A reply of one map, whose members are those of the HTTP response. */
-function answer(meaning: string): readonly [FieldRow<'answer', 'map', true>] {
+export function answer(meaning: string): readonly [FieldRow<'answer', 'map', true>] {
   return [needed('answer', 'map', meaning)];
 }
 

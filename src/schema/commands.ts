@@ -4,6 +4,7 @@
  * The general codecs, the HTTP routes, OpenAPI, the client's encoding, admission and the reference
  * pages are derived from these rows. Numbers and positions are on the wire and on disk for ever.
  */
+
 import { assert } from '../collections/assert.js';
 import { ACCESS_COMMANDS, ACCESS_QUERIES } from './access-commands.js';
 import { ADMIN_COMMANDS } from './admin-commands.js';
@@ -16,15 +17,20 @@ import {
   numbersOf,
   snakeCase,
 } from './define.js';
+import { IDENTITY_COMMANDS, IDENTITY_QUERIES } from './identity-commands.js';
 import { LOCK_COMMANDS } from './lock-commands.js';
 import { POLICY_COMMANDS, POLICY_QUERIES } from './policy-commands.js';
 import { QUERY_COMMANDS } from './query-commands.js';
 
-export type QueryCommands = typeof QUERY_COMMANDS & typeof ACCESS_QUERIES & typeof POLICY_QUERIES;
+export type QueryCommands = typeof QUERY_COMMANDS &
+  typeof ACCESS_QUERIES &
+  typeof POLICY_QUERIES &
+  typeof IDENTITY_QUERIES;
 export type LoggedCommands = typeof LOCK_COMMANDS &
   typeof ADMIN_COMMANDS &
   typeof ACCESS_COMMANDS &
-  typeof POLICY_COMMANDS;
+  typeof POLICY_COMMANDS &
+  typeof IDENTITY_COMMANDS;
 type Declarations = QueryCommands & LoggedCommands;
 
 const DECLARATIONS: Declarations = {
@@ -34,7 +40,9 @@ const DECLARATIONS: Declarations = {
   ...ADMIN_COMMANDS,
   ...ACCESS_COMMANDS,
   ...POLICY_QUERIES,
+  ...IDENTITY_QUERIES,
   ...POLICY_COMMANDS,
+  ...IDENTITY_COMMANDS,
 };
 
 function complete(declared: CommandDeclaration, key: string): CommandRow {
@@ -109,3 +117,8 @@ export const FEATURE_LEVEL_MAX = Math.max(
   FEATURE_LEVEL_WHOLE_DIGEST,
   ...COMMAND_ROWS.flatMap((row) => [row, ...row.fields]).map(({ level }) => level),
 );
+
+/** True for the commands that change principals, roles, issuers, quotas, policies or settings. */
+export function isAccessChange({ isAdmin, verb }: CommandRow): boolean {
+  return isAdmin && (verb === 'auth' || verb === 'settings');
+}

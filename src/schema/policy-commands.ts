@@ -2,11 +2,12 @@
 import { NAME_BYTES_MAX } from '../limits.js';
 import { type CommandDeclaration, needed, optional } from './define.js';
 import { ATTRIBUTION, revisionField } from './fields.js';
-import { FEATURE_LEVEL_PRIMITIVES } from './primitives.js';
+import { FEATURE_LEVEL_ISOLATION, FEATURE_LEVEL_PRIMITIVES } from './primitives.js';
 import { SETTING_RANGES } from './settings.js';
 
 const { leaseTtlMsDefault, waitMsGreatest, waitersPerLockMax } = SETTING_RANGES;
 const TTL = { min: leaseTtlMsDefault.least, max: leaseTtlMsDefault.greatest };
+const DELAY = { max: TTL.max, level: FEATURE_LEVEL_ISOLATION };
 
 export const POLICY_COMMANDS = {
   PolicySet: {
@@ -39,6 +40,8 @@ export const POLICY_COMMANDS = {
         max: 16,
       }),
       ...ATTRIBUTION,
+      optional('lock_delay_ms_max', 'uint', 'a longer lock delay is refused', DELAY),
+      optional('hold_ms_min_max', 'uint', 'a longer minimum hold is refused', DELAY),
     ],
     replyFields: [revisionField('the revision of the change; 0 when nothing changed')],
     http: { method: 'POST', path: '/v1/policies', answer: 'AdminChange' },

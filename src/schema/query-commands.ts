@@ -92,13 +92,18 @@ export const QUERY_COMMANDS = {
       optional('client_name', 'text', `at most ${CLIENT_NAME_BYTES_MAX} bytes`, {
         max: CLIENT_NAME_BYTES_MAX,
       }),
-      optional('credential', 'bytes', `a bearer token; at most ${CREDENTIAL_BYTES_MAX} bytes`, {
-        max: CREDENTIAL_BYTES_MAX,
-      }),
+      optional('credential', 'bytes', `a bearer token; at most ${CREDENTIAL_BYTES_MAX} bytes`),
       optional('certificate', 'text', 'members only: the forwarded caller’s certificate name', {
         max: CREDENTIAL_BYTES_MAX,
       }),
       optional('as_node', 'bool', 'members only: the requests are the node’s own'),
+      optional('renews', 'bool', 'replace only the token; a refusal leaves the connection open'),
+      optional('certificate_uris', 'text', 'members only: its URI names, separated by spaces', {
+        max: CREDENTIAL_BYTES_MAX,
+      }),
+      optional('caller_address', 'text', 'members only: the forwarded caller’s IP address', {
+        max: 64,
+      }),
     ],
     replyFields: [
       needed('version', 'uint', 'the protocol version of this connection'),
@@ -109,6 +114,7 @@ export const QUERY_COMMANDS = {
       needed('cluster_id', 'id', 'chosen at random at bootstrap'),
       needed('frame_bytes_max', 'uint', 'the largest frame body, in both directions'),
       MEMBERS,
+      optional('expires_in_ms', 'uint', 'when the token ends this connection, unless renewed'),
     ],
   },
   Ping: {

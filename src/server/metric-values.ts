@@ -16,6 +16,7 @@ import { codeName } from '../schema/errors.js';
 import { LeaseEnd, leaseEndName } from '../schema/events.js';
 import type { ScrubStatus } from '../storage/scrub/scrub-status.js';
 import { TRANSPORT_METRICS, type TransportReadings } from './security/transport-metrics.js';
+import { WORKLOAD_METRICS, type WorkloadReadings } from './security/workloads/workload-tokens.js';
 import { ENCRYPTION_METRICS, type EncryptionStatus } from './shard/encryption.js';
 import { STATUS_METRICS } from './status-metrics.js';
 import type { SpanCounts } from './tracing/span-export.js';
@@ -41,6 +42,7 @@ export interface NodeReadings {
   /** One zone has more than half of the voters. */
   readonly hasZoneMajority: boolean;
   readonly transport: TransportReadings;
+  readonly workloads: WorkloadReadings;
 }
 
 export interface MeasuredReplica {
@@ -228,5 +230,6 @@ export function metricValuesOf(
     ...readFamilies(readings.scrub.isEnabled ? SCRUB_METRICS : [], readings.scrub),
     ...readFamilies(ENCRYPTION_METRICS, readings.encryption),
     ...readFamilies(TRANSPORT_METRICS, readings.transport),
+    ...readFamilies(WORKLOAD_METRICS, readings.workloads),
   ];
 }

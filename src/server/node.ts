@@ -150,7 +150,7 @@ export class Node {
     const pool = new WorkerPool();
     this.history = this.openHistory(options, record, pool, logger);
     this.snapshots = this.openSnapshots(options, dependencies, pool);
-    this.callers = new ReplicaSecurity(options, security, this.peers.links, logger, membersIndex);
+    this.callers = new ReplicaSecurity(options, security, this.peers.links, logger, record);
     this.replica = new Replica({
       security: this.callers,
       onAccess: () => security.reviewSoon(),
@@ -206,6 +206,7 @@ export class Node {
       featureLevel,
       server,
       credentials: () => this.security.credentials(),
+      storage: () => this.security.storage,
       onMessage: (message) => this.onMessage(message),
       onNewerMembers: (reported) => this.replica.learnMembers(reported),
       onRemoved,
@@ -301,6 +302,7 @@ export class Node {
       scrub: scrub.status,
       encryption: this.encryption,
       transport: this.security.readings(),
+      workloads: this.callers.verifier,
     };
   }
 
@@ -378,7 +380,9 @@ export class Node {
         this.peers.links.reviewTls();
         this.server.revalidateBackups();
       },
+      warnings: () => this.callers.warnings,
       checkExpiries: () => {
+        this.callers.check();
         this.server.revalidateBackups();
         const { certificate, isCertificateExpired } = this.security;
         if (certificate && isCertificateExpired) void expiredLeader.handOver(certificate.pem.ca);

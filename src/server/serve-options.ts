@@ -47,6 +47,8 @@ export interface ServeOptions extends NodeAddresses {
   readonly tlsFiles?: TlsParts<string> | undefined;
   /** True if this node never speaks plain text, whatever the cluster's setting is. */
   readonly isTlsForced?: boolean;
+  /** True if this node admits no caller while authentication is off. */
+  readonly isAuthRequired?: boolean;
   /** Absent: no bound for one source address. */
   readonly connectionsPerAddress?: number | undefined;
   /** True when the dashboard of this node may free a lock by force. */

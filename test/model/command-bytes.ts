@@ -96,7 +96,7 @@ function fillRanges(target: Command, command: ModelCommand, ranges: Ranges): voi
 
 function fillByName(target: Command, { access, policy }: ModelCommand, ranges: Ranges): void {
   for (const [key, value] of Object.entries({ ...access, ...policy })) {
-    if (typeof value === 'number') Reflect.set(target, key, value);
+    if (typeof value === 'number' || value === true) Reflect.set(target, key, value);
     if (typeof value !== 'string') continue;
     const { offset, bytes } = ranges.add(key === 'tokenHash' ? Buffer.from(value, 'hex') : value);
     Reflect.set(target, `${key}Offset`, offset);

@@ -40,6 +40,18 @@ export interface AccessFields {
   readonly watchesMax?: number | undefined;
   readonly resultsMax?: number | undefined;
   readonly connectionsMax?: number | undefined;
+  readonly login?: string | undefined;
+  readonly issuer?: string | undefined;
+  readonly audience?: string | undefined;
+  readonly jwksUrl?: string | undefined;
+  readonly jwks?: string | undefined;
+  readonly issuerName?: string | undefined;
+  readonly claim?: string | undefined;
+  readonly value?: string | undefined;
+  readonly tokenIds?: string | undefined;
+  readonly byPrefix?: boolean | undefined;
+  readonly requiresTls?: boolean | undefined;
+  readonly usedAt?: number | undefined;
   readonly changes?: string | undefined;
   readonly caller?: number | undefined;
   readonly code?: number | undefined;
@@ -53,6 +65,8 @@ export interface PolicyLimits {
   readonly holdMsMax?: number | undefined;
   readonly waitMsMax?: number | undefined;
   readonly waitersMax?: number | undefined;
+  readonly lockDelayMsMax?: number | undefined;
+  readonly holdMsMinMax?: number | undefined;
   readonly fencing?: string | undefined;
 }
 

@@ -8,6 +8,7 @@ import { OutcomeCode } from '../../src/schema/errors.js';
 import { EventKind } from '../../src/schema/events.js';
 import { areSettingsValid, type Settings } from '../../src/schema/settings.js';
 import type { AccessFields, ModelCommand, ModelOutcome } from './model-types.js';
+import { endRevokedWaits, IDENTITY_RULES, isName, removeOrphans } from './naive-identity.js';
 import type { NaiveMachine } from './naive-machine.js';
 import { type AccessState, accessText, type Principal } from './naive-records.js';
 
@@ -41,10 +42,6 @@ const SCOPES = new Map<string, readonly string[]>([
 
 function bad(field: string): Fields {
   return { code: OutcomeCode.BadRequest, blob: field };
-}
-
-function isName(text: string): boolean {
-  return text.length <= 64 && /^[a-z\d][\w.@-]*$/i.test(text);
 }
 
 function isAddress(text: string): boolean {
@@ -81,12 +78,13 @@ export function mayUse(machine: NaiveMachine, owner: number, principal: number):
   return isAllowed;
 }
 
-const setPrincipal: Rule = (access, { subject = '', roles, tenant }) => {
+const setPrincipal: Rule = (access, { subject = '', roles, tenant, login }) => {
   if (subject === 'anonymous' || subject === 'cluster') return bad('principal');
   if (items(roles ?? '').length > 16) return { code: OutcomeCode.Limit, blob: 'roles' };
   if (!isName(subject)) return bad('principal');
   if (tenant && !isName(tenant)) return bad('tenant');
   if (!items(roles ?? '').every((role) => isRole(access, role))) return bad('roles');
+  if (![undefined, 'any', 'token', 'certificate'].includes(login)) return bad('login');
   let principal = access.principals.get(subject);
   if (principal === undefined) {
     access.lastNumber += 1;
@@ -95,6 +93,7 @@ const setPrincipal: Rule = (access, { subject = '', roles, tenant }) => {
   }
   if (roles !== undefined) principal.roles = items(roles);
   if (tenant !== undefined) principal.tenant = tenant;
+  if (login !== undefined) principal.login = login === 'any' ? undefined : login;
   return undefined;
 };
 
@@ -208,7 +207,9 @@ const setSettings: Rule = (access, { changes = '' }, settings) => {
     if (seen.has(name)) return bad('changes');
     seen.add(name);
     if (name === 'tls' && Number.isNaN(value)) access.isTlsRequired = text === 'required';
-    else if (name === 'sessionResultsMax' && value >= 1 && value <= 4e6) {
+    else if (name === 'encryption' && Number.isNaN(value)) {
+      access.isEncryptionRequired = text === 'required';
+    } else if (name === 'sessionResultsMax' && value >= 1 && value <= 4e6) {
       access.sessionResultsMax = value;
     } else if (Object.keys(settings).includes(name)) Reflect.set(settings, name, value);
     else return bad('changes');
@@ -216,7 +217,29 @@ const setSettings: Rule = (access, { changes = '' }, settings) => {
   return seen.size > 0 && areSettingsValid(settings) ? undefined : bad('changes');
 };
 
+const initialize: Rule = (access, fields, settings) => {
+  const { subject = '', requiresTls = false } = fields;
+  if (access.isEnabled) return bad('principal');
+  const number = access.principals.get(subject)?.number ?? ++access.lastNumber;
+  access.principals.delete(subject);
+  removeOrphans(access);
+  access.principals.set(subject, { number, tenant: '', roles: ['admin'], tokens: [] });
+  access.isEnabled = access.isInitialized = true;
+  access.isTlsRequired ||= requiresTls;
+  return addToken(access, fields, settings);
+};
+
+const NARROWING: readonly Rule[] = [setPrincipal, removePrincipal, revoke, enable, initialize];
+
 const RULES = new Map<number, Rule>([
+  ...IDENTITY_RULES.map(([kind, rule]): [number, Rule] => [
+    kind,
+    (access, fields) => {
+      const field = rule(access, fields);
+      return field === undefined ? undefined : bad(field);
+    },
+  ]),
+  [CommandKind.AuthInit, initialize],
   [CommandKind.PrincipalSet, setPrincipal],
   [CommandKind.PrincipalRemove, removePrincipal],
   [CommandKind.TokenAdd, addToken],
@@ -237,10 +260,13 @@ export function changeAccess(machine: NaiveMachine, command: ModelCommand): Fiel
   const [access, settings] = [structuredClone(machine.access), { ...machine.settings }];
   const refusal = rule(access, command.access ?? {}, settings);
   if (refusal !== undefined) return refusal;
-  const hasToken = administrators(access).map(([, { tokens }]) => tokens.length > 0);
-  if (access.isEnabled && !hasToken.includes(true)) {
+  removeOrphans(access);
+  const all = administrators(access).map(([, administrator]) => administrator);
+  const hasToken = all.some(({ tokens, login }) => tokens.length > 0 && login !== 'certificate');
+  if (access.isEnabled && !hasToken) {
     // Without a token an administrator needs a certificate, which only TLS can carry.
-    if (!access.isTlsRequired || hasToken.length === 0) return bad('administrators');
+    if (!access.isTlsRequired || all.every(({ login }) => login === 'token'))
+      return bad('administrators');
     machine.note('an administrator without a token is enough');
   }
   const isSame = JSON.stringify(settings) === JSON.stringify(machine.settings);
@@ -253,7 +279,9 @@ export function changeAccess(machine: NaiveMachine, command: ModelCommand): Fiel
   machine.forgetEnded();
   const isSetting = kind === CommandKind.QuotaSet || kind === CommandKind.SettingsSet;
   const event = isSetting ? EventKind.Settings : EventKind.Access;
-  return { revision: machine.emit(event, { name: '', principal }, {}) };
+  const revision = machine.emit(event, { name: '', principal }, {});
+  if (NARROWING.includes(rule)) endRevokedWaits(machine);
+  return { revision };
 }
 
 /** A node's record of a refused attempt or a privileged read. The event names the caller. */

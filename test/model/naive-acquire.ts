@@ -6,6 +6,7 @@ import type { ModelCommand, ModelOptions, ModelOutcome } from './model-types.js'
 import { isDeadlock } from './naive-deadlock.js';
 import { expireLockIfDue } from './naive-expiry.js';
 import { type Asked, enqueue, fits, grant, holderFields } from './naive-grants.js';
+import { isRevoked } from './naive-identity.js';
 import type { NaiveMachine } from './naive-machine.js';
 import { leastLimit, policyOf, ttlRange } from './naive-policies.js';
 import type { DisabledRule, RequestRecord } from './naive-records.js';
@@ -77,7 +78,11 @@ function faultOf(machine: NaiveMachine, command: ModelCommand, names: Names): st
       ask_yield: command.askYield && waitMs === 0,
       lock_delay_ms: lockDelayMs > leaseTtlMsGreatest,
       hold_ms_max: holdMsMax < 1 || holdMsMax >= 2 ** 32,
-      hold_ms_min: holdMsMin > Math.min(leaseTtlMsGreatest, hold),
+      hold_ms_min: holdMsMin > leaseTtlMsGreatest,
+    }) ??
+    firstOf({
+      lock_delay_ms: lockDelayMs > leastLimit(machine, names, 'lockDelayMsMax'),
+      hold_ms_min: holdMsMin > Math.min(leastLimit(machine, names, 'holdMsMinMax'), hold),
       accepts_hold_max: hold !== NONE && !command.acceptsHoldMax,
     })
   );
@@ -168,6 +173,7 @@ export function acquire(
   const waitMs = Math.min(command.waitMs ?? 0, leastLimit(machine, names, 'waitMsMax'));
   if (waitMs < (command.waitMs ?? 0)) machine.note('a policy cut the wait');
   if (waitMs === 0) return busy(machine, names, Math.max(0, index));
+  if (isRevoked(machine, asked)) return { code: OutcomeCode.Forbidden };
   const isFull = names.some((name, at) => {
     const most = leastLimit(machine, [name], 'waitersMax');
     if ((queues[at] ?? 0) >= most) machine.note('a policy bounded the queue');

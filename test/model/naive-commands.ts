@@ -18,6 +18,7 @@ import { acquire } from './naive-acquire.js';
 import { answerAdmin, changeMembers } from './naive-admin.js';
 import { endSession, endSessionEarly, endWaitsOf, settleLease } from './naive-expiry.js';
 import { freeResultDeadAt, handOver, leave, moveLease } from './naive-grants.js';
+import { holdsRevoked, report } from './naive-identity.js';
 import { convert, release, renew } from './naive-leases.js';
 import type { NaiveMachine } from './naive-machine.js';
 import { type RequestRecord, type SessionRecord, waitDeadline } from './naive-records.js';
@@ -72,6 +73,9 @@ function answer(machine: NaiveMachine, command: ModelCommand, request: RequestRe
       return changeMembers(machine, command);
     case CommandKind.Note:
       return addNote(machine, command);
+    case CommandKind.TokensUsed:
+    case CommandKind.Sender:
+      return report(machine, command);
     default:
       return answerAdmin(machine, command);
   }
@@ -122,7 +126,8 @@ function openedOutcome({ number, deadline, ttlMs }: SessionRecord): Fields {
 function takeOver(machine: NaiveMachine, command: ModelCommand): Fields {
   const old = findSession(machine, command);
   if (old?.state !== 'live') return { code: OutcomeCode.SessionExpired };
-  if (command.secret !== old.number) return { code: OutcomeCode.Forbidden };
+  if (command.secret !== old.number || holdsRevoked(machine, old))
+    return { code: OutcomeCode.Forbidden };
   const session = addSession(machine, old.principal, old.ttlMs);
   endWaitsOf(machine, old, OutcomeCode.SessionExpired, 'taken over');
   for (const lease of machine.leasesOfSession(old)) {
@@ -144,6 +149,7 @@ function renewSession(machine: NaiveMachine, command: ModelCommand): Fields {
   if (asked !== undefined && (asked < least || asked > greatest)) return badRequest('ttl_ms');
   if (session.deadline > now + ttlMs) machine.note('a shorter session TTL kept the deadline');
   for (const lease of machine.leasesOfSession(session)) settleLease(machine, lease);
+  if (holdsRevoked(machine, session)) return { code: OutcomeCode.Forbidden };
   session.ttlMs = ttlMs;
   session.lastRenewal = now;
   session.deadline = Math.max(session.deadline, now + ttlMs);

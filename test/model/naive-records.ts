@@ -130,6 +130,8 @@ export interface Principal {
   tenant: string;
   roles: string[];
   tokens: { readonly hash: string; readonly expiresAt: number }[];
+  /** Absent for any. */
+  login?: string | undefined;
 }
 
 export interface AccessState {
@@ -147,12 +149,21 @@ export interface AccessState {
   readonly roles: Map<string, Map<string, string[]>>;
   /** By `scope:subject`. */
   readonly quotas: Map<string, Record<string, number>>;
+  /** By name, an issuer's four fields on four lines. */
+  readonly issuers: Map<string, string>;
+  /** The principal of each match. */
+  readonly bindings: Map<string, string>;
+  readonly uses: Map<string, number>;
+  isEncryptionRequired: boolean;
+  isInitialized: boolean;
 }
 
 export function emptyAccess(): AccessState {
   const switches = { isEnabled: false, anonymousRole: '', isTlsRequired: false };
   const maps = { principals: new Map(), former: new Map(), roles: new Map(), quotas: new Map() };
-  return { ...switches, sessionResultsMax: 0, lastNumber: 1, ...maps };
+  const logins = { issuers: new Map(), bindings: new Map(), uses: new Map() };
+  const later = { isEncryptionRequired: false, isInitialized: false };
+  return { ...switches, sessionResultsMax: 0, lastNumber: 1, ...maps, ...logins, ...later };
 }
 
 /** Equal texts are equal states, in whichever order their maps were filled. */

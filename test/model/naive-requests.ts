@@ -222,6 +222,8 @@ const UNNAMED_KINDS = new Set<number>([
   CommandKind.SessionRenew,
   CommandKind.KeepWaits,
   CommandKind.Note,
+  CommandKind.TokensUsed,
+  CommandKind.Sender,
 ]);
 const NOT_STORED_CODES = new Set<number>([
   OutcomeCode.RequestForgotten,

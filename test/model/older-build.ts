@@ -42,6 +42,9 @@ export const LEVEL_5_COMMIT = '3388afb9d8f14089e0efcb92de45286c97a0a7cf';
 /** The last commit without feature level 7. */
 export const LEVEL_6_COMMIT = 'cf2fba9a48f48ecbd3d642962ef1224f6dbe0d96';
 
+/** The last commit without feature level 8. */
+export const LEVEL_7_COMMIT = 'caccd11ca8f96d03789e87e453c131c9b50ac836';
+
 /** The slice of a tap test that is needed here. */
 interface Declarer {
   test(name: string, extra: object, run: (t: Test) => Promise<void>): unknown;

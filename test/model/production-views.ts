@@ -19,8 +19,8 @@ function utf8(byteText: string): string {
 export function accessTextOf(table: AccessTable): string {
   const { isAuthEnabled: isEnabled, lastPrincipal: lastNumber, ...same } = table.cluster;
   const access = { ...emptyAccess(), isEnabled, lastNumber, ...same };
-  for (const [name, { number, tenant, roles, tokens }] of table.all('principal')) {
-    access.principals.set(name, { number, tenant, roles: [...roles], tokens: [...tokens] });
+  for (const [name, { number, tenant, roles, tokens, login }] of table.all('principal')) {
+    access.principals.set(name, { number, tenant, roles: [...roles], tokens: [...tokens], login });
     const owners = tokens.map(({ hash }) => table.ownerOfToken(hash.slice(0, 16)));
     if ([table.nameOf(number), ...owners].some((found) => found !== name)) {
       throw new Error(`the principal ${name} is not found by its number or a token`);
@@ -33,8 +33,17 @@ export function accessTextOf(table: AccessTable): string {
     access.roles.set(name, new Map(rules.map(({ prefix, verbs }) => [utf8(prefix), [...verbs]])));
   }
   for (const [key, quota] of table.all('quota')) access.quotas.set(utf8(key), { ...quota });
+  for (const [name, record] of table.all('issuer'))
+    access.issuers.set(name, utf8(Object.values(record).join('\n')));
+  for (const { issuer, claim, value, byPrefix, principal } of table.all('binding').values()) {
+    access.bindings.set(utf8(JSON.stringify([issuer, claim, value, byPrefix])), principal);
+  }
+  for (const [id, at] of table.all('use')) access.uses.set(id, at);
+  access.isEncryptionRequired = table.all('switch').has('encryption');
+  access.isInitialized = table.all('switch').has('initialized');
   const texts = Object.entries(table.texts).map(([key, text]) => key + text);
-  if (table.count !== texts.length || table.bytes !== texts.join('').length) {
+  const bounded = texts.filter((text) => !text.startsWith('use/'));
+  if (table.count !== texts.length || table.bytes !== bounded.join('').length) {
     throw new Error(`the access table counts ${table.count} records of ${table.bytes} bytes`);
   }
   return accessText(access);

@@ -246,9 +246,9 @@ const PATHS: readonly string[] = [
 /** All of them. */
 export const REQUIRED: readonly string[] = [...ANSWERS, ...EVENTS, ...PATHS];
 
-/** Each command of feature level 4 that stores a result, with the fields that it is refused for. */
+/** Each access command that stores a result, with the fields that it is refused for. */
 const ACCESS_REFUSALS: Readonly<Record<string, readonly string[]>> = {
-  PrincipalSet: ['principal', 'tenant', 'roles', 'administrators'],
+  PrincipalSet: ['principal', 'tenant', 'roles', 'login', 'administrators'],
   PrincipalRemove: ['principal', 'administrators'],
   TokenAdd: ['principal', 'token_hash'],
   TokenRevoke: ['token_id', 'administrators'],
@@ -257,6 +257,10 @@ const ACCESS_REFUSALS: Readonly<Record<string, readonly string[]>> = {
   RoleRemove: ['role'],
   AuthEnable: ['anonymous_role', 'administrators'],
   AuthDisable: [],
+  IssuerSet: ['issuer_name', 'jwks'],
+  IssuerRemove: ['issuer_name'],
+  BindingSet: ['principal', 'issuer_name', 'claim', 'value'],
+  BindingRemove: ['value'],
   QuotaSet: [
     'scope',
     'subject',
@@ -277,6 +281,8 @@ export const REQUIRED_FOR_ACCESS: readonly string[] = [
     ...fields.map((field) => `${command} BadRequest ${field}`),
   ]),
   'PrincipalSet Limit roles',
+  ...['SessionRenew Forbidden', 'Acquire Forbidden', 'a revocation ended a wait'],
+  ...['AuthInit Ok', 'AuthInit BadRequest principal', 'TokensUsed Ok', 'TokensUsed Forbidden'],
   'Note Ok',
   'Note Forbidden',
   ...['Access', 'Settings', 'Read'].map((kind) => `event ${kind}`),

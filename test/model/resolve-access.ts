@@ -19,7 +19,9 @@ const VERBS = ['lock', 'auth', ' watch,lock,,watch', 'force,read', 'status,auth'
 const ADDRESSES = ['*', '10.0.0.255', '::1', 'fe80::a:1'];
 const BAD_SUBJECTS = ['', '10.0.0.256', '10.0.0.01', 'FE80::1', '1:2', 'a b'];
 const MANY_ROLES = Array.from({ length: 17 }, (_, at) => `r${at}`).join();
+const ISSUERS = ['ci', 'valueOf'];
 const SETTINGS = [
+  ...['encryption=required', 'encryption=optional'],
   ...['tls=required', 'tls=optional', 'tls=required', 'tls=optional'],
   ...['sessionResultsMax=1', 'sessionResultsMax=4000000', 'sessionWindow=5', 'idleLocksMax=0'],
   ...['endedLeasesMax=20', 'endedLeasesMax=16', 'freeResultsMax=17', 'freeResultsMax=90'],
@@ -66,6 +68,7 @@ const setPrincipal: Maker = (pick, { roles }) => {
     subject: pick.mostly(PRINCIPALS, BAD_NAMES),
     roles: pick.mostly(lists, [...ROLES, MANY_ROLES]),
     tenant: pick.mostly([undefined, undefined, '', 'blue'], BAD_NAMES),
+    login: pick.mostly([undefined], ['token', 'certificate', 'any', 'both']),
   };
 };
 
@@ -121,6 +124,32 @@ const setSettings: Maker = (pick) => {
   return { changes: pick.from([pair(), `${pair()}, ${pair()}`]) };
 };
 
+const setIssuer: Maker = (pick) => ({
+  ...{
+    subject: pick.mostly(ISSUERS, BAD_NAMES),
+    issuer: 'https://ä',
+    audience: pick.from(['a', '"']),
+  },
+  ...pick.mostly<AccessFields>(
+    [{ jwks: '{"keys":[]}' }, { jwksUrl: 'u' }],
+    [{}, { jwks: 'k', jwksUrl: 'u' }],
+  ),
+});
+
+const bind: Maker = (pick, access) => ({
+  subject: principalOf(pick, access),
+  issuerName: pick.mostly([undefined, ...access.issuers.keys()], ISSUERS),
+  claim: pick.mostly([undefined], ['sub', '/ä']),
+  value: pick.mostly(['spiffe://a/'], ['ä']),
+  byPrefix: pick.from([undefined, true]),
+});
+
+const initialize: Maker = (pick) => ({
+  subject: 'root',
+  tokenHash: hashOf(pick),
+  requiresTls: pick.from([undefined, true]),
+});
+
 const MAKERS: readonly (readonly [weight: number, kind: number, make: Maker])[] = [
   [6, CommandKind.PrincipalSet, setPrincipal],
   [1, CommandKind.PrincipalRemove, (pick, access) => ({ subject: principalOf(pick, access) })],
@@ -131,12 +160,27 @@ const MAKERS: readonly (readonly [weight: number, kind: number, make: Maker])[] 
   [1, CommandKind.RoleRemove, (pick) => ({ subject: pick.mostly(ROLES, BAD_NAMES) })],
   [4, CommandKind.AuthEnable, enable],
   [1, CommandKind.AuthDisable, () => ({})],
+  [2, CommandKind.IssuerSet, setIssuer],
+  [1, CommandKind.IssuerRemove, (pick) => ({ subject: pick.from(ISSUERS) })],
+  [3, CommandKind.BindingSet, bind],
+  [1, CommandKind.BindingRemove, bind],
+  [1, CommandKind.AuthInit, initialize],
   [3, CommandKind.QuotaSet, setQuota],
   [3, CommandKind.SettingsSet, setSettings],
 ];
 const WEIGHTED = MAKERS.flatMap((maker) => new Array<typeof maker>(maker[0]).fill(maker));
 
 function noteOf(pick: Picker, { principal }: Draft): ModelCommand {
+  if (pick.from([true, false])) {
+    const tokenIds = [1, 2, 3, 4].map(() => hashOf(pick).slice(0, 16)).join();
+    const access = { tokenIds, usedAt: pick.from([1, 2 ** 41]) };
+    return {
+      kind: CommandKind.TokensUsed,
+      principal: pick.mostly([0], [principal]),
+      request: { kind: 'none' },
+      access,
+    };
+  }
   const code = pick.from([0, ErrorCode.Forbidden]);
   return {
     kind: CommandKind.Note,
@@ -152,6 +196,7 @@ export function accessCommandOf(access: AccessState, draft: Draft, id: string): 
   const pick = new Picker(draft.access ?? 0);
   if (draft.freeId === 0) return noteOf(pick, draft);
   const [, kind, make] = pick.from(WEIGHTED);
-  const head = { kind, principal: draft.principal, request: { kind: 'free', id } as const };
+  const principal = kind === CommandKind.AuthInit ? 0 : draft.principal;
+  const head = { kind, principal, request: { kind: 'free', id } as const };
   return { ...head, owner: 'ops', metadata: 'why', access: make(pick, access) };
 }

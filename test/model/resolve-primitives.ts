@@ -11,6 +11,7 @@ import {
 } from '../../src/schema/primitives.js';
 import { type Draft, NAMES, OTHER_PRINCIPAL, type Theme } from './drafts.js';
 import type { ModelCommand } from './model-types.js';
+import { ISOLATION_LEVEL } from './naive-identity.js';
 import type { NaiveMachine } from './naive-machine.js';
 import { leaseDeadline } from './naive-records.js';
 import { type AdminPicks, forceReleaseOf } from './resolve-admin.js';
@@ -182,7 +183,9 @@ function policyOf(machine: NaiveMachine, dice: Dice): Fields {
     waitersMax: dice.maybe(20, [0, 1, 2, 50]),
     fencing: dice.maybe(40, ['required', 'best-effort', 'best-effort', 'none']),
   };
-  return { policy };
+  if (machine.featureLevel < ISOLATION_LEVEL) return { policy };
+  const [lockDelayMsMax, holdMsMinMax] = [dice.maybe(10, [0, 200]), dice.maybe(10, [0, 200])];
+  return { policy: { ...policy, lockDelayMsMax, holdMsMinMax } };
 }
 
 /** The command that a draft with `primitive` stands for now. */

@@ -58,7 +58,7 @@ export const replicaLayers: readonly (readonly string[])[] = [
 
 /** Single files that a part may import beyond its reach. The client package must stay small. */
 const singleFiles: Record<string, readonly string[]> = {
-  client: ['^src/net/(dial|bearer-token|name-lookup|tls/pem-text)\\.ts$'],
+  client: ['^src/net/(dial|bearer-token|key-set|name-lookup|tls/pem-text)\\.ts$'],
 };
 
 /** Parts that see only their arguments: no Node module, whatever its name. */

@@ -10,7 +10,7 @@ import type { Plan } from './plan.js';
 import { isDecided } from './sim-call.js';
 import { type Reply, SimClient } from './sim-client.js';
 import type { SimCluster } from './sim-cluster.js';
-import { type AccessHistory, hashOf, unixMsAt } from './sim-security.js';
+import { type AccessHistory, hashOf, ISSUER, unixMsAt } from './sim-security.js';
 import { type Keyring, TENANTS } from './sim-tenant.js';
 
 const PACE_US = [3_000, 30_000] as const;
@@ -109,7 +109,8 @@ export class SimAccessOperator {
     const { world } = this.cluster;
     const subject = this.pick(TENANTS);
     const roll = world.prng.below(100);
-    if (roll < 30 || this.isLockingOut) return this.rotate(subject);
+    if (roll < 14 && !this.isLockingOut && this.hasIssuers) return this.rebind(subject);
+    if (roll < 34 || this.isLockingOut) return this.rotate(subject);
     if (roll < 45) return [this.grant(subject, this.pick(['lock', 'lock', 'force', 'read']))];
     if (roll < 57) {
       const revoke: Change = [Commands.RoleRevoke, { subject, rulePrefix: `${subject}/` }];
@@ -122,6 +123,22 @@ export class SimAccessOperator {
     if (roll < 93 && this.hasRoom) return [[Commands.AuthEnable, {}]];
     if (roll < 96) return [[Commands.AuthDisable, {}], ...this.draw(), ENABLE];
     return [[Commands.RoleRemove, { subject }]];
+  }
+
+  private get hasIssuers(): boolean {
+    return (this.cluster.serving()?.replica?.featureLevel ?? 0) >= Commands.IssuerSet.level;
+  }
+
+  private rebind(subject: string): Change[] {
+    const binding = { subject, issuerName: ISSUER, value: subject };
+    const roll = this.cluster.world.prng.below(10);
+    if (roll < 1) return [[Commands.IssuerRemove, { subject: ISSUER }]];
+    if (roll < 4) return [[Commands.BindingRemove, binding]];
+    const issuer = { subject: ISSUER, issuer: 'i', audience: 'a', jwks: `keys ${roll}` };
+    return [
+      [Commands.IssuerSet, issuer],
+      [Commands.BindingSet, binding],
+    ];
   }
 
   private create(subject: string): Change[] {

@@ -455,7 +455,12 @@ export class SimCluster {
       clock: { nowUs: () => world.nowUs * node.clockRate },
       entropy: { fill16: (target, offset) => this.fillRandom(target, offset) },
       freeMib: () => node.freeMib,
-      security: simSecurity(world, node.wasAuthEnabled, (operation) => this.onSubmit(operation)),
+      security: simSecurity(
+        world,
+        node.wasAuthEnabled,
+        (operation) => this.onSubmit(operation),
+        () => node.replica,
+      ),
       onAccess: () => {
         node.wasAuthEnabled = node.replica?.access.isAuthEnabled ?? node.wasAuthEnabled;
       },

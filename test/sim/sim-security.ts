@@ -1,6 +1,9 @@
 /** The security port of a simulated node, and what a run's callers and their checker share. */
+
 import { createHash } from 'node:crypto';
+import { SignedToken, type TokenVerifier } from '../../src/replica/base/signed-token.js';
 import type { SecurityPort } from '../../src/replica/ports.js';
+import type { Replica } from '../../src/replica/replica.js';
 import type { World } from './world.js';
 
 export function hashOf(token: Uint8Array | string): string {
@@ -12,11 +15,39 @@ export function unixMsAt(trueUs: number): number {
   return 1 + Math.floor(trueUs / 1_000);
 }
 
+export const ISSUER = 'ci';
+
+/** A signed token is `ISSUER.SUBJECT.EXPIRY`. Its check takes time, and always succeeds. */
+function simVerifier(world: World, replicaOf: () => Replica | null): TokenVerifier {
+  const check = (token: Uint8Array): SignedToken | undefined => {
+    const [name = '', sub, expiry] = Buffer.from(token).toString().split('.');
+    if (sub === undefined) return undefined;
+    const replica = replicaOf();
+    const issuer = replica?.access.issuers.get(name);
+    if (issuer === undefined) return new SignedToken('issuer');
+    const signed = new SignedToken();
+    const issuers = new Map([[name, issuer]]);
+    world.after(world.between(100, 20_000), () => {
+      if (replicaOf() === replica)
+        signed.settle({ issuers, key: '', claims: { sub }, expiryMs: Number(expiry) });
+    });
+    return signed;
+  };
+  return {
+    check,
+    hasKey: () => true,
+    statusOf: () => ({ keyIds: [], fault: '' }),
+    sourceFault: () => null,
+    onRefused: () => undefined,
+  };
+}
+
 /** All addresses count as loopback, and all members as connected by TLS. */
 export function simSecurity(
   world: World,
   wasAuthEnabled: boolean,
   submit: SecurityPort['submit'],
+  replicaOf: () => Replica | null,
 ): SecurityPort {
   return {
     wasAuthEnabled,
@@ -25,6 +56,8 @@ export function simSecurity(
     exposedAddress: () => null,
     plainMembers: () => [],
     submit,
+    submitUses: submit,
+    verifier: simVerifier(world, replicaOf),
     onUnauthenticated: () => undefined,
   };
 }
@@ -36,7 +69,7 @@ export interface Attempt {
   readonly id: string;
   /** The lock of an acquire, a force-release or a get; else ''. */
   readonly name: string;
-  /** The hash of the token that its connection presented; null for none. */
+  /** The hash of the token that its connection presented, or a signed token; null for none. */
   readonly tokenHash: string | null;
   readonly sentUs: number;
   /** `wasInTouch`: the node that refused a hello knew the current leader. */

@@ -11,7 +11,7 @@ import type { Plan } from './plan.js';
 import type { SessionKey } from './sim-call.js';
 import { type Reply, SimClient } from './sim-client.js';
 import type { SimCluster, SimNode } from './sim-cluster.js';
-import { type AccessHistory, type Attempt, hashOf } from './sim-security.js';
+import { type AccessHistory, type Attempt, hashOf, ISSUER, unixMsAt } from './sim-security.js';
 
 /** Each is a principal, its role, and the prefix of its locks, which no other client uses. */
 export const TENANTS: readonly string[] = ['x', 'y'];
@@ -103,6 +103,9 @@ export class SimTenant {
     const anywhere = nodes[world.prng.below(nodes.length)] as SimNode;
     const back = world.chance(0.7) ? 0 : world.between(1, 2);
     this.client.token = world.chance(0.1) ? null : (this.keyring.recent(this.name, back) ?? null);
+    if (world.chance(0.25)) {
+      this.client.token = `${ISSUER}.${this.name}.${unixMsAt(world.nowUs) + world.between(20, 900)}`;
+    }
     this.isAccepted = false;
     this.giveUpUs = world.nowUs + PATIENCE_US;
     const node = serving !== undefined && world.chance(0.5) ? serving : anywhere;
@@ -155,7 +158,7 @@ export class SimTenant {
 
   private record(correlation: number, kind: number, id: string, name: string): void {
     const { token } = this.client;
-    const tokenHash = token === null ? null : hashOf(token);
+    const tokenHash = token === null || token.includes('.') ? token : hashOf(token);
     const attempt = { kind, id, name, tokenHash, sentUs: this.cluster.world.nowUs };
     this.history.attempts.push(attempt);
     this.sent.set(correlation, attempt);

@@ -8,7 +8,7 @@ import {
   type OptionSpec,
 } from '../../ops/terminal/command.js';
 import { CliError } from '../../ops/terminal/exit-codes.js';
-import { anyText, optional, repeated } from '../../ops/terminal/flag-rows.js';
+import { anyText, oneOf, optional, repeated } from '../../ops/terminal/flag-rows.js';
 import { holdfastCommand } from '../../views/shell-quote.js';
 import {
   CHANGE_OPTIONS,
@@ -21,6 +21,12 @@ import {
 } from './access-command.js';
 import { tokenJson } from './token-commands.js';
 
+const LOGIN = optional(
+  'login',
+  oneOf(['token', 'certificate', 'any'] as const, 'KIND'),
+  'how it may log in: token, certificate or any',
+);
+
 async function put(input: CommandInput, mustBeNew: boolean): Promise<number> {
   const name = checkAccessName('principal', input.args[0] ?? '');
   const givenRoles = input.list('role');
@@ -28,6 +34,7 @@ async function put(input: CommandInput, mustBeNew: boolean): Promise<number> {
   const change = {
     roles: givenRoles.length === 0 ? undefined : [...new Set(splitNames(givenRoles))].sort(),
     tenant: givenTenant === '' ? null : givenTenant,
+    login: LOGIN.read(input),
   };
   return changing(input, async (client, why, deadline) => {
     const all = await collect(client.auth.principals(deadline));
@@ -38,7 +45,8 @@ async function put(input: CommandInput, mustBeNew: boolean): Promise<number> {
     }
     const made = await client.auth.setPrincipal(name, change, why);
     const { roles = known?.roles ?? [], tenant = known?.tenant ?? null } = change;
-    const has = `roles: ${roles.join(', ') || 'none'}; tenant: ${tenant ?? 'none'}`;
+    const login = change.login === undefined ? '' : `; login: ${change.login}`;
+    const has = `roles: ${roles.join(', ') || 'none'}; tenant: ${tenant ?? 'none'}${login}`;
     const json = { principal: name, created: known === undefined, roles, tenant };
     return printChange(
       input,
@@ -57,24 +65,26 @@ async function remove(input: CommandInput): Promise<number> {
   return printChange(input, change, { principal }, `principal ${principal} is removed`);
 }
 
-function rowOf({ name, number, tenant, roles, tokens, usage }: ListedPrincipal): string[] {
+function rowOf(principal: ListedPrincipal): string[] {
+  const { name, number, tenant, roles, tokens, usage, login = 'any' } = principal;
   const counts = [tokens.length, usage.leases, usage.waits, usage.sessions, usage.results];
-  return [name, String(number), tenant ?? '-', roles.join() || '-', ...counts.map(String)];
+  return [name, String(number), tenant ?? '-', roles.join() || '-', ...counts.map(String), login];
 }
 
 async function list(input: CommandInput): Promise<number> {
   const all = await reading(input, (client, deadline) => collect(client.auth.principals(deadline)));
-  const json = all.map(({ name, number, tenant, roles, tokens, usage }) => {
-    return { principal: name, number, tenant, roles, tokens: tokens.map(tokenJson), usage };
+  const json = all.map(({ name, number, tenant, roles, tokens, usage, login = 'any' }) => {
+    return { principal: name, number, tenant, roles, tokens: tokens.map(tokenJson), usage, login };
   });
-  const heading = 'principal number tenant roles tokens leases waits sessions results'.split(' ');
-  return printList(input, 'principals', json, [heading, ...all.map(rowOf)]);
+  const heading = 'principal number tenant roles tokens leases waits sessions results login';
+  return printList(input, 'principals', json, [heading.split(' '), ...all.map(rowOf)]);
 }
 
 const NAME = { name: 'NAME', summary: 'up to 64 letters, digits and . _ @ -', isRequired: true };
 const OPTIONS: readonly OptionSpec[] = [
   repeated('role', anyText('ROLE,…'), 'all its roles; may be repeated; empty for none'),
   optional('tenant', anyText('TENANT'), 'the group whose quota it shares; empty for none'),
+  LOGIN,
   ...CHANGE_OPTIONS,
 ];
 
@@ -96,7 +106,7 @@ export const principalCommands: readonly CommandSpec[] = [
   },
   {
     path: ['auth', 'principal', 'set'],
-    summary: 'change a principal’s roles or tenant, and create it if it does not exist',
+    summary: 'change a principal’s roles, tenant or login, and create it if it does not exist',
     details: '--role replaces all its roles. What is not named stays as it is.',
     arguments: [NAME],
     options: OPTIONS,

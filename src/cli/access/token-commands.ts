@@ -39,6 +39,10 @@ export function describeExpiry(token: ListedToken): string {
   return `${isExpired(token) ? 'expired' : 'expires'} ${time ?? `at ${token.expiresAtMs} ms`}`;
 }
 
+function describeUse({ lastUsedAtMs }: ListedToken): string {
+  return lastUsedAtMs === undefined ? '-' : `${new Date(lastUsedAtMs).toISOString().slice(0, 16)}Z`;
+}
+
 function readLifetimeMs(input: CommandInput): number | undefined {
   const text = input.text('expires-in');
   if (text === undefined) return undefined;
@@ -76,9 +80,18 @@ async function list(input: CommandInput): Promise<number> {
     throw new OptionError('PRINCIPAL', `there is no principal "${name}"`);
   }
   const tokens = owners.flatMap((owner) => owner.tokens);
-  const json = tokens.map((token) => ({ principal: token.principal, ...tokenJson(token) }));
-  const rows = tokens.map((token) => [token.id, token.principal, describeExpiry(token)]);
-  return printList(input, 'tokens', json, [['id', 'principal', 'expiry'], ...rows]);
+  const json = tokens.map((token) => ({
+    principal: token.principal,
+    ...tokenJson(token),
+    last_used_at: token.lastUsedAtMs ?? null,
+  }));
+  const rows = tokens.map((token) => [
+    token.id,
+    token.principal,
+    describeExpiry(token),
+    describeUse(token),
+  ]);
+  return printList(input, 'tokens', json, [['id', 'principal', 'expiry', 'last use'], ...rows]);
 }
 
 export const tokenCommands: readonly CommandSpec[] = [
@@ -118,7 +131,8 @@ export const tokenCommands: readonly CommandSpec[] = [
   },
   {
     path: ['auth', 'token', 'list'],
-    summary: 'list the ids and expiry times of tokens',
+    summary: 'list the ids of tokens, with their expiry and their last use',
+    details: 'The last use is recorded about once an hour. An open connection counts as a use.',
     arguments: [{ name: 'PRINCIPAL', summary: 'only its tokens', isRequired: false }],
     options: CLUSTER_OPTIONS,
     examples: [{ args: 'auth token list worker', description: 'the tokens of one principal' }],

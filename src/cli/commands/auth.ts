@@ -16,7 +16,9 @@ import { anyText, DIR, optional, toggle } from '../../ops/terminal/flag-rows.js'
 import { OptionError } from '../../ops/terminal/option-error.js';
 import { formatTable } from '../../ops/terminal/output.js';
 import { CHANGE_OPTIONS, changing, printChange, reading } from '../access/access-command.js';
+import { bindingCommands, describeBindings } from '../access/binding-commands.js';
 import { describePrivileged } from '../access/cautions.js';
+import { issuerCommands } from '../access/issuer-commands.js';
 import { principalCommands } from '../access/principal-commands.js';
 import { roleCommands, ruleCells } from '../access/role-commands.js';
 import { describeExpiry, isExpired, tokenCommands, tokenJson } from '../access/token-commands.js';
@@ -55,6 +57,7 @@ async function whoAmI(input: CommandInput): Promise<number> {
     ['principal', `${principal} (number ${number})`],
     ...(isAuthEnabled ? [] : [['authentication', 'off: every caller may do everything']]),
     ...(tokenId === null ? [] : [['token', tokenId]]),
+    ...(caller.subject === undefined ? [] : [['subject', caller.subject]]),
     ...(tenant === null ? [] : [['tenant', tenant]]),
     ...(isAuthEnabled ? [['roles', roles.join(', ') || 'none']] : []),
     ...(isAuthEnabled ? rules.map((rule) => ['rule', ruleCells(rule).join('  ')]) : []),
@@ -106,6 +109,7 @@ async function enable(input: CommandInput): Promise<number> {
       input.output.note(`administrator ${describeAdministrator(each)}`);
     }
     for (const line of await describePrivileged(client, deadline)) input.output.note(line);
+    for (const line of await describeBindings(client, deadline)) input.output.note(line);
     if (found.anonymousRole !== null && found.anonymousRole !== anonymousRole) {
       input.output.note(`anonymous callers will lose the role ${found.anonymousRole}`);
     }
@@ -196,6 +200,8 @@ export const authCommands: readonly CommandSpec[] = [
   ...principalCommands,
   ...roleCommands,
   ...tokenCommands,
+  ...issuerCommands,
+  ...bindingCommands,
   {
     path: ['auth', 'recover'],
     summary: 'get an administrator’s token when all are lost',

@@ -1,10 +1,12 @@
 /** `holdfast init`: has the node that runs on a data directory create its cluster, once. */
+
 import { existsSync } from 'node:fs';
 import { setTimeout as delay } from 'node:timers/promises';
 import { hexOf } from '../../collections/bytes.js';
+import { type NewToken, newToken } from '../../net/bearer-token.js';
 import type { CommandInput, CommandSpec, Output } from '../../ops/terminal/command.js';
 import { CliError, ExitCode } from '../../ops/terminal/exit-codes.js';
-import { DIR, defaulted, optional, TIME } from '../../ops/terminal/flag-rows.js';
+import { DIR, defaulted, optional, TIME, toggle } from '../../ops/terminal/flag-rows.js';
 import { untilStopped } from '../../ops/terminal/shutdown.js';
 import {
   isInitRequested,
@@ -13,6 +15,13 @@ import {
   writeInitRequest,
 } from '../../server/bootstrap/init-request.js';
 import { misplacedDataIn } from '../../server/bootstrap/misplaced-data.js';
+import {
+  ACCEPTED,
+  FIRST_PRINCIPAL,
+  readFirstToken,
+  removeFirstToken,
+  writeFirstToken,
+} from '../../server/security/first-token.js';
 import { type Identity, readIdentity, statePath } from '../../storage/scrub/state-check.js';
 import { withVariable } from '../encryption-flags.js';
 import { CONFIG_FLAG } from '../serve/flags.js';
@@ -25,9 +34,9 @@ function identityIn(directory: string): Identity | null {
   return existsSync(statePath(directory)) ? readIdentity(directory) : null;
 }
 
-function request(directory: string): void {
+function write(directory: string, work: () => void): void {
   try {
-    if (!isInitRequested(directory)) writeInitRequest(directory);
+    work();
   } catch (error) {
     const { code } = error as NodeJS.ErrnoException;
     // Another `init` was faster.
@@ -36,34 +45,85 @@ function request(directory: string): void {
   }
 }
 
-/** The request is withdrawn at the end, so that it cannot create a cluster later. */
-async function initialize(directory: string, timeoutMs: number, output: Output): Promise<void> {
+class Initialization {
+  /** What the node waits for; '' if it has not said. */
+  waitsFor = '';
+  private isRequested = false;
+  private isOffered = false;
+
+  constructor(
+    private readonly directory: string,
+    /** Null without --auth. */
+    private readonly token: NewToken | null,
+    private readonly output: Output,
+  ) {}
+
+  /** Returns true once the result is printed. */
+  poll(): boolean {
+    const { directory } = this;
+    const identity = identityIn(directory);
+    if (!identity?.state) return false;
+    const isSecured = this.token === null || this.offer(this.token);
+    if (identity.bootstrapRecord) {
+      if (isSecured) this.print(hexOf(identity.bootstrapRecord.clusterId));
+      this.waitsFor =
+        'the cluster exists, but has not added the token: all members must be running';
+      return isSecured;
+    }
+    if (!isInitRequested(directory)) write(directory, () => writeInitRequest(directory));
+    this.isRequested = true;
+    const answer = readInitAnswer(directory);
+    if (answer !== '' && answer !== this.waitsFor) this.output.note(answer);
+    this.waitsFor = answer || this.waitsFor;
+    return false;
+  }
+
+  /** A request must not create a cluster, or add a token, after the command has ended. */
+  withdraw(): void {
+    if (this.isRequested) removeInitRequest(this.directory);
+    if (this.isOffered) removeFirstToken(this.directory);
+  }
+
+  /** Returns true once the cluster has the token. */
+  private offer({ hash }: NewToken): boolean {
+    const { directory } = this;
+    if (!this.isOffered) write(directory, () => writeFirstToken(directory, hash));
+    const found = readFirstToken(directory);
+    this.isOffered = found?.hash === hexOf(hash);
+    const answer = found && this.isOffered ? found.answer : 'another init --auth has taken over';
+    if (answer === '' || answer === ACCEPTED) return answer === ACCEPTED;
+    throw new CliError('NOT_SECURED', answer);
+  }
+
+  private print(cluster: string): void {
+    const { output, token, isRequested: created } = this;
+    const line = `cluster ${cluster} ${created ? 'is created' : 'exists already'}`;
+    const secret = token && { principal: FIRST_PRINCIPAL, token: token.token, token_id: token.id };
+    output.result({ cluster_id: cluster, created, ...secret }, [token?.token ?? line]);
+    if (token === null || output.isJson) return;
+    const owner = `the administrator ${FIRST_PRINCIPAL}`;
+    output.note(`${line}, with authentication on; the token of ${owner} cannot be shown again`);
+  }
+}
+
+async function initialize(
+  directory: string,
+  timeoutMs: number,
+  input: CommandInput,
+): Promise<void> {
   const stop = untilStopped();
   const deadline = performance.now() + timeoutMs;
-  let isRequested = false;
-  let waitsFor = '';
+  const work = new Initialization(directory, input.flag('auth') ? newToken() : null, input.output);
   try {
     do {
-      const identity = identityIn(directory);
-      if (identity?.bootstrapRecord) {
-        const cluster = hexOf(identity.bootstrapRecord.clusterId);
-        const line = `cluster ${cluster} ${isRequested ? 'is created' : 'exists already'}`;
-        return output.result({ cluster_id: cluster, created: isRequested }, [line]);
-      }
-      if (identity?.state) {
-        request(directory);
-        isRequested = true;
-        const answer = readInitAnswer(directory);
-        if (answer !== '' && answer !== waitsFor) output.note(answer);
-        waitsFor = answer || waitsFor;
-      }
+      if (work.poll()) return;
       await delay(POLL_MS);
     } while (performance.now() < deadline && !stop.aborted);
   } finally {
-    if (isRequested) removeInitRequest(directory);
+    work.withdraw();
   }
   const why =
-    waitsFor || `no node is running on ${directory}; if it exited, see its log. ${ADVICE}`;
+    work.waitsFor || `no node is running on ${directory}; if it exited, see its log. ${ADVICE}`;
   throw new CliError('NOT_BOOTSTRAPPED', `${why}. It is safe to run this again`);
 }
 
@@ -74,7 +134,7 @@ async function run(input: CommandInput): Promise<number> {
   if (typeof directory !== 'string') return reportProblems(directory, input.output);
   const misplaced = misplacedDataIn(directory);
   if (misplaced !== '') throw new CliError('FOLDER_UNUSABLE', misplaced);
-  await initialize(directory, timeoutMs, input.output);
+  await initialize(directory, timeoutMs, input);
   return ExitCode.Ok;
 }
 
@@ -85,15 +145,18 @@ export const initCommand: CommandSpec = {
     'Run it once, beside any one node, after starting all of them. It needs no credentials, only ' +
     'write access to that node’s data directory, and changes nothing if the cluster exists. Keep ' +
     'it out of start scripts: after a loss of all data it would create a cluster whose fencing ' +
-    'tokens start again, where `holdfast restore` is needed.',
+    'tokens start again, where `holdfast restore` is needed. With --auth, standard output has ' +
+    'the token and nothing else. That also serves an existing cluster that admits nobody yet.',
   arguments: [],
   options: [
     withVariable(CONFIG_FLAG),
     withVariable(optional('data', DIR, 'the node’s data directory')),
+    toggle('auth', 'turn authentication on from the start, and print the token of the admin root'),
     TIMEOUT,
   ],
   examples: [
     { args: 'init --config /etc/holdfast/holdfast.yaml', description: 'on one of the machines' },
+    { args: 'init --auth --data /var/lib/holdfast', description: 'a cluster that is never open' },
   ],
   run,
 };

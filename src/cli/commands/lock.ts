@@ -90,6 +90,7 @@ function commandLeaseOf(
     remainingMs: () => lease.remainingMs(),
     holdMsReached: () => (lease.deadlineMs === lease.holdUntilMs ? lease.holdMsMax : 0),
     lost: lease.signal,
+    renewalFault: () => lease.renewalFault,
     ...(signal !== undefined && { onYield: { asked: lease.yieldSignal, signal } }),
     release: async (unfinished) => {
       const released = await lease.release({ deadlineMs: RELEASE_MS_MAX, unfinished });

@@ -24,7 +24,7 @@ function readName(text: string): keyof SettingValues {
 
 /** The cluster checks the range. A setting in milliseconds needs no unit: its name has one. */
 function readValue(name: string, text: string): string | number {
-  if (name === 'tls') return text;
+  if (name === 'tls' || name === 'encryption') return text;
   if (name.includes('Ms') && !/^\d+$/.test(text)) return parseDuration(name, text);
   return parseWhole(name, text, 0, Number.MAX_SAFE_INTEGER);
 }

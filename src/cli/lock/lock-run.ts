@@ -36,6 +36,8 @@ export interface CommandLease {
   holdMsReached?(): number;
   /** Milliseconds for which the lease is certainly held; 0 or less once it may have expired. */
   remainingMs(): number;
+  /** Why renewals are failing; '' if nothing is known. */
+  renewalFault?(): string;
   /** Aborts when the lease is lost. */
   readonly lost: AbortSignal;
   /** Resolves when the cluster has released the lease. `unfinished`: its lock delay follows. */
@@ -129,6 +131,8 @@ async function acquireAndRun(
   }
   const wasSignalled = signals.aborted.aborted || lease.onYield?.asked.aborted === true;
   const unfinished = watchdog.hasEndedLeftovers || (end !== null && isCutShort(end, wasSignalled));
+  const fault = end?.kind === 'lost' ? lease.renewalFault?.() : '';
+  if (fault) run.say(`renewals of ${run.name} failed: ${fault}`);
   const lostTo = await release(run, lease, end, unfinished, signals);
   if (end === null || (end.kind === 'refused' && signals.aborted.aborted)) return statusOfSignal();
   if (lostTo !== null && end.kind !== 'lost') {

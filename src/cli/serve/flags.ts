@@ -119,10 +119,24 @@ export const SERVE_ROWS = {
   tlsCert: optional(
     'tls-cert',
     FILE,
-    'this node’s certificate, for all its ports; the three files are reloaded on change',
+    'this node’s certificate, for all its ports; all TLS files are reloaded on change',
   ),
   tlsKey: optional('tls-key', FILE, 'the private key of --tls-cert'),
   tlsCa: optional('tls-ca', FILE, 'the CAs whose node and client certificates are trusted'),
+  tlsClientCa: optional(
+    'tls-client-ca',
+    FILE,
+    'further CAs, which are trusted for client certificates only',
+  ),
+  tlsCrl: optional(
+    'tls-crl',
+    FILE,
+    'revocation lists, in PEM or DER; they also end open connections',
+  ),
+  isAuthRequired: toggle(
+    'auth-required',
+    'admit no caller while authentication is off; `holdfast init --auth` turns it on',
+  ),
   isTlsForced: toggle(
     'tls-required',
     'never use plain text, whatever the cluster’s setting `tls` is',

@@ -19,8 +19,9 @@ import { type Machine, readAddresses } from './node-addresses.js';
 import { readSpans } from './span-options.js';
 
 function readTlsFiles(flags: ServeFlags, errors: OptionErrors): ServeOptions['tlsFiles'] {
-  const { tlsCert, tlsKey, tlsCa, isTlsForced } = flags;
-  if ((tlsCert ?? tlsKey ?? tlsCa) === undefined && !isTlsForced) return undefined;
+  const { tlsCert, tlsKey, tlsCa, tlsClientCa, tlsCrl, isTlsForced } = flags;
+  if ((tlsCert ?? tlsKey ?? tlsCa ?? tlsClientCa ?? tlsCrl) === undefined && !isTlsForced)
+    return undefined;
   const needed = (option: string, path = ''): string => {
     if (path === '')
       errors.add(option, 'is required: TLS needs --tls-cert, --tls-key and --tls-ca');
@@ -31,6 +32,8 @@ function readTlsFiles(flags: ServeFlags, errors: OptionErrors): ServeOptions['tl
     cert: needed('--tls-cert', tlsCert),
     key: needed('--tls-key', tlsKey),
     ca: needed('--tls-ca', tlsCa),
+    ...(tlsClientCa && { clientCa: needed('--tls-client-ca', tlsClientCa) }),
+    ...(tlsCrl && { crl: needed('--tls-crl', tlsCrl) }),
   };
 }
 

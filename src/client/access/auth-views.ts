@@ -26,7 +26,11 @@ export interface Caller {
   readonly rules: readonly Rule[];
   /** The id of the token that it presented; null for a certificate or no credentials. */
   readonly tokenId: string | null;
+  /** The claim `sub` of its JSON Web Token, or the URI names of its certificate, if it has any. */
+  readonly subject?: string;
 }
+
+export type Login = 'any' | 'token' | 'certificate';
 
 export interface ListedToken {
   /** 16 hexadecimal digits. */
@@ -34,6 +38,8 @@ export interface ListedToken {
   readonly principal: string;
   /** Wall clock in ms since 1970; null for never. An expired token is listed until revoked. */
   readonly expiresAtMs: number | null;
+  /** When it was last presented, to about an hour; absent if no use is on record. */
+  readonly lastUsedAtMs?: number;
 }
 
 /** A principal with the verb `auth`. */
@@ -59,6 +65,8 @@ export interface ListedPrincipal {
   readonly tenant: string | null;
   readonly roles: readonly string[];
   readonly tokens: readonly ListedToken[];
+  /** The only kind of credential that it may log in with; absent for any. */
+  readonly login?: Login;
   /** How much it has now of what quotas limit. */
   readonly usage: Readonly<Record<'leases' | 'waits' | 'sessions' | 'results', number>>;
 }
@@ -80,8 +88,14 @@ function rulesOf(value: unknown): Rule[] {
 
 function administratorOf({ principal, tokens }: Json): Administrator {
   const name = String(principal);
-  const tokenOf = ({ token_id: id, expires_at: at }: Json): ListedToken => {
-    return { id: String(id), principal: name, expiresAtMs: typeof at === 'number' ? at : null };
+  const tokenOf = ({ token_id: id, expires_at: at, last_used_at: used }: Json): ListedToken => {
+    const use = typeof used === 'number' && { lastUsedAtMs: used };
+    return {
+      id: String(id),
+      principal: name,
+      expiresAtMs: typeof at === 'number' ? at : null,
+      ...use,
+    };
   };
   return { name, tokens: rowsOf(tokens).map(tokenOf) };
 }
@@ -95,6 +109,7 @@ export function callerOf(answer: Json): Caller {
     roles: namesOf(answer['roles']),
     rules: rulesOf(answer['rules']),
     tokenId: textOrNull(answer['token_id']),
+    ...(typeof answer['subject'] === 'string' && { subject: answer['subject'] }),
   };
 }
 
@@ -113,6 +128,7 @@ export function principalOf(row: Json): ListedPrincipal {
     number: Number(row['number']),
     tenant: textOrNull(row['tenant']),
     roles: namesOf(row['roles']),
+    ...((row['login'] ?? 'any') !== 'any' && { login: row['login'] as Login }),
     usage: { ...(row['usage'] as ListedPrincipal['usage']) },
   };
 }

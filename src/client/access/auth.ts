@@ -2,6 +2,7 @@
  * The API for authentication: principals, their tokens and roles. A token is drawn in this process,
  * and only its hash is sent.
  */
+
 import { newToken, tokenIdOf } from '../../net/bearer-token.js';
 import { Commands } from '../../schema/commands.js';
 import type { AdminChange, AdminOptions } from '../admin.js';
@@ -18,11 +19,22 @@ import {
   type ListedPrincipal,
   type ListedRole,
   type ListedToken,
+  type Login,
   principalOf,
   roleOf,
   type Verb,
 } from './auth-views.js';
 import { type AccessRequests, BEARER_TOKEN, checkAccessName, checkNames } from './requests.js';
+import {
+  type Binding,
+  bindingFields,
+  bindingOf,
+  type IssuerTerms,
+  issuerFields,
+  issuerOf,
+  type ListedBinding,
+  type ListedIssuer,
+} from './workloads.js';
 
 export interface AuthEnabling {
   /** The role of callers without credentials. Default: they are refused. */
@@ -37,6 +49,8 @@ export interface PrincipalChange {
   readonly roles?: readonly string[] | undefined;
   /** The group whose quota it shares; null for none. */
   readonly tenant?: string | null | undefined;
+  /** The only kind of credential that it may log in with. `token` includes JSON Web Tokens. */
+  readonly login?: Login | undefined;
 }
 
 export interface RuleChange {
@@ -130,10 +144,11 @@ export class Auth {
   setPrincipal(name: string, change: PrincipalChange, options: AdminOptions): Promise<AdminChange> {
     const call = 'setPrincipal';
     const fields = () => {
-      const { roles, tenant } = checkOptions(call, change, ['roles', 'tenant']);
+      const { roles, tenant, login } = checkOptions(call, change, ['roles', 'tenant', 'login']);
       return {
         subject: checkAccessName('principal', name),
         roles: checkNames('roles', roles),
+        login: login === undefined ? null : checkAccessName('login', login),
         tenant:
           tenant === undefined ? null : tenant === null ? '' : checkAccessName('tenant', tenant),
       };
@@ -200,6 +215,42 @@ export class Auth {
   revokeToken(idOrToken: string, options: AdminOptions): Promise<AdminChange> {
     const fields = () => ({ subject: checkTokenId(idOrToken) });
     return markHandled(this.#requests.change('revokeToken', Commands.TokenRevoke, fields, options));
+  }
+
+  /** The issuers of JSON Web Tokens, by name. */
+  issuers(options: CallOptions = {}): AsyncIterable<ListedIssuer> {
+    return this.#requests.pages('issuers', Commands.Issuers, issuerOf, options);
+  }
+
+  /** Adds an issuer, or replaces its terms and keeps its bindings. */
+  setIssuer(name: string, terms: IssuerTerms, options: AdminOptions): Promise<AdminChange> {
+    const fields = () => issuerFields(name, terms);
+    return markHandled(this.#requests.change('setIssuer', Commands.IssuerSet, fields, options));
+  }
+
+  /** Removes an issuer with its bindings, and ends the connections of its tokens. */
+  removeIssuer(name: string, options: AdminOptions): Promise<AdminChange> {
+    const fields = () => ({ subject: checkAccessName('issuer_name', name) });
+    return markHandled(
+      this.#requests.change('removeIssuer', Commands.IssuerRemove, fields, options),
+    );
+  }
+
+  /** The bindings of all principals; as principals. */
+  bindings(options: CallOptions = {}): AsyncIterable<ListedBinding> {
+    return this.#requests.pages('bindings', Commands.Bindings, bindingOf, options);
+  }
+
+  /** Lets tokens with a claim, or client certificates with a URI name, log in as `principal`. */
+  bind(principal: string, binding: Binding, options: AdminOptions): Promise<AdminChange> {
+    const fields = () => bindingFields('bind', principal, binding);
+    return markHandled(this.#requests.change('bind', Commands.BindingSet, fields, options));
+  }
+
+  /** Removes a binding and ends its connections. Rejects BAD_REQUEST if there is no such one. */
+  unbind(principal: string, binding: Binding, options: AdminOptions): Promise<AdminChange> {
+    const fields = () => bindingFields('unbind', principal, binding);
+    return markHandled(this.#requests.change('unbind', Commands.BindingRemove, fields, options));
   }
 
   async #createToken(

@@ -22,6 +22,10 @@ export interface PolicyLimits {
   readonly waitMsMax?: number;
   /** The longest queue. */
   readonly waitersMax?: number;
+  /** A longer `lockDelayMs` is refused. */
+  readonly lockDelayMsMax?: number;
+  /** A longer `holdMsMin` is refused. */
+  readonly holdMsMinMax?: number;
   /** Guards refuse the leases of `best-effort` locks. */
   readonly fencing?: 'required' | 'best-effort';
 }

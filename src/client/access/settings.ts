@@ -12,6 +12,8 @@ import type { AccessRequests } from './requests.js';
 export interface SettingValues extends Readonly<Record<SettingName, number>> {
   /** `required`: every node refuses plain text. */
   readonly tls: 'optional' | 'required';
+  /** `required`: a member without a master key gets no data. Absent from an older node. */
+  readonly encryption?: 'optional' | 'required';
   /** The most results that all sessions together have not acknowledged. */
   readonly sessionResultsMax: number;
 }
@@ -20,12 +22,15 @@ export const SETTING_NAMES = [
   'tls',
   ...Object.keys(SettingNumber),
   'sessionResultsMax',
+  'encryption',
 ] as readonly (keyof SettingValues)[];
 
 function pairOf([name, value]: [string, unknown]): string {
-  if (name !== 'tls') return `${name}=${checkInteger('changes', value, 0, undefined, name)}`;
-  if (value === 'optional' || value === 'required') return `tls=${value}`;
-  throw badRequest('changes', `tls is ${shown(value)}, wanted required or optional`);
+  if (name !== 'tls' && name !== 'encryption') {
+    return `${name}=${checkInteger('changes', value, 0, undefined, name)}`;
+  }
+  if (value === 'optional' || value === 'required') return `${name}=${value}`;
+  throw badRequest('changes', `${name} is ${shown(value)}, wanted required or optional`);
 }
 
 /** Calls reject as those of client.auth do. */

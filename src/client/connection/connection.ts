@@ -4,6 +4,7 @@
  * A call is encoded only when it is written, so that its deadline and acknowledgements are current.
  * Retries are up to the listener, which receives the unanswered calls when the connection ends.
  */
+
 import type { Handshake } from '../../wire/client/handshake.js';
 import {
   BadFrame,
@@ -13,12 +14,13 @@ import {
 } from '../../wire/client/protocol-connection.js';
 import type { Reply } from '../../wire/client/reply-decoder.js';
 import type { PackValue } from '../../wire/msgpack/writer.js';
-import { WRITE_REQUESTS_MAX } from '../bounds.js';
+import { HELLO_TIMEOUT_MS_MAX, WRITE_REQUESTS_MAX } from '../bounds.js';
 import type { ClientContext } from '../context.js';
 import { ErrorCode, HoldfastError } from '../errors.js';
 import { atEndOfTurn, type Instant } from '../time/clock.js';
 import { Call } from './call.js';
 import { errorOf } from './reply.js';
+import { TokenRenewal } from './token-renewal.js';
 import { reasonOf } from './unreachable.js';
 
 export interface ConnectionListener {
@@ -48,6 +50,9 @@ export class Connection {
   readonly #protocol: ProtocolConnection<Call>;
   /** Supplies the deadline and the errors of the handshake. It is never sent. */
   readonly #hello: Call;
+  #renewal: TokenRenewal | undefined;
+  /** The hello that presents a new token. The listener never sees it. */
+  #renewing: Call | undefined;
   #batch: Call[] = [];
   #heardAtMs: number;
   /** When the first call was sent that the bytes being read have answered. */
@@ -70,13 +75,15 @@ export class Connection {
         this.hasReplied = true;
         this.roundTripMs = clock.nowMs() - dialledAtMs;
         handshake = decoded;
+        this.#startRenewal(decoded?.expiresInMs);
         settleWith(this.#hello, reply);
       },
       onReply: (call, reply) => {
         // The time that an acquire has spent in a lock's queue says nothing about the connection.
         if (!call.isQueued) this.#answeredSentAt ??= call.lastSentAt;
         if (reply.code !== ErrorCode.Queued && reply.code !== ErrorCode.Watching) this.forget(call);
-        this.listener.onReply(this, call, reply);
+        if (call === this.#renewing) settleWith(call, reply);
+        else this.listener.onReply(this, call, reply);
       },
       onNotice: (reply) => {
         counters.notices += 1;
@@ -158,7 +165,7 @@ export class Connection {
 
   /** Removes the unanswered calls and returns them in the order they were sent. */
   takeUnanswered(): Call[] {
-    const calls = this.#protocol.pending.values();
+    const calls = this.#protocol.pending.values().filter((call) => call !== this.#renewing);
     for (const call of calls) {
       this.forget(call);
       call.attemptLost();
@@ -171,6 +178,19 @@ export class Connection {
     if (this.isClosed) return;
     this.#protocol.close();
     this.#end(reason);
+  }
+
+  #startRenewal(expiresInMs: number | undefined): void {
+    const source = this.#protocol.tokenSource;
+    if (source === undefined || expiresInMs === undefined) return;
+    this.#renewal = new TokenRenewal(this.#context, source, (operation) => {
+      if (this.#renewing?.isSettled === false) return this.#renewing.result;
+      const spec = { operation, deadlineMs: HELLO_TIMEOUT_MS_MAX, isLogged: false };
+      this.#renewing = new Call(this.#context, spec);
+      this.send(this.#renewing);
+      return this.#renewing.result;
+    });
+    this.#renewal.start(expiresInMs);
   }
 
   #measure(): void {
@@ -206,6 +226,8 @@ export class Connection {
     const message = `connection to ${this.address} ${what}: ${reason}`;
     const error = new HoldfastError(number, { message, retryable: true });
     this.#hello.fail(error);
+    this.#renewal?.stop();
+    this.#renewing?.fail(error);
     this.listener.onClosed(this, this.takeUnanswered(), error);
   }
 }

@@ -12,6 +12,8 @@ export interface DialPlan {
   readonly tls: TlsSource;
   /** Rejects with an error whose message may be shown. */
   readonly token: (() => Promise<Uint8Array>) | undefined;
+  /** True if `token` may give another one later. */
+  readonly isRenewable: boolean;
   readonly allowsPlainTextToken: boolean;
 }
 
@@ -56,5 +58,10 @@ export function checkCredentials({ tls, authToken, allowPlainTextToken }: Creden
     throw badRequest('allow_plain_text_token', 'allowPlainTextToken must be true or false');
   }
   const allowsPlainTextToken = allowPlainTextToken === true;
-  return { tls: tlsSourceOf(tls), token: tokenSourceOf(authToken), allowsPlainTextToken };
+  return {
+    tls: tlsSourceOf(tls),
+    token: tokenSourceOf(authToken),
+    isRenewable: typeof authToken === 'function',
+    allowsPlainTextToken,
+  };
 }

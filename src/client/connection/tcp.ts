@@ -9,8 +9,12 @@ import { checkCredentials, type DialPlan } from './credentials.js';
 
 const OPTIONS = { keepAliveMs: 10_000, lookup: lookupHost };
 
-function dialOf({ token, allowsPlainTextToken }: DialPlan, tls: DialTls | undefined): Dial {
+function dialOf(
+  { token, isRenewable, allowsPlainTextToken }: DialPlan,
+  tls: DialTls | undefined,
+): Dial {
   const needsLoopback = token !== undefined && tls === undefined && !allowsPlainTextToken;
+  const source = isRenewable ? token : undefined;
   const refuse = (socket: Socket): Socket => socket.destroy(new Error(TlsFault.PlainTextToken));
   return (endpoint, events) => {
     if (needsLoopback && isIP(endpoint.host) !== 0 && !isLoopback(endpoint.host)) {
@@ -22,7 +26,7 @@ function dialOf({ token, allowsPlainTextToken }: DialPlan, tls: DialTls | undefi
       else if (needsLoopback && !isLoopback(socket.remoteAddress ?? '')) refuse(socket);
       else {
         token().then(
-          (credential) => socket.destroyed || events.onOpen(credential),
+          (credential) => socket.destroyed || events.onOpen(credential, source),
           (error: Error) => socket.destroy(error),
         );
       }

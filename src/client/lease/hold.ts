@@ -61,6 +61,7 @@ export class Hold implements Reviewable {
   #error: HoldfastError | undefined;
   #waiters: Waiter[] | undefined;
   #renewals: Set<Call> | undefined;
+  #fault = '';
 
   /**
    * `deadlineMs` is in cluster time, and `sample` an own committed request. A hold whose safe
@@ -132,8 +133,18 @@ export class Hold implements Reviewable {
     this.#renewals ??= new Set();
     this.#renewals.add(call);
     const forget = (): void => void this.#renewals?.delete(call);
-    call.result.then(forget, forget);
+    call.result.then(forget, (error: Error) => {
+      if (!this.hasEnded) this.#fault = error.message;
+      forget();
+    });
     return call.result;
+  }
+
+  /** Why renewals have failed since the last one that succeeded; '' if nothing is known. */
+  get renewalFault(): string {
+    for (const { lastError } of this.#renewals ?? [])
+      this.#fault = lastError?.message ?? this.#fault;
+    return this.#fault;
   }
 
   /** Resolves once held; rejects with the reason once lost or released. Settles by the deadline. */
@@ -151,11 +162,13 @@ export class Hold implements Reviewable {
     const bound = boundOf(sample, this.#deadlineMs);
     this.#bound = longerBound(this.#context.clock, this.#bound, bound, now);
     this.#alarm.wakeWithin(this.#remaining(now), now.awakeMs);
+    this.#fault = '';
     this.#confirm();
   }
 
   /** A renewal is unanswered past its time, or an outcome is unknown. */
-  jeopardize(): void {
+  jeopardize(fault = ''): void {
+    if (fault !== '') this.#fault = fault;
     if (this.state !== 'held') return;
     this.#state = 'jeopardy';
     this.#context.counters.jeopardies += 1;
@@ -193,7 +206,8 @@ export class Hold implements Reviewable {
       this.lose(new HoldfastError(ErrorCode.LeaseExpired, { message, details }));
       return;
     }
-    const message = `${what} may have ended: its safe deadline passed without a renewal`;
+    const why = this.renewalFault && ` (${this.renewalFault})`;
+    const message = `${what} may have ended: its safe deadline passed without a renewal${why}`;
     this.lose(new HoldfastError(ErrorCode.LeaseExpired, { message }));
   }
 

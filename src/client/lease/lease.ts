@@ -138,6 +138,11 @@ export class Lease implements AsyncDisposable {
     return this.#ownedLease.hold.signal;
   }
 
+  /** For a log: why renewals are failing, such as a TLS error. '' if nothing is known. */
+  get renewalFault(): string {
+    return this.#ownedLease.hold.renewalFault;
+  }
+
   /**
    * Aborts when a waiter with `askYield` is queued for one of the lease's locks. The lease stays
    * held: giving way is up to the holder. The first read starts a watch, which ends with the lease.

@@ -287,7 +287,8 @@ export class SessionCore implements Binding, HoldOwner, LeaseSession, Renewable 
 
   #jeopardize(): void {
     this.hold.jeopardize();
-    for (const ownedLease of this.#leases.toArray()) ownedLease.hold.jeopardize();
+    const { renewalFault } = this.hold;
+    for (const ownedLease of this.#leases.toArray()) ownedLease.hold.jeopardize(renewalFault);
   }
 
   onLost(error: HoldfastError): void {

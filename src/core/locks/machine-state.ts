@@ -2,6 +2,7 @@
  * The replicated lock state of one shard (tables and counters), and scratch space for the entry
  * being applied. The replicated part is a function of the log alone.
  */
+
 import { ByteStore } from '../../collections/byte-store.js';
 import { DeadlineHeap } from '../../collections/deadline-heap.js';
 import { RecordHash } from '../../collections/digest.js';
@@ -10,6 +11,7 @@ import { NAME_SET_MAX } from '../../limits.js';
 import type { LeaseOptions } from '../../schema/rows/lease-options.js';
 import type { Settings } from '../../schema/settings.js';
 import { AccessTable } from './access/access-table.js';
+import { LockRights } from './access/lock-rights.js';
 import { EventBatch } from './event.js';
 import { CompletionBatch } from './grants/completion.js';
 import { Jobs } from './jobs.js';
@@ -61,6 +63,7 @@ export class MachineState {
   readonly access: AccessTable;
   /** Local to this node; its position affects no outcome. */
   readonly memoryScrub: MemoryScrub;
+  readonly lockRights = new LockRights();
   readonly usage = new Usage();
 
   /** The last revision handed out. */

@@ -58,6 +58,12 @@ export class Authentication {
   /** Returns null if the call was refused, or will be retried. */
   authenticate(call: HttpCall): HttpCaller | null {
     const caller = this.callerOf(call);
+    const { signed } = caller.credential;
+    if (signed?.isPending) {
+      if (call.head.method === 'POST' || call.head.method === 'DELETE') call.holdBody();
+      signed.onSettled(() => call.isOver || call.guard(() => this.retry(call)));
+      return null;
+    }
     if (caller.identity !== NOBODY) return caller;
     this.refuse(call, caller, { verb: 'self', subject: '' });
     return null;
@@ -71,10 +77,19 @@ export class Authentication {
     return this.authenticate(call);
   }
 
-  callerOf({ head }: HttpCall): HttpCaller {
+  /** Calls `then` once `authenticate` need not wait for a signature check; at once if possible. */
+  prepare(call: HttpCall, then: () => void): void {
+    const { signed } = this.callerOf(call).credential;
+    if (signed?.isPending) signed.onSettled(() => call.isOver || call.guard(then));
+    else then();
+  }
+
+  callerOf(call: HttpCall): HttpCaller {
+    const { head } = call;
     const { access } = this.replica;
     const token = tokenOf(head);
-    const credential = access.credentialOf(head.peer, token);
+    const credential = call.credential ?? access.credentialOf(head.peer, token);
+    if (credential.signed !== undefined) call.credential = credential;
     const identity = access.identify(credential);
     // The leader may have turned authentication on already, so a principal's token is passed on.
     return { token, credential, identity, isPrincipal: access.knows(credential) };
@@ -128,7 +143,8 @@ export class Authentication {
       answerOverloaded(call, this.nodeInfo());
     } else {
       call.mayWait = false;
-      if (method === 'POST') call.holdBody();
+      call.credential = null;
+      if (method === 'POST' || method === 'DELETE') call.holdBody();
       this.confirm(call);
     }
   }

@@ -4,6 +4,7 @@
  * A call is answered at most once, and nothing is written after the client has gone.
  * An exception inside `guard` ends this call only.
  */
+import type { Credential } from '../../replica/connections/identity.js';
 import { HTTP_BODY_BYTES_MAX } from '../limits.js';
 import type { RequestHead } from './request-head.js';
 
@@ -43,6 +44,8 @@ export class HttpCall {
   };
   /** False once the answer can no longer wait for a check of the caller's credentials. */
   mayWait = true;
+  /** Set for a JSON Web Token, so that its signature is checked only once. */
+  credential: Credential | null = null;
   /** True for an EventSource on a route that streams. A temporary error must not end it. */
   isEventSource = false;
   private isStreaming = false;
@@ -64,7 +67,7 @@ export class HttpCall {
 
   /** Reads the body now, for a readBody after this callback of the engine has returned. */
   holdBody(): void {
-    this.heldBody = new Promise((resolve) =>
+    this.heldBody ??= new Promise((resolve) =>
       this.readBody((body) => resolve(body && Buffer.from(body))),
     );
   }

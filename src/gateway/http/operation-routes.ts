@@ -9,14 +9,14 @@ import { randomUUID } from 'node:crypto';
 import { MS_PER_S } from '../../collections/units.js';
 import { REQUEST_DEADLINE_MAX_MS, REQUEST_ID_BYTES_MAX } from '../../limits.js';
 import { newToken } from '../../net/bearer-token.js';
-import { Commands } from '../../schema/commands.js';
+import { Commands, isAccessChange } from '../../schema/commands.js';
 import { ErrorCode } from '../../schema/errors.js';
 import type { ExplainSteps } from '../../views/explain/question.js';
 import { explainSteps } from '../../views/explain/search.js';
 import type { PackValue } from '../../wire/msgpack/writer.js';
 import { CallerPools } from '../upstream/caller-pools.js';
 import type { Forwarding } from '../upstream/leader-upstream.js';
-import { ANONYMOUS_CALLER } from '../upstream/upstream-caller.js';
+import { ANONYMOUS_CALLER, type UpstreamCaller, withAddress } from '../upstream/upstream-caller.js';
 import type { LeaderAwareReplica, UpstreamPool } from '../upstream/upstream-pool.js';
 import { answerBad, answerError, answerOverloaded, type NodeInfo } from './answer.js';
 import {
@@ -115,7 +115,7 @@ export class OperationRoutes {
       answerBad(call, this.nodeInfo(), 'holdfast-deadline-ms', message);
       return;
     }
-    const sender = caller.isPrincipal ? caller : ANONYMOUS_CALLER;
+    const sender = this.senderOf(call, caller, route);
     const pool = this.upstreams.take(sender, caller.identity, route.command?.priority === 'high');
     if (pool === null) {
       answerOverloaded(call, this.nodeInfo());
@@ -238,6 +238,15 @@ export class OperationRoutes {
       'Holdfast-Session-Secret',
     );
     return undefined;
+  }
+
+  /** The audit event of an access change has the caller's address. */
+  private senderOf(call: HttpCall, caller: HttpCaller, { command }: Route): UpstreamCaller {
+    const sender = caller.isPrincipal ? caller : ANONYMOUS_CALLER;
+    const isAudited =
+      command && isAccessChange(command) && caller.identity.rights.has(command.verb);
+    const isKnown = isAudited && this.options.replica.access.forwardsDetails;
+    return isKnown ? withAddress(sender, call.head.peer.address) : sender;
   }
 }
 

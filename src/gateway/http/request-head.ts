@@ -128,5 +128,6 @@ const BEARER_PROTOCOL = /(?:^|,) *bearer\.([^ ,]+)/;
 export function tokenOf({ authorization, websocketProtocols }: RequestHead): Uint8Array | null {
   if (authorization === '' && websocketProtocols === '') return null;
   const text = BEARER.exec(authorization)?.[1] ?? BEARER_PROTOCOL.exec(websocketProtocols)?.[1];
-  return text === undefined ? null : Buffer.from(text.slice(0, CREDENTIAL_BYTES_MAX), 'latin1');
+  // One more byte shows that a token is too long.
+  return text === undefined ? null : Buffer.from(text.slice(0, CREDENTIAL_BYTES_MAX + 1), 'latin1');
 }

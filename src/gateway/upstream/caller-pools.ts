@@ -12,7 +12,7 @@ import {
   HTTP_CALLS_RESERVE,
 } from '../limits.js';
 import type { Forwarding } from './leader-upstream.js';
-import type { UpstreamCaller } from './upstream-caller.js';
+import { keyOfCaller, type UpstreamCaller } from './upstream-caller.js';
 import { type LeaderAwareReplica, UpstreamPool } from './upstream-pool.js';
 
 interface Entry {
@@ -88,8 +88,7 @@ export class CallerPools {
   }
 
   private entryOf(caller: UpstreamCaller): Entry | null {
-    const { tokenHash, certificateName } = caller.credential;
-    const key = tokenHash ?? (certificateName === null ? '' : `certificate:${certificateName}`);
+    const key = keyOfCaller(caller);
     const known = this.entries.get(key);
     if (known !== undefined && !known.pool.local.isClosed) return known;
     // The replica closed it when its credential was not valid.

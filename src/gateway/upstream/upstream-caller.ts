@@ -26,5 +26,24 @@ export function forwardHello({ credential, token }: UpstreamCaller): PackValue[]
     credential: token,
     certificate: token === null ? credential.certificateName : null,
     asNode: credential.isNode || null,
+    certificateUris: token === null ? credential.certificateUris : null,
+    callerAddress: credential.address,
   });
+}
+
+/** The same caller with its address, which then needs a connection of its own. */
+export function withAddress(
+  { credential, token }: UpstreamCaller,
+  address: string,
+): UpstreamCaller {
+  return { credential: { ...credential, address }, token };
+}
+
+/** Callers with the same key may share a connection. It is '' for an anonymous one. */
+export function keyOfCaller({ credential }: UpstreamCaller): string {
+  const { tokenHash, certificateName, certificateUris, address } = credential;
+  const hasCertificate = certificateName !== null || certificateUris !== undefined;
+  const key =
+    tokenHash ?? (hasCertificate ? JSON.stringify([certificateName, certificateUris]) : '');
+  return address === undefined ? key : `${key}@${address}`;
 }

@@ -120,10 +120,11 @@ export class InboundPeer implements PeerSocketOwner {
 
   /** The token is checked when a request needs it. */
   private onCredential(token: Uint8Array | null): boolean {
-    if (token === null || this.nodeId !== 0 || !this.access.setToken(token)) return false;
-    encodePeerHelloReply(this.link.out, WELCOME, checksum);
-    this.link.flush();
-    return true;
+    if (token === null || this.nodeId !== 0) return false;
+    return this.access.setToken(token, () => {
+      encodePeerHelloReply(this.link.out, WELCOME, checksum);
+      this.link.flush();
+    });
   }
 
   private onAddresses(addresses: Addresses | null): boolean {

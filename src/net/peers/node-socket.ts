@@ -11,12 +11,16 @@ import { type DialTls, dialSocket, TLS_VERSION_MIN } from '../dial.js';
 import { KEEPALIVE_MS } from '../limits.js';
 import { lookupHost } from '../name-lookup.js';
 import { nodeIdIn } from '../tls/node-identity.js';
+import { certificatesIn } from '../tls/pem.js';
 import { trustedCas } from '../tls/pem-text.js';
+import { type ChainSummary, distrustOf, summarizePeer, type Trust } from '../tls/trust.js';
 
 /** How a caller identifies itself to nodes. It is plain data, so a worker thread can have it. */
 export interface PeerCredentials {
   /** PEM texts. Null: plain text only. */
   readonly tls: Readonly<Partial<Record<'ca' | 'cert' | 'key', string>>> | null;
+  /** A node's own judgement of other nodes' chains, beyond that of OpenSSL. */
+  readonly trust?: Trust | undefined;
   /** False: a node that has no TLS is reached in plain text. */
   readonly isTlsRequired: boolean;
   /** The bearer token of a backup client. */
@@ -61,6 +65,34 @@ function dialTlsOf(pem: NonNullable<PeerCredentials['tls']>, wanted: number | un
   return { secureContext, checkIdentity };
 }
 
+/** The open connections that this node has made to other nodes. */
+const chains = new Map<Socket, ChainSummary>();
+/** Set at a reload, for the handshakes that began before it. */
+let newestTrust: Trust | undefined;
+
+function checkChain(socket: tls.TLSSocket, ca: string, trust: Trust): void {
+  try {
+    const bundle = certificatesIn({ label: '--tls-ca', text: ca });
+    const chain = summarizePeer(socket.getPeerCertificate(true), bundle);
+    const cause = distrustOf(newestTrust ?? trust, chain, true);
+    if (cause !== '') throw new CredentialsRefused(`its certificate is not accepted: ${cause}`);
+    chains.set(socket, chain);
+    socket.once('close', () => chains.delete(socket));
+  } catch (error) {
+    socket.destroy();
+    throw error;
+  }
+}
+
+/** Closes the connections to nodes whose certificate was revoked, or whose CA was removed. */
+export function closeDistrustedNodes(trust: Trust): void {
+  newestTrust = trust;
+  for (const [socket, chain] of chains) {
+    const cause = distrustOf(trust, chain, true);
+    if (cause !== '') socket.destroy(new Error(`its certificate is not accepted: ${cause}`));
+  }
+}
+
 function open(
   address: Endpoint,
   dialTls: DialTls | undefined,
@@ -89,12 +121,14 @@ function open(
  */
 export async function openNodeSocket(
   address: NodeEndpoint,
-  { tls: pem, isTlsRequired }: PeerCredentials,
+  { tls: pem, trust, isTlsRequired }: PeerCredentials,
   signal: AbortSignal,
 ): Promise<Socket> {
   for (let attempt = 0; pem !== null && attempt < TLS_ATTEMPTS; attempt += 1) {
     try {
-      return await open(address, dialTlsOf(pem, address.nodeId), signal);
+      const socket = await open(address, dialTlsOf(pem, address.nodeId), signal);
+      if (trust !== undefined) checkChain(socket as tls.TLSSocket, pem.ca ?? '', trust);
+      return socket;
     } catch (error) {
       const fault = tlsFaultOf(error as Error);
       if (fault === TlsFault.NoTls) break;

@@ -29,11 +29,13 @@ export class PeerAccess {
     private readonly policy: PortPolicy,
   ) {}
 
-  /** Returns false for a second token. */
-  setToken(token: Uint8Array): boolean {
-    const isFirst = this.#token === null;
-    this.#token ??= token;
-    return isFirst;
+  /** Returns false for a second token. Otherwise it calls `then` once the token can be judged. */
+  setToken(token: Uint8Array, then: () => void): boolean {
+    if (this.#token !== null) return false;
+    this.#token = token;
+    if (this.policy.prepareToken === undefined) then();
+    else this.policy.prepareToken(this.origin, token, then);
+    return true;
   }
 
   /** Acting as node `nodeId`. */

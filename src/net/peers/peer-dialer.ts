@@ -53,6 +53,8 @@ export class PeerDialer implements PeerSocketOwner {
   droppedMessages = 0;
   private link: PeerSocket | null = null;
   private dialling = new AbortController();
+  /** The Storage that the peer announced last. */
+  storage = '';
   private isTls = false;
   private isUp = false;
   /** True once the peer's hello on this connection has been validated. */
@@ -247,6 +249,7 @@ export class PeerDialer implements PeerSocketOwner {
     }
     if (!this.isKnown) return false;
     this.probesLost = 0;
+    this.storage = reply.text;
     if (!this.isUp) this.onWelcome();
     return true;
   }

@@ -20,6 +20,7 @@ import {
   type PeerHelloReply,
   PeerVerdict,
 } from '../../wire/peer/messages.js';
+import { Storage } from '../../wire/peer/storage-terms.js';
 import { PEER_PROBE_MS } from '../limits.js';
 import { askHello } from './bootstrap-client.js';
 import {
@@ -61,6 +62,8 @@ export interface PeerLinksOptions {
   readonly server: PeerServer;
   /** Asked at every dial. Default: plain text. */
   credentials?(): PeerCredentials;
+  /** Default: Plain. */
+  storage?(): Storage;
   /** A message from a member. The callee may keep it. */
   onMessage(message: Message): void;
   /** The link on which this node sends to `nodeId` came up or went down. */
@@ -167,6 +170,22 @@ export class PeerLinks implements PeerPort, HandshakeValidator {
     return ids.filter((nodeId) => this.dialerOf.get(nodeId)?.isSecure !== true);
   }
 
+  /** The other members whose link is down, or that do not encrypt their data. */
+  get unencryptedMembers(): number[] {
+    const plain = this.dialers.filter((each) => !each.isLinked || each.storage === Storage.Plain);
+    return plain.map(({ member }) => member.nodeId);
+  }
+
+  /** The connected members that have said this of their storage. */
+  membersWith(storage: Storage): number[] {
+    const found = this.dialers.filter((each) => each.isLinked && each.storage === storage);
+    return found.map(({ member }) => member.nodeId);
+  }
+
+  private get storage(): Storage {
+    return this.options.storage?.() ?? Storage.Plain;
+  }
+
   private get others(): PeerMember[] {
     return this.membership.members.filter(({ nodeId }) => nodeId !== this.options.nodeId);
   }
@@ -226,7 +245,9 @@ export class PeerLinks implements PeerPort, HandshakeValidator {
   }
 
   send(message: Message): void {
-    this.dialerOf.get(message.to)?.send(message);
+    const dialer = this.dialerOf.get(message.to);
+    if (dialer?.storage === Storage.Plain && this.storage === Storage.Required) return;
+    dialer?.send(message);
   }
 
   flush(): void {
@@ -241,7 +262,8 @@ export class PeerLinks implements PeerPort, HandshakeValidator {
   judge(hello: PeerHello, isBackup: boolean): PeerHelloReply {
     if (isBackup) return judgeBackup(hello, this.membership);
     this.learnFrom(hello);
-    return judgeHello(hello, this.membership);
+    const reply = judgeHello(hello, this.membership);
+    return reply.verdict === PeerVerdict.Welcome ? { ...reply, text: this.storage } : reply;
   }
 
   private learnFrom(hello: PeerHello): void {

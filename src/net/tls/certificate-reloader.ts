@@ -4,6 +4,7 @@
  */
 
 import type { X509Certificate } from 'node:crypto';
+import { isDeepStrictEqual } from 'node:util';
 import type { Logger } from '../../observe/logger.js';
 import {
   chainParts,
@@ -12,7 +13,7 @@ import {
   readTlsFiles,
   type TlsParts,
 } from './node-certificate.js';
-import { BadCertificate } from './pem.js';
+import { BadCertificate, type PemFile } from './pem.js';
 import { expiryMsOf } from './pem-text.js';
 
 const EXPIRY_WARNING_MS = 30 * 86_400_000;
@@ -32,6 +33,13 @@ function expiryWarning([part, certificate]: [string, X509Certificate]): string[]
   return [`${what} ${leftMs < 0 ? 'expired' : 'expires'} at ${new Date(endMs).toISOString()}`];
 }
 
+function revocationWarnings({ isRevoked, crlDueMs }: NodeCertificate): string[] {
+  const warnings = isRevoked ? ['the certificate of this node is revoked'] : [];
+  if (!(crlDueMs < Date.now())) return warnings;
+  const due = new Date(crlDueMs).toISOString();
+  return [...warnings, `a revocation list was due for an update at ${due}; it stays in use`];
+}
+
 export class CertificateReloader {
   readonly reloads = { loaded: 0, failed: 0 };
   /** Why the last check failed; '' if it did not. */
@@ -41,6 +49,7 @@ export class CertificateReloader {
 
   private constructor(
     public current: NodeCertificate,
+    private files: TlsParts<PemFile>,
     private readonly paths: TlsParts<string>,
     private readonly nodeId: number,
     private readonly logger: Pick<Logger, 'info'>,
@@ -52,14 +61,16 @@ export class CertificateReloader {
     nodeId: number,
     logger: Pick<Logger, 'info'>,
   ): Promise<CertificateReloader> {
-    const first = await checkNodeCertificate(await readTlsFiles(paths), nodeId);
-    return new CertificateReloader(first, paths, nodeId, logger);
+    const files = await readTlsFiles(paths);
+    const first = await checkNodeCertificate(files, nodeId);
+    return new CertificateReloader(first, files, paths, nodeId, logger);
   }
 
   /** Sentences for the operator, about expiry and about files that were not loaded. */
   get warnings(): string[] {
     return [
       ...chainParts(this.current).flatMap(expiryWarning),
+      ...revocationWarnings(this.current),
       ...(this.isFaultReported ? [`the previous certificates stay in use: ${this.fault}`] : []),
     ];
   }
@@ -81,9 +92,9 @@ export class CertificateReloader {
 
   private async reload(): Promise<void> {
     const files = await readTlsFiles(this.paths);
-    const { cert, key, ca } = this.current.pem;
-    if (files.cert.text === cert && files.key.text === key && files.ca.text === ca) return;
+    if (isDeepStrictEqual(files, this.files)) return;
     this.current = await checkNodeCertificate(files, this.nodeId);
+    this.files = files;
     this.reloads.loaded += 1;
     const { serialNumber: serial, validTo: expires } = this.current.leaf;
     this.logger.info({ serial, expires }, 'certificates reloaded');

@@ -20,16 +20,27 @@ import {
   unreadable,
 } from './pem.js';
 import { decodeTextFile, expiryMsOf, normalizePem, trustedCas } from './pem-text.js';
+import { readRevocations, revocationPem } from './revocation.js';
+import { distrustOf, keyIdOf, summaryOf, type Trust } from './trust.js';
 
 /** A certificate, its key and the trusted CAs. */
 export interface TlsParts<Part> {
   readonly cert: Part;
   readonly key: Part;
   readonly ca: Part;
+  /** CAs for client certificates only. */
+  readonly clientCa?: Part;
+  /** Revocation lists. */
+  readonly crl?: Part;
 }
 
 export interface NodeCertificate extends Issuers {
-  readonly pem: TlsParts<string>;
+  /** Without `crl`, which must not reach OpenSSL. */
+  readonly pem: Omit<TlsParts<string>, 'crl'>;
+  readonly trust: Trust;
+  /** The wall-clock time by which a revocation list should have been replaced. */
+  readonly crlDueMs: number;
+  readonly isRevoked: boolean;
   readonly leaf: X509Certificate;
   /** The wall-clock time at which the first certificate of the chain expires. */
   readonly expiryMs: number;
@@ -48,7 +59,7 @@ export function chainParts(chain: NodeCertificate): [string, X509Certificate][] 
 export function serverOptionsOf(pem: TlsParts<string>): tls.TlsOptions {
   return {
     ...pem,
-    ca: trustedCas(pem.ca),
+    ca: trustedCas(pem.ca) + trustedCas(pem.clientCa ?? ''),
     minVersion: TLS_VERSION_MIN,
     requestCert: true,
     rejectUnauthorized: false,
@@ -57,17 +68,34 @@ export function serverOptionsOf(pem: TlsParts<string>): tls.TlsOptions {
   };
 }
 
+const lastRead = new Map<string, { readonly bytes: Buffer; readonly text: string }>();
+
+function pemOf(bytes: Buffer): string {
+  return normalizePem(decodeTextFile(bytes));
+}
+
 /** Rejects with BadCertificate. */
 export async function readTlsFiles(paths: TlsParts<string>): Promise<TlsParts<PemFile>> {
-  const read = async (part: keyof typeof paths): Promise<PemFile> => {
-    const label = `--tls-${part} ${paths[part]}`;
+  const read = async (flag: string, file: string, toPem = pemOf): Promise<PemFile> => {
+    const label = `--tls-${flag} ${file}`;
     try {
-      return { label, text: normalizePem(decodeTextFile(await readFile(paths[part]))) };
+      const bytes = await readFile(file);
+      // The files are read every second, and a revocation list can have megabytes.
+      const known = lastRead.get(label);
+      const text = known?.bytes.equals(bytes) ? known.text : toPem(bytes);
+      lastRead.set(label, { bytes, text });
+      return { label, text };
     } catch (error) {
       throw unreadable(label, error);
     }
   };
-  return { cert: await read('cert'), key: await read('key'), ca: await read('ca') };
+  return {
+    cert: await read('cert', paths.cert),
+    key: await read('key', paths.key),
+    ca: await read('ca', paths.ca),
+    ...(paths.clientCa && { clientCa: await read('client-ca', paths.clientCa) }),
+    ...(paths.crl && { crl: await read('crl', paths.crl, revocationPem) }),
+  };
 }
 
 /** Resolves with the error of a mutual handshake in memory, or with null. */
@@ -152,5 +180,24 @@ export async function checkNodeCertificate(
   const cas = [...issuers.intermediates, ...issuers.authorities];
   if (error !== null || expiryMs <= Date.now()) for (const ca of cas) checkValidity(ca, files.cert);
   if (error !== null) throw new BadCertificate(explain(error, files, [leaf, ...cas]));
-  return { pem, leaf, ...issuers, expiryMs };
+  const nodeCas = certificatesIn(files.ca);
+  const clientCas = files.clientCa ? certificatesIn(files.clientCa) : [];
+  const lists = await readRevocations(files.crl, [...nodeCas, ...clientCas, ...cas]);
+  const trust = {
+    nodeCas: nodeCas.map(keyIdOf),
+    clientCas: clientCas.map(keyIdOf),
+    revoked: lists.ids,
+  };
+  const chain = summaryOf(leaf, issuers);
+  const cause = distrustOf({ ...trust, revoked: new Set() }, chain, true);
+  if (cause !== '') throw new BadCertificate(`${files.cert.label} cannot be used: ${cause}`);
+  return {
+    pem: { ...pem, ...(files.clientCa && { clientCa: files.clientCa.text }) },
+    leaf,
+    ...issuers,
+    expiryMs,
+    trust,
+    crlDueMs: lists.nextUpdateMs,
+    isRevoked: chain.revocationIds.some((id) => lists.ids.has(id)),
+  };
 }

@@ -50,12 +50,18 @@ export function privateKeyIn({ label, text }: PemFile): KeyObject {
   }
 }
 
-/** The first certificate of `cert`. Throws BadCertificate unless it is current and has this key. */
-export function checkKeyPair(cert: PemFile, key: PemFile): X509Certificate {
+/** The first certificate of `cert`. Throws BadCertificate unless it has this key. */
+export function matchKeyPair(cert: PemFile, key: PemFile): X509Certificate {
   const [leaf] = certificatesIn(cert);
   if (!leaf.checkPrivateKey(privateKeyIn(key))) {
     throw new BadCertificate(`${key.label} does not match the certificate in ${cert.label}`);
   }
+  return leaf;
+}
+
+/** As matchKeyPair, and the certificate must be valid now. */
+export function checkKeyPair(cert: PemFile, key: PemFile): X509Certificate {
+  const leaf = matchKeyPair(cert, key);
   const [from, to] = [new Date(leaf.validFrom), new Date(leaf.validTo)];
   if (to.getTime() < Date.now()) {
     throw new BadCertificate(`${cert.label} expired at ${to.toISOString()}`);

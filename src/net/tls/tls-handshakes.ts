@@ -100,7 +100,7 @@ export class TlsHandshakes {
   }
 
   private createServer(pem: TlsParts<string>): tls.Server {
-    const bundle = certificatesIn({ label: '--tls-ca', text: pem.ca });
+    const bundle = certificatesIn({ label: '--tls-ca', text: pem.ca + (pem.clientCa ?? '') });
     const server = tls.createServer(serverOptionsOf(pem), (socket) =>
       this.onSecure(socket, bundle),
     );

@@ -7,7 +7,13 @@ import { readFileSync, statSync } from 'node:fs';
 import { tokenBytes, tokenFault } from '../../client/connection/credentials.js';
 import type { TlsTexts } from '../../client/connection/tls-source.js';
 import type { PeerCredentials } from '../../net/peers/node-socket.js';
-import { BadCertificate, certificatesIn, checkKeyPair, type PemFile } from '../../net/tls/pem.js';
+import {
+  BadCertificate,
+  certificatesIn,
+  checkKeyPair,
+  matchKeyPair,
+  type PemFile,
+} from '../../net/tls/pem.js';
 import { decodeTextFile, normalizePem } from '../../net/tls/pem-text.js';
 import type { CommandInput } from '../terminal/command.js';
 import { OptionError } from '../terminal/option-error.js';
@@ -58,7 +64,7 @@ function check({ option }: GivenFile, work: () => unknown): void {
   }
 }
 
-function readTls(input: Flags, environment: NodeJS.ProcessEnv): TlsTexts {
+function readTls(input: Flags, environment: NodeJS.ProcessEnv, hasToken: boolean): TlsTexts {
   const ca = readPem(input, environment, 'ca');
   const cert = readPem(input, environment, 'cert');
   const key = readPem(input, environment, 'key');
@@ -66,7 +72,9 @@ function readTls(input: Flags, environment: NodeJS.ProcessEnv): TlsTexts {
   if (cert !== null && key === null) throw new OptionError(cert.option, 'give --tls-key too');
   if (cert === null && key !== null) throw new OptionError(key.option, 'give --tls-cert too');
   if (ca !== null) check(ca, () => certificatesIn(ca));
-  if (cert !== null && key !== null) check(cert, () => checkKeyPair(cert, key));
+  // A token takes precedence, so a certificate beside it may have expired.
+  const checkPair = hasToken ? matchKeyPair : checkKeyPair;
+  if (cert !== null && key !== null) check(cert, () => checkPair(cert, key));
   const pair = cert !== null && key !== null && { cert: cert.text, key: key.text };
   return { ...(ca && { ca: ca.text }), ...pair, ...(servername && { servername }) };
 }
@@ -107,7 +115,7 @@ function readToken(input: Flags, environment: NodeJS.ProcessEnv): (() => string)
 /** Throws OptionError. */
 export function readCredentials(input: Flags, environment = process.env): CommandCredentials {
   const authToken = readToken(input, environment);
-  const tls = rereading(() => readTls(input, environment));
+  const tls = rereading(() => readTls(input, environment, authToken !== undefined));
   return {
     ...(Object.keys(tls()).length > 0 && { tls }),
     ...(authToken && { authToken }),

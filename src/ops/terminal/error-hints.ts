@@ -83,14 +83,17 @@ export function explainField(
 /** The fields of a LIMIT that a quota or a setting lifts. */
 const QUOTA_FIELDS = /^(rate|leases|waits|waiters|sessions|watches|results|connections)$/;
 /** The fields of a LIMIT on principals and roles, which waiting does not lift. */
-const ACCESS_FIELDS = /^(tokens|roles|rules|records)$/;
+const ACCESS_FIELDS = /^(tokens|roles|rules|records|issuers|jwks)$/;
 
 export function isLastingLimit(error: unknown): boolean {
   return isHoldfastError(error, 'LIMIT') && ACCESS_FIELDS.test(error.details.field ?? '');
 }
 
 function hintFor({ code, message, details, retryAfterMs }: HoldfastError): string {
-  if (code === 'UNAUTHENTICATED' && !message.includes('accepts only TLS')) {
+  if (
+    code === 'UNAUTHENTICATED' &&
+    !/accepts only TLS|admits nobody|token was refused/.test(message)
+  ) {
     return (
       'Set HOLDFAST_AUTH_TOKEN to a token that is neither revoked nor expired, or give ' +
       '--auth-token-file, or --tls-cert and --tls-key'

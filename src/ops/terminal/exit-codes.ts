@@ -149,6 +149,14 @@ export const CLI_CODES = {
     status: ExitCode.Refused,
     meaning: '`auth principal add`: a principal has this name.',
   },
+  ISSUER_EXISTS: {
+    status: ExitCode.Refused,
+    meaning: '`auth issuer add`: an issuer has this name already.',
+  },
+  NOT_SECURED: {
+    status: ExitCode.Refused,
+    meaning: '`init --auth`: the node refused to add the first token.',
+  },
   NO_ADMINISTRATOR: {
     status: ExitCode.Refused,
     meaning: '`auth enable`: no administrator could log in.',

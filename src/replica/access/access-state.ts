@@ -1,9 +1,11 @@
 /** A replica's own, unreplicated state for authentication and audit notes. */
+
 import type { AccessTable } from '../../core/locks/access/access-table.js';
 import type { Connection } from '../connections/connection.js';
 import type { SecurityPort } from '../ports.js';
 import { Identities } from './identities.js';
 import { Notes } from './notes.js';
+import { TokenUses } from './token-uses.js';
 
 /** For a replica that runs without a server: no token is valid, and nothing is reported. */
 const NO_SECURITY: SecurityPort = {
@@ -19,6 +21,7 @@ const NO_SECURITY: SecurityPort = {
 export class AccessState {
   identities: Identities;
   readonly notes: Notes;
+  readonly uses: TokenUses;
   /** True once this node has applied everything that it had before it started, or is current. */
   isCaughtUp = false;
   /** Wall clock ms at which the first token of an open connection expires. */
@@ -38,7 +41,8 @@ export class AccessState {
     readonly port: SecurityPort = NO_SECURITY,
   ) {
     const isUnsure = port.wasAuthEnabled || (port.joinedIndex ?? 0) > 0;
-    this.identities = new Identities(table, isUnsure, false);
+    this.identities = new Identities(table, isUnsure, false, port);
+    this.uses = new TokenUses(port);
     this.notes = new Notes(nodeId, (operation) => port.submit(operation));
   }
 

@@ -16,7 +16,7 @@ import type { Identity } from '../connections/identity.js';
 import { replyRefusal } from '../connections/replies.js';
 import { ALL_RIGHTS, type Rights } from '../connections/rights.js';
 import type { AccessContext } from './context.js';
-import { UNAUTHENTICATED_MESSAGE } from './review.js';
+import { UNAUTHENTICATED_MESSAGE } from './logins.js';
 
 /** What a caller needs in order to keep or end a lease whose id or session secret it has. */
 const HOLDER_COMMANDS: ReadonlySet<number> = new Set([
@@ -29,6 +29,13 @@ const HOLDER_COMMANDS: ReadonlySet<number> = new Set([
   CommandKind.Renew,
   CommandKind.Release,
   CommandKind.Downgrade,
+]);
+
+/** The internal commands that any member may send to the leader. */
+const NODE_COMMANDS: ReadonlySet<number> = new Set([
+  CommandKind.Note,
+  CommandKind.TokensUsed,
+  CommandKind.AuthInit,
 ]);
 
 export function rightsOf({ access }: AccessContext, { identity }: Connection): Rights {
@@ -46,7 +53,7 @@ export function mayRunCommand(
   row: CommandRow,
   command: Command,
 ): boolean {
-  if (row.isInternal) return identity.kind === 'node' && row.number === CommandKind.Note;
+  if (row.isInternal) return identity.kind === 'node' && NODE_COMMANDS.has(row.number);
   if (state.access.identities.isOpen) return true;
   const { nameOffset, kind } = command;
   if (nameOffset >= 0) return allowsNames(identity.rights, row.verb, command);

@@ -1,11 +1,15 @@
 /** Authentication and authorization for what does not arrive as a command: routes and backups. */
+
 import { wordsOf } from '../../collections/bytes.js';
+import { type IssuerRecord, Switch } from '../../core/locks/access/records.js';
+import { FEATURE_LEVEL_ISOLATION } from '../../schema/primitives.js';
 import type { Verb } from '../../schema/verbs.js';
 import type { Origin } from '../base/origin.js';
-import { type Credential, type Identity, NOBODY } from '../connections/identity.js';
+import { type Credential, type Identity, NO_CREDENTIAL, NOBODY } from '../connections/identity.js';
 import { addressRetryMs, failedLoginRetryMs } from '../quotas/node-quotas.js';
 import { type Attempt, hasVerb, note, onDenied } from './authorize.js';
 import type { AccessContext } from './context.js';
+import { presentToken, refuseLogin } from './logins.js';
 import type { AccessPolicy } from './policy.js';
 import { followAccess, needsConfirmation } from './review.js';
 
@@ -18,7 +22,7 @@ export class AccessGate implements AccessPolicy {
 
   get isAuthEnabled(): boolean {
     const { access, machine } = this.state;
-    return machine.access.cluster.isAuthEnabled || access.identities.isUnsure;
+    return machine.access.cluster.isAuthEnabled || access.identities.isUnsure || this.isClosed;
   }
 
   get isUnsure(): boolean {
@@ -30,15 +34,45 @@ export class AccessGate implements AccessPolicy {
     return needsConfirmation(this.state);
   }
 
-  credentialOf({ certificateName }: Origin, token: Uint8Array | null): Credential {
-    const tokenHash = token === null ? null : this.state.access.port.hashToken(token);
-    return { tokenHash, certificateName, isNode: false };
+  /** True while authentication is required but off, so that nobody is admitted. */
+  get isClosed(): boolean {
+    return this.state.access.identities.isClosed;
+  }
+
+  get isEncryptionRequired(): boolean {
+    return this.state.machine.access.get('switch', Switch.Encryption) === true;
+  }
+
+  get issuers(): ReadonlyMap<string, IssuerRecord> {
+    return this.state.machine.access.all('issuer');
+  }
+
+  /** True once every member accepts a forwarded caller's address and URI names. */
+  get forwardsDetails(): boolean {
+    return this.state.machine.featureLevel >= FEATURE_LEVEL_ISOLATION;
+  }
+
+  /** An issuer's keys have changed, so the tokens of open connections must be judged again. */
+  onKeysChanged(): void {
+    this.state.access.isReviewDue = true;
+    this.state.options.turn.soon();
+  }
+
+  credentialOf(
+    { certificateName, certificateUris: uris }: Origin,
+    token: Uint8Array | null,
+  ): Credential {
+    const { tokenHash, signed } = token === null ? NO_CREDENTIAL : presentToken(this.state, token);
+    const certificateUris = this.forwardsDetails ? uris : undefined;
+    return { tokenHash, signed, certificateName, certificateUris, isNode: false };
   }
 
   identify(credential: Credential): Identity {
     const { access } = this.state;
     followAccess(this.state);
-    return access.identities.identify(credential, access.port.unixMs());
+    const identity = access.identities.identify(credential, access.port.unixMs());
+    access.uses.add(credential, identity);
+    return identity;
   }
 
   knows(credential: Credential): boolean {
@@ -59,9 +93,8 @@ export class AccessGate implements AccessPolicy {
     credential: Credential,
     origin: Origin,
   ): { code: number; message: string } {
-    const { identities, port } = this.state.access;
-    if (attempt.identity === NOBODY) port.onUnauthenticated(identities.causeOf(credential), origin);
-    return onDenied(this.state, attempt);
+    const refusal = onDenied(this.state, attempt);
+    return attempt.identity === NOBODY ? refuseLogin(this.state, credential, origin) : refusal;
   }
 
   /** Audits a privileged request that was allowed and is not itself written to the log. */
@@ -79,8 +112,7 @@ export class AccessGate implements AccessPolicy {
     return failedLoginRetryMs(this.state, origin);
   }
 
-  mayBackUp(origin: Origin, token: Uint8Array | null): boolean {
-    const credential = this.credentialOf(origin, token);
+  mayBackUp(origin: Origin, credential: Credential): boolean {
     const identity = this.identify(credential);
     const verb: Verb = 'backup';
     const attempt = { identity, verb, subject: verb, name: '', address: origin.address };

@@ -1,7 +1,19 @@
 /** Resolves credentials to identities, by the access state that this node has applied. */
+
 import type { AccessTable } from '../../core/locks/access/access-table.js';
-import { type Rule, TOKEN_ID_DIGITS, type TokenRecord } from '../../core/locks/access/records.js';
+import {
+  type Rule,
+  Switch,
+  TOKEN_ID_DIGITS,
+  type TokenRecord,
+} from '../../core/locks/access/records.js';
 import { ADMIN_ROLE } from '../../schema/verbs.js';
+import {
+  type SignedToken,
+  TOKEN_FAULTS,
+  type TokenFault,
+  type Verified,
+} from '../base/signed-token.js';
 import {
   type Credential,
   HOLDER,
@@ -9,8 +21,11 @@ import {
   NOBODY,
   NODE,
   OPEN,
+  subjectOfCredential,
 } from '../connections/identity.js';
 import { ADMIN_RULES, Rights } from '../connections/rights.js';
+import type { SecurityPort } from '../ports.js';
+import { Bindings } from './bindings.js';
 
 /** Takes the same time wherever two hashes differ. */
 function isSameHash(left: string, right: string): boolean {
@@ -26,6 +41,11 @@ export class Identities {
   readonly version: number;
   /** True when every caller may do everything. */
   readonly isOpen: boolean;
+  /** True while authentication is required but off, so that nobody is admitted. */
+  readonly isClosed: boolean;
+  private index: Bindings | null = null;
+  /** An HTTP caller presents the same token with each request. */
+  private readonly workloads = new WeakMap<Verified, Identity | TokenFault>();
   private readonly identities = new Map<string, Identity>();
   private readonly rights = new Map<string, Rights>();
 
@@ -35,24 +55,31 @@ export class Identities {
     readonly isUnsure: boolean,
     /** True while the built-in principal has no role, but leases, waits or sessions. */
     readonly hasHolders: boolean,
+    private readonly port: SecurityPort,
   ) {
     this.version = table.version;
-    this.isOpen = !table.cluster.isAuthEnabled && !isUnsure;
+    const isNew = port.startsClosed === true && !table.get('switch', Switch.Initialized);
+    this.isClosed = !table.cluster.isAuthEnabled && (isNew || port.isAuthRequired === true);
+    this.isOpen = !table.cluster.isAuthEnabled && !isUnsure && !this.isClosed;
   }
 
   /** NOBODY for a credential that is not valid at `unixMs`. */
   identify(credential: Credential, unixMs: number): Identity {
-    const { tokenHash, certificateName, isNode } = credential;
+    const { tokenHash, signed, isNode } = credential;
     if (isNode) return NODE;
     if (this.isOpen) return OPEN;
-    if (this.isUnsure) return NOBODY;
+    if (this.isUnsure || this.isClosed) return NOBODY;
+    if (signed !== undefined) {
+      const workload = this.judge(signed, unixMs);
+      return typeof workload === 'string' ? NOBODY : workload;
+    }
     if (tokenHash !== null) {
       const owner = this.ownerOf(tokenHash);
       const expiresAt = this.tokenOf(tokenHash, owner)?.expiresAt;
       const isValid = expiresAt !== undefined && (expiresAt === 0 || unixMs < expiresAt);
-      return isValid ? this.named(owner) : NOBODY;
+      return isValid ? this.admitted(owner, 'token') : NOBODY;
     }
-    const certified = certificateName === null ? NOBODY : this.named(certificateName);
+    const certified = this.admitted(this.certified(credential), 'certificate');
     return certified === NOBODY ? this.anonymous() : certified;
   }
 
@@ -60,22 +87,26 @@ export class Identities {
    * True if nothing that made this named identity has changed, so that its credential is valid
    * until it expires. The table replaces a record that changes.
    */
-  isCurrent({ name, roles, records }: Identity): boolean {
+  isCurrent({ name, roles, records }: Identity, credential: Credential): boolean {
     const { table } = this;
-    if (records === undefined || this.isOpen || this.isUnsure) return false;
+    if (records === undefined || this.isOpen || this.isUnsure || this.isClosed) return false;
+    if (credential.signed !== undefined || credential.certificateUris !== undefined) return false;
     if (records[0] !== table.get('principal', name)) return false;
     return roles.every((role, at) => records[at + 1] === table.get('role', role));
   }
 
   /** True when the credential is that of a principal, whether or not authentication is on. */
-  knows({ tokenHash, certificateName }: Credential): boolean {
+  knows(credential: Credential): boolean {
+    const { tokenHash, signed } = credential;
+    if (signed !== undefined) return signed.verified !== null;
     if (tokenHash !== null) return this.tokenOf(tokenHash) !== undefined;
-    return certificateName !== null && this.table.get('principal', certificateName) !== undefined;
+    return this.table.get('principal', this.certified(credential)) !== undefined;
   }
 
   /** The wall clock time in ms at which the credential expires; Infinity if it does not. */
-  expiryOf({ tokenHash }: Credential): number {
+  expiryOf({ tokenHash, signed }: Credential): number {
     if (tokenHash === null || this.isOpen) return Number.POSITIVE_INFINITY;
+    if (signed?.verified) return signed.verified.expiryMs;
     for (const { hash, expiresAt } of this.tokensOf(this.ownerOf(tokenHash))) {
       if (expiresAt !== 0 && isSameHash(hash, tokenHash)) return expiresAt;
     }
@@ -83,14 +114,70 @@ export class Identities {
   }
 
   /** Why a credential is not valid. It is for the operator's log, and holds no secret. */
-  causeOf({ tokenHash, certificateName }: Credential): string {
+  causeOf(credential: Credential, fault: TokenFault | null): string {
+    const { tokenHash, certificateName, certificateUris } = credential;
+    if (this.isClosed) return 'authentication is required and is not on yet';
+    const subject = subjectOfCredential(credential);
+    const whose = subject === null ? '' : ` of ${JSON.stringify(subject.slice(0, 256))}`;
+    if (fault !== null) return `the token${whose} was refused: ${TOKEN_FAULTS[fault]}`;
+    const name = tokenHash === null ? this.certified(credential) : this.ownerOf(tokenHash);
+    const login = this.table.get('principal', name)?.login;
+    if (login === (tokenHash === null ? 'token' : 'certificate')) {
+      return `the principal ${name} may log in only with a ${login}`;
+    }
     if (tokenHash === null) {
+      if (certificateUris !== undefined) return `the client certificate${whose} is bound to nobody`;
       if (certificateName === null) return 'no token and no client certificate';
       return `the client certificate’s name ${JSON.stringify(certificateName)} is no principal`;
     }
     if (this.tokenOf(tokenHash) === undefined) return 'the token is unknown or was revoked';
-    const id = tokenHash.slice(0, TOKEN_ID_DIGITS);
-    return `the token ${id} of the principal ${this.ownerOf(tokenHash)} has expired`;
+    return `the token ${tokenHash.slice(0, TOKEN_ID_DIGITS)} of the principal ${name} has expired`;
+  }
+
+  /** Why a JSON Web Token is not valid; null if it is, and for any other credential. */
+  faultOf({ signed }: Credential, unixMs: number): TokenFault | null {
+    const workload = signed && this.judge(signed, unixMs);
+    return typeof workload === 'string' ? workload : null;
+  }
+
+  private get bindings(): Bindings {
+    this.index ??= new Bindings(this.table.all('binding'));
+    return this.index;
+  }
+
+  private judge({ result }: SignedToken, unixMs: number): Identity | TokenFault {
+    if (result === null || typeof result === 'string') return result ?? 'overloaded';
+    if (unixMs >= result.expiryMs) return 'expired';
+    const workload = this.workloads.get(result) ?? this.workloadOf(result);
+    this.workloads.set(result, workload);
+    return workload;
+  }
+
+  /** The issuer and its keys may have changed since the token was verified. */
+  private workloadOf({ issuers, key, claims }: Verified): Identity | TokenFault {
+    const vouching: string[] = [];
+    let fault: TokenFault = 'issuer';
+    for (const [name, { issuer, audience }] of issuers) {
+      const now = this.table.get('issuer', name);
+      if (now?.issuer !== issuer) continue;
+      if (now.audience !== audience) fault = 'audience';
+      else if (this.port.verifier?.hasKey(now, key)) vouching.push(name);
+      else fault = 'unknown_key';
+    }
+    if (vouching.length === 0) return fault;
+    const identity = this.admitted(this.bindings.ofClaims(vouching, claims), 'token');
+    return identity === NOBODY ? 'unbound' : identity;
+  }
+
+  /** The name that a certificate stands for; '' for none. A bound URI beats the common name. */
+  private certified({ certificateName, certificateUris }: Credential): string {
+    return (certificateUris && this.bindings.ofUris(certificateUris)) || (certificateName ?? '');
+  }
+
+  private admitted(name: string, login: 'token' | 'certificate'): Identity {
+    return (this.table.get('principal', name)?.login ?? login) === login
+      ? this.named(name)
+      : NOBODY;
   }
 
   private ownerOf(hash: string): string {

@@ -7,8 +7,9 @@
  * applies nothing and holds its replies back. A connection that sends a request is reviewed first.
  */
 
+import { US_PER_MS } from '../../collections/units.js';
 import { PRINCIPAL_BUILT_IN } from '../../core/locks/command.js';
-import { ErrorCode } from '../../schema/errors.js';
+import { FEATURE_LEVEL_ISOLATION } from '../../schema/primitives.js';
 import { isServing } from '../base/context.js';
 import type { Connection } from '../connections/connection.js';
 import { type Identity, NOBODY } from '../connections/identity.js';
@@ -19,10 +20,7 @@ import { settledIndex } from '../quotas/context.js';
 import { failedLoginRetryMs, replyLimit } from '../quotas/node-quotas.js';
 import type { AccessContext } from './context.js';
 import { Identities } from './identities.js';
-
-/** The same for every cause, so that a caller learns nothing about tokens or principals. */
-export const UNAUTHENTICATED_MESSAGE =
-  'no valid credentials: give a bearer token or a client certificate; the node’s log has the cause';
+import { refuseLogin } from './logins.js';
 
 /** False while anonymous callers have a role, or each of their leases could cause a review. */
 function hasHolders({ machine }: AccessContext): boolean {
@@ -105,13 +103,22 @@ export function advanceReview(state: AccessContext): boolean {
 }
 
 export function onAccessTick(state: AccessContext, nowUs: number): void {
-  state.access.notes.onTick(nowUs);
+  const { access, machine, connections } = state;
+  access.notes.onTick(nowUs);
+  if (machine.featureLevel >= FEATURE_LEVEL_ISOLATION) {
+    access.uses.onTick(machine.access, connections, nowUs / US_PER_MS);
+  }
   state.accounts.onTick(settledIndex(state), nowUs);
 }
 
 function beginReview(state: AccessContext): void {
   const { access, machine } = state;
-  access.identities = new Identities(machine.access, isUnsure(state), hasHolders(state));
+  access.identities = new Identities(
+    machine.access,
+    isUnsure(state),
+    hasHolders(state),
+    access.port,
+  );
   access.isReviewDue = false;
   access.nextExpiryMs = Number.POSITIVE_INFINITY;
   const wereAccountsNew = access.isReviewing && access.areAccountsNew;
@@ -126,7 +133,10 @@ export function reviewConnection(state: AccessContext, connection: Connection): 
   if (!access.isReviewing || !access.unreviewed.delete(connection)) return;
   if (!connection.hasHandshake) return;
   const unixMs = access.port.unixMs();
-  if (unixMs < connection.expiryMs && access.identities.isCurrent(connection.identity)) {
+  if (
+    unixMs < connection.expiryMs &&
+    access.identities.isCurrent(connection.identity, connection.credential)
+  ) {
     access.nextExpiryMs = Math.min(access.nextExpiryMs, connection.expiryMs);
     if (access.areAccountsNew) state.accounts.assign(connection, state.watches.countOf(connection));
     return;
@@ -148,6 +158,7 @@ export function bind(state: AccessContext, connection: Connection, identity: Ide
   state.accounts.assign(connection, watches.countOf(connection));
   const expiryMs = access.identities.expiryOf(connection.credential);
   connection.expiryMs = expiryMs;
+  access.uses.add(connection.credential, identity);
   if (identity !== NOBODY) access.nextExpiryMs = Math.min(access.nextExpiryMs, expiryMs);
 }
 
@@ -160,27 +171,20 @@ export function disconnect(
   connection: Connection,
   correlation: number,
 ): void {
-  const { access, watches, counters } = state;
+  const { watches, counters } = state;
   watches.removeAll(connection);
   bind(state, connection, NOBODY);
   connection.hasHandshake = false;
   const { credential, origin } = connection;
   // The gateway's shared connections stand for no caller.
-  if (connection.id !== 0 || origin.address !== '') {
-    counters.unauthenticated += 1;
-    access.port.onUnauthenticated(access.identities.causeOf(credential), origin);
-  }
+  const isCaller = connection.id !== 0 || origin.address !== '';
+  if (isCaller) counters.unauthenticated += 1;
+  const { code, message } = refuseLogin(state, credential, isCaller ? origin : null);
   const retryMs = correlation === 0 ? 0 : failedLoginRetryMs(state, origin);
   if (retryMs > 0) {
     replyLimit(state, connection, correlation, 'rate', `address:${origin.address}`, retryMs);
   } else {
-    replyRefusal(
-      state,
-      connection,
-      correlation,
-      ErrorCode.Unauthenticated,
-      UNAUTHENTICATED_MESSAGE,
-    );
+    replyRefusal(state, connection, correlation, code, message);
   }
   connection.transport.close();
 }

@@ -2,13 +2,17 @@
  * Refuses changes that would expose tokens, or cut off a member or the operators. They depend on
  * addresses, links and the wall clock, which the lock machine does not know.
  */
+
 import { administratorsOf } from '../../core/locks/access/change.js';
+import { byteText, Switch } from '../../core/locks/access/records.js';
 import { changesOf } from '../../core/locks/access/setting-rules.js';
 import type { Command } from '../../core/locks/command.js';
 import { CommandKind } from '../../schema/commands.js';
 import { MembersAction } from '../../schema/events.js';
+import { FEATURE_LEVEL_ISOLATION } from '../../schema/primitives.js';
 import type { MemberQuery } from '../../wire/client/member-query.js';
 import { reachableMembers } from '../base/context.js';
+import { describeLevel } from '../members/feature-level.js';
 import type { AccessContext } from './context.js';
 
 function exposure({ access }: AccessContext, addresses: readonly string[]): string | null {
@@ -52,15 +56,49 @@ export function unsafeChange(state: AccessContext, command: Command): [string, s
     const isPast = command.expiresAt >= 0 && command.expiresAt <= state.access.port.unixMs();
     return isPast ? ['expires_at', 'expires_at is in the past; give ms since 1970'] : null;
   }
-  if (command.kind !== CommandKind.SettingsSet) return null;
-  const { tls, freeResultsMax } = Object.fromEntries(changesOf(command));
+  if (command.kind === CommandKind.AuthInit && !isTlsRequired) {
+    return command.requiresTls ? plainLinks(state) : needsTls('tls');
+  }
+  if (command.kind !== CommandKind.SettingsSet) return unsafeLogins(state, command);
+  const { tls, encryption, freeResultsMax } = Object.fromEntries(changesOf(command));
+  const unready = encryption === undefined ? null : unsafeEncryption(state, encryption);
+  if (unready !== null) return ['changes', unready];
   const { freeResults } = state.machine.usage;
   // Beyond the reserves, the command that would raise the bound again would be refused too.
   if (Number(freeResultsMax) < Math.min(freeResults, state.machine.settings.freeResultsMax)) {
     return ['changes', `freeResultsMax is ${freeResultsMax}, but ${freeResults} are stored now`];
   }
   if (tls === 'optional' && isAuthEnabled) return needsTls('changes');
-  const plain = tls === 'required' && !isTlsRequired ? state.access.port.plainMembers() : [];
+  return tls === 'required' && !isTlsRequired ? plainLinks(state) : null;
+}
+
+function unsafeLogins(
+  { access: { port } }: AccessContext,
+  command: Command,
+): [string, string] | null {
+  const { kind, bytes } = command;
+  if (kind === CommandKind.AuthDisable && port.isAuthRequired) {
+    return ['command', 'the leader runs with --auth-required, and would then admit nobody'];
+  }
+  if (kind !== CommandKind.IssuerSet) return null;
+  const jwksUrl = byteText(bytes, command.jwksUrlOffset, command.jwksUrlBytes);
+  const jwks = byteText(bytes, command.jwksOffset, command.jwksBytes);
+  return port.verifier?.sourceFault({ jwksUrl, jwks }) ?? null;
+}
+
+function unsafeEncryption(state: AccessContext, value: string): string | null {
+  const { machine, access } = state;
+  if (machine.featureLevel < FEATURE_LEVEL_ISOLATION) {
+    return describeLevel(state, 'the setting encryption', FEATURE_LEVEL_ISOLATION);
+  }
+  if (value !== 'required' || machine.access.get('switch', Switch.Encryption)) return null;
+  const plain = access.port.unencryptedMembers?.() ?? [];
+  if (plain.length === 0) return null;
+  return `node ${plain.join(', ')} is down or does not encrypt; give every member a master key first`;
+}
+
+function plainLinks({ access }: AccessContext): [string, string] | null {
+  const plain = access.port.plainMembers();
   if (plain.length === 0) return null;
   const advice = 'start every member with --tls-cert, --tls-key and --tls-ca first';
   return ['changes', `node ${plain.join(', ')} is not connected by TLS; ${advice}`];

@@ -6,6 +6,8 @@ export interface Origin {
   readonly isTls: boolean;
   /** The principal that a verified client certificate names; null without one. */
   readonly certificateName: string | null;
+  /** The URI names of that certificate, separated by spaces; absent for none. */
+  readonly certificateUris?: string | undefined;
   /** Why its certificate was not accepted, for the log. Such a caller must present a token. */
   readonly certificateFault?: string;
   /** True when a verified node certificate proved that the peer is a member of this cluster. */

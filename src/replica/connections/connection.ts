@@ -27,6 +27,8 @@ export class Connection {
   accounts: readonly Account[] = [];
   /** True once hello was answered; no other request is served before that. */
   hasHandshake = false;
+  /** True while its hello waits for the check of a token's signature. */
+  isVerifying = false;
   /** The client name from its hello; may be empty. */
   clientName: Uint8Array = NO_NAME;
   /** A sequence number from 1, across all ports; assigned when the connection opens. */

@@ -1,17 +1,35 @@
 /** What a caller presents, and who the access state says that it is. */
+
 import { PRINCIPAL_BUILT_IN, PRINCIPAL_CLUSTER } from '../../core/locks/command.js';
 import { ANONYMOUS } from '../../schema/verbs.js';
+import type { SignedToken } from '../base/signed-token.js';
 import { ALL_RIGHTS, NO_RIGHTS, type Rights } from './rights.js';
 
 export interface Credential {
   /** The SHA-256 of a bearer token, in hexadecimal. It takes precedence over a certificate. */
   readonly tokenHash: string | null;
+  /** Present if the token has the form of a JSON Web Token. */
+  readonly signed?: SignedToken | undefined;
   readonly certificateName: string | null;
+  /** As in Origin. */
+  readonly certificateUris?: string | undefined;
+  /** The address of an HTTP caller, where the audit stream needs it. */
+  readonly address?: string | undefined;
   /** True for a member's own requests. */
   readonly isNode: boolean;
 }
 
 export const NO_CREDENTIAL: Credential = { tokenHash: null, certificateName: null, isNode: false };
+
+/** The claim `sub` of a verified token, or the URI names of a certificate; null for neither. */
+export function subjectOfCredential({
+  tokenHash,
+  signed,
+  certificateUris,
+}: Credential): string | null {
+  const subject = tokenHash === null ? certificateUris : signed?.verified?.claims['sub'];
+  return typeof subject === 'string' ? subject : null;
+}
 
 export interface Identity {
   /**

@@ -10,6 +10,8 @@ import { isServing } from '../base/context.js';
 import { proposeLevel } from '../batches/batching.js';
 import type { BatchContext } from '../batches/context.js';
 
+type LevelContext = Pick<BatchContext, 'options' | 'machine' | 'raft'>;
+
 /** A rejection that does not go through the log. */
 export interface Refusal {
   readonly code: number;
@@ -20,7 +22,7 @@ export interface Refusal {
 export const NOT_HEARD = 0;
 
 /** The level that a member announced in its handshake, or NOT_HEARD. */
-export function announcedLevel({ options }: BatchContext, nodeId: number): number {
+export function announcedLevel({ options }: LevelContext, nodeId: number): number {
   return nodeId === options.nodeId ? options.featureLevel : options.peers.levelOf(nodeId);
 }
 
@@ -46,7 +48,7 @@ export function raiseWhenAnnounced(state: BatchContext): void {
 }
 
 /** Explains in a rejection how the level gets raised. */
-export function describeLevel(state: BatchContext, what: string, wanted: number): string {
+export function describeLevel(state: LevelContext, what: string, wanted: number): string {
   const level = state.machine.featureLevel;
   const { voters, learners } = state.raft.members;
   const below = [...voters, ...learners].filter((id) => announcedLevel(state, id) < wanted);

@@ -1,4 +1,5 @@
 /** Answers the queries about principals, roles, quotas, policies and settings, without hashes. */
+
 import type { AccessTable } from '../../core/locks/access/access-table.js';
 import { administratorsOf } from '../../core/locks/access/change.js';
 import {
@@ -7,6 +8,7 @@ import {
   POLICY_LIMITS,
   QUOTA_LIMITS,
   type Rule,
+  Switch,
   TOKEN_ID_DIGITS,
   type TokenRecord,
   textBytes,
@@ -20,6 +22,7 @@ import { encodeFields } from '../../wire/client/reply.js';
 import { decodeText } from '../../wire/msgpack/utf8.js';
 import type { PackValue } from '../../wire/msgpack/writer.js';
 import type { PendingRead } from '../connections/connection.js';
+import { subjectOfCredential } from '../connections/identity.js';
 import { finishReply } from '../connections/replies.js';
 import { ADMIN_RULES } from '../connections/rights.js';
 import { ACCESS_PAGE_BYTES } from '../limits.js';
@@ -35,14 +38,19 @@ function rulesJson(rules: readonly Rule[]): PackValue {
   return rules.map(({ prefix, verbs }) => ({ prefix: shown(prefix), verbs }));
 }
 
-function tokensJson(tokens: readonly TokenRecord[] = []): PackValue {
+function tokensJson(access: AccessTable, tokens: readonly TokenRecord[] = []): PackValue {
   return tokens.map(({ hash, expiresAt }) => {
-    return { token_id: hash.slice(0, TOKEN_ID_DIGITS), expires_at: expiresAt || null };
+    const id = hash.slice(0, TOKEN_ID_DIGITS);
+    return {
+      token_id: id,
+      expires_at: expiresAt || null,
+      last_used_at: access.get('use', id) ?? null,
+    };
   });
 }
 
 /** The records after the cursor, in the order of their names, up to ACCESS_PAGE_BYTES. */
-function page<Kind extends 'principal' | 'role' | 'quota'>(
+function page<Kind extends 'principal' | 'role' | 'quota' | 'binding'>(
   access: AccessTable,
   { query }: PendingRead,
   kind: Kind,
@@ -73,6 +81,7 @@ function whoAmI({ access }: ReadContext, { connection }: PendingRead): Answer {
     roles,
     rules: rulesJson(rights.rules),
     token_id: kind === 'named' ? (tokenHash?.slice(0, TOKEN_ID_DIGITS) ?? null) : null,
+    subject: kind === 'named' ? subjectOfCredential(connection.credential) : null,
   };
 }
 
@@ -87,17 +96,18 @@ function authStatus({ machine: { access } }: ReadContext): Answer {
     anonymous_role: access.cluster.anonymousRole || null,
     tls: tlsOf(access),
     administrators: administrators.map((principal) => {
-      return { principal, tokens: tokensJson(access.get('principal', principal)?.tokens) };
+      return { principal, tokens: tokensJson(access, access.get('principal', principal)?.tokens) };
     }),
   };
 }
 
 function principals({ machine }: ReadContext, read: PendingRead): Answer {
   const { rows, next } = page(machine.access, read, 'principal', (principal, record) => {
-    const { number, tenant, roles, tokens } = record;
+    const { number, tenant, roles, login = 'any' } = record;
+    const tokens = tokensJson(machine.access, record.tokens);
     const { leases, waits, sessions, freeResults, sessionResults } = machine.usage.of(number);
     const usage = { leases, waits, sessions, results: freeResults + sessionResults };
-    return { principal, number, tenant: tenant || null, roles, tokens: tokensJson(tokens), usage };
+    return { principal, number, tenant: tenant || null, roles, tokens, usage, login };
   });
   return { principals: rows, next_cursor: next };
 }
@@ -109,6 +119,34 @@ function roles({ machine }: ReadContext, read: PendingRead): Answer {
   const { rows, next } = page(machine.access, read, 'role', rowOf);
   if (read.query.cursor.length === 0) rows.unshift(rowOf(ADMIN_ROLE, { rules: ADMIN_RULES }));
   return { roles: rows, next_cursor: next };
+}
+
+function issuers({ machine, access }: ReadContext): Answer {
+  const all = [...machine.access.all('issuer')].sort(([a], [b]) => (a < b ? -1 : 1));
+  return {
+    issuers: all.map(([name, record]) => {
+      const { keyIds = [], fault = '' } = access.port.verifier?.statusOf(record) ?? {};
+      return {
+        issuer_name: name,
+        issuer: shown(record.issuer),
+        audience: shown(record.audience),
+        jwks_url: shown(record.jwksUrl) || null,
+        key_ids: keyIds,
+        fetch_error: fault || null,
+      };
+    }),
+  };
+}
+
+function bindings({ machine }: ReadContext, read: PendingRead): Answer {
+  const { rows, next } = page(machine.access, read, 'binding', (_, binding) => ({
+    principal: binding.principal,
+    issuer_name: binding.issuer || null,
+    claim: shown(binding.claim) || null,
+    value: shown(binding.value),
+    by_prefix: binding.byPrefix,
+  }));
+  return { bindings: rows, next_cursor: next };
 }
 
 function quotas({ machine }: ReadContext, read: PendingRead): Answer {
@@ -134,16 +172,19 @@ function policies({ machine }: ReadContext): Answer {
 function settings({ machine }: ReadContext): Answer {
   const { access } = machine;
   const sessionResultsMax = access.cluster.sessionResultsMax || SESSION_RESULTS_DEFAULT;
-  return { settings: { tls: tlsOf(access), ...machine.settings, sessionResultsMax } };
+  const encryption = access.get('switch', Switch.Encryption) ? 'required' : 'optional';
+  return { settings: { tls: tlsOf(access), ...machine.settings, sessionResultsMax, encryption } };
 }
 
-/** With their tokens they fit half a frame. */
+/** With their tokens they fit a frame. */
 const ADMINISTRATORS_SHOWN_MAX = 500;
 
 const READERS = new Map<number, (state: ReadContext, read: PendingRead) => Answer>([
   [CommandKind.WhoAmI, whoAmI],
   [CommandKind.AuthStatus, authStatus],
   [CommandKind.Principals, principals],
+  [CommandKind.Issuers, issuers],
+  [CommandKind.Bindings, bindings],
   [CommandKind.Roles, roles],
   [CommandKind.Quotas, quotas],
   [CommandKind.Policies, policies],

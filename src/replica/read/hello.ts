@@ -5,10 +5,17 @@ import { ErrorCode } from '../../schema/errors.js';
 import { FRAME_VERSION } from '../../wire/client/frame.js';
 import { encodeHello } from '../../wire/client/query-reply.js';
 import { decodeText } from '../../wire/msgpack/utf8.js';
-import { bind, completeCount, disconnect } from '../access/review.js';
+import { presentToken, refuseLogin } from '../access/logins.js';
+import {
+  bind,
+  completeCount,
+  disconnect,
+  followAccess,
+  reviewConnection,
+} from '../access/review.js';
 import { CERTIFICATE_REFUSED } from '../base/origin.js';
 import type { Connection, PendingRead } from '../connections/connection.js';
-import { type Credential, NOBODY } from '../connections/identity.js';
+import { type Credential, type Identity, NOBODY } from '../connections/identity.js';
 import { finishReply, replyRefusal } from '../connections/replies.js';
 import { refuseConnection } from '../quotas/node-quotas.js';
 import { tryConfirm } from './confirm.js';
@@ -16,14 +23,19 @@ import type { ReadContext } from './context.js';
 import { memberRows } from './status.js';
 
 /** Only a member is believed when it names a certificate or speaks for itself. */
-function credentialOf({ access }: ReadContext, { connection, query }: PendingRead): Credential {
-  const { isMember, certificateName } = connection.origin;
-  const isForwarded = isMember && query.certificateOffset >= 0;
-  const hasToken = query.credential.length > 0;
+function credentialOf(state: ReadContext, { connection, query }: PendingRead): Credential {
+  const { isMember, certificateName, certificateUris } = connection.origin;
+  const forwarded = (text: Uint8Array): string | undefined =>
+    (isMember && decodeText(text)) || undefined;
+  // A WebSocket may have brought its token in a header.
+  const { tokenHash, signed } =
+    query.credential.length > 0 ? presentToken(state, query.credential) : connection.credential;
   return {
-    // A WebSocket may have brought its token in a header.
-    tokenHash: hasToken ? access.port.hashToken(query.credential) : connection.credential.tokenHash,
-    certificateName: isForwarded ? decodeText(query.certificate) : certificateName,
+    tokenHash,
+    signed,
+    certificateName: forwarded(query.certificate) ?? certificateName,
+    certificateUris: forwarded(query.certificateUris) ?? certificateUris,
+    address: forwarded(query.callerAddress),
     isNode: isMember && query.asNode,
   };
 }
@@ -37,7 +49,6 @@ function dismiss(state: ReadContext, connection: Connection): void {
 }
 
 export function handleHello(state: ReadContext, read: PendingRead): void {
-  const { options, raft, access } = state;
   const { connection, correlation, query } = read;
   // An earlier hello of this frame may have closed it, and a closed connection has no quotas.
   if (connection.closed) return;
@@ -45,7 +56,51 @@ export function handleHello(state: ReadContext, read: PendingRead): void {
     replyRefusal(state, connection, correlation, ErrorCode.UnsupportedVersion);
     return;
   }
+  // Otherwise one frame of hellos could take every place in the queue of signature checks.
+  if (connection.isVerifying) {
+    replyRefusal(state, connection, correlation, ErrorCode.Overloaded, 'a hello is in progress');
+    return;
+  }
   const credential = credentialOf(state, read);
+  if (credential.signed?.isPending !== true) {
+    logIn(state, read, credential);
+    return;
+  }
+  connection.isVerifying = true;
+  credential.signed.onSettled(() => {
+    connection.isVerifying = false;
+    followAccess(state);
+    reviewConnection(state, connection);
+    if (!connection.closed) logIn(state, read, credential);
+    state.options.turn.soon();
+  });
+}
+
+/** The connection keeps its watches, waits and sessions. After a refusal it keeps its token too. */
+function renew(
+  state: ReadContext,
+  read: PendingRead,
+  credential: Credential,
+  identity: Identity,
+): void {
+  const { connection, correlation } = read;
+  if (identity === NOBODY) {
+    state.counters.unauthenticated += 1;
+    const { code, message } = refuseLogin(state, credential, connection.origin);
+    replyRefusal(state, connection, correlation, code, message);
+  } else if (identity.principal !== connection.identity.principal) {
+    const message = 'the new token is that of another principal';
+    replyRefusal(state, connection, correlation, ErrorCode.Forbidden, message);
+  } else {
+    connection.credential = credential;
+    bind(state, connection, identity);
+    welcome(state, read);
+  }
+}
+
+function logIn(state: ReadContext, read: PendingRead, credential: Credential): void {
+  const { access } = state;
+  const { connection, correlation, query } = read;
   if (connection.origin.certificateFault !== undefined && credential.tokenHash === null) {
     access.port.onBadCertificate?.(connection.origin);
     replyRefusal(state, connection, correlation, ErrorCode.Unauthenticated, CERTIFICATE_REFUSED);
@@ -54,6 +109,10 @@ export function handleHello(state: ReadContext, read: PendingRead): void {
   }
   const identity = access.identities.identify(credential, access.port.unixMs());
   if (identity === NOBODY && tryConfirm(state, read)) return;
+  if (query.renews && connection.hasHandshake) {
+    renew(state, read, credential, identity);
+    return;
+  }
   connection.credential = credential;
   if (identity === NOBODY) {
     disconnect(state, connection, correlation);
@@ -68,6 +127,12 @@ export function handleHello(state: ReadContext, read: PendingRead): void {
   }
   connection.hasHandshake = true;
   connection.clientName = query.clientName;
+  welcome(state, read);
+}
+
+function welcome(state: ReadContext, { connection, correlation }: PendingRead): void {
+  const { options, raft, access } = state;
+  const leftMs = Math.max(0, Math.floor(connection.expiryMs - access.port.unixMs()));
   encodeHello(connection.beginItem(), correlation, {
     version: FRAME_VERSION,
     featureLevel: state.machine.featureLevel,
@@ -77,6 +142,7 @@ export function handleHello(state: ReadContext, read: PendingRead): void {
     clusterId: options.clusterId,
     frameBytesMax: FRAME_BYTES_MAX,
     members: memberRows(state),
+    expiresInMs: Number.isFinite(leftMs) ? leftMs : undefined,
   });
   finishReply(state, connection);
 }

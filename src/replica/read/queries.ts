@@ -111,6 +111,8 @@ const HANDLERS_BY_NAME: Record<keyof QueryCommands, Handler> = {
   SettingsGet: enqueueRead,
   SessionLeases: enqueueRead,
   Policies: enqueueRead,
+  Issuers: enqueueRead,
+  Bindings: enqueueRead,
 };
 
 const HANDLERS: (Handler | undefined)[] = [];

@@ -8,7 +8,7 @@ import { type Command, OPERATION_VERSION } from '../../core/locks/command.js';
 import { fieldAbove } from '../../core/locks/feature-levels.js';
 import { Role } from '../../core/raft/effects.js';
 import { CONNECTION_REQUESTS_MAX, PENDING_REQUESTS_MAX, PENDING_RESERVE } from '../../limits.js';
-import { CommandKind, commandRow } from '../../schema/commands.js';
+import { CommandKind, commandRow, isAccessChange } from '../../schema/commands.js';
 import type { CommandRow } from '../../schema/define.js';
 import { LOGGED_COMMAND_MIN } from '../../schema/define.js';
 import { ErrorCode, OutcomeCode } from '../../schema/errors.js';
@@ -29,6 +29,7 @@ import { isDecided, tryCharge } from '../quotas/operation-quotas.js';
 import type { ReadContext } from '../read/context.js';
 import { admitQuery } from '../read/queries.js';
 import { makeRoomForToken } from './expired-tokens.js';
+import { addSender } from './sender.js';
 
 /** The retry delay when there is no leader, or the leader is not ready yet. */
 const RETRY_SOON_MS = 20;
@@ -126,6 +127,7 @@ function admitOperation(
   }
   if (!tryCharge(state, connection, correlation, row)) return;
   if (command.kind === CommandKind.TokenAdd) makeRoomForToken(state);
+  if (isAccessChange(row)) addSender(state, connection);
   writer.addOperation(
     connection.principal,
     OPERATION_VERSION,

@@ -205,7 +205,8 @@ function answer(state: ApplyContext, entry: Entry, callers: PendingBatch, positi
     replyOutcome(state, connection, correlation, outcome, messageOf(outcome), RETRY_LIMIT_MS);
     return;
   }
-  replyOutcome(state, connection, correlation, outcome);
+  const why = outcome.code === OutcomeCode.Forbidden ? messageOf(outcome) : null;
+  replyOutcome(state, connection, correlation, outcome, why);
 }
 
 function messageOf({ message }: Outcome): string | null {

@@ -4,14 +4,12 @@
  */
 import { subjectOf } from '../../core/locks/access/change.js';
 import { TOKEN_ID_DIGITS, TOKENS_PER_PRINCIPAL_MAX } from '../../core/locks/access/records.js';
-import { OPERATION_VERSION, PRINCIPAL_CLUSTER } from '../../core/locks/command.js';
 import { Commands } from '../../schema/commands.js';
 import { operationOf } from '../../wire/client/encode.js';
-import { OutBuffer } from '../../wire/msgpack/out-buffer.js';
-import { writeValue } from '../../wire/msgpack/writer.js';
 import { Tally } from '../connections/in-flight.js';
 import { settledIndex } from '../quotas/context.js';
 import type { ReadContext } from '../read/context.js';
+import { addOwnOperation } from './own-operation.js';
 
 /** Call it when `state.command`, which adds a token, has been admitted. */
 export function makeRoomForToken(state: ReadContext): void {
@@ -27,9 +25,6 @@ export function makeRoomForToken(state: ReadContext): void {
     const fields = { subject, actor: 'cluster', reason: 'the token has expired' };
     // With this request id, a second revocation in flight is a retry and not a refusal.
     const request = `expired-${subject}-${expiresAt}`;
-    const out = new OutBuffer();
-    writeValue(out, operationOf(Commands.TokenRevoke, fields, { request }));
-    state.writer.addOperation(PRINCIPAL_CLUSTER, OPERATION_VERSION, out.bytes, 0, out.length);
-    state.open.add(null, 0, Number.POSITIVE_INFINITY);
+    addOwnOperation(state, operationOf(Commands.TokenRevoke, fields, { request }));
   }
 }

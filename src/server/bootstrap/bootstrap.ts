@@ -53,6 +53,8 @@ export interface BootstrapPlan {
   readonly bootstrap: boolean;
   /** True while `holdfast init` asks this node to create the cluster. */
   readonly isRequested?: () => boolean;
+  /** True if the request came from `init --auth`. */
+  readonly startsClosed?: () => boolean;
   /** Called in every round with what the node waits for. */
   readonly onWaiting?: (text: string) => void;
   /** Wait until a running cluster has added this node. */
@@ -289,6 +291,7 @@ export class Bootstrap {
       membersIndex: 0,
       settings: { ...defaultSettings(), ...this.plan.settings },
       featureLevel: FEATURE_LEVEL_FIRST,
+      ...(this.plan.startsClosed?.() && { startsClosed: true }),
     };
   }
 

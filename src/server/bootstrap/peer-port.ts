@@ -12,6 +12,7 @@ import { splitAddress } from '../../wire/client/transport.js';
 import { type BootstrapRecord, encodeBootstrap } from '../../wire/disk/bootstrap-record.js';
 import { encodeMembers, type MemberRecord } from '../../wire/disk/membership-record.js';
 import type { MembersResponse } from '../../wire/peer/messages.js';
+import { readFirstToken, refuseFirstToken } from '../security/first-token.js';
 import type { TransportSecurity } from '../security/transport-security.js';
 import type { ServeOptions } from '../serve-options.js';
 import { Bootstrap, type BootstrapStore } from './bootstrap.js';
@@ -49,10 +50,17 @@ export async function openPeerPort(
     () => security.credentials(),
     (text) => refusals.note(text),
   );
+  let startsClosed = false;
   const bootstrap = new Bootstrap(store, peers, {
     members: options.members,
     bootstrap: options.bootstrap,
-    isRequested: () => isInitRequested(options.dataDirectory),
+    isRequested: () => {
+      // The token is written before the request and withdrawn after it, so it is read in between.
+      if (!isInitRequested(options.dataDirectory) || refuseFirstToken(options)) return false;
+      startsClosed = readFirstToken(options.dataDirectory) !== null;
+      return isInitRequested(options.dataDirectory);
+    },
+    startsClosed: () => startsClosed,
     onWaiting,
     joins: options.joins,
     zone,

@@ -4,6 +4,10 @@ import { formatEndpoint } from '../../wire/client/transport.js';
 import type { ServeOptions } from '../serve-options.js';
 import { type SecurityRecord, SecurityRefused } from './security-record.js';
 
+export const NEEDS_MASTER_KEY =
+  'the cluster requires encryption at rest, and this node has no master key. Start it with ' +
+  '--encryption-key-file or --encryption-key-command';
+
 /** The listeners beyond loopback, separated by commas; '' for none. */
 export function exposedListeners({ client, http, peer }: ServeOptions): string {
   const exposed = [client, http, peer].flatMap((at) => (at && !isLoopback(at.host) ? [at] : []));
@@ -19,10 +23,12 @@ export function unsafeSetup(options: ServeOptions, record: SecurityRecord): stri
       '--tls-key and --tls-ca'
     );
   }
+  if (record.isEncryptionRequired && options.keySources === null) return NEEDS_MASTER_KEY;
   const isProtected = record.isTlsRequired || isTlsForced === true || isLoopback(peer.host);
-  if (isProtected || !record.isAuthEnabled) return '';
+  if (isProtected || !(record.isAuthEnabled || options.isAuthRequired)) return '';
+  const auth = `authentication is ${record.isAuthEnabled ? 'on' : 'required'}`;
   return (
-    `authentication is on, but without TLS the peer port ${formatEndpoint(peer)} trusts any ` +
+    `${auth}, but without TLS the peer port ${formatEndpoint(peer)} trusts any ` +
     'caller as a member. Give --peer a loopback address, or start every node with certificates ' +
     'and --tls-required'
   );

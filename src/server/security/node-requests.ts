@@ -31,14 +31,14 @@ export class NodeRequests {
     private readonly forwarding: Forwarding,
   ) {}
 
-  /** Resolves with the final reply; null if the node stops first, or too many wait already. */
-  async send(operation: PackValue[]): Promise<Reply | null> {
+  /** Resolves with the final reply; null if it is given up first, or too many wait already. */
+  async send(operation: PackValue[], isWanted = (): boolean => true): Promise<Reply | null> {
     if (this.waiting >= NOTES_WAITING_MAX) return null;
     this.waiting += 1;
     // The caller may be inside the replica.
     await null;
     let reply: Reply | null = null;
-    while (!this.isClosed) {
+    while (!this.isClosed && isWanted()) {
       reply = await this.attempt(operation);
       if (reply !== null && !isTransient(reply)) break;
       reply = null;

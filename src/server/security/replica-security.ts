@@ -7,21 +7,34 @@ import { isLoopback } from '../../net/dial.js';
 import type { PeerLinks } from '../../net/peers/peer-links.js';
 import { RateLimitedLog } from '../../net/peers/rate-limited-log.js';
 import type { Logger } from '../../observe/logger.js';
+import type { AccessGate } from '../../replica/access/gate.js';
+import { CLOSED_MESSAGE } from '../../replica/access/logins.js';
 import type { Origin } from '../../replica/base/origin.js';
 import type { SecurityPort } from '../../replica/ports.js';
 import { ErrorCode } from '../../schema/errors.js';
 import { formatEndpoint, parseEndpoint } from '../../wire/client/transport.js';
+import type { BootstrapRecord } from '../../wire/disk/bootstrap-record.js';
 import type { PackValue } from '../../wire/msgpack/writer.js';
+import { Storage } from '../../wire/peer/storage-terms.js';
 import type { ServeOptions } from '../serve-options.js';
+import { NEEDS_MASTER_KEY } from './exposure.js';
+import { FirstToken } from './first-token.js';
 import { NodeRequests } from './node-requests.js';
 import { submitRecoveryToken } from './recovery-token.js';
 import type { TransportSecurity } from './transport-security.js';
+import { WorkloadTokens } from './workloads/workload-tokens.js';
 
 export class ReplicaSecurity implements SecurityPort {
   readonly wasAuthEnabled: boolean;
+  readonly joinedIndex: number;
+  readonly startsClosed: boolean;
+  readonly isAuthRequired: boolean;
+  readonly verifier: WorkloadTokens;
   /** Audit notes that were not logged. */
   notesDropped = 0;
   private requests: NodeRequests | null = null;
+  private gate: AccessGate | null = null;
+  private firstToken: FirstToken | null = null;
   private readonly log: RateLimitedLog;
 
   constructor(
@@ -29,8 +42,17 @@ export class ReplicaSecurity implements SecurityPort {
     private readonly transport: TransportSecurity,
     private readonly links: PeerLinks,
     private readonly logger: Logger,
-    readonly joinedIndex: number,
+    record: Pick<BootstrapRecord, 'membersIndex' | 'startsClosed'>,
   ) {
+    this.joinedIndex = record.membersIndex;
+    this.startsClosed = record.startsClosed === true;
+    this.isAuthRequired = serve.isAuthRequired === true;
+    this.verifier = new WorkloadTokens({
+      dataDirectory: serve.dataDirectory,
+      issuers: () => this.gate?.issuers ?? new Map(),
+      unixMs: () => this.unixMs(),
+      onKeysChanged: () => this.gate?.onKeysChanged(),
+    });
     this.wasAuthEnabled = transport.wasAuthEnabled;
     this.log = new RateLimitedLog((text) => logger.warn({}, text));
   }
@@ -40,15 +62,51 @@ export class ReplicaSecurity implements SecurityPort {
   }
 
   /** Call it before the client ports open. */
-  start(replica: LeaderAwareReplica, forwarding: Forwarding): void {
+  start(replica: LeaderAwareReplica & { access: AccessGate }, forwarding: Forwarding): void {
     const { serve, logger } = this;
     this.requests = new NodeRequests(replica, serve.nodeId, forwarding);
+    this.gate = replica.access;
+    this.firstToken = new FirstToken(serve, replica.access, this.requests);
     submitRecoveryToken(serve.dataDirectory, serve.nodeId, this.requests, logger).catch(
       (error: Error) => logger.error({}, `the recovery token cannot be used: ${error.message}`),
     );
   }
 
+  /** Call it every second. */
+  check(): void {
+    this.verifier.refreshKeys();
+    void this.firstToken?.check();
+  }
+
+  get warnings(): string[] {
+    const isClosed = this.gate?.isClosed && !this.gate.isUnsure;
+    return [isClosed ? CLOSED_MESSAGE : '', this.storageWarning(), ...this.verifier.warnings];
+  }
+
+  private storageWarning(): string {
+    const {
+      links,
+      transport: { storage },
+    } = this;
+    if (storage === Storage.Plain) {
+      return links.membersWith(Storage.Required).length > 0 ? NEEDS_MASTER_KEY : '';
+    }
+    const plain = storage === Storage.Required ? links.membersWith(Storage.Plain).join(', ') : '';
+    return plain && `node ${plain} gets no data: it has no master key, and encryption is required`;
+  }
+
+  unencryptedMembers(): readonly number[] {
+    const own = this.transport.storage === Storage.Plain ? [this.serve.nodeId] : [];
+    return [...own, ...this.links.unencryptedMembers].sort((left, right) => left - right);
+  }
+
+  submitUses(operation: PackValue[]): void {
+    void this.requests?.send(operation);
+  }
+
   close(): void {
+    this.gate = null;
+    this.verifier.close();
     this.requests?.close();
   }
 

@@ -9,6 +9,7 @@ import { replaceFile } from '../../storage/replace-file.js';
 export interface SecurityRecord {
   readonly isTlsRequired: boolean;
   readonly isAuthEnabled: boolean;
+  readonly isEncryptionRequired: boolean;
   /** The applied index at which they were seen. A state up to this index may be older. */
   readonly index: number;
 }
@@ -19,7 +20,12 @@ export class SecurityRefused extends Error {
 }
 
 const FILE_NAME = 'security.json';
-const NEVER_SECURED: SecurityRecord = { isTlsRequired: false, isAuthEnabled: false, index: -1 };
+const NEVER_SECURED: SecurityRecord = {
+  isTlsRequired: false,
+  isAuthEnabled: false,
+  isEncryptionRequired: false,
+  index: -1,
+};
 
 /** Throws SecurityRefused if the file is damaged. */
 export function readSecurityRecord(dataDirectory: string): SecurityRecord {
@@ -29,10 +35,16 @@ export function readSecurityRecord(dataDirectory: string): SecurityRecord {
     const {
       tls_required: tls,
       auth_enabled: auth,
+      encryption_required: encryption,
       index,
     } = JSON.parse(fs.readFileSync(file, 'utf8'));
     if (typeof tls === 'boolean' && typeof auth === 'boolean' && Number.isSafeInteger(index)) {
-      return { isTlsRequired: tls, isAuthEnabled: auth, index };
+      return {
+        isTlsRequired: tls,
+        isAuthEnabled: auth,
+        isEncryptionRequired: encryption === true,
+        index,
+      };
     }
   } catch {
     // The message below covers this case too.
@@ -47,6 +59,11 @@ export function readSecurityRecord(dataDirectory: string): SecurityRecord {
 export function writeSecurityRecord(dataDirectory: string, record: SecurityRecord): void {
   const file = path.join(dataDirectory, FILE_NAME);
   const { isTlsRequired, isAuthEnabled, index } = record;
-  const json = { tls_required: isTlsRequired, auth_enabled: isAuthEnabled, index };
+  const json = {
+    tls_required: isTlsRequired,
+    auth_enabled: isAuthEnabled,
+    index,
+    ...(record.isEncryptionRequired && { encryption_required: true }),
+  };
   replaceFile(file, `${JSON.stringify(json)}\n`);
 }

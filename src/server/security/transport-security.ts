@@ -2,8 +2,9 @@
  * The policy of a node's ports. It combines the flags, the certificate files, the remembered
  * settings and the replicated ones, and reports the result in the log, the status and the metrics.
  */
+
 import { isIP } from 'node:net';
-import type { PeerCredentials } from '../../net/peers/node-socket.js';
+import { closeDistrustedNodes, type PeerCredentials } from '../../net/peers/node-socket.js';
 import { RateLimitedLog } from '../../net/peers/rate-limited-log.js';
 import {
   type OpenPort,
@@ -18,7 +19,9 @@ import { expiryMsOf } from '../../net/tls/pem-text.js';
 import type { Logger } from '../../observe/logger.js';
 import type { AccessPolicy } from '../../replica/access/policy.js';
 import type { Origin } from '../../replica/base/origin.js';
+import type { Credential } from '../../replica/connections/identity.js';
 import type { TransportStatus } from '../../wire/client/query-reply.js';
+import { Storage } from '../../wire/peer/storage-terms.js';
 import type { ServeOptions } from '../serve-options.js';
 import { demandSafeSetup, exposedListeners, unsafeSetup } from './exposure.js';
 import { readSecurityRecord, type SecurityRecord, writeSecurityRecord } from './security-record.js';
@@ -35,6 +38,7 @@ export interface SecuredNode {
   review(): void;
   /** Called every second, for what depends on the wall clock. */
   checkExpiries(): void;
+  warnings(): readonly string[];
 }
 
 export class TransportSecurity implements PortPolicy {
@@ -45,6 +49,7 @@ export class TransportSecurity implements PortPolicy {
   /** One for each kind of refusal, so that a flood of one kind hides no other. */
   private readonly logs = new Map<Refusal, RateLimitedLog>();
   private readonly timer = setInterval(() => this.check(), CHECK_MS).unref();
+  private readonly backupCredentials = new WeakMap<Uint8Array, Credential>();
   private logged: readonly string[] = [];
   /** Why the record is not on disk; '' if it is. */
   private writeFault = '';
@@ -83,6 +88,12 @@ export class TransportSecurity implements PortPolicy {
     return this.record.isTlsRequired || this.options.isTlsForced === true;
   }
 
+  /** What this node tells its peers about encryption at rest. */
+  get storage(): Storage {
+    if (this.options.keySources === null) return Storage.Plain;
+    return this.record.isEncryptionRequired ? Storage.Required : Storage.Encrypted;
+  }
+
   /** As the data directory remembers it. */
   get wasAuthEnabled(): boolean {
     return this.record.isAuthEnabled;
@@ -90,7 +101,8 @@ export class TransportSecurity implements PortPolicy {
 
   /** What this node presents to other nodes now. */
   credentials(): PeerCredentials {
-    return { tls: this.certificate?.pem ?? null, isTlsRequired: this.isTlsRequired };
+    const { certificate, isTlsRequired } = this;
+    return { tls: certificate?.pem ?? null, trust: certificate?.trust, isTlsRequired };
   }
 
   /** Follows the replicated state from now on. Throws SecurityRefused. */
@@ -122,9 +134,19 @@ export class TransportSecurity implements PortPolicy {
   mayBackUp(origin: Origin, token: Uint8Array | null): boolean | null {
     const access = this.node?.access();
     if (access === undefined || access.isUnsure) return null;
-    if (access.isAuthEnabled) return access.mayBackUp(origin, token);
+    if (access.isAuthEnabled) {
+      const prepared = token && this.backupCredentials.get(token);
+      return access.mayBackUp(origin, prepared ?? access.credentialOf(origin, token));
+    }
     // The replay has not yet reached the entry that enabled authentication.
     return this.record.isAuthEnabled ? null : true;
+  }
+
+  prepareToken(origin: Origin, token: Uint8Array, then: () => void): void {
+    const credential = this.node?.access().credentialOf(origin, token);
+    if (credential !== undefined) this.backupCredentials.set(token, credential);
+    if (credential?.signed?.isPending) credential.signed.onSettled(then);
+    else then();
   }
 
   onRefused(port: PortName, refusal: Refusal, address: string, detail?: string): void {
@@ -181,6 +203,7 @@ export class TransportSecurity implements PortPolicy {
       this.openWarning(),
       this.hostWarning(),
       this.writeFault,
+      ...(this.node?.warnings() ?? []),
       ...(this.reloader?.warnings ?? []),
     ].filter((warning) => warning !== '');
   }
@@ -213,7 +236,16 @@ export class TransportSecurity implements PortPolicy {
     // Without authentication a client certificate grants nothing.
     if (this.record.isAuthEnabled) for (const port of this.ports) port.closeExpired(Date.now());
     this.node?.checkExpiries();
-    void this.reloader?.check().then(() => this.logWarnings());
+    void this.reload().then(() => this.logWarnings());
+  }
+
+  private async reload(): Promise<void> {
+    const before = this.certificate;
+    await this.reloader?.check();
+    const { certificate } = this;
+    if (certificate === null || certificate === before) return;
+    for (const port of this.ports) port.closeDistrusted();
+    closeDistrustedNodes(certificate.trust);
   }
 
   /** The settings as applied. A node that is catching up goes by what it knew of authentication. */
@@ -221,24 +253,24 @@ export class TransportSecurity implements PortPolicy {
     const access = this.node?.access();
     if (access === undefined) return this.record;
     const { isAuthEnabled } = access.isUnsure ? this.record : access;
-    return { isTlsRequired: access.isTlsRequired, isAuthEnabled };
+    const { isTlsRequired, isEncryptionRequired } = access;
+    return { isTlsRequired, isAuthEnabled, isEncryptionRequired };
   }
 
   private get isRecordStale(): boolean {
     const { record } = this;
-    const { isTlsRequired, isAuthEnabled } = this.applied;
-    return isTlsRequired !== record.isTlsRequired || isAuthEnabled !== record.isAuthEnabled;
+    return Object.entries(this.applied).some(([key, value]) => Reflect.get(record, key) !== value);
   }
 
   private review(): void {
     const { node } = this;
     if (node === null) return;
     if (this.isRecordStale && node.appliedIndex() > this.record.index) {
-      const { isTlsRequired, isAuthEnabled } = this.applied;
+      const { isTlsRequired } = this.applied;
       if (isTlsRequired !== this.record.isTlsRequired) {
         this.logger.info({}, `the setting tls is ${isTlsRequired ? 'required' : 'optional'}`);
       }
-      this.record = { isTlsRequired, isAuthEnabled, index: node.appliedIndex() };
+      this.record = { ...this.applied, index: node.appliedIndex() };
       this.store();
     } else if (this.writeFault !== '') this.store();
     for (const port of this.ports) port.review();

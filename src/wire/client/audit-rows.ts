@@ -4,8 +4,7 @@ import { hexOf } from '../../collections/bytes.js';
 import { TOKEN_ID_DIGITS } from '../../core/locks/access/records.js';
 import { Command, PRINCIPAL_CLUSTER } from '../../core/locks/command.js';
 import { TRACE_ID_BYTES } from '../../limits.js';
-import { FEATURE_LEVEL_ACCESS } from '../../schema/access-commands.js';
-import { CommandKind, commandRow } from '../../schema/commands.js';
+import { CommandKind, commandRow, isAccessChange } from '../../schema/commands.js';
 import type { IdWords, Reading } from '../../schema/rows/define.js';
 import { AUDIT_ROW } from '../../schema/rows/event-rows.js';
 import { isPresent, RequestKind } from '../../schema/slots.js';
@@ -19,7 +18,7 @@ import { packPartial } from './rows.js';
 
 type AuditReading = Reading<typeof AUDIT_ROW>;
 
-/** The row has these elsewhere, except `administrators`, which can be too long for one. */
+/** The row has these elsewhere, except the last two, which can be too long for one. */
 const NOT_IN_DETAIL = new Set([
   'actor',
   'reason',
@@ -28,6 +27,7 @@ const NOT_IN_DETAIL = new Set([
   'name',
   'refusals',
   'administrators',
+  'jwks',
 ]);
 const STRICT = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true });
 
@@ -48,6 +48,9 @@ export class AuditRows {
   private index = 0;
   /** Position of the reader's current operation. */
   private position = -1;
+  /** The range of the operation before it. */
+  private previous: readonly [number, number] | null = null;
+  private readonly sender = new Command();
 
   /** Opens the committed entry at `index`, unless it is already open. */
   open(index: number, data: Uint8Array): void {
@@ -74,6 +77,7 @@ export class AuditRows {
       this.position = -1;
     }
     while (this.position < position) {
+      this.previous = this.position < 0 ? null : [reader.start, reader.end];
       if (!reader.next()) throw new Error(`audit: entry ${this.index} ends before ${position}`);
       this.position += 1;
     }
@@ -92,23 +96,31 @@ export class AuditRows {
         textAt(data, command.guardOffset, command.guardBytes),
       reason: textAt(data, command.reasonOffset, command.reasonBytes),
       refusals: refusals < 0 ? null : refusals,
-      detail: detailOf(command),
+      detail: this.detail(),
     };
+  }
+
+  /** For a note or a change of the access state: its fields, and those of its Sender. */
+  private detail(): AuditReading['detail'] {
+    const { command, sender, previous, data } = this;
+    const row = commandRow(command.kind);
+    if (command.kind === CommandKind.Note) return detailOf(command);
+    if (row === undefined || !isAccessChange(row)) return null;
+    const isDecoded = previous !== null && decodeOperation(data, ...previous, sender) === 0;
+    const hasSender = isDecoded && sender.kind === CommandKind.Sender;
+    return { ...detailOf(command), ...(hasSender && detailOf(sender)) };
   }
 }
 
-/** For a change of the access state or a policy, or a note: its fields, by their names in HTTP. */
-function detailOf(command: Command): AuditReading['detail'] {
-  const { kind } = command;
-  if (commandRow(kind)?.level !== FEATURE_LEVEL_ACCESS && kind !== CommandKind.PolicySet) {
-    return null;
-  }
+/** A command's fields, by their names in HTTP. */
+function detailOf(command: Command): Record<string, PackValue> {
   const detail: Record<string, PackValue> = {};
   for (const layout of command.fields) {
     const { name, json, type } = layout.field;
     if (json === null || NOT_IN_DETAIL.has(name) || !isPresent(command, layout)) continue;
     const [first = 0, second = 0] = layout.names.map((slot) => Number(Reflect.get(command, slot)));
-    detail[json] = type === 'text' ? textAt(command.bytes, first, second) : first;
+    if (type === 'text') detail[json] = textAt(command.bytes, first, second);
+    else detail[json] = type === 'bool' ? first !== 0 : first;
   }
   const { bytes, tokenHashOffset: at } = command;
   if (at >= 0) detail['token_id'] = hexOf(bytes.subarray(at, at + TOKEN_ID_DIGITS / 2));

@@ -27,6 +27,8 @@ export interface Handshake {
   /** 32 hexadecimal digits. */
   readonly clusterId: string;
   readonly members: readonly Member[];
+  /** Present if the caller's token expires. */
+  readonly expiresInMs?: number;
 }
 
 export function helloOperation(clientName: string, credential?: Uint8Array): PackValue[] {
@@ -35,7 +37,7 @@ export function helloOperation(clientName: string, credential?: Uint8Array): Pac
 
 /** Decodes a successful reply to Hello. Returns null when a field has the wrong type. */
 export function decodeHandshake({ fields }: Reply): Handshake | null {
-  const [version, featureLevel, nodeId, leaderId, , id, , rows] = fields;
+  const [version, featureLevel, nodeId, leaderId, , id, , rows, expiresInMs] = fields;
   if (!isCount(version) || !isCount(featureLevel) || !isCount(nodeId) || !isCount(leaderId)) {
     return null;
   }
@@ -43,7 +45,8 @@ export function decodeHandshake({ fields }: Reply): Handshake | null {
   if (typeof clusterId !== 'string' || !Array.isArray(rows)) return null;
   const members = rows.flatMap((row: unknown) => decodeMember(row) ?? []);
   if (members.length < rows.length) return null;
-  return { version, featureLevel, nodeId, leaderId, clusterId, members };
+  const expiry = isCount(expiresInMs) && { expiresInMs };
+  return { version, featureLevel, nodeId, leaderId, clusterId, members, ...expiry };
 }
 
 /** True when the node that answered claims to be the leader. */

@@ -22,6 +22,8 @@ export interface MemberRow {
 }
 
 export interface HelloReply {
+  /** Absent unless the caller's token expires. */
+  readonly expiresInMs?: number | undefined;
   /** The protocol version spoken from now on. */
   readonly version: number;
   readonly featureLevel: number;
@@ -61,6 +63,7 @@ export function encodeHello(out: OutBuffer, correlation: number, hello: HelloRep
     hello.clusterId,
     hello.frameBytesMax,
     memberRows(hello.members),
+    ...(hello.expiresInMs === undefined ? [] : [hello.expiresInMs]),
   ]);
 }
 

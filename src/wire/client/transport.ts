@@ -8,10 +8,15 @@ export interface Endpoint {
   readonly port: number;
 }
 
+export type TokenSource = () => Promise<Uint8Array>;
+
 /** A transport never calls these from inside dial, write or close. */
 export interface TransportEvents {
-  /** @param credential the bearer token to send in Hello on this connection */
-  onOpen(credential?: Uint8Array): void;
+  /**
+   * @param credential the bearer token to send in Hello on this connection
+   * @param source where a later token comes from; absent if there will be none
+   */
+  onOpen(credential?: Uint8Array, source?: TokenSource): void;
   /** The callee may keep `bytes`. */
   onBytes(bytes: Uint8Array): void;
   /** The transport accepts writes again, after write returned false. */

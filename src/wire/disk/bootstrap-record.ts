@@ -42,6 +42,8 @@ export interface BootstrapRecord {
   readonly settings: Settings;
   /** Feature level of the cluster at index 0. */
   readonly featureLevel: number;
+  /** Present if `init --auth` created the cluster, which admits nobody before its first token. */
+  readonly startsClosed?: true;
 }
 
 const SETTING_NAMES = (Object.keys(SettingNumber) as SettingName[]).sort(
@@ -50,7 +52,7 @@ const SETTING_NAMES = (Object.keys(SettingNumber) as SettingName[]).sort(
 
 /**
  * Encodes [format, feature level, cluster id, members, [setting, value] pairs], followed by the
- * members' index unless it is 0.
+ * members' index and `startsClosed` as far as they are needed.
  */
 export function encodeBootstrap(record: BootstrapRecord): Uint8Array {
   const members = [...record.members].sort((left, right) => left.nodeId - right.nodeId);
@@ -60,7 +62,8 @@ export function encodeBootstrap(record: BootstrapRecord): Uint8Array {
   });
   const out = new OutBuffer();
   const fields = [BOOTSTRAP_FORMAT, record.featureLevel, record.clusterId, rows, pairs];
-  writeValue(out, record.membersIndex === 0 ? fields : [...fields, record.membersIndex]);
+  if (record.startsClosed) writeValue(out, [...fields, record.membersIndex, true]);
+  else writeValue(out, record.membersIndex === 0 ? fields : [...fields, record.membersIndex]);
   return out.take().slice();
 }
 
@@ -68,7 +71,7 @@ export function encodeBootstrap(record: BootstrapRecord): Uint8Array {
 export function decodeBootstrap(bytes: Uint8Array): BootstrapRecord | string {
   if (bytes.length > BOOTSTRAP_BYTES_MAX) return `is larger than ${BOOTSTRAP_BYTES_MAX} bytes`;
   const value = unpackValue(bytes, 0, bytes.length);
-  if (!Array.isArray(value) || value.length < 5 || value.length > 6)
+  if (!Array.isArray(value) || value.length < 5 || value.length > 7)
     return 'is not a bootstrap record';
   const fields: readonly unknown[] = value;
   if (fields[0] !== BOOTSTRAP_FORMAT) return `has format ${fields[0]}, wanted ${BOOTSTRAP_FORMAT}`;
@@ -82,7 +85,8 @@ export function decodeBootstrap(bytes: Uint8Array): BootstrapRecord | string {
   if (typeof settings === 'string') return settings;
   const membersIndex = fields.length === 5 ? 0 : fields[5];
   if (!isWhole(membersIndex, 0, Number.MAX_SAFE_INTEGER)) return 'has no index of its members';
-  const record = { clusterId, members, membersIndex, settings, featureLevel };
+  const closed = fields[6] === true && ({ startsClosed: true } as const);
+  const record = { clusterId, members, membersIndex, settings, featureLevel, ...closed };
   return isSameBytes(encodeBootstrap(record), bytes) ? record : 'is not in canonical form';
 }
 

@@ -23,9 +23,10 @@ const BY_VERB = {
   scrub: 'scrub_now repair',
   settings: 'quota_set settings_set quotas policy_set policies',
   auth: `principal_set principal_remove token_add token_revoke role_grant role_revoke role_remove
-    auth_enable auth_disable auth_status principals roles`,
+    auth_enable auth_disable auth_status principals roles issuer_set issuer_remove issuers
+    binding_set binding_remove bindings`,
   probe: 'livez readyz',
-  '-': 'keep_waits settings change_members restored note',
+  '-': 'keep_waits settings change_members restored note auth_init tokens_used sender',
 };
 
 /** The verbs that are granted under a prefix. */

@@ -3,9 +3,11 @@
  * any access state from the last change that was acknowledged before it was sent, up to the state
  * in which it was logged or answered. The naive machine supplies these states.
  */
+
 import type { Settings } from '../../../src/schema/settings.js';
 import type { ModelCommand } from '../../model/model-types.js';
 import { changeAccess } from '../../model/naive-access.js';
+import { matchOf } from '../../model/naive-identity.js';
 import { NaiveMachine } from '../../model/naive-machine.js';
 import type { AccessState } from '../../model/naive-records.js';
 import type { LedgerEntry, SeenOutcome } from '../ledger.js';
@@ -19,7 +21,7 @@ const UNAUTHENTICATED = 40;
 const BUILT_IN = 1;
 const [HELLO, GET, OPEN, RENEW_SESSION, CLOSE, ACQUIRE] = [1, 6, 32, 33, 34, 36];
 const [RENEW, RELEASE, FORCE, ROLE_REMOVE] = [37, 38, 42, 70];
-const [FIRST_CHANGE, LAST_CHANGE] = [64, 74];
+const [FIRST_CHANGE, LAST_CHANGE] = [64, 79];
 /** The commands that keep or end something, for which a caller needs no credentials. */
 const KEEPS = new Set([RENEW_SESSION, CLOSE, RENEW, RELEASE]);
 /** Any one of these verbs allows the command. */
@@ -47,6 +49,11 @@ interface Caller {
 function callerOf(access: AccessState, hash: string | null, atUs: number): Caller | undefined {
   if (!access.isEnabled) return { number: BUILT_IN, roles: ['admin'] };
   if (hash === null) return { number: BUILT_IN, roles: [access.anonymousRole] };
+  const [issuerName, value, expiryMs] = hash.split('.');
+  if (value !== undefined) {
+    const name = access.bindings.get(matchOf({ issuerName, value })) ?? '';
+    return Number(expiryMs) > unixMsAt(atUs) ? access.principals.get(name) : undefined;
+  }
   return [...access.principals.values()].find(({ tokens }) => {
     const expiresAt = tokens.find((token) => token.hash === hash)?.expiresAt;
     return expiresAt === 0 || (expiresAt ?? 0) > unixMsAt(atUs);

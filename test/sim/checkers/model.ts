@@ -56,7 +56,7 @@ const QUOTAS = [
   'results',
   'connections',
 ] as const;
-/** The fields of each command of that level, in their order behind the head. */
+/** The fields of each access command, in their order behind the head. */
 const ACCESS_FIELDS: Readonly<Record<number, readonly (keyof AccessFields)[]>> = {
   64: ['subject', 'roles', 'tenant'],
   65: ['subject'],
@@ -69,6 +69,12 @@ const ACCESS_FIELDS: Readonly<Record<number, readonly (keyof AccessFields)[]>> =
   72: [],
   73: ['scope', 'subject', ...QUOTAS.map((limit) => `${limit}Max` as const)],
   74: ['changes'],
+  76: ['subject', 'issuer', 'audience', 'jwksUrl', 'jwks'],
+  77: ['subject'],
+  78: ['subject', 'issuerName', 'claim', 'value'],
+  79: ['subject', 'issuerName', 'claim', 'value'],
+  81: ['tokenIds', 'usedAt'],
+  82: [],
   [NOTE]: ['caller', 'subject', 'code'],
 };
 

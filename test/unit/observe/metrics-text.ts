@@ -67,6 +67,7 @@ async function nodeText(): Promise<string> {
     version: '1.2.3',
     encryption: null,
     hasZoneMajority: true,
+    workloads: { refused: new Map([['expired', 1]]), warnings: [] },
     notesDropped: 0,
     threadConnections: [3, 2],
     transport: {

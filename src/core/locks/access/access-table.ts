@@ -9,6 +9,7 @@ import {
   type ClusterRecord,
   type PolicyRecord,
   type RecordKind,
+  startsWithText,
   TOKEN_ID_DIGITS,
   textBytes,
 } from './records.js';
@@ -29,8 +30,9 @@ export class AccessTable {
   /** Each record's JSON by `kind/name`. A plain object, so that a state image copies it. */
   readonly texts: Record<string, string> = {};
   count = 0;
+  /** Without the last uses of tokens, which no bound counts. */
   bytes = 0;
-  /** Rises with each change. It is local to this object and not replicated. */
+  /** Rises with each change, except of a token's last use. It is not replicated. */
   version = 0;
   cluster = UNCONFIGURED;
   /** The prefixes that have a policy, the longest first. */
@@ -42,6 +44,10 @@ export class AccessTable {
     role: new Map(),
     quota: new Map(),
     policy: new Map(),
+    issuer: new Map(),
+    binding: new Map(),
+    use: new Map(),
+    switch: new Map(),
   };
   private readonly namesByNumber = new Map<number, string>();
   private readonly namesByToken = new Map<string, string>();
@@ -60,10 +66,7 @@ export class AccessTable {
   /** The policy of the longest prefix of this name. */
   policyOf(bytes: Uint8Array, offset: number, length: number): PolicyRecord | undefined {
     for (const prefix of this.policyPrefixes) {
-      if (prefix.length > length) continue;
-      let at = 0;
-      while (at < prefix.length && prefix.charCodeAt(at) === bytes[offset + at]) at += 1;
-      if (at === prefix.length) return this.maps.policy.get(prefix);
+      if (startsWithText(bytes, offset, length, prefix)) return this.maps.policy.get(prefix);
     }
     return undefined;
   }
@@ -111,7 +114,7 @@ export class AccessTable {
       this.policyPrefixes = [...this.maps.policy.keys()].sort((a, b) => b.length - a.length);
     }
     this.cluster = this.get('cluster', '') ?? UNCONFIGURED;
-    this.version += 1;
+    if (kind !== 'use') this.version += 1;
     return true;
   }
 
@@ -135,7 +138,7 @@ export class AccessTable {
   private countText(key: string, text: string, sign: 1 | -1): void {
     const { hash, sum } = this;
     this.count += sign;
-    this.bytes += sign * (key.length + text.length);
+    if (!key.startsWith('use/')) this.bytes += sign * (key.length + text.length);
     hash.begin(TAG_ACCESS);
     hash.bytes(textBytes(key), 0, key.length);
     hash.bytes(textBytes(text), 0, text.length);

@@ -69,14 +69,16 @@ export function administratorsOf(access: AccessTable): string[] {
 
 /** Only under tls=required is it certain that a certificate can be presented. */
 function hasAdministrator(access: AccessTable): boolean {
-  return administratorsOf(access).some(
-    (name) => access.cluster.isTlsRequired || access.get('principal', name)?.tokens.length !== 0,
-  );
+  return administratorsOf(access).some((name) => {
+    const { login, tokens = [] } = access.get('principal', name) ?? {};
+    if (login !== 'token' && access.cluster.isTlsRequired) return true;
+    return login !== 'certificate' && tokens.length > 0;
+  });
 }
 
 export class Change {
   private readonly undo: (() => void)[] = [];
-  private isTooLarge = false;
+  private tooLarge: RecordKind | null = null;
   private readonly bytesBefore: number;
 
   constructor(readonly access: AccessTable) {
@@ -92,7 +94,7 @@ export class Change {
     const before = access.get(kind, name);
     if (!access.put(kind, name, record)) return;
     this.undo.push(() => access.put(kind, name, before));
-    this.isTooLarge ||= (access.texts[`${kind}/${name}`]?.length ?? 0) > RECORD_BYTES_MAX;
+    if ((access.texts[`${kind}/${name}`]?.length ?? 0) > RECORD_BYTES_MAX) this.tooLarge = kind;
   }
 
   putCluster(changed: Partial<ClusterRecord>): void {
@@ -110,8 +112,10 @@ export class Change {
 
   private check(): Refusal | null {
     const { access } = this;
-    if (this.isTooLarge) return tooMany('rules', 'the role has too many rules; use a second role');
-    const isFull = access.count > ACCESS_RECORDS_MAX || access.bytes > ACCESS_BYTES_MAX;
+    if (this.tooLarge === 'issuer') return tooMany('jwks', 'the key set is too large; give a URL');
+    if (this.tooLarge) return tooMany('rules', 'the role has too many rules; use a second role');
+    const count = access.count - access.all('use').size;
+    const isFull = count > ACCESS_RECORDS_MAX || access.bytes > ACCESS_BYTES_MAX;
     if (isFull && access.bytes > this.bytesBefore) {
       return tooMany('records', 'there are too many principals, roles and quotas; remove some');
     }

@@ -1,4 +1,5 @@
 /** The rules for principals and their tokens, and for turning authentication on and off. */
+
 import { hexOf } from '../../../collections/bytes.js';
 import { ADMIN_ROLE, ANONYMOUS } from '../../../schema/verbs.js';
 import type { Command } from '../command.js';
@@ -13,10 +14,12 @@ import {
   subjectOf,
   tooMany,
 } from './change.js';
+import { removeBindings } from './identity-rules.js';
 import {
   byteText,
   FORMER_NAMES_MAX,
   ROLES_PER_PRINCIPAL_MAX,
+  Switch,
   TOKEN_ID_DIGITS,
   TOKENS_PER_PRINCIPAL_MAX,
 } from './records.js';
@@ -50,10 +53,43 @@ export function setPrincipal(change: Change, command: Command): Refusal | null {
     (tenant === '' ? null : refuseName('tenant', tenant)) ??
     refuseRoles(access, 'roles', roles);
   if (refusal !== null) return refusal;
-  if (known === undefined) change.putCluster({ lastPrincipal: access.cluster.lastPrincipal + 1 });
-  const number = known?.number ?? access.cluster.lastPrincipal;
-  change.put('principal', name, { number, tenant, roles, tokens: known?.tokens ?? [] });
+  const { loginOffset, loginBytes } = command;
+  const login =
+    loginOffset < 0 ? (known?.login ?? 'any') : byteText(bytes, loginOffset, loginBytes);
+  if (login !== 'any' && login !== 'token' && login !== 'certificate') {
+    return invalid('login', `login is "${login}"; it must be token, certificate or any`);
+  }
+  const record = { number: numberFor(change, name), tenant, roles, tokens: known?.tokens ?? [] };
+  change.put('principal', name, login === 'any' ? record : { ...record, login });
   return null;
+}
+
+function numberFor(change: Change, name: string): number {
+  const { access } = change;
+  const known = access.get('principal', name);
+  if (known === undefined) change.putCluster({ lastPrincipal: access.cluster.lastPrincipal + 1 });
+  return known?.number ?? access.cluster.lastPrincipal;
+}
+
+/** Earlier tokens of this principal end, because anyone may have made them. */
+export function initializeAuth(change: Change, command: Command): Refusal | null {
+  const { isAuthEnabled, isTlsRequired } = change.access.cluster;
+  if (isAuthEnabled) return invalid('principal', 'authentication is on already');
+  const name = subjectOf(command);
+  removeLogins(change, name);
+  const number = numberFor(change, name);
+  change.put('principal', name, { number, tenant: '', roles: [ADMIN_ROLE], tokens: [] });
+  change.put('switch', Switch.Initialized, true);
+  change.putCluster({ isAuthEnabled: true, isTlsRequired: isTlsRequired || command.requiresTls });
+  return addToken(change, command);
+}
+
+/** Removes the records that refer to a principal or its tokens. */
+function removeLogins(change: Change, name: string): void {
+  removeBindings(change, 'principal', name);
+  for (const { hash } of change.access.get('principal', name)?.tokens ?? []) {
+    change.put('use', hash.slice(0, TOKEN_ID_DIGITS));
+  }
 }
 
 export function removePrincipal(change: Change, command: Command): Refusal | null {
@@ -61,6 +97,7 @@ export function removePrincipal(change: Change, command: Command): Refusal | nul
   const name = subjectOf(command);
   const known = access.get('principal', name);
   if (known === undefined) return noPrincipal(name);
+  removeLogins(change, name);
   change.put('principal', name);
   change.put('former', String(known.number), { name });
   const former = access.all('former');
@@ -96,6 +133,7 @@ export function revokeToken(change: Change, command: Command): Refusal | null {
   const known = change.access.get('principal', name);
   if (known === undefined) return invalid('token_id', 'no token has this id');
   const tokens = known.tokens.filter(({ hash }) => !hash.startsWith(id));
+  change.put('use', id);
   change.put('principal', name, { ...known, tokens });
   return null;
 }

@@ -9,6 +9,7 @@ export const ACCESS_RECORDS_MAX = 16_384;
 export const ACCESS_BYTES_MAX = 4 << 20;
 export const RECORD_BYTES_MAX = 12_288;
 export const POLICIES_MAX = 256;
+export const ISSUERS_MAX = 32;
 export const TOKENS_PER_PRINCIPAL_MAX = 16;
 export const ROLES_PER_PRINCIPAL_MAX = 16;
 /** Names of removed principals that are kept for the audit stream. */
@@ -30,6 +31,31 @@ export interface PrincipalRecord {
   readonly tenant: string;
   readonly roles: readonly string[];
   readonly tokens: readonly TokenRecord[];
+  /** The only kind of credential that it may log in with; absent for any. */
+  readonly login?: 'token' | 'certificate';
+}
+
+/** An issuer of JSON Web Tokens. One of `jwksUrl` and `jwks` is ''. */
+export interface IssuerRecord {
+  readonly issuer: string;
+  readonly audience: string;
+  readonly jwksUrl: string;
+  readonly jwks: string;
+}
+
+export interface BindingRecord {
+  readonly principal: string;
+  /** The name of an issuer. It and `claim` are '' for a URI name of a certificate. */
+  readonly issuer: string;
+  readonly claim: string;
+  readonly value: string;
+  readonly byPrefix: boolean;
+}
+
+/** A binding is named by what it matches, so that one match leads to one principal. */
+export function bindingName(binding: Omit<BindingRecord, 'principal'>): string {
+  const { issuer, claim, value, byPrefix } = binding;
+  return `${issuer}:${claim.length}:${claim}${byPrefix ? '^' : '='}${value}`;
 }
 
 export interface Rule {
@@ -74,6 +100,8 @@ export interface PolicyRecord {
   readonly holdMsMax?: number;
   readonly waitMsMax?: number;
   readonly waitersMax?: number;
+  readonly lockDelayMsMax?: number;
+  readonly holdMsMinMax?: number;
   readonly fencing?: string;
 }
 export const POLICY_LIMITS = [
@@ -83,6 +111,8 @@ export const POLICY_LIMITS = [
   'holdMsMax',
   'waitMsMax',
   'waitersMax',
+  'lockDelayMsMax',
+  'holdMsMinMax',
 ] as const;
 
 /** The switches and counters. There is one record, whose name is ''. */
@@ -96,6 +126,13 @@ export interface ClusterRecord {
   readonly lastPrincipal: number;
 }
 
+export const Switch = {
+  /** The setting `encryption` is `required`. */
+  Encryption: 'encryption',
+  /** `init --auth` has created the first administrator. */
+  Initialized: 'initialized',
+} as const;
+
 export interface AccessRecords {
   readonly cluster: ClusterRecord;
   readonly principal: PrincipalRecord;
@@ -104,6 +141,12 @@ export interface AccessRecords {
   readonly role: RoleRecord;
   readonly quota: QuotaRecord;
   readonly policy: PolicyRecord;
+  readonly issuer: IssuerRecord;
+  readonly binding: BindingRecord;
+  /** By a token's id: the wall-clock time in ms at which it was last presented. */
+  readonly use: number;
+  /** A Switch that is on. */
+  readonly switch: true;
 }
 export type RecordKind = keyof AccessRecords;
 
@@ -116,4 +159,17 @@ export function textBytes(text: string): Uint8Array {
   const bytes = new Uint8Array(text.length);
   for (let at = 0; at < text.length; at += 1) bytes[at] = text.charCodeAt(at);
   return bytes;
+}
+
+/** True if a range begins with `prefix`, which has one character for each byte. */
+export function startsWithText(
+  bytes: Uint8Array,
+  offset: number,
+  length: number,
+  prefix: string,
+): boolean {
+  if (prefix.length > length) return false;
+  let at = 0;
+  while (at < prefix.length && prefix.charCodeAt(at) === bytes[offset + at]) at += 1;
+  return at === prefix.length;
 }

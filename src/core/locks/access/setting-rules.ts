@@ -1,4 +1,5 @@
 /** The rules for quotas and settings. */
+import { FEATURE_LEVEL_ISOLATION } from '../../../schema/primitives.js';
 import {
   areSettingsValid,
   SESSION_RESULTS_RANGE,
@@ -15,6 +16,7 @@ import {
   QUOTA_SCOPES,
   type QuotaLimit,
   type QuotaScope,
+  Switch,
 } from './records.js';
 
 const OCTET = '(25[0-5]|2[0-4]\\d|1\\d\\d|[1-9]?\\d)';
@@ -64,6 +66,12 @@ function refuseNumber(
   return invalid('changes', `${name} is "${text}"; it must be from ${least} to ${greatest}`);
 }
 
+function setEncryption(change: Change, text: string): Refusal | null {
+  change.put('switch', Switch.Encryption, text === 'required' || undefined);
+  if (text === 'required' || text === 'optional') return null;
+  return invalid('changes', `encryption is "${text}"; it must be required or optional`);
+}
+
 function setOne(change: Change, settings: Settings, name: string, text: string): Refusal | null {
   if (name === 'tls') {
     change.putCluster({ isTlsRequired: text === 'required' });
@@ -76,7 +84,9 @@ function setOne(change: Change, settings: Settings, name: string, text: string):
     return refusal;
   }
   if (!Object.hasOwn(SETTING_RANGES, name)) {
-    const names = ['tls', 'sessionResultsMax', ...Object.keys(SETTING_RANGES)].join(', ');
+    const names = ['tls', 'encryption', 'sessionResultsMax', ...Object.keys(SETTING_RANGES)].join(
+      ', ',
+    );
     return invalid('changes', `"${name}" is not a setting; they are ${names}`);
   }
   settings[name as SettingName] = Number(text);
@@ -84,13 +94,21 @@ function setOne(change: Change, settings: Settings, name: string, text: string):
 }
 
 /** Writes the lock machine's own settings to `settings`, a copy that the caller puts in force. */
-export function setSettings(change: Change, command: Command, settings: Settings): Refusal | null {
+export function setSettings(
+  change: Change,
+  command: Command,
+  settings: Settings,
+  featureLevel: number,
+): Refusal | null {
   const pairs = changesOf(command);
   if (pairs.length === 0 || new Set(pairs.map(([name]) => name)).size < pairs.length) {
     return invalid('changes', 'give NAME=VALUE, once for each setting');
   }
   for (const [name, text] of pairs) {
-    const refusal = setOne(change, settings, name, text);
+    const isEncryption = name === 'encryption' && featureLevel >= FEATURE_LEVEL_ISOLATION;
+    const refusal = isEncryption
+      ? setEncryption(change, text)
+      : setOne(change, settings, name, text);
     if (refusal !== null) return refusal;
   }
   if (areSettingsValid(settings)) return null;

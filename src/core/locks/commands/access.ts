@@ -2,14 +2,17 @@
  * The commands that change the access state and the settings, and the notes of the audit stream.
  * Their events have no lock name, so only a reader of every lock sees them.
  */
+
 import { OutcomeCode } from '../../../schema/errors.js';
 import { EventKind } from '../../../schema/events.js';
-import { type AccessRule, Change, type Refusal } from '../access/change.js';
+import { type AccessRule, Change, listOf, type Refusal } from '../access/change.js';
+import { removeBinding, removeIssuer, setBinding, setIssuer } from '../access/identity-rules.js';
 import { setPolicy } from '../access/policy-rules.js';
 import {
   addToken,
   disableAuth,
   enableAuth,
+  initializeAuth,
   removePrincipal,
   revokeToken,
   setPrincipal,
@@ -18,6 +21,7 @@ import { grantToRole, removeRole, revokeFromRole } from '../access/role-rules.js
 import { setQuota, setSettings } from '../access/setting-rules.js';
 import { type Command, PRINCIPAL_CLUSTER } from '../command.js';
 import { refuseField } from '../dedup/requests.js';
+import { endRevokedWaits } from '../grants/revoked-names.js';
 import type { MachineState } from '../machine-state.js';
 import type { Outcome } from '../outcome.js';
 import { namedEvent, once } from './admin.js';
@@ -47,9 +51,34 @@ function changeBy(rule: AccessRule, kind: EventKind = EventKind.Access): Handler
   });
 }
 
+/** For a change that can take the verb `lock` away. */
+function narrowBy(rule: AccessRule): Handler {
+  return once((state, command, outcome) => {
+    if (tryChange(state, command, outcome, rule)?.isEmpty !== false) return;
+    outcome.revision = namedEvent(state, command, EventKind.Access).revision;
+    state.jobs.after(endRevokedWaits(state));
+  });
+}
+
+function ofCluster(rule: Handler): Handler {
+  return (state, command, outcome) => {
+    if (command.principal === PRINCIPAL_CLUSTER) rule(state, command, outcome);
+    else outcome.code = OutcomeCode.Forbidden;
+  };
+}
+
+function applyTokensUsed({ access, jobs }: MachineState, command: Command): void {
+  for (const id of listOf(command, command.tokenIdsOffset, command.tokenIdsBytes)) {
+    if (access.ownerOfToken(id) !== undefined) access.put('use', id, command.usedAt);
+    jobs.stepsLeft -= 1;
+  }
+}
+
 function applySettingsSet(state: MachineState, command: Command, outcome: Outcome): void {
   const settings = { ...state.settings };
-  const change = tryChange(state, command, outcome, (each) => setSettings(each, command, settings));
+  const change = tryChange(state, command, outcome, (each) =>
+    setSettings(each, command, settings, state.featureLevel),
+  );
   if (change === null) return;
   if (change.isEmpty && JSON.stringify(settings) === JSON.stringify(state.settings)) return;
   Object.assign(state.settings, settings);
@@ -64,11 +93,7 @@ function applyPolicySet(state: MachineState, command: Command, outcome: Outcome)
 }
 
 /** Changes no state; only emits an event. */
-function applyNote(state: MachineState, command: Command, outcome: Outcome): void {
-  if (command.principal !== PRINCIPAL_CLUSTER) {
-    outcome.code = OutcomeCode.Forbidden;
-    return;
-  }
+function applyNote(state: MachineState, command: Command): void {
   const isRefusal = command.code !== OutcomeCode.Ok;
   const event = namedEvent(state, command, isRefusal ? EventKind.Refused : EventKind.Read);
   event.cause = command.code;
@@ -76,17 +101,24 @@ function applyNote(state: MachineState, command: Command, outcome: Outcome): voi
 }
 
 export const ACCESS_HANDLERS = {
-  PrincipalSet: changeBy(setPrincipal),
-  PrincipalRemove: changeBy(removePrincipal),
+  PrincipalSet: narrowBy(setPrincipal),
+  PrincipalRemove: narrowBy(removePrincipal),
   TokenAdd: changeBy(addToken),
   TokenRevoke: changeBy(revokeToken),
   RoleGrant: changeBy(grantToRole),
-  RoleRevoke: changeBy(revokeFromRole),
+  RoleRevoke: narrowBy(revokeFromRole),
   RoleRemove: changeBy(removeRole),
-  AuthEnable: changeBy(enableAuth),
+  AuthEnable: narrowBy(enableAuth),
   AuthDisable: changeBy(disableAuth),
   QuotaSet: changeBy(setQuota, EventKind.Settings),
   PolicySet: once(applyPolicySet),
   SettingsSet: once(applySettingsSet),
-  Note: applyNote,
+  IssuerSet: changeBy(setIssuer),
+  IssuerRemove: changeBy(removeIssuer),
+  BindingSet: changeBy(setBinding),
+  BindingRemove: changeBy(removeBinding),
+  AuthInit: ofCluster(narrowBy(initializeAuth)),
+  TokensUsed: ofCluster(applyTokensUsed),
+  Sender: ofCluster(() => undefined),
+  Note: ofCluster(applyNote),
 };

@@ -111,6 +111,11 @@ function applyPolicies(state: MachineState, command: Command, policies: Policies
   return ttlMs >= least && ttlMs <= greatest ? null : ['ttl_ms', ttlMessage(ttlMs, range)];
 }
 
+function beyondPolicy(field: string, ms: number, limit: number): Fault | null {
+  if (ms <= limit) return null;
+  return [field, `${field} is ${ms}; by policy it must be at most ${limit} (milliseconds)`];
+}
+
 function readOptions(state: MachineState, command: Command, policies: Policies): Fault | null {
   state.acquire.options = null;
   if (command.isFast && policies.length === 0) return null;
@@ -119,6 +124,10 @@ function readOptions(state: MachineState, command: Command, policies: Policies):
   if (lockDelayMs > leaseTtlMsGreatest) return ['lock_delay_ms'];
   if (asked === 0 || asked > HOLD_MS_GREATEST) return ['hold_ms_max'];
   if (holdMsMin > leaseTtlMsGreatest) return ['hold_ms_min'];
+  const tooLong =
+    beyondPolicy('lock_delay_ms', lockDelayMs, leastOf(policies, 'lockDelayMsMax')) ??
+    beyondPolicy('hold_ms_min', holdMsMin, leastOf(policies, 'holdMsMinMax'));
+  if (tooLong !== null) return tooLong;
   const byPolicy = leastOf(policies, 'holdMsMax');
   const holdMsMax = asked === -1 ? byPolicy : Math.min(asked, byPolicy);
   if (holdMsMin > holdMsMax) {

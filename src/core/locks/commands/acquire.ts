@@ -12,6 +12,7 @@ import { firstClaim, fits } from '../grants/holders.js';
 import { createLease, grantOrdinary, grantWithOptions, showGrant } from '../grants/lease-rules.js';
 import { createWait, enqueue } from '../grants/queue-rules.js';
 import { reserveLock } from '../grants/reserved-locks.js';
+import { mayStillLock } from '../grants/revoked-names.js';
 import type { MachineState } from '../machine-state.js';
 import type { Outcome } from '../outcome.js';
 import { NONE } from '../tables/table.js';
@@ -158,6 +159,10 @@ function grantNow(state: MachineState, command: Command, outcome: Outcome): void
 function mayQueue(state: MachineState, command: Command, outcome: Outcome): boolean {
   const { acquire, access, settings } = state;
   const { principal, nameCount } = command;
+  if (!mayStillLock(state, command)) {
+    outcome.code = OutcomeCode.Forbidden;
+    return false;
+  }
   for (let at = 0; at < nameCount; at += 1) {
     const lock = acquire.locks[at] as number;
     const policy = access.policyOf(

@@ -12,6 +12,7 @@ import { answerKnown, refuseField, sessionOf, storeResult } from '../dedup/reque
 import { leaseDeadline, waitDeadline } from '../grants/deadlines.js';
 import { endLease, endOverdueLease, expireLockIfDue, handOver } from '../grants/hand-over.js';
 import { leaveOverdue, leaveQueue } from '../grants/queue-rules.js';
+import { refuseRevoked } from '../grants/revoked-names.js';
 import type { Job } from '../jobs.js';
 import { DrawPurpose, type MachineState } from '../machine-state.js';
 import type { Outcome } from '../outcome.js';
@@ -162,6 +163,7 @@ export function applySessionRenew(state: MachineState, command: Command, outcome
     return;
   }
   if (!state.isDrained) expireLeasesOnce(state, session);
+  if (refuseRevoked(state, session, outcome)) return;
   sessions.digest.touch(session);
   sessions.ttlMs[session] = ttlMs;
   sessions.renewedAt[session] = now;

@@ -2,12 +2,14 @@
  * Moves a session's leases to a new session. The old one ends, so that nothing its process has sent
  * or will send can renew, release or add a lease.
  */
+
 import { OutcomeCode } from '../../../schema/errors.js';
 import type { Command } from '../command.js';
 import { answerKnown, storeResult } from '../dedup/requests.js';
 import { leaseDeadline } from '../grants/deadlines.js';
 import { endOverdueLease, expireLockIfDue } from '../grants/hand-over.js';
 import { moveLease } from '../grants/lease-rules.js';
+import { refuseRevoked } from '../grants/revoked-names.js';
 import type { Job } from '../jobs.js';
 import type { MachineState } from '../machine-state.js';
 import type { Outcome } from '../outcome.js';
@@ -24,7 +26,7 @@ export function applyTakeOver(state: MachineState, command: Command, outcome: Ou
   if (!isSessionLive(state)) outcome.code = OutcomeCode.SessionExpired;
   else if (!isSecretOf(state, old, [secret0, secret1, secret2, secret3])) {
     outcome.code = OutcomeCode.Forbidden;
-  } else {
+  } else if (!refuseRevoked(state, old, outcome)) {
     const kept = sessions.metadata[old] as number;
     const metadata = kept === 0 ? 0 : state.keep(store.copyOf(kept), 0, store.lengthOf(kept));
     const [principal, ttlMs] = [sessions.principal[old] as number, sessions.ttlMs[old] as number];

@@ -29,7 +29,7 @@ function page(name: string, row: Properties): Schema {
 const TLS = { enum: ['optional', 'required'] };
 const RULES = list(object({ prefix: TEXT, verbs: list({ enum: GRANTABLE_VERBS }) }));
 const EXPIRY = { ...nullable(COUNT), description: 'wall clock, ms since 1970' };
-const TOKENS = list(object({ token_id: TEXT, expires_at: EXPIRY }));
+const TOKENS = list(object({ token_id: TEXT, expires_at: EXPIRY, last_used_at: EXPIRY }));
 const PRINCIPAL = { principal: TEXT, number: COUNT, tenant: nullable(TEXT), roles: list(TEXT) };
 
 const POLICY_LIMITS = Commands.PolicySet.fields.flatMap(({ name, type }) => {
@@ -42,7 +42,13 @@ export const NEW_TOKEN: Properties = {
 };
 
 export const ACCESS_SCHEMAS: Properties = {
-  WhoAmI: object({ auth_enabled: FLAG, ...PRINCIPAL, rules: RULES, token_id: nullable(TEXT) }),
+  WhoAmI: object({
+    auth_enabled: FLAG,
+    ...PRINCIPAL,
+    rules: RULES,
+    token_id: nullable(TEXT),
+    subject: nullable(TEXT),
+  }),
   AuthStatus: object({
     auth_enabled: FLAG,
     anonymous_role: nullable(TEXT),
@@ -52,7 +58,22 @@ export const ACCESS_SCHEMAS: Properties = {
   PrincipalPage: page('principals', {
     ...PRINCIPAL,
     tokens: TOKENS,
+    login: { enum: ['any', 'token', 'certificate'] },
     usage: object(each(['leases', 'waits', 'sessions', 'results'], COUNT)),
+  }),
+  Issuers: object({
+    issuers: list(
+      object({
+        ...each(['issuer_name', 'issuer', 'audience'], TEXT),
+        ...each(['jwks_url', 'fetch_error'], nullable(TEXT)),
+        key_ids: list(TEXT),
+      }),
+    ),
+  }),
+  BindingPage: page('bindings', {
+    ...each(['principal', 'value'], TEXT),
+    ...each(['issuer_name', 'claim'], nullable(TEXT)),
+    by_prefix: FLAG,
   }),
   RolePage: page('roles', { role: TEXT, rules: RULES }),
   QuotaPage: page('quotas', {
@@ -73,6 +94,7 @@ export const ACCESS_SCHEMAS: Properties = {
   Settings: object({
     settings: object({
       tls: TLS,
+      encryption: TLS,
       ...each([...Object.keys(SettingNumber), 'sessionResultsMax'], COUNT),
     }),
   }),

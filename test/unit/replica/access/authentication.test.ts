@@ -151,7 +151,7 @@ t.test('a restarted node is not open before it has replayed its log', async (t) 
   const node = new LoneLeader().enable();
   node.start(true);
   t.strictSame([node.replica.status().appliedIndex, node.replica.access.isAuthEnabled], [0, true]);
-  t.notOk(node.replica.access.mayBackUp(node.root.connection.origin, null));
+  t.notOk(node.replica.access.mayBackUp(node.root.connection.origin, NO_CREDENTIAL));
   t.equal(outcomeOf(node.connect().hello), 'UNAUTHENTICATED');
   node.start(true);
   t.equal(
@@ -169,7 +169,7 @@ t.test('a joining node is closed until it has applied its own addition', async (
     node.start(false);
     const stranger = () => node.replica.access.identify(NO_CREDENTIAL).kind;
     t.equal(stranger(), 'nobody');
-    t.notOk(node.replica.access.mayBackUp(node.root.connection.origin, null));
+    t.notOk(node.replica.access.mayBackUp(node.root.connection.origin, NO_CREDENTIAL));
     node.lead();
     t.equal(stranger(), hasAuth ? 'nobody' : 'open');
   }

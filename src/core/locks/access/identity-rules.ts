@@ -1,0 +1,75 @@
+/** The rules for issuers and bindings. Admission has checked an issuer's URL and keys. */
+import type { Command } from '../command.js';
+import { type Change, invalid, type Refusal, refuseName, subjectOf, tooMany } from './change.js';
+import { type BindingRecord, bindingName, byteText, ISSUERS_MAX } from './records.js';
+
+function noIssuer(name: string): Refusal {
+  return invalid('issuer_name', `there is no issuer "${name}"`);
+}
+
+export function removeBindings(change: Change, of: 'issuer' | 'principal', name: string): void {
+  for (const [key, binding] of change.access.all('binding')) {
+    if (binding[of] === name) change.put('binding', key);
+  }
+}
+
+export function setIssuer(change: Change, command: Command): Refusal | null {
+  const { bytes } = command;
+  const name = subjectOf(command);
+  const refusal = refuseName('issuer_name', name);
+  if (refusal !== null) return refusal;
+  const issuer = byteText(bytes, command.issuerOffset, command.issuerBytes);
+  const audience = byteText(bytes, command.audienceOffset, command.audienceBytes);
+  const jwksUrl = byteText(bytes, command.jwksUrlOffset, command.jwksUrlBytes);
+  const jwks = byteText(bytes, command.jwksOffset, command.jwksBytes);
+  if ((jwksUrl === '') === (jwks === '')) return invalid('jwks', 'give either jwks_url or jwks');
+  change.put('issuer', name, { issuer, audience, jwksUrl, jwks });
+  if (change.access.all('issuer').size <= ISSUERS_MAX) return null;
+  return tooMany('issuers', `there are ${ISSUERS_MAX} issuers already; remove one`);
+}
+
+export function removeIssuer(change: Change, command: Command): Refusal | null {
+  const name = subjectOf(command);
+  if (change.access.get('issuer', name) === undefined) return noIssuer(name);
+  change.put('issuer', name);
+  removeBindings(change, 'issuer', name);
+  return null;
+}
+
+function bindingOf(command: Command): BindingRecord {
+  const { bytes, byPrefix } = command;
+  const issuer = byteText(bytes, command.issuerNameOffset, command.issuerNameBytes);
+  const claim = byteText(bytes, command.claimOffset, command.claimBytes) || (issuer && 'sub');
+  const value = byteText(bytes, command.valueOffset, command.valueBytes);
+  return { principal: subjectOf(command), issuer, claim, value, byPrefix };
+}
+
+function refuseUri({ claim, value }: BindingRecord): Refusal | null {
+  if (claim !== '') return invalid('claim', 'a claim needs an issuer');
+  if (/^[a-z][a-z\d+.-]*:[!-~]+$/.test(value)) return null;
+  return invalid('value', `"${value}" is not a URI, such as spiffe://example.org/worker`);
+}
+
+export function setBinding(change: Change, command: Command): Refusal | null {
+  const { access } = change;
+  const binding = bindingOf(command);
+  const { principal, issuer } = binding;
+  if (access.get('principal', principal) === undefined) {
+    return invalid('principal', `there is no principal "${principal}"`);
+  }
+  if (issuer !== '' && access.get('issuer', issuer) === undefined) return noIssuer(issuer);
+  const holder = access.get('binding', bindingName(binding))?.principal ?? principal;
+  if (holder !== principal) return invalid('value', `this is bound to ${holder}; unbind it first`);
+  change.put('binding', bindingName(binding), binding);
+  return issuer === '' ? refuseUri(binding) : null;
+}
+
+/** Refuses a binding that does not exist, because the operator may believe that another is gone. */
+export function removeBinding(change: Change, command: Command): Refusal | null {
+  const binding = bindingOf(command);
+  if (change.access.get('binding', bindingName(binding))?.principal !== binding.principal) {
+    return invalid('value', `${binding.principal} has no such binding`);
+  }
+  change.put('binding', bindingName(binding));
+  return null;
+}

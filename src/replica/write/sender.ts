@@ -1,0 +1,29 @@
+/** Logs the credential and the address of a caller ahead of its change of the access state. */
+import { TOKEN_ID_DIGITS } from '../../core/locks/access/records.js';
+import { Commands } from '../../schema/commands.js';
+import { CLAIM_BYTES_MAX } from '../../schema/identity-commands.js';
+import { FEATURE_LEVEL_ISOLATION } from '../../schema/primitives.js';
+import { operationOf } from '../../wire/client/encode.js';
+import type { Connection } from '../connections/connection.js';
+import { subjectOfCredential } from '../connections/identity.js';
+import type { ReadContext } from '../read/context.js';
+import { addOwnOperation } from './own-operation.js';
+
+const ADDRESS_BYTES_MAX = 64;
+
+/** Every node must be able to decode the operation, whatever a claim contains. */
+function printable(text: string | null, lengthMax: number): string | null {
+  return text?.slice(0, lengthMax).replace(/[^ -~]/g, '?') || null;
+}
+
+export function addSender(state: ReadContext, { credential, identity, origin }: Connection): void {
+  if (state.machine.featureLevel < FEATURE_LEVEL_ISOLATION || identity.kind === 'node') return;
+  const isNamed = identity.kind === 'named';
+  const address = credential.address ?? (origin.isMember ? '' : origin.address);
+  const fields = {
+    byTokenId: isNamed ? credential.tokenHash?.slice(0, TOKEN_ID_DIGITS) : null,
+    byAddress: printable(address, ADDRESS_BYTES_MAX),
+    bySubject: isNamed ? printable(subjectOfCredential(credential), CLAIM_BYTES_MAX) : null,
+  };
+  addOwnOperation(state, operationOf(Commands.Sender, fields));
+}

@@ -1,0 +1,114 @@
+/**
+ * How `holdfast init --auth` gets the first token into a cluster that admits nobody. It leaves the
+ * token's hash in a data directory, and the node there appends the outcome to that file.
+ */
+import fs from 'node:fs';
+import path from 'node:path';
+import { hexOf } from '../../collections/bytes.js';
+import type { AccessGate } from '../../replica/access/gate.js';
+import { NO_CREDENTIAL } from '../../replica/connections/identity.js';
+import { Commands } from '../../schema/commands.js';
+import { codeName, ErrorCode } from '../../schema/errors.js';
+import { operationOf } from '../../wire/client/encode.js';
+import type { ServeOptions } from '../serve-options.js';
+import { exposedListeners } from './exposure.js';
+import type { NodeRequests } from './node-requests.js';
+import { writeForNode } from './recovery-token.js';
+
+export const FIRST_PRINCIPAL = 'root';
+export const ACCEPTED = 'accepted';
+
+const CONTENT = /^([0-9a-f]{64})\n(?:(.+)\n)?/;
+
+function fileOf(dataDirectory: string): string {
+  return path.join(dataDirectory, 'first-token');
+}
+
+export function writeFirstToken(dataDirectory: string, hash: Uint8Array): void {
+  writeForNode(fileOf(dataDirectory), `${hexOf(hash)}\n`);
+}
+
+export function removeFirstToken(dataDirectory: string): void {
+  fs.rmSync(fileOf(dataDirectory), { force: true });
+}
+
+/** `answer` is ACCEPTED, the reason for a refusal, or '' while there is none. */
+export function readFirstToken(dataDirectory: string): { hash: string; answer: string } | null {
+  const file = fileOf(dataDirectory);
+  try {
+    const [, hash, answer = ''] =
+      (fs.existsSync(file) && CONTENT.exec(fs.readFileSync(file, 'utf8'))) || [];
+    return hash === undefined ? null : { hash, answer };
+  } catch {
+    // The command has just withdrawn it.
+    return null;
+  }
+}
+
+function answer(dataDirectory: string, hash: string, text: string): void {
+  if (readFirstToken(dataDirectory)?.hash !== hash) return;
+  try {
+    fs.writeFileSync(fileOf(dataDirectory), `${hash}\n${text}\n`, { flag: 'r+' });
+  } catch {
+    // As above.
+  }
+}
+
+/** Refuses a waiting request that cannot succeed, so that no cluster is created for it. */
+export function refuseFirstToken(options: ServeOptions): boolean {
+  const { dataDirectory, isTlsForced, featureLevelMax } = options;
+  const request = readFirstToken(dataDirectory);
+  if (request === null) return false;
+  const exposed = isTlsForced ? '' : exposedListeners(options);
+  const { level } = Commands.AuthInit;
+  if (exposed === '' && featureLevelMax >= level) return false;
+  const reason = exposed
+    ? `${exposed} is beyond loopback, so start every node with certificates and --tls-required`
+    : `it needs feature level ${level}, so start the node without --feature-level-max`;
+  answer(dataDirectory, request.hash, reason);
+  return true;
+}
+
+export class FirstToken {
+  private isBusy = false;
+
+  constructor(
+    private readonly options: ServeOptions,
+    private readonly gate: AccessGate,
+    private readonly requests: NodeRequests,
+  ) {}
+
+  /** Call it regularly. */
+  async check(): Promise<void> {
+    const { dataDirectory } = this.options;
+    const request = this.isBusy ? null : readFirstToken(dataDirectory);
+    if (request?.answer !== '' || this.gate.isUnsure) return;
+    this.isBusy = true;
+    const text = await this.submit(request.hash);
+    if (text !== '') answer(dataDirectory, request.hash, text);
+    this.isBusy = false;
+  }
+
+  private async submit(hash: string): Promise<string> {
+    const { gate, options } = this;
+    if (gate.knows({ ...NO_CREDENTIAL, tokenHash: hash })) return ACCEPTED;
+    if (!gate.isClosed) {
+      return gate.isAuthEnabled
+        ? 'authentication is on already; if every token is lost, run holdfast auth recover'
+        : 'the cluster exists and serves callers without credentials; run holdfast auth enable';
+    }
+    const fields = {
+      subject: FIRST_PRINCIPAL,
+      tokenHash: Buffer.from(hash, 'hex'),
+      requiresTls: options.isTlsForced === true,
+      actor: `node ${options.nodeId}`,
+      reason: 'init --auth',
+    };
+    // A token that the command will no longer print must not become the only one.
+    const isWanted = (): boolean => readFirstToken(options.dataDirectory)?.hash === hash;
+    const operation = operationOf(Commands.AuthInit, fields, { request: hash.slice(0, 32) });
+    const reply = await this.requests.send(operation, isWanted);
+    if (reply === null) return '';
+    return reply.code === ErrorCode.Ok ? ACCEPTED : reply.message || codeName(reply.code);
+  }
+}

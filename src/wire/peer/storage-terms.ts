@@ -1,0 +1,10 @@
+/** What a node says about encryption at rest when it welcomes a peer. Older nodes say nothing. */
+
+/** The text of a PeerHelloReply with the verdict Welcome. */
+export const Storage = {
+  Plain: '',
+  Encrypted: 'encrypted',
+  /** It encrypts, and sends no entry or snapshot to a member that does not. */
+  Required: 'encryption required',
+} as const;
+export type Storage = (typeof Storage)[keyof typeof Storage];
