@@ -9,5 +9,6 @@ tls-ca: certs/ca.crt
 tls-cert: certs/node-{node-id}.crt
 tls-key: certs/node-{node-id}.key
 tls-required: true
+auth-required: true
 # The public name of a proxy in front of the nodes, if there is one.
 http-name: [locks.example.com]

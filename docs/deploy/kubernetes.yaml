@@ -17,6 +17,29 @@ data:
     tls-cert: /etc/holdfast-tls/node-{node-id}.crt
     tls-key: /etc/holdfast-tls/node-{node-id}.key
     tls-required: true
+    auth-required: true
+---
+# Only the nodes reach the peer port. Label a namespace to let its pods reach the other two.
+apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+metadata:
+  name: holdfast
+  namespace: holdfast
+spec:
+  podSelector:
+    matchLabels:
+      app.kubernetes.io/name: holdfast
+  policyTypes: [Ingress]
+  ingress:
+    - from:
+        - podSelector:
+            matchLabels:
+              app.kubernetes.io/name: holdfast
+    - from:
+        - namespaceSelector:
+            matchLabels:
+              holdfast-client: "true"
+      ports: [{ port: 7401 }, { port: 7501 }]
 ---
 # Gives each pod its name, also before it is ready: nodes must find each other to become ready.
 apiVersion: v1

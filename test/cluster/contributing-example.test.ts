@@ -55,7 +55,7 @@ t.test('each example touches at most four files, and compiles', async (t) => {
 
 t.test('the field and the command work', async (t) => {
   const program = buildNodeImage(t, 'contributing', [...field, ...command]);
-  let flags = ['--feature-level-max', '7'];
+  let flags = ['--feature-level-max', '8'];
   const cluster = await Cluster.start({
     test: t,
     nodes: 1,
@@ -74,7 +74,7 @@ t.test('the field and the command work', async (t) => {
   await t.rejects(client.admin.clearQueue('jobs', why), unsupported);
   flags = [];
   await cluster.restart(1);
-  await waitFor('the new level', async () => (await cluster.status(1)).featureLevel === 8);
+  await waitFor('the new level', async () => (await cluster.status(1)).featureLevel === 9);
 
   const http = new HttpClient();
   t.teardown(() => http.close());
@@ -99,7 +99,7 @@ t.test('the field and the command work', async (t) => {
 
 t.test('the stored option is shown everywhere, and survives a snapshot', async (t) => {
   const program = buildNodeImage(t, 'stored-option', option);
-  let flags = ['--feature-level-max', '7'];
+  let flags = ['--feature-level-max', '8'];
   const cluster = await Cluster.start({
     test: t,
     nodes: 1,
@@ -123,7 +123,7 @@ t.test('the stored option is shown everywhere, and survives a snapshot', async (
   await cli('snapshot');
   flags = [];
   await cluster.restart(1);
-  await waitFor('the new level', async () => (await cluster.status(1)).featureLevel === 8);
+  await waitFor('the new level', async () => (await cluster.status(1)).featureLevel === 9);
   t.equal((await client.get('jobs')).holder.owner, 'before', 'a snapshot without the option opens');
 
   const waiter = client.acquire('jobs', { ...options, jobId: 7 });

@@ -57,7 +57,7 @@ type Fields<Name extends keyof typeof Commands> = Omit<
   'actor' | 'reason'
 >;
 
-function checkGiven(field: string, value: string, bytesMax = CLAIM_BYTES_MAX): string {
+function checkGiven(field: string, value?: string, bytesMax = CLAIM_BYTES_MAX): string {
   const text = checkLine(field, value, bytesMax);
   if (!text) throw badRequest(field, `${field} is missing or empty`);
   return text;

@@ -2,7 +2,9 @@
  * An HTTP client for tests. It checks every response against the OpenAPI document that the node
  * serves.
  */
+
 import http from 'node:http';
+import https from 'node:https';
 import type { ValidateFunction } from 'ajv';
 import { Ajv2020 } from 'ajv/dist/2020.js';
 import { matchRoute } from '../../../src/gateway/http/route-match.js';
@@ -16,6 +18,8 @@ export interface HttpAnswer {
 }
 
 export interface HttpQuestion {
+  /** For an https URL. */
+  readonly tls?: https.RequestOptions | undefined;
   readonly body?: unknown;
   readonly headers?: Record<string, string>;
   readonly signal?: AbortSignal;
@@ -35,9 +39,11 @@ export class HttpClient {
   private readonly ajv = new Ajv2020({ strict: false, allErrors: true });
   private readonly checks = new Map<string, ValidateFunction>();
   private readonly agent = new http.Agent({ keepAlive: true });
+  private readonly tlsAgent = new https.Agent({ keepAlive: true, maxSockets: 4 });
 
   close(): void {
     this.agent.destroy();
+    this.tlsAgent.destroy();
   }
 
   /** Loads /openapi.json, against which all later responses are validated. */
@@ -73,8 +79,9 @@ export class HttpClient {
     if (body !== undefined) headers['content-type'] ??= 'application/json';
     if (text !== '') headers['content-length'] = String(Buffer.byteLength(text));
     return new Promise((resolve, reject) => {
-      const options = { method, headers, agent: this.agent, ...(signal && { signal }) };
-      const request = http.request(url, options, (response) => {
+      const agent = question.tls ? this.tlsAgent : this.agent;
+      const options = { ...question.tls, method, headers, agent, ...(signal && { signal }) };
+      const request = (question.tls ? https : http).request(url, options, (response) => {
         const chunks: Buffer[] = [];
         response.on('data', (chunk: Buffer) => chunks.push(chunk));
         response.on('error', reject);

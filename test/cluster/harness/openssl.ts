@@ -1,6 +1,6 @@
 /** Certificate chains as a company's CA makes them, with the `openssl` program. */
 import { execFileSync } from 'node:child_process';
-import { readFileSync } from 'node:fs';
+import { readFileSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 
 export interface Issued {
@@ -38,13 +38,38 @@ export class OpenSsl {
     return this.issue(name, false, { usages: 'clientAuth', ...terms });
   }
 
+  /** A revocation list in PEM. */
+  revocations(by: Issued, revoked: readonly Issued[]): string {
+    const stem = path.join(this.directory, `list-${++this.count}`);
+    writeFileSync(`${stem}.db`, '');
+    writeFileSync(
+      `${stem}.cnf`,
+      `[own]\ndatabase=${stem}.db\ndefault_md=sha256\nunique_subject=no\n`,
+    );
+    const ca = ['ca', '-config', `${stem}.cnf`, '-name', 'own', '-cert', `${by.stem}.crt`];
+    const run = (...words: string[]): string =>
+      execFileSync('openssl', [...ca, '-keyfile', `${by.stem}.key`, ...words], {
+        stdio: 'pipe',
+        encoding: 'utf8',
+      });
+    for (const each of revoked) run('-revoke', `${each.stem}.crt`, '-crl_reason', 'keyCompromise');
+    return run('-gencrl', '-crldays', '30');
+  }
+
   private issue(name: string, isCa: boolean, { by, days = 365, usages, names }: Terms): Issued {
     const stem = path.join(this.directory, `issued-${++this.count}`);
     const words = [
       ...'req -x509 -config /dev/null -nodes -newkey ec -pkeyopt ec_paramgen_curve:P-256'.split(
         ' ',
       ),
-      ...['-subj', `/CN=${name}`, '-days', `${days}`, '-out', `${stem}.crt`],
+      ...[
+        '-subj',
+        name === '' ? '/O=test' : `/CN=${name}`,
+        '-days',
+        `${days}`,
+        '-out',
+        `${stem}.crt`,
+      ],
       ...['-keyout', `${stem}.key`, '-addext', `basicConstraints=critical,CA:${isCa}`],
       ...(by ? ['-CA', `${by.stem}.crt`, '-CAkey', `${by.stem}.key`] : []),
       ...(usages ? ['-addext', `extendedKeyUsage=${usages}`] : []),

@@ -1,8 +1,11 @@
 /** The callers of the matrix: one for each verb, and those with all, none or no rights. */
+
 import { Commands } from '../../../src/schema/commands.js';
 import { GRANTABLE_VERBS } from '../../../src/schema/verbs.js';
 import { operationOf } from '../../../src/wire/client/encode.js';
 import type { Cluster } from '../harness/cluster.js';
+import { TERMS, TestIssuer } from '../harness/issuer.js';
+import type { Pem } from '../harness/tls.js';
 import { INCLUDED_IN, NAME_VERBS } from './expected-verbs.js';
 import type { Operator } from './operator.js';
 import { Wire } from './wire.js';
@@ -27,6 +30,8 @@ export const MATRIX_SETTINGS = {
 export interface MatrixCaller {
   readonly name: string;
   readonly token: string | null;
+  /** Its client certificate; absent for plain text. */
+  readonly tls?: Pem;
   /** Null for a caller that is not authenticated. */
   readonly verbs: readonly string[] | null;
   readonly isAdmin: boolean;
@@ -91,4 +96,29 @@ export async function matrixCallers(cluster: Cluster, operator: Operator): Promi
     return { ...callers.at(-2)!, name: `token ${name}`, token, verbs: null };
   });
   return [...callers, ...strangers];
+}
+
+/** The same principals with JSON Web Tokens, and callers whose tokens are not valid. */
+export async function workloadCallers(
+  operator: Operator,
+  callers: readonly MatrixCaller[],
+): Promise<MatrixCaller[]> {
+  const issuer = new TestIssuer();
+  await operator.change('/v1/auth/issuers/ci', { ...TERMS, jwks: issuer.jwks });
+  const known = callers.filter(({ verbs }) => verbs !== null);
+  for (const { name: value } of known) {
+    await operator.change(`/v1/auth/principals/${value}/bind`, { issuer_name: 'ci', value });
+  }
+  await operator.applied();
+  const tokens = {
+    expired: issuer.token('administrator', { exp: 1 }),
+    'for another audience': issuer.token('administrator', { aud: 'other' }),
+    unsigned: issuer.token('administrator', {}, { alg: 'none' }),
+    forged: new TestIssuer().token('administrator', {}, { kid: issuer.kid }),
+    unbound: issuer.token('root'),
+  };
+  return [
+    ...known.map((caller) => ({ ...caller, token: issuer.token(caller.name) })),
+    ...Object.entries(tokens).map(([name, token]) => ({ ...known[0]!, name, token, verbs: null })),
+  ];
 }

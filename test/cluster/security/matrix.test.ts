@@ -4,7 +4,7 @@ import { Cluster } from '../harness/cluster.js';
 import { uwsSkip } from '../http/engines.js';
 import { Leaks } from './leaks.js';
 import { Matrix } from './matrix.js';
-import { MATRIX_SETTINGS, matrixCallers } from './matrix-callers.js';
+import { MATRIX_SETTINGS, matrixCallers, workloadCallers } from './matrix-callers.js';
 import { Operator } from './operator.js';
 
 const engineOf = (nodeId: number): string => (nodeId === 3 && !uwsSkip() ? 'uws' : 'node');
@@ -25,6 +25,12 @@ t.test('a caller can do exactly what its verbs allow', async (t) => {
   t.comment(`${[...matrix.cells.values()].reduce((sum, count) => sum + count)} requests`);
 });
 
+t.test('so can a caller with a JSON Web Token', async (t) => {
+  const matrix = new Matrix(cluster, operator.http);
+  await matrix.run(await workloadCallers(operator, callers));
+  t.strictSame(matrix.holes, []);
+});
+
 t.test('a principal neither sees nor uses what is another’s', async (t) => {
   const leaks = new Leaks(cluster, operator);
   await leaks.run();
@@ -33,6 +39,6 @@ t.test('a principal neither sees nor uses what is another’s', async (t) => {
 
 t.test('no token is in the output of a node', async (t) => {
   const output = cluster.nodeIds.map((nodeId) => cluster.output(nodeId)).join('');
-  t.notMatch(output, /hf_/);
+  t.notMatch(output, /hf_|eyJ/);
   t.match(output, /refused a caller from 127\.0\.0\.1: the token is unknown or was revoked/);
 });

@@ -84,10 +84,14 @@ export class Matrix {
       for (const nodeId of this.cluster.nodeIds) {
         const where = nodeId === leader ? 'the leader' : `follower ${nodeId}`;
         await this.runBinary(caller, nodeId, where, nodeId === leader);
-        await this.runRoutes(caller, this.cluster.httpUrl(nodeId), where);
+        await this.runRoutes(caller, this.urlOf(nodeId, caller), where);
       }
     };
     await Promise.all(callers.map(runAs));
+  }
+
+  private urlOf(nodeId: number, { tls }: MatrixCaller): string {
+    return this.cluster.httpUrl(nodeId).replace('http:', tls ? 'https:' : 'http:');
   }
 
   private note(
@@ -103,11 +107,15 @@ export class Matrix {
   }
 
   private async runBinary(caller: MatrixCaller, nodeId: number, where: string, isLeader: boolean) {
-    const url = this.cluster.httpUrl(nodeId);
+    const url = this.urlOf(nodeId, caller);
     const transports = [
-      ['TCP', Wire.tcp(this.cluster.endpoint(nodeId)), caller.token],
-      ['WebSocket', await Wire.webSocket(url), caller.token],
-      ['WebSocket with a header', await Wire.webSocket(url, bearer(caller.token)), null],
+      ['TCP', Wire.tcp(this.cluster.endpoint(nodeId), caller.tls?.ca, caller.tls), caller.token],
+      ['WebSocket', await Wire.webSocket(url, {}, caller.tls), caller.token],
+      [
+        'WebSocket with a header',
+        await Wire.webSocket(url, bearer(caller.token), caller.tls),
+        null,
+      ],
     ] as const;
     for (const [name, wire, token] of transports) {
       const transport = `${name} to ${where}`;
@@ -156,13 +164,17 @@ export class Matrix {
       const what = `${route.id} ${field} ${place ?? ''}`;
       // A follower that has not reached the leader yet has given no verdict.
       const { status, text } = await waitFor(what, async () => {
-        const answer = await this.http.ask(route.method, url + path, { body, headers });
+        const answer = await this.http.ask(route.method, url + path, {
+          body,
+          headers,
+          tls: caller.tls,
+        });
         return answer.json?.error?.code === 'NOT_LEADER' ? null : answer;
       });
       const transport = `${route.kind === 'stream' ? 'SSE' : 'HTTP'} to ${where}`;
       this.note(transport, what, caller, statusVerdict(route, status, text), wanted);
       if (route.kind !== 'stream') return;
-      const socket = new WebSocket(url.replace('http', 'ws') + path, { headers });
+      const socket = new WebSocket(url.replace('http', 'ws') + path, { ...caller.tls, headers });
       const found = statusVerdict(route, await upgradeStatus(socket), '');
       socket.terminate();
       this.note(`WebSocket stream to ${where}`, what, caller, found, wanted);

@@ -28,10 +28,10 @@ export class Wire {
   ) {}
 
   /** With `ca`, over TLS. */
-  static tcp(endpoint: string, ca?: string): Wire {
+  static tcp(endpoint: string, ca?: string, pair: tls.SecureContextOptions = {}): Wire {
     const address = { ...parseEndpoint(endpoint)!, noDelay: true };
     const socket: net.Socket =
-      ca === undefined ? net.connect(address) : tls.connect({ ...address, ca });
+      ca === undefined ? net.connect(address) : tls.connect({ ...address, ...pair, ca });
     const wire = new Wire(
       (bytes) => socket.write(bytes),
       () => socket.destroy(),
@@ -42,8 +42,8 @@ export class Wire {
   }
 
   /** Resolves with the status if the upgrade is refused. */
-  static async webSocket(url: string, headers: Record<string, string> = {}) {
-    const socket = new WebSocket(`${url.replace('http', 'ws')}/v1/ws`, { headers });
+  static async webSocket(url: string, headers: Record<string, string> = {}, pem = {}) {
+    const socket = new WebSocket(`${url.replace('http', 'ws')}/v1/ws`, { ...pem, headers });
     const wire = new Wire(
       (bytes) => socket.send(bytes),
       () => socket.terminate(),

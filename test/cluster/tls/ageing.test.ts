@@ -1,4 +1,5 @@
 /** Certificates expire and are replaced while holders keep their leases. */
+import { X509Certificate } from 'node:crypto';
 import { renameSync, writeFileSync } from 'node:fs';
 import t, { type Test } from 'tap';
 import { connect } from '../../../src/client/index.js';
@@ -86,6 +87,39 @@ t.test(
     await t.resolves(lease.renew());
   },
 );
+
+t.test('a holder keeps its lease through a renewal and each step of a CA rotation', async (t) => {
+  const { directory, cluster, endpoints } = await start(t, 3);
+  const next = await TestCa.create();
+  const both = ca.pair.cert + next.pair.cert;
+  let tls = await ca.client('shop');
+  await using client = await connect({ endpoints, tls: () => tls, deadlineMs: 60_000 });
+  await client.auth.setPrincipal('shop', { roles: ['admin'] }, why);
+  const { token } = await client.auth.createToken('shop', {}, why);
+  cluster.credentials = { authToken: () => token };
+  await client.auth.enable({}, why);
+  const lease = await client.acquire('held', LONG);
+  const steps = [
+    [ca, ca.pair.cert],
+    [ca, both],
+    [next, both],
+    [next, next.pair.cert],
+  ] as const;
+  for (const [signer, bundle] of steps) {
+    tls = { ...(await signer.client('shop')), ca: bundle };
+    const reload = async (id: number): Promise<void> => {
+      const pem = { ...(await signer.node(id)), ca: bundle };
+      writePem(`${directory}/${id}`, pem);
+      const { serialNumber } = new X509Certificate(pem.cert);
+      await waitFor('the reload', () => cluster.output(id).includes(serialNumber));
+    };
+    await Promise.all(cluster.nodeIds.map(reload));
+    await cluster.restart(await cluster.leader());
+    await cluster.leader();
+    await lease.renew();
+    t.equal((await client.get('held')).holder?.token, lease.token);
+  }
+});
 
 t.test('a job keeps its lock through a CA rotation and a restart of the leader', async (t) => {
   const { directory, cluster } = await start(t, 1);

@@ -5,7 +5,7 @@
 import { generateKeyPairSync } from 'node:crypto';
 import fs from 'node:fs';
 import path from 'node:path';
-import t from 'tap';
+import t, { type Test } from 'tap';
 import { matchExactly } from '../../repo/match-exactly.js';
 import { Container, checkDeployment } from './container.js';
 import { blocksOf, type Machine, Site, toolPath } from './site.js';
@@ -102,6 +102,36 @@ function containerOf(machine: Machine, { containers: [spec], securityContext }: 
   });
 }
 
+const [CREATE_JOB = '', BIND_JOB = ''] = blocksOf('containers.md', 'A job that');
+
+/** Creates the example job, and has the API server sign the token that its pod would get. */
+async function createJob(t: Test): Promise<PodContainer> {
+  await site.shell(CREATE_JOB);
+  const { spec } = JSON.parse(await site.shell('kubectl -n shop get cronjob report -o json'));
+  const { serviceAccountName, volumes, containers } = spec.jobTemplate.spec.template.spec;
+  const {
+    audience,
+    expirationSeconds,
+    path: file,
+  } = volumes[0].projected.sources[0].serviceAccountToken;
+  const { mountPath } = containers[0].volumeMounts[0];
+  const create = `kubectl -n shop create token ${serviceAccountName} --duration ${expirationSeconds}s`;
+  await site.shell(`mkdir -p ${mountPath} && cp certs/ca.crt ${mountPath}
+    ${create} --audience ${audience} > ${mountPath}/${file}
+    ${create} > default-audience.token`);
+  t.match(await site.shell(`cat ${mountPath}/${file}`), /^eyJ/);
+  return containers[0];
+}
+
+async function runJob(t: Test, { env, args = [] }: PodContainer): Promise<void> {
+  await site.shell(BIND_JOB);
+  const variables = env.map(({ name, value }) => `${name}=${value}`).join(' ');
+  const holdfast = `env -u HOLDFAST_AUTH_TOKEN ${variables} holdfast`;
+  t.match(await site.shell(`${holdfast} ${args.join(' ')}`), /^\d+$/m, 'the job gets its lock');
+  const other = `${holdfast} auth whoami --auth-token-file default-audience.token`;
+  await t.rejects(site.shell(other), /another audience/);
+}
+
 t.test('Kubernetes accepts the files, and their pods are a secured cluster', async (t) => {
   await site.assign(1);
   const daemons = await startApiServer();
@@ -123,6 +153,9 @@ t.test('Kubernetes accepts the files, and their pods are a secured cluster', asy
   t.strictSame(service.selector, template.metadata.labels);
   const pod: Pod = template.spec;
   await mountVolumes(pod);
+  const { spec: policy } = await stored('networkpolicy', 'holdfast');
+  t.strictSame(policy.podSelector.matchLabels, template.metadata.labels);
+  const job = await createJob(t);
   for (const daemon of daemons) await site.kill(daemon);
 
   const namesOf = (server: Machine): string =>
@@ -152,4 +185,5 @@ t.test('Kubernetes accepts the files, and their pods are a secured cluster', asy
     isReady,
     move: () => site.assign(3, namesOf),
   });
+  await runJob(t, job);
 });
