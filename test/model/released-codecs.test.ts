@@ -146,6 +146,8 @@ async function compare(t: Test): Promise<void> {
       for (const changed of [request.slice(0, at), ...VALUES.map((to) => request.with(at, to))]) {
         const [ours, theirs] = [now(changed), before(changed)];
         if (ours === theirs) continue;
+        // A JSON Web Token is longer than the released version allowed.
+        if (theirs === 'credential' && String(changed[at]).length > 1_024) continue;
         const isRejected = [ours, theirs].every((each) => /^[a-z_]+$/.test(each));
         if (isRejected && hasSeveralFaults(changed, request)) continue;
         different.push(`${JSON.stringify(changed).slice(0, 90)}: '${ours}', was '${theirs}'`);

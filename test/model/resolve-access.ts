@@ -144,6 +144,16 @@ const bind: Maker = (pick, access) => ({
   byPrefix: pick.from([undefined, true]),
 });
 
+const unbind: Maker = (pick, access) => {
+  const known = [...access.bindings].map(([match, subject]): AccessFields => {
+    const [issuerName, claim, value, byPrefix] = JSON.parse(match).map(
+      (each: unknown) => each || undefined,
+    );
+    return { subject, issuerName, claim, value, byPrefix };
+  });
+  return pick.mostly(known, [bind(pick, access)]);
+};
+
 const initialize: Maker = (pick) => ({
   subject: 'root',
   tokenHash: hashOf(pick),
@@ -163,7 +173,7 @@ const MAKERS: readonly (readonly [weight: number, kind: number, make: Maker])[] 
   [2, CommandKind.IssuerSet, setIssuer],
   [1, CommandKind.IssuerRemove, (pick) => ({ subject: pick.from(ISSUERS) })],
   [3, CommandKind.BindingSet, bind],
-  [1, CommandKind.BindingRemove, bind],
+  [1, CommandKind.BindingRemove, unbind],
   [1, CommandKind.AuthInit, initialize],
   [3, CommandKind.QuotaSet, setQuota],
   [3, CommandKind.SettingsSet, setSettings],

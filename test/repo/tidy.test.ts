@@ -45,7 +45,7 @@ t.test('src imports every runtime dependency', async (t) => {
     .join('');
   const names = Object.keys({ ...dependencies, ...optionalDependencies });
   t.strictSame(
-    names.filter((name) => !sources.includes(`'${name}'`)),
+    names.filter((name) => !sources.includes(`'${name}'`) && !sources.includes(`from '${name}/`)),
     [],
   );
 });

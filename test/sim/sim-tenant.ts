@@ -104,7 +104,8 @@ export class SimTenant {
     const back = world.chance(0.7) ? 0 : world.between(1, 2);
     this.client.token = world.chance(0.1) ? null : (this.keyring.recent(this.name, back) ?? null);
     if (world.chance(0.25)) {
-      this.client.token = `${ISSUER}.${this.name}.${unixMsAt(world.nowUs) + world.between(20, 900)}`;
+      const expiryMs = unixMsAt(world.nowUs) + world.between(20, 900);
+      this.client.token = `${ISSUER}.${this.name}.${expiryMs}`;
     }
     this.isAccepted = false;
     this.giveUpUs = world.nowUs + PATIENCE_US;

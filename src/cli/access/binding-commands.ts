@@ -66,7 +66,8 @@ async function change(input: CommandInput, call: 'bind' | 'unbind'): Promise<num
   else if (call === 'bind' && byPrefix && /\w$/.test(value)) {
     input.output.note(`the prefix also covers ${value}-other; end it with a separator`);
   }
-  const done = `${principal} is ${call === 'bind' ? '' : 'no longer '}bound to ${describe(binding)}`;
+  const state = call === 'bind' ? 'bound' : 'no longer bound';
+  const done = `${principal} is ${state} to ${describe(binding)}`;
   return printChange(input, made, jsonOf({ principal, binding }), done);
 }
 

@@ -78,7 +78,7 @@ function unsafeLogins(
 ): [string, string] | null {
   const { kind, bytes } = command;
   if (kind === CommandKind.AuthDisable && port.isAuthRequired) {
-    return ['command', 'the leader runs with --auth-required, and would then admit nobody'];
+    return ['administrators', 'the leader runs with --auth-required, and would then admit nobody'];
   }
   if (kind !== CommandKind.IssuerSet) return null;
   const jwksUrl = byteText(bytes, command.jwksUrlOffset, command.jwksUrlBytes);
@@ -94,7 +94,7 @@ function unsafeEncryption(state: AccessContext, value: string): string | null {
   if (value !== 'required' || machine.access.get('switch', Switch.Encryption)) return null;
   const plain = access.port.unencryptedMembers?.() ?? [];
   if (plain.length === 0) return null;
-  return `node ${plain.join(', ')} is down or does not encrypt; give every member a master key first`;
+  return `node ${plain.join(', ')} is down or does not encrypt; every member needs a master key`;
 }
 
 function plainLinks({ access }: AccessContext): [string, string] | null {

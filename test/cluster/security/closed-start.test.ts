@@ -67,9 +67,9 @@ t.test('--auth-required admits nobody before init --auth, and forbids auth disab
 });
 
 t.test('--auth-required does not start with a peer port that trusts strangers', async (t) => {
-  const [port] = await reservePorts(1);
-  const words = ['serve', '--data', t.testdir(), '--auth-required', `--peer=192.0.2.1:${port}`];
-  matchExactly(t, await runCli(t, words), { status: 78, out: /authentication is required, but/ });
+  const words = ['serve', '--check', '--data', t.testdir(), '--bootstrap', '--peer=192.0.2.1:1'];
+  const err = /authentication is required, but/;
+  matchExactly(t, await runCli(t, [...words, '--auth-required']), { status: 78, err });
 });
 
 t.test('under encryption=required a member without a key gets no data', async (t) => {

@@ -180,7 +180,7 @@ t.test(
     const { revision } = (await operator.http.post(url, body, bearer(token))).json;
     await cli('auth principal add by-cli', token);
     await operator.applied();
-    const { events } = (await operator.get(`/v1/audit?from=${revision}`)).json;
+    const { events } = (await operator.get(`/v1/audit?revision=${revision}`)).json;
     const by = { by_token_id: tokenIdOf(token), by_address: '127.0.0.1' };
     const changes = events.filter(({ type }: { type: string }) => type === 'access');
     t.strictSame(

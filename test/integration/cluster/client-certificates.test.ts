@@ -19,7 +19,7 @@ const mesh = openssl.authority('Mesh CA', { by: company });
 const [clientCa, crl] = [`${directory}/clients.crt`, `${directory}/revoked.crl`];
 
 function pemOf({ cert, key }: Issued, by = mesh): Pem {
-  return { cert: cert + by.cert, key, ca: own.cert };
+  return { cert: cert + by.cert, key, ca: by === own ? own.cert : company.cert };
 }
 
 function workload(name: string, by = mesh): Issued {

@@ -1,4 +1,5 @@
 /** What a port does with new connections: their origin, and its bounds under stalled callers. */
+
 import { X509Certificate } from 'node:crypto';
 import { once } from 'node:events';
 import net from 'node:net';
@@ -19,6 +20,7 @@ import { validFor } from '../../../src/ops/certificates/issue.js';
 import { SnapshotSender } from '../../../src/storage/snapshots/snapshot-sender.js';
 import { type Pem, TestCa, writePem } from '../../cluster/harness/tls.js';
 import { waitFor } from '../../cluster/harness/wait-for.js';
+import { matchExactly } from '../../repo/match-exactly.js';
 import { NEEDS_THREADS, startThreads, testBothWays, threadsFor } from './both-ways.js';
 
 const host = '127.0.0.1';
@@ -92,10 +94,10 @@ testBothWays('a certificate names a principal or a member, never both', async (t
   const pem = await ca.client('billing', validFor(1));
   const client = await secure(pem);
   const expiryMs = Date.parse(new X509Certificate(pem.cert).validTo);
-  t.strictSame(originOf(client), { ...anonymous, certificateName: 'billing', expiryMs });
-  t.strictSame(originOf(await secure(await ca.node(3))), { ...anonymous, nodeId: 3 });
+  matchExactly(t, originOf(client), { ...anonymous, certificateName: 'billing', expiryMs });
+  matchExactly(t, originOf(await secure(await ca.node(3))), { ...anonymous, nodeId: 3 });
   const member = await secure(await ca.node(2));
-  t.strictSame(originOf(member), { ...anonymous, nodeId: 2, isMember: true });
+  matchExactly(t, originOf(member), { ...anonymous, nodeId: 2, isMember: true });
   policy.isMember = () => false;
   acceptor.review();
   await waitFor('the removed member to be closed', () => member.destroyed);

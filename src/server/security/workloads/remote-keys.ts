@@ -30,7 +30,7 @@ async function download(url: string, signal: AbortSignal): Promise<PublicKey[]> 
   if (status !== 200 || body === null) throw new Error(`the answer has the status ${status}`);
   const chunks: Uint8Array[] = [];
   let bytes = 0;
-  for await (const chunk of body) {
+  for await (const chunk of body as unknown as AsyncIterable<Uint8Array>) {
     bytes += chunk.length;
     if (bytes > ANSWER_BYTES_MAX) throw new Error(`the answer exceeds ${ANSWER_BYTES_MAX} bytes`);
     chunks.push(chunk);

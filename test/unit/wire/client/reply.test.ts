@@ -126,6 +126,11 @@ function wantedFields({ outcome, id, secret }: Case): PackValue[] {
     case CommandKind.AuthDisable:
     case CommandKind.QuotaSet:
     case CommandKind.SettingsSet:
+    case CommandKind.IssuerSet:
+    case CommandKind.IssuerRemove:
+    case CommandKind.BindingSet:
+    case CommandKind.BindingRemove:
+    case CommandKind.AuthInit:
       return [revision];
     default:
       return [];
