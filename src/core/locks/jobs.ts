@@ -14,6 +14,8 @@ export const OUT_OF_STEPS = new Error('the command must be applied again after i
 export class Jobs {
   /** Steps until the next pause. A step is a command or a record. */
   stepsLeft = Number.POSITIVE_INFINITY;
+  /** The records that jobs and deadlock searches have visited on this node. It is not replicated. */
+  visits = 0;
   private readonly stack: Job[] = [];
 
   get isIdle(): boolean {
@@ -40,6 +42,7 @@ export class Jobs {
     while (stack.length > 0) {
       if (this.stepsLeft <= 0) return false;
       this.stepsLeft -= 1;
+      this.visits += 1;
       const top = stack.length - 1;
       if ((stack[top] as Job).next().done === true) stack.splice(top, 1);
     }

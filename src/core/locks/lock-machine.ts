@@ -185,6 +185,11 @@ export class LockMachine {
     this.state.jobs.stepsLeft = steps;
   }
 
+  /** A running count of the records that loops and searches have visited. */
+  get visits(): number {
+    return this.state.jobs.visits;
+  }
+
   /** True if the next command may be applied without a call of `resume`. */
   get isReady(): boolean {
     const { jobs } = this.state;

@@ -13,6 +13,8 @@ import { holdersOf } from './holders.js';
 
 /** Replicated behaviour (I11): the most bytes of a cycle's description. */
 const CYCLE_BYTES_MAX = 2_048;
+/** Skipping 2^4 locks counts as the work of one visit. */
+const SKIPS_PER_VISIT_BITS = 4;
 const TAB = 9;
 const LINE_FEED = 10;
 
@@ -110,10 +112,11 @@ export function findCycle(
     const dependents = new Dependents(state, caller, locks, options);
     cycle = dependents.search();
     if (cycle === null && dependents.hasSparedPermits) cycle = dependents.searchPermits();
-    visits += dependents.visits;
+    visits += dependents.visits - dependents.skipped + (dependents.skipped >> SKIPS_PER_VISIT_BITS);
   }
   // Bounded, so not a job, but a slice must not do many long searches.
   state.jobs.stepsLeft -= visits >> 2;
+  state.jobs.visits += visits;
   return cycle;
 }
 

@@ -48,6 +48,8 @@ function adding(taken: Taken | undefined, mode: number, permits: number, by: Blo
  */
 export class Dependents {
   visits = 0;
+  /** The visits of held locks that nobody waits for. They count towards the bound, but are cheap. */
+  skipped = 0;
   /** True if a wait for permits fitted beside those of blocked owners. */
   hasSparedPermits = false;
   /** Whose permits count, once a blocked owner has some: null for the blocked owners' alone. */
@@ -96,6 +98,7 @@ export class Dependents {
       round.visits = this.visits;
       const cycle = round.search();
       this.visits = round.visits;
+      this.skipped += round.skipped;
       if (cycle === null || this.visits >= DEADLOCK_VISITS_MAX) return null;
       if (keepers !== 'endless' && keepers.owners.size === round.owners.size) return cycle;
       keepers = round;
@@ -108,11 +111,7 @@ export class Dependents {
     this.owners.set(blocked.owner, blocked);
     let lease = linkAt(owners.firstLease, blocked.owner);
     for (; lease !== NONE && this.mayVisit(); lease = linkAt(leases.nextOfOwner, lease)) {
-      if (leaseDeadline(state, lease) <= now) continue;
-      const [mode, permits] = [leases.mode[lease] as number, leases.permits[lease] as number];
-      for (const lock of this.touch(leases.locksOf(lease))) {
-        this.held.set(lock, adding(this.held.get(lock), mode, permits, blocked));
-      }
+      if (leaseDeadline(state, lease) > now) this.hold(lease, blocked);
     }
     let wait = linkAt(owners.firstWait, blocked.owner);
     // If the owner has one wait, that is blocked, and is granted nothing.
@@ -122,15 +121,31 @@ export class Dependents {
     }
   }
 
+  /** Notes the locks of a blocked owner's lease. One that nobody waits for can block nobody. */
+  private hold(lease: number, blocked: Blocked): void {
+    const { leases, locks } = this.state;
+    for (let row = lease; row !== NONE; row = leases.nextRowOf(row)) {
+      const lock = leases.lock[row] as number;
+      if (row !== lease) this.visits += 1;
+      // I11: if the caller's own leases reach the bound, exactly their first lock is examined.
+      if (locks.waiters[lock] === 0 && this.held.size > 0 && !this.wanted.includes(lock)) {
+        this.skipped += 1;
+        continue;
+      }
+      const [mode, permits] = [leases.mode[lease] as number, leases.permits[lease] as number];
+      this.held.set(lock, adding(this.held.get(lock), mode, permits, blocked));
+      this.changed.add(lock);
+    }
+  }
+
   private mayVisit(): boolean {
     this.visits += 1;
     return this.visits <= DEADLOCK_VISITS_MAX;
   }
 
-  private touch(locks: readonly number[]): readonly number[] {
+  private touch(locks: readonly number[]): void {
     this.visits += locks.length - 1;
     for (const lock of locks) this.changed.add(lock);
-    return locks;
   }
 
   private blockerOf(

@@ -72,6 +72,11 @@ export abstract class ClaimTable extends TableWithOptions {
     return this.nextSetEntry[primary] !== 0;
   }
 
+  /** The row of the set's next name, or NONE. */
+  nextRowOf(row: number): number {
+    return linkAt(this.nextSetEntry, row);
+  }
+
   /** The primary and its set entries, in the order of the names. */
   rowsOf(primary: number): number[] {
     const rows: number[] = [];

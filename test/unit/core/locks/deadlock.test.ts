@@ -126,3 +126,38 @@ t.test(
     }
   },
 );
+
+/** The owner `batch` holds this many sets of 64 locks, and waits for `busy`. */
+function batchOf(sets: number): Owners {
+  const owners = new Owners();
+  owners.ask(undefined, 'busy');
+  owners.askMany(sets, (set) => {
+    const moreNames = Array.from({ length: 63 }, (_, at) => `${set}/${at}`);
+    return owners.ask('batch', `${set}`, { moreNames });
+  });
+  owners.ask('batch', 'busy');
+  return owners;
+}
+
+t.test('a search does not examine held locks that nobody waits for', async (t) => {
+  const owners = batchOf(100);
+  const { machine } = owners.driver.machine;
+  const before = machine.visits;
+  t.equal(owners.ask('batch', 'busy').code, Deadlock);
+  t.ok(machine.visits - before < 6_400 / 10, `the work of ${machine.visits - before} visits`);
+});
+
+t.test('I11: those locks still count towards the bound of a search', async (t) => {
+  t.equal(batchOf(255).ask('batch', 'busy').code, Deadlock);
+  t.equal(batchOf(256).ask('batch', 'busy').code, Queued);
+  const pool = { mode: Mode.Semaphore, capacity: 1 };
+  for (const [first, code] of [
+    ['pool', Deadlock],
+    ['other', Queued],
+  ] as const) {
+    const owners = new Owners();
+    for (const name of new Set([first, 'pool'])) owners.ask('batch', name, pool);
+    owners.askMany(16_384, (at) => owners.ask('batch', `${at}`));
+    t.equal(owners.ask('batch', 'pool', pool).code, code, 'only the first lock is examined');
+  }
+});
