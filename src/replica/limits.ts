@@ -46,6 +46,15 @@ export const PRIORITY_RATE_FACTOR = 4;
 export const PRIORITY_RATE_LEAST = 1_000;
 /** Buckets of rate limits that a node starts within a second. Full: the older ones are refilled. */
 export const RATE_BUCKETS_MAX = 100_000;
+/** A bucket owes at most this many seconds of its rate. */
+export const RATE_DEBT_S_MAX = 60;
+/** The least tokens a second for watches that catch up, audit pages and lists of own leases. */
+export const BULK_RATE_LEAST = 1_000;
+/** Tokens of a tenant's costly, unapplied operations: its rate ÷ the share, or the least. */
+export const UNAPPLIED_RATE_SHARE = 20;
+export const UNAPPLIED_TOKENS_LEAST = 64;
+/** … and of a tenant without a rate. Full: LIMIT `operations`. */
+export const UNAPPLIED_TOKENS_UNRATED = 8_192;
 /** A session with fewer stored results may use the reserve above `sessionResultsMax`. */
 export const LIGHT_SESSION_RESULTS_MAX = 16;
 /** Bytes of records after which a page of principals, roles or quotas ends. */
@@ -145,8 +154,8 @@ assertLimit(
   'the initial event capacity is a power of two',
 );
 assertLimit(
-  WATCH_NAME_BYTES_KEPT % WATCH_EVENTS_KEPT === 0,
-  'the names kept are a whole number of bytes an event',
+  Number.isInteger(Math.log2(WATCH_NAME_BYTES_KEPT / WATCH_EVENTS_KEPT)),
+  'the bytes of names kept for an event are a power of two',
 );
 assertLimit(
   WATCH_ROWS_MAX * (NAME_BYTES_MAX + 64) < FRAME_BYTES_MAX / 2,

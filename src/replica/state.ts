@@ -27,6 +27,7 @@ import { Watches } from './events/watch-table.js';
 import { ReplicaMetrics } from './metrics.js';
 import type { FetchedSnapshot, LogState } from './ports.js';
 import { Accounts } from './quotas/accounts.js';
+import { WorkMeter } from './quotas/operation-work.js';
 import { AuditReads } from './read/audit-reads.js';
 import { Freshness } from './read/freshness.js';
 import { PendingReads } from './read/pending-reads.js';
@@ -49,6 +50,7 @@ export class ReplicaState {
   readonly digestWork: DigestWork;
   readonly access: AccessState;
   readonly accounts = new Accounts();
+  readonly work = new WorkMeter();
   readonly counters = createCounters();
   readonly meters = new ReplicaMetrics();
   readonly attachments = new Attachments();

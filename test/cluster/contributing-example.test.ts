@@ -37,16 +37,19 @@ function patchesOf(heading: string): Patch[] {
 const [field, command] = [patchesOf('A field'), patchesOf('A command')];
 const option = patchesOf('A stored option');
 
-t.test('each example touches at most four files, and compiles', async (t) => {
+t.test('each example touches at most five files, and compiles', async (t) => {
   const check = new TypeCheck();
   const dispatch = { file: 'core/locks/commands/dispatch.ts', find: 'const HANDLERS' };
   const checkDispatch = { ...dispatch, replace: dispatch.find };
   for (const patches of [field, command, option]) {
-    t.ok([3, 4].includes(new Set(patches.map(({ file }) => file)).size));
+    t.ok([3, 4, 5].includes(new Set(patches.map(({ file }) => file)).size));
     t.strictSame(check.faultsOf([...patches, checkDispatch]), []);
   }
   const withoutRule = check.faultsOf([command[0]!, checkDispatch]);
   t.match(withoutRule.join(), /'ClearQueue' is missing/, 'a command without a rule does not');
+  const checkCosts = { file: 'schema/costs.ts', find: 'const COSTS', replace: 'const COSTS' };
+  const withoutCost = check.faultsOf([command[0]!, checkCosts]);
+  t.match(withoutCost.join(), /'ClearQueue' is missing/, 'nor one without a cost');
   const withoutVerb = command.map((patch) => {
     return { ...patch, replace: patch.replace.replace(/verb: '\w+',/, '') };
   });

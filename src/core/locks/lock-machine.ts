@@ -44,6 +44,7 @@ import {
 } from './queries/lookups.js';
 import {
   isSecretOf,
+  namesInSession,
   readSession,
   type SessionGrowth,
   type SessionReading,
@@ -416,6 +417,15 @@ export class LockMachine {
   /** Looks up a principal's lease, live or ended. */
   readLease(principal: number, id0: number, id1: number, id2: number, id3: number): LeaseReading {
     return readLease(this.state, principal, id0, id1, id2, id3);
+  }
+
+  /** True if this owner has a lease or a wait. */
+  hasOwner(principal: number, owner: Uint8Array): boolean {
+    return this.state.owners.find(principal, owner) !== NONE;
+  }
+
+  namesInSession(slot: number, countMax: number): number {
+    return namesInSession(this.state, slot, countMax);
   }
 
   /** True while the wait with this ticket is queued. */

@@ -7,10 +7,12 @@ export const Tally = {
   Sessions: 3,
   FreeResults: 4,
   SessionResults: 5,
+  /** The estimated tokens of those that cost more than one. */
+  Work: 6,
 } as const;
 export type Tally = (typeof Tally)[keyof typeof Tally];
 
-const TALLIES = 6;
+const TALLIES = 7;
 const ZEROS: readonly number[] = Array.from({ length: TALLIES }, () => 0);
 
 interface EntryTallies {
@@ -49,6 +51,13 @@ export class InFlight {
       counts[tally] = (counts[tally] as number) + count;
       totals[tally] = (totals[tally] as number) + count;
     }
+  }
+
+  /** Adds to the work of the operation that was counted last. */
+  addWork(tokens: number): void {
+    const { counts } = this.entries.at(-1) as EntryTallies;
+    counts[Tally.Work] = (counts[Tally.Work] as number) + tokens;
+    this.totals[Tally.Work] = this.count(Tally.Work) + tokens;
   }
 
   /** Forgets the entries up to `index`. */

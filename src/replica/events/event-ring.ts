@@ -14,6 +14,7 @@ import { OptionsRing } from './options-ring.js';
 
 /** Bytes of name storage per event slot. */
 const NAME_BYTES_EACH = WATCH_NAME_BYTES_KEPT / WATCH_EVENTS_KEPT;
+const COMPARISONS_PER_ROW = 32;
 
 export class EventRing {
   /** First revision that is kept; equal to `next` when none is. */
@@ -39,11 +40,14 @@ export class EventRing {
   /** Bytes of names ever written, gaps included, and where in `names` that is. */
   private namesEnd = 0;
   private namesAt = 0;
+  /** One for each name that was compared, and for every four bytes that matched. */
+  private compared = 0;
 
   constructor(private readonly eventsMax = WATCH_EVENTS_KEPT) {
     this.options = new OptionsRing(Math.max(eventsMax, WATCH_EVENTS_LEAST));
   }
 
+  /** A power of two. */
   private get nameCapacity(): number {
     return Math.max(this.capacity * NAME_BYTES_EACH, 2 * NAME_BYTES_MAX);
   }
@@ -128,6 +132,27 @@ export class EventRing {
     const slot = this.slotOf(revision);
     const start = (this.nameStarts[slot] as number) % this.names.length;
     return this.names.subarray(start, start + (this.nameLengths[slot] as number));
+  }
+
+  /** True if the event has this name, or one that begins with it. It allocates nothing. */
+  isNamed(revision: number, name: Uint8Array, isPrefix: boolean): boolean {
+    const slot = this.slotOf(revision);
+    const length = this.nameLengths[slot] as number;
+    this.compared += 1;
+    if (isPrefix ? length < name.length : length !== name.length) return false;
+    const { names } = this;
+    const start = (this.nameStarts[slot] as number) & (names.length - 1);
+    let at = 0;
+    while (at < name.length && names[start + at] === name[at]) at += 1;
+    this.compared += at >> 2;
+    return at === name.length;
+  }
+
+  /** The work of `isNamed` since the last call, in rows of a scan. */
+  takeRowsScanned(): number {
+    const rows = this.compared / COMPARISONS_PER_ROW;
+    this.compared = 0;
+    return rows;
   }
 
   private slotOf(revision: number): number {

@@ -5,11 +5,21 @@
 
 import type { AccessTable } from '../../core/locks/access/access-table.js';
 import { byteText, type QuotaRecord, type QuotaScope } from '../../core/locks/access/records.js';
+import { PRINCIPAL_BUILT_IN } from '../../core/locks/command.js';
+import { ANONYMOUS } from '../../schema/verbs.js';
 import { Account, NO_QUOTA } from '../connections/account.js';
 import type { Connection } from '../connections/connection.js';
 import { InFlight } from '../connections/in-flight.js';
 import { ConnectionReserve } from './operator-reserve.js';
 import { RateBuckets } from './rate-buckets.js';
+
+/** A principal or tenant that has a `rate`. */
+export interface Payer {
+  readonly key: string;
+  readonly rate: number;
+}
+
+const NO_PAYERS: readonly Payer[] = [];
 
 function isSameList(left: readonly unknown[], right: readonly unknown[]): boolean {
   return left.length === right.length && left.every((item, at) => item === right[at]);
@@ -22,6 +32,14 @@ export class Accounts {
   readonly acquires = new Map<string, InFlight>();
   /** By session slot: the entry of a request that was admitted because it frees a result. */
   readonly freeing = new Map<number, number>();
+  /** By principal and owner: the entry of the newest acquire in flight. */
+  readonly owners = new Map<string, number>();
+  /** By principal: the visits of its latest deadlock search. */
+  readonly searchVisits = new Map<number, number>();
+  /** True if any quota has a rate. */
+  hasRates = false;
+  private table: AccessTable | null = null;
+  private readonly payers = new Map<number, readonly Payer[]>();
   readonly buckets = new RateBuckets();
   readonly reserve = new ConnectionReserve();
   /** The commands that add a token. */
@@ -44,6 +62,10 @@ export class Accounts {
   /** Takes a new access state. Returns true if each connection must be assigned again. */
   configure(table: AccessTable): boolean {
     this.quotas = table.all('quota');
+    this.table = table;
+    this.hasRates = [...this.quotas.values()].some(({ rate }) => rate !== undefined);
+    this.payers.clear();
+    this.searchVisits.clear();
     this.isAuthEnabled = table.cluster.isAuthEnabled;
     this.tenants = new Map();
     const inputs: unknown[] = [this.isAuthEnabled, ...this.quotas.values()];
@@ -66,6 +88,25 @@ export class Accounts {
   quotaOf(scope: QuotaScope, subject: string): QuotaRecord {
     if (this.quotas.size === 0) return NO_QUOTA;
     return this.quotaAt(scope, `${scope}:${subject}`);
+  }
+
+  /** Who pays for the work of this principal. */
+  payersOf(principal: number): readonly Payer[] {
+    if (!this.hasRates) return NO_PAYERS;
+    return this.payers.get(principal) ?? this.findPayers(principal);
+  }
+
+  private findPayers(principal: number): readonly Payer[] {
+    const name =
+      principal === PRINCIPAL_BUILT_IN ? ANONYMOUS : (this.table?.nameOf(principal) ?? '');
+    const subjects = { principal: name, tenant: this.table?.all('principal').get(name)?.tenant };
+    const payers = (['principal', 'tenant'] as const).flatMap((scope) => {
+      const subject = subjects[scope];
+      const rate = subject ? this.quotaOf(scope, subject).rate : undefined;
+      return rate === undefined ? [] : [{ key: `${scope}:${subject}`, rate }];
+    });
+    this.payers.set(principal, payers);
+    return payers;
   }
 
   private quotaAt(scope: QuotaScope, key: string): QuotaRecord {
@@ -102,6 +143,7 @@ export class Accounts {
       if (inFlight.isEmpty) this.acquires.delete(name);
     }
     for (const [slot, at] of this.freeing) if (at <= index) this.freeing.delete(slot);
+    for (const [owner, at] of this.owners) if (at <= index) this.owners.delete(owner);
     for (const account of this.unused) {
       account.inFlight.settle(index);
       if (account.users === 0 && !account.inFlight.isEmpty) continue;

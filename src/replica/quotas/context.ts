@@ -6,8 +6,18 @@ import type { PendingBatch, PendingBatches } from '../batches/pending.js';
 import type { ReplyContext } from '../connections/context.js';
 import type { Accounts } from './accounts.js';
 
-export interface QuotaContext extends ReplyContext {
+/** The limit that an operation would exceed, and whose it is: an account's key, or ''. */
+export interface Excess {
+  readonly field: string;
+  readonly key: string;
+  readonly retryAfterMs?: number;
+}
+
+export interface ChargeContext extends ReplyContext {
   readonly accounts: Accounts;
+}
+
+export interface QuotaContext extends ChargeContext {
   readonly command: Command;
   readonly outcome: Outcome;
   readonly open: PendingBatch;

@@ -29,8 +29,9 @@ import type { Connection } from '../connections/connection.js';
 import { InFlight, Tally } from '../connections/in-flight.js';
 import { replyRefusal } from '../connections/replies.js';
 import { LIGHT_SESSION_RESULTS_MAX } from '../limits.js';
-import { type QuotaContext, settledIndex } from './context.js';
+import { type Excess, type QuotaContext, settledIndex } from './context.js';
 import { replyLimit, takeToken } from './node-quotas.js';
+import { mayBeCostly, overWork, tallyWork } from './operation-work.js';
 import { isOperating } from './operator-reserve.js';
 import { isBeyondShare } from './share.js';
 
@@ -42,13 +43,6 @@ const SESSION_RESULTS = 1 << Tally.SessionResults;
 const RETRY_IN_FLIGHT_MS = 50;
 const NO_ACCOUNTS: readonly Account[] = [];
 const NO_WAITERS: readonly number[] = [];
-
-/** The limit that an operation would exceed, and whose it is: an account's key, or ''. */
-interface Excess {
-  readonly field: string;
-  readonly key: string;
-  readonly retryAfterMs?: number;
-}
 
 /** Counts the operation as in flight and returns true, or replies with LIMIT and returns false. */
 export function tryCharge(
@@ -64,7 +58,9 @@ export function tryCharge(
   const waiters = countsWaits ? waitersAhead(state, command) : NO_WAITERS;
   if (countsWaits && command.waitMs > 0 && Math.max(...waiters) >= 0) tallies |= WAITS;
   const bounding = row.isAdmin && isOperating(row, connection.identity) ? NO_ACCOUNTS : accounts;
-  const excess = findExcess(state, bounding, tallies, waiters);
+  const isCostly = accounts.length > 0 && mayBeCostly(command);
+  const excess =
+    findExcess(state, bounding, tallies, waiters) ?? (isCostly ? overWork(state, accounts) : null);
   if (excess !== null && !isExempt(state, excess)) {
     replyLimit(state, connection, correlation, excess.field, excess.key, excess.retryAfterMs);
     return false;
@@ -81,6 +77,7 @@ export function tryCharge(
   for (let at = 0; at < accounts.length; at += 1) {
     (accounts[at] as Account).inFlight.add(index, tallies, command.nameCount);
   }
+  if (isCostly) tallyWork(state, accounts);
   for (let at = 0; at < waiters.length; at += 1) {
     const name = nameOf(command, at);
     const acquires = state.accounts.acquires.get(name) ?? new InFlight();

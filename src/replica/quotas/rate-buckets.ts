@@ -1,10 +1,10 @@
 /**
  * Token buckets by key. A bucket holds one second of its rate, so one that was unused for a second
- * is full and can be forgotten.
+ * is full and can be forgotten, unless it is in debt.
  */
 
 import { US_PER_S } from '../../collections/units.js';
-import { RATE_BUCKETS_MAX } from '../limits.js';
+import { RATE_BUCKETS_MAX, RATE_DEBT_S_MAX } from '../limits.js';
 
 const RETRY_MS_MAX = 1_000;
 
@@ -14,32 +14,52 @@ export class Bucket {
     public filledUs: number,
   ) {}
 
-  /** Refills the bucket. Returns 0 if it has a token, else the ms until it has one. */
-  waitMs(rate: number, nowUs: number): number {
-    this.tokens = Math.min(rate, this.tokens + (rate * (nowUs - this.filledUs)) / US_PER_S);
-    this.filledUs = nowUs;
-    if (this.tokens >= 1) return 0;
-    return Math.min(RETRY_MS_MAX, Math.ceil((RETRY_MS_MAX * (1 - this.tokens)) / rate));
+  refill(rate: number, nowUs: number): void {
+    const elapsedUs = Math.max(0, nowUs - this.filledUs);
+    this.tokens = Math.min(rate, this.tokens + (rate * elapsedUs) / US_PER_S);
+    this.filledUs += elapsedUs;
+  }
+
+  /** Refills the bucket. Returns 0 if it has `wanted` tokens, else the ms until it has them. */
+  waitMs(rate: number, nowUs: number, wanted = 1): number {
+    this.refill(rate, nowUs);
+    if (this.tokens >= wanted) return 0;
+    return Math.min(RETRY_MS_MAX, Math.ceil((RETRY_MS_MAX * (wanted - this.tokens)) / rate));
   }
 }
 
 export class RateBuckets {
   private young = new Map<string, Bucket>();
   private old = new Map<string, Bucket>();
+  private readonly indebted = new Map<string, Bucket>();
   private turnedUs = 0;
 
   /** A new bucket is full. */
   of(key: string, nowUs: number): Bucket {
     const known = this.young.get(key);
     if (known !== undefined) return known;
-    const bucket = this.old.get(key) ?? new Bucket(Number.POSITIVE_INFINITY, nowUs);
+    const bucket =
+      this.old.get(key) ?? this.indebted.get(key) ?? new Bucket(Number.POSITIVE_INFINITY, nowUs);
     if (this.young.size >= RATE_BUCKETS_MAX) this.turn(nowUs);
     this.young.set(key, bucket);
     return bucket;
   }
 
+  /** Takes tokens whether or not the bucket has them. */
+  charge(key: string, rate: number, tokens: number, nowUs: number): void {
+    const bucket = this.of(key, nowUs);
+    bucket.refill(rate, nowUs);
+    bucket.tokens = Math.max(bucket.tokens - tokens, -rate * RATE_DEBT_S_MAX);
+    if (bucket.tokens < 0) this.indebted.set(key, bucket);
+  }
+
+  /** 0 if the bucket owes nothing, else the ms after which to ask again. */
+  debtMs(key: string, rate: number, nowUs: number): number {
+    return this.indebted.has(key) ? this.of(key, nowUs).waitMs(rate, nowUs, 0) : 0;
+  }
+
   onTick(nowUs: number): void {
-    const isEmpty = this.young.size + this.old.size === 0;
+    const isEmpty = this.young.size + this.old.size + this.indebted.size === 0;
     if (!isEmpty && nowUs - this.turnedUs >= US_PER_S) this.turn(nowUs);
   }
 
@@ -47,5 +67,9 @@ export class RateBuckets {
     this.old = this.young;
     this.young = new Map();
     this.turnedUs = nowUs;
+    for (const [key, { tokens, filledUs }] of this.indebted) {
+      const isPaid = tokens >= 0 || nowUs - filledUs > (RATE_DEBT_S_MAX + 1) * US_PER_S;
+      if (isPaid) this.indebted.delete(key);
+    }
   }
 }

@@ -3,7 +3,9 @@
  * read from memory, a bounded number per turn, and older ones from the history on disk. Readers
  * keep their own position, so a slow reader costs the node nothing.
  */
+
 import { US_PER_MS } from '../../collections/units.js';
+import { CommandKind } from '../../schema/commands.js';
 import { ErrorCode } from '../../schema/errors.js';
 import type { AuditRow } from '../../wire/client/audit.js';
 import type { Query } from '../../wire/client/query.js';
@@ -17,6 +19,7 @@ import { hasPrefix } from '../connections/rights.js';
 import { AUDIT_READS_MAX, AUDIT_VISITS_MAX } from '../limits.js';
 import type { HistoryPage } from '../ports.js';
 import { replyLimit } from '../quotas/node-quotas.js';
+import { chargeWork, debtOf } from '../quotas/work-charges.js';
 import { AuditRead } from './audit-reads.js';
 import { shownRows } from './audit-view.js';
 import type { ReadContext } from './context.js';
@@ -92,6 +95,12 @@ function serve(state: ReadContext, read: AuditRead): number {
     else audits.waiting.push(read);
     return 1;
   }
+  const { principal } = read.connection;
+  if (debtOf(state, principal, CommandKind.Audit) !== null) {
+    if (state.nowUs >= read.deadlineUs) give(state, read, []);
+    else audits.waiting.push(read);
+    return 1;
+  }
   if (!isInMemory(state, read.next)) {
     readHistory(state, read, machine.revision);
     return 1;
@@ -106,6 +115,7 @@ function serve(state: ReadContext, read: AuditRead): number {
   }
   if (rows.length > 0 || state.nowUs >= read.waitUntilUs) give(state, read, rows);
   else audits.waiting.push(read);
+  chargeWork(state, principal, CommandKind.Audit, { rows: read.next - from });
   return read.next - from + rows.length;
 }
 
@@ -166,6 +176,7 @@ export function onHistory(state: ReadContext, readId: number, page: HistoryPage 
     refuse(state, read);
     return;
   }
+  chargeWork(state, read.connection.principal, CommandKind.Audit, { rows: page.next - read.next });
   read.next = page.next;
   const isLate = options.clock.nowUs() >= read.deadlineUs;
   if (page.rows.length > 0 || isLate) give(state, read, page.rows);
@@ -181,7 +192,9 @@ function give(state: ReadContext, read: AuditRead, rows: readonly AuditRow[]): v
   // With an attribution in each row a page can exceed half a frame, so it starts a new one.
   connection.sealFrame();
   const out = connection.beginItem();
+  const before = out.length;
   encodeAuditPage(out, correlation, machine.now, page, options.clusterId);
+  chargeWork(state, connection.principal, CommandKind.Audit, { bytes: out.length - before });
   finishReply(state, connection);
   counters.audit_events_told += shown.length;
 }

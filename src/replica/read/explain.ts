@@ -14,7 +14,6 @@ import { RequestKind } from '../../schema/slots.js';
 import { attributionIn } from '../../wire/client/audit.js';
 import { encodeExplanation, type RequestReading } from '../../wire/client/explain-reply.js';
 import { packPartial } from '../../wire/client/rows.js';
-import { isSameBytes } from '../../wire/disk/membership-record.js';
 import type { PackValue } from '../../wire/msgpack/writer.js';
 import { rightsOf } from '../access/authorize.js';
 import type { PendingRead } from '../connections/connection.js';
@@ -42,6 +41,7 @@ export function answerExplain(state: ReadContext, read: PendingRead): void {
   // Only a placeholder, sent to ask about a request or a lease, can be unreadable here.
   const isReadable = rightsOf(state, connection).allows('read', name);
   const revisions = isReadable ? newestEvents(state, read, name) : [];
+  state.reads.rowsScanned = state.events.takeRowsScanned();
   encodeExplanation(connection.beginItem(), correlation, {
     clusterTime: machine.now,
     lock: isReadable ? machine.get(name, 0, name.length, GET_WAITERS_MAX) : null,
@@ -91,7 +91,7 @@ function newestEvents(
   const revisions: number[] = [];
   const last = Math.max(events.oldest, events.next - EXPLAIN_VISITS_MAX);
   for (let revision = events.next - 1; revision >= last; revision -= 1) {
-    if (!isSameBytes(events.nameOf(revision), name)) continue;
+    if (!events.isNamed(revision, name, false)) continue;
     if (isHiddenFrom(connection, events, revision)) continue;
     revisions.push(revision);
     if (revisions.length === EXPLAIN_EVENTS_MAX) break;

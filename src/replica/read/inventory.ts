@@ -39,6 +39,7 @@ export function answerInventory(
   }
   const { machine, options, appliedIndex } = state;
   const { rows, next, visits } = readPage(state, query, rightsOf(state, connection));
+  state.reads.rowsScanned = visits;
   const cursor = next === null ? null : cursorText({ scope, position: next });
   const fields = [rows, cursor, options.nodeId, machine.revision, appliedIndex];
   const before = connection.out.length;

@@ -31,6 +31,8 @@ export class PendingReads {
   private lastContext = 0;
   /** A round is repeated after this long. It follows the round trip, if that is long. */
   private roundUs = ROUND_US_LEAST;
+  /** The rows that the read being answered has scanned. Its caller is charged for them. */
+  rowsScanned = 0;
   readonly shares = new ReadShares(PENDING_READS_MAX, () => this.all());
 
   get count(): number {

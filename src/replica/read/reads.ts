@@ -2,8 +2,10 @@
  * Answers reads on any node once their read index is applied (thesis §6.4). One ReadIndex round
  * serves all reads of a turn.
  */
+
 import type { LookupState } from '../../core/locks/queries/lookups.js';
 import { CommandKind, commandRow } from '../../schema/commands.js';
+import { workUnitsOf } from '../../schema/costs.js';
 import type { CommandRow } from '../../schema/define.js';
 import { ErrorCode, OutcomeCode } from '../../schema/errors.js';
 import { RequestKind } from '../../schema/slots.js';
@@ -30,13 +32,15 @@ import {
   READ_BYTES_PER_TURN,
   READ_US_MAX,
 } from '../limits.js';
+import { isOperating } from '../quotas/operator-reserve.js';
+import { chargeWork, refuseDebtor } from '../quotas/work-charges.js';
 import { answerAccessRead } from './access-reads.js';
 import type { ReadContext } from './context.js';
 import { answerExplain } from './explain.js';
 import { answerInventory } from './inventory.js';
 import { provenSession, readableSession } from './own-session.js';
 import { runQuery } from './queries.js';
-import { answerSearch } from './search.js';
+import { answerSearch, isScanning } from './search.js';
 import { answerSessionLeases } from './session-leases.js';
 import { memberRows, readStatus } from './status.js';
 
@@ -95,6 +99,25 @@ function answerBounded(state: ReadContext, read: PendingRead): number {
     state.options.turn.soon();
     return 0;
   }
+  // A burst of reads is admitted before the first has been charged.
+  if (mayRefuseDebtor(read, row) && refuseDebtor(state, read, row.number)) return 0;
+  state.reads.rowsScanned = 0;
+  const cost = answerAllowed(state, read);
+  const work = { rows: state.reads.rowsScanned, bytes: connection.out.length - before };
+  chargeWork(state, connection.principal, row.number, work);
+  return cost;
+}
+
+/** A search that has begun runs to its end, or one that costs more than a burst would never end. */
+function mayRefuseDebtor({ connection, query }: PendingRead, row: CommandRow): boolean {
+  if (connection.accounts.length === 0 || workUnitsOf(row.number).length === 0) return false;
+  return !isScanning(query) && !isOperating(row, connection.identity);
+}
+
+/** Returns the read's cost against the turn's byte budget. */
+function answerAllowed(state: ReadContext, read: PendingRead): number {
+  const { connection } = read;
+  const before = connection.out.length;
   if (read.query.command === CommandKind.Search) return answerSearch(state, read);
   state.counters.reads += 1;
   if (read.query.command === CommandKind.List) return answerList(state, read);
@@ -176,6 +199,7 @@ function answerList(state: ReadContext, read: PendingRead): number {
   const cursor = query.cursorOffset < 0 ? null : query.cursor;
   const prefixes = rightsOf(state, connection).within('list', query.name);
   const page = state.machine.list(prefixes, cursor, query.limit, LIST_VISITS_MAX);
+  state.reads.rowsScanned = page.visits;
   state.counters.names_listed += page.locks.length;
   const point = readPoint(state, query.stale);
   encodeLockPage(connection.beginItem(), correlation, page.locks, page.cursor, point);

@@ -30,11 +30,17 @@ import { readHealth } from './status.js';
 /** The scans in progress. A scan restarts if a snapshot replaces its machine. */
 const SCANS = new WeakMap<Query, { readonly machine: LockMachine; readonly scan: LockSearch }>();
 const CURSOR = /^(-?\d{1,16}):(.+)$/s;
+/** The units of a scan's work that are charged as one row. */
+const WORK_PER_ROW = 4;
 const UTF8 = new TextEncoder();
 
 interface Fault {
   readonly field: string;
   readonly message: string;
+}
+
+export function isScanning(query: Query): boolean {
+  return SCANS.has(query);
 }
 
 /** Answers the search, or postpones it after one step. Returns its cost in the turn's budget. */
@@ -51,7 +57,9 @@ export function answerSearch(state: ReadContext, read: PendingRead): number {
   if (query.nameOffset >= 0) return reply(state, read, null);
   const known = SCANS.get(query);
   const scan = known?.machine === machine ? known.scan : machine.search(criteria);
-  const cost = scan.step(SEARCH_WORK_MAX) * SEARCH_WORK_BYTES;
+  const work = scan.step(SEARCH_WORK_MAX);
+  state.reads.rowsScanned = work / WORK_PER_ROW;
+  const cost = work * SEARCH_WORK_BYTES;
   const { result } = scan;
   if (result !== null) return cost + reply(state, read, result);
   SCANS.set(query, { machine, scan });

@@ -17,7 +17,8 @@ export function answerSessionLeases(state: ReadContext, read: PendingRead): void
     replyRefusal(state, connection, correlation, OutcomeCode.SessionExpired);
     return;
   }
-  const { leases, nextToken } = machine.listOwnLeases(session.slot, query.afterToken);
+  const { leases, nextToken, visits } = machine.listOwnLeases(session.slot, query.afterToken);
+  state.reads.rowsScanned = visits;
   const rows = leases.map(({ id, names, ttlMs, holder }) => {
     return [idOf(...id), names.map((name) => decodeText(name)), ttlMs, packRow(HOLDER_ROW, holder)];
   });

@@ -60,6 +60,7 @@ export function applyCommitted(state: ApplyContext): void {
       return;
     }
     openEntry(state, entry);
+    state.work.openEntry(state, entry.term);
     continueEntry(state, entry, untilUs);
     operations += 1 + applying.position;
   }
@@ -132,6 +133,7 @@ function passOn(state: ApplyContext): void {
 function closeEntry(state: ApplyContext, entry: Entry, callers: PendingBatch | null): void {
   const { machine, applying, counters } = state;
   machine.endEntry();
+  state.work.finish(state);
   if (machine.events.count > 0) takeEvents(state);
   const tookUs = callers === null ? -US_PER_MS : Math.max(0, state.nowUs - callers.openedUs);
   state.meters.onEntry(tookUs / US_PER_MS);
@@ -158,6 +160,7 @@ function applyOperation(
 ): boolean {
   const { machine, applying, command, outcome } = state;
   decodeLogged(applying.reader, entry.data, command);
+  if (state.work.isOn && !applying.hasOperation) state.work.begin(state, command);
   if (!machine.apply(command, outcome)) return false;
   state.meters.onApplied(command.kind, outcome.code);
   if (outcome.replay) state.counters.duplicates += 1;

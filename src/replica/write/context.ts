@@ -7,12 +7,14 @@ import type { BaseContext } from '../base/context.js';
 import type { FreeSpace } from '../base/free-space.js';
 import type { PendingBatches } from '../batches/pending.js';
 import type { Attachments } from '../connections/attachments.js';
-import type { ReplyContext } from '../connections/context.js';
 import type { EventRing } from '../events/event-ring.js';
 import type { ReplicaMetrics } from '../metrics.js';
+import type { ChargeContext } from '../quotas/context.js';
+import type { WorkMeter } from '../quotas/operation-work.js';
 import type { Compaction } from '../snapshot/compaction-state.js';
 
-export interface ApplyContext extends ReplyContext {
+export interface ApplyContext extends ChargeContext {
+  readonly work: WorkMeter;
   readonly applying: ApplyProgress;
   readonly command: Command;
   readonly outcome: Outcome;

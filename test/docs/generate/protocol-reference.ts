@@ -1,8 +1,10 @@
 /** Renders the reference pages of commands, errors, protocol examples and HTTP routes. */
+
 import { HTTP_SCHEMAS } from '../../../src/gateway/http/api/json-schemas.js';
 import type { Parameter, Route } from '../../../src/gateway/http/api/route.js';
 import { ROUTES } from '../../../src/gateway/http/api/routes.js';
 import { COMMAND_ROWS } from '../../../src/schema/commands.js';
+import { WORK_UNITS, workUnitsOf } from '../../../src/schema/costs.js';
 import type { CommandRow, FieldRow } from '../../../src/schema/define.js';
 import { ERROR_ROWS, type ErrorRow } from '../../../src/schema/errors.js';
 import { HEAD_ROWS } from '../../../src/schema/fields.js';
@@ -25,10 +27,27 @@ function fieldTable(rows: readonly FieldRow[], first: number): string {
   );
 }
 
+function costOf({ number }: CommandRow): string {
+  return (
+    workUnitsOf(number)
+      .map((unit) => `\`${unit}\``)
+      .join(', ') || 'fixed'
+  );
+}
+
+function costTable(): string {
+  const rows = Object.entries(WORK_UNITS).map(([unit, { meaning, perToken }]) => {
+    return [`\`${unit}\``, meaning, perToken.toLocaleString('en-US')];
+  });
+  return table(['unit', 'counts', 'for one token'], rows);
+}
+
 function commandSection(row: CommandRow): string {
   const first = row.isLogged ? HEAD_ROWS.length : 1;
   const parts = [`### ${row.number} ${row.name}`, row.meaning];
-  parts.push(row.isInternal ? 'Only nodes write it.' : `Verb: \`${row.verb}\`.`);
+  parts.push(
+    row.isInternal ? 'Only nodes write it.' : `Verb: \`${row.verb}\`. Cost: ${costOf(row)}.`,
+  );
   if (row.isLogged) parts.push('Request: the head, then');
   if (row.fields.length > 0) parts.push(fieldTable(row.fields, first));
   else parts.push(row.isLogged ? 'nothing more.' : 'The request has no fields.');
@@ -153,6 +172,10 @@ export function commandsPage(): string[] {
     '## Verbs',
     'While [authentication](../operations/security.md) is on, each command needs its verb.',
     verbTable(),
+    '## Costs',
+    'Under a [`rate` quota](../operations/quotas.md#what-a-request-costs), a request costs the ' +
+      'sum of the units that its command lists, and at least one token. A fixed cost is one token.',
+    costTable(),
     '## Commands that any node answers',
     commandSections(false),
     '## Logged commands',

@@ -115,6 +115,8 @@ export interface OwnLeasePage {
   readonly leases: readonly OwnLease[];
   /** The token after which the next page begins; null on the last page. */
   readonly nextToken: number | null;
+  /** The leases that were passed over to find the first. */
+  readonly visits: number;
 }
 
 /** The size at which a page ends, and what a lease counts beyond its names and metadata. */
@@ -127,16 +129,21 @@ function namesOf({ leases, locks, store }: MachineState, lease: number): Uint8Ar
   return leases.locksOf(lease).map((lock) => store.copyOf(locks.name[lock] as number));
 }
 
-function firstAfter(state: MachineState, session: number, token: number): number {
+function firstAfter(
+  state: MachineState,
+  session: number,
+  token: number,
+): [lease: number, visits: number] {
   const { leases } = state;
   const end = PAGE_ENDS.get(state) ?? NONE;
   const isEnd = end !== NONE && leases.isLive(end) && !leases.isSetEntry(end);
   const isResumed = isEnd && leases.session[end] === session && leases.token[end] === token;
   let lease = isResumed ? end : (state.sessions.firstLease[session] as number);
-  while (lease !== NONE && (leases.token[lease] as number) <= token) {
+  let visits = 0;
+  for (; lease !== NONE && (leases.token[lease] as number) <= token; visits += 1) {
     lease = leases.nextInSession[lease] as number;
   }
-  return lease;
+  return [lease, visits];
 }
 
 /** The session's leases that are not overdue, by token, beginning after `afterToken`. */
@@ -148,8 +155,8 @@ export function listOwnLeases(
   const { id0, id1, id2, id3, token, ttlMs, nextInSession } = state.leases;
   const leases: OwnLease[] = [];
   let bytes = 0;
-  let lease = firstAfter(state, session, afterToken);
-  for (; lease !== NONE; lease = nextInSession[lease] as number) {
+  const [first, visits] = firstAfter(state, session, afterToken);
+  for (let lease = first; lease !== NONE; lease = nextInSession[lease] as number) {
     const holder = readHolder(state, lease);
     const names = namesOf(state, lease);
     const id = [id0[lease], id1[lease], id2[lease], id3[lease]] as unknown as IdWords;
@@ -158,7 +165,7 @@ export function listOwnLeases(
     bytes += holder?.metadata?.length ?? 0;
     if (bytes < PAGE_BYTES || nextInSession[lease] === NONE) continue;
     PAGE_ENDS.set(state, lease);
-    return { leases, nextToken: token[lease] as number };
+    return { leases, nextToken: token[lease] as number, visits };
   }
-  return { leases, nextToken: null };
+  return { leases, nextToken: null, visits };
 }

@@ -80,3 +80,16 @@ export function sessionGrowth(state: MachineState, slot: number, command: Comman
   const stored = sessions.results[slot] as number;
   return { stored, isFreeing, addsAcknowledged: addsAcknowledged(state, slot, command, singles) };
 }
+
+/** The names that a session holds or waits for. It stops counting at about `countMax`. */
+export function namesInSession(state: MachineState, slot: number, countMax: number): number {
+  const { sessions, leases, waits } = state;
+  let count = 0;
+  for (const claims of [leases, waits]) {
+    let claim = (claims === leases ? sessions.firstLease : sessions.firstWait)[slot] as number;
+    for (; claim !== NONE && count < countMax; claim = claims.nextInSession[claim] as number) {
+      for (let row = claim; row !== NONE; row = claims.nextRowOf(row)) count += 1;
+    }
+  }
+  return count;
+}

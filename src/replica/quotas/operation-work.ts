@@ -1,0 +1,136 @@
+/**
+ * The work of logged operations. The leader estimates it at admission, to bound how much of a
+ * tenant's work can be ahead of another's renewal. It measures and charges it during apply.
+ */
+import { byteText } from '../../core/locks/access/records.js';
+import type { Command } from '../../core/locks/command.js';
+import { DEADLOCK_VISITS_MAX } from '../../core/locks/grants/dependents.js';
+import { CommandKind } from '../../schema/commands.js';
+import { priceOf } from '../../schema/costs.js';
+import type { Account } from '../connections/account.js';
+import { Tally } from '../connections/in-flight.js';
+import {
+  UNAPPLIED_RATE_SHARE,
+  UNAPPLIED_TOKENS_LEAST,
+  UNAPPLIED_TOKENS_UNRATED,
+} from '../limits.js';
+import { type ChargeContext, type Excess, type QuotaContext, settledIndex } from './context.js';
+import { chargeWork, debtOf } from './work-charges.js';
+
+const RETRY_UNAPPLIED_MS = 5;
+/** A search passes over most leases quickly, so this many are estimated as one visit. */
+const LEASES_PER_VISIT = 4;
+/** The estimate of a take-over counts no further, because counting is work too. */
+const SESSION_NAMES_MAX = 16_384;
+
+/**
+ * True for an operation that can be costly each time it is repeated. One that ends leases or waits
+ * can be costly too, but only once for what was acquired, so it is never held back.
+ */
+export function mayBeCostly({ kind, nameCount, ownerOffset }: Command): boolean {
+  if (kind === CommandKind.Acquire) return nameCount > 1 || ownerOffset >= 0;
+  return kind === CommandKind.SessionTakeOver || kind === CommandKind.Upgrade;
+}
+
+function unappliedBound({ quota: { rate }, hasShare }: Account): number {
+  if (rate !== undefined) return Math.max(UNAPPLIED_TOKENS_LEAST, rate / UNAPPLIED_RATE_SHARE);
+  return hasShare ? UNAPPLIED_TOKENS_UNRATED : Number.POSITIVE_INFINITY;
+}
+
+/** The limit that keeps a costly operation out. The accounts must be settled. */
+export function overWork(state: QuotaContext, accounts: readonly Account[]): Excess | null {
+  const { kind, principal } = state.command;
+  const debt = debtOf(state, principal, kind);
+  if (debt !== null) return { field: 'rate', key: debt.key, retryAfterMs: debt.waitMs };
+  const full = accounts.find((each) => each.inFlight.count(Tally.Work) >= unappliedBound(each));
+  if (full === undefined) return null;
+  const field = full.quota.rate === undefined ? 'operations' : 'rate';
+  return { field, key: full.key, retryAfterMs: RETRY_UNAPPLIED_MS };
+}
+
+/** Adds the estimate of a costly operation to the accounts, which have just tallied it. */
+export function tallyWork(state: QuotaContext, accounts: readonly Account[]): void {
+  const { kind, nameCount: names } = state.command;
+  const events = eventsOf(state);
+  const maySearch = noteOwner(state) && state.command.waitMs > 0;
+  for (const account of accounts) {
+    const visits = maySearch ? visitsOf(state, account) : 0;
+    const tokens = priceOf(kind, { names, events, visits });
+    if (tokens > 1) account.inFlight.addWork(Math.round(tokens));
+  }
+}
+
+function eventsOf({ command, machine }: QuotaContext): number {
+  if (command.kind === CommandKind.Acquire) return command.nameCount * (command.askYield ? 2 : 1);
+  if (command.kind === CommandKind.Upgrade) {
+    const { principal, lease0, lease1, lease2, lease3 } = command;
+    return (
+      1 + (machine.readLease(principal, lease0, lease1, lease2, lease3).moreNames?.length ?? 0)
+    );
+  }
+  const { session0, session1, session2, session3 } = command;
+  const slot = machine.sessionSlot(session0, session1, session2, session3);
+  return slot < 0 ? 0 : machine.namesInSession(slot, SESSION_NAMES_MAX);
+}
+
+/** Returns true if the command's owner may have a lease or a wait when the command is applied. */
+function noteOwner(state: QuotaContext): boolean {
+  const { bytes, ownerOffset: at, ownerBytes, principal } = state.command;
+  if (at < 0) return false;
+  const { owners } = state.accounts;
+  const key = `${principal}:${byteText(bytes, at, ownerBytes)}`;
+  const isInFlight = (owners.get(key) ?? 0) > settledIndex(state);
+  owners.set(key, state.raft.lastIndex + 1);
+  return isInFlight || state.machine.hasOwner(principal, bytes.subarray(at, at + ownerBytes));
+}
+
+/** A search may also reach the waits of other tenants, which only the latest one can show. */
+function visitsOf(state: QuotaContext, account: Account): number {
+  const { leases, waits } = account.counts(state.machine.usage, state.appliedIndex);
+  const own = waits + (leases + account.inFlight.count(Tally.Acquires)) / LEASES_PER_VISIT;
+  const latest = state.accounts.searchVisits.get(state.command.principal) ?? 0;
+  return Math.max(latest, Math.min(own, DEADLOCK_VISITS_MAX));
+}
+
+/**
+ * Measures each operation of an entry, with the jobs that follow it. It charges the principal in
+ * the log, because the caller may have left or passed its deadline by then.
+ */
+export class WorkMeter {
+  /** True while the open entry is measured. */
+  isOn = false;
+  /** The operation that is being measured, 0 for none, and the machine's counts before it. */
+  private kind = 0;
+  private principal = 0;
+  private names = 0;
+  private revision = 0;
+  private visits = 0;
+
+  /** Only the leader that admitted an entry charges for it. */
+  openEntry({ accounts, raft }: ChargeContext, term: number): void {
+    this.isOn = accounts.hasRates && raft.leaderId === raft.nodeId && raft.term === term;
+    this.kind = 0;
+  }
+
+  /** Charges for the previous operation, and begins to measure this one. */
+  begin(state: ChargeContext, command: Command): void {
+    this.finish(state);
+    this.kind = command.kind;
+    this.principal = command.principal;
+    this.names = command.nameCount;
+    this.revision = state.machine.revision;
+    this.visits = state.machine.visits;
+  }
+
+  finish(state: ChargeContext): void {
+    const { kind, principal, names } = this;
+    if (kind === 0) return;
+    this.kind = 0;
+    const events = state.machine.revision - this.revision;
+    const visits = state.machine.visits - this.visits;
+    if (names === 1 && events <= 1 && visits === 0) return;
+    if (kind === CommandKind.Acquire && visits > 0)
+      state.accounts.searchVisits.set(principal, visits);
+    chargeWork(state, principal, kind, { names, events, visits });
+  }
+}

@@ -1,0 +1,81 @@
+/**
+ * Charges the `rate` of a principal and its tenant for work (schema/costs.ts). Admission takes one
+ * token. The rest is known only afterwards, and may leave a bucket in debt. The bucket for requests
+ * of high priority is never charged for work, so a debtor can still renew and release.
+ */
+import { CommandKind } from '../../schema/commands.js';
+import { priceOf, type Work } from '../../schema/costs.js';
+import type { PendingRead } from '../connections/connection.js';
+import { BULK_RATE_LEAST } from '../limits.js';
+import type { Payer } from './accounts.js';
+import type { ChargeContext, QuotaContext } from './context.js';
+import { replyLimit } from './node-quotas.js';
+
+/**
+ * The commands whose work has a bucket of its own, with its least rate. The first two keep leases
+ * alive, so other debts must not hold them up. The last two scan the events of all tenants, whose
+ * number must not cause a refusal.
+ */
+const OWN_BUCKETS: ReadonlyMap<number, number> = new Map([
+  [CommandKind.SessionTakeOver, 1],
+  [CommandKind.SessionLeases, BULK_RATE_LEAST],
+  [CommandKind.Watch, BULK_RATE_LEAST],
+  [CommandKind.Audit, BULK_RATE_LEAST],
+]);
+/** In the place of a command, it selects the bucket of ordinary requests. */
+export const ANY_COMMAND = 0;
+
+function bucketOf(payer: Payer, kind: number): Payer {
+  const least = OWN_BUCKETS.get(kind);
+  if (least === undefined) return payer;
+  return { key: `${kind}:${payer.key}`, rate: Math.max(payer.rate, least) };
+}
+
+/** Takes tokens from the buckets that the principal uses for the command `kind`. */
+export function chargeTokens(
+  { accounts, nowUs }: ChargeContext,
+  principal: number,
+  kind: number,
+  tokens: number,
+): void {
+  if (tokens <= 0) return;
+  for (const payer of accounts.payersOf(principal)) {
+    const { key, rate } = bucketOf(payer, kind);
+    accounts.buckets.charge(key, rate, tokens, nowUs);
+  }
+}
+
+/** Charges for what the request's own token does not cover. */
+export function chargeWork(
+  state: ChargeContext,
+  principal: number,
+  kind: number,
+  work: Work,
+): void {
+  if (state.accounts.hasRates) chargeTokens(state, principal, kind, priceOf(kind, work) - 1);
+}
+
+/** Who is in debt for the principal's commands of this kind, and when to ask again; or null. */
+export function debtOf(
+  { accounts, options }: ChargeContext,
+  principal: number,
+  kind: number,
+): { readonly key: string; readonly waitMs: number } | null {
+  for (const payer of accounts.payersOf(principal)) {
+    const { key, rate } = bucketOf(payer, kind);
+    const waitMs = accounts.buckets.debtMs(key, rate, options.clock.nowUs());
+    if (waitMs > 0) return { key: payer.key, waitMs };
+  }
+  return null;
+}
+
+/** Replies with LIMIT and returns true if the caller is in debt for commands of this kind. */
+export function refuseDebtor(
+  state: QuotaContext,
+  { connection, correlation }: PendingRead,
+  kind: number,
+): boolean {
+  const debt = debtOf(state, connection.principal, kind);
+  if (debt !== null) replyLimit(state, connection, correlation, 'rate', debt.key, debt.waitMs);
+  return debt !== null;
+}

@@ -1,0 +1,107 @@
+/**
+ * What the cost of each command depends on, and the price of that work in tokens of a `rate` quota.
+ * Each node charges by itself, so prices are not replicated and need no feature level.
+ */
+import { CommandKind } from './commands.js';
+
+/** `perToken` of a unit cost as much as one plain request. */
+export const WORK_UNITS = {
+  names: { perToken: 64, meaning: 'lock names in the request' },
+  events: { perToken: 32, meaning: 'events that it causes' },
+  visits: { perToken: 256, meaning: 'leases and waits that it visits, as in a deadlock search' },
+  rows: { perToken: 256, meaning: 'locks, leases and events that it scans or streams' },
+  bytes: { perToken: 4_096, meaning: 'bytes of its replies' },
+} as const;
+
+export type WorkUnit = keyof typeof WORK_UNITS;
+export type Work = { readonly [Unit in WorkUnit]?: number };
+
+const FIXED = [] as const;
+const REPLY = ['bytes'] as const;
+const SCAN = ['rows', 'bytes'] as const;
+const CHANGE = ['events', 'visits'] as const;
+
+/** The type requires a row for every command. */
+const COSTS: Readonly<Record<keyof typeof CommandKind, readonly WorkUnit[]>> = {
+  Hello: FIXED,
+  Ping: FIXED,
+  Members: FIXED,
+  SessionAttach: FIXED,
+  Get: REPLY,
+  List: SCAN,
+  Lookup: FIXED,
+  Check: FIXED,
+  Status: FIXED,
+  Watch: SCAN,
+  Unwatch: FIXED,
+  Transfer: FIXED,
+  Abandon: FIXED,
+  Audit: SCAN,
+  Explain: SCAN,
+  Member: FIXED,
+  Inventory: SCAN,
+  NodeReport: FIXED,
+  Search: SCAN,
+  SessionLeases: SCAN,
+  Clients: FIXED,
+  WhoAmI: FIXED,
+  AuthStatus: REPLY,
+  Principals: REPLY,
+  Roles: REPLY,
+  Quotas: REPLY,
+  SettingsGet: FIXED,
+  Policies: REPLY,
+
+  SessionOpen: FIXED,
+  SessionRenew: CHANGE,
+  SessionClose: CHANGE,
+  SessionTakeOver: CHANGE,
+  Acquire: ['names', ...CHANGE],
+  Renew: CHANGE,
+  Release: CHANGE,
+  Cancel: CHANGE,
+  Upgrade: CHANGE,
+  Downgrade: CHANGE,
+  KeepWaits: FIXED,
+
+  Settings: FIXED,
+  ForceRelease: CHANGE,
+  Disable: FIXED,
+  Enable: FIXED,
+  ExpireSession: CHANGE,
+  ReportRefusal: FIXED,
+  ShortenGrace: FIXED,
+  ChangeMembers: FIXED,
+  Restored: FIXED,
+
+  PrincipalSet: FIXED,
+  PrincipalRemove: FIXED,
+  TokenAdd: FIXED,
+  TokenRevoke: FIXED,
+  RoleGrant: FIXED,
+  RoleRevoke: FIXED,
+  RoleRemove: FIXED,
+  AuthEnable: FIXED,
+  AuthDisable: FIXED,
+  QuotaSet: FIXED,
+  SettingsSet: FIXED,
+  Note: FIXED,
+  PolicySet: FIXED,
+};
+
+const BY_NUMBER: (readonly WorkUnit[])[] = [];
+for (const [key, units] of Object.entries(COSTS)) {
+  BY_NUMBER[CommandKind[key as keyof typeof CommandKind]] = units;
+}
+
+/** The units that the command with this number is charged for; none if its cost is fixed. */
+export function workUnitsOf(kind: number): readonly WorkUnit[] {
+  return BY_NUMBER[kind] ?? FIXED;
+}
+
+/** The price of a command's work, in tokens. A request costs this, but at least one token. */
+export function priceOf(kind: number, work: Work): number {
+  let tokens = 0;
+  for (const unit of workUnitsOf(kind)) tokens += (work[unit] ?? 0) / WORK_UNITS[unit].perToken;
+  return tokens;
+}

@@ -1,0 +1,139 @@
+/** A rate is charged for work, and a tenant's unapplied work is bounded. */
+import t from 'tap';
+import { UNAPPLIED_TOKENS_LEAST } from '../../../../src/replica/limits.js';
+import { Commands } from '../../../../src/schema/commands.js';
+import { Mode } from '../../../../src/schema/primitives.js';
+import { operationOf } from '../../../../src/wire/client/encode.js';
+import { type Caller, LoneLeader, outcomeOf, tally, times } from './lone-leader.js';
+
+const TTL = { ttlMs: 600_000 };
+
+/** The tenants `a` and `b`, each with its own prefix. A turn applies little, so entries pause. */
+function tenants() {
+  const node = new LoneLeader({}, 64).enable();
+  const [tokenA, tokenB] = ['a', 'b'].map((subject) => {
+    const verbs = 'lock,list,watch,audit';
+    node.change(Commands.RoleGrant, { subject, verbs, prefix: `${subject}/` });
+    return node.principal(subject, subject, subject);
+  });
+  const limit = (rateMax: number) =>
+    node.change(Commands.QuotaSet, { scope: 'tenant', subject: '*', rateMax });
+  const set = (name: string, fields = {}, session: Uint8Array | null = null) => {
+    const all = { name, moreNames: times(63, (at) => `${name}/${at}`), ...TTL, ...fields };
+    return operationOf(Commands.Acquire, all, { request: node.id(), session });
+  };
+  return { node, a: node.connect(tokenA), b: node.connect(tokenB), tokenA, limit, set };
+}
+
+/** Uses up the tokens that the caller has left, and returns their number. */
+function tokensOf(caller: Caller): number {
+  const check = operationOf(Commands.Check, { name: 'a/x', token: 1 });
+  return 200 - (tally(caller.burst(times(200, () => check)))['LIMIT rate'] ?? 0);
+}
+
+t.test('a plain request costs one token, and a set its names and events', async (t) => {
+  const { node, a, b, limit, set } = tenants();
+  limit(100);
+  a.burst(times(10, (at) => node.acquire(`a/${at}`, { owner: 'o', waitMs: 100 })));
+  t.equal(tokensOf(a), 90);
+  b.burst(times(10, (at) => set(`b/${at}`)));
+  t.equal(tokensOf(b), 70);
+});
+
+t.test('a caller that leaves before its operations are applied still pays', async (t) => {
+  const { node, a, tokenA, limit, set } = tenants();
+  limit(100);
+  a.send(times(10, (at) => set(`a/${at}`)));
+  a.close();
+  node.settle();
+  t.equal(tokensOf(node.connect(tokenA)), 70);
+});
+
+t.test('deadlock searches are charged, and few are admitted at once', async (t) => {
+  const { node, a, limit } = tenants();
+  a.burst(times(4_096, () => node.acquire('a/read', { mode: Mode.Shared })));
+  a.call(node.acquire('a/own', { owner: 'o' }));
+  limit(100);
+  const poll = (owner: string) => node.acquire('a/read', { owner, waitMs: 100 });
+  a.call(poll('o'));
+  node.settle();
+  t.equal(tokensOf(a), 100 - 4_096 / 256);
+  node.pass(1_000);
+  t.equal(tally(a.burst(times(100, () => poll('o'))))['LIMIT rate'], 96);
+  node.pass(2_000);
+  const fresh = a.burst(times(100, (at) => poll(`new-${at}`)));
+  t.strictSame(tally(fresh), { QUEUED: 100 }, 'an owner that has nothing needs no search');
+});
+
+t.test('unapplied work is bounded, but holds no plain request back', async (t) => {
+  const { node, a, limit, set } = tenants();
+  limit(1_000);
+  const replies = a.burst([...times(100, (at) => set(`a/${at}`)), node.acquire('a/plain')]);
+  t.equal(tally(replies.slice(0, -1))['OK'], Math.ceil(UNAPPLIED_TOKENS_LEAST / 3));
+  t.strictSame(replies.slice(-2).map(outcomeOf), ['LIMIT rate', 'OK']);
+  t.equal(outcomeOf(a.call(set('a/later'))), 'OK');
+});
+
+t.test('a debt outlasts a pause, and a debtor keeps and ends what it holds', async (t) => {
+  const { node, a, b, limit, set } = tenants();
+  const [large, { session, secret }] = [a.openSession().session, a.openSession()];
+  a.burst(times(50, (at) => set(`a/${at}`, {}, large)));
+  const lease = a.call(set('a/kept')).fields[0] as Uint8Array;
+  limit(10);
+  a.call(operationOf(Commands.SessionClose, {}, { session: large }));
+  node.pass(5_000);
+  t.strictSame([tokensOf(a), tokensOf(b)], [0, 10]);
+  const kept = [
+    operationOf(Commands.Renew, { lease }),
+    operationOf(Commands.Release, { lease }),
+    operationOf(Commands.SessionRenew, {}, { session }),
+    operationOf(Commands.SessionLeases, { session, secret }),
+    operationOf(Commands.SessionTakeOver, { secret }, { session, request: node.id() }),
+  ];
+  t.strictSame(tally(kept.map((operation) => a.call(operation))), { OK: 5 });
+  node.pass(7_000);
+  t.equal(tokensOf(a), 10);
+});
+
+t.test('a take-over waits until the one before it is paid for', async (t) => {
+  const { node, a, limit, set } = tenants();
+  const opened = a.openSession();
+  a.burst(times(100, (at) => set(`a/${at}`, {}, opened.session)));
+  limit(100);
+  const takeOver = ([session, secret]: Uint8Array[]) =>
+    operationOf(
+      Commands.SessionTakeOver,
+      { secret: secret! },
+      { session: session!, request: node.id() },
+    );
+  const first = takeOver([opened.session, opened.secret]);
+  const second = takeOver(a.call(first).fields as Uint8Array[]);
+  node.pass(500);
+  t.equal(outcomeOf(a.call(second)), 'LIMIT rate');
+  t.equal(outcomeOf(a.call(first)), 'OK', 'a retry gets its answer');
+  node.pass(1_100);
+  t.equal(outcomeOf(a.call(second)), 'OK');
+});
+
+t.test('a burst of scans ends when the rate is used up', async (t) => {
+  const { node, a, limit, set } = tenants();
+  const held = a.burst(times(100, (at) => set(`a/${at}`)));
+  a.burst(held.map(({ fields }) => operationOf(Commands.Release, { lease: fields[0] as never })));
+  limit(100);
+  for (const row of [Commands.List, Commands.Search]) {
+    const { OK: answered = 0 } = tally(a.burst(times(50, () => operationOf(row, {}))));
+    t.ok(answered > 0 && answered < 15, `${row.name}: ${answered} of 50`);
+    node.pass(2_000);
+  }
+});
+
+t.test('an administrator in debt can read and remove the quota', async (t) => {
+  const { node, set } = tenants();
+  node.change(Commands.QuotaSet, { scope: 'principal', subject: '*', rateMax: 1 });
+  node.root.call(set('set'));
+  node.pass(1_000);
+  t.equal(tokensOf(node.root), 0);
+  t.equal(outcomeOf(node.root.call(operationOf(Commands.Quotas, {}))), 'OK');
+  node.change(Commands.QuotaSet, { scope: 'principal', subject: '*' });
+  t.equal(tokensOf(node.root), 200);
+});
