@@ -96,6 +96,10 @@ export const WATCH_OUT_BYTES_MAX = 1 << 20;
 export const WATCH_ROWS_MAX = 512;
 /** Events and snapshot rows that one turn visits for watches that are catching up. */
 export const WATCH_CATCH_UP_MAX = 16_384;
+/** Tokens that a watch is charged for making the history replay from an earlier revision. */
+export const WATCH_SWEEP_TOKENS = 500;
+/** Events after which a turn pauses an entry, so that watches get them before the ring wraps. */
+export const WATCH_ENTRY_EVENTS_MAX = 6_144;
 /** Bytes that a turn copies to live watches, and the least for one message. The rest catch up. */
 export const WATCH_BYTES_PER_TURN = 2 << 20;
 export const WATCH_BYTES_LEAST = 128;

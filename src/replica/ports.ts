@@ -115,6 +115,8 @@ export interface HistoryRequest {
   readonly from: number;
   /** First bytes of the names. */
   readonly prefix: Uint8Array;
+  /** If given, a name must also begin with one of these. */
+  readonly within?: readonly Uint8Array[] | undefined;
   /** Rows wanted at most. */
   readonly limit: number;
   /** Index and revision of the applied state: `from` is at or below. */

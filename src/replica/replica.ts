@@ -2,6 +2,7 @@
  * The replica of one shard on one node. Its handlers record input from clients, peers, disk and
  * timers and schedule a turn, which does the work. All I/O goes through ports.
  */
+
 import { type Entry, type Message, MessageKind } from '../core/raft/message.js';
 import type { StatusReply } from '../wire/client/query-reply.js';
 import type { MemberRecord } from '../wire/disk/membership-record.js';
@@ -15,6 +16,7 @@ import { isDiskBehind } from './batches/batching.js';
 import type { Connection } from './connections/connection.js';
 import { NOBODY } from './connections/identity.js';
 import { type HotSpots, readHotSpots } from './events/hot-spots.js';
+import { onOlder, WATCH_READ_ID } from './events/watch-history.js';
 import { mostAdvanced, transferLeadership } from './members/leader-transfer.js';
 import type { ReplicaMetrics } from './metrics.js';
 import type {
@@ -224,7 +226,8 @@ export class Replica implements LogEvents, SnapshotEvents, HistoryEvents {
   }
 
   onHistory(readId: number, page: HistoryPage | null): void {
-    onHistory(this.state, readId, page);
+    if (readId === WATCH_READ_ID) onOlder(this.state, page);
+    else onHistory(this.state, readId, page);
     this.state.options.turn.soon();
   }
 

@@ -39,6 +39,8 @@ export interface HistoryAsk {
   /** First revision wanted. */
   readonly from: number;
   readonly prefix: Uint8Array;
+  /** If given, a name must also begin with one of these. */
+  readonly within?: readonly Uint8Array[] | undefined;
   readonly limit: number;
   /** Last index that is sealed; the revision of the state there is not below `from`. */
   readonly sealedIndex: number;
@@ -148,7 +150,7 @@ export class HistoryReader {
   }
 
   private readFrom(base: HistoryBase | undefined, ask: HistoryAsk): HistoryAnswer | null {
-    const { from, limit, prefix, sealedIndex } = ask;
+    const { from, limit, prefix, within = [prefix], sealedIndex } = ask;
     const cursor = this.cursorAt(from, base);
     if (cursor === null) return null;
     const rows: AuditRow[] = [];
@@ -157,7 +159,8 @@ export class HistoryReader {
     while (rows.length < limit) {
       const event = cursor.shift();
       if (event !== undefined) {
-        if (event.revision >= from && hasPrefix(event.name, prefix)) rows.push(event.row);
+        if (event.revision < from || !hasPrefix(event.name, prefix)) continue;
+        if (within.some((each) => hasPrefix(event.name, each))) rows.push(event.row);
         continue;
       }
       if (cursor.index >= sealedIndex) break;

@@ -5,11 +5,13 @@ import type { Connection } from '../connections/connection.js';
 import type { EventRing } from './event-ring.js';
 
 /** True for a denied attempt or a privileged read, whose name any principal may choose. */
-export function isForAuditors(events: EventRing, revision: number): boolean {
-  const kind = events.kindOf(revision);
+export function isAuditOnly(kind: number, cause: number): boolean {
   if (kind !== EventKind.Refused) return kind === EventKind.Read;
-  const cause = events.causeOf(revision);
   return cause === ErrorCode.Forbidden || cause === ErrorCode.Unauthenticated;
+}
+
+export function isForAuditors(events: EventRing, revision: number): boolean {
+  return isAuditOnly(events.kindOf(revision), events.causeOf(revision));
 }
 
 export function isHiddenFrom(

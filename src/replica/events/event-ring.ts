@@ -17,6 +17,8 @@ const NAME_BYTES_EACH = WATCH_NAME_BYTES_KEPT / WATCH_EVENTS_KEPT;
 const COMPARISONS_PER_ROW = 32;
 
 export class EventRing {
+  /** The revision with which the ring last began; first ≤ oldest. */
+  first = 1;
   /** First revision that is kept; equal to `next` when none is. */
   oldest = 1;
   /** The revision that the next event is to have. */
@@ -54,6 +56,7 @@ export class EventRing {
 
   /** Forgets everything; the next event has `revision`. */
   begin(revision: number): void {
+    this.first = revision;
     this.oldest = revision;
     this.next = revision;
     this.options.clear();

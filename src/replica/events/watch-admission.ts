@@ -12,6 +12,7 @@ import { CONNECTION_WATCHES_MAX, WATCHES_MAX } from '../limits.js';
 import { fullOfWatches, RETRY_LIMIT_MS, replyLimit } from '../quotas/node-quotas.js';
 import type { WatchContext } from './context.js';
 import { sendCompacted } from './watch-delivery.js';
+import { oldestWatched } from './watch-history.js';
 
 const NO_ROWS = new OutBuffer();
 
@@ -38,7 +39,7 @@ export function admitWatch(state: WatchContext, read: PendingRead, rights: Right
     return;
   }
   const from = query.revision < 0 ? events.next : query.revision;
-  if (from < events.oldest) {
+  if (from < oldestWatched(state)) {
     sendCompacted(state, connection, correlation, null);
     onAnswered(state, connection);
     return;

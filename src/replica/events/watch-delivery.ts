@@ -6,6 +6,8 @@
 
 import { US_PER_MS } from '../../collections/units.js';
 import { LIST_ROWS_MAX, WATCH_PROGRESS_MS } from '../../limits.js';
+import { CommandKind } from '../../schema/commands.js';
+import { priceOf } from '../../schema/costs.js';
 import {
   encodeCompacted,
   encodeEvents,
@@ -13,6 +15,7 @@ import {
   putEvent,
 } from '../../wire/client/watch.js';
 import { OutBuffer } from '../../wire/msgpack/out-buffer.js';
+import { writeValue } from '../../wire/msgpack/writer.js';
 import type { Connection } from '../connections/connection.js';
 import { markDirty } from '../connections/replies.js';
 import {
@@ -25,9 +28,18 @@ import {
   WATCH_OUT_BYTES_MAX,
   WATCH_ROWS_MAX,
 } from '../limits.js';
+import { ANY_COMMAND, chargeTokens, debtOf } from '../quotas/work-charges.js';
 import { isForAuditors, isHiddenFrom } from './audit-only.js';
 import type { WatchContext } from './context.js';
-import { isInSnapshot, isPassed, keyOf, type Topic, type Watch } from './watch-table.js';
+import { oldestWatched, readOlder } from './watch-history.js';
+import {
+  isInSnapshot,
+  isPassed,
+  keyOf,
+  type OlderPage,
+  type Topic,
+  type Watch,
+} from './watch-table.js';
 
 const NO_ROWS = new OutBuffer();
 const EVENTS_PER_CLOCK_READ = 32;
@@ -141,9 +153,16 @@ function sendRows(state: WatchContext, topic: Topic, to: Iterable<Watch> = topic
     encodeEvents(out, watch.correlation, machine.now, rows, rowCount, lastRevision);
     finishMessage(state, watch);
     counters.watch_events_told += rowCount;
+    if (state.accounts.hasRates) chargeLive(state, connection, topic);
   }
   topic.rows.clear();
   topic.rowCount = 0;
+}
+
+/** Live events are never held back. Their price slows the requests that cause them instead. */
+function chargeLive(state: WatchContext, { principal }: Connection, topic: Topic): void {
+  const rows = Math.max(topic.rowCount, topic.rows.length / WATCH_BYTES_LEAST);
+  chargeTokens(state, principal, ANY_COMMAND, priceOf(CommandKind.Watch, { rows }));
 }
 
 function isFull(connection: Connection): boolean {
@@ -156,41 +175,78 @@ function finishMessage(state: WatchContext, watch: Watch): void {
   markDirty(state, watch.connection);
 }
 
-/** Does a bounded amount of work for the watches that are behind. */
+/** Does a bounded amount of work for the watches that are behind. Those not served stay first. */
 function catchUp(state: WatchContext): void {
-  const { watches, events } = state;
+  const { watches } = state;
   const round = watches.behind;
+  const served: Watch[] = [];
   watches.behind = [];
-  const { clock } = state.options;
+  const { clock, turn } = state.options;
   const untilUs = clock.nowUs() + READ_US_MAX;
   let budget = WATCH_CATCH_UP_MAX;
   let isMoreDue = false;
-  for (let i = 0; i < round.length; i += 1) {
-    const watch = round[i] as Watch;
+  for (const watch of round) {
     if (watch.isEnded) continue;
     if (budget <= 0) {
       watches.behind.push(watch);
       isMoreDue = true;
-      continue;
+    } else if (isLost(state, watch)) {
+      endPassed(state, watch);
+    } else if (isHeldBack(state, watch) || (needsHistory(state, watch) && watch.older === null)) {
+      watch.isBlocked = isFull(watch.connection);
+      watches.behind.push(watch);
+    } else {
+      budget -= sendNext(state, watch);
+      served.push(watch);
+      if (clock.nowUs() >= untilUs) budget = 0;
     }
-    if (isFull(watch.connection)) {
-      watch.isBlocked = true;
-      if (isPassed(watch, events)) endPassed(state, watch);
-      else watches.behind.push(watch);
-      continue;
-    }
-    if (watch.isTakingSnapshot) budget -= sendSnapshotPage(state, watch);
-    else budget -= sendKept(state, watch);
-    if (requeue(state, watch)) isMoreDue = true;
-    if (clock.nowUs() >= untilUs) budget = 0;
   }
-  if (isMoreDue) state.options.turn.soon();
+  for (const watch of served) if (requeue(state, watch)) isMoreDue = true;
+  if (watches.sweep.readers.length === 0) continueSweep(state);
+  if (isMoreDue) turn.soon();
+}
+
+/** True when neither the ring nor the history has what the watch needs next. */
+function isLost(state: WatchContext, watch: Watch): boolean {
+  return watch.isUnreadable || (watch.older === null && watch.next < oldestWatched(state));
+}
+
+/** True while its connection is full, or it has missed something and its tenant is in debt. */
+function isHeldBack(state: WatchContext, watch: Watch): boolean {
+  const { connection } = watch;
+  if (isFull(connection)) return true;
+  const hasMissed = watch.isTakingSnapshot || watch.next < state.events.next;
+  return hasMissed && debtOf(state, connection.principal, CommandKind.Watch) !== null;
+}
+
+function needsHistory({ events }: WatchContext, watch: Watch): boolean {
+  return !watch.isTakingSnapshot && isPassed(watch, events);
+}
+
+/** Reads the next page of the history, once the watches that can take the last one have had it. */
+function continueSweep(state: WatchContext): void {
+  const overrun = state.watches.behind.filter(
+    (watch) => needsHistory(state, watch) && !isLost(state, watch) && !isHeldBack(state, watch),
+  );
+  if (overrun.length > 0 && overrun.every(({ older }) => older === null)) readOlder(state, overrun);
+}
+
+/** Sends one message and charges for it. Returns how many locks or events were visited. */
+function sendNext(state: WatchContext, watch: Watch): number {
+  const { connection, isTakingSnapshot, older } = watch;
+  const before = connection.out.length;
+  let visits = 0;
+  if (isTakingSnapshot) visits = sendSnapshotPage(state, watch);
+  else visits = older === null ? sendKept(state, watch) : sendOlder(state, watch, older);
+  const rows = isTakingSnapshot || older !== null ? visits : state.events.takeRowsScanned();
+  const tokens = priceOf(CommandKind.Watch, { rows, bytes: connection.out.length - before });
+  chargeTokens(state, connection.principal, CommandKind.Watch, tokens);
+  return visits;
 }
 
 /** Makes a watch live or queues it again. True if more can be sent to it at once. */
 function requeue(state: WatchContext, watch: Watch): boolean {
   const { watches, events } = state;
-  if (watch.isEnded) return false;
   // While live watches still lack events, joining them would repeat those.
   if (!watch.isTakingSnapshot && watch.next === events.next && watches.seen === events.next) {
     watches.makeLive(watch);
@@ -202,33 +258,50 @@ function requeue(state: WatchContext, watch: Watch): boolean {
 
 /** Sends one message of events from the ring. Returns how many events were visited. */
 function sendKept(state: WatchContext, watch: Watch): number {
-  const { events, machine, counters } = state;
-  if (isPassed(watch, events)) {
-    endPassed(state, watch);
-    return 1;
-  }
+  const { events } = state;
   if (watch.next >= events.next) return 0;
-  watch.isBlocked = false;
   const start = watch.next;
   const until = Math.min(events.next, start + WATCH_CATCH_UP_MAX);
   const rows = new OutBuffer();
   let count = 0;
   while (watch.next < until && count < WATCH_ROWS_MAX) {
     const revision = watch.next;
-    const name = events.nameOf(revision);
     watch.next += 1;
-    if (!watch.topic.matches(name) || isInSnapshot(watch, name, revision)) continue;
+    if (!watch.topic.matchesEvent(events, revision)) continue;
+    const name = events.nameOf(revision);
+    if (isInSnapshot(watch, name, revision)) continue;
     if (isHiddenFrom(watch.connection, events, revision)) continue;
     putRow(state, rows, revision, name);
     count += 1;
   }
+  sendMissed(state, watch, rows, count);
+  return watch.next - start;
+}
+
+/** The same for a page of the history. */
+function sendOlder(state: WatchContext, watch: Watch, { events, next }: OlderPage): number {
+  const { rights } = watch.connection.identity;
+  const shown = events.filter(({ revision, name, isForAuditors }) => {
+    if (revision < watch.next || !watch.topic.matches(name)) return false;
+    return !isInSnapshot(watch, name, revision) && (!isForAuditors || rights.allows('audit', name));
+  });
+  const rows = new OutBuffer();
+  for (const { row } of shown) writeValue(rows, row);
+  watch.older = null;
+  watch.next = next;
+  sendMissed(state, watch, rows, shown.length);
+  return 1 + events.length;
+}
+
+function sendMissed(state: WatchContext, watch: Watch, rows: OutBuffer, count: number): void {
+  const { machine, counters } = state;
+  watch.isBlocked = false;
   const out = watch.connection.beginItem();
   encodeEvents(out, watch.correlation, machine.now, rows, count, watch.next - 1);
   finishMessage(state, watch);
   counters.watch_events_told += count;
   const newest = watch.pages.at(-1);
   if (newest !== undefined && watch.next > newest.revision) watch.pages = [];
-  return watch.next - start;
 }
 
 /** Sends the next page of a snapshot. Returns how many locks were visited. */
@@ -256,7 +329,7 @@ function sendSnapshotPage(state: WatchContext, watch: Watch): number {
   return page.visits + 1;
 }
 
-/** Ends a watch with COMPACTED because its next events have left the ring. */
+/** Ends a watch with COMPACTED because its next events are no longer kept. */
 function endPassed(state: WatchContext, watch: Watch): void {
   const { connection, correlation, isBlocked } = watch;
   state.watches.remove(connection, correlation);
@@ -274,21 +347,26 @@ export function sendCompacted(
   state.counters.watches_compacted += 1;
   if (connection.closed) return;
   const out = connection.beginItem();
-  encodeCompacted(out, correlation, message, events.oldest, events.next - 1);
+  encodeCompacted(out, correlation, message, oldestWatched(state), events.next - 1);
   connection.endItem();
   markDirty(state, connection);
 }
 
-/** Sends progress notifications to idle live watches. */
+/** Sends progress notifications to idle watches, also to those that wait to catch up. */
 function sendProgress(state: WatchContext): void {
   const { watches, machine, nowUs } = state;
   watches.progressCheckedUs = nowUs;
   // A node without a leader may be partitioned. Silence makes its watchers try another node.
   if (state.raft.leaderId === 0) return;
-  watches.forEachLive((watch) => {
+  const notify = (watch: Watch, next: number): void => {
     if (nowUs - watch.sentUs < WATCH_PROGRESS_MS * US_PER_MS || isFull(watch.connection)) return;
     const out = watch.connection.beginItem();
-    encodeEvents(out, watch.correlation, machine.now, NO_ROWS, 0, watches.seen - 1);
+    encodeEvents(out, watch.correlation, machine.now, NO_ROWS, 0, next - 1);
     finishMessage(state, watch);
-  });
+  };
+  watches.forEachLive((watch) => notify(watch, watches.seen));
+  for (const watch of watches.behind) {
+    const isWaiting = !watch.isEnded && !watch.isTakingSnapshot && watch.next < watches.seen;
+    if (isWaiting) notify(watch, watch.next);
+  }
 }

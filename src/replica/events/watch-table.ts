@@ -1,10 +1,11 @@
 /**
  * The watches of a node and their positions (I9). A watch is live once it has been sent every
  * applied event; live watches of one name or prefix share one encoding. Other watches catch up from
- * the event ring, or end with COMPACTED if it has overrun them.
+ * the event ring, or from the history if the ring has overrun them.
  */
 
 import { OutBuffer } from '../../wire/msgpack/out-buffer.js';
+import type { PackValue } from '../../wire/msgpack/writer.js';
 import type { Connection } from '../connections/connection.js';
 import { hasPrefix } from '../connections/rights.js';
 import type { EventRing } from './event-ring.js';
@@ -14,6 +15,28 @@ export interface SnapshotPage {
   /** Last name of the page (see keyOf); null on the last page. */
   readonly end: string | null;
   readonly revision: number;
+}
+
+/** An event from the history. */
+export interface OlderEvent {
+  readonly revision: number;
+  readonly name: Uint8Array;
+  readonly isForAuditors: boolean;
+  readonly row: PackValue;
+}
+
+/** Every event that its watches may want, up to the revision before `next`. */
+export interface OlderPage {
+  readonly events: readonly OlderEvent[];
+  readonly next: number;
+}
+
+/** A pass through the history, from the revision `next` towards `end`. */
+interface Sweep {
+  next: number;
+  end: number;
+  /** The watches of the read in progress; empty if there is none. */
+  readers: readonly Watch[];
 }
 
 export class Watch {
@@ -30,6 +53,10 @@ export class Watch {
   cursor: Uint8Array | null = null;
   /** The pages of its snapshot, until the events have passed them all. */
   pages: SnapshotPage[] = [];
+  /** A page of the history that begins at or before `next`, until it is sent. */
+  older: OlderPage | null = null;
+  /** True once the history has failed to read the revision `next`. */
+  isUnreadable = false;
   /** Where live watches of the same name or prefix are listed. */
   readonly topic: Topic;
 
@@ -69,6 +96,14 @@ export class Topic {
     this.name = names[0] as Uint8Array;
   }
 
+  matchesEvent(ring: EventRing, revision: number): boolean {
+    const { names, isPrefix } = this;
+    for (let at = 0; at < names.length; at += 1) {
+      if (ring.isNamed(revision, names[at] as Uint8Array, isPrefix)) return true;
+    }
+    return false;
+  }
+
   matches(name: Uint8Array): boolean {
     if (!this.isPrefix && name.length !== this.name.length) return false;
     return this.names.some((prefix) => hasPrefix(name, prefix));
@@ -77,7 +112,8 @@ export class Topic {
 
 /** One character per byte, so that strings compare as the bytes do. */
 export function keyOf(bytes: Uint8Array): string {
-  return String.fromCharCode(...bytes);
+  // A spread would iterate over the bytes, which is much slower for a long name.
+  return Reflect.apply(String.fromCharCode, null, bytes);
 }
 
 export class Watches {
@@ -91,6 +127,7 @@ export class Watches {
   behind: Watch[] = [];
   /** ClockPort µs of the last check for due progress notifications. */
   progressCheckedUs = 0;
+  readonly sweep: Sweep = { next: 0, end: 0, readers: [] };
   private readonly exact = new Map<string, Topic>();
   private readonly prefixes = new Map<number, Map<string, Topic>>();
   /** Topics of several prefixes. */

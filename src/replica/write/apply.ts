@@ -27,6 +27,7 @@ import {
   APPLY_OPERATIONS_MAX,
   APPLY_SLICE_STEPS,
   APPLY_US_MAX,
+  WATCH_ENTRY_EVENTS_MAX,
 } from '../limits.js';
 import { RETRY_LIMIT_MS } from '../quotas/node-quotas.js';
 import { beginEntry, decodeLogged } from '../snapshot/replay.js';
@@ -96,6 +97,8 @@ function continueEntry(state: ApplyContext, entry: Entry, untilUs: number): void
   const { machine, applying, options } = state;
   const callers = takeCallers(state, entry);
   let stepsLeft = options.applyStepsMax ?? STEPS_UNLIMITED;
+  const eventsMax = state.watches.count > 0 ? WATCH_ENTRY_EVENTS_MAX : STEPS_UNLIMITED;
+  const untilRevision = machine.revision + eventsMax;
   do {
     machine.allowSteps(Math.min(stepsLeft, APPLY_SLICE_STEPS));
     stepsLeft -= APPLY_SLICE_STEPS;
@@ -103,7 +106,7 @@ function continueEntry(state: ApplyContext, entry: Entry, untilUs: number): void
       closeEntry(state, entry, callers);
       return;
     }
-  } while (stepsLeft > 0 && options.clock.nowUs() < untilUs);
+  } while (stepsLeft > 0 && machine.revision < untilRevision && options.clock.nowUs() < untilUs);
   if (machine.events.count > 0) takeEvents(state);
   // The callers that are left may reach their deadlines, or be skipped by a snapshot, meanwhile.
   if (callers !== null) state.pending.putBack(callers, applying.position);

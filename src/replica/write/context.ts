@@ -22,6 +22,7 @@ export interface ApplyContext extends ChargeContext {
   readonly attachments: Attachments;
   readonly compaction: Compaction;
   readonly events: EventRing;
+  readonly watches: { readonly count: number };
   readonly meters: ReplicaMetrics;
   readonly logReads: Map<number, number>;
   lastReadId: number;

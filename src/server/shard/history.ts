@@ -155,11 +155,11 @@ export class NodeHistory implements HistoryPort {
   }
 
   private async ask(request: HistoryRequest): Promise<void> {
-    const { readId, from, prefix, limit, appliedIndex, revision } = request;
+    const { readId, from, prefix, within, limit, appliedIndex, revision } = request;
     if (from > this.sealedRevision) await this.sealUpTo(appliedIndex, revision);
     if (this.isClosed || !this.asked.has(readId)) return;
     const { sealedIndex } = this;
-    const question: HistoryQuestion = { readId, ask: { from, prefix, limit, sealedIndex } };
+    const question: HistoryQuestion = { readId, ask: { from, prefix, within, limit, sealedIndex } };
     this.thread().postMessage(question);
   }
 

@@ -181,7 +181,7 @@ export const DEGRADATION: readonly DegradationRow[] = [
     retry: 'it gets the missed events when it reads again',
     circuit: 'none',
     mode: 'continue',
-    does: 'only that watch pauses; COMPACTED once its events have left memory',
+    does: 'only that watch pauses; COMPACTED once its events have left memory and the history',
     metric: 'holdfast_watches_blocked_total',
     code: 'src/replica/events/watch-delivery.ts',
     test: 'test/unit/replica/watch.test.ts',

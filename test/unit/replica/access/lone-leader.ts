@@ -3,11 +3,11 @@ import type { Entry } from '../../../../src/core/raft/message.js';
 import { hashToken, newToken } from '../../../../src/net/bearer-token.js';
 import { type Origin, UNKNOWN_ORIGIN } from '../../../../src/replica/base/origin.js';
 import { Connection } from '../../../../src/replica/connections/connection.js';
-import type { SecurityPort } from '../../../../src/replica/ports.js';
+import type { HistoryPort, SecurityPort } from '../../../../src/replica/ports.js';
 import { Replica } from '../../../../src/replica/replica.js';
 import { Commands, FEATURE_LEVEL_MAX } from '../../../../src/schema/commands.js';
 import type { CommandRow } from '../../../../src/schema/define.js';
-import { codeName } from '../../../../src/schema/errors.js';
+import { codeName, ErrorCode } from '../../../../src/schema/errors.js';
 import { defaultSettings, type Settings } from '../../../../src/schema/settings.js';
 import { operationOf } from '../../../../src/wire/client/encode.js';
 import { beginFrame, endFrame, frameBytesAt } from '../../../../src/wire/client/frame.js';
@@ -31,6 +31,8 @@ export function tally(replies: readonly Reply[]): Record<string, number> {
 
 export class Caller {
   readonly replies = new Map<number, Reply>();
+  /** The events of all its watches. */
+  readonly events: unknown[][] = [];
   readonly connection: Connection;
   readonly hello: Reply;
   private last = 0;
@@ -39,14 +41,18 @@ export class Caller {
     private readonly node: LoneLeader,
     token: string | null,
     origin: Partial<Origin> = {},
+    hello: object = {},
   ) {
     const flush = (): void => {
       this.connection.sealFrame();
       const bytes = this.connection.out.take();
       for (let at = 0, end = 0; at < bytes.length; at = end) {
         end = at + frameBytesAt(bytes, at, bytes.length);
-        for (const reply of decodeReplies(bytes, at + 4, end)!)
+        for (const reply of decodeReplies(bytes, at + 4, end)!) {
           this.replies.set(reply.correlation, reply);
+          if (reply.code === ErrorCode.Watching)
+            this.events.push(...(reply.fields[0] as unknown[][]));
+        }
       }
     };
     const ignore = (): void => undefined;
@@ -64,7 +70,9 @@ export class Caller {
     this.connection = new Connection(1, 1, transport, 'test');
     this.connection.origin = { ...UNKNOWN_ORIGIN, address: '127.0.0.1', ...origin };
     node.replica.connectionOpened(this.connection);
-    this.hello = this.call(operationOf(Commands.Hello, { versionMax: 1, credential: token }));
+    this.hello = this.call(
+      operationOf(Commands.Hello, { versionMax: 1, credential: token, ...hello }),
+    );
   }
 
   close(): void {
@@ -112,7 +120,7 @@ export class LoneLeader {
   joinedIndex = 0;
   root!: Caller;
   rootToken: string | null = null;
-  private readonly log: Entry[] = [];
+  readonly log: Entry[] = [];
   private readonly onDisk: (() => void)[] = [];
   private ids = 0;
   private term = 0;
@@ -120,6 +128,7 @@ export class LoneLeader {
   constructor(
     private readonly settings: Partial<Settings> = {},
     private readonly applyStepsMax = Number.POSITIVE_INFINITY,
+    private readonly history: HistoryPort | null = null,
   ) {
     this.start(false);
     this.lead();
@@ -140,6 +149,7 @@ export class LoneLeader {
       settings: { ...defaultSettings(), ...this.settings },
       featureLevel: FEATURE_LEVEL_MAX,
       seed: 1,
+      history: this.history,
       applyStepsMax: this.applyStepsMax,
       log: {
         append: ({ appendId, entries, hardState }) => {
@@ -175,8 +185,8 @@ export class LoneLeader {
     return `id-${++this.ids}`;
   }
 
-  connect(token: string | null = null, origin: Partial<Origin> = {}): Caller {
-    return new Caller(this, token, origin);
+  connect(token: string | null = null, origin: Partial<Origin> = {}, hello: object = {}): Caller {
+    return new Caller(this, token, origin, hello);
   }
 
   /** Runs turns until `isDone`. The clock moves only if the replica waits for it. */
