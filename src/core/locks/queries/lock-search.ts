@@ -11,6 +11,7 @@ import type { MachineState } from '../machine-state.js';
 import { NONE } from '../tables/table.js';
 import { idWords } from './inventory.js';
 import type { HolderReading, LockReading } from './lock-state.js';
+import { PrefixScan, type ScanOrder, TableScan } from './scan-orders.js';
 
 export const LOCK_SORTS = ['name', 'waiters', 'age', 'expiry'] as const;
 export type LockSort = (typeof LOCK_SORTS)[number];
@@ -22,7 +23,7 @@ export interface Rank {
 }
 
 export interface SearchCriteria {
-  /** A name must start with one of these. */
+  /** A name must start with one of these. They are disjoint. */
   readonly prefixes: readonly Uint8Array[];
   /** A name must contain these bytes, in either case of the ASCII letters. */
   readonly contains: Uint8Array;
@@ -43,9 +44,6 @@ export interface SearchResult {
   readonly offset: number;
 }
 
-const BLOCK_BITS = 8;
-const BLOCK_SLOTS = 1 << BLOCK_BITS;
-const GOLDEN_RATIO = 0.618;
 /** One unit of work is one slot, or 2^4 bytes of a name that may be compared. */
 const WORK_BYTES_BITS = 4;
 
@@ -91,10 +89,8 @@ export class LockSearch {
   private total = 0;
   /** Matching locks that are not beyond the cursor. */
   private passed = 0;
-  private position = 0;
-  /** A power of two. */
-  private readonly blocks: number;
-  private readonly stride: number;
+  private isComplete = false;
+  private readonly order: ScanOrder;
   private readonly keySign: number;
   private readonly nameSign: number;
   private readonly substring: Substring;
@@ -105,19 +101,19 @@ export class LockSearch {
     private readonly criteria: SearchCriteria,
   ) {
     const { sort, isDescending, isBackward, prefixes, contains } = criteria;
-    this.blocks = 1 << (32 - Math.clz32(Math.max(0, state.locks.slots.highest) >> BLOCK_BITS));
-    this.stride = Math.floor(this.blocks * GOLDEN_RATIO) | 1;
+    const isWhole = prefixes[0]?.length === 0;
+    this.order = isWhole ? new TableScan(state) : new PrefixScan(state, prefixes);
     const direction = isBackward ? -1 : 1;
     this.keySign = isDescending ? -direction : direction;
     this.nameSign = sort === 'name' ? this.keySign : direction;
     this.substring = new Substring(contains);
-    this.isNameFiltered = contains.length > 0 || prefixes[0]?.length !== 0;
+    this.isNameFiltered = contains.length > 0 || !isWhole;
   }
 
   /** Null until the scan is complete. */
   get result(): SearchResult | null {
     const { nearest, total, passed } = this;
-    if (this.position < this.blocks * BLOCK_SLOTS) return null;
+    if (!this.isComplete) return null;
     if (!this.criteria.isBackward) return { page: nearest, total, offset: passed };
     return { page: [...nearest].reverse(), total, offset: total - passed - nearest.length };
   }
@@ -125,18 +121,12 @@ export class LockSearch {
   /** Continues the scan until it has done `workMax` units of work. Returns the work done. */
   step(workMax: number): number {
     const { locks } = this.state;
-    const { highest } = locks.slots;
-    const end = this.blocks * BLOCK_SLOTS;
     let work = 0;
-    let at = this.position;
-    while (at < end && work < workMax) {
-      // Slots are often in the order of names or ages. Visited in turn, each could be a new best.
-      const block = Math.imul(at >> BLOCK_BITS, this.stride) & (this.blocks - 1);
-      const slot = (block << BLOCK_BITS) | (at & (BLOCK_SLOTS - 1));
-      at = slot > highest ? (at | (BLOCK_SLOTS - 1)) + 1 : at + 1;
-      work += slot <= highest && locks.isLive(slot) ? this.visit(slot) : 1;
+    while (!this.isComplete && work < workMax) {
+      const slot = this.order.next();
+      if (slot === NONE) this.isComplete = true;
+      else work += locks.isLive(slot) ? this.visit(slot) : 1;
     }
-    this.position = at;
     return work;
   }
 

@@ -13,7 +13,7 @@ function tenants() {
   const node = new LoneLeader({}, 64).enable();
   const [tokenA, tokenB] = ['a', 'b'].map((subject) => {
     const verbs = 'lock,list,watch,audit';
-    node.change(Commands.RoleGrant, { subject, verbs, prefix: `${subject}/` });
+    node.change(Commands.RoleGrant, { subject, verbs, rulePrefix: `${subject}/` });
     return node.principal(subject, subject, subject);
   });
   const limit = (rateMax: number) =>
@@ -136,4 +136,14 @@ t.test('an administrator in debt can read and remove the quota', async (t) => {
   t.equal(outcomeOf(node.root.call(operationOf(Commands.Quotas, {}))), 'OK');
   node.change(Commands.QuotaSet, { scope: 'principal', subject: '*' });
   t.equal(tokensOf(node.root), 200);
+});
+
+t.test('a search scans all its own locks, and none of another tenant', async (t) => {
+  const { node, a, b, limit, set } = tenants();
+  b.burst(times(300, (at) => set(`b/${at}`)));
+  a.call(node.acquire('a/only'));
+  limit(100);
+  const totalOf = (caller: Caller) => caller.call(operationOf(Commands.Search, {})).fields[2];
+  t.strictSame([totalOf(a), tokensOf(a)], [1, 99]);
+  t.equal(totalOf(b), 300 * 64);
 });
