@@ -183,6 +183,7 @@ export class HttpGateway {
     call.isEventSource = route !== null && isStreamed(call, route) && isEventSource(call.head);
     const caller = this.authentication.authenticate(call);
     if (caller === null) return;
+    call.head.identity = caller.identity;
     if (path === WEBSOCKET_PATH) answerBad(call, this.nodeInfo(), 'upgrade', WEBSOCKET_ADVICE);
     else if (route === null) answerNoRoute(call, this.nodeInfo(), path, allowed);
     else if (isBroken) answerBad(call, this.nodeInfo(), pathParameter(route.path), 'is not UTF-8');
@@ -274,6 +275,7 @@ export class HttpGateway {
     const { authentication } = this;
     const caller = isInHello ? authentication.callerOf(call) : authentication.authenticate(call);
     if (caller === null) return null;
+    if (!isInHello) call.head.identity = caller.identity;
     const { route, subject, allowed, isBroken } = matchRoute('GET', path);
     if (call.head.websocketVersion !== WEBSOCKET_VERSION) {
       const field = 'sec-websocket-version';
@@ -300,7 +302,8 @@ export class HttpGateway {
   }
 
   private openFrameSocket(call: HttpCall, { credential }: HttpCaller): SocketListener | null {
-    if (this.server.socketCount >= CONNECTIONS_MAX) {
+    // Streams have a bound and shares of their own.
+    if (this.server.socketCount - this.streams.socketCount >= CONNECTIONS_MAX) {
       answerOverloaded(call, this.nodeInfo());
       return null;
     }

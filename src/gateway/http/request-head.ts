@@ -4,12 +4,14 @@
  * An absent header is the empty string. Of a repeated header the first value counts.
  * Other headers, such as cookies, are not kept.
  */
+
 import {
   CREDENTIAL_BYTES_MAX,
   REQUEST_DEADLINE_DEFAULT_MS,
   REQUEST_DEADLINE_MAX_MS,
 } from '../../limits.js';
 import { type Origin, UNKNOWN_ORIGIN } from '../../replica/base/origin.js';
+import type { Identity } from '../../replica/connections/identity.js';
 import { HttpHeader } from './api/route.js';
 
 /**
@@ -18,6 +20,8 @@ import { HttpHeader } from './api/route.js';
 const ABSOLUTE_FORM = /^https?:\/\/([^/]*)(.*)$/i;
 
 export class RequestHead {
+  /** The caller, once the gateway has authenticated it. */
+  identity: Identity | null = null;
   /** Still percent-encoded. */
   readonly path: string;
   host = '';

@@ -42,6 +42,8 @@ function faultOf({ name, prefix, revision }: StreamPlan): BadParameter | null {
 }
 
 export class StreamRoutes {
+  /** The open WebSockets of streams. */
+  socketCount = 0;
   private readonly streams = new Set<EventStream>();
   private readonly countByTenant = new Map<string, number>();
 
@@ -107,6 +109,7 @@ export class StreamRoutes {
     let stream: EventStream | null = null;
     return {
       onOpen: (socket) => {
+        this.socketCount += 1;
         const sink = new SocketSink(socket, call.onError);
         try {
           stream = this.open(call, caller, plan, sink);
@@ -115,7 +118,10 @@ export class StreamRoutes {
         }
       },
       onMessage: () => undefined,
-      onClose: () => stream?.close(),
+      onClose: () => {
+        this.socketCount -= 1;
+        stream?.close();
+      },
     };
   }
 

@@ -5,6 +5,7 @@
  * Node parses pipelined requests at once. They are passed on one after the other here, so that
  * each sees the effect of the one before it (RFC 9112 §9.3.2).
  */
+
 import http, { IncomingMessage, ServerResponse } from 'node:http';
 import type { AddressInfo, Socket } from 'node:net';
 import { Duplex } from 'node:stream';
@@ -24,6 +25,7 @@ import {
 import { errorBody } from '../answer.js';
 import { type Headers, HttpCall, type ResponsePort, SSE_COMMENT } from '../http-call.js';
 import { RequestHead } from '../request-head.js';
+import { ConnectionShares } from './connection-shares.js';
 import type { HttpHandlers, HttpServer } from './engine.js';
 import { Pipeline } from './node-pipeline.js';
 import { NodeWebSockets } from './node-websockets.js';
@@ -63,8 +65,8 @@ class NodeResponsePort implements ResponsePort {
   constructor(
     private readonly request: IncomingMessage,
     private readonly response: ServerResponse,
-    private readonly acceptor: Acceptor,
-    private readonly path: string,
+    private readonly host: SimpleHost,
+    private readonly head: RequestHead,
   ) {}
 
   read(onChunk: (chunk: Buffer, isLast: boolean) => void): void {
@@ -75,10 +77,11 @@ class NodeResponsePort implements ResponsePort {
   respond(status: number, headers: Headers, body: string | Uint8Array): void {
     const fields = fieldsOf(headers);
     if (status !== NO_CONTENT) fields.push('content-length', String(Buffer.byteLength(body)));
-    const { request, response, acceptor } = this;
+    const { request, response, head } = this;
+    const { acceptor, shares } = this.host;
     const { socket } = request;
     const accepted = acceptedSocketOf(socket);
-    if (provesCaller(this.path, status, headers)) acceptor.prove(accepted);
+    if (provesCaller(head.path, status, headers)) shares.prove(accepted, head.identity);
     response.writeHead(status, fields).end(body);
     // A TLS socket always completes a write later, so a small backlog says nothing.
     if (socket.writableLength <= (originOf(socket).isTls ? SMALL_RESPONSE_BYTES : 0)) return;
@@ -94,7 +97,7 @@ class NodeResponsePort implements ResponsePort {
   closeOnHangUp(): void {
     const { response } = this;
     const { socket } = this.request;
-    this.acceptor.prove(acceptedSocketOf(socket));
+    this.host.shares.prove(acceptedSocketOf(socket), this.head.identity);
     const close = (): void => void socket.destroy();
     if (socket.readableEnded) close();
     socket.once('end', close);
@@ -120,7 +123,7 @@ function fieldsOf(headers: Headers): string[] {
   return fields;
 }
 
-function callOf(request: IncomingMessage, response: ServerResponse, acceptor: Acceptor): HttpCall {
+function callOf(request: IncomingMessage, response: ServerResponse, host: SimpleHost): HttpCall {
   const { method = '', url = '', rawHeaders } = request;
   const queryAt = url.indexOf('?');
   const path = queryAt < 0 ? url : url.slice(0, queryAt);
@@ -129,7 +132,7 @@ function callOf(request: IncomingMessage, response: ServerResponse, acceptor: Ac
   for (let at = 0; at < rawHeaders.length; at += 2) {
     head.addHeader((rawHeaders[at] as string).toLowerCase(), rawHeaders[at + 1] as string);
   }
-  return new HttpCall(head, new NodeResponsePort(request, response, acceptor, head.path));
+  return new HttpCall(head, new NodeResponsePort(request, response, host, head));
 }
 
 export class NodeServer implements HttpServer {
@@ -148,6 +151,7 @@ export class NodeServer implements HttpServer {
   private readonly webSockets = new NodeWebSockets();
   private readonly pipelines = new WeakMap<Duplex, Pipeline>();
   private readonly acceptor: Acceptor;
+  private readonly host: SimpleHost;
   private readonly simple = new Set<SimpleConnection>();
   private readonly sweeper = setInterval(() => {
     for (const connection of this.simple) connection.sweep(SWEEP_MS);
@@ -159,6 +163,7 @@ export class NodeServer implements HttpServer {
     private readonly handlers: HttpHandlers,
     policy = OPEN_POLICY,
     threads: IoThreads | null = null,
+    connectionsMax = HTTP_CONNECTIONS_MAX,
   ) {
     const { server } = this;
     // The server still listens itself, because only then does it enforce its timeouts.
@@ -169,14 +174,15 @@ export class NodeServer implements HttpServer {
     this.acceptor = new Acceptor({
       port: 'http',
       policy,
-      connectionsMax: HTTP_CONNECTIONS_MAX,
+      connectionsMax,
       screensPlainText: true,
       threads,
-      serve: (socket) => new SimpleConnection(socket, host),
+      serve: (socket) => new SimpleConnection(socket, this.host),
       farewell: refusalResponse,
       readsHead: true,
     });
-    const host: SimpleHost = {
+    this.host = {
+      shares: new ConnectionShares(this.acceptor, connectionsMax),
       acceptor: this.acceptor,
       connections: this.simple,
       onCall: (call) => handlers.onCall(call),
@@ -244,7 +250,7 @@ export class NodeServer implements HttpServer {
     const { socket } = request;
     const pipeline = this.pipelineOf(socket);
     if (pipeline.isEnded) return; // the rest of a request that was refused for coming too slowly
-    const call = callOf(request, response, this.acceptor);
+    const call = callOf(request, response, this.host);
     if (socket instanceof EscapedConnection) response.shouldKeepAlive = false;
     pipeline.add({ request, response, call });
     if (pipeline.length > HTTP_PIPELINED_MAX) {
@@ -278,11 +284,11 @@ export class NodeServer implements HttpServer {
     response.shouldKeepAlive = false;
     response.assignSocket(socket as Socket);
     response.on('finish', () => socket.end(() => socket.destroy()));
-    const call = callOf(request, response, this.acceptor);
+    const call = callOf(request, response, this.host);
     const listener = this.handlers.onUpgrade(call);
     if (listener === null || call.isOver) return;
     call.isOver = true;
-    this.acceptor.prove(acceptedSocketOf(socket));
+    this.host.shares.prove(acceptedSocketOf(socket), call.head.identity);
     response.detachSocket(socket as Socket);
     this.webSockets.accept(request, socket, rest, listener);
   }

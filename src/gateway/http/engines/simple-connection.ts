@@ -3,6 +3,7 @@
  * the streams that node:http creates for each. At the first request that is pipelined, slow to
  * arrive or not simple, it passes the connection to node:http for good.
  */
+
 import type { Acceptor } from '../../../net/acceptor.js';
 import type { ByteSocket } from '../../../net/byte-socket.js';
 import { HTTP_HEADER_BYTES_MAX, UNREAD_MS_MAX } from '../../../net/limits.js';
@@ -17,6 +18,7 @@ import {
   HTTP_SIMPLE_WAIT_MS,
 } from '../../limits.js';
 import { type Headers, HttpCall, type ResponsePort, SSE_COMMENT } from '../http-call.js';
+import type { ConnectionShares } from './connection-shares.js';
 import { closesConnection, closingResponse, provesCaller, responseHead } from './response-head.js';
 import { parseSimpleRequest } from './simple-request.js';
 
@@ -28,7 +30,8 @@ const EMPTY_LINES_BYTES = 8;
 const NO_BYTES: Buffer = Buffer.alloc(0);
 
 export interface SimpleHost {
-  readonly acceptor: Pick<Acceptor, 'prove' | 'count' | 'drop'>;
+  readonly acceptor: Pick<Acceptor, 'count' | 'drop'>;
+  readonly shares: ConnectionShares;
   /** A connection is in it until it closes or is passed on. */
   readonly connections: Set<SimpleConnection>;
   onCall(call: HttpCall): void;
@@ -219,8 +222,7 @@ export class SimpleConnection implements ResponsePort {
   }
 
   private prove(): void {
-    this.isProven = true;
-    this.host.acceptor.prove(this.socket);
+    this.isProven = this.host.shares.prove(this.socket, this.call?.head.identity ?? null);
   }
 
   private close(): void {
