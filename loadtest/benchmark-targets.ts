@@ -223,5 +223,10 @@ export const TARGETS: readonly Target[] = [
     '`headline`: TLS and authentication on ÷ off',
     kept('security', `--duration 5 ${ROUNDS}`, 'secured_over_plain'),
   ),
+  atMost(
+    3,
+    'a quiet tenant’s p99 beside a noisy one ÷ alone',
+    kept('tenants', ROUNDS, 'p99_beside_over_alone'),
+  ),
   ...FLEET_TARGETS,
 ];

@@ -63,6 +63,15 @@ const BY_PROFILE: Readonly<Record<string, Definitions>> = {
     encrypted_over_secured: ['encryption on ÷ off', `encrypted.${OPS}`, OPS],
     encrypted_over_plain: ['all three on ÷ off', `encrypted.${OPS}`, `plain.${OPS}`],
   },
+  tenants: {
+    alone_p99_ms: ['p99 alone, ms', 'alone.p99_ms'],
+    p99_beside_over_alone: [
+      'p99 beside the noisy tenant ÷ alone',
+      'latency_ms.p99',
+      'alone.p99_ms',
+    ],
+    noisy_rounds: ['its passes through all commands', 'noisy.rounds'],
+  },
   'open-loop': {
     headline_ops_per_second: ['headline, ops/s', 'headline_ops_per_second'],
     snapshots: ['snapshots made', 'cluster.snapshots.made'],

@@ -52,6 +52,10 @@ export const PROFILES: Readonly<Record<string, ProfileDefaults>> = {
   'inflight-1024': closed('the same with 1,024 in flight', 8, 1_024),
   client: closed('the shipped client with 1,024 in flight, beside raw and withLock', 8, 1_024),
   security: closed('headline with TLS and authentication, beside plain and encrypted', 8, 2_048),
+  tenants: {
+    ...open('a tenant at 600/s, alone and beside one that sends every costly command', 600, 10),
+    warmUpS: 5,
+  },
   'open-loop': open('a fixed schedule of 50,000/s, latency from the moment due', 50_000, 10),
   'load-curve': steady('acquire latency at 1,000 to 24,000/s, on 1, 3 and 5 nodes', 8, 3),
   latency: closed('one connection, one in flight', 1, 1),
@@ -151,6 +155,7 @@ const OWN_NODES = [
   'idle',
   'connections',
   'security',
+  'tenants',
   'load-curve',
   'http',
   'http-fleet',
@@ -334,7 +339,7 @@ function checkCombination(values: Values, defaults: ProfileDefaults): void {
   refuse('against', values.against === '', 'wanted a commit');
   refuse('systems', !isPeers, 'only for the profile peers');
   refuse('against', hasEndpoints || isPeers, 'not with --endpoints or the profile peers');
-  refuse('against', values.profile === 'security', 'not with the profile security');
+  refuse('against', ['security', 'tenants'].includes(profile), `not with the profile ${profile}`);
   refuse('against', isHalfRate, 'both builds need the same rate, so give --rate a number');
   refuse('against', values['http-engine'] === 'both', 'not with --http-engine both');
 }

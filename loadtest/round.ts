@@ -11,6 +11,7 @@ import { type Report, reportOf, rounded } from './report.js';
 import type { Judged, OnNodes, Round, Runner } from './run.js';
 import { curveRound } from './run-curve.js';
 import { securityRound } from './run-security.js';
+import { tenantsRound } from './run-tenants.js';
 import { RUNNERS } from './runs.js';
 import { type NodeChoices, Target } from './target.js';
 import { judge } from './verdict.js';
@@ -54,9 +55,12 @@ export async function runRound(
   const baseline = measureBaseline();
   const machineLoad = readLoad();
   const measure: OnNodes = (runner, choices = {}) => onCluster(runner, options, round, choices);
-  const ownRound = { peers: peersRound, security: securityRound, 'load-curve': curveRound }[
-    profile
-  ];
+  const ownRound = {
+    peers: peersRound,
+    security: securityRound,
+    tenants: tenantsRound,
+    'load-curve': curveRound,
+  }[profile];
   const references = new References(options, round.warmUps);
   // They run once a round, before or after this build's nodes in turn.
   if (round.build === null && round.index % 2 === 1) await references.measure();
