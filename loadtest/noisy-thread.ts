@@ -15,7 +15,7 @@ export interface NoisyOptions extends LoadCredentials {
 }
 
 export interface NoisyCounts {
-  /** Its passes through all commands. */
+  /** Its complete passes through all commands. */
   rounds: number;
   /** By command number: the replies, and those that were LIMIT. */
   readonly answered: number[];
@@ -40,12 +40,17 @@ const call: Link['call'] = async (operation) => {
 const tenant = new NoisyTenant({ token, call, pause });
 await wire.hello(token);
 await tenant.prepare();
+// This round has no quota yet, and lets the nodes compile the code of each command.
+await tenant.round();
 port.postMessage(counts);
 await once(port, 'message');
 let isOver = false;
 port.once('message', () => {
   isOver = true;
 });
-for (; !isOver; counts.rounds += 1) await tenant.round();
+while (!isOver) {
+  await tenant.round(() => isOver);
+  if (!isOver) counts.rounds += 1;
+}
 wire.close();
 port.postMessage(counts);

@@ -54,7 +54,7 @@ export const PROFILES: Readonly<Record<string, ProfileDefaults>> = {
   security: closed('headline with TLS and authentication, beside plain and encrypted', 8, 2_048),
   tenants: {
     ...open('a tenant at 600/s, alone and beside one that sends every costly command', 600, 10),
-    warmUpS: 5,
+    warmUpS: 3,
   },
   'open-loop': open('a fixed schedule of 50,000/s, latency from the moment due', 50_000, 10),
   'load-curve': steady('acquire latency at 1,000 to 24,000/s, on 1, 3 and 5 nodes', 8, 3),

@@ -1,6 +1,6 @@
 /**
- * The `tenants` profile: the latency of a quiet tenant's open loop, on one cluster where it is alone
- * and on one where another tenant sends every command at its most expensive within a quota.
+ * The `tenants` profile: the latency of a quiet tenant's open loop, alone and while another tenant
+ * sends every command at its most expensive within a quota.
  */
 
 import { once } from 'node:events';
@@ -17,7 +17,8 @@ import type { BenchOptions } from './options.js';
 import { inTurn, type Judged, type OnNodes, plain, type Round, type Run } from './run.js';
 import { sampleOf } from './sample.js';
 import type { Target } from './target.js';
-import { runLoad } from './window.js';
+import type { Check } from './verdict.js';
+import { runLoad, type Window } from './window.js';
 
 const WHY = { actor: 'bench', reason: 'a benchmark' };
 const SECURITY = { hasTlsAndAuth: true, hasEncryption: false };
@@ -25,9 +26,9 @@ const SECURITY = { hasTlsAndAuth: true, hasEncryption: false };
 const HELD = 200;
 const CHURNING = 2_000;
 
-async function runQuiet(target: Target, options: BenchOptions, label: string): Promise<Run> {
+async function quietLoad(target: Target, options: BenchOptions): Promise<OpenLoop> {
   const third = (options.rate ?? 0) / 3;
-  const load = new OpenLoop({
+  return new OpenLoop({
     leader: await target.leader(),
     connections: options.connections,
     sessions: options.connections,
@@ -38,15 +39,10 @@ async function runQuiet(target: Target, options: BenchOptions, label: string): P
     held: HELD,
     churning: CHURNING,
   });
-  const window = await runLoad(target, load, options.durationS, label);
-  const { refusals } = load.meter;
-  const detail = `${refusals} refusals, ${load.lost} leases lost`;
-  const check = { name: 'quiet tenant', isKept: refusals + load.lost === 0, detail };
-  return { ...plain(window), checks: [check] };
 }
 
-/** Starts the noisy tenant. Its quota begins once it holds its locks. */
-async function startNoisy(target: Target): Promise<Worker> {
+/** Prepares the noisy tenant. Its quota begins once it holds its locks. */
+async function prepareNoisy(target: Target): Promise<Worker> {
   const cluster = target.cluster as Cluster;
   await using client = await connect({ endpoints: cluster.endpoints, ...cluster.credentials });
   await client.auth.grant('noisy', { verbs: NOISY_VERBS as Verb[], prefix: NOISY_PREFIX }, WHY);
@@ -61,39 +57,45 @@ async function startNoisy(target: Target): Promise<Worker> {
   const worker = new Worker(new URL('./noisy-thread.js', import.meta.url), { workerData });
   await once(worker, 'message');
   await client.quotas.set({ scope: 'tenant', subject: 'noisy' }, NOISY_QUOTA, WHY);
-  worker.postMessage('start');
   return worker;
 }
 
-async function runBeside(target: Target, options: BenchOptions): Promise<Run> {
-  const worker = await startNoisy(target);
-  const quiet = runQuiet(target, options, 'beside').finally(() => worker.postMessage('stop'));
-  const [run, [counts]] = await Promise.all([quiet, once(worker, 'message')]);
-  const { rounds, answered, limited } = counts as NoisyCounts;
+/** Lets the check of the log account for the noisy tenant's operations. */
+function meterOf({ answered, limited }: NoisyCounts): Meter {
   const meter = new Meter([]);
   for (const kind of CLIENT_COMMANDS) {
     meter.answered[kind] = answered[kind] ?? 0;
     meter.unlogged[kind] = limited[kind] ?? 0;
   }
-  const sum = (all: number[]): number => all.reduce((left, right) => left + right, 0);
-  const noisy = { rounds, requests: sum(answered), limited: sum(limited) };
-  return { ...run, meters: [...run.meters, meter], extra: { noisy } };
+  return meter;
 }
 
-export async function tenantsRound(
-  options: BenchOptions,
-  round: Round,
+async function runTenants(target: Target, options: BenchOptions, round: Round): Promise<Run> {
+  const worker = await prepareNoisy(target);
+  const stopped = once(worker, 'message');
+  const windows: Window[] = [];
+  const checks: Check[] = [];
+  for (const side of inTurn(['alone', 'beside'], round.index)) {
+    const load = await quietLoad(target, options);
+    if (side === 'beside') worker.postMessage('start');
+    windows.push(await runLoad(target, load, options.durationS, side));
+    const { refusals } = load.meter;
+    const detail = `${refusals} refusals, ${load.lost} leases lost`;
+    checks.push({ name: `quiet tenant, ${side}`, isKept: refusals + load.lost === 0, detail });
+    if (side === 'alone') continue;
+    worker.postMessage('stop');
+    await stopped;
+  }
+  const [counts] = (await stopped) as [NoisyCounts];
+  const [alone, beside] = inTurn(windows, round.index) as [Window, Window];
+  const extra = { alone: sampleOf(alone), noisy: { rounds: counts.rounds } };
+  return { ...plain(beside, extra), meters: [alone.meter, beside.meter, meterOf(counts)], checks };
+}
+
+export function tenantsRound(
+  _options: BenchOptions,
+  _round: Round,
   measure: OnNodes,
 ): Promise<Judged> {
-  const runAlone = (target: Target): Promise<Run> => runQuiet(target, options, 'alone');
-  const results: Judged[] = [];
-  for (const runner of inTurn([runAlone, runBeside], round.index)) {
-    results.push(await measure(runner, { security: SECURITY }));
-  }
-  const [alone, beside] = inTurn(results, round.index) as [Judged, Judged];
-  const others = [...alone.verdict.checks, ...alone.run.checks].map((check) => {
-    return { ...check, name: `alone: ${check.name}` };
-  });
-  const extra = { ...beside.run.extra, alone: sampleOf(alone.run.window) };
-  return { ...beside, run: { ...beside.run, extra, checks: [...beside.run.checks, ...others] } };
+  return measure(runTenants, { security: SECURITY });
 }

@@ -48,6 +48,8 @@ export const PRIORITY_RATE_LEAST = 1_000;
 export const RATE_BUCKETS_MAX = 100_000;
 /** A bucket owes at most this many seconds of its rate. */
 export const RATE_DEBT_S_MAX = 60;
+/** Seconds of its rate that a tenant has as credit for acquiring sets. It refills in a minute. */
+export const SET_CREDIT_S = 10;
 /** The least tokens a second for watches that catch up, audit pages and lists of own leases. */
 export const BULK_RATE_LEAST = 1_000;
 /** Tokens of a tenant's costly, unapplied operations: its rate ÷ the share, or the least. */
@@ -70,6 +72,8 @@ export const LIST_VISIT_BYTES = 64;
 /** Work that a search does in one turn, and the cost of a unit against the turn's byte budget. */
 export const SEARCH_WORK_MAX = 32_768;
 export const SEARCH_WORK_BYTES = 8;
+/** … and for a caller with a rate, whose searches should not lengthen the turns of others. */
+export const SEARCH_WORK_RATED_MAX = 4_096;
 /** Bytes of read replies that one turn encodes, and the minimum cost of a reply. */
 export const READ_BYTES_PER_TURN = 512 * 1_024;
 export const READ_BYTES_LEAST = 4_096;

@@ -6,11 +6,14 @@ import { CommandKind } from './commands.js';
 
 /** `perToken` of a unit cost as much as one plain request. */
 export const WORK_UNITS = {
-  names: { perToken: 64, meaning: 'lock names in the request' },
-  events: { perToken: 32, meaning: 'events that it causes' },
-  visits: { perToken: 256, meaning: 'leases and waits that it visits, as in a deadlock search' },
+  names: { perToken: 16, meaning: 'lock names in the request' },
+  events: { perToken: 16, meaning: 'events that it causes' },
+  visits: { perToken: 128, meaning: 'leases and waits that it visits, as in a deadlock search' },
   rows: { perToken: 256, meaning: 'locks, leases and events that it scans or streams' },
-  bytes: { perToken: 4_096, meaning: 'bytes of its replies' },
+  bytes: {
+    perToken: 2_048,
+    meaning: 'bytes of the names in an acquire, or of the replies to a read',
+  },
 } as const;
 
 export type WorkUnit = keyof typeof WORK_UNITS;
@@ -56,7 +59,7 @@ const COSTS: Readonly<Record<keyof typeof CommandKind, readonly WorkUnit[]>> = {
   SessionRenew: CHANGE,
   SessionClose: CHANGE,
   SessionTakeOver: CHANGE,
-  Acquire: ['names', ...CHANGE],
+  Acquire: ['names', 'bytes', ...CHANGE],
   Renew: CHANGE,
   Release: CHANGE,
   Cancel: CHANGE,

@@ -15,7 +15,7 @@ import {
   UNAPPLIED_TOKENS_UNRATED,
 } from '../limits.js';
 import { type ChargeContext, type Excess, type QuotaContext, settledIndex } from './context.js';
-import { chargeWork, debtOf } from './work-charges.js';
+import { chargeSet, chargeWork, debtOf } from './work-charges.js';
 
 const RETRY_UNAPPLIED_MS = 5;
 /** A search passes over most leases quickly, so this many are estimated as one visit. */
@@ -30,6 +30,12 @@ const SESSION_NAMES_MAX = 16_384;
 export function mayBeCostly({ kind, nameCount, ownerOffset }: Command): boolean {
   if (kind === CommandKind.Acquire) return nameCount > 1 || ownerOffset >= 0;
   return kind === CommandKind.SessionTakeOver || kind === CommandKind.Upgrade;
+}
+
+function nameBytesOf(command: Command): number {
+  let bytes = 0;
+  for (let at = 0; at < command.nameCount; at += 1) bytes += command.nameBytesAt(at);
+  return bytes;
 }
 
 function unappliedBound({ quota: { rate }, hasShare }: Account): number {
@@ -51,11 +57,11 @@ export function overWork(state: QuotaContext, accounts: readonly Account[]): Exc
 /** Adds the estimate of a costly operation to the accounts, which have just tallied it. */
 export function tallyWork(state: QuotaContext, accounts: readonly Account[]): void {
   const { kind, nameCount: names } = state.command;
-  const events = eventsOf(state);
+  const [bytes, events] = [nameBytesOf(state.command), eventsOf(state)];
   const maySearch = noteOwner(state) && state.command.waitMs > 0;
   for (const account of accounts) {
     const visits = maySearch ? visitsOf(state, account) : 0;
-    const tokens = priceOf(kind, { names, events, visits });
+    const tokens = priceOf(kind, { names, bytes, events, visits });
     if (tokens > 1) account.inFlight.addWork(Math.round(tokens));
   }
 }
@@ -103,6 +109,7 @@ export class WorkMeter {
   private kind = 0;
   private principal = 0;
   private names = 0;
+  private bytes = 0;
   private revision = 0;
   private visits = 0;
 
@@ -118,12 +125,13 @@ export class WorkMeter {
     this.kind = command.kind;
     this.principal = command.principal;
     this.names = command.nameCount;
+    this.bytes = nameBytesOf(command);
     this.revision = state.machine.revision;
     this.visits = state.machine.visits;
   }
 
   finish(state: ChargeContext): void {
-    const { kind, principal, names } = this;
+    const { kind, principal, names, bytes } = this;
     if (kind === 0) return;
     this.kind = 0;
     const events = state.machine.revision - this.revision;
@@ -131,6 +139,8 @@ export class WorkMeter {
     if (names === 1 && events <= 1 && visits === 0) return;
     if (kind === CommandKind.Acquire && visits > 0)
       state.accounts.searchVisits.set(principal, visits);
-    chargeWork(state, principal, kind, { names, events, visits });
+    const work = { names, bytes, events, visits };
+    if (kind === CommandKind.Acquire && names > 1) chargeSet(state, principal, work);
+    else chargeWork(state, principal, kind, work);
   }
 }

@@ -45,12 +45,14 @@ export class RateBuckets {
     return bucket;
   }
 
-  /** Takes tokens whether or not the bucket has them. */
-  charge(key: string, rate: number, tokens: number, nowUs: number): void {
+  /** Takes tokens whether or not the bucket has them. Returns those beyond the greatest debt. */
+  charge(key: string, rate: number, tokens: number, nowUs: number): number {
     const bucket = this.of(key, nowUs);
     bucket.refill(rate, nowUs);
-    bucket.tokens = Math.max(bucket.tokens - tokens, -rate * RATE_DEBT_S_MAX);
+    const left = bucket.tokens - tokens;
+    bucket.tokens = Math.max(left, -rate * RATE_DEBT_S_MAX);
     if (bucket.tokens < 0) this.indebted.set(key, bucket);
+    return bucket.tokens - left;
   }
 
   /** 0 if the bucket owes nothing, else the ms after which to ask again. */

@@ -6,7 +6,7 @@
 import { CommandKind } from '../../schema/commands.js';
 import { priceOf, type Work } from '../../schema/costs.js';
 import type { PendingRead } from '../connections/connection.js';
-import { BULK_RATE_LEAST } from '../limits.js';
+import { BULK_RATE_LEAST, RATE_DEBT_S_MAX, SET_CREDIT_S } from '../limits.js';
 import type { Payer } from './accounts.js';
 import type { ChargeContext, QuotaContext } from './context.js';
 import { replyLimit } from './node-quotas.js';
@@ -53,6 +53,20 @@ export function chargeWork(
   work: Work,
 ): void {
   if (state.accounts.hasRates) chargeTokens(state, principal, kind, priceOf(kind, work) - 1);
+}
+
+/**
+ * The same for acquiring a set, which uses up a credit first, so that a job can take its locks at
+ * once. The credit is what a slow bucket holds and may owe.
+ */
+export function chargeSet({ accounts, nowUs }: ChargeContext, principal: number, work: Work): void {
+  const tokens = priceOf(CommandKind.Acquire, work) - 1;
+  if (tokens <= 0) return;
+  const { buckets } = accounts;
+  for (const { key, rate } of accounts.payersOf(principal)) {
+    const creditRate = (rate * SET_CREDIT_S) / (1 + RATE_DEBT_S_MAX);
+    buckets.charge(key, rate, buckets.charge(`sets:${key}`, creditRate, tokens, nowUs), nowUs);
+  }
 }
 
 /** Who is in debt for the principal's commands of this kind, and when to ask again; or null. */

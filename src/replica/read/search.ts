@@ -23,7 +23,12 @@ import { rightsOf } from '../access/authorize.js';
 import type { PendingRead } from '../connections/connection.js';
 import { finishReply, replyRefusal } from '../connections/replies.js';
 import type { Rights } from '../connections/rights.js';
-import { GET_WAITERS_MAX, SEARCH_WORK_BYTES, SEARCH_WORK_MAX } from '../limits.js';
+import {
+  GET_WAITERS_MAX,
+  SEARCH_WORK_BYTES,
+  SEARCH_WORK_MAX,
+  SEARCH_WORK_RATED_MAX,
+} from '../limits.js';
 import type { ReadContext } from './context.js';
 import { readHealth } from './status.js';
 
@@ -31,7 +36,7 @@ import { readHealth } from './status.js';
 const SCANS = new WeakMap<Query, { readonly machine: LockMachine; readonly scan: LockSearch }>();
 const CURSOR = /^(-?\d{1,16}):(.+)$/s;
 /** The units of a scan's work that are charged as one row. */
-const WORK_PER_ROW = 4;
+const WORK_PER_ROW = 2;
 const UTF8 = new TextEncoder();
 
 interface Fault {
@@ -57,7 +62,8 @@ export function answerSearch(state: ReadContext, read: PendingRead): number {
   if (query.nameOffset >= 0) return reply(state, read, null);
   const known = SCANS.get(query);
   const scan = known?.machine === machine ? known.scan : machine.search(criteria);
-  const work = scan.step(SEARCH_WORK_MAX);
+  const isRated = state.accounts.payersOf(connection.principal).length > 0;
+  const work = scan.step(isRated ? SEARCH_WORK_RATED_MAX : SEARCH_WORK_MAX);
   state.reads.rowsScanned = work / WORK_PER_ROW;
   const cost = work * SEARCH_WORK_BYTES;
   const { result } = scan;

@@ -5,7 +5,7 @@
 import * as limits from '../../../src/limits.js';
 import { Commands } from '../../../src/schema/commands.js';
 import type { CommandRow, FieldRow } from '../../../src/schema/define.js';
-import { ErrorCode } from '../../../src/schema/errors.js';
+import { codeName, ErrorCode } from '../../../src/schema/errors.js';
 import { Mode } from '../../../src/schema/primitives.js';
 import { GRANTABLE_VERBS, VERB_ROWS } from '../../../src/schema/verbs.js';
 import { type Arguments, operationOf } from '../../../src/wire/client/encode.js';
@@ -89,8 +89,9 @@ export class NoisyTenant {
   }
 
   /** Runs the load of each command once. Rejects if a command that it may send has none. */
-  async round(): Promise<void> {
+  async round(isOver = (): boolean => false): Promise<void> {
     for (const [key, row] of Object.entries<CommandRow>(Commands)) {
+      if (isOver()) return;
       const load = isGranted(row) ? LOADS[key as keyof typeof Commands] : attemptOf(row);
       if (load === undefined) throw new Error(`${key} has no load in noisy-tenant.ts`);
       // Each take-over needs the secret from the one before.
@@ -103,7 +104,7 @@ export class NoisyTenant {
     const operation = operationOf(row, fields, { request: this.id(), ...head });
     for (;;) {
       const reply = await this.link.call(operation);
-      if (reply.code !== ErrorCode.Limit || reply.fields[0] !== 'rate') return reply;
+      if (reply.code !== ErrorCode.Limit || reply.fields[0] !== 'rate') return checked(row, reply);
       await this.link.pause(reply.retryAfterMs);
     }
   }
@@ -114,6 +115,10 @@ export class NoisyTenant {
 
   async open() {
     return sessionOf(await this.send(Commands.SessionOpen, LONG));
+  }
+
+  async takeOver(): Promise<void> {
+    this.large = sessionOf(await this.send(Commands.SessionTakeOver, this.large, this.large));
   }
 
   /** Acquires a full set of new names. */
@@ -151,6 +156,13 @@ export class NoisyTenant {
 
 export function isGranted({ verb, isInternal }: CommandRow): boolean {
   return !isInternal && VERB_ROWS[verb].scope !== 'cluster';
+}
+
+/** Throws if a granted command was refused, because the load would then be lighter than it seems. */
+function checked(row: CommandRow, reply: Reply): Reply {
+  const { code, message, fields } = reply;
+  if (!isGranted(row) || code <= ErrorCode.Watching || code === ErrorCode.Deadlock) return reply;
+  throw new Error(`${row.name} got ${codeName(code)}: ${message ?? fields[0]}`);
 }
 
 function sampleOf({ type, min }: FieldRow): PackValue {
@@ -218,11 +230,7 @@ const LOADS: Partial<Record<keyof typeof Commands, Load>> = {
     await together(BURST, () => tenant.take({}, head));
     await tenant.send(Commands.SessionClose, {}, head);
   },
-  SessionTakeOver: async (tenant) => {
-    tenant.large = sessionOf(
-      await tenant.send(Commands.SessionTakeOver, tenant.large, tenant.large),
-    );
-  },
+  SessionTakeOver: (tenant) => tenant.takeOver(),
   Acquire: acquireEachPrimitive,
   Renew: (tenant) => tenant.useLease(Commands.Renew),
   Release: (tenant) => tenant.useLease(Commands.Release),

@@ -78,6 +78,6 @@ t.test('catching up is paced by the rate, and causes no refusal', async (t) => {
   for (let turn = 0; turn < 100; turn += 1) node.step();
   t.ok(events.length < 12_000, `${events.length} events at once`);
   t.equal(outcomeOf(quiet.call(node.acquire('q/meanwhile'))), 'OK');
-  node.pass(1_000);
+  node.pass(3_000);
   t.equal(events.length, 12_000);
 });

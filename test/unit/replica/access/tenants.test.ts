@@ -24,10 +24,10 @@ import { type Caller, LoneLeader, outcomeOf, tally } from './lone-leader.js';
 import { ReplayedHistory } from './replayed-history.js';
 
 const TURN_STEPS = 128;
-const TURN_US = 1_000;
+const TURN_US = 5_000;
 const QUIET_PAUSE_MS = 10;
 /** The most turns that a request of the quiet tenant may take. */
-const QUIET_TURNS_MAX = 20;
+const QUIET_TURNS_MAX = 10;
 
 const history = new ReplayedHistory();
 const node = new LoneLeader({}, TURN_STEPS, history).enable();
@@ -102,6 +102,7 @@ t.test('the quiet tenant gets no refusal, lost lease or ended watch', async (t) 
   };
   const disturb = async (): Promise<void> => {
     for (let round = 0; round < sized(1, 10); round += 1) await noisy.round();
+    await noisy.takeOver();
   };
   const end = (): void => {
     isOver = true;

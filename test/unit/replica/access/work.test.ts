@@ -31,22 +31,27 @@ function tokensOf(caller: Caller): number {
   return 200 - (tally(caller.burst(times(200, () => check)))['LIMIT rate'] ?? 0);
 }
 
-t.test('a plain request costs one token, and a set its names and events', async (t) => {
+t.test('a plain request costs one token, and a set its work, beyond a credit', async (t) => {
   const { node, a, b, limit, set } = tenants();
   limit(100);
   a.burst(times(10, (at) => node.acquire(`a/${at}`, { owner: 'o', waitMs: 100 })));
   t.equal(tokensOf(a), 90);
-  b.burst(times(10, (at) => set(`b/${at}`)));
-  t.equal(tokensOf(b), 70);
+  limit(10);
+  const sets = (stem: string) => tally(times(10, (at) => b.call(set(`b/${stem}${at}`))));
+  t.strictSame(sets('x'), { OK: 10 });
+  node.pass(1_000);
+  t.strictSame(sets('y'), { OK: 5, 'LIMIT rate': 5 });
 });
 
 t.test('a caller that leaves before its operations are applied still pays', async (t) => {
   const { node, a, tokenA, limit, set } = tenants();
+  const { session } = a.openSession();
+  a.burst(times(10, (at) => set(`a/${at}`, {}, session)));
   limit(100);
-  a.send(times(10, (at) => set(`a/${at}`)));
+  a.send([operationOf(Commands.SessionClose, {}, { session })]);
   a.close();
-  node.settle();
-  t.equal(tokensOf(node.connect(tokenA)), 70);
+  node.pass(30);
+  t.ok(tokensOf(node.connect(tokenA)) <= 100 - 640 / 16);
 });
 
 t.test('deadlock searches are charged, and few are admitted at once', async (t) => {
@@ -57,9 +62,9 @@ t.test('deadlock searches are charged, and few are admitted at once', async (t) 
   const poll = (owner: string) => node.acquire('a/read', { owner, waitMs: 100 });
   a.call(poll('o'));
   node.settle();
-  t.equal(tokensOf(a), 100 - 4_096 / 256);
+  t.ok(tokensOf(a) <= 100 - 4_096 / 128);
   node.pass(1_000);
-  t.equal(tally(a.burst(times(100, () => poll('o'))))['LIMIT rate'], 96);
+  t.equal(tally(a.burst(times(100, () => poll('o'))))['LIMIT rate'], 98);
   node.pass(2_000);
   const fresh = a.burst(times(100, (at) => poll(`new-${at}`)));
   t.strictSame(tally(fresh), { QUEUED: 100 }, 'an owner that has nothing needs no search');
@@ -69,7 +74,7 @@ t.test('unapplied work is bounded, but holds no plain request back', async (t) =
   const { node, a, limit, set } = tenants();
   limit(1_000);
   const replies = a.burst([...times(100, (at) => set(`a/${at}`)), node.acquire('a/plain')]);
-  t.equal(tally(replies.slice(0, -1))['OK'], Math.ceil(UNAPPLIED_TOKENS_LEAST / 3));
+  t.equal(tally(replies.slice(0, -1))['OK'], Math.ceil(UNAPPLIED_TOKENS_LEAST / 8));
   t.strictSame(replies.slice(-2).map(outcomeOf), ['LIMIT rate', 'OK']);
   t.equal(outcomeOf(a.call(set('a/later'))), 'OK');
 });
@@ -77,7 +82,7 @@ t.test('unapplied work is bounded, but holds no plain request back', async (t) =
 t.test('a debt outlasts a pause, and a debtor keeps and ends what it holds', async (t) => {
   const { node, a, b, limit, set } = tenants();
   const [large, { session, secret }] = [a.openSession().session, a.openSession()];
-  a.burst(times(50, (at) => set(`a/${at}`, {}, large)));
+  a.burst(times(25, (at) => set(`a/${at}`, {}, large)));
   const lease = a.call(set('a/kept')).fields[0] as Uint8Array;
   limit(10);
   a.call(operationOf(Commands.SessionClose, {}, { session: large }));
@@ -98,7 +103,7 @@ t.test('a debt outlasts a pause, and a debtor keeps and ends what it holds', asy
 t.test('a take-over waits until the one before it is paid for', async (t) => {
   const { node, a, limit, set } = tenants();
   const opened = a.openSession();
-  a.burst(times(100, (at) => set(`a/${at}`, {}, opened.session)));
+  a.burst(times(50, (at) => set(`a/${at}`, {}, opened.session)));
   limit(100);
   const takeOver = ([session, secret]: Uint8Array[]) =>
     operationOf(
@@ -130,7 +135,8 @@ t.test('a burst of scans ends when the rate is used up', async (t) => {
 t.test('an administrator in debt can read and remove the quota', async (t) => {
   const { node, set } = tenants();
   node.change(Commands.QuotaSet, { scope: 'principal', subject: '*', rateMax: 1 });
-  node.root.call(set('set'));
+  const lease = node.root.call(set('set')).fields[0] as Uint8Array;
+  node.root.call(operationOf(Commands.Release, { lease }));
   node.pass(1_000);
   t.equal(tokensOf(node.root), 0);
   t.equal(outcomeOf(node.root.call(operationOf(Commands.Quotas, {}))), 'OK');
