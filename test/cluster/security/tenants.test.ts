@@ -3,6 +3,7 @@
  * delays behind, while another stays in its quota. The full size goes on for two minutes after all
  * four were refused, with the default bounds.
  */
+
 import { setTimeout as delay } from 'node:timers/promises';
 import t from 'tap';
 import { anonymousMibOf } from '../../../loadtest/gauges.js';
@@ -14,6 +15,7 @@ import { operationOf } from '../../../src/wire/client/encode.js';
 import type { Reply } from '../../../src/wire/client/reply-decoder.js';
 import { sized } from '../../repo/size.js';
 import { Cluster } from '../harness/cluster.js';
+import { NoisyTenant } from './noisy-tenant.js';
 import { Operator } from './operator.js';
 import { Wire } from './wire.js';
 
@@ -30,7 +32,7 @@ const settings = sized({ leaseTtlMsDefault: 600_000, sessionTtlMsDefault: 600_00
 const cluster = await Cluster.start({ test: t, nodes: 3, settings, hasSteadyLeader: true });
 const operator = await Operator.of(t, cluster);
 const leader = await cluster.leader();
-await operator.grant('app', 'lock');
+await operator.grant('app', 'lock,watch');
 await operator.enable();
 await operator.change('/v1/settings', { changes: `sessionResultsMax=${SESSION_RESULTS_MAX}` });
 
@@ -157,4 +159,28 @@ t.test('a tenant in its quota gets no refusal and loses no lease', async (t) => 
   for (const { served, limited } of abusers) t.comment(`${served} served, ${limited} refused`);
   t.comment(`the leader's memory at each quarter of the run, MiB: ${memoryMib.join(' ')}`);
   if (sized(false, true)) t.ok(memoryMib[4]! < 1.1 * memoryMib[2]!, 'memory has stopped growing');
+});
+
+t.test('a watch resumes from the history on disk after take-overs of another tenant', async (t) => {
+  const authToken = await tenant('watcher', { rate: 100 });
+  const endpoints = [cluster.endpoint(leader)];
+  await using client = await connect({ endpoints, authToken, deadlineMs: 60_000 });
+  const grant = async (name: string) =>
+    (await client.acquire(name, { session: null, ttlMs: 600_000 })).token;
+  const before = await grant('watched/before');
+  const [token, wire] = [await tenant('noisy', {}), Wire.tcp(cluster.endpoint(leader))];
+  t.teardown(() => wire.close());
+  await wire.hello(token);
+  const noisy = new NoisyTenant({ token, call: (operation) => wire.call(operation), pause: delay });
+  await noisy.prepare();
+  await noisy.takeOver();
+  await noisy.takeOver();
+  const after = await grant('watched/after');
+  t.ok((await cluster.status(leader)).counters['oldest_revision']! > before, 'it has left memory');
+  const granted: number[] = [];
+  for await (const item of client.watchPrefix('watched/', { fromRevision: before })) {
+    if (item.type === 'granted') granted.push(item.revision);
+    if (granted.includes(after)) break;
+  }
+  t.strictSame(granted, [before, after]);
 });
