@@ -46,6 +46,17 @@ export const PRIORITY_RATE_FACTOR = 4;
 export const PRIORITY_RATE_LEAST = 1_000;
 /** Buckets of rate limits that a node starts within a second. Full: the older ones are refilled. */
 export const RATE_BUCKETS_MAX = 100_000;
+/** A bucket owes at most this many seconds of its rate. */
+export const RATE_DEBT_S_MAX = 60;
+/** Seconds of its rate that a tenant has as credit for acquiring sets. It refills in a minute. */
+export const SET_CREDIT_S = 10;
+/** The least tokens a second for watches that catch up, audit pages and lists of own leases. */
+export const BULK_RATE_LEAST = 1_000;
+/** Tokens of a tenant's costly, unapplied operations: its rate ÷ the share, or the least. */
+export const UNAPPLIED_RATE_SHARE = 20;
+export const UNAPPLIED_TOKENS_LEAST = 64;
+/** … and of a tenant without a rate. Full: LIMIT `operations`. */
+export const UNAPPLIED_TOKENS_UNRATED = 8_192;
 /** A session with fewer stored results may use the reserve above `sessionResultsMax`. */
 export const LIGHT_SESSION_RESULTS_MAX = 16;
 /** Bytes of records after which a page of principals, roles or quotas ends. */
@@ -61,6 +72,8 @@ export const LIST_VISIT_BYTES = 64;
 /** Work that a search does in one turn, and the cost of a unit against the turn's byte budget. */
 export const SEARCH_WORK_MAX = 32_768;
 export const SEARCH_WORK_BYTES = 8;
+/** … and for a caller with a rate, whose searches should not lengthen the turns of others. */
+export const SEARCH_WORK_RATED_MAX = 4_096;
 /** Bytes of read replies that one turn encodes, and the minimum cost of a reply. */
 export const READ_BYTES_PER_TURN = 512 * 1_024;
 export const READ_BYTES_LEAST = 4_096;
@@ -87,6 +100,10 @@ export const WATCH_OUT_BYTES_MAX = 1 << 20;
 export const WATCH_ROWS_MAX = 512;
 /** Events and snapshot rows that one turn visits for watches that are catching up. */
 export const WATCH_CATCH_UP_MAX = 16_384;
+/** Tokens that a watch is charged for making the history replay from an earlier revision. */
+export const WATCH_SWEEP_TOKENS = 500;
+/** Events after which a turn pauses an entry, so that watches get them before the ring wraps. */
+export const WATCH_ENTRY_EVENTS_MAX = 6_144;
 /** Bytes that a turn copies to live watches, and the least for one message. The rest catch up. */
 export const WATCH_BYTES_PER_TURN = 2 << 20;
 export const WATCH_BYTES_LEAST = 128;
@@ -145,8 +162,8 @@ assertLimit(
   'the initial event capacity is a power of two',
 );
 assertLimit(
-  WATCH_NAME_BYTES_KEPT % WATCH_EVENTS_KEPT === 0,
-  'the names kept are a whole number of bytes an event',
+  Number.isInteger(Math.log2(WATCH_NAME_BYTES_KEPT / WATCH_EVENTS_KEPT)),
+  'the bytes of names kept for an event are a power of two',
 );
 assertLimit(
   WATCH_ROWS_MAX * (NAME_BYTES_MAX + 64) < FRAME_BYTES_MAX / 2,

@@ -27,6 +27,7 @@ import {
   APPLY_OPERATIONS_MAX,
   APPLY_SLICE_STEPS,
   APPLY_US_MAX,
+  WATCH_ENTRY_EVENTS_MAX,
 } from '../limits.js';
 import { RETRY_LIMIT_MS } from '../quotas/node-quotas.js';
 import { beginEntry, decodeLogged } from '../snapshot/replay.js';
@@ -60,6 +61,7 @@ export function applyCommitted(state: ApplyContext): void {
       return;
     }
     openEntry(state, entry);
+    state.work.openEntry(state, entry.term);
     continueEntry(state, entry, untilUs);
     operations += 1 + applying.position;
   }
@@ -95,6 +97,8 @@ function continueEntry(state: ApplyContext, entry: Entry, untilUs: number): void
   const { machine, applying, options } = state;
   const callers = takeCallers(state, entry);
   let stepsLeft = options.applyStepsMax ?? STEPS_UNLIMITED;
+  const eventsMax = state.watches.count > 0 ? WATCH_ENTRY_EVENTS_MAX : STEPS_UNLIMITED;
+  const untilRevision = machine.revision + eventsMax;
   do {
     machine.allowSteps(Math.min(stepsLeft, APPLY_SLICE_STEPS));
     stepsLeft -= APPLY_SLICE_STEPS;
@@ -102,7 +106,7 @@ function continueEntry(state: ApplyContext, entry: Entry, untilUs: number): void
       closeEntry(state, entry, callers);
       return;
     }
-  } while (stepsLeft > 0 && options.clock.nowUs() < untilUs);
+  } while (stepsLeft > 0 && machine.revision < untilRevision && options.clock.nowUs() < untilUs);
   if (machine.events.count > 0) takeEvents(state);
   // The callers that are left may reach their deadlines, or be skipped by a snapshot, meanwhile.
   if (callers !== null) state.pending.putBack(callers, applying.position);
@@ -132,6 +136,7 @@ function passOn(state: ApplyContext): void {
 function closeEntry(state: ApplyContext, entry: Entry, callers: PendingBatch | null): void {
   const { machine, applying, counters } = state;
   machine.endEntry();
+  state.work.finish(state);
   if (machine.events.count > 0) takeEvents(state);
   const tookUs = callers === null ? -US_PER_MS : Math.max(0, state.nowUs - callers.openedUs);
   state.meters.onEntry(tookUs / US_PER_MS);
@@ -158,6 +163,7 @@ function applyOperation(
 ): boolean {
   const { machine, applying, command, outcome } = state;
   decodeLogged(applying.reader, entry.data, command);
+  if (state.work.isOn && !applying.hasOperation) state.work.begin(state, command);
   if (!machine.apply(command, outcome)) return false;
   state.meters.onApplied(command.kind, outcome.code);
   if (outcome.replay) state.counters.duplicates += 1;
