@@ -54,6 +54,8 @@ const COSTS: Readonly<Record<keyof typeof CommandKind, readonly WorkUnit[]>> = {
   Quotas: REPLY,
   SettingsGet: FIXED,
   Policies: REPLY,
+  Issuers: REPLY,
+  Bindings: REPLY,
 
   SessionOpen: FIXED,
   SessionRenew: CHANGE,
@@ -89,6 +91,13 @@ const COSTS: Readonly<Record<keyof typeof CommandKind, readonly WorkUnit[]>> = {
   QuotaSet: FIXED,
   SettingsSet: FIXED,
   Note: FIXED,
+  IssuerSet: FIXED,
+  IssuerRemove: FIXED,
+  BindingSet: FIXED,
+  BindingRemove: FIXED,
+  AuthInit: FIXED,
+  TokensUsed: FIXED,
+  Sender: FIXED,
   PolicySet: FIXED,
 };
 

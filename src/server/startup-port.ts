@@ -17,10 +17,7 @@ export class StartupPort {
   private readonly server: HttpServer;
   private handlers: HttpHandlers = {
     onCall: (call) => this.answer(call),
-    onUpgrade: (call) => {
-      this.answer(call);
-      return null;
-    },
+    onUpgrade: (call) => this.answer(call),
   };
   private reason = 'the node is opening its log';
   private port: number | null = null;
@@ -33,7 +30,7 @@ export class StartupPort {
   ) {
     const server = engine.createServer({
       onCall: (call) => this.handlers.onCall(call),
-      onUpgrade: (call) => this.handlers.onUpgrade(call),
+      onUpgrade: (call, accept) => this.handlers.onUpgrade(call, accept),
     });
     this.server = server;
     const createServer = (handlers: HttpHandlers): HttpServer => ({

@@ -112,12 +112,12 @@ export class HttpGateway {
     this.own = new NodeRoutes(options, nodeInfo, () => options.meter.read(this.gauges()));
     this.server = options.engine.createServer({
       onCall: (call) => this.guard(call, () => this.onCall(call)),
-      onUpgrade: (call) => {
-        let listener: SocketListener | null = null;
-        this.guard(call, () => {
-          listener = this.onUpgrade(call);
-        });
-        return listener;
+      onUpgrade: (call, accept) => {
+        const upgrade = (): void => {
+          const listener = this.onUpgrade(call);
+          if (listener !== null && !call.isOver) accept(listener);
+        };
+        this.guard(call, () => this.authentication.prepare(call, upgrade));
       },
     });
   }
@@ -268,7 +268,7 @@ export class HttpGateway {
   private onUpgrade(call: HttpCall): SocketListener | null {
     const path = this.pathOf(call);
     if (!this.isAllowed(call, path)) return null;
-    // An engine needs the answer to an upgrade at once.
+    // A call that waits is retried as a plain request, which an upgrade is not.
     call.mayWait = false;
     // The binary protocol has its own place for a token, in Hello.
     const isInHello = path === WEBSOCKET_PATH && tokenOf(call.head) === null;

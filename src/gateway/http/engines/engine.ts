@@ -41,8 +41,8 @@ export interface SocketListener {
 
 export interface HttpHandlers {
   onCall(call: HttpCall): void;
-  /** Returns the listener of a requested WebSocket, or null after it has refused the call. */
-  onUpgrade(call: HttpCall): SocketListener | null;
+  /** Refuses the call, or passes `accept` the listener of its WebSocket, now or later. */
+  onUpgrade(call: HttpCall, accept: (listener: SocketListener) => void): void;
 }
 
 export interface HttpServer {

@@ -285,12 +285,12 @@ export class NodeServer implements HttpServer {
     response.assignSocket(socket as Socket);
     response.on('finish', () => socket.end(() => socket.destroy()));
     const call = callOf(request, response, this.host);
-    const listener = this.handlers.onUpgrade(call);
-    if (listener === null || call.isOver) return;
-    call.isOver = true;
-    this.host.shares.prove(acceptedSocketOf(socket), call.head.identity);
-    response.detachSocket(socket as Socket);
-    this.webSockets.accept(request, socket, rest, listener);
+    this.handlers.onUpgrade(call, (listener) => {
+      call.isOver = true;
+      this.host.shares.prove(acceptedSocketOf(socket), call.head.identity);
+      response.detachSocket(socket as Socket);
+      this.webSockets.accept(request, socket, rest, listener);
+    });
   }
 
   private onClientError(error: ParseError, socket: Duplex): void {

@@ -184,17 +184,23 @@ export class UwsServer implements HttpServer {
 
   private upgrade(response: UwsResponse, request: UwsRequest, context: unknown): void {
     const call = callOf(response, request);
-    const listener = this.handlers.onUpgrade(call);
-    if (listener === null || call.isOver) return;
-    call.isOver = true;
+    // The request is valid only during this callback.
+    const key = request.getHeader('sec-websocket-key');
+    const extensions = request.getHeader('sec-websocket-extensions');
     const offered = request.getHeader('sec-websocket-protocol').split(/\s*,\s*/);
-    response.upgrade<SocketData>(
-      { listener, handle: null },
-      request.getHeader('sec-websocket-key'),
-      offered.includes(WEBSOCKET_SUBPROTOCOL) ? WEBSOCKET_SUBPROTOCOL : '',
-      request.getHeader('sec-websocket-extensions'),
-      context,
-    );
+    const protocol = offered.includes(WEBSOCKET_SUBPROTOCOL) ? WEBSOCKET_SUBPROTOCOL : '';
+    this.handlers.onUpgrade(call, (listener) => {
+      call.isOver = true;
+      response.cork(() => {
+        response.upgrade<SocketData>(
+          { listener, handle: null },
+          key,
+          protocol,
+          extensions,
+          context,
+        );
+      });
+    });
   }
 
   private open(socket: UwsSocket<SocketData>): void {
