@@ -150,6 +150,8 @@ export class Matrix {
 
   private async runRoutes(caller: MatrixCaller, url: string, where: string) {
     const cases = ROUTES.flatMap((route) => {
+      // A certificate that is not accepted is refused before its route is known.
+      if (caller.tls && caller.verbs === null && route.verb === null) return [];
       const fields =
         route.kind === 'stream'
           ? [route.id === 'watch-prefix' ? 'prefix' : 'name']

@@ -78,11 +78,7 @@ t.test('a certificate can do exactly what its principal can', async (t) => {
       tls: pemOf(leaf),
     })),
   ]);
-  // A certificate that is not accepted is refused on the probes too.
-  t.strictSame(
-    matrix.holes.filter((hole) => !/^(livez|readyz) .*: unauthenticated/.test(hole)),
-    [],
-  );
+  t.strictSame(matrix.holes, []);
   t.match(cluster.output(1), 'a CA of --tls-client-ca cannot vouch for a node');
 });
 

@@ -1,4 +1,4 @@
-/** A cluster with TLS, authentication and encryption moves to feature level 8, one node at a time. */
+/** A cluster with TLS, authentication and encryption moves to feature level 8, node by node. */
 import { randomBytes } from 'node:crypto';
 import path from 'node:path';
 import t, { type Test } from 'tap';

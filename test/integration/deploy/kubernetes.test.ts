@@ -115,7 +115,8 @@ async function createJob(t: Test): Promise<PodContainer> {
     path: file,
   } = volumes[0].projected.sources[0].serviceAccountToken;
   const { mountPath } = containers[0].volumeMounts[0];
-  const create = `kubectl -n shop create token ${serviceAccountName} --duration ${expirationSeconds}s`;
+  const duration = `--duration ${expirationSeconds}s`;
+  const create = `kubectl -n shop create token ${serviceAccountName} ${duration}`;
   await site.shell(`mkdir -p ${mountPath} && cp certs/ca.crt ${mountPath}
     ${create} --audience ${audience} > ${mountPath}/${file}
     ${create} > default-audience.token`);

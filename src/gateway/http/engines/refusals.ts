@@ -79,7 +79,7 @@ export function withPolicy(
       engine.createServer(
         {
           onCall: (call) => (isRefused(call) ? undefined : handlers.onCall(call)),
-          onUpgrade: (call) => (isRefused(call) ? null : handlers.onUpgrade(call)),
+          onUpgrade: (call, accept) => isRefused(call) || handlers.onUpgrade(call, accept),
         },
         policy,
         threads,
