@@ -62,10 +62,7 @@ export async function findParserFault(
 ): Promise<string> {
   const server = createServer({
     onCall: (call) => call.answer(200, [['key-length', String(call.head.key.length)]], ''),
-    onUpgrade: (call) => {
-      call.answer(404, [], '');
-      return null;
-    },
+    onUpgrade: (call) => call.answer(404, [], ''),
   });
   try {
     const port = await server.listen(LOOPBACK, 0);
