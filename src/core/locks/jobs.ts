@@ -14,7 +14,7 @@ export const OUT_OF_STEPS = new Error('the command must be applied again after i
 export class Jobs {
   /** Steps until the next pause. A step is a command or a record. */
   stepsLeft = Number.POSITIVE_INFINITY;
-  /** The records that jobs and deadlock searches have visited on this node. It is not replicated. */
+  /** Records that jobs and deadlock searches have visited on this node. It is not replicated. */
   visits = 0;
   private readonly stack: Job[] = [];
 

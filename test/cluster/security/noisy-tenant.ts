@@ -158,7 +158,7 @@ export function isGranted({ verb, isInternal }: CommandRow): boolean {
   return !isInternal && VERB_ROWS[verb].scope !== 'cluster';
 }
 
-/** Throws if a granted command was refused, because the load would then be lighter than it seems. */
+/** Throws if a granted command was refused, because the load would be lighter than it seems. */
 function checked(row: CommandRow, reply: Reply): Reply {
   const { code, message, fields } = reply;
   if (!isGranted(row) || code <= ErrorCode.Watching || code === ErrorCode.Deadlock) return reply;

@@ -1,4 +1,4 @@
-/** Watchers that stop reading, on real sockets of each kind: held back, and then told so. */
+/** Watchers that stop reading, on real sockets of each kind: held back, and then caught up. */
 import { connect } from 'node:net';
 import t from 'tap';
 import { WebSocket } from 'ws';
@@ -15,6 +15,8 @@ import { waitFor } from '../harness/wait-for.js';
 const UNREAD_BYTES_MAX = 12 << 20;
 /** Twice as many bytes, and more than these and the node's memory of events together. */
 const EVENTS = 50_000;
+/** The history is read at a low priority, so a busy machine slows it most. */
+const CATCH_UP_MS_MAX = 300_000;
 const AT_ONCE = 500;
 const SSE = 'server-sent events';
 const JSON_SOCKET = 'JSON in a WebSocket';
@@ -30,6 +32,8 @@ interface Pausable {
 
 class Watcher {
   bytes = 0;
+  /** The events that came in order, without a gap. */
+  events = 0;
   private tail = '';
   private isClosed = false;
 
@@ -43,13 +47,16 @@ class Watcher {
     });
     socket.on(socket instanceof WebSocket ? 'message' : 'data', (bytes) => {
       this.bytes += bytes.length;
-      this.tail = (this.tail + bytes.toString('latin1')).slice(-NAME_BYTES_MAX);
+      const text = this.tail + bytes.toString('latin1');
+      for (const [, key] of text.matchAll(/<(\d+)>/g))
+        if (Number(key) === this.events) this.events += 1;
+      this.tail = text.slice(-NAME_BYTES_MAX);
     });
   }
 
   /** HTTP hangs up on who takes nothing for 10 s, which the load lasts on a busy machine. */
-  get isTold(): boolean {
-    return this.tail.includes('too slowly') || (MAY_BE_CLOSED.includes(this.kind) && this.isClosed);
+  get isDone(): boolean {
+    return this.events === EVENTS || (MAY_BE_CLOSED.includes(this.kind) && this.isClosed);
   }
 }
 
@@ -72,7 +79,7 @@ async function watchersOf(cluster: Cluster): Promise<Watcher[]> {
   ];
 }
 
-t.test('I9: a watcher that stops reading stays within its bound, and is told', async (t) => {
+t.test('I9: a watcher that stops reading stays within its bound, and misses nothing', async (t) => {
   const cluster = await Cluster.start({ test: t, nodes: 1 });
   const counter = async (name: string) => (await cluster.status(1)).counters[name];
   const caller = new LeaderCaller(cluster);
@@ -83,14 +90,15 @@ t.test('I9: a watcher that stops reading stays within its bound, and is told', a
   for (let done = 0; done < EVENTS; done += AT_ONCE) {
     const keys = Array.from({ length: AT_ONCE }, (_, at) => String(done + at));
     await caller.callAll(
-      keys.map((key) => acquireOperation(key, key.padEnd(NAME_BYTES_MAX, 'n'), 600_000)),
+      keys.map((key) => acquireOperation(key, `<${key}>`.padEnd(NAME_BYTES_MAX, 'n'), 600_000)),
     );
   }
   t.equal(await counter('leases'), EVENTS, 'nobody else was held up');
-  t.equal(await counter('watches'), 0, 'the node keeps none of them');
+  const sentBytes = (Number(await counter('watch_events_told')) * NAME_BYTES_MAX) / watchers.length;
+  t.ok(sentBytes < UNREAD_BYTES_MAX, `${sentBytes} bytes wait for each`);
   for (const { socket } of watchers) socket.resume();
   for (const watcher of watchers) {
-    await waitFor(`${watcher.kind} to be told`, () => watcher.isTold);
-    t.ok(watcher.bytes < UNREAD_BYTES_MAX, `${watcher.kind}: ${watcher.bytes} bytes had waited`);
+    await waitFor(`${watcher.kind} to catch up`, () => watcher.isDone, CATCH_UP_MS_MAX);
+    t.pass(`${watcher.kind}: ${watcher.events} events`);
   }
 });

@@ -89,7 +89,7 @@ t.test('the command of each target fills its row', async (t) => {
   const fields: Fields = {
     ...{ raw: sample, with_lock: sample, hand_overs_per_second: 1, idle_cpu_percent: 1 },
     ...{ snapshot: { peak_mib: 1 }, headline_ops_per_second: 1, own_loaders: {} },
-    ...{ plain: sample, encrypted: sample },
+    ...{ plain: sample, encrypted: sample, alone: sample, noisy: { rounds: 1 } },
     samples: keys.flatMap((key) => [1, 16].map((inflight) => ({ key, inflight, ...sample }))),
     ...{ bare: sample, etcd: sample, bare_steps: [sample, sample], curve: CURVE },
     connection_steps: [1_000, 9_990].map((connections) => ({

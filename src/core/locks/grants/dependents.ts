@@ -48,7 +48,7 @@ function adding(taken: Taken | undefined, mode: number, permits: number, by: Blo
  */
 export class Dependents {
   visits = 0;
-  /** The visits of held locks that nobody waits for. They count towards the bound, but are cheap. */
+  /** Visits of held locks that nobody waits for. They count towards the bound, but are cheap. */
   skipped = 0;
   /** True if a wait for permits fitted beside those of blocked owners. */
   hasSparedPermits = false;

@@ -17,7 +17,7 @@ export class ConnectionShares {
     private readonly capacity: number,
   ) {}
 
-  /** Returns true if the connection keeps its place. It counts for the first tenant that proves it. */
+  /** True if the connection keeps its place. It counts for the first tenant that proves it. */
   prove(socket: ByteSocket, identity: Identity | null): boolean {
     if (identity !== null && identity.kind !== 'open' && !this.counted.has(socket)) {
       const tenant = tenantKeyOf(identity);
