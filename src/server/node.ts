@@ -252,10 +252,12 @@ export class Node {
   }
 
   /** The record for a joining node, with the committed members. */
-  currentRecord(record: BootstrapRecord): BootstrapRecord {
+  currentRecord({ startsClosed, ...record }: BootstrapRecord): BootstrapRecord {
     const { members, membersIndex } = this.replica.members.committed;
     return {
       ...record,
+      // Older tools cannot read this flag, and it has no effect after the first token.
+      ...(startsClosed && this.replica.access.isClosed && { startsClosed }),
       membersIndex,
       members: members.map((each) => this.peers.addresses.current(each)),
     };

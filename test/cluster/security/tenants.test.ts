@@ -15,6 +15,7 @@ import { operationOf } from '../../../src/wire/client/encode.js';
 import type { Reply } from '../../../src/wire/client/reply-decoder.js';
 import { sized } from '../../repo/size.js';
 import { Cluster } from '../harness/cluster.js';
+import { TERMS, TestIssuer } from '../harness/issuer.js';
 import { NoisyTenant } from './noisy-tenant.js';
 import { Operator } from './operator.js';
 import { Wire } from './wire.js';
@@ -36,9 +37,20 @@ await operator.grant('app', 'lock,watch');
 await operator.enable();
 await operator.change('/v1/settings', { changes: `sessionResultsMax=${SESSION_RESULTS_MAX}` });
 
+/** These tenants log in with JSON Web Tokens. */
+const WORKLOADS = ['flood', 'linger', 'polite'];
+const issuer = new TestIssuer();
+await operator.change('/v1/auth/issuers/ci', { ...TERMS, jwks: issuer.jwks });
+
 async function tenant(subject: string, quota: object): Promise<string> {
   await operator.change('/v1/quotas', { scope: 'tenant', subject, ...quota });
-  return operator.principal(subject, 'app', subject);
+  const token = await operator.principal(subject, 'app', subject);
+  if (!WORKLOADS.includes(subject)) return token;
+  await operator.change(`/v1/auth/principals/${subject}/bind`, {
+    issuer_name: 'ci',
+    value: subject,
+  });
+  return issuer.token(subject);
 }
 
 /** A connection that counts its replies, and keeps none. */

@@ -1,11 +1,23 @@
 /** Workloads log in with JSON Web Tokens. The nodes' wall clock moves only when a test moves it. */
+
 import { existsSync, readdirSync, renameSync, writeFileSync } from 'node:fs';
 import t from 'tap';
 import { connect } from '../../../src/client/index.js';
 import { tokenIdOf } from '../../../src/net/bearer-token.js';
-import { Commands } from '../../../src/schema/commands.js';
+import { askHello } from '../../../src/net/peers/bootstrap-client.js';
+import { NO_CREDENTIALS } from '../../../src/net/peers/node-socket.js';
+import { PeerCall } from '../../../src/net/peers/peer-call.js';
+import { checksum } from '../../../src/net/peers/peer-socket.js';
+import { Commands, FEATURE_LEVEL_MAX } from '../../../src/schema/commands.js';
 import { ErrorCode } from '../../../src/schema/errors.js';
 import { operationOf } from '../../../src/wire/client/encode.js';
+import { splitAddress } from '../../../src/wire/client/transport.js';
+import {
+  decodePeerHelloReply,
+  encodePeerHello,
+  PeerKind,
+  PeerVerdict,
+} from '../../../src/wire/peer/messages.js';
 import { matchExactly } from '../../repo/match-exactly.js';
 import { compiledFile } from '../../repo/paths.js';
 import { runInProcess } from '../harness/cli-in-process.js';
@@ -146,6 +158,44 @@ t.test(
     await waitFor('the warning', () => /issuer ci cannot be fetched.*503/.test(cluster.output(1)));
   },
 );
+
+t.test('the connection of a backup ends with its token, of either kind', async (t) => {
+  const address = splitAddress(cluster.peerEndpoint(1));
+  const stored = await operator.change('/v1/auth/principals/root/tokens', {
+    expires_at: nowMs + 150_000,
+  });
+  await operator.applied();
+  for (const token of [lasting(50_000, 'job:admin'), stored.token]) {
+    const credentials = { ...NO_CREDENTIALS, token: Buffer.from(token) };
+    const hello = { ...(await askHello(address, credentials)), featureLevel: FEATURE_LEVEL_MAX };
+    const call = await PeerCall.open(address, {
+      credentials,
+      answerMsMax: 60_000,
+      errorPrefix: '',
+    });
+    const greet = () =>
+      call.ask(
+        (out) => encodePeerHello(out, hello, checksum, PeerKind.BackupHello),
+        decodePeerHelloReply,
+      );
+    t.equal((await greet()).verdict, PeerVerdict.Welcome);
+    pass(100_000);
+    const refusal = await waitFor('the end', () => greet().then(() => null, String));
+    t.match(refusal, 'may take backups');
+  }
+});
+
+t.test('a holder learns why its renewals fail', async (t) => {
+  await using client = await connect({ endpoints, authToken: lasting(1e7) });
+  const session = await client.openSession({ ttlMs: 600_000 });
+  const lease = await client.acquire('jobs/revoked', { session, ttlMs: 600_000 });
+  await operator.grant('jobs', 'lock', 'other/');
+  await operator.change('/v1/auth/roles/jobs/revoke', { prefix: 'jobs/' });
+  // A client renews at once when it has found a leader.
+  await cli(`transfer ${await cluster.follower()}`);
+  t.ok(await waitFor('the cause', () => lease.renewalFault.includes('has lost the verb lock')));
+  t.equal(lease.state, 'jeopardy');
+});
 
 t.test('a withdrawn key, binding, login or issuer ends its connections', async (t) => {
   const next = new TestIssuer();
