@@ -174,7 +174,7 @@ export const DRIVEN_FROM_HERE = [
   'http-fleet',
 ];
 /** Profiles that take --nodes. */
-const ANY_SIZE = ['load-curve', 'connections', 'fleet', 'client', 'idle'];
+const ANY_SIZE = ['load-curve', 'connections', 'fleet', 'client', 'idle', 'tenants'];
 const CURVE_NODES = '1,3,5';
 const CURVE_RATES = '1000,3000,6000,12000,24000';
 /** The sessions of a load outlast its measured time by ten minutes. */
