@@ -170,7 +170,7 @@ export const ACCESS_COMMANDS = {
       needed('subject', 'text', 'a name, an IP address, or * for all others; a prefix of locks', {
         max: NAME_BYTES_MAX,
       }),
-      quota('rate', 'requests a second; for a lock, acquires'),
+      quota('rate', 'plain requests a second, or as much other work; for a lock, acquires'),
       quota('leases', 'leases and waits together'),
       quota('waits', 'queued acquires'),
       quota('sessions', 'live sessions'),

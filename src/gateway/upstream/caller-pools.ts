@@ -58,7 +58,7 @@ export class CallerPools {
       this.recount();
       if (this.isFull(identity, tenant, capacity)) return null;
     }
-    const entry = this.entryOf(caller);
+    const entry = this.entryOf(caller, tenant);
     if (entry === null) return null;
     entry.tenant = tenant;
     entry.usedAtMs = performance.now();
@@ -87,19 +87,27 @@ export class CallerPools {
     }
   }
 
-  private entryOf(caller: UpstreamCaller): Entry | null {
+  private entryOf(caller: UpstreamCaller, tenant: string): Entry | null {
     const key = keyOfCaller(caller);
     const known = this.entries.get(key);
     if (known !== undefined && !known.pool.local.isClosed) return known;
     // The replica closed it when its credential was not valid.
     known?.pool.close();
     this.entries.delete(key);
-    if (this.entries.size >= HTTP_CALLERS_MAX) this.closeIdle(0);
-    if (this.entries.size >= HTTP_CALLERS_MAX) return null;
+    if (!this.hasRoom(tenant)) this.closeIdle(0);
+    if (!this.hasRoom(tenant)) return null;
     const pool = new UpstreamPool(this.replica, this.nodeId, caller, this.forwarding);
     const entry = { pool, tenant: '', usedAtMs: 0 };
     this.entries.set(key, entry);
     return entry;
+  }
+
+  /** A workload can obtain any number of tokens, so each tenant has a share of the pools. */
+  private hasRoom(tenant: string): boolean {
+    const { entries } = this;
+    let own = 0;
+    for (const entry of entries.values()) if (entry.tenant === tenant) own += 1;
+    return entries.size < HTTP_CALLERS_MAX && !isBeyondShare(own, entries.size, HTTP_CALLERS_MAX);
   }
 
   private closeIdle(idleMs: number): void {

@@ -152,7 +152,9 @@ export type RecordKind = keyof AccessRecords;
 
 /** A string with one character for each byte; '' for an absent range. */
 export function byteText(bytes: Uint8Array, offset: number, length: number): string {
-  return offset < 0 ? '' : String.fromCharCode(...bytes.subarray(offset, offset + length));
+  if (offset < 0) return '';
+  // A spread would go through the iterator, which is several times slower.
+  return Reflect.apply(String.fromCharCode, null, bytes.subarray(offset, offset + length));
 }
 
 export function textBytes(text: string): Uint8Array {
