@@ -23,6 +23,8 @@ export const HTTP_CALLS_MAX = 8_192;
 export const HTTP_CALLS_RESERVE = 2_048;
 /** Credentials for which a gateway keeps upstreams. Full: idle ones are closed, else OVERLOADED. */
 export const HTTP_CALLERS_MAX = 1_024;
+/** Further ones for requests of high priority, such as renewals. */
+export const HTTP_CALLERS_RESERVE = 256;
 export const HTTP_CALLER_IDLE_MS = 60_000;
 /** HTTP requests whose refusal waits for a linearizable read. Full: OVERLOADED. */
 export const HTTP_CONFIRMING_MAX = 1_024;

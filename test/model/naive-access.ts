@@ -223,7 +223,13 @@ const initialize: Rule = (access, fields, settings) => {
   const number = access.principals.get(subject)?.number ?? ++access.lastNumber;
   access.principals.delete(subject);
   removeOrphans(access);
-  access.principals.set(subject, { number, tenant: '', roles: ['admin'], tokens: [] });
+  access.principals.set(subject, {
+    number,
+    tenant: '',
+    roles: ['admin'],
+    tokens: [],
+    login: 'token',
+  });
   access.isEnabled = access.isInitialized = true;
   access.isTlsRequired ||= requiresTls;
   return addToken(access, fields, settings);

@@ -8,6 +8,7 @@ import { isBeyondShare } from '../../replica/quotas/share.js';
 import {
   HTTP_CALLER_IDLE_MS,
   HTTP_CALLERS_MAX,
+  HTTP_CALLERS_RESERVE,
   HTTP_CALLS_MAX,
   HTTP_CALLS_RESERVE,
 } from '../limits.js';
@@ -58,7 +59,7 @@ export class CallerPools {
       this.recount();
       if (this.isFull(identity, tenant, capacity)) return null;
     }
-    const entry = this.entryOf(caller, tenant);
+    const entry = this.entryOf(caller, tenant, hasReserve);
     if (entry === null) return null;
     entry.tenant = tenant;
     entry.usedAtMs = performance.now();
@@ -87,15 +88,16 @@ export class CallerPools {
     }
   }
 
-  private entryOf(caller: UpstreamCaller, tenant: string): Entry | null {
+  private entryOf(caller: UpstreamCaller, tenant: string, hasReserve: boolean): Entry | null {
     const key = keyOfCaller(caller);
     const known = this.entries.get(key);
     if (known !== undefined && !known.pool.local.isClosed) return known;
     // The replica closed it when its credential was not valid.
     known?.pool.close();
     this.entries.delete(key);
-    if (!this.hasRoom(tenant)) this.closeIdle(0);
-    if (!this.hasRoom(tenant)) return null;
+    const capacity = HTTP_CALLERS_MAX + (hasReserve ? HTTP_CALLERS_RESERVE : 0);
+    if (!this.hasRoom(tenant, capacity)) this.closeIdle(0);
+    if (!this.hasRoom(tenant, capacity)) return null;
     const pool = new UpstreamPool(this.replica, this.nodeId, caller, this.forwarding);
     const entry = { pool, tenant: '', usedAtMs: 0 };
     this.entries.set(key, entry);
@@ -103,11 +105,11 @@ export class CallerPools {
   }
 
   /** A workload can obtain any number of tokens, so each tenant has a share of the pools. */
-  private hasRoom(tenant: string): boolean {
+  private hasRoom(tenant: string, capacity: number): boolean {
     const { entries } = this;
     let own = 0;
     for (const entry of entries.values()) if (entry.tenant === tenant) own += 1;
-    return entries.size < HTTP_CALLERS_MAX && !isBeyondShare(own, entries.size, HTTP_CALLERS_MAX);
+    return entries.size < capacity && !isBeyondShare(own, entries.size, capacity);
   }
 
   private closeIdle(idleMs: number): void {

@@ -10,6 +10,7 @@ import { revocationIdOf } from './revocation.js';
 
 /** The other end chooses how many certificates it sends. */
 const ISSUERS_MAX = 8;
+const POSSIBLE_KEYS_MAX = 256;
 
 /** Both types are plain data, because they cross threads. */
 export interface Trust {
@@ -22,6 +23,8 @@ export interface Trust {
 export interface ChainSummary {
   /** The keys of its CAs, the nearest first. Empty if no path to a trusted CA was found. */
   readonly caKeys: readonly string[];
+  /** Without a path: the keys of all CAs that were trusted, since any may be its own. */
+  readonly possibleKeys?: readonly string[];
   readonly revocationIds: readonly string[];
   readonly expiryMs: number;
 }
@@ -63,7 +66,10 @@ export function summarizePeer(
   const leaf = new X509Certificate(peer.raw);
   // Node may report certificates that OpenSSL did not use, and these must prove nothing.
   const usable = sent.filter((each) => each.ca && expiryMsOf(each) > Date.now());
-  return summaryOf(leaf, issuersOf(leaf, usable, bundle));
+  const chain = summaryOf(leaf, issuersOf(leaf, usable, bundle));
+  if (chain.caKeys.length > 0) return chain;
+  // The summary must stay small, and a bundle may hold every public CA.
+  return { ...chain, possibleKeys: bundle.slice(0, POSSIBLE_KEYS_MAX).map(keyIdOf) };
 }
 
 /** Why a chain is not trusted, for the log; '' if it is. The nearest listed CA decides. */
@@ -73,11 +79,13 @@ export function distrustOf(
   isNode: boolean,
 ): string {
   if (chain.revocationIds.some((id) => revoked.has(id))) return 'CERT_REVOKED';
+  const isListed = (key: string): boolean => nodeCas.includes(key) || clientCas.includes(key);
+  if (chain.possibleKeys?.every(isListed) === false) return 'its CA may no longer be trusted';
   if (chain.caKeys.length === 0) {
     const needsPath = revoked.size > 0 || (isNode && clientCas.length > 0);
     return needsPath ? 'its chain contains a certificate that is expired or unrelated' : '';
   }
-  const nearest = chain.caKeys.find((key) => nodeCas.includes(key) || clientCas.includes(key));
+  const nearest = chain.caKeys.find(isListed);
   if (nearest === undefined) return 'its CA is no longer trusted';
   return isNode && !nodeCas.includes(nearest)
     ? 'a CA of --tls-client-ca cannot vouch for a node'

@@ -52,8 +52,6 @@ function needsReview(state: AccessContext): boolean {
       state.appliedIndex >= lastIndex || isServing(state) || state.reads.wasEverCurrent;
     access.isReviewDue ||= identities.isUnsure !== isUnsure(state);
   }
-  const mayExpire = access.nextExpiryMs !== Number.POSITIVE_INFINITY;
-  if (mayExpire && access.port.unixMs() >= access.nextExpiryMs) access.isReviewDue = true;
   const isSame =
     identities.table === machine.access && identities.version === machine.access.version;
   return !isSame || access.isReviewDue || identities.hasHolders !== hasHolders(state);
@@ -64,9 +62,26 @@ function needsReview(state: AccessContext): boolean {
  * has begun, so between turns call `reviewConnection` too.
  */
 export function followAccess(state: AccessContext): void {
-  if (!needsReview(state)) return;
-  beginReview(state);
-  finishReview(state);
+  if (beginIfDue(state)) finishReview(state);
+}
+
+/** Returns true if there are now more connections to review. An expiry adds only its own. */
+function beginIfDue(state: AccessContext): boolean {
+  const { access } = state;
+  if (needsReview(state)) {
+    beginReview(state);
+    return true;
+  }
+  if (access.nextExpiryMs === Number.POSITIVE_INFINITY) return false;
+  const unixMs = access.port.unixMs();
+  if (unixMs < access.nextExpiryMs) return false;
+  access.nextExpiryMs = Number.POSITIVE_INFINITY;
+  access.areAccountsNew &&= access.isReviewing;
+  for (const connection of state.connections) {
+    if (connection.expiryMs <= unixMs) access.unreviewed.add(connection);
+    else access.nextExpiryMs = Math.min(access.nextExpiryMs, connection.expiryMs);
+  }
+  return true;
 }
 
 function finishReview(state: AccessContext): void {
@@ -89,7 +104,7 @@ export function advanceReview(state: AccessContext): boolean {
   const { access, options } = state;
   // A second review in a row runs to its end, so that expiring tokens cannot starve the clients.
   if (access.isServingPutOff) followAccess(state);
-  else if (needsReview(state)) beginReview(state);
+  else beginIfDue(state);
   if (!access.isReviewing) return true;
   const untilUs = options.clock.nowUs() + APPLY_US_MAX;
   let steps = 0;

@@ -144,7 +144,7 @@ t.test('audit and watch show changes, reads and refusals with their principals',
     return (await new Cli(t, words, environment).ended).out;
   };
   const text = await show(['audit']);
-  t.match(text, /by role_grant of root, principal 2 \[role=jobs verbs=\S+ prefix=jobs\/\]/);
+  t.match(text, /by role_grant of root, principal 2 \[role=jobs verbs=\S+ prefix=jobs\/ by_token/);
   t.match(text, /a setting, quota or policy changed, by settings_set .*no reason given\)$/m);
   t.match(text, /a privileged read, by quotas of root/);
   t.match(text, /refused: FORBIDDEN, by auth_status of worker, principal 3 \[address=[^\]]+\]$/m);

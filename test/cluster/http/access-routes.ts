@@ -1,8 +1,19 @@
 /** Uses every access route once, so that HttpClient validates its answer against OpenAPI. */
+
 import assert from 'node:assert/strict';
 import type { HttpClient } from '../harness/http-client.js';
+import { TERMS, TestIssuer } from '../harness/issuer.js';
 
-const READS = ['auth/whoami', 'auth', 'auth/principals', 'auth/roles', 'quotas', 'settings'];
+const READS = [
+  'auth/whoami',
+  'auth',
+  'auth/principals',
+  'auth/roles',
+  'auth/issuers',
+  'auth/bindings',
+  'quotas',
+  'settings',
+];
 
 /** Leaves authentication off. */
 export async function driveAccessRoutes(client: HttpClient, base: string): Promise<void> {
@@ -21,7 +32,12 @@ export async function driveAccessRoutes(client: HttpClient, base: string): Promi
   await change('quotas', { scope: 'tenant', subject: 'shop', leases: 10 });
   await change('settings', { changes: 'leaseTtlMsDefault=40000' });
   await change('auth/enable');
+  const binding = { issuer_name: 'ci', value: 'app:', by_prefix: true };
+  await change('auth/issuers/ci', { ...TERMS, jwks: new TestIssuer().jwks });
+  await change('auth/principals/app/bind', binding);
   for (const path of READS) await client.get(`${base}/v1/${path}`, { headers });
+  await change('auth/principals/app/unbind', binding);
+  await change('auth/issuers/ci/remove');
   await change(`auth/tokens/${token_id}/revoke`);
   await change('auth/roles/app/revoke', { verbs: 'watch', prefix: 'app/' });
   await change('auth/principals/app/remove');

@@ -42,6 +42,7 @@ t.test('init --auth leaves every node closed until its token is added', async (t
   const root = await connect({ endpoints, authToken, deadlineMs: 60_000 });
   await root.acquire('a');
   t.equal((await root.auth.whoAmI()).principal, 'root');
+  for await (const { login } of root.auth.principals()) t.equal(login, 'token');
   await root.auth.disable(why);
   await waitFor('the node to open', async () => (await ask(`${url}/v1/locks`)).status === 200);
   await root.close();

@@ -88,7 +88,12 @@ t.test('a refusal on a follower is audited with the principal, not its own words
   matchExactly(t, event, { command: 'inventory', cause: 'FORBIDDEN', actor_name: 'mallory' });
   t.equal(event.detail.node_id, follower);
   const change = await audited('the change', ({ command }) => command === 'role_grant');
-  t.strictSame(change.detail, { role: 'app', verbs: 'lock', prefix: 'app/' });
+  t.strictSame(change.detail, {
+    role: 'app',
+    verbs: 'lock',
+    prefix: 'app/',
+    by_address: '127.0.0.1',
+  });
 });
 
 t.test('the client retries at the pace of a rate limit', async (t) => {
@@ -145,4 +150,5 @@ t.test('a lost administrator token is replaced through a data directory', async 
     ({ reason, type }) => reason === 'auth recover' && type === 'access',
   );
   t.equal(event.asked_by, `node ${follower}`);
+  t.equal(event.detail.login, 'token', 'no certificate can name this administrator');
 });

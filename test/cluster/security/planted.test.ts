@@ -91,8 +91,8 @@ const LEAKS: readonly Plant[] = [
   [
     'a client may claim a certificate',
     'replica/read/hello.ts',
-    'isMember && query.certificateOffset',
-    'query.certificateOffset',
+    'isMember && decodeText(text)',
+    'decodeText(text)',
     /^a client's certificate/,
   ],
   [

@@ -8,7 +8,7 @@ import { CertificateReloader } from '../../../src/net/tls/certificate-reloader.j
 import { runCli } from '../../cluster/harness/cli.js';
 import { Cluster } from '../../cluster/harness/cluster.js';
 import { type Issued, OpenSsl } from '../../cluster/harness/openssl.js';
-import { ask, type Pem, tlsFlags, writePem } from '../../cluster/harness/tls.js';
+import { ask, open, type Pem, tlsFlags, writePem } from '../../cluster/harness/tls.js';
 import { waitFor } from '../../cluster/harness/wait-for.js';
 import { matchExactly } from '../../repo/match-exactly.js';
 
@@ -78,7 +78,14 @@ t.test('an expired copy of a renewed intermediate does not spoil a chain', async
     () => Date.now() > Date.parse(new X509Certificate(cert).validTo) + 1_000,
   );
   const pem = pemOf(openssl.client('app', { by: own }), [{ ...own, cert }, own], [root]);
-  t.equal((await ask(`${cluster.httpUrl(1).replace('http', 'https')}/livez`, pem)).status, 200);
+  const stream = await open(
+    `${cluster.httpUrl(1).replace('http', 'https')}/v1/watch?prefix=a`,
+    pem,
+  );
+  t.equal(stream.on('error', String).resume().statusCode, 200);
+  const next = openssl.authority('Next root');
+  writePem(`${directory}/copy`, pemOf(openssl.node({ by: next }), [], [next]));
+  await waitFor('its connection to end with its CA', () => stream.destroyed);
 });
 
 t.test('the expiry of each certificate in the chain is a warning', async (t) => {

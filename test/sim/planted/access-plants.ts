@@ -35,6 +35,12 @@ const BUGS: readonly Plant[] = [
     find: 'owner === PRINCIPAL_BUILT_IN;',
     replace: 'owner < principal;',
   },
+  {
+    name: 'access: a signed token does not expire',
+    file: 'replica/access/identities.ts',
+    find: "    if (unixMs >= result.expiryMs) return 'expired';",
+    replace: "    if (unixMs < 0) return 'expired';",
+  },
 ];
 
 export const ACCESS_PLANTS = BUGS.map((plant): Plant => ({ ...plant, every: ACCESS_EVERY }));

@@ -43,8 +43,8 @@ export const LOCK_PLANTS: readonly Plant[] = [
     name: 'locks: who renews its session keeps what was overdue',
     every: AIM_EVERY['overdue leases'],
     file: 'core/locks/commands/sessions.ts',
-    find: 'if (!state.isDrained) expireLeasesOnce(state, session);\n  sessions.digest',
-    replace: 'sessions.digest',
+    find: 'if (!state.isDrained) expireLeasesOnce(state, session);\n',
+    replace: '',
   },
   {
     name: 'locks: a sweep that stopped at its bound counts as done',

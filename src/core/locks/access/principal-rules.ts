@@ -78,7 +78,13 @@ export function initializeAuth(change: Change, command: Command): Refusal | null
   const name = subjectOf(command);
   removeLogins(change, name);
   const number = numberFor(change, name);
-  change.put('principal', name, { number, tenant: '', roles: [ADMIN_ROLE], tokens: [] });
+  change.put('principal', name, {
+    number,
+    tenant: '',
+    roles: [ADMIN_ROLE],
+    tokens: [],
+    login: 'token',
+  });
   change.put('switch', Switch.Initialized, true);
   change.putCluster({ isAuthEnabled: true, isTlsRequired: isTlsRequired || command.requiresTls });
   return addToken(change, command);

@@ -196,3 +196,12 @@ t.test(
     t.strictSame(noted(), [[2, 'audit', 0, null, null]]);
   },
 );
+
+t.test('an expiry has only its own connections judged again', async (t) => {
+  const node = new LoneLeader().enable();
+  const brief = node.connect(node.principal('brief', 'app', '', node.unixMs + 100));
+  const { connection } = node.connect(null, { certificateName: 'root', certificateUris: 's://a' });
+  const { identity } = connection;
+  node.pass(200);
+  t.strictSame([brief.connection.closed, connection.identity === identity], [true, true]);
+});
