@@ -43,7 +43,7 @@ export function readKeySet(text: string): PublicKey[] | string {
   } catch {
     return 'is not JSON';
   }
-  if (!Array.isArray(keys)) return 'is not a JSON Web Key Set: it has no list "keys"';
+  if (!Array.isArray(keys)) return 'is not a JSON Web Key Set, which is {"keys":[KEY,…]}';
   if (keys.length > KEYS_MAX) return `has more than ${KEYS_MAX} keys`;
   const all: JsonWebKey[] = keys.map(Object);
   if (all.some((key) => 'd' in key || 'p' in key || 'k' in key)) {

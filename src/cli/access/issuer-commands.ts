@@ -51,6 +51,7 @@ async function put(input: CommandInput, mustBeNew: boolean): Promise<number> {
     };
     const claims = { issuer: needed('issuer'), audience: needed('audience') };
     const change = await client.auth.setIssuer(name, { ...claims, ...keys }, why);
+    if (keys.jwksUrl) input.output.note('holdfast auth issuer list shows whether the keys arrive');
     const json = { issuer_name: name, ...claims, created: known === undefined };
     return printChange(input, change, json, `issuer ${name} is ${known ? 'set' : 'added'}`);
   });

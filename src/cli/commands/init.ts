@@ -102,7 +102,8 @@ class Initialization {
     output.result({ cluster_id: cluster, created, ...secret }, [token?.token ?? line]);
     if (token === null || output.isJson) return;
     const owner = `the administrator ${FIRST_PRINCIPAL}`;
-    output.note(`${line}, with authentication on; the token of ${owner} cannot be shown again`);
+    output.note(`${line}; authentication is now on`);
+    output.note(`a new token of ${owner} went to standard output; keep it, as it is shown once`);
   }
 }
 

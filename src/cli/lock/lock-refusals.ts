@@ -73,6 +73,9 @@ function explainValue(error: HoldfastError, lock: LockArguments, input: CommandI
   const flag = FLAG_BY_FIELD[field];
   if (flag === undefined) return error;
   const value = { option: `--${flag}`, text: input.text(flag) ?? lock.waitText };
+  if (field !== 'ttl_ms' && error.message.includes('by policy')) {
+    return reworded(error, `${value.option}: ${error.message}`);
+  }
   const explained = explainField(error, {
     ttl_ms: { ...value, range: ['leaseTtlMsLeast', 'leaseTtlMsGreatest'] },
     wait_ms: { ...value, range: [null, 'waitMsGreatest'] },

@@ -123,16 +123,12 @@ export const SERVE_ROWS = {
   ),
   tlsKey: optional('tls-key', FILE, 'the private key of --tls-cert'),
   tlsCa: optional('tls-ca', FILE, 'the CAs whose node and client certificates are trusted'),
-  tlsClientCa: optional(
+  tlsClientCas: repeated(
     'tls-client-ca',
     FILE,
-    'further CAs, which are trusted for client certificates only',
+    'further CAs, which are trusted for client certificates only; may be repeated',
   ),
-  tlsCrl: optional(
-    'tls-crl',
-    FILE,
-    'revocation lists, in PEM or DER; they also end open connections',
-  ),
+  tlsCrls: repeated('tls-crl', FILE, 'revocation lists, in PEM or DER; may be repeated'),
   isAuthRequired: toggle(
     'auth-required',
     'admit no caller while authentication is off; `holdfast init --auth` turns it on',

@@ -19,21 +19,23 @@ import { type Machine, readAddresses } from './node-addresses.js';
 import { readSpans } from './span-options.js';
 
 function readTlsFiles(flags: ServeFlags, errors: OptionErrors): ServeOptions['tlsFiles'] {
-  const { tlsCert, tlsKey, tlsCa, tlsClientCa, tlsCrl, isTlsForced } = flags;
-  if ((tlsCert ?? tlsKey ?? tlsCa ?? tlsClientCa ?? tlsCrl) === undefined && !isTlsForced)
-    return undefined;
+  const { tlsCert, tlsKey, tlsCa, tlsClientCas, tlsCrls, isTlsForced } = flags;
+  const first = tlsCert ?? tlsKey ?? tlsCa ?? tlsClientCas[0] ?? tlsCrls[0];
+  if (first === undefined && !isTlsForced) return undefined;
   const needed = (option: string, path = ''): string => {
     if (path === '')
       errors.add(option, 'is required: TLS needs --tls-cert, --tls-key and --tls-ca');
     if (path.includes('-----BEGIN')) errors.add(option, 'give a path, not the contents');
     return path;
   };
+  const clientCas = tlsClientCas.map((path) => needed('--tls-client-ca', path));
+  const crls = tlsCrls.map((path) => needed('--tls-crl', path));
   return {
     cert: needed('--tls-cert', tlsCert),
     key: needed('--tls-key', tlsKey),
     ca: needed('--tls-ca', tlsCa),
-    ...(tlsClientCa && { clientCa: needed('--tls-client-ca', tlsClientCa) }),
-    ...(tlsCrl && { crl: needed('--tls-crl', tlsCrl) }),
+    ...(clientCas.length > 0 && { clientCas }),
+    ...(crls.length > 0 && { crls }),
   };
 }
 

@@ -18,6 +18,7 @@ import {
   checkKeyPair,
   type PemFile,
   unreadable,
+  wholePemOf,
 } from './pem.js';
 import { decodeTextFile, expiryMsOf, normalizePem, trustedCas } from './pem-text.js';
 import { readRevocations, revocationPem } from './revocation.js';
@@ -29,14 +30,13 @@ export interface TlsParts<Part> {
   readonly key: Part;
   readonly ca: Part;
   /** CAs for client certificates only. */
-  readonly clientCa?: Part;
+  readonly clientCas?: readonly Part[];
   /** Revocation lists. */
-  readonly crl?: Part;
+  readonly crls?: readonly Part[];
 }
 
 export interface NodeCertificate extends Issuers {
-  /** Without `crl`, which must not reach OpenSSL. */
-  readonly pem: Omit<TlsParts<string>, 'crl'>;
+  readonly pem: Omit<TlsParts<string>, 'crls'>;
   readonly trust: Trust;
   /** The wall-clock time by which a revocation list should have been replaced. */
   readonly crlDueMs: number;
@@ -59,7 +59,7 @@ export function chainParts(chain: NodeCertificate): [string, X509Certificate][] 
 export function serverOptionsOf(pem: TlsParts<string>): tls.TlsOptions {
   return {
     ...pem,
-    ca: trustedCas(pem.ca) + trustedCas(pem.clientCa ?? ''),
+    ca: trustedCas(pem.ca) + trustedCas(pem.clientCas?.join('') ?? ''),
     minVersion: TLS_VERSION_MIN,
     requestCert: true,
     rejectUnauthorized: false,
@@ -76,25 +76,31 @@ function pemOf(bytes: Buffer): string {
 
 /** Rejects with BadCertificate. */
 export async function readTlsFiles(paths: TlsParts<string>): Promise<TlsParts<PemFile>> {
-  const read = async (flag: string, file: string, toPem = pemOf): Promise<PemFile> => {
+  const read = async (
+    flag: string,
+    file: string,
+    toPem: typeof wholePemOf = pemOf,
+  ): Promise<PemFile> => {
     const label = `--tls-${flag} ${file}`;
     try {
       const bytes = await readFile(file);
       // The files are read every second, and a revocation list can have megabytes.
       const known = lastRead.get(label);
-      const text = known?.bytes.equals(bytes) ? known.text : toPem(bytes);
+      const text = known?.bytes.equals(bytes) ? known.text : toPem(bytes, label);
       lastRead.set(label, { bytes, text });
       return { label, text };
     } catch (error) {
-      throw unreadable(label, error);
+      throw error instanceof BadCertificate ? error : unreadable(label, error);
     }
   };
+  const readAll = (flag: string, toPem: typeof wholePemOf, files: readonly string[] = []) =>
+    Promise.all(files.map((file) => read(flag, file, toPem)));
   return {
     cert: await read('cert', paths.cert),
     key: await read('key', paths.key),
     ca: await read('ca', paths.ca),
-    ...(paths.clientCa && { clientCa: await read('client-ca', paths.clientCa) }),
-    ...(paths.crl && { crl: await read('crl', paths.crl, revocationPem) }),
+    clientCas: await readAll('client-ca', wholePemOf, paths.clientCas),
+    crls: await readAll('crl', revocationPem, paths.crls),
   };
 }
 
@@ -181,8 +187,8 @@ export async function checkNodeCertificate(
   if (error !== null || expiryMs <= Date.now()) for (const ca of cas) checkValidity(ca, files.cert);
   if (error !== null) throw new BadCertificate(explain(error, files, [leaf, ...cas]));
   const nodeCas = certificatesIn(files.ca);
-  const clientCas = files.clientCa ? certificatesIn(files.clientCa) : [];
-  const lists = await readRevocations(files.crl, [...nodeCas, ...clientCas, ...cas]);
+  const clientCas = (files.clientCas ?? []).flatMap(certificatesIn);
+  const lists = await readRevocations(files.crls ?? [], [...nodeCas, ...clientCas, ...cas]);
   const trust = {
     nodeCas: nodeCas.map(keyIdOf),
     clientCas: clientCas.map(keyIdOf),
@@ -192,7 +198,7 @@ export async function checkNodeCertificate(
   const cause = distrustOf({ ...trust, revoked: new Set() }, chain, true);
   if (cause !== '') throw new BadCertificate(`${files.cert.label} cannot be used: ${cause}`);
   return {
-    pem: { ...pem, ...(files.clientCa && { clientCa: files.clientCa.text }) },
+    pem: { ...pem, clientCas: (files.clientCas ?? []).map(({ text }) => text) },
     leaf,
     ...issuers,
     expiryMs,

@@ -5,8 +5,8 @@
 import { constants, createHash, verify, type X509Certificate } from 'node:crypto';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { type Element, elementAt, elementsIn, Tag } from './der.js';
-import { BadCertificate, type PemFile } from './pem.js';
-import { decodeTextFile, normalizePem, pemBlocksIn } from './pem-text.js';
+import { BadCertificate, type PemFile, wholePemOf } from './pem.js';
+import { pemBlocksIn } from './pem-text.js';
 
 const [BEGIN, END] = ['-----BEGIN X509 CRL-----', '-----END X509 CRL-----'];
 const ENTRIES_PER_TURN = 2_048;
@@ -35,12 +35,10 @@ export function revocationIdOf(certificate: X509Certificate): string {
 }
 
 /** The file as PEM. CAs publish their lists as DER. */
-export function revocationPem(bytes: Buffer): string {
-  const isDer = bytes[0] === Tag.Sequence && (bytes[1] ?? 0) > 0x80;
-  const pem = normalizePem(decodeTextFile(bytes));
-  return isDer || (pem === '' && bytes[0] === Tag.Sequence)
-    ? `${BEGIN}\n${bytes.toString('base64')}\n${END}\n`
-    : pem;
+export function revocationPem(bytes: Buffer, label: string): string {
+  // Only the shortest lists have a length of one byte. Their first element then follows it.
+  const isDer = bytes[0] === Tag.Sequence && ((bytes[1] ?? 0) > 0x80 || bytes[2] === Tag.Sequence);
+  return isDer ? `${BEGIN}\n${bytes.toString('base64')}\n${END}\n` : wholePemOf(bytes, label);
 }
 
 function isSignedBy(
@@ -92,11 +90,19 @@ async function addList(
 
 /** Rejects with BadCertificate. */
 export async function readRevocations(
-  file: PemFile | undefined,
+  files: readonly PemFile[],
   cas: readonly X509Certificate[],
 ): Promise<Revocations> {
   const all: Revocations = { ids: new Set(), nextUpdateMs: Number.POSITIVE_INFINITY };
-  if (file === undefined) return all;
+  for (const file of files) await addFile(file, cas, all);
+  return all;
+}
+
+async function addFile(
+  file: PemFile,
+  cas: readonly X509Certificate[],
+  all: Revocations,
+): Promise<void> {
   const blocks = pemBlocksIn(file.text).filter((block) => block.startsWith(BEGIN));
   if (blocks.length === 0) throw new BadCertificate(`${file.label} contains no revocation list`);
   for (const [at, block] of blocks.entries()) {
@@ -111,5 +117,4 @@ export async function readRevocations(
     }
     if (fault !== '') throw new BadCertificate(`${file.label}: list ${at + 1} ${fault}`);
   }
-  return all;
 }

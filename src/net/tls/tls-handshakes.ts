@@ -100,7 +100,10 @@ export class TlsHandshakes {
   }
 
   private createServer(pem: TlsParts<string>): tls.Server {
-    const bundle = certificatesIn({ label: '--tls-ca', text: pem.ca + (pem.clientCa ?? '') });
+    const bundle = certificatesIn({
+      label: '--tls-ca',
+      text: pem.ca + (pem.clientCas?.join('') ?? ''),
+    });
     const server = tls.createServer(serverOptionsOf(pem), (socket) =>
       this.onSecure(socket, bundle),
     );

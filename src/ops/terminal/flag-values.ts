@@ -96,6 +96,9 @@ export function readSettings(
   const accepted = errors.checkEach(flags, (item) => {
     const split = item.indexOf('=');
     const name = item.slice(0, Math.max(split, 0)).trim();
+    if (['tls', 'encryption', 'sessionResultsMax'].includes(name)) {
+      throw new OptionError(option, `set ${name} on the running cluster: holdfast settings set`);
+    }
     if (!isSettingName(name)) {
       const names = Object.keys(SETTING_RANGES).join(', ');
       throw new OptionError(option, `give NAME=VALUE, not '${item}'. Names: ${names}`);

@@ -42,7 +42,8 @@ export function refuseLogin(
   const fault = identities.isClosed ? null : identities.faultOf(credential, port.unixMs());
   if (origin !== null) port.onUnauthenticated(identities.causeOf(credential, fault), origin);
   if (origin !== null && fault !== null) port.verifier?.onRefused(fault);
-  const code = fault === 'overloaded' ? ErrorCode.Overloaded : ErrorCode.Unauthenticated;
+  const isTemporary = fault === 'overloaded' || fault === 'keys_unavailable';
+  const code = isTemporary ? ErrorCode.Overloaded : ErrorCode.Unauthenticated;
   if (fault !== null) return { code, message: `the token was refused: ${TOKEN_FAULTS[fault]}` };
   return { code, message: identities.isClosed ? CLOSED_MESSAGE : UNAUTHENTICATED_MESSAGE };
 }

@@ -12,6 +12,7 @@ export const TOKEN_FAULTS = {
   expired: 'it has expired',
   not_yet_valid: 'it is not valid yet',
   unknown_key: 'the node has no key of the issuer that fits it',
+  keys_unavailable: 'the node could not fetch the keys of its issuer in time',
   signature: 'its signature is wrong',
   unbound: 'its claims are bound to no principal that may log in with a token',
   overloaded: 'too many tokens are waiting to be checked',

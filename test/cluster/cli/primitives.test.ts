@@ -167,6 +167,9 @@ t.test('policies are set, merged, applied and removed', async (t) => {
     policies: [{ prefix: 'jobs/', ttl_ms_max: 20_000, hold_ms_max: null }],
   });
   t.equal((await runCli(t, lockWords('jobs/a', 'true'), ENVIRONMENT)).status, 0);
+  await holdfast('policy set jobs/ --lock-delay-max 2s');
+  const delayed = await runCli(t, lockWords('jobs/a --lock-delay 3s', 'true'), ENVIRONMENT);
+  t.match(delayed.err, /--lock-delay: .* by policy it must be at most 2000/);
   await holdfast('policy remove jobs/');
   t.strictSame(JSON.parse((await holdfast('policy list --json')).out), { policies: [] });
 });

@@ -200,6 +200,7 @@ t.test('a holder learns why its renewals fail', async (t) => {
 t.test('a withdrawn key, binding, login or issuer ends its connections', async (t) => {
   const next = new TestIssuer();
   const old = await logIn(lasting(1e7));
+  matchExactly(t, await whoAmI(next.token('job:1')), { status: 429, text: /could not fetch/ });
   Object.assign(provider, { status: 200, body: next.jwks });
   const token = next.token('job:1', {}, { jku: `${provider.url}/other` });
   await waitFor('the new key', async () => (await whoAmI(token)).status === 200);

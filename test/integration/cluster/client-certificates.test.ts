@@ -33,6 +33,7 @@ const files = leaves.map((leaf, at) => writePem(`${directory}/${at}`, pemOf(leaf
 const revoked = workload('administrator');
 writeFileSync(clientCa, company.cert);
 writeFileSync(crl, openssl.revocations(mesh, [revoked]));
+writeFileSync(`${directory}/empty.crl`, openssl.revocations(own, []));
 const cluster = await Cluster.start({
   test: t,
   nodes: 3,
@@ -41,6 +42,7 @@ const cluster = await Cluster.start({
     ...tlsFlags(files[id - 1]!),
     `--tls-client-ca=${clientCa}`,
     `--tls-crl=${crl}`,
+    `--tls-crl=${directory}/empty.crl`,
   ],
 });
 const operator = await Operator.of(t, cluster);
@@ -127,12 +129,25 @@ t.test(
 );
 
 t.test('a list that is empty, cut off or forged is refused', async (t) => {
-  const load = (text: string) => {
+  const load = (text: string | Buffer) => {
     writeFileSync(`${directory}/bad`, text);
-    return CertificateReloader.open({ ...files[0]!, crl: `${directory}/bad` }, 1, { info: String });
+    return CertificateReloader.open({ ...files[0]!, crls: [`${directory}/bad`] }, 1, {
+      info: String,
+    });
   };
   const good = openssl.revocations(own, []);
   t.strictSame((await load(good.replaceAll('\n', '\r\n'))).warnings, []);
+  const forms = [
+    Buffer.from(good),
+    Buffer.from(good.replace(/-----.*/g, ''), 'base64'),
+    Buffer.from(`\ufeff${good}`, 'utf16le'),
+  ];
+  for (const first of forms) {
+    for (const second of forms) {
+      const loading = load(Buffer.concat([first, second]));
+      await (first === second ? t.resolves(loading) : t.rejects(loading, /one encoding|damaged/));
+    }
+  }
   await t.rejects(load(''), /contains no revocation list/);
   await t.rejects(load(good + good.slice(0, 120)), /list 2 is damaged/);
   await t.rejects(load(openssl.revocations(openssl.authority('Cluster CA'), [])), /not signed by/);

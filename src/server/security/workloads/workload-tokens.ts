@@ -129,15 +129,17 @@ export class WorkloadTokens implements TokenVerifier {
   private async verify(jwt: Unverified, issuers: Issuers): Promise<Verified | TokenFault> {
     const { waiting } = this;
     const sources = [...issuers.values()].map((issuer) => this.keys.of(issuer));
+    let isLate = false;
     if (fittingKeys(sources, jwt).length === 0) {
       if (waiting.keys >= WAITING_MAX) return 'overloaded';
       waiting.keys += 1;
       const fetched = Promise.all(sources.map((source) => source.refresh?.()));
-      await Promise.race([fetched, delay(KEY_WAIT_MS, null, { ref: false })]);
+      isLate = (await Promise.race([fetched, delay(KEY_WAIT_MS, null, { ref: false })])) === null;
       waiting.keys -= 1;
     }
     const keys = fittingKeys(sources, jwt);
-    if (keys.length === 0) return 'unknown_key';
+    const isUnsure = isLate || sources.some(({ fault }) => fault !== '');
+    if (keys.length === 0) return isUnsure ? 'keys_unavailable' : 'unknown_key';
     if (waiting.signatures >= WAITING_MAX) return 'overloaded';
     waiting.signatures += 1;
     const signer = await signerOf(jwt, keys);
