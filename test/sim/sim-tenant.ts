@@ -94,7 +94,9 @@ export class SimTenant {
   private isInTouch({ replica, parts }: SimNode): boolean {
     if (replica === null || parts === null || replica.leaderId === 0) return false;
     const { role, term } = parts.raft;
-    return role !== Role.Leader || this.cluster.nodes.every(({ ledTerm }) => ledTerm <= term);
+    // Its successor may have crashed since, but the nodes that elected it know the later term.
+    const isReplaced = this.cluster.nodes.some((node) => (node.parts?.raft.term ?? 0) > term);
+    return role !== Role.Leader || !isReplaced;
   }
 
   private connect(): void {
