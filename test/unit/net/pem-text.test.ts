@@ -24,7 +24,7 @@ for (const [name, change] of Object.entries(VARIANTS)) {
   t.test(`a node loads PEM with ${name}`, async (t) => {
     const given = { cert: change(good.cert), key: change(good.key), ca: change(good.ca) };
     const files = await readTlsFiles(writePem(t.testdir(), given));
-    t.strictSame((await checkNodeCertificate(files, 1)).pem, good);
+    t.strictSame((await checkNodeCertificate(files, 1)).pem, { ...good, clientCas: [] });
   });
 }
 
