@@ -9,6 +9,7 @@
 import { msUntilNextCheck, readInstant, type SafeDeadline, whatIsDue } from './deadline.js';
 import { JobProcesses, type JobScope } from './job-processes.js';
 import { type BackstopInstruction, LineSplitter } from './lines.js';
+import { killSelf } from './signals.js';
 
 const job = new JobProcesses(JSON.parse(process.argv[2] ?? '') as JobScope);
 process.title = 'lock-backstop';
@@ -17,7 +18,7 @@ let deadline: SafeDeadline | null = null;
 
 function killJob(): never {
   job.kill();
-  process.exit(0);
+  return killSelf();
 }
 
 function check(): void {

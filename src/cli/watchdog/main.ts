@@ -31,7 +31,7 @@ import {
   type WatchdogSetup,
 } from './lines.js';
 import { readProcess } from './process-table.js';
-import { ENDING_SIGNALS } from './signals.js';
+import { ENDING_SIGNALS, killSelf } from './signals.js';
 
 /** A signal to the shared group may arrive slightly after the CLI's instruction to forward it. */
 const GROUP_SIGNAL_WAIT_MS = 25;
@@ -196,7 +196,7 @@ class Watchdog {
   private exit(lastReport?: Report): never {
     if (lastReport !== undefined) this.report(lastReport);
     this.backstop?.kill('SIGKILL');
-    process.exit(0);
+    return killSelf();
   }
 
   /** Writes synchronously, because this process may end next. */

@@ -23,3 +23,11 @@ const ENDING: readonly NodeJS.Signals[] = [
 
 /** Signals that end a process by default. One that arrives before the job starts cancels it. */
 export const ENDING_SIGNALS = ENDING.filter((signal) => signal in constants.signals);
+
+/**
+ * Ends this process without Node's shutdown. That joins the compiler threads, and never returns if
+ * one of them waits for a garbage collection (nodejs/node#54918).
+ */
+export function killSelf(): never {
+  for (;;) process.kill(process.pid, 'SIGKILL');
+}

@@ -5,10 +5,11 @@
  * has loaded this module are the milliseconds in that file. Load it before the code under test.
  */
 
-import { readFileSync, renameSync, writeFileSync } from 'node:fs';
+import { existsSync, readFileSync, renameSync, writeFileSync } from 'node:fs';
 import { syncBuiltinESMExports } from 'node:module';
 import os from 'node:os';
 import path from 'node:path';
+import { isMainThread } from 'node:worker_threads';
 import type { Test } from 'tap';
 
 const VARIABLE = 'HOLDFAST_TEST_CLOCK';
@@ -28,6 +29,11 @@ os.uptime = () => {
   return ms === undefined ? real.uptime() : ms / 1_000;
 };
 syncBuiltinESMExports();
+process.on('exit', () => {
+  const file = process.env[VARIABLE];
+  if (!isMainThread || file === undefined || !existsSync(file)) return;
+  writeFileSync(`${file}.exit.${process.pid}`, '');
+});
 
 /** Preloads this module in each process that is started as `process.execPath` from now on. */
 export function preloadInChildren(): void {
@@ -53,6 +59,11 @@ export class FileClock {
       delete process.env[VARIABLE];
       process.execPath = node;
     });
+  }
+
+  /** True if a child with this clock has ended through Node's own shutdown. */
+  hasShutDown(pid: number): boolean {
+    return existsSync(`${this.file}.exit.${pid}`);
   }
 
   advance(ms: number): void {

@@ -288,6 +288,12 @@ for (const sharesGroup of GROUP_MODES) {
     t.notOk(canRun(pid), 'the longer grace period of the inner lock does not apply');
   });
 
+  t.test(`the watchdog skips Node's shutdown (shared: ${sharesGroup})`, async (t) => {
+    const file = path.join(t.testdir({}), 'pid');
+    t.equal(await runUnderLock({ ...scene(`echo $PPID > ${file}; exit 4`).run, sharesGroup }), 4);
+    t.notOk(clock.hasShutDown(await pidIn(file)), 'it can deadlock, with the lock still held');
+  });
+
   t.test(`a process that starts a session is left alone (shared: ${sharesGroup})`, async (t) => {
     const directory = t.testdir({ daemon: stubborn('$1') });
     const { run } = scene(
