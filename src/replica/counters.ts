@@ -40,6 +40,7 @@ export const COUNTER_ROWS = {
   quota_refusals: ['Requests refused by a quota or share.'],
   names_listed: ['Names shown by lists and watch snapshots.'],
   names_missed: ['Reads of names that have no lock.'],
+  shard_redirects: ['Requests for a name that another shard must decide.'],
 } satisfies Record<string, [help: string, name?: string]>;
 
 export type Counters = Record<keyof typeof COUNTER_ROWS, number>;

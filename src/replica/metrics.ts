@@ -8,12 +8,14 @@ import { US_PER_MS } from '../collections/units.js';
 import type { LockMachine } from '../core/locks/lock-machine.js';
 import { LOG_APPENDS_MAX } from '../limits.js';
 import { CommandKind } from '../schema/commands.js';
+import { isLoggedCommand } from '../schema/define.js';
 import { ErrorCode } from '../schema/errors.js';
 import { EventKind, LeaseEnd } from '../schema/events.js';
 import type { EventRing } from './events/event-ring.js';
 
-/** Command and outcome numbers are below this. */
-const NUMBERS_MAX = 1 + Math.max(...Object.values(CommandKind), ...Object.values(ErrorCode));
+/** The numbers of logged commands and of outcomes are below this. */
+const NUMBERS_MAX =
+  1 + Math.max(...Object.values(CommandKind).filter(isLoggedCommand), ...Object.values(ErrorCode));
 const CAUSES_MAX = 1 + Math.max(...Object.values(LeaseEnd));
 
 export class ReplicaMetrics {

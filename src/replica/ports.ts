@@ -131,6 +131,8 @@ export interface HistoryPage {
   readonly rows: readonly AuditRow[];
   /** The first revision that the page does not cover; `from` when there was not time enough. */
   readonly next: number;
+  /** The events that it covers, which are fewer than its revisions if those have jumped. */
+  readonly visits?: number;
 }
 
 /** Called by a HistoryPort on the main thread, never from inside its methods. */

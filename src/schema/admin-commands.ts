@@ -1,4 +1,5 @@
 /** The logged commands of operators and guards, and those that nodes write for them. */
+
 import { GUARD_KIND_BYTES_MAX, MEMBERS_BYTES_MAX, METADATA_BYTES_MAX } from '../limits.js';
 import { type CommandDeclaration, needed, optional } from './define.js';
 import {
@@ -11,6 +12,7 @@ import {
   revisionField,
   tokenField,
 } from './fields.js';
+import { CHECKED_EPOCH } from './shards/commands.js';
 
 const ADMIN = { isAdmin: true, request: 'free', session: 'forbidden', priority: 'high' } as const;
 
@@ -35,6 +37,7 @@ export const ADMIN_COMMANDS = {
       optional('lease', 'id', 'the lease to end, by its id', { json: 'lease_id' }),
       optional('token', 'uint', 'the lease to end, by its token', { json: 'fencing_token' }),
       ...ATTRIBUTION,
+      CHECKED_EPOCH,
     ],
     replyFields: [
       revisionField('the barrier token, above the token of the lease that ended', 'barrier_token'),
@@ -95,6 +98,7 @@ export const ADMIN_COMMANDS = {
         min: 1,
         max: GUARD_KIND_BYTES_MAX,
       }),
+      CHECKED_EPOCH,
     ],
     replyFields: [revisionField('the revision of the event')],
     http: { method: 'POST', path: '/v1/admin/refusals', answer: 'AdminChange' },

@@ -12,7 +12,7 @@ import {
   type CommandDeclaration,
   type CommandRow,
   FEATURE_LEVEL_FIRST,
-  LOGGED_COMMAND_MIN,
+  isLoggedCommand,
   mapTable,
   numbersOf,
   snakeCase,
@@ -21,16 +21,19 @@ import { IDENTITY_COMMANDS, IDENTITY_QUERIES } from './identity-commands.js';
 import { LOCK_COMMANDS } from './lock-commands.js';
 import { POLICY_COMMANDS, POLICY_QUERIES } from './policy-commands.js';
 import { QUERY_COMMANDS } from './query-commands.js';
+import { SHARD_COMMANDS, SHARD_QUERIES } from './shards/commands.js';
 
 export type QueryCommands = typeof QUERY_COMMANDS &
   typeof ACCESS_QUERIES &
   typeof POLICY_QUERIES &
-  typeof IDENTITY_QUERIES;
+  typeof IDENTITY_QUERIES &
+  typeof SHARD_QUERIES;
 export type LoggedCommands = typeof LOCK_COMMANDS &
   typeof ADMIN_COMMANDS &
   typeof ACCESS_COMMANDS &
   typeof POLICY_COMMANDS &
-  typeof IDENTITY_COMMANDS;
+  typeof IDENTITY_COMMANDS &
+  typeof SHARD_COMMANDS;
 type Declarations = QueryCommands & LoggedCommands;
 
 const DECLARATIONS: Declarations = {
@@ -43,11 +46,13 @@ const DECLARATIONS: Declarations = {
   ...IDENTITY_QUERIES,
   ...POLICY_COMMANDS,
   ...IDENTITY_COMMANDS,
+  ...SHARD_QUERIES,
+  ...SHARD_COMMANDS,
 };
 
 function complete(declared: CommandDeclaration, key: string): CommandRow {
   const { number, verb, meaning, fields, replyFields } = declared;
-  const isLogged = number >= LOGGED_COMMAND_MIN;
+  const isLogged = isLoggedCommand(number);
   const defaults = {
     number,
     name: snakeCase(key),
@@ -121,4 +126,9 @@ export const FEATURE_LEVEL_MAX = Math.max(
 /** True for the commands that change principals, roles, issuers, quotas, policies or settings. */
 export function isAccessChange({ isAdmin, verb }: CommandRow): boolean {
   return isAdmin && (verb === 'auth' || verb === 'settings');
+}
+
+/** True for the commands that must be sent to every shard. */
+export function isConfigChange(row: CommandRow): boolean {
+  return isAccessChange(row) || row.verb === 'disable';
 }

@@ -56,6 +56,10 @@ const COSTS: Readonly<Record<keyof typeof CommandKind, readonly WorkUnit[]>> = {
   Policies: REPLY,
   Issuers: REPLY,
   Bindings: REPLY,
+  ShardMap: SCAN,
+  ShardStatus: FIXED,
+  ShardConfig: REPLY,
+  Top: SCAN,
 
   SessionOpen: FIXED,
   SessionRenew: CHANGE,
@@ -99,6 +103,11 @@ const COSTS: Readonly<Record<keyof typeof CommandKind, readonly WorkUnit[]>> = {
   TokensUsed: FIXED,
   Sender: FIXED,
   PolicySet: FIXED,
+
+  ShardLayout: FIXED,
+  ShardGive: FIXED,
+  ShardCopy: FIXED,
+  ShardAttach: FIXED,
 };
 
 const BY_NUMBER: (readonly WorkUnit[])[] = [];

@@ -6,8 +6,13 @@ import type { Verb } from './verbs.js';
  * The level of a new cluster's first entry. Everything is at this level unless it names another.
  */
 export const FEATURE_LEVEL_FIRST = 1;
-/** Commands from this number on are written to the log. */
+/** The commands with numbers in this range are written to the log. The others are queries. */
 export const LOGGED_COMMAND_MIN = 32;
+export const LOGGED_COMMAND_MAX = 111;
+
+export function isLoggedCommand(number: number): boolean {
+  return number >= LOGGED_COMMAND_MIN && number <= LOGGED_COMMAND_MAX;
+}
 
 /** MessagePack encodings; docs/reference/protocol.md describes each. */
 export type FieldType =
@@ -38,6 +43,8 @@ export type OutcomeSource =
   | 'capacity'
   | 'cycleLength'
   | 'nameIndex'
+  | 'nextShard'
+  | 'ownerShard'
   | 'holdMsMax'
   | 'isBestEffort'
   | 'blob';

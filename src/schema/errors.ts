@@ -150,6 +150,16 @@ const MACHINE_ERRORS = {
   ),
   Forbidden: error(24, 'final', 'none', 403, 'The principal lacks the verb that this needs.'),
   StaleToken: error(25, 'final', 'none', 410, 'A guard has seen a newer fencing token.'),
+  WrongShard: error(26, 'final', 'none', 421, 'Another shard must be asked about this lock.', [
+    needed('shard', 'uint', 'the shard to ask: the owner, or in a detour the previous owner', {
+      from: 'nextShard',
+    }),
+    needed('owner_shard', 'uint', 'the owner, as far as this shard knows', { from: 'ownerShard' }),
+    needed('epoch', 'uint', 'the epoch of that knowledge', { from: 'revision' }),
+    needed('checked_epoch', 'uint', 'to be passed on with a free-form id, unless it is 0', {
+      from: 'token',
+    }),
+  ]),
 };
 
 /** Decided by a node without the log. LEASE_EXPIRED is decided by the client and never sent. */
@@ -208,7 +218,13 @@ const OTHER_ERRORS = {
       revisionField('the latest revision'),
     ],
   ),
-  CrossShard: error(49, 'final', 'none', 400, 'Reserved: names that cannot share one commit.'),
+  CrossShard: error(
+    49,
+    'final',
+    'none',
+    400,
+    'The request needs more than one shard, or a shard that this client cannot reach.',
+  ),
   NoSpace: error(
     50,
     'retry',
@@ -216,6 +232,13 @@ const OTHER_ERRORS = {
     503,
     'Fewer than a majority of the nodes have free disk space, so nothing new is accepted. ' +
       'Leases can be renewed and released. Retry after retry_after_ms.',
+  ),
+  ShardMoving: error(
+    51,
+    'retry',
+    'none',
+    503,
+    'The lock is moving to another shard, or its shard was restored and has not rejoined.',
   ),
   LeaseExpired: error(
     60,

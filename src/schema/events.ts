@@ -21,6 +21,9 @@ export type LeaseEnd = (typeof LeaseEnd)[keyof typeof LeaseEnd];
 export const MembersAction = { Added: 1, Promoted: 2, Removed: 3 } as const;
 export type MembersAction = (typeof MembersAction)[keyof typeof MembersAction];
 
+/** What a command did to the shard map. */
+export const ShardsAction = { Layout: 1, Given: 2, Copied: 3, Attached: 4, Paused: 5 } as const;
+
 export interface EventDeclaration {
   readonly number: number;
   readonly meaning: string;
@@ -97,6 +100,13 @@ const EVENTS = {
     cause: 'expired or forced',
   },
   YieldRequested: { number: 21, meaning: 'A waiter asks the holders to give way.', ...WAIT },
+  Shards: {
+    number: 22,
+    meaning: 'The shard map changed. The revision may have jumped.',
+    place: 'the revision of the previous event',
+    cause: 'layout (1), given (2), copied (3), attached (4) or paused (5)',
+    causes: ShardsAction,
+  },
 } as const satisfies Record<string, EventDeclaration>;
 
 export const EventKind = numbersOf(EVENTS);

@@ -1,8 +1,10 @@
 /** The logged commands for sessions and leases. */
+
 import { CAPACITY_MAX, METADATA_BYTES_MAX, NAME_SET_MAX, OWNER_BYTES_MAX } from '../limits.js';
 import { type CommandDeclaration, type FieldAttributes, needed, optional } from './define.js';
 import { EXPIRY, NAME, REQUEST_BYTES, revisionField, tokenField } from './fields.js';
 import { FEATURE_LEVEL_PRIMITIVES, FEATURE_LEVEL_UNFINISHED, MODE_NAMES } from './primitives.js';
+import { CHECKED_EPOCH, LOCK_NAME } from './shards/commands.js';
 
 const PRIMITIVE = { level: FEATURE_LEVEL_PRIMITIVES } as const;
 /** Every version knows these positions. */
@@ -196,6 +198,7 @@ export const LOCK_COMMANDS = {
         min: 1,
         max: NAME_SET_MAX - 1,
       }),
+      CHECKED_EPOCH,
     ],
     replyFields: GRANT,
     http: { method: 'POST', path: '/v1/locks/{name}/acquire', answer: 'Grant', echoesPath: true },
@@ -241,7 +244,11 @@ export const LOCK_COMMANDS = {
     verb: 'self',
     meaning: 'Cancels a wait. If the request was decided already, returns its result.',
     priority: 'high',
-    fields: [needed('target', 'request', 'the request id of the wait', REQUEST_BYTES)],
+    fields: [
+      needed('target', 'request', 'the request id of the wait', REQUEST_BYTES),
+      LOCK_NAME,
+      CHECKED_EPOCH,
+    ],
     replyFields: [
       needed('cause', 'uint', 'the result code of the target', { from: 'cause' }),
       ...GRANT.map((field) => ({ ...field, isNeeded: false as const })),

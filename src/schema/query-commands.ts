@@ -1,4 +1,5 @@
 /** The commands that are not written to the log: the handshake, reads, streams and requests. */
+
 import {
   ADDRESS_BYTES_MAX,
   AUDIT_ROWS_DEFAULT,
@@ -27,6 +28,7 @@ import {
   revisionField,
   tokenField,
 } from './fields.js';
+import { CHECKED_EPOCH, LOCK_NAME, PARTIAL } from './shards/commands.js';
 
 const STALE = optional('stale', 'bool', 'true: answer from this node’s state, which may be old');
 const PREFIX = optional('prefix', 'text', 'a prefix of lock names; default: every lock', {
@@ -85,7 +87,7 @@ export const QUERY_COMMANDS = {
     verb: 'self',
     meaning: 'The handshake: the first request on every connection.',
     fields: [
-      needed('version_max', 'uint', 'the highest protocol version of the client: 1', {
+      needed('version_max', 'uint', '1, or 2 if the client can follow a name to another shard', {
         min: 1,
         fault: 'version',
       }),
@@ -110,11 +112,12 @@ export const QUERY_COMMANDS = {
       needed('feature_level', 'uint', 'fields above this level are rejected'),
       needed('node_id', 'uint', 'the node that answers'),
       LEADER_ID,
-      needed('shard_count', 'uint', 'always 1'),
+      needed('shard_count', 'uint', '1 unless shards were added'),
       needed('cluster_id', 'id', 'chosen at random at bootstrap'),
       needed('frame_bytes_max', 'uint', 'the largest frame body, in both directions'),
       MEMBERS,
       optional('expires_in_ms', 'uint', 'when the token ends this connection, unless renewed'),
+      optional('shard', 'uint', 'the number of this shard; nil if no shard was ever added'),
     ],
   },
   Ping: {
@@ -157,7 +160,7 @@ export const QUERY_COMMANDS = {
     number: 7,
     verb: 'list',
     meaning: 'Returns a page of the locks that are held or waited for, in byte order of name.',
-    fields: [PREFIX, CURSOR, LIMIT, STALE],
+    fields: [PREFIX, CURSOR, LIMIT, STALE, PARTIAL],
     replyFields: [
       needed('locks', 'array', 'lock rows without queues'),
       NEXT_CURSOR,
@@ -170,7 +173,12 @@ export const QUERY_COMMANDS = {
     number: 8,
     verb: 'self',
     meaning: 'Returns the result of an earlier request of this principal.',
-    fields: [SESSION, needed('request', 'request', 'the request id', REQUEST_BYTES)],
+    fields: [
+      SESSION,
+      needed('request', 'request', 'the request id', REQUEST_BYTES),
+      LOCK_NAME,
+      CHECKED_EPOCH,
+    ],
     replyFields: [
       needed('state', 'text', '"done", "queued", "unknown" or "forgotten"'),
       optional('result', 'reply', 'done and queued: the reply, without its correlation'),
@@ -206,6 +214,7 @@ export const QUERY_COMMANDS = {
       ...NAME_OR_PREFIX,
       FROM,
       optional('snapshot', 'bool', 'true: begin with the current state; not with revision'),
+      PARTIAL,
     ],
     replyFields: [
       needed('events', 'array', 'event rows; empty in a progress notification'),

@@ -1,4 +1,5 @@
 /** The verbs that a role grants. Every command and every HTTP route needs exactly one. */
+import { FEATURE_LEVEL_SHARDS } from './shards/layout.js';
 
 /**
  * `name`: granted for the locks under a prefix. `cluster`: concerns no lock, and is granted with
@@ -15,6 +16,8 @@ interface VerbRow {
   readonly includesStatus?: boolean;
   /** True when refused attempts and successful reads are audit events. */
   readonly isPrivileged?: boolean;
+  /** The feature level from which a rule can name it. */
+  readonly level?: number;
 }
 
 const INCLUDES_READ = { scope: 'name', includesRead: true } as const;
@@ -44,6 +47,7 @@ const ROWS = {
   },
   settings: { ...OPERATES, meaning: 'change settings, quotas and policies' },
   auth: { ...PRIVILEGED, meaning: 'manage principals, tokens and roles, and so gain any verb' },
+  shards: { ...OPERATES, level: FEATURE_LEVEL_SHARDS, meaning: 'add shards and move names' },
 } as const satisfies Record<string, VerbRow>;
 
 export type Verb = keyof typeof ROWS;

@@ -180,6 +180,7 @@ export class Node {
       turn: this.turn,
       freeMib: () => this.space.freeMib,
       version: this.version,
+      httpPort: options.http?.port,
       transportStatus: () => ({ ...security.status(), encrypted: this.encryption !== null }),
     });
     opened.log.setEvents(this.replica);

@@ -50,6 +50,8 @@ export interface HistoryAnswer {
   readonly rows: readonly AuditRow[];
   /** The first revision that the rows do not cover. */
   readonly next: number;
+  /** The events that the rows cover. */
+  readonly visits?: number;
   /** The resource error that prevented this read, '' for none. */
   readonly shortage: string;
 }
@@ -156,9 +158,11 @@ export class HistoryReader {
     const rows: AuditRow[] = [];
     const untilMs = performance.now() + (this.options.sliceMs ?? HISTORY_SLICE_MS);
     let entries = 0;
+    let visits = 0;
     while (rows.length < limit) {
       const event = cursor.shift();
       if (event !== undefined) {
+        if (event.revision >= from) visits += 1;
         if (event.revision < from || !hasPrefix(event.name, prefix)) continue;
         if (within.some((each) => hasPrefix(event.name, each))) rows.push(event.row);
         continue;
@@ -168,7 +172,7 @@ export class HistoryReader {
       if (entries % ENTRIES_PER_CLOCK_CHECK === 0 && performance.now() >= untilMs) break;
       cursor.step(from);
     }
-    return { rows, next: Math.max(from, cursor.next), shortage: '' };
+    return { rows, next: Math.max(from, cursor.next), visits, shortage: '' };
   }
 
   /** Closes all cursors. */

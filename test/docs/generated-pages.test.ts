@@ -2,7 +2,7 @@ import { readFileSync } from 'node:fs';
 import t from 'tap';
 import { Command } from '../../src/core/locks/command.js';
 import { CommandKind } from '../../src/schema/commands.js';
-import { LOGGED_COMMAND_MIN } from '../../src/schema/define.js';
+import { isLoggedCommand } from '../../src/schema/define.js';
 import { ERROR_ROWS, ErrorCode } from '../../src/schema/errors.js';
 import { Fault, faultOf } from '../../src/schema/faults.js';
 import { FrameReader, frameBytesAt } from '../../src/wire/client/frame.js';
@@ -47,10 +47,9 @@ t.test('a node decodes every example request, and rejects only the invalid one',
     t.equal(reader.open(frame, 4, frame.length), 0, title);
     while (reader.next()) {
       const { operationStart, operationEnd, command } = reader;
-      const fault =
-        command >= LOGGED_COMMAND_MIN
-          ? decodeOperation(frame, operationStart, operationEnd, new Command())
-          : decodeQuery(frame, operationStart, operationEnd, new Query());
+      const fault = isLoggedCommand(command)
+        ? decodeOperation(frame, operationStart, operationEnd, new Command())
+        : decodeQuery(frame, operationStart, operationEnd, new Query());
       t.equal(fault, /control character/.test(title) ? faultOf('name') : Fault.None, title);
     }
     t.equal(reader.fault, 0, title);

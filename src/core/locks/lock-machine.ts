@@ -7,6 +7,7 @@
  * Every call runs to its end, unless the caller limits the steps with `allowSteps`. It must then
  * call `resume` until that returns true, before each command and before the end of the entry.
  */
+
 import { assert } from '../../collections/assert.js';
 import type { IdWords } from '../../schema/rows/define.js';
 import type { Settings } from '../../schema/settings.js';
@@ -50,6 +51,8 @@ import {
   type SessionReading,
   sessionGrowth,
 } from './queries/sessions.js';
+import type { ShardState } from './shards/shard-state.js';
+import { sharedConfig } from './shards/shared-config.js';
 import { greatestTtl, type RestoreInputs, restoredState } from './snapshot/restored-state.js';
 import { writeSnapshot } from './snapshot/writer.js';
 import { digestOf, flushDigest } from './state-digest.js';
@@ -124,8 +127,9 @@ export class LockMachine {
    * True while any record has a deadline. An idle leader then logs empty entries to advance time.
    */
   get hasDeadlines(): boolean {
-    const { leases, waits, sessions, results } = this.state;
+    const { leases, waits, sessions, results, shards, now } = this.state;
     if (this.state.grantsFrom > 0) return true;
+    if (now < shards.detourUntil || now < shards.pausedUntil) return true;
     return (
       leases.count > 0 || waits.count > 0 || sessions.count > 0 || results.retentions.count > 0
     );
@@ -433,9 +437,22 @@ export class LockMachine {
     return this.state.waits.findPlace(place) !== NONE;
   }
 
-  /** Read-only for the caller, as is `usage`. */
+  /** Read-only for the caller, as are `shards` and `usage`. */
   get access(): AccessTable {
     return this.state.access;
+  }
+
+  get shards(): ShardState {
+    return this.state.shards;
+  }
+
+  get hasGranted(): boolean {
+    return this.state.hasGranted;
+  }
+
+  /** The configuration that all shards share. Tokens that expire by `unixMs` are left out. */
+  sharedConfig(unixMs: number): string[] {
+    return sharedConfig(this.state, unixMs);
   }
 
   get usage(): Usage {

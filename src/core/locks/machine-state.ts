@@ -10,11 +10,13 @@ import { sipHash128 } from '../../collections/sip-hash.js';
 import { NAME_SET_MAX } from '../../limits.js';
 import type { LeaseOptions } from '../../schema/rows/lease-options.js';
 import type { Settings } from '../../schema/settings.js';
+import type { SlotSet } from '../../schema/shards/slot.js';
 import { AccessTable } from './access/access-table.js';
 import { LockRights } from './access/lock-rights.js';
 import { EventBatch } from './event.js';
 import { CompletionBatch } from './grants/completion.js';
 import { Jobs } from './jobs.js';
+import { ShardState } from './shards/shard-state.js';
 import { DigestMode } from './tables/digest-column.js';
 import { DisabledNames } from './tables/disabled-names.js';
 import { EndedLeases } from './tables/ended-leases.js';
@@ -48,7 +50,16 @@ class AcquireRequest {
   readonly locks = new Int32Array(NAME_SET_MAX);
 }
 
+/** What a `shard_give` has found out about its prefix. */
+export interface SlotScan {
+  /** The slots in which a lock has a holder, a waiter or a delay. */
+  readonly busy: SlotSet;
+  readonly detourMs: number;
+}
+
 export class MachineState {
+  /** The digest key in hexadecimal, which is the cluster's id. */
+  readonly clusterId: string;
   readonly store = new ByteStore();
   readonly hash: RecordHash;
   readonly locks: LockTable;
@@ -61,6 +72,7 @@ export class MachineState {
   readonly ended: EndedLeases;
   readonly disabled: DisabledNames;
   readonly access: AccessTable;
+  readonly shards = new ShardState();
   /** Local to this node; its position affects no outcome. */
   readonly memoryScrub: MemoryScrub;
   readonly lockRights = new LockRights();
@@ -112,11 +124,12 @@ export class MachineState {
   parameters1 = 0;
   /**
    * What a command that is applied again (jobs.ts) must know of its first attempt: it passed the
-   * window check, its ack covers a pending wait, or it expelled this session.
+   * window check, its ack covers a pending wait, it expelled this session, or it scanned the slots.
    */
   isWindowChecked = false;
   isAckRefused = false;
   expelledSession = NONE;
+  slotScan: SlotScan | null = null;
 
   constructor(
     readonly settings: Settings,
@@ -124,6 +137,7 @@ export class MachineState {
     hashSeeds: Uint32Array,
     digestMode: DigestMode = DigestMode.Incremental,
   ) {
+    this.clusterId = Array.from(digestKey, (word) => word.toString(16).padStart(8, '0')).join('');
     this.hash = new RecordHash(
       digestKey[0] as number,
       digestKey[1] as number,
@@ -152,6 +166,11 @@ export class MachineState {
     this.results.sessions = this.sessions;
     this.results.jobs = this.jobs;
     this.results.usage = this.usage;
+  }
+
+  /** A lock leaves a record, or else has raised the floor. So has a restore. */
+  get hasGranted(): boolean {
+    return this.locks.count > 0 || this.idleFloor > 0;
   }
 
   nextRevision(): number {

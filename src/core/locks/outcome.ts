@@ -74,6 +74,22 @@ export class Outcome {
     this.cause = value;
   }
 
+  /** WrongShard: the shard to ask. The epoch is in `revision`, and the checked one in `token`. */
+  get nextShard(): number {
+    return this.ttlMs;
+  }
+  set nextShard(value: number) {
+    this.ttlMs = value;
+  }
+
+  /** WrongShard: the owner. */
+  get ownerShard(): number {
+    return this.deadline;
+  }
+  set ownerShard(value: number) {
+    this.deadline = value;
+  }
+
   /** A grant: the lease ends this many ms after it, 0 for never. */
   get holdMsMax(): number {
     return this.holderSince;

@@ -15,6 +15,7 @@ export function digestOf(state: MachineState): string {
   state.access.addTo(sum);
   const { hash, settings } = state;
   state.disabled.addTo(sum, hash);
+  state.shards.addTo(sum, hash);
   hash.begin(TAG_COUNTERS);
   hash.number(state.revision);
   hash.number(state.idleFloor);

@@ -2,8 +2,7 @@
 import { type Credential, NO_CREDENTIAL } from '../../replica/connections/identity.js';
 import { Commands } from '../../schema/commands.js';
 import { operationOf } from '../../wire/client/encode.js';
-import { FRAME_VERSION } from '../../wire/client/frame.js';
-import { FORWARDER_NAME } from '../../wire/client/handshake.js';
+import { FORWARDER_NAME, VERSION_WITH_SHARDS } from '../../wire/client/handshake.js';
 import type { PackValue } from '../../wire/msgpack/writer.js';
 
 export interface UpstreamCaller {
@@ -21,7 +20,7 @@ export const NODE_CALLER: UpstreamCaller = {
 /** The Hello of a forwarding connection. Without credentials it is one that every version knows. */
 export function forwardHello({ credential, token }: UpstreamCaller): PackValue[] {
   return operationOf(Commands.Hello, {
-    versionMax: FRAME_VERSION,
+    versionMax: VERSION_WITH_SHARDS,
     clientName: credential.isNode ? 'node' : FORWARDER_NAME,
     credential: token,
     certificate: token === null ? credential.certificateName : null,

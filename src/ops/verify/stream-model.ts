@@ -15,7 +15,7 @@ export const BLOCK_REVISIONS = 1_000;
 /** Event types that change no lock's state. */
 const INFORMATIONAL: ReadonlySet<unknown> = new Set([
   ...['refused', 'fenced', 'expelled', 'members'],
-  ...['access', 'settings', 'read', 'grace'],
+  ...['access', 'settings', 'read', 'grace', 'shards'],
 ]);
 
 export class StreamModel {
@@ -64,6 +64,8 @@ export class StreamModel {
   take(json: Json): void {
     const event = lockEventOf(json);
     const { type, revision, name } = event;
+    // Revisions jump only here, and the event names the one before it.
+    if (type === 'shards' && event.place < this.next) this.next = Math.max(this.next, revision);
     this.countUp(revision, name);
     this.events += 1;
     this.addToBlock(revision, json);

@@ -63,6 +63,14 @@ export function mayRunCommand(
   if (kind === CommandKind.Renew || kind === CommandKind.SessionRenew) {
     return identity.kind !== 'nobody' && mayRenew(state, identity, command);
   }
+  if (kind === CommandKind.Cancel && command.lockNameOffset >= 0) {
+    return identity.rights.allows(
+      'read',
+      command.bytes,
+      command.lockNameOffset,
+      command.lockNameBytes,
+    );
+  }
   if (kind === CommandKind.Upgrade) return mayLock(state, identity, command);
   return hasVerb(identity, row.verb);
 }
@@ -114,6 +122,8 @@ export function mayRunQuery(
 ): boolean {
   if (state.access.identities.isOpen || row.number === CommandKind.Hello) return true;
   if (identity.kind === 'holder') return HOLDER_COMMANDS.has(row.number);
+  // WRONG_SHARD would show where another tenant's name is.
+  if (query.lockNameOffset >= 0) return identity.rights.allows('read', query.lockName);
   const { verb } = row;
   if (VERB_ROWS[verb].scope !== 'name') return hasVerb(identity, verb);
   // A list, a search, a watch or an audit page is narrowed to the names that the caller may see.
@@ -124,7 +134,7 @@ export function mayRunQuery(
 }
 
 /** It asks only about the caller's own request or lease. */
-function isUnnamedExplain({ command, name, hasLease, requestKind }: Query): boolean {
+export function isUnnamedExplain({ command, name, hasLease, requestKind }: Query): boolean {
   const hasSubject = hasLease || requestKind !== RequestKind.None;
   return command === CommandKind.Explain && hasSubject && decodeText(name) === UNNAMED_LOCK;
 }

@@ -3,8 +3,9 @@
  * addresses, links and the wall clock, which the lock machine does not know.
  */
 
+import { byteText } from '../../collections/byte-text.js';
 import { administratorsOf } from '../../core/locks/access/change.js';
-import { byteText, Switch } from '../../core/locks/access/records.js';
+import { Switch } from '../../core/locks/access/records.js';
 import { changesOf } from '../../core/locks/access/setting-rules.js';
 import type { Command } from '../../core/locks/command.js';
 import { CommandKind } from '../../schema/commands.js';

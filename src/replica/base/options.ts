@@ -64,6 +64,8 @@ export interface ReplicaOptions {
   readonly security?: SecurityPort;
   /** Free space on the disk of the log in MiB, 0 when it is not known; asked at each tick. */
   freeMib?(): number;
+  /** The node's HTTP port, which `shard add` puts into the layout. */
+  readonly httpPort?: number | undefined;
   /** Holdfast's version, for the node's report. */
   readonly version?: string;
   /** The state of the node's ports, for its status. */

@@ -29,6 +29,8 @@ export class Connection {
   hasHandshake = false;
   /** True while its hello waits for the check of a token's signature. */
   isVerifying = false;
+  /** False for a client whose hello shows that it does not understand WRONG_SHARD. */
+  knowsShards = true;
   /** The client name from its hello; may be empty. */
   clientName: Uint8Array = NO_NAME;
   /** A sequence number from 1, across all ports; assigned when the connection opens. */

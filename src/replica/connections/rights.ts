@@ -1,5 +1,6 @@
 /** What a principal may do: for each verb, the prefixes of the names that it is granted on. */
-import { type Rule, textBytes } from '../../core/locks/access/records.js';
+import { textBytes } from '../../collections/byte-text.js';
+import type { Rule } from '../../core/locks/access/records.js';
 import { GRANTABLE_VERBS, VERB_ROWS, type Verb } from '../../schema/verbs.js';
 
 export function hasPrefix(

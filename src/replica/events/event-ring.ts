@@ -1,16 +1,19 @@
 /**
  * The newest committed events (revisions `oldest` to `next` - 1), from which watches resume. They
  * are stored as columns, so recording allocates nothing. The ring grows to a bound and then
- * overwrites the oldest; a revision bump empties it.
+ * overwrites the oldest; a restore empties it. Revisions can jump, so walk them with `step`.
  */
+
 import { assert } from '../../collections/assert.js';
 import type { LockEvent } from '../../core/locks/event.js';
 import type { LockMachine } from '../../core/locks/lock-machine.js';
 import { NAME_BYTES_MAX } from '../../limits.js';
+import { EventKind } from '../../schema/events.js';
 import type { EventOptions } from '../../schema/rows/lease-options.js';
 import type { AuditedEvent } from '../../wire/client/audit.js';
 import { WATCH_EVENTS_KEPT, WATCH_EVENTS_LEAST, WATCH_NAME_BYTES_KEPT } from '../limits.js';
 import { OptionsRing } from './options-ring.js';
+import { RevisionJumps } from './revision-jumps.js';
 
 /** Bytes of name storage per event slot. */
 const NAME_BYTES_EACH = WATCH_NAME_BYTES_KEPT / WATCH_EVENTS_KEPT;
@@ -23,6 +26,7 @@ export class EventRing {
   oldest = 1;
   /** The revision that the next event is to have. */
   next = 1;
+  private jumps = new RevisionJumps();
   private capacity = WATCH_EVENTS_LEAST;
   private kinds = new Uint8Array(this.capacity);
   private causes = new Uint8Array(this.capacity);
@@ -59,7 +63,18 @@ export class EventRing {
     this.first = revision;
     this.oldest = revision;
     this.next = revision;
+    this.jumps = new RevisionJumps();
     this.options.clear();
+  }
+
+  /** The revision `count` events on. With 0, the first from `revision` that was not skipped. */
+  step(revision: number, count: number): number {
+    return this.jumps.revisionOf(this.jumps.ordinalOf(revision) + count);
+  }
+
+  /** The number of events from `from` up to, but not including, `to`. */
+  distance(from: number, to: number): number {
+    return this.jumps.ordinalOf(to) - this.jumps.ordinalOf(from);
   }
 
   /** Takes the events that `machine` holds: those of an entry, or of a part of it. */
@@ -67,7 +82,7 @@ export class EventRing {
     const { events, now, appliedIndex } = machine;
     for (let i = 0; i < events.count; i += 1) {
       const event = events.at(i);
-      if (event.revision !== this.next) this.begin(event.revision);
+      if (event.revision !== this.next) this.jumpTo(event);
       if (this.capacity < this.eventsMax && this.isFull()) this.grow();
       const slot = this.slotOf(event.revision);
       this.kinds[slot] = event.kind;
@@ -78,7 +93,7 @@ export class EventRing {
       this.stamps[slot] = now;
       this.indexes[slot] = appliedIndex;
       this.positions[slot] = event.position;
-      if (event.options !== null) this.options.set(event.revision, event.options);
+      if (event.options !== null) this.options.set(this.jumps.ordinalOf(this.next), event.options);
       this.keepName(slot, machine, event);
       this.next += 1;
     }
@@ -106,7 +121,7 @@ export class EventRing {
   }
 
   optionsOf(revision: number): EventOptions | null {
-    return this.options.get(revision);
+    return this.options.get(this.jumps.ordinalOf(revision));
   }
 
   /** Log index of the entry. */
@@ -158,13 +173,22 @@ export class EventRing {
     return rows;
   }
 
+  private jumpTo({ kind, place, revision }: LockEvent): void {
+    if (kind !== EventKind.Shards || place !== this.next - 1) {
+      this.begin(revision);
+      return;
+    }
+    this.jumps.add(this.next, revision, this.oldest);
+    this.next = revision;
+  }
+
   private slotOf(revision: number): number {
-    return revision & (this.capacity - 1);
+    return this.jumps.ordinalOf(revision) & (this.capacity - 1);
   }
 
   /** True if one more event could evict the oldest, by count or by name storage. */
   private isFull(): boolean {
-    const count = this.next - this.oldest;
+    const count = this.distance(this.oldest, this.next);
     if (count === 0) return false;
     const nameBytes = this.namesEnd - (this.nameStarts[this.slotOf(this.oldest)] as number);
     return count === this.capacity || nameBytes + 2 * NAME_BYTES_MAX > this.names.length;
@@ -187,9 +211,13 @@ export class EventRing {
 
   /** Evicts events beyond the capacity, and those whose names were overwritten. */
   private forget(): void {
-    if (this.next - this.oldest > this.capacity) this.oldest = this.next - this.capacity;
+    if (this.distance(this.oldest, this.next) > this.capacity) {
+      this.oldest = this.step(this.next, -this.capacity);
+    }
     const first = this.namesEnd - this.names.length;
-    while ((this.nameStarts[this.slotOf(this.oldest)] as number) < first) this.oldest += 1;
+    while ((this.nameStarts[this.slotOf(this.oldest)] as number) < first) {
+      this.oldest = this.step(this.oldest, 1);
+    }
   }
 
   /** Doubles the rings; the events and their names move. */
@@ -210,8 +238,8 @@ export class EventRing {
     this.names = new Uint8Array(this.nameCapacity);
     this.namesView = new DataView(this.names.buffer);
     this.namesEnd = 0;
-    for (let revision = this.oldest; revision < this.next; revision += 1) {
-      const from = revision & oldMask;
+    for (let revision = this.oldest; revision < this.next; revision = this.step(revision, 1)) {
+      const from = this.jumps.ordinalOf(revision) & oldMask;
       const to = this.slotOf(revision);
       this.kinds[to] = old.kinds[from] as number;
       this.causes[to] = old.causes[from] as number;

@@ -15,8 +15,8 @@ export interface HotSpots {
 export function readHotSpots(events: EventRing): HotSpots {
   const locks: number[] = [];
   const principals: number[] = [];
-  const first = Math.max(events.oldest, events.next - HOT_EVENTS_MAX);
-  for (let revision = first; revision < events.next; revision += 1) {
+  const first = Math.max(events.oldest, events.step(events.next, -HOT_EVENTS_MAX));
+  for (let revision = first; revision < events.next; revision = events.step(revision, 1)) {
     const name = events.nameOf(revision);
     if (name.length > 0) locks.push(hashBytes(name, 0, name.length));
     principals.push(events.principalOf(revision));

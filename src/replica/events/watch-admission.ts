@@ -8,9 +8,11 @@ import { OutBuffer } from '../../wire/msgpack/out-buffer.js';
 import type { Connection, PendingRead } from '../connections/connection.js';
 import { finishReply, markDirty, onAnswered, replyRefusal } from '../connections/replies.js';
 import { ALL_RIGHTS, type Rights } from '../connections/rights.js';
+import { refuseForeignName, refuseForeignPrefixes } from '../connections/shard-replies.js';
 import { CONNECTION_WATCHES_MAX, WATCHES_MAX } from '../limits.js';
 import { fullOfWatches, RETRY_LIMIT_MS, replyLimit } from '../quotas/node-quotas.js';
 import type { WatchContext } from './context.js';
+import { lastMoveOf, MOVED } from './moved-watches.js';
 import { sendCompacted } from './watch-delivery.js';
 import { oldestWatched } from './watch-history.js';
 
@@ -39,14 +41,19 @@ export function admitWatch(state: WatchContext, read: PendingRead, rights: Right
     return;
   }
   const from = query.revision < 0 ? events.next : query.revision;
-  if (from < oldestWatched(state)) {
-    sendCompacted(state, connection, correlation, null);
+  const { isPrefix } = query;
+  const names = query.isPrefix ? rights.within('watch', query.name) : [query.name];
+  if (isPrefix && refuseForeignPrefixes(state, read, names)) return;
+  if (!isPrefix && refuseForeignName(state, read, query.name)) return;
+  const movedAt = lastMoveOf(state, { names, isPrefix });
+  if (from < oldestWatched(state) || from <= movedAt) {
+    sendCompacted(state, connection, correlation, from <= movedAt ? MOVED : null, movedAt);
     onAnswered(state, connection);
     return;
   }
-  const names = query.isPrefix ? rights.within('watch', query.name) : [query.name];
   const watch = watches.add(connection, correlation, names, query.isPrefix, from);
   watch.isTakingSnapshot = query.snapshot;
+  watch.isPartial = query.partial;
   watch.sentUs = state.nowUs;
   encodeEvents(connection.beginItem(), correlation, machine.now, NO_ROWS, 0, from - 1);
   finishReply(state, connection);

@@ -31,6 +31,7 @@ import {
 import { ANY_COMMAND, chargeTokens, debtOf } from '../quotas/work-charges.js';
 import { isForAuditors, isHiddenFrom } from './audit-only.js';
 import type { WatchContext } from './context.js';
+import { lastMoveOf, MOVED, takeMovedWatches } from './moved-watches.js';
 import { oldestWatched, readOlder } from './watch-history.js';
 import {
   isInSnapshot,
@@ -52,6 +53,8 @@ export function deliverToWatches(state: WatchContext): void {
     watches.behind.length = 0;
     return;
   }
+  const { shards } = state.machine;
+  if (shards.isSharded && shards.tables !== watches.checkedTables) endMoved(state);
   watches.bytesLeft = WATCH_BYTES_PER_TURN;
   if (events.next !== watches.seen) sendLive(state);
   if (watches.bytesLeft <= 0) {
@@ -74,8 +77,9 @@ function sendLive(state: WatchContext): void {
   }
   const { clock, turn } = state.options;
   let untilUs = Number.POSITIVE_INFINITY;
-  for (let revision = from; revision < events.next; revision += 1) {
-    if ((revision - from + 1) % EVENTS_PER_CLOCK_READ === 0) {
+  for (let count = 1; watches.seen < events.next; count += 1) {
+    const revision = events.step(watches.seen, 0);
+    if (count % EVENTS_PER_CLOCK_READ === 0) {
       const nowUs = clock.nowUs();
       if (nowUs >= untilUs) break;
       untilUs = Math.min(untilUs, nowUs + READ_US_MAX);
@@ -261,12 +265,12 @@ function sendKept(state: WatchContext, watch: Watch): number {
   const { events } = state;
   if (watch.next >= events.next) return 0;
   const start = watch.next;
-  const until = Math.min(events.next, start + WATCH_CATCH_UP_MAX);
+  const until = Math.min(events.next, events.step(start, WATCH_CATCH_UP_MAX));
   const rows = new OutBuffer();
   let count = 0;
   while (watch.next < until && count < WATCH_ROWS_MAX) {
-    const revision = watch.next;
-    watch.next += 1;
+    const revision = events.step(watch.next, 0);
+    watch.next = revision + 1;
     if (!watch.topic.matchesEvent(events, revision)) continue;
     const name = events.nameOf(revision);
     if (isInSnapshot(watch, name, revision)) continue;
@@ -275,7 +279,7 @@ function sendKept(state: WatchContext, watch: Watch): number {
     count += 1;
   }
   sendMissed(state, watch, rows, count);
-  return watch.next - start;
+  return events.distance(start, watch.next);
 }
 
 /** The same for a page of the history. */
@@ -337,17 +341,27 @@ function endPassed(state: WatchContext, watch: Watch): void {
   sendCompacted(state, connection, correlation, message);
 }
 
+function endMoved(state: WatchContext): void {
+  for (const { connection, correlation, topic } of takeMovedWatches(state)) {
+    state.watches.remove(connection, correlation);
+    sendCompacted(state, connection, correlation, MOVED, lastMoveOf(state, topic));
+  }
+}
+
+/** A watch can resume only after `movedAt`. */
 export function sendCompacted(
   state: WatchContext,
   connection: Connection,
   correlation: number,
   message: string | null,
+  movedAt = 0,
 ): void {
   const { events } = state;
   state.counters.watches_compacted += 1;
   if (connection.closed) return;
   const out = connection.beginItem();
-  encodeCompacted(out, correlation, message, oldestWatched(state), events.next - 1);
+  const oldest = Math.max(oldestWatched(state), movedAt + 1);
+  encodeCompacted(out, correlation, message, oldest, events.next - 1);
   connection.endItem();
   markDirty(state, connection);
 }

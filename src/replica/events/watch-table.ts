@@ -4,6 +4,7 @@
  * the event ring, or from the history if the ring has overrun them.
  */
 
+import type { Table } from '../../schema/shards/table.js';
 import { OutBuffer } from '../../wire/msgpack/out-buffer.js';
 import type { PackValue } from '../../wire/msgpack/writer.js';
 import type { Connection } from '../connections/connection.js';
@@ -42,6 +43,10 @@ interface Sweep {
 export class Watch {
   /** The next revision to look at. */
   next: number;
+  /** The revision with which it began. */
+  readonly first: number;
+  /** True if its caller knows that other shards have a part of its prefix. */
+  isPartial = false;
   /** ClockPort µs of the last message sent. */
   sentUs = 0;
   isLive = false;
@@ -69,6 +74,7 @@ export class Watch {
     next: number,
   ) {
     this.topic = topic;
+    this.first = next;
     this.next = next;
   }
 }
@@ -127,6 +133,8 @@ export class Watches {
   behind: Watch[] = [];
   /** ClockPort µs of the last check for due progress notifications. */
   progressCheckedUs = 0;
+  /** The shard map that the watches were last checked against. */
+  checkedTables: readonly Table[] = [];
   readonly sweep: Sweep = { next: 0, end: 0, readers: [] };
   private readonly exact = new Map<string, Topic>();
   private readonly prefixes = new Map<number, Map<string, Topic>>();

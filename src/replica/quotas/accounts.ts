@@ -3,8 +3,9 @@
  * Without authentication and without quotas there are no accounts.
  */
 
+import { byteText } from '../../collections/byte-text.js';
 import type { AccessTable } from '../../core/locks/access/access-table.js';
-import { byteText, type QuotaRecord, type QuotaScope } from '../../core/locks/access/records.js';
+import type { QuotaRecord, QuotaScope } from '../../core/locks/access/records.js';
 import { PRINCIPAL_BUILT_IN } from '../../core/locks/command.js';
 import { ANONYMOUS } from '../../schema/verbs.js';
 import { Account, NO_QUOTA } from '../connections/account.js';

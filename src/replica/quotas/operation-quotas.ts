@@ -12,7 +12,7 @@
  * A retry of a decided acquire is admitted even at the quota, because it adds nothing (isExempt).
  */
 
-import { byteText } from '../../core/locks/access/records.js';
+import { byteText } from '../../collections/byte-text.js';
 import type { Command } from '../../core/locks/command.js';
 import { freeResultsBound, reservesOf, withReserves } from '../../core/locks/dedup/reserve.js';
 import type { LockReading } from '../../core/locks/queries/lock-state.js';

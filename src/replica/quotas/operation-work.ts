@@ -2,7 +2,7 @@
  * The work of logged operations. The leader estimates it at admission, to bound how much of a
  * tenant's work can be ahead of another's renewal. It measures and charges it during apply.
  */
-import { byteText } from '../../core/locks/access/records.js';
+import { byteText } from '../../collections/byte-text.js';
 import type { Command } from '../../core/locks/command.js';
 import { DEADLOCK_VISITS_MAX } from '../../core/locks/grants/dependents.js';
 import { CommandKind } from '../../schema/commands.js';

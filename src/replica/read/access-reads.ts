@@ -1,17 +1,16 @@
-/** Answers the queries about principals, roles, quotas, policies and settings, without hashes. */
+/** Answers the queries whose reply is one map. Most are about principals, roles and settings. */
 
+import { byteText, textBytes } from '../../collections/byte-text.js';
 import type { AccessTable } from '../../core/locks/access/access-table.js';
 import { administratorsOf } from '../../core/locks/access/change.js';
 import {
   type AccessRecords,
-  byteText,
   POLICY_LIMITS,
   QUOTA_LIMITS,
   type Rule,
   Switch,
   TOKEN_ID_DIGITS,
   type TokenRecord,
-  textBytes,
 } from '../../core/locks/access/records.js';
 import { CommandKind } from '../../schema/commands.js';
 import { snakeCase } from '../../schema/define.js';
@@ -27,6 +26,8 @@ import { finishReply } from '../connections/replies.js';
 import { ADMIN_RULES } from '../connections/rights.js';
 import { ACCESS_PAGE_BYTES } from '../limits.js';
 import type { ReadContext } from './context.js';
+import { shardConfig, shardMap, shardStatus } from './shard-reads.js';
+import { top } from './top.js';
 
 type Answer = { readonly [name: string]: PackValue };
 
@@ -189,6 +190,10 @@ const READERS = new Map<number, (state: ReadContext, read: PendingRead) => Answe
   [CommandKind.Quotas, quotas],
   [CommandKind.Policies, policies],
   [CommandKind.SettingsGet, settings],
+  [CommandKind.ShardMap, shardMap],
+  [CommandKind.ShardStatus, shardStatus],
+  [CommandKind.ShardConfig, shardConfig],
+  [CommandKind.Top, top],
 ]);
 
 /** Returns false if the query is of another kind. */

@@ -64,9 +64,9 @@ function oldestInMemory(state: ReadContext): number {
   let low = state.events.oldest;
   let high = state.events.next;
   while (low < high) {
-    const middle = low + Math.floor((high - low) / 2);
+    const middle = state.events.step(low, Math.floor(state.events.distance(low, high) / 2));
     if (isInMemory(state, middle)) high = middle;
-    else low = middle + 1;
+    else low = state.events.step(middle, 1);
   }
   return low;
 }
@@ -106,17 +106,19 @@ function serve(state: ReadContext, read: AuditRead): number {
     return 1;
   }
   const rows: AuditRow[] = [];
-  const from = read.next;
+  let visits = 0;
+  read.next = events.step(read.next, 0);
   while (read.next < events.next && rows.length < read.limit) {
-    if (read.next - from >= AUDIT_VISITS_MAX || !isInMemory(state, read.next)) break;
+    if (visits >= AUDIT_VISITS_MAX || !isInMemory(state, read.next)) break;
     const row = rowAt(state, read);
-    read.next += 1;
+    read.next = events.step(read.next, 1);
+    visits += 1;
     if (row !== null) rows.push(row);
   }
   if (rows.length > 0 || state.nowUs >= read.waitUntilUs) give(state, read, rows);
   else audits.waiting.push(read);
-  chargeWork(state, principal, CommandKind.Audit, { rows: read.next - from });
-  return read.next - from + rows.length;
+  chargeWork(state, principal, CommandKind.Audit, { rows: visits });
+  return visits + rows.length;
 }
 
 /** True when both the event and its entry are in memory. */
@@ -176,7 +178,8 @@ export function onHistory(state: ReadContext, readId: number, page: HistoryPage 
     refuse(state, read);
     return;
   }
-  chargeWork(state, read.connection.principal, CommandKind.Audit, { rows: page.next - read.next });
+  const rows = page.visits ?? page.next - read.next;
+  chargeWork(state, read.connection.principal, CommandKind.Audit, { rows });
   read.next = page.next;
   const isLate = options.clock.nowUs() >= read.deadlineUs;
   if (page.rows.length > 0 || isLate) give(state, read, page.rows);

@@ -89,8 +89,12 @@ function newestEvents(
   name: Uint8Array,
 ): number[] {
   const revisions: number[] = [];
-  const last = Math.max(events.oldest, events.next - EXPLAIN_VISITS_MAX);
-  for (let revision = events.next - 1; revision >= last; revision -= 1) {
+  const last = Math.max(
+    events.step(events.oldest, 0),
+    events.step(events.next, -EXPLAIN_VISITS_MAX),
+  );
+  for (let revision = events.next; revision > last; ) {
+    revision = events.step(revision, -1);
     if (!events.isNamed(revision, name, false)) continue;
     if (isHiddenFrom(connection, events, revision)) continue;
     revisions.push(revision);

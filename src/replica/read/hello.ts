@@ -2,7 +2,9 @@
 
 import { FRAME_BYTES_MAX } from '../../limits.js';
 import { ErrorCode } from '../../schema/errors.js';
+import { liveShards } from '../../schema/shards/layout.js';
 import { FRAME_VERSION } from '../../wire/client/frame.js';
+import { VERSION_WITH_SHARDS } from '../../wire/client/handshake.js';
 import { encodeHello } from '../../wire/client/query-reply.js';
 import { decodeText } from '../../wire/msgpack/utf8.js';
 import { presentToken, refuseLogin } from '../access/logins.js';
@@ -126,19 +128,22 @@ function logIn(state: ReadContext, read: PendingRead, credential: Credential): v
     return;
   }
   connection.hasHandshake = true;
+  connection.knowsShards = query.versionMax >= VERSION_WITH_SHARDS;
   connection.clientName = query.clientName;
   welcome(state, read);
 }
 
 function welcome(state: ReadContext, { connection, correlation }: PendingRead): void {
   const { options, raft, access } = state;
+  const { shards } = state.machine;
   const leftMs = Math.max(0, Math.floor(connection.expiryMs - access.port.unixMs()));
   encodeHello(connection.beginItem(), correlation, {
     version: FRAME_VERSION,
     featureLevel: state.machine.featureLevel,
     nodeId: options.nodeId,
     leaderId: raft.leaderId,
-    shardCount: 1,
+    shardCount: Math.max(1, liveShards(shards).length),
+    shard: shards.isSharded ? shards.self : undefined,
     clusterId: options.clusterId,
     frameBytesMax: FRAME_BYTES_MAX,
     members: memberRows(state),

@@ -60,11 +60,14 @@ function sumOf(histograms: readonly (Buckets | null)[]): number[] {
   );
 }
 
+export function clockMs({ raft, ledTerm, clusterClock, machine }: ReadContext): number {
+  return raft.role === Role.Leader && ledTerm === raft.term ? clusterClock.nowMs : machine.now;
+}
+
 export function readReport(state: ReadContext): NodeReport {
-  const { machine, meters, options, raft, ledTerm } = state;
+  const { meters, options } = state;
   const summary = readSummary(state);
   const { ageMs, silenceMs, isDiskBehind } = readHealth(state);
-  const isClockRunning = raft.role === Role.Leader && ledTerm === raft.term;
   return {
     node_id: summary.nodeId,
     role: summary.role,
@@ -81,7 +84,7 @@ export function readReport(state: ReadContext): NodeReport {
     disk_free_mib: state.freeSpace.ownMib || null,
     age_ms: ageMs,
     silence_ms: silenceMs,
-    clock_ms: isClockRunning ? state.clusterClock.nowMs : machine.now,
+    clock_ms: clockMs(state),
     disk_behind: isDiskBehind,
     latencies: {
       bounds_ms: LATENCY_BOUNDS_MS,

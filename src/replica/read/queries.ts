@@ -113,6 +113,10 @@ const HANDLERS_BY_NAME: Record<keyof QueryCommands, Handler> = {
   Policies: enqueueRead,
   Issuers: enqueueRead,
   Bindings: enqueueRead,
+  ShardMap: enqueueRead,
+  ShardStatus: enqueueRead,
+  ShardConfig: enqueueRead,
+  Top: enqueueRead,
 };
 
 const HANDLERS: (Handler | undefined)[] = [];

@@ -9,6 +9,7 @@ import { workUnitsOf } from '../../schema/costs.js';
 import type { CommandRow } from '../../schema/define.js';
 import { ErrorCode, OutcomeCode } from '../../schema/errors.js';
 import { RequestKind } from '../../schema/slots.js';
+import type { Query } from '../../wire/client/query.js';
 import {
   encodeAttached,
   encodeCheck,
@@ -19,10 +20,11 @@ import {
   type ReadPoint,
 } from '../../wire/client/query-reply.js';
 import { encodeLookup } from '../../wire/client/reply.js';
-import { mayRunQuery, replyDenied, rightsOf } from '../access/authorize.js';
+import { isUnnamedExplain, mayRunQuery, replyDenied, rightsOf } from '../access/authorize.js';
 import { followAccess } from '../access/review.js';
 import type { PendingRead } from '../connections/connection.js';
 import { finishReply, replyRefusal } from '../connections/replies.js';
+import { refuseForeignName, refuseForeignPrefixes } from '../connections/shard-replies.js';
 import {
   CONNECTION_OUT_BYTES_MAX,
   GET_WAITERS_MAX,
@@ -128,6 +130,7 @@ function answerAllowed(state: ReadContext, read: PendingRead): number {
 
 /** Answers one read from the applied state, or postpones it until its revision has come. */
 function answerRead(state: ReadContext, read: PendingRead): void {
+  if (isAboutLock(read.query) && refuseForeignName(state, read, read.query.name)) return;
   switch (read.query.command) {
     case CommandKind.Get:
       if (read.query.atLeastRevision > state.machine.revision) state.reads.postpone(read);
@@ -157,6 +160,10 @@ function answerRead(state: ReadContext, read: PendingRead): void {
     default:
       throw new Error(`read: no reader for command ${read.query.command}`);
   }
+}
+
+function isAboutLock(query: Query): boolean {
+  return query.nameOffset >= 0 && !isUnnamedExplain(query);
 }
 
 function answerStatus(state: ReadContext, read: PendingRead): void {
@@ -198,6 +205,7 @@ function answerList(state: ReadContext, read: PendingRead): number {
   const { connection, correlation, query } = read;
   const cursor = query.cursorOffset < 0 ? null : query.cursor;
   const prefixes = rightsOf(state, connection).within('list', query.name);
+  if (refuseForeignPrefixes(state, read, prefixes)) return 0;
   const page = state.machine.list(prefixes, cursor, query.limit, LIST_VISITS_MAX);
   state.reads.rowsScanned = page.visits;
   state.counters.names_listed += page.locks.length;
@@ -213,6 +221,9 @@ function answerLookup(state: ReadContext, read: PendingRead): void {
   let found: LookupState = 'unknown';
   if (query.requestKind === RequestKind.Free) {
     found = machine.lookupFree(connection.principal, query.request, outcome);
+    const mayBeElsewhere = found === 'unknown' && query.lockNameOffset >= 0;
+    if (mayBeElsewhere && refuseForeignName(state, read, query.lockName, query.checkedEpoch))
+      return;
   } else {
     const reading = readableSession(state, read);
     if (reading === null) {
@@ -223,6 +234,9 @@ function answerLookup(state: ReadContext, read: PendingRead): void {
   }
   const stored = found === 'done' || found === 'queued' ? outcome : null;
   if (found === 'queued') outcome.code = OutcomeCode.Queued;
+  if (outcome.code === ErrorCode.WrongShard && !connection.knowsShards) {
+    outcome.code = ErrorCode.CrossShard;
+  }
   encodeLookup(connection.beginItem(), correlation, machine.now, found, stored);
   finishReply(state, connection);
 }

@@ -17,6 +17,7 @@ import {
   replyOutcome,
   replyRefusal,
 } from '../connections/replies.js';
+import { replyWrongShard } from '../connections/shard-replies.js';
 import type { FetchedSnapshot } from '../ports.js';
 import { Phase } from './compaction-state.js';
 import type { SnapshotContext } from './context.js';
@@ -125,5 +126,6 @@ function answerCaller(
     attachments.listen(outcome.revision, connection, correlation, !command.hasSession);
     connection.waiting += 1;
   }
-  replyOutcome(state, connection, correlation, outcome);
+  if (outcome.code === ErrorCode.WrongShard) replyWrongShard(state, connection, correlation);
+  else replyOutcome(state, connection, correlation, outcome);
 }

@@ -10,7 +10,7 @@ import { Role } from '../../core/raft/effects.js';
 import { CONNECTION_REQUESTS_MAX, PENDING_REQUESTS_MAX, PENDING_RESERVE } from '../../limits.js';
 import { CommandKind, commandRow, isAccessChange } from '../../schema/commands.js';
 import type { CommandRow } from '../../schema/define.js';
-import { LOGGED_COMMAND_MIN } from '../../schema/define.js';
+import { isLoggedCommand } from '../../schema/define.js';
 import { ErrorCode, OutcomeCode } from '../../schema/errors.js';
 import { decodeOperation } from '../../wire/client/operation.js';
 import { isPrintable } from '../../wire/msgpack/utf8.js';
@@ -30,6 +30,7 @@ import type { ReadContext } from '../read/context.js';
 import { admitQuery } from '../read/queries.js';
 import { makeRoomForToken } from './expired-tokens.js';
 import { addSender } from './sender.js';
+import { refuseInShard } from './shard-admission.js';
 
 /** The retry delay when there is no leader, or the leader is not ready yet. */
 const RETRY_SOON_MS = 20;
@@ -84,7 +85,7 @@ function admitRequest(
     replyRefusal(state, connection, correlation, ErrorCode.Unauthenticated, message);
   } else if (frame.deadlineMs === 0) {
     replyRefusal(state, connection, correlation, OutcomeCode.DeadlinePassed);
-  } else if (frame.command < LOGGED_COMMAND_MIN) {
+  } else if (!isLoggedCommand(frame.command)) {
     const deadlineUs = nowUs + frame.deadlineMs * US_PER_MS;
     admitQuery(state, connection, correlation, bytes, deadlineUs);
   } else {
@@ -125,6 +126,7 @@ function admitOperation(
     replyRefusal(state, connection, correlation, ErrorCode.NoSpace, null, RETRY_NO_SPACE_MS);
     return;
   }
+  if (state.machine.shards.isSharded && refuseInShard(state, connection, correlation, row)) return;
   if (!tryCharge(state, connection, correlation, row)) return;
   if (command.kind === CommandKind.TokenAdd) makeRoomForToken(state);
   if (isAccessChange(row)) addSender(state, connection);

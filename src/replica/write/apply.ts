@@ -3,13 +3,14 @@
  * term) (I5). If an entry of another term is applied at a pending index, the pending entry can
  * never commit, and its callers get NOT_LEADER. An entry that takes long continues next turn.
  */
+
+import { textBytes } from '../../collections/byte-text.js';
 import { US_PER_MS } from '../../collections/units.js';
-import { textBytes } from '../../core/locks/access/records.js';
 import type { Outcome } from '../../core/locks/outcome.js';
 import type { Entry } from '../../core/raft/message.js';
 import { APPEND_BYTES_MAX } from '../../limits.js';
 import { CommandKind } from '../../schema/commands.js';
-import { OutcomeCode } from '../../schema/errors.js';
+import { ErrorCode, OutcomeCode } from '../../schema/errors.js';
 import { FORWARDER_NAME } from '../../wire/client/handshake.js';
 import { decodeText } from '../../wire/msgpack/utf8.js';
 import type { PendingBatch } from '../batches/pending.js';
@@ -22,6 +23,7 @@ import {
   replyOutcome,
   replyRefusal,
 } from '../connections/replies.js';
+import { replyWrongShard } from '../connections/shard-replies.js';
 import {
   APPLY_EVENTS_MAX,
   APPLY_OPERATIONS_MAX,
@@ -35,6 +37,8 @@ import type { ApplyContext } from './context.js';
 
 /** Far more steps than fit into APPLY_US_MAX. */
 const STEPS_UNLIMITED = 1 << 29;
+const SPANS_SHARDS =
+  'the locks of a set must be in one shard; give them the same {tag} under one prefix';
 
 /** Applies what is committed and in memory, bounded in operations and in time a turn. */
 export function applyCommitted(state: ApplyContext): void {
@@ -200,6 +204,9 @@ function answer(state: ApplyContext, entry: Entry, callers: PendingBatch, positi
       'the secret of the session is wrong',
     );
     return;
+  } else if (outcome.code === OutcomeCode.WrongShard) {
+    replyWrongShard(state, connection, correlation);
+    return;
   } else if (outcome.code === OutcomeCode.BadRequest) {
     const { start, end } = state.applying.reader;
     const field = decodeText(outcome.blob);
@@ -211,7 +218,7 @@ function answer(state: ApplyContext, entry: Entry, callers: PendingBatch, positi
     replyOutcome(state, connection, correlation, outcome, messageOf(outcome), RETRY_LIMIT_MS);
     return;
   }
-  const why = outcome.code === OutcomeCode.Forbidden ? messageOf(outcome) : null;
+  const why = outcome.code === ErrorCode.CrossShard ? SPANS_SHARDS : messageOf(outcome);
   replyOutcome(state, connection, correlation, outcome, why);
 }
 

@@ -8,7 +8,7 @@ import { EntryKind } from '../../core/raft/message.js';
 import { NESTING_DEPTH_MAX, TRACE_ID_BYTES } from '../../limits.js';
 import type { Connection } from '../../replica/connections/connection.js';
 import type { AppendRequest } from '../../replica/ports.js';
-import { LOGGED_COMMAND_MIN } from '../../schema/define.js';
+import { isLoggedCommand } from '../../schema/define.js';
 import { ErrorCode } from '../../schema/errors.js';
 import {
   FRAME_HEADER_BYTES,
@@ -111,7 +111,7 @@ export class TracedRequests {
     const { frame } = this;
     if (frame.open(bytes, start, end) !== 0) return;
     while (frame.next()) {
-      if (frame.command < LOGGED_COMMAND_MIN) continue;
+      if (!isLoggedCommand(frame.command)) continue;
       const { operationStart, operationEnd } = frame;
       const offset = traceAt(bytes, operationStart, operationEnd);
       if (offset < 0) continue;

@@ -100,11 +100,11 @@ export class AuditRows {
     };
   }
 
-  /** For a note or a change of the access state: its fields, and those of its Sender. */
+  /** For a note, or a change of the access state or the map: its fields, and its Sender's. */
   private detail(): AuditReading['detail'] {
     const { command, sender, previous, data } = this;
     const row = commandRow(command.kind);
-    if (command.kind === CommandKind.Note) return detailOf(command);
+    if (command.kind === CommandKind.Note || row?.verb === 'shards') return detailOf(command);
     if (row === undefined || !isAccessChange(row)) return null;
     const isDecoded = previous !== null && decodeOperation(data, ...previous, sender) === 0;
     const hasSender = isDecoded && sender.kind === CommandKind.Sender;

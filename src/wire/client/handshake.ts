@@ -3,11 +3,13 @@
 import { hexOf } from '../../collections/bytes.js';
 import { CommandKind } from '../../schema/commands.js';
 import type { PackValue } from '../msgpack/writer.js';
-import { FRAME_VERSION } from './frame.js';
 import type { Reply } from './reply-decoder.js';
 
 /** The client name of the connections over which a node forwards HTTP requests to the leader. */
 export const FORWARDER_NAME = 'http-forward';
+
+/** The `version_max` of a client that understands WRONG_SHARD. Frames stay at version 1. */
+export const VERSION_WITH_SHARDS = 2;
 
 /** A member of the cluster. */
 export interface Member {
@@ -29,15 +31,17 @@ export interface Handshake {
   readonly members: readonly Member[];
   /** Present if the caller's token expires. */
   readonly expiresInMs?: number;
+  /** The number of the node's shard. Absent if no shard was ever added. */
+  readonly shard?: number;
 }
 
 export function helloOperation(clientName: string, credential?: Uint8Array): PackValue[] {
-  return [CommandKind.Hello, FRAME_VERSION, clientName, credential ?? null];
+  return [CommandKind.Hello, VERSION_WITH_SHARDS, clientName, credential ?? null];
 }
 
 /** Decodes a successful reply to Hello. Returns null when a field has the wrong type. */
 export function decodeHandshake({ fields }: Reply): Handshake | null {
-  const [version, featureLevel, nodeId, leaderId, , id, , rows, expiresInMs] = fields;
+  const [version, featureLevel, nodeId, leaderId, , id, , rows, expiresInMs, shard] = fields;
   if (!isCount(version) || !isCount(featureLevel) || !isCount(nodeId) || !isCount(leaderId)) {
     return null;
   }
@@ -46,7 +50,8 @@ export function decodeHandshake({ fields }: Reply): Handshake | null {
   const members = rows.flatMap((row: unknown) => decodeMember(row) ?? []);
   if (members.length < rows.length) return null;
   const expiry = isCount(expiresInMs) && { expiresInMs };
-  return { version, featureLevel, nodeId, leaderId, clusterId, members, ...expiry };
+  const placement = isCount(shard) && { shard };
+  return { version, featureLevel, nodeId, leaderId, clusterId, members, ...expiry, ...placement };
 }
 
 /** True when the node that answered claims to be the leader. */

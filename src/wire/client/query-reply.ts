@@ -31,6 +31,7 @@ export interface HelloReply {
   /** 0 when this node knows no leader. */
   readonly leaderId: number;
   readonly shardCount: number;
+  readonly shard?: number | undefined;
   /** 16 bytes. */
   readonly clusterId: Uint8Array;
   readonly frameBytesMax: number;
@@ -63,7 +64,8 @@ export function encodeHello(out: OutBuffer, correlation: number, hello: HelloRep
     hello.clusterId,
     hello.frameBytesMax,
     memberRows(hello.members),
-    ...(hello.expiresInMs === undefined ? [] : [hello.expiresInMs]),
+    ...((hello.expiresInMs ?? hello.shard) === undefined ? [] : [hello.expiresInMs ?? null]),
+    ...(hello.shard === undefined ? [] : [hello.shard]),
   ]);
 }
 

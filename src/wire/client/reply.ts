@@ -53,7 +53,7 @@ export function encodeOutcome(out: OutBuffer, correlation: number, outcome: Outc
   out.length = putOutcome(bytes, at, outcome, writers);
 }
 
-/** Appends a BAD_REQUEST or LIMIT outcome with a message or a retry time; -1 for none. */
+/** Appends a refusal of the lock machine with a message or a retry time; -1 for none. */
 export function encodeFieldRefusal(
   out: OutBuffer,
   correlation: number,
@@ -63,7 +63,9 @@ export function encodeFieldRefusal(
 ): void {
   const { code, entryTime, replay, blob } = outcome;
   const retry = retryAfterMs < 0 ? null : retryAfterMs;
-  writeValue(out, [correlation, code, entryTime, replay, message, retry, decodeText(blob)]);
+  const hasField = code !== OutcomeCode.Conflict && code !== ErrorCode.CrossShard;
+  const detail = hasField ? [decodeText(blob)] : [];
+  writeValue(out, [correlation, code, entryTime, replay, message, retry, ...detail]);
 }
 
 type Writer = (bytes: Uint8Array, at: number, outcome: Outcome) => number;
@@ -82,6 +84,8 @@ const WRITERS: Record<OutcomeSource, Writer> = {
   capacity: (bytes, at, outcome) => putUnsigned(bytes, at, outcome.capacity),
   cycleLength: (bytes, at, outcome) => putUnsigned(bytes, at, outcome.cycleLength),
   nameIndex: (bytes, at, outcome) => putUnsigned(bytes, at, outcome.nameIndex),
+  nextShard: (bytes, at, outcome) => putUnsigned(bytes, at, outcome.nextShard),
+  ownerShard: (bytes, at, outcome) => putUnsigned(bytes, at, outcome.ownerShard),
   holdMsMax: putSince,
   isBestEffort: (bytes, at, outcome) => putUnsigned(bytes, at, outcome.isBestEffort ? 1 : 0),
   blob: (bytes, at, outcome) => putBinary(bytes, at, outcome.blob),

@@ -6,7 +6,7 @@
  * clock.
  */
 import { Command } from '../../../src/core/locks/command.js';
-import { LOGGED_COMMAND_MIN } from '../../../src/schema/define.js';
+import { isLoggedCommand } from '../../../src/schema/define.js';
 
 import { faultField } from '../../../src/schema/faults.js';
 import { FRAME_HEADER_BYTES, FrameReader, frameBytesAt } from '../../../src/wire/client/frame.js';
@@ -40,7 +40,7 @@ export interface FakeServer {
 
 function faultOf(command: number, bytes: Uint8Array, start: number, end: number): string {
   return faultField(
-    command < LOGGED_COMMAND_MIN
+    !isLoggedCommand(command)
       ? decodeQuery(bytes, start, end, new Query())
       : decodeOperation(bytes, start, end, new Command()),
   );

@@ -2,6 +2,8 @@
  * The replicated principals, roles, quotas, policies and switches. `texts` is the state; the maps
  * and the digest are derived from it. An empty table adds nothing to a digest or a snapshot.
  */
+
+import { startsWithText, textBytes } from '../../../collections/byte-text.js';
 import { type RecordHash, StateDigest } from '../../../collections/digest.js';
 import { PRINCIPAL_BUILT_IN } from '../command.js';
 import {
@@ -9,9 +11,7 @@ import {
   type ClusterRecord,
   type PolicyRecord,
   type RecordKind,
-  startsWithText,
   TOKEN_ID_DIGITS,
-  textBytes,
 } from './records.js';
 
 const TAG_ACCESS = 15;

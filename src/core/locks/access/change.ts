@@ -2,6 +2,8 @@
  * What the rules of the access commands share: reading their text fields, and applying their
  * writes all or none.
  */
+
+import { byteText } from '../../../collections/byte-text.js';
 import { OutcomeCode } from '../../../schema/errors.js';
 import { ADMIN_ROLE } from '../../../schema/verbs.js';
 import type { Command } from '../command.js';
@@ -10,7 +12,6 @@ import {
   ACCESS_BYTES_MAX,
   ACCESS_RECORDS_MAX,
   type AccessRecords,
-  byteText,
   type ClusterRecord,
   RECORD_BYTES_MAX,
   type RecordKind,
@@ -81,7 +82,10 @@ export class Change {
   private tooLarge: RecordKind | null = null;
   private readonly bytesBefore: number;
 
-  constructor(readonly access: AccessTable) {
+  constructor(
+    readonly access: AccessTable,
+    readonly featureLevel: number,
+  ) {
     this.bytesBefore = access.bytes;
   }
 

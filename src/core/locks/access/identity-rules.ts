@@ -1,7 +1,9 @@
 /** The rules for issuers and bindings. Admission has checked an issuer's URL and keys. */
+
+import { byteText } from '../../../collections/byte-text.js';
 import type { Command } from '../command.js';
 import { type Change, invalid, type Refusal, refuseName, subjectOf, tooMany } from './change.js';
-import { type BindingRecord, bindingName, byteText, ISSUERS_MAX } from './records.js';
+import { type BindingRecord, bindingName, ISSUERS_MAX } from './records.js';
 
 function noIssuer(name: string): Refusal {
   return invalid('issuer_name', `there is no issuer "${name}"`);

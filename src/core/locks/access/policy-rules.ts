@@ -1,9 +1,11 @@
 /** Sets the policy of a prefix, and combines the policies of a request's names. */
+
+import { byteText } from '../../../collections/byte-text.js';
 import type { Range } from '../../../schema/define.js';
 import type { Settings } from '../../../schema/settings.js';
 import type { Command } from '../command.js';
 import { type Change, invalid, type Refusal, subjectOf, tooMany } from './change.js';
-import { byteText, POLICIES_MAX, POLICY_LIMITS, type PolicyRecord } from './records.js';
+import { POLICIES_MAX, POLICY_LIMITS, type PolicyRecord } from './records.js';
 
 export const BEST_EFFORT = 'best-effort';
 

@@ -1,5 +1,6 @@
 /** The rules for principals and their tokens, and for turning authentication on and off. */
 
+import { byteText } from '../../../collections/byte-text.js';
 import { hexOf } from '../../../collections/bytes.js';
 import { ADMIN_ROLE, ANONYMOUS } from '../../../schema/verbs.js';
 import type { Command } from '../command.js';
@@ -16,7 +17,6 @@ import {
 } from './change.js';
 import { removeBindings } from './identity-rules.js';
 import {
-  byteText,
   FORMER_NAMES_MAX,
   ROLES_PER_PRINCIPAL_MAX,
   Switch,

@@ -1,8 +1,10 @@
 /** The rules for roles. A role has at most one rule for each prefix. */
+
+import { byteText } from '../../../collections/byte-text.js';
 import { ADMIN_ROLE, GRANTABLE_VERBS, VERB_ROWS, type Verb } from '../../../schema/verbs.js';
 import type { Command } from '../command.js';
 import { type Change, invalid, listOf, type Refusal, refuseName, subjectOf } from './change.js';
-import { byteText, type Rule } from './records.js';
+import type { Rule } from './records.js';
 
 function refuseRole(name: string): Refusal | null {
   if (name === ADMIN_ROLE) return invalid('role', `the role ${ADMIN_ROLE} is built in`);
@@ -14,13 +16,14 @@ function noRole(name: string): Refusal {
 }
 
 /** The command's prefix and verbs. */
-function ruleOf(command: Command): Rule | Refusal {
+function ruleOf({ featureLevel }: Change, command: Command): Rule | Refusal {
   const prefix = byteText(command.bytes, command.rulePrefixOffset, command.rulePrefixBytes);
   const words = listOf(command, command.verbsOffset, command.verbsBytes);
-  const verbs = GRANTABLE_VERBS.filter((verb) => words.includes(verb)).sort();
+  const known = GRANTABLE_VERBS.filter((verb) => (VERB_ROWS[verb].level ?? 0) <= featureLevel);
+  const verbs = known.filter((verb) => words.includes(verb)).sort();
   if (verbs.length < words.length || (words.length === 0 && command.verbsOffset >= 0)) {
     const unknown = words.find((word) => !verbs.includes(word as Verb)) ?? '';
-    return invalid('verbs', `"${unknown}" is not a verb; they are ${GRANTABLE_VERBS.join(', ')}`);
+    return invalid('verbs', `"${unknown}" is not a verb; they are ${known.join(', ')}`);
   }
   const wide = verbs.find((verb) => VERB_ROWS[verb].scope === 'cluster');
   if (wide === undefined || prefix === '') return { prefix, verbs };
@@ -41,7 +44,7 @@ function verbsAt(change: Change, name: string, prefix: string): readonly Verb[] 
 
 export function grantToRole(change: Change, command: Command): Refusal | null {
   const name = subjectOf(command);
-  const rule = refuseRole(name) ?? ruleOf(command);
+  const rule = refuseRole(name) ?? ruleOf(change, command);
   if ('code' in rule) return rule;
   const verbs = new Set([...verbsAt(change, name, rule.prefix), ...rule.verbs]);
   putRule(change, name, rule.prefix, [...verbs].sort());
@@ -51,7 +54,7 @@ export function grantToRole(change: Change, command: Command): Refusal | null {
 /** Refuses a verb that is not in the rule, because the operator may believe that it is gone. */
 export function revokeFromRole(change: Change, command: Command): Refusal | null {
   const name = subjectOf(command);
-  const rule = refuseRole(name) ?? ruleOf(command);
+  const rule = refuseRole(name) ?? ruleOf(change, command);
   if ('code' in rule) return rule;
   if (change.access.get('role', name) === undefined) return noRole(name);
   const { prefix, verbs } = rule;

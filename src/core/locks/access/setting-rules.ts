@@ -1,4 +1,6 @@
 /** The rules for quotas and settings. */
+
+import { byteText } from '../../../collections/byte-text.js';
 import { FEATURE_LEVEL_ISOLATION } from '../../../schema/primitives.js';
 import {
   areSettingsValid,
@@ -10,14 +12,7 @@ import {
 } from '../../../schema/settings.js';
 import type { Command } from '../command.js';
 import { type Change, invalid, listOf, type Refusal, refuseName, subjectOf } from './change.js';
-import {
-  byteText,
-  QUOTA_LIMITS,
-  QUOTA_SCOPES,
-  type QuotaLimit,
-  type QuotaScope,
-  Switch,
-} from './records.js';
+import { QUOTA_LIMITS, QUOTA_SCOPES, type QuotaLimit, type QuotaScope, Switch } from './records.js';
 
 const OCTET = '(25[0-5]|2[0-4]\\d|1\\d\\d|[1-9]?\\d)';
 /** As a socket reports it: IPv4 without leading zeroes, or IPv6 in lower case. */

@@ -34,7 +34,7 @@ function tryChange(
   outcome: Outcome,
   rule: AccessRule,
 ): Change | null {
-  const change = new Change(state.access);
+  const change = new Change(state.access, state.featureLevel);
   const refusal: Refusal | null = change.finish(rule(change, command));
   // A change may visit every record: too short for a job, but a slice must not do many of them.
   state.jobs.stepsLeft -= state.access.count >> 4;

@@ -1,4 +1,6 @@
 /** Checks the fields of an acquire, and applies defaults and policies to them. It reads no lock. */
+
+import { byteText } from '../../../collections/byte-text.js';
 import { CAPACITY_MAX } from '../../../limits.js';
 import { OutcomeCode } from '../../../schema/errors.js';
 import { Mode } from '../../../schema/primitives.js';
@@ -16,7 +18,6 @@ import {
   ttlMessage,
   ttlRangeOf,
 } from '../access/policy-rules.js';
-import { byteText } from '../access/records.js';
 import type { Command } from '../command.js';
 import { refuseField } from '../dedup/requests.js';
 import { fieldAbove } from '../feature-levels.js';

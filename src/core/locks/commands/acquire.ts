@@ -1,9 +1,9 @@
 /** The acquire command: grants its locks, queues the request or rejects it (I1, I7). */
 
-import { OutcomeCode } from '../../../schema/errors.js';
+import { byteText } from '../../../collections/byte-text.js';
+import { ErrorCode, OutcomeCode } from '../../../schema/errors.js';
 import { DEFAULT_OPTIONS } from '../../../schema/rows/lease-options.js';
 import { RequestKind } from '../../../schema/slots.js';
-import { byteText } from '../access/records.js';
 import type { Command } from '../command.js';
 import { answerKnown, refuseField, storePending, storeResult } from '../dedup/requests.js';
 import { describeCycle, findCycle } from '../grants/deadlock.js';
@@ -15,6 +15,7 @@ import { reserveLock } from '../grants/reserved-locks.js';
 import { mayStillLock } from '../grants/revoked-names.js';
 import type { MachineState } from '../machine-state.js';
 import type { Outcome } from '../outcome.js';
+import { lastRevisionOf, redirectsCommand, spansShards } from '../shards/routing.js';
 import { NONE } from '../tables/table.js';
 import { readAcquire } from './acquire-request.js';
 import { refuseBusy } from './busy.js';
@@ -27,6 +28,12 @@ export function applyAcquire(state: MachineState, command: Command, outcome: Out
   }
   enterSession(state, command);
   if (answerKnown(state, command, outcome, expireLockIfDue)) return;
+  if (redirectsCommand(state, command, outcome)) {
+    // A late copy of a sequence must have no effect once its client has gone on to the owner. A
+    // free-form id goes there under the same id, and may come back.
+    if (command.requestKind === RequestKind.Sequence) storeResult(state, command, outcome);
+    return;
+  }
   const wait = decide(state, command, outcome);
   if (wait !== NONE) state.waits.result[wait] = storePending(state, command, wait);
   else if (!mayBeResent(outcome)) storeResult(state, command, outcome);
@@ -41,6 +48,10 @@ function mayBeResent({ code, blob }: Outcome): boolean {
 function decide(state: MachineState, command: Command, outcome: Outcome): number {
   if (command.hasSession && !isSessionLive(state)) {
     outcome.code = OutcomeCode.SessionExpired;
+    return NONE;
+  }
+  if (state.shards.isSharded && spansShards(state, command)) {
+    outcome.code = ErrorCode.CrossShard;
     return NONE;
   }
   if (!readAcquire(state, command, outcome) || !findLocks(state, command, outcome)) return NONE;
@@ -86,8 +97,9 @@ function findLocks(state: MachineState, command: Command, outcome: Outcome): boo
 }
 
 function refuseChanged(state: MachineState, command: Command, outcome: Outcome): boolean {
-  for (const lock of state.acquire.locks.subarray(0, command.nameCount)) {
-    const since = lock === NONE ? state.idleFloor : (state.locks.lastRevision[lock] as number);
+  for (const [at, lock] of state.acquire.locks.subarray(0, command.nameCount).entries()) {
+    const [offset, length] = [command.nameOffsetAt(at), command.nameBytesAt(at)];
+    const since = lastRevisionOf(state, lock, command.bytes, offset, length);
     if (since <= command.expectedRevision) continue;
     outcome.code = OutcomeCode.Conflict;
     outcome.revision = since;

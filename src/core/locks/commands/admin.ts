@@ -12,6 +12,7 @@ import type { LockEvent } from '../event.js';
 import { expireLockIfDue } from '../grants/hand-over.js';
 import type { MachineState } from '../machine-state.js';
 import type { Outcome } from '../outcome.js';
+import { redirectsCommand } from '../shards/routing.js';
 import { SessionState } from '../tables/session-table.js';
 import { NONE } from '../tables/table.js';
 import { forceRelease } from './force-release.js';
@@ -22,7 +23,7 @@ import { expelSession, expireSessionIfDue } from './sessions.js';
 export const DISABLED_NAMES_MAX = 256;
 
 /** Wraps a rule, so that it runs once for a request id and leaves an event when it is rejected. */
-export function once(rule: Handler): Handler {
+export function once(rule: Handler, { needsOwner = false } = {}): Handler {
   return (state, command, outcome) => {
     if (command.requestKind !== RequestKind.Free) {
       refuseField(outcome, OutcomeCode.BadRequest, 'request');
@@ -30,6 +31,7 @@ export function once(rule: Handler): Handler {
     }
     state.currentSession = NONE;
     if (answerKnown(state, command, outcome, expireLockIfDue)) return;
+    if (needsOwner && redirectsCommand(state, command, outcome)) return;
     rule(state, command, outcome);
     if (outcome.code !== OutcomeCode.Ok) {
       namedEvent(state, command, EventKind.Refused).cause = outcome.code;
@@ -39,11 +41,11 @@ export function once(rule: Handler): Handler {
 }
 
 export const ADMIN_HANDLERS = {
-  ForceRelease: once(forceRelease),
+  ForceRelease: once(forceRelease, { needsOwner: true }),
   Disable: once(disable),
   Enable: once(enable),
   ExpireSession: once(expireSession),
-  ReportRefusal: once(reportRefusal),
+  ReportRefusal: once(reportRefusal, { needsOwner: true }),
   ShortenGrace: once(shortenGrace),
 };
 

@@ -21,6 +21,7 @@ import { expireLockIfDue, handOver } from '../grants/hand-over.js';
 import { leaveQueue } from '../grants/queue-rules.js';
 import type { MachineState } from '../machine-state.js';
 import type { Outcome } from '../outcome.js';
+import { redirects } from '../shards/routing.js';
 import { ResultState } from '../tables/result-table.js';
 import { NONE } from '../tables/table.js';
 import { enterSession, isSessionLive } from './sessions.js';
@@ -89,6 +90,8 @@ function findFreeTarget(state: MachineState, command: Command, outcome: Outcome)
     command.targetBytes,
   );
   if (slot !== NONE) return slot;
+  const { bytes, lockNameOffset: at, lockNameBytes, checkedEpoch } = command;
+  if (at >= 0 && redirects(state, bytes, at, lockNameBytes, checkedEpoch, outcome)) return NONE;
   if (state.results.freeCount >= freeResultsBound(state, command.kind)) {
     refuseField(outcome, OutcomeCode.Limit, 'request');
   } else {

@@ -1,4 +1,5 @@
 /** Maps each logged command of the schema to its rule. A command without one does not compile. */
+
 import { CommandKind, type LoggedCommands } from '../../../schema/commands.js';
 import { OutcomeCode } from '../../../schema/errors.js';
 import { FEATURE_LEVEL_PRIMITIVES } from '../../../schema/primitives.js';
@@ -18,6 +19,7 @@ import { applyKeepWaits, applySettings } from './internal.js';
 import { applyRelease, applyRenew } from './lease.js';
 import { applyMembers } from './members.js';
 import { applySessionClose, applySessionOpen, applySessionRenew } from './sessions.js';
+import { SHARD_HANDLERS } from './shards.js';
 import { applyTakeOver } from './take-over.js';
 
 function reject(_state: MachineState, _command: Command, outcome: Outcome): void {
@@ -41,6 +43,7 @@ const HANDLERS: Record<keyof LoggedCommands, Handler> = {
   Restored: applyRestored,
   ...ADMIN_HANDLERS,
   ...ACCESS_HANDLERS,
+  ...SHARD_HANDLERS,
 };
 
 const BY_NUMBER: (Handler | undefined)[] = [];

@@ -3,6 +3,7 @@
  * The revision of the first end is the barrier token: above every earlier token, and below the
  * next.
  */
+
 import { OutcomeCode } from '../../../schema/errors.js';
 import { LeaseEnd } from '../../../schema/events.js';
 import type { Command } from '../command.js';
@@ -12,6 +13,7 @@ import { endClaim } from '../grants/lease-rules.js';
 import type { Job } from '../jobs.js';
 import type { MachineState } from '../machine-state.js';
 import type { Outcome } from '../outcome.js';
+import { lastRevisionOf } from '../shards/routing.js';
 import { NONE } from '../tables/table.js';
 import { showHolder } from './busy.js';
 
@@ -25,7 +27,8 @@ export function forceRelease(state: MachineState, command: Command, outcome: Out
   if (meant === NONE) {
     if (first !== NONE && !state.leases.isDelay(first)) showHolder(state, first, outcome);
     outcome.code = OutcomeCode.Conflict;
-    outcome.revision = lock === NONE ? state.idleFloor : (locks.lastRevision[lock] as number);
+    const { bytes, nameOffset, nameBytes } = command;
+    outcome.revision = lastRevisionOf(state, lock, bytes, nameOffset, nameBytes);
     return;
   }
   showHolder(state, meant, outcome);

@@ -5,11 +5,12 @@
  *
  * Admission cannot decide this, since the names are in the state and not in the request.
  */
+
+import { startsWithText } from '../../../collections/byte-text.js';
 import { DeadlineHeap } from '../../../collections/deadline-heap.js';
 import { OutcomeCode } from '../../../schema/errors.js';
 import { FEATURE_LEVEL_ISOLATION } from '../../../schema/primitives.js';
 import type { SessionCheck } from '../access/lock-rights.js';
-import { startsWithText } from '../access/records.js';
 import { type Command, PRINCIPAL_BUILT_IN } from '../command.js';
 import type { Job } from '../jobs.js';
 import type { MachineState } from '../machine-state.js';

@@ -17,6 +17,7 @@ import { BEST_EFFORT } from '../access/policy-rules.js';
 import { leaseDeadline, waitDeadline } from '../grants/deadlines.js';
 import { delaysOf, firstClaim, holdersOf, holderWithToken } from '../grants/holders.js';
 import type { MachineState } from '../machine-state.js';
+import { lastRevisionOf } from '../shards/routing.js';
 import { NONE } from '../tables/table.js';
 
 export type HolderReading = Reading<typeof HOLDER_ROW>;
@@ -132,7 +133,7 @@ function readSlot(state: MachineState, lock: number, queueMax: number): LockRead
       : holder.options?.isBestEffort === true;
   return {
     name,
-    revision: locks.lastRevision[lock] as number,
+    revision: lastRevisionOf(state, lock, name, 0, name.length),
     holder,
     waiters: locks.waiters[lock] as number,
     queue,

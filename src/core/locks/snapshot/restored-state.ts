@@ -10,6 +10,8 @@ import type { StateDigest } from '../../../collections/digest.js';
 import { OutcomeCode } from '../../../schema/errors.js';
 import { EventKind, LeaseEnd } from '../../../schema/events.js';
 import { FEATURE_LEVEL_PRIMITIVES } from '../../../schema/primitives.js';
+import { FEATURE_LEVEL_SHARDS, type Layout } from '../../../schema/shards/layout.js';
+import { initialTable } from '../../../schema/shards/table.js';
 import { type Command, PRINCIPAL_CLUSTER } from '../command.js';
 import { enterLevel } from '../feature-levels.js';
 import { MachineState } from '../machine-state.js';
@@ -22,6 +24,10 @@ export const RESTORE_REVISION_BUMP = 2 ** 40;
 /** Revisions for each second of the wall clock: no cluster grants faster. */
 export const REVISIONS_PER_SECOND = 2 ** 20;
 
+export interface Placement extends Layout {
+  readonly self: number;
+}
+
 /** The inputs of a restore, which must be the same on every node of the new cluster. */
 export interface RestoreInputs {
   /** Wall clock in seconds. The state machine uses it nowhere else. */
@@ -32,6 +38,8 @@ export interface RestoreInputs {
   readonly revisionFloor: number;
   /** Cluster time in ms during which nothing is granted. */
   readonly graceMs: number;
+  /** The layout, and which of its shards the new cluster is. By default, as in the old state. */
+  readonly placement?: Placement | undefined;
 }
 
 /**
@@ -100,7 +108,26 @@ export function restoredState(
   copyEnded(source, state);
   copyDisabled(source, state);
   for (const [key, text] of Object.entries(source.access.texts)) state.access.load(key, text);
+  const placement = inputs.placement ?? source.shards;
+  if (placement.shards.length > 0) detach(state, placement, inputs.graceMs);
   return state;
+}
+
+/**
+ * A backup cannot know what its shard gave away later, so the rows are dropped and the shard owns
+ * nothing until it rejoins. With its new cluster id, it accepts no row that was read before.
+ */
+function detach(state: MachineState, from: Placement, graceMs: number): void {
+  const { shards } = state;
+  if (state.featureLevel < FEATURE_LEVEL_SHARDS) enterLevel(state, FEATURE_LEVEL_SHARDS);
+  shards.self = from.self;
+  shards.shards = from.shards.map((each) =>
+    each.number === from.self ? { ...each, cluster_id: state.clusterId, base: 0 } : each,
+  );
+  shards.setTables(from.tables.map(({ prefix }) => initialTable(prefix)));
+  shards.isAttached = false;
+  shards.restoredGraceMs = graceMs;
+  state.grantsFrom = 0;
 }
 
 /** Disabled names stay disabled. */

@@ -3,6 +3,8 @@
  * Indexes, heaps, lists, counts and the digest are rebuilt, so slots differ from the writer's. The
  * caller has verified the chunks' checksums.
  */
+
+import { byteText } from '../../../collections/byte-text.js';
 import { RowReader } from '../../../collections/row-bytes.js';
 import { FEATURE_LEVEL_MAX } from '../../../schema/commands.js';
 import {
@@ -11,7 +13,7 @@ import {
   type SettingName,
   settingNameOf,
 } from '../../../schema/settings.js';
-import { byteText, RECORD_BYTES_MAX } from '../access/records.js';
+import { RECORD_BYTES_MAX } from '../access/records.js';
 import { enterLevel } from '../feature-levels.js';
 import { LockMachine } from '../lock-machine.js';
 import { MachineState } from '../machine-state.js';
@@ -21,6 +23,7 @@ import { SessionState } from '../tables/session-table.js';
 import { NONE } from '../tables/table.js';
 import { ClaimReader, isPosition, readBytes } from './claim-reader.js';
 import { NO_ROW, ROW_ORDER, RowKind, WITH_OPTIONS } from './rows.js';
+import { ShardReader } from './shard-rows.js';
 
 const SETTINGS_MAX = 1_000;
 const WITH_OPTIONS_KINDS: readonly number[] = [RowKind.Lease, RowKind.Delay, RowKind.Wait];
@@ -30,6 +33,7 @@ export class MachineRestorer {
   private state: MachineState | null = null;
   private input = NO_CHUNK;
   private readonly claims = new ClaimReader();
+  private readonly shards = new ShardReader();
   private rows = 0;
   private lastKind = 0;
   private isEnded = false;
@@ -140,7 +144,11 @@ export class MachineRestorer {
       case RowKind.Access:
         if (!readAccess(state, this.input)) this.refuse('an access record twice, or malformed');
         return;
+      case RowKind.Shards:
+        if (!this.shards.read(state.shards, this.input)) this.refuse('a malformed shard map');
+        return;
       case RowKind.End:
+        if (!this.shards.finish(state.shards)) this.refuse('an incomplete shard map');
         this.isEnded = true;
         if (this.input.number() !== this.rows) this.refuse(`rows: ${this.rows}, not as many`);
         return;

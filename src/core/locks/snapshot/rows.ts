@@ -3,10 +3,11 @@
  * change. A row refers to a session or lock by its position among the rows of that kind, and to a
  * wait by its ticket. Slots, indexes, heaps and lists are not stored.
  */
+
+import { textBytes } from '../../../collections/byte-text.js';
 import type { RowWriter } from '../../../collections/row-bytes.js';
 import { OPTION_COLUMNS } from '../../../schema/rows/lease-options.js';
 import { type SettingName, SettingNumber } from '../../../schema/settings.js';
-import { textBytes } from '../access/records.js';
 import type { MachineState, MembersReading } from '../machine-state.js';
 import type { ClaimTable } from '../tables/claim-table.js';
 import type { DisabledRule } from '../tables/disabled-names.js';
@@ -35,6 +36,8 @@ export const RowKind = {
   Disabled: 9,
   /** A principal, role, quota or policy, or the switches; from feature level 4. */
   Access: 13,
+  /** A part of the shard map (shard-rows.ts). */
+  Shards: 16,
   /** The last row: how many came before it. */
   End: 8,
 } as const;

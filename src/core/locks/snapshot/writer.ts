@@ -3,6 +3,7 @@
  * order, so that the reader only appends. Blocks until done, so it must not run on a thread that
  * serves requests.
  */
+
 import { RowWriter } from '../../../collections/row-bytes.js';
 import { FEATURE_LEVEL_FIRST } from '../../../schema/define.js';
 import type { MachineState } from '../machine-state.js';
@@ -24,6 +25,7 @@ import {
   writeSession,
   writeWait,
 } from './rows.js';
+import { writeShards } from './shard-rows.js';
 
 const NO_BYTES = new Uint8Array(0);
 
@@ -104,6 +106,7 @@ export function writeSnapshot(
     writeAccess(key, texts[key] as string, out);
     chunks.endRow();
   }
+  writeShards(state.shards, out, () => chunks.endRow());
   writeEnd(chunks.rows, out);
   chunks.flush();
 }

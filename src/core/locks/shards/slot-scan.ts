@@ -1,0 +1,44 @@
+/** Finds out what a shard must know before it gives slots away. It changes no replicated state. */
+import { CommandKind } from '../../../schema/commands.js';
+import { addSlots, noSlots, slotOf } from '../../../schema/shards/slot.js';
+import { type Table, tableOf } from '../../../schema/shards/table.js';
+import type { Job } from '../jobs.js';
+import type { MachineState } from '../machine-state.js';
+import { NONE } from '../tables/table.js';
+
+const LOCKS_PER_STEP = 8;
+const RESULTS_PER_STEP = 64;
+
+/** The results that a retry looks for by a lock's name. A request cancelled early has kind 0. */
+const ROUTED_KINDS: readonly number[] = [
+  0,
+  CommandKind.Acquire,
+  CommandKind.Cancel,
+  CommandKind.ForceRelease,
+  CommandKind.ReportRefusal,
+];
+
+/** Sets `state.slotScan`. A result does not record its lock, so those of all names count. */
+export function* scanSlots(state: MachineState, table: Table): Job {
+  const { locks, results, store, shards, settings, now } = state;
+  const busy = noSlots();
+  for (let lock = 0; lock <= locks.slots.highest; lock += 1) {
+    if (lock % LOCKS_PER_STEP === 0) yield;
+    if (!locks.isLive(lock) || locks.isIdleAt(lock)) continue;
+    const name = locks.name[lock] as number;
+    const range = [store.pageOf(name), store.offsetOf(name), store.lengthOf(name)] as const;
+    if (tableOf(shards.tables, ...range) === table) addSlots(busy, slotOf(...range));
+  }
+  let detourMs = 0;
+  for (let result = 0; result <= results.slots.highest; result += 1) {
+    if (result % RESULTS_PER_STEP === 0) yield;
+    if (!results.isLive(result) || results.session[result] !== NONE) continue;
+    if (!ROUTED_KINDS.includes(results.kind[result] as number)) continue;
+    const keptUntil = results.retentionOf(result);
+    // A not_after is in this shard's time, so its request is retried only here.
+    const isExtended = results.notAfter[result] === keptUntil;
+    const leftMs = Math.min(keptUntil - now, isExtended ? settings.resultRetentionMs : Infinity);
+    detourMs = Math.max(detourMs, leftMs);
+  }
+  state.slotScan = { busy, detourMs };
+}

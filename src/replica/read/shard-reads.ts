@@ -1,0 +1,74 @@
+/** Answers the queries about the shard map, and those that precede a change of it. */
+import { textBytes } from '../../collections/byte-text.js';
+import { digestOfTexts, layoutDigest } from '../../schema/shards/layout.js';
+import { tablesUnder } from '../../schema/shards/table.js';
+import { type ShardMapPage, shardMapPage } from '../../wire/client/shard-map.js';
+import { rightsOf } from '../access/authorize.js';
+import type { PendingRead } from '../connections/connection.js';
+import { ACCESS_PAGE_BYTES } from '../limits.js';
+import type { ReadContext } from './context.js';
+
+/** A prefix is part of a tenant's names, so a caller gets only those that its rules concern. */
+export function shardMap(state: ReadContext, { connection, query }: PendingRead): ShardMapPage {
+  const { shards, revision } = state.machine;
+  const { rules } = rightsOf(state, connection);
+  const shown = new Set(
+    rules.flatMap(({ prefix }) => tablesUnder(shards.tables, textBytes(prefix))),
+  );
+  state.reads.rowsScanned = (1 + rules.length) * shards.tables.length;
+  const map = {
+    shard: shards.self,
+    attached: shards.isAttached,
+    revision,
+    digest: layoutDigest(shards),
+    shards: shards.shards,
+    tables: shards.tables.filter((table) => table.prefix === '' || shown.has(table)),
+  };
+  return shardMapPage(map, Math.max(0, query.position));
+}
+
+export type ShardStatus = {
+  readonly feature_level: number;
+  /** True once the cluster has granted a lock. */
+  readonly used: boolean;
+  readonly config_digest: string;
+  /** Connections to this node from clients that cannot follow a name to another shard. */
+  readonly old_clients: number;
+  readonly http_port: number | null;
+  /** The greatest TTL plus lock delay here, or in the state that this shard was restored from. */
+  readonly grace_ms_needed: number;
+  readonly grace_ms_left: number;
+  readonly detour_ms_left: number;
+};
+
+export function shardStatus({ machine, access, connections, options }: ReadContext): ShardStatus {
+  const { shards, now } = machine;
+  const old = [...connections].filter((each) => each.hasHandshake && !each.knowsShards);
+  return {
+    feature_level: machine.featureLevel,
+    used: machine.hasGranted,
+    config_digest: digestOfTexts(machine.sharedConfig(access.port.unixMs())),
+    old_clients: old.length,
+    http_port: options.httpPort ?? null,
+    grace_ms_needed: Math.max(machine.greatestTtlMs, shards.restoredGraceMs),
+    grace_ms_left: Math.max(0, machine.grantsFrom - now),
+    detour_ms_left: Math.max(0, shards.detourUntil - now),
+  };
+}
+
+export type ShardConfigPage = {
+  readonly digest: string;
+  readonly records: readonly string[];
+  readonly next_position: number | null;
+};
+
+export function shardConfig(state: ReadContext, { query }: PendingRead): ShardConfigPage {
+  const all = state.machine.sharedConfig(state.access.port.unixMs());
+  const start = Math.max(0, query.position);
+  let end = start;
+  for (let bytes = 0; end < all.length && bytes < ACCESS_PAGE_BYTES; end += 1) {
+    bytes += (all[end] as string).length;
+  }
+  const next = end < all.length ? end : null;
+  return { digest: digestOfTexts(all), records: all.slice(start, end), next_position: next };
+}
