@@ -1,0 +1,89 @@
+/** An operator's connection to one cluster. It follows that cluster's leader, and no redirect. */
+import { ClusterAddresses } from '../../client/connection/cluster-addresses.js';
+import { checkEndpoints } from '../../client/connection/endpoints.js';
+import { Leader } from '../../client/connection/leader.js';
+import { ClientContext } from '../../client/context.js';
+import { explainUnknown } from '../../client/errors.js';
+import type { Clock } from '../../client/time/clock.js';
+import type { ShardStatus } from '../../replica/read/shard-reads.js';
+import { Commands } from '../../schema/commands.js';
+import type { CommandRow } from '../../schema/define.js';
+import { FEATURE_LEVEL_SHARDS } from '../../schema/shards/layout.js';
+import { type Arguments, operationOf } from '../../wire/client/encode.js';
+import { readShardMap, type ShardMap } from '../../wire/client/shard-map.js';
+import type { Dial } from '../../wire/client/transport.js';
+import type { PackValue } from '../../wire/msgpack/writer.js';
+
+/** Who runs a command, and with what clock and network. */
+export interface Operator {
+  readonly clock: Clock;
+  readonly dial: Dial;
+  /** With other credentials, for a cluster that does not have the operator's own yet. */
+  readonly joinDial?: Dial | undefined;
+  /** How long each request may take. */
+  readonly deadlineMs: number;
+  readonly actor: string;
+  readonly reason: string;
+}
+
+export class ShardLink {
+  private readonly context: ClientContext;
+  private readonly leader: Leader;
+
+  /** It connects at the first request, and then stays with the cluster that answered. */
+  constructor(
+    readonly operator: Operator,
+    readonly addresses: readonly string[],
+    clusterId?: string,
+  ) {
+    const { clock, dial } = operator;
+    this.context = new ClientContext(clock);
+    this.leader = new Leader(this.context, {
+      dial,
+      addresses: new ClusterAddresses(clock, { endpoints: checkEndpoints(addresses), clusterId }),
+      clientName: 'holdfast shard',
+      tracing: undefined,
+    });
+  }
+
+  get clusterId(): string {
+    return this.leader.addresses.clusterId ?? '';
+  }
+
+  /** Resolves with the fields of the reply. A retry keeps its request id. */
+  change<Row extends CommandRow>(
+    command: Row,
+    fields: Omit<Arguments<Row>, 'actor' | 'reason'>,
+  ): Promise<readonly unknown[]> {
+    const { actor, reason, clock } = this.operator;
+    const all = { ...fields, actor, reason } as unknown as Arguments<Row>;
+    return this.send(command, operationOf(command, all, { request: clock.randomId() }));
+  }
+
+  ask<Row extends CommandRow>(query: Row, fields: Arguments<Row>): Promise<readonly unknown[]> {
+    return this.send(query, operationOf(query, fields));
+  }
+
+  readMap(): Promise<ShardMap> {
+    return readShardMap((operation) => this.send(Commands.ShardMap, operation));
+  }
+
+  async readStatus(): Promise<ShardStatus> {
+    return (await this.ask(Commands.ShardStatus, {}))[0] as ShardStatus;
+  }
+
+  close(): void {
+    this.leader.close();
+    this.context.close();
+  }
+
+  private async send(
+    { name, isLogged }: CommandRow,
+    operation: PackValue[],
+  ): Promise<readonly unknown[]> {
+    const { deadlineMs } = this.operator;
+    const { result } = this.leader.call({ operation, deadlineMs, isLogged, isEssential: true });
+    const level = FEATURE_LEVEL_SHARDS;
+    return (await result.catch((error) => explainUnknown(error, { name, level }))).fields;
+  }
+}

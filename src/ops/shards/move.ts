@@ -1,0 +1,245 @@
+/**
+ * Moves the slots of a prefix in passes. Each pass gives the idle slots at a source, and carries
+ * their rows to the target. Slots in use stay with the source until a later pass.
+ */
+import { isHoldfastError } from '../../client/errors.js';
+import { TimeLeft } from '../../client/time/time-left.js';
+import { textBytes } from '../../collections/byte-text.js';
+import { LIST_ROWS_MAX } from '../../limits.js';
+import { Commands } from '../../schema/commands.js';
+import { addSlots, noSlots, SLOTS, type SlotSet } from '../../schema/shards/slot.js';
+import { runsOf, tableOf, tablesUnder } from '../../schema/shards/table.js';
+import { shownPrefix, tablePrefixOf } from '../../wire/client/shard-map.js';
+import { formatDuration } from '../terminal/duration.js';
+import { OptionError } from '../terminal/option-error.js';
+import { demandEqualConfig } from './config-copy.js';
+import { checkNewPrefix, slotsIn, type Transfer, transfersOf } from './move-plan.js';
+import { reconcile } from './reconcile.js';
+import { conflict, within } from './refusal.js';
+import { nameOf, type Shard, type ShardSet } from './shard-set.js';
+
+/** Each pass scans the locks of a source, so passes that achieve nothing become less frequent. */
+const PASS_MS_LEAST = 20;
+const PASS_MS_MAX = 1_000;
+const PAUSED_PASS_MS_MAX = 100;
+const LOCKS_SHOWN_MAX = 10;
+const ALL_SLOTS = addSlots(noSlots(), 0, SLOTS);
+
+export interface MovePlan {
+  readonly prefix: string;
+  /** Names of shards. Several get equal shares. */
+  readonly to: readonly string[];
+  readonly timeoutMs: number;
+  readonly slotsMax?: number | undefined;
+  readonly isAtomic?: boolean;
+  /** How long each source may refuse new acquires, once. */
+  readonly pauseMs?: number;
+  readonly isNewPrefixMeant?: boolean;
+  readonly allowsOldClients?: boolean;
+  readonly isDryRun?: boolean;
+  /** Ends the move after the present step. */
+  readonly signal?: AbortSignal;
+  /** Called after the checks and before any change. It rejects to cancel the move. */
+  confirm?(outline: MoveOutline): Promise<void>;
+  onProgress?(moved: number, total: number): void;
+  /** Called once for each thing that the move has to wait out. */
+  onWait?(reason: string): void;
+}
+
+export interface MoveOutline {
+  readonly transfers: readonly Transfer[];
+  readonly isNewPrefix: boolean;
+  /** True if no slot has ever moved. */
+  readonly isFirst: boolean;
+  /** Longer prefixes of the layout, whose names stay where they are. */
+  readonly exceptions: readonly string[];
+}
+
+export interface Moved extends MoveOutline {
+  readonly moved: number;
+  readonly remaining: number;
+  /** Some of the locks in use at the shards that still have slots to give. */
+  readonly locks: readonly string[];
+}
+
+class Move {
+  private readonly prefix: string;
+  private readonly tablePrefix: Uint8Array;
+  private readonly targets: readonly number[];
+  /** For each source that was paused: a target of it, and the time that the pause has left. */
+  private readonly pauses = new Map<Shard, { toShard: number; left: TimeLeft }>();
+  private readonly waits = new Set<string>();
+  private moved = 0;
+
+  constructor(
+    private readonly set: ShardSet,
+    private readonly plan: MovePlan,
+  ) {
+    this.prefix = tablePrefixOf(plan.prefix);
+    this.tablePrefix = textBytes(this.prefix);
+    this.targets = [...new Set(plan.to)].map((name) => {
+      const { number, state } = set.named('--to', name);
+      if (state === 'active') return number;
+      throw new OptionError('--to', `the shard ${name} is being removed`);
+    });
+    if (plan.isAtomic && (this.targets.length > 1 || plan.slotsMax !== undefined)) {
+      throw new OptionError('--atomic', 'goes with one shard in --to, and without --slots');
+    }
+  }
+
+  private get transfers(): Transfer[] {
+    const slotsMax = (this.plan.slotsMax ?? Infinity) - this.moved;
+    return transfersOf(this.set.view, this.prefix, this.targets, slotsMax);
+  }
+
+  private get sources(): Shard[] {
+    return [...new Set(this.transfers.map(({ from }) => this.set.demandAttached(from)))];
+  }
+
+  async run(): Promise<Moved> {
+    const { set, plan } = this;
+    const outline = this.outline();
+    const targets = this.targets.map((number) => set.demandAttached(number));
+    const needed = [...new Set([...targets, ...this.sources])];
+    await demandEqualConfig(needed);
+    if (!plan.allowsOldClients) await Promise.all(this.sources.map(demandNoOldClients));
+    if (!plan.isDryRun) {
+      await plan.confirm?.(outline);
+      const timeLeft = new TimeLeft(set.operator.clock, plan.timeoutMs);
+      if (outline.transfers.length > 0) await this.outwaitGrace(needed, timeLeft);
+      await reconcile(set, { needed, prefixes: [this.prefix] });
+      await this.passUntilDone(timeLeft).finally(() => this.endPauses());
+      await reconcile(set, { needed });
+    }
+    const locks = await Promise.all(this.sources.map((source) => this.locksAt(source)));
+    return {
+      ...outline,
+      moved: this.moved,
+      remaining: slotsIn(this.transfers),
+      locks: locks.flat(),
+    };
+  }
+
+  private outline(): MoveOutline {
+    const { transfers, plan } = this;
+    const { view } = this.set;
+    const [own, ...longer] = tablesUnder(view.tables, this.tablePrefix);
+    const isNewPrefix = own?.prefix !== this.prefix;
+    if (isNewPrefix) {
+      checkNewPrefix(plan.prefix, view, slotsIn(transfers), plan.isNewPrefixMeant === true);
+    }
+    const isFirst = view.tables.every(({ cells }) => cells.every((cell) => cell === 0));
+    return { transfers, isNewPrefix, isFirst, exceptions: longer.map(shownPrefix) };
+  }
+
+  /** A source gives nothing in its grace period, and a target would grant nothing. */
+  private async outwaitGrace(shards: readonly Shard[], timeLeft: TimeLeft): Promise<void> {
+    for (const shard of shards) {
+      const what = `the grace period of ${nameOf(shard)}`;
+      for (;;) {
+        const { grace_ms_left: leftMs } = await shard.link.readStatus();
+        if (leftMs === 0) break;
+        if (leftMs >= timeLeft.ms || this.plan.signal?.aborted) {
+          throw conflict(`${what} lasts another ${formatDuration(leftMs)}; nothing was moved`);
+        }
+        this.noteWait(what, leftMs);
+        await this.set.sleep(Math.min(leftMs + PASS_MS_LEAST, PASS_MS_MAX));
+      }
+    }
+  }
+
+  private async passUntilDone(timeLeft: TimeLeft): Promise<void> {
+    const { plan } = this;
+    for (let waitMs = PASS_MS_LEAST; !plan.signal?.aborted; ) {
+      const before = this.moved;
+      for (const transfer of this.transfers) await this.pass(transfer);
+      const remaining = slotsIn(this.transfers);
+      plan.onProgress?.(this.moved, this.moved + remaining);
+      if (remaining === 0 || timeLeft.isOver) return;
+      const isPaused = [...this.pauses.values()].some(({ left }) => !left.isOver);
+      const longestMs = isPaused ? PAUSED_PASS_MS_MAX : PASS_MS_MAX;
+      waitMs = this.moved > before ? PASS_MS_LEAST : Math.min(2 * waitMs, longestMs);
+      await this.set.sleep(Math.min(waitMs, timeLeft.ms));
+    }
+  }
+
+  private async pass({ from, to: toShard, slots: slotsMax }: Transfer): Promise<void> {
+    const { set, plan, tablePrefix } = this;
+    const source = set.demandAttached(from);
+    const pair = [set.demandAttached(toShard), source];
+    const give = { tablePrefix, slotSet: ALL_SLOTS, toShard, slotsMax, atomic: plan.isAtomic };
+    // The rows are carried also after an error, because the source may have given them.
+    const [, given = 0, detourMs = 0] = (await source.link
+      .change(Commands.ShardGive, give)
+      .finally(() => reconcile(set, { needed: pair, among: pair }))
+      .catch((error) => {
+        const advice = 'run it again, or holdfast shard sync, so that every slot has an owner';
+        throw within(`the move was interrupted; ${advice}`, error);
+      })) as readonly number[];
+    this.moved += given;
+    if (given === slotsMax) return;
+    if (detourMs > 0)
+      this.noteWait(`the detour after an earlier move to ${nameOf(source)}`, detourMs);
+    else if (plan.pauseMs && !this.pauses.has(source)) {
+      const { pauseMs } = plan;
+      this.pauses.set(source, { toShard, left: new TimeLeft(set.operator.clock, pauseMs) });
+      const slotSet = this.slotsToPause(source);
+      await source.link.change(Commands.ShardGive, { ...give, slotSet, slotsMax: 0, pauseMs });
+    }
+  }
+
+  /** Up to twice as many as the source has left to give, because not all of them will drain. */
+  private slotsToPause({ map }: Shard): SlotSet {
+    const slots = noSlots();
+    let left = 2 * slotsIn(this.transfers.filter(({ from }) => from === map.shard));
+    for (const { start, end, row } of runsOf(tableOf(map.tables, this.tablePrefix))) {
+      if (row.owner !== map.shard) continue;
+      addSlots(slots, start, Math.min(end, start + left));
+      left -= end - start;
+    }
+    return slots;
+  }
+
+  private async endPauses(): Promise<void> {
+    const fields = { tablePrefix: this.tablePrefix, slotSet: ALL_SLOTS, slotsMax: 0, pauseMs: 0 };
+    // A pause also ends by itself.
+    await Promise.allSettled(
+      [...this.pauses].map(([{ link }, { toShard }]) =>
+        link.change(Commands.ShardGive, { ...fields, toShard }),
+      ),
+    );
+  }
+
+  private noteWait(what: string, leftMs: number): void {
+    if (!this.waits.has(what))
+      this.plan.onWait?.(`${what} lasts another ${formatDuration(leftMs)}`);
+    this.waits.add(what);
+  }
+
+  /** Empty for an operator who may not list locks. */
+  private async locksAt({ link, map }: Shard): Promise<string[]> {
+    const query = { prefix: this.tablePrefix, limit: LIST_ROWS_MAX, partial: true };
+    const [rows] = await link.ask(Commands.List, query).catch((error) => {
+      if (isHoldfastError(error, 'FORBIDDEN')) return [[]];
+      throw error;
+    });
+    const table = tableOf(map.tables, this.tablePrefix);
+    const names = (rows as [string][]).map(([name]) => name);
+    const own = names.filter((name) => tableOf(map.tables, Buffer.from(name)) === table);
+    return own.slice(0, LOCKS_SHOWN_MAX);
+  }
+}
+
+async function demandNoOldClients(source: Shard): Promise<void> {
+  const { old_clients: count } = await source.link.readStatus();
+  if (count === 0) return;
+  throw conflict(
+    `${nameOf(source)} has connections from clients that cannot follow a name to another shard ` +
+      `(${count}); upgrade them, or add --allow-old-clients`,
+  );
+}
+
+/** Resolves also if slots remain. Until the checks have passed, nothing is changed. */
+export async function movePrefix(set: ShardSet, plan: MovePlan): Promise<Moved> {
+  return new Move(set, plan).run();
+}

@@ -1,0 +1,148 @@
+/**
+ * Carries layouts and rows between shards until they agree. Every step can be repeated or lost, so
+ * this also completes whatever an interrupted command has left.
+ */
+
+import { isHoldfastError } from '../../client/errors.js';
+import { textBytes } from '../../collections/byte-text.js';
+import { Commands } from '../../schema/commands.js';
+import { type Layout, layoutDigest, shardNumbered } from '../../schema/shards/layout.js';
+import { addSlots, noSlots, type SlotSet } from '../../schema/shards/slot.js';
+import { initialTable, type Row, runsOf, runsOfBoth, tableOf } from '../../schema/shards/table.js';
+import { mergeMaps, type ShardMap } from '../../wire/client/shard-map.js';
+import { conflict } from './refusal.js';
+import type { Shard, ShardSet } from './shard-set.js';
+
+/** A further round is needed only when another command has changed the layout meanwhile. */
+const ROUNDS_MAX = 8;
+
+interface Copy {
+  readonly prefix: string;
+  readonly row: Row;
+  readonly slots: SlotSet;
+}
+
+/** The layout that all should have, without rows. */
+export function wantedLayout(set: ShardSet, added: readonly string[] = []): Layout {
+  const known = set.available.flatMap(({ map }) => map.tables.map(({ prefix }) => prefix));
+  return {
+    shards: set.shards,
+    tables: [...new Set([...known, ...added])].sort().map(initialTable),
+  };
+}
+
+/** Sends what the shard lacks. A cluster that has no layout must get its own record first. */
+export async function writeLayout(set: ShardSet, shard: Shard, layout: Layout): Promise<void> {
+  const { link, map } = shard;
+  const records = layout.shards
+    .filter((each) => JSON.stringify(each) !== JSON.stringify(shardNumbered(map, each.number)))
+    .sort(
+      (a, b) => Number(b.cluster_id === link.clusterId) - Number(a.cluster_id === link.clusterId),
+    );
+  const tables = layout.tables.filter(
+    ({ prefix }) => !map.tables.some((own) => own.prefix === prefix),
+  );
+  for (const record of records) {
+    await link.change(Commands.ShardLayout, { shardRecord: JSON.stringify(record) });
+  }
+  for (const { prefix } of tables) {
+    await link.change(Commands.ShardLayout, { tablePrefix: textBytes(prefix) });
+  }
+  if (records.length + tables.length > 0) await set.refresh(shard);
+}
+
+/** The rows of `newest` that `map` lacks. Its own come first, because nobody serves them yet. */
+function copiesFor(map: ShardMap, newest: Layout): Copy[] {
+  const copies = new Map<string, Copy>();
+  for (const table of newest.tables) {
+    const { prefix } = table;
+    const own = tableOf(map.tables, textBytes(prefix));
+    for (const { start, end, row, other } of runsOfBoth(table, own)) {
+      if (row.epoch <= other.epoch) continue;
+      const key = [row.owner, row.previous, row.epoch, row.detourMs, prefix].join();
+      const copy = copies.get(key) ?? { prefix, row, slots: noSlots() };
+      copies.set(key, copy);
+      addSlots(copy.slots, start, end);
+    }
+  }
+  const rank = ({ row }: Copy): number => Number(row.owner !== map.shard);
+  return [...copies.values()].sort((left, right) => rank(left) - rank(right));
+}
+
+/** The newest rows of maps that all have the same digest. */
+export function newestRows(shards: readonly Shard[]): Layout {
+  const maps: Layout[] = shards.map(({ map }) => map);
+  return maps.reduce((newest, map) => mergeMaps(newest, map) as Layout);
+}
+
+/**
+ * Copies rows that were read under `digest`, and reads the shard again to verify them. Resolves
+ * with false if its layout is no longer that one.
+ */
+export async function writeRows(
+  set: ShardSet,
+  shard: Shard,
+  newest: Layout,
+  digest: string,
+): Promise<boolean> {
+  const copies = copiesFor(shard.map, newest);
+  if (copies.length === 0) return true;
+  try {
+    for (const { prefix, slots: slotSet, row } of copies) {
+      const { owner: toShard, previous: fromShard, epoch, detourMs } = row;
+      const where = { layoutDigest: digest, tablePrefix: textBytes(prefix), slotSet };
+      await shard.link.change(Commands.ShardCopy, {
+        ...where,
+        toShard,
+        fromShard,
+        epoch,
+        detourMs,
+      });
+    }
+  } catch (error) {
+    if (!isHoldfastError(error, 'CONFLICT')) throw error;
+    await set.refresh(shard);
+    if (shard.map.digest === digest) throw error;
+    return false;
+  }
+  await set.refresh(shard);
+  const { map } = shard;
+  const isBelowEpoch = map.tables.some((table) =>
+    [...runsOf(table)].some(({ row }) => row.owner === map.shard && row.epoch > map.revision),
+  );
+  if (isBelowEpoch || copiesFor(map, newest).length > 0) {
+    throw conflict('the rows that were copied to it do not read back');
+  }
+  return true;
+}
+
+export interface Reconciliation {
+  /** It rejects if one of these fails. Any other that fails is left in `set.faults`. */
+  readonly needed: readonly Shard[];
+  /** Default: every attached shard. */
+  readonly among?: readonly Shard[];
+  /** Prefixes to add to the layout. */
+  readonly prefixes?: readonly string[];
+}
+
+export async function reconcile(set: ShardSet, plan: Reconciliation): Promise<void> {
+  const left = (): Shard[] => {
+    for (const { map } of plan.needed) set.demand(map.shard);
+    return set.attached.filter((shard) => plan.among?.includes(shard) ?? true);
+  };
+  for (let round = 0; round < ROUNDS_MAX; round += 1) {
+    await set.each(left(), (shard) => set.refresh(shard));
+    const layout = wantedLayout(set, plan.prefixes);
+    await set.each(left(), (shard) => writeLayout(set, shard, layout));
+    const digest = layoutDigest(layout);
+    if (left().length === 0) return;
+    if (left().some(({ map }) => map.digest !== digest)) continue;
+    const newest = newestRows(left());
+    let isDone = true;
+    await set.each(left(), async (shard) => {
+      if (!(await writeRows(set, shard, newest, digest))) isDone = false;
+    });
+    if (left().length === 0 || isDone) return;
+  }
+  throw conflict('other commands keep changing the layout; run holdfast shard sync afterwards');
+}

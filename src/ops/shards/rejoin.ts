@@ -1,0 +1,126 @@
+/**
+ * Lets restored shards serve again. They learn from all other shards what they own, continue above
+ * every earlier token (I2), and wait out the leases that their old nodes may have granted (I1).
+ */
+import {
+  RESTORE_REVISION_BUMP,
+  REVISIONS_PER_SECOND,
+} from '../../core/locks/snapshot/restored-state.js';
+import { RESTORED_REVISION_MAX } from '../../limits.js';
+import { Commands } from '../../schema/commands.js';
+import {
+  type Layout,
+  layoutDigest,
+  liveShards,
+  type ShardRecord,
+  shardNumbered,
+} from '../../schema/shards/layout.js';
+import { type AskNode, addressesOf } from './addresses.js';
+import { copyConfig, demandEqualConfig } from './config-copy.js';
+import { newestRows, wantedLayout, writeLayout, writeRows } from './reconcile.js';
+import { conflict } from './refusal.js';
+import { nameOf, type Shard, type ShardSet } from './shard-set.js';
+
+const PROBE_MS = 1_000;
+const CHANGED = 'another command has changed the layout; run holdfast shard rejoin again';
+
+export interface RejoinPlan {
+  /** The wall clock. */
+  readonly unixSeconds: number;
+  /** Default: the greatest TTL plus lock delay at any shard or in any restored state. */
+  readonly graceMs?: number | undefined;
+  readonly askNode?: AskNode;
+  readonly isDryRun?: boolean;
+  /** Called after the checks and before any change. It rejects to cancel the rejoin. */
+  confirm?(outline: Rejoined): Promise<void>;
+}
+
+export interface Rejoined {
+  /** The names of all shards, and of the restored ones among them. */
+  readonly shards: readonly string[];
+  readonly restored: readonly string[];
+  /** The shard whose configuration they get. */
+  readonly configFrom: string;
+  /** Their new tokens are higher. */
+  readonly base: number;
+  readonly graceMs: number;
+}
+
+/**
+ * A revision above any that a lost shard can have reached. No counter grows faster than
+ * REVISIONS_PER_SECOND, and a move only copies a counter, so each earlier base bounds them all.
+ */
+export function baseAt(
+  unixSeconds: number,
+  shards: readonly ShardRecord[],
+  revisions: readonly number[],
+): number {
+  const reached = shards.map(
+    ({ base, base_time }) => base + Math.max(0, unixSeconds - base_time) * REVISIONS_PER_SECOND,
+  );
+  const floor = Math.max(unixSeconds * REVISIONS_PER_SECOND, ...reached);
+  const highest = Math.max(...revisions, ...shards.map(({ base }) => base));
+  return highest < floor ? floor : highest + RESTORE_REVISION_BUMP;
+}
+
+/** A cut-off cluster cannot be noticed, but one that still answers at its addresses can. */
+async function demandStopped(set: ShardSet, { link, map }: Shard): Promise<void> {
+  const { cluster_id, addresses, name } = shardNumbered(set, map.shard) as ShardRecord;
+  if (cluster_id === link.clusterId) return;
+  const old = set.link(addresses, { ...set.operator, deadlineMs: PROBE_MS }, cluster_id);
+  const [answer] = await Promise.allSettled([old.ask(Commands.Ping, {})]);
+  old.close();
+  if (answer.status === 'rejected') return;
+  throw conflict(`the old nodes of ${name} still run at ${addresses.join()}; stop them for good`);
+}
+
+/** A shard that is back at its old addresses keeps them as the operator wrote them. */
+async function relocated(old: ShardRecord, shard: Shard, plan: RejoinPlan): Promise<ShardRecord> {
+  const isThere = shard.link.addresses.every((address) => old.addresses.includes(address));
+  const moved = isThere ? {} : await addressesOf(shard, plan.askNode);
+  return { ...old, ...moved, cluster_id: shard.link.clusterId };
+}
+
+/** Once every shard has the new layout, rows that are still in transit fail their digest check. */
+async function exchangeRows(set: ShardSet, all: readonly Shard[], layout: Layout): Promise<void> {
+  const digest = layoutDigest(layout);
+  for (const shard of all) await writeLayout(set, shard, layout);
+  for (const shard of all) await set.refresh(shard);
+  if (all.some(({ map }) => map.digest !== digest)) throw conflict(CHANGED);
+  const newest = newestRows(all);
+  for (const shard of all) {
+    if (!(await writeRows(set, shard, newest, digest))) throw conflict(CHANGED);
+  }
+}
+
+/** It needs every shard, because any of them may have the only copy of a row. */
+export async function rejoinShards(set: ShardSet, plan: RejoinPlan): Promise<Rejoined> {
+  if (set.shards.length === 0) throw conflict('this cluster has no shards');
+  const all = liveShards(set).map(({ number }) => set.demand(number));
+  const restored = all.filter(({ map }) => !map.attached);
+  const source = set.attached[0] ?? set.demand(0);
+  await demandEqualConfig(set.attached);
+  await Promise.all(restored.map((shard) => demandStopped(set, shard)));
+  const statuses = await Promise.all(all.map(({ link }) => link.readStatus()));
+  const graceMs = plan.graceMs ?? Math.max(...statuses.map((each) => each.grace_ms_needed));
+  // The restore itself may have used the floor of this second.
+  const baseTime = Math.floor(plan.unixSeconds) + 1;
+  const revisions = all.map(({ map }) => map.revision);
+  const base = baseAt(baseTime, set.shards, revisions);
+  if (base > RESTORED_REVISION_MAX) throw conflict(`the base ${base} is too high; check the clock`);
+  const names = { shards: all.map(nameOf), restored: restored.map(nameOf) };
+  const outline = { ...names, configFrom: nameOf(source), base, graceMs };
+  if (plan.isDryRun || restored.length === 0) return outline;
+  await plan.confirm?.(outline);
+  for (const shard of restored) {
+    await copyConfig(set, source, shard);
+    const record = await relocated(shardNumbered(set, shard.map.shard) as ShardRecord, shard, plan);
+    set.put({ ...record, base, base_time: baseTime });
+  }
+  const layout = wantedLayout(set);
+  await exchangeRows(set, all, layout);
+  for (const { link } of restored) {
+    await link.change(Commands.ShardAttach, { layoutDigest: layoutDigest(layout), graceMs });
+  }
+  return outline;
+}

@@ -1,0 +1,62 @@
+/** Removes an empty shard. Its record stays as a tombstone, so that no backup can revive it. */
+import { TimeLeft } from '../../client/time/time-left.js';
+import { liveShards, MAIN, type ShardRecord } from '../../schema/shards/layout.js';
+import { summaryOf } from '../../schema/shards/table.js';
+import { shownPrefix } from '../../wire/client/shard-map.js';
+import { formatDuration } from '../terminal/duration.js';
+import { OptionError } from '../terminal/option-error.js';
+import { reconcile, wantedLayout, writeLayout } from './reconcile.js';
+import { conflict } from './refusal.js';
+import type { ShardSet } from './shard-set.js';
+
+const POLL_MS = 250;
+
+export interface RemovePlan {
+  readonly name: string;
+  readonly timeoutMs: number;
+  readonly isDryRun?: boolean;
+  onWait?(reason: string): void;
+}
+
+function demandEmpty(set: ShardSet, { number, name }: ShardRecord): void {
+  const owned = set.view.tables.filter((table) => summaryOf([table]).slots.has(number));
+  if (owned.length === 0) return;
+  const prefixes = owned.map((table) => `'${shownPrefix(table)}'`).join(', ');
+  throw conflict(`the shard ${name} still owns slots of ${prefixes}; move them away first`);
+}
+
+/** During a detour, the new owner of a slot still sends retries to the previous one. */
+async function outwaitDetours(set: ShardSet, plan: RemovePlan): Promise<void> {
+  const timeLeft = new TimeLeft(set.operator.clock, plan.timeoutMs);
+  for (let poll = 0; ; poll += 1) {
+    const statuses = await Promise.all(set.attached.map(({ link }) => link.readStatus()));
+    const leftMs = Math.max(...statuses.map(({ detour_ms_left }) => detour_ms_left));
+    if (leftMs === 0) return;
+    const reason = `the detour after the last move lasts another ${formatDuration(leftMs)}`;
+    if (leftMs >= timeLeft.ms) throw conflict(`${reason}; run the command again then`);
+    if (poll === 0) plan.onWait?.(reason);
+    await set.sleep(Math.max(POLL_MS, leftMs));
+  }
+}
+
+/** It needs every shard, because afterwards no rejoin asks the removed one for its rows. */
+export async function removeShard(set: ShardSet, plan: RemovePlan): Promise<void> {
+  const { name, isDryRun } = plan;
+  if (name === MAIN) throw new OptionError('NAME', `the shard ${MAIN} cannot be removed`);
+  if (set.shards.findLast((each) => each.name === name)?.state === 'removed') {
+    if (!isDryRun) await reconcile(set, { needed: [] });
+    return;
+  }
+  const record = set.named('NAME', name);
+  const needed = liveShards(set).map(({ number }) => set.demandAttached(number));
+  demandEmpty(set, record);
+  if (isDryRun) return;
+  set.put({ ...record, state: 'closed' });
+  // Rows are read after each shard has closed it, so they include a give that came just before.
+  await reconcile(set, { needed });
+  demandEmpty(set, record);
+  await outwaitDetours(set, plan);
+  set.put({ ...record, state: 'removed' });
+  await reconcile(set, { needed });
+  await writeLayout(set, set.demand(record.number), wantedLayout(set));
+}
