@@ -8,7 +8,9 @@ export const HELP_GROUPS: Readonly<Record<string, readonly string[]>> = {
     'serve',
     'init',
     'status',
+    'top',
     'member',
+    'shard',
     'transfer',
     'admin',
     'settings',
@@ -32,6 +34,7 @@ export function rankOf(name: string): number {
 
 /** For the words that only lead to subcommands. */
 export const GROUP_SUMMARIES: Readonly<Record<string, string>> = {
+  shard: 'spread the locks over several clusters',
   auth: 'manage authentication: principals, their tokens and their roles',
   'auth principal': 'manage principals, the identities of callers',
   'auth role': 'manage roles, which grant verbs on prefixes of lock names',

@@ -65,15 +65,21 @@ function readMembers(input: CommandInput): readonly MemberAddress[] {
   return parseMembers(peersText, clientsText);
 }
 
-/** Throws OptionError. */
-export function readNewCluster(input: CommandInput): NewClusterOptions {
-  const to = input.text('to');
-  if (to === undefined || to === '') throw new OptionError('--to', 'is required');
+/** Null without --grace. Throws OptionError. */
+export function readGrace(input: CommandInput): number | null {
   const grace = input.text('grace');
   const graceMs = grace === undefined ? null : parseDuration('--grace', grace);
   if (graceMs !== null && graceMs > GRACE_MS_MAX) {
     throw new OptionError('--grace', `give at most 24h, not '${grace}'`);
   }
+  return graceMs;
+}
+
+/** Throws OptionError. */
+export function readNewCluster(input: CommandInput): NewClusterOptions {
+  const to = input.text('to');
+  if (to === undefined || to === '') throw new OptionError('--to', 'is required');
+  const graceMs = readGrace(input);
   const floor = input.text('revision-floor') ?? '0';
   const revisionFloor = parseWhole('--revision-floor', floor, 0, Number.MAX_SAFE_INTEGER);
   const reason = input.text('reason') ?? '';
@@ -94,20 +100,24 @@ export function newClusterJson(cluster: NewCluster): Record<string, unknown> {
     folders: cluster.directories,
     warnings: cluster.warnings,
     notes: [MINIMUM_HOLDS],
+    shard: cluster.shard,
   };
 }
 
 export function newClusterLines(cluster: NewCluster): string[] {
-  const { clusterId, index, revisionBefore, revision, graceMs, directories } = cluster;
+  const { clusterId, index, revisionBefore, revision, graceMs, directories, shard } = cluster;
   return [
     `cluster    ${clusterId}, a new one, at index ${index}`,
     `tokens     above ${revision}; the restored state had ${revisionBefore}`,
     '           a column that stores them needs 64 bits, such as bigint',
-    `grace      nothing is granted for ${formatDuration(graceMs)} after the start`,
+    `grace      nothing is granted for ${formatDuration(graceMs)} after the ${shard ? 'rejoin' : 'start'}`,
     `           ${MINIMUM_HOLDS}`,
     ...directories.map((directory) => `folder     ${directory}`),
     ...cluster.warnings.map((warning) => `warning    ${warning}`),
     'Move each folder to its node, do not copy it, and start the nodes without --bootstrap.',
+    ...(shard
+      ? [`Then run holdfast shard rejoin: until then, the shard ${shard} owns nothing.`]
+      : []),
     'Nodes of the old cluster must never run again: what they grant is not known here.',
   ];
 }

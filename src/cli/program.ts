@@ -13,6 +13,7 @@ import {
   JSON_OPTION,
   type OptionSpec,
   type Output,
+  SHARD_OPTION,
 } from '../ops/terminal/command.js';
 import { isLastingLimit, messageWithHint } from '../ops/terminal/error-hints.js';
 import { CliError, ExitCode, exitCodeOf } from '../ops/terminal/exit-codes.js';
@@ -241,7 +242,8 @@ export class Program {
       flag: (name) => values[camelCase(name)] === true,
     };
     try {
-      this.status = await spec.run({ ...input, commandBytes: this.commandBytes(spec, args) });
+      const commandBytes = this.commandBytes(spec, args);
+      this.status = await spec.run(await withShard(spec, { ...input, commandBytes }));
     } catch (error) {
       this.status = reportFailure(error, output);
     }
@@ -264,6 +266,11 @@ export class Program {
     if (changed !== undefined) throw new CliError('USAGE', `'${changed}' is not valid UTF-8`);
     return bytes.slice(commandAt);
   }
+}
+
+async function withShard(spec: CommandSpec, input: CommandInput): Promise<CommandInput> {
+  const name = spec.options.includes(SHARD_OPTION) ? input.text(SHARD_OPTION.name) : undefined;
+  return name === undefined ? input : (await import('./shards/selection.js')).atShard(input, name);
 }
 
 function capitalized(text: string): string {

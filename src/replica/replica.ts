@@ -3,6 +3,7 @@
  * timers and schedule a turn, which does the work. All I/O goes through ports.
  */
 
+import type { ShardState } from '../core/locks/shards/shard-state.js';
 import { type Entry, type Message, MessageKind } from '../core/raft/message.js';
 import type { StatusReply } from '../wire/client/query-reply.js';
 import type { MemberRecord } from '../wire/disk/membership-record.js';
@@ -108,6 +109,11 @@ export class Replica implements LogEvents, SnapshotEvents, HistoryEvents {
   /** The newest members that this node knows of. */
   get members(): NewestMembers {
     return newestMembers(this.state);
+  }
+
+  /** This node's copy of the shard map. */
+  get shards(): ShardState {
+    return this.state.machine.shards;
   }
 
   /** The feature level in force, as far as this node has applied the log. */

@@ -103,7 +103,7 @@ const EVENTS = {
   Shards: {
     number: 22,
     meaning: 'The shard map changed. The revision may have jumped.',
-    place: 'the revision of the previous event',
+    place: 'the revision of the previous event (`previous_revision` in JSON)',
     cause: 'layout (1), given (2), copied (3), attached (4) or paused (5)',
     causes: ShardsAction,
   },

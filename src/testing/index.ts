@@ -6,7 +6,9 @@
  */
 /// <reference lib="esnext.disposable" preserve="true" />
 import { freePorts } from '../ops/local-cluster/free-ports.js';
+import { LOCAL_SHARDS_MAX } from '../ops/local-cluster/layout.js';
 import { setUpAdministrator } from '../ops/local-cluster/local-administrator.js';
+import { joinLocalShards } from '../ops/local-cluster/local-shards.js';
 import { NodeProcess } from './node-process.js';
 
 export interface StartClusterOptions {
@@ -16,6 +18,8 @@ export interface StartClusterOptions {
   readonly tls?: boolean;
   /** True: the node requires credentials, and has the administrator `admin`. */
   readonly auth?: boolean;
+  /** From 1 (default) to 10 one-node shards, `main`, `s1` and so on, with equal shares of names. */
+  readonly shards?: number;
 }
 
 export interface TestCluster extends AsyncDisposable {
@@ -43,15 +47,20 @@ function isRecord(value: unknown): value is object {
 /** The node itself checks names and ranges. */
 function settingFlags(options: StartClusterOptions): string[] {
   if (!isRecord(options)) throw new TypeError('startCluster: options must be an object');
-  const { settings = {}, tls = false, auth = false, ...others } = options;
+  const { settings = {}, tls = false, auth = false, shards = 1, ...others } = options;
   const [unknown] = Object.keys(others);
   if (unknown !== undefined) {
     throw new TypeError(
-      `startCluster: there is no option ${unknown}; there are settings, tls and auth`,
+      `startCluster: there is no option ${unknown}; there are settings, tls, auth and shards`,
     );
   }
   if (typeof tls !== 'boolean') throw new TypeError('startCluster: tls must be true or false');
   if (typeof auth !== 'boolean') throw new TypeError('startCluster: auth must be true or false');
+  if (!Number.isInteger(shards) || shards < 1 || shards > LOCAL_SHARDS_MAX) {
+    throw new TypeError(
+      `startCluster: shards must be a whole number from 1 to ${LOCAL_SHARDS_MAX}`,
+    );
+  }
   if (!isRecord(settings)) throw new TypeError('startCluster: settings must be an object');
   return Object.entries(settings).map(([name, value]) => `--setting=${name}=${value}`);
 }
@@ -67,14 +76,29 @@ function settingFlags(options: StartClusterOptions): string[] {
 export async function startCluster(options: StartClusterOptions = {}): Promise<TestCluster> {
   const flags = settingFlags(options);
   for (let attempt = 1; ; attempt += 1) {
-    const [client = '', http = '', peer = ''] = (await freePorts(3)).map((n) => `127.0.0.1:${n}`);
-    const node = new NodeProcess({ client, http, peer }, flags, options.tls === true);
-    const stop = (): Promise<void> => node.stop();
-    const { directory, tls } = node;
+    const ports = (await freePorts(3 * (options.shards ?? 1))).map((n) => `127.0.0.1:${n}`);
+    const nodes: NodeProcess[] = [];
+    while (ports.length > 0) {
+      const [client = '', http = '', peer = ''] = ports.splice(0, 3);
+      nodes.push(new NodeProcess({ client, http, peer }, flags, options.tls === true, nodes[0]));
+    }
+    const stop = async (): Promise<void> => {
+      await Promise.all(nodes.map((node) => node.stop()));
+    };
+    const {
+      directory,
+      tls,
+      addresses: { client, http },
+    } = nodes[0] as NodeProcess;
     const endpoints = [client];
     let authToken: string | undefined;
     try {
-      await node.ready();
+      for (const node of nodes) await node.ready();
+      const places = nodes.map(({ addresses }) => ({
+        at: [addresses.client],
+        http: [addresses.http],
+      }));
+      if (nodes.length > 1) await joinLocalShards(places, 'startCluster', { tls });
       const plan = { endpoints, tls, actor: 'startCluster' };
       if (options.auth === true) authToken = (await setUpAdministrator(plan)) ?? undefined;
     } catch (error) {

@@ -1,5 +1,5 @@
 /**
- * The child process and the temporary directory of a test cluster's only node.
+ * The child process and the temporary directory of a test cluster's node.
  *
  * A running node does not keep its parent alive, and ends when its standard input does. It uses no
  * global timer and no global fetch, which test frameworks replace.
@@ -42,9 +42,11 @@ export class NodeProcess {
   private end = '';
 
   constructor(
-    private readonly addresses: NodeAddresses,
+    readonly addresses: NodeAddresses,
     flags: readonly string[],
     hasTls: boolean,
+    /** A node whose certificate this one shares. */
+    first?: NodeProcess,
   ) {
     const { client, http, peer } = addresses;
     const program = fileURLToPath(new URL('../cli/main.js', import.meta.url));
@@ -56,9 +58,10 @@ export class NodeProcess {
     ];
     if (hasTls) {
       // A process of its own keeps the X.509 library and its globals out of the application.
-      const certs = path.join(this.directory, 'certs');
+      const certs = path.join((first ?? this).directory, 'certs');
       const init = ['certs', 'init', `--dir=${certs}`, '--node=1=127.0.0.1,localhost'];
-      execFileSync(process.execPath, [program, ...init], { stdio: 'pipe' });
+      if (first === undefined)
+        execFileSync(process.execPath, [program, ...init], { stdio: 'pipe' });
       const [ca, node] = [path.join(certs, 'ca.crt'), path.join(certs, 'node-1')];
       argv.push(
         `--tls-ca=${ca}`,

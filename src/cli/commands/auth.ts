@@ -4,7 +4,6 @@
  */
 
 import path from 'node:path';
-import { createInterface } from 'node:readline';
 import type { Administrator, AuthStatus } from '../../client/index.js';
 import {
   CLUSTER_OPTIONS,
@@ -22,6 +21,7 @@ import { issuerCommands } from '../access/issuer-commands.js';
 import { principalCommands } from '../access/principal-commands.js';
 import { roleCommands, ruleCells } from '../access/role-commands.js';
 import { describeExpiry, isExpired, tokenCommands, tokenJson } from '../access/token-commands.js';
+import { confirmAtTerminal } from '../confirm.js';
 
 function describeAdministrator({ name, tokens }: Administrator): string {
   const each = tokens.map((token) => `token ${token.id} ${describeExpiry(token)}`);
@@ -79,24 +79,9 @@ function demandAdministrator({ administrators, tls }: AuthStatus): void {
   throw new CliError('NO_ADMINISTRATOR', `no administrator has a valid token. Create one: ${step}`);
 }
 
-/** Resolves with null at the end of input and on Ctrl-C. */
-function ask(question: string): Promise<string | null> {
-  const terminal = createInterface({ input: process.stdin, output: process.stderr });
-  return new Promise<string | null>((resolve) => {
-    terminal.once('close', () => resolve(null));
-    terminal.question(question, resolve);
-  }).finally(() => terminal.close());
-}
-
 async function confirm(input: CommandInput): Promise<void> {
-  if (input.flag('yes')) return;
-  if (input.output.isJson || !process.stdin.isTTY || !process.stderr.isTTY) {
-    throw new OptionError('--yes', 'is required to confirm these administrators without a prompt');
-  }
-  const answer = await ask('Can one of them log in? Turn authentication on? [y/N] ');
-  if (answer === null) process.stderr.write('\n');
-  if (!/^y(es)?$/i.test(answer?.trim() ?? ''))
-    throw new CliError('NOT_CONFIRMED', 'nothing was changed');
+  if (await confirmAtTerminal(input, 'Can one of them log in? Turn authentication on?')) return;
+  throw new OptionError('--yes', 'is required to confirm these administrators without a prompt');
 }
 
 async function enable(input: CommandInput): Promise<number> {

@@ -52,7 +52,8 @@ export const backupCommand: CommandSpec = {
     'requested. The state is then rebuilt from the chunks and compared with the live digest. The ' +
     'directory gets its final name last, so a backup that exists is complete. The cluster keeps ' +
     'serving throughout. A peer from another cluster than that of --endpoints is never backed ' +
-    'up. With a key the backup is encrypted, and a node that encrypts gives none without one.',
+    'up. With a key the backup is encrypted, and a node that encrypts gives none without one. ' +
+    'Each shard needs a backup of its own.',
   arguments: [],
   options: [
     optional('to', DIR, 'the directory to create; it must be absent or empty'),

@@ -8,18 +8,18 @@
 import { createServer } from 'node:net';
 import path from 'node:path';
 import { DevAuth } from '../../ops/local-cluster/dev-auth.js';
-import { DevChildren } from '../../ops/local-cluster/dev-children.js';
+import { DevCluster, type DevShard } from '../../ops/local-cluster/dev-cluster.js';
 import { devKeyFlags } from '../../ops/local-cluster/dev-key.js';
 import {
   type DevPlan,
-  endBootstrap,
+  isBootstrapped,
   isEmpty,
-  majorityOf,
   NODE_COUNTS,
   nodeCountOf,
   planDev,
+  shardCountOf,
+  storeShardCount,
 } from '../../ops/local-cluster/dev-plan.js';
-import { waitForLeader, waitForListeners } from '../../ops/local-cluster/dev-ready.js';
 import { prepareDevTls } from '../../ops/local-cluster/dev-tls.js';
 import {
   BASE_PORT_DEFAULT,
@@ -28,6 +28,8 @@ import {
   LOCAL_NODES,
   type LocalNode,
   localNodes,
+  localShardName,
+  SHARD_PORT_STEP,
 } from '../../ops/local-cluster/layout.js';
 import type { CommandInput, CommandSpec } from '../../ops/terminal/command.js';
 import { CliError, ExitCode } from '../../ops/terminal/exit-codes.js';
@@ -89,11 +91,19 @@ async function findTakenPort(nodes: readonly LocalNode[]): Promise<string> {
   return '';
 }
 
-function readNodes(input: CommandInput, directory: string): LocalNode[] {
+/** The first shard has the directory itself, and each other one a directory inside it. */
+function readShards(input: CommandInput, root: string): DevShard[] {
+  const count = shardCountOf(root, input.text('shards'));
   const text = input.text('base-port') ?? String(BASE_PORT_DEFAULT);
-  const greatest = PORT_MAX - 2 * LOCAL_NODES - 200;
-  const basePort = parseWhole('--base-port', text, 1, greatest);
-  return localNodes(directory, basePort, nodeCountOf(directory, input.text('nodes')));
+  const basePort = parseWhole('--base-port', text, 1, PORT_MAX - count * SHARD_PORT_STEP - 200);
+  const nodeCount = nodeCountOf(root, input.text('nodes'));
+  return Array.from({ length: count }, (_, number) => {
+    const directory = number === 0 ? root : path.join(root, localShardName(number));
+    return {
+      directory,
+      nodes: localNodes(directory, basePort + number * SHARD_PORT_STEP, nodeCount),
+    };
+  });
 }
 
 /** The flags of `serve` that every node gets. Throws OptionError. */
@@ -115,8 +125,9 @@ function nodeFlags(input: CommandInput): string[] {
 async function prepare(
   input: CommandInput,
   directory: string,
-  nodes: readonly LocalNode[],
-): Promise<DevPlan> {
+  shards: readonly DevShard[],
+): Promise<(DevShard & DevPlan)[]> {
+  const nodes = shards.flatMap((shard) => shard.nodes);
   await checkDirectoriesFree(nodes);
   const taken = await findTakenPort(nodes);
   if (taken !== '') {
@@ -124,12 +135,18 @@ async function prepare(
     const sentence = `cannot listen on ${taken}: is another cluster running? Try --base-port`;
     throw new CliError('PORT_TAKEN', sentence);
   }
-  makeDataDirectory(directory);
-  const plan = planDev(directory, nodes);
-  if (!plan.isBootstrapping && input.list('setting').length > 0) {
+  for (const shard of shards) makeDataDirectory(shard.directory);
+  const lost = shards.find((shard) => shard.nodes.every((node) => isEmpty(node.dataDirectory)));
+  if (lost !== undefined && shards.some((shard) => isBootstrapped(shard.directory))) {
+    const advice = `restore them, or delete all of ${directory} for a new cluster`;
+    throw new CliError('FOLDER_WIPED', `the nodes in ${lost.directory} are empty: ${advice}`);
+  }
+  const plans = shards.map((shard) => ({ ...shard, ...planDev(shard.directory, shard.nodes) }));
+  if (plans[0]?.isBootstrapping) storeShardCount(directory, shards.length);
+  else if (input.list('setting').length > 0) {
     throw new OptionError('--setting', `applies only to a new cluster, and ${directory} has one`);
   }
-  return plan;
+  return plans;
 }
 
 function tlsLines(caFile: string, urls: string): string[] {
@@ -148,65 +165,48 @@ function tokenLines(token: string, file: string): string[] {
   ];
 }
 
-/** Null without authentication, or if the nodes end first. A failure stops them. */
-async function adminTokenOf(auth: DevAuth, children: DevChildren): Promise<string | null> {
-  if (children.isEnding) return null;
-  const enforced = auth.enforce((nodeId) => children.isRunning(nodeId));
-  try {
-    return await Promise.race([enforced, children.allEnded.then(() => null)]);
-  } catch (error) {
-    if (children.isEnding) return null;
-    children.end('the administrator could not be set up');
-    await children.allEnded;
-    throw error;
-  }
-}
-
 async function run(input: CommandInput): Promise<number> {
   const directory = path.resolve(input.text('data') ?? DATA_DEFAULT);
-  const nodes = readNodes(input, directory);
+  const shards = readShards(input, directory);
+  const { nodes } = shards[0] as DevShard;
   const flags = nodeFlags(input);
-  const { isBootstrapping, started, wiped } = await prepare(input, directory, nodes);
+  const plans = await prepare(input, directory, shards);
+  const started = plans.flatMap((plan) => plan.started);
   flags.push(...devKeyFlags(directory, nodes, input.flag('encrypt')));
   const tls = input.flag('tls')
     ? await prepareDevTls(directory, nodes, input.list('http-name'))
     : null;
   const auth = new DevAuth(directory, started, input.flag('auth'), tls?.credentials);
-  const children = new DevChildren(path.join(directory, 'logs'), input.output);
-  for (const { nodeId, dataDirectory } of wiped) {
-    const text = 'and a wiped node returns only by `holdfast member replace`';
-    children.skip(nodeId, `${dataDirectory} is empty, ${text}`);
-  }
-  children.start(nodes, started, isBootstrapping, (id) => [...flags, ...(tls?.flagsOf(id) ?? [])]);
-  const needed = isBootstrapping ? nodes.length : majorityOf(nodes);
-  const cannotServe = (): boolean => children.runningCount < needed;
-  const leader = await waitForLeader(
-    nodes,
-    auth.credentials,
-    () => children.isEnding || cannotServe(),
+  const cluster = new DevCluster(plans, input.output, (id) => [
+    ...flags,
+    ...(tls?.flagsOf(id) ?? []),
+  ]);
+  const leader = await cluster.waitUntilServing(auth.credentials);
+  const token = await cluster.setUp('the administrator', () =>
+    auth.enforce((node) => cluster.isRunning(node)),
   );
-  if (leader !== null && !children.isEnding) endBootstrap(directory);
-  if (leader !== null) await waitForListeners(nodes, (nodeId) => children.isRunning(nodeId));
-  const token = leader === null ? null : await adminTokenOf(auth, children);
-  if (leader !== null && !children.isEnding && children.runningCount > 0) {
+  if (cluster.isUp) {
+    const places = (shards.length > 1 ? shards : []).map((shard, number) => {
+      return { name: localShardName(number), clients: clientAddresses(shard.nodes).split(',') };
+    });
     const addresses = clientAddresses(nodes);
     const http = httpAddresses(nodes, tls === null ? 'http' : 'https');
     const ready = { ready: true, leader, clients: addresses.split(','), http: http.split(',') };
     const ports = `clients ${addresses}  http ${http}`;
-    const secured = {
+    const more = {
+      ...(places.length > 0 && { shards: places }),
       ...(tls && { tls_ca: tls.caFile }),
       ...(token && { admin_token: token, admin_token_file: auth.tokenFile }),
     };
-    input.output.result({ ...ready, data: directory, ...secured }, [
+    input.output.result({ ...ready, data: directory, ...more }, [
+      ...places.map(({ name, clients }) => `holdfast: shard ${name}  at ${clients.join()}`),
       ...(tls === null ? [] : tlsLines(tls.caFile, http)),
       ...(token === null ? [] : tokenLines(token, auth.tokenFile)),
       `holdfast: cluster ready  leader ${leader}  ${ports}  data ${directory}`,
     ]);
-  } else if (leader === null && !children.isEnding) {
-    children.end(`${children.runningCount} nodes are running, but ${needed} are needed`);
   }
-  await children.allEnded;
-  if (!children.hasFailed) return ExitCode.Ok;
+  await cluster.allEnded;
+  if (!cluster.hasFailed) return ExitCode.Ok;
   return leader === null ? ExitCode.Configuration : ExitCode.Refused;
 }
 
@@ -225,6 +225,12 @@ export const devCommand: CommandSpec = {
       anyText(NODE_COUNTS.join('|')),
       'how many nodes a new cluster has',
       `the size of the cluster in DIR, else ${LOCAL_NODES}`,
+    ),
+    optional(
+      'shards',
+      anyText('N'),
+      'run N such clusters as the shards main, s1, …, each on ports that are 10 higher',
+      'the number in DIR, else 1',
     ),
     optional('data', DIR, 'directory for the nodes’ data and logs', DATA_DEFAULT),
     optional(
@@ -250,6 +256,7 @@ export const devCommand: CommandSpec = {
     { args: 'dev', description: 'five nodes, clients at 127.0.0.1:7401 to 7405' },
     { args: 'dev --tls --auth', description: 'with TLS, and a token for the principal admin' },
     { args: 'dev --nodes 1', description: 'one node, clients at 127.0.0.1:7401' },
+    { args: 'dev --nodes 1 --shards 3', description: 'three shards, at 7401, 7411 and 7421' },
     {
       args: 'dev --data /tmp/trial --base-port 17400',
       description: 'a second cluster on other ports',

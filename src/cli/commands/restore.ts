@@ -1,10 +1,16 @@
 /** `holdfast restore`: creates the data directories of a new cluster from a backup. */
 
-import type { CommandInput, CommandSpec } from '../../ops/terminal/command.js';
+import { parseEndpointList, readClusterOptions } from '../../ops/cluster/cluster-options.js';
+import {
+  type CommandInput,
+  type CommandSpec,
+  CREDENTIAL_OPTIONS,
+} from '../../ops/terminal/command.js';
 import { ExitCode } from '../../ops/terminal/exit-codes.js';
 import { anyText, DIR, optional } from '../../ops/terminal/flag-rows.js';
 import { OptionError } from '../../ops/terminal/option-error.js';
 import { recordJson, recordLines } from '../../ops/verify/backup-report.js';
+import type { Layout } from '../../schema/shards/layout.js';
 import { ENCRYPTION_FLAGS, readKeyFlags } from '../encryption-flags.js';
 import {
   NEW_CLUSTER_OPTIONS,
@@ -13,10 +19,28 @@ import {
   readNewCluster,
 } from '../new-cluster-options.js';
 
+const BEFORE_SHARDS =
+  'If shards were added after this backup, do not start it: restore with --shard and --layout-from.';
+
+async function readLayout(input: CommandInput): Promise<Layout | undefined> {
+  const text = input.text('layout-from');
+  if (text === undefined) return undefined;
+  if (input.text('shard') === undefined) throw new OptionError('--layout-from', 'requires --shard');
+  const endpoints = parseEndpointList('--layout-from', text);
+  const { readAnyMap } = await import('../shards/selection.js');
+  const map = await readAnyMap({ ...readClusterOptions(input), endpoints });
+  if (map === null) throw new OptionError('--layout-from', `the cluster at ${text} has no shards`);
+  return map;
+}
+
 async function run(input: CommandInput): Promise<number> {
   const from = input.text('from');
   if (from === undefined || from === '') throw new OptionError('--from', 'is required');
-  const options = readNewCluster(input);
+  const options = {
+    ...readNewCluster(input),
+    shard: input.text('shard'),
+    layout: await readLayout(input),
+  };
   const { restoreBackup } = await import('../../ops/recovery/restore.js');
   const masterKeys = await readKeyFlags(input);
   const { onProgress } = input.output;
@@ -24,6 +48,7 @@ async function run(input: CommandInput): Promise<number> {
   input.output.result({ from: recordJson(record), ...newClusterJson(cluster) }, [
     ...recordLines(record).map((line) => `from: ${line}`),
     ...newClusterLines(cluster),
+    ...(cluster.shard === null ? [BEFORE_SHARDS] : []),
   ]);
   return ExitCode.Ok;
 }
@@ -46,6 +71,18 @@ export const restoreCommand: CommandSpec = {
     ...NEW_CLUSTER_OPTIONS,
     ...ENCRYPTION_FLAGS,
     optional('reason', anyText('TEXT'), 'the reason, recorded in the audit stream'),
+    optional(
+      'shard',
+      anyText('NAME'),
+      'create this shard, from any shard’s backup',
+      'the backup’s own',
+    ),
+    optional(
+      'layout-from',
+      anyText('HOST:PORT,…'),
+      'a running shard, if the backup does not know the one to create',
+    ),
+    ...CREDENTIAL_OPTIONS,
   ],
   examples: [
     {

@@ -25,7 +25,7 @@ import {
   isHealthy,
   verdictOf,
 } from '../status/health.js';
-import { askEveryone, confirmLeader, type Row, statusesOf } from '../status/survey.js';
+import { askEveryone, confirmLeader, newestOf, type Row, statusesOf } from '../status/survey.js';
 
 const HEADINGS = [
   'node',
@@ -41,6 +41,7 @@ const HEADINGS = [
 ];
 /** A digest prefix that is long enough to compare by eye. --json prints the whole digest. */
 const DIGEST_SHOWN = 12;
+const DETACHED = 'not serving: this shard was restored, and waits for holdfast shard rejoin';
 
 /** The feature level that a member announced to this node. Older builds announce none. */
 function announcedBy({ counters, featureLevel }: NodeStatus, nodeId: number): number {
@@ -140,12 +141,19 @@ async function run(input: CommandInput): Promise<number> {
   const statuses = statusesOf(rows);
   const refusal = rows.find((row) => row.refusal !== undefined)?.refusal;
   if (statuses.length === 0 && refusal !== undefined) throw refusal;
+  const attachment = newestOf(statuses)?.counters['shard_attached'];
+  if (attachment !== undefined && options.shard === undefined) {
+    const { readAnyMap, runOnEach } = await import('../shards/selection.js');
+    const map = await readAnyMap(options);
+    if (map !== null) return runOnEach(input, map, 'healthy', run);
+  }
+  const isDetached = attachment === 0;
   const serving = statuses.find((status) => status.isServing);
   const leader = serving?.nodeId ?? (await confirmLeader(rows, options));
   const health = healthOf(rows, leader);
   const disagreeing = findDisagreement(statuses).map((status) => status.nodeId);
   const verdict = `${verdictOf(health)}${disagreeing.length > 0 ? '; nodes disagree' : ''}`;
-  const lines = [verdict, ...tableOf(rows), ...healthLines(health)];
+  const lines = [isDetached ? DETACHED : verdict, ...tableOf(rows), ...healthLines(health)];
   if (serving !== undefined) lines.push(...[explainLevel(serving)].filter((line) => line !== ''));
   else if (leader !== 0) {
     lines.push(`node ${leader} leads and serves, as a read at a follower confirms`);
@@ -157,10 +165,10 @@ async function run(input: CommandInput): Promise<number> {
   }
   const cluster = { cluster_id: options.cluster.id ?? null, leader, ...healthJson(health) };
   const hasExpired = statuses.some(({ fields }) => fields['certificate_expired'] === true);
-  const healthy = isHealthy(health) && disagreeing.length === 0 && !hasExpired;
+  const healthy = isHealthy(health) && disagreeing.length === 0 && !hasExpired && !isDetached;
   input.output.result({ ...cluster, healthy, disagreeing, nodes: rows.map(nodeJson) }, lines);
   if (disagreeing.length > 0) return ExitCode.Refused;
-  if (leader === 0) return ExitCode.Unavailable;
+  if (leader === 0 || isDetached) return ExitCode.Unavailable;
   return healthy || !input.flag('require-healthy') ? ExitCode.Ok : ExitCode.Refused;
 }
 
@@ -175,7 +183,7 @@ export const statusCommand: CommandSpec = {
     'digests. The revision is the number of the last event of any lock. Cluster time is the ' +
     'clock for leases and waits; it stands still while there are none to time. The level is the ' +
     'cluster’s active feature level, followed by the node’s own if that is higher ' +
-    '(docs/operations/deploying.md, Upgrade).',
+    '(docs/operations/deploying.md, Upgrade). If the cluster has shards, each is shown.',
   arguments: [],
   options: [
     toggle(

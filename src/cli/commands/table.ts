@@ -1,4 +1,5 @@
 /** All commands, in the order of docs/reference/cli.md. help-groups.ts orders the help. */
+
 import type { CommandSpec } from '../../ops/terminal/command.js';
 import { adminCommands } from './admin.js';
 import { shortenGraceCommand } from './admin-grace.js';
@@ -27,8 +28,10 @@ import { restoreCommand } from './restore.js';
 import { serveCommand } from './serve.js';
 import { sessionCommands } from './session.js';
 import { settingsCommands } from './settings.js';
+import { shardCommands } from './shard.js';
 import { snapshotCommand } from './snapshot.js';
 import { statusCommand } from './status.js';
+import { topCommand } from './top.js';
 import { transferCommand } from './transfer.js';
 import { unsafeRecoverCommand } from './unsafe-recover.js';
 import { verifyCommand } from './verify.js';
@@ -44,6 +47,7 @@ export const COMMANDS: readonly CommandSpec[] = [
   ...auditCommands,
   electCommand,
   statusCommand,
+  topCommand,
   verifyCommand,
   repairCommand,
   snapshotCommand,
@@ -53,6 +57,7 @@ export const COMMANDS: readonly CommandSpec[] = [
   ...keyCommands,
   transferCommand,
   ...memberCommands,
+  ...shardCommands,
   ...leaseCommands,
   ...sessionCommands,
   adminListCommand,

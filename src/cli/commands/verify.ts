@@ -57,9 +57,15 @@ async function verifyDirectory(input: CommandInput, directory: string): Promise<
 async function verifyCluster(given: CommandInput): Promise<number> {
   const input = await withLocalDefaults(given);
   if (input.text('at') !== undefined) throw new OptionError('--at', 'requires --folder');
-  const http = readHttpPorts(input);
   const repair = input.flag('repair') ? readAttribution(input, 'the log of the node') : null;
   const isPassWanted = input.flag('scrub') || repair !== null;
+  if (input.text('shard') === undefined) {
+    const { readAnyMap, runOnEach } = await import('../shards/selection.js');
+    // If no node answers, the check below says so for each.
+    const map = await readAnyMap(readClusterOptions(input)).catch(() => null);
+    if (map !== null) return runOnEach(given, map, 'sound', verifyCluster);
+  }
+  const http = readHttpPorts(input);
   if (isPassWanted && http === null) {
     const option = repair === null ? '--scrub' : '--repair';
     throw new OptionError(option, 'name the HTTP ports of the nodes with --http');
@@ -120,7 +126,7 @@ export const verifyCommand: CommandSpec = {
     'For a cluster, it compares the nodes’ states at the same log index, collects their disk ' +
     'scrub results, and replays the retained audit stream against the live locks. Exits with 0 ' +
     'if everything was verified without a fault, 1 if it found a fault, and 69 if something ' +
-    'could not be verified.\n\n' +
+    'could not be verified. If the cluster has shards, each is checked.\n\n' +
     'For a data directory, it checks every record, chunk and checksum, and replays them to check ' +
     'the resulting state. Nothing is written. Exits with 0 without a fault and 74 with one.\n\n' +
     'For a backup, it checks every file, loads the state as a restore would, and compares it ' +

@@ -4,9 +4,8 @@ import { messageOf } from '../../collections/error-message.js';
 import type { ClusterOptions } from '../../ops/cluster/cluster-options.js';
 import { NodeCall, openMember } from '../../ops/cluster/node-call.js';
 import { type NodeStatus, type StatusMember, takeStatus } from '../../ops/cluster/node-status.js';
+import { reachReadPoint } from '../../ops/cluster/read-point.js';
 import { ExitCode, exitCodeOf } from '../../ops/terminal/exit-codes.js';
-import { Commands } from '../../schema/commands.js';
-import { operationOf } from '../../wire/client/encode.js';
 import { type Endpoint, formatEndpoint } from '../../wire/client/transport.js';
 
 export interface Row {
@@ -139,7 +138,7 @@ export async function confirmLeader(
   try {
     const timeoutMs = Math.min(options.timeoutMs, CONFIRM_MS_MAX);
     call = await NodeCall.open(witness.endpoint, timeoutMs, options);
-    await call.request(operationOf(Commands.Get, { name: 'holdfast/status' }));
+    await reachReadPoint(call, 'holdfast/status');
     return (await takeStatus(call)).leaderId;
   } catch (error) {
     if (error instanceof HoldfastError) return 0;

@@ -26,6 +26,8 @@ export interface ClusterOptions {
   readonly isTimeoutGiven: boolean;
   /** Absent: plain text, without a token. */
   readonly credentials?: CommandCredentials | undefined;
+  /** The value of --shard. The endpoints are then that shard's. */
+  readonly shard?: string | undefined;
 }
 
 function localEndpoints(): string {
@@ -65,7 +67,9 @@ export function readClusterOptions(
   }
   const isTimeoutGiven = input.text('timeout') !== undefined;
   const credentials = readCredentials(input, environment);
-  return { endpoints, cluster: new ClusterPin(), timeoutMs, isTimeoutGiven, credentials };
+  const shard = input.text('shard');
+  const options = { endpoints, cluster: new ClusterPin(), timeoutMs, isTimeoutGiven, credentials };
+  return shard === undefined ? options : { ...options, shard };
 }
 
 /** The --http flag. Each command adds its own summary. */

@@ -72,7 +72,7 @@ export class DevAuth {
    * Call it once a leader serves. Resolves with the administrator's token when every running node
    * requires credentials, or with null for a cluster without authentication.
    */
-  async enforce(isRunning: (nodeId: number) => boolean): Promise<string | null> {
+  async enforce(isRunning: (node: LocalNode) => boolean): Promise<string | null> {
     const { recoveryToken, earlierToken, nodes, tls } = this;
     if (!this.isWanted && recoveryToken === undefined) return null;
     const token = await setUpAdministrator({
@@ -92,7 +92,7 @@ export class DevAuth {
     if (token === null) return null;
     const credentials = { ...tls, authToken: () => token };
     for (const node of nodes) {
-      while (isRunning(node.nodeId) && !(await isSettled(node, credentials).catch(() => false))) {
+      while (isRunning(node) && !(await isSettled(node, credentials).catch(() => false))) {
         await delay(POLL_MS);
       }
     }

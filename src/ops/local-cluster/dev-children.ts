@@ -69,6 +69,8 @@ export class DevChildren {
   constructor(
     private readonly logDirectory: string,
     private readonly output: Output,
+    /** The name of their shard, unless that is the first or the only one. */
+    private readonly shard?: string,
   ) {
     this.allEnded = new Promise((resolve) => {
       this.onAllEnded = resolve;
@@ -133,7 +135,7 @@ export class DevChildren {
   end(reason: string): void {
     if (this.isEnding) return;
     this.endingSinceMs = performance.now();
-    this.output.note(`stopping: ${reason}`);
+    if (this.shard === undefined) this.output.note(`stopping: ${reason}`);
     for (const child of this.children.values()) child.process.kill('SIGTERM');
     setTimeout(() => this.killAll(`did not stop in ${END_MS_MAX} ms`), END_MS_MAX).unref();
   }
@@ -184,7 +186,9 @@ export class DevChildren {
 
   private fail(nodeId: number, message: string): void {
     this.failed += 1;
-    this.output.failure('NODE_ENDED', message, { node: nodeId });
+    const { shard } = this;
+    if (shard === undefined) this.output.failure('NODE_ENDED', message, { node: nodeId });
+    else this.output.failure('NODE_ENDED', `shard ${shard}: ${message}`, { node: nodeId, shard });
   }
 
   private logFile(nodeId: number): string {

@@ -4,16 +4,26 @@
  *
  * It bootstraps only when every data directory is empty, or a bootstrap was interrupted.
  */
+
 import { existsSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { CliError } from '../terminal/exit-codes.js';
+import { parseWhole } from '../terminal/flag-values.js';
 import { OptionError } from '../terminal/option-error.js';
-import { BASE_PORT_DEFAULT, LOCAL_NODES, type LocalNode, localNodes } from './layout.js';
+import {
+  BASE_PORT_DEFAULT,
+  LOCAL_NODES,
+  LOCAL_SHARDS_MAX,
+  type LocalNode,
+  localNodes,
+} from './layout.js';
 
 /** Exists from the start of a bootstrap until a leader serves. */
 const BOOTSTRAP_MARKER = 'founding';
 /** Holds the number of nodes. A directory without it has five. */
 const COUNT_FILE = 'nodes';
+/** Holds the number of shards, if there are several. */
+const SHARDS_FILE = 'shards';
 export const NODE_COUNTS: readonly string[] = ['1', '3', '5'];
 
 export function isEmpty(directory: string): boolean {
@@ -52,6 +62,27 @@ export function nodeCountOf(directory: string, flag: string | undefined): number
   );
 }
 
+/** The number of shards to run, by the same rule. Throws OptionError. */
+export function shardCountOf(directory: string, flag: string | undefined): number {
+  const given = flag === undefined ? null : parseWhole('--shards', flag, 1, LOCAL_SHARDS_MAX);
+  if (storedCount(directory) === null) return given ?? 1;
+  const file = path.join(directory, SHARDS_FILE);
+  const text = existsSync(file) ? readFileSync(file, 'utf8').trim() : '1';
+  const stored = parseWhole(file, text, 1, LOCAL_SHARDS_MAX);
+  if (stored === (given ?? stored)) return stored;
+  const advice = 'Leave --shards out to start it, or give another --data for a new cluster';
+  throw new OptionError(
+    '--shards',
+    `the cluster in ${directory} has ${stored}, not ${given}. ${advice}`,
+  );
+}
+
+export function storeShardCount(directory: string, count: number): void {
+  const file = path.join(directory, SHARDS_FILE);
+  if (count === 1) rmSync(file, { force: true });
+  else writeFileSync(file, `${count}\n`, { flush: true });
+}
+
 /** Which nodes a run of `dev` starts, and whether it bootstraps the cluster. */
 export interface DevPlan {
   readonly isBootstrapping: boolean;
@@ -87,4 +118,8 @@ export function planDev(directory: string, nodes: readonly LocalNode[]): DevPlan
 /** Records that the bootstrap is complete. */
 export function endBootstrap(directory: string): void {
   rmSync(path.join(directory, BOOTSTRAP_MARKER), { force: true });
+}
+
+export function isBootstrapped(directory: string): boolean {
+  return storedCount(directory) !== null && !existsSync(path.join(directory, BOOTSTRAP_MARKER));
 }

@@ -49,6 +49,14 @@ export function localNodes(directory: string, basePort: number, count = LOCAL_NO
   return nodes;
 }
 
+/** The ports of a local shard are this much above those of the one before it. */
+export const SHARD_PORT_STEP = 10;
+export const LOCAL_SHARDS_MAX = HTTP_OFFSET / SHARD_PORT_STEP;
+
+export function localShardName(number: number): string {
+  return number === 0 ? 'main' : `s${number}`;
+}
+
 function listOf(nodes: readonly LocalNode[], pick: (node: LocalNode) => Endpoint): string {
   return nodes.map((node) => `${node.nodeId}=${formatEndpoint(pick(node))}`).join(',');
 }

@@ -5,20 +5,17 @@
  * term, which proves that no other leader has committed an entry that it lacks.
  */
 
-import { CommandKind, Commands } from '../../schema/commands.js';
-import { operationOf } from '../../wire/client/encode.js';
+import { CommandKind } from '../../schema/commands.js';
 import type { ClusterOptions } from '../cluster/cluster-options.js';
 import { withLeader } from '../cluster/leader-call.js';
 import type { NodeCall } from '../cluster/node-call.js';
+import { reachReadPoint } from '../cluster/read-point.js';
 
 interface RaftState {
   readonly isLeader: boolean;
   readonly term: number;
   readonly lastIndex: number;
 }
-
-/** A name for a read whose answer does not matter. */
-const ANY_NAME = 'holdfast/repair';
 
 async function readRaftState(call: NodeCall): Promise<RaftState> {
   const { fields } = await call.request([CommandKind.Status]);
@@ -34,7 +31,7 @@ async function readRaftState(call: NodeCall): Promise<RaftState> {
 /** Null if leadership changed meanwhile. */
 async function boundOf(call: NodeCall): Promise<number | null> {
   const before = await readRaftState(call);
-  await call.request(operationOf(Commands.Get, { name: ANY_NAME }));
+  await reachReadPoint(call, 'holdfast/repair');
   const after = await readRaftState(call);
   const isSame = before.isLeader && after.isLeader && before.term === after.term;
   return isSame ? before.lastIndex : null;

@@ -14,11 +14,16 @@ import { hexOf, wordsOf } from '../../collections/bytes.js';
 import { MS_PER_S } from '../../collections/units.js';
 import { OPERATION_VERSION, PRINCIPAL_CLUSTER } from '../../core/locks/command.js';
 import type { LockMachine } from '../../core/locks/lock-machine.js';
-import { type RestoreInputs, revisionBumpOf } from '../../core/locks/snapshot/restored-state.js';
+import {
+  type Placement,
+  type RestoreInputs,
+  revisionBumpOf,
+} from '../../core/locks/snapshot/restored-state.js';
 import { Entry, EntryKind } from '../../core/raft/message.js';
 import { ID_BYTES, METADATA_BYTES_MAX, RESTORED_REVISION_MAX } from '../../limits.js';
 import { Commands } from '../../schema/commands.js';
 import { FEATURE_LEVEL_FIRST } from '../../schema/define.js';
+import { shardNumbered } from '../../schema/shards/layout.js';
 import type { MemberAddress } from '../../server/serve-options.js';
 import type { OptionalKeys } from '../../storage/encryption/cipher.js';
 import { unlockDirectory } from '../../storage/encryption/directory-keys.js';
@@ -63,6 +68,7 @@ export interface NewClusterPlan {
   readonly revisionFloor: number;
   /** Null means the largest TTL in the restored state. */
   readonly graceMs: number | null;
+  readonly placement?: Placement | undefined;
   /** Recorded in the audit stream: what was restored, by whom and why. */
   readonly reason: string;
   /** With these, each member's directory is encrypted with a data key of its own. */
@@ -72,6 +78,8 @@ export interface NewClusterPlan {
 
 export interface NewCluster {
   readonly clusterId: string;
+  /** The name of the shard that it is; null for a cluster without shards. */
+  readonly shard: string | null;
   readonly index: number;
   readonly revisionBefore: number;
   /** The revision after the bump. Every new token is larger. */
@@ -131,7 +139,7 @@ async function inputsOf(plan: NewClusterPlan): Promise<RestoreInputs> {
   if (secondsNow() === savedAt) await delay(MS_PER_S);
   const unixSeconds = secondsNow();
   const ageSeconds = Math.max(0, unixSeconds - savedAt);
-  const inputs = { unixSeconds, ageSeconds, revisionFloor, graceMs };
+  const inputs = { unixSeconds, ageSeconds, revisionFloor, graceMs, placement: plan.placement };
   const revision = revisionBumpOf(machine.revision, inputs);
   if (revision <= RESTORED_REVISION_MAX) return inputs;
   const message = `the counter would be ${revision}, at most ${RESTORED_REVISION_MAX} leaves room`;
@@ -272,6 +280,7 @@ export async function writeNewCluster(plan: NewClusterPlan): Promise<NewCluster>
   });
   return {
     clusterId: hexOf(record.clusterId),
+    shard: shardNumbered(machine.shards, machine.shards.self)?.name ?? null,
     index: machine.appliedIndex,
     revisionBefore: plan.machine.revision,
     revision: machine.revision,

@@ -1,11 +1,14 @@
 /** Validates a backup and creates the data directories of a new cluster from it. */
 
 import { hostname, userInfo } from 'node:os';
+import type { Placement } from '../../core/locks/snapshot/restored-state.js';
+import type { Layout } from '../../schema/shards/layout.js';
 import type { MemberAddress } from '../../server/serve-options.js';
 import { checkBackup, isBackup } from '../../storage/backup/backup-directory.js';
 import { BACKUP_FORMAT, type BackupRecord } from '../../storage/backup/backup-record.js';
 import type { MasterKeys } from '../../storage/encryption/master-key.js';
 import type { OnProgress } from '../../storage/progress.js';
+import { namedShard } from '../shards/refusal.js';
 import { OptionError } from '../terminal/option-error.js';
 import { demandEmpty, type NewCluster, writeNewCluster } from './new-cluster.js';
 import { RestoreRefused } from './restore-refused.js';
@@ -24,6 +27,20 @@ export interface RestorePlan {
   /** Any of these opens the backup, and the current one encrypts the new directories. */
   readonly masterKeys?: MasterKeys | null;
   readonly onProgress?: OnProgress;
+  /** The name of the shard to create, and a layout that has it. By default, the backup's own. */
+  readonly shard?: string | undefined;
+  readonly layout?: Layout | undefined;
+}
+
+function placementOf({ shard, layout }: RestorePlan, saved: Layout): Placement | undefined {
+  if (shard === undefined) return undefined;
+  const { shards, tables } = layout ?? saved;
+  if (shards.length > 0)
+    return { shards, tables, self: namedShard({ shards }, '--shard', shard).number };
+  throw new OptionError(
+    '--shard',
+    'the backup knows no shards; name a running one with --layout-from',
+  );
 }
 
 /** `user@host` of this process, for the audit stream. */
@@ -69,7 +86,8 @@ export async function restoreBackup(
   const { clusterId, index, term, revision, takenAt: savedAt } = record;
   const what = `from a backup of cluster ${clusterId} at index ${index}, revision ${revision}`;
   const reason = reasonOf(what, plan.reason);
-  const rest = { machine, term, savedAt, revisionFloor, graceMs, reason, masterKeys };
+  const placement = placementOf(plan, machine.shards);
+  const rest = { placement, machine, term, savedAt, revisionFloor, graceMs, reason, masterKeys };
   return {
     record,
     cluster: await writeNewCluster({ directory: to, members, onProgress, ...rest }),

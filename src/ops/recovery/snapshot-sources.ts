@@ -5,10 +5,7 @@
  * operation, and the members' peer addresses, which --peers overrides.
  */
 
-import { numberAt } from '../../client/connection/reply.js';
 import type { PeerCredentials } from '../../net/peers/node-socket.js';
-import { Commands } from '../../schema/commands.js';
-import { operationOf } from '../../wire/client/encode.js';
 import type { Endpoint } from '../../wire/client/transport.js';
 import {
   isLocalCluster,
@@ -19,6 +16,7 @@ import { peerCredentialsOf } from '../cluster/credentials.js';
 import { withLeader } from '../cluster/leader-call.js';
 import type { NodeCall } from '../cluster/node-call.js';
 import { askStatus } from '../cluster/node-status.js';
+import { reachReadPoint } from '../cluster/read-point.js';
 import { BASE_PORT_DEFAULT, localNodes } from '../local-cluster/layout.js';
 import type { CommandInput } from '../terminal/command.js';
 import { parseEndpoint } from '../terminal/flag-values.js';
@@ -36,21 +34,15 @@ export interface SnapshotSources {
   readonly credentials: PeerCredentials;
 }
 
-/** A name for a read whose answer does not matter. */
-const ANY_NAME = 'holdfast/backup';
-/** The position of `applied_index` in the reply to a get. */
-const APPLIED_INDEX = 2;
-
 async function ask(call: NodeCall): Promise<{ leastIndex: number; peers: Endpoint[] }> {
-  // A linearizable read is answered from a state that has everything acknowledged before it.
-  const { fields } = await call.request(operationOf(Commands.Get, { name: ANY_NAME }));
+  const leastIndex = await reachReadPoint(call, 'holdfast/backup');
   const status = await askStatus(call);
   const rows: unknown[][] = Array.isArray(status.fields['peers']) ? status.fields['peers'] : [];
   const isLeader = ([nodeId]: unknown[]): number => Number(nodeId === status.leaderId);
   const peers = rows
     .toSorted((left, right) => isLeader(left) - isLeader(right))
     .map(([, address]) => parseEndpoint('--peers', String(address)));
-  return { leastIndex: numberAt(fields, APPLIED_INDEX), peers };
+  return { leastIndex, peers };
 }
 
 /** Rejects with OptionError, or with a HoldfastError when the cluster does not answer. */

@@ -69,6 +69,17 @@ function copiesFor(map: ShardMap, newest: Layout): Copy[] {
   return [...copies.values()].sort((left, right) => rank(left) - rank(right));
 }
 
+/** The attached shards that lack something which another one has. */
+export function staleShards(set: ShardSet): Shard[] {
+  const { view } = set;
+  return set.attached.filter(
+    ({ map }) =>
+      JSON.stringify(map.shards) !== JSON.stringify(set.shards) ||
+      map.tables.length < view.tables.length ||
+      copiesFor(map, view).length > 0,
+  );
+}
+
 /** The newest rows of maps that all have the same digest. */
 export function newestRows(shards: readonly Shard[]): Layout {
   const maps: Layout[] = shards.map(({ map }) => map);

@@ -1,6 +1,9 @@
 /** The errors with which a `holdfast shard` command declines to go on. */
+
 import { ErrorCode, HoldfastError } from '../../client/errors.js';
 import { messageOf } from '../../collections/error-message.js';
+import { type Layout, liveShards, type ShardRecord } from '../../schema/shards/layout.js';
+import { OptionError } from '../terminal/option-error.js';
 
 /** The state of the shards does not allow the command. */
 export function conflict(message: string): HoldfastError {
@@ -17,4 +20,18 @@ export function within(context: string, error: unknown): HoldfastError {
     details: { field },
   } = error;
   return new HoldfastError(number, { message, outcome, details: field ? { field } : {} });
+}
+
+/** Throws OptionError for `option` if no shard has this name. */
+export function namedShard(
+  layout: Pick<Layout, 'shards'>,
+  option: string,
+  name: string,
+): ShardRecord {
+  const live = liveShards(layout);
+  const record = live.find((each) => each.name === name);
+  if (record !== undefined) return record;
+  const names = `the shards are ${live.map((each) => each.name).join(', ')}`;
+  const known = live.length > 0 ? names : 'this cluster has none; see holdfast shard add';
+  throw new OptionError(option, `there is no shard '${name}': ${known}`);
 }

@@ -15,9 +15,8 @@ import {
 } from '../../schema/shards/layout.js';
 import { initialTable } from '../../schema/shards/table.js';
 import { mergeMaps, type ShardMap } from '../../wire/client/shard-map.js';
-import { OptionError } from '../terminal/option-error.js';
 import { type Operator, ShardLink } from './link.js';
-import { conflict, within } from './refusal.js';
+import { conflict, namedShard, within } from './refusal.js';
 
 /** A cluster that has answered, and its map as it was last read. */
 export interface Shard {
@@ -116,12 +115,7 @@ export class ShardSet {
 
   /** Throws OptionError for `option` if no shard has this name. */
   named(option: string, name: string): ShardRecord {
-    const live = liveShards(this);
-    const record = live.find((each) => each.name === name);
-    if (record !== undefined) return record;
-    const names = `the shards are ${live.map((each) => each.name).join(', ')}`;
-    const known = live.length > 0 ? names : 'this cluster has none; see holdfast shard add';
-    throw new OptionError(option, `there is no shard '${name}': ${known}`);
+    return namedShard(this, option, name);
   }
 
   /** Throws unless the shard has answered. */

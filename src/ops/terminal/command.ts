@@ -116,6 +116,14 @@ export const CREDENTIAL_OPTIONS: readonly OptionSpec[] = [
   },
 ];
 
+/** The program replaces the endpoints by those of this shard before it runs the command. */
+export const SHARD_OPTION: OptionSpec = {
+  name: 'shard',
+  kind: 'text',
+  value: 'NAME',
+  summary: 'if the cluster has shards: ask only this one',
+};
+
 /** Options of every command that connects to a cluster. */
 export const CLUSTER_OPTIONS: readonly OptionSpec[] = [
   {
@@ -132,6 +140,7 @@ export const CLUSTER_OPTIONS: readonly OptionSpec[] = [
     summary: 'how long to try to reach the cluster, not counting the wait for a lock',
     defaultText: '10s',
   },
+  SHARD_OPTION,
   ...CREDENTIAL_OPTIONS,
 ];
 

@@ -50,6 +50,8 @@ function whatOf({ type, fencing_token: token, place, cause }: EventJson): string
       return 'the cluster was restored: every lease is gone';
     case 'grace':
       return `the grace period was ${place === 0 ? 'ended' : `cut to ${formatDuration(place)}`}`;
+    case 'shards':
+      return `the shard map changed: ${cause}`;
     default:
       return type;
   }

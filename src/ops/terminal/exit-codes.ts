@@ -163,7 +163,7 @@ export const CLI_CODES = {
   },
   NOT_CONFIRMED: {
     status: ExitCode.Refused,
-    meaning: '`auth enable`: the question was not answered with yes.',
+    meaning: '`auth enable`, `shard move`, `shard rejoin`: the question was not answered with yes.',
   },
   GUARD_FAILED: {
     status: ExitCode.Unavailable,
@@ -224,6 +224,7 @@ const BY_ERROR: Readonly<Record<string, ExitCode>> = {
   NO_QUORUM: ExitCode.Unavailable,
   NOT_LEADER: ExitCode.Unavailable,
   OVERLOADED: ExitCode.Unavailable,
+  SHARD_MOVING: ExitCode.Unavailable,
   NO_SPACE: ExitCode.Unavailable,
   SHUTTING_DOWN: ExitCode.Unavailable,
   DEADLINE_PASSED: ExitCode.Unavailable,

@@ -85,7 +85,7 @@ export class LockModel {
   }
 
   /** Describes how the live lock differs from this one; null if they match. */
-  compare(shown: ShownLock): string | null {
+  compare(shown: ShownLock, movedAt = 0): string | null {
     const { token, waiters, lastRevision, isDelayed = false, permitsTaken = 0 } = shown;
     const { holders = token > 0 ? 1 : 0, mode = 'exclusive' } = shown;
     const { knows, oldestToken } = this;
@@ -93,7 +93,9 @@ export class LockModel {
     if (token !== oldestToken && !(token > 0 && this.isOld(token, knows.holders))) {
       return `shown with token ${token}, by the stream it is ${oldestToken}`;
     }
-    if (this.lastRevision > 0 && this.lastRevision !== lastRevision) {
+    // A name that has been in another shard shows the epoch of its return.
+    const isEpoch = token === 0 && lastRevision > this.lastRevision && lastRevision < movedAt;
+    if (this.lastRevision > 0 && this.lastRevision !== lastRevision && !isEpoch) {
       return `shown with last revision ${lastRevision}, by the stream it is ${this.lastRevision}`;
     }
     const counts = [

@@ -7,7 +7,7 @@
 import { setTimeout as delay } from 'node:timers/promises';
 import { callerOf } from '../../client/access/auth-views.js';
 import { ClusterPin } from '../../client/connection/cluster-pin.js';
-import { ErrorCode, HoldfastError, isBadRequest } from '../../client/errors.js';
+import { ErrorCode, HoldfastError, isBadRequest, isHoldfastError } from '../../client/errors.js';
 import type { AuditPages } from '../../client/streams/audit-pages.js';
 import { AUDIT_ROWS_MAX, LIST_ROWS_MAX } from '../../limits.js';
 import { Commands } from '../../schema/commands.js';
@@ -187,6 +187,8 @@ export function shownOf(row: unknown): ShownLock {
 export class RemoteStreamNode implements StreamNode {
   private readonly stop = new AbortController();
   private readonly pages: AuditPages;
+  /** As of the last request. */
+  private isShard = false;
 
   constructor(
     private readonly endpoint: Endpoint,
@@ -213,14 +215,19 @@ export class RemoteStreamNode implements StreamNode {
   }
 
   async list(cursor: string | null): Promise<LockPage> {
-    const { fields } = await this.ask(operationOf(Commands.List, { cursor, limit: LIST_ROWS_MAX }));
+    const query = { cursor, limit: LIST_ROWS_MAX, partial: this.isShard || null };
+    const { fields } = await this.ask(operationOf(Commands.List, query));
     const [rows, next, revision] = fields;
     const locks = (Array.isArray(rows) ? rows : []).map(shownOf);
     return { locks, cursor: next === null ? null : String(next), revision: Number(revision) };
   }
 
   async get(name: string): Promise<{ readonly lock: ShownLock; readonly revision: number }> {
-    const { fields } = await this.ask(operationOf(Commands.Get, { name }));
+    const { fields } = await this.ask(operationOf(Commands.Get, { name })).catch(async (error) => {
+      // A name that has moved away meanwhile is idle here.
+      if (!isHoldfastError(error, 'WRONG_SHARD')) throw error;
+      return { fields: [null, (await this.page(null, 0)).revision] };
+    });
     const [row, revision] = fields;
     const none = { name, lastRevision: 0, token: 0, waiters: 0 };
     return { lock: row === null ? none : shownOf(row), revision: Number(revision) };
@@ -247,6 +254,7 @@ export class RemoteStreamNode implements StreamNode {
   private async ask(operation: readonly PackValue[]): Promise<Reply> {
     const { cluster, credentials } = this;
     const call = await NodeCall.open(this.endpoint, this.timeoutMs, { cluster, credentials });
+    this.isShard = call.handshake.shard !== undefined;
     try {
       return await call.request(operation);
     } finally {

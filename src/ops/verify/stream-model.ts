@@ -15,7 +15,7 @@ export const BLOCK_REVISIONS = 1_000;
 /** Event types that change no lock's state. */
 const INFORMATIONAL: ReadonlySet<unknown> = new Set([
   ...['refused', 'fenced', 'expelled', 'members'],
-  ...['access', 'settings', 'read', 'grace', 'shards'],
+  ...['access', 'settings', 'read', 'grace'],
 ]);
 
 export class StreamModel {
@@ -24,6 +24,8 @@ export class StreamModel {
   /** The CRC-32 of each completely read block, by block number. */
   readonly blocks = new Map<number, number>();
   events = 0;
+  /** The revision of the last change of the shard map. */
+  private movedAt = 0;
   private readonly locks = new Map<string, LockModel>();
   /** The disabled names and prefixes. */
   private readonly disabled = new Map<
@@ -71,6 +73,7 @@ export class StreamModel {
     this.addToBlock(revision, json);
     this.sets.take(event);
     if (type === 'restored') this.onRestored(revision);
+    else if (type === 'shards') this.movedAt = revision;
     else if (type === 'disabled' || type === 'enabled') this.onRule(revision, name, json);
     else if (!INFORMATIONAL.has(type)) this.onLock(event);
   }
@@ -116,7 +119,7 @@ export class StreamModel {
   compare(shown: ShownLock): string | null {
     const { name, token, waiters, lastRevision, isDelayed } = shown;
     const lock = this.locks.get(name);
-    if (lock !== undefined) return lock.compare(shown);
+    if (lock !== undefined) return lock.compare(shown, this.movedAt);
     const isOld = token < this.first && lastRevision < this.first && this.first > 1;
     const isIdle = token === 0 && waiters === 0 && !isDelayed;
     const state = isDelayed ? 'a delay' : `token ${token}`;

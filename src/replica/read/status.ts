@@ -109,6 +109,7 @@ function readCounters(state: ReadContext): { [name: string]: number } {
     snapshot_index: state.compaction.snapshotIndex,
     log_base_index: raft.baseIndex,
   };
+  if (machine.shards.isSharded) gauges['shard_attached'] = Number(machine.shards.isAttached);
   for (const { nodeId } of newestMembers(state).records) {
     gauges[`feature_level_${nodeId}`] = announcedLevel(state, nodeId);
   }

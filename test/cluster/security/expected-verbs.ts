@@ -6,7 +6,7 @@
 /** `-` stands for what only nodes may write. */
 const BY_VERB = {
   self: `hello ping members session_attach lookup unwatch abandon who_am_i session_close release
-    cancel resign openapi downgrade session_leases`,
+    cancel resign openapi downgrade session_leases shard_map shards`,
   lock: 'session_open session_renew session_take_over acquire renew upgrade campaign proclaim',
   read: 'get check explain election explain_request explain_lease',
   list: 'list search',
@@ -17,14 +17,15 @@ const BY_VERB = {
   disable: 'disable enable',
   status: 'status settings_get scrub node_report health',
   metrics: 'metrics traffic',
-  inventory: 'inventory sessions waits connections watches clients',
+  inventory: 'inventory sessions waits connections watches clients top',
   expire: 'expire_session shorten_grace',
   members: 'transfer member',
   scrub: 'scrub_now repair',
   settings: 'quota_set settings_set quotas policy_set policies',
   auth: `principal_set principal_remove token_add token_revoke role_grant role_revoke role_remove
     auth_enable auth_disable auth_status principals roles issuer_set issuer_remove issuers
-    binding_set binding_remove bindings`,
+    binding_set binding_remove bindings shard_config`,
+  shards: 'shard_layout shard_give shard_copy shard_attach shard_status',
   probe: 'livez readyz',
   '-': 'keep_waits settings change_members restored note auth_init tokens_used sender',
 };
@@ -34,7 +35,7 @@ export const NAME_VERBS = ['lock', 'read', 'list', 'watch', 'report', 'audit', '
 /** The verbs that include another. */
 export const INCLUDED_IN: Readonly<Record<string, readonly string[]>> = {
   read: ['lock', 'list', 'watch', 'audit', 'force', 'backup'],
-  status: ['members', 'scrub', 'backup', 'settings'],
+  status: ['members', 'scrub', 'backup', 'settings', 'shards'],
 };
 
 /** @param name of a command, or the id of a route */

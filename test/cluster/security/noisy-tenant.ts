@@ -198,6 +198,7 @@ const LOADS: Partial<Record<keyof typeof Commands, Load>> = {
   Ping: fixed(Commands.Ping, {}),
   Members: fixed(Commands.Members, {}),
   WhoAmI: fixed(Commands.WhoAmI, {}),
+  ShardMap: fixed(Commands.ShardMap, {}),
   Get: fixed(Commands.Get, CROWDED),
   Check: fixed(Commands.Check, { ...CROWDED, token: 1 }),
   Explain: fixed(Commands.Explain, { ...CROWDED, request: 'first' }),

@@ -1,0 +1,136 @@
+/** Runs `holdfast shard add|set|sync|remove|rejoin`, and words their results. */
+import { MS_PER_S } from '../../collections/units.js';
+import { addShard } from '../../ops/shards/add.js';
+import { copyConfig, demandEqualConfig } from '../../ops/shards/config-copy.js';
+import { reconcile, staleShards } from '../../ops/shards/reconcile.js';
+import { conflict } from '../../ops/shards/refusal.js';
+import { type Rejoined, rejoinShards } from '../../ops/shards/rejoin.js';
+import { removeShard } from '../../ops/shards/remove.js';
+import { setAddresses } from '../../ops/shards/set-addresses.js';
+import { nameOf } from '../../ops/shards/shard-set.js';
+import type { CommandInput } from '../../ops/terminal/command.js';
+import { formatDuration } from '../../ops/terminal/duration.js';
+import { CliError, ExitCode } from '../../ops/terminal/exit-codes.js';
+import { OptionError } from '../../ops/terminal/option-error.js';
+import { liveShards, type ShardRecord } from '../../schema/shards/layout.js';
+import { confirmAtTerminal } from '../confirm.js';
+import { readGrace } from '../new-cluster-options.js';
+import { LONG_TIMEOUT } from './flags.js';
+import { addressesIn, noteMissed, operating, withText } from './operating.js';
+
+function readAddresses(input: CommandInput, name: string): string[] | undefined {
+  const text = input.text(name);
+  return text === undefined ? undefined : addressesIn(`--${name}`, text);
+}
+
+export function print(input: CommandInput, json: object, lines: readonly string[]): number {
+  const isDryRun = input.flag('dry-run');
+  const last = isDryRun ? ['This was a dry run: nothing was changed.'] : [];
+  input.output.result({ ...json, dry_run: isDryRun }, [...lines, ...last]);
+  return ExitCode.Ok;
+}
+
+function placeOf({ name, number, addresses, http }: ShardRecord): string {
+  return `shard ${name} (number ${number})  clients ${addresses.join()}  http ${http.join() || 'none'}`;
+}
+
+export function add(input: CommandInput): Promise<number> {
+  const [at, http] = [readAddresses(input, 'at'), readAddresses(input, 'http')];
+  if (at === undefined) throw new OptionError('--at', 'is required');
+  const plan = { name: input.args[0] ?? '', at, http, isDryRun: input.flag('dry-run') };
+  return operating(input, async (set, askNode) => {
+    const { record, configChanges } = await addShard(set, { ...plan, askNode });
+    for (const { name } of liveShards(set).filter((shard) => shard.http.length === 0)) {
+      input.output.note(`HTTP requests cannot be passed on to ${name}: see shard set --http`);
+    }
+    return print(input, { ...record, config_changes: configChanges }, [
+      placeOf(record),
+      `It gets the configuration of main (changes: ${configChanges}), and owns no names until a move.`,
+      'Take a new backup of every shard: earlier backups do not know this one.',
+    ]);
+  });
+}
+
+export function set(input: CommandInput): Promise<number> {
+  const [at, http] = [readAddresses(input, 'at'), readAddresses(input, 'http')];
+  if ((at ?? http) === undefined) throw new OptionError('--at', 'give --at, --http or both');
+  return operating(input, async (shards) => {
+    const old = shards.named('NAME', input.args[0] ?? '');
+    if (at !== undefined) {
+      const found = await shards.reach(at);
+      if (found.link.clusterId !== old.cluster_id) {
+        throw conflict(`the cluster at ${at.join()} is not the shard ${old.name}`);
+      }
+      shards.include(found);
+    }
+    const record = setAddresses(shards, shards.named('NAME', old.name), at, http);
+    const needed = [shards.demandAttached(old.number)];
+    if (!input.flag('dry-run')) await reconcile(shards, { needed });
+    return print(input, { ...record, missed: noteMissed(input, shards) }, [placeOf(record)]);
+  });
+}
+
+export function sync(input: CommandInput): Promise<number> {
+  const [from, isDryRun] = [input.text('config-from'), input.flag('dry-run')];
+  return operating(input, async (shards) => {
+    const number = from === undefined ? null : shards.named('--config-from', from).number;
+    const source = number === null ? null : shards.demandAttached(number);
+    const stale = staleShards(shards).map(nameOf);
+    if (!isDryRun) await reconcile(shards, { needed: [] });
+    const changes: Record<string, number> = {};
+    if (source === null) await demandEqualConfig(shards.attached);
+    for (const shard of shards.attached) {
+      const count = source && (await copyConfig(shards, source, shard, isDryRun));
+      if (count) changes[nameOf(shard)] = count;
+    }
+    const missed = noteMissed(input, shards);
+    print(input, { updated: stale, config_changes: changes, missed }, [
+      stale.length === 0 ? 'the maps agree' : `the map was behind in ${stale.join(', ')}`,
+      ...Object.entries(changes).map(
+        ([name, count]) => `configuration changes in ${name}: ${count}`,
+      ),
+    ]);
+    return missed.length === 0 ? ExitCode.Ok : ExitCode.Unavailable;
+  });
+}
+
+export function remove(input: CommandInput): Promise<number> {
+  const name = input.args[0] ?? '';
+  const plan = { name, timeoutMs: LONG_TIMEOUT.read(input), isDryRun: input.flag('dry-run') };
+  return operating(withText(input, 'timeout', undefined), async (shards) => {
+    await removeShard(shards, { ...plan, onWait: (reason) => input.output.note(reason) });
+    const done = 'is removed: take its addresses out of all endpoints, and stop its nodes';
+    return print(input, { name }, [`shard ${name} ${plan.isDryRun ? 'can be removed' : done}`]);
+  });
+}
+
+/** A shard that was not restored knows every other one. Backups alone may not. */
+async function confirmRejoin(input: CommandInput, { shards, restored }: Rejoined): Promise<void> {
+  const question = `Are these all the shards: ${shards.join(', ')}?`;
+  if ((await confirmAtTerminal(input, question)) || restored.length < shards.length) return;
+  const why = 'A backup from before a shard was added does not know it.';
+  throw new CliError('NOT_CONFIRMED', `${question} ${why} If they are, add --yes`);
+}
+
+export function rejoin(input: CommandInput): Promise<number> {
+  const seeds = input.list('at').map((text) => addressesIn('--at', text));
+  const plan = { graceMs: readGrace(input) ?? undefined, isDryRun: input.flag('dry-run') };
+  const confirm = (outline: Rejoined): Promise<void> => confirmRejoin(input, outline);
+  return operating(
+    input,
+    async (all, askNode) => {
+      const unixSeconds = Date.now() / MS_PER_S;
+      const done = await rejoinShards(all, { ...plan, unixSeconds, askNode, confirm });
+      const { shards, restored, configFrom, base, graceMs } = done;
+      if (restored.length === 0)
+        return print(input, { shards, restored }, ['no shard waits to rejoin']);
+      return print(input, { shards, restored, config_from: configFrom, base, grace_ms: graceMs }, [
+        `shards     ${shards.join(', ')}`,
+        `rejoining  ${restored.join(', ')}, with the configuration of ${configFrom}`,
+        `tokens     above ${base}`,
+        `grace      nothing is granted there for ${formatDuration(graceMs)}`,
+      ]);
+    },
+    seeds,
+  );
+}

@@ -1,0 +1,108 @@
+/** Points a command at one shard, for --shard, or runs it for each shard in turn. */
+import { isHoldfastError } from '../../client/errors.js';
+import { type ClusterOptions, readClusterOptions } from '../../ops/cluster/cluster-options.js';
+import { errorAt, NodeCall } from '../../ops/cluster/node-call.js';
+import { namedShard } from '../../ops/shards/refusal.js';
+import type { CommandInput, Output } from '../../ops/terminal/command.js';
+import { ExitCode, exitCodeOf } from '../../ops/terminal/exit-codes.js';
+import { liveShards, MAIN, type ShardRecord } from '../../schema/shards/layout.js';
+import { readShardMap, type ShardMap } from '../../wire/client/shard-map.js';
+import { formatEndpoint } from '../../wire/client/transport.js';
+
+/** The map of the first node that answers, which needs no majority. Null without shards. */
+export async function readAnyMap(options: ClusterOptions): Promise<ShardMap | null> {
+  const { endpoints, timeoutMs, credentials } = options;
+  const { call, findings } = await NodeCall.search('any node', endpoints, () => timeoutMs, {
+    credentials,
+  });
+  if (call === undefined) {
+    const errors = endpoints.map(formatEndpoint).map((each) => errorAt(each, findings.get(each)));
+    throw errors.find(({ code }) => code !== 'NO_QUORUM') ?? errors[0];
+  }
+  try {
+    if (call.handshake.shard === undefined) return null;
+    const map = await readShardMap(
+      async (operation) => (await call.request(operation)).fields,
+      true,
+    );
+    // A restored shard may have other addresses than its layout says.
+    const addresses = [formatEndpoint(call.endpoint)];
+    const isElsewhere = (each: ShardRecord): boolean =>
+      each.number === map.shard && !each.addresses.includes(formatEndpoint(call.endpoint));
+    return {
+      ...map,
+      shards: map.shards.map((each) => (isElsewhere(each) ? { ...each, addresses } : each)),
+    };
+  } finally {
+    call.close();
+  }
+}
+
+/** `input` as if the shard's addresses had been given. */
+function inputAt(input: CommandInput, shard: ShardRecord, http: string | undefined): CommandInput {
+  const given = new Map([
+    ['shard', shard.name],
+    ['endpoints', shard.addresses.join()],
+    ['http', http ?? (shard.http.join() || undefined)],
+  ]);
+  return { ...input, text: (name) => (given.has(name) ? given.get(name) : input.text(name)) };
+}
+
+/** Rejects with OptionError if there is no such shard. A cluster without shards is `main`. */
+export async function atShard(input: CommandInput, name: string): Promise<CommandInput> {
+  const map = await readAnyMap(readClusterOptions(input));
+  if (map === null && name === MAIN) return input;
+  return inputAt(input, namedShard(map ?? { shards: [] }, '--shard', name), input.text('http'));
+}
+
+interface Part {
+  json: Record<string, unknown>;
+  lines: readonly string[];
+  status: number;
+}
+
+async function partOf(
+  input: CommandInput,
+  run: (input: CommandInput) => Promise<number>,
+): Promise<Part> {
+  const part: Part = { json: {}, lines: [], status: ExitCode.Ok };
+  const result: Output['result'] = (json, lines) => Object.assign(part, { json, lines });
+  const output: Output = Object.assign(Object.create(input.output), { result });
+  try {
+    part.status = await run({ ...input, output });
+    return part;
+  } catch (error) {
+    if (!isHoldfastError(error)) throw error;
+    const { code, message } = error;
+    return {
+      json: { error: { code, message } },
+      lines: [`${code}: ${message}`],
+      status: exitCodeOf(code),
+    };
+  }
+}
+
+/**
+ * Prints one result: that of the endpoints' shard, with every shard's under `shards`. The field
+ * `verdict` is true only if it is true for all. Resolves with the lowest exit code other than 0.
+ */
+export async function runOnEach(
+  input: CommandInput,
+  map: ShardMap,
+  verdict: string,
+  run: (input: CommandInput) => Promise<number>,
+): Promise<number> {
+  const parts: (Part & { readonly shard: ShardRecord })[] = [];
+  for (const shard of liveShards(map)) {
+    const http = shard.number === map.shard ? input.text('http') : undefined;
+    parts.push({ shard, ...(await partOf(inputAt(input, shard, http), run)) });
+  }
+  const own = parts.find(({ shard }) => shard.number === map.shard) ?? parts[0];
+  const shards = parts.map(({ shard, json }) => ({ shard: shard.name, ...json }));
+  input.output.result(
+    { ...own?.json, [verdict]: parts.every(({ json }) => json[verdict] === true), shards },
+    parts.flatMap(({ shard, lines }) => ['', `shard ${shard.name}`, ...lines]).slice(1),
+  );
+  const failures = parts.map(({ status }) => status).filter((status) => status !== ExitCode.Ok);
+  return failures.length === 0 ? ExitCode.Ok : Math.min(...failures);
+}
