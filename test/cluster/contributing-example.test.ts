@@ -58,7 +58,7 @@ t.test('each example touches at most five files, and compiles', async (t) => {
 
 t.test('the field and the command work', async (t) => {
   const program = buildNodeImage(t, 'contributing', [...field, ...command]);
-  let flags = ['--feature-level-max', '8'];
+  let flags = ['--feature-level-max', '9'];
   const cluster = await Cluster.start({
     test: t,
     nodes: 1,
@@ -77,7 +77,7 @@ t.test('the field and the command work', async (t) => {
   await t.rejects(client.admin.clearQueue('jobs', why), unsupported);
   flags = [];
   await cluster.restart(1);
-  await waitFor('the new level', async () => (await cluster.status(1)).featureLevel === 9);
+  await waitFor('the new level', async () => (await cluster.status(1)).featureLevel === 10);
 
   const http = new HttpClient();
   t.teardown(() => http.close());
@@ -102,7 +102,7 @@ t.test('the field and the command work', async (t) => {
 
 t.test('the stored option is shown everywhere, and survives a snapshot', async (t) => {
   const program = buildNodeImage(t, 'stored-option', option);
-  let flags = ['--feature-level-max', '8'];
+  let flags = ['--feature-level-max', '9'];
   const cluster = await Cluster.start({
     test: t,
     nodes: 1,
@@ -126,7 +126,7 @@ t.test('the stored option is shown everywhere, and survives a snapshot', async (
   await cli('snapshot');
   flags = [];
   await cluster.restart(1);
-  await waitFor('the new level', async () => (await cluster.status(1)).featureLevel === 9);
+  await waitFor('the new level', async () => (await cluster.status(1)).featureLevel === 10);
   t.equal((await client.get('jobs')).holder.owner, 'before', 'a snapshot without the option opens');
 
   const waiter = client.acquire('jobs', { ...options, jobId: 7 });

@@ -12,7 +12,7 @@ import { decodeReplies } from '../../src/wire/client/reply-decoder.js';
 import { filesBelow, projectFile } from '../repo/paths.js';
 import { generatedPages, withBlock } from './generate/pages.js';
 import { EXAMPLES } from './generate/protocol-examples.js';
-import { dumpOf, NOT_YET } from './generate/protocol-reference.js';
+import { dumpOf } from './generate/protocol-reference.js';
 import { readPage } from './markdown.js';
 
 const ALL = EXAMPLES.flatMap(({ examples }) => examples);
@@ -36,7 +36,7 @@ t.test('exactly the unused codes are marked as not in this release', async (t) =
   const names = new Map(Object.entries(ErrorCode).map(([name, number]) => [number, name]));
   for (const { number, code } of ERROR_ROWS) {
     const isGiven = new RegExp(`(Outcome|Error)Code\\.${names.get(number)}\\b`).test(text);
-    t.equal(isGiven, !NOT_YET.has(code), code);
+    t.ok(isGiven, code);
   }
 });
 

@@ -66,13 +66,6 @@ function yesNo(value: boolean): string {
   return value ? 'yes' : 'no';
 }
 
-/** Codes that this release never returns. A test checks the list against the sources. */
-export const NOT_YET: ReadonlySet<string> = new Set(['CROSS_SHARD']);
-
-function meaningOf({ code, meaning }: ErrorRow): string {
-  return NOT_YET.has(code) ? `*Not in this release.* ${meaning}` : meaning;
-}
-
 function errorTable(rows: readonly ErrorRow[]): string {
   return table(
     ['number', 'code', 'retry', 'outcome', 'HTTP', 'meaning'],
@@ -82,7 +75,7 @@ function errorTable(rows: readonly ErrorRow[]): string {
       yesNo(row.retryable),
       row.outcome,
       String(row.status),
-      meaningOf(row),
+      row.meaning,
     ]),
   );
 }

@@ -6,7 +6,7 @@ import { blocksOf, type Job, type Machine, Site } from './site.js';
 
 const site = await Site.open(t, ['holdfast-1', 'holdfast-2', 'holdfast-3']);
 const { operator, servers } = site;
-const UNIT = '/etc/systemd/system/multi-user.target.wants/holdfast.service';
+const UNITS = '/etc/systemd/system/multi-user.target.wants';
 let nodes: Job[] = [];
 
 function step(number: number): string[] {
@@ -18,8 +18,8 @@ async function follow(number: number): Promise<string> {
 }
 
 /** Does for the enabled unit what systemd would, without the sandbox. */
-async function startUnit(server: Machine): Promise<Job> {
-  const unit = await server.run(`cat ${UNIT}`);
+async function startUnit(server: Machine, name = 'holdfast'): Promise<Job> {
+  const unit = await server.run(`cat ${UNITS}/${name}.service`);
   const value = (key: string): string => new RegExp(`^${key}=(.*)$`, 'm').exec(unit)?.[1] ?? '';
   const [user, state] = [value('User'), `/var/lib/${value('StateDirectory')}`];
   await server.run(`install -d -o ${user} -m ${value('StateDirectoryMode')} ${state}`);
@@ -60,7 +60,7 @@ t.test('the page gives three nodes with TLS, authentication and metrics', async 
   await follow(2);
   await follow(3);
   t.equal(await servers[0]?.run('systemd-analyze verify /etc/holdfast/holdfast.service'), '');
-  nodes = await Promise.all(servers.map(startUnit));
+  nodes = await Promise.all(servers.map((server) => startUnit(server)));
   t.match(await follow(4), /cluster \w+ is created/);
   await untilReady();
   await follow(5);
@@ -88,12 +88,25 @@ t.test('all nodes restart at new addresses, and a lease stays held', async (t) =
   for (const node of nodes) node.child.kill('SIGTERM');
   t.strictSame(await Promise.all(nodes.map((node) => node.ended)), [0, 0, 0]);
   await site.assign(2);
-  nodes = await Promise.all(servers.map(startUnit));
+  nodes = await Promise.all(servers.map((server) => startUnit(server)));
   await untilReady();
   t.match(
     await site.shell('holdfast get jobs/moved --json'),
     `"fencing_token":${grant.fencing_token},`,
   );
+});
+
+t.test('sharding.md adds a second shard, which the nodes of the first reach', async (t) => {
+  const [install = '', add = ''] = blocksOf('sharding.md', 'Add a shard');
+  await site.shell(install);
+  const second = await Promise.all(servers.map((server) => startUnit(server, 'holdfast-s1')));
+  t.match(await site.shell(add), /http holdfast-1:7511,holdfast-2:7511,holdfast-3:7511/);
+  t.match(await site.shell(blocksOf('sharding.md', 'Move names')[2]!), /remaining: 0/);
+  t.match(await site.shell('holdfast lock eu/a -- printenv HOLDFAST_LEASE_ID'), /^\w{32}01$/m);
+  const curl = 'curl -sf --cacert certs/ca.crt --oauth2-bearer "$(cat root.token)"';
+  const acquire = `${curl} https://holdfast-2:7501/v1/locks/eu%2Fb/acquire --json '{}'`;
+  t.match(JSON.parse(await site.shell(acquire)).lease_id, /^\w{32}01$/);
+  for (const node of second) await site.kill(node);
 });
 
 /** A lock, a wait, a caller that hangs up, an event stream and a WebSocket. */

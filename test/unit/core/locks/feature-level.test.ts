@@ -70,7 +70,7 @@ t.test('a snapshot of a later level than this build knows is refused in words', 
   const row = chunks[1] as Uint8Array;
   const withLevel = (level: number) => chunks.with(1, Uint8Array.from(row).fill(level, -1));
   t.equal(restorerOf(withLevel(2)).fault, '');
-  t.equal(restorerOf(withLevel(9)).fault, 'is of feature level 9; this build knows up to 8');
+  t.equal(restorerOf(withLevel(10)).fault, 'is of feature level 10; this build knows up to 9');
   t.match(restorerOf(withLevel(1)).fault, /twice, or the first/);
 });
 
