@@ -228,5 +228,25 @@ export const TARGETS: readonly Target[] = [
     'a quiet tenant’s p99 beside a noisy one ÷ alone',
     kept('tenants', ROUNDS, 'p99_beside_over_alone'),
   ),
+  atLeast(
+    0.9,
+    'two shards ÷ two unrelated clusters',
+    kept('shards', ROUNDS, 'sharded_over_unrelated'),
+  ),
+  atMost(
+    1.05,
+    'leader CPU per operation, with shards ÷ without',
+    kept('shards', ROUNDS, 'leader_cpu_ratio'),
+  ),
+  atMost(
+    1.1,
+    'client CPU per operation, with shards ÷ without',
+    kept('shards', ROUNDS, 'client_cpu_ratio'),
+  ),
+  atMost(
+    2,
+    'four shards: largest distance from 25 % of the operations, points',
+    kept('shards', ROUNDS, 'imbalance_points'),
+  ),
   ...FLEET_TARGETS,
 ];

@@ -53,6 +53,7 @@ export class ClosedLoop implements Load, FleetHandler {
   }
 
   start(): void {
+    this.isStopping = false;
     for (const virtualClient of this.fleet.virtualClients)
       this.next(virtualClient, performance.now());
   }

@@ -39,6 +39,10 @@ function threadDefinitions(own: string, bare: string): Definitions {
   };
 }
 
+function bothSides(path: string): [string, string] {
+  return [`sharded.${path}`, `unrelated.${path}`];
+}
+
 const HTTP: Definitions = {
   ...threadDefinitions('', 'bare.'),
   etcd_ops_per_second: ['etcd’s JSON gateway, ops/s', `etcd.${OPS}`],
@@ -62,6 +66,13 @@ const BY_PROFILE: Readonly<Record<string, Definitions>> = {
     secured_over_plain: ['TLS and authentication on ÷ off', OPS, `plain.${OPS}`],
     encrypted_over_secured: ['encryption on ÷ off', `encrypted.${OPS}`, OPS],
     encrypted_over_plain: ['all three on ÷ off', `encrypted.${OPS}`, `plain.${OPS}`],
+  },
+  shards: {
+    sharded_ops_per_second: ['both shards, ops/s', `sharded.${OPS}`],
+    sharded_over_unrelated: ['two shards ÷ two unrelated clusters', ...bothSides(OPS)],
+    leader_cpu_ratio: ['leader CPU per operation, the same', ...bothSides('leader_cpu_us_per_op')],
+    client_cpu_ratio: ['client CPU per operation, the same', ...bothSides('client_cpu_us_per_op')],
+    imbalance_points: ['four shards: largest distance from 25 %', 'imbalance_points'],
   },
   tenants: {
     alone_p99_ms: ['p99 alone, ms', 'alone.p99_ms'],

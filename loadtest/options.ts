@@ -52,6 +52,7 @@ export const PROFILES: Readonly<Record<string, ProfileDefaults>> = {
   'inflight-1024': closed('the same with 1,024 in flight', 8, 1_024),
   client: closed('the shipped client with 1,024 in flight, beside raw and withLock', 8, 1_024),
   security: closed('headline with TLS and authentication, beside plain and encrypted', 8, 2_048),
+  shards: closed('two one-node shards, a core each, beside two unrelated clusters', 1, 1_024),
   tenants: {
     ...open('a tenant at 600/s, alone and beside one that sends every costly command', 600, 10),
     warmUpS: 3,
@@ -155,6 +156,7 @@ const OWN_NODES = [
   'idle',
   'connections',
   'security',
+  'shards',
   'tenants',
   'load-curve',
   'http',
@@ -339,7 +341,11 @@ function checkCombination(values: Values, defaults: ProfileDefaults): void {
   refuse('against', values.against === '', 'wanted a commit');
   refuse('systems', !isPeers, 'only for the profile peers');
   refuse('against', hasEndpoints || isPeers, 'not with --endpoints or the profile peers');
-  refuse('against', ['security', 'tenants'].includes(profile), `not with the profile ${profile}`);
+  refuse(
+    'against',
+    ['security', 'shards', 'tenants'].includes(profile),
+    `not with the profile ${profile}`,
+  );
   refuse('against', isHalfRate, 'both builds need the same rate, so give --rate a number');
   refuse('against', values['http-engine'] === 'both', 'not with --http-engine both');
 }

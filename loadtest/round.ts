@@ -1,4 +1,5 @@
 /** Runs one round of a profile on new nodes, checks it, and builds its report. */
+
 import { SNAPSHOT_ENTRIES } from '../src/limits.js';
 import { measureBaseline } from './baseline.js';
 import type { Latency } from './latency.js';
@@ -11,6 +12,7 @@ import { type Report, reportOf, rounded } from './report.js';
 import type { Judged, OnNodes, Round, Runner } from './run.js';
 import { curveRound } from './run-curve.js';
 import { securityRound } from './run-security.js';
+import { shardsRound } from './run-shards.js';
 import { tenantsRound } from './run-tenants.js';
 import { RUNNERS } from './runs.js';
 import { type NodeChoices, Target } from './target.js';
@@ -58,6 +60,7 @@ export async function runRound(
   const ownRound = {
     peers: peersRound,
     security: securityRound,
+    shards: shardsRound,
     tenants: tenantsRound,
     'load-curve': curveRound,
   }[profile];

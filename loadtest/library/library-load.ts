@@ -1,8 +1,10 @@
 /** A closed loop through a lock library, which runs in a child process and sends its latencies. */
+
 import { type ChildProcess, fork } from 'node:child_process';
 import { pathToFileURL } from 'node:url';
 import { CommandKind } from '../../src/schema/commands.js';
 import { OutcomeCode } from '../../src/schema/errors.js';
+import { SLOTS } from '../../src/schema/shards/slot.js';
 import { formatEndpoint } from '../../src/wire/client/transport.js';
 import { compiledFile, projectFile } from '../../test/repo/paths.js';
 import { type CpuTime, cpuOf } from '../gauges.js';
@@ -12,7 +14,7 @@ import type { OtherBuild } from '../other-build.js';
 import type { Target } from '../target.js';
 import { EXIT_UNAVAILABLE, UsageError } from '../usage-error.js';
 import type { LibraryChoice } from './libraries.js';
-import type { Notice, Step } from './messages.js';
+import type { LibraryOptions, Notice, Step } from './messages.js';
 
 /** A library that takes longer to connect, finish its operations or close is stuck. */
 const STEP_MS_MAX = 120_000;
@@ -28,6 +30,8 @@ export async function buildClient(): Promise<void> {
 export class LibraryLoad implements Load {
   readonly meter = new Meter();
   bytes = 0;
+  /** Set it before `open`. */
+  slots: LibraryOptions['slots'] = [0, SLOTS];
   private readonly child: ChildProcess;
   /** Resolves with how the process ended. */
   private readonly ended: Promise<string>;
@@ -64,6 +68,10 @@ export class LibraryLoad implements Load {
     return new LibraryLoad({ name: 'holdfast', file, isWithLock }, endpoints, inflight, clients);
   }
 
+  get pid(): number | undefined {
+    return this.child.pid;
+  }
+
   cpu(): CpuTime {
     const { pid, exitCode, signalCode } = this.child;
     if (pid !== undefined && exitCode === null && signalCode === null) return cpuOf(pid);
@@ -71,9 +79,9 @@ export class LibraryLoad implements Load {
   }
 
   async open(): Promise<void> {
-    const { library, inflight, clients } = this;
+    const { library, inflight, clients, slots } = this;
     const endpoints = [...this.endpoints];
-    const options = { library, endpoints, inflight, clients, names: NAMES_DEFAULT };
+    const options = { library, endpoints, inflight, clients, slots, names: NAMES_DEFAULT };
     await this.step({ kind: 'open', options });
   }
 

@@ -3,8 +3,10 @@
  * is the library's, and no library inherits another's garbage or async hooks. Per operation, the
  * loop adds one clock read and one array write.
  */
+
 import { subscribe } from 'node:diagnostics_channel';
 import type { Socket } from 'node:net';
+import { slotOf } from '../../src/schema/shards/slot.js';
 import { type Library, openLibrary } from './libraries.js';
 import type { LibraryOptions, Notice, Step } from './messages.js';
 
@@ -50,11 +52,16 @@ class Callers {
     private readonly clients: readonly Library[],
     private readonly options: LibraryOptions,
   ) {
-    this.names = Array.from({ length: options.names }, (_, at) => `load/${at}`);
+    const [start, end] = options.slots;
+    this.names = Array.from({ length: options.names }, (_, at) => `load/${at}`).filter((name) => {
+      const slot = slotOf(Buffer.from(name));
+      return slot >= start && slot < end;
+    });
+    setInterval(() => this.report(), REPORT_EVERY_MS);
   }
 
   start(): void {
-    setInterval(() => this.report(), REPORT_EVERY_MS);
+    this.isRunning = true;
     this.running = Array.from({ length: this.options.inflight }, (_, at) => {
       const client = this.clients[at % this.clients.length] as Library;
       const { withLock } = client;

@@ -9,6 +9,8 @@ export interface LibraryOptions {
   readonly clients: number;
   /** How many lock names are used in rotation. */
   readonly names: number;
+  /** Of those, only the names whose hash slot is in this range are used. */
+  readonly slots: readonly [start: number, end: number];
 }
 
 /** Each step except `start` is answered with `done` when it is complete. */
