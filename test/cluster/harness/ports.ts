@@ -58,6 +58,15 @@ export async function reserveBasePort(): Promise<number> {
   throw new Error(`all ${BLOCKS} blocks of test ports from ${FIRST_PORT} on are in use`);
 }
 
+/** Reserves two neighbouring blocks, for `holdfast dev --shards 2`. */
+export async function reserveTwoBlocks(): Promise<number> {
+  for (let last = await reserveBasePort(); ; ) {
+    const next = await reserveBasePort();
+    if (next === last + ROW_PORTS) return last;
+    last = next;
+  }
+}
+
 /** Resolves with `count` different ports that belong to this process until it ends. */
 export async function reservePorts(count: number): Promise<number[]> {
   while (unused.length < count) {
