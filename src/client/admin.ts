@@ -3,24 +3,25 @@
  * carries a request id, so a retry has no second effect.
  */
 import { GUARD_KIND_BYTES_MAX, METADATA_BYTES_MAX, OWNER_BYTES_MAX } from '../limits.js';
-import { Commands } from '../schema/commands.js';
+import { Commands, isConfigChange } from '../schema/commands.js';
 import type { CommandRow } from '../schema/define.js';
 import { INVENTORY_ROWS } from '../schema/rows/inventory-rows.js';
 import { type Arguments, operationOf } from '../wire/client/encode.js';
 import type { InventoryKind } from '../wire/client/inventory.js';
 import type { Reply } from '../wire/client/reply-decoder.js';
 import type { PackValue } from '../wire/msgpack/writer.js';
-import { checkFlag, checkInteger, checkOptions } from './arguments.js';
+import { checkFlag, checkInteger, checkOptions, propertyOf } from './arguments.js';
 import { type CallOptions, checkDeadline } from './call-options.js';
 import { listAt, numberAt, resultOf } from './connection/reply.js';
-import type { ClientDependencies } from './dependencies.js';
 import { badRequest, explainUnknown } from './errors.js';
 import { type InventoryOptions, inventoryPages } from './inventory.js';
 import { markHandled } from './mark-handled.js';
 import { checkLine, checkName, checkPrefix, checkRequestId } from './options.js';
-import { bytesOfId } from './reads.js';
 import { readRow } from './row-reader.js';
 import type { ListedConnection, ListedSession, ListedWait, ListedWatch } from './row-views.js';
+import { broadcast } from './shards/broadcast.js';
+import { checkPlacedId, withPlacedIds } from './shards/ids.js';
+import { Router } from './shards/router.js';
 
 /** How an operator's command is sent. */
 export interface AdminCallOptions extends CallOptions {
@@ -38,7 +39,7 @@ export interface AdminOptions extends AdminCallOptions {
 
 /** Selects the lease by id, token or both. `any` selects all holders and delays. */
 export interface ForceTarget {
-  /** 32 hexadecimal digits. */
+  /** Its id. */
   readonly lease?: string;
   readonly token?: number;
   readonly any?: boolean;
@@ -93,11 +94,11 @@ const CALL_OPTIONS = ['requestId', 'deadlineMs'];
 const OPTIONS = ['actor', 'reason', ...CALL_OPTIONS];
 
 export class Admin {
-  readonly #dependencies: ClientDependencies;
+  readonly #router: Router;
 
   /** Programs have client.admin. */
-  constructor(dependencies: ClientDependencies) {
-    this.#dependencies = dependencies;
+  constructor(router: Router) {
+    this.#router = router;
   }
 
   /**
@@ -133,7 +134,7 @@ export class Admin {
   }
 
   /**
-   * Ends a session, whoever owns it, with its waits and leases. `id`: 32 hexadecimal digits.
+   * Ends a session, whoever owns it, with its waits and leases.
    * Rejects SESSION_EXPIRED when it has ended or never was, and as forceRelease does.
    */
   expireSession(id: string, options: AdminOptions): Promise<AdminChange> {
@@ -194,13 +195,18 @@ export class Admin {
   ): AsyncGenerator<Item, void, undefined> {
     const options = checkOptions(kind, given, ['deadlineMs', 'pageSize']);
     const deadlineMs = checkDeadline(options.deadlineMs);
-    const ask = (operation: PackValue[]): Promise<Reply> =>
-      this.#dependencies.leader.call({ operation, deadlineMs, isLogged: false, isRead: true })
-        .result;
-    for await (const page of inventoryPages(ask, kind, options.pageSize)) {
-      const [rows, nodeId] = [listAt(page.fields, 0), numberAt(page.fields, 2)];
-      const context = { nowMs: page.clusterTimeMs, nodeId };
-      for (const row of rows) yield readRow<Item>(INVENTORY_ROWS[kind], row, context);
+    const router = this.#router;
+    const isOfNode = kind === 'connections' || kind === 'watches';
+    if (!isOfNode && router.directory.isSharded) await router.refresh(router.timeLeft(deadlineMs));
+    for (const shard of isOfNode ? [router.home] : router.live) {
+      const ask = (operation: PackValue[]): Promise<Reply> => shard.read(operation, deadlineMs);
+      for await (const page of inventoryPages(ask, kind, options.pageSize)) {
+        const [rows, nodeId] = [listAt(page.fields, 0), numberAt(page.fields, 2)];
+        const context = { nowMs: page.clusterTimeMs, nodeId };
+        for (const row of rows) {
+          yield withPlacedIds(readRow<Item>(INVENTORY_ROWS[kind], row, context), shard.number);
+        }
+      }
     }
   }
 
@@ -212,7 +218,7 @@ export class Admin {
     const fields = { ...attributionOf('forceRelease', options), ...meantBy(target) };
     const { ForceRelease } = Commands;
     const reply = await sendAdmin(
-      this.#dependencies,
+      this.#router,
       ForceRelease,
       { ...fields, name: checkName(name) },
       options,
@@ -241,22 +247,29 @@ export class Admin {
       throw badRequest('name', `${call}: give a name or a prefix, and not both`);
     }
     const ruled = name === undefined ? { prefix: checkPrefix(prefix) } : { name: checkName(name) };
-    return changeOf(
-      await sendAdmin(this.#dependencies, command, { ...ruled, ...attribution }, options),
-    );
+    return changeOf(await sendAdmin(this.#router, command, { ...ruled, ...attribution }, options));
   }
 
   async #expireSession(id: string, options: AdminOptions): Promise<AdminChange> {
-    const fields = { ...attributionOf('expireSession', options), target: bytesOfId('session', id) };
-    return changeOf(await sendAdmin(this.#dependencies, Commands.ExpireSession, fields, options));
+    const attribution = attributionOf('expireSession', options);
+    const { bytes: target, shard } = checkPlacedId('session', id);
+    const timeLeft = this.#router.timeLeft(checkDeadline(options.deadlineMs));
+    const router = new Router(
+      this.#router.directory,
+      await this.#router.ofId('session', shard, timeLeft),
+    );
+    const rest = { ...options, deadlineMs: timeLeft.ms };
+    return changeOf(
+      await sendAdmin(router, Commands.ExpireSession, { ...attribution, target }, rest),
+    );
   }
 
   async #shortenGrace(graceMs: number, options: AdminOptions): Promise<GraceChange> {
     const { ShortenGrace } = Commands;
     const attribution = attributionOf('shortenGrace', options);
     const fields = { ...attribution, graceMs: checkInteger('graceMs', graceMs, 0) };
-    const reply = await sendAdmin(this.#dependencies, ShortenGrace, fields, options).catch(
-      (error) => explainUnknown(error, ShortenGrace),
+    const reply = await sendAdmin(this.#router, ShortenGrace, fields, options).catch((error) =>
+      explainUnknown(error, ShortenGrace),
     );
     return { ...changeOf(reply), graceMsLeft: numberAt(reply.fields, 1) };
   }
@@ -276,23 +289,32 @@ export class Admin {
       refusals: checkInteger('refusals', refusals, 1),
       guard: checkLine('guard', guard, GUARD_KIND_BYTES_MAX),
     };
-    return changeOf(await sendAdmin(this.#dependencies, Commands.ReportRefusal, fields, options));
+    return changeOf(await sendAdmin(this.#router, Commands.ReportRefusal, fields, options));
   }
 }
 
-/** Sends an operator's command under its request id. */
+/** Sends an operator's command under its request id, to the shards that it concerns. */
 export function sendAdmin<Row extends CommandRow>(
-  { context, leader }: ClientDependencies,
+  router: Router,
   command: Row,
   fields: Arguments<Row>,
   options: AdminCallOptions | undefined,
 ): Promise<Reply> {
-  const request = checkRequestId(options?.requestId) ?? context.clock.randomId();
-  return leader.call({
-    operation: operationOf(command, fields, { request }),
-    deadlineMs: checkDeadline(options?.deadlineMs),
-    isLogged: true,
-  }).result;
+  const given = checkRequestId(options?.requestId);
+  const head = { request: given ?? router.directory.context.clock.randomId() };
+  const timeLeft = router.timeLeft(checkDeadline(options?.deadlineMs));
+  if (command.fields.some(({ name }) => name === 'checked_epoch')) {
+    return router.write(
+      String(propertyOf(fields, 'name')),
+      given === null,
+      timeLeft,
+      ({ checkedEpoch }) => operationOf(command, { ...fields, checkedEpoch }, head),
+    );
+  }
+  const operation = operationOf(command, fields, head);
+  if (isConfigChange(command) && !router.isPinned)
+    return broadcast(router.directory, operation, timeLeft);
+  return router.home.leader.call({ operation, deadlineMs: timeLeft.ms, isLogged: true }).result;
 }
 
 /** The actor and the reason. Throws BAD_REQUEST `actor` or `reason`. */
@@ -317,7 +339,10 @@ function meantBy(target: ForceTarget): { lease: Uint8Array | null; token: number
     throw badRequest(any ? 'any' : 'token', message);
   }
   if (token !== undefined) checkInteger('token', token, 0);
-  return { lease: lease === undefined ? null : bytesOfId('lease', lease), token: token ?? null };
+  return {
+    lease: lease === undefined ? null : checkPlacedId('lease', lease).bytes,
+    token: token ?? null,
+  };
 }
 
 function changeOf(reply: Reply): AdminChange {

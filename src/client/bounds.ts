@@ -99,3 +99,14 @@ assertBound(
 );
 assertBound(LIVENESS_PING_MS * 2 < LIVENESS_SILENCE_MS, 'a dead connection had two pings');
 assertBound(TIMER_MS_MAX < 2 ** 31, 'a timer fires when it was asked to');
+
+/** Redirects that a request follows at once. A detour takes up to three. */
+export const HOPS_WITHOUT_PAUSE = 3;
+/** The least pause while a lock moves between shards, and the most that jitter adds to it. */
+export const MOVING_BACKOFF_MS = 25;
+export const MOVING_BACKOFF_MS_MAX = 400;
+/** After this time without an answer from a shard, the others are asked. */
+export const SHARD_SILENCE_MS = 250;
+/** The least time between two reloads of one shard's map, and of all maps. */
+export const MAP_RELOAD_GAP_MS = 100;
+export const MAP_SURVEY_GAP_MS = 1_000;

@@ -13,7 +13,6 @@ import { checkOptions, checkSignal } from './arguments.js';
 import { CLOSE_DEADLINE_DEFAULT_MS } from './bounds.js';
 import { type CallOptions, checkEndDeadline } from './call-options.js';
 import type { Counters } from './counters.js';
-import type { ClientDependencies } from './dependencies.js';
 import { type ExplainQuestion, type Explanation, explain } from './explain.js';
 import type { InOrderOptions } from './lease/in-order.js';
 import type { Lease, SemaphoreLease } from './lease/lease.js';
@@ -25,20 +24,24 @@ import { type AcquireOptions, checkName, checkPrefix, type SemaphoreOptions } fr
 import {
   type GetOptions,
   type ListOptions,
+  type LookupOptions,
   Reads,
   type RequestName,
   type TokenCheck,
 } from './reads.js';
 import type { LockSummary } from './row-views.js';
 import type { Session, SessionCredentials, SessionOptions } from './session/session.js';
-import { type AuditOptions, type AuditPage, AuditStreams, checkAudit } from './streams/audit.js';
+import { findOwner, listShards, type ShardView, shardNamed } from './shards/placement.js';
+import { needsOneShard, Router } from './shards/router.js';
+import { Watches } from './shards/watches.js';
+import { type AuditOptions, type AuditPage, checkAudit } from './streams/audit.js';
 import {
   type Leadership,
   type LeaderView,
   observe,
   readUntilAnswered,
 } from './streams/election.js';
-import { checkWatch, type WatchItem, type WatchOptions, WatchStreams } from './streams/watch.js';
+import { checkWatch, type WatchItem, type WatchOptions } from './streams/watch.js';
 
 /** How to release what a client holds when it is closed. */
 export interface CloseOptions {
@@ -68,38 +71,60 @@ export class Client implements AsyncDisposable {
   readonly policies: Policies;
   /** The cluster's replicated settings. */
   readonly settings: ClusterSettings;
-  readonly #dependencies: ClientDependencies;
+  readonly #router: Router;
+  /** The client whose shard() made this one. */
+  readonly #whole: Client | undefined;
   readonly #locking: Locking;
   readonly #reads: Reads;
-  readonly #watches: WatchStreams;
-  readonly #audits: AuditStreams;
+  readonly #watches: Watches;
   #close: Promise<void> | undefined;
 
   /** Programs call connect. */
-  constructor(dependencies: ClientDependencies) {
-    this.#dependencies = dependencies;
-    this.admin = new Admin(dependencies);
-    const access = new AccessRequests(dependencies);
+  constructor(router: Router, whole?: Client) {
+    this.#router = router;
+    this.#whole = whole;
+    this.admin = new Admin(router);
+    const access = new AccessRequests(router);
     this.auth = new Auth(access);
     this.quotas = new Quotas(access);
     this.policies = new Policies(access);
     this.settings = new ClusterSettings(access);
-    this.#locking = new Locking(dependencies);
-    this.#reads = new Reads(dependencies.leader);
-    const { leader, context } = dependencies;
-    const nodes = { dial: leader.dial, addresses: leader.addresses };
-    this.#watches = new WatchStreams(context, nodes);
-    this.#audits = new AuditStreams(context, nodes);
+    this.#locking = new Locking(router, whole ? whole.#locking : undefined);
+    this.#reads = new Reads(router);
+    this.#watches = whole ? whole.#watches : new Watches();
   }
 
-  /** The id of the cluster, 32 hexadecimal digits. No connection of this client goes to another. */
+  /** The id of the cluster, 32 hexadecimal digits. With shards, that of the first one reached. */
   get clusterId(): string {
-    return this.#dependencies.leader.addresses.clusterId ?? '';
+    return this.#router.home.leader.addresses.clusterId ?? '';
+  }
+
+  /**
+   * A client of one shard, which rejects WRONG_SHARD for the locks of others. It shares this
+   * client's connections and leases, so closing either closes both. Throws BAD_REQUEST `shard` for
+   * a name that this client does not know; shards() finds those that were added lately.
+   *
+   * @example
+   * for await (const page of client.shard('eu').audit()) await deliver(page.events);
+   */
+  shard(name: string): Client {
+    const { directory } = this.#router;
+    return new Client(new Router(directory, shardNamed(directory, name)), this.#whole ?? this);
+  }
+
+  /** Reads the list of shards. A cluster without shards has one, `main`. */
+  shards(options: CallOptions = {}): Promise<ShardView[]> {
+    return markHandled(listShards(this.#router.directory, options));
+  }
+
+  /** The name of the shard that owns a lock. If that does not answer, the others are believed. */
+  shardOf(name: string, options: CallOptions = {}): Promise<string> {
+    return markHandled(findOwner(this.#router.directory, name, options));
   }
 
   /** Read-only counts of events in this client, including errors handled in the background. */
   get counters(): Readonly<Counters> {
-    return this.#dependencies.context.counters;
+    return this.#router.directory.context.counters;
   }
 
   /**
@@ -242,7 +267,7 @@ export class Client implements AsyncDisposable {
 
   /** Reads one lock: holders, queue, revision. Linearizable unless `stale`. */
   get(name: string, options: GetOptions = {}): Promise<LockView> {
-    return markHandled(this.#reads.get(name, options));
+    return checked(() => markHandled(this.#reads.get(name, options)));
   }
 
   /**
@@ -257,13 +282,13 @@ export class Client implements AsyncDisposable {
   }
 
   /** The state of a request id: done (with its result), queued, unknown or forgotten. */
-  lookup(request: RequestName, options: CallOptions = {}): Promise<LookupView> {
+  lookup(request: RequestName, options: LookupOptions = {}): Promise<LookupView> {
     return markHandled(this.#reads.lookup(request, options));
   }
 
   /** Whether `token` is that of a present holder of the lock. Linearizable. */
   check(name: string, token: number, options: CallOptions = {}): Promise<TokenCheck> {
-    return markHandled(this.#reads.check(name, token, options));
+    return checked(() => markHandled(this.#reads.check(name, token, options)));
   }
 
   /**
@@ -275,9 +300,7 @@ export class Client implements AsyncDisposable {
    * console.log((await client.explain({ request: 'nightly-7' })).says.join('\n'));
    */
   explain(question: ExplainQuestion): Promise<Explanation> {
-    return markHandled(
-      explain(question, (operation, options) => this.#reads.ask(operation, options)),
-    );
+    return markHandled(explain(question, this.#router));
   }
 
   /**
@@ -288,7 +311,7 @@ export class Client implements AsyncDisposable {
    * for await (const item of client.watch('reports/daily')) console.log(item.type);
    */
   watch(name: string, options: WatchOptions = {}): AsyncIterable<WatchItem> {
-    return this.#watches.watch([checkName(name), null], checkWatch('watch', options));
+    return this.#watches.watch(this.#router, [checkName(name), null], checkWatch('watch', options));
   }
 
   /**
@@ -300,7 +323,11 @@ export class Client implements AsyncDisposable {
    * }
    */
   watchPrefix(prefix: string, options: WatchOptions = {}): AsyncIterable<WatchItem> {
-    return this.#watches.watch([null, checkPrefix(prefix)], checkWatch('watchPrefix', options));
+    return this.#watches.watch(
+      this.#router,
+      [null, checkPrefix(prefix)],
+      checkWatch('watchPrefix', options),
+    );
   }
 
   /**
@@ -308,14 +335,16 @@ export class Client implements AsyncDisposable {
    * has a checkpoint from which any process goes on, so that an event is delivered at least once
    * however the consumer ends. Goes on over lost connections and changes of leader. Throws
    * COMPACTED when no node keeps what comes next (`details.oldestRevision`); NO_QUORUM at
-   * `deadlineMs`; BAD_REQUEST.
+   * `deadlineMs`; BAD_REQUEST. Each shard has its own stream: use shard(), or it
+   * throws CROSS_SHARD.
    *
    * @example for await (const page of client.audit({ checkpoint })) {
    *   await deliver(page.events);
    *   await store(page.checkpoint); }
    */
   audit(options: AuditOptions = {}): AsyncIterable<AuditPage> {
-    return this.#audits.audit(checkAudit(options));
+    if (this.#router.live.length > 1) throw needsOneShard('audit');
+    return this.#router.home.audits.audit(checkAudit(options));
   }
 
   /**
@@ -339,7 +368,7 @@ export class Client implements AsyncDisposable {
     const signal = checkSignal(checkOptions('observe', options, ['signal']).signal);
     const items = this.watch(name, { signal, snapshot: true, recovers: true });
     const get = (): Promise<LockView> => this.get(name);
-    return observe(items, () => readUntilAnswered(this.#dependencies.context, get, signal));
+    return observe(items, () => readUntilAnswered(this.#router.directory.context, get, signal));
   }
 
   /** The answering node's status: role, term, leader, indexes and counts. */
@@ -369,6 +398,7 @@ export class Client implements AsyncDisposable {
    * still open.
    */
   close(options: CloseOptions | number = {}): Promise<void> {
+    if (this.#whole !== undefined) return this.#whole.close(options);
     return checked(() => {
       const deadlineMs = checkEndDeadline('close', options, CLOSE_DEADLINE_DEFAULT_MS);
       if (this.#close !== undefined) return this.#close;
@@ -385,17 +415,25 @@ export class Client implements AsyncDisposable {
   }
 
   async #closeOnce(deadlineMs: number): Promise<void> {
-    const { leader, cleanup, context } = this.#dependencies;
+    const { directory } = this.#router;
+    const { context, opened } = directory;
+    directory.stop();
     this.#locking.stop();
     this.#watches.close();
-    this.#audits.close();
-    leader.failAll();
+    for (const { audits, leader } of opened) {
+      audits.close();
+      leader.failAll();
+    }
     const endings = this.#locking.endAll(deadlineMs);
-    const results = await Promise.allSettled([...endings, cleanup.close(deadlineMs)]);
+    const cleanups = opened.map(({ cleanup }) => cleanup.close(deadlineMs));
+    const results = await Promise.allSettled([...endings, ...cleanups]);
     for (const result of results) {
       if (result.status === 'rejected') context.counters.releaseFailures += 1;
     }
-    leader.close();
+    for (const shard of opened) {
+      shard.leader.close();
+      shard.context.close();
+    }
     context.close();
   }
 }

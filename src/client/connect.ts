@@ -7,20 +7,20 @@ import type { Dial } from '../wire/client/transport.js';
 import { checkOptions, propertyOf, shown } from './arguments.js';
 import { checkDeadline } from './call-options.js';
 import { Client } from './client.js';
-import { CleanupQueue } from './connection/cleanup-queue.js';
-import { ClusterAddresses } from './connection/cluster-addresses.js';
 import type { Credentials } from './connection/credential-options.js';
 import { checkOneCluster } from './connection/endpoint-check.js';
 import { checkEndpoints } from './connection/endpoints.js';
-import { Leader } from './connection/leader.js';
 import { dialWith } from './connection/tcp.js';
 import { ClientContext } from './context.js';
 import { badRequest } from './errors.js';
-import { LeaseUsers, Releases } from './lease/releases.js';
+import { LeaseUsers } from './lease/releases.js';
 import { markHandled } from './mark-handled.js';
 import { checkLine } from './options.js';
 import { bytesOfId } from './reads.js';
-import { YieldRequests } from './streams/yield-requests.js';
+import { Deferred } from './results.js';
+import { Directory } from './shards/directory.js';
+import { discover } from './shards/discovery.js';
+import { Router } from './shards/router.js';
 import { type Clock, SystemClock } from './time/clock.js';
 import { TimeLeft } from './time/time-left.js';
 import type { TracerProvider, Tracing } from './tracing.js';
@@ -29,10 +29,14 @@ import type { TracerProvider, Tracing } from './tracing.js';
 export interface ConnectOptions extends Credentials {
   /**
    * Client addresses of some or all nodes, as `host:port`. The other nodes are discovered from
-   * them. One string may hold several, separated by commas or white space.
+   * them. One string may hold several, separated by commas or white space. With shards, the
+   * nodes may be those of any shards.
    */
   readonly endpoints: readonly string[] | string;
-  /** Reject nodes of any other cluster. Default: the cluster of the first node that answers. */
+  /**
+   * Reject nodes of any other cluster. With shards, the id of any of them. Default: the cluster of
+   * the first node that answers.
+   */
   readonly clusterId?: string;
   /** A label for the connection, shown to operators. At most 64 bytes. */
   readonly clientName?: string;
@@ -154,20 +158,27 @@ export async function connectWith(
   const dial = environment.dial ?? dialWith({ ...options, authToken });
   const tracing = await tracingOf(options.tracerProvider);
   const context = new ClientContext(environment.clock);
-  const addresses = new ClusterAddresses(environment.clock, { endpoints, clusterId });
-  const leader = new Leader(context, { dial, addresses, clientName, tracing });
-  const cleanup = new CleanupQueue(context, leader);
-  const client = new Client({
-    context,
-    leader,
-    cleanup,
-    releases: new Releases(context, leader, cleanup, environment.leaseUsers),
-    yields: new YieldRequests(context, leader),
-  });
+  const metShard = new Deferred<boolean>();
+  const first = { endpoints, clusterId, onShard: () => metShard.resolve(true) };
+  const { leaseUsers } = environment;
+  const router = new Router(
+    new Directory({ context, dial, clientName, tracing, leaseUsers }, first),
+  );
+  const client = new Client(router);
   try {
     const timeLeft = new TimeLeft(environment.clock, deadlineMs);
-    await leader.reach(deadlineMs, needs === 'node');
-    if (clusterId === undefined) await checkOneCluster(context, leader, timeLeft.ms);
+    const { leader } = router.home;
+    const reaching = leader.reach(deadlineMs, needs === 'node');
+    if (
+      (await Promise.race([metShard.promise, reaching])) &&
+      (await discover(router.directory, first, timeLeft))
+    ) {
+      if (needs === 'leader') await router.any((shard) => shard.leader.reach(timeLeft.ms, false));
+      return client;
+    }
+    await reaching;
+    if (leader.addresses.isShard) await router.refresh(timeLeft);
+    else if (clusterId === undefined) await checkOneCluster(context, leader, timeLeft.ms);
     return client;
   } catch (error) {
     await client.close();

@@ -18,8 +18,8 @@ export interface Reviewable {
 }
 
 export class ClientContext {
-  readonly counters = new Counters();
-  readonly aborts = new AbortWatch();
+  readonly counters: Counters;
+  readonly aborts: AbortWatch;
   readonly alarms: Alarms;
   readonly loopDelay: LoopDelay;
   readonly #holds = new LinkedList<Reviewable>();
@@ -27,7 +27,13 @@ export class ClientContext {
   #sample: Sample | undefined;
   #isClosed = false;
 
-  constructor(readonly clock: Clock) {
+  /** The context of a shard has the counters and abort listeners of its `client`. */
+  constructor(
+    readonly clock: Clock,
+    client?: ClientContext,
+  ) {
+    this.counters = client?.counters ?? new Counters();
+    this.aborts = client?.aborts ?? new AbortWatch();
     this.alarms = new Alarms(clock);
     this.loopDelay = new LoopDelay(clock, () => this.reviewAll());
   }

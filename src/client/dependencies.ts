@@ -10,6 +10,9 @@ import type { Releases } from './lease/releases.js';
 import type { YieldRequests } from './streams/yield-requests.js';
 
 export interface ClientDependencies {
+  /** Of the shard: 0 and `main` in a cluster without shards. */
+  readonly number: number;
+  readonly name: string;
   readonly context: ClientContext;
   readonly leader: Leader;
   readonly cleanup: CleanupQueue;

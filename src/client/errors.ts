@@ -54,6 +54,16 @@ export interface ReleasedGrant {
   readonly revision: number;
 }
 
+/** Where a WRONG_SHARD points. Shards are given by their numbers. */
+export interface Redirect {
+  /** The shard to ask: the owner, or the previous owner if that may know the request id. */
+  readonly shard: number;
+  readonly owner: number;
+  readonly epoch: number;
+  /** Not 0 if the previous owner has answered, and does not know the request id. */
+  readonly checkedEpoch: number;
+}
+
 /** Details of an error. A field is absent when it does not apply. */
 export interface ErrorDetails {
   /** LOCK_BUSY; CONFLICT of a forced release. */
@@ -85,6 +95,10 @@ export interface ErrorDetails {
   readonly leader?: string;
   /** NO_QUORUM: nobody answered at any of these addresses. Absent when some node did. */
   readonly silent?: readonly SilentNode[];
+  /** WRONG_SHARD, which only a client of one shard passes on. */
+  readonly redirect?: Redirect;
+  /** A change of the configuration: the names of the shards that did not confirm it. */
+  readonly shards?: readonly string[];
   /** withLock, LEASE_EXPIRED: what the work had returned when its lease was found lost. */
   readonly value?: unknown;
 }
@@ -170,6 +184,15 @@ export function isBadRequest(error: unknown): error is HoldfastError {
     error.number === ErrorCode.BadRequest &&
     error.outcome === 'none'
   );
+}
+
+export function isRedirect(error: unknown): boolean {
+  return error instanceof HoldfastError && error.number === ErrorCode.WrongShard;
+}
+
+export function withOutcome(error: HoldfastError, outcome: ErrorOutcome): HoldfastError {
+  const { number, message, details, retryable, cause } = error;
+  return new HoldfastError(number, { message, details, retryable, cause, outcome });
 }
 
 /** A node of an earlier version takes an operation that it does not know for a malformed one. */

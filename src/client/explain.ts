@@ -7,19 +7,25 @@ import { type ExplainTarget, explainSteps } from '../views/explain/search.js';
 import type { Reply } from '../wire/client/reply-decoder.js';
 import type { PackValue } from '../wire/msgpack/writer.js';
 import { checkOptions } from './arguments.js';
-import type { CallOptions } from './call-options.js';
-import { badRequest, isHoldfastError } from './errors.js';
+import { checkDeadline } from './call-options.js';
+import { badRequest, isHoldfastError, isRedirect } from './errors.js';
 import { checkName } from './options.js';
-import { bytesOfId, checkRequestName, type RequestName } from './reads.js';
+import { checkRequestName, type RequestName } from './reads.js';
+import { findRequest } from './shards/find-request.js';
+import { checkPlacedId } from './shards/ids.js';
+import { Route } from './shards/route.js';
+import type { Router } from './shards/router.js';
+import type { Shard } from './shards/shard.js';
+import type { TimeLeft } from './time/time-left.js';
 
 /** What to explain: any combination of a lock, a request and a lease; or a session alone. */
 export interface ExplainQuestion {
   /** Absent: found by the request or the lease. */
   readonly name?: string;
   readonly request?: RequestName;
-  /** 32 hexadecimal digits. */
+  /** Its id. */
   readonly lease?: string;
-  /** 32 hexadecimal digits. */
+  /** Its id. */
   readonly session?: string;
   /** Milliseconds until the call is failed, 1 … 60,000; default 10,000. */
   readonly deadlineMs?: number;
@@ -50,29 +56,68 @@ function targetOf(question: ExplainQuestion): ExplainTarget {
   }
   if (session !== undefined) {
     if (given.length > 1) throw badRequest('session', 'explain: a session is explained alone');
-    return { name: null, session: bytesOfId('session', session), request: null, lease: null };
+    return {
+      name: null,
+      session: checkPlacedId('session', session).bytes,
+      request: null,
+      lease: null,
+    };
   }
   const [ofSession, id] = request === undefined ? [null, null] : checkRequestName(request);
   return {
     name: name === undefined ? null : checkName(name),
-    session: ofSession,
+    session: ofSession?.bytes ?? null,
     request: id,
-    lease: lease === undefined ? null : bytesOfId('lease', lease),
+    lease: lease === undefined ? null : checkPlacedId('lease', lease).bytes,
   };
 }
 
-/** Runs the explanation's queries in order. `ask` rejects if a node does. */
-export async function explain(
-  given: ExplainQuestion,
-  read: (operation: PackValue[], options: CallOptions) => Promise<Reply>,
-): Promise<Explanation> {
+/** The shard that has the request, lease or session of a question. */
+async function shardOfSubject(
+  router: Router,
+  { request, lease, session }: ExplainQuestion,
+  name: string | null,
+  timeLeft: TimeLeft,
+): Promise<Shard | undefined> {
+  const field = lease === undefined ? 'session' : 'lease';
+  const id = lease ?? session ?? (typeof request === 'object' ? request.session : undefined);
+  if (id !== undefined) return router.ofId(field, checkPlacedId(field, id).shard, timeLeft);
+  if (typeof request !== 'string' || !router.directory.isSharded) return undefined;
+  return (await findRequest(router, { session: null, id: request, name }, timeLeft)).shard;
+}
+
+/** Rejects if a node does. */
+export async function explain(given: ExplainQuestion, router: Router): Promise<Explanation> {
   const question = checkOptions('explain', given, OPTIONS);
-  const ask = (operation: PackValue[]): Promise<Reply> => read(operation, question);
-  const steps = explainSteps(targetOf(question));
+  const target = targetOf(question);
+  const { name } = target;
+  const timeLeft = router.timeLeft(checkDeadline(question.deadlineMs));
+  const known = await shardOfSubject(router, question, name, timeLeft);
+  if (known === undefined && name !== null) {
+    const route = new Route(router, name);
+    return router.read(route, timeLeft, () => explainAt(route.shard, target, timeLeft));
+  }
+  const shard = known ?? router.home;
+  return explainAt(shard, target, timeLeft).catch((error: unknown) => {
+    if (!isRedirect(error)) throw error;
+    // The lock has moved, and its new shard knows nothing of the request or the lease.
+    return explainAt(shard, { ...target, name: null }, timeLeft, false);
+  });
+}
+
+/** Runs the explanation's queries in order. */
+async function explainAt(
+  shard: Shard,
+  target: ExplainTarget,
+  timeLeft: TimeLeft,
+  seeksLock = true,
+): Promise<Explanation> {
+  const ask = (operation: PackValue[]): Promise<Reply> => shard.read(operation, timeLeft.ms);
+  const steps = explainSteps(target);
   let at = steps.next();
   while (at.done !== true) {
     const { operation, mayBeRefused } = at.value;
-    at = steps.next(await asked(ask, operation, mayBeRefused));
+    at = steps.next(mayBeRefused && !seeksLock ? null : await asked(ask, operation, mayBeRefused));
   }
   return explanationOf(at.value);
 }

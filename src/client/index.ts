@@ -49,6 +49,7 @@ export {
   HoldfastError,
   isHoldfastError,
   type LeaseEnd,
+  type Redirect,
   type ReleasedGrant,
 } from './errors.js';
 export type { ExplainQuestion, Explanation } from './explain.js';
@@ -65,7 +66,7 @@ export type {
 } from './lock-view.js';
 export type { TakenOver, Work } from './locking.js';
 export type { AcquireOptions, SemaphoreOptions } from './options.js';
-export type { GetOptions, ListOptions, RequestName, TokenCheck } from './reads.js';
+export type { GetOptions, ListOptions, LookupOptions, RequestName, TokenCheck } from './reads.js';
 export type {
   AuditEvent,
   DisabledView,
@@ -87,8 +88,10 @@ export {
   Session,
   type SessionCredentials,
   type SessionOptions,
+  type SessionPart,
   type SessionState,
 } from './session/session.js';
+export type { ShardView } from './shards/placement.js';
 export type { AuditCheckpoint, AuditOptions, AuditPage } from './streams/audit.js';
 export { Leadership, type LeaderView } from './streams/election.js';
 export type {

@@ -1,9 +1,8 @@
 /** The ways in which a client acquires locks, and the leases and sessions that it has open. */
 import { checkInteger, checkOptions, checkWork, propertyOf, shown } from './arguments.js';
 import { CALL_OPTIONS, type CallOptions, checkDeadline } from './call-options.js';
-import type { ClientDependencies } from './dependencies.js';
 import { asHoldfastError, badRequest, clientClosed, ErrorCode, HoldfastError } from './errors.js';
-import { acquire, type OwnedPlan } from './lease/acquire.js';
+import { type AcquireResult, acquire, type OwnedPlan, type Refused } from './lease/acquire.js';
 import { Handle } from './lease/handle.js';
 import {
   type Acquirer,
@@ -23,7 +22,9 @@ import {
   type AcquireOptions,
   type AcquirePlan,
   checkDistinctNames,
+  checkMetadata,
   checkOwner,
+  checkTtl,
   checkValue,
   planAcquire,
 } from './options.js';
@@ -31,10 +32,15 @@ import { bytesOfId } from './reads.js';
 import { Deferred, type Resolver } from './results.js';
 import { Session, type SessionCredentials, type SessionOptions } from './session/session.js';
 import type { SessionCore } from './session/session-core.js';
-import { Sessions } from './session/sessions.js';
 import { adoptLeases } from './session/take-over.js';
+import type { Directory } from './shards/directory.js';
+import { checkPlacedId } from './shards/ids.js';
+import { checkNotAfter, RoutedAcquire, type SessionChoice } from './shards/routed-acquire.js';
+import type { Router } from './shards/router.js';
+import { SessionParts } from './shards/session-parts.js';
+import type { Shard } from './shards/shard.js';
 import { Leadership } from './streams/election.js';
-import { TimeLeft } from './time/time-left.js';
+import type { TimeLeft } from './time/time-left.js';
 
 /** A function that runs under a lock. */
 export type Work<Result, Held extends Lease = Lease> = (lease: Held) => Result | Promise<Result>;
@@ -46,22 +52,24 @@ export interface TakenOver {
 }
 
 export class Locking {
-  readonly #dependencies: ClientDependencies;
-  readonly #sessions: Sessions;
-  readonly #reentrancy = new Reentrancy();
-  readonly #owners = new Owners();
+  readonly #router: Router;
+  readonly #directory: Directory;
+  readonly #reentrancy: Reentrancy;
+  readonly #owners: Owners;
   /** The leases that have no session. */
-  readonly #alone = new Set<OwnedLease>();
-  #isClosed = false;
+  readonly #alone: Set<OwnedLease>;
 
-  constructor(dependencies: ClientDependencies) {
-    this.#dependencies = dependencies;
-    this.#sessions = new Sessions(dependencies);
+  /** A client of one shard has the leases and owners of the `whole` client. */
+  constructor(router: Router, whole?: Locking) {
+    this.#router = router;
+    this.#directory = router.directory;
+    this.#reentrancy = whole ? whole.#reentrancy : new Reentrancy();
+    this.#owners = whole ? whole.#owners : new Owners();
+    this.#alone = whole ? whole.#alone : new Set();
   }
 
-  /** Rejects every call from now on. */
+  /** Stops tracking async contexts. */
   stop(): void {
-    this.#isClosed = true;
     this.#reentrancy.close();
     this.#owners.close();
   }
@@ -70,7 +78,8 @@ export class Locking {
   endAll(deadlineMs: number): Promise<unknown>[] {
     const error = clientClosed('applied');
     const releases = [...this.#alone].map((lease) => lease.release(deadlineMs, error).promise);
-    return [...releases, ...this.#sessions.closeAll(deadlineMs)];
+    const closes = this.#directory.opened.flatMap(({ sessions }) => sessions.closeAll(deadlineMs));
+    return [...releases, ...closes];
   }
 
   /** `target` is an array of names if `isSet`. A rejection counts as handled. */
@@ -105,7 +114,7 @@ export class Locking {
       const wanted = 'wanted what openSession() resolved with, or null';
       throw badRequest('session', `session is ${shown(session)}, ${wanted}`);
     }
-    if (Session.coreOf(session).belongsTo(this.#dependencies)) return options;
+    if (Session.partsOf(session).directory === this.#directory) return options;
     throw badRequest('session', 'session was opened by another client');
   }
 
@@ -164,35 +173,49 @@ export class Locking {
   async acquireInOrder(names: readonly string[], given: InOrderOptions): Promise<LeaseSet> {
     const options = this.#checkAcquire('acquireInOrder', given, IN_ORDER_OPTIONS);
     const acquirer: Acquirer = {
-      context: this.#dependencies.context,
+      context: this.#directory.context,
       acquire: async (plan, each) => {
         const ownedLease = await this.#owned(plan, each);
         return [this.#lease(firstHandle(ownedLease), plan), ownedLease];
       },
       ownerFor: (all, owner) => this.#owners.ownerFor({ name: '', names: all }, owner),
-      isClosed: () => this.#isClosed,
+      isClosed: () => this.#directory.isClosed,
     };
     return acquireInOrder(acquirer, names, options);
   }
 
   async openSession(given: SessionOptions): Promise<Session> {
     const options = checkOptions('openSession', given, ['ttlMs', 'metadata', 'deadlineMs']);
-    this.#checkOpen();
-    return new Session(await this.#sessions.open(options), this.#dependencies.context.counters);
+    this.#directory.checkOpen();
+    checkTtl(options.ttlMs);
+    const metadata = checkMetadata(options.metadata);
+    let deadlineMs = checkDeadline(options.deadlineMs);
+    let shard = this.#router.home;
+    if (this.#directory.isSharded) {
+      const timeLeft = this.#router.timeLeft(deadlineMs);
+      shard = await this.#router.any(({ leader }) => leader.reach(timeLeft.ms, false));
+      deadlineMs = timeLeft.ms;
+    }
+    const first = await shard.sessions.open({ ...options, deadlineMs });
+    return new Session(new SessionParts(this.#directory, shard, first, metadata));
   }
 
   async takeOverSession(credentials: SessionCredentials, given: CallOptions): Promise<TakenOver> {
-    const id = bytesOfId('id', propertyOf(credentials, 'id'));
+    const id = checkPlacedId('id', propertyOf(credentials, 'id'));
     const secret = bytesOfId('secret', propertyOf(credentials, 'secret'));
     const options = checkOptions('takeOverSession', given, CALL_OPTIONS);
-    const { clock, counters } = this.#dependencies.context;
-    const timeLeft = new TimeLeft(clock, checkDeadline(options.deadlineMs));
-    this.#checkOpen();
-    const sessionCore = await this.#sessions.takeOver(id, secret, timeLeft.ms);
+    const timeLeft = this.#router.timeLeft(checkDeadline(options.deadlineMs));
+    this.#directory.checkOpen();
+    const shard = await this.#router.ofId('id', id.shard, timeLeft);
+    this.#directory.checkOpen();
+    const sessionCore = await shard.sessions.takeOver(id.bytes, secret, timeLeft.ms);
     try {
-      const owned = await adoptLeases(this.#dependencies, sessionCore, timeLeft);
+      const owned = await adoptLeases(shard, sessionCore, timeLeft);
       const leases = owned.map((ownedLease) => this.#lease(firstHandle(ownedLease), ownedLease));
-      return { session: new Session(sessionCore, counters), leases };
+      return {
+        session: new Session(new SessionParts(this.#directory, shard, sessionCore)),
+        leases,
+      };
     } catch (thrown) {
       const { number, message: why } = asHoldfastError(thrown);
       const message = `the session was taken over, but is given up with its leases: ${why}`;
@@ -210,10 +233,6 @@ export class Locking {
     return this.#owners.run(this.#owners.scopeFor(owner), work);
   }
 
-  #checkOpen(): void {
-    if (this.#isClosed) throw clientClosed('none');
-  }
-
   #owned(plan: AcquirePlan, options: AcquireOptions, scope?: OwnerScope): Promise<OwnedLease> {
     const result = new Deferred<OwnedLease>();
     this.#own(plan, options, scope, result);
@@ -227,7 +246,8 @@ export class Locking {
     workScope: OwnerScope | undefined,
     result: Resolver<OwnedLease>,
   ): void {
-    this.#checkOpen();
+    this.#directory.checkOpen();
+    checkNotAfter(this.#router, plan);
     const ownerEntry = this.#owners.enter(plan, owner, workScope);
     if (ownerEntry === undefined) {
       this.#ownThrough(session, plan, result);
@@ -252,39 +272,67 @@ export class Locking {
     plan: OwnedPlan,
     result: Resolver<OwnedLease>,
   ): void {
-    const timeLeft = new TimeLeft(this.#dependencies.context.clock, plan.deadlineMs);
+    const timeLeft = this.#router.timeLeft(plan.deadlineMs);
+    const shard = this.#router.ownerOf(plan.name);
+    const parts = session && Session.partsOf(session);
     const sessionCore =
-      session === undefined
-        ? this.#sessions.sharedNow(plan.ttlMs)
-        : session && Session.coreOf(session);
-    if (sessionCore !== undefined) {
-      this.#ownIn(sessionCore, plan, timeLeft, result);
-      return;
+      parts === undefined
+        ? shard.sessions.sharedNow(plan.ttlMs)
+        : parts === null
+          ? null
+          : parts.partAt(shard);
+    if (this.#directory.isSharded && (sessionCore === undefined || !shard.leader.hasLeader)) {
+      this.#route(parts, plan, timeLeft, result);
+    } else if (sessionCore !== undefined) {
+      this.#ownIn(parts, shard, sessionCore, plan, timeLeft, result);
+    } else {
+      shard.sessions.shared(plan.ttlMs, timeLeft, plan.signal).then(
+        (shared) => this.#ownIn(parts, shard, shared, plan, timeLeft, result),
+        (error: unknown) => result.reject(error),
+      );
     }
-    this.#sessions.shared(plan.ttlMs, timeLeft, plan.signal).then(
-      (shared) => this.#ownIn(shared, plan, timeLeft, result),
-      (error: unknown) => result.reject(error),
-    );
   }
 
+  #route(
+    session: SessionChoice,
+    plan: OwnedPlan,
+    { startMs }: TimeLeft,
+    result: Resolver<OwnedLease>,
+    refused?: Refused,
+  ): void {
+    new RoutedAcquire(this.#router, plan, session, startMs, (...hop) =>
+      this.#ownIn('routed', ...hop),
+    )
+      .run(refused)
+      .then(
+        (ownedLease) => result.resolve(ownedLease),
+        (error: unknown) => result.reject(error),
+      );
+  }
+
+  /** One attempt at one shard. A redirect starts a route, unless the attempt is part of one. */
   #ownIn(
+    session: SessionChoice | 'routed',
+    shard: Shard,
     sessionCore: SessionCore | null,
     plan: OwnedPlan,
     timeLeft: TimeLeft,
-    result: Resolver<OwnedLease>,
+    result: AcquireResult,
   ): void {
-    if (this.#isClosed) {
+    if (this.#directory.isClosed) {
       result.reject(clientClosed('none'));
       return;
     }
-    const { cleanup, releases } = this.#dependencies;
-    const reject = (error: unknown): void => {
+    const { cleanup, releases } = shard;
+    const reject = (error: unknown, refused?: Refused): void => {
       const isSession = error instanceof HoldfastError && error.number === ErrorCode.SessionExpired;
-      result.reject(isSession && this.#isClosed ? clientClosed(error.outcome) : error);
+      if (refused && session !== 'routed') this.#route(session, plan, timeLeft, result, refused);
+      else if (isSession && this.#directory.isClosed) result.reject(clientClosed(error.outcome));
+      else result.reject(error, refused);
       cleanup.endCall();
     };
     const resolve = (ownedLease: OwnedLease): void => {
-      if (this.#isClosed) {
+      if (this.#directory.isClosed) {
         ownedLease.abandon(clientClosed('unknown'));
         releases.enqueue(ownedLease);
         reject(clientClosed('unknown'));
@@ -295,7 +343,7 @@ export class Locking {
       cleanup.endCall();
     };
     cleanup.beginCall();
-    acquire(this.#dependencies, plan, sessionCore, timeLeft, { resolve, reject });
+    acquire(this.#router, shard, plan, sessionCore, timeLeft, { resolve, reject });
   }
 
   #keepAlone(ownedLease: OwnedLease): void {
@@ -304,7 +352,7 @@ export class Locking {
   }
 
   #lease(handle: Handle, plan: Asked & CallOptions): Lease {
-    const { counters } = this.#dependencies.context;
+    const { counters } = this.#directory.context;
     return handle.ownedLease.mode === 'semaphore'
       ? new SemaphoreLease(handle, counters, plan.deadlineMs, plan)
       : new Lease(handle, counters, plan.deadlineMs, plan);
@@ -314,7 +362,8 @@ export class Locking {
   #entered(plan: AcquirePlan): Handle | undefined {
     const enclosing = plan.isReentrant ? this.#reentrancy.enclosing(plan) : undefined;
     if (enclosing === undefined) return undefined;
-    checkReentry(this.#dependencies.context, enclosing.ownedLease, plan);
+    checkNotAfter(this.#router, plan);
+    checkReentry(enclosing.ownedLease.shard.context, enclosing.ownedLease, plan);
     return new Handle(enclosing.ownedLease, plan.keptOptions.mode === 'exclusive', enclosing);
   }
 }

@@ -113,7 +113,7 @@ const CONTROL = /\p{Cc}/u;
 
 /** The fields of an acquire that are options. The client fills in the others. */
 const OPTION_FIELDS: readonly FieldRow[] = Commands.Acquire.fields.filter(
-  ({ name }) => !['name', 'more_names', 'accepts_hold_max'].includes(name),
+  ({ name }) => !['name', 'more_names', 'accepts_hold_max', 'checked_epoch'].includes(name),
 );
 
 const FIELD_BY_OPTION = new Map(OPTION_FIELDS.map((field) => [field.option, field]));

@@ -11,19 +11,16 @@ import type { Reply } from '../wire/client/reply-decoder.js';
 import type { PackValue } from '../wire/msgpack/writer.js';
 import { checkFlag, checkInteger, checkOptions, propertyOf, shown } from './arguments.js';
 import { CALL_OPTIONS, type CallOptions, checkDeadline } from './call-options.js';
-import type { Leader } from './connection/leader.js';
 import { membersAt, resultOf } from './connection/reply.js';
-import { badRequest } from './errors.js';
-import {
-  type LockView,
-  type LookupView,
-  lockViewOf,
-  lookupViewOf,
-  nameAt,
-  summariesAt,
-} from './lock-view.js';
+import { badRequest, isRedirect } from './errors.js';
+import { type LockView, type LookupView, lockViewOf } from './lock-view.js';
 import { checkName, checkPrefix, checkRequestId } from './options.js';
 import type { LockSummary } from './row-views.js';
+import { findRequest } from './shards/find-request.js';
+import { checkPlacedId, type PlacedId } from './shards/ids.js';
+import { MergedList } from './shards/merged-list.js';
+import { Route } from './shards/route.js';
+import type { Router } from './shards/router.js';
 
 /** How to read one lock. */
 export interface GetOptions extends CallOptions {
@@ -42,8 +39,14 @@ export interface ListOptions extends CallOptions {
   readonly pageSize?: number;
 }
 
-/** A request id to look up: a free-form one, or a sequence in a session (32 hexadecimal digits). */
+/** A request id to look up: a free-form one, or a sequence in the session with this id. */
 export type RequestName = string | { readonly session: string; readonly sequence: number };
+
+/** How to look a request up. */
+export interface LookupOptions extends CallOptions {
+  /** The lock of a free-form request. Without it, every shard is asked. */
+  readonly name?: string;
+}
 
 /** What a check of a fencing token found. */
 export interface TokenCheck {
@@ -57,13 +60,14 @@ const PAGE_MAX = 1_000;
 const ID_DIGITS = /^[0-9a-f]{32}$/;
 
 export class Reads {
-  readonly #leader: Leader;
+  readonly #router: Router;
 
-  constructor(leader: Leader) {
-    this.#leader = leader;
+  constructor(router: Router) {
+    this.#router = router;
   }
 
-  async get(name: string, given: GetOptions): Promise<LockView> {
+  /** Throws BAD_REQUEST. */
+  get(name: string, given: GetOptions): Promise<LockView> {
     const options = checkOptions('get', given, ['deadlineMs', 'stale', 'atLeastRevision']);
     const { atLeastRevision: least } = options;
     const revision = least === undefined ? null : checkInteger('at_least_revision', least, 0);
@@ -72,7 +76,7 @@ export class Reads {
       stale: checkFlag('stale', options.stale),
       atLeastRevision: revision,
     });
-    return lockViewOf(name, await this.#read(operation, options));
+    return this.#readLock(name, operation, options, lockViewOf);
   }
 
   /** Each page is linearizable by itself. */
@@ -83,33 +87,35 @@ export class Reads {
     if (pageSize !== undefined) checkInteger('limit', pageSize, 1, PAGE_MAX);
     checkPrefix(prefix ?? '');
     const limit = pageSize === undefined ? null : Math.min(pageSize, LIST_ROWS_MAX);
-    let cursor: string | null = options.after === undefined ? null : checkName(options.after);
-    do {
-      const operation = operationOf(Commands.List, { prefix, cursor, limit, stale });
-      const page = await this.#read(operation, options);
-      for (const lock of summariesAt(page, 0)) yield lock;
-      cursor = page.fields[1] === null ? null : nameAt(page.fields, 1);
-    } while (cursor !== null);
+    const after = options.after === undefined ? null : checkName(options.after);
+    const plan = {
+      prefix: prefix ?? '',
+      limit,
+      stale,
+      deadlineMs: checkDeadline(options.deadlineMs),
+    };
+    const list = new MergedList(this.#router, plan, after);
+    for (let locks = await list.next(); locks !== undefined; locks = await list.next()) {
+      for (const lock of locks) yield lock;
+    }
   }
 
-  async lookup(request: RequestName, given: CallOptions): Promise<LookupView> {
-    const options = checkOptions('lookup', given, CALL_OPTIONS);
+  async lookup(request: RequestName, given: LookupOptions): Promise<LookupView> {
+    const options = checkOptions('lookup', given, [...CALL_OPTIONS, 'name']);
     const [session, id] = checkRequestName(request);
-    const operation = operationOf(Commands.Lookup, { session, request: id ?? '' });
-    return lookupViewOf((await this.#read(operation, options)).fields);
+    const name = options.name === undefined ? null : checkName(options.name);
+    const timeLeft = this.#router.timeLeft(checkDeadline(options.deadlineMs));
+    return (await findRequest(this.#router, { session, id: id ?? '', name }, timeLeft)).view;
   }
 
-  async check(name: string, token: number, given: CallOptions): Promise<TokenCheck> {
+  /** Throws BAD_REQUEST. */
+  check(name: string, token: number, given: CallOptions): Promise<TokenCheck> {
     const options = checkOptions('check', given, CALL_OPTIONS);
     const operation = operationOf(Commands.Check, {
       name: checkName(name),
       token: checkInteger('token', token, 0),
     });
-    const found = resultOf(Commands.Check, await this.#read(operation, options));
-    return {
-      verdict: found.verdict === 'current' ? 'current' : 'stale',
-      currentToken: found.token,
-    };
+    return this.#readLock(name, operation, options, tokenCheckOf);
   }
 
   async status(given: CallOptions): Promise<Readonly<Record<string, unknown>>> {
@@ -135,22 +141,47 @@ export class Reads {
     const operation = operationOf(Commands.Transfer, {
       nodeId: checkInteger('node_id', nodeId, 1),
     });
-    await this.#send(operation, options, false);
-  }
-
-  /** Sends a read. Rejects if the node does. */
-  ask(operation: PackValue[], options: CallOptions): Promise<Reply> {
-    return this.#read(operation, options);
+    const deadlineMs = checkDeadline(options.deadlineMs);
+    await this.#router.home.leader.call({ operation, deadlineMs, isLogged: false }).result;
   }
 
   #read(operation: PackValue[], options: CallOptions): Promise<Reply> {
-    return this.#send(operation, options, true);
+    return this.#router.readHome(operation, checkDeadline(options.deadlineMs));
   }
 
-  #send(operation: PackValue[], options: CallOptions, isRead: boolean): Promise<Reply> {
-    const deadlineMs = checkDeadline(options.deadlineMs);
-    return this.#leader.call({ operation, deadlineMs, isLogged: false, isRead }).result;
+  /** Without shards, no route is made until the cluster redirects. */
+  async #readLock<View>(
+    name: string,
+    operation: PackValue[],
+    options: CallOptions,
+    viewOf: (name: string, reply: Reply) => View,
+  ): Promise<View> {
+    const router = this.#router;
+    let deadlineMs = checkDeadline(options.deadlineMs);
+    if (!router.directory.isSharded) {
+      const call = router.home.leader.call({
+        operation,
+        deadlineMs,
+        isLogged: false,
+        isRead: true,
+      });
+      try {
+        return viewOf(name, await call.result);
+      } catch (error) {
+        if (!isRedirect(error)) throw error;
+        deadlineMs = call.remainingMs();
+      }
+    }
+    const route = new Route(router, name);
+    const timeLeft = router.timeLeft(deadlineMs);
+    const ask = (): Promise<Reply> => route.shard.read(operation, timeLeft.ms);
+    return viewOf(name, await router.read(route, timeLeft, ask));
   }
+}
+
+function tokenCheckOf(_name: string, reply: Reply): TokenCheck {
+  const { verdict, token } = resultOf(Commands.Check, reply);
+  return { verdict: verdict === 'current' ? 'current' : 'stale', currentToken: token };
 }
 
 function isRecord(value: unknown): value is Readonly<Record<string, unknown>> {
@@ -160,13 +191,13 @@ function isRecord(value: unknown): value is Readonly<Record<string, unknown>> {
 /** The session and the id of a request. Throws BAD_REQUEST. */
 export function checkRequestName(
   request: RequestName,
-): [session: Uint8Array | null, request: string | number | null] {
+): [session: PlacedId | null, request: string | number | null] {
   if (typeof request === 'string') return [null, checkRequestId(request)];
   if (typeof request !== 'object' || request === null) {
     const wanted = 'wanted a string or { session, sequence }';
     throw badRequest('request', `request is ${shown(request)}, ${wanted}`);
   }
-  const session = bytesOfId('session', propertyOf(request, 'session'));
+  const session = checkPlacedId('session', propertyOf(request, 'session'));
   const sequence = propertyOf(request, 'sequence');
   return [session, checkInteger('request', sequence, 1, undefined, 'sequence')];
 }

@@ -9,9 +9,9 @@ import { type AdminChange, type AdminOptions, attributionOf, sendAdmin } from '.
 import { arrayOf, checkOptions, shown } from '../arguments.js';
 import { CALL_OPTIONS, type CallOptions, checkDeadline } from '../call-options.js';
 import { numberAt } from '../connection/reply.js';
-import type { ClientDependencies } from '../dependencies.js';
 import { badRequest, explainUnknown } from '../errors.js';
 import { checkLine } from '../options.js';
+import type { Router } from '../shards/router.js';
 
 /** The form of the tokens that createToken makes. */
 export const BEARER_TOKEN = /^hf_[\w-]{43}$/;
@@ -47,10 +47,10 @@ export function textOrNull(value: unknown): string | null {
 }
 
 export class AccessRequests {
-  readonly #dependencies: ClientDependencies;
+  readonly #router: Router;
 
-  constructor(dependencies: ClientDependencies) {
-    this.#dependencies = dependencies;
+  constructor(router: Router) {
+    this.#router = router;
   }
 
   /** Sends a change. `fields` may throw, and the result then rejects. */
@@ -61,7 +61,7 @@ export class AccessRequests {
     options: AdminOptions,
   ): Promise<AdminChange> {
     const all = { ...fields(), ...attributionOf(call, options) } as unknown as Arguments<Row>;
-    const reply = await sendAdmin(this.#dependencies, command, all, options).catch((error) =>
+    const reply = await sendAdmin(this.#router, command, all, options).catch((error) =>
       explainUnknown(error, command),
     );
     return { revision: numberAt(reply.fields, 0) };
@@ -71,8 +71,7 @@ export class AccessRequests {
   async read(call: string, query: CommandRow, given: CallOptions, cursor?: string): Promise<Json> {
     const deadlineMs = checkDeadline(checkOptions(call, given, CALL_OPTIONS).deadlineMs);
     const operation = operationOf(query, { cursor } as Arguments<CommandRow>);
-    const spec = { operation, deadlineMs, isLogged: false, isRead: true };
-    const { result } = this.#dependencies.leader.call(spec);
+    const result = this.#router.readHome(operation, deadlineMs);
     const [answer] = (await result.catch((error) => explainUnknown(error, query))).fields;
     if (typeof answer === 'object' && answer !== null) return answer as Json;
     throw badRequest('reply', `read a reply: the answer is ${typeof answer}, wanted a map`);

@@ -42,6 +42,8 @@ export interface CallListener {
   onFailure(error: HoldfastError): void;
   /** Called for each QUEUED reply. */
   onQueued?(): void;
+  /** Called for each SHARD_MOVING. False fails the call, which is otherwise resent. */
+  onMoving?(): boolean;
 }
 
 export interface CallSpec {
@@ -91,6 +93,7 @@ export class Call {
   refusals = 0;
   isSettled = false;
   isQueued = false;
+  hasWaited = false;
   /** Included in the message of a timeout. */
   lastError: HoldfastError | undefined;
 
@@ -145,9 +148,15 @@ export class Call {
     return Math.max(0, this.#deadlineAtMs - nowMs);
   }
 
-  /** Handles a QUEUED reply. The first one extends the deadline by `waitMs`. */
+  /** Extends the deadline by `waitMs`, once. */
+  beginWait(): void {
+    if (!this.hasWaited) this.#deadlineAtMs += this.spec.waitMs ?? 0;
+    this.hasWaited = true;
+  }
+
+  /** Handles a QUEUED reply. */
   queued(): void {
-    if (!this.isQueued) this.#deadlineAtMs += this.spec.waitMs ?? 0;
+    this.beginWait();
     this.isQueued = true;
     this.#endAcknowledgement(true);
     this.spec.listener?.onQueued?.();

@@ -10,7 +10,7 @@ import type { Reply } from '../../wire/client/reply-decoder.js';
 import type { PackValue } from '../../wire/msgpack/writer.js';
 import { CLEANUP_TASKS_MAX, RETRY_BACKOFF_MS, RETRY_BACKOFF_MS_MAX } from '../bounds.js';
 import type { ClientContext } from '../context.js';
-import { ErrorCode, HoldfastError } from '../errors.js';
+import { ErrorCode, HoldfastError, isRedirect } from '../errors.js';
 import type { Timer } from '../time/clock.js';
 import type { Binding } from './call.js';
 import type { Leader } from './leader.js';
@@ -23,6 +23,8 @@ export interface CleanupTask {
   readonly onDone?: (reply: Reply) => void;
   /** The operation failed permanently with `error`, or the task was dropped. */
   readonly onDropped?: (error?: unknown) => void;
+  /** Takes the task over after WRONG_SHARD. */
+  readonly onRedirect?: (error: unknown) => void;
 }
 
 export class CleanupQueue {
@@ -68,6 +70,7 @@ export class CleanupQueue {
 
   /** Waits up to `deadlineMs` for the tasks to finish, then drops the rest and all later ones. */
   async close(deadlineMs: number): Promise<void> {
+    if (this.#isClosed) return;
     await new Promise<void>((resolve) => {
       const timer = this.#context.after(deadlineMs, resolve);
       this.#onDrained = () => {
@@ -111,6 +114,8 @@ export class CleanupQueue {
     if (isOver(error)) {
       this.#context.counters.debtsPaid += 1;
       task.onDropped?.();
+    } else if (task.onRedirect !== undefined && isRedirect(error)) {
+      task.onRedirect(error);
     } else {
       this.#drop(task, error);
     }

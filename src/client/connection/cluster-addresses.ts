@@ -17,6 +17,8 @@ export interface AddressPlan {
   readonly clusterId?: string | undefined;
   /** False: ignore the addresses that members advertise. Default true. */
   readonly learnsMembers?: boolean;
+  /** Called for each handshake with a shard, of this cluster or another. */
+  readonly onShard?: () => void;
 }
 
 interface Failure {
@@ -27,8 +29,13 @@ interface Failure {
 
 export class ClusterAddresses {
   readonly cluster: ClusterPin;
+  /** True for a shard, whose addresses a restored cluster may take over before it has rejoined. */
+  isReplaceable = false;
+  /** True once a node of this cluster has answered as a shard. */
+  isShard = false;
+  readonly #plan: AddressPlan;
   readonly #clock: Clock;
-  readonly #given: ReadonlyMap<string, Endpoint>;
+  #given: ReadonlyMap<string, Endpoint>;
   readonly #learnsMembers: boolean;
   #all: ReadonlyMap<string, Endpoint>;
   /** Addresses at which a node of this cluster has answered. */
@@ -38,11 +45,19 @@ export class ClusterAddresses {
   #helloMs = HELLO_TIMEOUT_MS;
 
   constructor(clock: Clock, plan: AddressPlan, cluster = new ClusterPin(plan.clusterId)) {
+    this.#plan = plan;
     this.#clock = clock;
     this.#given = byAddress(plan.endpoints);
     this.#all = this.#given;
     this.cluster = cluster;
     this.#learnsMembers = plan.learnsMembers ?? true;
+  }
+
+  /** Sets the addresses that the shard map lists. They count as given. */
+  setListed(endpoints: readonly Endpoint[]): void {
+    this.isReplaceable = true;
+    this.#given = byAddress([...this.#plan.endpoints, ...endpoints]);
+    this.#all = new Map([...this.#given, ...this.#all]);
   }
 
   /** Undefined until a node has answered. */
@@ -84,12 +99,19 @@ export class ClusterAddresses {
     tookMs: number,
   ): HoldfastError | undefined {
     const message = this.cluster.mismatch(address, handshake.clusterId)?.message;
+    if (handshake.shard !== undefined) this.#plan.onShard?.();
+    if (message !== undefined && this.isReplaceable) {
+      this.fail(address);
+      const advice = 'if this shard was restored, run holdfast shard rejoin';
+      return new HoldfastError(ErrorCode.NoQuorum, { message: `${message}; ${advice}` });
+    }
     if (message !== undefined) {
       const foreign = new HoldfastError(ErrorCode.BadRequest, { message, retryable: false });
       this.#failures.set(address, { atMs: this.#clock.nowMs(), foreign });
       return foreign;
     }
     this.#helloMs = Math.min(Math.max(HELLO_TIMEOUT_MS, 2 * tookMs), HELLO_TIMEOUT_MS_MAX);
+    this.isShard ||= handshake.shard !== undefined;
     this.#reached.add(address);
     this.#failures.delete(address);
     this.#advertised = handshake.members.map((member) => member.address);

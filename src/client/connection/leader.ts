@@ -18,7 +18,7 @@ import {
   WAITING_REQUESTS_MAX,
 } from '../bounds.js';
 import type { ClientContext } from '../context.js';
-import { clientClosed, ErrorCode, HoldfastError } from '../errors.js';
+import { clientClosed, ErrorCode, HoldfastError, withOutcome } from '../errors.js';
 import type { Tracing } from '../tracing.js';
 import { type Binding, Call, type CallSpec, type Carrier } from './call.js';
 import type { ClusterAddresses } from './cluster-addresses.js';
@@ -56,6 +56,7 @@ export class Leader implements ConnectionListener {
   readonly #waiting = new WaitingCalls();
   #liveness: LivenessMonitor | undefined;
   #isClosed = false;
+  #closedError = clientClosed;
   /** The default reason why calls wait. They share one error, because there may be many. */
   #leaderless = new HoldfastError(ErrorCode.NoQuorum, { message: 'no leader was found' });
 
@@ -107,7 +108,7 @@ export class Leader implements ConnectionListener {
     const call = new Call(this.#context, span?.spec ?? spec);
     span?.follow(call);
     if (this.#isClosed) {
-      call.fail(clientClosed('none'));
+      call.fail(this.#closedError('none'));
       return call;
     }
     call.join(this.#calls);
@@ -137,7 +138,8 @@ export class Leader implements ConnectionListener {
   }
 
   /** Fails every call and closes every connection. */
-  close(): void {
+  close(errorOfCall = clientClosed): void {
+    this.#closedError = errorOfCall;
     if (this.#isClosed) return;
     this.#isClosed = true;
     this.failAll();
@@ -147,7 +149,7 @@ export class Leader implements ConnectionListener {
   /** Fails every unsettled call. */
   failAll(): void {
     for (const call of this.#calls.toArray()) {
-      call.fail(clientClosed(call.mayHaveEffect ? 'unknown' : 'none'));
+      call.fail(this.#closedError(call.mayHaveEffect ? 'unknown' : 'none'));
     }
     this.#waiting.takeAll();
     this.#sessions.takeParked();
@@ -211,6 +213,10 @@ export class Leader implements ConnectionListener {
         call.attemptUnknown();
         this.#retry(call, error);
         return;
+      case ErrorCode.ShardMoving:
+        if (call.spec.listener?.onMoving?.() === false) call.fail(error);
+        else this.#retry(call, error);
+        return;
       case ErrorCode.Overloaded:
       case ErrorCode.NoSpace:
         this.#retry(call, error);
@@ -259,8 +265,12 @@ export class Leader implements ConnectionListener {
   #retry(call: Call, error: HoldfastError): void {
     const { clock, counters } = this.#context;
     // The session window already bounds its retries, and essential calls must not be throttled.
-    // A rate limit is no sign of overload.
-    const isExempt = call.spec.isEssential === true || isWindowFull(error) || isOverRate(error);
+    // Neither a rate limit nor a move is a sign of overload.
+    const isExempt =
+      call.spec.isEssential === true ||
+      isWindowFull(error) ||
+      isOverRate(error) ||
+      error.number === ErrorCode.ShardMoving;
     const jitter = fullJitterMs(clock, call.refusals, RETRY_BACKOFF_MS, RETRY_BACKOFF_MS_MAX);
     const delayMs = Math.max(0, error.retryAfterMs) + jitter;
     call.refusals += 1;
@@ -359,9 +369,7 @@ export class Leader implements ConnectionListener {
 
 /** An earlier attempt of the call may have had an effect, whatever `error` says of itself. */
 function failWith(call: Call, error: HoldfastError): void {
-  const { number, message, details, retryable } = error;
-  const init = { message, details, retryable, outcome: 'unknown' } as const;
-  call.fail(call.mayHaveEffect ? new HoldfastError(number, init) : error);
+  call.fail(call.mayHaveEffect ? withOutcome(error, 'unknown') : error);
 }
 
 /** Converts an error reply. A malformed one becomes BAD_REQUEST `reply`. */

@@ -201,6 +201,10 @@ function detailsOf(code: number, fields: readonly unknown[], clusterTimeMs: numb
       return fields.length === 0 ? {} : { field: textAt(fields, 0) };
     case ErrorCode.Compacted:
       return fields.length === 0 ? {} : { oldestRevision: numberAt(fields, 0) };
+    case ErrorCode.WrongShard: {
+      const at = (index: number): number => numberAt(fields, index);
+      return { redirect: { shard: at(0), owner: at(1), epoch: at(2), checkedEpoch: at(3) } };
+    }
     case ErrorCode.NotLeader:
       return fields.length < 2 ? {} : { leader: textAt(fields, 1) };
     default:

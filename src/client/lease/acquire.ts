@@ -7,6 +7,7 @@
  */
 
 import type { Link } from '../../collections/linked-list.js';
+import { REQUEST_DEADLINE_MAX_MS } from '../../limits.js';
 import { Commands } from '../../schema/commands.js';
 import { operationOf } from '../../wire/client/encode.js';
 import type { Reply } from '../../wire/client/reply-decoder.js';
@@ -16,12 +17,14 @@ import type { Call, CallListener } from '../connection/call.js';
 import { isOver } from '../connection/cleanup-queue.js';
 import { type Grant, grantAt, numberAt, withBusyName } from '../connection/reply.js';
 import { OwnRequest, type Sample } from '../connection/time-sample.js';
-import type { ClientDependencies } from '../dependencies.js';
-import { ErrorCode, HoldfastError, isBadRequest } from '../errors.js';
+import { ErrorCode, HoldfastError, isBadRequest, isHoldfastError, isRedirect } from '../errors.js';
 import type { AcquirePlan } from '../options.js';
 import type { Resolver } from '../results.js';
 import { takeSequence } from '../session/sequence-wait.js';
 import type { SessionCore, SessionRequest } from '../session/session-core.js';
+import { Route } from '../shards/route.js';
+import type { Router } from '../shards/router.js';
+import type { Shard } from '../shards/shard.js';
 import type { Instant } from '../time/clock.js';
 import type { TimeLeft } from '../time/time-left.js';
 import { boundOf, remainingMs } from './deadline.js';
@@ -35,6 +38,24 @@ const FRESH_SHARE = 0.5;
 /** A plan as it is sent. With an owner entry, its fields have that owner. */
 export interface OwnedPlan extends AcquirePlan {
   readonly ownerEntry?: OwnerEntry;
+  /** The previous hop of a free-form id. */
+  readonly earlier?: Refused | undefined;
+}
+
+/** An attempt that ended in WRONG_SHARD or SHARD_MOVING, and may be followed by another. */
+export interface Refused {
+  readonly shard: Shard;
+  readonly error: unknown;
+  readonly ownRequest: OwnRequest | undefined;
+  readonly waitMs: number;
+  readonly hasWaited: boolean;
+  /** A lost attempt may still be granted. Whoever gives the request up must cancel it. */
+  readonly mayHaveEffect: boolean;
+  cancel(): Promise<void>;
+}
+
+export interface AcquireResult extends Resolver<OwnedLease> {
+  reject(error: unknown, refused?: Refused): void;
 }
 
 /**
@@ -43,19 +64,20 @@ export interface OwnedPlan extends AcquirePlan {
  * LIMIT, BAD_REQUEST, SESSION_EXPIRED, OVERLOADED, NO_QUORUM, UNKNOWN_OUTCOME or DEADLINE_PASSED.
  */
 export function acquire(
-  dependencies: ClientDependencies,
+  router: Router,
+  dependencies: Shard,
   plan: OwnedPlan,
   sessionCore: SessionCore | null,
   timeLeft: TimeLeft,
-  result: Resolver<OwnedLease>,
+  result: AcquireResult,
 ): void {
   const start = (request: number | string | Uint8Array): void => {
-    new Acquisition(dependencies, plan, sessionCore, request, timeLeft, result);
+    new Acquisition(router, dependencies, plan, sessionCore, request, timeLeft, result);
   };
   if (plan.signal?.aborted === true) {
     result.reject(cancelled(plan, 'none'));
   } else if (sessionCore === null) {
-    start(plan.requestId ?? dependencies.context.clock.randomId());
+    start(plan.requestId ?? plan.earlier?.ownRequest?.id ?? dependencies.context.clock.randomId());
   } else {
     const reject = (error: unknown): void => result.reject(error);
     takeSequence(dependencies, plan, sessionCore, timeLeft, { resolve: start, reject });
@@ -68,12 +90,13 @@ export function cancelled(plan: AcquirePlan, outcome: 'none' | 'unknown'): Holdf
 }
 
 class Acquisition implements CallListener, LeaseUser, SessionRequest {
-  readonly #dependencies: ClientDependencies;
+  readonly #router: Router;
+  readonly #dependencies: Shard;
   readonly #plan: OwnedPlan;
   readonly #sessionCore: SessionCore | null;
   readonly #request: number | string | Uint8Array;
   readonly #timeLeft: TimeLeft;
-  readonly #result: Resolver<OwnedLease>;
+  readonly #result: AcquireResult;
   /** Undefined when the program chose the request id. */
   readonly #ownRequest: OwnRequest | undefined;
   /** The cluster time of the grant. */
@@ -82,7 +105,7 @@ class Acquisition implements CallListener, LeaseUser, SessionRequest {
   #acceptsHoldMax: boolean;
   readonly #stopWatching: (() => void) | undefined;
   readonly #sessionLink: Link<SessionRequest> | undefined;
-  #isQueued = false;
+  #hasWaited = false;
   #isAborted = false;
   /** The renewal that confirms a grant. */
   #renewal: Call | undefined;
@@ -90,22 +113,26 @@ class Acquisition implements CallListener, LeaseUser, SessionRequest {
   #released: HoldfastError | undefined;
 
   constructor(
-    dependencies: ClientDependencies,
+    router: Router,
+    dependencies: Shard,
     plan: OwnedPlan,
     sessionCore: SessionCore | null,
     request: number | string | Uint8Array,
     timeLeft: TimeLeft,
-    result: Resolver<OwnedLease>,
+    result: AcquireResult,
   ) {
     this.#dependencies = dependencies;
+    this.#router = router;
     this.#plan = plan;
     this.#sessionCore = sessionCore;
     this.#request = request;
     this.#timeLeft = timeLeft;
     this.#result = result;
-    this.#ownRequest = plan.requestId === null ? new OwnRequest(request) : undefined;
+    this.#ownRequest =
+      plan.requestId === null ? (plan.earlier?.ownRequest ?? new OwnRequest(request)) : undefined;
     this.#acceptsHoldMax = plan.fields.acceptsHoldMax === true;
     this.#call = this.#send(plan.fields);
+    if (plan.earlier?.mayHaveEffect === true) this.#call.attemptUnknown();
     this.#sessionLink = sessionCore?.watch(this);
     if (plan.signal === undefined) return;
     this.#stopWatching = dependencies.context.aborts.watch(plan.signal, () => this.#abort());
@@ -170,8 +197,43 @@ class Acquisition implements CallListener, LeaseUser, SessionRequest {
       this.#acceptHoldMax();
       return;
     }
+    const isMoving = isHoldfastError(error, 'SHARD_MOVING') && !this.#call.hasLostAttempt;
+    if (isMoving || isRedirect(error)) {
+      this.#handBack(error);
+      return;
+    }
     this.#onRefused(error);
     this.#reject(withBusyName(error, this.#plan.names));
+  }
+
+  /** WRONG_SHARD is stored for a sequence, so a lost attempt of one can have no effect. */
+  #handBack(error: unknown): void {
+    this.#settle();
+    this.#stop();
+    this.#result.reject(error, {
+      shard: this.#dependencies,
+      error,
+      ownRequest: this.#ownRequest,
+      waitMs: this.#plan.fields.waitMs ?? 0,
+      hasWaited: this.#hasWaited,
+      mayHaveEffect: this.#sessionCore === null && this.#call.mayHaveEffect,
+      cancel: () => this.cancel(),
+    });
+  }
+
+  /**
+   * After a lost attempt, only this request can find out what became of it. Any other ends here and
+   * is made again, so that its sequence does not block the session's window for a whole pause.
+   */
+  onMoving(): boolean {
+    if (this.#call.hasLostAttempt) this.#beginWait();
+    return this.#call.hasLostAttempt;
+  }
+
+  #beginWait(): void {
+    if (!this.#hasWaited) this.#timeLeft.extend(this.#plan.extensionMs);
+    this.#hasWaited = true;
+    this.#call.beginWait();
   }
 
   onReleasedElsewhere(error: HoldfastError): void {
@@ -208,8 +270,7 @@ class Acquisition implements CallListener, LeaseUser, SessionRequest {
   }
 
   onQueued(): void {
-    if (!this.#isQueued) this.#timeLeft.extend(this.#plan.extensionMs);
-    this.#isQueued = true;
+    this.#beginWait();
     if (typeof this.#request === 'number') this.#sessionCore?.queued(this.#request);
   }
 
@@ -234,17 +295,37 @@ class Acquisition implements CallListener, LeaseUser, SessionRequest {
         ownerEntry?.drop();
         resolve();
       };
-      this.#dependencies.cleanup.enqueue({
-        operation: this.#cancelOperation(),
-        ...(this.#sessionCore === null ? {} : { binding: this.#sessionCore }),
-        onDone: (reply) => {
-          settle();
-          if (reply.fields[0] !== ErrorCode.Ok || reply.fields.length === 1) return;
-          this.#dependencies.context.counters.grantsReturned += 1;
-          this.#enqueueRelease(grantAt(reply.fields, 1));
-        },
-        onDropped: settle,
-      });
+      this.#enqueueCancel(this.#route(), settle);
+    });
+  }
+
+  #route(): Route {
+    const route = new Route(this.#router, this.#plan.name, this.#dependencies);
+    route.checkedEpoch = this.#plan.fields.checkedEpoch ?? null;
+    return route;
+  }
+
+  #enqueueCancel(route: Route, settle: () => void): void {
+    const { shard } = route;
+    const { counters } = shard.context;
+    const drop = (): void => {
+      counters.debtsDropped += 1;
+      settle();
+    };
+    shard.cleanup.enqueue({
+      operation: this.#cancelOperation(route),
+      ...(this.#sessionCore === null ? {} : { binding: this.#sessionCore }),
+      onDone: (reply) => {
+        settle();
+        if (reply.fields[0] !== ErrorCode.Ok || reply.fields.length === 1) return;
+        counters.grantsReturned += 1;
+        this.#enqueueRelease(grantAt(reply.fields, 1), shard);
+      },
+      onDropped: settle,
+      onRedirect: (error) => {
+        const followed = route.follow(error, this.#router.timeLeft(REQUEST_DEADLINE_MAX_MS));
+        followed.then(() => this.#enqueueCancel(route, settle), drop);
+      },
     });
   }
 
@@ -265,16 +346,17 @@ class Acquisition implements CallListener, LeaseUser, SessionRequest {
   }
 
   /** Gives back a grant in the background, unless a retry under the same request id holds it. */
-  #enqueueRelease(grant: Grant): void {
-    const { releases } = this.#dependencies;
+  #enqueueRelease(grant: Grant, { releases } = this.#dependencies): void {
     const lease = this.#refOf(grant);
     releases.removeUser(lease, this);
     if (!releases.isInUse(lease)) releases.enqueue(lease);
   }
 
-  #cancelOperation(): PackValue[] {
+  #cancelOperation({ checkedEpoch } = this.#route()): PackValue[] {
     const session = this.#sessionCore?.idBytes ?? null;
-    return operationOf(Commands.Cancel, { target: this.#request }, { session });
+    const isRouted = session === null && this.#router.directory.isSharded;
+    const routing = isRouted && { lockName: this.#plan.name, checkedEpoch };
+    return operationOf(Commands.Cancel, { target: this.#request, ...routing }, { session });
   }
 
   #abort(): void {
@@ -282,7 +364,7 @@ class Acquisition implements CallListener, LeaseUser, SessionRequest {
     this.#isAborted = true;
     this.#renewal?.fail(cancelled(this.#plan, 'unknown'));
     if (this.#call.isSettled) return;
-    if (!this.#call.wasSent) {
+    if (!this.#call.wasSent && !this.#call.mayHaveEffect) {
       this.#call.fail(cancelled(this.#plan, 'none'));
       return;
     }
@@ -305,7 +387,11 @@ class Acquisition implements CallListener, LeaseUser, SessionRequest {
     const [cause, ...grant] = reply.fields;
     if (cause === ErrorCode.Ok && grant.length > 0) {
       this.#call.settle({ ...reply, fields: grant });
-    } else if (typeof cause !== 'number' || cause === ErrorCode.Cancelled) {
+    } else if (
+      typeof cause !== 'number' ||
+      cause === ErrorCode.Cancelled ||
+      cause === ErrorCode.WrongShard
+    ) {
       this.#call.fail(cancelled(this.#plan, 'none'));
     } else {
       this.#call.fail(new HoldfastError(cause, { outcome: 'none' }));
@@ -313,6 +399,10 @@ class Acquisition implements CallListener, LeaseUser, SessionRequest {
   }
 
   #onCancelFailed(error: unknown): void {
+    if (isRedirect(error)) {
+      this.#call.fail(cancelled(this.#plan, this.#call.mayHaveEffect ? 'unknown' : 'none'));
+      return;
+    }
     const message = `the cancel of ${this.#plan.name} was not answered: it may be granted yet`;
     this.#call.fail(new HoldfastError(ErrorCode.UnknownOutcome, { message, cause: error }));
   }

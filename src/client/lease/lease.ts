@@ -14,6 +14,7 @@ import { badRequest, ErrorCode, HoldfastError } from '../errors.js';
 import { checked, markHandled } from '../mark-handled.js';
 import { checkMetadata, checkTtl } from '../options.js';
 import type { LockMode } from '../row-views.js';
+import { placedId } from '../shards/ids.js';
 import type { Handle } from './handle.js';
 import type { HoldState } from './hold.js';
 import type { OwnedLease, RenewOptions } from './owned-lease.js';
@@ -92,9 +93,17 @@ export class Lease implements AsyncDisposable {
     return this.#ownedLease.token;
   }
 
-  /** Lease id, 32 hexadecimal digits. A secret: whoever has it may release the lease. */
+  /**
+   * Lease id: 32 hexadecimal digits, and two more in a shard other than `main`. A secret: whoever
+   * has it may release the lease.
+   */
   get leaseId(): string {
-    return this.#ownedLease.key;
+    return placedId(this.#ownedLease.key, this.#ownedLease.shard.number);
+  }
+
+  /** The name of the shard that granted it; `main` in a cluster without shards. */
+  get shard(): string {
+    return this.#ownedLease.shard.name;
   }
 
   /** Revision of the grant. */

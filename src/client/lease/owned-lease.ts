@@ -134,6 +134,10 @@ export class OwnedLease implements LeaseUser, HoldOwner, LeaseRef {
     dependencies.releases.addUser(this, this);
   }
 
+  get shard(): ClientDependencies {
+    return this.#dependencies;
+  }
+
   get key(): string {
     return hexOf(this.leaseId);
   }

@@ -70,6 +70,7 @@ export class SessionCore implements Binding, HoldOwner, LeaseSession, Renewable 
   isShared = false;
   isClosedHere = false;
   isDetached = false;
+  afterLoss: ((error: HoldfastError) => void) | undefined;
 
   readonly #dependencies: ClientDependencies;
   readonly #idBytes: Uint8Array;
@@ -97,9 +98,8 @@ export class SessionCore implements Binding, HoldOwner, LeaseSession, Renewable 
     dependencies.leader.watch(this);
   }
 
-  /** True if the session belongs to the client with these dependencies. */
-  belongsTo(dependencies: ClientDependencies): boolean {
-    return this.#dependencies === dependencies;
+  get shard(): ClientDependencies {
+    return this.#dependencies;
   }
 
   /** TTL that the cluster granted, ms. */
@@ -298,6 +298,7 @@ export class SessionCore implements Binding, HoldOwner, LeaseSession, Renewable 
     this.#tellLost(error);
     if (error.number === ErrorCode.SessionExpired) this.#dependencies.leader.unbind(this);
     else this.#enqueueClose();
+    this.afterLoss?.(error);
   }
 
   #enqueueClose(): void {

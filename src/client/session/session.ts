@@ -1,11 +1,12 @@
-/** The public Session, a handle to a SessionCore. */
+/** The public Session, a handle to a SessionCore in each shard that it uses. */
 
 import { hexOf } from '../../collections/bytes.js';
 import { CLOSE_DEADLINE_DEFAULT_MS } from '../bounds.js';
 import { type CallOptions, checkEndDeadline } from '../call-options.js';
-import type { Counters } from '../counters.js';
 import { HoldfastError } from '../errors.js';
-import { checked } from '../mark-handled.js';
+import { checked, ignore, markHandled } from '../mark-handled.js';
+import { placedId } from '../shards/ids.js';
+import type { SessionParts } from '../shards/session-parts.js';
 import type { SessionCore } from './session-core.js';
 
 /**
@@ -24,10 +25,19 @@ export interface SessionOptions {
   readonly deadlineMs?: number;
 }
 
-/** What another process needs to take a session over: 32 hexadecimal digits each. */
+/** What another process needs to take a session over, in hexadecimal digits. */
 export interface SessionCredentials {
   readonly id: string;
   readonly secret: string;
+}
+
+/** The part of a session in one shard. */
+export interface SessionPart extends SessionCredentials {
+  readonly shard: string;
+}
+
+function partOf({ key, secret, shard }: SessionCore): SessionPart {
+  return { shard: shard.name, id: placedId(key, shard.number), secret: hexOf(secret) };
 }
 
 /**
@@ -40,17 +50,18 @@ export interface SessionCredentials {
  */
 export class Session implements AsyncDisposable {
   readonly #sessionCore: SessionCore;
-  readonly #counters: Counters;
+  readonly #parts: SessionParts;
+  #close: Promise<void> | undefined;
 
   /** Programs call client.openSession. */
-  constructor(sessionCore: SessionCore, counters: Counters) {
-    this.#sessionCore = sessionCore;
-    this.#counters = counters;
+  constructor(parts: SessionParts) {
+    this.#sessionCore = parts.first;
+    this.#parts = parts;
   }
 
   /** @internal */
-  static coreOf(session: Session): SessionCore {
-    return session.#sessionCore;
+  static partsOf(session: Session): SessionParts {
+    return session.#parts;
   }
 
   /** True for a session that some client has opened; for the client only. */
@@ -58,9 +69,14 @@ export class Session implements AsyncDisposable {
     return typeof value === 'object' && value !== null && #sessionCore in value;
   }
 
-  /** Identifies the session in lists and audits: 32 hexadecimal digits. Not a secret. */
+  /** Identifies the session in lists: 32 hexadecimal digits, or 34 outside `main`. No secret. */
   get id(): string {
-    return this.#sessionCore.key;
+    return partOf(this.#sessionCore).id;
+  }
+
+  /** One for each shard that it has used. `id` and `secret` are those of the first. */
+  get parts(): SessionPart[] {
+    return this.#parts.all.map(partOf);
   }
 
   /** With `id`, it lets another process call takeOverSession. Keep it out of logs. */
@@ -70,8 +86,9 @@ export class Session implements AsyncDisposable {
 
   /** Whether the session is alive, as far as this process can know. Reads the clock. */
   get state(): SessionState {
+    const states = this.#parts.all.map(({ hold }) => hold.state);
     const state = this.#sessionCore.hold.state;
-    if (state === 'held') return 'open';
+    if (state === 'held') return states.includes('jeopardy') ? 'jeopardy' : 'open';
     return state === 'released' ? 'closed' : state;
   }
 
@@ -80,6 +97,7 @@ export class Session implements AsyncDisposable {
    * HoldfastError (LEASE_EXPIRED or SESSION_EXPIRED). Does not abort on close(). Reads the clock.
    */
   get signal(): AbortSignal {
+    for (const { hold } of this.#parts.all) hold.review();
     return this.#sessionCore.hold.signal;
   }
 
@@ -90,26 +108,29 @@ export class Session implements AsyncDisposable {
 
   /** Leases that live in this session now. */
   get leaseCount(): number {
-    return this.#sessionCore.leaseCount;
+    return this.#parts.all.reduce((sum, part) => sum + part.leaseCount, 0);
   }
 
   /** Milliseconds until the safe deadline; 0 when the session is over. */
   remainingMs(): number {
-    return this.#sessionCore.hold.remainingMs();
+    return Math.min(...this.#parts.all.map(({ hold }) => hold.remainingMs()));
   }
 
   /** Resolves once open; rejects with the reason when lost or closed. Settles by the deadline. */
   ready(): Promise<void> {
-    return this.#sessionCore.hold.ready();
+    const ready = Promise.all(this.#parts.all.map(({ hold }) => hold.ready()));
+    return markHandled(ready.then(() => (this.state === 'jeopardy' ? this.ready() : undefined)));
   }
 
   /**
    * Leaves the session and its leases to a successor, and returns what takeOverSession needs. This
    * process stops renewing, its waits fail and the signals of its leases abort. Nothing is sent, so
-   * the successor has until the leases expire. Throws if the session is lost or closed.
+   * the successor has until the leases expire. Throws if the session is lost or closed. With
+   * shards, the successor takes over each of `parts`.
    */
   detach(): SessionCredentials {
-    this.#sessionCore.detach();
+    for (const { hold } of this.#parts.all) hold.review();
+    for (const part of this.#parts.all) part.detach();
     return { id: this.id, secret: this.secret };
   }
 
@@ -121,9 +142,12 @@ export class Session implements AsyncDisposable {
    * background.
    */
   close(deadline?: number | CallOptions): Promise<void> {
-    return checked(() =>
-      this.#sessionCore.close(checkEndDeadline('close', deadline, CLOSE_DEADLINE_DEFAULT_MS)),
-    );
+    return checked(() => {
+      const deadlineMs = checkEndDeadline('close', deadline, CLOSE_DEADLINE_DEFAULT_MS);
+      const closes = this.#parts.all.map((part) => part.close(deadlineMs));
+      this.#close ??= markHandled(Promise.all(closes).then(ignore));
+      return this.#close;
+    });
   }
 
   /** close() for `await using`: a failure is counted in releaseFailures, since the TTL ends it. */
@@ -132,7 +156,7 @@ export class Session implements AsyncDisposable {
       await this.close();
     } catch (error) {
       if (!(error instanceof HoldfastError)) throw error;
-      this.#counters.releaseFailures += 1;
+      this.#sessionCore.shard.context.counters.releaseFailures += 1;
     }
   }
 }

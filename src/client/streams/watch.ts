@@ -20,7 +20,7 @@ import type { Connection, ConnectionListener } from '../connection/connection.js
 import { errorOf, listAt, numberAt } from '../connection/reply.js';
 import { fullJitterMs } from '../connection/retry-budget.js';
 import type { ClientContext } from '../context.js';
-import { badRequest, clientClosed, ErrorCode, type HoldfastError } from '../errors.js';
+import { badRequest, ErrorCode, type HoldfastError } from '../errors.js';
 import { summariesAt } from '../lock-view.js';
 import { readRow } from '../row-reader.js';
 import type { LockEvent, LockSummary } from '../row-views.js';
@@ -58,6 +58,10 @@ export interface WatchOptions {
 export interface Nodes {
   readonly dial: Dial;
   readonly addresses: ClusterAddresses;
+  /** True: these nodes have only a part of the prefix. */
+  readonly isPartial?: boolean;
+  /** Called when a node could not be reached. An error ends the watch. */
+  readonly onSilence?: () => HoldfastError | undefined;
 }
 
 /** Throws BAD_REQUEST for invalid options. */
@@ -159,6 +163,7 @@ export class WatchStream implements ConnectionListener {
     this.#isInSnapshot = false;
     const revision = this.#wantsSnapshot ? null : (this.#next ?? null);
     const operation = [CommandKind.Watch, ...this.#target, revision, this.#wantsSnapshot];
+    if (this.#nodes.isPartial === true) operation.push(true);
     // Like a queued acquire, the call outlives its deadline once the node has accepted it.
     const patience = { deadlineMs: REQUEST_MS, waitMs: Number.POSITIVE_INFINITY };
     const call = new Call(this.#context, { operation, ...patience, isLogged: false });
@@ -234,8 +239,10 @@ export class WatchStream implements ConnectionListener {
 
   /** Drops the connection, and tries another node after a back-off. */
   #reconnect(): void {
-    const foreign = this.#nodes.addresses.foreignError;
-    if (foreign !== undefined && this.#node.connection === undefined) this.#end(foreign);
+    if (this.#node.connection === undefined) {
+      const error = this.#nodes.onSilence?.() ?? this.#nodes.addresses.foreignError;
+      if (error !== undefined) this.#end(error);
+    }
     this.#drop();
     if (this.#isOver) return;
     this.#context.counters.watchesResumed += 1;
@@ -254,46 +261,5 @@ export class WatchStream implements ConnectionListener {
     const leftMs = Math.round(SILENCE_MS - connection.silentMs());
     if (leftMs <= 0) this.#reconnect();
     else this.#timer = this.#context.after(leftMs, () => this.#checkSilence(connection));
-  }
-}
-
-/** The watches of one client. Closing the client ends them. */
-export class WatchStreams {
-  readonly #context: ClientContext;
-  readonly #nodes: Nodes;
-  readonly #streams = new Set<WatchStream>();
-  #isClosed = false;
-
-  constructor(context: ClientContext, nodes: Nodes) {
-    this.#context = context;
-    this.#nodes = nodes;
-  }
-
-  /** The first next() opens the connection. */
-  async *watch(
-    target: readonly PackValue[],
-    options: WatchOptions,
-  ): AsyncGenerator<WatchItem, void, undefined> {
-    if (this.#isClosed) throw clientClosed('none');
-    const stream = new WatchStream(this.#context, this.#nodes, target, options);
-    this.#streams.add(stream);
-    const stop = this.#context.aborts.watch(options.signal, () => stream.close());
-    if (options.signal?.aborted === true) stream.close();
-    try {
-      for (;;) {
-        const item = await stream.next();
-        if (item === undefined) return;
-        yield item;
-      }
-    } finally {
-      stop();
-      stream.close();
-      this.#streams.delete(stream);
-    }
-  }
-
-  close(): void {
-    this.#isClosed = true;
-    for (const stream of this.#streams) stream.close(clientClosed('none'));
   }
 }

@@ -5,13 +5,15 @@ import type { Clock } from './clock.js';
 const STEP_MS_MIN = 1;
 
 export class TimeLeft {
+  readonly startMs: number;
   readonly #clock: Clock;
   #untilMs: number;
 
   /** `ms` from now on. */
   constructor(clock: Clock, ms: number) {
     this.#clock = clock;
-    this.#untilMs = clock.nowMs() + ms;
+    this.startMs = clock.nowMs();
+    this.#untilMs = this.startMs + ms;
   }
 
   /** Milliseconds for the next step, at least 1. */

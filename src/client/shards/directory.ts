@@ -1,0 +1,279 @@
+/**
+ * A client's copy of the shard map, and its connections to the shards. The copy is only a hint,
+ * because each shard checks what it owns. Until a map with shards is read, there is one shard.
+ */
+import {
+  NAME_BYTES_MAX,
+  REQUEST_DEADLINE_DEFAULT_MS,
+  REQUEST_DEADLINE_MAX_MS,
+} from '../../limits.js';
+import {
+  type Layout,
+  liveShards,
+  type ShardRecord,
+  shardNumbered,
+} from '../../schema/shards/layout.js';
+import { Cell, findName, initialTable, summaryUnder, tableOf } from '../../schema/shards/table.js';
+import { mergeMaps, readShardMap, type ShardMap } from '../../wire/client/shard-map.js';
+import { type Endpoint, parseEndpoint } from '../../wire/client/transport.js';
+import type { PackValue } from '../../wire/msgpack/writer.js';
+import { MAP_RELOAD_GAP_MS, MAP_SURVEY_GAP_MS, SHARD_SILENCE_MS } from '../bounds.js';
+import type { AddressPlan } from '../connection/cluster-addresses.js';
+import type { ClientContext } from '../context.js';
+import { badRequest, clientClosed, isAboveLevel, isBadRequest } from '../errors.js';
+import { markHandled } from '../mark-handled.js';
+import type { Resolver } from '../results.js';
+import type { Timer } from '../time/clock.js';
+import { TimeLeft } from '../time/time-left.js';
+import { Shard, type ShardPlan } from './shard.js';
+
+const UTF8 = new TextEncoder();
+const NAME = new Uint8Array(NAME_BYTES_MAX);
+
+/** Writes `name` to NAME, and returns its length. An ASCII name allocates nothing. */
+function encodeName(name: string): number {
+  for (let at = 0; at < name.length; at += 1) {
+    const code = name.charCodeAt(at);
+    if (code > 0x7f) return UTF8.encodeInto(name, NAME).written;
+    NAME[at] = code;
+  }
+  return name.length;
+}
+
+interface Wait extends Resolver<undefined> {
+  readonly shard: Shard | undefined;
+  readonly isObsolete: () => boolean;
+}
+
+export class Directory {
+  /** It has the client's counters and timers, and never a sample. */
+  readonly context: ClientContext;
+  /** Every shard that was used, also those that have been replaced. */
+  readonly opened: Shard[];
+  layout: Layout = { shards: [], tables: [initialTable('')] };
+  isSharded = false;
+  isClosed = false;
+  readonly #plan: ShardPlan;
+  /** By number. */
+  #current: (Shard | undefined)[];
+  #home = 0;
+  /** The program's endpoints, by the id of the cluster that answered there. */
+  #given: ReadonlyMap<string, readonly Endpoint[]> = new Map();
+  readonly #reloads = new Map<Shard, Promise<void>>();
+  readonly #waits = new Set<Wait>();
+  #silenceTimer: Timer | undefined;
+  #nextSurveyMs = Number.NEGATIVE_INFINITY;
+
+  constructor(plan: ShardPlan, first: AddressPlan) {
+    this.context = plan.context;
+    this.#plan = plan;
+    this.opened = [new Shard(plan, first)];
+    this.#current = [...this.opened];
+  }
+
+  /** Replaces the first connection, whose endpoints may be those of several shards. */
+  start(layout: Layout, home: number, given: ReadonlyMap<string, readonly Endpoint[]>): void {
+    this.home.leader.close();
+    this.#current = [];
+    this.#home = home;
+    this.#given = given;
+    this.#adopt(layout);
+  }
+
+  /** The shard that the client first connected to, or `main` once that is removed. */
+  get home(): Shard {
+    return this.#orMain(this.#home);
+  }
+
+  get live(): Shard[] {
+    if (!this.isSharded) return [this.home];
+    return liveShards(this.layout).map(({ number }) => this.#orMain(number));
+  }
+
+  /** Undefined if the shard is unknown or removed. */
+  numbered(number: number): Shard | undefined {
+    return this.#current[number] ?? this.#open(number);
+  }
+
+  isCurrent(shard: Shard): boolean {
+    return this.#current[shard.number] === shard;
+  }
+
+  /** One Cell of a name's row. */
+  cellOf(cell: number, name: string): number {
+    const length = encodeName(name);
+    const table = tableOf(this.layout.tables, NAME, 0, length);
+    return table.cells[findName(table, NAME, 0, length) + cell] as number;
+  }
+
+  ownerOf(name: string): Shard {
+    return this.#orMain(this.isSharded ? this.cellOf(Cell.Owner, name) : 0);
+  }
+
+  ownersUnder(prefix: string): Shard[] {
+    if (!this.isSharded) return [this.home];
+    const { slots } = summaryUnder(this.layout.tables, UTF8.encode(prefix));
+    return [...new Set([...slots.keys()].map((number) => this.#orMain(number)))];
+  }
+
+  /** Reads and merges the map of one shard. A node from before shards has none. */
+  async load(shard: Shard, timeLeft: TimeLeft, stale = false): Promise<void> {
+    // An older node takes the query for a logged command, which a follower only redirects.
+    const spec = { isLogged: false, isRead: this.isSharded, isOwnWork: true };
+    const ask = async (operation: PackValue[]): Promise<readonly unknown[]> => {
+      this.checkOpen();
+      const call = shard.leader.call({ ...spec, operation, deadlineMs: timeLeft.ms });
+      return (await call.result).fields;
+    };
+    const map = await readShardMap(ask, stale).catch((error: unknown) => {
+      if (this.isSharded || !(isBadRequest(error) || isAboveLevel(error))) throw error;
+    });
+    this.checkOpen();
+    if (map !== undefined && map.shards.length > 0) this.#merge(shard, map);
+  }
+
+  /** A load that all callers share, until MAP_RELOAD_GAP_MS after its end. */
+  reload(shard: Shard): Promise<void> {
+    const running = this.#reloads.get(shard);
+    if (running !== undefined) return running;
+    const timeLeft = new TimeLeft(this.context.clock, REQUEST_DEADLINE_DEFAULT_MS);
+    const loading = this.load(shard, timeLeft, true).finally(() => {
+      if (!this.isClosed) this.context.after(MAP_RELOAD_GAP_MS, () => this.#reloads.delete(shard));
+    });
+    this.#reloads.set(shard, markHandled(loading));
+    return loading;
+  }
+
+  /** Asks the others about a shard that does not answer. It may have lost names, or be restored. */
+  suspect(silent: Shard): void {
+    const nowMs = this.context.clock.nowMs();
+    if (nowMs < this.#nextSurveyMs) return;
+    this.#nextSurveyMs = nowMs + MAP_SURVEY_GAP_MS;
+    for (const shard of this.live) if (shard !== silent) void this.reload(shard);
+  }
+
+  /**
+   * Awaits a step at `shard` that is safe to abandon. Resolves with undefined as soon as a new map
+   * replaces that shard or makes the step obsolete, and looks for one while the shard is silent.
+   */
+  whileCurrent<Value>(
+    shard: Shard | undefined,
+    step: Promise<Value>,
+    isObsolete = (): boolean => false,
+  ): Promise<Value | undefined> {
+    return new Promise((resolve, reject) => {
+      const wait = { shard, isObsolete, resolve, reject };
+      const forget = (): boolean => this.#waits.delete(wait);
+      this.#waits.add(wait);
+      step.then(
+        (value) => forget() && resolve(value),
+        (error: unknown) => forget() && reject(error),
+      );
+      if (this.isClosed) reject(clientClosed('none'));
+      else if (this.isSharded) this.#watchSilence();
+    });
+  }
+
+  /** Resolves early when `signal` aborts. Rejects SHUTTING_DOWN when the client is closed. */
+  async pause(ms: number, signal?: AbortSignal | null): Promise<void> {
+    this.checkOpen();
+    if (signal?.aborted === true) return;
+    let stopWatching: (() => void) | undefined;
+    const over = new Promise<void>((resolve) => {
+      this.context.after(ms, resolve);
+      stopWatching = this.context.aborts.watch(signal, resolve);
+    });
+    await this.whileCurrent(undefined, over).finally(stopWatching);
+  }
+
+  checkOpen(): void {
+    if (this.isClosed) throw clientClosed('none');
+  }
+
+  /** Ends all waits. The caller closes the shards. */
+  stop(): void {
+    this.isClosed = true;
+    for (const wait of this.#waits) wait.reject(clientClosed('none'));
+  }
+
+  #watchSilence(): void {
+    this.#silenceTimer ??= this.context.after(SHARD_SILENCE_MS, () => {
+      this.#silenceTimer = undefined;
+      for (const { shard } of this.#waits)
+        if (shard?.leader.hasLeader === false) this.suspect(shard);
+      if (this.#waits.size > 0) this.#watchSilence();
+    });
+  }
+
+  #orMain(number: number): Shard {
+    // A new shard's layout names only itself at first.
+    return this.numbered(number) ?? this.numbered(0) ?? (this.numbered(this.#home) as Shard);
+  }
+
+  #open(number: number): Shard | undefined {
+    const record = shardNumbered(this.layout, number);
+    if (record === undefined || record.state === 'removed') return undefined;
+    const clusterId = record.cluster_id;
+    const shard = new Shard(this.#plan, { clusterId, endpoints: this.#given.get(clusterId) ?? [] });
+    describe(shard, record);
+    this.#current[number] = shard;
+    this.opened.push(shard);
+    if (this.isClosed) {
+      shard.audits.close();
+      shard.leader.close();
+    }
+    return shard;
+  }
+
+  #merge(from: Shard, map: ShardMap): void {
+    const layout = withMap(this.layout, map, from.leader.addresses.clusterId);
+    if (!this.isSharded) {
+      this.#home = map.shard;
+      this.#current = [];
+      this.#current[map.shard] = from;
+    }
+    this.#adopt(layout);
+  }
+
+  #adopt(layout: Layout): void {
+    this.layout = layout;
+    this.isSharded = true;
+    for (const record of layout.shards) {
+      const shard = this.#current[record.number];
+      if (shard === undefined) continue;
+      const isRestored = record.cluster_id !== shard.leader.addresses.clusterId;
+      if (isRestored || record.state === 'removed') {
+        this.#current[record.number] = undefined;
+        // A removed shard can still answer the requests that were sent to it.
+        this.context.after(isRestored ? 0 : REQUEST_DEADLINE_MAX_MS, () => shard.retire());
+      } else {
+        describe(shard, record);
+      }
+    }
+    for (const wait of this.#waits) {
+      if (wait.shard === undefined || (this.isCurrent(wait.shard) && !wait.isObsolete())) continue;
+      this.#waits.delete(wait);
+      wait.resolve(undefined);
+    }
+  }
+}
+
+function describe(shard: Shard, { number, name, addresses }: ShardRecord): void {
+  shard.number = number;
+  shard.name = name;
+  shard.leader.addresses.setListed(addresses.flatMap((each) => parseEndpoint(each) ?? []));
+}
+
+/** Merges the map that the cluster `clusterId` gave. Throws BAD_REQUEST `endpoints`. */
+export function withMap(known: Layout, map: ShardMap, clusterId: string | undefined): Layout {
+  // A restore can lose a row, so the rows of a shard that has not heard of a rejoin are left out.
+  const isBehind = map.shards.some(
+    ({ number, base }) => base < (shardNumbered(known, number)?.base ?? 0),
+  );
+  const tables = map.attached && !isBehind ? map.tables : [initialTable('')];
+  const merged = mergeMaps(known, { shards: map.shards, tables });
+  const isListed = !map.attached || shardNumbered(map, map.shard)?.cluster_id === clusterId;
+  if (merged !== null && isListed) return merged;
+  const advice = 'after a restore, run holdfast shard rejoin';
+  throw badRequest('endpoints', `the cluster ${clusterId} contradicts the shard map; ${advice}`);
+}

@@ -1,0 +1,37 @@
+/** Lease and session ids as text. Outside `main`, two more digits give the number of the shard. */
+import { badRequest } from '../errors.js';
+
+const ID_DIGITS = 32;
+const PLACED_ID = /^[0-9a-f]{32}([0-3][0-9a-f])?$/;
+
+export interface PlacedId {
+  readonly bytes: Uint8Array;
+  /** Undefined if the id has no such digits. */
+  readonly shard: number | undefined;
+}
+
+export function placedId(hex: string, shard: number): string {
+  return shard === 0 ? hex : hex + shard.toString(16).padStart(2, '0');
+}
+
+/** A listed session or wait, with the shard in its session id. */
+export function withPlacedIds<Row>(row: Row, shard: number): Row {
+  if (shard === 0) return row;
+  const placed = { ...row } as Record<string, unknown>;
+  for (const key of ['id', 'session']) {
+    const id = placed[key];
+    if (typeof id === 'string' && id.length === ID_DIGITS) placed[key] = placedId(id, shard);
+  }
+  return placed as Row;
+}
+
+/** Throws BAD_REQUEST `field`. */
+export function checkPlacedId(field: string, text: unknown): PlacedId {
+  if (typeof text !== 'string' || !PLACED_ID.test(text)) {
+    throw badRequest(field, `${field} is not 32 hexadecimal digits`);
+  }
+  return {
+    bytes: new Uint8Array(Buffer.from(text.slice(0, ID_DIGITS), 'hex')),
+    shard: text.length > ID_DIGITS ? Number.parseInt(text.slice(ID_DIGITS), 16) : undefined,
+  };
+}

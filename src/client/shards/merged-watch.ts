@@ -1,0 +1,59 @@
+/** Merges the watches of one prefix in several shards. Only the events of each name are ordered. */
+import { ErrorCode, HoldfastError } from '../errors.js';
+import type { WatchItem, WatchStream } from '../streams/watch.js';
+
+/** A part has begun its snapshot again, which voids the snapshots of the others too. */
+export class SnapshotRestarted extends HoldfastError {
+  constructor() {
+    super(ErrorCode.Compacted);
+  }
+}
+
+/**
+ * Yields all snapshots as one, and then the events. A progress mark has the least revision of any
+ * shard. `confirm` is awaited once all streams have begun, because any later move ends one of them.
+ */
+export async function* mergeWatches(
+  streams: readonly WatchStream[],
+  confirm: () => Promise<void>,
+): AsyncGenerator<WatchItem, undefined, undefined> {
+  const heads = await Promise.all(streams.map((stream) => stream.next()));
+  if (heads.includes(undefined)) return;
+  await confirm();
+  for (const [at, stream] of streams.entries()) {
+    let item = heads[at];
+    for (let count = 0; item?.type === 'snapshot'; count += 1) {
+      if (item.isFirst && count > 0) throw new SnapshotRestarted();
+      yield { ...item, isFirst: item.isFirst && at === 0 };
+      item = await stream.next();
+    }
+    heads[at] = item;
+  }
+
+  // Promise.race would keep a reaction on a quiet stream for every item of a busy one.
+  const ready = heads.map((item, at) => ({ at, next: Promise.resolve(item) }));
+  const revisions = streams.map(() => -1);
+  let wake: (() => void) | undefined;
+  for (;;) {
+    const turn = ready.shift();
+    if (turn === undefined) {
+      await new Promise<void>((resolve) => {
+        wake = resolve;
+      });
+      continue;
+    }
+    const { at } = turn;
+    const item = await turn.next;
+    if (item === undefined) return;
+    if (item.type === 'snapshot') throw new SnapshotRestarted();
+    revisions[at] = item.revision;
+    if (item.type !== 'progress') yield item;
+    else if (!revisions.includes(-1)) yield { ...item, revision: Math.min(...revisions) };
+    const next = (streams[at] as WatchStream).next();
+    const onSettled = (): void => {
+      ready.push({ at, next });
+      wake?.();
+    };
+    next.then(onSettled, onSettled);
+  }
+}

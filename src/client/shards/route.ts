@@ -1,0 +1,121 @@
+/** The way of one request from shard to shard: where it goes next, and when. */
+import { shardNumbered } from '../../schema/shards/layout.js';
+import { Cell } from '../../schema/shards/table.js';
+import { HOPS_WITHOUT_PAUSE, MOVING_BACKOFF_MS, MOVING_BACKOFF_MS_MAX } from '../bounds.js';
+import { fullJitterMs } from '../connection/retry-budget.js';
+import { ErrorCode, HoldfastError, type Redirect, withOutcome } from '../errors.js';
+import type { Clock } from '../time/clock.js';
+import type { TimeLeft } from '../time/time-left.js';
+import { withinDeadline } from '../time/within-deadline.js';
+import type { Directory } from './directory.js';
+import type { Shard } from './shard.js';
+
+/** The part of a Router that a route needs. */
+export interface Placement {
+  readonly directory: Directory;
+  /** True for a client of one shard. */
+  readonly isPinned: boolean;
+  ownerOf(name: string): Shard;
+}
+
+export function movingBackoffMs(clock: Clock, pauses: number): number {
+  return MOVING_BACKOFF_MS + fullJitterMs(clock, pauses, MOVING_BACKOFF_MS, MOVING_BACKOFF_MS_MAX);
+}
+
+export class Route {
+  /** To be sent with a free-form id. */
+  checkedEpoch: number | null = null;
+  /** True if this call made up its free-form id, so that no other call can have sent it. */
+  hasOwnId = false;
+  /** An attempt under a free-form id was lost. A WRONG_SHARD does not stop it from arriving late. */
+  mayHaveEffect = false;
+  pauses = 0;
+  #hops = 0;
+  #leftAtMs: number | undefined;
+
+  constructor(
+    private readonly placement: Placement,
+    private readonly name: string,
+    public shard = placement.ownerOf(name),
+  ) {}
+
+  /**
+   * Awaits a step at `shard` that has no effect on the lock. Resolves with undefined, and changes
+   * `shard`, if a new map gives the name to another one meanwhile.
+   */
+  async unlessMoved<Value>(step: Promise<Value>): Promise<Value | undefined> {
+    const { placement, name, shard } = this;
+    const expected = placement.ownerOf(name);
+    const isObsolete = (): boolean => ![expected, shard].includes(placement.ownerOf(name));
+    const value = await placement.directory.whileCurrent(shard, step, isObsolete);
+    if (value === undefined) this.shard = placement.ownerOf(name);
+    return value;
+  }
+
+  /**
+   * Resolves when the request may be sent again, to `shard`. Rejects with `error` if that is final,
+   * and with SHARD_MOVING if no time is left.
+   */
+  async follow(error: unknown, timeLeft: TimeLeft, signal?: AbortSignal): Promise<void> {
+    if (!(error instanceof HoldfastError)) throw error;
+    const { redirect } = error.details;
+    const { directory, isPinned } = this.placement;
+    if (redirect === undefined && error.number !== ErrorCode.ShardMoving) throw error;
+    if (redirect !== undefined) {
+      const isDetour = redirect.shard !== redirect.owner;
+      // Every attempt under this id was refused, so the previous owner cannot have a result.
+      if (isDetour && this.hasOwnId && !this.mayHaveEffect) this.checkedEpoch = redirect.epoch;
+      else if (isPinned) throw error;
+      else await this.#turn(redirect, timeLeft, signal);
+      this.#hops += 1;
+    }
+    if (!redirect || this.#hops > HOPS_WITHOUT_PAUSE) await this.#pause(error, timeLeft, signal);
+    directory.checkOpen();
+    if (!directory.isCurrent(this.shard)) this.shard = this.placement.ownerOf(this.name);
+    this.#leftAtMs = directory.context.clock.nowMs();
+  }
+
+  /** `error` for a request that ends between two shards. */
+  failure(error: unknown): unknown {
+    const isHidden = this.mayHaveEffect && error instanceof HoldfastError;
+    return isHidden ? withOutcome(error, 'unknown') : error;
+  }
+
+  async #turn(redirect: Redirect, timeLeft: TimeLeft, signal?: AbortSignal): Promise<void> {
+    const { directory } = this.placement;
+    const { name, shard: from } = this;
+    if (redirect.checkedEpoch > 0) this.checkedEpoch = redirect.checkedEpoch;
+    if (shardNumbered(directory.layout, redirect.shard) === undefined) {
+      await withinDeadline(directory.context, directory.reload(from), {
+        what: 'the read of the shard map',
+        deadlineMs: timeLeft.ms,
+        signal,
+        codeAtDeadline: () => ErrorCode.ShardMoving,
+      });
+    }
+    const expected = directory.ownerOf(name);
+    if (expected.number !== redirect.owner) void directory.reload(from);
+    const named = directory.numbered(redirect.shard);
+    if (named === undefined) directory.suspect(from);
+    named?.leader.seek();
+    // An older hint than the client's own is not worth a wait for a shard that may be stopped.
+    const isOlder = redirect.epoch < directory.cellOf(Cell.Epoch, name);
+    this.shard = named === undefined || (isOlder && !named.leader.hasLeader) ? expected : named;
+  }
+
+  async #pause(cause: HoldfastError, timeLeft: TimeLeft, signal?: AbortSignal): Promise<void> {
+    const { directory } = this.placement;
+    const { clock } = directory.context;
+    const nowMs = clock.nowMs();
+    // A request that the deadline cuts off has an unknown outcome, so time is left for an answer.
+    const tookMs = Math.min(nowMs - (this.#leftAtMs ?? nowMs), MOVING_BACKOFF_MS_MAX);
+    const spareMs = timeLeft.ms - 2 * tookMs - MOVING_BACKOFF_MS;
+    if (spareMs < MOVING_BACKOFF_MS) {
+      if (cause.number === ErrorCode.ShardMoving) throw cause;
+      const message = `no shard serves ${this.name} now; holdfast shard sync ends a broken move`;
+      throw new HoldfastError(ErrorCode.ShardMoving, { message, cause });
+    }
+    this.pauses += 1;
+    await directory.pause(Math.min(spareMs, movingBackoffMs(clock, this.pauses)), signal);
+  }
+}

@@ -1,0 +1,150 @@
+/**
+ * An acquire that its first shard cannot decide at once.
+ *
+ * A sequence gets here only when it can have no effect any more, so each hop takes a new one. A
+ * free-form id stays the same on every hop.
+ */
+import { ErrorCode, isRedirect } from '../errors.js';
+import { type AcquireResult, cancelled, type OwnedPlan, type Refused } from '../lease/acquire.js';
+import type { OwnedLease } from '../lease/owned-lease.js';
+import type { SessionCore } from '../session/session-core.js';
+import type { TimeLeft } from '../time/time-left.js';
+import { withinDeadline } from '../time/within-deadline.js';
+import { Route } from './route.js';
+import { needsOneShard, type Router } from './router.js';
+import type { SessionParts } from './session-parts.js';
+import type { Shard } from './shard.js';
+
+/** Undefined is the shared session, and null is none. */
+export type SessionChoice = SessionParts | null | undefined;
+
+type Send = (
+  shard: Shard,
+  sessionCore: SessionCore | null,
+  plan: OwnedPlan,
+  timeLeft: TimeLeft,
+  result: AcquireResult,
+) => void;
+
+export class RoutedAcquire {
+  readonly #route: Route;
+  /** The deadline and the wait together. */
+  readonly #total: TimeLeft;
+  #refused: Refused | undefined;
+
+  constructor(
+    private readonly router: Router,
+    private readonly plan: OwnedPlan,
+    private readonly session: SessionChoice,
+    private readonly startMs: number,
+    private readonly send: Send,
+  ) {
+    this.#route = new Route(router, plan.name);
+    this.#route.hasOwnId = plan.requestId === null;
+    this.#total = router.timeLeft(plan.deadlineMs + plan.extensionMs - this.#elapsedMs);
+  }
+
+  /** `first` is the refusal of an attempt that was made without a route. */
+  async run(first?: Refused): Promise<OwnedLease> {
+    const route = this.#route;
+    for (let refused = first; ; ) {
+      let sessionCore: SessionCore | null | undefined;
+      try {
+        if (refused !== undefined) await this.#follow(refused);
+        while (sessionCore === undefined) sessionCore = await route.unlessMoved(this.#prepare());
+        this.#checkWanted();
+      } catch (error) {
+        if (route.mayHaveEffect) void this.#refused?.cancel();
+        throw route.failure(error);
+      }
+      const answer = await this.#attempt(sessionCore);
+      if (!('error' in answer)) return answer;
+      refused = answer;
+    }
+  }
+
+  get #elapsedMs(): number {
+    return this.router.directory.context.clock.nowMs() - this.startMs;
+  }
+
+  /** Waiting for a move counts as waiting for the lock, so it does not use up the deadline. */
+  #stepTime(): TimeLeft {
+    const { deadlineMs } = this.plan;
+    const leftMs = this.#route.pauses > 0 ? deadlineMs : deadlineMs - this.#elapsedMs;
+    return this.router.timeLeft(Math.min(leftMs, this.#total.ms));
+  }
+
+  #checkWanted(): void {
+    this.router.directory.checkOpen();
+    if (this.plan.signal?.aborted === true) throw cancelled(this.plan, 'none');
+  }
+
+  async #follow(refused: Refused): Promise<void> {
+    const { plan, router } = this;
+    const route = this.#route;
+    this.#refused = refused;
+    route.shard = refused.shard;
+    route.mayHaveEffect = refused.mayHaveEffect;
+    if (refused.hasWaited) route.pauses += 1;
+    this.#checkWanted();
+    if (plan.fields.notAfter != null && !router.isPinned && isRedirect(refused.error)) {
+      throw needsOneShard('notAfterMs');
+    }
+    await route.follow(refused.error, this.#total, plan.signal);
+  }
+
+  /** A request is tied to its shard once it is sent, so it first waits for a leader there. */
+  async #prepare(): Promise<SessionCore | null> {
+    const { plan, session, router } = this;
+    const { shard } = this.#route;
+    const { leader, context } = shard;
+    const timeLeft = this.#stepTime();
+    const within = <Value>(step: Promise<Value>, deadlineMs = timeLeft.ms): Promise<Value> =>
+      withinDeadline(context, step, {
+        what: `the connection to the shard ${shard.name}`,
+        deadlineMs,
+        signal: plan.signal,
+        codeAtDeadline: () => (leader.hasLeader ? ErrorCode.DeadlinePassed : ErrorCode.NoQuorum),
+      });
+    this.#checkWanted();
+    checkNotAfter(router, plan);
+    // The ping fails by its own deadline, and says why.
+    if (!leader.hasLeader) await within(leader.reach(timeLeft.ms, false), Infinity);
+    // A step that was abandoned must not add a part to the session.
+    if (session === null || shard !== this.#route.shard) return null;
+    if (session === undefined) return shard.sessions.shared(plan.ttlMs, timeLeft, plan.signal);
+    return session.partAt(shard) ?? within(session.open(shard, timeLeft.ms));
+  }
+
+  #attempt(sessionCore: SessionCore | null): Promise<OwnedLease | Refused> {
+    const { plan } = this;
+    const { shard, checkedEpoch, mayHaveEffect, pauses } = this.#route;
+    const timeLeft = this.#stepTime();
+    // A shard compares the parameters of all requests with one id.
+    const mayShorten = pauses > 0 && plan.waitMs > 0 && plan.requestId === null && !mayHaveEffect;
+    const waitMs = mayShorten ? Math.max(1, Math.ceil(plan.waitMs - this.#elapsedMs)) : plan.waitMs;
+    const earlier = sessionCore === null ? this.#refused : undefined;
+    const hop: OwnedPlan = {
+      ...plan,
+      earlier,
+      extensionMs: Math.max(0, this.#total.ms - timeLeft.ms),
+      fields: {
+        ...plan.fields,
+        waitMs: earlier?.mayHaveEffect ? earlier.waitMs : waitMs,
+        checkedEpoch: sessionCore === null ? checkedEpoch : null,
+      },
+    };
+    return new Promise((resolve, reject) => {
+      this.send(shard, sessionCore, hop, timeLeft, {
+        resolve,
+        reject: (error, refused) => (refused === undefined ? reject(error) : resolve(refused)),
+      });
+    });
+  }
+}
+
+/** Each shard has its own time. While `main` owns every name, no other can be meant. */
+export function checkNotAfter(router: Router, { fields }: OwnedPlan): void {
+  if (fields.notAfter == null || router.isPinned) return;
+  if (router.ownersUnder('').some(({ number }) => number !== 0)) throw needsOneShard('notAfterMs');
+}

@@ -1,0 +1,73 @@
+/** The parts of an explicit session, one in each shard that it has used. They are lost together. */
+import { REQUEST_DEADLINE_DEFAULT_MS } from '../../limits.js';
+import { CLOSE_DEADLINE_DEFAULT_MS } from '../bounds.js';
+import type { ClientDependencies } from '../dependencies.js';
+import { ErrorCode, HoldfastError } from '../errors.js';
+import type { SessionCore } from '../session/session-core.js';
+
+/** What a session needs of a shard. */
+interface Shard extends ClientDependencies {
+  readonly sessions: { open(options: { readonly ttlMs: number }): Promise<SessionCore> };
+}
+
+export class SessionParts {
+  readonly #parts = new Map<Shard, SessionCore>();
+  readonly #opening = new Map<Shard, Promise<SessionCore>>();
+
+  constructor(
+    /** Identifies the client that opened it. */
+    readonly directory: object,
+    shard: Shard,
+    readonly first: SessionCore,
+    private readonly metadata: Uint8Array | null = null,
+  ) {
+    this.#add(shard, first);
+  }
+
+  get all(): SessionCore[] {
+    return [...this.#parts.values()];
+  }
+
+  partAt(shard: Shard): SessionCore | undefined {
+    return this.#parts.get(shard);
+  }
+
+  /** Concurrent acquires share one opening. Rejects SESSION_EXPIRED once the session is over. */
+  open(shard: Shard, deadlineMs: number): Promise<SessionCore> {
+    const opening =
+      this.#opening.get(shard) ??
+      this.#openPart(shard, Math.max(deadlineMs, REQUEST_DEADLINE_DEFAULT_MS)).finally(() =>
+        this.#opening.delete(shard),
+      );
+    this.#opening.set(shard, opening);
+    return opening;
+  }
+
+  async #openPart(shard: Shard, deadlineMs: number): Promise<SessionCore> {
+    const { first, metadata } = this;
+    if (first.isLive) {
+      const options = { ttlMs: first.ttlMs, deadlineMs, ...(metadata && { metadata }) };
+      const part = await shard.sessions.open(options).catch((error: unknown) => {
+        if (!(error instanceof HoldfastError) || error.code !== 'UNKNOWN_OUTCOME') throw error;
+        // The acquire was not sent, and a part that nobody knows expires by itself.
+        const message = `the shard ${shard.name} did not open its part of the session in time`;
+        throw new HoldfastError(ErrorCode.DeadlinePassed, { message, retryable: true });
+      });
+      if (first.isLive) return this.#add(shard, part);
+      void part.close(CLOSE_DEADLINE_DEFAULT_MS);
+    }
+    const message = 'the session of this acquire is over';
+    throw new HoldfastError(ErrorCode.SessionExpired, { message, outcome: 'none' });
+  }
+
+  #add(shard: Shard, part: SessionCore): SessionCore {
+    this.#parts.set(shard, part);
+    part.afterLoss = (cause) => {
+      // SESSION_EXPIRED would mean that the other parts need no close.
+      const message = `the session was lost in the shard ${shard.name}: ${cause.message}`;
+      const error = new HoldfastError(ErrorCode.LeaseExpired, { message, cause });
+      for (const other of this.all) if (!other.hold.hasEnded) other.hold.lose(error);
+    };
+    return part;
+  }
+}
