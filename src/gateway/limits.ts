@@ -38,6 +38,16 @@ export const FORWARD_LINGER_MS = 2_000;
 export const FORWARD_SILENCE_MS = 300;
 /** A forwarded request is abandoned this long after its own deadline. */
 export const FORWARD_SLACK_MS = 1_000;
+/** After this long without a connection, the next node of another shard is tried. */
+export const HOP_CONNECT_MS = 2_000;
+/** An idle connection to another shard is closed before any engine there would close it. */
+export const HOP_IDLE_MS = 5_000;
+/** A request with wait_ms that another shard has not answered by then is taken to be queued. */
+export const HOP_QUEUED_MS = 250;
+/** A stale map and a detour take four hops. Each further four follow a pause, which doubles. */
+export const HOPS_AT_ONCE = 4;
+export const HOP_PAUSE_MS = 25;
+export const HOP_PAUSE_MS_MAX = 500;
 /** /readyz requires that a follower has applied what the leader had committed this long ago. */
 export const READY_AGE_MS_MAX = 1_500;
 /** Cluster health: a member's time to answer, and how long a result and a connection are kept. */

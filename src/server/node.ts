@@ -364,6 +364,8 @@ export class Node {
       logger: this.logger,
       replica,
       handlers,
+      shards: () => this.replica.shards,
+      ownShard: () => this.replica.shards.self,
       meter: this.metrics,
       scrub: this.scrub,
       zones: this.peers.zones,

@@ -20,6 +20,8 @@ const SLASH_ADVICE =
   '. Write a slash in a name as %2F, and let a proxy pass the path on without decoding it ' +
   '(see --http-prefix)';
 
+export const NO_MAP_YET = 'this node is catching up, and does not know the shards yet';
+
 /** The responding node and the leader that it knows. */
 export interface NodeInfo {
   readonly nodeId: number;
@@ -116,6 +118,9 @@ export function answerRefusal(
   extra: Json,
   names: readonly string[] = [],
 ): number {
+  if (reply.code === ErrorCode.WrongShard && call.routing === null) {
+    return answerError(call, node, ErrorCode.ShardMoving, NO_MAP_YET, extra);
+  }
   const detail = { ...detailOf(reply, names), ...extra };
   return answerError(call, node, reply.code, messageOf(reply), detail);
 }

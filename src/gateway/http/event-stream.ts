@@ -41,6 +41,8 @@ export interface StreamPlan {
   readonly revision: number | null;
   readonly snapshot: boolean;
   readonly isElection: boolean;
+  /** True to accept this shard's part of a prefix. */
+  readonly partial: true | null;
 }
 
 const WATCH = 1;
@@ -71,8 +73,11 @@ export class EventStream {
       }
     };
     this.inner = new InnerConnection(replica, caller, onFrame, backlog);
-    const { name, prefix, revision, snapshot } = plan;
-    this.sendQuery(WATCH, operationOf(Commands.Watch, { name, prefix, revision, snapshot }));
+    const { name, prefix, revision, snapshot, partial } = plan;
+    this.sendQuery(
+      WATCH,
+      operationOf(Commands.Watch, { name, prefix, revision, snapshot, partial }),
+    );
   }
 
   /** Called when the reader disconnects or the node stops. */

@@ -35,7 +35,9 @@ export interface ForwardedRequest {
 }
 
 /** The members of a grant that an explanation of its lease brings up to date. */
-function leaseNowOf({ fields, clusterTimeMs }: Reply): Json {
+function leaseNowOf({ code, fields, clusterTimeMs }: Reply): Json {
+  // A lock moves only when nobody holds it (I13).
+  if (code !== ErrorCode.Ok) return { held: code === ErrorCode.WrongShard ? false : null };
   const [state, , token] = listAt(fields, 3);
   if (state !== 'held') return { held: false };
   return {
@@ -175,7 +177,7 @@ export class Exchange implements Caller {
       else this.succeed({ ...grant, ...now });
     };
     const caller: Caller = {
-      onReply: (reply) => finish(reply.code === ErrorCode.Ok ? leaseNowOf(reply) : { held: null }),
+      onReply: (reply) => finish(leaseNowOf(reply)),
       onLost: () => finish({ held: null }),
     };
     this.ticket = 0;

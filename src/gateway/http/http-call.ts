@@ -13,6 +13,15 @@ export type Headers = readonly (readonly [string, string])[];
 /** A comment line, which readers of server-sent events ignore. */
 export const SSE_COMMENT = ':\n\n';
 
+/** The fields that a hop between shards adds to its operation, by their keys in the schema. */
+export type Routing = {
+  readonly checkedEpoch: number | null;
+  readonly lockName: string | null;
+  readonly partial: true | null;
+};
+
+export const NO_ROUTING: Routing = { checkedEpoch: null, lockName: null, partial: null };
+
 /** What an engine does for one call. */
 export interface ResponsePort {
   /** Delivers the request body. A chunk is valid until `onChunk` returns. */
@@ -48,6 +57,8 @@ export class HttpCall {
   credential: Credential | null = null;
   /** True for an EventSource on a route that streams. A temporary error must not end it. */
   isEventSource = false;
+  /** Set for a hop, which this shard answers itself. */
+  routing: Routing | null = null;
   private isStreaming = false;
   private heldBody: Promise<Buffer | null> | null = null;
 

@@ -3,15 +3,17 @@
  * finds its route and reads its body.
  *
  * The route's kind selects operation-routes.ts, stream-routes.ts or node-routes.ts. Every path is
- * served both with and without the configured prefix.
+ * served both with and without the configured prefix. With shards, the router comes first.
  */
 
-import { isUtf8 } from 'node:buffer';
 import type { ConnectionHandlers } from '../../net/client-socket.js';
 import type { Logger } from '../../observe/logger.js';
 import { CONNECTIONS_MAX } from '../../replica/limits.js';
 import { isOperating } from '../../replica/quotas/operator-reserve.js';
 import { ErrorCode } from '../../schema/errors.js';
+import { acceptHop } from '../shards/hop.js';
+import { answerMap } from '../shards/map-route.js';
+import { ShardRouter, type ShardRouterOptions } from '../shards/shard-router.js';
 import type { LeaderAwareReplica } from '../upstream/upstream-pool.js';
 import {
   answerBad,
@@ -34,17 +36,14 @@ import { isEventSource } from './event-source.js';
 import { FrameSocket } from './frame-socket.js';
 import { HelloTimeouts } from './hello-timeouts.js';
 import type { Headers, HttpCall } from './http-call.js';
+import { isJson, parseJson } from './json-body.js';
 import {
   type InspectedReplica,
   type MetricsText,
   NodeRoutes,
   type NodeRoutesOptions,
 } from './node-routes.js';
-import {
-  type OperationMeter,
-  OperationRoutes,
-  type OperationRoutesOptions,
-} from './operation-routes.js';
+import { type OperationMeter, OperationRoutes } from './operation-routes.js';
 import { OriginPolicy } from './origin.js';
 import { failCall } from './request-errors.js';
 import { tokenOf } from './request-head.js';
@@ -70,7 +69,7 @@ export interface Asset {
   readonly body: Uint8Array;
 }
 
-export interface HttpGatewayOptions extends NodeRoutesOptions, OperationRoutesOptions {
+export interface HttpGatewayOptions extends NodeRoutesOptions, ShardRouterOptions {
   readonly host: string;
   readonly port: number;
   /** The values of --http-name. */
@@ -87,7 +86,6 @@ export interface HttpGatewayOptions extends NodeRoutesOptions, OperationRoutesOp
 
 /** Orchestrators and scrapers use names that the operator may not know, so any Host will do. */
 const PROBES: ReadonlySet<string> = new Set(['/livez', '/readyz', '/metrics']);
-const JSON_TYPE = 'application/json';
 const WEBSOCKET_VERSION = '13';
 const WEBSOCKET_ADVICE = 'ask for a WebSocket; a proxy must pass Upgrade and Connection on';
 
@@ -98,6 +96,7 @@ export class HttpGateway {
   private readonly operations: OperationRoutes;
   private readonly streams: StreamRoutes;
   private readonly own: NodeRoutes;
+  private readonly router: ShardRouter;
   private readonly hellos = new HelloTimeouts();
   private lastSocketId = 0;
 
@@ -110,11 +109,13 @@ export class HttpGateway {
     );
     this.streams = new StreamRoutes(options.replica, nodeInfo, this.authentication);
     this.own = new NodeRoutes(options, nodeInfo, () => options.meter.read(this.gauges()));
+    const serve = (call: HttpCall): void => this.guard(call, () => this.onCall(call));
+    this.router = new ShardRouter(options, nodeInfo, this.authentication, serve);
     this.server = options.engine.createServer({
-      onCall: (call) => this.guard(call, () => this.onCall(call)),
+      onCall: serve,
       onUpgrade: (call, accept) => {
         const upgrade = (): void => {
-          const listener = this.onUpgrade(call);
+          const listener = this.onUpgrade(call, accept);
           if (listener !== null && !call.isOver) accept(listener);
         };
         this.guard(call, () => this.authentication.prepare(call, upgrade));
@@ -129,6 +130,7 @@ export class HttpGateway {
 
   /** Closes everything. Pending requests are answered UNKNOWN_OUTCOME. */
   close(): void {
+    this.router.close();
     this.operations.close();
     this.streams.close();
     this.options.memberPoll.close();
@@ -159,7 +161,8 @@ export class HttpGateway {
   }
 
   private onCall(call: HttpCall): void {
-    const path = this.pathOf(call);
+    const { shards, clusterId } = this.options;
+    const path = (shards().isSharded && acceptHop(call, clusterId)) || this.pathOf(call);
     if (!this.isAllowed(call, path)) return;
     if (path === '') {
       // The dashboard's links are relative, so its address must end with a slash.
@@ -187,6 +190,8 @@ export class HttpGateway {
     if (path === WEBSOCKET_PATH) answerBad(call, this.nodeInfo(), 'upgrade', WEBSOCKET_ADVICE);
     else if (route === null) answerNoRoute(call, this.nodeInfo(), path, allowed);
     else if (isBroken) answerBad(call, this.nodeInfo(), pathParameter(route.path), 'is not UTF-8');
+    else if (this.router.takes(call, route, subject))
+      this.router.start({ call, caller, route, subject });
     else if (isStreamed(call, route)) this.streams.openSse(call, caller, route, subject);
     else if (!this.isAdmitted(call, caller, route)) return;
     else if (route.method === 'POST') this.onPost(call, caller, route, subject);
@@ -256,7 +261,10 @@ export class HttpGateway {
     const caller = body === NO_VALUES ? given : this.authentication.recheck(call, given);
     if (caller === null) return;
     if (route.kind !== 'own') this.operations.start(call, caller, route, subject, body);
-    else if (caller === given || this.isAdmitted(call, caller, route))
+    else if (route.id === 'shards') {
+      const map = this.options.shards();
+      answerMap({ call, caller, route, subject }, map, this.nodeInfo(), this.authentication);
+    } else if (caller === given || this.isAdmitted(call, caller, route))
       this.answerOwn(call, route, body);
   }
 
@@ -265,7 +273,11 @@ export class HttpGateway {
     this.own.answer(call, route, body, prefix);
   }
 
-  private onUpgrade(call: HttpCall): SocketListener | null {
+  /** Returns null if it has refused the call, or if the router will accept it later. */
+  private onUpgrade(
+    call: HttpCall,
+    accept: (listener: SocketListener) => void,
+  ): SocketListener | null {
     const path = this.pathOf(call);
     if (!this.isAllowed(call, path)) return null;
     // A call that waits is retried as a plain request, which an upgrade is not.
@@ -295,6 +307,8 @@ export class HttpGateway {
       );
     } else if (isBroken) {
       answerBad(call, this.nodeInfo(), pathParameter(route.path), 'is not UTF-8');
+    } else if (this.router.takes(call, route, subject)) {
+      this.router.start({ call, caller, route, subject, accept });
     } else {
       return this.streams.openSocket(call, caller, route, subject);
     }
@@ -303,7 +317,8 @@ export class HttpGateway {
 
   private openFrameSocket(call: HttpCall, { credential }: HttpCaller): SocketListener | null {
     // Streams have a bound and shares of their own.
-    if (this.server.socketCount - this.streams.socketCount >= CONNECTIONS_MAX) {
+    const streams = this.streams.socketCount + this.router.socketCount;
+    if (this.server.socketCount - streams >= CONNECTIONS_MAX) {
       answerOverloaded(call, this.nodeInfo());
       return null;
     }
@@ -316,24 +331,4 @@ export class HttpGateway {
     this.hellos.add(socket);
     return socket;
   }
-}
-
-/** The parsed body, or a BadParameter. */
-function parseJson(body: Buffer): unknown {
-  if (body.length === 0) return new BadParameter('body', 'is empty; send {} for no parameters');
-  const text = body.toString();
-  // Decoding replaces invalid bytes with U+FFFD, which could make two request ids equal.
-  if (text.includes('\ufffd') && !isUtf8(body)) return new BadParameter('body', 'is not UTF-8');
-  try {
-    // RFC 8259 §8.1 allows a parser to ignore a byte order mark.
-    return JSON.parse(text.startsWith('\ufeff') ? text.slice(1) : text);
-  } catch (error) {
-    return new BadParameter('body', `is not JSON: ${(error as SyntaxError).message}`);
-  }
-}
-
-function isJson({ head }: HttpCall): boolean {
-  const { contentType } = head;
-  if (contentType === JSON_TYPE) return true;
-  return contentType !== '' && contentType.split(';')[0]?.trim().toLowerCase() === JSON_TYPE;
 }

@@ -161,6 +161,7 @@ export class OperationRoutes {
     const drawn = route.command === Commands.TokenAdd ? newToken() : null;
     const given: Record<string, PackValue> = drawn ? { tokenHash: drawn.hash } : {};
     if (route.carriesSecret && named.session) given['secret'] = named.session.secret;
+    if (call.routing !== null) Object.assign(given, call.routing);
     const forwarded = {
       route,
       operation: routeOperation(route, values, named.names, given),

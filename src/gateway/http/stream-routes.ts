@@ -18,7 +18,7 @@ import type { Authentication, HttpCaller } from './authentication.js';
 import type { SocketListener } from './engines/engine.js';
 import { EVENT_STREAM } from './event-source.js';
 import { type EventSink, EventStream, type StreamPlan } from './event-stream.js';
-import type { HttpCall } from './http-call.js';
+import type { Headers, HttpCall } from './http-call.js';
 import { SocketSink, SseSink } from './sinks.js';
 
 const ACCEPTS_EVENTS = /^$|text\/event-stream|(text|\*)\/\*/i;
@@ -39,6 +39,27 @@ function faultOf({ name, prefix, revision }: StreamPlan): BadParameter | null {
   if (bytes.length <= NAME_BYTES_MAX && isPrintable(bytes, 0, bytes.length)) return null;
   const message = `give at most ${NAME_BYTES_MAX} bytes without control characters`;
   return new BadParameter(name === null ? 'prefix' : 'name', message);
+}
+
+/** Sends the head of a stream. Returns null for HEAD, whose response is then complete. */
+export function beginSse(call: HttpCall, node: NodeInfo, more: Headers = []): SseSink | null {
+  const headers = [
+    ['content-type', EVENT_STREAM],
+    ['cache-control', 'no-store'],
+    // Without it nginx holds events back until its buffer is full.
+    ['x-accel-buffering', 'no'],
+    ...nodeHeaders(node),
+    ...more,
+  ] as const;
+  if (call.head.method === 'HEAD') {
+    call.answer(200, headers, '');
+    return null;
+  }
+  const sink = new SseSink(call);
+  call.beginStream(headers, () => {
+    sink.isBlocked = false;
+  });
+  return sink;
 }
 
 export class StreamRoutes {
@@ -78,21 +99,8 @@ export class StreamRoutes {
       answerBad(call, this.nodeInfo(), fault.field, fault.message);
       return;
     }
-    const headers = [
-      ['content-type', EVENT_STREAM],
-      ['cache-control', 'no-store'],
-      // Without it nginx holds events back until its buffer is full.
-      ['x-accel-buffering', 'no'],
-      ...nodeHeaders(this.nodeInfo()),
-    ] as const;
-    if (call.head.method === 'HEAD') {
-      call.answer(200, headers, '');
-      return;
-    }
-    const sink = new SseSink(call);
-    call.beginStream(headers, () => {
-      sink.isBlocked = false;
-    });
+    const sink = beginSse(call, this.nodeInfo());
+    if (sink === null) return;
     const stream = this.open(call, caller, plan, sink);
     call.onGone = () => stream.close();
   }
@@ -180,6 +188,7 @@ export class StreamRoutes {
       revision,
       snapshot: values.get('snapshot') === true && revision === null,
       isElection: route.id === 'observe',
+      partial: call.routing?.partial ?? null,
     };
   }
 }

@@ -28,6 +28,8 @@ export interface Forwarding {
   dialPeer(nodeId: number, signal: AbortSignal): Promise<Socket | null>;
   /** What this node presents at a member's client address. Default: plain text. */
   credentials?(): PeerCredentials;
+  /** The shard that this node takes itself for. Default: it does not matter. */
+  ownShard?(): number;
 }
 
 /** Tries the member's peer port first, and falls back to the client address that is dialled. */
@@ -66,6 +68,7 @@ export class LeaderUpstream extends Upstream implements ConnectionOwner<Waiting>
   heardAtMs = 0;
   private readonly connection: ProtocolConnection<Waiting>;
   private readonly openedAtMs = performance.now();
+  private readonly shard: number | undefined;
   private isHandshakeDone = false;
   private isFlushScheduled = false;
 
@@ -76,6 +79,7 @@ export class LeaderUpstream extends Upstream implements ConnectionOwner<Waiting>
     caller: UpstreamCaller,
   ) {
     super();
+    this.shard = forwarding.ownShard?.();
     const dial = dialMember(nodeId, forwarding);
     const options = {
       dial,
@@ -104,7 +108,10 @@ export class LeaderUpstream extends Upstream implements ConnectionOwner<Waiting>
   }
 
   onHandshake(_reply: Reply, handshake: Handshake | null): void {
-    if (handshake?.clusterId === this.forwarding.clusterId) this.isHandshakeDone = true;
+    // Until its replay reaches the layout, a node takes itself for main, and would give wrong ids.
+    const isBehind = this.shard === 0 && (handshake?.shard ?? 0) !== 0;
+    if (handshake?.clusterId === this.forwarding.clusterId && !isBehind)
+      this.isHandshakeDone = true;
     else this.end();
   }
 

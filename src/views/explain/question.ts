@@ -18,9 +18,11 @@ export interface ExplainStep {
   readonly mayBeRefused: boolean;
 }
 
-/** The refusals that such a step allows: the event is gone, or the caller may not read it. */
+/** The refusals that such a step allows: its subject is gone, has moved, or may not be read. */
 export function isUnavailable(code: number): boolean {
-  return code === ErrorCode.Compacted || code === ErrorCode.Forbidden;
+  return (
+    code === ErrorCode.Compacted || code === ErrorCode.Forbidden || code === ErrorCode.WrongShard
+  );
 }
 
 /** Yields queries, receives their replies and returns a result. */

@@ -34,7 +34,10 @@ export function* explainSteps(target: ExplainTarget): ExplainSteps {
   const event = yield* eventAt(revisionIn(first));
   const rule = event !== null && isRuleOfMany(event) ? ruleRowOf(event) : null;
   if (event === null || rule !== null || event['name'] === '') return withoutLock(first, rule);
-  return yield* explained(target, String(event['name']));
+  // The lock may have moved to another shard since, which knows neither request nor lease.
+  const found = String(event['name']);
+  const reply = yield { operation: explainOperation(target, found), mayBeRefused: true };
+  return reply === null ? withoutLock(first, null) : explanationOf(reply, found);
 }
 
 /** True for a rule on a prefix. Its event names the prefix, not the lock. */

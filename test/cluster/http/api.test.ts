@@ -649,6 +649,7 @@ t.test('transfer through a follower; the document says nothing that was not driv
   t.equal(asked.status, 200, asked.text);
   t.not(await cluster.leaderOtherThan(before), before);
   await client.get(`${leader}/openapi.json`);
+  matchExactly(t, (await client.get(`${leader}/v1/shards?shard=main`)).json, { shards: [] });
   t.equal(Object.keys(document.paths).length, new Set(ROUTES.map((route) => route.path)).size);
   for (const route of ROUTES) {
     if (route.kind === 'stream') {

@@ -14,7 +14,8 @@ export const COUNT: Schema = { type: 'integer', minimum: 0 };
 export const TIME: Schema = { type: 'integer', minimum: 0, description: 'cluster time, ms' };
 export const TEXT: Schema = { type: 'string' };
 export const FLAG: Schema = { type: 'boolean' };
-export const ID: Schema = { type: 'string', pattern: '^[0-9a-f]{32}$' };
+/** Outside the shard main, the id of a lease or session has two more digits. */
+export const ID: Schema = { type: 'string', pattern: '^[0-9a-f]{32}([0-9a-f]{2})?$' };
 export const PLACE: Schema = {
   ...COUNT,
   description: 'queue ticket: the revision at which it was queued; smaller is earlier, not a rank',

@@ -72,6 +72,10 @@ const ERROR = object({
       },
       cycle_length: COUNT,
       leader: nullable(object({ node_id: COUNT, address: TEXT })),
+      shard: { ...TEXT, description: 'WRONG_SHARD: the shard to ask next' },
+      addresses: { ...listOf(TEXT), description: 'its HTTP ports, as host:port' },
+      owner_shard: { ...TEXT, description: 'the owner; another one than `shard` in a detour' },
+      checked_epoch: { ...COUNT, description: 'to be passed on as ?checked_epoch=' },
       cause: TEXT,
       ended_revision: COUNT,
       oldest_revision: COUNT,
@@ -83,6 +87,26 @@ const ERROR = object({
     additionalProperties: false,
   },
 });
+
+const SHARD = object({
+  number: COUNT,
+  name: TEXT,
+  state: { enum: ['active', 'closed'] },
+  cluster_id: ID,
+  addresses: listOf(TEXT),
+  http: listOf(TEXT),
+});
+const SLOTS_BY_SHARD = { type: 'object', additionalProperties: COUNT };
+const SHARDS = object(
+  {
+    shard: { ...TEXT, description: 'the shard that answers' },
+    attached: { ...FLAG, description: 'false from a restore until the rejoin: it has no map' },
+    shards: { ...listOf(SHARD), description: 'empty if no shard was ever added' },
+    prefixes: listOf(object({ prefix: TEXT, slots: SLOTS_BY_SHARD })),
+    lock: object({ name: TEXT, shard: TEXT, prefix: TEXT, slot: COUNT, epoch: COUNT }),
+  },
+  ['lock'],
+);
 
 /** The responses that are more than the flat fields of a reply. */
 const STRUCTURED: Properties = {
@@ -162,6 +186,7 @@ const STRUCTURED: Properties = {
   Health: HEALTH,
   Traffic: TRAFFIC,
   Scrub: SCRUB,
+  Shards: SHARDS,
   Live: object({ live: { const: true }, node: COUNT }),
   Ready: object({
     ready: FLAG,

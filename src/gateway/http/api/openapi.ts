@@ -1,15 +1,17 @@
 /** Generates the OpenAPI 3.1 document from the route table. */
+
 import { ERROR_ROWS } from '../../../schema/errors.js';
-import { ref, type Schema } from './json-schema.js';
+import { ID, ref, type Schema } from './json-schema.js';
 import { HTTP_SCHEMAS } from './json-schemas.js';
 import { HttpHeader, type Parameter, pathParameter, type Route } from './route.js';
 import { ROUTES } from './routes.js';
+import { shardParametersOf, takesShard } from './shard-parameters.js';
 
 const SCHEMA_OF: { readonly [type in Parameter['type']]: Schema } = {
   text: { type: 'string' },
   count: { type: 'integer', minimum: 0 },
   flag: { type: 'boolean' },
-  id: { type: 'string', pattern: '^[0-9a-f]{32}$' },
+  id: ID,
   names: { type: 'array', items: { type: 'string' } },
 };
 
@@ -64,7 +66,10 @@ function parametersOf(route: Route): Schema[] {
     const schema = name === 'lease_id' || name === 'session_id' ? SCHEMA_OF.id : SCHEMA_OF.text;
     parameters.push({ name, in: 'path', required: true, schema });
   }
-  for (const { name: key, type, isNeeded, meaning } of route.query) {
+  for (const { name: key, type, isNeeded, meaning } of [
+    ...route.query,
+    ...shardParametersOf(route),
+  ]) {
     const schema = SCHEMA_OF[type];
     parameters.push({ name: key, in: 'query', required: isNeeded, schema, description: meaning });
   }
@@ -90,7 +95,8 @@ function answersOf(route: Route): Schema {
   if (route.id === 'readyz') answers['503'] = { description: 'not ready', ...json(ref('Ready')) };
   if (route.verb === null) return answers;
   const isNodeRead = route.kind === 'own' && route.method === 'GET';
-  for (const status of isNodeRead ? [401, 403, 429, 503] : ERROR_STATUSES) {
+  const ofNodeRead = [401, 403, 429, 503, ...(takesShard(route) ? [400, 421] : [])];
+  for (const status of isNodeRead ? ofNodeRead : ERROR_STATUSES) {
     answers[status] = { description: 'refused', ...json(ref('Error')) };
   }
   return answers;

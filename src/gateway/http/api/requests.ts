@@ -125,7 +125,7 @@ function readNames({ name, field }: Parameter, value: unknown): string[] | null 
   return new BadParameter(name, `the name at index ${at} must have ${rule}`);
 }
 
-function isName(text: string): boolean {
+export function isName(text: string): boolean {
   const bytes = UTF8.encode(text);
   if (bytes.length === 0 || bytes.length > NAME_BYTES_MAX) return false;
   return isPrintable(bytes, 0, bytes.length) && !LONE_SURROGATE.test(text);

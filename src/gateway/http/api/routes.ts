@@ -166,6 +166,11 @@ const NODE = [
     'Removes the history that the last pass found damaged, and starts a pass.',
     { verb: 'scrub', method: 'POST', body: ATTRIBUTION.map(parameterOf), answer: 'Scrub' },
   ),
+  route('own', 'shards', '/v1/shards', 'Returns this node’s copy of the shard map.', {
+    verb: 'self',
+    query: [optionalParameter('name', 'text', 'also say which shard has this lock')],
+    answer: 'Shards',
+  }),
   route('own', 'livez', '/livez', 'Returns 200 while the process runs.', {
     verb: null,
     answer: 'Live',

@@ -1,0 +1,20 @@
+/** Over HTTP, the id of a lease or session outside main ends in the number of its shard. */
+
+export const SHARD_ID_DIGITS = 34;
+
+const ID = /^([0-9a-f]{32})([0-9a-f]{2})?$/i;
+/** A quote inside a JSON string is escaped, so this matches no text of a user. */
+const ID_MEMBER = /[{,]"(?:lease|session)_id":"[0-9a-f]{32}(?=")/g;
+
+/** The 32 digits that a shard knows, and the shard if the id names one. Null if it is no id. */
+export function splitId(text: unknown): { id: string; shard: number | null } | null {
+  const [, id, digits] = (typeof text === 'string' && ID.exec(text)) || [];
+  return id === undefined ? null : { id, shard: digits ? Number.parseInt(digits, 16) : null };
+}
+
+/** Adds the shard's number to every lease and session id in a JSON text. */
+export function withShardIds(json: string, shard: number): string {
+  if (shard === 0) return json;
+  const digits = shard.toString(16).padStart(2, '0');
+  return json.replace(ID_MEMBER, (member) => member + digits);
+}

@@ -1,0 +1,123 @@
+/** Chooses the shard that is asked first, from a request and this node's copy of the map. */
+import { startsWithText } from '../../collections/byte-text.js';
+import type { ShardState } from '../../core/locks/shards/shard-state.js';
+import type { Rights } from '../../replica/connections/rights.js';
+import { DETACHED } from '../../replica/connections/shard-replies.js';
+import { isConfigChange } from '../../schema/commands.js';
+import { ErrorCode } from '../../schema/errors.js';
+import { liveShards, MAIN, shardName } from '../../schema/shards/layout.js';
+import { rowOf, runsOf, summaryUnder, type Table } from '../../schema/shards/table.js';
+import type { Json } from '../../views/event-json.js';
+import type { RoutedRequest } from './routed-request.js';
+
+export interface Placement {
+  readonly shard: number;
+  /** True if no other shard may decide the request. */
+  readonly isFixed: boolean;
+}
+
+/** An error that this node answers itself. */
+export class Refusal {
+  constructor(
+    readonly code: number,
+    readonly message: string,
+    readonly detail: Json = {},
+  ) {}
+}
+
+export function badParameter(field: string, message: string): Refusal {
+  return new Refusal(ErrorCode.BadRequest, `${field}: ${message}`, { field });
+}
+
+/** Where a name lives would reveal a tenant's prefixes, so only such a caller may learn it. */
+export function concerns({ rules }: Rights, name: string): boolean {
+  const bytes = Buffer.from(name);
+  return rules.some(({ prefix }) => startsWithText(bytes, 0, bytes.length, prefix));
+}
+
+const MOVED = new WeakMap<readonly Table[], boolean>();
+
+/** True from the first move on, for as long as there is more than one shard. */
+function isSpread(map: ShardState): boolean {
+  const { tables } = map;
+  const hasMoved =
+    MOVED.get(tables) ?? tables.some((each) => [...runsOf(each)].some(({ row }) => row.epoch > 0));
+  MOVED.set(tables, hasMoved);
+  return (hasMoved || !map.isAttached) && liveShards(map).length > 1;
+}
+
+function choices(map: ShardState): readonly { name: string; number: number }[] {
+  return map.isSharded ? liveShards(map) : [{ name: MAIN, number: 0 }];
+}
+
+function advice(map: ShardState, numbers = choices(map).map(({ number }) => number)): string {
+  return `give ?shard= with one of ${numbers.map((each) => shardName(map, each)).join(', ')}`;
+}
+
+/** Why the request means nothing without `?shard=`; '' if it does. */
+function whyShardIsNeeded({ route, hasNotAfter }: RoutedRequest): string {
+  if (route.command && isConfigChange(route.command)) return 'this change must go to every shard';
+  if (route.id === 'audit') return 'each shard has its own audit stream';
+  return hasNotAfter ? 'not_after is in the time of one shard' : '';
+}
+
+/** The shard that `?shard=` or an id gives; null for neither. */
+function statedShard(request: RoutedRequest, map: ShardState): number | Refusal | null {
+  const { route, shard, name, hasSession } = request;
+  const chosen = choices(map).find((each) => each.name === shard)?.number;
+  if (shard !== null && chosen === undefined) {
+    return badParameter('shard', `there is no shard ${JSON.stringify(shard)}; ${advice(map)}`);
+  }
+  // In a forced release or an explanation, the lease is only compared with the lock's holders.
+  const ids = name === null || hasSession || route.checksLeaseName ? request.idShards : [];
+  const stated = chosen ?? (ids.length === 0 ? null : (ids[0] ?? 0));
+  if (ids.some((each) => (each ?? chosen ?? 0) !== stated)) {
+    return new Refusal(ErrorCode.CrossShard, 'the ids and ?shard= must all be of one shard');
+  }
+  // A removed shard was empty. This one then reports the lease or session as unknown.
+  return stated === null || choices(map).some(({ number }) => number === stated)
+    ? stated
+    : map.self;
+}
+
+function placeName({ route }: RoutedRequest, name: string, map: ShardState): Placement | Refusal {
+  if (map.isAttached) return { shard: rowOf(map.tables, Buffer.from(name)).owner, isFixed: false };
+  // A detached shard has no rows, so another one must redirect. A new session is never redirected.
+  if (route.id === 'session-open') {
+    return new Refusal(ErrorCode.ShardMoving, DETACHED);
+  }
+  const other = choices(map).find(({ number }) => number !== map.self);
+  return { shard: other?.number ?? map.self, isFixed: false };
+}
+
+function placePrefixes(prefixes: readonly Uint8Array[], map: ShardState): Placement | Refusal {
+  if (!map.isAttached) return new Refusal(ErrorCode.ShardMoving, DETACHED);
+  const all = prefixes.flatMap((prefix) => [...summaryUnder(map.tables, prefix).slots.keys()]);
+  const owners = [...new Set(all)].sort((left, right) => left - right);
+  if (owners.length <= 1) return { shard: owners[0] ?? map.self, isFixed: true };
+  const message = `several shards have names under this prefix; ${advice(map, owners)}`;
+  return new Refusal(ErrorCode.CrossShard, message, { field: 'shard' });
+}
+
+export function place(
+  request: RoutedRequest,
+  map: ShardState,
+  rights: Rights,
+): Placement | Refusal {
+  const { route, name } = request;
+  const here = { shard: map.self, isFixed: false };
+  const why = request.shard === null ? whyShardIsNeeded(request) : '';
+  if (why !== '' && isSpread(map)) return badParameter('shard', `${why}; ${advice(map)}`);
+  const stated = statedShard(request, map);
+  if (stated !== null) return stated instanceof Refusal ? stated : { shard: stated, isFixed: true };
+  if (name !== null) return concerns(rights, name) ? placeName(request, name, map) : here;
+  if (route.verb === 'list' || route.verb === 'watch') {
+    return placePrefixes(rights.within(route.verb, Buffer.from(request.prefix)), map);
+  }
+  const isOfRequest = route.path.startsWith('/v1/requests/');
+  if (isOfRequest && isSpread(map)) {
+    return badParameter('name', `give ?name= with the lock of the request, or ${advice(map)}`);
+  }
+  // A retry must find its result from any node.
+  return isOfRequest || route.id === 'session-open' ? { shard: 0, isFixed: true } : here;
+}

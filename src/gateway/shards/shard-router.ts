@@ -1,0 +1,241 @@
+/**
+ * Stands before the routes of a cluster with shards. It admits an authenticated request, has it
+ * taken to its shard, and gives that shard's answer to the caller.
+ */
+
+import type { Readable } from 'node:stream';
+import type { ShardState } from '../../core/locks/shards/shard-state.js';
+import { AGE_MS_UNKNOWN, REQUEST_DEADLINE_MAX_MS } from '../../limits.js';
+import { NO_CREDENTIALS } from '../../net/peers/node-socket.js';
+import { isOperating } from '../../replica/quotas/operator-reserve.js';
+import { isBeyondShare } from '../../replica/quotas/share.js';
+import { ErrorCode } from '../../schema/errors.js';
+import { shardName } from '../../schema/shards/layout.js';
+import {
+  answerError,
+  answerJson,
+  answerJsonText,
+  answerOverloaded,
+  NO_MAP_YET,
+  type NodeInfo,
+} from '../http/answer.js';
+import { BadParameter } from '../http/api/requests.js';
+import { HttpHeader, type Route } from '../http/api/route.js';
+import { takesName, takesShard } from '../http/api/shard-parameters.js';
+import type { Authentication, HttpCaller } from '../http/authentication.js';
+import type { SocketListener } from '../http/engines/engine.js';
+import type { HttpCall } from '../http/http-call.js';
+import { keyFault } from '../http/idempotency-key.js';
+import type { InspectedReplica } from '../http/node-routes.js';
+import type { OperationRoutesOptions } from '../http/operation-routes.js';
+import { deadlineOf } from '../http/request-head.js';
+import { SocketSink } from '../http/sinks.js';
+import { beginSse } from '../http/stream-routes.js';
+import { HTTP_CALLS_MAX, HTTP_CALLS_RESERVE } from '../limits.js';
+import { tenantKeyOf } from '../upstream/caller-pools.js';
+import type { HopReply } from './hop.js';
+import { SHARD_ID_DIGITS, withShardIds } from './ids.js';
+import { badParameter, concerns, place, Refusal } from './placement.js';
+import { HopFailure, RemoteHops } from './remote-hops.js';
+import { type ExchangeParts, RoutedExchange } from './routed-exchange.js';
+import { type RoutedRequest, readRequest } from './routed-request.js';
+import { relay } from './stream-relay.js';
+
+export interface ShardRouterOptions extends OperationRoutesOptions {
+  readonly replica: OperationRoutesOptions['replica'] & InspectedReplica;
+  /** This node's copy of the map. */
+  readonly shards: () => ShardState;
+}
+
+export interface Arrival {
+  readonly call: HttpCall;
+  readonly caller: HttpCaller;
+  readonly route: Route;
+  readonly subject: string;
+  /** Present for the upgrade to a WebSocket. */
+  readonly accept?: (listener: SocketListener) => void;
+}
+
+const NO_BODY = Buffer.alloc(0);
+
+export class ShardRouter {
+  /** The open WebSockets of streams. */
+  socketCount = 0;
+  private readonly parts: ExchangeParts;
+  /** For each unanswered request, what answers it when the node stops. */
+  private readonly pending = new Set<() => void>();
+  /** Requests and streams that began at another shard. Each takes a connection. */
+  private proxied = 0;
+  private readonly proxiedByTenant = new Map<string, number>();
+  private hasCaughtUp = false;
+
+  constructor(
+    private readonly options: ShardRouterOptions,
+    private readonly nodeInfo: () => NodeInfo,
+    private readonly authentication: Authentication,
+    serve: ExchangeParts['serve'],
+  ) {
+    const remote = new RemoteHops(options.nodeId, () => options.credentials?.() ?? NO_CREDENTIALS);
+    this.parts = { map: options.shards, remote, serve };
+  }
+
+  /** Answers pending writes with UNKNOWN_OUTCOME. */
+  close(): void {
+    for (const giveUp of this.pending) giveUp();
+    this.parts.remote.close();
+  }
+
+  /** Without a map, true only for a request that may name a shard. */
+  takes({ routing, head: { query, secret } }: HttpCall, route: Route, subject: string): boolean {
+    if (routing !== null) return false;
+    const isAsked = query !== '' && (takesName(route) || /(^|&)shard=/.test(query));
+    if (isAsked || this.parts.map().isSharded) return takesShard(route);
+    const mayHaveId = subject.length === SHARD_ID_DIGITS || secret !== '' || route.checksLeaseName;
+    return mayHaveId === true && route.kind !== 'stream' && this.isStarting() && takesShard(route);
+  }
+
+  start(arrival: Arrival): void {
+    const { call, route } = arrival;
+    if (route.method === 'GET') {
+      this.admit(arrival, NO_BODY);
+      return;
+    }
+    call.holdBody();
+    call.readBody((body) => {
+      if (body === null) answerError(call, this.nodeInfo(), ErrorCode.TooLarge);
+      else this.admit(arrival, body);
+    });
+  }
+
+  /** True until the node has caught up once. Its log may yet turn out to have a layout. */
+  private isStarting(): boolean {
+    this.hasCaughtUp ||= this.options.replica.health().ageMs !== AGE_MS_UNKNOWN;
+    return !this.hasCaughtUp;
+  }
+
+  private read(
+    { call, route, subject, accept }: Arrival,
+    body: Buffer,
+  ): RoutedRequest | BadParameter {
+    const { head } = call;
+    const fault = route.isNamed ? keyFault(head, this.options.engine.cutsHeaderValues) : '';
+    if (fault !== '') return new BadParameter(HttpHeader.Key, fault);
+    if (deadlineOf(head) > 0)
+      return readRequest(call, { route, subject, isSocket: !!accept }, body);
+    const message = `give 1 to ${REQUEST_DEADLINE_MAX_MS} ms, not '${head.deadline}'`;
+    return new BadParameter(HttpHeader.Deadline, message);
+  }
+
+  private admit(arrival: Arrival, body: Buffer): void {
+    const { call, caller, route } = arrival;
+    const request = this.read(arrival, body);
+    if (request instanceof BadParameter) {
+      this.refuse(call, badParameter(request.field, request.message), '');
+      return;
+    }
+    const { rights } = caller.identity;
+    const name = request.hop.routing.lockName;
+    if (name !== null && !concerns(rights, name)) {
+      // This refuses the call, or retries it once this node has the caller's newest rules.
+      this.authentication.authorize(call, caller, { verb: 'read', subject: route.id, name });
+      return;
+    }
+    const map = this.parts.map();
+    const needsMap = name !== null || request.shard !== null || request.idShards.some(Boolean);
+    const isEarly = needsMap && !map.isSharded && this.isStarting();
+    const placement = isEarly
+      ? new Refusal(ErrorCode.ShardMoving, NO_MAP_YET)
+      : place(request, map, rights);
+    if (placement instanceof Refusal) {
+      this.refuse(call, placement, request.key);
+      return;
+    }
+    // A hop on this node meets the gateway's own limits.
+    const release = placement.shard === map.self ? () => undefined : this.reserve(arrival);
+    if (release === null) return;
+    const deadlineMs = deadlineOf(call.head);
+    const exchange = new RoutedExchange(this.parts, call, caller, request, placement, deadlineMs);
+    this.finish(arrival, exchange, request.key).finally(release).catch(call.onError);
+  }
+
+  /** Returns what gives the place back, or null after it has refused the call. */
+  private reserve({ call, caller: { identity }, route }: Arrival): (() => void) | null {
+    const { command, kind } = route;
+    const isHigh = command
+      ? command.priority === 'high' || isOperating(command, identity)
+      : kind === 'own';
+    if (!this.authentication.isWithinRate(call, isHigh)) return null;
+    const tenant = tenantKeyOf(identity);
+    const capacity = HTTP_CALLS_MAX + (isHigh ? HTTP_CALLS_RESERVE : 0);
+    const own = identity.kind === 'open' ? 0 : (this.proxiedByTenant.get(tenant) ?? 0);
+    if (this.proxied >= capacity || isBeyondShare(own, this.proxied, capacity)) {
+      answerOverloaded(call, this.nodeInfo());
+      return null;
+    }
+    const count = (more: number): void => {
+      const now = (this.proxiedByTenant.get(tenant) ?? 0) + more;
+      this.proxied += more;
+      if (now === 0) this.proxiedByTenant.delete(tenant);
+      else this.proxiedByTenant.set(tenant, now);
+    };
+    count(1);
+    return () => count(-1);
+  }
+
+  /** Resolves when the response, or its stream, has ended. */
+  private async finish(arrival: Arrival, exchange: RoutedExchange, key: string): Promise<void> {
+    const { call, route } = arrival;
+    const giveUp = (): void => {
+      const failure = new HopFailure(route.method !== 'GET', 'this node is stopping');
+      this.refuse(call, exchange.lost(failure), key);
+    };
+    this.pending.add(giveUp);
+    const reply = await exchange.run().finally(() => this.pending.delete(giveUp));
+    if (reply instanceof Refusal) return this.refuse(call, reply, key);
+    const { node, status, error, rest } = reply;
+    const name = shardName(this.parts.map(), exchange.shard);
+    const headers = [...reply.headers, ['holdfast-shard', name] as const];
+    if (error !== null) return answerJson(call, node, status, { error }, headers);
+    if (rest === null) {
+      // The claims of a binding may have any name.
+      const text = route.verb === 'auth' ? reply.text : withShardIds(reply.text, exchange.shard);
+      return answerJsonText(call, node, status, text, headers);
+    }
+    try {
+      const isOpen = !call.isOver && this.openStream(arrival, { ...reply, headers }, rest);
+      if (isOpen && !rest.closed) await new Promise((resolve) => rest.once('close', resolve));
+    } finally {
+      rest.destroy();
+    }
+  }
+
+  /** Returns false for HEAD, and if the handshake of the WebSocket fails. */
+  private openStream({ call, accept }: Arrival, reply: HopReply, rest: Readable): boolean {
+    if (accept === undefined) {
+      call.onGone = () => rest.destroy();
+      const sink = beginSse(call, reply.node, reply.headers);
+      if (sink !== null) relay(reply.text, rest, sink);
+      return sink !== null;
+    }
+    let isOpen = false;
+    // Both engines open the socket before they return, or never.
+    accept({
+      onOpen: (socket) => {
+        isOpen = true;
+        this.socketCount += 1;
+        relay(reply.text, rest, new SocketSink(socket, call.onError));
+      },
+      onMessage: () => undefined,
+      onClose: () => {
+        this.socketCount -= 1;
+        rest.destroy();
+      },
+    });
+    return isOpen;
+  }
+
+  private refuse(call: HttpCall, { code, message, detail }: Refusal, key: string): void {
+    const named = key === '' ? detail : { ...detail, request_id: key };
+    answerError(call, this.nodeInfo(), code, message, named);
+  }
+}
