@@ -1,17 +1,30 @@
 # Prometheus alert rules. Each links to its runbook. promtool checks them, and
 # test/unit/observe/monitoring.test.ts checks that every metric exists.
+# Only a node of a cluster with shards has holdfast_shard_info. A join with it judges each shard.
 groups:
   - name: holdfast
     rules:
       - alert: HoldfastNoLeader
         expr: >-
           max(holdfast_leader) < 1 or absent(holdfast_leader)
+          or max by (shard) (holdfast_leader * on (instance) group_left (shard) holdfast_shard_info) < 1
         for: 1m
         labels:
           severity: critical
         annotations:
           summary: "There is no leader, so no lock is granted."
           runbook: docs/operations/runbooks.md#no-leader
+      # Only leaders count, because a follower that is cut off keeps an old map.
+      - alert: HoldfastShardOwnership
+        expr: >-
+          sum(max by (shard) (holdfast_shard_slots_owned and on (instance) holdfast_leader == 1))
+          != max(holdfast_shard_slots)
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: "Some slots have no owner, or two."
+          runbook: docs/operations/runbooks.md#slots-have-no-owner-or-two
       - alert: HoldfastNodeDown
         expr: >-
           up{job="holdfast"} == 0
@@ -23,7 +36,8 @@ groups:
           runbook: docs/operations/runbooks.md#a-node-is-down
       - alert: HoldfastElections
         expr: >-
-          sum(increase(holdfast_elections_won_total[15m])) > 3
+          sum(increase(holdfast_elections_won_total[15m])) > 3 unless on () holdfast_shard_info
+          or sum by (shard) (increase(holdfast_elections_won_total[15m]) * on (instance) group_left (shard) holdfast_shard_info) > 3
         for: 0m
         labels:
           severity: warning
@@ -185,7 +199,8 @@ groups:
           runbook: docs/operations/runbooks.md#audit-events-are-not-delivered
       - alert: HoldfastStaleWritesRefused
         expr: >-
-          quantile(0.5, increase(holdfast_fencing_refusals_total[15m])) > 0
+          quantile(0.5, increase(holdfast_fencing_refusals_total[15m])) > 0 unless on () holdfast_shard_info
+          or quantile by (shard) (0.5, increase(holdfast_fencing_refusals_total[15m]) * on (instance) group_left (shard) holdfast_shard_info) > 0
         for: 0m
         labels:
           severity: warning
@@ -194,7 +209,8 @@ groups:
           runbook: docs/operations/runbooks.md#a-guard-refused-a-stale-token
       - alert: HoldfastForcedRelease
         expr: >-
-          quantile(0.5, increase(holdfast_leases_ended_total{cause="forced"}[15m])) > 0
+          quantile(0.5, increase(holdfast_leases_ended_total{cause="forced"}[15m])) > 0 unless on () holdfast_shard_info
+          or quantile by (shard) (0.5, increase(holdfast_leases_ended_total{cause="forced"}[15m]) * on (instance) group_left (shard) holdfast_shard_info) > 0
         for: 0m
         labels:
           severity: info

@@ -5,6 +5,7 @@
  */
 
 import { MS_PER_S, US_PER_S } from '../collections/units.js';
+import type { ShardState } from '../core/locks/shards/shard-state.js';
 import type { Family, Sample } from '../observe/families.js';
 import { counter, gauge, histogram, labelled } from '../observe/families.js';
 import { readFamilies } from '../observe/metrics.js';
@@ -18,6 +19,7 @@ import type { ScrubStatus } from '../storage/scrub/scrub-status.js';
 import { TRANSPORT_METRICS, type TransportReadings } from './security/transport-metrics.js';
 import { WORKLOAD_METRICS, type WorkloadReadings } from './security/workloads/workload-tokens.js';
 import { ENCRYPTION_METRICS, type EncryptionStatus } from './shard/encryption.js';
+import { SHARD_METRICS } from './shard-metrics.js';
 import { STATUS_METRICS } from './status-metrics.js';
 import type { SpanCounts } from './tracing/span-export.js';
 
@@ -48,6 +50,7 @@ export interface NodeReadings {
 export interface MeasuredReplica {
   readonly meters: ReplicaMetrics;
   readonly pendingAgeMs: number;
+  readonly shards: ShardState;
   summary(): Summary;
   hotSpots(): HotSpots;
 }
@@ -225,6 +228,7 @@ export function metricValuesOf(
   return [
     ...readFamilies(STATUS_METRICS, status),
     ...readFamilies(OPERATION_METRICS, replica.meters),
+    ...readFamilies(replica.shards.isSharded ? SHARD_METRICS : [], replica.shards),
     ...readFamilies(HOT_SPOT_METRICS, replica.hotSpots()),
     ...readFamilies(NODE_METRICS, { ...readings, status, pendingAgeMs: replica.pendingAgeMs }),
     ...readFamilies(readings.scrub.isEnabled ? SCRUB_METRICS : [], readings.scrub),

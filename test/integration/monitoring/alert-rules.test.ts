@@ -28,8 +28,33 @@ const expiring = (well: number, ill: number): Series[] => [
   ...stands('holdfast_tls_lifetime_seconds{certificate="node"}', DAY_S, DAY_S),
 ];
 
+/** Three shards of one node each. Only the last one is ever in trouble. */
+function ofShards(name: string, well: string, ill = well, labels = ''): Series[] {
+  return ['main', 'eu', 'us'].map((shard, at) => {
+    const own = name.startsWith('holdfast_shard_') ? `shard="${shard}"` : labels;
+    return [`${name}{instance="${at}",${own}}`, well, shard === 'us' ? ill : well];
+  });
+}
+/** The node `late` is a follower with an old map. */
+const owning = (ill: number): Series[] => [
+  ...ofShards('holdfast_leader', '1+0'),
+  ...ofShards('holdfast_shard_slots', '300+0'),
+  ...ofShards('holdfast_shard_slots_owned', '100+0', `${ill}+0`),
+  ...stands('holdfast_shard_slots_owned{instance="late",shard="main"}', 300, 300),
+];
+
+/** Healthy shards neither hide the trouble of another, nor add up to an alert. */
+const SHARD_CASES: Readonly<Record<string, readonly Series[]>> = {
+  HoldfastShardOwnership: owning(101),
+  HoldfastNoLeader: ofShards('holdfast_leader', '1+0', '0+0'),
+  HoldfastElections: ofShards('holdfast_elections_won_total', '0+0.1', '0+1'),
+  HoldfastStaleWritesRefused: ofShards('holdfast_fencing_refusals_total', '0+0', '0+1'),
+  HoldfastForcedRelease: ofShards('holdfast_leases_ended_total', '0+0', '0+1', 'cause="forced"'),
+};
+
 const CASES: Readonly<Record<string, readonly Series[]>> = {
   HoldfastNoLeader: stands('holdfast_leader', 1, 0),
+  HoldfastShardOwnership: owning(99),
   HoldfastNodeDown: stands('up{job="holdfast"}', 1, 0),
   HoldfastElections: rises('holdfast_elections_won_total'),
   HoldfastSlowDecisionsFast: slow(15),
@@ -101,6 +126,10 @@ t.test('every alert rings in its trouble, and not while all is well', async (t) 
     const usual = RELATIVE.includes(alert) ? [ruleTest(alert, all, true, true)] : [];
     return [ruleTest(alert, all, false), ruleTest(alert, all, true), ...usual];
   });
+  for (const [alert, own] of Object.entries(SHARD_CASES)) {
+    const all = [...own, ...ofShards('holdfast_shard_info', '1+0')];
+    tests.push(ruleTest(alert, all, false), ruleTest(alert, all, true));
+  }
   const directory = t.testdir({ 'test.yml': JSON.stringify({ rule_files: [RULES], tests }) });
   const words = ['test', 'rules', path.join(directory, 'test.yml')];
   const { error, stdout, stderr } = spawnSync('promtool', words, { encoding: 'utf8' });

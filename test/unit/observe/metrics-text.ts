@@ -6,6 +6,7 @@ import { ReplicaMetrics } from '../../../src/replica/metrics.js';
 import { metricValuesOf } from '../../../src/server/metric-values.js';
 import { STATUS_METRICS } from '../../../src/server/status-metrics.js';
 import { FaultKind } from '../../../src/storage/scrub/fault.js';
+import { shardsOf } from '../gateway/shard-map.js';
 
 const STATUS = {
   nodeId: 1,
@@ -44,7 +45,13 @@ async function nodeText(): Promise<string> {
   meters.onAppendRequest(1, 1_000);
   meters.onDurable(1, 4_000);
   const hotSpots = () => ({ locks: [0.75, 0.25], principals: [1] });
-  const replica = { meters, hotSpots, pendingAgeMs: 7, summary: () => STATUS };
+  const replica = {
+    meters,
+    hotSpots,
+    shards: shardsOf({ 'eu/': 1 }),
+    pendingAgeMs: 7,
+    summary: () => STATUS,
+  };
   const scrub = {
     isEnabled: true,
     isRunning: false,
