@@ -29,7 +29,7 @@ t.test('a marked block is replaced, and a missing one is an error', async (t) =>
   t.throws(() => withBlock(page('old'), 'y', ''), /no block 'y'/);
 });
 
-t.test('exactly the unused codes are marked as not in this release', async (t) => {
+t.test('every error code is in use', async (t) => {
   const tables = ['src/schema/errors.ts', 'src/core/locks/outcome.ts'];
   const files = filesBelow('src').filter((name) => name.endsWith('.ts') && !tables.includes(name));
   const text = files.map((name) => readFileSync(projectFile(name), 'utf8')).join('\n');

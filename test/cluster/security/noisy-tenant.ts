@@ -187,7 +187,12 @@ async function acquireEachPrimitive(tenant: NoisyTenant): Promise<void> {
   for (const fields of [
     { mode: Mode.Semaphore, capacity: limits.CAPACITY_MAX, permits: 2, moreNames: null },
     { mode: Mode.Shared, holdMsMax: LONG_MS, acceptsHoldMax: true, holdMsMin: 1, lockDelayMs: 1 },
-    { mode: Mode.Exclusive, expectedRevision: 2 ** 40, notAfter: tenant.nowMs + LONG_MS },
+    {
+      mode: Mode.Exclusive,
+      expectedRevision: 2 ** 40,
+      checkedEpoch: 1,
+      notAfter: tenant.nowMs + LONG_MS,
+    },
   ]) {
     await tenant.useLease(Commands.Release, fields);
   }

@@ -51,6 +51,7 @@ t.test('a cluster that has its own administrator gets the whole configuration', 
 });
 
 t.test('shards that differ refuse a move until one configuration is chosen', async (t) => {
+  await root.shards();
   const only = root.shard('s1');
   await only.auth.grant('app', { verbs: ['force'] }, WHY);
   await only.auth.grant('extra', { verbs: ['lock'] }, WHY);

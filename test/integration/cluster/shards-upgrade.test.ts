@@ -40,6 +40,7 @@ async function upgrade(t: Test, commit: string): Promise<void> {
   const add = ['shard', 'add', 's1', '--at', s1.endpointList, '--timeout', '60s'];
   for (const nodeId of main.nodeIds) {
     matchExactly(t, await shards.run(...add), { status: 1, err: /UNSUPPORTED_VERSION.*level 9/ });
+    await t.rejects(client.auth.grant('r', { verbs: ['shards'] }, WHY), { code: 'BAD_REQUEST' });
     await main.terminate(nodeId);
     upgraded.add(nodeId);
     await main.restart(nodeId);

@@ -8,11 +8,11 @@ import { QUOTA_SCOPES } from '../../../../src/core/locks/access/records.js';
 import { reservesOf } from '../../../../src/core/locks/dedup/reserve.js';
 import { COMMAND_ROWS } from '../../../../src/schema/commands.js';
 import { SETTING_RANGES } from '../../../../src/schema/settings.js';
-import { GRANTABLE_VERBS } from '../../../../src/schema/verbs.js';
+import { GRANTABLE_VERBS, VERB_ROWS } from '../../../../src/schema/verbs.js';
 
 t.test('the vocabulary of feature level 4 is fixed', async (t) => {
   t.equal(
-    GRANTABLE_VERBS.join(' '),
+    GRANTABLE_VERBS.filter((verb) => VERB_ROWS[verb].level === undefined).join(' '),
     'lock read list watch report audit force disable status metrics inventory expire members ' +
       'scrub backup settings auth',
   );

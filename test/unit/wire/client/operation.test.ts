@@ -145,7 +145,7 @@ const HEAD_FAULTS: readonly (readonly [string, PackValue[]])[] = [
   ['acknowledged', acquireWith(3, -1)],
   ['trace', acquireWith(4, ID.slice(1))],
   ['trace', acquireWith(4, 'abc')],
-  ['fields', [...acquireWith(20, null), null]],
+  ['fields', [...acquireWith(21, null), null]],
   ['more_names', acquireWith(20, [])],
   ['more_names', acquireWith(20, ['a', ''])],
   ['more_names', acquireWith(20, ['a\n'])],
@@ -274,7 +274,8 @@ const ADMIN_FAULTS: readonly (readonly [string, readonly PackValue[], number, Pa
 t.test('what is wrong with what operators and guards say is named', async (t) => {
   for (const operation of [FORCE, RULE, RULE.with(0, 44), EXPEL, REPORT]) {
     t.equal(faultOf(operation), '');
-    t.equal(faultOf([...operation, null]), 'fields', 'one element more');
+    const checkedEpoch = operation === FORCE || operation === REPORT ? [null] : [];
+    t.equal(faultOf([...operation, ...checkedEpoch, null]), 'fields', 'one element more');
     for (const request of [null, '', 0, 'x'.repeat(65)]) {
       t.equal(faultOf(replaced(operation, 1, request)), 'request', JSON.stringify(request));
     }

@@ -87,6 +87,7 @@ function wantedFields({ outcome, id, secret }: Case): PackValue[] {
   if (code === OutcomeCode.Disabled) return [null, null, revision];
   if (code === OutcomeCode.StaleLease) return [null, null, cause, revision];
   if (code === OutcomeCode.BadRequest || code === OutcomeCode.Limit) return [null, null, 'ttl_ms'];
+  if (code === OutcomeCode.WrongShard) return [null, null, ttlMs, deadline, revision, token];
   if (code !== OutcomeCode.Ok) return [null, null];
   switch (kind) {
     case CommandKind.Acquire:
@@ -131,7 +132,12 @@ function wantedFields({ outcome, id, secret }: Case): PackValue[] {
     case CommandKind.BindingSet:
     case CommandKind.BindingRemove:
     case CommandKind.AuthInit:
+    case CommandKind.ShardLayout:
+    case CommandKind.ShardCopy:
+    case CommandKind.ShardAttach:
       return [revision];
+    case CommandKind.ShardGive:
+      return [revision, token, ttlMs];
     default:
       return [];
   }
