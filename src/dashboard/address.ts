@@ -4,7 +4,7 @@
  */
 import { useEffect, useState } from 'preact/hooks';
 import { browser } from './browser.js';
-import { type Parameters, queryOf } from './node.js';
+import { type Parameters, shardQueryOf } from './node.js';
 
 export interface Address {
   /** '' for the overview. */
@@ -18,7 +18,7 @@ function currentAddress(): Address {
 }
 
 export function linkTo(view: string, parameters: Parameters = {}): string {
-  return `#/${view}${queryOf(parameters)}`;
+  return `#/${view}${shardQueryOf(parameters)}`;
 }
 
 /** A link to `address` with some parameters changed. */

@@ -1,4 +1,5 @@
 /** What every view begins with: navigation, the state of the cluster, and its warnings. */
+
 import { useEffect } from 'preact/hooks';
 import { printable } from '../views/shell-quote.js';
 import { linkTo } from './address.js';
@@ -8,6 +9,7 @@ import { type Health, toneOf, upOf } from './health.js';
 import { Brand, type Login, Who } from './login.js';
 import { html } from './markup.js';
 import { NO_ANSWER } from './node.js';
+import { type ShardMap, ShardSelector } from './shards/shard-map.js';
 
 interface Shown {
   readonly login: Login;
@@ -20,6 +22,9 @@ interface Shown {
   /** Why the health could not be read; '' if it could. */
   readonly problem: string;
   readonly isStreaming: boolean;
+  readonly map: ShardMap | null;
+  /** The shard that is shown; '' without shards. */
+  readonly shard: string;
 }
 
 function ClusterState({ health, isStale }: { health: Health; isStale: boolean }) {
@@ -32,7 +37,12 @@ function ClusterState({ health, isStale }: { health: Health; isStale: boolean })
     </span>`;
 }
 
-function Notices({ health, silentSinceMs, problem }: Shown) {
+function Notices({ health, silentSinceMs, problem, login, map, shard }: Shown) {
+  if (problem !== '' && !login.isSilent && shard !== '' && shard !== map?.shard) {
+    return html`<p class="notice critical" id="stale">
+      <b>The shard ${shard} cannot be read from here.</b> ${problem !== NO_ANSWER && problem}
+    </p>`;
+  }
   if (silentSinceMs !== null) {
     const node = health === null ? 'The node that serves this page' : `Node ${health.node}`;
     const age = `What is shown is from ${formatTime(silentSinceMs)}.`;
@@ -51,10 +61,10 @@ function Notices({ health, silentSinceMs, problem }: Shown) {
 }
 
 export function Header(shown: Shown) {
-  const { login, titles, view, health, silentSinceMs, isStreaming } = shown;
+  const { login, titles, view, health, silentSinceMs, isStreaming, map, shard } = shown;
   const isStale = silentSinceMs !== null;
   const state = isStale ? 'No answer' : health && upOf(health);
-  const title = [state, titles[view], 'Holdfast'].filter(Boolean).join(' · ');
+  const title = [state, titles[view], shard, 'Holdfast'].filter(Boolean).join(' · ');
   useEffect(() => {
     browser.document.title = title;
   }, [title]);
@@ -69,6 +79,7 @@ export function Header(shown: Shown) {
             html`<a href=${linkTo(name)} aria-current=${name === view && 'page'}>${text}</a>`,
         )}
       </nav>
+      ${shard !== '' && html`<${ShardSelector} map=${map} shard=${shard} view=${view} />`}
       <div class="state" role="status">
         ${health && html`<${ClusterState} health=${health} isStale=${isStale} />`}
         <span class="live dot ${tone}" id="live">${label}</span>

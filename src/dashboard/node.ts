@@ -23,10 +23,22 @@ const SLACK_MS = 1_000;
 export const NO_ANSWER = 'The node does not answer.';
 
 /** `?a=1`, or '' without parameters. */
-export function queryOf(parameters: Parameters): string {
+function queryOf(parameters: Parameters): string {
   const given = Object.entries(parameters).filter(([, value]) => value !== null && value !== '');
   const query = new URLSearchParams(given.map(([name, value]) => [name, String(value)]));
   return given.length === 0 ? '' : `?${query}`;
+}
+
+let shownShard = '';
+
+/** Sends all further requests to this shard, through the same node. '' is for no shards. */
+export function showShard(name: string): void {
+  shownShard = name;
+}
+
+/** As queryOf, with the shard that is shown unless `parameters` have one, or null. */
+export function shardQueryOf(parameters: Parameters = {}): string {
+  return queryOf({ shard: shownShard, ...parameters });
 }
 
 async function send(path: string, init: RequestInit): Promise<Response> {
@@ -51,13 +63,14 @@ export async function read<Value>(
 ): Promise<Value> {
   const headers = { ...tokenHeaders(), 'holdfast-deadline-ms': String(deadlineMs) };
   const signal = AbortSignal.timeout(deadlineMs + SLACK_MS);
-  return bodyOf(await send(path + queryOf(parameters), { headers, signal }));
+  return bodyOf(await send(path + shardQueryOf(parameters), { headers, signal }));
 }
 
 /** A request with the same `key` has no second effect. */
 export async function post<Value>(path: string, body: object, key: string): Promise<Value> {
   const headers = { ...tokenHeaders(), 'content-type': 'application/json', 'idempotency-key': key };
-  return bodyOf(await send(path, { method: 'POST', headers, body: JSON.stringify(body) }));
+  const init = { method: 'POST', headers, body: JSON.stringify(body) };
+  return bodyOf(await send(path + shardQueryOf(), init));
 }
 
 /** Who the caller is with `token`, or with '' without one. Null if the node refuses it. */

@@ -9,7 +9,7 @@ import type { Caller } from './node.js';
 /** The verbs that include another, as in the schema. */
 export const INCLUDED_IN: Readonly<Record<string, readonly string[]>> = {
   read: ['lock', 'list', 'watch', 'audit', 'force', 'backup'],
-  status: ['members', 'scrub', 'backup', 'settings'],
+  status: ['members', 'scrub', 'backup', 'settings', 'shards'],
 };
 
 function prefixesOf({ auth_enabled: isOn, rules }: Caller, verb: string): string[] {

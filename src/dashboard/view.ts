@@ -1,10 +1,12 @@
 /** What every view is given. */
+
 import type { Address } from './address.js';
 import type { Recent } from './events/recent-events.js';
 import type { Health } from './health.js';
 import type { Caller } from './node.js';
 import type { Sample } from './overview/samples.js';
 import type { ClientNames } from './sessions/client-names.js';
+import type { ShardMap } from './shards/shard-map.js';
 
 export interface ViewProps {
   readonly caller: Caller;
@@ -16,6 +18,7 @@ export interface ViewProps {
   readonly samples: readonly Sample[];
   readonly recent: Recent;
   readonly clients: ClientNames;
+  readonly map: ShardMap | null;
   /** True if the node runs with --dashboard-admin. */
   readonly isAdmin: boolean;
 }

@@ -43,6 +43,11 @@ async function readRange(from: number, to: number): Promise<AuditJson[]> {
   return events;
 }
 
+/** The first revision after the previous event. Revisions jump when a shard takes slots. */
+function startOf({ type, place, revision }: AuditJson): number {
+  return type === 'shards' ? place + 1 : revision;
+}
+
 /** @param last the newest revision wanted; Infinity for the present */
 export async function readAuditPage(
   last: number,
@@ -52,7 +57,7 @@ export async function readAuditPage(
   const clockOffsetMs = Date.now() - head.cluster_time;
   const oldest = Math.max(1, head.oldest_revision);
   const to = Math.min(last, head.revision);
-  const floor = Math.max(oldest, to - SEARCHED_EVENTS_MAX + 1);
+  let floor = Math.max(oldest, to - SEARCHED_EVENTS_MAX + 1);
   const found: AuditJson[] = [];
   let from = to + 1;
   for (
@@ -61,10 +66,12 @@ export async function readAuditPage(
     size = RANGE_EVENTS_MAX
   ) {
     const start = Math.max(floor, from - size);
-    found.push(...(await readRange(start, from - 1)).filter(isWanted).reverse());
-    from = start;
+    const range = await readRange(start, from - 1);
+    found.push(...range.filter(isWanted).reverse());
+    from = Math.min(start, ...range.map(startOf));
+    floor = Math.max(oldest, floor - (start - from));
   }
   const events = found.slice(0, PAGE_EVENTS);
-  if (found.length > PAGE_EVENTS) from = events.at(-1)?.revision ?? from;
+  if (found.length > PAGE_EVENTS) from = Math.min(...events.map(startOf));
   return { events, from, to, hasOlder: from > oldest, clockOffsetMs };
 }

@@ -10,7 +10,7 @@ const TONES: Readonly<Record<string, string>> = {
   granted: 'good',
   ...{ queued: 'info', downgraded: 'info', yield_requested: 'info', max_hold: 'warning' },
   ...{ expired: 'warning', session_expired: 'warning', disabled: 'warning', members: 'warning' },
-  ...{ access: 'warning', settings: 'warning', restored: 'warning' },
+  ...{ access: 'warning', settings: 'warning', restored: 'warning', shards: 'info' },
   ...{ forced: 'critical', refused: 'critical', fenced: 'critical', expelled: 'critical' },
 };
 
@@ -42,7 +42,8 @@ export function EventBadge({ event }: { event: EventJson }) {
 /** The lock, `jobs/*` for a prefix, or the member. */
 export function EventSubject({ event }: { event: EventJson }) {
   const { type, name, is_prefix: isPrefix, node_id: node } = event;
-  if (isPrefix === true) return html`<span class="name"><${UserText} text="${name}*" /></span>`;
+  const isOfPrefix = isPrefix === true || (type === 'shards' && name !== '');
+  if (isOfPrefix) return html`<span class="name"><${UserText} text="${name}*" /></span>`;
   if (name !== '') return html`<${LockLink} name=${name} />`;
   return html`<span class="name quiet">${type === 'members' ? `node ${node}` : 'cluster'}</span>`;
 }

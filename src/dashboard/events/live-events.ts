@@ -7,6 +7,7 @@
 
 import type { EventJson } from '../../views/json-types.js';
 import { browser } from '../browser.js';
+import { shardQueryOf } from '../node.js';
 import { tokenHeaders, tokenProtocols } from '../token.js';
 
 const RETRY_MS = 1_000;
@@ -30,7 +31,7 @@ export class LiveEvents {
   private async follow(): Promise<void> {
     const { signal } = this.closing;
     while (!signal.aborted) {
-      const from = this.revision > 0 ? `?revision=${this.revision + 1}` : '';
+      const from = shardQueryOf({ revision: this.revision > 0 ? this.revision + 1 : null });
       const url = new URL(`v1/watch${from}`, browser.location.href).href;
       const hasOpened = await this.readSocket(url.replace(/^http/, 'ws'));
       // A failure shows as "not live", and the loop tries again.
