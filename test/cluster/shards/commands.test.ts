@@ -129,7 +129,7 @@ t.test('status and verify cover all shards, and the others take --shard', async 
   const each = (fields: object) => ['main', 's1', 's2'].map((shard) => ({ shard, ...fields }));
   matchExactly(t, await shards.json('status'), { healthy: true, shards: each({ leader: 1 }) });
   const verified = JSON.parse((await shards.run('verify', '--json')).out);
-  matchExactly(t, verified, { shards: each({ faults: [], streams: [{ from: 1, reason: '' }] }) });
+  matchExactly(t, verified, { shards: each({ findings: [], streams: [{ from: 1, reason: '' }] }) });
   const to = path.join(shards.main.directory, 'backup');
   const { cluster_id } = await shards.json('status', '--shard', 's2');
   t.equal((await shards.json('backup', '--to', to, '--shard', 's2')).cluster_id, cluster_id);
@@ -149,7 +149,10 @@ t.test('a stopped shard fails nothing for the others, and catches up', async (t)
   ]);
   matchExactly(t, refused, { status: 69, err: /the shard main: / });
   matchExactly(t, listed, { status: 69, out: /main +unavailable/ });
-  t.equal(await client.withLock('eu/a', { ...LONG, requestId: 'r' }, ({ shard }) => shard), 's2');
+  t.equal(
+    await client.withLock('eu/a', { ...LONG, session: null, requestId: 'r' }, ({ shard }) => shard),
+    's2',
+  );
   await shards.main.restart(1);
   t.equal(await which('eu/a'), 's2', 'a stale map does not mislead');
   t.same((await shards.json('shard', 'sync')).updated, ['main']);

@@ -65,7 +65,7 @@ async function upgrade(t: Test, commit: string): Promise<void> {
 
   const refusal = { code: 'CROSS_SHARD', outcome: 'none', message: /upgrade this client/ };
   await t.rejects(old.acquire('eu/free'), refusal);
-  await t.rejects(old.acquire('eu/free', { requestId: 'r' }), refusal);
+  await t.rejects(old.acquire('eu/free', { session: null, requestId: 'r' }), refusal);
   await t.rejects(old.get('eu/free'), refusal);
   await t.rejects(old.check('eu/free', moved.token), refusal);
   await t.rejects(old.list('eu/')[Symbol.asyncIterator]().next(), refusal);
