@@ -94,6 +94,11 @@ export class Client implements AsyncDisposable {
     this.#watches = whole ? whole.#watches : new Watches();
   }
 
+  /** @internal */
+  static routerOf(client: Client): Router {
+    return client.#router;
+  }
+
   /** The id of the cluster, 32 hexadecimal digits. With shards, that of the first one reached. */
   get clusterId(): string {
     return this.#router.home.leader.addresses.clusterId ?? '';

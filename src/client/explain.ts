@@ -88,6 +88,11 @@ async function shardOfSubject(
 
 /** Rejects if a node does. */
 export async function explain(given: ExplainQuestion, router: Router): Promise<Explanation> {
+  return explanationOf(await explainJson(given, router));
+}
+
+/** The whole explanation, as HTTP gives it. */
+export async function explainJson(given: ExplainQuestion, router: Router): Promise<Json> {
   const question = checkOptions('explain', given, OPTIONS);
   const target = targetOf(question);
   const { name } = target;
@@ -111,7 +116,7 @@ async function explainAt(
   target: ExplainTarget,
   timeLeft: TimeLeft,
   seeksLock = true,
-): Promise<Explanation> {
+): Promise<Json> {
   const ask = (operation: PackValue[]): Promise<Reply> => shard.read(operation, timeLeft.ms);
   const steps = explainSteps(target);
   let at = steps.next();
@@ -119,7 +124,7 @@ async function explainAt(
     const { operation, mayBeRefused } = at.value;
     at = steps.next(mayBeRefused && !seeksLock ? null : await asked(ask, operation, mayBeRefused));
   }
-  return explanationOf(at.value);
+  return at.value;
 }
 
 async function asked(

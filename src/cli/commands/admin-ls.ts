@@ -6,9 +6,11 @@
 
 import { HoldfastError } from '../../client/errors.js';
 import { inventoryPages } from '../../client/inventory.js';
+import { withPlacedIds } from '../../client/shards/ids.js';
 import { type ClusterOptions, readClusterOptions } from '../../ops/cluster/cluster-options.js';
 import { withLeader } from '../../ops/cluster/leader-call.js';
 import { NodeCall } from '../../ops/cluster/node-call.js';
+import { ifSharded, withRouter } from '../../ops/cluster/shard-call.js';
 import {
   CLUSTER_OPTIONS,
   type CommandInput,
@@ -116,11 +118,21 @@ interface Listed {
  */
 async function askLeader(kind: InventoryKind, options: ClusterOptions): Promise<Listed> {
   const ask = (operation: PackValue[]) =>
-    withLeader(options, (call) => call.request(operation), { isRead: true });
-  const rows = await readRows(kind, ask);
+    withLeader(options, (call) => call.request(operation), { isRead: true, stopsAtShard: true });
+  const rows = await readRows(kind, ask).catch(ifSharded(() => askShards(kind, options)));
   // Waits arrive unordered. Sorting by queue ticket puts each lock's waits in queue order.
   if (kind === 'waits') rows.sort((left, right) => Number(left['place']) - Number(right['place']));
   return { rows, unreachable: [] };
+}
+
+function askShards(kind: InventoryKind, options: ClusterOptions): Promise<Json[]> {
+  return withRouter(options, async ({ live }) => {
+    const parts = live.map(async (shard) => {
+      const rows = await readRows(kind, (operation) => shard.read(operation, options.timeoutMs));
+      return rows.map((row) => ({ ...withPlacedIds(row, shard.number), shard: shard.name }));
+    });
+    return (await Promise.all(parts)).flat();
+  });
 }
 
 async function askNode(kind: InventoryKind, endpoint: Endpoint, options: ClusterOptions) {

@@ -12,8 +12,8 @@ import type {
   LockView,
 } from '../../client/index.js';
 import { isHoldfastError } from '../../client/index.js';
-import { hexOf } from '../../collections/bytes.js';
-import { readClusterOptions, readId } from '../../ops/cluster/cluster-options.js';
+import { readClusterOptions } from '../../ops/cluster/cluster-options.js';
+import { readPlacedId } from '../../ops/cluster/shard-call.js';
 import {
   CLUSTER_OPTIONS,
   type CommandInput,
@@ -80,7 +80,7 @@ function readLeaseSelector(input: CommandInput): LeaseSelector {
     throw new OptionError('--token', sentence);
   }
   if (isAny) return { any: true };
-  if (lease !== undefined) return { lease: hexOf(readId('--lease', lease)) };
+  if (lease !== undefined) return { lease: readPlacedId('--lease', lease).text };
   return { token: parseWhole('--token', token ?? '', 1, Number.MAX_SAFE_INTEGER) };
 }
 
@@ -212,7 +212,7 @@ async function enable(input: CommandInput): Promise<number> {
 }
 
 async function expireSession(input: CommandInput): Promise<number> {
-  const id = hexOf(readId('SESSION', input.args[0] ?? ''));
+  const id = readPlacedId('SESSION', input.args[0] ?? '').text;
   const { revision } = await atLeader(input, (client, adminOptions) =>
     client.admin.expireSession(id, adminOptions),
   ).catch((error: unknown) => {

@@ -8,6 +8,7 @@ import { readCheckpoint, writeCheckpoint } from '../../ops/audit-export/checkpoi
 import type { Delivery } from '../../ops/audit-export/delivery.js';
 import { auditLine } from '../../ops/audit-export/line.js';
 import { readClusterOptions } from '../../ops/cluster/cluster-options.js';
+import { withRouter } from '../../ops/cluster/shard-call.js';
 import {
   CLUSTER_OPTIONS,
   type CommandInput,
@@ -57,6 +58,15 @@ async function startOf(pages: AuditPages, from: string | undefined): Promise<num
   return page?.oldest ?? null;
 }
 
+/** Call it once a node has answered. Throws OptionError if the stream is one of several. */
+async function demandOneShard(input: CommandInput, pages: AuditPages): Promise<void> {
+  if (!pages.isOfShard || input.text('shard') !== undefined) return;
+  const shards = await withRouter(readClusterOptions(input), async ({ live }) => live);
+  if (shards.length === 1) return;
+  const names = shards.map(({ name }) => name).join(', ');
+  throw new OptionError('--shard', `each shard has its own audit stream; give one of ${names}`);
+}
+
 async function show(input: CommandInput): Promise<number> {
   const { openClusterPages } = await import('../../ops/audit-export/source.js');
   const signal = stopSignal();
@@ -68,9 +78,10 @@ async function show(input: CommandInput): Promise<number> {
   try {
     const waitMs = isFollowing ? WAIT_MS : 0;
     let from = await startOf(pages, input.text('from') ?? (isFollowing ? undefined : 'oldest'));
-    for (let printed = 0; !signal.aborted; ) {
+    for (let printed = 0, isFirst = true; !signal.aborted; isFirst = false) {
       const page = await pages.page({ prefix, from, limit: AUDIT_ROWS_MAX, waitMs });
       if (page === undefined) break;
+      if (isFirst) await demandOneShard(input, pages);
       for (const event of page.events) {
         input.output.result(event, [auditLine(event, page.clusterTimeMs)]);
         printed += 1;
@@ -198,9 +209,10 @@ async function send(input: CommandInput): Promise<number> {
   const pages = openClusterPages(readClusterOptions(input), signal);
   try {
     const cursor = await readCursor(input, file, pages);
-    while (!signal.aborted) {
+    for (let isFirst = true; !signal.aborted; isFirst = false) {
       const page = await nextPage(input, pages, cursor);
       if (page === undefined) break;
+      if (isFirst) await demandOneShard(input, pages);
       demandSameCluster(cursor, page);
       lag = page.revision - (cursor.next ?? page.next) + 1;
       if (!(await delivery.deliver(page.events))) break;

@@ -4,9 +4,10 @@
  */
 
 import { isHoldfastError } from '../../client/errors.js';
-import { readClusterOptions, readId } from '../../ops/cluster/cluster-options.js';
+import { type ClusterOptions, readClusterOptions } from '../../ops/cluster/cluster-options.js';
 import { withLeader } from '../../ops/cluster/leader-call.js';
 import type { NodeCall } from '../../ops/cluster/node-call.js';
+import { ifSharded, readPlacedId, withRouter } from '../../ops/cluster/shard-call.js';
 import {
   CLUSTER_OPTIONS,
   type CommandInput,
@@ -34,7 +35,7 @@ function requestOf(input: CommandInput): string | number | null {
 
 function idOf(input: CommandInput, name: string): Uint8Array | null {
   const text = input.text(name);
-  return text === undefined ? null : readId(`--${name}`, text);
+  return text === undefined ? null : readPlacedId(`--${name}`, text).bytes;
 }
 
 /** What each fencing mode means for the protected resource. */
@@ -94,6 +95,21 @@ async function explain(call: NodeCall, target: ExplainTarget): Promise<Json> {
   return at.value;
 }
 
+async function explainInShards(input: CommandInput, options: ClusterOptions): Promise<Json> {
+  const { explainJson } = await import('../../client/explain.js');
+  const [name] = input.args;
+  const [session, lease] = ['session', 'lease'].map((flag) => input.text(flag)?.toLowerCase());
+  const id = requestOf(input);
+  const request = typeof id === 'number' ? { session: session ?? '', sequence: id } : id;
+  const question = {
+    ...(name !== undefined && { name }),
+    ...(lease !== undefined && { lease }),
+    ...(request === null ? session !== undefined && { session } : { request }),
+    deadlineMs: options.timeoutMs,
+  };
+  return withRouter(options, (router) => explainJson(question, router));
+}
+
 async function run(input: CommandInput): Promise<number> {
   const target = {
     name: input.args[0] ?? null,
@@ -108,9 +124,11 @@ async function run(input: CommandInput): Promise<number> {
   if (!isOfSession && target.name === null && target.request === null && target.lease === null) {
     throw new OptionError('NAME', 'give a lock, --request, --lease or --session');
   }
-  const explanation = await withLeader(readClusterOptions(input), (call) => explain(call, target), {
+  const options = readClusterOptions(input);
+  const explanation = await withLeader(options, (call) => explain(call, target), {
     isRead: true,
-  });
+    stopsAtShard: true,
+  }).catch(ifSharded(() => explainInShards(input, options)));
   const session = isOfSession ? (input.text('session') ?? null) : null;
   input.output.result(explanation, explanationLines(explanation, session));
   return ExitCode.Ok;

@@ -2,8 +2,8 @@
 import { randomUUID } from 'node:crypto';
 import { resultOf } from '../../client/connection/reply.js';
 import { explainUnknown, isAboveLevel, isHoldfastError } from '../../client/errors.js';
-import { readClusterOptions, readId } from '../../ops/cluster/cluster-options.js';
-import { withLeader } from '../../ops/cluster/leader-call.js';
+import { readClusterOptions } from '../../ops/cluster/cluster-options.js';
+import { readPlacedId, withShardLeader } from '../../ops/cluster/shard-call.js';
 import {
   CLUSTER_OPTIONS,
   type CommandInput,
@@ -22,12 +22,12 @@ async function convert(input: CommandInput, mode: 'exclusive' | 'shared'): Promi
   const given = input.args[0] ?? process.env[LEASE_VARIABLE];
   if (given === undefined) throw new OptionError('LEASE', `is required (or ${LEASE_VARIABLE})`);
   const command = mode === 'exclusive' ? Commands.Upgrade : Commands.Downgrade;
-  const lease = readId('LEASE', given);
+  const { bytes: lease, shard } = readPlacedId('LEASE', given);
   const options = readClusterOptions(input);
   const send = (token: number | null): Promise<Reply> => {
     // All attempts share one request id, so a retry after a lost reply has no second effect.
     const operation = operationOf(command, { lease, token }, { request: randomUUID() });
-    return withLeader(options, (call) => call.request(operation));
+    return withShardLeader(options, 'lease', shard, (call) => call.request(operation));
   };
   // The token makes a late duplicate harmless. No lease has the token 0, so CONFLICT tells it.
   const reply = await send(0)

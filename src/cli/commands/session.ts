@@ -6,10 +6,11 @@
 import { randomUUID } from 'node:crypto';
 import { bytesAt, numberAt, resultOf } from '../../client/connection/reply.js';
 import { explainUnknown, HoldfastError } from '../../client/errors.js';
+import { placedId, withPlacedIds } from '../../client/shards/ids.js';
 import { hexOf } from '../../collections/bytes.js';
 import { readClusterOptions, readId } from '../../ops/cluster/cluster-options.js';
-import { withLeader } from '../../ops/cluster/leader-call.js';
 import type { NodeCall } from '../../ops/cluster/node-call.js';
+import { readPlacedId, withShardLeader } from '../../ops/cluster/shard-call.js';
 import {
   CLUSTER_OPTIONS,
   type CommandInput,
@@ -78,13 +79,18 @@ function explain(error: unknown, input: CommandInput): unknown {
   return explainField(error, { ttl_ms: { option: '--ttl', text, range } });
 }
 
-/** Runs `work` at the leader and rewords its errors. */
+/** Runs `work` at the leader of the session's shard, and rewords its errors. */
 async function atLeader(
   input: CommandInput,
   work: (call: NodeCall) => Promise<Reply>,
-): Promise<Reply> {
+): Promise<Reply & { readonly shard: number }> {
+  const [id] = input.args;
+  const number = id === undefined ? undefined : readPlacedId('SESSION', id).shard;
   try {
-    return await withLeader(readClusterOptions(input), work);
+    return await withShardLeader(readClusterOptions(input), 'session', number, async (call) => ({
+      ...(await work(call)),
+      shard: call.handshake.shard ?? 0,
+    }));
   } catch (error) {
     throw explain(error, input);
   }
@@ -97,7 +103,7 @@ async function open(input: CommandInput): Promise<number> {
   const reply = await atLeader(input, (call) =>
     call.request(operationOf(Commands.SessionOpen, { ttlMs }, { request })),
   );
-  const session = hexOf(bytesAt(reply.fields, 0));
+  const session = placedId(hexOf(bytesAt(reply.fields, 0)), reply.shard);
   const secret = hexOf(bytesAt(reply.fields, 1));
   const grantedMs = numberAt(reply.fields, 3);
   input.output.result({ session, secret, ttl_ms: grantedMs }, [
@@ -118,7 +124,7 @@ function readSession(input: CommandInput): NamedSession {
   if (secret === undefined || secret === '') {
     throw new OptionError('--secret', `is required (or ${SECRET_VARIABLE})`);
   }
-  const session = readId('SESSION', input.args[0] ?? '');
+  const session = readPlacedId('SESSION', input.args[0] ?? '').bytes;
   return { session, secret: readId('--secret', secret) };
 }
 
@@ -134,7 +140,7 @@ async function renew(input: CommandInput): Promise<number> {
     return call.request(operationOf(Commands.SessionRenew, { ttlMs }, named));
   });
   const leftMs = Math.max(0, numberAt(reply.fields, 0) - reply.clusterTimeMs);
-  const session = hexOf(named.session);
+  const session = placedId(hexOf(named.session), reply.shard);
   // Explain why the remaining time exceeds the requested TTL.
   const why = ttlMs !== null && leftMs > ttlMs ? ': a renewal never shortens' : '';
   input.output.result({ session, expires_at: numberAt(reply.fields, 0), expires_in_ms: leftMs }, [
@@ -169,10 +175,10 @@ async function takeOver(input: CommandInput): Promise<number> {
     explainUnknown(error, SessionTakeOver),
   );
   const taken = resultOf(SessionTakeOver, reply);
-  const [session, secret] = [hexOf(taken.session), hexOf(taken.secret)];
+  const [session, secret] = [placedId(hexOf(taken.session), reply.shard), hexOf(taken.secret)];
   let leases: Json[] | null = null;
   try {
-    leases = await leasesOf(input, taken);
+    leases = (await leasesOf(input, taken)).map((lease) => withPlacedIds(lease, reply.shard));
   } finally {
     // The old secret is void, so the new one is printed even if the leases cannot be listed.
     input.output.result({ session, secret, ttl_ms: taken.ttlMs, leases }, [
@@ -188,11 +194,11 @@ async function takeOver(input: CommandInput): Promise<number> {
 async function close(input: CommandInput): Promise<number> {
   const named = readSession(input);
   const unfinished = input.flag('unfinished') || null;
-  await atLeader(input, async (call) => {
+  const reply = await atLeader(input, async (call) => {
     await attach(call, named);
     return call.request(operationOf(Commands.SessionClose, { unfinished }, named));
   });
-  const session = hexOf(named.session);
+  const session = placedId(hexOf(named.session), reply.shard);
   input.output.result({ session, closed: true }, [`session ${session} closed`]);
   return ExitCode.Ok;
 }
@@ -201,6 +207,7 @@ export const sessionCommands: readonly CommandSpec[] = [
   {
     path: ['session', 'open'],
     summary: 'open a session and print its id and secret',
+    details: 'With shards, a session serves one of them: that of --shard, or else main.',
     arguments: [],
     options: [TTL_OPTION, ...CLUSTER_OPTIONS],
     examples: [

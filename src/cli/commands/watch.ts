@@ -93,6 +93,9 @@ async function run(input: CommandInput): Promise<number> {
       printed += 1;
       if (printed === limit) return;
     }
+  }).catch((error: unknown) => {
+    if (from === undefined || !isHoldfastError(error, 'CROSS_SHARD')) throw error;
+    throw new OptionError('--from', 'each shard of this prefix has its own revisions; add --shard');
   });
 }
 

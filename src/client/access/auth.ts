@@ -8,7 +8,7 @@ import { Commands } from '../../schema/commands.js';
 import type { AdminChange, AdminOptions } from '../admin.js';
 import { checkInteger, checkOptions } from '../arguments.js';
 import type { CallOptions } from '../call-options.js';
-import { badRequest } from '../errors.js';
+import { badRequest, isHoldfastError } from '../errors.js';
 import { markHandled } from '../mark-handled.js';
 import { checkPrefix } from '../options.js';
 import {
@@ -265,7 +265,14 @@ export class Auth {
       at === undefined ? null : checkInteger('expires_at', at, 1, undefined, 'expiresAtMs');
     const { token, hash, id } = newToken();
     const fields = () => ({ subject: principal, tokenHash: hash, expiresAt });
-    const { revision } = await this.#requests.change(call, Commands.TokenAdd, fields, options);
+    const { revision } = await this.#requests
+      .change(call, Commands.TokenAdd, fields, options)
+      .catch((error: unknown) => {
+        if (isHoldfastError(error) && error.details.shards !== undefined) {
+          error.message += `. Also revoke the token ${id}, which other shards may have`;
+        }
+        throw error;
+      });
     return { token, id, principal, expiresAtMs: expiresAt, revision };
   }
 }

@@ -14,11 +14,11 @@ export function placedId(hex: string, shard: number): string {
   return shard === 0 ? hex : hex + shard.toString(16).padStart(2, '0');
 }
 
-/** A listed session or wait, with the shard in its session id. */
+/** A listed session, wait or lease, with the shard in its ids. */
 export function withPlacedIds<Row>(row: Row, shard: number): Row {
   if (shard === 0) return row;
   const placed = { ...row } as Record<string, unknown>;
-  for (const key of ['id', 'session']) {
+  for (const key of ['id', 'session', 'lease_id']) {
     const id = placed[key];
     if (typeof id === 'string' && id.length === ID_DIGITS) placed[key] = placedId(id, shard);
   }

@@ -145,6 +145,11 @@ export class AuditPages implements ConnectionListener {
     return page;
   }
 
+  /** True once a node has answered as a shard. */
+  get isOfShard(): boolean {
+    return this.#plan.addresses.isShard;
+  }
+
   /** Opens a connection, to the leader only if no other node answers. */
   async #open(isChoosing: boolean): Promise<Connection> {
     if (this.#isOver) throw new HoldfastError(ErrorCode.NoQuorum);

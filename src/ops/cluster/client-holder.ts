@@ -32,7 +32,8 @@ export class ClientHolder {
       const message = 'stopped before a node answered';
       throw new HoldfastError(ErrorCode.Cancelled, { message, outcome: 'none' });
     });
-    return this.client;
+    const { shard } = this.options;
+    return shard === undefined ? this.client : this.client.shard(shard);
   }
 
   async close(): Promise<void> {

@@ -27,6 +27,9 @@ const RETRYABLE_CODES: ReadonlySet<number> = new Set([
   ErrorCode.UnknownOutcome,
 ]);
 
+/** A node has answered as a shard, so its leader may be the wrong one to ask. */
+export class ShardFound extends Error {}
+
 /**
  * Runs `work` on a connection to the leader, and retries after errors that a new leader or a pause
  * may resolve. Any other error rejects at once.
@@ -37,11 +40,12 @@ const RETRYABLE_CODES: ReadonlySet<number> = new Set([
  *
  * @param work may run several times, so it must be idempotent
  * @param isRead lets a follower do the work when its leader cannot be reached
+ * @param stopsAtShard rejects with ShardFound instead of working in a cluster with shards
  */
 export async function withLeader<T>(
   options: ClusterOptions,
   work: (call: NodeCall) => Promise<T>,
-  { isRead = false } = {},
+  { isRead = false, stopsAtShard = false } = {},
 ): Promise<T> {
   const { timeoutMs, isTimeoutGiven } = options;
   const started = performance.now();
@@ -52,6 +56,7 @@ export async function withLeader<T>(
   do {
     const { call, findings } = await NodeCall.search('leader', candidates, nodeMs, options);
     try {
+      if (stopsAtShard && call?.handshake.shard !== undefined) throw new ShardFound();
       if (call === undefined || !canWork(call, isRead)) throw failureOf(findings, options);
       await checkEndpoints(call, options);
       return await work(call);

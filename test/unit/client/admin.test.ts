@@ -20,6 +20,7 @@ function answerAdmin(cluster: FakeCluster, answer: () => FakeReply): (readonly u
   const asked: (readonly unknown[])[] = [];
   cluster.interfere = ({ command, elements }, nodeId) => {
     if (command < CommandKind.ForceRelease || nodeId !== cluster.leaderId) return undefined;
+    if (command === CommandKind.ShardMap) return undefined;
     asked.push(elements);
     return { reply: answer() };
   };

@@ -291,6 +291,8 @@ export class FakeNode implements FakeServer {
     if (command < CommandKind.SessionOpen) return this.answerQuery(request);
     if (!this.isLeader) return this.notLeader();
     if (!this.cluster.isServing) return refusal(ErrorCode.NoQuorum, [], 20);
+    // It is a node from before shards.
+    if (command === CommandKind.ShardMap) return refusal(ErrorCode.BadRequest, ['command']);
     return this.apply(request);
   }
 
