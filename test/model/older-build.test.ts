@@ -14,6 +14,7 @@ import {
   buildOldCommit,
   LEVEL_5_COMMIT,
   LEVEL_6_COMMIT,
+  LEVEL_8_COMMIT,
   OLD_COMMIT,
   testWithOldBuild,
 } from './older-build.js';
@@ -70,6 +71,7 @@ for (const [commit, level] of [
   [OLD_COMMIT, 1],
   [LEVEL_5_COMMIT, 5],
   [LEVEL_6_COMMIT, 6],
+  [LEVEL_8_COMMIT, 8],
 ] as const) {
   const name = `an older build does the same with each entry of level ${level}`;
   testWithOldBuild(t, name, (t) => compareBuilds(t, commit, level));

@@ -45,6 +45,9 @@ export const LEVEL_6_COMMIT = 'cf2fba9a48f48ecbd3d642962ef1224f6dbe0d96';
 /** The last commit without feature level 8. */
 export const LEVEL_7_COMMIT = 'caccd11ca8f96d03789e87e453c131c9b50ac836';
 
+/** The last commit without feature level 9. */
+export const LEVEL_8_COMMIT = '012176bed906dc985cd54d6ad9ee856adfa866a4';
+
 /** The slice of a tap test that is needed here. */
 interface Declarer {
   test(name: string, extra: object, run: (t: Test) => Promise<void>): unknown;
