@@ -41,7 +41,7 @@ export function ShardSelector(shown: { map: ShardMap; shard: string; view: strin
   };
   return html`<label class="shard">Shard
     <select id="shard" value=${shown.shard} onChange=${choose}>
-      ${shown.map.shards.map(({ name }) => html`<option key=${name} value=${name}>${name}</option>`)}
+      ${shown.map.shards.map(({ name }) => html`<option value=${name}>${name}</option>`)}
     </select>
   </label>`;
 }

@@ -129,7 +129,7 @@ t.test('the map and the metrics say who owns what', async (t) => {
   ]);
 });
 
-t.test('a caller that hangs up abandons its wait, and its key resumes it', async (t) => {
+t.test('a wait is passed on, and abandoned if its caller hangs up', async (t) => {
   for (const [base, name] of [
     [main, 'eu/far'],
     [eu, 'eu/near'],
@@ -145,9 +145,12 @@ t.test('a caller that hangs up abandons its wait, and its key resumes it', async
     leaving.abort();
     await t.rejects(left, { code: 'ABORT_ERR' });
     await waitFor('the owner to drop the request', () => hasCalls(0));
-    const resumed = acquire(base, name, body);
+    await http.delete(`${base}/v1/requests/${encodeURIComponent(name)}?name=${name}`);
+    t.equal((await get(lock(base, name))).waiters, 0);
+    const next = acquire(base, name, { wait_ms: waitMs });
+    await queued(name);
     await http.delete(`${base}/v1/leases/${lease_id}`);
-    t.match((await resumed).lease_id, IN_EU);
+    t.match((await next).lease_id, IN_EU);
   }
 });
 
