@@ -11,6 +11,7 @@ import type { Reply } from '../wire/client/reply-decoder.js';
 import type { PackValue } from '../wire/msgpack/writer.js';
 import { checkFlag, checkInteger, checkOptions, propertyOf, shown } from './arguments.js';
 import { CALL_OPTIONS, type CallOptions, checkDeadline } from './call-options.js';
+import { isOpen } from './connection/cleanup-queue.js';
 import { membersAt, resultOf } from './connection/reply.js';
 import { badRequest, isRedirect } from './errors.js';
 import { type LockView, type LookupView, lockViewOf } from './lock-view.js';
@@ -149,7 +150,7 @@ export class Reads {
     return this.#router.readHome(operation, checkDeadline(options.deadlineMs));
   }
 
-  /** Without shards, no route is made until the cluster redirects. */
+  /** No route is made until the expected owner redirects the read, or loses its leader. */
   async #readLock<View>(
     name: string,
     operation: PackValue[],
@@ -158,18 +159,15 @@ export class Reads {
   ): Promise<View> {
     const router = this.#router;
     let deadlineMs = checkDeadline(options.deadlineMs);
-    if (!router.directory.isSharded) {
-      const call = router.home.leader.call({
-        operation,
-        deadlineMs,
-        isLogged: false,
-        isRead: true,
-      });
+    const { isSharded: isPinned } = router.directory;
+    const { leader } = router.ownerOf(name);
+    if (!isPinned || leader.hasLeader) {
+      const call = leader.call({ operation, deadlineMs, isLogged: false, isRead: true, isPinned });
       try {
         return viewOf(name, await call.result);
       } catch (error) {
-        if (!isRedirect(error)) throw error;
         deadlineMs = call.remainingMs();
+        if (!isRedirect(error) && !(isPinned && deadlineMs > 0 && lostItsNode(error))) throw error;
       }
     }
     const route = new Route(router, name);
@@ -177,6 +175,11 @@ export class Reads {
     const ask = (): Promise<Reply> => route.shard.read(operation, timeLeft.ms);
     return viewOf(name, await router.read(route, timeLeft, ask));
   }
+}
+
+/** The call has already retried the other refusals that may pass. */
+function lostItsNode(error: unknown): boolean {
+  return isOpen(error) && !['OVERLOADED', 'LIMIT', 'SHARD_MOVING'].includes(error.code);
 }
 
 function tokenCheckOf(_name: string, reply: Reply): TokenCheck {

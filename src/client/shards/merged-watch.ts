@@ -10,8 +10,9 @@ export class SnapshotRestarted extends HoldfastError {
 }
 
 /**
- * Yields all snapshots as one, and then the events. A progress mark has the least revision of any
- * shard. `confirm` is awaited once all streams have begun, because any later move ends one of them.
+ * Only the first part of all snapshots is marked as the first. A progress mark follows them all,
+ * and has the least revision of any shard. `confirm` is awaited once all streams have begun,
+ * because any later move ends one of them.
  */
 export async function* mergeWatches(
   streams: readonly WatchStream[],
@@ -20,16 +21,6 @@ export async function* mergeWatches(
   const heads = await Promise.all(streams.map((stream) => stream.next()));
   if (heads.includes(undefined)) return;
   await confirm();
-  for (const [at, stream] of streams.entries()) {
-    let item = heads[at];
-    for (let count = 0; item?.type === 'snapshot'; count += 1) {
-      if (item.isFirst && count > 0) throw new SnapshotRestarted();
-      yield { ...item, isFirst: item.isFirst && at === 0 };
-      item = await stream.next();
-    }
-    heads[at] = item;
-  }
-
   // Promise.race would keep a reaction on a quiet stream for every item of a busy one.
   const ready = heads.map((item, at) => ({ at, next: Promise.resolve(item) }));
   const revisions = streams.map(() => -1);
@@ -45,10 +36,14 @@ export async function* mergeWatches(
     const { at } = turn;
     const item = await turn.next;
     if (item === undefined) return;
-    if (item.type === 'snapshot') throw new SnapshotRestarted();
-    revisions[at] = item.revision;
-    if (item.type !== 'progress') yield item;
-    else if (!revisions.includes(-1)) yield { ...item, revision: Math.min(...revisions) };
+    if (item.type === 'snapshot') {
+      if (item.isFirst && item !== heads[at]) throw new SnapshotRestarted();
+      yield { ...item, isFirst: item === heads[0] };
+    } else {
+      revisions[at] = item.revision;
+      if (item.type !== 'progress') yield item;
+      else if (!revisions.includes(-1)) yield { ...item, revision: Math.min(...revisions) };
+    }
     const next = (streams[at] as WatchStream).next();
     const onSettled = (): void => {
       ready.push({ at, next });

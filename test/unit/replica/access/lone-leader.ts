@@ -129,6 +129,8 @@ export class LoneLeader {
     private readonly settings: Partial<Settings> = {},
     private readonly applyStepsMax = Number.POSITIVE_INFINITY,
     private readonly history: HistoryPort | null = null,
+    /** Every byte of the cluster id. */
+    readonly idByte = 1,
   ) {
     this.start(false);
     this.lead();
@@ -136,7 +138,7 @@ export class LoneLeader {
 
   /** Starts again from the log, of which nothing is known to be committed. It does not lead yet. */
   start(wasAuthEnabled: boolean): void {
-    const diskId = new Uint8Array(16).fill(1);
+    const diskId = new Uint8Array(16).fill(this.idByte);
     const { log } = this;
     const termStarts = log.filter(({ term }, at) => term !== log[at - 1]?.term);
     this.replica = new Replica({
