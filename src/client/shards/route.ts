@@ -27,7 +27,7 @@ export class Route {
   checkedEpoch: number | null = null;
   /** True if this call made up its free-form id, so that no other call can have sent it. */
   hasOwnId = false;
-  /** An attempt under a free-form id was lost. A WRONG_SHARD does not stop it from arriving late. */
+  /** An attempt under a free-form id was lost. It may still arrive after a WRONG_SHARD. */
   mayHaveEffect = false;
   pauses = 0;
   #hops = 0;

@@ -1,4 +1,4 @@
-/** Runs a command's requests in the shard of a lease or session. Without shards it adds no request. */
+/** Runs a command's requests in the shard of a lease or session. */
 
 import { ClusterPin } from '../../client/connection/cluster-pin.js';
 import { checkPlacedId, type PlacedId } from '../../client/shards/ids.js';
