@@ -45,7 +45,12 @@ export type EventType =
   /** The lock delay or minimum hold of a lease is over. cause: expired or forced. */
   | 'delay_ended'
   /** A waiter asks the holders to give way. place: the waiter’s. */
-  | 'yield_requested';
+  | 'yield_requested'
+  /**
+   * The shard map changed. The revision may have jumped. place: the revision of the previous event.
+   * cause: layout (1), given (2), copied (3), attached (4) or paused (5).
+   */
+  | 'shards';
 
 /** The options of a lease or wait. Each is absent where it does not apply. */
 export interface TermsView {
