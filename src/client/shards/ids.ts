@@ -18,7 +18,7 @@ export function placedId(hex: string, shard: number): string {
 export function withPlacedIds<Row>(row: Row, shard: number): Row {
   if (shard === 0) return row;
   const placed = { ...row } as Record<string, unknown>;
-  for (const key of ['id', 'session', 'lease_id']) {
+  for (const key of ['id', 'sessionId', 'session_id', 'lease_id']) {
     const id = placed[key];
     if (typeof id === 'string' && id.length === ID_DIGITS) placed[key] = placedId(id, shard);
   }

@@ -47,6 +47,15 @@ t.test('a list and a watch find a shard that only another one knows to be an own
   t.strictSame(heldAfter(await run(watching)), [...names, 'b/2'].sort());
 });
 
+t.test('listed sessions and waits have ids that name their shard', async (t) => {
+  const { client, run } = await sharded();
+  const session = await run(client.shard('a').openSession());
+  await run(client.acquire('a/1', { session }));
+  void client.acquire('a/1', { session });
+  t.equal((await run(collect(client.admin.sessions())))[0]?.id, session.id);
+  t.equal((await run(collect(client.admin.waits())))[0]?.sessionId, session.id);
+});
+
 t.test('a move ends a watch, unless it recovers', async (t) => {
   const { main, b, client, clock, run, fails } = await sharded();
   await fails(collect(client.watchPrefix('', { fromRevision: 1 })), 'CROSS_SHARD');
