@@ -106,11 +106,12 @@ export function newClusterJson(cluster: NewCluster): Record<string, unknown> {
 
 export function newClusterLines(cluster: NewCluster): string[] {
   const { clusterId, index, revisionBefore, revision, graceMs, directories, shard } = cluster;
+  const moment = shard ? 'rejoin' : 'start';
   return [
     `cluster    ${clusterId}, a new one, at index ${index}`,
     `tokens     above ${revision}; the restored state had ${revisionBefore}`,
     '           a column that stores them needs 64 bits, such as bigint',
-    `grace      nothing is granted for ${formatDuration(graceMs)} after the ${shard ? 'rejoin' : 'start'}`,
+    `grace      nothing is granted for ${formatDuration(graceMs)} after the ${moment}`,
     `           ${MINIMUM_HOLDS}`,
     ...directories.map((directory) => `folder     ${directory}`),
     ...cluster.warnings.map((warning) => `warning    ${warning}`),

@@ -20,7 +20,7 @@ import {
 } from '../new-cluster-options.js';
 
 const BEFORE_SHARDS =
-  'If shards were added after this backup, do not start it: restore with --shard and --layout-from.';
+  'If shards were added after this backup, restore it with --shard and --layout-from instead.';
 
 async function readLayout(input: CommandInput): Promise<Layout | undefined> {
   const text = input.text('layout-from');

@@ -48,8 +48,8 @@ export const shardCommands: readonly CommandSpec[] = [
     summary: 'move the names under a prefix to one shard, or spread them over several',
     details:
       'Only slots without a holder, waiter or delay move, so no lease ends. The command repeats ' +
-      'until all have moved. At the timeout or on a signal it finishes its step, names locks that ' +
-      'are in use, and exits with 1. Run it again to continue, or move back to undo it.',
+      'until all have moved. At the timeout or on a signal it finishes its step, names locks ' +
+      'that are in use, and exits with 1. Run it again to continue, or move back to undo it.',
     arguments: [{ name: 'PREFIX', summary: "a prefix; '' for every lock", isRequired: true }],
     options: [...Object.values(MOVE_FLAGS), YES, ...WAITING],
     examples: [
@@ -125,8 +125,8 @@ export const shardCommands: readonly CommandSpec[] = [
     summary: 'let restored shards serve again',
     details:
       'Every shard must answer, and the old nodes of the restored ones must never run again. A ' +
-      'restored shard gets the configuration and the map from the others. Its grace period starts ' +
-      'when it rejoins.',
+      'restored shard gets the configuration and the map from the others. Its grace period ' +
+      'starts when it rejoins.',
     arguments: [],
     options: [
       repeated('at', ADDRESSES, 'a restored shard that has new addresses; may be repeated'),

@@ -31,7 +31,7 @@ export function print(input: CommandInput, json: object, lines: readonly string[
 }
 
 function placeOf({ name, number, addresses, http }: ShardRecord): string {
-  return `shard ${name} (number ${number})  clients ${addresses.join()}  http ${http.join() || 'none'}`;
+  return `shard ${name} (number ${number})  clients ${addresses}  http ${http.join() || 'none'}`;
 }
 
 export function add(input: CommandInput): Promise<number> {
@@ -45,7 +45,7 @@ export function add(input: CommandInput): Promise<number> {
     }
     return print(input, { ...record, config_changes: configChanges }, [
       placeOf(record),
-      `It gets the configuration of main (changes: ${configChanges}), and owns no names until a move.`,
+      `It gets the configuration of main (changes: ${configChanges}), and owns no names yet.`,
       'Take a new backup of every shard: earlier backups do not know this one.',
     ]);
   });

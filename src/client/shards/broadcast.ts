@@ -2,7 +2,9 @@
  * Sends a change of the configuration to every shard. No shard waits for another, so one that is
  * down, or that has just cut this caller off, does not keep the change from the rest.
  */
+
 import { CommandKind } from '../../schema/commands.js';
+import { HEAD_ROWS } from '../../schema/fields.js';
 import type { Reply } from '../../wire/client/reply-decoder.js';
 import type { PackValue } from '../../wire/msgpack/writer.js';
 import { asHoldfastError, HoldfastError, isBadRequest } from '../errors.js';
@@ -19,6 +21,16 @@ const ABSENT = new Map<unknown, RegExp>([
   [CommandKind.IssuerRemove, /^there is no /],
   [CommandKind.BindingRemove, / has no such binding$/],
 ]);
+
+/** The position of `verbs` in a role_revoke. */
+const VERBS_AT = HEAD_ROWS.length + 1;
+
+function isRemovedAlready(operation: PackValue[], error: HoldfastError): boolean {
+  if (!isBadRequest(error) || !ABSENT.get(operation[0])?.test(error.message)) return false;
+  // A rule that lacks one of the verbs may still have another.
+  const kept = /^the rule has (.*), but not /.exec(error.message)?.[1]?.split(', ') ?? [];
+  return !kept.some((verb) => String(operation[VERBS_AT]).split(',').includes(verb));
+}
 
 type Answer = Reply | HoldfastError;
 
@@ -63,10 +75,7 @@ export async function broadcast(
     if (answer instanceof HoldfastError) refusals.push({ name, error: answer });
     else replies.push(answer);
   }
-  const absent = ABSENT.get(operation[0]);
-  const lacking = refusals.filter(
-    ({ error }) => !(isBadRequest(error) && absent?.test(error.message)),
-  );
+  const lacking = refusals.filter(({ error }) => !isRemovedAlready(operation, error));
   const reply = replies.find(({ fields }) => fields[0] !== 0) ?? replies[0];
   if (reply !== undefined && lacking.length === 0) return reply;
 

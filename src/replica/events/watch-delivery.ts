@@ -330,6 +330,8 @@ function sendSnapshotPage(state: WatchContext, watch: Watch): number {
   watch.cursor = page.cursor;
   watch.pages.push({ end: page.cursor === null ? null : keyOf(page.cursor), revision });
   watch.isTakingSnapshot = page.cursor !== null;
+  // Its caller merges several snapshots, and must know when this one has ended.
+  if (watch.isPartial && !watch.isTakingSnapshot) sendMissed(state, watch, NO_ROWS, 0);
   return page.visits + 1;
 }
 

@@ -59,10 +59,14 @@ t.test('shards that differ refuse a move until one configuration is chosen', asy
   await only.quotas.set({ scope: 'tenant', subject: 'a' }, { leases: 1 }, WHY);
   await only.policies.set('b/', { waitersMax: 1 }, WHY);
   await only.admin.disable({ name: 'ä/1' }, WHY);
+  await only.auth.grant('app', { verbs: ['watch'], prefix: 'ä/' }, WHY);
+  await t.rejects(root.auth.revoke('app', { verbs: ['list', 'watch'], prefix: 'ä/' }, WHY), {
+    message: /the shard main did not confirm/,
+  });
   const refusal = { status: 1, err: /--config-from/ };
   matchExactly(t, await shards.run('shard', 'move', 'ä/', '--to', 'main'), refusal);
   matchExactly(t, await shards.run('shard', 'sync'), refusal);
-  t.same((await shards.json('shard', 'sync', '--config-from', 'main')).config_changes, { s1: 6 });
+  t.same((await shards.json('shard', 'sync', '--config-from', 'main')).config_changes, { s1: 7 });
   t.equal((await shards.run('shard', 'sync')).status, 0);
 });
 
