@@ -1,5 +1,7 @@
 /** An error status ends an EventSource for good, so a temporary error must reach it without one. */
+
 import t, { type Test } from 'tap';
+import { ShardState } from '../../../src/core/locks/shards/shard-state.js';
 import { chooseEngine } from '../../../src/gateway/http/engines/choose-engine.js';
 import { HttpGateway, type HttpGatewayOptions } from '../../../src/gateway/http/http-gateway.js';
 import { OPEN_POLICY } from '../../../src/net/port-policy.js';
@@ -51,7 +53,15 @@ async function refusing(t: Test, wanted: 'node' | 'uws', refuse: () => number) {
     deny: () => ({ code: refuse(), message: '' }),
   };
   const gateway = new HttpGateway({
-    ...{ host, port: 0, names: [], prefix: '', nodeId: 1, assets: new Map() },
+    ...{
+      host,
+      port: 0,
+      names: [],
+      prefix: '',
+      nodeId: 1,
+      assets: new Map(),
+      shards: () => new ShardState(),
+    },
     engine: port.engine,
     replica: { leaderId: 0, access },
     memberPoll: { close: () => undefined },
