@@ -141,13 +141,14 @@ t.test('commands about locks, leases and sessions find their shard', async (t) =
   const [lease, other] = [await client.acquire('eu/l', LONG), await client.acquire('eu/m', LONG)];
   t.equal((await shards.json('get', 'eu/l')).holder.fencing_token, lease.token);
   t.match((await shards.run('ls')).out, /eu\/l.*\n.*eu\/m/);
-  await shards.json('lease', 'release', lease.leaseId);
+  await shards.json('lease', 'downgrade', lease.leaseId);
+  await lease.release();
   await shards.json('admin', 'force-release', 'eu/m', '--token', `${other.token}`, '--reason', 'r');
   t.notMatch((await shards.run('ls')).out, /eu\//);
-  const { session_id: id } = await shards.json('session', 'open', '--shard', 's2', '--ttl', '10m');
+  const { session: id } = await shards.json('session', 'open', '--shard', 's2', '--ttl', '10m');
   t.match(id, /^\w{32}02$/);
   t.match((await shards.run('admin', 'ls', 'sessions')).out, id);
-  matchExactly(t, await shards.run('audit', 'tail'), { status: 64, err: /--shard/ });
+  matchExactly(t, await shards.run('audit'), { status: 64, err: /--shard/ });
 });
 
 t.test('a stopped shard fails nothing for the others, and catches up', async (t) => {
