@@ -3,6 +3,7 @@
 import { HTTP_SCHEMAS } from '../../../src/gateway/http/api/json-schemas.js';
 import type { Parameter, Route } from '../../../src/gateway/http/api/route.js';
 import { ROUTES } from '../../../src/gateway/http/api/routes.js';
+import { shardParametersOf } from '../../../src/gateway/http/api/shard-parameters.js';
 import { COMMAND_ROWS } from '../../../src/schema/commands.js';
 import { WORK_UNITS, workUnitsOf } from '../../../src/schema/costs.js';
 import type { CommandRow, FieldRow } from '../../../src/schema/define.js';
@@ -139,6 +140,8 @@ function routeSection(route: Route): string {
   if (route.isNamed)
     parts.push('Takes `Idempotency-Key` or `request_id`; without them the node generates a key.');
   if (route.session === 'path') parts.push('Needs `Holdfast-Session-Secret`.');
+  const names = shardParametersOf(route).map(({ name }) => `\`?${name}=\``);
+  if (names.length > 0) parts.push(`With [shards](../guide/http.md#shards): ${names.join(', ')}.`);
   parts.push(answerLine(route));
   return parts.join('\n\n');
 }
