@@ -88,7 +88,7 @@ export async function shardsRound(
   round: Round,
   measure: OnNodes,
 ): Promise<Judged> {
-  const choices = TITLES.map(() => ({ nodes: 1, ioThreads: 0 }));
+  const choices = TITLES.map(() => ({ nodes: 1 }));
   const judged = await onAll(measure, choices, async (targets) => {
     await join(targets.slice(0, 2).flatMap(({ cluster }) => cluster ?? []));
     const parts = targets.map((target, at) => partOf(target, at, options.inflight ?? 1));

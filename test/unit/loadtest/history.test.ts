@@ -84,12 +84,14 @@ t.test('the longest turn comes from the newest native run that has one', async (
 
 t.test('the command of each target fills its row', async (t) => {
   const sample = { ops_per_second: 5, p50_ms: 1, p99_ms: 2, client_cpu_us_per_op: 3, ...BARE };
+  const side = { ...sample, leader_cpu_us_per_op: 1 };
   const keys = ['raw', 'client', 'etcd', 'etcd3', 'redlock', 'node-redlock'];
   const { cluster } = keptOf(HEADLINE, FIVE);
   const fields: Fields = {
     ...{ raw: sample, with_lock: sample, hand_overs_per_second: 1, idle_cpu_percent: 1 },
     ...{ snapshot: { peak_mib: 1 }, headline_ops_per_second: 1, own_loaders: {} },
     ...{ plain: sample, encrypted: sample, alone: sample, noisy: { rounds: 1 } },
+    ...{ sharded: side, unrelated: side, imbalance_points: 1 },
     samples: keys.flatMap((key) => [1, 16].map((inflight) => ({ key, inflight, ...sample }))),
     ...{ bare: sample, etcd: sample, bare_steps: [sample, sample], curve: CURVE },
     connection_steps: [1_000, 9_990].map((connections) => ({
