@@ -171,6 +171,17 @@ export class Ledger {
     this.committedConfigs.push(this.config);
   }
 
+  /** The cluster starts from this state. Empty entries stand for those that led to it. */
+  startAt(machine: LockMachine): void {
+    const { now: stampMs, revision, hasDeadlines } = machine;
+    const state = { stampMs, revision, hasDeadlines, digest: machine.digest(), sum: 0 };
+    const making = { term: 1, appliedUs: this.nowUs(), madeUs: this.nowUs(), makerId: 0 };
+    const content = { data: new Uint8Array(32), outcomes: [], completions: [], events: [] };
+    for (let index = 1; index <= machine.appliedIndex; index += 1) {
+      this.entries.push({ index, ...state, ...making, ...content });
+    }
+  }
+
   /** A small number for a disk, the same for as long as it exists. */
   diskBit(diskId: Uint8Array): number {
     const name = Buffer.from(diskId).toString('hex');

@@ -1,7 +1,8 @@
 /**
  * `npm run sim -- --seeds N [--seed S]` or `--seeds A..B`: runs seeds in several processes and
  * continues after failures. --client selects the client simulation (client/run.ts), and
- * --primitives the same with all lock primitives. --planted checks that planted bugs are caught.
+ * --primitives the same with all lock primitives. --shards runs several clusters (shards/run.ts).
+ * --planted checks that planted bugs are caught.
  */
 import { fork } from 'node:child_process';
 import { availableParallelism } from 'node:os';
@@ -13,6 +14,7 @@ import { SEEDS_MAX } from './planted/hunt.js';
 import { withTightImage } from './planted/image.js';
 import { runPlanted } from './planted/planted.js';
 import { PLANTS, selectPlants } from './planted/plants.js';
+import { SHARD_PLANTS } from './planted/shard-plants.js';
 import { openScenario } from './run-seed.js';
 import { addTotals, noTotals, type Range, runRange, type Totals } from './sweep.js';
 import { WORKER_FLAGS } from './worker-flags.js';
@@ -28,6 +30,7 @@ const { values, positionals } = parseArgs({
   options: {
     client: { type: 'boolean', default: false },
     primitives: { type: 'boolean', default: false },
+    shards: { type: 'boolean', default: false },
     planted: { type: 'boolean', default: false },
     record: { type: 'boolean', default: false },
     seeds: { type: 'string' },
@@ -37,7 +40,8 @@ const { values, positionals } = parseArgs({
   },
 });
 
-const scenario = values.primitives ? 'primitives' : values.client ? 'client' : 'cluster';
+const scenario =
+  (['shards', 'primitives', 'client'] as const).find((name) => values[name]) ?? 'cluster';
 
 function say(line: string): void {
   process.stdout.write(`${line}\n`);
@@ -127,8 +131,8 @@ async function huntPlants(range: Range, jobs: number): Promise<number> {
   if (values.client) return runClientPlants(positionals, range, say);
   const startedMs = performance.now();
   const seedsMax = values.seeds === undefined ? SEEDS_MAX : range.count;
-  const ofCluster = selectPlants(PLANTS, positionals);
-  const ofClient = selectPlants(CLIENT_PLANTS, positionals);
+  const ofCluster = selectPlants(values.shards ? SHARD_PLANTS : PLANTS, positionals);
+  const ofClient = selectPlants(values.shards ? [] : CLIENT_PLANTS, positionals);
   const codes: number[] = [];
   if (ofCluster.length > 0) {
     codes.push(await runPlanted(ofCluster, { jobs, seedsMax, records: values.record, say }));

@@ -7,6 +7,7 @@ import path from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { type ChaosResult, runChaos } from './chaos.js';
 import { runClientSeed, runPrimitivesSeed } from './client/run.js';
+import { runShardsSeed } from './shards/run.js';
 import type { Scenario } from './sweep.js';
 
 export type RunSeed = (seed: number) => ChaosResult;
@@ -18,9 +19,17 @@ export async function openRunner(image: string): Promise<RunSeed> {
   return (seed) => (seed % 2 === 0 ? tight.runChaos(seed) : runChaos(seed));
 }
 
-/** The cluster simulation and that of the primitives need the tight build in `image`. */
+/** All but the plain client simulation need the tight build in `image`. */
 export async function openScenario(name: string, image = ''): Promise<Scenario> {
   if (name === 'client') return { name, runSeed: runClientSeed };
+  if (name === 'shards') {
+    const url = pathToFileURL(path.join(image, 'test/sim/shards/run.js')).href;
+    const tight = (await import(url)) as { runShardsSeed: typeof runShardsSeed };
+    return {
+      name,
+      runSeed: (seed) => (seed % 2 === 0 ? tight.runShardsSeed : runShardsSeed)(seed),
+    };
+  }
   if (name !== 'primitives') return { runSeed: await openRunner(image) };
   const url = pathToFileURL(path.join(image, 'test/sim/client/run.js')).href;
   const tight = (await import(url)) as { runPrimitivesSeed: typeof runPrimitivesSeed };

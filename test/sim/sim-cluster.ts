@@ -24,6 +24,7 @@ import { decodeState } from '../../src/storage/log/state-record.js';
 import { openSnapshots } from '../../src/storage/snapshots/snapshot-directory.js';
 import { DeviceError, PowerCut } from './devices/media.js';
 import { Ledger } from './ledger.js';
+import { writeOrigin } from './saved-state.js';
 import { SimDisk } from './sim-disk.js';
 import { type OpenedSimLog, openSimLog, type SimLog } from './sim-log.js';
 import { type Acquaintance, acquaintanceOf, memberRecord, SimMembers } from './sim-members.js';
@@ -151,6 +152,11 @@ export interface SimClusterOptions {
   /** Nodes are held at the first feature level until they start again, as in a rolling upgrade. */
   readonly upgrades?: boolean;
   readonly timers?: ReplicaOptions['timers'];
+  readonly clusterId?: Uint8Array;
+  /** The host in the addresses of its nodes. */
+  readonly host?: string;
+  /** The state that it starts from, as after a restore. */
+  readonly origin?: LockMachine;
 }
 
 interface OpenedNode extends OpenedSimLog {
@@ -159,6 +165,7 @@ interface OpenedNode extends OpenedSimLog {
 
 export class SimCluster {
   readonly nodes: SimNode[] = [];
+  readonly clusterId: Uint8Array;
   readonly network: SimNetwork;
   readonly ledger: Ledger;
   readonly members: SimMembers;
@@ -181,7 +188,8 @@ export class SimCluster {
     this.settings = { ...defaultSettings(), ...options.settings };
     const count = options.nodes ?? 5;
     this.ledger = new Ledger(() => world.nowUs);
-    this.members = new SimMembers(this, CLUSTER_ID);
+    this.clusterId = options.clusterId ?? CLUSTER_ID;
+    this.members = new SimMembers(this, this.clusterId);
     this.network = new SimNetwork(world, {
       isWelcome: (from, to) => this.members.isWelcome(this.node(from), this.node(to)),
       voterOf: (nodeId) => this.voterOf(this.node(nodeId)),
@@ -189,9 +197,13 @@ export class SimCluster {
     });
     for (let id = 1; id <= count + (options.spares ?? 0); id += 1) this.addNode(id);
     const initialMembers = this.nodes.slice(0, count);
+    if (options.origin !== undefined) {
+      this.ledger.startAt(options.origin);
+      for (const node of initialMembers) writeOrigin(node, options.origin, this.clusterId);
+    }
     const opened = initialMembers.map((node) => this.open(node) as OpenedNode);
     const records = initialMembers.map(({ nodeId }, at) => {
-      return memberRecord(nodeId, (opened[at] as OpenedNode).diskId);
+      return memberRecord(nodeId, (opened[at] as OpenedNode).diskId, options.host);
     });
     this.ledger.found(records);
     for (const [at, node] of initialMembers.entries()) {
@@ -402,7 +414,7 @@ export class SimCluster {
     const replica = new Replica({
       shard: 0,
       nodeId: node.nodeId,
-      clusterId: CLUSTER_ID,
+      clusterId: this.clusterId,
       diskId: node.diskId,
       ...standing,
       onMembers: (newest) => known.change(newest),
@@ -490,7 +502,7 @@ export class SimCluster {
       world,
       disk,
       log,
-      clusterId: CLUSTER_ID,
+      clusterId: this.clusterId,
       settings,
       hashSeeds: this.drawSeeds(),
       chunkBytes: this.options.chunkBytes ?? SNAPSHOT_CHUNK_BYTES,

@@ -45,8 +45,8 @@ function idsOf(records: readonly MemberRecord[]): string {
   return rows.sort().join();
 }
 
-export function memberRecord(nodeId: number, diskId: Uint8Array): MemberRecord {
-  const addresses = { peer: `sim:${nodeId}`, client: `sim:${nodeId}` };
+export function memberRecord(nodeId: number, diskId: Uint8Array, host = 'sim'): MemberRecord {
+  const addresses = { peer: `${host}:${nodeId}`, client: `${host}:${nodeId}` };
   return { nodeId, diskId, ...addresses, zone: null, isLearner: false };
 }
 

@@ -73,7 +73,7 @@ class Follower {
   private lastToken = 0;
   private data: Uint8Array = new Uint8Array();
 
-  follow({ events, data }: LedgerEntry): void {
+  follow({ events, data }: LedgerEntry, isInGrace: boolean): void {
     this.data = data;
     for (let at = 0; at < events.length; ) {
       const first = events[at] as SeenEvent;
@@ -86,7 +86,7 @@ class Follower {
       for (const event of group) this.onEvent(event);
       at += group.length;
     }
-    if (events.length > 0) this.demandServed();
+    if (events.length > 0 && !isInGrace) this.demandServed();
   }
 
   private count(name: string, isSeen = true): void {
@@ -179,13 +179,16 @@ class Follower {
 
 type Demand = (holds: boolean, what: string) => void;
 
-/** Also returns how often each primitive occurred. */
-export function checkPrimitives(entries: readonly LedgerEntry[]): {
+/** Also returns how often each primitive occurred. Nobody is served before `grantsFromMs`. */
+export function checkPrimitives(
+  entries: readonly LedgerEntry[],
+  grantsFromMs = 0,
+): {
   readonly verdict: Verdict;
   readonly counts: ReadonlyMap<string, number>;
 } {
   const follower = new Follower();
-  for (const entry of entries) follower.follow(entry);
+  for (const entry of entries) follower.follow(entry, entry.stampMs < grantsFromMs);
   const refused = entries.flatMap(({ outcomes }) => outcomes).filter(({ replay }) => !replay);
   const deadlocks = refused.filter(({ code }) => code === OutcomeCode.Deadlock).length;
   return { verdict: follower.verdict, counts: follower.counts.set('deadlocks', deadlocks) };

@@ -7,7 +7,7 @@ import { Connection } from '../../../src/replica/connections/connection.js';
 import { CommandKind } from '../../../src/schema/commands.js';
 import { FRAME_HEADER_BYTES, FrameReader, frameBytesAt } from '../../../src/wire/client/frame.js';
 import { FrameAssembler } from '../../../src/wire/client/frame-assembler.js';
-import type { Dial, Transport, TransportEvents } from '../../../src/wire/client/transport.js';
+import type { Endpoint, Transport, TransportEvents } from '../../../src/wire/client/transport.js';
 import type { SimCluster, SimNode } from '../sim-cluster.js';
 import { pooledCopy } from '../sim-network.js';
 import { SHORT_RETENTION_MS } from './plan.js';
@@ -67,7 +67,7 @@ export class ProcessNetwork {
   }
 
   /** The port of a simulated address is the node id. */
-  readonly dial: Dial = ({ port }, events) => {
+  readonly dial = ({ port }: Endpoint, events: TransportEvents): SimSocket => {
     const socket = new SimSocket(this, this.cluster.node(port), events);
     this.sockets.add(socket);
     return socket;
@@ -83,7 +83,8 @@ export class SimSocket implements Transport {
   private dropsRequests = false;
   private dropsAnswers = false;
   private isStranded = false;
-  private lastRequestUs = 0;
+  /** When the last of the bytes that were written reach the node. */
+  lastRequestUs = 0;
   private lastAnswerUs = 0;
 
   constructor(
@@ -136,7 +137,7 @@ export class SimSocket implements Transport {
    * As behind a proxy that stalls: the client's end breaks, so it resends on a new connection, and
    * what it writes here reaches the node much later.
    */
-  private strand(): void {
+  strand(): void {
     const { world } = this.network.cluster;
     const lateUs = world.between(LATE_US_MIN, 2 * LATE_US_MIN);
     this.isStranded = true;

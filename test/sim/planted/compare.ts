@@ -36,10 +36,10 @@ export class Comparison {
     }
   }
 
-  /** The first of `seeds` that catches the bug in `image`, or null. */
-  async firstCatch(image: string, seeds: readonly number[]): Promise<Catch | null> {
+  /** The first of `seeds` that catches the bug in `image`, or null. Only `checker` counts. */
+  async firstCatch(image: string, seeds: readonly number[], checker = ''): Promise<Catch | null> {
     for (let left = seeds; left.length > 0; ) {
-      const found = await this.firstFailure(image, left);
+      const found = await this.firstFailure(image, left, checker);
       if (found === 'late') {
         throw new Error(`no end of its seeds in ${this.msMax} ms (HOLDFAST_PLANT_MS)`);
       }
@@ -63,9 +63,10 @@ export class Comparison {
   private async firstFailure(
     image: string,
     seeds: readonly number[],
+    checker = '',
   ): Promise<Catch | null | 'late'> {
     const worker = compiledFile('test/sim/planted/plant-worker.ts');
-    const words = [...WORKER_FLAGS, worker, image, this.scenario, ...seeds.map(String)];
+    const words = [...WORKER_FLAGS, worker, image, this.scenario, checker, ...seeds.map(String)];
     let printed: string;
     const running = promisify(execFile)(process.execPath, words);
     // Not the timeout option of execFile, whose timer a test cannot replace.

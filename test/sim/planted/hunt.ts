@@ -17,6 +17,7 @@ export class Hunt {
   private readonly comparisons = {
     cluster: new Comparison(this.untouched),
     primitives: new Comparison(this.untouched, 'primitives'),
+    shards: new Comparison(this.untouched, 'shards'),
   };
 
   constructor(private readonly recorded: ReadonlyMap<string, number>) {}
@@ -39,7 +40,7 @@ export class Hunt {
     const image = this.idleImages.pop() ?? this.addImage();
     try {
       return await withPatches(image, TIGHT_LIMITS, patchesOf(plant), () =>
-        this.comparisonOf(plant).firstCatch(image, seeds),
+        this.comparisonOf(plant).firstCatch(image, seeds, plant.checker),
       );
     } finally {
       this.idleImages.push(image);

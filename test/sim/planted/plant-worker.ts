@@ -1,5 +1,5 @@
 /**
- * Runs seeds on one image until one fails: `plant-worker.js IMAGE SCENARIO SEED…`. Prints
+ * Runs seeds on one image until one fails: `plant-worker.js IMAGE SCENARIO CHECKER SEED…`. Prints
  * { seed, problem } or { seed: 0 } as JSON. It is a separate process because a planted bug may loop
  * forever.
  */
@@ -7,14 +7,18 @@ import path from 'node:path';
 import { pathToFileURL } from 'node:url';
 import type { Scenario } from '../sweep.js';
 
-const [image = '', scenario, ...seeds] = process.argv.slice(2);
-const [file, name] =
-  scenario === 'primitives' ? ['client/run.js', 'runPrimitivesSeed'] : ['chaos.js', 'runChaos'];
+const RUNNERS: Record<string, [file: string, name: string]> = {
+  primitives: ['client/run.js', 'runPrimitivesSeed'],
+  shards: ['shards/run.js', 'runShardsSeed'],
+};
+
+const [image = '', scenario = '', checker = '', ...seeds] = process.argv.slice(2);
+const [file, name] = RUNNERS[scenario] ?? ['chaos.js', 'runChaos'];
 const loaded = await import(pathToFileURL(path.join(image, 'test/sim', file)).href);
 const runSeed: Scenario['runSeed'] = loaded[name];
 let found = { seed: 0, problem: '' };
 for (const seed of seeds.map(Number)) {
-  const [problem] = (await runSeed(seed)).problems;
+  const problem = (await runSeed(seed)).problems.find((each) => each.startsWith(checker));
   if (problem === undefined) continue;
   found = { seed, problem };
   break;

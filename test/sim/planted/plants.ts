@@ -3,6 +3,7 @@
  * the bug.
  */
 import { type Theme, themeOf } from '../client/plan.js';
+import { type ShardTheme, shardThemeOf } from '../shards/plan.js';
 import type { Range } from '../sweep.js';
 import { ACCESS_PLANTS } from './access-plants.js';
 import type { Patch } from './image.js';
@@ -11,6 +12,7 @@ import { MEMBER_PLANTS } from './member-plants.js';
 import { OPERATOR_PLANTS } from './operator-plants.js';
 import { PRIMITIVE_PLANTS } from './primitive-plants.js';
 import { RAFT_PLANTS } from './raft-plants.js';
+import { SHARD_PLANTS } from './shard-plants.js';
 import { STORAGE_PLANTS } from './storage-plants.js';
 
 export interface Plant extends Patch {
@@ -20,9 +22,11 @@ export interface Plant extends Patch {
   /** Only multiples of this are tried: the seeds that have what the bug needs (plan.ts). */
   readonly every?: number;
   /** The simulation that hunts it; absent for that of the cluster. */
-  readonly scenario?: 'primitives';
-  /** With primitives, only the seeds of this theme are tried. */
-  readonly theme?: Theme;
+  readonly scenario?: 'primitives' | 'shards';
+  /** With primitives or shards, only the seeds of this theme are tried. */
+  readonly theme?: Theme | ShardTheme;
+  /** The checker that must catch it; by default, any. */
+  readonly checker?: string;
 }
 
 /** Everything that a bug changes. */
@@ -31,10 +35,11 @@ export function patchesOf(plant: Plant): readonly Patch[] {
 }
 
 /** The first `count` seeds from `first` on that have what the bug needs. */
-export function seedsOf({ every = 1, theme }: Plant, { first, count }: Range): number[] {
+export function seedsOf({ every = 1, theme, scenario }: Plant, { first, count }: Range): number[] {
   const seeds: number[] = [];
+  const themeAt = scenario === 'shards' ? shardThemeOf : themeOf;
   for (let seed = first; seeds.length < count; seed += 1) {
-    if (seed % every === 0 && (theme === undefined || themeOf(seed) === theme)) seeds.push(seed);
+    if (seed % every === 0 && (theme === undefined || themeAt(seed) === theme)) seeds.push(seed);
   }
   return seeds;
 }
@@ -54,4 +59,5 @@ export const PLANTS: readonly Plant[] = [
   ...MEMBER_PLANTS,
   ...ACCESS_PLANTS,
   ...PRIMITIVE_PLANTS,
+  ...SHARD_PLANTS,
 ];

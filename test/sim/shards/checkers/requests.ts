@@ -1,0 +1,94 @@
+/**
+ * I6 across shards, judged by their logs. A free-form id is decided once while its result is
+ * retained. A call in a session takes a new sequence at each shard, so its metadata identifies it.
+ */
+import { CommandKind, Commands } from '../../../../src/schema/commands.js';
+import type { CommandRow } from '../../../../src/schema/define.js';
+import { OutcomeCode } from '../../../../src/schema/errors.js';
+import { hexOf, operationsOf, textOf } from '../../checkers/logged-operation.js';
+import { Verdict } from '../../checkers/verdict.js';
+import { CLOCK_RATE_MAX } from '../../client/plan.js';
+import type { LedgerEntry, SeenOutcome } from '../../ledger.js';
+import type { Site } from '../site.js';
+import type { Names } from './names.js';
+
+/** The elements of an operation before the fields of its command. */
+const HEAD_ELEMENTS = 5;
+const REQUEST_ELEMENT = 1;
+
+function fieldOf(fields: readonly unknown[], command: CommandRow, name: string): unknown {
+  return fields[HEAD_ELEMENTS + command.fields.findIndex((field) => field.name === name)];
+}
+
+/** Empty for a sequence. */
+function freeIdOf(value: unknown): string {
+  return typeof value === 'string' ? value : hexOf(value);
+}
+
+export class Requests {
+  readonly once = new Verdict('one effect');
+  readonly conditions = new Verdict('expected revisions');
+  redirects = 0;
+  /** Results that a shard has returned for a name that it no longer owned. */
+  foreignReplays = 0;
+  private readonly decisions = new Map<string, { site: Site; keptUntilUs: number }>();
+
+  constructor(private readonly names: Names) {}
+
+  /** Call it before `names` has the entry. */
+  onEntry(site: Site, entry: LedgerEntry): void {
+    if (entry.outcomes.length === 0) return;
+    const retentionUs = (site.machine.settings.resultRetentionMs - 1) * 1_000;
+    const keptUntilUs = entry.madeUs + retentionUs / CLOCK_RATE_MAX;
+    for (const [at, { fields }] of operationsOf(entry.data).entries()) {
+      const outcome = entry.outcomes[at] as SeenOutcome;
+      const [kind, id] = [fields[0], freeIdOf(fields[REQUEST_ELEMENT])];
+      if (outcome.code === OutcomeCode.WrongShard) {
+        this.redirects += 1;
+        continue;
+      }
+      if (kind === CommandKind.Acquire) this.onAcquire(site, entry, fields, outcome);
+      if (kind === CommandKind.Cancel) {
+        const target = freeIdOf(fieldOf(fields, Commands.Cancel, 'target'));
+        const isNew = target !== '' && this.decisions.get(target)?.site !== site;
+        if (isNew) this.decide(target, site, entry, keptUntilUs);
+      } else if (kind === CommandKind.Acquire || kind === CommandKind.ForceRelease) {
+        const isNew = id !== '' && !outcome.replay && outcome.code !== OutcomeCode.RequestMismatch;
+        if (isNew) this.decide(id, site, entry, keptUntilUs);
+      }
+    }
+  }
+
+  private onAcquire(
+    site: Site,
+    entry: LedgerEntry,
+    fields: readonly unknown[],
+    { code, replay }: SeenOutcome,
+  ): void {
+    const field = (name: string): unknown => fieldOf(fields, Commands.Acquire, name);
+    const name = textOf(field('name')) ?? '';
+    if (replay && !site.machine.shards.owns(Buffer.from(name), 0, name.length)) {
+      this.foreignReplays += 1;
+    }
+    if (replay || (code !== OutcomeCode.Ok && code !== OutcomeCode.Queued)) return;
+    const tag = textOf(field('metadata'));
+    if (tag !== undefined && typeof fields[REQUEST_ELEMENT] === 'number') {
+      this.decide(`${tag} for ${name}`, site, entry, Infinity);
+    }
+    const expected = field('expected_revision');
+    if (typeof expected !== 'number') return;
+    const last = this.names.of(name).tenures.at(-1)?.token ?? 0;
+    const say = (): string =>
+      `${name} counts as unchanged since ${expected}, despite token ${last}`;
+    this.conditions.demand(last <= expected, say);
+  }
+
+  private decide(id: string, site: Site, entry: LedgerEntry, keptUntilUs: number): void {
+    const first = this.decisions.get(id);
+    this.once.demand(
+      first === undefined || first.site.isLost || entry.appliedUs >= first.keptUntilUs,
+      () => `I6: ${id} is decided at ${first?.site.name}, and at ${site.name} in ${entry.index}`,
+    );
+    this.decisions.set(id, { site, keptUntilUs });
+  }
+}
