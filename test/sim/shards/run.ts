@@ -108,7 +108,7 @@ function judge(scene: ShardsScene, deaths: readonly string[]): SeedResult {
     checkReads(history.reads, names),
     checkStreams(history.watches, names),
     ...checkCalls(history.calls, plan.isCalm, history.outage),
-    ...[scene.watchEnds, scene.progress],
+    ...[scene.forecasts, scene.watchEnds, scene.progress],
   ];
   const counts = [
     ...verdicts.map((verdict) => [verdict.checker, verdict.seen] as const),

@@ -33,6 +33,7 @@ export class ShardsScene {
   readonly names = new Names();
   readonly requests = new Requests(this.names);
   readonly progress = new Verdict('progress');
+  readonly forecasts = new Verdict('safe deadline');
   readonly watchEnds = new Verdict('watch ends');
   readonly notes: TraceNote[] = [];
   readonly faultCounts = new Map<string, number>();

@@ -2,12 +2,22 @@
 import { summaryOf } from '../../../src/schema/shards/table.js';
 import { pick } from '../client/plan.js';
 import type { Backup, ShardOperator } from './operator.js';
-import { DEADLINE_MS, LOCKS, NAMES, PREFIXES, QUIET, type ShardTheme, TTL_MS_MAX } from './plan.js';
+import {
+  DEADLINE_MS,
+  LOCKS,
+  NAMES,
+  PREFIXES,
+  QUIET,
+  SHARD_THEMES,
+  type ShardTheme,
+  TTL_MS_MAX,
+} from './plan.js';
 import type { ShardsScene } from './scene.js';
 import { IN_TIME, User } from './user.js';
 
 type Script = (scene: ShardsScene, operator: ShardOperator, users: User[]) => Promise<void>;
 
+const RESTORES = ['target', 'source', 'all', 'twice', 'two'] as const;
 const OUTAGE_MS = DEADLINE_MS + 1_000;
 
 function ownerOf(scene: ShardsScene, name: string): string {
@@ -115,29 +125,32 @@ const restores: Script = async (scene, operator, users) => {
     const from = plan.isAheadOfClock || world.chance(0.7) ? name : operator.drawShard();
     operator.restore(name, backups.get(from) as Backup);
   };
-  await operator.move('', [operator.drawShard('main')]);
-  if (world.chance(0.5)) void operator.moveAtRandom();
-  await scene.sleep(0, 400);
-  const first = operator.drawShard();
-  const kind = pick(world, ['one', 'twice', 'two', 'all']);
-  restore(first);
+  const target = operator.drawShard('main');
+  await operator.move('', [target]);
+  if (world.chance(0.3)) void operator.moveAtRandom();
+  const holder = await join(scene, users);
+  const kind = RESTORES[Math.floor(world.seed / SHARD_THEMES.length) % RESTORES.length];
+  const last = kind === 'source' ? 'main' : target;
   if (kind === 'twice') {
+    // The target takes all the load, so that its counter outruns the others between the restores.
+    await operator.move('', [target], { pauseMs: 1_000, timeoutMs: 1_000 });
+    restore(target);
     await operator.rejoin();
-    await scene.sleep(0, 2 * TTL_MS_MAX);
-    restore(first);
-  } else if (kind === 'two') {
-    if (operator.shardNames.length > 2) void operator.rejoin();
-    await scene.sleep(0, 600);
-    restore(operator.drawShard(first));
   } else if (kind === 'all') {
-    await scene.sleep(TTL_MS_MAX + 300);
-    for (const name of operator.shardNames) if (name !== first) restore(name);
+    for (const name of operator.shardNames) if (name !== target) restore(name);
+  } else if (kind === 'two') {
+    restore(operator.drawShard(target));
+    void operator.rejoin();
   }
+  await (kind === 'twice' || kind === 'all' ? scene.sleep(TTL_MS_MAX + 500) : scene.sleep(0, 600));
+  // This lease outlives its cluster, and another client asks for the name as early as it can.
+  const lease = await holder.acquire([QUIET.name], { session: null });
+  if (lease !== undefined) void holder.hold(lease, TTL_MS_MAX).then(() => holder.release(lease));
+  restore(last);
   if (world.chance(0.2)) void operator.rejoin();
   await operator.insist(() => operator.rejoin());
-  if (world.chance(0.5)) await operator.move('', [operator.drawShard(first)]);
-  const user = await join(scene, users);
-  await Promise.all(LOCKS.map((name) => user.visit(name, { session: null })));
+  await operator.move('', [operator.drawShard(last)], { timeoutMs: 1 });
+  await (await join(scene, users)).visit(QUIET.name, { session: null });
 };
 
 /** A row and an acquire in a session arrive after their name has moved away and back. */

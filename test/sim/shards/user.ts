@@ -117,6 +117,7 @@ export class User {
     lease.signal.addEventListener('abort', letGo);
     for (let leftMs = forMs; leftMs > 0 && lease.remainingMs() > 0; leftMs -= LOOK_EVERY_MS) {
       for (const belief of beliefs) belief.untilUs = process.trueUsAfter(lease.remainingMs());
+      this.checkForecast(lease);
       await process.sleep(Math.min(leftMs, LOOK_EVERY_MS));
     }
     lease.signal.removeEventListener('abort', letGo);
@@ -161,6 +162,18 @@ export class User {
       }
       this.endWatch(record, end);
     }
+  }
+
+  /** Few leases run out while they are held, so the time left is also compared with the owner's. */
+  private checkForecast(lease: Lease): void {
+    const { name, token } = lease;
+    const site = this.scene.ownership.ownerOf(name);
+    if (site?.isBetweenEntries !== true) return;
+    const holder = site.machine.get(Buffer.from(name), 0, name.length, 0)?.holder;
+    if (holder?.token !== token) return;
+    const [believedMs, leftMs] = [lease.remainingMs(), holder.deadline - site.machine.now];
+    const say = (): string => `I1: ${name} ${token} counts on ${believedMs} ms, but has ${leftMs}`;
+    this.scene.forecasts.demand(believedMs <= leftMs, say);
   }
 
   /** As without shards, a stranded client refuses the restored cluster at its endpoints. */
