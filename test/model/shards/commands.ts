@@ -26,9 +26,11 @@ import {
 const BUMP = 10;
 const IDS_PER_RESTORE = 10;
 
-/** The clusters that the layouts list, and that none of them has removed. */
+/** The clusters that a command discovers from `main`, and that no layout has removed. */
 export function liveClusters(state: State): Cluster[] {
-  const { layout } = clusterAt(state, 0);
+  const ofMain = clusterAt(state, 0).layout;
+  const listed = state.clusters.filter(({ number, id }) => ofMain[number]?.id === id);
+  const layout = ofMain.map((own, at) => own ?? listed.find((each) => each.layout[at])?.layout[at]);
   return state.clusters.filter(
     ({ number, id, status }) =>
       status !== 'stopped' &&

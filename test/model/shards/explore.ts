@@ -1,4 +1,4 @@
-/** Visits every state of a scene, breadth first, so that a violation comes with a shortest trace. */
+/** Visits every state of a scene, breadth first, so a violation comes with a shortest trace. */
 import { createHash } from 'node:crypto';
 import { liveClusters, repair } from './commands.js';
 import { askFree, type Redirect } from './rules.js';
