@@ -118,6 +118,7 @@ function replyOf(codecs: Codecs, fields: Partial<Outcome>): string {
 function withoutPrimitives(outcome: Partial<Outcome>): Partial<Outcome>[] {
   const { code, kind } = outcome;
   if (code === OutcomeCode.Deadlock || code === OutcomeCode.ModeMismatch) return [];
+  if (code === OutcomeCode.WrongShard) return [];
   if (code === OutcomeCode.LockBusy) return [{ ...outcome, cause: 0 }];
   const hasGrant = kind === CommandKind.Acquire || kind === CommandKind.Cancel;
   return [hasGrant ? { ...outcome, holderSince: 0, holderPrincipal: 0 } : outcome];

@@ -115,7 +115,7 @@ const PLAIN_PLANTS: readonly ClientPlant[] = [
     checker: 'call deadlines',
     seed: 9,
     file: 'client/connection/call.ts',
-    find: 'if (!this.isQueued) this.#deadlineAtMs +=',
+    find: 'if (!this.hasWaited) this.#deadlineAtMs +=',
     replace: 'this.#deadlineAtMs +=',
   },
   {
