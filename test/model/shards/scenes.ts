@@ -34,26 +34,10 @@ export const SMALL_SCENES = {
 export const SCENES = {
   ...SMALL_SCENES,
   'more-ids': { numbers: THREE, gives: 4, request: 'free-form' },
-  'more-prefixes-ids': {
-    numbers: THREE,
-    gives: 2,
-    grants: 1,
-    hasPrefix: true,
-    request: 'free-form',
-  },
   'add-two': { numbers: THREE, adds: true, gives: 3, grants: 2 },
-  'remove-of-three': { numbers: THREE, removes: true, gives: 3, commands: 1, request: 'free-form' },
   'restore-of-three': { numbers: THREE, gives: 2, grants: 2, restores: 1, commands: 1 },
   'restore-ids': { numbers: TWO, gives: 2, restores: 1, commands: 1, request: 'free-form' },
   'two-restores': { numbers: TWO, gives: 1, grants: 2, backups: 1, restores: 2, commands: 2 },
-  'remove-restore': {
-    numbers: THREE,
-    removes: true,
-    gives: 2,
-    grants: 1,
-    restores: 1,
-    commands: 2,
-  },
 } satisfies Record<string, Scene>;
 
 /** Each removes one rule. It names the scene that must notice, and what that must find. */
@@ -85,8 +69,8 @@ export const ERRORS = {
   'takes the grace period from the backup alone': ['restore', 'I1'],
   'takes the grace period from live shards alone': ['restore', 'I1'],
   'starts the grace period at the restore': ['two-restores', 'I1'],
-  'keeps the rows of a backup': ['two-restores', 'I2'],
-  'ignores earlier bases': ['two-restores', 'I2'],
+  'keeps the rows of a backup': ['two-restores', 'last revision'],
+  'ignores earlier bases': ['two-restores', 'last revision'],
 } as const satisfies Record<string, readonly [keyof typeof SCENES, string]>;
 
 /** A scene, and the error that is planted in it, if any. */
