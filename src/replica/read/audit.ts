@@ -61,14 +61,16 @@ export function oldestAudited(state: ReadContext): number {
 
 /** A binary search, because entries may be evicted long before their events. */
 function oldestInMemory(state: ReadContext): number {
-  let low = state.events.oldest;
-  let high = state.events.next;
+  const { events } = state;
+  // It counts events, because a jump may have skipped `oldest` itself.
+  let low = 0;
+  let high = events.distance(events.oldest, events.next);
   while (low < high) {
-    const middle = state.events.step(low, Math.floor(state.events.distance(low, high) / 2));
-    if (isInMemory(state, middle)) high = middle;
-    else low = state.events.step(middle, 1);
+    const middle = Math.floor((low + high) / 2);
+    if (isInMemory(state, events.step(events.oldest, middle))) high = middle;
+    else low = middle + 1;
   }
-  return low;
+  return low === 0 ? events.oldest : events.step(events.oldest, low);
 }
 
 /** Serves waiting requests within the turn's budget. */

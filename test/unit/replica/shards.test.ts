@@ -170,3 +170,14 @@ t.test('a tenant learns nothing about the placement of another’s names', async
   t.equal(outcomeOf(node.ask(Commands.List, {}, tenant)), 'OK');
   t.equal(outcomeOf(node.ask(Commands.List)), 'CROSS_SHARD');
 });
+
+t.test('reads are answered when the first event after a snapshot is a jump', async (t) => {
+  const { node, give, take } = shard();
+  give();
+  const { events } = Reflect.get(node.replica, 'state');
+  events.begin(events.next);
+  t.equal(outcomeOf(take(FAR)), 'OK');
+  t.equal(outcomeOf(node.ask(Commands.Status, {})), 'OK');
+  t.equal(outcomeOf(node.ask(Commands.Top, {})), 'OK');
+  t.equal(outcomeOf(node.ask(Commands.Explain, { name: 'eu/a' })), 'OK');
+});
