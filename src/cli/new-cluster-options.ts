@@ -106,7 +106,7 @@ export function newClusterJson(cluster: NewCluster): Record<string, unknown> {
 
 export function newClusterLines(cluster: NewCluster): string[] {
   const { clusterId, index, revisionBefore, revision, graceMs, directories, shard } = cluster;
-  const moment = shard ? 'rejoin' : 'start';
+  const moment = shard ? 'rejoin, or longer if another shard has longer leases' : 'start';
   return [
     `cluster    ${clusterId}, a new one, at index ${index}`,
     `tokens     above ${revision}; the restored state had ${revisionBefore}`,

@@ -186,7 +186,7 @@ export function isBadRequest(error: unknown): error is HoldfastError {
   );
 }
 
-export function isRedirect(error: unknown): boolean {
+export function isRedirect(error: unknown): error is HoldfastError {
   return error instanceof HoldfastError && error.number === ErrorCode.WrongShard;
 }
 

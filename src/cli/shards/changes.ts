@@ -39,7 +39,8 @@ export function add(input: CommandInput): Promise<number> {
   if (at === undefined) throw new OptionError('--at', 'is required');
   const plan = { name: input.args[0] ?? '', at, http, isDryRun: input.flag('dry-run') };
   return operating(input, async (set, askNode) => {
-    const { record, configChanges } = await addShard(set, { ...plan, askNode });
+    const unixSeconds = Date.now() / MS_PER_S;
+    const { record, configChanges } = await addShard(set, { ...plan, unixSeconds, askNode });
     for (const { name } of liveShards(set).filter((shard) => shard.http.length === 0)) {
       input.output.note(`HTTP requests cannot be passed on to ${name}: see shard set --http`);
     }

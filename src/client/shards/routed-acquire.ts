@@ -4,6 +4,8 @@
  * A sequence gets here only when it can have no effect any more, so each hop takes a new one. A
  * free-form id stays the same on every hop.
  */
+import { Commands } from '../../schema/commands.js';
+import { operationOf } from '../../wire/client/encode.js';
 import { ErrorCode, isRedirect } from '../errors.js';
 import { type AcquireResult, cancelled, type OwnedPlan, type Refused } from '../lease/acquire.js';
 import type { OwnedLease } from '../lease/owned-lease.js';
@@ -90,7 +92,30 @@ export class RoutedAcquire {
     if (plan.fields.notAfter != null && !router.isPinned && isRedirect(refused.error)) {
       throw needsOneShard('notAfterMs');
     }
+    if (router.isPinned && (await this.#checkPrevious(refused))) return;
     await route.follow(refused.error, this.#total, plan.signal);
+  }
+
+  /**
+   * A client of one shard must have no effect in another, so it makes a detour with a lookup.
+   * Resolves with true if the previous owner does not know the id.
+   */
+  async #checkPrevious({ error }: Refused): Promise<boolean> {
+    const { plan, router } = this;
+    const detour = isRedirect(error) ? error.details.redirect : undefined;
+    if (detour === undefined || detour.shard === detour.owner || plan.requestId === null)
+      return false;
+    if (!router.directory.numbered(detour.shard)) await router.refresh(this.#stepTime());
+    const lookup = operationOf(Commands.Lookup, { request: plan.requestId, lockName: plan.name });
+    try {
+      await router.directory.numbered(detour.shard)?.read(lookup, this.#stepTime().ms);
+      return false;
+    } catch (answer) {
+      if (!isRedirect(answer)) throw answer;
+      if (answer.details.redirect?.checkedEpoch !== detour.epoch) return false;
+      this.#route.checkedEpoch = detour.epoch;
+      return true;
+    }
   }
 
   /** A request is tied to its shard once it is sent, so it first waits for a leader there. */

@@ -1,7 +1,9 @@
 /** Joins local clusters into the shards `main`, `s1`, `s2` and so on, with equal shares. */
+
 import type { Credentials } from '../../client/connection/credential-options.js';
 import { dialWith } from '../../client/connection/tcp.js';
 import { SystemClock } from '../../client/time/clock.js';
+import { MS_PER_S } from '../../collections/units.js';
 import { liveShards, MAIN } from '../../schema/shards/layout.js';
 import { addShard } from '../shards/add.js';
 import type { Operator } from '../shards/link.js';
@@ -32,7 +34,8 @@ export function joinLocalShards(
 ): Promise<void> {
   return withShards(operatorOf(actor, credentials), [main?.at ?? []], async (set) => {
     for (const [at, shard] of others.entries()) {
-      await addShard(set, { name: localShardName(at + 1), ...shard });
+      const unixSeconds = Date.now() / MS_PER_S;
+      await addShard(set, { name: localShardName(at + 1), unixSeconds, ...shard });
     }
     setAddresses(set, set.named('--shards', MAIN), main?.at, main?.http);
     const to = set.shards.map(({ name }) => name);

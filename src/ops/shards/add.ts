@@ -1,5 +1,7 @@
 /** Adds an unused cluster as a shard. It owns nothing until names are moved to it. */
+
 import { ErrorCode, HoldfastError } from '../../client/errors.js';
+import { REVISIONS_PER_SECOND } from '../../core/locks/snapshot/restored-state.js';
 import {
   FEATURE_LEVEL_SHARDS,
   liveShards,
@@ -25,6 +27,8 @@ export interface AddPlan {
   readonly name: string;
   /** Client addresses. If the members advertise them, the layout gets those of all members. */
   readonly at: readonly string[];
+  /** The wall clock. */
+  readonly unixSeconds: number;
   readonly http?: readonly string[] | undefined;
   readonly askNode?: AskNode | undefined;
   readonly isDryRun?: boolean;
@@ -47,7 +51,11 @@ async function demandLevel(set: ShardSet, { link }: Shard): Promise<void> {
   }
 }
 
-async function newRecord(shard: Shard, number: number, plan: AddPlan): Promise<ShardRecord> {
+async function newRecord(
+  shard: Shard,
+  number: number,
+  plan: Omit<AddPlan, 'unixSeconds'>,
+): Promise<ShardRecord> {
   const found = await addressesOf(shard, plan.http ? undefined : plan.askNode);
   const isAdvertised = plan.at.every((address) => found.addresses.includes(address));
   const record = shardRecordOf({
@@ -63,6 +71,13 @@ async function newRecord(shard: Shard, number: number, plan: AddPlan): Promise<S
   });
   if (record === null) throw new OptionError('--at', 'these addresses cannot be stored');
   return record;
+}
+
+/** An earlier restore may have put main's counter ahead of the clock. A rejoin must know that. */
+async function mainRecord(main: Shard, { askNode, unixSeconds }: AddPlan): Promise<ShardRecord> {
+  const record = await newRecord(main, 0, { name: MAIN, at: [], askNode });
+  const [base, base_time] = [main.map.revision, Math.floor(unixSeconds)];
+  return base > base_time * REVISIONS_PER_SECOND ? { ...record, base, base_time } : record;
 }
 
 /** The number that the cluster gets. It has one already if an earlier `add` was interrupted. */
@@ -88,7 +103,7 @@ async function numberFor(set: ShardSet, main: Shard, joiner: Shard, name: string
 
 /** It needs every shard, so that no two of them give the same number to different clusters. */
 export async function addShard(set: ShardSet, plan: AddPlan): Promise<Added> {
-  const { name, at, isDryRun, askNode } = plan;
+  const { name, at, isDryRun } = plan;
   if (!SHARD_NAME.test(name) || name === MAIN) {
     const allowed = 'up to 32 lower-case letters, digits and hyphens, beginning with a letter';
     throw new OptionError('NAME', `give ${allowed}, other than ${MAIN}, not '${name}'`);
@@ -104,7 +119,7 @@ export async function addShard(set: ShardSet, plan: AddPlan): Promise<Added> {
   const configChanges = await copyConfig(set, main, joiner, isDryRun);
   const record = shardNumbered(set, number) ?? (await newRecord(joiner, number, plan));
   if (isDryRun) return { record, configChanges };
-  if (set.shards.length === 0) set.put(await newRecord(main, 0, { name: MAIN, at: [], askNode }));
+  if (set.shards.length === 0) set.put(await mainRecord(main, plan));
   set.put(record);
   // The new cluster proves that it is unused, and then main decides between concurrent commands.
   await writeLayout(set, joiner, wantedLayout(set));

@@ -102,7 +102,9 @@ export async function rejoinShards(set: ShardSet, plan: RejoinPlan): Promise<Rej
   await demandEqualConfig(set.attached);
   await Promise.all(restored.map((shard) => demandStopped(set, shard)));
   const statuses = await Promise.all(all.map(({ link }) => link.readStatus()));
-  const graceMs = plan.graceMs ?? Math.max(...statuses.map((each) => each.grace_ms_needed));
+  // A shard that an interrupted rejoin has attached no longer reports the needs of its backup.
+  const graces = statuses.flatMap((each) => [each.grace_ms_needed, each.grace_ms_left]);
+  const graceMs = plan.graceMs ?? Math.max(...graces);
   // The restore itself may have used the floor of this second.
   const baseTime = Math.floor(plan.unixSeconds) + 1;
   const revisions = all.map(({ map }) => map.revision);

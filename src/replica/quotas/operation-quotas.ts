@@ -17,6 +17,7 @@ import type { Command } from '../../core/locks/command.js';
 import { freeResultsBound, reservesOf, withReserves } from '../../core/locks/dedup/reserve.js';
 import type { LockReading } from '../../core/locks/queries/lock-state.js';
 import type { SessionGrowth } from '../../core/locks/queries/sessions.js';
+import { redirectsCommand } from '../../core/locks/shards/routing.js';
 import { PENDING_REQUESTS_MAX } from '../../limits.js';
 import { CommandKind } from '../../schema/commands.js';
 import type { CommandRow } from '../../schema/define.js';
@@ -59,8 +60,12 @@ export function tryCharge(
   if (countsWaits && command.waitMs > 0 && Math.max(...waiters) >= 0) tallies |= WAITS;
   const bounding = row.isAdmin && isOperating(row, connection.identity) ? NO_ACCOUNTS : accounts;
   const isCostly = accounts.length > 0 && mayBeCostly(command);
-  const excess =
-    findExcess(state, bounding, tallies, waiters) ?? (isCostly ? overWork(state, accounts) : null);
+  let excess = findExcess(state, bounding, tallies, waiters);
+  if (excess !== null && isRedirected(state)) {
+    // A redirect takes no lease, and stores a result only for a sequence.
+    excess = findExcess(state, bounding, tallies & ~(ACQUIRES | WAITS | FREE_RESULTS), NO_WAITERS);
+  }
+  if (isCostly) excess ??= overWork(state, accounts);
   if (excess !== null && !isExempt(state, excess)) {
     replyLimit(state, connection, correlation, excess.field, excess.key, excess.retryAfterMs);
     return false;
@@ -85,6 +90,10 @@ export function tryCharge(
     acquires.add(index, ACQUIRES);
   }
   return true;
+}
+
+function isRedirected({ machine, command, outcome }: QuotaContext): boolean {
+  return command.kind === CommandKind.Acquire && redirectsCommand(machine, command, outcome);
 }
 
 function resultTally(requestKind: RequestKind): number {

@@ -63,7 +63,9 @@ export class ShardOperator {
     let site = first;
     await this.insist(async () => {
       const at = site.addresses;
-      const result = await this.run(`add ${name}`, (set) => addShard(set, { name, at }));
+      const result = await this.run(`add ${name}`, (set) =>
+        addShard(set, { name, at, unixSeconds: this.scene.unixSeconds }),
+      );
       if (result.endsWith('start a new cluster')) {
         scene.lose(site);
         site = this.startCluster(name);

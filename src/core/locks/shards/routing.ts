@@ -39,7 +39,11 @@ export function redirects(
 }
 
 /** The same for the name of a command, which is the first of a set. */
-export function redirectsCommand(state: MachineState, command: Command, outcome: Outcome): boolean {
+export function redirectsCommand(
+  state: Pick<MachineState, 'shards' | 'now'>,
+  command: Command,
+  outcome: Outcome,
+): boolean {
   if (!state.shards.isSharded) return false;
   const checked = command.requestKind === RequestKind.Free ? command.checkedEpoch : NO_DETOUR;
   return redirects(state, command.bytes, command.nameOffset, command.nameBytes, checked, outcome);

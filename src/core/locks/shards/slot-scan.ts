@@ -20,7 +20,7 @@ const ROUTED_KINDS: readonly number[] = [
 
 /** Sets `state.slotScan`. A result does not record its lock, so those of all names count. */
 export function* scanSlots(state: MachineState, table: Table): Job {
-  const { locks, results, store, shards, settings, now } = state;
+  const { locks, results, store, shards, now } = state;
   const busy = noSlots();
   for (let lock = 0; lock <= locks.slots.highest; lock += 1) {
     if (lock % LOCKS_PER_STEP === 0) yield;
@@ -34,11 +34,7 @@ export function* scanSlots(state: MachineState, table: Table): Job {
     if (result % RESULTS_PER_STEP === 0) yield;
     if (!results.isLive(result) || results.session[result] !== NONE) continue;
     if (!ROUTED_KINDS.includes(results.kind[result] as number)) continue;
-    const keptUntil = results.retentionOf(result);
-    // A not_after is in this shard's time, so its request is retried only here.
-    const isExtended = results.notAfter[result] === keptUntil;
-    const leftMs = Math.min(keptUntil - now, isExtended ? settings.resultRetentionMs : Infinity);
-    detourMs = Math.max(detourMs, leftMs);
+    detourMs = Math.max(detourMs, results.retentionOf(result) - now);
   }
   state.slotScan = { busy, detourMs };
 }

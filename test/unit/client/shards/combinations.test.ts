@@ -1,0 +1,100 @@
+/** Moves and rejoins together with quotas, `notAfterMs` and earlier restores. */
+import t from 'tap';
+import { addShard } from '../../../../src/ops/shards/add.js';
+import { rejoinShards } from '../../../../src/ops/shards/rejoin.js';
+import { type ShardSet, withShards } from '../../../../src/ops/shards/shard-set.js';
+import { Commands } from '../../../../src/schema/commands.js';
+import { LoneShard, loneShards, WHO } from './lone-shards.js';
+
+type World = ReturnType<typeof loneShards>;
+const NOW = { unixSeconds: 1_800_000_000 };
+
+function operate<T>(
+  { run, clock, network }: World,
+  at: LoneShard,
+  work: (set: ShardSet) => Promise<T>,
+) {
+  return run(
+    withShards({ clock, dial: network.dial, deadlineMs: 2_000, ...WHO }, [[at.address]], work),
+  );
+}
+
+/** A new cluster at the old address, as a restore leaves it. */
+function restore({ network, all }: World, old: LoneShard, idByte: number, restoredGraceMs: number) {
+  const fresh = new LoneShard(network, old.name, old.number, idByte);
+  Object.assign(fresh, { address: old.address });
+  network.reset(old.address);
+  network.servers.set(old.address, fresh);
+  for (const each of [fresh, ...all.filter((shard) => shard !== old)]) fresh.learn(each);
+  Object.assign(fresh.node.replica.shards, { isAttached: false, restoredGraceMs });
+}
+
+for (const options of [{}, { session: null, requestId: 'k' }]) {
+  t.test(`a full quota refuses no name of another shard: ${JSON.stringify(options)}`, async (t) => {
+    const { main, a, all, run, fails, connect, join } = loneShards();
+    join();
+    const quota = { scope: 'principal', subject: 'anonymous', leasesMax: 1 };
+    for (const shard of all) shard.node.change(Commands.QuotaSet, quota);
+    const client = await connect();
+    await run(client.acquire('x', { session: null }));
+    main.move('a/', a);
+    t.equal((await run(client.acquire('a/1', options))).shard, 'a');
+    await fails(client.acquire('y'), 'LIMIT');
+    await fails(client.acquire('a/2'), 'LIMIT');
+  });
+}
+
+t.test('an id with notAfterMs has one effect across a move', async (t) => {
+  const { main, a, all, run, fails, connect, join, clock } = loneShards();
+  join();
+  for (const { node } of all)
+    node.change(Commands.SettingsSet, { changes: 'resultRetentionMs=2000' });
+  const client = await connect();
+  const options = { session: null, requestId: 'k', notAfterMs: 600_000 };
+  await run(client.acquire('a/1', options).then((lease) => lease.release()));
+  main.move('a/', a);
+  await clock.advance(6_000);
+  t.equal((await run(client.lookup('k', { name: 'a/1' }))).state, 'done');
+  await fails(client.shard('a').acquire('a/1', options), 'WRONG_SHARD');
+  const lease = await run(client.shard('a').acquire('a/1', { ...options, requestId: 'new' }));
+  t.equal(lease.shard, 'a', 'a client of one shard can use a new id during the detour');
+});
+
+t.test('a rejoin that is run again keeps the grace period', async (t) => {
+  const world = loneShards();
+  world.join();
+  restore(world, world.main, 5, 300_000);
+  restore(world, world.a, 6, 30_000);
+  const interrupted = operate(world, world.b, (set) => {
+    const { link } = set.demand(1);
+    const change = link.change.bind(link);
+    link.change = (row, fields) =>
+      row.number === Commands.ShardAttach.number
+        ? Promise.reject(new Error('killed'))
+        : change(row, fields);
+    return rejoinShards(set, NOW).catch((error) => error.message);
+  });
+  t.equal(await interrupted, 'killed');
+  const second = await operate(world, world.b, (set) => rejoinShards(set, NOW));
+  t.same([second.restored, second.graceMs], [['a'], 300_000]);
+});
+
+t.test(
+  'tokens rise if main was ahead of the clock, and is restored without a backup of its own',
+  async (t) => {
+    const world = loneShards();
+    const { main, a, b, run, connect } = world;
+    // The layout gets the address that the node advertises.
+    world.network.servers.set('c:1', Object.assign(main, { address: 'c:1' }));
+    const revision = NOW.unixSeconds * 2 ** 20 + 2 ** 40;
+    Object.assign(Reflect.get(main.node.replica, 'state').machine.state, { revision });
+    for (const { name, address } of [a, b]) {
+      await operate(world, main, (set) => addShard(set, { name, at: [address], ...NOW }));
+    }
+    const before = await run((await connect()).acquire('x'));
+    restore(world, main, 5, 0);
+    await operate(world, b, (set) => rejoinShards(set, { ...NOW, graceMs: 0 }));
+    const after = await run((await connect()).acquire('x'));
+    t.ok(after.token > before.token, `${before.token}, then ${after.token}`);
+  },
+);
