@@ -102,14 +102,14 @@ t.test('what nothing names any more is explained without a lock', async (t) => {
   }
 });
 
-t.test('only the step that looks for the event may be refused', async (t) => {
+t.test('only the steps that look for the lock may be refused', async (t) => {
   const first = explained(null, [ENDED, null, 0, 0, 1, 60]);
   const steps = explainSteps({ name: null, session: null, request: null, lease: LEASE });
   const isRefusable = [steps.next(), steps.next(first), steps.next(pageOf(60, 'a'))].map((at) =>
     at.done === true ? null : at.value.mayBeRefused,
   );
-  t.same(isRefusable, [false, true, false]);
-  t.throws(() => steps.next(null), /a step was refused/);
+  t.same(isRefusable, [false, true, true]);
+  t.ok(steps.next(null).done, 'the lock may have moved to another shard');
   const other = explainSteps({ name: null, session: null, request: 'r', lease: null });
   other.next();
   t.throws(() => other.next(null), /a step was refused/);
