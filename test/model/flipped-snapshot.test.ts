@@ -4,10 +4,12 @@
  * Checksums are left out: memory may flip a bit before they are made. The test knows no field by
  * name, so one that is added to a row and forgotten in the digest fails it.
  */
+
 import t from 'tap';
 import { RowWriter } from '../../src/collections/row-bytes.js';
 import type { LockMachine } from '../../src/core/locks/lock-machine.js';
 import type { MachineState } from '../../src/core/locks/machine-state.js';
+import { ShardState } from '../../src/core/locks/shards/shard-state.js';
 import { MachineRestorer } from '../../src/core/locks/snapshot/restorer.js';
 import {
   ROW_ORDER,
@@ -17,8 +19,10 @@ import {
   writeGrace,
   writeMembers,
 } from '../../src/core/locks/snapshot/rows.js';
+import { writeShards } from '../../src/core/locks/snapshot/shard-rows.js';
 import { CommandKind, FEATURE_LEVEL_MAX } from '../../src/schema/commands.js';
 import { Mode } from '../../src/schema/primitives.js';
+import { initialTable } from '../../src/schema/shards/table.js';
 import { differenceFrom } from '../../src/storage/snapshots/restore.js';
 import { matchExactly } from '../repo/match-exactly.js';
 import { sized } from '../repo/size.js';
@@ -79,14 +83,26 @@ function rowsOfEveryShape(): Uint8Array[] {
   return withRareRows(machine.snapshot(1));
 }
 
-/** Adds the rows that no client's command makes: a grace and members. */
+function shardRows(out: RowWriter): Uint8Array[] {
+  const state = new ShardState();
+  const rest = { base: 5, base_time: 6, version: 1, addresses: ['h:1'], http: [] };
+  state.shards = [
+    { number: 0, name: 'main', state: 'active', cluster_id: '01'.repeat(16), ...rest },
+  ];
+  state.setTables([initialTable(''), initialTable('eu/')]);
+  const rows: Uint8Array[] = [];
+  writeShards(state, out, () => rows.push(out.take().slice()));
+  return rows;
+}
+
+/** Adds the rows that the model's commands do not make: a grace, members and shards. */
 function withRareRows(rows: readonly Uint8Array[]): Uint8Array[] {
   const out = new RowWriter(64);
   writeGrace({ grantsFrom: 99 } as MachineState, out);
   const grace = out.take().slice();
   writeMembers({ index: 2, record: Uint8Array.of(1, 2, 3) }, out);
   const members = out.take().slice();
-  const all = rows.toSpliced(1, 0, grace, members);
+  const all = rows.toSpliced(1, 0, grace, members).toSpliced(-1, 0, ...shardRows(out));
   writeEnd(all.length - 1, out);
   return all.with(-1, out.take());
 }
