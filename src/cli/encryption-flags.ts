@@ -3,6 +3,7 @@
 import type { CommandInput, OptionSpec } from '../ops/terminal/command.js';
 import { anyText, FILE, optional, repeated } from '../ops/terminal/flag-rows.js';
 import { OptionError } from '../ops/terminal/option-error.js';
+import { typedPath } from '../ops/terminal/typed-value.js';
 import {
   type KeySource,
   type KeySources,
@@ -56,7 +57,8 @@ function sourcesOf(stem: string, valuesOf: (flag: string) => readonly string[]):
   if (flagged.length > 0) return flagged;
   return KINDS.flatMap((kind) => {
     const origin = variableOf(`${stem}-${kind}`);
-    const value = process.env[origin] ?? '';
+    const given = process.env[origin]?.trim() ?? '';
+    const value = kind === 'file' ? typedPath(origin, given) : given;
     return value === '' ? [] : [{ kind, value, origin }];
   });
 }

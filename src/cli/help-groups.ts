@@ -7,6 +7,7 @@ export const HELP_GROUPS: Readonly<Record<string, readonly string[]>> = {
     'dev',
     'serve',
     'init',
+    'profile',
     'status',
     'top',
     'member',
@@ -34,6 +35,7 @@ export function rankOf(name: string): number {
 
 /** For the words that only lead to subcommands. */
 export const GROUP_SUMMARIES: Readonly<Record<string, string>> = {
+  profile: 'store the endpoints and credentials of a cluster under a name',
   shard: 'spread the locks over several clusters',
   auth: 'manage authentication: principals, their tokens and their roles',
   'auth principal': 'manage principals, the identities of callers',

@@ -13,6 +13,7 @@ import {
   JSON_OPTION,
   type OptionSpec,
   type Output,
+  PROFILE_OPTION,
   SHARD_OPTION,
 } from '../ops/terminal/command.js';
 import { isLastingLimit, messageWithHint } from '../ops/terminal/error-hints.js';
@@ -24,6 +25,7 @@ import { decodeText } from '../wire/msgpack/utf8.js';
 import { adviceFor, arrangeArguments } from './command-line.js';
 import { COMPLETE_WORD, completionLines } from './completion/candidates.js';
 import { GROUP_SUMMARIES, headingOf, rankOf } from './help-groups.js';
+import { withProfile } from './profiles/with-profile.js';
 
 /** The program's dependencies on its process. */
 export interface ProgramHost {
@@ -243,7 +245,7 @@ export class Program {
     };
     try {
       const commandBytes = this.commandBytes(spec, args);
-      this.status = await spec.run(await withShard(spec, { ...input, commandBytes }));
+      this.status = await spec.run(await withCluster(spec, { ...input, commandBytes }));
     } catch (error) {
       this.status = reportFailure(error, output);
     }
@@ -268,7 +270,10 @@ export class Program {
   }
 }
 
-async function withShard(spec: CommandSpec, input: CommandInput): Promise<CommandInput> {
+/** Applies --profile and then --shard. */
+async function withCluster(spec: CommandSpec, given: CommandInput): Promise<CommandInput> {
+  const hasProfile = spec.options.includes(PROFILE_OPTION) && spec.isOffline?.(given) !== true;
+  const input = hasProfile ? withProfile(given) : given;
   const name = spec.options.includes(SHARD_OPTION) ? input.text(SHARD_OPTION.name) : undefined;
   return name === undefined ? input : (await import('./shards/selection.js')).atShard(input, name);
 }

@@ -1,5 +1,6 @@
 /** The options that a node is started with. The flags of `holdfast serve` produce them. */
 
+import { MIB } from '../collections/units.js';
 import type { RaftTimers } from '../core/raft/state.js';
 import { HTTP_CONNECTIONS_MAX } from '../gateway/limits.js';
 import type { TlsParts } from '../net/tls/node-certificate.js';
@@ -8,6 +9,7 @@ import type { CompactionPolicy } from '../replica/base/options.js';
 import type { Settings } from '../schema/settings.js';
 import type { KeySources } from '../storage/encryption/key-source.js';
 import { type Endpoint, formatEndpoint } from '../wire/client/transport.js';
+import { memoryAvailable } from './memory.js';
 
 /** One member of the cluster as the command line names it. */
 export interface MemberAddress {
@@ -73,6 +75,8 @@ export interface ServeOptions extends NodeAddresses {
   readonly scrub: { readonly bytesPerSecond: number; readonly pauseMs: number };
   /** Where the master keys come from; null for a node that does not encrypt. */
   readonly keySources: KeySources | null;
+  /** The memory that the node may use; by default that of its cgroup or machine. */
+  readonly memoryBytesMax?: number | undefined;
   /** True if lock names in the log are replaced by a keyed hash. */
   readonly redactsNames: boolean;
   /** False when no disk space is reserved against a full disk. */
@@ -101,6 +105,13 @@ export function optionWarnings(options: ServeOptions): string[] {
     if (here.port === there.port) continue;
     const listed = `--${port}s says ${formatEndpoint(there)} for node ${options.nodeId}`;
     warnings.push(`--${port} is ${formatEndpoint(here)}, and ${listed}: right only if forwarded`);
+  }
+  if (options.members.length === 2 && !options.joins) {
+    warnings.push('--peers names two nodes: if either fails, the other has no majority. Use three');
+  }
+  if ((options.memoryBytesMax ?? 0) > memoryAvailable()) {
+    const mib = Math.floor(memoryAvailable() / MIB);
+    warnings.push(`--memory-max is more than the ${mib} MiB that this process may use`);
   }
   const unreachable = options.members.find(({ peer }) => isWildcard(peer.host));
   if (unreachable !== undefined && options.members.length > 1) {

@@ -161,6 +161,8 @@ function readArguments() {
 
 async function main() {
   const { checks, files, options } = readArguments();
+  // A developer's own profile must not send the tests' commands to a real cluster.
+  process.env.HOLDFAST_PROFILE = 'none';
   if (options.full) process.env.HOLDFAST_TEST_SIZE = 'full';
   if (options.grep !== undefined) process.env.TAP_GREP = String(new RegExp(options.grep));
   process.env.HOLDFAST_TEST_IO_THREADS = options['io-threads'];

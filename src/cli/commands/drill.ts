@@ -164,6 +164,7 @@ export const drillCommand: CommandSpec = {
     },
   ],
   options: OPTIONS,
+  isOffline: (input) => !input.flag('canary'),
   examples: [
     {
       args: 'drill paused-owner',

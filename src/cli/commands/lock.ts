@@ -136,6 +136,7 @@ async function run(input: CommandInput): Promise<number> {
     sharesGroup: readProcess(process.pid)?.hasTerminal === true,
     ignoresHangUp: input.flag('ignore-hup'),
     endpoints: options.endpoints.map(formatEndpoint).join(','),
+    profile: input.text('profile'),
     withheldVariables: replacedVariables(input),
     acquire: acquireLease,
     close: () => connections.close().then(turn.end),

@@ -6,12 +6,12 @@ import {
   type CommandInput,
   type CommandSpec,
 } from '../../ops/terminal/command.js';
-import { parseDuration } from '../../ops/terminal/duration.js';
 import { ExitCode } from '../../ops/terminal/exit-codes.js';
-import { parseWhole } from '../../ops/terminal/flag-values.js';
+import { parseSetting } from '../../ops/terminal/flag-values.js';
 import { nearestName } from '../../ops/terminal/nearest-name.js';
 import { OptionError } from '../../ops/terminal/option-error.js';
 import { formatTable } from '../../ops/terminal/output.js';
+import { unquoted } from '../../ops/terminal/typed-value.js';
 import { CHANGE_OPTIONS, changing, printChange, reading } from '../access/access-command.js';
 
 function readName(text: string): keyof SettingValues {
@@ -24,9 +24,8 @@ function readName(text: string): keyof SettingValues {
 
 /** The cluster checks the range. A setting in milliseconds needs no unit: its name has one. */
 function readValue(name: string, text: string): string | number {
-  if (name === 'tls' || name === 'encryption') return text;
-  if (name.includes('Ms') && !/^\d+$/.test(text)) return parseDuration(name, text);
-  return parseWhole(name, text, 0, Number.MAX_SAFE_INTEGER);
+  if (name === 'tls' || name === 'encryption') return unquoted(text);
+  return parseSetting(name, name, text, { least: 0, greatest: Number.MAX_SAFE_INTEGER });
 }
 
 function readChanges({ args }: CommandInput): Partial<SettingValues> {

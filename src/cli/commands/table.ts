@@ -22,6 +22,7 @@ import { leaseCommands } from './lease.js';
 import { lockCommand } from './lock.js';
 import { memberCommands } from './member.js';
 import { policyCommands } from './policy.js';
+import { profileCommands } from './profile.js';
 import { quotaCommands } from './quota.js';
 import { repairCommand } from './repair.js';
 import { restoreCommand } from './restore.js';
@@ -70,6 +71,7 @@ export const COMMANDS: readonly CommandSpec[] = [
   ...guardCommands,
   ...guardProxyCommands,
   drillCommand,
+  ...profileCommands,
   completionCommand,
   ...certsCommands,
   serveCommand,

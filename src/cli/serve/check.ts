@@ -10,7 +10,9 @@ import { checkNodeCertificate, readTlsFiles } from '../../net/tls/node-certifica
 import type { OptionSpec, Output } from '../../ops/terminal/command.js';
 import { ExitCode } from '../../ops/terminal/exit-codes.js';
 import { formatTable } from '../../ops/terminal/output.js';
+import { formatSize } from '../../ops/terminal/size.js';
 import { misplacedDataIn } from '../../server/bootstrap/misplaced-data.js';
+import { memoryAvailable } from '../../server/memory.js';
 import { demandSafeSetup } from '../../server/security/exposure.js';
 import { readSecurityRecord } from '../../server/security/security-record.js';
 import { optionWarnings, type ServeOptions } from '../../server/serve-options.js';
@@ -35,6 +37,7 @@ function derivedValues(options: ServeOptions): Readonly<Record<string, string>> 
     clients: list('client'),
     'heartbeat-ms': String(options.timers.heartbeatTicks * TICK_MS),
     'election-timeout-ms': String(options.timers.electionTicks * TICK_MS),
+    'memory-max': formatSize(memoryAvailable()),
     bootstrap: String(options.bootstrap),
     'log-tail-entries': String(options.compaction.tailEntries),
     'feature-level-max': String(options.featureLevelMax),

@@ -10,7 +10,12 @@ import { SETTING_RANGES } from '../../schema/settings.js';
 import type { ServeOptions } from '../../server/serve-options.js';
 import type { KeySources } from '../../storage/encryption/key-source.js';
 import { combineKeySources, variableOf } from '../encryption-flags.js';
-import { findMisspelt, readEnvironment, separateClientTls } from './environment-layer.js';
+import {
+  findMarked,
+  findMisspelt,
+  readEnvironment,
+  separateClientTls,
+} from './environment-layer.js';
 import { FileLayer } from './file-layer.js';
 import { SERVE_FLAGS } from './flags.js';
 import {
@@ -21,6 +26,7 @@ import {
   normalName,
   type Problem,
   problemOf,
+  readTyped,
   suggestName,
 } from './given.js';
 import type { Machine } from './node-addresses.js';
@@ -45,13 +51,19 @@ interface Sources {
 /** In a path, this stands for the node's id, so that all nodes can have the same file. */
 const NODE_ID_PLACEHOLDER = '{node-id}';
 const SETTING_NAMES = Object.keys(SETTING_RANGES);
+const MARKED = 'is ignored, because its file begins with a byte order mark; save it without one';
 
-function readCommandLine(input: FlagInput): Layer {
+function readCommandLine(input: FlagInput, problems: Problem[]): Layer {
   const layer: Layer = new Map();
-  for (const { name, kind } of SERVE_FLAGS) {
+  for (const flag of SERVE_FLAGS) {
+    const { name, kind } = flag;
     const single = kind === 'flag' ? (input.flag(name) ? 'true' : undefined) : input.text(name);
     const texts = kind === 'list' ? input.list(name) : [single ?? []].flat();
-    const items = texts.map((text) => ({ text, source: `--${name}` }));
+    const source = `--${name}`;
+    const items = texts.flatMap((typed) => {
+      const text = readTyped(flag, { text: typed, source }, problems);
+      return text === undefined ? [] : [{ text, source }];
+    });
     if (items.length > 0) layer.set(name, items);
   }
   return layer;
@@ -99,7 +111,7 @@ function merge(layers: readonly Layer[]): Layer {
 async function readSources(input: FlagInput, environment: NodeJS.ProcessEnv): Promise<Sources> {
   const problems: Problem[] = [];
   const warnings: string[] = [];
-  const flags = readCommandLine(input);
+  const flags = readCommandLine(input, problems);
   const variables = readEnvironment(environment, problems);
   const [named] = flags.get('config') ?? variables.get('config') ?? [];
   const file = named === undefined ? undefined : await readFile(named, problems);
@@ -108,7 +120,16 @@ async function readSources(input: FlagInput, environment: NodeJS.ProcessEnv): Pr
   const layers = [flags, variables, ...(file ? [file.values] : [])];
   if (layers.some((layer) => layer.has('tls-cert'))) layers.push(clientCa);
   const values = merge(layers);
-  const isUnknown = (name: string): boolean => file === null || file?.refused.has(name) === true;
+  for (const [variable, name] of findMarked(environment)) {
+    // Without one of these, the node would be alone, unprotected or in no directory.
+    const isNeeded = /^(config|data|peers|tls-|auth-|encryption-)/.test(name) && !values.has(name);
+    if (isNeeded) problems.push(problemOf(name, variable, MARKED));
+    else warnings.push(`${variable} ${MARKED}`);
+  }
+  const isUnknown = (name: string): boolean =>
+    file === null ||
+    problems.some(({ option }) => option === `--${name}`) ||
+    !!file?.refused.has(name);
   // Without peers the node would start as a cluster by itself.
   const lacksPeers = !values.has('peers') && !isUnknown('peers');
   for (const [variable, meant] of findMisspelt(environment)) {

@@ -8,7 +8,15 @@ import { allowsUsage, certificatesIn } from '../../net/tls/pem.js';
 import { decodeTextFile } from '../../net/tls/pem-text.js';
 import { variableOf } from '../encryption-flags.js';
 import { SERVE_FLAGS } from './flags.js';
-import { type Layer, type Problem, problemOf, splitList, suggestName, switchOf } from './given.js';
+import {
+  type Layer,
+  type Problem,
+  problemOf,
+  readTyped,
+  splitList,
+  suggestName,
+  switchOf,
+} from './given.js';
 
 const PREFIX = variableOf('');
 /** What Kubernetes and Docker define for a service whose name begins with holdfast. */
@@ -20,7 +28,8 @@ export function readEnvironment(environment: NodeJS.ProcessEnv, problems: Proble
   for (const flag of SERVE_FLAGS) {
     const source = variableOf(flag.name);
     // A file of variables with CRLF line ends leaves a CR in each value.
-    const given = environment[source]?.trim() ?? '';
+    const typed = { text: environment[source]?.trim() ?? '', source };
+    const given = readTyped(flag, typed, problems) ?? '';
     if (given === '') continue;
     const text = flag.kind === 'flag' ? switchOf(given) : given;
     if (text === undefined) {
@@ -31,6 +40,13 @@ export function readEnvironment(environment: NodeJS.ProcessEnv, problems: Proble
     if (items.length > 0) layer.set(flag.name, items);
   }
   return layer;
+}
+
+/** A file of variables with a byte order mark leaves the mark in the name of its first variable. */
+export function findMarked(environment: NodeJS.ProcessEnv): [string, string][] {
+  return SERVE_FLAGS.flatMap(({ name }): [string, string][] =>
+    environment[`\ufeff${variableOf(name)}`] ? [[variableOf(name), name]] : [],
+  );
 }
 
 /** The variables that look like misspellings, each with the flag that was probably meant. */

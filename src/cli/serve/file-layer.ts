@@ -1,4 +1,5 @@
 /** Turns the entries of a configuration file into values of `serve`'s flags. */
+import { existsSync } from 'node:fs';
 import { homedir } from 'node:os';
 import path from 'node:path';
 import type { OptionSpec } from '../../ops/terminal/command.js';
@@ -11,6 +12,7 @@ import {
   type Layer,
   normalName,
   type Problem,
+  plainText,
   problemOf,
   splitList,
   suggestName,
@@ -26,8 +28,6 @@ const ALIASES = new Map([
 ]);
 /** Treating an empty one as absent would start a single node, or turn encryption off. */
 const NEVER_EMPTY = /^(peers|encryption-key-.*)$/;
-/** Whole numbers as programs write them: 100_000, 100000.0 and 1e+06. */
-const OTHER_WHOLE = /^(\d{1,3}(_\d{3})+|\d+\.0|\d+(\.\d+)?e\+?\d{1,2})$/i;
 const BOOTSTRAP_REFUSAL =
   'is not allowed in a file, because nodes that have lost their data would create a new cluster, ' +
   'and fencing tokens would start again. Remove it, and run `holdfast init` once';
@@ -38,10 +38,6 @@ function flagOf(key: string): OptionSpec | undefined {
     ({ name, kind }) =>
       normalName(name) === normal || (kind === 'list' && `${normalName(name)}s` === normal),
   );
-}
-
-function wholeOf(text: string): string {
-  return OTHER_WHOLE.test(text) ? String(Number(text.replaceAll('_', ''))) : text;
 }
 
 export class FileLayer {
@@ -101,7 +97,10 @@ export class FileLayer {
 
   private itemsOf(flag: OptionSpec, node: ConfigNode): Given[] {
     if (node.kind === 'text') {
-      const texts = node.text === '' ? [] : splitList(flag, node.text);
+      // A node stays in the directory where an earlier release put it, even if that has quotes.
+      const isLiteral = isPath(flag) && existsSync(this.resolve(node.text));
+      const plain = isLiteral ? node.text : plainText(flag, node.text);
+      const texts = plain === '' ? [] : splitList(flag, plain);
       return texts.flatMap((text) => this.givenOf(flag, text, node.line));
     }
     if (node.kind === 'list' && (flag.kind === 'list' || isMemberList(flag))) {
@@ -126,7 +125,7 @@ export class FileLayer {
         return [];
       }
       const isAbsent = value.text === '' && !isMemberList(flag);
-      return isAbsent ? [] : [{ text: `${key}=${wholeOf(value.text)}`, source }];
+      return isAbsent ? [] : [{ text: `${key}=${plainText(flag, value.text)}`, source }];
     });
   }
 
@@ -138,7 +137,7 @@ export class FileLayer {
     } else if (isPath(flag) && /\$\{|^\$/.test(text)) {
       this.refuse(flag.name, line, 'variables are not expanded; write the path itself');
     } else {
-      const value = isPath(flag) ? this.resolve(text) : flag.value === 'N' ? wholeOf(text) : text;
+      const value = isPath(flag) ? this.resolve(text) : text;
       return [{ text: value, source: `${this.file}:${line}` }];
     }
     return [];

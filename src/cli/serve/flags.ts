@@ -24,9 +24,12 @@ import {
   defaulted,
   FILE,
   type FlagValues,
+  mebibytes,
   oneOf,
   optional,
   repeated,
+  sizeFrom,
+  timeIn,
   toggle,
   whole,
 } from '../../ops/terminal/flag-rows.js';
@@ -34,6 +37,7 @@ import { parseZone } from '../../ops/terminal/flag-values.js';
 import { FEATURE_LEVEL_MAX } from '../../schema/commands.js';
 import { FEATURE_LEVEL_FIRST } from '../../schema/define.js';
 import { HISTORY_BYTES_KEPT, SCRUB_BYTES_PER_SECOND, SCRUB_PAUSE_MS } from '../../server/limits.js';
+import { MEMORY_BYTES_LEAST } from '../../server/memory.js';
 import { CONNECTIONS_PER_ADDRESS_MAX } from '../../server/serve-options.js';
 import { KEY_ROWS } from '../encryption-flags.js';
 import { PORT_FLAGS } from '../port-flags.js';
@@ -145,13 +149,13 @@ export const SERVE_ROWS = {
   ),
   heartbeatMs: optional(
     'heartbeat-ms',
-    whole(TICK_MS, HEARTBEAT_MS_GREATEST),
+    timeIn(1, TICK_MS, HEARTBEAT_MS_GREATEST),
     'time between two heartbeats of the leader; give every node the same',
     String(HEARTBEAT_TICKS * TICK_MS),
   ),
   electionTimeoutMs: optional(
     'election-timeout-ms',
-    whole(HEARTBEATS_PER_TIMEOUT_LEAST * TICK_MS, 60_000),
+    timeIn(1, HEARTBEATS_PER_TIMEOUT_LEAST * TICK_MS, 60_000),
     'a follower starts an election after this much silence, or up to twice as much; ' +
       'at least five heartbeats, and the same on every node',
     String(ELECTION_TICKS_MIN * TICK_MS),
@@ -170,6 +174,13 @@ export const SERVE_ROWS = {
       'previous version (docs/operations/deploying.md, Upgrade); by default, the highest level ' +
       'that this version supports',
   ),
+  memoryBytesMax: optional(
+    'memory-max',
+    sizeFrom(MEMORY_BYTES_LEAST),
+    'the memory that this node may use; the cluster refuses new leases before it needs more. ' +
+      'Give every node the same',
+    'the limit of its cgroup, or the machine’s memory',
+  ),
   snapshotEntries: optional(
     'snapshot-entries',
     whole(1, ENTRIES_GREATEST),
@@ -184,19 +195,19 @@ export const SERVE_ROWS = {
   ),
   historyBytesMax: defaulted(
     'history-mib',
-    whole(0, 1_000_000, MIB),
+    mebibytes(0, 1_000_000),
     HISTORY_BYTES_KEPT / MIB,
     'MiB of older log and snapshots to keep for the audit stream; 0 keeps none',
   ),
   scrubBytesPerSecond: defaulted(
     'scrub-mib',
-    whole(0, 1_000, MIB),
+    mebibytes(0, 1_000),
     SCRUB_BYTES_PER_SECOND / MIB,
     'read rate of the background disk scrub in MiB per second; 0 disables it',
   ),
   scrubPauseMs: defaulted(
     'scrub-pause-s',
-    whole(1, 1_000_000, MS_PER_S),
+    timeIn(MS_PER_S, 1, 1_000_000),
     SCRUB_PAUSE_MS / MS_PER_S,
     'seconds between two scrub passes',
   ),

@@ -2,6 +2,8 @@
 import type { OptionSpec } from '../../ops/terminal/command.js';
 import type { FlagInput } from '../../ops/terminal/flag-rows.js';
 import { nearestName } from '../../ops/terminal/nearest-name.js';
+import { OptionError } from '../../ops/terminal/option-error.js';
+import { inDigits, typedPath, unquoted } from '../../ops/terminal/typed-value.js';
 
 /** A value, or one element of a list. A switch is 'true' or 'false'. */
 export interface Given {
@@ -70,7 +72,29 @@ export function splitList(flag: OptionSpec, text: string): string[] {
   return text
     .replace(/\s*=\s*/g, '=')
     .split(/[\s,]+/)
+    .map(unquoted)
     .filter((item) => item !== '');
+}
+
+/** A value without quotes around it, and a number in digits. A command is left to the shell. */
+export function plainText(flag: OptionSpec, text: string): string {
+  if (flag.value === 'CMD') return text;
+  return /^(N|SIZE)$/.test(flag.value) ? inDigits(unquoted(text)) : unquoted(text);
+}
+
+/** What the text of a flag or a variable means; undefined after a problem. */
+export function readTyped(
+  flag: OptionSpec,
+  { text, source }: Given,
+  problems: Problem[],
+): string | undefined {
+  try {
+    return isPath(flag) ? typedPath(source, text) : plainText(flag, text);
+  } catch (error) {
+    if (!(error instanceof OptionError)) throw error;
+    problems.push(problemOf(flag.name, source, error.reason));
+    return undefined;
+  }
 }
 
 /** The values in effect, by flag name. */

@@ -11,6 +11,7 @@ import type { CommandInput, OptionSpec } from '../terminal/command.js';
 import { parseDuration } from '../terminal/duration.js';
 import { parseEndpoint, parseWhole } from '../terminal/flag-values.js';
 import { OptionError } from '../terminal/option-error.js';
+import { unquoted } from '../terminal/typed-value.js';
 import { type CommandCredentials, readCredentials } from './credentials.js';
 
 const TIMEOUT_DEFAULT = '10s';
@@ -40,7 +41,7 @@ function localEndpoints(): string {
 
 /** Parses `HOST:PORT,…`. White space and a trailing comma are allowed. Throws OptionError. */
 export function parseEndpointList(name: string, text: string): Endpoint[] {
-  const pieces = splitEndpoints(text);
+  const pieces = splitEndpoints(unquoted(text)).map(unquoted);
   return (pieces.length === 0 ? [''] : pieces).map((piece) => parseEndpoint(name, piece));
 }
 

@@ -17,6 +17,7 @@ import {
 import { decodeTextFile, normalizePem } from '../../net/tls/pem-text.js';
 import type { CommandInput } from '../terminal/command.js';
 import { OptionError } from '../terminal/option-error.js';
+import { typedPath, unquoted } from '../terminal/typed-value.js';
 
 /** Options of connect(), in the forms that a command has them. */
 export interface CommandCredentials {
@@ -50,9 +51,10 @@ function readText(option: string, file: string, isPathShown: boolean): string {
 function readPem(input: Flags, environment: NodeJS.ProcessEnv, part: string): GivenFile | null {
   const flag = input.text(`tls-${part}`);
   const option = flag === undefined ? `HOLDFAST_TLS_${part.toUpperCase()}` : `--tls-${part}`;
-  const file = flag ?? (environment[option] || undefined);
-  if (file === undefined) return null;
-  if (file.includes('-----BEGIN')) throw new OptionError(option, 'give a path, not the contents');
+  const given = flag ?? (unquoted(environment[option] ?? '') ? environment[option] : undefined);
+  if (given === undefined) return null;
+  if (given.includes('-----BEGIN')) throw new OptionError(option, 'give a path, not the contents');
+  const file = typedPath(option, given);
   return { option, label: file, text: normalizePem(readText(option, file, true)) };
 }
 
@@ -106,10 +108,10 @@ function readToken(input: Flags, environment: NodeJS.ProcessEnv): (() => string)
   const file = input.text('auth-token-file');
   if (file === undefined) {
     const variable = environment['HOLDFAST_AUTH_TOKEN'] || undefined;
-    const token = variable && checkToken('HOLDFAST_AUTH_TOKEN', variable);
+    const token = variable && checkToken('HOLDFAST_AUTH_TOKEN', unquoted(variable));
     return token === undefined ? undefined : () => token;
   }
-  return rereading(() => checkToken(option, readText(option, file, false)));
+  return rereading(() => checkToken(option, readText(option, typedPath(option, file), false)));
 }
 
 /** Throws OptionError. */

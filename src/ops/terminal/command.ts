@@ -62,6 +62,8 @@ export interface CommandSpec {
   readonly arguments: readonly ArgumentSpec[];
   readonly options: readonly OptionSpec[];
   readonly examples: readonly ExampleSpec[];
+  /** True if these arguments need no cluster, so that no profile is read. */
+  isOffline?(input: CommandInput): boolean;
   /**
    * Resolves with the exit code. Expected failures reject with a coded error, such as OptionError.
    */
@@ -81,8 +83,18 @@ export interface Output {
   failure(code: string, message: string, details: Readonly<Record<string, unknown>>): void;
 }
 
+/** The program fills in the flags of this profile before it runs the command. */
+export const PROFILE_OPTION: OptionSpec = {
+  name: 'profile',
+  kind: 'text',
+  value: 'NAME',
+  summary: 'take endpoints and credentials from this profile, or `none` (or HOLDFAST_PROFILE)',
+  defaultText: 'that of `holdfast profile use`',
+};
+
 /** How a command secures its connections to a cluster and proves who calls. */
 export const CREDENTIAL_OPTIONS: readonly OptionSpec[] = [
+  PROFILE_OPTION,
   {
     name: 'tls-ca',
     kind: 'text',

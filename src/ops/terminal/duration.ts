@@ -14,8 +14,8 @@ const SCALE = 10n ** BigInt(DECIMALS);
 const PARTS = UNITS.map((unit) => `(?:(\\d{1,12}(?:\\.\\d{1,6})?)${unit})?`);
 const PATTERN = new RegExp(`^(?=.)${PARTS.join('')}$`);
 
-/** Sums in integers, because 16.1 * 1000 is not a whole number in floating point. */
-function millisecondsOf(text: string): number {
+/** NaN for other text. It sums in integers, because 16.1 * 1000 is not whole in floating point. */
+export function millisecondsOf(text: string): number {
   const numbers = PATTERN.exec(text === '0' ? '0s' : text)?.slice(1);
   if (numbers === undefined) return Number.NaN;
   const scaled = UNITS.reduce((sum, unit, at) => {

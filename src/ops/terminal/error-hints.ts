@@ -107,6 +107,9 @@ function hintFor({ code, message, details, retryAfterMs }: HoldfastError): strin
     const when = retryAfterMs > 0 ? `in ${formatDuration(retryAfterMs)}` : 'later';
     return `Try again ${when}; holdfast quota list and holdfast settings get show the limits`;
   }
+  if (code === 'LIMIT' && details.field === 'memory') {
+    return 'Release leases, or give the nodes more memory';
+  }
   if (!message.includes('needs feature level')) return '';
   return 'The level rises when every member is up and runs this version; see holdfast member list';
 }

@@ -5,11 +5,13 @@
  *     const NODES = defaulted('nodes', whole(1, 9), '5', 'how many nodes to start');
  *     const count: number = NODES.read(input);
  */
+import { MIB } from '../../collections/units.js';
 import type { Endpoint } from '../../wire/client/transport.js';
 import type { CommandInput, OptionSpec } from './command.js';
 import { parseDuration } from './duration.js';
-import { parseEndpoint, parseWhole } from './flag-values.js';
+import { DURATION, type Measure, parseEndpoint, parseMeasured, parseWhole } from './flag-values.js';
 import { OptionError, type OptionErrors } from './option-error.js';
+import { bytesOf, formatSize } from './size.js';
 
 /** The flags as they were given. */
 export type FlagInput = Pick<CommandInput, 'text' | 'list' | 'flag'>;
@@ -34,12 +36,38 @@ export function anyText(placeholder: string): ValueType<string> {
   return { placeholder, parse: (_option, text) => text };
 }
 
-/** A whole number from `least` to `greatest`, which is then multiplied by `unit`. */
-export function whole(least: number, greatest: number, unit = 1): ValueType<number> {
+/** A whole number from `least` to `greatest`. */
+export function whole(least: number, greatest: number): ValueType<number> {
+  return { placeholder: 'N', parse: (option, text) => parseWhole(option, text, least, greatest) };
+}
+
+/** A whole number of `unitMs`, or a duration such as 10s. It is read as milliseconds. */
+export function timeIn(unitMs: number, ...range: [number, number]): ValueType<number> {
   return {
     placeholder: 'N',
-    parse: (option, text) => parseWhole(option, text, least, greatest) * unit,
+    parse: (option, text) => parseMeasured(option, text, range, DURATION, unitMs),
   };
+}
+
+const SIZE: Measure = { read: bytesOf, example: 'a size in that range, such as 10MB or 1GiB' };
+
+/** A whole number of MiB, or a size such as 10MB. It is read as bytes. */
+export function mebibytes(...range: [number, number]): ValueType<number> {
+  return {
+    placeholder: 'N',
+    parse: (option, text) => parseMeasured(option, text, range, SIZE, MIB),
+  };
+}
+
+/** A size of at least `least` bytes. A number without a unit counts bytes. */
+export function sizeFrom(least: number): ValueType<number> {
+  const parse = (option: string, text: string): number => {
+    const bytes = bytesOf(/^\d+$/.test(text) ? `${text}B` : text);
+    if (bytes >= least && Number.isSafeInteger(bytes)) return bytes;
+    const wanted = `a size of at least ${formatSize(least)}, such as 2GiB or 4GB`;
+    throw new OptionError(option, `give ${wanted}, not '${text}'`);
+  };
+  return { placeholder: 'SIZE', parse };
 }
 
 export function oneOf<const Word extends string>(

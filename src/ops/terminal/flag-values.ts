@@ -9,6 +9,7 @@ import {
   isSettingValid,
   SETTING_RANGES,
   type SettingName,
+  type SettingRange,
   type Settings,
 } from '../../schema/settings.js';
 import {
@@ -17,7 +18,9 @@ import {
   formatEndpoint,
   PORT_MAX,
 } from '../../wire/client/transport.js';
+import { millisecondsOf } from './duration.js';
 import { OptionError, type OptionErrors, orFirstError } from './option-error.js';
+import { inDigits, unquoted } from './typed-value.js';
 
 /** A host without a port. A bare number is more likely a port than a host. */
 const HOST_ALONE = /^(?!\d+$)([\w.-]+|\[[^\]]+\])$/;
@@ -30,6 +33,49 @@ export function parseWhole(option: string, text: string, least: number, greatest
     throw new OptionError(option, `give a whole number ${least} to ${greatest}, not '${text}'`);
   }
   return value;
+}
+
+/** How a value may be written with its unit. */
+export interface Measure {
+  /** NaN for text that has no such unit. */
+  read(text: string): number;
+  readonly example: string;
+}
+
+export const DURATION: Measure = {
+  read: (text) => millisecondsOf(text.replace(/(?<=\d) (?=[a-z])/gi, '').toLowerCase()),
+  example: 'a duration in that range, such as 250ms or 10s',
+};
+
+/**
+ * Reads a value that has its unit in its name, such as `--scrub-pause-s`. It is a whole number of
+ * that unit, or has a unit of its own.
+ *
+ * @param unit what the named unit is in the result: 1,000 for seconds that are read as ms
+ */
+export function parseMeasured(
+  option: string,
+  text: string,
+  [least, greatest]: readonly [number, number],
+  measure: Measure,
+  unit = 1,
+): number {
+  const value = /^\d{1,16}$/.test(text) ? Number(text) * unit : measure.read(text);
+  if (value >= least * unit && value <= greatest * unit) return value;
+  const wanted = `a whole number ${least} to ${greatest}, or ${measure.example}`;
+  throw new OptionError(option, `give ${wanted}, not '${text}'`);
+}
+
+/** Reads the value of a numeric setting. One with Ms in its name may be a duration. */
+export function parseSetting(
+  option: string,
+  name: string,
+  given: string,
+  { least, greatest }: SettingRange,
+): number {
+  const text = inDigits(unquoted(given));
+  if (name.includes('Ms')) return parseMeasured(option, text, [least, greatest], DURATION);
+  return parseWhole(option, text, least, greatest);
 }
 
 /** Reads `host:port` or `[ipv6]:port`. */
@@ -103,9 +149,8 @@ export function readSettings(
       const names = Object.keys(SETTING_RANGES).join(', ');
       throw new OptionError(option, `give NAME=VALUE, not '${item}'. Names: ${names}`);
     }
-    const range = SETTING_RANGES[name];
-    const text = item.slice(split + 1).trim();
-    const value = parseWhole(`${option} ${name}`, text, range.least, range.greatest);
+    const text = item.slice(split + 1);
+    const value = parseSetting(`${option} ${name}`, name, text, SETTING_RANGES[name]);
     if (!isSettingValid(name, value)) throw new OptionError(option, `${name} refuses ${value}`);
     if (settings[name] !== undefined) throw new OptionError(option, `${name} is given twice`);
     settings[name] = value;

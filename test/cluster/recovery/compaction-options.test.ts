@@ -24,12 +24,12 @@ t.test('what cannot be is refused with 64, the option and what it takes', async 
       ['--snapshot-entries', '0'],
       /--snapshot-entries: give a whole number 1 to 1000000000, not '0'/,
     ],
-    [['--log-tail-entries', '1e3'], /--log-tail-entries: give a whole number 0 to .*, not '1e3'/],
+    [['--log-tail-entries', '1.5'], /--log-tail-entries: give a whole number 0 to .*, not '1.5'/],
     [
       ['--snapshot-entries', '60', '--log-tail-entries', '61'],
       /--log-tail-entries: give at most --snapshot-entries, 60, not 61/,
     ],
-    [['--history-mib', '12GiB'], /--history-mib: give a whole number 0 to 1000000, not '12GiB'/],
+    [['--history-mib', '12TiB'], /--history-mib: give a whole number 0 to 1000000, .* not '12TiB'/],
   ];
   for (const [words, said] of cases) {
     const { status, out, err } = await runInProcess([...SERVE, '--data', data, ...words]);

@@ -93,7 +93,7 @@ t.test('what cannot be served is refused with the option to look at', async (t) 
     [{ peers: '1=DB:1,2=db:1,3=other:1' }, '--peers'],
     [{ http: '127.0.0.1:7402' }, '--http'],
     [{ peer: '0.0.0.0:7402' }, '--peer'],
-    [{ heartbeatMs: '1 s' }, '--heartbeat-ms'],
+    [{ heartbeatMs: '1 second' }, '--heartbeat-ms'],
     [{ zone: 'no blanks' }, '--zone'],
     [{ logLevel: 'loud' }, '--log-level'],
     [{ logLevel: '' }, '--log-level'],

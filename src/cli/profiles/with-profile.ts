@@ -1,0 +1,68 @@
+/**
+ * Fills in the connection flags of a command from a profile.
+ *
+ * A flag always overrides the profile. A variable overrides it too, unless `--profile` named it.
+ * Without that flag, the profile's credentials are sent only to its own endpoints.
+ */
+import { parseEndpointList } from '../../ops/cluster/cluster-options.js';
+import type { CommandInput } from '../../ops/terminal/command.js';
+import { unquoted } from '../../ops/terminal/typed-value.js';
+import { formatEndpoint } from '../../wire/client/transport.js';
+import { NO_PROFILE, type Profile, profileNamed, readProfiles } from './profile-file.js';
+
+const VARIABLES: Readonly<Record<string, string>> = {
+  endpoints: 'HOLDFAST_ENDPOINTS',
+  'tls-ca': 'HOLDFAST_TLS_CA',
+  'tls-cert': 'HOLDFAST_TLS_CERT',
+  'tls-key': 'HOLDFAST_TLS_KEY',
+  'auth-token-file': 'HOLDFAST_AUTH_TOKEN',
+};
+/** These say who calls, so they all come from one source. */
+const IDENTITY = ['auth-token-file', 'tls-cert', 'tls-key'];
+
+function addressesOf(option: string, text: string): string[] {
+  return parseEndpointList(option, text).map((each) => formatEndpoint(each).toLowerCase());
+}
+
+/** True unless the command names an endpoint that the profile does not have. */
+function staysWithin(profile: Profile, input: CommandInput, variable: string | undefined): boolean {
+  const flag = input.text('endpoints');
+  const text = flag ?? variable;
+  if (text === undefined) return true;
+  const own = addressesOf('the profile’s endpoints', profile['endpoints'] ?? '');
+  const given = addressesOf(flag === undefined ? 'HOLDFAST_ENDPOINTS' : '--endpoints', text);
+  return given.every((address) => own.includes(address));
+}
+
+/**
+ * In the result, the flag `profile` names the profile for commands that this one starts. It is
+ * `none` if they must not fall back to the profile's principal. Throws OptionError.
+ */
+export function withProfile(
+  input: CommandInput,
+  environment: NodeJS.ProcessEnv = process.env,
+): CommandInput {
+  const flag = input.text('profile');
+  const chosen = flag ?? (unquoted(environment['HOLDFAST_PROFILE'] ?? '') || undefined);
+  if (chosen === NO_PROFILE) return input;
+  const profiles = readProfiles(environment);
+  const name = chosen ?? profiles.current;
+  if (name === null) return input;
+  const source = chosen === undefined ? 'the default profile' : 'HOLDFAST_PROFILE';
+  const profile = profileNamed(profiles, flag === undefined ? source : '--profile', name);
+  const isNamed = flag !== undefined;
+  if (!isNamed && !staysWithin(profile, input, environment['HOLDFAST_ENDPOINTS'])) return input;
+  const hasFlag = (key: string): boolean => input.text(key) !== undefined;
+  const isGiven = (key: string): boolean =>
+    hasFlag(key) || (!isNamed && Boolean(environment[VARIABLES[key] ?? '']));
+  const stored = (key: string): string | undefined => {
+    const isOverridden = IDENTITY.includes(key) ? IDENTITY.some(isGiven) : isGiven(key);
+    return isOverridden || !Object.hasOwn(profile, key) ? undefined : profile[key];
+  };
+  const passedOn = IDENTITY.some(hasFlag) ? NO_PROFILE : name;
+  return {
+    ...input,
+    text: (key) => (key === 'profile' ? passedOn : (input.text(key) ?? stored(key))),
+    flag: (key) => input.flag(key) || stored(key) === 'true',
+  };
+}
