@@ -155,6 +155,11 @@ export class ByteStore {
     return lengthAt(page.bytes, (handle & PAGE_GRANULE_MASK) << GRANULE_SHIFT);
   }
 
+  /** What the string adds to bytesUsed. */
+  slotBytesOf(handle: number): number {
+    return this.pageAt(handle >>> PAGE_GRANULE_BITS).slotBytes;
+  }
+
   /** The page that holds the string, from offsetOf on. Owned by the store; valid until release. */
   pageOf(handle: number): Uint8Array {
     return this.pageAt(handle >>> PAGE_GRANULE_BITS).bytes;

@@ -4,7 +4,7 @@
  * in one of NAME_FIELDS and never in the message, so that it can be redacted on request.
  */
 import { pino, stdTimeFunctions } from 'pino';
-import { LogOutput } from './log-output.js';
+import { openLogOutput } from './log-output.js';
 import type { NameRedaction } from './name-redaction.js';
 
 export const LOG_LEVELS = ['debug', 'info', 'warn', 'error', 'fatal', 'silent'] as const;
@@ -103,6 +103,6 @@ export function createLogger(
     formatters: { level: (label: string) => ({ level: label }) },
     redact: redactionOf(names),
   };
-  const stream = sink ?? new LogOutput();
+  const stream = sink ?? openLogOutput();
   return new PinoLogger(pino(options, stream as { write(line: string): void }));
 }

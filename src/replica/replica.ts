@@ -37,6 +37,7 @@ import {
   readHealth,
   readStatus,
   readSummary,
+  roleOf,
   type Summary,
 } from './read/status.js';
 import { onDiscarded, onDraft, onKept } from './snapshot/compaction.js';
@@ -59,6 +60,14 @@ export class Replica implements LogEvents, SnapshotEvents, HistoryEvents {
   /** Node id of the leader this node knows, 0 for none. */
   get leaderId(): number {
     return this.state.raft.leaderId;
+  }
+
+  get role(): Health['role'] {
+    return roleOf(this.state);
+  }
+
+  get term(): number {
+    return this.state.raft.term;
   }
 
   /** True when this node takes operations: leader, ready, not leaving. */

@@ -28,10 +28,12 @@ import type { OpenedLogPort } from '../storage/log/log.js';
 import { SnapshotSender } from '../storage/snapshots/snapshot-sender.js';
 import type { BootstrapRecord } from '../wire/disk/bootstrap-record.js';
 import { WorkerPool } from '../workers/pool.js';
+import { ChangeLog } from './change-log.js';
 import { MonotonicClock } from './clock.js';
 import { SystemEntropy } from './entropy.js';
 import { allowedHttpNames } from './http-engine.js';
 import { MEMORY_SCRUB_SLOTS_PER_TICK } from './limits.js';
+import { memoryAvailable, stateBytesMaxFor } from './memory.js';
 import { metricValuesOf, type NodeReadings } from './metric-values.js';
 import { NodePeers } from './node-peers.js';
 import { PeerContacts } from './peer-contacts.js';
@@ -117,6 +119,7 @@ export class Node {
   private readonly spans: SpanExport | null;
   private readonly security: TransportSecurity;
   private readonly logger: Logger;
+  private readonly changes: ChangeLog;
   private readonly encryption: EncryptionStatus | null;
 
   constructor(options: ServeOptions, dependencies: NodeDependencies) {
@@ -127,18 +130,15 @@ export class Node {
     this.spans = spans;
     this.security = security;
     this.logger = logger;
+    this.changes = new ChangeLog(logger, record.members);
     this.encryption = reportEncryption(options.dataDirectory, opened.encryption, logger);
     const traced = spans === null ? null : new TracedRequests({ sink: spans, nowMs });
     this.traced = traced;
     const { clusterId, settings, members, membersIndex } = record;
     const featureLevel = levelToAnnounce(options.featureLevelMax, opened.state, start, logger);
     this.peers = this.openPeers(options, dependencies, featureLevel);
-    server.snapshotSender = new SnapshotSender(
-      options.dataDirectory,
-      start?.index ?? 0,
-      nowMs,
-      this.keys,
-    );
+    const startIndex = start?.index ?? 0;
+    server.snapshotSender = new SnapshotSender(options.dataDirectory, startIndex, nowMs, this.keys);
     server.onSnapshotWanted = (leastIndex) => this.replica.wantSnapshot(leastIndex);
     this.space = new DiskSpace({
       device: spaceDevice(options.dataDirectory),
@@ -167,6 +167,7 @@ export class Node {
       onFeatureLevel: (level) => this.peers.links.setFeatureLevel(level),
       seed: randomInt(SEED_MAX),
       timers: options.timers,
+      stateBytesMax: stateBytesMaxFor(options.memoryBytesMax ?? memoryAvailable()),
       onSlowDisk: (to) => logger.warn({ to }, 'the disk is slow: transferring leadership'),
       log: traced === null ? opened.log : tracedLog(opened.log, traced),
       logState: opened.state,
@@ -266,6 +267,7 @@ export class Node {
 
   private onMembers(newest: NewestMembers): void {
     this.peers.onMembers(newest);
+    this.changes.onMembers(newest.committed.members);
     this.security.reviewSoon();
   }
 
@@ -279,12 +281,14 @@ export class Node {
     this.ticker.catchUp();
     this.traced?.onTurn();
     this.replica.turn();
+    this.changes.onTurn(this.replica);
     this.ticker.review();
   }
 
   private onTicks(ticks: number, lateMs: number): void {
     this.metrics.loopDelays.record(ticks, lateMs);
     this.replica.runTimers();
+    this.changes.onTick(this.replica);
     const records = this.replica.scrubMemory(ticks * MEMORY_SCRUB_SLOTS_PER_TICK);
     if (records > 0) this.logger.error({ records }, 'memory is damaged: start this node again');
   }

@@ -40,6 +40,11 @@ export const STATUS_METRICS: readonly Family<Summary>[] = [
   statusGauge('waits', 'Queued acquires.'),
   statusGauge('sessions', 'Sessions, ended ones that are remembered included.'),
   statusGauge('results', 'Stored results of requests.'),
+  statusGauge('state_bytes', 'Estimated size of the lock state.'),
+  statusGauge(
+    'state_bytes_max',
+    'Size of the lock state from which this node, as leader, refuses more.',
+  ),
   statusGauge('disabled_rules', 'Names and prefixes that operators have disabled.', 'disabled'),
   statusGauge('serving', '1 when this node leads and takes operations.'),
   statusGauge('log_last_index', 'Last index in the log.', 'last_index'),

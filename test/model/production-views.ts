@@ -94,7 +94,7 @@ function liveSlots(table: Table): number[] {
 
 /** Throws unless the machine's usage equals a recount of its tables. */
 export function checkUsage(machine: LockMachine): void {
-  const { leases, waits, sessions, results, store, usage } = Reflect.get(
+  const { leases, waits, sessions, results, store, usage, locks, owners } = Reflect.get(
     machine,
     'state',
   ) as MachineState;
@@ -108,6 +108,23 @@ export function checkUsage(machine: LockMachine): void {
   };
   for (const slot of liveSlots(leases)) of(leases.principal[leases.primaryOf(slot)]).leases += 1;
   for (const slot of liveSlots(waits)) of(waits.principal[waits.primaryOf(slot)]).waits += 1;
+  const lengthOf = (handle = 0): number => (handle === 0 ? 0 : store.lengthOf(handle));
+  for (const table of [leases, waits]) {
+    for (const slot of liveSlots(table).filter((each) => !table.isSetEntry(each))) {
+      const owner = table.optionsOf(slot)?.owner ? lengthOf(owners.name[table.ownerOf(slot)]) : 0;
+      const names = table.locksOf(slot).map((lock) => 260 + lengthOf(locks.name[lock]));
+      const bytes = names.reduce(
+        (a, b) => a + b,
+        lengthOf(table.metadata[slot]) + (owner && 60 + owner),
+      );
+      // A delay has no owner any more, but keeps the charge of its lease.
+      const isDelay = table === leases && leases.isDelay(slot);
+      of(table.principal[slot]).claimBytes += isDelay ? table.charged[slot]! : bytes;
+    }
+  }
+  const idle = liveSlots(locks).filter((slot) => locks.isIdleAt(slot));
+  const idleBytes = idle.reduce((sum, slot) => sum + store.slotBytesOf(locks.name[slot]!), 0);
+  if (idleBytes !== locks.idleNameBytes) throw new Error('the size of the idle locks is wrong');
   for (const slot of liveSlots(sessions)) {
     if (sessions.state[slot] === SessionState.Live) of(sessions.principal[slot]).sessions += 1;
   }

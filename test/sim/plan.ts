@@ -36,6 +36,7 @@ export interface Plan {
   readonly compaction: CompactionPolicy;
   readonly chunkBytes: number;
   readonly applyStepsMax: number;
+  readonly stateBytesMax: number | undefined;
   /** Faults hit nodes while they make or fetch snapshots. */
   readonly huntsSnapshots: boolean;
   readonly workers: number;
@@ -119,6 +120,8 @@ const ACCESS_SETUP_MS = 2_000;
 const SPARES = 2;
 /** Some of those in which neither members nor access change: that needs a higher feature level. */
 const UPGRADE_EVERY = 4;
+/** These seeds have a bound on the lock state that their load reaches. */
+const FULL_MEMORY_EVERY = 31;
 
 function pick<T>(world: World, of: readonly T[]): T {
   return of[world.prng.below(of.length)] as T;
@@ -225,6 +228,7 @@ function drawMix(seed: number, world: World): Plan {
     ...(huntsTails ? drawShortLog(world) : drawLog(world)),
     chunkBytes: pick(world, [100, 400, 10_000]),
     applyStepsMax: seed % PAUSES_EVERY === 3 ? 1 : Number.POSITIVE_INFINITY,
+    stateBytesMax: seed % FULL_MEMORY_EVERY === 0 ? 20_000 : undefined,
     huntsSnapshots: world.chance(0.5),
     workers: world.between(5, 10),
     chaosMs: world.between(2_000, 5_500) + (hasAccess ? ACCESS_SETUP_MS : 0),

@@ -147,6 +147,7 @@ export interface SimClusterOptions {
   readonly compaction?: CompactionPolicy;
   /** Steps after which a turn pauses an entry; simulated time stands still during a turn. */
   readonly applyStepsMax?: number;
+  readonly stateBytesMax?: number | undefined;
   /** Bytes after which a chunk of a snapshot is closed. */
   readonly chunkBytes?: number;
   /** Nodes are held at the first feature level until they start again, as in a rolling upgrade. */
@@ -427,6 +428,7 @@ export class SimCluster {
       snapshots,
       compaction: this.options.compaction ?? DEFAULT_POLICY,
       applyStepsMax: this.options.applyStepsMax ?? Number.POSITIVE_INFINITY,
+      stateBytesMax: this.options.stateBytesMax,
       start,
       ...this.portsOf(node),
       turn: { soon, after: (us) => world.after(us, () => isAlive() && soon()) },

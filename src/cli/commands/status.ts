@@ -25,6 +25,7 @@ import {
   isHealthy,
   verdictOf,
 } from '../status/health.js';
+import { optionLines } from '../status/node-options.js';
 import { askEveryone, confirmLeader, newestOf, type Row, statusesOf } from '../status/survey.js';
 
 const HEADINGS = [
@@ -159,7 +160,7 @@ async function run(input: CommandInput): Promise<number> {
     lines.push(`node ${leader} leads and serves, as a read at a follower confirms`);
   } else if (statuses.length > 0) lines.push(explainLeaderless(statuses));
   lines.push(...tlsAdvice(rows), ...explainDisks(statuses), ...statuses.flatMap(warningLines));
-  lines.push(...explainEncryption(statuses));
+  lines.push(...explainEncryption(statuses), ...optionLines(statuses));
   if (disagreeing.length > 0) {
     lines.push(`nodes ${disagreeing.join(' and ')} applied the same entries and disagree`);
   }

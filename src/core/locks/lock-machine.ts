@@ -57,6 +57,7 @@ import { greatestTtl, type RestoreInputs, restoredState } from './snapshot/resto
 import { writeSnapshot } from './snapshot/writer.js';
 import { digestOf, flushDigest } from './state-digest.js';
 import { DigestMode } from './tables/digest-column.js';
+import { idleBytes, stateBytes } from './tables/state-size.js';
 import { NONE, type Table } from './tables/table.js';
 import type { Usage } from './tables/usage.js';
 
@@ -148,6 +149,14 @@ export class LockMachine {
       results: results.count,
       disabled: disabled.count,
     };
+  }
+
+  /** An estimate of the memory that the tables take. It may differ a little between nodes. */
+  get stateBytes(): number {
+    return stateBytes(this.state);
+  }
+  get idleBytes(): number {
+    return idleBytes(this.state);
   }
 
   /** Activates a higher feature level, starting with the next entry. */

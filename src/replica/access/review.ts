@@ -197,7 +197,11 @@ export function disconnect(
   const { code, message } = refuseLogin(state, credential, isCaller ? origin : null);
   const retryMs = correlation === 0 ? 0 : failedLoginRetryMs(state, origin);
   if (retryMs > 0) {
-    replyLimit(state, connection, correlation, 'rate', `address:${origin.address}`, retryMs);
+    replyLimit(state, connection, correlation, {
+      field: 'rate',
+      key: `address:${origin.address}`,
+      retryAfterMs: retryMs,
+    });
   } else {
     replyRefusal(state, connection, correlation, code, message);
   }

@@ -52,6 +52,8 @@ export interface ReplicaOptions {
   readonly compaction?: CompactionPolicy;
   /** Steps after which a turn pauses an entry or an access review; no limit by default. */
   readonly applyStepsMax?: number;
+  /** As leader, this node adds no lock state beyond this size. No bound by default. */
+  readonly stateBytesMax?: number | undefined;
   /** The snapshot that this node starts from, null for index 0. */
   readonly start?: FetchedSnapshot | null;
   readonly peers: PeerPort;

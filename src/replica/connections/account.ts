@@ -40,6 +40,7 @@ export class Account {
     const sum = new PrincipalCounts();
     for (const principal of principals) {
       const counts = usage.of(principal);
+      sum.claimBytes += counts.claimBytes;
       sum.leases += counts.leases;
       sum.waits += counts.waits;
       sum.sessions += counts.sessions;

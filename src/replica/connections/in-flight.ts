@@ -9,10 +9,12 @@ export const Tally = {
   SessionResults: 5,
   /** The estimated tokens of those that cost more than one. */
   Work: 6,
+  /** The memory that they may add. */
+  Bytes: 7,
 } as const;
 export type Tally = (typeof Tally)[keyof typeof Tally];
 
-const TALLIES = 7;
+const TALLIES = 8;
 const ZEROS: readonly number[] = Array.from({ length: TALLIES }, () => 0);
 
 interface EntryTallies {
@@ -37,7 +39,7 @@ export class InFlight {
    * Counts an operation of the entry at `index`. Bit t of `tallies` stands for Tally t. An acquire
    * and its wait count once for each of its `names`.
    */
-  add(index: number, tallies: number, names = 1): void {
+  add(index: number, tallies: number, names = 1, bytes = 0): void {
     const { entries, totals } = this;
     let last = entries.length === 0 ? undefined : entries[entries.length - 1];
     if (last === undefined || last.index !== index) {
@@ -45,6 +47,8 @@ export class InFlight {
       entries.push(last);
     }
     const { counts } = last;
+    counts[Tally.Bytes] = (counts[Tally.Bytes] as number) + bytes;
+    totals[Tally.Bytes] = (totals[Tally.Bytes] as number) + bytes;
     for (let left = tallies; left !== 0; left &= left - 1) {
       const tally = 31 - Math.clz32(left & -left);
       const count = tally === Tally.Acquires || tally === Tally.Waits ? names : 1;

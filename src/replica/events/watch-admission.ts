@@ -37,7 +37,7 @@ export function admitWatch(state: WatchContext, read: PendingRead, rights: Right
   }
   const account = fullOfWatches(state, connection);
   if (account !== null) {
-    replyLimit(state, connection, correlation, 'watches', account);
+    replyLimit(state, connection, correlation, { field: 'watches', key: account });
     return;
   }
   const from = query.revision < 0 ? events.next : query.revision;

@@ -11,6 +11,8 @@ export interface Excess {
   readonly field: string;
   readonly key: string;
   readonly retryAfterMs?: number;
+  /** The value of the limit, unless it is in the account's quota. */
+  readonly limit?: number | undefined;
 }
 
 export interface ChargeContext extends ReplyContext {

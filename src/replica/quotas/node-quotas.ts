@@ -3,6 +3,8 @@
  * the leader takes operations, so for those they hold for the cluster.
  */
 
+import { MIB } from '../../collections/units.js';
+import type { QuotaRecord, QuotaScope } from '../../core/locks/access/records.js';
 import { OutcomeCode } from '../../schema/errors.js';
 import type { Origin } from '../base/origin.js';
 import type { Connection } from '../connections/connection.js';
@@ -13,7 +15,7 @@ import {
   PRIORITY_RATE_LEAST,
   WATCHES_MAX,
 } from '../limits.js';
-import type { QuotaContext } from './context.js';
+import type { Excess, QuotaContext } from './context.js';
 import { isBeyondShare } from './share.js';
 
 /** Room under a quota is made by the caller itself, at a time that the node cannot know. */
@@ -24,20 +26,30 @@ const LIMIT_NAMES: Readonly<Record<string, string>> = {
   request: 'stored results of request ids',
 };
 
-/** Sends LIMIT. `key` is the `scope:subject` that has reached it; '' for the cluster. */
+/** For example `the tenant shop has reached its limit of 500 leases`. */
+function describeExcess({ accounts }: QuotaContext, { field, key, limit }: Excess): string {
+  const [scope = '', subject = ''] = key.split(/:(.*)/s);
+  // A lock's key has one character for each byte of its name.
+  const who = scope === 'lock' ? 'the lock' : `the ${key.replace(':', ' ') || 'cluster'}`;
+  const quota = key === '' ? {} : accounts.quotaOf(scope as QuotaScope, subject);
+  const value = limit ?? quota[field as keyof QuotaRecord];
+  const what = LIMIT_NAMES[field] ?? field;
+  if (value === undefined) return `${who} has reached its share of the cluster’s ${what}`;
+  if (field !== 'memory') return `${who} has reached its limit of ${value} ${what}`;
+  const mib = Math.round(value / MIB);
+  return `${who} has reached its limit of ${mib} MiB of lock state, which follows from memory-max`;
+}
+
 export function replyLimit(
   state: QuotaContext,
   connection: Connection,
   correlation: number,
-  field: string,
-  key: string,
-  retryAfterMs = RETRY_LIMIT_MS,
+  excess: Excess,
 ): void {
-  // A lock's key has one character for each byte of its name.
-  const who = key.startsWith('lock:') ? 'the lock' : `the ${key.replace(':', ' ') || 'cluster'}`;
-  const what = LIMIT_NAMES[field] ?? field;
+  const { field, retryAfterMs = RETRY_LIMIT_MS } = excess;
   state.counters[field === 'rate' ? 'rate_limited' : 'quota_refusals'] += 1;
-  const message = `${who} has reached its limit of ${what}`;
+  if (field === 'memory') state.counters.memory_refusals += 1;
+  const message = describeExcess(state, excess);
   replyRefusal(state, connection, correlation, OutcomeCode.Limit, message, retryAfterMs, field);
 }
 
@@ -63,7 +75,7 @@ export function refuseOverRate(
       const bucket = buckets.of(isHighPriority ? priorityKey : key, nowUs);
       const waitMs = bucket.waitMs(rateFor(quota.rate, isHighPriority), nowUs);
       if (waitMs > 0) {
-        replyLimit(state, connection, correlation, 'rate', key, waitMs);
+        replyLimit(state, connection, correlation, { field: 'rate', key, retryAfterMs: waitMs });
         return true;
       }
       bucket.tokens -= pass;
@@ -113,7 +125,7 @@ export function refuseConnection(
     return hasShare && isBeyondShare(sockets - 1, others, CONNECTIONS_MAX);
   });
   if (full === undefined || state.accounts.reserve.tryAdmit(connection, full)) return false;
-  replyLimit(state, connection, correlation, 'connections', full.key);
+  replyLimit(state, connection, correlation, { field: 'connections', key: full.key });
   return true;
 }
 

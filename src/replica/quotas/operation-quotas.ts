@@ -31,6 +31,7 @@ import { InFlight, Tally } from '../connections/in-flight.js';
 import { replyRefusal } from '../connections/replies.js';
 import { LIGHT_SESSION_RESULTS_MAX } from '../limits.js';
 import { type Excess, type QuotaContext, settledIndex } from './context.js';
+import { bytesAddedBy, overMemory } from './memory-bound.js';
 import { replyLimit, takeToken } from './node-quotas.js';
 import { mayBeCostly, overWork, tallyWork } from './operation-work.js';
 import { isOperating } from './operator-reserve.js';
@@ -60,14 +61,16 @@ export function tryCharge(
   if (countsWaits && command.waitMs > 0 && Math.max(...waiters) >= 0) tallies |= WAITS;
   const bounding = row.isAdmin && isOperating(row, connection.identity) ? NO_ACCOUNTS : accounts;
   const isCostly = accounts.length > 0 && mayBeCostly(command);
+  const bytes = bytesAddedBy(command);
   let excess = findExcess(state, bounding, tallies, waiters);
+  if (bytes > 0) excess ??= overMemory(state, accounts);
   if (excess !== null && isRedirected(state)) {
     // A redirect takes no lease, and stores a result only for a sequence.
     excess = findExcess(state, bounding, tallies & ~(ACQUIRES | WAITS | FREE_RESULTS), NO_WAITERS);
   }
   if (isCostly) excess ??= overWork(state, accounts);
   if (excess !== null && !isExempt(state, excess)) {
-    replyLimit(state, connection, correlation, excess.field, excess.key, excess.retryAfterMs);
+    replyLimit(state, connection, correlation, excess);
     return false;
   }
   const isInSession = command.requestKind === RequestKind.Sequence;
@@ -78,9 +81,9 @@ export function tryCharge(
     return false;
   }
   const index = raft.lastIndex + 1;
-  state.accounts.inFlight.add(index, tallies & (FREE_RESULTS | SESSION_RESULTS));
+  state.accounts.inFlight.add(index, tallies & (FREE_RESULTS | SESSION_RESULTS), 1, bytes);
   for (let at = 0; at < accounts.length; at += 1) {
-    (accounts[at] as Account).inFlight.add(index, tallies, command.nameCount);
+    (accounts[at] as Account).inFlight.add(index, tallies, command.nameCount, bytes);
   }
   if (isCostly) tallyWork(state, accounts);
   for (let at = 0; at < waiters.length; at += 1) {
@@ -227,7 +230,7 @@ function overClusterBound(state: QuotaContext, tallies: number): Excess | null {
   const { machine, command } = state;
   const isFreeFull =
     (tallies & FREE_RESULTS) !== 0 && freeResults(state) >= freeResultsBound(machine, command.kind);
-  if (isFreeFull) return { field: 'request', key: '' };
+  if (isFreeFull) return { field: 'request', key: '', limit: machine.settings.freeResultsMax };
   if ((tallies & SESSION_RESULTS) === 0 || sessionResults(state) < sessionResultsMax(state)) {
     return null;
   }
@@ -235,7 +238,7 @@ function overClusterBound(state: QuotaContext, tallies: number): Excess | null {
   const isLight = growthOf(state).stored < LIGHT_SESSION_RESULTS_MAX;
   const reserves = isLight ? 2 : reservesOf(command.kind);
   const isFull = sessionResults(state) >= withReserves(sessionResultsMax(state), reserves);
-  return isFull ? { field: 'results', key: '' } : null;
+  return isFull ? { field: 'results', key: '', limit: sessionResultsMax(state) } : null;
 }
 
 function overLockQuota(
@@ -248,11 +251,11 @@ function overLockQuota(
     const [offset, length] = [command.nameOffsetAt(at), command.nameBytesAt(at)];
     const { rate, waits } = state.accounts.lockQuotaOf(command.bytes, offset, length);
     if (waits !== undefined && (tallies & WAITS) !== 0 && Math.max(0, ahead) >= waits) {
-      return { field: 'waiters', key: 'lock:' };
+      return { field: 'waiters', key: 'lock:', limit: waits };
     }
     const key = `lock:${nameOf(command, at)}`;
     const retryAfterMs = rate === undefined ? 0 : takeToken(state, key, rate);
-    if (retryAfterMs > 0) return { field: 'rate', key: 'lock:', retryAfterMs };
+    if (retryAfterMs > 0) return { field: 'rate', key: 'lock:', retryAfterMs, limit: rate };
   }
   return null;
 }

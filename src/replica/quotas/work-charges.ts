@@ -90,6 +90,11 @@ export function refuseDebtor(
   kind: number,
 ): boolean {
   const debt = debtOf(state, connection.principal, kind);
-  if (debt !== null) replyLimit(state, connection, correlation, 'rate', debt.key, debt.waitMs);
+  if (debt !== null)
+    replyLimit(state, connection, correlation, {
+      field: 'rate',
+      key: debt.key,
+      retryAfterMs: debt.waitMs,
+    });
   return debt !== null;
 }

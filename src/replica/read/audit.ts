@@ -41,7 +41,7 @@ export function admitAudit(
   }
   const full = audits.shares.tryTake(connection, audits.count, state.nowUs);
   if (full !== null) {
-    replyLimit(state, connection, correlation, 'reads', full.key);
+    replyLimit(state, connection, correlation, { field: 'reads', key: full.key });
     return;
   }
   const from = query.revision < 0 ? events.next : query.revision;

@@ -146,7 +146,7 @@ function enqueueRead(state: ReadContext, read: PendingRead): void {
     return;
   }
   const full = reads.shares.tryTake(connection, reads.count, state.nowUs);
-  if (full !== null) replyLimit(state, connection, correlation, 'reads', full.key);
+  if (full !== null) replyLimit(state, connection, correlation, { field: 'reads', key: full.key });
   else if (read.isConfirming === true) reads.addReady({ ...read, isConfirming: false });
   else if (needsNoReadPoint(query)) reads.addReady(read);
   else reads.gathered.push(read);

@@ -1,15 +1,21 @@
 /** Builds a node's status and health reports. They contain no secrets and no lock names. */
 import { US_PER_MS } from '../../collections/units.js';
 import { Role } from '../../core/raft/effects.js';
+import { ELECTION_TICKS_MIN, HEARTBEAT_TICKS, TICK_MS } from '../../limits.js';
 import type { MemberRow, StatusReply } from '../../wire/client/query-reply.js';
 import { isServing, newestMembers, reachableMembers } from '../base/context.js';
 import { isDiskBehind } from '../batches/batching.js';
 import { announcedLevel } from '../members/feature-level.js';
+import { countedBytes } from '../quotas/memory-bound.js';
 import { Phase } from '../snapshot/compaction-state.js';
 import { oldestAudited } from './audit.js';
 import type { ReadContext } from './context.js';
 
 const ROLE_NAMES = ['follower', 'pre-candidate', 'candidate', 'leader'] as const;
+
+export function roleOf({ raft }: ReadContext): StatusReply['role'] {
+  return ROLE_NAMES[raft.role] ?? 'follower';
+}
 
 export function memberRows(state: ReadContext): MemberRow[] {
   return reachableMembers(state).map(({ nodeId, client, isLearner }) => ({
@@ -32,7 +38,7 @@ export function readSummary(state: ReadContext): Summary {
   const { raft, machine, options } = state;
   return {
     nodeId: options.nodeId,
-    role: ROLE_NAMES[raft.role] ?? 'follower',
+    role: roleOf(state),
     term: raft.term,
     leaderId: raft.leaderId,
     appliedIndex: state.appliedIndex,
@@ -65,7 +71,7 @@ export interface Health {
 export function readHealth(state: ReadContext): Health {
   const nowUs = state.options.clock.nowUs();
   return {
-    role: ROLE_NAMES[state.raft.role] ?? 'follower',
+    role: roleOf(state),
     leaderId: state.raft.leaderId,
     isServing: isServing(state),
     isShuttingDown: state.isShuttingDown,
@@ -86,7 +92,7 @@ export function pendingAgeMs(state: ReadContext): number {
 
 /** The counters and gauges of the status reply. */
 function readCounters(state: ReadContext): { [name: string]: number } {
-  const { raft, machine, counters } = state;
+  const { raft, machine, counters, options } = state;
   const gauges: { [name: string]: number } = {
     ...counters,
     ...machine.counts,
@@ -108,6 +114,10 @@ function readCounters(state: ReadContext): { [name: string]: number } {
     grace_ms_left: Math.max(0, machine.grantsFrom - machine.now),
     snapshot_index: state.compaction.snapshotIndex,
     log_base_index: raft.baseIndex,
+    state_bytes: Math.round(countedBytes(state)),
+    state_bytes_max: options.stateBytesMax ?? 0,
+    heartbeat_ms: (options.timers?.heartbeatTicks ?? HEARTBEAT_TICKS) * TICK_MS,
+    election_timeout_ms: (options.timers?.electionTicks ?? ELECTION_TICKS_MIN) * TICK_MS,
   };
   if (machine.shards.isSharded) gauges['shard_attached'] = Number(machine.shards.isAttached);
   for (const { nodeId } of newestMembers(state).records) {

@@ -130,3 +130,18 @@ t.test('no text of a node reaches the terminal as an escape or a line', async (t
   t.equal(out.trimEnd().split('\n').length, 4);
   t.notMatch(out.replaceAll('\n', ''), /\p{Cc}/u);
 });
+
+t.test('differing timers and a nearly full memory get a warning', async (t) => {
+  const counters = { heartbeat_ms: 50, election_timeout_ms: 300, state_bytes_max: 100 << 20 };
+  const leader = { counters: { ...counters, serving: 1, state_bytes: 90 << 20 } };
+  script([1, 2, 3], membersOf([1, 2, 3]), {
+    1: { counters: { ...counters, serving: 1 } },
+    2: { counters },
+  });
+  t.notMatch((await status([1, 2, 3])).out, /warning/);
+  const slower = { counters: { ...counters, election_timeout_ms: 1_000 } };
+  script([1, 2, 3], membersOf([1, 2, 3]), { 1: leader, 2: slower });
+  const { out } = await status([1, 2, 3]);
+  t.match(out, /--election-timeout-ms differs between the nodes: 300ms on node 1, 1s on node 2\n/);
+  t.match(out, /the lock state takes 90MiB of 100MiB/);
+});

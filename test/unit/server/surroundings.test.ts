@@ -26,6 +26,25 @@ t.test('log lines that a full disk refuses are dropped, and counted afterwards',
   matchExactly(t, JSON.parse(notice), { level: 'warn', lines: 2 });
 });
 
+t.test('a stalled reader gets the first lines later, and the count of the others', async (t) => {
+  let [text, room] = ['', 4];
+  const output = new LogOutput((bytes, offset) => {
+    if (room === 0) throw Object.assign(new Error('stalled'), { code: 'EAGAIN' });
+    const piece = Buffer.from(bytes).toString('utf8', offset, offset + room);
+    text += piece;
+    room -= piece.length;
+    return piece.length;
+  });
+  const lines = Array.from({ length: 2_000 }, (_, at) => `${at}`.padEnd(1_023, '.'));
+  for (const line of lines) output.write(`${line}\n`);
+  t.equal(output.flush(), false);
+  room = 2 ** 24;
+  t.equal(output.flush(), true);
+  const written = text.trimEnd().split('\n');
+  matchExactly(t, JSON.parse(written.pop()!), { lines: 2_000 - 1_024 });
+  t.strictSame(written, lines.slice(0, 1_024));
+});
+
 t.test('every scraper sees a stall for a minute, and an idle loop has no delay', async (t) => {
   const delays = new LoopDelays();
   delays.record(1, 400);

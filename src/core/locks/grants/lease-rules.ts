@@ -12,6 +12,7 @@ import type { LockEvent } from '../event.js';
 import { DrawPurpose, type MachineState } from '../machine-state.js';
 import type { Outcome } from '../outcome.js';
 import { ClaimFlag } from '../tables/claim-table.js';
+import { chargeClaim, refundClaim } from '../tables/state-size.js';
 import { NONE } from '../tables/table.js';
 import { leaseDeadline } from './deadlines.js';
 import { claimLocks, unclaimLocks } from './holders.js';
@@ -51,7 +52,7 @@ export function grantOrdinary(state: MachineState, lease: number, place: number)
   assert(locks.holder[lock] === NONE, 'I1: a lock is granted only when it has no holder');
   locks.holder[lock] = lease;
   leases.deadlines.push(lease, leaseDeadline(state, lease));
-  state.countsOf(leases.principal[lease] as number).leases += 1;
+  chargeClaim(state, leases, lease).leases += 1;
   leaseEvent(state, lease, lock, EventKind.Granted).place = place;
 }
 
@@ -66,7 +67,7 @@ export function grantWithOptions(
   const options = given.asksYield ? { ...given, asksYield: false } : given;
   claimLocks(state, lease, locks, optionsOrNull(options));
   leases.deadlines.push(lease, leaseDeadline(state, lease));
-  state.countsOf(leases.principal[lease] as number).leases += locks.length;
+  chargeClaim(state, leases, lease).leases += locks.length;
   for (const lock of locks) {
     leaseEvent(state, lease, lock, EventKind.Granted, optionsOrNull(options)).place = place;
   }
@@ -155,7 +156,7 @@ function rememberEnd(
 }
 
 function removeLease(state: MachineState, lease: number, names: number): void {
-  const counts = state.countsOf(state.leases.principal[lease] as number);
+  const counts = refundClaim(state, state.leases, lease);
   assert(counts.leases >= names, 'a lease is counted for its principal');
   counts.leases -= names;
   state.leases.remove(lease);

@@ -9,6 +9,7 @@ import type { LeaseOptions } from '../../../schema/rows/lease-options.js';
 import { finishPending } from '../dedup/requests.js';
 import type { MachineState } from '../machine-state.js';
 import { ClaimFlag } from '../tables/claim-table.js';
+import { chargeClaim, refundClaim } from '../tables/state-size.js';
 import { NONE } from '../tables/table.js';
 import { deathOf, waitDeadline } from './deadlines.js';
 import { isExclusivelyTaken } from './holders.js';
@@ -70,7 +71,7 @@ export function linkWait(
     sessions.lastWait[session] = wait;
   }
   waits.deadlines.push(wait, Math.max(0, waitDeadline(state, wait)));
-  state.countsOf(waits.principal[wait] as number).waits += lockSlots.length;
+  chargeClaim(state, waits, wait).waits += lockSlots.length;
 }
 
 function linkWithOptions(
@@ -164,7 +165,7 @@ export function removeWait(state: MachineState, wait: number): void {
     if (after === NONE) sessions.lastWait[session] = before;
     else waits.previousInSession[after] = before;
   }
-  const counts = state.countsOf(waits.principal[wait] as number);
+  const counts = refundClaim(state, waits, wait);
   assert(counts.waits >= names, 'a wait is counted for its principal');
   counts.waits -= names;
   waits.remove(wait);

@@ -10,6 +10,7 @@ import { appendToSession } from '../grants/lease-rules.js';
 import { linkWait } from '../grants/queue-rules.js';
 import { reserveLock } from '../grants/reserved-locks.js';
 import type { MachineState } from '../machine-state.js';
+import { chargeClaim } from '../tables/state-size.js';
 import { NONE } from '../tables/table.js';
 import { LockUse, NO_ROW } from './rows.js';
 
@@ -116,7 +117,7 @@ export class ClaimReader {
     claimLocks(state, slot, locks, options);
     if (session !== NONE) appendToSession(state, slot, session);
     leases.deadlines.push(slot, Math.max(0, leaseDeadline(state, slot)));
-    state.countsOf(principal).leases += locks.length;
+    chargeClaim(state, leases, slot).leases += locks.length;
     return true;
   }
 

@@ -33,6 +33,8 @@ export abstract class ClaimTable extends TableWithOptions {
   /** Bits of ClaimFlag; 0 for an ordinary exclusive claim on one lock. */
   flags = new Uint8Array(CAPACITY_INITIAL);
   mode = new Uint8Array(CAPACITY_INITIAL);
+  /** What the row has added to its principal's `claimBytes`. It is derived, like that sum. */
+  charged = new Uint32Array(CAPACITY_INITIAL);
   /** Links as in slot-list.ts. */
   private owner = new Int32Array(CAPACITY_INITIAL);
   private previousOfOwner = new Int32Array(CAPACITY_INITIAL);
@@ -56,6 +58,8 @@ export abstract class ClaimTable extends TableWithOptions {
       Object.defineProperty(this, key, { value, writable: true, enumerable: true });
     }
   }
+
+  abstract metadata: Uint32Array;
 
   /** The columns of the owner table with the first and last row of this table. */
   protected abstract ownerEnds(): readonly [Int32Array, Int32Array];
@@ -159,7 +163,7 @@ export abstract class ClaimTable extends TableWithOptions {
   }
 
   override columnsNotInSnapshot(): unknown[] {
-    const links = [this.previousOfOwner, this.nextOfOwner, this.primary];
+    const links = [this.previousOfOwner, this.nextOfOwner, this.primary, this.charged];
     if (this.optionsCount > 0) return links;
     const options = OPTION_COLUMNS.map(({ key }) => this[key]);
     return [...links, ...options, this.mode, this.owner, this.nextSetEntry];

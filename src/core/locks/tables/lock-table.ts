@@ -48,6 +48,8 @@ export class LockTable extends Table {
   oldestIdle = NONE;
   private newestIdle = NONE;
   idleCount = 0;
+  /** What the names of the idle locks take in the store. */
+  idleNameBytes = 0;
 
   readonly order: NameOrder;
   private readonly byName = new HashIndex();
@@ -128,6 +130,7 @@ export class LockTable extends Table {
     else this.nextIdle[this.newestIdle] = slot;
     this.newestIdle = slot;
     this.idleCount += 1;
+    this.idleNameBytes += this.store.slotBytesOf(this.name[slot] as number);
   }
 
   /** The next newer idle lock, or NONE. */
@@ -149,6 +152,7 @@ export class LockTable extends Table {
     else this.previousIdle[next] = previous;
     this.isIdle[slot] = 0;
     this.idleCount -= 1;
+    this.idleNameBytes -= this.store.slotBytesOf(this.name[slot] as number);
   }
 
   override columnsNotInSnapshot(): unknown[] {

@@ -3,7 +3,15 @@
 /** A stored result counts once, and once more for every 256 bytes of metadata that it holds. */
 export const RESULT_UNIT_SHIFT = 8;
 
+/**
+ * The memory of one row of each table, with its indexes and without its strings. These are
+ * estimates for admission, and decide no outcome.
+ */
+export const ROW_BYTES = { lock: 100, claim: 160, session: 220, result: 200, owner: 60 } as const;
+
 export class PrincipalCounts {
+  /** The memory of its leases and waits, with their locks, names and metadata. */
+  claimBytes = 0;
   leases = 0;
   waits = 0;
   sessions = 0;

@@ -131,6 +131,7 @@ export class LoneLeader {
     private readonly history: HistoryPort | null = null,
     /** Every byte of the cluster id. */
     readonly idByte = 1,
+    private readonly stateBytesMax?: number,
   ) {
     this.start(false);
     this.lead();
@@ -153,6 +154,7 @@ export class LoneLeader {
       seed: 1,
       history: this.history,
       applyStepsMax: this.applyStepsMax,
+      stateBytesMax: this.stateBytesMax,
       log: {
         append: ({ appendId, entries, hardState }) => {
           log.push(...entries);

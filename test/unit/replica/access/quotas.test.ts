@@ -41,7 +41,10 @@ t.test('a quota of leases holds within one burst, over all principals of the ten
   const first = a1.burst(times(3, (at) => node.acquire(`a/${at}`)));
   const second = a2.burst(times(10, (at) => node.acquire(`b/${at}`)));
   t.strictSame(tally(second), { OK: 2, 'LIMIT leases': 8 });
-  matchExactly(t, second.at(-1), { retryAfterMs: 1_000, message: /the tenant a has reached/ });
+  matchExactly(t, second.at(-1), {
+    retryAfterMs: 1_000,
+    message: /the tenant a has reached its limit of 5 leases/,
+  });
   t.strictSame(tally(b.burst(times(10, (at) => node.acquire(`c/${at}`)))), { OK: 10 });
   t.equal(outcomeOf(a1.call(release(first[0]!.fields[0]))), 'OK');
   t.equal(outcomeOf(a2.call(node.acquire('again'))), 'OK', 'a release makes room');

@@ -1,0 +1,57 @@
+/**
+ * Estimates the memory that the lock state takes, in all and for each principal. The leader uses
+ * the estimate to refuse new state before it is logged. Applying an entry never depends on it.
+ */
+import { PAGE_BYTES } from '../../../collections/byte-store.js';
+import type { MachineState } from '../machine-state.js';
+import type { ClaimTable } from './claim-table.js';
+import { NONE } from './table.js';
+import { type PrincipalCounts, ROW_BYTES } from './usage.js';
+
+/** A lease or a wait needs these rows for each of its names. */
+export const NAME_ROW_BYTES = ROW_BYTES.claim + ROW_BYTES.lock;
+/** Pages that are part of any node's base: one for each size class, and the cached empty ones. */
+const PAGES_SPARE = 32;
+
+/** Counts a new lease or wait for its principal, whose counts it returns. */
+export function chargeClaim(state: MachineState, claims: ClaimTable, row: number): PrincipalCounts {
+  const { store, locks } = state;
+  const metadata = claims.metadata[row] as number;
+  let bytes = metadata === 0 ? 0 : store.lengthOf(metadata);
+  for (let each = row; each !== NONE; each = claims.nextRowOf(each)) {
+    bytes += NAME_ROW_BYTES + store.lengthOf(locks.name[claims.lock[each] as number] as number);
+  }
+  const owner = claims.ownerOf(row);
+  if (owner !== NONE) bytes += ROW_BYTES.owner + store.lengthOf(state.owners.name[owner] as number);
+  const counts = state.countsOf(claims.principal[row] as number);
+  claims.charged[row] = bytes;
+  counts.claimBytes += bytes;
+  return counts;
+}
+
+/** Undoes chargeClaim. */
+export function refundClaim(state: MachineState, claims: ClaimTable, row: number): PrincipalCounts {
+  const counts = state.countsOf(claims.principal[row] as number);
+  counts.claimBytes -= claims.charged[row] as number;
+  return counts;
+}
+
+/** Everything in the tables, including what belongs to nobody: idle locks and ended sessions. */
+export function stateBytes(state: MachineState): number {
+  const { store, locks, leases, waits, sessions, results, owners } = state;
+  // A page is freed only with its last string. Copies of the state have no such gaps.
+  const strings = Math.max(store.bytesUsed, ((store.pageCount - PAGES_SPARE) * PAGE_BYTES) / 2);
+  return (
+    strings +
+    locks.count * ROW_BYTES.lock +
+    (leases.count + waits.count) * ROW_BYTES.claim +
+    sessions.count * ROW_BYTES.session +
+    results.count * ROW_BYTES.result +
+    owners.count * ROW_BYTES.owner
+  );
+}
+
+/** The part of stateBytes that idle locks take. */
+export function idleBytes({ locks }: MachineState): number {
+  return locks.idleCount * ROW_BYTES.lock + locks.idleNameBytes;
+}

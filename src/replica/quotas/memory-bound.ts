@@ -1,0 +1,66 @@
+/**
+ * Refuses new leases, waits and sessions before the lock state outgrows the nodes' memory. All
+ * nodes have the same state, so they would all be killed together.
+ *
+ * Nothing else is refused, so callers and operators can always make room.
+ */
+import type { Command } from '../../core/locks/command.js';
+import { NAME_ROW_BYTES } from '../../core/locks/tables/state-size.js';
+import { ROW_BYTES } from '../../core/locks/tables/usage.js';
+import { METADATA_BYTES_MAX, REQUEST_ID_BYTES_MAX } from '../../limits.js';
+import { CommandKind } from '../../schema/commands.js';
+import type { Account } from '../connections/account.js';
+import { Tally } from '../connections/in-flight.js';
+import type { Excess, QuotaContext } from './context.js';
+import { isBeyondShare } from './share.js';
+
+/** Sessions and results are only counted, so a tenant pays for them as if they were large. */
+const SESSION_BYTES = ROW_BYTES.session + METADATA_BYTES_MAX;
+const RESULT_UNIT_BYTES = ROW_BYTES.result + REQUEST_ID_BYTES_MAX;
+
+/** The memory that a command may add; 0 if it is never refused for that. */
+export function bytesAddedBy(command: Command): number {
+  if (command.kind === CommandKind.SessionOpen) return SESSION_BYTES + ROW_BYTES.result;
+  if (command.kind !== CommandKind.Acquire) return 0;
+  let bytes = ROW_BYTES.result + command.requestBytes + NAME_ROW_BYTES + command.nameBytes;
+  if (command.isFast) return bytes;
+  for (let at = 1; at < command.nameCount; at += 1) {
+    bytes += NAME_ROW_BYTES + command.nameBytesAt(at);
+  }
+  if (command.ownerOffset >= 0) bytes += ROW_BYTES.owner + command.ownerBytes;
+  return command.metadataOffset < 0 ? bytes : bytes + command.metadataBytes;
+}
+
+/**
+ * The state as it counts against the bound. Only newer locks displace idle ones, so these count
+ * for at most half of it. Otherwise they could stop the cluster for good.
+ */
+export function countedBytes({
+  machine,
+  options,
+}: Pick<QuotaContext, 'machine' | 'options'>): number {
+  const { stateBytesMax = Number.POSITIVE_INFINITY } = options;
+  return machine.stateBytes - Math.max(0, machine.idleBytes - stateBytesMax / 2);
+}
+
+/** The accounts and the cluster's tallies must be settled. */
+export function overMemory(state: QuotaContext, accounts: readonly Account[]): Excess | null {
+  const limit = state.options.stateBytesMax;
+  if (limit === undefined) return null;
+  const total = countedBytes(state) + state.accounts.inFlight.count(Tally.Bytes);
+  if (total >= limit) return { field: 'memory', key: '', limit };
+  for (let at = 0; at < accounts.length; at += 1) {
+    const account = accounts[at] as Account;
+    if (account.hasShare && isBeyondShare(bytesOf(state, account), total, limit)) {
+      return { field: 'memory', key: account.key };
+    }
+  }
+  return null;
+}
+
+function bytesOf({ machine, appliedIndex }: QuotaContext, account: Account): number {
+  const used = account.counts(machine.usage, appliedIndex);
+  const results = (used.freeResults + used.sessionResults) * RESULT_UNIT_BYTES;
+  const coming = account.inFlight.count(Tally.Bytes);
+  return used.claimBytes + used.sessions * SESSION_BYTES + results + coming;
+}
