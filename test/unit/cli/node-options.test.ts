@@ -103,7 +103,7 @@ t.test('what cannot be served is refused with the option to look at', async (t) 
     [{ setting: ['nothing=1'] }, '--setting'],
     [{ setting: ['toString=1'] }, '--setting'],
     [{ setting: ['leaseTtlMsLeast=1'] }, '--setting leaseTtlMsLeast'],
-    [{ setting: ['leaseTtlMsLeast=1e3'] }, '--setting leaseTtlMsLeast'],
+    [{ setting: ['leaseTtlMsLeast=1.5'] }, '--setting leaseTtlMsLeast'],
     [{ setting: ['idleLocksMax=1', 'idleLocksMax=2'] }, '--setting'],
     [{ setting: ['leaseTtlMsLeast=60000'] }, '--setting'],
     [{ otlpEndpoint: '' }, '--otlp-endpoint'],
@@ -119,7 +119,7 @@ t.test('what cannot be served is refused with the option to look at', async (t) 
     [{ snapshotEntries: '60', logTailEntries: '61' }, '--log-tail-entries'],
     [{ historyMib: '-1' }, '--history-mib'],
     [{ historyMib: '1.5' }, '--history-mib'],
-    [{ historyMib: '512MiB' }, '--history-mib'],
+    [{ historyMib: '512 pages' }, '--history-mib'],
     [{ historyMib: '1000001' }, '--history-mib'],
   ];
   for (const [change, option] of cases) {

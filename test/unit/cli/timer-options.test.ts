@@ -19,8 +19,9 @@ t.test('a timer that is not given follows the other only as far as it must', (t)
 });
 
 t.test('timers that cannot work are refused with the allowed range', (t) => {
+  t.strictSame(ticks('100ms', '1s'), ticks('100', '1000'));
   t.throws(() => ticks('100', '300'), /at least 5 times --heartbeat-ms, 500, not 300/);
   for (const text of ['0', '501', '1.5', '-1', '']) t.throws(() => ticks(text), /10 to 500/);
-  for (const text of ['3', '60001', '1s']) t.throws(() => ticks(undefined, text), /50 to 60000/);
+  for (const text of ['3', '60001', '2m']) t.throws(() => ticks(undefined, text), /50 to 60000/);
   t.end();
 });
