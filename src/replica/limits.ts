@@ -41,6 +41,8 @@ export const CONNECTION_OUT_BYTES_MAX = 8 << 20;
 export const CONNECTION_WAITS_MAX = 16_384;
 /** Reads waiting for their read point on one node. Full: OVERLOADED. */
 export const PENDING_READS_MAX = 16_384;
+/** Further places, for the read of the shard map before a change of the configuration. */
+export const OPERATOR_READS_RESERVE = 64;
 /** Requests of high priority have a bucket of this multiple of a rate, and of at least so many. */
 export const PRIORITY_RATE_FACTOR = 4;
 export const PRIORITY_RATE_LEAST = 1_000;

@@ -15,8 +15,14 @@ function isOperator({ rights }: Identity): boolean {
   return rights.has('settings') || rights.has('auth');
 }
 
+/** A client reads the map before each change of the configuration, also without shards. */
+export function precedesChange(kind: number, identity: Identity): boolean {
+  return kind === CommandKind.ShardMap && (isOperator(identity) || identity.rights.has('disable'));
+}
+
 /** True for the commands and queries with which an operator finds and undoes a quota. */
 export function isOperating({ verb, number }: CommandRow, identity: Identity): boolean {
+  if (precedesChange(number, identity)) return true;
   const isNeeded = number === CommandKind.Status || number === CommandKind.SettingsGet;
   return (isNeeded || verb === 'settings' || verb === 'auth') && isOperator(identity);
 }

@@ -19,10 +19,10 @@ import { replyFault } from '../connections/bad-request.js';
 import type { Connection, PendingRead } from '../connections/connection.js';
 import { finishReply, replyNotLeader, replyRefusal } from '../connections/replies.js';
 import { admitUnwatch, admitWatch } from '../events/watch-admission.js';
-import { PENDING_READS_MAX } from '../limits.js';
+import { OPERATOR_READS_RESERVE, PENDING_READS_MAX } from '../limits.js';
 import { changeMembers } from '../members/change-members.js';
 import { refuseOverRate, replyLimit } from '../quotas/node-quotas.js';
-import { isOperating } from '../quotas/operator-reserve.js';
+import { isOperating, precedesChange } from '../quotas/operator-reserve.js';
 import { admitAudit } from './audit.js';
 import { tryConfirm } from './confirm.js';
 import type { ReadContext } from './context.js';
@@ -141,11 +141,12 @@ function needsNoReadPoint(query: Query): boolean {
 function enqueueRead(state: ReadContext, read: PendingRead): void {
   const { connection, correlation, query } = read;
   const { reads } = state;
-  if (reads.count >= PENDING_READS_MAX) {
+  const isReserved = precedesChange(query.command, connection.identity);
+  if (reads.count >= PENDING_READS_MAX + (isReserved ? OPERATOR_READS_RESERVE : 0)) {
     replyRefusal(state, connection, correlation, ErrorCode.Overloaded, null, RETRY_OVERLOADED_MS);
     return;
   }
-  const full = reads.shares.tryTake(connection, reads.count, state.nowUs);
+  const full = isReserved ? null : reads.shares.tryTake(connection, reads.count, state.nowUs);
   if (full !== null) replyLimit(state, connection, correlation, 'reads', full.key);
   else if (read.isConfirming === true) reads.addReady({ ...read, isConfirming: false });
   else if (needsNoReadPoint(query)) reads.addReady(read);
