@@ -192,6 +192,7 @@ export class HttpGateway {
     else if (isBroken) answerBad(call, this.nodeInfo(), pathParameter(route.path), 'is not UTF-8');
     else if (this.router.takes(call, route, subject))
       this.router.start({ call, caller, route, subject });
+    else if (call.routing !== null && this.router.refusesHop(call, caller, route)) return;
     else if (isStreamed(call, route)) this.streams.openSse(call, caller, route, subject);
     else if (!this.isAdmitted(call, caller, route)) return;
     else if (route.method === 'POST') this.onPost(call, caller, route, subject);

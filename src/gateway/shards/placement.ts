@@ -8,6 +8,8 @@ import { ErrorCode } from '../../schema/errors.js';
 import { liveShards, MAIN, shardName } from '../../schema/shards/layout.js';
 import { rowOf, runsOf, summaryUnder, type Table } from '../../schema/shards/table.js';
 import type { Json } from '../../views/event-json.js';
+import type { Route } from '../http/api/route.js';
+import type { HttpCall } from '../http/http-call.js';
 import type { RoutedRequest } from './routed-request.js';
 
 export interface Placement {
@@ -35,6 +37,7 @@ export function concerns({ rules }: Rights, name: string): boolean {
   return rules.some(({ prefix }) => startsWithText(bytes, 0, bytes.length, prefix));
 }
 
+const REQUESTS_PATH = '/v1/requests/';
 const MOVED = new WeakMap<readonly Table[], boolean>();
 
 /** True from the first move on, for as long as there is more than one shard. */
@@ -61,6 +64,17 @@ function whyShardIsNeeded({ route, hasNotAfter }: RoutedRequest): string {
   return hasNotAfter ? 'not_after is in the time of one shard' : '';
 }
 
+/** The refusal of a request that means nothing without `?shard=`, and lacks it; else null. */
+export function missingShard(request: RoutedRequest, map: ShardState): Refusal | null {
+  const why = request.shard === null ? whyShardIsNeeded(request) : '';
+  return why === '' ? null : badParameter('shard', `${why}; ${advice(map)}`);
+}
+
+function missingName({ path }: Route, map: ShardState): Refusal | null {
+  if (!path.startsWith(REQUESTS_PATH) || !isSpread(map)) return null;
+  return badParameter('name', `give ?name= with the lock of the request, or ${advice(map)}`);
+}
+
 /** The shard that `?shard=` or an id gives; null for neither. */
 function statedShard(request: RoutedRequest, map: ShardState): number | Refusal | null {
   const { route, shard, name, hasSession } = request;
@@ -80,12 +94,9 @@ function statedShard(request: RoutedRequest, map: ShardState): number | Refusal 
     : map.self;
 }
 
-function placeName({ route }: RoutedRequest, name: string, map: ShardState): Placement | Refusal {
+function placeName(name: string, map: ShardState): Placement {
   if (map.isAttached) return { shard: rowOf(map.tables, Buffer.from(name)).owner, isFixed: false };
-  // A detached shard has no rows, so another one must redirect. A new session is never redirected.
-  if (route.id === 'session-open') {
-    return new Refusal(ErrorCode.ShardMoving, DETACHED);
-  }
+  // A detached shard has no rows, so another one must redirect.
   const other = choices(map).find(({ number }) => number !== map.self);
   return { shard: other?.number ?? map.self, isFixed: false };
 }
@@ -106,18 +117,50 @@ export function place(
 ): Placement | Refusal {
   const { route, name } = request;
   const here = { shard: map.self, isFixed: false };
-  const why = request.shard === null ? whyShardIsNeeded(request) : '';
-  if (why !== '' && isSpread(map)) return badParameter('shard', `${why}; ${advice(map)}`);
+  const missing = isSpread(map) ? missingShard(request, map) : null;
+  if (missing !== null) return missing;
   const stated = statedShard(request, map);
   if (stated !== null) return stated instanceof Refusal ? stated : { shard: stated, isFixed: true };
-  if (name !== null) return concerns(rights, name) ? placeName(request, name, map) : here;
+  if (name !== null) return concerns(rights, name) ? placeName(name, map) : here;
   if (route.verb === 'list' || route.verb === 'watch') {
     return placePrefixes(rights.within(route.verb, Buffer.from(request.prefix)), map);
   }
-  const isOfRequest = route.path.startsWith('/v1/requests/');
-  if (isOfRequest && isSpread(map)) {
-    return badParameter('name', `give ?name= with the lock of the request, or ${advice(map)}`);
-  }
   // A retry must find its result from any node.
-  return isOfRequest || route.id === 'session-open' ? { shard: 0, isFixed: true } : here;
+  const isOfMain = route.path.startsWith(REQUESTS_PATH) || route.id === 'session-open';
+  return missingName(route, map) ?? (isOfMain ? { shard: 0, isFixed: true } : here);
+}
+
+function redirectOf(name: string, map: ShardState, rights: Rights): Refusal | null {
+  if (!concerns(rights, name)) return null;
+  if (!map.isAttached) return new Refusal(ErrorCode.ShardMoving, DETACHED);
+  const { owner, epoch } = rowOf(map.tables, Buffer.from(name));
+  if (owner === map.self) return null;
+  return new Refusal(ErrorCode.WrongShard, '', { shard: owner, owner_shard: owner, epoch });
+}
+
+/**
+ * The node that placed a hop may have an old map. Where the replica does not check ownership, the
+ * node that serves the hop therefore checks the placement against its own. Null if it stands.
+ */
+export function recheckHop(
+  { routing, head }: HttpCall,
+  route: Route,
+  map: ShardState,
+  rights: Rights,
+): Refusal | null {
+  // A hop is partial if its caller chose the shard.
+  if (routing === null || routing.partial || !map.isSharded) return null;
+  if (routing.lockName !== null) {
+    return route.id === 'session-open' ? redirectOf(routing.lockName, map, rights) : null;
+  }
+  if (route.id !== 'search') return missingName(route, map);
+  const query = new URLSearchParams(head.query);
+  const name = query.get('name');
+  if (name !== null) return redirectOf(name, map, rights);
+  if (query.has('held_by')) return null;
+  const placed = placePrefixes(rights.within('list', Buffer.from(query.get('prefix') ?? '')), map);
+  if (placed instanceof Refusal) return placed;
+  if (placed.shard === map.self) return null;
+  const message = `the names under this prefix have moved; ${advice(map, [placed.shard])}`;
+  return new Refusal(ErrorCode.CrossShard, message, { field: 'shard' });
 }

@@ -14,7 +14,7 @@ import type { HttpCaller } from '../http/authentication.js';
 import { type HttpCall, NO_ROUTING } from '../http/http-call.js';
 import { HOP_PAUSE_MS, HOP_PAUSE_MS_MAX, HOPS_AT_ONCE } from '../limits.js';
 import { type Hop, type HopError, type HopReply, localHop } from './hop.js';
-import { type Placement, Refusal } from './placement.js';
+import { missingShard, type Placement, Refusal } from './placement.js';
 import { HopFailure, type RemoteHops } from './remote-hops.js';
 import type { RoutedRequest } from './routed-request.js';
 
@@ -63,6 +63,9 @@ export class RoutedExchange {
         ? this.lookUp()
         : this.ask(hop));
       if (reply instanceof Refusal || reply.error?.code !== 'WRONG_SHARD') return reply;
+      // A redirect proves that a name has moved, which this node may not have heard of.
+      const missing = missingShard(request, this.parts.map());
+      if (missing !== null) return missing;
       this.redirect = reply.error;
       const { shard = 0, owner_shard: owner = 0, epoch, checked_epoch: checked } = reply.error;
       // An id that this node has just drawn has no result anywhere, so it needs no detour.

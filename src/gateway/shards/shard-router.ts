@@ -35,7 +35,7 @@ import { HTTP_CALLS_MAX, HTTP_CALLS_RESERVE } from '../limits.js';
 import { tenantKeyOf } from '../upstream/caller-pools.js';
 import type { HopReply } from './hop.js';
 import { SHARD_ID_DIGITS, withShardIds } from './ids.js';
-import { badParameter, concerns, place, Refusal } from './placement.js';
+import { badParameter, concerns, place, Refusal, recheckHop } from './placement.js';
 import { HopFailure, RemoteHops } from './remote-hops.js';
 import { type ExchangeParts, RoutedExchange } from './routed-exchange.js';
 import { type RoutedRequest, readRequest } from './routed-request.js';
@@ -92,6 +92,13 @@ export class ShardRouter {
     if (isAsked || this.parts.map().isSharded) return takesShard(route);
     const mayHaveId = subject.length === SHARD_ID_DIGITS || secret !== '' || route.checksLeaseName;
     return mayHaveId === true && route.kind !== 'stream' && this.isStarting() && takesShard(route);
+  }
+
+  /** Answers and returns true if the call is a hop that was placed by an old map. */
+  refusesHop(call: HttpCall, { identity }: HttpCaller, route: Route): boolean {
+    const refusal = recheckHop(call, route, this.parts.map(), identity.rights);
+    if (refusal !== null) this.refuse(call, refusal, '');
+    return refusal !== null;
   }
 
   start(arrival: Arrival): void {

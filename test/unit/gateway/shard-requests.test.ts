@@ -1,0 +1,44 @@
+/** HTTP requests at nodes that cannot pass them on, or whose copy of the map is old. */
+import t from 'tap';
+import { matchExactly } from '../../repo/match-exactly.js';
+import { loneGateways } from './lone-gateways.js';
+
+const ACQUIRE = 'POST /v1/locks/a%2F1/acquire';
+
+t.test('a node that missed the first move cancels no request without its name', async (t) => {
+  const { main, a, b, ask } = await loneGateways(t);
+  main.move('a/', a);
+  await ask(b, ACQUIRE, { request_id: 'k' });
+  for (const line of ['GET /v1/requests/k', 'DELETE /v1/requests/k']) {
+    matchExactly(t, await ask(b, line), { error: { code: 'BAD_REQUEST', field: 'name' } });
+    matchExactly(t, await ask(b, `${line}?name=a/1`), { code: 'OK' });
+  }
+});
+
+t.test('a node that missed a move opens a session at the owner', async (t) => {
+  const { main, a, b, ask } = await loneGateways(t);
+  main.move('a/', a);
+  const { session_id, secret } = await ask(b, 'POST /v1/sessions?name=a/1', {});
+  const grant = await ask(b, ACQUIRE, { session_id }, { 'holdfast-session-secret': secret });
+  matchExactly(t, grant, { held: true });
+});
+
+t.test('a node that missed a move does not search the former owner', async (t) => {
+  const { main, a, b, ask } = await loneGateways(t);
+  main.move('a/', a);
+  await ask(b, ACQUIRE, {});
+  for (const path of ['/v1/locks?prefix=a/', '/v1/search/locks?prefix=a/']) {
+    matchExactly(t, await ask(b, `GET ${path}`), { error: { code: 'CROSS_SHARD' } });
+    matchExactly(t, await ask(b, `GET ${path}&shard=a`), { locks: [{ name: 'a/1' }] });
+    matchExactly(t, await ask(main, `GET ${path}`), { locks: [{ name: 'a/1' }] });
+  }
+  t.ok((await ask(b, 'GET /v1/search/locks?name=a/1')).locks[0].holder);
+});
+
+t.test('a not_after is not carried into the time of another shard', async (t) => {
+  const { main, a, b, ask } = await loneGateways(t);
+  const { cluster_time } = await ask(b, 'GET /v1/locks/a%2F1');
+  main.move('a/', a);
+  const answer = await ask(b, ACQUIRE, { request_id: 'k', not_after: cluster_time + 30_000 });
+  matchExactly(t, answer, { error: { code: 'BAD_REQUEST', field: 'shard' } });
+});
