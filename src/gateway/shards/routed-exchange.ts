@@ -8,6 +8,7 @@ import { PRINCIPAL_BUILT_IN } from '../../core/locks/command.js';
 import type { ShardState } from '../../core/locks/shards/shard-state.js';
 import { ErrorCode } from '../../schema/errors.js';
 import { type ShardRecord, shardName, shardNumbered } from '../../schema/shards/layout.js';
+import { rowOf } from '../../schema/shards/table.js';
 import { HttpHeader } from '../http/api/route.js';
 import { takesEpoch } from '../http/api/shard-parameters.js';
 import type { HttpCaller } from '../http/authentication.js';
@@ -57,7 +58,8 @@ export class RoutedExchange {
     const { call, request, placement } = this;
     let hop = first;
     const isBound = placement.isFixed && (request.hasSession || request.hasNotAfter);
-    if ((isBound || !placement.isFixed) && this.mayBeOnDetour()) this.shard = this.parts.map().self;
+    const mayBeginHere = isBound || !placement.isFixed || this.isPreviousOwner();
+    if (mayBeginHere && this.mayBeOnDetour()) this.shard = this.parts.map().self;
     for (let hops = 1; !call.isOver; hops += 1) {
       const reply = await (isBound && this.shard !== placement.shard
         ? this.lookUp()
@@ -101,6 +103,14 @@ export class RoutedExchange {
     const record = shardNumbered(this.parts.map(), this.shard);
     if (record === undefined || record.number === this.parts.map().self) return false;
     return takesEpoch(this.request.route) && this.obstacleTo(record) !== '';
+  }
+
+  /** True if this shard gave the lock to the one that the request is placed at. */
+  private isPreviousOwner(): boolean {
+    const { name } = this.request;
+    const { tables, self } = this.parts.map();
+    const row = name === null ? null : rowOf(tables, Buffer.from(name));
+    return row?.previous === self && row.owner === this.placement.shard;
   }
 
   private async ask(hop: Hop): Promise<HopReply | Refusal> {

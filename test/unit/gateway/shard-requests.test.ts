@@ -42,3 +42,18 @@ t.test('a not_after is not carried into the time of another shard', async (t) =>
   const answer = await ask(b, ACQUIRE, { request_id: 'k', not_after: cluster_time + 30_000 });
   matchExactly(t, answer, { error: { code: 'BAD_REQUEST', field: 'shard' } });
 });
+
+t.test('a caller that follows 421 with ?shard= gets through a detour', async (t) => {
+  const { main, a, ask } = await loneGateways(t, ['main', 'a']);
+  const first = await ask(main, ACQUIRE, { request_id: 'old' });
+  await ask(main, `DELETE /v1/leases/${first.lease_id}`);
+  main.move('a/', a);
+  const line = `${ACQUIRE}?shard=a`;
+  matchExactly(t, await ask(a, line, { request_id: 'old' }), { error: { shard: 'main' } });
+  matchExactly(t, await ask(main, line, { request_id: 'old' }), { lease_id: first.lease_id });
+  const { error } = await ask(main, line, { request_id: 'new' });
+  const grant = await ask(a, `${line}&checked_epoch=${error.checked_epoch}`, { request_id: 'new' });
+  matchExactly(t, grant, { held: true });
+  const other = await ask(main, 'POST /v1/locks/x/acquire?shard=a', {});
+  matchExactly(t, other, { error: { code: 'WRONG_SHARD' } });
+});
