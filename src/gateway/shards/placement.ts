@@ -5,7 +5,7 @@ import type { Rights } from '../../replica/connections/rights.js';
 import { DETACHED } from '../../replica/connections/shard-replies.js';
 import { isConfigChange } from '../../schema/commands.js';
 import { ErrorCode } from '../../schema/errors.js';
-import { liveShards, MAIN, shardName } from '../../schema/shards/layout.js';
+import { liveShards, MAIN, shardName, shardNumbered } from '../../schema/shards/layout.js';
 import { rowOf, runsOf, summaryUnder, type Table } from '../../schema/shards/table.js';
 import type { Json } from '../../views/event-json.js';
 import type { Route } from '../http/api/route.js';
@@ -88,10 +88,12 @@ function statedShard(request: RoutedRequest, map: ShardState): number | Refusal 
   if (ids.some((each) => (each ?? chosen ?? 0) !== stated)) {
     return new Refusal(ErrorCode.CrossShard, 'the ids and ?shard= must all be of one shard');
   }
+  if (stated === null || choices(map).some(({ number }) => number === stated)) return stated;
   // A removed shard was empty. This one then reports the lease or session as unknown.
-  return stated === null || choices(map).some(({ number }) => number === stated)
-    ? stated
-    : map.self;
+  if (!map.isSharded || shardNumbered(map, stated) !== undefined) return map.self;
+  // The shard may be newer than this node's layout, and then the lease or session may be live.
+  const message = `the id is of the shard number ${stated}, which this node does not know`;
+  return new Refusal(ErrorCode.ShardMoving, `${message}; check the id, or ask another node`);
 }
 
 function placeName(name: string, map: ShardState): Placement {

@@ -57,3 +57,15 @@ t.test('a caller that follows 421 with ?shard= gets through a detour', async (t)
   const other = await ask(main, 'POST /v1/locks/x/acquire?shard=a', {});
   matchExactly(t, other, { error: { code: 'WRONG_SHARD' } });
 });
+
+t.test('a node does not call a lease stale whose shard it has not heard of', async (t) => {
+  const { main, a, b, ask } = await loneGateways(t);
+  main.move('b/', b);
+  const { lease_id } = await ask(main, 'POST /v1/locks/b%2F1/acquire', {});
+  // As after a restore from a backup that is older than b.
+  const map = a.node.replica.shards;
+  Object.assign(map, { isAttached: false, shards: map.shards.slice(0, 2) });
+  for (const line of [`POST /v1/leases/${lease_id}/renew`, `DELETE /v1/leases/${lease_id}`]) {
+    matchExactly(t, await ask(a, line, {}), { error: { code: 'SHARD_MOVING', retryable: true } });
+  }
+});
