@@ -1,5 +1,7 @@
 /** HTTP requests at nodes that cannot pass them on, or whose copy of the map is old. */
 import t from 'tap';
+import { Commands } from '../../../src/schema/commands.js';
+import { operationOf } from '../../../src/wire/client/encode.js';
 import { matchExactly } from '../../repo/match-exactly.js';
 import { loneGateways } from './lone-gateways.js';
 
@@ -68,4 +70,14 @@ t.test('a node does not call a lease stale whose shard it has not heard of', asy
   for (const line of [`POST /v1/leases/${lease_id}/renew`, `DELETE /v1/leases/${lease_id}`]) {
     matchExactly(t, await ask(a, line, {}), { error: { code: 'SHARD_MOVING', retryable: true } });
   }
+});
+
+t.test('a move that overtakes the read of a leader ends its observer with COMPACTED', async (t) => {
+  const { main, a, ask, urlOf } = await loneGateways(t);
+  const { lease_id } = await ask(main, 'POST /v1/elections/a%2F1/campaign', { value: 'me' });
+  const response = await fetch(urlOf(main, '/v1/elections/a%2F1/observe?snapshot=true'));
+  main.node.root.send([operationOf(Commands.Release, { lease: Buffer.from(lease_id, 'hex') })]);
+  main.node.step();
+  main.give('a/', a);
+  t.match(await response.text(), /event: error\ndata: \{"error":\{"code":"COMPACTED"/);
 });
