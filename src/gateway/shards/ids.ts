@@ -4,7 +4,7 @@ export const SHARD_ID_DIGITS = 34;
 
 const ID = /^([0-9a-f]{32})([0-9a-f]{2})?$/i;
 /** A quote inside a JSON string is escaped, so this matches no text of a user. */
-const ID_MEMBER = /[{,]"(?:lease|session)_id":"[0-9a-f]{32}(?=")/g;
+const ID_MEMBER = /[{,]"(?:lease|session)_id":"[0-9a-fA-F]{32}(?=")/g;
 
 /** The 32 digits that a shard knows, and the shard if the id names one. Null if it is no id. */
 export function splitId(text: unknown): { id: string; shard: number | null } | null {

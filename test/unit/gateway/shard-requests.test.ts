@@ -81,3 +81,10 @@ t.test('a move that overtakes the read of a leader ends its observer with COMPAC
   main.give('a/', a);
   t.match(await response.text(), /event: error\ndata: \{"error":\{"code":"COMPACTED"/);
 });
+
+t.test('an id in upper case is echoed with its shard', async (t) => {
+  const { main, a, ask } = await loneGateways(t);
+  main.move('a/', a);
+  const lease_id = (await ask(main, ACQUIRE, {})).lease_id.toUpperCase();
+  matchExactly(t, await ask(main, `POST /v1/leases/${lease_id}/renew`, {}), { lease_id });
+});
