@@ -52,7 +52,11 @@ export const PROFILES: Readonly<Record<string, ProfileDefaults>> = {
   'inflight-1024': closed('the same with 1,024 in flight', 8, 1_024),
   client: closed('the shipped client with 1,024 in flight, beside raw and withLock', 8, 1_024),
   security: closed('headline with TLS and authentication, beside plain and encrypted', 8, 2_048),
-  shards: closed('two one-node shards, a core each, beside two unrelated clusters', 1, 1_024),
+  shards: {
+    ...closed('two one-node shards, a core each, beside two unrelated clusters', 1, 1_024),
+    // A node, a client and the compilers of both share one core.
+    warmUpS: 15,
+  },
   tenants: {
     ...open('a tenant at 600/s, alone and beside one that sends every costly command', 600, 10),
     warmUpS: 3,
