@@ -2,6 +2,7 @@
  * Checks the connect options, assembles a client and waits for the cluster. A client that does not
  * reach the cluster within the deadline is closed again.
  */
+import { hostname } from 'node:os';
 import { CLIENT_NAME_BYTES_MAX } from '../limits.js';
 import type { Dial } from '../wire/client/transport.js';
 import { checkOptions, propertyOf, shown } from './arguments.js';
@@ -38,7 +39,10 @@ export interface ConnectOptions extends Credentials {
    * the first node that answers.
    */
   readonly clusterId?: string;
-  /** A label for the connection, shown to operators. At most 64 bytes. */
+  /**
+   * The name under which this process is shown as a holder or waiter, at most 64 bytes. Default:
+   * the host name and the process id.
+   */
   readonly clientName?: string;
   /** How long to try, from 1 to 60,000 ms. Default 10,000. */
   readonly deadlineMs?: number;
@@ -56,6 +60,8 @@ export interface ConnectOptions extends Credentials {
 
 /** The clock and the network of a client. */
 export interface ClientEnvironment {
+  /** The default of `clientName`. Without it there is no process to name in the shared session. */
+  readonly processName?: string;
   readonly clock: Clock;
   /** Default: TCP, with the credentials of the options. */
   readonly dial?: Dial;
@@ -81,9 +87,19 @@ const CONNECT_OPTIONS: readonly (keyof ConnectOptions)[] = [
 ];
 
 /** Empty is allowed. Throws BAD_REQUEST `client_name`. */
-function clientNameOf(value: string | undefined): string {
+function clientNameOf(value: string | undefined, byDefault = 'holdfast-client'): string {
   if (value === '') return value;
-  return checkLine('client_name', value ?? undefined, CLIENT_NAME_BYTES_MAX) ?? 'holdfast-client';
+  return checkLine('client_name', value ?? undefined, CLIENT_NAME_BYTES_MAX) ?? byDefault;
+}
+
+/** For example `billing-1 pid 7`. */
+function processName(): string {
+  const pid = ` pid ${process.pid}`;
+  return (
+    hostname()
+      .replace(/[^ -~]/g, '?')
+      .slice(0, CLIENT_NAME_BYTES_MAX - pid.length) + pid
+  );
 }
 
 function needsOf(value: ConnectOptions['needs']): 'leader' | 'node' {
@@ -138,7 +154,11 @@ const PROCESS_CLOCK = new SystemClock();
  */
 export function connect(options: ConnectOptions): Promise<Client> {
   return markHandled(
-    connectWith(options, { clock: PROCESS_CLOCK, leaseUsers: PROCESS_LEASE_USERS }),
+    connectWith(options, {
+      clock: PROCESS_CLOCK,
+      leaseUsers: PROCESS_LEASE_USERS,
+      processName: processName(),
+    }),
   );
 }
 
@@ -151,7 +171,8 @@ export async function connectWith(
   const endpoints = checkEndpoints(options.endpoints);
   const { clusterId } = options;
   if (clusterId !== undefined) bytesOfId('clusterId', clusterId);
-  const clientName = clientNameOf(options.clientName);
+  const clientName = clientNameOf(options.clientName, environment.processName);
+  const sessionLabel = (environment.processName && clientName) || undefined;
   const needs = needsOf(options.needs);
   const deadlineMs = checkDeadline(options.deadlineMs);
   const authToken = options.authToken ?? (process.env['HOLDFAST_AUTH_TOKEN'] || undefined);
@@ -162,7 +183,7 @@ export async function connectWith(
   const first = { endpoints, clusterId, onShard: () => metShard.resolve(true) };
   const { leaseUsers } = environment;
   const router = new Router(
-    new Directory({ context, dial, clientName, tracing, leaseUsers }, first),
+    new Directory({ context, dial, clientName, sessionLabel, tracing, leaseUsers }, first),
   );
   const client = new Client(router);
   try {

@@ -100,6 +100,10 @@ export interface HolderView extends TermsView {
   readonly inSession: boolean;
   /** The metadata that its client gave. */
   readonly metadata: Uint8Array | null;
+  /** The name of the process with its session; needs the verb inventory. */
+  readonly client?: string;
+  /** The name of its principal; needs the verb audit. */
+  readonly principalName?: string;
 }
 
 /** A queued acquire. */
@@ -114,6 +118,10 @@ export interface WaiterView extends TermsView {
   readonly principal: number;
   /** The metadata that its client gave. */
   readonly metadata: Uint8Array | null;
+  /** The name of the process with its session; needs the verb inventory. */
+  readonly client?: string;
+  /** The name of its principal; needs the verb audit. */
+  readonly principalName?: string;
 }
 
 /** One lock. Compare its times only with its `clusterTimeMs`. */

@@ -6,7 +6,8 @@ import { countAt, listAt, lockJson, ruleJson } from './lock-json.js';
 function foundJson(row: readonly unknown[], owners: readonly unknown[], now: number): Json {
   const withOwner = (json: Json, at: number): Json => {
     const [session, name] = listAt(owners, at);
-    return { ...json, session_id: hexOf(session) || null, principal_name: name ?? null };
+    const principal = name ?? json['principal_name'] ?? null;
+    return { ...json, session_id: hexOf(session) || null, principal_name: principal };
   };
   const lock = lockJson(row, now);
   // The owners are those of the oldest holder, of the waiters, and then of the other holders.

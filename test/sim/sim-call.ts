@@ -158,6 +158,9 @@ function fieldsOf(command: number, reply: Reply): Fields {
 }
 
 /** Reads a reply that the cluster decided. */
+/** LOCK_BUSY, WAIT_TIMEOUT and LIMIT: their message describes the present, and is not stored. */
+const EXPLAINED = new Set([10, 11, 21]);
+
 export function answerOf(command: number, reply: Reply, atUs: number): Answer {
   return {
     atUs,
@@ -166,7 +169,7 @@ export function answerOf(command: number, reply: Reply, atUs: number): Answer {
     isReplay: reply[3],
     ...NOTHING,
     ...fieldsOf(command, reply),
-    rest: textOf(reply.slice(4)),
+    rest: textOf(EXPLAINED.has(reply[1]) ? [null, ...reply.slice(5)] : reply.slice(4)),
   };
 }
 

@@ -17,6 +17,7 @@ import { formatEvent } from '../../ops/terminal/event-text.js';
 import { ExitCode } from '../../ops/terminal/exit-codes.js';
 import { parseWhole } from '../../ops/terminal/flag-values.js';
 import { OptionError } from '../../ops/terminal/option-error.js';
+import { callerText } from '../../views/claimant-text.js';
 import type { Json } from '../../views/event-json.js';
 import { isUnavailable } from '../../views/explain/question.js';
 import { type ExplainTarget, explainSteps } from '../../views/explain/search.js';
@@ -53,8 +54,8 @@ function lockLines(explanation: Json): string[] {
     frees.startsWith('it is free') ? `  ${capitalized(frees)}.` : `  Frees it: ${frees}.`,
     ...(isHeld ? [`  ${FENCING[String(explanation['fencing'])]}`] : []),
     ...queue.map((waiter) => {
-      const { position, place, metadata } = waiter;
-      const who = [optionsText(waiter), metadata].filter(Boolean).join('  ');
+      const { position, place } = waiter;
+      const who = [optionsText(waiter), callerText(waiter)].filter(Boolean).join('  ');
       return waiterLine(Number(position), Number(place), who || null);
     }),
   ];

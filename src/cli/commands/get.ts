@@ -19,6 +19,7 @@ import { ExitCode } from '../../ops/terminal/exit-codes.js';
 import { formatTable } from '../../ops/terminal/output.js';
 import { OPTIONS } from '../../schema/rows/lease-options.js';
 import { LOCK_ROW, RULE_ROW } from '../../schema/rows/lock-rows.js';
+import { callerText } from '../../views/claimant-text.js';
 import type { Json } from '../../views/event-json.js';
 import { viewJson } from '../../views/row-json.js';
 import { decodeText } from '../../wire/msgpack/utf8.js';
@@ -79,16 +80,19 @@ export function holderLines(holder: HolderView, clusterTimeMs: number): string[]
     `ends in   ${formatDuration(leftMs)} unless ${describeRenewal(holder, clusterTimeMs)}`,
   ];
   const metadata = metadataText(holder.metadata);
-  if (metadata !== null) lines.push(`holder    ${metadata}`);
+  const who = callerText({ ...holder, metadata, principal_name: holder.principalName });
+  if (who !== '') lines.push(`holder    ${who}`);
   const options = describeOptions(viewJson(OPTIONS, holder));
   if (options !== '') lines.push(`terms     ${options}`);
   return lines;
 }
 
-/** The options and the metadata of a holder or waiter; null if it has neither. */
+/** The options and the names of a holder or waiter; null if it has none. */
 function describeCaller(caller: HolderView | WaiterView): string | null {
   const options = describeOptions(viewJson(OPTIONS, caller));
-  return [options, metadataText(caller.metadata)].filter(Boolean).join('  ') || null;
+  const names = { ...caller, principal_name: caller.principalName };
+  const who = callerText({ ...names, metadata: metadataText(caller.metadata) });
+  return [options, who].filter(Boolean).join('  ') || null;
 }
 
 /** One line for each reader or holder of permits. */

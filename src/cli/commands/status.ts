@@ -153,7 +153,10 @@ async function run(input: CommandInput): Promise<number> {
   const leader = serving?.nodeId ?? (await confirmLeader(rows, options));
   const health = healthOf(rows, leader);
   const disagreeing = findDisagreement(statuses).map((status) => status.nodeId);
-  const verdict = `${verdictOf(health)}${disagreeing.length > 0 ? '; nodes disagree' : ''}`;
+  // Nodes that TLS keeps out may well be running.
+  const isShutOut = statuses.length === 0 && tlsAdvice(rows).length > 0;
+  const state = isShutOut ? 'no node could be asked, because of TLS' : verdictOf(health);
+  const verdict = `${state}${disagreeing.length > 0 ? '; nodes disagree' : ''}`;
   const lines = [isDetached ? DETACHED : verdict, ...tableOf(rows), ...healthLines(health)];
   if (serving !== undefined) lines.push(...[explainLevel(serving)].filter((line) => line !== ''));
   else if (leader !== 0) {

@@ -66,10 +66,6 @@ async function verifyCluster(given: CommandInput): Promise<number> {
     if (map !== null) return runOnEach(given, map, 'sound', verifyCluster);
   }
   const http = readHttpPorts(input);
-  if (isPassWanted && http === null) {
-    const option = repair === null ? '--scrub' : '--repair';
-    throw new OptionError(option, 'name the HTTP ports of the nodes with --http');
-  }
   const { checkCluster, clusterJson, clusterLines } = await import(
     '../../ops/verify/cluster-check.js'
   );

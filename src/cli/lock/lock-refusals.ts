@@ -2,9 +2,11 @@
 import type { Client } from '../../client/client.js';
 import { HoldfastError } from '../../client/errors.js';
 import type { LockView } from '../../client/lock-view.js';
+import type { HolderView } from '../../client/row-views.js';
 import type { CommandInput } from '../../ops/terminal/command.js';
 import { formatDuration } from '../../ops/terminal/duration.js';
 import { explainField, reworded } from '../../ops/terminal/error-hints.js';
+import { describeClaimant } from '../../views/claimant-text.js';
 import { decodeText } from '../../wire/msgpack/utf8.js';
 import { describeGrace } from '../grace-text.js';
 import { describeDelay, describeUse } from '../use-text.js';
@@ -16,9 +18,13 @@ const ASK_MS_MAX = 1_000;
 const POLICY_CUT_SHARE = 0.9;
 
 /** For example `by "vm pid 7: make" with token 37`. */
-function describeHolder(token: number, metadata: Uint8Array | null): string {
-  const text = metadata === null ? '' : decodeText(metadata);
-  return text === '' ? `with token ${token}` : `by ${JSON.stringify(text)} with token ${token}`;
+function describeHolder(
+  holder: Pick<HolderView, 'token' | 'metadata' | 'client' | 'principalName'>,
+): string {
+  const { token, client, principalName } = holder;
+  const metadata = holder.metadata && decodeText(holder.metadata);
+  const who = describeClaimant({ metadata, client, principal_name: principalName });
+  return `${who && `by ${who} `}with token ${token}`;
 }
 
 /** Undefined if the lookup fails, since it is only needed for a message. */
@@ -35,7 +41,7 @@ function obstacleOf(lock: LockView): string {
   const { holder, graceMsLeft } = lock;
   if (graceMsLeft !== undefined) return `: ${describeGrace(graceMsLeft)}`;
   if (holder === null) return lock.delay === undefined ? '' : `, ${describeDelay(lock)}`;
-  return `, held ${describeHolder(holder.token, holder.metadata)}${useClause(lock)}`;
+  return `, held ${describeHolder(holder)}${useClause(lock)}`;
 }
 
 /** The first of `names` that has a holder, delay or grace period, and a clause on that. */
@@ -63,7 +69,8 @@ async function describeBusy(
   if (holder.token === 0) {
     return `${name} is ${lock?.delay === undefined ? `delayed for ${left}` : describeDelay(lock)}`;
   }
-  const who = `${describeHolder(holder.token, holder.metadata)}${useClause(lock)}`;
+  const named = lock?.holders.find(({ token }) => token === holder.token) ?? holder;
+  const who = `${describeHolder(named)}${useClause(lock)}`;
   return `${name} is held ${who}; its lease ends in ${left} unless renewed`;
 }
 

@@ -252,10 +252,11 @@ function deadlineError(call: Call): HoldfastError {
     const message = `no answer within the deadline, the operation may have taken effect${why}`;
     return new HoldfastError(ErrorCode.UnknownOutcome, { message, cause });
   }
-  // The lack of a leader is more informative than the timeout.
-  if (cause?.number === ErrorCode.NoQuorum) {
-    const { message, details } = cause;
-    return new HoldfastError(ErrorCode.NoQuorum, { message, details, retryable: true });
+  // The lack of a leader, or a quota that kept the call out, is more informative than the timeout.
+  if (cause?.number === ErrorCode.NoQuorum || cause?.number === ErrorCode.Limit) {
+    const { number, message, details, retryAfterMs } = cause;
+    const retry = number === ErrorCode.Limit && { retryAfterMs };
+    return new HoldfastError(number, { message, details, retryable: true, ...retry });
   }
   const message = `not answered within the deadline, without effect${why}`;
   return new HoldfastError(ErrorCode.DeadlinePassed, { message, cause, retryable: true });

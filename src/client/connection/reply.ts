@@ -263,6 +263,24 @@ export function withBusyName(error: unknown, names: readonly string[] | undefine
   return new HoldfastError(error.number, { message, details, outcome: error.outcome });
 }
 
+/** Adds the lock and the time to a WAIT_TIMEOUT. Other errors are unchanged. */
+export function withWait(
+  error: unknown,
+  {
+    name,
+    names = [name],
+  }: { readonly name: string; readonly names?: readonly string[] | undefined },
+  waitedMs: number,
+): unknown {
+  if (!(error instanceof HoldfastError) || error.number !== ErrorCode.WaitTimeout) return error;
+  const what = names.length === 1 ? name : `${name} and ${names.length - 1} more`;
+  // A node adds the holder after this colon, if it knows one.
+  const [, holder = ''] = /^the wait timed out(: .*)/s.exec(error.message) ?? [];
+  const message = `the wait for ${what} timed out after ${Math.round(waitedMs)} ms${holder}`;
+  const { details, outcome } = error;
+  return new HoldfastError(error.number, { message, details, outcome });
+}
+
 /** A node's message about a range begins with the wire's name of the field. */
 function withOptionName(message: string, field: string | undefined): string {
   const isRange = field !== undefined && message.startsWith(field) && message.includes('it must');

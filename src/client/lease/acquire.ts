@@ -15,7 +15,7 @@ import type { PackValue } from '../../wire/msgpack/writer.js';
 import { ABORT_WAIT_MS } from '../bounds.js';
 import type { Call, CallListener } from '../connection/call.js';
 import { isOver } from '../connection/cleanup-queue.js';
-import { type Grant, grantAt, numberAt, withBusyName } from '../connection/reply.js';
+import { type Grant, grantAt, numberAt, withBusyName, withWait } from '../connection/reply.js';
 import { OwnRequest, type Sample } from '../connection/time-sample.js';
 import { ErrorCode, HoldfastError, isBadRequest, isHoldfastError, isRedirect } from '../errors.js';
 import type { AcquirePlan } from '../options.js';
@@ -203,7 +203,8 @@ class Acquisition implements CallListener, LeaseUser, SessionRequest {
       return;
     }
     this.#onRefused(error);
-    this.#reject(withBusyName(error, this.#plan.names));
+    const waitedMs = this.#dependencies.context.clock.nowMs() - this.#timeLeft.startMs;
+    this.#reject(withWait(withBusyName(error, this.#plan.names), this.#plan, waitedMs));
   }
 
   /** WRONG_SHARD is stored for a sequence, so a lost attempt of one can have no effect. */

@@ -1,7 +1,9 @@
 /** The leases of one acquireInOrder, each with its own token, and the order of their names. */
+
 import { shown } from '../arguments.js';
 import { checkRelease, type ReleaseOptions } from '../call-options.js';
 import { badRequest } from '../errors.js';
+import { showInLogs } from '../inspect.js';
 import { markHandled } from '../mark-handled.js';
 import { checkDistinctNames } from '../options.js';
 import type { HoldState } from './hold.js';
@@ -81,6 +83,7 @@ export class LeaseSet implements AsyncDisposable {
     throw first;
   }
 }
+showInLogs(LeaseSet, ['state', 'leases']);
 
 const ENCODER = new TextEncoder();
 

@@ -11,6 +11,7 @@ import {
 } from '../call-options.js';
 import type { Counters } from '../counters.js';
 import { badRequest, ErrorCode, HoldfastError } from '../errors.js';
+import { showInLogs } from '../inspect.js';
 import { checked, markHandled } from '../mark-handled.js';
 import { checkMetadata, checkTtl } from '../options.js';
 import type { LockMode } from '../row-views.js';
@@ -327,6 +328,7 @@ export class Lease implements AsyncDisposable {
     return error ?? new HoldfastError(ErrorCode.StaleLease, { details: { leaseEnd: 'released' } });
   }
 }
+showInLogs(Lease, ['name', 'token', 'mode', 'state', 'ttlMs']);
 
 /** Permits of a semaphore. Its token only identifies the holder, so guards do not take it. */
 export class SemaphoreLease extends Lease {

@@ -4,6 +4,7 @@ import { hexOf } from '../../collections/bytes.js';
 import { CLOSE_DEADLINE_DEFAULT_MS } from '../bounds.js';
 import { type CallOptions, checkEndDeadline } from '../call-options.js';
 import { HoldfastError } from '../errors.js';
+import { showInLogs } from '../inspect.js';
 import { checked, ignore, markHandled } from '../mark-handled.js';
 import { placedId } from '../shards/ids.js';
 import type { SessionParts } from '../shards/session-parts.js';
@@ -160,3 +161,4 @@ export class Session implements AsyncDisposable {
     }
   }
 }
+showInLogs(Session, ['state', 'ttlMs', 'leaseCount']);

@@ -22,11 +22,14 @@ import { SessionCore, sessionInitOf } from './session-core.js';
 export class Sessions {
   readonly #dependencies: ClientDependencies;
   readonly #open = new Set<SessionCore>();
+  readonly #label: string | undefined;
   #shared: SessionCore | undefined;
   #opening: Promise<SessionCore> | undefined;
   #isClosed = false;
 
-  constructor(dependencies: ClientDependencies) {
+  /** `label` is the metadata of the shared session, by which every node can name this process. */
+  constructor(dependencies: ClientDependencies, label?: string) {
+    this.#label = label;
     this.#dependencies = dependencies;
   }
 
@@ -152,7 +155,8 @@ export class Sessions {
 
   async #openShared(ttlMs: number | null, deadlineMs: number): Promise<SessionCore> {
     try {
-      this.#shared = await this.open(ttlMs === null ? { deadlineMs } : { ttlMs, deadlineMs });
+      const label = this.#label === undefined ? {} : { metadata: this.#label };
+      this.#shared = await this.open({ ...label, ...(ttlMs !== null && { ttlMs }), deadlineMs });
       this.#shared.isShared = true;
       return this.#shared;
     } finally {

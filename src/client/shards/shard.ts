@@ -20,6 +20,7 @@ import { YieldRequests } from '../streams/yield-requests.js';
 export interface ShardPlan extends Omit<LeaderPlan, 'addresses'> {
   readonly context: ClientContext;
   readonly leaseUsers: LeaseUsers | undefined;
+  readonly sessionLabel?: string | undefined;
 }
 
 export class Shard implements ClientDependencies {
@@ -42,7 +43,7 @@ export class Shard implements ClientDependencies {
     this.cleanup = new CleanupQueue(context, this.leader);
     this.releases = new Releases(context, this.leader, this.cleanup, plan.leaseUsers);
     this.yields = new YieldRequests(context, this.leader);
-    this.sessions = new Sessions(this);
+    this.sessions = new Sessions(this, plan.sessionLabel);
     this.audits = new AuditStreams(context, { dial, addresses });
   }
 

@@ -8,6 +8,7 @@ import { decodeText } from '../../wire/msgpack/utf8.js';
 import type { ReleaseOptions } from '../call-options.js';
 import type { ClientContext } from '../context.js';
 import { ErrorCode, HoldfastError } from '../errors.js';
+import { showInLogs } from '../inspect.js';
 import type { HoldState } from '../lease/hold.js';
 import type { Lease } from '../lease/lease.js';
 import type { LockView } from '../lock-view.js';
@@ -65,6 +66,7 @@ export class Leadership implements AsyncDisposable {
     await this.lease[Symbol.asyncDispose]();
   }
 }
+showInLogs(Leadership, ['state', 'lease']);
 
 /** The current leader, as observers see it. */
 export type LeaderView =

@@ -22,6 +22,7 @@ import { beginSweep } from './grants/sweep.js';
 import { OUT_OF_STEPS } from './jobs.js';
 import { MachineState, type MembersReading } from './machine-state.js';
 import type { Outcome } from './outcome.js';
+import { Claimants } from './queries/claimants.js';
 import type { ListedSession, ListedWait } from './queries/inventory.js';
 import { listSessions, listWaits, type Page, type PageBounds } from './queries/inventory.js';
 import { LockSearch, type SearchCriteria, sessionsOf } from './queries/lock-search.js';
@@ -151,6 +152,9 @@ export class LockMachine {
     };
   }
 
+  get claimants(): Claimants {
+    return new Claimants(this.state);
+  }
   /** An estimate of the memory that the tables take. It may differ a little between nodes. */
   get stateBytes(): number {
     return stateBytes(this.state);

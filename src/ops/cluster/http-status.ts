@@ -40,3 +40,16 @@ export async function checkHttpPorts(
 ): Promise<void> {
   await requireOneCluster(endpoints.map((endpoint) => readHttpStatus(endpoint, options)));
 }
+
+/** A firewall may drop what is sent to a port that a node has reported. */
+const PROBE_MS_MAX = 2_000;
+
+/** Those of `endpoints` at which a node of the command's cluster answers. */
+export async function answeringHttpPorts(
+  endpoints: readonly Endpoint[],
+  options: HttpStatusOptions,
+): Promise<Endpoint[]> {
+  const probe = { ...options, timeoutMs: Math.min(options.timeoutMs, PROBE_MS_MAX) };
+  const answers = await Promise.allSettled(endpoints.map((each) => readHttpStatus(each, probe)));
+  return endpoints.filter((_, at) => answers[at]?.status === 'fulfilled');
+}

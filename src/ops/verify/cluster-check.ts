@@ -9,7 +9,7 @@ import type { OnProgress } from '../../storage/progress.js';
 import type { RepairRequest } from '../../storage/scrub/scrub-status.js';
 import type { Endpoint } from '../../wire/client/transport.js';
 import type { CommandCredentials } from '../cluster/credentials.js';
-import { checkHttpPorts } from '../cluster/http-status.js';
+import { answeringHttpPorts, checkHttpPorts } from '../cluster/http-status.js';
 import { type MemberAddress, openMember } from '../cluster/node-call.js';
 import {
   type NodeStatus,
@@ -19,6 +19,7 @@ import {
 } from '../cluster/node-status.js';
 import { formatDuration } from '../terminal/duration.js';
 import { withAdvice } from '../terminal/error-hints.js';
+import { OptionError } from '../terminal/option-error.js';
 import { compareDigests, type DigestReport } from './digests.js';
 import { Check, Findings, findingLines } from './finding.js';
 import { readScrubs, type ScrubReport } from './scrub-reports.js';
@@ -35,7 +36,7 @@ export interface ClusterCheckOptions {
   readonly cluster: ClusterPin;
   readonly timeoutMs: number;
   readonly credentials?: CommandCredentials | undefined;
-  /** HTTP addresses of the nodes; null skips the scrub results. */
+  /** HTTP addresses of the nodes; null for those that the nodes report. */
   readonly http: readonly Endpoint[] | null;
   /** Makes every node scrub its disk now, and waits for the result. */
   readonly isPassWanted: boolean;
@@ -61,6 +62,8 @@ export interface ClusterReport {
   readonly findings: Findings;
   /** Descriptions of what could not be verified. */
   readonly unproven: readonly string[];
+  /** The same for disks that nobody asked about by their ports. These do not fail the check. */
+  readonly unknownDisks?: readonly string[];
 }
 
 /** How often to start reading a stream that is compacted during the read. */
@@ -169,7 +172,9 @@ export function unprovenOf(
 ): string[] {
   const unproven: string[] = [];
   for (const nodeId of digests.silent) unproven.push(`node ${nodeId} does not answer`);
-  for (const nodeId of digests.alone) {
+  // The only member of a cluster has nobody to disagree with.
+  const isSingle = digests.alone.length + digests.silent.length + digests.compared.length === 1;
+  for (const nodeId of isSingle ? [] : digests.alone) {
     unproven.push(`node ${nodeId} never shared an index with another node: not compared`);
   }
   for (const report of scrubs ?? []) {
@@ -188,16 +193,26 @@ export async function checkCluster(options: ClusterCheckOptions): Promise<Cluste
   const findings = new Findings();
   const endpointOf = new Map(members.map(({ nodeId, endpoint }) => [nodeId, endpoint]));
   const reachedAt = new Map(endpointOf);
+  const reported = new Map<number, Endpoint>();
   const read = async (nodeId: number): Promise<NodeStatus> => {
     const call = await openMember({ nodeId, endpoint: endpointOf.get(nodeId)! }, options);
     reachedAt.set(nodeId, call.endpoint);
-    return takeStatus(call);
+    const status = await takeStatus(call);
+    const port = status.counters['http_port'];
+    if (port) reported.set(nodeId, { host: call.endpoint.host, port });
+    return status;
   };
   const nodeIds = [...endpointOf.keys()].sort((left, right) => left - right);
   options.onProgress?.({ step: 'comparing digests' });
   const digests = await compareDigests(nodeIds, read, options.timeoutMs, findings);
-  const { http, isPassWanted, repair } = options;
-  await checkHttpPorts(http ?? [], options);
+  const { isPassWanted, repair } = options;
+  await checkHttpPorts(options.http ?? [], options);
+  const found = options.http ?? (await answeringHttpPorts([...reported.values()], options));
+  if (isPassWanted && found.length < nodeIds.length - digests.silent.length && !options.http) {
+    const option = repair === null ? '--scrub' : '--repair';
+    throw new OptionError(option, 'name the HTTP ports of the nodes with --http');
+  }
+  const http = found.length === 0 ? null : found;
   // Scrub before reading the streams: a node that hits damage during a read drops its history.
   const scrubs =
     http === null ? null : await readScrubs(http, isPassWanted, options, findings, repair);
@@ -205,7 +220,10 @@ export async function checkCluster(options: ClusterCheckOptions): Promise<Cluste
     .filter(({ nodeId }) => !digests.silent.includes(nodeId))
     .map(({ nodeId }) => ({ nodeId, endpoint: reachedAt.get(nodeId)! }));
   const streams = await readStreams(answering, options, findings);
-  return { digests, scrubs, streams, findings, unproven: unprovenOf(digests, scrubs, streams) };
+  const areDisksWanted = options.http !== null || isPassWanted;
+  const unproven = unprovenOf(digests, areDisksWanted ? scrubs : null, streams);
+  const unknownDisks = areDisksWanted ? [] : (scrubs ?? []).map(doubtOf).filter(Boolean);
+  return { digests, scrubs, streams, findings, unproven, unknownDisks };
 }
 
 function digestLine({ compared, index, digest }: DigestReport): string {
@@ -243,14 +261,17 @@ function streamLines(streams: readonly NodeStream[]): string[] {
 }
 
 export function clusterLines(report: ClusterReport): string[] {
-  const { digests, streams, findings, unproven } = report;
+  const { digests, streams, findings, scrubs, unknownDisks = [] } = report;
+  const unproven = [...report.unproven, ...unknownDisks];
   const lines = [digestLine(digests), ...scrubLines(report), ...streamLines(streams)];
   for (const finding of findings.items) lines.push(...findingLines(finding));
   if (findings.leftOut > 0) lines.push(`and ${findings.leftOut} more`);
   for (const text of unproven) lines.push(`not verified: ${text}`);
   const count = findings.items.length + findings.leftOut;
   if (count > 0) lines.push(`${count} faults`);
-  else lines.push(unproven.length === 0 ? 'no fault' : 'no fault in what could be verified');
+  else if (unproven.length === 0 && (scrubs?.length ?? 0) >= Math.max(1, digests.compared.length)) {
+    lines.push('no fault');
+  } else lines.push('no fault in what could be verified');
   return lines;
 }
 

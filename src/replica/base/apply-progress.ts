@@ -10,6 +10,8 @@ export class ApplyProgress {
   position = 0;
   /** True if the reader is at an operation that has no outcome yet. */
   hasOperation = false;
+  /** When this node finished its last entry, on its own clock. */
+  endedAtUs: number | null = null;
   /** Consecutive committed entries that were read from disk because memory no longer had them. */
   fromDisk: readonly Entry[] = [];
 

@@ -57,9 +57,11 @@ export function replyCompletion(
   connection: Connection,
   correlation: number,
   outcome: Outcome,
+  message: string | null,
 ): void {
   if (connection.closed) return;
-  encodeOutcome(connection.beginItem(), correlation, outcome);
+  if (message === null) encodeOutcome(connection.beginItem(), correlation, outcome);
+  else encodeFieldRefusal(connection.beginItem(), correlation, outcome, message, -1);
   connection.endItem();
   markDirty(state, connection);
   state.counters.replies += 1;

@@ -23,6 +23,7 @@ import { chargeWork, debtOf } from '../quotas/work-charges.js';
 import { AuditRead } from './audit-reads.js';
 import { shownRows } from './audit-view.js';
 import type { ReadContext } from './context.js';
+import { timeForAges } from './idle-time.js';
 
 const RETRY_MS = 50;
 
@@ -198,7 +199,7 @@ function give(state: ReadContext, read: AuditRead, rows: readonly AuditRow[]): v
   connection.sealFrame();
   const out = connection.beginItem();
   const before = out.length;
-  encodeAuditPage(out, correlation, machine.now, page, options.clusterId);
+  encodeAuditPage(out, correlation, timeForAges(state), page, options.clusterId);
   chargeWork(state, connection.principal, CommandKind.Audit, { bytes: out.length - before });
   finishReply(state, connection);
   counters.audit_events_told += shown.length;

@@ -16,12 +16,14 @@ import { encodeExplanation, type RequestReading } from '../../wire/client/explai
 import { packPartial } from '../../wire/client/rows.js';
 import type { PackValue } from '../../wire/msgpack/writer.js';
 import { rightsOf } from '../access/authorize.js';
+import { withNames } from '../connections/claimant-names.js';
 import type { PendingRead } from '../connections/connection.js';
 import { finishReply } from '../connections/replies.js';
 import { isHiddenFrom } from '../events/audit-only.js';
 import { GET_WAITERS_MAX } from '../limits.js';
 import { auditedRow } from './audit.js';
 import type { ReadContext } from './context.js';
+import { timeForAges } from './idle-time.js';
 import { readableSession } from './own-session.js';
 
 export function answerExplain(state: ReadContext, read: PendingRead): void {
@@ -42,9 +44,10 @@ export function answerExplain(state: ReadContext, read: PendingRead): void {
   const isReadable = rightsOf(state, connection).allows('read', name);
   const revisions = isReadable ? newestEvents(state, read, name) : [];
   state.reads.rowsScanned = state.events.takeRowsScanned();
+  const lock = isReadable ? machine.get(name, 0, name.length, GET_WAITERS_MAX) : null;
   encodeExplanation(connection.beginItem(), correlation, {
-    clusterTime: machine.now,
-    lock: isReadable ? machine.get(name, 0, name.length, GET_WAITERS_MAX) : null,
+    clusterTime: timeForAges(state),
+    lock: lock && withNames(state, connection, lock),
     events: revisions.map((revision) => packPartial(EVENT_ROW, state.events.eventAt(revision))),
     request,
     lease,

@@ -22,6 +22,7 @@ import {
 import { encodeLookup } from '../../wire/client/reply.js';
 import { isUnnamedExplain, mayRunQuery, replyDenied, rightsOf } from '../access/authorize.js';
 import { followAccess } from '../access/review.js';
+import { withNames } from '../connections/claimant-names.js';
 import type { PendingRead } from '../connections/connection.js';
 import { finishReply, replyRefusal } from '../connections/replies.js';
 import { refuseForeignName, refuseForeignPrefixes } from '../connections/shard-replies.js';
@@ -192,7 +193,8 @@ function readPoint(state: ReadContext, isStale: boolean): ReadPoint {
 function answerGet(state: ReadContext, read: PendingRead): void {
   const { connection, correlation, query } = read;
   const { name } = query;
-  const lock = state.machine.get(name, 0, name.length, GET_WAITERS_MAX);
+  const found = state.machine.get(name, 0, name.length, GET_WAITERS_MAX);
+  const lock = found && withNames(state, connection, found);
   const rule = state.machine.readRule(name, 0, name.length);
   if (lock === null) state.counters.names_missed += 1;
   const point = readPoint(state, query.stale);
@@ -210,7 +212,8 @@ function answerList(state: ReadContext, read: PendingRead): number {
   state.reads.rowsScanned = page.visits;
   state.counters.names_listed += page.locks.length;
   const point = readPoint(state, query.stale);
-  encodeLockPage(connection.beginItem(), correlation, page.locks, page.cursor, point);
+  const locks = page.locks.map((lock) => withNames(state, connection, lock));
+  encodeLockPage(connection.beginItem(), correlation, locks, page.cursor, point);
   finishReply(state, connection);
   return page.visits * LIST_VISIT_BYTES;
 }

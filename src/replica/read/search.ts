@@ -20,6 +20,7 @@ import { idOf, packRow } from '../../wire/client/rows.js';
 import { decodeText } from '../../wire/msgpack/utf8.js';
 import type { PackValue } from '../../wire/msgpack/writer.js';
 import { rightsOf } from '../access/authorize.js';
+import { withNames } from '../connections/claimant-names.js';
 import type { PendingRead } from '../connections/connection.js';
 import { finishReply, replyRefusal } from '../connections/replies.js';
 import type { Rights } from '../connections/rights.js';
@@ -129,7 +130,7 @@ function reply(state: ReadContext, read: PendingRead, result: SearchResult | nul
   const { isServing, ageMs } = readHealth(state);
   const before = connection.out.length;
   encodeFields(connection.beginItem(), correlation, OutcomeCode.Ok, machine.now, [
-    locks.map((lock) => packRow(LOCK_ROW, lock)),
+    locks.map((lock) => packRow(LOCK_ROW, withNames(state, connection, lock))),
     locks.map((lock) => ownerRows(machine, rights, lock)),
     total,
     offset,

@@ -116,6 +116,7 @@ function readCounters(state: ReadContext): { [name: string]: number } {
     log_base_index: raft.baseIndex,
     state_bytes: Math.round(countedBytes(state)),
     state_bytes_max: options.stateBytesMax ?? 0,
+    http_port: options.httpPort ?? 0,
     heartbeat_ms: (options.timers?.heartbeatTicks ?? HEARTBEAT_TICKS) * TICK_MS,
     election_timeout_ms: (options.timers?.electionTicks ?? ELECTION_TICKS_MIN) * TICK_MS,
   };

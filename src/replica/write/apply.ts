@@ -11,10 +11,12 @@ import type { Entry } from '../../core/raft/message.js';
 import { APPEND_BYTES_MAX } from '../../limits.js';
 import { CommandKind } from '../../schema/commands.js';
 import { ErrorCode, OutcomeCode } from '../../schema/errors.js';
+import type { SettingName } from '../../schema/settings.js';
 import { FORWARDER_NAME } from '../../wire/client/handshake.js';
 import { decodeText } from '../../wire/msgpack/utf8.js';
 import type { PendingBatch } from '../batches/pending.js';
 import { badRequestMessage } from '../connections/bad-request.js';
+import { busyMessage, timeoutMessage } from '../connections/claimant-names.js';
 import type { Connection } from '../connections/connection.js';
 import type { Listener } from '../connections/listener-table.js';
 import {
@@ -39,6 +41,13 @@ import type { ApplyContext } from './context.js';
 const STEPS_UNLIMITED = 1 << 29;
 const SPANS_SHARDS =
   'the locks of a set must be in one shard; give them the same {tag} under one prefix';
+
+const SETTING_BY_LIMIT = new Map<string, SettingName>([
+  ['leases', 'leasesPerPrincipalMax'],
+  ['sessions', 'sessionsPerPrincipalMax'],
+  ['waiters', 'waitersPerLockMax'],
+  ['request', 'freeResultsMax'],
+]);
 
 /** Applies what is committed and in memory, bounded in operations and in time a turn. */
 export function applyCommitted(state: ApplyContext): void {
@@ -146,6 +155,7 @@ function closeEntry(state: ApplyContext, entry: Entry, callers: PendingBatch | n
   state.meters.onEntry(tookUs / US_PER_MS);
   if (callers !== null) state.pending.give(callers);
   applying.entry = null;
+  applying.endedAtUs = state.nowUs;
   state.appliedIndex = entry.index;
   state.compaction.onApplied(entry.data.length);
   counters.applied_entries += 1;
@@ -215,11 +225,28 @@ function answer(state: ApplyContext, entry: Entry, callers: PendingBatch, positi
     return;
   } else if (outcome.code === OutcomeCode.Limit && decodeText(outcome.blob) !== 'sequence') {
     // A full session window opens with the next acknowledgement, so that needs no pause.
-    replyOutcome(state, connection, correlation, outcome, messageOf(outcome), RETRY_LIMIT_MS);
+    replyOutcome(state, connection, correlation, outcome, limitMessage(state), RETRY_LIMIT_MS);
     return;
   }
-  const why = outcome.code === ErrorCode.CrossShard ? SPANS_SHARDS : messageOf(outcome);
-  replyOutcome(state, connection, correlation, outcome, why);
+  replyOutcome(state, connection, correlation, outcome, explanationOf(state, connection));
+}
+
+function explanationOf(state: ApplyContext, caller: Connection): string | null {
+  const { command, outcome } = state;
+  if (outcome.code === ErrorCode.CrossShard) return SPANS_SHARDS;
+  if (outcome.code !== OutcomeCode.LockBusy) return messageOf(outcome);
+  // A client describes a holder that has metadata by itself.
+  if (command.kind !== CommandKind.Acquire || outcome.token === 0 || outcome.blob.length > 0)
+    return null;
+  const at = command.nameOffsetAt(outcome.nameIndex);
+  const name = command.bytes.subarray(at, at + command.nameBytesAt(outcome.nameIndex));
+  return busyMessage(state, caller, name, outcome.token);
+}
+
+function limitMessage({ outcome, machine }: ApplyContext): string | null {
+  const setting = SETTING_BY_LIMIT.get(decodeText(outcome.blob));
+  if (outcome.message !== '' || setting === undefined) return messageOf(outcome);
+  return `the setting ${setting} allows ${machine.settings[setting]}, and that limit was reached`;
 }
 
 function messageOf({ message }: Outcome): string | null {
@@ -284,9 +311,12 @@ function sendCompletions(state: ApplyContext): void {
     const listeners = state.attachments.takeListeners(completion.place);
     if (listeners === undefined) continue;
     for (let j = 0; j < listeners.length; j += 1) {
-      const listener = listeners[j] as Listener;
-      listener.connection.waiting -= 1;
-      replyCompletion(state, listener.connection, listener.correlation, completion.outcome);
+      const { connection, correlation } = listeners[j] as Listener;
+      const { outcome, locks } = completion;
+      const isLate = outcome.code === OutcomeCode.WaitTimeout;
+      const why = isLate ? timeoutMessage(state, connection, locks) : null;
+      connection.waiting -= 1;
+      replyCompletion(state, connection, correlation, outcome, why);
     }
   }
   completions.drop();

@@ -59,6 +59,8 @@ interface Attributes {
   readonly isSparse: boolean;
   /** True if the wire leaves the element out when nothing follows it. */
   readonly isTrailing: boolean;
+  /** True for an entry that depends on who asks, so that the lock machine does not fill it in. */
+  readonly isForCaller: boolean;
   /** The value for which the wire leaves an entry out, besides false, null and an empty list. */
   readonly neutral: number;
   /** Computes the value if the wire has none. */
@@ -96,7 +98,7 @@ function declarer<Sent extends Property['sent']>(sent: Sent) {
     const key = given?.key ?? camelCase(name);
     const names = { name, key, view: type === 'time' ? `${key}Ms` : key, isInJson: true };
     const presence = { isNullable: false, isSparse: sent === 'entry', isTrailing: false };
-    const value = { type, neutral: 0, derive: null, words: null, of: null };
+    const value = { type, isForCaller: false, neutral: 0, derive: null, words: null, of: null };
     return { sent, meaning, ...names, ...presence, ...value, ...given };
   };
 }
@@ -140,8 +142,9 @@ type KeyOf<Declared> = Declared extends { key: infer Key extends string }
 type FormOf<Declared, Form extends 0 | 1> = Declared extends { type: infer Type extends ValueType }
   ? Forms<Declared>[Type][Form] | (Declared extends { isNullable: true } ? null : never)
   : never;
+type Filled<Of> = Exclude<DeclaredIn<Of>, { isForCaller: true }>;
 type Readings<Of, Sent> = {
-  readonly [Each in Extract<DeclaredIn<Of>, { sent: Sent }> as KeyOf<Each>]: FormOf<Each, 0>;
+  readonly [Each in Extract<Filled<Of>, { sent: Sent }> as KeyOf<Each>]: FormOf<Each, 0>;
 };
 type InJson<Of> = Exclude<DeclaredIn<Of>, { isInJson: false }>;
 type Sparse<Of> = Exclude<

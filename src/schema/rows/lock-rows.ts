@@ -45,6 +45,16 @@ export const CLAIM = [
   ...OPTIONS.properties,
 ] as const;
 
+/** Who is behind a holder or waiter. A caller gets these for its own principal's without a verb. */
+const NAMES = [
+  entry('client', 'string', 'the name of the process with its session; needs the verb inventory', {
+    isForCaller: true,
+  }),
+  entry('principal_name', 'string', 'the name of its principal; needs the verb audit', {
+    isForCaller: true,
+  }),
+] as const;
+
 export const HOLDER_ROW = defineRow([
   element('fencing_token', 'uint', 'the fencing token of the lease', { key: 'token' }),
   element('since', 'time', 'when it was granted'),
@@ -56,6 +66,7 @@ export const HOLDER_ROW = defineRow([
     view: 'inSession',
   }),
   ...CLAIM,
+  ...NAMES,
 ]);
 
 export const WAITER_ROW = defineRow([
@@ -67,6 +78,7 @@ export const WAITER_ROW = defineRow([
   UNTIL,
   PRINCIPAL,
   ...CLAIM,
+  ...NAMES,
 ]);
 
 /** An ordinary exclusive lock has no entries. They follow from its one holder. */

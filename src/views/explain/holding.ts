@@ -1,4 +1,5 @@
 /** The sentences of an explanation about a lock's holders and delays, and about what ends them. */
+import { describeClaimant } from '../claimant-text.js';
 import type { Json } from '../event-json.js';
 import type { HolderJson, LockJson } from '../json-types.js';
 import { holdfastCommand, PLACEHOLDER } from '../shell-quote.js';
@@ -17,8 +18,10 @@ export function holdingSentences(lock: LockJson, now: number, ownToken: unknown)
   ];
 }
 
-function whoIs({ principal, owner, metadata }: HolderJson): string {
+function whoIs(holder: HolderJson): string {
+  const { principal, principal_name: name, owner, metadata, client } = holder;
   const owned = owner === undefined ? '' : `, owner "${owner}"`;
+  if (client !== undefined || name !== undefined) return describeClaimant(holder) + owned;
   return `principal ${principal}${owned}${metadata ? `, "${metadata}"` : ''}`;
 }
 

@@ -61,11 +61,18 @@ export function encodeFieldRefusal(
   message: string | null,
   retryAfterMs: number,
 ): void {
-  const { code, entryTime, replay, blob } = outcome;
+  const { code, entryTime, replay } = outcome;
   const retry = retryAfterMs < 0 ? null : retryAfterMs;
-  const hasField = code !== OutcomeCode.Conflict && code !== ErrorCode.CrossShard;
-  const detail = hasField ? [decodeText(blob)] : [];
-  writeValue(out, [correlation, code, entryTime, replay, message, retry, ...detail]);
+  writeValue(out, [correlation, code, entryTime, replay, message, retry, ...detailOf(outcome)]);
+}
+
+function detailOf(outcome: Outcome): PackValue[] {
+  const { code, blob, token, holderSince, deadline, holderPrincipal, nameIndex } = outcome;
+  if (code === OutcomeCode.LockBusy) {
+    return [token, holderSince, deadline, holderPrincipal, blob, ...(nameIndex ? [nameIndex] : [])];
+  }
+  const hasNone = code === OutcomeCode.Conflict || code === OutcomeCode.WaitTimeout;
+  return hasNone || code === ErrorCode.CrossShard ? [] : [decodeText(blob)];
 }
 
 type Writer = (bytes: Uint8Array, at: number, outcome: Outcome) => number;

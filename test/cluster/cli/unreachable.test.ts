@@ -32,7 +32,7 @@ t.test('nobody there: each address once, the reason, what to do, and no long wai
     const { status, err } = await runCli(t, words, { HOLDFAST_ENDPOINTS: NOBODY });
     t.equal(status, ExitCode.Unavailable, words.join(' '));
     t.match(err, /^holdfast: NO_QUORUM: no node answers at 127\.0\.0\.1:1 \(refused\)\. Is the/);
-    t.match(err, /npm start, or give --endpoints\. A node that waits for holdfast init/);
+    t.match(err, /holdfast dev, or give --endpoints\. A node that waits for holdfast init/);
     if (isFull) t.ok(performance.now() - started < 8_000, 'sooner than the default timeout, 10 s');
   };
   await Promise.all(commands.map(check));

@@ -341,5 +341,5 @@ t.test('explain, audit and verify on the command line understand all of it', asy
   t.match(audit.out, /others still hold it \(shared\).*replaces token.*is over, by force/s);
   const verified = await run('verify');
   t.match(verified.out, /revisions 1 to \d+; [1-9]\d* locks in use compared/);
-  t.equal(verified.status, 69, 'no fault, but one node has no other to compare digests with');
+  t.equal(verified.status, 0, 'a single node needs no other to compare digests with');
 });

@@ -92,7 +92,6 @@ t.test('options that do not go together are refused', async (t) => {
     ['verify', '--folder', 'x', '--scrub'],
     ['verify', '--folder', 'x', '--every-node'],
     ['verify', '--at', '7'],
-    ['verify', '--scrub', ...NOBODY],
     ['verify', '--http', 'nowhere', ...NOBODY],
     ['repair'],
   ]) {

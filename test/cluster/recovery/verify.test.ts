@@ -119,7 +119,7 @@ t.test(
       t.match(out, /\nno fault\n$/);
       const blind = await runInProcess(['verify', '--endpoints', cluster.endpointList]);
       t.equal(blind.status, 0, blind.out);
-      t.match(blind.out, /disks {6}not asked: name the HTTP ports/);
+      t.match(blind.out, /^disks {6}node 1: .*\nno fault\n$/ms, 'it finds the HTTP ports itself');
       const held = await runInProcess(['verify', '--folder', directory]);
       t.equal(held.status, 78);
       t.match(held.err, new RegExp(`FOLDER_IN_USE: Stop process ${cluster.pid(victim)} first`));

@@ -26,7 +26,7 @@ t.test('a cluster that is down, and an address that is wrong, are told what to d
   const down = withAdvice(silence('refused', 'refused'));
   matchExactly(t, down, {
     code: 'NO_QUORUM',
-    message: /Is the cluster running\? Start one with npm start.*holdfast init.*readyz/,
+    message: /Is the cluster running\? Start one with holdfast dev.*holdfast init.*readyz/,
   });
   matchExactly(t, withAdvice(silence('host name not found')), { message: /Check --endpoints$/ });
   const other = new HoldfastError(ErrorCode.Conflict);

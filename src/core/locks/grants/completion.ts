@@ -7,6 +7,8 @@ import { Outcome } from '../outcome.js';
 export class Completion {
   /** The wait's number: the revision at which it was queued. */
   place = 0;
+  /** The slots of the locks that it left without a grant. Not set for a grant. */
+  locks: readonly number[] = [];
   readonly outcome = new Outcome();
 }
 

@@ -133,6 +133,7 @@ export function leaveQueue(state: MachineState, wait: number, code: number): voi
   const locks = waits.locksOf(wait);
   const options = waits.optionsOf(wait);
   const completion = state.completions.add(waits.place[wait] as number);
+  completion.locks = locks;
   completion.outcome.code = code;
   completion.outcome.revision = state.revision + 1;
   for (const lock of locks) waitEvent(state, wait, lock, EventKind.Left, code, options);

@@ -20,7 +20,10 @@ export const LAST_REVISION = { last_revision: { ...COUNT, type: ['integer', 'nul
 
 const OWNER = {
   session_id: { ...nullable(ID), description: 'null without a session or the verb inventory' },
-  principal_name: { ...nullable(TEXT), description: 'null without a name or the verb audit' },
+  principal_name: {
+    ...nullable(TEXT),
+    description: 'null without a name; another principal’s needs the verb audit',
+  },
 };
 
 const FOUND_HOLDER = rowSchema(HOLDER_ROW, OWNER);
