@@ -57,7 +57,7 @@ t.test('a barrier gives up behind a transaction that holds the mark', async (t) 
     const ran = await runGuard([...RAISE, '--postgres', urlOf(), '--timeout', '100ms']);
     matchExactly(t, ran, { status: 69, out: /^$/, err: /OVERLOADED.*80 ms.*pg_terminate_backend/ });
   });
-  const page = readFileSync(projectFile('docs/guide/guards.md'), 'utf8');
+  const page = readFileSync(projectFile('docs/reference/guards.md'), 'utf8');
   const listed = await pool.query(/^SELECT DISTINCT pid.*$/m.exec(page)?.[0] ?? '');
   t.ok(
     listed.rows.some(({ query }) => query.includes("guard('jobs/7', 41)")),

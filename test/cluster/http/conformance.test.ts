@@ -1,4 +1,4 @@
-/** The conformance suite on both HTTP engines. docs/guide/http.md describes the known failures. */
+/** The conformance suite on both HTTP engines. docs/reference/http.md lists the known failures. */
 import { readFileSync } from 'node:fs';
 import { pathToFileURL } from 'node:url';
 import t from 'tap';

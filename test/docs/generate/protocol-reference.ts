@@ -216,8 +216,8 @@ export function examplesPage(): string[] {
 export function httpPage(): string[] {
   return [
     '# HTTP API',
-    'The [HTTP guide](../guide/http.md) has examples and the rules that all routes share. ' +
-      '`/openapi.json` has the full schemas.',
+    'The [HTTP guide](../guide/http.md) has examples, and [HTTP rules](http.md) has the rules ' +
+      'that all routes share. `/openapi.json` has the full schemas.',
     routeSections(),
   ];
 }
