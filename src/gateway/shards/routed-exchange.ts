@@ -8,13 +8,14 @@ import { PRINCIPAL_BUILT_IN } from '../../core/locks/command.js';
 import type { ShardState } from '../../core/locks/shards/shard-state.js';
 import { ErrorCode } from '../../schema/errors.js';
 import { type ShardRecord, shardName, shardNumbered } from '../../schema/shards/layout.js';
+import { rowOf } from '../../schema/shards/table.js';
 import { HttpHeader } from '../http/api/route.js';
 import { takesEpoch } from '../http/api/shard-parameters.js';
 import type { HttpCaller } from '../http/authentication.js';
 import { type HttpCall, NO_ROUTING } from '../http/http-call.js';
 import { HOP_PAUSE_MS, HOP_PAUSE_MS_MAX, HOPS_AT_ONCE } from '../limits.js';
 import { type Hop, type HopError, type HopReply, localHop } from './hop.js';
-import { type Placement, Refusal } from './placement.js';
+import { missingShard, type Placement, Refusal } from './placement.js';
 import { HopFailure, type RemoteHops } from './remote-hops.js';
 import type { RoutedRequest } from './routed-request.js';
 
@@ -57,12 +58,16 @@ export class RoutedExchange {
     const { call, request, placement } = this;
     let hop = first;
     const isBound = placement.isFixed && (request.hasSession || request.hasNotAfter);
-    if ((isBound || !placement.isFixed) && this.mayBeOnDetour()) this.shard = this.parts.map().self;
+    const mayBeginHere = isBound || !placement.isFixed || this.isPreviousOwner();
+    if (mayBeginHere && this.mayBeOnDetour()) this.shard = this.parts.map().self;
     for (let hops = 1; !call.isOver; hops += 1) {
       const reply = await (isBound && this.shard !== placement.shard
         ? this.lookUp()
         : this.ask(hop));
       if (reply instanceof Refusal || reply.error?.code !== 'WRONG_SHARD') return reply;
+      // A redirect proves that a name has moved, which this node may not have heard of.
+      const missing = missingShard(request, this.parts.map());
+      if (missing !== null) return missing;
       this.redirect = reply.error;
       const { shard = 0, owner_shard: owner = 0, epoch, checked_epoch: checked } = reply.error;
       // An id that this node has just drawn has no result anywhere, so it needs no detour.
@@ -98,6 +103,14 @@ export class RoutedExchange {
     const record = shardNumbered(this.parts.map(), this.shard);
     if (record === undefined || record.number === this.parts.map().self) return false;
     return takesEpoch(this.request.route) && this.obstacleTo(record) !== '';
+  }
+
+  /** True if this shard gave the lock to the one that the request is placed at. */
+  private isPreviousOwner(): boolean {
+    const { name } = this.request;
+    const { tables, self } = this.parts.map();
+    const row = name === null ? null : rowOf(tables, Buffer.from(name));
+    return row?.previous === self && row.owner === this.placement.shard;
   }
 
   private async ask(hop: Hop): Promise<HopReply | Refusal> {
