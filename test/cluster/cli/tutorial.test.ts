@@ -100,7 +100,7 @@ t.test('a worker that holds the lock writes', async (t) => {
     await worker.token();
     const lock = await new Typed(get).finished();
     const output = await worker.pressEnter();
-    return lock.startsWith('report  held') && { lock, output };
+    return lock.startsWith('report  held') ? { lock, output } : null;
   };
   const { lock, output } = await waitFor('the lock to be shown as held', attempt, PATIENCE_MS);
   t.equal(shape(lock), shape(held));
