@@ -64,7 +64,7 @@ try {
   await cluster.terminate(lagging);
   for (let round = 0; round < 2; round += 1) {
     for (let at = 0; at < 20; at += 1)
-      await client.admin.disable(`${round}/${at}`, { actor: 'test', reason: 'entries' });
+      await client.admin.disable({ name: `${round}/${at}` }, { actor: 'test', reason: 'entries' });
     await snapshot();
   }
   peaks.push(report('after two snapshots'));
