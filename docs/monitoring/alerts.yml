@@ -1,13 +1,15 @@
 # Prometheus alert rules. Each links to its runbook. promtool checks them, and
 # test/unit/observe/monitoring.test.ts checks that every metric exists.
 # Only a node of a cluster with shards has holdfast_shard_info. A join with it judges each shard.
+# If one Prometheus scrapes several clusters, give their targets the label `cluster`.
 groups:
   - name: holdfast
     rules:
       - alert: HoldfastNoLeader
         expr: >-
-          max(holdfast_leader) < 1 or absent(holdfast_leader)
-          or max by (shard) (holdfast_leader * on (instance) group_left (shard) holdfast_shard_info) < 1
+          max by (cluster) (holdfast_leader) < 1 or absent(holdfast_leader)
+          or (max by (cluster) (up{job="holdfast"}) == 0 and on () holdfast_leader)
+          or max by (cluster, shard) (holdfast_leader * on (cluster, instance) group_left (shard) holdfast_shard_info) < 1
         for: 1m
         labels:
           severity: critical
@@ -17,8 +19,8 @@ groups:
       # Only leaders count, because a follower that is cut off keeps an old map.
       - alert: HoldfastShardOwnership
         expr: >-
-          sum(max by (shard) (holdfast_shard_slots_owned and on (instance) holdfast_leader == 1))
-          != max(holdfast_shard_slots)
+          sum by (cluster) (max by (cluster, shard) (holdfast_shard_slots_owned and on (cluster, instance) holdfast_leader == 1))
+          != max by (cluster) (holdfast_shard_slots)
         for: 1m
         labels:
           severity: critical
@@ -34,10 +36,55 @@ groups:
         annotations:
           summary: "A node does not answer a scrape."
           runbook: docs/operations/runbooks.md#a-node-is-down
+      - alert: HoldfastNodeNotReady
+        expr: >-
+          holdfast_ready == 0
+        for: 2m
+        labels:
+          severity: warning
+        annotations:
+          summary: "A node runs, but is cut off from the leader or cannot keep up."
+          runbook: docs/operations/runbooks.md#a-node-is-not-ready
+      - alert: HoldfastNothingGranted
+        expr: >-
+          max by (cluster) (holdfast_restore_grace_seconds) > 0
+        for: 5m
+        labels:
+          severity: critical
+        annotations:
+          summary: "A restored cluster is in its grace period, and grants nothing."
+          runbook: docs/operations/runbooks.md#a-restored-cluster-grants-nothing
+      - alert: HoldfastStateNearBound
+        expr: >-
+          max by (cluster) (holdfast_state_bytes / holdfast_state_bytes_max) > 0.8
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "The lock state is at 80 % of the bound at which new leases are refused."
+          runbook: docs/operations/runbooks.md#memory-is-short
+      - alert: HoldfastMemoryRefusals
+        expr: >-
+          sum by (cluster) (increase(holdfast_memory_refusals_total[5m])) > 0
+        for: 0m
+        labels:
+          severity: critical
+        annotations:
+          summary: "New leases are refused for lack of memory."
+          runbook: docs/operations/runbooks.md#memory-is-short
+      - alert: HoldfastMemoryHigh
+        expr: >-
+          holdfast_resident_memory_bytes / holdfast_memory_max_bytes > 0.9
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: "A node uses 90 % of the memory that it may."
+          runbook: docs/operations/runbooks.md#memory-is-short
       - alert: HoldfastElections
         expr: >-
-          sum(increase(holdfast_elections_won_total[15m])) > 3 unless on () holdfast_shard_info
-          or sum by (shard) (increase(holdfast_elections_won_total[15m]) * on (instance) group_left (shard) holdfast_shard_info) > 3
+          sum by (cluster) (increase(holdfast_elections_won_total[15m])) > 3 unless on (cluster) holdfast_shard_info
+          or sum by (cluster, shard) (increase(holdfast_elections_won_total[15m]) * on (cluster, instance) group_left (shard) holdfast_shard_info) > 3
         for: 0m
         labels:
           severity: warning
@@ -46,7 +93,7 @@ groups:
           runbook: docs/operations/runbooks.md#frequent-elections
       - alert: HoldfastSlowDecisionsFast
         expr: >-
-          (1 - sum(rate(holdfast_operation_duration_seconds_bucket{le="0.25"}[5m])) / sum(rate(holdfast_operation_duration_seconds_count[5m]))) > 14.4 * 0.001 and (1 - sum(rate(holdfast_operation_duration_seconds_bucket{le="0.25"}[1h])) / sum(rate(holdfast_operation_duration_seconds_count[1h]))) > 14.4 * 0.001
+          (1 - sum by (cluster) (rate(holdfast_operation_duration_seconds_bucket{le="0.25"}[5m])) / sum by (cluster) (rate(holdfast_operation_duration_seconds_count[5m]))) > 14.4 * 0.001 and (1 - sum by (cluster) (rate(holdfast_operation_duration_seconds_bucket{le="0.25"}[1h])) / sum by (cluster) (rate(holdfast_operation_duration_seconds_count[1h]))) > 14.4 * 0.001
         for: 2m
         labels:
           severity: critical
@@ -55,7 +102,7 @@ groups:
           runbook: docs/operations/runbooks.md#decisions-are-slow
       - alert: HoldfastSlowDecisionsSlow
         expr: >-
-          (1 - sum(rate(holdfast_operation_duration_seconds_bucket{le="0.25"}[30m])) / sum(rate(holdfast_operation_duration_seconds_count[30m]))) > 6 * 0.001 and (1 - sum(rate(holdfast_operation_duration_seconds_bucket{le="0.25"}[6h])) / sum(rate(holdfast_operation_duration_seconds_count[6h]))) > 6 * 0.001
+          (1 - sum by (cluster) (rate(holdfast_operation_duration_seconds_bucket{le="0.25"}[30m])) / sum by (cluster) (rate(holdfast_operation_duration_seconds_count[30m]))) > 6 * 0.001 and (1 - sum by (cluster) (rate(holdfast_operation_duration_seconds_bucket{le="0.25"}[6h])) / sum by (cluster) (rate(holdfast_operation_duration_seconds_count[6h]))) > 6 * 0.001
         for: 15m
         labels:
           severity: warning
@@ -64,7 +111,7 @@ groups:
           runbook: docs/operations/runbooks.md#decisions-are-slow
       - alert: HoldfastUnknownOutcomes
         expr: >-
-          sum(rate(holdfast_unknown_outcomes_total[5m])) > 0
+          sum by (cluster) (rate(holdfast_unknown_outcomes_total[5m])) > 0
         for: 5m
         labels:
           severity: warning
@@ -73,7 +120,7 @@ groups:
           runbook: docs/operations/runbooks.md#outcomes-are-unknown
       - alert: HoldfastOverloaded
         expr: >-
-          sum(rate(holdfast_refused_total{code="OVERLOADED"}[5m])) > 1
+          sum by (cluster) (rate(holdfast_refused_total{code="OVERLOADED"}[5m])) > 1
         for: 5m
         labels:
           severity: warning
@@ -82,7 +129,7 @@ groups:
           runbook: docs/operations/runbooks.md#overloaded
       - alert: HoldfastPeerBehind
         expr: >-
-          max by (instance) (holdfast_log_last_index) - on (instance) group_right holdfast_match_index > 10000
+          max by (cluster, instance) (holdfast_log_last_index) - on (cluster, instance) group_right holdfast_match_index > 10000
         for: 5m
         labels:
           severity: warning
@@ -91,7 +138,7 @@ groups:
           runbook: docs/operations/runbooks.md#a-follower-is-behind
       - alert: HoldfastDiskSlow
         expr: >-
-          histogram_quantile(0.99, sum by (le, instance) (rate(holdfast_log_append_duration_seconds_bucket[5m]))) > 0.5
+          histogram_quantile(0.99, sum by (cluster, le, instance) (rate(holdfast_log_append_duration_seconds_bucket[5m]))) > 0.5
         for: 5m
         labels:
           severity: warning
@@ -109,7 +156,7 @@ groups:
           runbook: docs/operations/runbooks.md#the-disk-is-almost-full
       - alert: HoldfastNothingNewTaken
         expr: >-
-          max(holdfast_disks_short) > 0
+          max by (cluster) (holdfast_disks_short) > 0
         for: 0m
         labels:
           severity: critical
@@ -172,7 +219,7 @@ groups:
           runbook: docs/operations/runbooks.md#an-audit-consumer-came-too-late
       - alert: HoldfastZoneMajority
         expr: >-
-          max(holdfast_zone_majority) == 1
+          max by (cluster) (holdfast_zone_majority) == 1
         for: 15m
         labels:
           severity: warning
@@ -190,17 +237,27 @@ groups:
           runbook: docs/operations/runbooks.md#the-event-loop-is-late
       - alert: HoldfastAuditNotDelivered
         expr: >-
-          max(holdfast_audit_sink_away) == 1 or max(holdfast_audit_lag_revisions) > 100000 or sum(increase(holdfast_audit_dead_letters_total[15m])) > 0
+          max by (cluster) (holdfast_audit_sink_away) == 1 or max by (cluster) (holdfast_audit_lag_revisions) > 100000 or sum by (cluster) (increase(holdfast_audit_dead_letters_total[15m])) > 0
         for: 5m
         labels:
           severity: warning
         annotations:
           summary: "Audit events are delayed or went to the dead letters."
           runbook: docs/operations/runbooks.md#audit-events-are-not-delivered
+      - alert: HoldfastAuditSenderStopped
+        expr: >-
+          time() - holdfast_audit_report_time_seconds > 300
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "holdfast audit send has not reported for five minutes."
+          runbook: docs/operations/runbooks.md#audit-events-are-not-delivered
+      # A node that starts counts old operations again, so these two rules ignore it for a while.
       - alert: HoldfastStaleWritesRefused
         expr: >-
-          quantile(0.5, increase(holdfast_fencing_refusals_total[15m])) > 0 unless on () holdfast_shard_info
-          or quantile by (shard) (0.5, increase(holdfast_fencing_refusals_total[15m]) * on (instance) group_left (shard) holdfast_shard_info) > 0
+          max by (cluster) (increase(holdfast_fencing_refusals_total[15m]) unless on (cluster, instance) changes(process_start_time_seconds[20m]) > 0) > 0 unless on (cluster) holdfast_shard_info
+          or max by (cluster, shard) ((increase(holdfast_fencing_refusals_total[15m]) unless on (cluster, instance) changes(process_start_time_seconds[20m]) > 0) * on (cluster, instance) group_left (shard) holdfast_shard_info) > 0
         for: 0m
         labels:
           severity: warning
@@ -209,8 +266,8 @@ groups:
           runbook: docs/operations/runbooks.md#a-guard-refused-a-stale-token
       - alert: HoldfastForcedRelease
         expr: >-
-          quantile(0.5, increase(holdfast_leases_ended_total{cause="forced"}[15m])) > 0 unless on () holdfast_shard_info
-          or quantile by (shard) (0.5, increase(holdfast_leases_ended_total{cause="forced"}[15m]) * on (instance) group_left (shard) holdfast_shard_info) > 0
+          max by (cluster) (increase(holdfast_leases_ended_total{cause="forced"}[15m]) unless on (cluster, instance) changes(process_start_time_seconds[20m]) > 0) > 0 unless on (cluster) holdfast_shard_info
+          or max by (cluster, shard) ((increase(holdfast_leases_ended_total{cause="forced"}[15m]) unless on (cluster, instance) changes(process_start_time_seconds[20m]) > 0) * on (cluster, instance) group_left (shard) holdfast_shard_info) > 0
         for: 0m
         labels:
           severity: info
@@ -219,7 +276,7 @@ groups:
           runbook: docs/operations/runbooks.md#a-lease-was-ended-by-force
       - alert: HoldfastSpansLost
         expr: >-
-          sum by (instance) (rate(holdfast_spans_total{state!="sent"}[5m])) > 0
+          sum by (cluster, instance) (rate(holdfast_spans_total{state!="sent"}[5m])) > 0
         for: 15m
         labels:
           severity: info
@@ -228,7 +285,7 @@ groups:
           runbook: docs/operations/runbooks.md#spans-are-lost
       - alert: HoldfastNamesListed
         expr: >-
-          sum(rate(holdfast_names_listed_total[5m])) > 500 unless sum(rate(holdfast_names_listed_total[5m])) <= 5 * sum(rate(holdfast_names_listed_total[1d] offset 1h))
+          sum by (cluster) (rate(holdfast_names_listed_total[5m])) > 500 unless sum by (cluster) (rate(holdfast_names_listed_total[5m])) <= 5 * sum by (cluster) (rate(holdfast_names_listed_total[1d] offset 1h))
         for: 10m
         labels:
           severity: warning
@@ -237,7 +294,7 @@ groups:
           runbook: docs/operations/runbooks.md#names-are-being-enumerated
       - alert: HoldfastNamesGuessed
         expr: >-
-          sum(rate(holdfast_names_missed_total[5m])) > 50 unless sum(rate(holdfast_names_missed_total[5m])) <= 5 * sum(rate(holdfast_names_missed_total[1d] offset 1h))
+          sum by (cluster) (rate(holdfast_names_missed_total[5m])) > 50 unless sum by (cluster) (rate(holdfast_names_missed_total[5m])) <= 5 * sum by (cluster) (rate(holdfast_names_missed_total[1d] offset 1h))
         for: 10m
         labels:
           severity: warning
@@ -246,7 +303,7 @@ groups:
           runbook: docs/operations/runbooks.md#names-are-being-enumerated
       - alert: HoldfastForbidden
         expr: >-
-          sum(rate(holdfast_forbidden_total[5m])) > 0.5
+          sum by (cluster) (rate(holdfast_forbidden_total[5m])) > 0.5
         for: 10m
         labels:
           severity: warning
@@ -255,7 +312,7 @@ groups:
           runbook: docs/operations/runbooks.md#names-are-being-enumerated
       - alert: HoldfastWatchFanOut
         expr: >-
-          max(holdfast_watch_fan_out) > 500 unless max(holdfast_watch_fan_out) <= 3 * max(avg_over_time(holdfast_watch_fan_out[1d] offset 1h))
+          max by (cluster) (holdfast_watch_fan_out) > 500 unless max by (cluster) (holdfast_watch_fan_out) <= 3 * max by (cluster) (avg_over_time(holdfast_watch_fan_out[1d] offset 1h))
         for: 10m
         labels:
           severity: warning
@@ -264,7 +321,7 @@ groups:
           runbook: docs/operations/runbooks.md#watch-fan-out-is-unusual
       - alert: HoldfastAuthenticationFails
         expr: >-
-          sum(rate(holdfast_unauthenticated_total[5m])) > 0.1
+          sum by (cluster) (rate(holdfast_unauthenticated_total[5m])) > 0.1
         for: 10m
         labels:
           severity: warning
@@ -282,7 +339,7 @@ groups:
           runbook: docs/operations/runbooks.md#authentication-is-off
       - alert: HoldfastQuotaRefusals
         expr: >-
-          sum(rate(holdfast_quota_refusals_total[5m])) > 1 or sum(rate(holdfast_rate_limited_total[5m])) > 1
+          sum by (cluster) (rate(holdfast_quota_refusals_total[5m])) > 1 or sum by (cluster) (rate(holdfast_rate_limited_total[5m])) > 1
         for: 15m
         labels:
           severity: warning

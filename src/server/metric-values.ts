@@ -12,7 +12,7 @@ import { readFamilies } from '../observe/metrics.js';
 import type { HotSpots } from '../replica/events/hot-spots.js';
 import type { ReplicaMetrics } from '../replica/metrics.js';
 import type { Summary } from '../replica/read/status.js';
-import { commandRow } from '../schema/commands.js';
+import { COMMAND_ROWS, commandRow } from '../schema/commands.js';
 import { codeName } from '../schema/errors.js';
 import { LeaseEnd, leaseEndName } from '../schema/events.js';
 import type { ScrubStatus } from '../storage/scrub/scrub-status.js';
@@ -38,6 +38,9 @@ export interface NodeReadings {
   /** ms since each peer was heard last, by node id. */
   readonly silencesMs: ReadonlyMap<number, number>;
   readonly version: string;
+  readonly isReady: boolean;
+  /** The value of --memory-max, or its default. */
+  readonly memoryBytesMax: number;
   readonly notesDropped: number;
   /** The connections of each I/O thread. */
   readonly threadConnections: readonly number[];
@@ -67,11 +70,30 @@ function countsOf(counts: Float64Array, label: string, nameOf: (at: number) => s
   return samples;
 }
 
-/** The forced series starts at 0, so that increase() sees the first forced release. */
+/** Adds the missing series at 0, because increase() cannot see the step with which one appears. */
+function withZeros(samples: Sample[], all: readonly Sample['labels'][]): Sample[] {
+  const present = new Set(samples.map(({ labels }) => JSON.stringify(labels)));
+  const missing = all.filter((labels) => !present.has(JSON.stringify(labels)));
+  return [...samples, ...missing.map((labels) => ({ labels, value: 0 }))];
+}
+
+const CAUSES = Object.values(LeaseEnd)
+  .filter((cause) => cause !== LeaseEnd.Unknown)
+  .map((cause) => ({ cause: leaseEndName(cause) }));
+const SUCCESSES = COMMAND_ROWS.filter(({ isLogged }) => isLogged).map(({ name }) => {
+  return { operation: name, code: 'OK' };
+});
+const REFUSALS = [
+  'OVERLOADED',
+  'NO_SPACE',
+  'NO_QUORUM',
+  'LIMIT',
+  'FORBIDDEN',
+  'UNAUTHENTICATED',
+].map((code) => ({ code }));
+
 function endsOf(meters: ReplicaMetrics): Sample[] {
-  const samples = countsOf(meters.ended, 'cause', leaseEndName);
-  if (meters.ended[LeaseEnd.Forced] !== 0) return samples;
-  return [...samples, { labels: { cause: leaseEndName(LeaseEnd.Forced) }, value: 0 }];
+  return withZeros(countsOf(meters.ended, 'cause', leaseEndName), CAUSES);
 }
 
 function outcomesOf(meters: ReplicaMetrics): Sample[] {
@@ -79,7 +101,7 @@ function outcomesOf(meters: ReplicaMetrics): Sample[] {
   meters.forEachOutcome((kind, code, value) => {
     samples.push({ labels: { operation: operationName(kind), code: codeName(code) }, value });
   });
-  return samples;
+  return withZeros(samples, SUCCESSES);
 }
 
 const OPERATION_METRICS: readonly Family<ReplicaMetrics>[] = [
@@ -99,7 +121,7 @@ const OPERATION_METRICS: readonly Family<ReplicaMetrics>[] = [
   counter(
     'holdfast_refused_total',
     'Requests refused by this node before the log, by code.',
-    ({ refused }) => countsOf(refused, 'code', codeName),
+    ({ refused }) => withZeros(countsOf(refused, 'code', codeName), REFUSALS),
   ),
   counter('holdfast_leases_ended_total', 'Leases that ended, by cause.', endsOf),
   counter(
@@ -199,13 +221,28 @@ const NODE_METRICS: readonly Family<NodeReadings & { pendingAgeMs: number; statu
   gauge('holdfast_zone_majority', '1 while one zone holds a majority of the voters.', (node) =>
     Number(node.hasZoneMajority),
   ),
+  gauge('holdfast_ready', '1 while /readyz answers 200.', (node) => Number(node.isReady)),
+  gauge(
+    'holdfast_memory_max_bytes',
+    'The memory that this node may use.',
+    (node) => node.memoryBytesMax,
+  ),
   gauge('holdfast_build_info', 'Always 1; the labels hold the versions.', ({ version }) => [
     { labels: { version, node_version: process.version }, value: 1 },
   ]),
   gauge(
     'holdfast_peer_last_contact_seconds',
-    'Time since a peer was heard; followers hear only their leader.',
-    (node) => labelled('peer', node.silencesMs, MS_PER_S),
+    'Time since a member was heard. Followers hear, and report, only their leader.',
+    ({ silencesMs, status: { members, role, leaderId } }) => {
+      const isExpected = (peer: number): boolean =>
+        members.some(({ nodeId }) => nodeId === peer) &&
+        (role !== 'follower' || leaderId === 0 || peer === leaderId);
+      return labelled(
+        'peer',
+        [...silencesMs].filter(([peer]) => isExpected(peer)),
+        MS_PER_S,
+      );
+    },
   ),
   gauge('holdfast_circuit_open', '1 while a dependency is considered unavailable.', (node) =>
     labelled('dependency', [

@@ -12,6 +12,7 @@ import { MemberPoll } from '../gateway/health/member-poll.js';
 import { dashboardAssets } from '../gateway/http/dashboard-assets.js';
 import type { HttpEngine } from '../gateway/http/engines/engine.js';
 import { type GatewayReplica, HttpGateway } from '../gateway/http/http-gateway.js';
+import { whyNotReady } from '../gateway/http/node-routes.js';
 import type { ConnectionHandlers } from '../net/client-socket.js';
 import type { PeerServer } from '../net/peers/peer-server.js';
 import { originOf, setOrigin } from '../net/socket-origin.js';
@@ -113,6 +114,7 @@ export class Node {
     idleMs: () => this.replica.idleMs(),
   });
   private readonly nodeId: number;
+  private readonly memoryBytesMax: number;
   private readonly version = readVersion();
   private readonly opened: OpenedLogPort;
   private readonly server: PeerServer;
@@ -130,11 +132,11 @@ export class Node {
     this.spans = spans;
     this.security = security;
     this.logger = logger;
+    this.memoryBytesMax = options.memoryBytesMax ?? memoryAvailable();
     this.changes = new ChangeLog(logger, record.members);
     this.encryption = reportEncryption(options.dataDirectory, opened.encryption, logger);
     const traced = spans === null ? null : new TracedRequests({ sink: spans, nowMs });
     this.traced = traced;
-    const { clusterId, settings, members, membersIndex } = record;
     const featureLevel = levelToAnnounce(options.featureLevelMax, opened.state, start, logger);
     this.peers = this.openPeers(options, dependencies, featureLevel);
     const startIndex = start?.index ?? 0;
@@ -156,18 +158,15 @@ export class Node {
       onAccess: () => security.reviewSoon(),
       shard: 0,
       nodeId: this.nodeId,
-      clusterId,
+      ...record,
       diskId: opened.identity.diskId,
-      members,
-      membersIndex,
       withAddresses: (member) => this.peers.addresses.current(member),
       onMembers: (now) => this.onMembers(now),
-      settings,
       featureLevel,
       onFeatureLevel: (level) => this.peers.links.setFeatureLevel(level),
       seed: randomInt(SEED_MAX),
       timers: options.timers,
-      stateBytesMax: stateBytesMaxFor(options.memoryBytesMax ?? memoryAvailable()),
+      stateBytesMax: stateBytesMaxFor(this.memoryBytesMax),
       onSlowDisk: (to) => logger.warn({ to }, 'the disk is slow: transferring leadership'),
       log: traced === null ? opened.log : tracedLog(opened.log, traced),
       logState: opened.state,
@@ -303,6 +302,8 @@ export class Node {
       spans: counts && { ...counts, dropped: counts.dropped + (traced?.unfollowed ?? 0) },
       silencesMs: contacts.silencesMs(),
       version,
+      isReady: whyNotReady(this.replica.health()) === '',
+      memoryBytesMax: this.memoryBytesMax,
       notesDropped: this.callers.notesDropped,
       threadConnections: this.threads?.connectionCounts ?? [],
       hasZoneMajority: peers.zones.majority !== null,

@@ -22,7 +22,7 @@ const RINGS: Readonly<Record<DrillName, readonly string[]>> = {
   'lost-lease': ['HoldfastStaleWritesRefused'],
   'watch-compacted': ['HoldfastNodeDown'],
   'forced-release': ['HoldfastStaleWritesRefused', 'HoldfastForcedRelease'],
-  'lost-majority': ['HoldfastNoLeader', 'HoldfastNodeDown'],
+  'lost-majority': ['HoldfastNoLeader', 'HoldfastNodeDown', 'HoldfastNodeNotReady'],
   'lost-zone': ['HoldfastNodeDown'],
   'full-disk': ['HoldfastDiskAlmostFull', 'HoldfastNodeDown'],
 };
@@ -32,6 +32,7 @@ const RINGS: Readonly<Record<DrillName, readonly string[]>> = {
  */
 const OF_THE_MACHINE = new Set([
   'HoldfastNoLeader',
+  'HoldfastNodeNotReady',
   'HoldfastElections',
   'HoldfastSlowDecisionsFast',
   'HoldfastSlowDecisionsSlow',

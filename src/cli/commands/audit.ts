@@ -170,7 +170,13 @@ async function openMetrics(input: CommandInput): Promise<MetricsWriter> {
   if (file === undefined) return () => undefined;
   const { writeMetrics } = await import('../../ops/audit-export/metrics-file.js');
   return ({ delivered, dead, isSinkAway }, lag) => {
-    writeMetrics(file, { delivered, dead, lag, isSinkAway });
+    writeMetrics(file, {
+      delivered,
+      dead,
+      lag,
+      isSinkAway,
+      writtenAt: Math.floor(Date.now() / 1_000),
+    });
   };
 }
 

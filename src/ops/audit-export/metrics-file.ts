@@ -10,10 +10,13 @@ export interface DeliveryMetrics {
   /** Committed revisions that are neither delivered nor dead letters yet. */
   readonly lag: number;
   readonly isSinkAway: boolean;
+  /** The wall clock in seconds since 1970. */
+  readonly writtenAt: number;
 }
 
 /** Prometheus text format. */
-export function metricsText({ delivered, dead, lag, isSinkAway }: DeliveryMetrics): string {
+export function metricsText(metrics: DeliveryMetrics): string {
+  const { delivered, dead, lag, isSinkAway, writtenAt } = metrics;
   const rows: readonly (readonly [string, string, string, number])[] = [
     ['holdfast_audit_delivered_total', 'counter', 'Events that the sink has taken.', delivered],
     ['holdfast_audit_dead_letters_total', 'counter', 'Events that the sink refused.', dead],
@@ -24,6 +27,7 @@ export function metricsText({ delivered, dead, lag, isSinkAway }: DeliveryMetric
       '1 while the sink cannot be reached.',
       isSinkAway ? 1 : 0,
     ],
+    ['holdfast_audit_report_time_seconds', 'gauge', 'When these metrics were written.', writtenAt],
   ];
   return rows
     .map(([name, kind, help, value]) => {

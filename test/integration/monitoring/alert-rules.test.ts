@@ -56,6 +56,18 @@ const CASES: Readonly<Record<string, readonly Series[]>> = {
   HoldfastNoLeader: stands('holdfast_leader', 1, 0),
   HoldfastShardOwnership: owning(99),
   HoldfastNodeDown: stands('up{job="holdfast"}', 1, 0),
+  HoldfastNodeNotReady: stands('holdfast_ready', 1, 0),
+  HoldfastNothingGranted: stands('holdfast_restore_grace_seconds', 0, 3_000),
+  HoldfastStateNearBound: [
+    ...stands('holdfast_state_bytes', 70, 90),
+    ...stands('holdfast_state_bytes_max', 100, 100),
+  ],
+  HoldfastMemoryRefusals: rises('holdfast_memory_refusals_total'),
+  HoldfastMemoryHigh: [
+    ...stands('holdfast_resident_memory_bytes', 80, 95),
+    ...stands('holdfast_memory_max_bytes', 100, 100),
+  ],
+  HoldfastAuditSenderStopped: [['holdfast_audit_report_time_seconds', '0+60', '0+0']],
   HoldfastElections: rises('holdfast_elections_won_total'),
   HoldfastSlowDecisionsFast: slow(15),
   HoldfastSlowDecisionsSlow: slow(7),
@@ -119,6 +131,11 @@ function ruleTest(alert: string, all: readonly Series[], isIll: boolean, isUsual
   };
 }
 
+function inCluster(series: string, cluster: string): string {
+  const [name, labels = '}'] = series.split('{');
+  return `${name}{cluster="${cluster}",${labels}`;
+}
+
 t.test('every alert rings in its trouble, and not while all is well', async (t) => {
   const alerts = readFileSync(RULES, 'utf8').match(/(?<=- alert: )\w+/g) ?? [];
   t.same(Object.keys(CASES).sort(), alerts.sort(), 'each rule has its case');
@@ -130,6 +147,19 @@ t.test('every alert rings in its trouble, and not while all is well', async (t) 
     const all = [...own, ...ofShards('holdfast_shard_info', '1+0')];
     tests.push(ruleTest(alert, all, false), ruleTest(alert, all, true));
   }
+  // The trouble of one cluster shows beside a healthy one, and two healthy ones do not add up.
+  for (const [alert, all] of Object.entries(CASES)) {
+    const healthy = all.map(([series, well]): Series => [inCluster(series, 'a'), well, well]);
+    const other = all.map(([series, ...rest]): Series => [inCluster(series, 'b'), ...rest]);
+    tests.push(...[false, true].map((isIll) => ruleTest(alert, [...healthy, ...other], isIll)));
+  }
+  // In a rolling restart, each node replays an old forced release a minute after it has started.
+  const restarts = [18, 21, 24].flatMap((at) => [
+    [`holdfast_leases_ended_total{cause="forced",instance="${at}"}`, `1x${at} 0 1`],
+    [`process_start_time_seconds{instance="${at}"}`, `0x${at} 99 99`],
+  ]);
+  const replayed = restarts.map(([series = '', values = '']): Series => [series, values, values]);
+  tests.push(ruleTest('HoldfastForcedRelease', replayed, false));
   const directory = t.testdir({ 'test.yml': JSON.stringify({ rule_files: [RULES], tests }) });
   const words = ['test', 'rules', path.join(directory, 'test.yml')];
   const { error, stdout, stderr } = spawnSync('promtool', words, { encoding: 'utf8' });

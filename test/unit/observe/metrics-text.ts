@@ -18,7 +18,7 @@ const STATUS = {
   revision: 4,
   clusterTime: 5,
   featureLevel: 1,
-  members: [],
+  members: [{ nodeId: 2, address: 'b:1', role: 'voter' }],
   peers: [],
   counters: { match_index_2: 3, last_index: 3, disabled: 2 },
 } as const;
@@ -70,7 +70,12 @@ async function nodeText(): Promise<string> {
     historyBytes: 6,
     isHistoryGivenUp: true,
     spans: { sent: 7, failed: 8, dropped: 9, isFailing: true },
-    silencesMs: new Map([[2, 250]]),
+    silencesMs: new Map([
+      [2, 250],
+      [9, 60_000],
+    ]),
+    isReady: true,
+    memoryBytesMax: 2 ** 31,
     version: '1.2.3',
     encryption: null,
     hasZoneMajority: true,
@@ -96,6 +101,6 @@ async function nodeText(): Promise<string> {
 
 /** The metrics of a node, and those of a delivery of audit events. */
 export async function metricsText(): Promise<string> {
-  const delivery = { delivered: 5, dead: 1, lag: 2, isSinkAway: true };
+  const delivery = { delivered: 5, dead: 1, lag: 2, isSinkAway: true, writtenAt: 7 };
   return (await nodeText()) + deliveryText(delivery);
 }

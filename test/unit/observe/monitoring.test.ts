@@ -45,6 +45,9 @@ t.test('operations and histograms are counted, by operation and code', async (t)
   t.match(text, /^holdfast_operation_duration_seconds_sum\{operation="acquire"\} 0.006$/m);
   t.match(text, /^holdfast_leases_ended_total\{cause="expired"\} 1$/m);
   t.match(text, /^holdfast_leases_ended_total\{cause="forced"\} 0$/m, 'so that the first rises');
+  for (const operation of ['force_release', 'disable', 'enable', 'expire_session', 'token_add']) {
+    t.match(text, `holdfast_operations_total{operation="${operation}",code="OK"} 0\n`);
+  }
   t.match(text, /^holdfast_fencing_refusals_total 3$/m);
   t.match(text, /^holdfast_hot_lock_ratio\{rank="2"\} 0.25$/m);
   t.match(text, /^holdfast_disabled_rules 2$/m);
@@ -60,6 +63,7 @@ t.test('operations and histograms are counted, by operation and code', async (t)
 t.test('peers, circuits, spans and the build are reported', async (t) => {
   const text = await metricsText();
   t.match(text, /^holdfast_peer_last_contact_seconds\{peer="2"\} 0.25$/m);
+  t.notMatch(text, /peer="9"/, 'a removed member is not reported');
   t.match(text, /^holdfast_spans_total\{state="sent"\} 7$/m);
   t.match(text, /^holdfast_spans_total\{state="failed"\} 8$/m);
   t.match(text, /^holdfast_spans_total\{state="dropped"\} 9$/m);

@@ -228,7 +228,7 @@ t.test('a sink that is away and letters that are dead are told at once', async (
     [false, 2],
   ]);
   const file = path.join(t.testdir({}), 'audit.prom');
-  const metrics = { delivered: 3, dead: 2, lag: 7, isSinkAway: true };
+  const metrics = { delivered: 3, dead: 2, lag: 7, isSinkAway: true, writtenAt: 7 };
   writeMetrics(file, metrics);
   t.equal(fs.readFileSync(file, 'utf8'), metricsText(metrics));
   t.match(metricsText(metrics), /^holdfast_audit_dead_letters_total 2$/m);
