@@ -3,20 +3,43 @@
  * reserved prefix, releases them all, and pauses only its own child process.
  */
 
+import { randomBytes } from 'node:crypto';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
+import type { Client } from '../../client/client.js';
 import { CleanupStack } from '../../server/cleanup-stack.js';
 import { withClient } from '../cluster/client-holder.js';
 import type { ClusterOptions } from '../cluster/cluster-options.js';
 import { parseEndpoint } from '../terminal/flag-values.js';
+import { OptionError } from '../terminal/option-error.js';
 import type { RecoveryRecord } from './record.js';
-import { runScenario } from './run-scenario.js';
+import { RESERVED_PREFIX, runScenario } from './run-scenario.js';
 import { pausedOwner, playPausedOwner } from './scenarios/paused-owner.js';
 import type { TestMode } from './test-mode.js';
 
 const NAME = 'canary';
+
+/** Enough to find a slot of a shard that owns a hundredth of them. */
+const TAGS_TRIED_MAX = 2_000;
+
+/**
+ * A run compares its locks with one audit stream, so with shards a tag keeps them all in one. That is
+ * the shard `wanted`, or else the one that a random tag falls to.
+ */
+async function place(
+  client: Client,
+  wanted: string | undefined,
+): Promise<{ readonly id?: string; readonly members: Awaited<ReturnType<Client['members']>> }> {
+  if ((await client.shards()).length <= 1) return { members: await client.members() };
+  for (let tried = 0; tried < TAGS_TRIED_MAX; tried += 1) {
+    const id = `{${randomBytes(4).toString('hex')}}`;
+    const shard = await client.shardOf(`${RESERVED_PREFIX}${NAME}/${id}`);
+    if (shard === (wanted ?? shard)) return { id, members: await client.shard(shard).members() };
+  }
+  throw new OptionError('--shard', `${wanted} owns too few of the names under ${RESERVED_PREFIX}`);
+}
 
 /** Runs the canary once. Rejects if the cluster cannot be reached. */
 export async function runCanary(
@@ -24,7 +47,10 @@ export async function runCanary(
   test: TestMode,
   cleanup: CleanupStack,
 ): Promise<RecoveryRecord> {
-  const members = await withClient(options, 'leader', (client) => client.members());
+  const whole = { ...options, shard: undefined };
+  const { id, members } = await withClient(whole, 'leader', (client) =>
+    place(client, options.shard),
+  );
   const endpoints = members.map(({ address }) => parseEndpoint('members', address));
   const directory = mkdtempSync(path.join(tmpdir(), 'holdfast-canary-'));
   const own = new CleanupStack();
@@ -32,6 +58,7 @@ export async function runCanary(
   cleanup.add(() => own.runAll());
   const drill = { ...pausedOwner, name: NAME };
   const scenarioRun = {
+    id,
     drill,
     endpoints,
     directory,

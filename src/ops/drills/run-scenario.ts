@@ -33,6 +33,8 @@ import { verify } from './verdict.js';
 export const RESERVED_PREFIX = 'holdfast-drill/';
 
 export interface ScenarioRun {
+  /** The part of its lock names that is unique to the run; random by default. */
+  readonly id?: string | undefined;
   readonly drill: Pick<Drill, 'title' | 'protection'> & { readonly name: string };
   /** Client address of every node. */
   readonly endpoints: readonly Endpoint[];
@@ -181,7 +183,7 @@ export async function runScenario(
   play: (stage: Stage) => Promise<void>,
 ): Promise<RecoveryRecord> {
   const { drill, endpoints, directory, isOwn, test, cleanup, credentials } = scenarioRun;
-  const id = randomBytes(4).toString('hex');
+  const { id = randomBytes(4).toString('hex') } = scenarioRun;
   const prefix = `${RESERVED_PREFIX}${drill.name}/${id}/`;
   const isProtected = test !== 'unprotected';
   const startedAt = new Date();

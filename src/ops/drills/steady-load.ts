@@ -10,7 +10,7 @@ import { type Endpoint, formatEndpoint } from '../../wire/client/transport.js';
 import { openPages } from '../audit-export/source.js';
 import type { CommandCredentials } from '../cluster/credentials.js';
 import { type Operation, type Service, serviceOf } from './service.js';
-import { until } from './until.js';
+import { Hopeless, until } from './until.js';
 
 /** The pause between operations, which keeps the load light. */
 const PAUSE_MS = 10;
@@ -38,6 +38,7 @@ type Deliveries = ReadonlyMap<number, number>;
 export class SteadyLoad {
   private readonly done: Done[] = [];
   private readonly deliveries: Map<number, number>[] = [];
+  private lastError: HoldfastError | null = null;
   private readonly stop = new AbortController();
   private readonly loops: Promise<void>[] = [];
 
@@ -63,12 +64,20 @@ export class SteadyLoad {
     for (const endpoint of endpoints) load.loops.push(load.read(endpoint));
     load.loops.push(load.work());
     try {
-      await until('the load to be served', () => load.done.some(({ revision }) => revision > 0));
+      await until('the load to be served', () => load.isServed());
       return load;
     } catch (error) {
       await load.close();
       throw error;
     }
+  }
+
+  /** Until the first success this throws the last error, which ends the wait if it is final. */
+  private isServed(): boolean {
+    if (this.done.some(({ revision }) => revision > 0)) return true;
+    if (this.lastError === null) return false;
+    const { code, message, retryable } = this.lastError;
+    throw new (retryable ? Error : Hopeless)(`${code}: ${message}`);
   }
 
   /** The number of retries after a refusal, and of resends after a lost connection. */
@@ -149,6 +158,7 @@ export class SteadyLoad {
       return result;
     } catch (error) {
       if (!(error instanceof HoldfastError)) throw error;
+      this.lastError = error;
       this.done.push({ sentMs, answeredMs: performance.now(), revision: 0 });
       return null;
     }

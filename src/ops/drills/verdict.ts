@@ -10,7 +10,9 @@ import { AUDIT_ROWS_MAX } from '../../limits.js';
 import type { Json } from '../../views/event-json.js';
 import type { Endpoint } from '../../wire/client/transport.js';
 import { openPages } from '../audit-export/source.js';
+import type { ClusterOptions } from '../cluster/cluster-options.js';
 import type { CommandCredentials } from '../cluster/credentials.js';
+import { withLeader } from '../cluster/leader-call.js';
 import { findDisagreement, type NodeStatus, readStatus } from '../cluster/node-status.js';
 import type { StreamModel } from '../verify/stream-model.js';
 import { type Check, checkOf } from './check.js';
@@ -106,21 +108,25 @@ async function agreedOf(evidence: Evidence, checks: Check[]): Promise<Agreed | n
   }
 }
 
+function optionsFor(endpoints: readonly Endpoint[], evidence: Evidence): ClusterOptions {
+  const { patienceMs: timeoutMs, credentials } = evidence;
+  return { endpoints, timeoutMs, isTimeoutGiven: true, cluster: new ClusterPin(), credentials };
+}
+
+/** A node that is cut off or behind lacks acknowledged events, which would look like a loss. */
+async function currentNodes(evidence: Evidence): Promise<readonly Endpoint[]> {
+  if (evidence.isOwn) return evidence.endpoints;
+  return withLeader(optionsFor(evidence.endpoints, evidence), async (call) => [call.endpoint]);
+}
+
 /** Reads the stream from `from` to its current end. */
 async function readStream(
   endpoints: readonly Endpoint[],
   prefix: string,
   from: number,
-  { patienceMs: timeoutMs, credentials }: Evidence,
+  evidence: Evidence,
 ): Promise<Stream> {
-  const options = {
-    endpoints,
-    timeoutMs,
-    isTimeoutGiven: true,
-    cluster: new ClusterPin(),
-    credentials,
-  };
-  const pages = openPages(options, new AbortController().signal);
+  const pages = openPages(optionsFor(endpoints, evidence), new AbortController().signal);
   const rows: Json[] = [];
   try {
     for (let next = from; ; ) {
@@ -209,8 +215,9 @@ async function checkResource({ resource, lock, ledger }: Evidence): Promise<Chec
 
 /** Reads the streams and checks them; null when one cannot be read. */
 async function readStreams(evidence: Evidence, checks: Check[]): Promise<Stream | null> {
-  const { endpoints, isOwn, prefix, from, ledger, lock } = evidence;
+  const { isOwn, prefix, from, ledger, lock } = evidence;
   try {
+    const endpoints = await currentNodes(evidence);
     const groups = isOwn ? endpoints.map((endpoint) => [endpoint]) : [endpoints];
     const wanted = isOwn ? '' : prefix;
     const streams = await Promise.all(
@@ -226,7 +233,7 @@ async function readStreams(evidence: Evidence, checks: Check[]): Promise<Stream 
     const part = { rows, from, last: first.last, isWhole: isOwn };
     const { checks: kept, model } = checkStream(part, ledger);
     checks.push(...kept);
-    checks.push(await checkHolders({ ...evidence, prefix: wanted }, model, first.last));
+    checks.push(await checkHolders({ ...evidence, endpoints, prefix: wanted }, model, first.last));
     return { ...first, rows };
   } catch (error) {
     checks.push(checkOf('the audit stream can be read', [messageOf(error)], ''));

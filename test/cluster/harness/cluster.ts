@@ -353,6 +353,23 @@ export class Cluster {
     node.place = { ...node.place, client: at(0), http: at(1), peer: at(2) };
   }
 
+  /** Restarts all nodes so that one serves clients, but neither reaches a peer nor is reached. */
+  async cutOff(nodeId: number): Promise<void> {
+    for (const each of this.runningIds) await this.kill(each);
+    const apart = this.node(nodeId);
+    const { place } = apart;
+    const movePeerPort = async (node: HarnessNode) => {
+      const [port = 0] = await reservePorts(1);
+      node.place = { ...node.place, peer: { ...node.place.peer, port } };
+    };
+    await movePeerPort(apart);
+    await this.restart(nodeId);
+    apart.place = place;
+    const others = this.nodes.filter((node) => node !== apart);
+    for (const node of others) await movePeerPort(node);
+    for (const node of others) await this.restart(node.place.nodeId);
+  }
+
   /** Exchanges the addresses of two nodes that are down. */
   swapAddresses(leftId: number, rightId: number): void {
     const [left, right] = [this.node(leftId), this.node(rightId)];

@@ -6,6 +6,7 @@
 /** What tests look at in a record. */
 export interface DrillRecord {
   readonly drill: string;
+  readonly lock: string;
   readonly complete: boolean;
   readonly operation_id: string;
   readonly service: { readonly not_back: readonly string[] };
