@@ -1,4 +1,5 @@
 /** Runs `holdfast shard add|set|sync|remove|rejoin`, and words their results. */
+import { isHoldfastError } from '../../client/errors.js';
 import { MS_PER_S } from '../../collections/units.js';
 import { addShard } from '../../ops/shards/add.js';
 import { copyConfig, demandEqualConfig } from '../../ops/shards/config-copy.js';
@@ -7,7 +8,7 @@ import { conflict } from '../../ops/shards/refusal.js';
 import { type Rejoined, rejoinShards } from '../../ops/shards/rejoin.js';
 import { removeShard } from '../../ops/shards/remove.js';
 import { setAddresses } from '../../ops/shards/set-addresses.js';
-import { nameOf } from '../../ops/shards/shard-set.js';
+import { nameOf, type ShardSet } from '../../ops/shards/shard-set.js';
 import type { CommandInput } from '../../ops/terminal/command.js';
 import { formatDuration } from '../../ops/terminal/duration.js';
 import { CliError, ExitCode } from '../../ops/terminal/exit-codes.js';
@@ -15,6 +16,7 @@ import { OptionError } from '../../ops/terminal/option-error.js';
 import { liveShards, type ShardRecord } from '../../schema/shards/layout.js';
 import { confirmAtTerminal } from '../confirm.js';
 import { readGrace } from '../new-cluster-options.js';
+import { demandOneCluster } from './address-check.js';
 import { LONG_TIMEOUT } from './flags.js';
 import { addressesIn, noteMissed, operating, withText } from './operating.js';
 
@@ -39,6 +41,7 @@ export function add(input: CommandInput): Promise<number> {
   if (at === undefined) throw new OptionError('--at', 'is required');
   const plan = { name: input.args[0] ?? '', at, http, isDryRun: input.flag('dry-run') };
   return operating(input, async (set, askNode) => {
+    await demandOneCluster(input, { at, http });
     const unixSeconds = Date.now() / MS_PER_S;
     const { record, configChanges } = await addShard(set, { ...plan, unixSeconds, askNode });
     for (const { name } of liveShards(set).filter((shard) => shard.http.length === 0)) {
@@ -57,6 +60,7 @@ export function set(input: CommandInput): Promise<number> {
   if ((at ?? http) === undefined) throw new OptionError('--at', 'give --at, --http or both');
   return operating(input, async (shards) => {
     const old = shards.named('NAME', input.args[0] ?? '');
+    await demandOneCluster(input, { at, http }, old);
     if (at !== undefined) {
       const found = await shards.reach(at);
       if (found.link.clusterId !== old.cluster_id) {
@@ -95,11 +99,28 @@ export function sync(input: CommandInput): Promise<number> {
   });
 }
 
+/** Closing a shard cannot be undone, so a removal that would run out of time must not begin. */
+async function demandShortDetour(shards: ShardSet, timeoutMs: number): Promise<void> {
+  const statuses = await Promise.all(shards.attached.map(({ link }) => link.readStatus()));
+  const leftMs = Math.max(...statuses.map(({ detour_ms_left }) => detour_ms_left));
+  if (leftMs < timeoutMs) return;
+  const reason = `the detour after the last move lasts another ${formatDuration(leftMs)}`;
+  throw conflict(`${reason}; nothing was changed. Give a longer --timeout, or wait`);
+}
+
 export function remove(input: CommandInput): Promise<number> {
   const name = input.args[0] ?? '';
   const plan = { name, timeoutMs: LONG_TIMEOUT.read(input), isDryRun: input.flag('dry-run') };
   return operating(withText(input, 'timeout', undefined), async (shards) => {
-    await removeShard(shards, { ...plan, onWait: (reason) => input.output.note(reason) });
+    await removeShard(shards, { ...plan, isDryRun: true });
+    await demandShortDetour(shards, plan.timeoutMs);
+    const closed = `${name} is closed and takes no more slots`;
+    const onWait = (reason: string): void => input.output.note(`${closed}; ${reason}`);
+    await removeShard(shards, { ...plan, onWait }).catch((error: unknown) => {
+      const isClosed = shards.shards.some((each) => each.name === name && each.state === 'closed');
+      if (isClosed) input.output.note(`${name} may be closed already; run the command again`);
+      throw error;
+    });
     const done = 'is removed: take its addresses out of all endpoints, and stop its nodes';
     return print(input, { name }, [`shard ${name} ${plan.isDryRun ? 'can be removed' : done}`]);
   });
@@ -121,6 +142,17 @@ export function rejoin(input: CommandInput): Promise<number> {
     input,
     async (all, askNode) => {
       const unixSeconds = Date.now() / MS_PER_S;
+      const silent = [...all.faults.values()].some((fault) => isHoldfastError(fault, 'NO_QUORUM'));
+      if (silent) input.output.note('give --at for a restored shard that has new addresses');
+      if (plan.graceMs !== undefined) {
+        const usual = await rejoinShards(all, { unixSeconds, isDryRun: true });
+        if (plan.graceMs < usual.graceMs) {
+          const longest = formatDuration(usual.graceMs);
+          input.output.note(
+            `warning: --grace is short; a lease from before may last for ${longest}`,
+          );
+        }
+      }
       const done = await rejoinShards(all, { ...plan, unixSeconds, askNode, confirm });
       const { shards, restored, configFrom, base, graceMs } = done;
       if (restored.length === 0)

@@ -2,6 +2,7 @@
 import { type Moved, type MoveOutline, type MovePlan, movePrefix } from '../../ops/shards/move.js';
 import type { ShardSet } from '../../ops/shards/shard-set.js';
 import type { CommandInput } from '../../ops/terminal/command.js';
+import { formatDuration } from '../../ops/terminal/duration.js';
 import { ExitCode } from '../../ops/terminal/exit-codes.js';
 import { readFlags } from '../../ops/terminal/flag-rows.js';
 import { OptionError } from '../../ops/terminal/option-error.js';
@@ -43,7 +44,8 @@ function printMove(input: CommandInput, set: ShardSet, plan: MovePlan, done: Mov
     ...locks.map((name) => `  in use: ${name}`),
   ];
   if (remaining > 0 && !isDryRun) {
-    lines.push('The remaining slots are served as before. Run the command again, or add --pause.');
+    const when = plan.pauseMs ? ' when their holders have let go' : ', or add --pause';
+    lines.push(`The remaining slots are served as before. Run the command again${when}.`);
   }
   const json = { prefix, new_prefix: isNewPrefix, transfers, exceptions, moved, remaining, locks };
   print(input, { ...json, missed: noteMissed(input, set) }, lines);
@@ -53,6 +55,7 @@ export function move(input: CommandInput): Promise<number> {
   const { output } = input;
   const plan = readPlan(input);
   const stop = new AbortController();
+  let hasWaited = false;
   const confirm = async ({ isFirst }: MoveOutline): Promise<void> => {
     if (isFirst) {
       for (const line of FIRST_MOVE) output.note(line);
@@ -67,9 +70,17 @@ export function move(input: CommandInput): Promise<number> {
       confirm,
       signal: stop.signal,
       onWait: (reason) => output.note(reason),
-      onProgress: (count, total) =>
-        output.onProgress?.({ step: 'moving', unit: 'slots', done: count, total }),
+      onProgress: (count, total) => {
+        if (count < total && !hasWaited && !output.isJson) {
+          const limit = formatDuration(plan.timeoutMs);
+          output.note(`${count} of ${total} slots have moved; waiting up to ${limit} for the rest`);
+        }
+        hasWaited = true;
+        output.onProgress?.({ step: 'moving', unit: 'slots', done: count, total });
+      },
     });
+    if (stop.signal.aborted)
+      output.note('the move was stopped by a signal; every slot has an owner');
     if (plan.isDryRun && done.isFirst) for (const line of FIRST_MOVE) output.note(line);
     printMove(input, set, plan, done);
     return done.remaining === 0 || plan.isDryRun ? ExitCode.Ok : ExitCode.Refused;

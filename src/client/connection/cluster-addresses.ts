@@ -28,6 +28,8 @@ interface Failure {
 }
 
 export class ClusterAddresses {
+  /** The name of the shard, for messages; '' for a cluster without shards. */
+  shardName = '';
   readonly cluster: ClusterPin;
   /** True for a shard, whose addresses a restored cluster may take over before it has rejoined. */
   isReplaceable = false;

@@ -60,7 +60,8 @@ export class LeaderTracker {
       onFailed: (findings, follower) => {
         this.#search = undefined;
         this.#context.counters.seekFailures += 1;
-        this.#events.onSearchFailed(findings.toError(this.#target.addresses.wasReached), follower);
+        const { wasReached, shardName } = this.#target.addresses;
+        this.#events.onSearchFailed(findings.toError(wasReached, shardName), follower);
       },
     });
     this.#search.start();

@@ -45,7 +45,7 @@ export class Findings {
    * UNAUTHENTICATED if all nodes that replied say so. If none replied, the error lists the silent
    * nodes. TLS faults are final only before the first contact, when the options must be wrong.
    */
-  toError(wasEverReached: boolean): HoldfastError {
+  toError(wasEverReached: boolean, shardName = ''): HoldfastError {
     if (this.#unauthenticated !== undefined && !this.hasOtherAnswer) return this.#unauthenticated;
     const silent = this.#silent;
     if (this.hasOtherAnswer || silent.length === 0) {
@@ -54,7 +54,7 @@ export class Findings {
     }
     const isTlsFault = silent.every(({ reason }) => adviceFor(reason) !== undefined);
     return new HoldfastError(ErrorCode.NoQuorum, {
-      message: describeSilentNodes(silent),
+      message: `${shardName && `the shard ${shardName}: `}${describeSilentNodes(silent)}`,
       details: { silent },
       retryable: !isTlsFault || wasEverReached,
     });

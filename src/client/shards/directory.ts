@@ -261,6 +261,7 @@ export class Directory {
 function describe(shard: Shard, { number, name, addresses }: ShardRecord): void {
   shard.number = number;
   shard.name = name;
+  shard.leader.addresses.shardName = name;
   shard.leader.addresses.setListed(addresses.flatMap((each) => parseEndpoint(each) ?? []));
 }
 

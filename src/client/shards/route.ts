@@ -1,5 +1,5 @@
 /** The way of one request from shard to shard: where it goes next, and when. */
-import { shardNumbered } from '../../schema/shards/layout.js';
+import { shardName, shardNumbered } from '../../schema/shards/layout.js';
 import { Cell } from '../../schema/shards/table.js';
 import { HOPS_WITHOUT_PAUSE, MOVING_BACKOFF_MS, MOVING_BACKOFF_MS_MAX } from '../bounds.js';
 import { fullJitterMs } from '../connection/retry-budget.js';
@@ -20,6 +20,12 @@ export interface Placement {
 
 export function movingBackoffMs(clock: Clock, pauses: number): number {
   return MOVING_BACKOFF_MS + fullJitterMs(clock, pauses, MOVING_BACKOFF_MS, MOVING_BACKOFF_MS_MAX);
+}
+
+function withOwner({ number, details, outcome }: HoldfastError, owner: string): HoldfastError {
+  const isDetour = details.redirect?.shard !== details.redirect?.owner;
+  const message = `the lock belongs to the shard ${owner}${isDetour ? ', and has just moved' : ''}`;
+  return new HoldfastError(number, { message, details, outcome });
 }
 
 export class Route {
@@ -65,7 +71,7 @@ export class Route {
       const isDetour = redirect.shard !== redirect.owner;
       // Every attempt under this id was refused, so the previous owner cannot have a result.
       if (isDetour && this.hasOwnId && !this.mayHaveEffect) this.checkedEpoch = redirect.epoch;
-      else if (isPinned) throw error;
+      else if (isPinned) throw withOwner(error, shardName(directory.layout, redirect.owner));
       else await this.#turn(redirect, timeLeft, signal);
       this.#hops += 1;
     }

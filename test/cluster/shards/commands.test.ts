@@ -68,6 +68,9 @@ t.test('a mistake or a dry run changes nothing', async (t) => {
     [`add x --at ${shards.at('s2').endpointList}`, 1, /is or was the shard s2/],
     [`add x --at ${nowhere}`, 69, /the new shard/],
     [`set s1 --at ${other.endpointList}`, 1, /is not the shard s1/],
+    [`set s1 --http ${new URL(other.httpUrl(1)).host}`, 1, /is not the shard s1/],
+    [`set s1 --at ${shards.at('s1').endpointList},${other.endpointList}`, 1, /is not the shard/],
+    [`add x --at ${other.endpointList},${shards.main.endpointList}`, 1, /is not the one at/],
     ['remove s1', 1, /still owns slots of '', 'eu\/'/],
     ['remove main', 64, /cannot be removed/],
   ] as const) {
@@ -141,6 +144,7 @@ t.test('commands about locks, leases and sessions find their shard', async (t) =
   const [lease, other] = [await client.acquire('eu/l', LONG), await client.acquire('eu/m', LONG)];
   t.equal((await shards.json('get', 'eu/l')).holder.fencing_token, lease.token);
   t.match((await shards.run('ls')).out, /eu\/l.*\n.*eu\/m/);
+  t.match((await shards.run('get', 'eu/l', '--shard', 's2')).err, /belongs to the shard s1/);
   await shards.json('lease', 'downgrade', lease.leaseId);
   await lease.release();
   await shards.json('admin', 'force-release', 'eu/m', '--token', `${other.token}`, '--reason', 'r');
@@ -181,4 +185,14 @@ t.test('a shard gets new addresses, and is removed when it is empty', async (t) 
   await shards.add('s1');
   const listed = (await shards.json('shard', 'list')).shards;
   matchExactly(t, listed, [{ number: 0 }, { number: 2 }, { number: 3, name: 's1' }]);
+});
+
+t.test('a removal that a detour outlasts does not close the shard', async (t) => {
+  await move('tmp/', '--to', 's1');
+  await shards.json('settings', 'set', 'resultRetentionMs=1h', '--reason', 'r');
+  await client.withLock('tmp/a', { ...LONG, session: null, requestId: 'kept' }, () => 0);
+  await move('tmp/', '--to', 'main');
+  const refused = await shards.run('shard', 'remove', 's1', '--timeout', '1s');
+  matchExactly(t, refused, { status: 1, err: /detour .* nothing was changed/ });
+  t.equal((await shards.json('shard', 'list')).shards.at(-1).state, 'active');
 });
