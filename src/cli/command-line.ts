@@ -86,6 +86,16 @@ function withDashes(spec: CommandSpec, args: readonly string[]): readonly string
   return args;
 }
 
+/** Lets `--data`, which names a data directory in `serve`, do so wherever `--folder` does. */
+function withDataAsFolder({ options }: CommandSpec, given: readonly string[]): readonly string[] {
+  if (!options.some(({ name }) => name === 'folder')) return given;
+  const args = [...given];
+  for (let at = 0; at < args.length; at += Math.max(1, optionLength(args, at, options))) {
+    args[at] = args[at]?.replace(/^--data(?=$|=)/, '--folder') ?? '';
+  }
+  return args;
+}
+
 export interface CommandLine {
   /** The command that the arguments name, if any. */
   readonly spec: CommandSpec | undefined;
@@ -121,5 +131,6 @@ export function arrangeArguments(
   const spec = commands.find((each) => each.path.join(' ') === path.join(' '));
   // Without a command, the parser should complain about the unknown word, not about the options.
   if (spec === undefined) return { spec, path, args: [...path, ...rest, ...leading] };
-  return { spec, path, args: [...path, ...withDashes(spec, [...leading, ...rest])] };
+  const args = withDataAsFolder(spec, [...leading, ...rest]);
+  return { spec, path, args: [...path, ...withDashes(spec, args)] };
 }

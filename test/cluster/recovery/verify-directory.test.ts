@@ -43,7 +43,7 @@ t.test('a sound directory is told with its state, and the status is 0', async (t
   t.match(words.out, /known to be committed here: up to 619/);
   t.match(words.out, /match a replay of the log: 150, 400/);
   t.match(words.out, /\nno fault\n$/);
-  const json = await run('verify', '--folder', directory, '--json', '--at', '400');
+  const json = await run('verify', '--data', directory, '--json', '--at', '400');
   t.equal(json.status, 0);
   matchExactly(t, JSON.parse(json.out), {
     sound: true,
