@@ -60,6 +60,8 @@ export class Directory {
   /** The program's endpoints, by the id of the cluster that answered there. */
   #given: ReadonlyMap<string, readonly Endpoint[]> = new Map();
   readonly #reloads = new Map<Shard, Promise<void>>();
+  /** What each shard itself has last said. */
+  readonly #ownTables = new WeakMap<Shard, Layout['tables']>();
   readonly #waits = new Set<Wait>();
   #silenceTimer: Timer | undefined;
   #nextSurveyMs = Number.NEGATIVE_INFINITY;
@@ -114,6 +116,14 @@ export class Directory {
     if (!this.isSharded) return [this.home];
     const { slots } = summaryUnder(this.layout.tables, UTF8.encode(prefix));
     return [...new Set([...slots.keys()].map((number) => this.#orMain(number)))];
+  }
+
+  /** True if slots under `prefix` were given to `shard`, and it had not received them when asked. */
+  awaitsSlots(shard: Shard, prefix: string): boolean {
+    const countIn = (tables: Layout['tables']): number | undefined =>
+      summaryUnder(tables, UTF8.encode(prefix)).slots.get(shard.number);
+    const own = this.#ownTables.get(shard);
+    return own === undefined || countIn(own) !== countIn(this.layout.tables);
   }
 
   /** Reads and merges the map of one shard. A node from before shards has none. */
@@ -227,6 +237,7 @@ export class Directory {
 
   #merge(from: Shard, map: ShardMap): void {
     const layout = withMap(this.layout, map, from.leader.addresses.clusterId);
+    if (map.attached) this.#ownTables.set(from, map.tables);
     if (!this.isSharded) {
       this.#home = map.shard;
       this.#current = [];

@@ -3,7 +3,9 @@
  * move. Any other fails with COMPACTED, or with `recovers` starts again from a snapshot (I9).
  */
 import { REQUEST_DEADLINE_DEFAULT_MS } from '../../limits.js';
+import { MAP_SURVEY_GAP_MS } from '../bounds.js';
 import { clientClosed, ErrorCode, HoldfastError } from '../errors.js';
+import { markHandled } from '../mark-handled.js';
 import { type WatchItem, type WatchOptions, WatchStream } from '../streams/watch.js';
 import { withinDeadline } from '../time/within-deadline.js';
 import { mergeWatches, SnapshotRestarted } from './merged-watch.js';
@@ -105,6 +107,26 @@ class RoutedWatch {
       throw error.retryable || error.code === 'DEADLINE_PASSED' ? new Misplaced() : error;
     });
     if (owners.some((shard) => !this.#shards.includes(shard))) throw new Misplaced();
+    if (owners.some((shard) => router.directory.awaitsSlots(shard, this.target[1] ?? ''))) {
+      void markHandled(this.#followUnfinishedMove());
+    }
+  }
+
+  /**
+   * Slots that arrive end a stream. But a restore of their giver can take them back on the way, and
+   * no shard of this watch would notice that.
+   */
+  async #followUnfinishedMove(): Promise<void> {
+    const { directory } = this.router;
+    const streams = this.#streams;
+    while (this.#streams === streams && !this.isClosed) {
+      if (this.#owners().some((shard) => !this.#shards.includes(shard))) {
+        for (const stream of streams) stream.close(new Misplaced());
+        return;
+      }
+      for (const shard of directory.live) void directory.reload(shard);
+      await directory.pause(MAP_SURVEY_GAP_MS / 2);
+    }
   }
 }
 

@@ -21,6 +21,15 @@ t.test('a seed of each theme passes, and gives the checkers work', async (t) => 
   t.strictSame([...unseen], []);
 });
 
+t.test('a watch ends when a restore takes back slots that were on their way', async (t) => {
+  const { problems, trace } = await runShardsSeed(1000);
+  t.strictSame(problems, []);
+  t.match(
+    trace().join('\n'),
+    /move killed at shard_copy.*restore: main.*p3 watches ''.*rejoin: done.*p3 watches ''/s,
+  );
+});
+
 t.test('a seed determines its run', async (t) => {
   const seed = SHARD_THEMES.indexOf('restores');
   const [first, second] = [await runShardsSeed(seed), await runShardsSeed(seed)];
