@@ -1,5 +1,6 @@
 /** `holdfast guard proxy` runs the write proxy, and `holdfast guard lift` ends a quarantine. */
 import { once } from 'node:events';
+import { existsSync } from 'node:fs';
 import { setTimeout as delay } from 'node:timers/promises';
 import type { Client } from '../../client/client.js';
 import { type HoldfastError, isHoldfastError } from '../../client/errors.js';
@@ -22,6 +23,7 @@ import { anyText, FILE, optional, TIME, toggle } from '../../ops/terminal/flag-r
 import { parseEndpoint, parseWhole } from '../../ops/terminal/flag-values.js';
 import { OptionError } from '../../ops/terminal/option-error.js';
 import { untilStopped } from '../../ops/terminal/shutdown.js';
+import { giveTo, ownerFor } from '../../storage/ownership.js';
 import {
   asGuardFailure,
   noMarkWarning,
@@ -46,7 +48,10 @@ function marksFileOf(input: CommandInput): string {
 
 async function openMarks(file: string) {
   try {
-    return await openDatabase(file);
+    const owner = existsSync(file) ? null : ownerFor(file);
+    const database = await openDatabase(file);
+    giveTo(owner, file);
+    return database;
   } catch (error) {
     throw new CliError('GUARD_FAILED', `${file}: ${(error as Error).message}`, { store: 'sqlite' });
   }

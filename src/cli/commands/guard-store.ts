@@ -13,6 +13,7 @@ import { parseDuration } from '../../ops/terminal/duration.js';
 import { CliError } from '../../ops/terminal/exit-codes.js';
 import { anyText, FILE, optional, TIME } from '../../ops/terminal/flag-rows.js';
 import { OptionError } from '../../ops/terminal/option-error.js';
+import { giveTo, ownerFor } from '../../storage/ownership.js';
 
 const TIMEOUT_DEFAULT = '10s';
 const TIMEOUT_MS_MAX = 24 * 3_600_000;
@@ -100,6 +101,7 @@ export async function withGuard<T>(
   const store = readStore(input);
   const address = input.text(store) ?? '';
   const options = { deadline, environment: process.env, redisPrefix: input.text('redis-prefix') };
+  const newOwner = store === 'sqlite' && !existsSync(address) ? ownerFor(address) : null;
   let opened: OpenGuard | null = null;
   try {
     // Only `migrate`, which names no lock, may create the file.
@@ -110,6 +112,7 @@ export async function withGuard<T>(
     throw asGuardFailure(store, error);
   } finally {
     opened?.close();
+    giveTo(newOwner, address);
   }
 }
 

@@ -204,7 +204,8 @@ export const repairCommand: CommandSpec = {
     'acknowledged, with an empty log; the node then catches up. If only the history is ' +
     'damaged, it moves the history aside. The term, vote and disk id are kept, and a ' +
     'directory in which they are damaged is refused. Nothing is deleted: the old files are ' +
-    'moved to `damaged-1` inside the directory. An encrypted directory needs its key.',
+    'moved to `damaged-1` inside the directory. An encrypted directory needs its key. ' +
+    'Run it as the node’s user or as root; root leaves all files to the directory’s owner.',
   arguments: [],
   options: [
     optional('folder', DIR, 'the data directory'),

@@ -3,6 +3,7 @@
  * sees the old content or the new, never a partial write.
  */
 import fs from 'node:fs';
+import { createBeside } from '../../storage/ownership.js';
 import { replaceFile } from '../../storage/replace-file.js';
 import { CliError } from '../terminal/exit-codes.js';
 
@@ -21,7 +22,7 @@ export interface Checkpoint {
 
 /** Appends whole lines durably. Returns the inode of the file that was written. */
 export function appendLines(file: string, lines: readonly string[]): number {
-  const handle = fs.openSync(file, 'a');
+  const handle = createBeside(file, () => fs.openSync(file, 'a'));
   try {
     fs.writeFileSync(handle, lines.map((line) => `${line}\n`).join(''));
     fs.fsyncSync(handle);

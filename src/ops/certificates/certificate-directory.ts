@@ -14,6 +14,7 @@ import {
   unreadable,
 } from '../../net/tls/pem.js';
 import { decodeTextFile, normalizePem } from '../../net/tls/pem-text.js';
+import { firstMissing, giveTo, type Owner, ownerFor } from '../../storage/ownership.js';
 import { replaceFile } from '../../storage/replace-file.js';
 import { OptionError } from '../terminal/option-error.js';
 import type { KeyPair, Subject } from './issue.js';
@@ -88,13 +89,21 @@ function readAuthority(directory: string): KeyPair {
   }
 }
 
-/** Each file appears whole, because a running node may read it at any time. */
-function write(files: KeyPair, pair: KeyPair, replaces: boolean): void {
+/**
+ * Each file appears whole, because a running node may read it at any time. A replaced file keeps
+ * its owner, and root gives a new one to `owner`.
+ */
+function write(files: KeyPair, pair: KeyPair, replaces: boolean, owner: Owner | null): void {
   for (const part of ['key', 'cert'] as const) {
     const options = { mode: MODES[part], flag: 'wx' };
     const draft = `${files[part]}.${process.pid}.new`;
-    if (replaces) replaceFile(files[part], pair[part], { ...options, draft });
-    else fs.writeFileSync(files[part], pair[part], { ...options, flush: true });
+    if (replaces) {
+      const kept = fs.existsSync(files[part]) ? ownerFor(files[part]) : owner;
+      replaceFile(files[part], pair[part], { ...options, draft, owner: kept });
+    } else {
+      fs.writeFileSync(files[part], pair[part], { ...options, flush: true });
+      giveTo(owner, files[part]);
+    }
   }
 }
 
@@ -114,9 +123,19 @@ export async function issueInto(plan: IssuePlan): Promise<KeyPair[]> {
   const { createAuthority, issue, validFor } = await import('./issue.js');
   const authority = known ?? (await createAuthority(validFor(Math.max(days, AUTHORITY_DAYS))));
   const pairs = await Promise.all(subjects.map((each) => issue(authority, each, validFor(days))));
+  const owner = ownerFor(directory);
+  const created = fs.existsSync(directory) ? null : firstMissing(directory);
   fs.mkdirSync(directory, { recursive: true });
-  if (isNewAuthority) write(caFiles, authority, false);
+  if (created !== null) giveTo(owner, created);
+  // The directory may be a node's, which must not be able to act as the CA or as a client.
+  if (isNewAuthority) {
+    write(caFiles, authority, false, null);
+    giveTo(owner, caFiles.cert);
+  }
   const written = subjects.map((subject) => filesOf(directory, subject));
-  for (const [at, files] of written.entries()) write(files, pairs[at] as KeyPair, replaces);
+  for (const [at, subject] of subjects.entries()) {
+    const files = filesOf(directory, subject);
+    write(files, pairs[at] as KeyPair, replaces, 'nodeId' in subject ? owner : null);
+  }
   return isNewAuthority ? [caFiles, ...written] : written;
 }

@@ -36,6 +36,7 @@ import {
 } from '../../storage/log/directories.js';
 import { writeFirstRecord } from '../../storage/log/first-record.js';
 import { StateStore } from '../../storage/log/state-store.js';
+import { firstMissing, giveTo, ownerFor } from '../../storage/ownership.js';
 import type { OnProgress } from '../../storage/progress.js';
 import { checkDirectory } from '../../storage/scrub/directory-check.js';
 import { logDirectory } from '../../storage/scrub/paths.js';
@@ -111,7 +112,8 @@ export function demandEmpty(option: string, directory: string): void {
 
 /**
  * Lets `fill` write into a temporary directory next to `directory`, then renames the path that
- * `fill` returns to `directory`. If `fill` fails, nothing is left behind.
+ * `fill` returns to `directory`. If `fill` fails, nothing is left behind. When root does this,
+ * the result belongs to the owner of the empty directory that it replaces, or of the one above.
  */
 export async function writeWhole(
   directory: string,
@@ -119,10 +121,13 @@ export async function writeWhole(
 ): Promise<void> {
   const target = path.resolve(directory);
   const parent = path.dirname(target);
+  const [owner, created] = [ownerFor(target), firstMissing(target)];
   makeDirectories(parent);
+  if (created !== target) giveTo(owner, created);
   const draft = fs.mkdtempSync(`${target}${UNFINISHED_MARK}`);
   try {
     const whole = await fill(draft);
+    giveTo(owner, whole);
     syncDirectory(path.dirname(whole));
     fs.renameSync(whole, target);
     syncDirectory(parent);

@@ -3,6 +3,7 @@ import { hkdfSync, randomBytes } from 'node:crypto';
 import fs from 'node:fs';
 import path from 'node:path';
 import { hexOf } from '../../collections/bytes.js';
+import { createBeside } from '../ownership.js';
 import { syncDirectory } from '../sync-directory.js';
 import { KEY_BYTES } from './cipher.js';
 
@@ -73,7 +74,7 @@ export function generateKeyFile(file: string): MasterKey {
   const saved = Buffer.from(`${randomBytes(KEY_BYTES).toString('hex')}\n`);
   const key = parseMasterKey(saved);
   if (typeof key === 'string') throw new Error(`the system's random key ${key}`);
-  const handle = fs.openSync(file, 'wx', OWNER_ONLY);
+  const handle = createBeside(file, () => fs.openSync(file, 'wx', OWNER_ONLY));
   try {
     fs.writeFileSync(handle, saved);
     fs.fsyncSync(handle);

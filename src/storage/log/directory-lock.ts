@@ -8,6 +8,7 @@
 import fs from 'node:fs';
 import net from 'node:net';
 import path from 'node:path';
+import { giveTo, ownerToKeep } from '../ownership.js';
 import { giveBallastBack } from './ballast.js';
 import { NoKernelLocks, tryKernelLock } from './kernel-lock.js';
 import { LogError, LogErrorCode } from './log-error.js';
@@ -150,8 +151,12 @@ export class DirectoryLock {
     }
   }
 
+  /** If this process is root, the directory's owner first gets every file that belongs to root. */
   async release(): Promise<void> {
-    fs.rmSync(path.join(this.directory, FILE), { force: true });
+    const { directory } = this;
+    fs.rmSync(path.join(directory, FILE), { force: true });
+    // The last dot follows a symbolic link that the operator has given as the directory.
+    giveTo(ownerToKeep(directory), `${directory}/.`);
     await this.unlock();
   }
 
