@@ -8,6 +8,8 @@ import { anyText, DIR, optional, TIME } from '../ops/terminal/flag-rows.js';
 import { parseWhole } from '../ops/terminal/flag-values.js';
 import { OptionError } from '../ops/terminal/option-error.js';
 import type { MemberAddress } from '../server/serve-options.js';
+import type { BackupMember } from '../storage/backup/backup-record.js';
+import { formatEndpoint } from '../wire/client/transport.js';
 import { parseMembers } from './serve/node-addresses.js';
 
 const GRACE_MS_MAX = 24 * 3_600_000;
@@ -25,7 +27,7 @@ export const NEW_CLUSTER_OPTIONS: readonly OptionSpec[] = [
     'peers',
     anyText('ID=HOST:PORT,…'),
     'peer address of every member of the new cluster',
-    'the local cluster',
+    'the five nodes of the local cluster, on loopback',
   ),
   optional(
     'clients',
@@ -63,6 +65,20 @@ function readMembers(input: CommandInput): readonly MemberAddress[] {
   }
   if (peersText === undefined) throw new OptionError('--peers', 'is required with --clients');
   return parseMembers(peersText, clientsText);
+}
+
+/** Warns if the lack of --peers turns the members of another cluster into the local cluster. */
+export function warnOfLocalDefault(input: CommandInput, before: readonly BackupMember[]): void {
+  if (input.text('peers') !== undefined) return;
+  const listOf = (port: 'peer' | 'client'): string =>
+    before.map((member) => `${member.nodeId}=${member[port]}`).join(',');
+  const local = readMembers(input).map(({ nodeId, peer }) => `${nodeId}=${formatEndpoint(peer)}`);
+  if (listOf('peer') === local.join(',')) return;
+  input.output.note(
+    `warning: without --peers, the new cluster is the local one: ${local.length} nodes on ` +
+      `loopback. The old cluster had ${before.length}. To keep its members, run this again with ` +
+      `an empty --to and with --peers ${listOf('peer')} --clients ${listOf('client')}`,
+  );
 }
 
 /** Null without --grace. Throws OptionError. */

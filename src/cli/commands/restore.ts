@@ -17,6 +17,7 @@ import {
   newClusterJson,
   newClusterLines,
   readNewCluster,
+  warnOfLocalDefault,
 } from '../new-cluster-options.js';
 
 const BEFORE_SHARDS =
@@ -50,6 +51,7 @@ async function run(input: CommandInput): Promise<number> {
     ...newClusterLines(cluster),
     ...(cluster.shard === null ? [BEFORE_SHARDS] : []),
   ]);
+  warnOfLocalDefault(input, record.members);
   return ExitCode.Ok;
 }
 

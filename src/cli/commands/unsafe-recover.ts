@@ -15,6 +15,7 @@ import {
   newClusterJson,
   newClusterLines,
   readNewCluster,
+  warnOfLocalDefault,
 } from '../new-cluster-options.js';
 
 const CONSENT = 'i-know-that-acknowledged-operations-may-be-lost';
@@ -55,6 +56,7 @@ async function run(input: CommandInput): Promise<number> {
   const { recoverUnsafely } = await import('../../ops/recovery/unsafe-recover.js');
   const onSurvey = (survey: Survey): void => {
     for (const line of surveyLines(survey)) input.output.note(line);
+    warnOfLocalDefault(input, survey.voters);
     if (!input.flag(CONSENT)) throw new OptionError(`--${CONSENT}`, 'is required: read the above');
   };
   const masterKeys = await readKeyFlags(input);

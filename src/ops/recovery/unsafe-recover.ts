@@ -11,6 +11,7 @@ import { MS_PER_S } from '../../collections/units.js';
 import type { LockMachine } from '../../core/locks/lock-machine.js';
 import type { MembersReading } from '../../core/locks/machine-state.js';
 import type { MemberAddress } from '../../server/serve-options.js';
+import type { BackupMember } from '../../storage/backup/backup-record.js';
 import { unlockDirectory } from '../../storage/encryption/directory-keys.js';
 import type { MasterKeys } from '../../storage/encryption/master-key.js';
 import { DirectoryLock } from '../../storage/log/directory-lock.js';
@@ -60,6 +61,8 @@ export interface Survey {
   readonly revision: number;
   /** Members of the old cluster whose data directories were not given. */
   readonly missing: readonly number[];
+  /** The voters of the old cluster, with their addresses. */
+  readonly voters: readonly BackupMember[];
 }
 
 interface Looked extends Survivor {
@@ -103,14 +106,21 @@ function isAhead(left: Survivor, right: Survivor): boolean {
   return left.term !== right.term ? left.term > right.term : left.index > right.index;
 }
 
+function votingMembers(
+  bootstrapRecord: Pick<BootstrapRecord, 'members'>,
+  reading: MembersReading | null,
+): readonly BackupMember[] {
+  const members = reading === null ? bootstrapRecord.members : decodeMembers(reading.record);
+  if (typeof members === 'string') throw new Error(`a committed membership record ${members}`);
+  return members.filter(({ isLearner }) => !isLearner);
+}
+
 /** The voters of the old cluster, according to the most up-to-date survivor. */
 export function votersOf(
   bootstrapRecord: Pick<BootstrapRecord, 'members'>,
   reading: MembersReading | null,
 ): readonly number[] {
-  const members = reading === null ? bootstrapRecord.members : decodeMembers(reading.record);
-  if (typeof members === 'string') throw new Error(`a committed membership record ${members}`);
-  return members.filter(({ isLearner }) => !isLearner).map(({ nodeId }) => nodeId);
+  return votingMembers(bootstrapRecord, reading).map(({ nodeId }) => nodeId);
 }
 
 function checkTogether(looked: readonly Looked[], taken: Looked): readonly number[] {
@@ -176,7 +186,8 @@ async function recoverLocked(plan: RecoverPlan) {
   const { machine, term, nodeId, index } = taken;
   const { revision } = machine;
   const survivors = looked.map(survivorOf);
-  const survey = { clusterId, survivors, taken: survivorOf(taken), revision, missing };
+  const voters = votingMembers(taken.bootstrapRecord, machine.members);
+  const survey = { clusterId, survivors, taken: survivorOf(taken), revision, missing, voters };
   plan.onSurvey(survey);
   const what =
     `unsafely from node ${nodeId} of cluster ${clusterId} at index ${index}, revision ` +

@@ -12,6 +12,7 @@ import { matchExactly } from '../../repo/match-exactly.js';
 import { acquireOperation, type Grant, grantIn } from '../acceptance/operations.js';
 import { sized } from '../acceptance/size.js';
 import { runCli } from '../harness/cli.js';
+import { runInProcess } from '../harness/cli-in-process.js';
 import { Cluster } from '../harness/cluster.js';
 import { LeaderCaller } from '../harness/leader-caller.js';
 import {
@@ -64,6 +65,11 @@ t.test(`a backup under load, ${LATER_GRANTS} grants later, restored twice`, asyn
     const words = ['restore', '--from', place('backup'), '--to', place(to), '--grace', grace];
     return json(...words, ...memberArguments(count), '--reason', 'a test');
   };
+  const local = await runInProcess(['restore', '--from', place('backup'), '--to', place('local')]);
+  t.equal(fs.readdirSync(place('local')).length, 5, 'without --peers, it is the local cluster');
+  const peers = old.nodeIds.map((nodeId) => `${nodeId}=${old.peerEndpoint(nodeId)}`).join(',');
+  t.match(local.err, `The old cluster had ${NODES}.`, 'and a warning says so');
+  t.match(local.err, `--peers ${peers} --clients 1=${old.endpoint(1)},`);
   const restoringMs = performance.now();
   const one = await restore('one', 1);
   const restoredMs = Math.round(performance.now() - restoringMs);
