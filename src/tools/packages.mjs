@@ -90,7 +90,6 @@ export function stageWhole(directory) {
 function clientManifest(/** @type {string[]} */ bundled) {
   const { version, keywords, license, type, engines, main, types, typesVersions } = manifest;
   const { './testing': _testing, ...exports } = manifest.exports;
-  const accelerator = ['msgpackr-extract', 'node-gyp-build-optional-packages', 'detect-libc'];
   return {
     name: 'holdfast-client',
     description: 'The client and guards of Holdfast, a distributed lock service with fencing.',
@@ -98,8 +97,6 @@ function clientManifest(/** @type {string[]} */ bundled) {
     typesVersions: { '*': { guards: typesVersions['*'].guards } },
     dependencies: versionsOf(bundled),
     bundleDependencies: bundled,
-    // npm installs nothing for a bundled package, so msgpackr's optional accelerator is named here.
-    optionalDependencies: versionsOf(accelerator),
     // An application that traces has its own copy, and the client must use that one.
     peerDependencies: { '@opentelemetry/api': '^1.3.0' },
     peerDependenciesMeta: { '@opentelemetry/api': { optional: true } },
@@ -128,6 +125,10 @@ export async function stageClient(directory) {
   }
   const bundled = ['aws4fetch', 'msgpackr'];
   copyDependencies(directory, bundled, (file) => !/[\\/]test[^\\/]*\.js$/.test(file));
+  // msgpackr works without its optional accelerator, which is a native module.
+  const msgpackr = `${MODULES}msgpackr/package.json`;
+  const { optionalDependencies: _accelerator, ...fields } = readJson(msgpackr);
+  write(directory, msgpackr, JSON.stringify(fields, null, 2));
   write(directory, 'README.md', read('src/tools/client-readme.md'));
   write(directory, 'package.json', JSON.stringify(clientManifest(bundled), null, 2));
 }

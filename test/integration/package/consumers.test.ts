@@ -97,9 +97,7 @@ t.test('holdfast-client', async (t) => {
   const directory = await projectWith(t, [tarball]);
   const bytes = diskBytesOf(path.join(directory, 'node_modules'));
   t.ok(bytes < 5e6, `${bytes} bytes installed`);
-  // msgpackr's optional accelerator is the only native code.
-  await run(directory, ['npm', 'prune', '--omit=optional', '--no-audit', '--prefer-offline']);
-  t.equal(await run(directory, ['find', 'node_modules', '-name', '*.node']), '');
+  t.equal(await run(directory, ['find', 'node_modules', '-name', '*.node']), '', 'no native code');
   await useEveryWay(t, directory, 'holdfast-client', '');
   t.notOk(existsSync(path.join(directory, 'node_modules/@opentelemetry')));
   for (const flags of [[], AS_OLDER_NODE]) {

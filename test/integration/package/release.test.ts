@@ -41,6 +41,11 @@ t.test('the server archive runs without an installation, also through a link', a
   const isForeign = (file: string): boolean =>
     /darwin|win32|android|musl|\.bare$/.test(file) || !file.includes(process.arch);
   t.strictSame(binaries.filter(isForeign), []);
+  const glibcMinors = binaries.flatMap((file) => {
+    const symbols = readFileSync(path.join(directory, file), 'latin1').matchAll(/GLIBC_2\.(\d+)/g);
+    return [...symbols].map(([, minor]) => Number(minor));
+  });
+  t.equal(Math.max(...glibcMinors), 34, 'the binaries need the glibc that the manual names');
   t.strictSame(
     binaries.filter((file) => file.includes('uws_')),
     [`node_modules/uWebSockets.js/binaries/uws_linux_${process.arch}_115.node`],
