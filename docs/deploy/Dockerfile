@@ -1,6 +1,6 @@
 # In the root of a clone: docker build -f docs/deploy/Dockerfile -t holdfast:local .
 # The base is Debian, because the lock on the data directory has no build for Alpine.
-FROM node:24.16.0-bookworm-slim AS build
+FROM node:24.19.0-bookworm-slim AS build
 WORKDIR /opt/holdfast
 COPY package.json package-lock.json tsconfig.json tsconfig.build.json ./
 COPY src src
@@ -9,14 +9,20 @@ RUN npm ci --no-audit --no-fund \
  && HOLDFAST_PREPARE=skip npm prune --omit=dev --no-audit --no-fund \
  && rm -rf src node_modules/uWebSockets.js
 
-FROM node:24.16.0-bookworm-slim
+FROM node:24.19.0-bookworm-slim
 COPY --from=build /opt/holdfast /opt/holdfast
+RUN apt-get update \
+ && apt-get install -y --no-install-recommends 'tini=0.19.0-*' \
+ && rm -rf /var/lib/apt/lists/*
+# Without other configuration the image runs a single node. Mount your own file over this one.
+RUN mkdir -p /etc/holdfast && echo 'data: /var/lib/holdfast/data' > /etc/holdfast/holdfast.yaml
+ENV HOLDFAST_CONFIG=/etc/holdfast/holdfast.yaml
 RUN ln -s /opt/holdfast/dist/cli/main.js /usr/local/bin/holdfast \
  && install -d -o 1000 -g 1000 -m 0700 /var/lib/holdfast
 USER 1000:1000
 VOLUME /var/lib/holdfast
 # Clients, HTTP and peers.
 EXPOSE 7401 7501 7601
-# No shell is in between, so SIGTERM reaches the node.
-ENTRYPOINT ["holdfast"]
+# As process 1, tini reaps orphaned processes and passes SIGTERM on to the node.
+ENTRYPOINT ["tini", "--", "holdfast"]
 CMD ["serve"]

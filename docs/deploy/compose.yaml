@@ -9,6 +9,8 @@ x-node: &node
   cap_drop: [ALL]
   security_opt: ["no-new-privileges:true"]
   stop_grace_period: 20s
+  # Keep this equal to memory-max in holdfast.yaml.
+  mem_limit: 2g
   ulimits:
     nofile: 131072
     core: 0

@@ -10,4 +10,6 @@ tls-cert: certs/node-{node-id}.crt
 tls-key: certs/node-{node-id}.key
 tls-required: true
 auth-required: true
+# Keep this equal to the memory limit of the unit or the container.
+memory-max: 2GiB
 http-name: [locks.example.com]

@@ -10,5 +10,7 @@ tls-cert: certs/node-{node-id}.crt
 tls-key: certs/node-{node-id}.key
 tls-required: true
 auth-required: true
+# Keep this equal to the memory limit of the unit or the container.
+memory-max: 2GiB
 # The public name of a proxy in front of the nodes, if there is one.
 http-name: [locks.example.com]

@@ -18,8 +18,11 @@ data:
     tls-key: /etc/holdfast-tls/node-{node-id}.key
     tls-required: true
     auth-required: true
+    # Keep this equal to the container's memory limit.
+    memory-max: 2GiB
 ---
-# Only the nodes reach the peer port. Label a namespace to let its pods reach the other two.
+# Only the nodes and the pods for backups and repairs reach the peer port. Label a namespace to let
+# its pods reach the other two ports.
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
@@ -35,6 +38,9 @@ spec:
         - podSelector:
             matchLabels:
               app.kubernetes.io/name: holdfast
+        - podSelector:
+            matchLabels:
+              app.kubernetes.io/name: holdfast-tools
     - from:
         - namespaceSelector:
             matchLabels:
@@ -100,6 +106,7 @@ spec:
         app.kubernetes.io/name: holdfast
     spec:
       automountServiceAccountToken: false
+      # The preStop pause, and up to 8 s for the node to stop.
       terminationGracePeriodSeconds: 20
       securityContext:
         runAsNonRoot: true
@@ -141,6 +148,10 @@ spec:
             - { name: client, containerPort: 7401 }
             - { name: https, containerPort: 7501 }
             - { name: peer, containerPort: 7601 }
+          # The node keeps serving until the service has stopped sending it new connections.
+          lifecycle:
+            preStop:
+              exec: { command: [sleep, "5"] }
           # The probes answer in plain text, also when TLS is required. Liveness does not depend on
           # the other nodes, so a lost majority restarts no pod.
           startupProbe:
@@ -160,7 +171,7 @@ spec:
             failureThreshold: 3
           # There is no CPU limit, because throttling delays heartbeats.
           resources:
-            requests: { cpu: "1", memory: 1Gi }
+            requests: { cpu: "1", memory: 2Gi }
             limits: { memory: 2Gi }
           securityContext:
             allowPrivilegeEscalation: false

@@ -1,4 +1,4 @@
-/** The runbooks of docs/operations with the commands of the page, along one cluster's life. */
+/** The runbooks that need no systemd, with the commands of their pages, on one cluster. */
 
 import fs from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -6,7 +6,6 @@ import path from 'node:path';
 import t, { type Test } from 'tap';
 import { connect } from '../../../src/client/index.js';
 import { clientAddresses, localNodes } from '../../../src/ops/local-cluster/layout.js';
-import { ExitCode } from '../../../src/ops/terminal/exit-codes.js';
 import { formatEndpoint } from '../../../src/wire/client/transport.js';
 import { matchExactly } from '../../repo/match-exactly.js';
 import { runCli } from '../harness/cli.js';
@@ -36,7 +35,6 @@ const cluster = await Cluster.start({ test: t });
 const caller = new LeaderCaller(cluster);
 t.teardown(() => caller.close());
 const held = grantIn(await caller.call(acquireOperation(NAME, NAME, TTL_MS)));
-let greatestToken = held.token;
 
 function listOf(kind: 'peer' | 'client'): string {
   return nodes.map((node) => `${node.nodeId}=${formatEndpoint(node[kind])}`).join(',');
@@ -51,8 +49,7 @@ async function startAndGrant(t: Test, name: string): Promise<NpmStart> {
   const client = await connect({ endpoints: endpoints.split(','), deadlineMs: PATIENCE_MS });
   const { token } = await client.acquire(NAME, { waitMs: PATIENCE_MS });
   await client.close();
-  t.ok(token > greatestToken, `token ${token} is above ${greatestToken}`);
-  greatestToken = token;
+  t.ok(token > held.token, `token ${token} is above ${held.token}`);
   return started;
 }
 
@@ -82,39 +79,17 @@ t.test('back up', async (t) => {
   t.strictSame(runbook.left, []);
 });
 
-t.test('a majority is lost for ever', async (t) => {
+t.test('restore the local cluster', async (t) => {
   await Promise.all(cluster.runningIds.map((nodeId) => cluster.kill(nodeId)));
-  fs.mkdirSync(path.join(directory, '.holdfast'));
-  for (const nodeId of [1, 2]) {
-    fs.renameSync(
-      cluster.dataDirectory(nodeId),
-      path.join(directory, '.holdfast', `node-${nodeId}`),
-    );
-  }
-  const runbook = new Runbook(t, 'A majority is lost permanently', endpoints, directory);
-  const look = await runbook.tryRun('unsafe-recover');
-  matchExactly(t, look, { status: ExitCode.Usage, err: /has the most advanced log/ });
-  t.notOk(fs.existsSync(path.join(directory, 'recovered')), 'the look writes nothing');
-  await runbook.run('unsafe-recover', ...NEW_WORDS);
-  await stop(await startAndGrant(t, 'recovered'));
-  t.strictSame(runbook.left, []);
-});
-
-t.test('restore', async (t) => {
-  fs.rmSync(path.join(directory, '.holdfast'), { recursive: true });
-  const runbook = new Runbook(t, 'Restore', endpoints, directory);
-  await runbook.run('verify');
+  const runbook = new Runbook(t, 'Restore the local cluster', endpoints, directory);
   await runbook.run('restore', ...NEW_WORDS);
   t.strictSame(runbook.take('npm'), ['npm', 'start']);
   const started = await startAndGrant(t, '.holdfast');
   const sink = path.join(directory, 'audit.jsonl');
-  await runbook.run('audit send', '--to', sink, '--checkpoint', 'checkpoint', '--once');
+  const files = ['--to', sink, '--checkpoint', path.join(directory, 'checkpoint')];
+  await runCli(t, ['audit', 'send', ...files, '--once', '--endpoints', endpoints]);
   const [first = ''] = fs.readFileSync(sink, 'utf8').split('\n');
   matchExactly(t, JSON.parse(first), { type: 'restored', reason: /all five disks were lost/ });
   await stop(started);
-  const store = ['--sqlite', path.join(directory, 'marks.db')];
-  await runCli(t, ['guard', 'migrate', ...store]);
-  await runCli(t, ['guard', 'raise', NAME, '--token', String(greatestToken), ...store]);
-  t.match(await runbook.run('guard show', NAME, ...store), String(greatestToken));
   t.strictSame(runbook.left, []);
 });

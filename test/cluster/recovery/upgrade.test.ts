@@ -1,7 +1,7 @@
 /**
  * A rolling upgrade and the way back, under load, between this build and one of an older commit
  * that has no change of members: digests agree at every step and no lease is lost. The commands are
- * those of docs/operations/deploying.md, Upgrade.
+ * those of docs/operations/maintenance.md.
  */
 import path from 'node:path';
 import t, { type Test } from 'tap';
@@ -43,7 +43,10 @@ const words = new Map<number, readonly string[]>();
 
 /** The commands of the runbook, as words for the CLI. */
 function runbook(): string[][] {
-  return shellLines('Upgrade').map((line) => line.split(' ').slice(2));
+  const lines = shellLines('Install the new version').filter((line) =>
+    line.startsWith('holdfast '),
+  );
+  return lines.map((line) => line.split(' ').slice(1));
 }
 
 /** The running cluster, and what must be true of it at every step. */

@@ -1,27 +1,24 @@
 /**
  * Verify, scrub and repair on real nodes: sound while they work, a flipped bit found and told
- * by the node that has it, and the way back of docs/operations/runbooks.md walked as it is written.
+ * by the node that has it, and its repair.
  */
 
-import { spawn } from 'node:child_process';
 import t from 'tap';
 import { matchExactly } from '../../repo/match-exactly.js';
-import { compiledFile } from '../../repo/paths.js';
 import { acquireOperation, grantIn } from '../acceptance/operations.js';
 import { sized } from '../acceptance/size.js';
+import { Cli, runCli } from '../harness/cli.js';
 import { runInProcess } from '../harness/cli-in-process.js';
 import { Cluster } from '../harness/cluster.js';
 import { compact, NO_LOG_TAIL, takeSnapshots } from '../harness/compact.js';
 import { damageLog } from '../harness/damage.js';
 import { LeaderCaller } from '../harness/leader-caller.js';
-import { shellLines } from '../harness/runbook.js';
 import { waitFor } from '../harness/wait-for.js';
 
 const TTL_MS = 3_600_000;
 const NODES = sized(3, 5);
 const LOCKS = sized(40, 300);
 const WORDS = [...NO_LOG_TAIL, '--scrub-mib', '100'];
-const NODE = 'node-3';
 
 /** Acquires one lock after the other, each in an entry of its own. */
 class Work {
@@ -46,32 +43,6 @@ function httpList(cluster: Cluster): string {
 function verify(cluster: Cluster, ...words: string[]) {
   const where = ['--endpoints', cluster.endpointList, '--http', httpList(cluster)];
   return runInProcess(['verify', ...where, ...words]);
-}
-
-/** The commands of the runbook, line by line. */
-function runbook(): string[] {
-  return shellLines('A damaged data directory');
-}
-
-/** Starts a line as it is written, against this cluster in place of the local one. */
-function startLine(cluster: Cluster, nodeId: number, line: string) {
-  const cli = `'${process.execPath}' '${compiledFile('src/cli/main.ts')}'`;
-  const script = line
-    .replace('npx holdfast', cli)
-    .replaceAll(`.holdfast/${NODE}`, cluster.dataDirectory(nodeId))
-    .replace('verify --scrub', `verify --scrub --http ${httpList(cluster)}`);
-  const env = { ...process.env, HOLDFAST_ENDPOINTS: cluster.endpointList };
-  const child = spawn('/bin/sh', ['-ec', script], { env });
-  let text = '';
-  for (const stream of [child.stdout, child.stderr]) stream.on('data', (part) => (text += part));
-  const ended = new Promise<{ status: number | null; text: string }>((resolve) => {
-    child.once('close', (status) => resolve({ status, text }));
-  });
-  return { ended, said: () => text };
-}
-
-function runLine(cluster: Cluster, nodeId: number, line: string) {
-  return startLine(cluster, nodeId, line).ended;
 }
 
 async function metric(cluster: Cluster, nodeId: number, name: string): Promise<number> {
@@ -159,33 +130,32 @@ t.test(
       t.equal(await cluster.ended(victim), 'status 74', 'its start is refused');
     });
 
-    await t.test('the runbook brings it back', async (t) => {
-      const [check = '', repair = '', again = '', after = ''] = runbook();
-      const found = await runLine(cluster, victim, check);
-      t.equal(found.status, 74, found.text);
-      t.match(found.text, /log: .*: index \d+: the record has a wrong checksum/);
-      const hasty = await runLine(cluster, victim, `${repair} --wait 0s`);
-      t.equal(hasty.status, 69, hasty.text);
-      t.match(hasty.text, /NO_SNAPSHOT: .* no member gave a snapshot of index \d+ or later: node/);
-      const repairing = startLine(cluster, victim, repair);
-      await waitFor('the repair to wait', () => repairing.said().includes('waiting for a'));
+    await t.test('a repair brings it back', async (t) => {
+      const check = ['verify', '--folder', directory];
+      const repair = ['repair', '--folder', directory, '--endpoints', cluster.endpointList];
+      const found = await runCli(t, check);
+      t.equal(found.status, 74, found.err);
+      t.match(found.out, /log: .*: index \d+: the record has a wrong checksum/);
+      const hasty = await runCli(t, [...repair, '--wait', '0s']);
+      t.equal(hasty.status, 69, hasty.err);
+      t.match(hasty.err, /NO_SNAPSHOT: .* no member gave a snapshot of index \d+ or later: node/);
+      const repairing = new Cli(t, repair);
+      await waitFor('the repair to wait', () => repairing.err.includes('waiting for a snapshot'));
       await takeSnapshots(cluster, cluster.runningIds);
       const repaired = await repairing.ended;
-      t.equal(repaired.status, 0, repaired.text);
-      t.match(repaired.text, /waiting for a snapshot of index/);
-      t.match(repaired.text, /the folder has the snapshot of index \d+, from node \d: start/);
-      const sound = await runLine(cluster, victim, again);
-      t.equal(sound.status, 0, sound.text);
+      t.equal(repaired.status, 0, repaired.err);
+      t.match(repaired.out, /the folder has the snapshot of index \d+, from node \d: start/);
+      const sound = await runCli(t, check);
+      t.equal(sound.status, 0, sound.out);
       await cluster.restart(victim);
       // Its snapshot may be of all that has happened: a stream without an event is not verified.
       await work.acquire(1);
       await cluster.settled();
-      const { status, text } = await runLine(cluster, victim, after);
-      t.equal(status, 0, text);
+      const { status, out } = await verify(cluster, '--scrub');
+      t.equal(status, 0, out);
       await takeSnapshots(cluster, [victim]);
       t.equal((await cluster.status(victim)).counters['snapshots_taken'], 1, 'one of its own');
       await cluster.settled();
-      t.equal(runbook().length, 4);
     });
   },
 );

@@ -3,7 +3,7 @@ import fs from 'node:fs';
 import path from 'node:path';
 import t from 'tap';
 import { compiledFile } from '../../repo/paths.js';
-import { Container, checkDeployment, instruction } from './container.js';
+import { Container, checkDeployment, installImageFiles, instruction } from './container.js';
 import { blocksOf, type Machine, Site, toolPath } from './site.js';
 
 interface Service {
@@ -51,6 +51,23 @@ t.test('Compose gives a secured cluster that survives new addresses', async (t) 
     return (await container.exec(check).ended) === 0;
   };
   await checkDeployment(t, { site, containers, init, isReady, move: () => site.assign(2) });
+});
+
+t.test('without configuration the image is a single node, and reaps orphans', async (t) => {
+  const { operator } = site;
+  await installImageFiles(operator);
+  const container = new Container(operator, { environment: {} });
+  container.start();
+  await container.until('serving', (log) => log.includes('"serving"'));
+  const lock = ['holdfast', 'lock', 'jobs/first', '--', 'printenv', 'HOLDFAST_TOKEN'];
+  t.match(await container.exec(lock).succeeded(), /^\d+$/m);
+  // The shell ends first, so process 1 inherits its child.
+  const inside = `nsenter -t${container.firstPid} --pid --mount`;
+  const orphan = Number(await operator.run(`${inside} sh -c 'sleep 600 >&- 2>&- & echo $!'`));
+  await operator.run(`${inside} sh -c 'kill ${orphan}'`);
+  const entry = `/proc/${container.firstPid}/root/proc/${orphan}`;
+  await container.until('to reap the orphan', () => !fs.existsSync(entry));
+  t.equal(await container.stop(), 0);
 });
 
 t.test('a node that is process 1 ends when its disk fails', async (t) => {

@@ -1,6 +1,6 @@
 /**
- * Runs the command of docs/deploy/Dockerfile on a machine of a site, as its user and as process 1,
- * and checks what both the Compose and the Kubernetes deployment promise.
+ * Runs the command of docs/deploy/Dockerfile on a machine of a site, as its user and in a PID
+ * namespace, and checks what both the Compose and the Kubernetes deployment promise.
  */
 import type { Test } from 'tap';
 import { shellWord } from '../../../src/views/shell-quote.js';
@@ -18,6 +18,12 @@ import {
 export function instruction(name: string): string {
   const all = readPage('docs/deploy/Dockerfile').matchAll(new RegExp(`^${name} (.*)$`, 'gm'));
   return [...all].at(-1)?.[1] ?? '';
+}
+
+/** Gives a machine the configuration file that the image has. */
+export function installImageFiles(machine: Machine): Promise<string> {
+  const lines = readPage('docs/deploy/Dockerfile').match(/(?<=^RUN ).*\/etc\/holdfast.*$/gm) ?? [];
+  return machine.run([...lines, `install -d -o 1000 ${instruction('VOLUME')}`].join('\n'));
 }
 
 /** What a manifest overrides of the image. */
@@ -39,7 +45,9 @@ export class Container {
     private readonly spec: ContainerSpec,
   ) {
     const [uid, gid] = (spec.user ?? instruction('USER')).split(':');
-    const variables = Object.entries(spec.environment).map((pair) => pair.join('='));
+    const ofImage = instruction('ENV').split(' ').filter(Boolean);
+    const own = Object.entries(spec.environment).map((pair) => pair.join('='));
+    const variables = [...ofImage, ...own];
     const user = [`--reuid=${uid}`, `--regid=${gid}`, '--clear-groups', '--no-new-privs'];
     this.prefix = ['setpriv', ...user, '--bounding-set=-all', 'env', ...variables];
   }
@@ -68,6 +76,11 @@ export class Container {
     return job.until(`${this.machine.name} ${what}`, () => look(job.output));
   }
 
+  /** The id of its process 1, outside the container. */
+  get firstPid(): number {
+    return childrenOf(this.job?.child.pid ?? 0)[0] ?? 0;
+  }
+
   /** Signals process 1, and resolves with its exit code. */
   async stop(): Promise<number | string | undefined> {
     for (const first of childrenOf(this.job?.child.pid ?? 0)) process.kill(first, 'SIGTERM');
@@ -92,7 +105,7 @@ export async function checkDeployment(t: Test, deployment: Deployment): Promise<
     for (const container of containers) await container.until('ready', () => isReady(container));
   };
   for (const container of containers) {
-    await container.until('waiting', (log) => /"pid":1,.*waiting for bootstrap/.test(log));
+    await container.until('waiting', (log) => log.includes('waiting for bootstrap'));
     t.equal(await isReady(container), false, 'not ready before init');
   }
   t.match(await site.shell(deployment.init), /cluster \w+ is created/);

@@ -6,6 +6,7 @@ import { generateKeyPairSync } from 'node:crypto';
 import fs from 'node:fs';
 import path from 'node:path';
 import t, { type Test } from 'tap';
+import { SHUTDOWN_MS_MAX } from '../../../src/server/main.js';
 import { matchExactly } from '../../repo/match-exactly.js';
 import { Container, checkDeployment } from './container.js';
 import { blocksOf, type Machine, Site, toolPath } from './site.js';
@@ -15,6 +16,7 @@ type Probe = 'startupProbe' | 'livenessProbe' | 'readinessProbe';
 interface PodContainer extends Record<Probe, { httpGet: { path: string; port: string } }> {
   readonly command?: string[];
   readonly args?: string[];
+  readonly lifecycle?: { preStop: { exec: { command: string[] } } };
   readonly env: { name: string; value?: string }[];
   readonly ports: { name: string; containerPort: number }[];
   readonly volumeMounts: { name: string; mountPath: string }[];
@@ -23,6 +25,7 @@ interface PodContainer extends Record<Probe, { httpGet: { path: string; port: st
 interface Pod {
   readonly securityContext: Record<'runAsUser' | 'runAsGroup' | 'fsGroup', number>;
   readonly containers: [PodContainer];
+  readonly terminationGracePeriodSeconds: number;
   readonly volumes: {
     name: string;
     configMap?: { name: string; defaultMode: number };
@@ -75,14 +78,15 @@ async function stored(kind: string, name: string) {
 }
 
 /** Writes the volumes as the kubelet would: owned by root, and readable through fsGroup. */
-async function mountVolumes({ containers, volumes, securityContext }: Pod): Promise<void> {
+async function mountVolumes(pod: Pod, machines: readonly Machine[]): Promise<void> {
+  const { containers, volumes, securityContext } = pod;
   for (const { name, mountPath } of containers[0].volumeMounts) {
     const { configMap, secret } = volumes.find((volume) => volume.name === name) ?? {};
     const source =
       (configMap && (await stored('configmap', configMap.name))) ??
       (secret && (await stored('secret', secret.secretName)));
     const mode = (configMap ?? secret)?.defaultMode ?? 0;
-    for (const server of site.servers) {
+    for (const server of machines) {
       await server.run(`install -d -g ${securityContext.fsGroup} -m 2775 ${mountPath}`);
       for (const [key, text] of Object.entries<string>(source?.data ?? {})) {
         const bytes = Buffer.from(text, secret ? 'base64' : 'utf8');
@@ -127,10 +131,44 @@ async function createJob(t: Test): Promise<PodContainer> {
 async function runJob(t: Test, { env, args = [] }: PodContainer): Promise<void> {
   await site.shell(BIND_JOB);
   const variables = env.map(({ name, value }) => `${name}=${value}`).join(' ');
-  const holdfast = `env -u HOLDFAST_AUTH_TOKEN ${variables} holdfast`;
+  const holdfast = `env ${variables} holdfast`;
   t.match(await site.shell(`${holdfast} ${args.join(' ')}`), /^\d+$/m, 'the job gets its lock');
   const other = `${holdfast} auth whoami --auth-token-file default-audience.token`;
   await t.rejects(site.shell(other), /another audience/);
+}
+
+const [BACKUP_PRINCIPAL = '', BACKUP_JOB = ''] = blocksOf(
+  'maintenance-kubernetes.md',
+  'Back up on a schedule',
+);
+
+/**
+ * Has the API server validate the pods of maintenance-kubernetes.md, and returns the backup's.
+ *
+ * @param peers the pods that the NetworkPolicy admits to every port
+ */
+async function createTools(t: Test, peers: { podSelector: { matchLabels: object } }[]) {
+  // The cluster does not exist yet, so runBackup fills the token in.
+  await site.shell(`touch backup.token\n${BACKUP_JOB}`);
+  // No controller runs here to create the namespace's service account.
+  await site.shell(`kubectl -n holdfast create serviceaccount default
+    kubectl create --validate=strict -f kubernetes-canary.yaml
+    sed s/CLAIM/data-holdfast-2/ kubernetes-tools.yaml | kubectl create --validate=strict -f -`);
+  const templateOf = async (name: string) =>
+    (await stored('cronjob', name)).spec.jobTemplate.spec.template;
+  const backup = await templateOf('holdfast-backup');
+  const others = [await templateOf('holdfast-canary'), await stored('pod', 'holdfast-tools')];
+  for (const { metadata } of [backup, ...others]) {
+    t.strictSame(metadata.labels, peers[1]?.podSelector.matchLabels, 'it may reach the nodes');
+  }
+  await mountVolumes(backup.spec, [operator]);
+  return backup.spec as Pod;
+}
+
+async function runBackup(t: Test, pod: Pod): Promise<void> {
+  await site.shell(`${BACKUP_PRINCIPAL}cat backup.token > /etc/holdfast-backup/backup.token`);
+  t.match(await containerOf(operator, pod).start().succeeded(), /whole, on disk, verified/);
+  t.match(await operator.run('holdfast verify --backup /var/lib/backups/latest'), /no fault/);
 }
 
 t.test('Kubernetes accepts the files, and their pods are a secured cluster', async (t) => {
@@ -153,10 +191,14 @@ t.test('Kubernetes accepts the files, and their pods are a secured cluster', asy
   matchExactly(t, service, { clusterIP: 'None', publishNotReadyAddresses: true });
   t.strictSame(service.selector, template.metadata.labels);
   const pod: Pod = template.spec;
-  await mountVolumes(pod);
+  await mountVolumes(pod, site.servers);
+  const [program, pauseS] = pod.containers[0].lifecycle?.preStop.exec.command ?? [];
+  t.equal(program, 'sleep', 'a pod serves until the service has dropped it');
+  t.ok(Number(pauseS) + SHUTDOWN_MS_MAX / 1_000 < pod.terminationGracePeriodSeconds);
   const { spec: policy } = await stored('networkpolicy', 'holdfast');
   t.strictSame(policy.podSelector.matchLabels, template.metadata.labels);
   const job = await createJob(t);
+  const backupPod = await createTools(t, policy.ingress[0].from);
   for (const daemon of daemons) await site.kill(daemon);
 
   const namesOf = (server: Machine): string =>
@@ -187,4 +229,5 @@ t.test('Kubernetes accepts the files, and their pods are a secured cluster', asy
     move: () => site.assign(3, namesOf),
   });
   await runJob(t, job);
+  await runBackup(t, backupPod);
 });

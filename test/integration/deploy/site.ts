@@ -1,5 +1,5 @@
 /**
- * An operator's machine and three servers, each with its own network, host name and mounts. They
+ * An operator's machine and some servers, each with its own network, host name and mounts. They
  * reach only each other, and what they write to /etc, /usr/local and /var stays in a scratch
  * directory. Holdfast is installed on each, as `npm install -g` would.
  */
@@ -37,6 +37,9 @@ rm -f /etc/hosts; echo 'hosts: files' > layers/nsswitch.conf
 mount --bind layers/nsswitch.conf /etc/nsswitch.conf
 echo "$2" > /proc/sys/kernel/hostname; ip link set lo up
 echo booted; exec cat`;
+
+const SUDO = `[ "$1" = -u ] || exec "$@"
+exec setpriv --reuid="$2" --regid="$2" --clear-groups "\${@:3}"`;
 
 export type Environment = Readonly<Record<string, string>>;
 
@@ -190,7 +193,7 @@ export class Site {
     const holder = this.spawn(['unshare', '--propagation=private', ...NAMESPACES, ...script], {});
     await holder.until(`${name} to boot`, () => holder.output.includes('booted'));
     const machine = new Machine(name, holder.child.pid ?? 0, this);
-    machine.install('sudo', 'exec "$@"');
+    machine.install('sudo', SUDO);
     return machine;
   }
 
@@ -207,10 +210,11 @@ export class Site {
   }
 }
 
-/** The `sh` blocks under a heading of a page in docs/operations. */
+/** The `sh` blocks under a heading of a page in docs/operations, with its subsections. */
 export function blocksOf(page: string, heading: string): string[] {
-  const sections = readPage(`docs/operations/${page}`).split(/^## /m);
-  const blocks = codeBlocks(sections.find((text) => text.startsWith(heading)) ?? '');
+  const text = readPage(`docs/operations/${page}`);
+  const sections = [...text.split(/^## /m), ...text.split(/^###? /m)];
+  const blocks = codeBlocks(sections.find((section) => section.startsWith(heading)) ?? '');
   const scripts = blocks.filter(({ language }) => language === 'sh').map(({ text }) => text);
   if (scripts.length === 0) throw new Error(`${page} has no commands under '${heading}'`);
   return scripts;

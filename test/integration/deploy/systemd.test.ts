@@ -1,13 +1,11 @@
 /** Follows docs/operations/deploying.md, then puts both proxies of docs/deploy in front. */
 import fs from 'node:fs';
 import t, { type Test } from 'tap';
-import { findProgram } from '../cluster/programs.js';
-import { blocksOf, type Job, type Machine, Site } from './site.js';
+import { blocksOf, type Job, Site } from './site.js';
+import { installSystemd, NODES, untilReady } from './systemd.js';
 
-const site = await Site.open(t, ['holdfast-1', 'holdfast-2', 'holdfast-3']);
+const site = await Site.open(t, NODES);
 const { operator, servers } = site;
-const UNITS = '/etc/systemd/system/multi-user.target.wants';
-let nodes: Job[] = [];
 
 function step(number: number): string[] {
   return blocksOf('deploying.md', `${number}. `);
@@ -17,24 +15,8 @@ async function follow(number: number): Promise<string> {
   return site.shell(step(number).join(''));
 }
 
-/** Does for the enabled unit what systemd would, without the sandbox. */
-async function startUnit(server: Machine, name = 'holdfast'): Promise<Job> {
-  const unit = await server.run(`cat ${UNITS}/${name}.service`);
-  const value = (key: string): string => new RegExp(`^${key}=(.*)$`, 'm').exec(unit)?.[1] ?? '';
-  const [user, state] = [value('User'), `/var/lib/${value('StateDirectory')}`];
-  await server.run(`install -d -o ${user} -m ${value('StateDirectoryMode')} ${state}`);
-  const asUser = `setpriv --reuid=${user} --regid=${user} --clear-groups --no-new-privs`;
-  return server.start([
-    'sh',
-    '-c',
-    `umask ${value('UMask')}; exec ${asUser} ${value('ExecStart')}`,
-  ]);
-}
-
-async function untilReady(): Promise<void> {
-  for (const [at, node] of nodes.entries()) {
-    await node.until('readiness', () => operator.run(`curl -sf holdfast-${at + 1}:7501/readyz`));
-  }
+async function onAll(script: string): Promise<string[]> {
+  return Promise.all(servers.map((server) => server.run(script)));
 }
 
 t.test('serve --data alone is a single node at the default addresses', async (t) => {
@@ -47,24 +29,16 @@ t.test('serve --data alone is a single node at the default addresses', async (t)
 });
 
 t.test('the page gives three nodes with TLS, authentication and metrics', async (t) => {
-  await site.assign(1);
-  const hosts = servers.map(({ name, pid }) => `${name}) pid=${pid};;`).join(' ');
-  const enter = 'exec nsenter -t$pid --net --uts --mount env -i PATH="$PATH" sh -c "$*"';
-  operator.install('ssh', `case $1 in ${hosts} *) exit 255;; esac; shift; ${enter}`);
-  const enable = `${findProgram('systemctl', 'systemd')} --root=/ enable "$3"`;
-  for (const server of servers) {
-    server.install('systemctl', `[ "$1 $2" = "enable --now" ] && ${enable}`);
-    // Debian resolves a machine's own name like this.
-    await server.run(`sed -i '1a 127.0.1.1 ${server.name}' /etc/hosts`);
-  }
+  await installSystemd(site);
   await follow(2);
   await follow(3);
   t.equal(await servers[0]?.run('systemd-analyze verify /etc/holdfast/holdfast.service'), '');
-  nodes = await Promise.all(servers.map((server) => startUnit(server)));
   t.match(await follow(4), /cluster \w+ is created/);
-  await untilReady();
+  await untilReady(site);
   await follow(5);
   t.match(await follow(6), /leader.*\n\d+\n$/s);
+  const home = { HOME: site.directory };
+  t.match(await operator.run('cd /; holdfast status', home), /3 of 3 up/, 'also in a new shell');
 
   const status = (url: string) =>
     site.shell(`curl -s -o /dev/null -w '%{http_code}' --cacert certs/ca.crt ${url}`);
@@ -85,11 +59,11 @@ t.test('all nodes restart at new addresses, and a lease stays held', async (t) =
   const curl = 'curl -sf --cacert certs/ca.crt --oauth2-bearer "$(cat worker.token)"';
   const lock = 'https://holdfast-3:7501/v1/locks/jobs%2Fmoved';
   const grant = JSON.parse(await site.shell(`${curl} ${lock}/acquire --json '{"ttl_ms":600000}'`));
-  for (const node of nodes) node.child.kill('SIGTERM');
-  t.strictSame(await Promise.all(nodes.map((node) => node.ended)), [0, 0, 0]);
+  const exits = await onAll('systemctl stop holdfast; cat /run/units/holdfast.status');
+  t.strictSame(exits.map(Number), [0, 0, 0]);
   await site.assign(2);
-  nodes = await Promise.all(servers.map((server) => startUnit(server)));
-  await untilReady();
+  await onAll('systemctl start holdfast');
+  await untilReady(site);
   t.match(
     await site.shell('holdfast get jobs/moved --json'),
     `"fencing_token":${grant.fencing_token},`,
@@ -99,14 +73,13 @@ t.test('all nodes restart at new addresses, and a lease stays held', async (t) =
 t.test('sharding.md adds a second shard, which the nodes of the first reach', async (t) => {
   const [install = '', add = ''] = blocksOf('sharding.md', 'Add a shard');
   await site.shell(install);
-  const second = await Promise.all(servers.map((server) => startUnit(server, 'holdfast-s1')));
   t.match(await site.shell(add), /http holdfast-1:7511,holdfast-2:7511,holdfast-3:7511/);
   t.match(await site.shell(blocksOf('sharding.md', 'Move names')[2]!), /remaining: 0/);
   t.match(await site.shell('holdfast lock eu/a -- printenv HOLDFAST_LEASE_ID'), /^\w{32}01$/m);
   const curl = 'curl -sf --cacert certs/ca.crt --oauth2-bearer "$(cat root.token)"';
   const acquire = `${curl} https://holdfast-2:7501/v1/locks/eu%2Fb/acquire --json '{}'`;
   t.match(JSON.parse(await site.shell(acquire)).lease_id, /^\w{32}01$/);
-  for (const node of second) await site.kill(node);
+  await onAll('systemctl stop holdfast-s1');
 });
 
 /** A lock, a wait, a caller that hangs up, an event stream and a WebSocket. */
@@ -158,7 +131,7 @@ t.test('HAProxy does too, and avoids a node that is down', async (t) => {
   t.notMatch(await site.shell('haproxy -c -f haproxy.cfg'), /WARNING|ALERT/);
   const roles = servers.map(({ name }) => operator.run(`curl -s ${name}:7501/readyz`));
   const at = (await Promise.all(roles)).findIndex((text) => text.includes('"follower"'));
-  await site.kill(nodes[at]!);
+  await servers[at]!.run('systemctl stop holdfast');
   const proxy = site.type('haproxy -db -f haproxy.cfg');
   await proxy.until('the health check', () => proxy.output.includes(`node${at + 1} is DOWN`));
   await useProxy(t, proxy, 'haproxy');

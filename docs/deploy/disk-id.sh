@@ -1,0 +1,16 @@
+#!/usr/bin/env bash
+# Prints the disk id of a node that waits to be added, for `holdfast member replace --disk`.
+#
+#   bash disk-id.sh HOST
+set -euo pipefail
+# Only the present run of the unit counts, because an earlier one may have had another disk.
+run="\$(systemctl show -p InvocationID --value ${UNIT:-holdfast})"
+until [[ ${log:-} =~ --disk\ ([0-9a-f]{32}) ]]; do
+  if [ "$SECONDS" -gt "${WAIT_S:-300}" ]; then
+    printf '%s\n' "${log:-}" "The node on $1 is not waiting to be added; its log is above." >&2
+    exit 1
+  fi
+  sleep 1
+  log=$(ssh "$1" "sudo journalctl -o cat _SYSTEMD_INVOCATION_ID=$run")
+done
+echo "${BASH_REMATCH[1]}"

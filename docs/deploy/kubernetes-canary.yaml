@@ -1,0 +1,53 @@
+# The canary for the cluster of kubernetes.yaml; docs/operations/maintenance-kubernetes.md has the
+# steps.
+apiVersion: batch/v1
+kind: CronJob
+metadata:
+  name: holdfast-canary
+  namespace: holdfast
+spec:
+  schedule: "*/5 * * * *"
+  concurrencyPolicy: Forbid
+  jobTemplate:
+    spec:
+      activeDeadlineSeconds: 240
+      backoffLimit: 0
+      template:
+        metadata:
+          labels:
+            # The NetworkPolicy admits pods with this label, and the services ignore them.
+            app.kubernetes.io/name: holdfast-tools
+        spec:
+          automountServiceAccountToken: false
+          restartPolicy: Never
+          securityContext:
+            runAsNonRoot: true
+            runAsUser: 1000
+            runAsGroup: 1000
+            fsGroup: 1000
+            fsGroupChangePolicy: OnRootMismatch
+            seccompProfile: { type: RuntimeDefault }
+          containers:
+            - name: canary
+              # Replace this with the name in your registry.
+              image: registry.example.com/holdfast:VERSION
+              args:
+                - drill
+                - --canary
+                - --once
+                - --json
+                - --auth-token-file=/etc/holdfast-canary/canary.token
+              env:
+                - { name: HOLDFAST_ENDPOINTS, value: "holdfast.holdfast.svc:7401" }
+                - { name: HOLDFAST_TLS_CA, value: /etc/holdfast-canary/ca.crt }
+              securityContext:
+                allowPrivilegeEscalation: false
+                readOnlyRootFilesystem: true
+                capabilities: { drop: [ALL] }
+              volumeMounts:
+                - { name: files, mountPath: /etc/holdfast-canary, readOnly: true }
+                - { name: tmp, mountPath: /tmp }
+          volumes:
+            - name: files
+              secret: { secretName: holdfast-canary, defaultMode: 288 } # 0440
+            - { name: tmp, emptyDir: {} }
