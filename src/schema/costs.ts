@@ -60,6 +60,7 @@ const COSTS: Readonly<Record<keyof typeof CommandKind, readonly WorkUnit[]>> = {
   ShardStatus: FIXED,
   ShardConfig: REPLY,
   Top: SCAN,
+  DisabledNames: REPLY,
 
   SessionOpen: FIXED,
   SessionRenew: CHANGE,

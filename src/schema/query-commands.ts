@@ -425,4 +425,12 @@ export const QUERY_COMMANDS = {
     replyFields: [needed('clients', 'map', 'the attached sessions among them')],
     http: { method: 'GET', path: '/v1/admin/clients', answer: 'Clients' },
   },
+  DisabledNames: {
+    number: 116,
+    verb: 'disable',
+    meaning: 'Returns the disabled names and prefixes that the caller may enable, oldest first.',
+    fields: [PREFIX],
+    replyFields: [needed('answer', 'map', 'disabled, cluster_time')],
+    http: { method: 'GET', path: '/v1/admin/disabled', answer: 'DisabledNames' },
+  },
 } as const satisfies Record<string, CommandDeclaration>;

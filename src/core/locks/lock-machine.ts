@@ -34,6 +34,7 @@ import {
   type RuleReading,
   readLock,
   readRule,
+  readRules,
 } from './queries/lock-state.js';
 import {
   type LeaseReading,
@@ -344,6 +345,11 @@ export class LockMachine {
   /** The oldest rule that disables the lock of this name, or null. */
   readRule(bytes: Uint8Array, offset: number, length: number): RuleReading | null {
     return readRule(this.state, bytes, offset, length);
+  }
+
+  /** Every rule that disables a name or prefix, oldest first. */
+  readRules(): RuleReading[] {
+    return readRules(this.state);
   }
 
   /** Held or waited-for locks under disjoint prefixes, in byte order: see listLocks. */

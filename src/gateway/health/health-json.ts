@@ -170,6 +170,11 @@ function memberJson(view: View, member: MemberState): Json {
     disk_free_bytes: freeMib && freeMib * MIB,
     disk_low: report?.counters['disk_low'] === 1,
     connections: report?.counters['connections'] ?? null,
+    state_bytes: report?.counters['state_bytes'] ?? null,
+    state_bytes_max: report?.counters['state_bytes_max'] || null,
+    tls: report?.tls ?? null,
+    certificate_expires: report?.certificate_expires ?? null,
+    certificate_expired: report?.certificate_expired === true,
   };
 }
 

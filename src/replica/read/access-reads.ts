@@ -20,12 +20,15 @@ import { ADMIN_ROLE } from '../../schema/verbs.js';
 import { encodeFields } from '../../wire/client/reply.js';
 import { decodeText } from '../../wire/msgpack/utf8.js';
 import type { PackValue } from '../../wire/msgpack/writer.js';
+import { rightsOf } from '../access/authorize.js';
 import type { PendingRead } from '../connections/connection.js';
 import { subjectOfCredential } from '../connections/identity.js';
 import { finishReply } from '../connections/replies.js';
-import { ADMIN_RULES } from '../connections/rights.js';
+import { ADMIN_RULES, hasPrefix } from '../connections/rights.js';
 import { ACCESS_PAGE_BYTES } from '../limits.js';
 import type { ReadContext } from './context.js';
+import { clockMs } from './node-report.js';
+import { quotaUse } from './quota-use.js';
 import { shardConfig, shardMap, shardStatus } from './shard-reads.js';
 import { top } from './top.js';
 
@@ -151,10 +154,12 @@ function bindings({ machine }: ReadContext, read: PendingRead): Answer {
 }
 
 function quotas({ machine }: ReadContext, read: PendingRead): Answer {
+  const used = quotaUse(machine);
   const { rows, next } = page(machine.access, read, 'quota', (name, quota) => {
     const at = name.indexOf(':');
     const limits = Object.fromEntries(QUOTA_LIMITS.map((limit) => [limit, quota[limit] ?? null]));
-    return { scope: name.slice(0, at), subject: shown(name.slice(at + 1)), ...limits };
+    const [scope, subject] = [name.slice(0, at), shown(name.slice(at + 1))];
+    return { scope, subject, ...limits, used: used.get(name) ?? null };
   });
   return { quotas: rows, next_cursor: next };
 }
@@ -167,6 +172,26 @@ function policies({ machine }: ReadContext): Answer {
       const { revision, fencing = null } = policy;
       return { prefix: shown(prefix), revision, ...Object.fromEntries(limits), fencing };
     }),
+  };
+}
+
+/** There are at most 256 rules, so they fit a frame. */
+function disabledNames(state: ReadContext, { connection, query }: PendingRead): Answer {
+  const prefixes = rightsOf(state, connection).within('disable', query.name);
+  const rules = state.machine.readRules();
+  return {
+    disabled: rules
+      .filter(({ name }) => prefixes.some((prefix) => hasPrefix(name, prefix)))
+      .map(({ name, isPrefix, revision, since, principal, actor, reason }) => ({
+        name: decodeText(name),
+        is_prefix: isPrefix,
+        revision,
+        since,
+        principal,
+        asked_by: actor ? decodeText(actor) : null,
+        reason: reason ? decodeText(reason) : null,
+      })),
+    cluster_time: Math.max(state.machine.now, clockMs(state)),
   };
 }
 
@@ -194,6 +219,7 @@ const READERS = new Map<number, (state: ReadContext, read: PendingRead) => Answe
   [CommandKind.ShardStatus, shardStatus],
   [CommandKind.ShardConfig, shardConfig],
   [CommandKind.Top, top],
+  [CommandKind.DisabledNames, disabledNames],
 ]);
 
 /** Returns false if the query is of another kind. */

@@ -35,6 +35,8 @@ export type StatusFacts = {
   readonly counters: { readonly [name: string]: number };
   readonly warnings?: readonly string[];
   readonly tls?: string;
+  readonly certificate_expires?: string | null;
+  readonly certificate_expired?: boolean;
   readonly encrypted?: boolean;
   readonly plain_text_connections?: number;
 };

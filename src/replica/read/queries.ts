@@ -117,6 +117,7 @@ const HANDLERS_BY_NAME: Record<keyof QueryCommands, Handler> = {
   ShardStatus: enqueueRead,
   ShardConfig: enqueueRead,
   Top: enqueueRead,
+  DisabledNames: enqueueRead,
 };
 
 const HANDLERS: (Handler | undefined)[] = [];

@@ -72,7 +72,7 @@ function copyRange(bytes: Uint8Array, layout: FieldLayout, query: Query): void {
 /** Fills in defaults, and checks what the schema cannot express. Returns a fault. */
 function complete(query: Query): number {
   const isAudit = query.command === CommandKind.Audit;
-  if (isAudit || query.prefixOffset >= 0) {
+  if (isAudit || query.command === CommandKind.DisabledNames || query.prefixOffset >= 0) {
     query.isPrefix = true;
     query.name = query.prefix;
   }

@@ -12,6 +12,7 @@ const READS = [
   'auth/issuers',
   'auth/bindings',
   'quotas',
+  'admin/disabled',
   'settings',
 ];
 

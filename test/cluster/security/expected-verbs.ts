@@ -14,7 +14,7 @@ const BY_VERB = {
   report: 'report_refusal',
   audit: 'audit explain_session',
   force: 'force_release',
-  disable: 'disable enable',
+  disable: 'disable enable disabled_names',
   status: 'status settings_get scrub node_report health',
   metrics: 'metrics traffic',
   inventory: 'inventory sessions waits connections watches clients top',

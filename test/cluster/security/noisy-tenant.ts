@@ -247,5 +247,6 @@ const LOADS: Partial<Record<keyof typeof Commands, Load>> = {
     tenant.send(Commands.ForceRelease, { ...(await tenant.take()), ...WHY }),
   Disable: fixed(Commands.Disable, { ...ALL, ...WHY }),
   Enable: fixed(Commands.Enable, { ...ALL, ...WHY }),
+  DisabledNames: fixed(Commands.DisabledNames, ALL),
   ReportRefusal: fixed(Commands.ReportRefusal, { ...CROWDED, token: 1, mark: 2, refusals: 1 }),
 };

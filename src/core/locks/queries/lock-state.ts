@@ -18,6 +18,7 @@ import { leaseDeadline, waitDeadline } from '../grants/deadlines.js';
 import { delaysOf, firstClaim, holdersOf, holderWithToken } from '../grants/holders.js';
 import type { MachineState } from '../machine-state.js';
 import { lastRevisionOf } from '../shards/routing.js';
+import type { DisabledRule } from '../tables/disabled-names.js';
 import { NONE } from '../tables/table.js';
 
 export type HolderReading = Reading<typeof HOLDER_ROW>;
@@ -93,7 +94,16 @@ export function readRule(
   length: number,
 ): RuleReading | null {
   const rule = state.disabled.covering(bytes, offset, length);
-  if (rule === undefined) return null;
+  return rule === undefined ? null : ruleReading(state, rule);
+}
+
+/** Every rule that disables a name or prefix, oldest first. */
+export function readRules(state: MachineState): RuleReading[] {
+  const { disabled } = state;
+  return Array.from({ length: disabled.count }, (_, at) => ruleReading(state, disabled.at(at)));
+}
+
+function ruleReading(state: MachineState, rule: DisabledRule): RuleReading {
   const { isPrefix, revision, since, principal } = rule;
   const name = state.store.copyOf(rule.name);
   const [actor, reason] = [copyBytes(state, rule.actor), copyBytes(state, rule.reason)];

@@ -10,8 +10,10 @@ import {
   nullable,
   object,
   type Properties,
+  ref,
   type Schema,
   TEXT,
+  TIME,
 } from './json-schema.js';
 
 function list(items: Schema): Schema {
@@ -30,6 +32,7 @@ const TLS = { enum: ['optional', 'required'] };
 const RULES = list(object({ prefix: TEXT, verbs: list({ enum: GRANTABLE_VERBS }) }));
 const EXPIRY = { ...nullable(COUNT), description: 'wall clock, ms since 1970' };
 const TOKENS = list(object({ token_id: TEXT, expires_at: EXPIRY, last_used_at: EXPIRY }));
+const USAGE = object(each(['leases', 'waits', 'sessions', 'results'], COUNT));
 const PRINCIPAL = { principal: TEXT, number: COUNT, tenant: nullable(TEXT), roles: list(TEXT) };
 
 const POLICY_LIMITS = Commands.PolicySet.fields.flatMap(({ name, type }) => {
@@ -59,7 +62,7 @@ export const ACCESS_SCHEMAS: Properties = {
     ...PRINCIPAL,
     tokens: TOKENS,
     login: { enum: ['any', 'token', 'certificate'] },
-    usage: object(each(['leases', 'waits', 'sessions', 'results'], COUNT)),
+    usage: USAGE,
   }),
   Issuers: object({
     issuers: list(
@@ -80,7 +83,14 @@ export const ACCESS_SCHEMAS: Properties = {
     scope: { enum: Object.keys(QUOTA_SCOPES) },
     subject: TEXT,
     ...each(QUOTA_LIMITS, nullable(COUNT)),
+    used: {
+      ...nullable(USAGE),
+      description:
+        'what counts against these limits; for *, the most of any one subject; ' +
+        'null for an address or a lock',
+    },
   }),
+  DisabledNames: object({ disabled: list(ref('Rule')), cluster_time: TIME }),
   Policies: object({
     policies: list(
       object({

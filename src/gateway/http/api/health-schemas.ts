@@ -20,6 +20,11 @@ const MEMBER = object({
   disk_free_bytes: nullable(COUNT),
   disk_low: FLAG,
   connections: nullable(COUNT),
+  state_bytes: { ...nullable(COUNT), description: 'the estimated size of the lock state' },
+  state_bytes_max: { ...nullable(COUNT), description: 'at this size new leases get LIMIT' },
+  tls: { ...nullable(TEXT), description: 'off, optional or required; null if unknown' },
+  certificate_expires: { ...nullable(TEXT), description: 'of its own certificate, in ISO 8601' },
+  certificate_expired: { ...FLAG, description: 'true also if a CA of its chain has expired' },
 });
 
 const WARNING = object({
