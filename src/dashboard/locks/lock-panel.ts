@@ -11,8 +11,9 @@ import { usePolled } from '../poll.js';
 import { allows, Needs } from '../rights.js';
 import { type ClientNames, useClients } from '../sessions/client-names.js';
 import type { ViewProps } from '../view.js';
+import { sentencesOf, whatFrees } from './explanation-text.js';
 import { ForceRelease } from './force.js';
-import { OptionsBadge, OwnerName } from './owner.js';
+import { clientOf, OptionsBadge, OwnerName } from './owner.js';
 import {
   ageText,
   explainLock,
@@ -35,7 +36,7 @@ function Facts(shown: { holder: Holder; nowMs: number; clients: ClientNames }) {
   const facts = {
     Mode: optionsText(holder) || null,
     Owner: text(holder.owner),
-    Client: text(client?.client_name),
+    Client: text(clientOf(holder, clients)),
     Address: client?.address,
     Principal: text(holder.principal_name),
     Metadata: text(holder.metadata),
@@ -115,12 +116,13 @@ function Explain({ lock, clockOffsetMs }: { lock: LockDetails; clockOffsetMs: nu
   if (!canAsk) return html`<h3>Explanation</h3><p class="quiet">${why}</p>`;
   const offsetMs = clockOffsetMs ?? atMs - (value?.cluster_time ?? 0);
   const events = value?.events.slice(-EVENTS_SHOWN).reverse() ?? [];
-  const frees = html`<p><b>What frees it:</b> <${UserText} text=${value?.frees ?? ''} />.</p>`;
+  const sentences = value ? sentencesOf(value) : [];
+  const frees = value && whatFrees(lock, value.cause);
   return html`<h3>Explanation</h3>
     <${Problem} polled=${polled} />
     <div id="explain">
-      <ul>${value?.says.map((text) => html`<li><${UserText} text=${text} /></li>`)}</ul>
-      ${value?.frees && (lock.holder !== null || lock.waiters > 0 || lock.delay) && frees}
+      ${sentences.map((text) => html`<p><${UserText} text=${text} /></p>`)}
+      ${frees && html`<p><b>What frees it:</b> ${frees}.</p>`}
     </div>
     ${events.length > 0 && html`<h3>Recent events</h3>`}
     <ol id="history" class="rows">

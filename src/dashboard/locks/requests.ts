@@ -46,8 +46,8 @@ export interface LockPage extends ReadPoint {
 export type LockDetails = Lock & ReadPoint;
 
 export interface Explanation {
+  readonly cause: string;
   readonly says: readonly string[];
-  readonly frees: string | null;
   readonly events: readonly EventJson[];
   readonly cluster_time: number;
 }

@@ -1,7 +1,5 @@
-/**
- * Draws one group of the wait graph as SVG. Its nodes form one column, which fits a phone. An edge
- * that skips nodes curves down on the left, and one that leads back curves up on the right.
- */
+/** Draws one group of the wait graph as SVG. Pointing at a box fades the arrows of the others. */
+import { useMemo, useState } from 'preact/hooks';
 import { printable } from '../../views/shell-quote.js';
 import { linkTo } from '../address.js';
 import { formatCount } from '../format.js';
@@ -11,11 +9,12 @@ import { counted, DELAYS, usageText } from '../locks/usage-text.js';
 import { html } from '../markup.js';
 import type { ClientNames } from '../sessions/client-names.js';
 import { type Edge, type GraphNode, type Group, keptFor } from './graph.js';
+import { type Box, layOut, type Point } from './layout.js';
 
-/** Lengths in the units of the view box, which are about pixels. */
-const [WIDTH, MARGIN, NODE_HEIGHT, ROW, ARROW] = [340, 48, 40, 62, 7];
-const NODE_WIDTH = WIDTH - 2 * MARGIN;
-const LABEL_CHARACTERS_MAX = 31;
+/** Lengths in pixels. The margin leaves room for the outlines of the boxes. */
+const [ARROW, MARGIN, TEXT_PADDING] = [7, 2, 8];
+/** The average width of a character of a name, and of a note. */
+const [NAME_CHARACTER, NOTE_CHARACTER] = [7, 6];
 
 interface Label {
   readonly name: string;
@@ -33,14 +32,20 @@ function lockLabel(lock: Lock): Label {
 function partyLabel(party: Holder | Waiter, clients: ClientNames): Label {
   const { owner, session_id: session } = party;
   // A session's leases each have their own metadata, so that names only a single lease or wait.
-  const [name, second] = namesOf(session && !owner ? { ...party, metadata: null } : party, clients);
+  const [first, second] = namesOf(
+    session && !owner ? { ...party, metadata: null } : party,
+    clients,
+  );
   const link = session ? { href: linkTo('locks', { session }) } : null;
-  if (owner !== undefined) {
-    return { name: owner, note: ['owner', second].filter(Boolean).join(' · '), ...link };
-  }
   const claim = 'place' in party ? `wait ${party.place}` : `token ${party.fencing_token}`;
   const id = session ? `session ${session.slice(0, 8)}` : claim;
-  return { name: name ?? id, note: name === undefined ? 'unnamed' : id, ...link };
+  if (first === undefined) return { name: id, note: 'unnamed', ...link };
+  const [kind, name] = first;
+  // A client is the usual party, so it has no label, and its note has room for the principal.
+  if (kind === 'client') return { name, note: second?.join(' ') ?? id, ...link };
+  const more = second?.[1] ?? (kind === 'owner' ? '' : id);
+  const note = [kind, more].filter(Boolean).join(' · ');
+  return { name, note, ...link };
 }
 
 function labelOf(node: GraphNode, clients: ClientNames): Label {
@@ -50,47 +55,66 @@ function labelOf(node: GraphNode, clients: ClientNames): Label {
 }
 
 /** Keeps both ends, because names often differ only in the last characters. */
-function shortened(text: string): string {
+function shortened(text: string, charactersMax: number): string {
   const characters = [...printable(text)];
-  if (characters.length <= LABEL_CHARACTERS_MAX) return characters.join('');
-  const half = (LABEL_CHARACTERS_MAX - 1) / 2;
+  if (characters.length <= charactersMax) return characters.join('');
+  const half = Math.floor((charactersMax - 1) / 2);
   return [...characters.slice(0, half), '…', ...characters.slice(-half)].join('');
 }
 
-function Box(shown: { node: GraphNode; at: number; label: Label; isOnCycle: boolean }) {
-  const { node, at, label } = shown;
-  const y = at * ROW + 1;
+interface ShownNode {
+  readonly node: GraphNode;
+  readonly box: Box;
+  readonly label: Label;
+  readonly isOnCycle: boolean;
+  onPoint(isPointedAt: boolean): void;
+}
+
+function NodeBox({ node, box, label, isOnCycle, onPoint }: ShownNode) {
+  const { x, y, width, height } = box;
+  const room = width - 2 * TEXT_PADDING;
+  const [enter, leave] = [true, false].map((isPointedAt) => () => onPoint(isPointedAt));
   // The inner svg cuts off text that is wider than its characters suggest.
-  return html`<a href=${label.href} class="node ${node.kind} ${shown.isOnCycle ? 'cycle' : ''}">
+  return html`<a href=${label.href} class="node ${node.kind} ${isOnCycle ? 'cycle' : ''}"
+    onMouseEnter=${enter} onMouseLeave=${leave} onFocus=${enter} onBlur=${leave}>
     <title>${printable(label.name)}</title>
-    <rect x=${MARGIN} y=${y} width=${NODE_WIDTH} height=${NODE_HEIGHT}
-      rx=${node.kind === 'lock' ? 4 : NODE_HEIGHT / 2} />
-    <svg x=${MARGIN + 10} y=${y} width=${NODE_WIDTH - 20} height=${NODE_HEIGHT}>
-      <text x="50%" y="17">${shortened(label.name)}</text>
-      <text x="50%" y="32" class="note">${shortened(label.note)}</text>
+    <rect x=${x} y=${y} width=${width} height=${height} rx=${node.kind === 'lock' ? 3 : 12} />
+    <svg x=${x + TEXT_PADDING} y=${y} width=${room} height=${height}>
+      <text x="50%" y="50%" dy="-3">${shortened(label.name, room / NAME_CHARACTER)}</text>
+      <text x="50%" y="50%" dy="12" class="note">
+        ${shortened(label.note, room / NOTE_CHARACTER)}
+      </text>
     </svg>
   </a>`;
 }
 
-/** The path of an edge, and that of its arrowhead. */
-function pathsOf({ from, to }: Edge): readonly [string, string] {
-  if (to === from + 1) {
-    const [x, y] = [WIDTH / 2, to * ROW];
-    const line = `M${x} ${y - ROW + NODE_HEIGHT + 1}V${y - ARROW}`;
-    return [line, `M${x} ${y}l-4 ${-ARROW}h8z`];
-  }
-  const side = to > from ? -1 : 1;
-  const x = WIDTH / 2 + (side * NODE_WIDTH) / 2;
-  const [start, end] = [from, to].map((at) => at * ROW + 1 + NODE_HEIGHT / 2);
-  const outer = x + side * Math.min(MARGIN + 8, 24 + 5 * Math.abs(to - from));
-  const line = `M${x} ${start}C${outer} ${start} ${outer} ${end} ${x + side * ARROW} ${end}`;
-  return [line, `M${x} ${end}l${side * ARROW} -4v8z`];
+/** The path of an edge, and that of its arrowhead. It meets each layer at a right angle. */
+function pathsOf(route: readonly Point[], isHorizontal: boolean): readonly [string, string] {
+  const [[startX, startY], [tipX, tipY]] = [route[0] ?? [0, 0], route.at(-1) ?? [0, 0]];
+  const dx = isHorizontal ? ARROW * Math.sign(tipX - startX) : 0;
+  const dy = isHorizontal ? 0 : ARROW * Math.sign(tipY - startY);
+  const points = route.with(-1, [tipX - dx, tipY - dy]);
+  const curves = points.slice(1).map(([x, y], at) => {
+    const [fromX, fromY] = points[at] ?? [x, y];
+    const [midX, midY] = [(fromX + x) / 2, (fromY + y) / 2];
+    const controls = isHorizontal ? [midX, fromY, midX, y] : [fromX, midY, x, midY];
+    return `C${controls.join(' ')} ${x} ${y}`;
+  });
+  const head = `M${tipX} ${tipY}l${-dx - dy / 2} ${-dy - dx / 2}l${dy} ${dx}z`;
+  return [`M${startX} ${startY}${curves.join('')}`, head];
 }
 
-function Arrow({ edge, labels }: { edge: Edge; labels: readonly Label[] }) {
-  const [line, head] = pathsOf(edge);
+interface ShownEdge {
+  readonly edge: Edge;
+  readonly paths: readonly [line: string, head: string];
+  readonly labels: readonly Label[];
+  readonly isFaded: boolean;
+}
+
+function Arrow({ edge, paths: [line, head], labels, isFaded }: ShownEdge) {
   const [from, to] = [edge.from, edge.to].map((at) => printable(labels[at]?.name ?? ''));
-  return html`<g class="edge ${edge.isWait ? 'wait' : ''} ${edge.isOnCycle ? 'cycle' : ''}">
+  const kinds = [edge.isWait && 'wait', edge.isOnCycle && 'cycle', isFaded && 'faded'];
+  return html`<g class="edge ${kinds.filter(Boolean).join(' ')}">
     <title>${from} ${edge.isWait ? 'waits for' : 'is taken by'} ${to}</title>
     <path class="line" d=${line} /><path class="head" d=${head} />
   </g>`;
@@ -103,19 +127,31 @@ function Caption({ group: { cycleLocks, chainLocks } }: { group: Group }) {
   return html`<span class="badge">Queue</span>`;
 }
 
-export function Drawing({ group, clients }: { group: Group; clients: ClientNames }) {
+export function Drawing(shown: { group: Group; clients: ClientNames; pageWidth: number }) {
+  const { group, clients, pageWidth } = shown;
   const { nodes, edges } = group;
+  const [pointedAt, setPointedAt] = useState<number | null>(null);
+  const layout = useMemo(() => layOut(group, pageWidth - 2 * MARGIN), [group, pageWidth]);
+  const [width, height] = [layout.width + 2 * MARGIN, layout.height + 2 * MARGIN];
   const labels = nodes.map((node) => labelOf(node, clients));
   const onCycle = new Set(edges.flatMap(({ from, isOnCycle }) => (isOnCycle ? from : [])));
-  const height = (nodes.length - 1) * ROW + NODE_HEIGHT + 2;
+  const isFaded = ({ from, to }: Edge): boolean =>
+    pointedAt !== null && pointedAt < nodes.length && from !== pointedAt && to !== pointedAt;
   return html`<figure>
     <figcaption><${Caption} group=${group} /></figcaption>
-    <svg viewBox="0 0 ${WIDTH} ${height}" role="group" aria-label="Who waits for whom">
-      ${edges.map((edge) => html`<${Arrow} edge=${edge} labels=${labels} />`)}
-      ${nodes.map(
-        (node, at) => html`<${Box} node=${node} at=${at} label=${labels[at]}
-          isOnCycle=${onCycle.has(at)} />`,
-      )}
-    </svg>
+    <div class="drawing">
+      <svg width=${width} height=${height} viewBox="${-MARGIN} ${-MARGIN} ${width} ${height}"
+        role="group" aria-label="Who waits for whom">
+        ${edges.map(
+          (edge, at) => html`<${Arrow} edge=${edge} labels=${labels} isFaded=${isFaded(edge)}
+            paths=${pathsOf(layout.routes[at] ?? [], layout.isHorizontal)} />`,
+        )}
+        ${nodes.map(
+          (node, at) => html`<${NodeBox} node=${node} box=${layout.boxes[at]} label=${labels[at]}
+            isOnCycle=${onCycle.has(at)}
+            onPoint=${(is: boolean) => setPointedAt(is ? at : null)} />`,
+        )}
+      </svg>
+    </div>
   </figure>`;
 }

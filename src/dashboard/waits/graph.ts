@@ -120,7 +120,7 @@ function sideOf(node: GraphNode, lock: Lock, parties: readonly Party[], isWait: 
   return count > 0 ? [...links, link({ kind: 'more', count, noun }, false)] : links;
 }
 
-/** Puts each node after those that wait for it, so that a chain reads from top to bottom. */
+/** Puts each node after those that wait for it, so that a chain reads in one direction. */
 function groupOf(members: ReadonlySet<GraphNode>, links: readonly Link[]): Group {
   const nodes: GraphNode[] = [];
   const seen = new Set<GraphNode>();

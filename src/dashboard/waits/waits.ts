@@ -1,17 +1,20 @@
 /** The waits view: who waits for whom, among the locks with the longest queues. */
-import { useMemo } from 'preact/hooks';
+import { useLayoutEffect, useMemo, useRef, useState } from 'preact/hooks';
+import { browser, type Element } from '../browser.js';
 import { ageText, isStale, type Lock, type LockPage, searchLocks } from '../locks/requests.js';
 import { html } from '../markup.js';
 import { Problem, SearchBox } from '../parts.js';
 import { usePolled } from '../poll.js';
 import { allowsSome, Narrowed, Needs } from '../rights.js';
-import { useClients } from '../sessions/client-names.js';
+import { type ClientNames, useClients } from '../sessions/client-names.js';
 import type { ViewProps } from '../view.js';
 import { Drawing } from './drawing.js';
-import { groupsOf } from './graph.js';
+import { type Group, groupsOf } from './graph.js';
 
 /** Each takes a request of its own. */
 const LOCKS_READ_MAX = 50;
+/** As in styles/waits.css: the padding and border on both sides of a figure, in pixels. */
+const FIGURE_FRAME = 18;
 
 interface Contention {
   readonly page: LockPage;
@@ -56,6 +59,23 @@ function Notices({ contention: { page, isCut } }: { contention: Contention }) {
   return html`${isStale(page) && stale}${isCut && cut}`;
 }
 
+/** Draws the groups for the width that the page has. */
+function Figures(shown: { groups: readonly Group[]; clients: ClientNames; isLoading: boolean }) {
+  const { groups, clients, isLoading } = shown;
+  const element = useRef<Element>(null);
+  const [width, setWidth] = useState(0);
+  useLayoutEffect(() => {
+    const observer = new browser.ResizeObserver(() => setWidth(element.current?.clientWidth ?? 0));
+    if (element.current !== null) observer.observe(element.current);
+    return () => observer.disconnect();
+  }, []);
+  const draw = (group: Group): unknown =>
+    html`<${Drawing} group=${group} clients=${clients} pageWidth=${width - FIGURE_FRAME} />`;
+  return html`<div id="waits" ref=${element} aria-busy=${isLoading}>
+    ${width > 0 && groups.map(draw)}
+  </div>`;
+}
+
 export function Waits({ caller, address, clients }: ViewProps) {
   const { q = '' } = address.parameters;
   const mayList = allowsSome(caller, 'list');
@@ -78,9 +98,7 @@ export function Waits({ caller, address, clients }: ViewProps) {
     <${Narrowed} caller=${caller} verb="list" />
     <${Problem} polled=${polled} />
     ${contention && html`<${Notices} contention=${contention} />`}
-    <div id="waits" aria-busy=${polled.isLoading}>
-      ${groups.map((group) => html`<${Drawing} group=${group} clients=${clients} />`)}
-    </div>
+    <${Figures} groups=${groups} clients=${clients} isLoading=${polled.isLoading} />
     ${contention && groups.length === 0 && html`<p class="empty">${nobody}</p>`}
     <p class="quiet footnote">
       A dashed arrow leads from an owner or session to the lock that it waits for, and a solid one

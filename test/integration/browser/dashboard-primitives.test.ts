@@ -62,7 +62,7 @@ t.test('the table shows modes, permits, sets, owners and delays', async (t) => {
   await go('locks');
   await page.locator('#locks').getByText('7 of 10 permits').waitFor();
   const text = await textOf(page.locator('#locks'));
-  t.match(text, /catalog\s+3 readers\s+indexer\s+\+2/);
+  t.match(text, /catalog\s+3 readers\s+owner\sindexer\s+\+2/);
   t.match(text, /cron\/daily\s+minimum hold/);
   t.match(text, /plain\s+set of 2/);
 });

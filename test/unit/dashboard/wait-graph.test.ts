@@ -39,7 +39,7 @@ function columnOf({ nodes }: Group): string {
   return names.join(' ');
 }
 
-t.test('cycles come first, then the longest chains, each from top to bottom', async (t) => {
+t.test('cycles come first, then the longest chains, each in its order', async (t) => {
   const groups = groupsOf([
     lock('Q', ['q1'], ['q2']),
     lock('B', ['c'], ['b']),
