@@ -5,12 +5,14 @@
 
 import { render } from 'preact';
 import { useEffect, useMemo } from 'preact/hooks';
+import { Access } from './access/access.js';
 import { type Address, useAddress } from './address.js';
 import { browser } from './browser.js';
 import { Audit } from './events/audit.js';
 import { useRecentEvents } from './events/recent-events.js';
 import { Header } from './header.js';
 import { useClockOffset, useHealth } from './health.js';
+import { Limits } from './limits/limits.js';
 import { Locks } from './locks/locks.js';
 import { Gate, type Login } from './login.js';
 import { html } from './markup.js';
@@ -30,6 +32,8 @@ const VIEWS = {
   locks: Locks,
   waits: Waits,
   sessions: Sessions,
+  limits: Limits,
+  access: Access,
   audit: Audit,
   shards: Shards,
 };
@@ -38,6 +42,8 @@ const TITLES = {
   locks: 'Locks',
   waits: 'Waits',
   sessions: 'Sessions',
+  limits: 'Limits',
+  access: 'Access',
   audit: 'Audit',
 };
 

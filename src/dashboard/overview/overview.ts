@@ -2,7 +2,7 @@
 import { linkTo } from '../address.js';
 import { EventBadge, EventSubject } from '../events/event-text.js';
 import type { Recent } from '../events/recent-events.js';
-import { formatCount } from '../format.js';
+import { formatBytes, formatCount, NO_VALUE } from '../format.js';
 import { type Health, toneOf } from '../health.js';
 import { html } from '../markup.js';
 import type { Caller } from '../node.js';
@@ -24,6 +24,15 @@ const LOCK_EVENTS: ReadonlySet<string> = new Set([
 ]);
 const VERDICTS = { good: 'Healthy', warning: 'At risk', critical: 'Critical' };
 
+/** The leader's bound is the one that refuses leases. */
+function stateTile({ members, leader_id: leader, node }: Health): readonly [string, string] {
+  const member = members.find(({ node_id: id }) => id === (leader ?? node));
+  const { state_bytes: used, state_bytes_max: limit } = member ?? {};
+  if (typeof used !== 'number') return [NO_VALUE, 'Limits →'];
+  const share = limit && `${Math.floor((100 * used) / limit)}% of ${formatBytes(limit)}`;
+  return [formatBytes(used), `${share || 'Limits'} →`];
+}
+
 function Totals({ health }: { health: Health }) {
   const tone = toneOf(health);
   const leader = health.leader_id === null ? 'no leader' : `node ${health.leader_id} leads`;
@@ -32,6 +41,7 @@ function Totals({ health }: { health: Health }) {
     ['Leases', formatCount(health.leases), 'All locks →', linkTo('locks')],
     ['Waiters', formatCount(health.waits), 'Longest queues →', byWaiters],
     ['Recent sessions', formatCount(health.sessions), 'Live sessions →', linkTo('sessions')],
+    ['Lock state', ...stateTile(health), linkTo('limits')],
     ['Revision', String(health.revision), 'Audit log →', linkTo('audit')],
   ] as const;
   return html`<section class="totals" aria-label="Totals">

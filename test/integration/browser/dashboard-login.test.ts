@@ -138,6 +138,12 @@ t.test('a client certificate needs no login', async (t) => {
   const { page, problems } = await open(browser, secured.httpUrl, options);
   await page.locator('#who').getByText('admin (client certificate)').waitFor();
   await page.waitForSelector('#live.good');
+  await view(page, 'Access');
+  await page
+    .locator('#certificates')
+    .getByText(/ left$/)
+    .first()
+    .waitFor();
   t.strictSame(problems, []);
   await page.close();
 });

@@ -42,6 +42,11 @@ t.test('every view shows the chosen shard, through the same node', async (t) => 
   await tab('Locks').click();
   await page.locator('#locks').getByText(`${PREFIX}job`).waitFor();
   t.notMatch(await textOf(page.locator('#locks')), 'home/');
+  await shards.json('admin', 'disable', 'paused', '--reason', 'a test');
+  await tab('Limits').click();
+  await page.locator('#disabled-names').getByText('paused').waitFor();
+  await tab('Access').click();
+  await page.locator('#roles').getByText('admin').waitFor();
   await tab('Audit').click();
   await page.getByText('shards (layout)').first().waitFor();
   t.equal(await page.getByText('shards (copied)').count(), 1);
