@@ -1,4 +1,4 @@
-/** What a node logs when the cluster changes, and that a stalled reader of the log stops nothing. */
+/** What a node logs when the cluster changes, and that a stalled log reader stops nothing. */
 import { execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import fs from 'node:fs';

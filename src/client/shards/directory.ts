@@ -118,7 +118,7 @@ export class Directory {
     return [...new Set([...slots.keys()].map((number) => this.#orMain(number)))];
   }
 
-  /** True if slots under `prefix` were given to `shard`, and it had not received them when asked. */
+  /** True if slots under `prefix` were given to `shard`, but had not arrived when it was asked. */
   awaitsSlots(shard: Shard, prefix: string): boolean {
     const countIn = (tables: Layout['tables']): number | undefined =>
       summaryUnder(tables, UTF8.encode(prefix)).slots.get(shard.number);

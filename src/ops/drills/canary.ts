@@ -25,8 +25,8 @@ const NAME = 'canary';
 const TAGS_TRIED_MAX = 2_000;
 
 /**
- * A run compares its locks with one audit stream, so with shards a tag keeps them all in one. That is
- * the shard `wanted`, or else the one that a random tag falls to.
+ * A run compares its locks with one audit stream, so with shards a tag keeps them all in one.
+ * That is the shard `wanted`, or else the one that a random tag falls to.
  */
 async function place(
   client: Client,

@@ -53,8 +53,8 @@ export function withAdvice(error: unknown): unknown {
   if (tlsAdvice(silent).length > 0) return reworded(error, [error.message, ...missing].join('. '));
   const isDown = silent.every(({ reason }) => reason === 'refused');
   const advice = isDown
-    ? 'Is the cluster running? Start one with holdfast dev, or give --endpoints. A node that waits ' +
-      'for holdfast init also refuses clients; see /readyz on its HTTP port'
+    ? 'Is the cluster running? Start one with holdfast dev, or give --endpoints. ' +
+      'A node that waits for holdfast init also refuses clients; see /readyz on its HTTP port'
     : 'Check --endpoints';
   return reworded(error, `${error.message}. ${advice}`);
 }

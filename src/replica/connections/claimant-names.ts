@@ -1,5 +1,5 @@
 /**
- * Names the process and the principal behind a holder or waiter, as far as the caller may know them.
+ * Names the process and the principal behind a holder or waiter, as far as the caller may know.
  *
  * The process is named by its session's metadata, which every node has and the client library sets.
  * For a session without any, the leader uses the name from the handshake of its connection.

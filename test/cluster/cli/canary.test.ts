@@ -1,4 +1,4 @@
-/** The canary on clusters that are not as plain as its own: a node cut off, access rules, shards. */
+/** The canary with a node that is cut off, with access rules, and with shards. */
 import t from 'tap';
 import { connect } from '../../../src/client/index.js';
 import { matchExactly } from '../../repo/match-exactly.js';

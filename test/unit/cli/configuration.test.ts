@@ -125,11 +125,12 @@ t.test('all problems are reported at once, each with its source', async (t) => {
   const file = `dta: /data\npeers:\n  - 1=db-1:0\n  - 2=db-2\n  - 2=db-3\nzone: a\nzone: b
 bootstrap: true\nsettings:\n  leaseTtlMsLest: 100\n  idleLocksMax: many\nlog-level: [info]
 cert: a.crt\n`;
+  const orSize = 'or a size in that range, such as 10MB or 1GiB';
   const env = { HOLDFAST_JOIN: 'maybe', HOLDFAST_SCRUB_MIB: '-1' };
   const wanted = [
     "HOLDFAST_JOIN: give true or false, not 'maybe'",
-    "--history-mib: give a whole number 0 to 1000000, or a size in that range, such as 10MB or 1GiB, not 'x'",
-    "HOLDFAST_SCRUB_MIB: give a whole number 0 to 1000, or a size in that range, such as 10MB or 1GiB, not '-1'",
+    `--history-mib: give a whole number 0 to 1000000, ${orSize}, not 'x'`,
+    `HOLDFAST_SCRUB_MIB: give a whole number 0 to 1000, ${orSize}, not '-1'`,
     'h.yaml:1: dta: is not a key; did you mean data?',
     "h.yaml:3: peers: give HOST:PORT with a port 1 to 65535, not 'db-1:0'",
     'h.yaml:5: peers: node 2 is named twice',

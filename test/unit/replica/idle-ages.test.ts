@@ -15,6 +15,6 @@ t.test('explain and audit count the time of an idle cluster', async (t) => {
   t.equal(node.log.length, entries, 'it is idle');
   const reply = node.root.call(operationOf(Commands.Explain, { name: 'a' }));
   t.match(String(explanationOf(reply, 'a')['says']), /Last event: ended .*, 3 min ago/);
-  const page = node.root.call(operationOf(Commands.Audit, { from: 1 }));
+  const page = node.root.call(operationOf(Commands.Audit, { revision: 1 }));
   t.equal(Math.round((page.clusterTimeMs - released) / 1_000), 180);
 });

@@ -34,7 +34,7 @@ export class Claimants {
     return wait === NONE ? null : this.read(this.state.waits, wait);
   }
 
-  /** The oldest holder of the first of these locks that has one. It may be called within an entry. */
+  /** The oldest holder of the first of these locks that has one. It is safe within an entry. */
   blocker(lockSlots: readonly number[]): Blocker | null {
     const { locks, leases, store } = this.state;
     const lock = lockSlots.find((each) => locks.isLive(each) && locks.holder[each] !== NONE);
