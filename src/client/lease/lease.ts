@@ -180,7 +180,8 @@ export class Lease implements AsyncDisposable {
   /**
    * Renews now, optionally with another TTL or metadata; not needed to keep the lease. A shorter
    * TTL never moves the deadline back. Rejects STALE_LEASE when it has ended, BAD_REQUEST `ttl_ms`,
-   * UNKNOWN_OUTCOME or DEADLINE_PASSED; the lease is then in jeopardy or lost.
+   * LIMIT `memory` for longer metadata, UNKNOWN_OUTCOME or DEADLINE_PASSED; the lease is then in
+   * jeopardy or lost.
    */
   renew(options: RenewOptions = {}): Promise<void> {
     return markHandled(this.#renew(options));

@@ -59,7 +59,7 @@ import { greatestTtl, type RestoreInputs, restoredState } from './snapshot/resto
 import { writeSnapshot } from './snapshot/writer.js';
 import { digestOf, flushDigest } from './state-digest.js';
 import { DigestMode } from './tables/digest-column.js';
-import { idleBytes, stateBytes } from './tables/state-size.js';
+import { idleBytes, metadataGrowth, stateBytes } from './tables/state-size.js';
 import { NONE, type Table } from './tables/table.js';
 import type { Usage } from './tables/usage.js';
 
@@ -162,6 +162,9 @@ export class LockMachine {
   }
   get idleBytes(): number {
     return idleBytes(this.state);
+  }
+  metadataGrowth(renewal: Command): number {
+    return metadataGrowth(this.state, renewal);
   }
 
   /** Activates a higher feature level, starting with the next entry. */

@@ -2,9 +2,9 @@
  * Refuses new leases, waits and sessions before the lock state outgrows the nodes' memory. All
  * nodes have the same state, so they would all be killed together.
  *
- * Nothing else is refused, so callers and operators can always make room.
+ * It also refuses a renewal that lengthens metadata, and a take-over well beyond the bound. Nothing
+ * else is refused, so callers can keep their leases, and they and operators can always make room.
  */
-import type { Command } from '../../core/locks/command.js';
 import { NAME_ROW_BYTES } from '../../core/locks/tables/state-size.js';
 import { ROW_BYTES } from '../../core/locks/tables/usage.js';
 import { METADATA_BYTES_MAX, REQUEST_ID_BYTES_MAX } from '../../limits.js';
@@ -17,10 +17,20 @@ import { isBeyondShare } from './share.js';
 /** Sessions and results are only counted, so a tenant pays for them as if they were large. */
 const SESSION_BYTES = ROW_BYTES.session + METADATA_BYTES_MAX;
 const RESULT_UNIT_BYTES = ROW_BYTES.result + REQUEST_ID_BYTES_MAX;
+/** A renewal may always set this much, so that a holder can report its progress at the bound. */
+const SHORT_METADATA_BYTES = 64;
+/** A take-over leaves a session behind. It saves leases, so it may pass the bound this far. */
+const TAKE_OVER_MARGIN = 1.125;
 
 /** The memory that a command may add; 0 if it is never refused for that. */
-export function bytesAddedBy(command: Command): number {
-  if (command.kind === CommandKind.SessionOpen) return SESSION_BYTES + ROW_BYTES.result;
+export function bytesAddedBy({ machine, command }: QuotaContext): number {
+  if (command.kind === CommandKind.Renew) {
+    const isLong = command.metadataOffset >= 0 && command.metadataBytes > SHORT_METADATA_BYTES;
+    return isLong ? machine.metadataGrowth(command) : 0;
+  }
+  if (command.kind === CommandKind.SessionOpen || command.kind === CommandKind.SessionTakeOver) {
+    return SESSION_BYTES + ROW_BYTES.result;
+  }
   if (command.kind !== CommandKind.Acquire) return 0;
   let bytes = ROW_BYTES.result + command.requestBytes + NAME_ROW_BYTES + command.nameBytes;
   if (command.isFast) return bytes;
@@ -48,6 +58,9 @@ export function overMemory(state: QuotaContext, accounts: readonly Account[]): E
   const limit = state.options.stateBytesMax;
   if (limit === undefined) return null;
   const total = countedBytes(state) + state.accounts.inFlight.count(Tally.Bytes);
+  if (state.command.kind === CommandKind.SessionTakeOver) {
+    return total >= limit * TAKE_OVER_MARGIN ? { field: 'memory', key: '', limit } : null;
+  }
   if (total >= limit) return { field: 'memory', key: '', limit };
   for (let at = 0; at < accounts.length; at += 1) {
     const account = accounts[at] as Account;

@@ -61,7 +61,7 @@ export function tryCharge(
   if (countsWaits && command.waitMs > 0 && Math.max(...waiters) >= 0) tallies |= WAITS;
   const bounding = row.isAdmin && isOperating(row, connection.identity) ? NO_ACCOUNTS : accounts;
   const isCostly = accounts.length > 0 && mayBeCostly(command);
-  const bytes = bytesAddedBy(command);
+  const bytes = bytesAddedBy(state);
   let excess = findExcess(state, bounding, tallies, waiters);
   if (bytes > 0) excess ??= overMemory(state, accounts);
   if (excess !== null && isRedirected(state)) {

@@ -11,6 +11,7 @@ import { leaseDeadline } from '../grants/deadlines.js';
 import { endLease, endOverdueLease, expireLockIfDue } from '../grants/hand-over.js';
 import type { MachineState } from '../machine-state.js';
 import type { Outcome } from '../outcome.js';
+import { chargeClaim, refundClaim } from '../tables/state-size.js';
 import { NONE } from '../tables/table.js';
 import { enterSession } from './sessions.js';
 
@@ -71,6 +72,8 @@ function replaceMetadata(state: MachineState, command: Command, lease: number): 
   const old = leases.metadata[lease] as number;
   if (old !== 0) store.release(old);
   leases.metadata[lease] = state.keep(command.bytes, command.metadataOffset, command.metadataBytes);
+  refundClaim(state, leases, lease);
+  chargeClaim(state, leases, lease);
 }
 
 export function applyRelease(state: MachineState, command: Command, outcome: Outcome): void {

@@ -3,6 +3,7 @@
  * the estimate to refuse new state before it is logged. Applying an entry never depends on it.
  */
 import { PAGE_BYTES } from '../../../collections/byte-store.js';
+import type { Command } from '../command.js';
 import type { MachineState } from '../machine-state.js';
 import type { ClaimTable } from './claim-table.js';
 import { NONE } from './table.js';
@@ -34,6 +35,16 @@ export function refundClaim(state: MachineState, claims: ClaimTable, row: number
   const counts = state.countsOf(claims.principal[row] as number);
   counts.claimBytes -= claims.charged[row] as number;
   return counts;
+}
+
+/** By how much a renewal would lengthen the metadata of its lease; 0 without such a lease. */
+export function metadataGrowth({ leases, store, access }: MachineState, renewal: Command): number {
+  const lease = leases.find(renewal.lease0, renewal.lease1, renewal.lease2, renewal.lease3);
+  if (lease === NONE || !access.mayUse(leases.principal[lease] as number, renewal.principal)) {
+    return 0;
+  }
+  const old = leases.metadata[lease] as number;
+  return Math.max(0, renewal.metadataBytes - (old === 0 ? 0 : store.lengthOf(old)));
 }
 
 /** Everything in the tables, including what belongs to nobody: idle locks and ended sessions. */

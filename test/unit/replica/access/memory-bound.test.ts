@@ -75,3 +75,37 @@ t.test('a tenant leaves a quarter to the others, also after a restart', async (t
   t.equal(outcomeOf(node.connect(noisy).call(node.acquire('more'))), 'LIMIT memory');
   t.ok(fill(node, node.connect(quiet), 'q').leases.length > 25);
 });
+
+t.test('renewals with longer metadata count against the share of their tenant', async (t) => {
+  const node = bounded().enable();
+  const noisy = node.connect(node.principal('noisy'));
+  const quiet = node.connect(node.principal('quiet'));
+  const leases = noisy
+    .burst(times(600, (at) => node.acquire(`${at}`, { ttlMs: 60_000 })))
+    .map(({ fields }) => fields[0] as Uint8Array);
+  node.pass(2_000);
+  const renew = (lease: Uint8Array, bytes: number) =>
+    operationOf(Commands.Renew, { lease, metadata: new Uint8Array(bytes) });
+  const outcomes = leases.map((lease) => outcomeOf(noisy.call(renew(lease, 1_024))));
+  t.strictSame([outcomes[0], outcomes.at(-1)], ['OK', 'LIMIT memory']);
+  t.equal(outcomeOf(quiet.call(node.acquire('quiet'))), 'OK');
+  t.equal(outcomeOf(noisy.call(renew(leases[0]!, 1_024))), 'OK', 'metadata of the same length');
+  t.equal(outcomeOf(noisy.call(renew(leases.at(-1)!, 64))), 'OK', 'short metadata');
+});
+
+t.test('a take-over works at the bound, but repeating it cannot outgrow it', async (t) => {
+  const node = new LoneLeader({}, Infinity, null, 1, BOUND);
+  let reply = node.root.call(
+    operationOf(Commands.SessionOpen, { metadata }, { request: node.id() }),
+  );
+  fill(node, node.root, '');
+  let count = 0;
+  for (; count < 500 && reply.code === 0; count += 1) {
+    const [session, secret] = reply.fields as [Uint8Array, Uint8Array];
+    const envelope = { session, request: node.id() };
+    reply = node.root.call(operationOf(Commands.SessionTakeOver, { secret }, envelope));
+  }
+  t.ok(count > 10, `${count} take-overs`);
+  t.equal(outcomeOf(reply), 'LIMIT memory');
+  t.ok(stateBytes(node) < 1.15 * BOUND);
+});
