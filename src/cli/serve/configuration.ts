@@ -6,6 +6,7 @@ import type { Output } from '../../ops/terminal/command.js';
 import { ExitCode } from '../../ops/terminal/exit-codes.js';
 import type { FlagInput } from '../../ops/terminal/flag-rows.js';
 import { OptionError, OptionErrors } from '../../ops/terminal/option-error.js';
+import { NODE_ID_PLACEHOLDER } from '../../ops/terminal/typed-value.js';
 import { SETTING_RANGES } from '../../schema/settings.js';
 import type { ServeOptions } from '../../server/serve-options.js';
 import type { KeySources } from '../../storage/encryption/key-source.js';
@@ -48,8 +49,6 @@ interface Sources {
   isUnknown(name: string): boolean;
 }
 
-/** In a path, this stands for the node's id, so that all nodes can have the same file. */
-const NODE_ID_PLACEHOLDER = '{node-id}';
 const SETTING_NAMES = Object.keys(SETTING_RANGES);
 const MARKED = 'is ignored, because its file begins with a byte order mark; save it without one';
 

@@ -1,8 +1,8 @@
 /** Turns the entries of a configuration file into values of `serve`'s flags. */
-import { existsSync } from 'node:fs';
 import { homedir } from 'node:os';
 import path from 'node:path';
 import type { OptionSpec } from '../../ops/terminal/command.js';
+import { existsAsWritten } from '../../ops/terminal/typed-value.js';
 import type { ConfigEntry, ConfigNode } from './config-file.js';
 import { SERVE_FLAGS } from './flags.js';
 import {
@@ -98,7 +98,7 @@ export class FileLayer {
   private itemsOf(flag: OptionSpec, node: ConfigNode): Given[] {
     if (node.kind === 'text') {
       // A node stays in the directory where an earlier release put it, even if that has quotes.
-      const isLiteral = isPath(flag) && existsSync(this.resolve(node.text));
+      const isLiteral = isPath(flag) && existsAsWritten(this.resolve(node.text));
       const plain = isLiteral ? node.text : plainText(flag, node.text);
       const texts = plain === '' ? [] : splitList(flag, plain);
       return texts.flatMap((text) => this.givenOf(flag, text, node.line));

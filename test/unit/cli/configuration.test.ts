@@ -261,3 +261,17 @@ t.test('--check prints values and sources, no secret, and creates nothing', asyn
   t.strictSame(options, ['--peer', '--zone']);
   t.notOk(fs.existsSync(path.join(directory, 'fresh')));
 });
+
+t.test('a node stays in a directory with {node-id} that an earlier release created', async (t) => {
+  const before = process.cwd();
+  process.chdir(directory);
+  t.teardown(() => process.chdir(before));
+  for (const data of ['~/kept/{node-id}', '"node-{node-id}"', '$STATE/{node-id}/data']) {
+    const created = path.resolve(data.replace('{node-id}', '1'));
+    fs.mkdirSync(created, { recursive: true });
+    const { dataDirectory } = await optionsOf({ env: { HOLDFAST_DATA: data } });
+    t.equal(path.resolve(dataDirectory), created, data);
+  }
+  const { dataDirectory } = await optionsOf({ env: { HOLDFAST_DATA: '"new-{node-id}"' } });
+  t.equal(path.basename(dataDirectory), 'new-1');
+});
