@@ -19,6 +19,8 @@ const VARIABLES: Readonly<Record<string, string>> = {
 };
 /** These say who calls, so they all come from one source. */
 const IDENTITY = ['auth-token-file', 'tls-cert', 'tls-key'];
+/** The flags that say where a command sends its credentials. */
+const ENDPOINT_FLAGS = ['endpoints', 'layout-from'];
 
 function addressesOf(option: string, text: string): string[] {
   return parseEndpointList(option, text).map((each) => formatEndpoint(each).toLowerCase());
@@ -26,15 +28,26 @@ function addressesOf(option: string, text: string): string[] {
 
 /** True unless the command names an endpoint that the profile does not have. */
 function staysWithin(profile: Profile, input: CommandInput, variable: string | undefined): boolean {
-  const flag = input.text('endpoints');
+  const option = ENDPOINT_FLAGS.find((each) => input.text(each) !== undefined);
+  const flag = option && input.text(option);
   const text = flag ?? variable;
   if (text === undefined) return true;
   const own = addressesOf('the profile’s endpoints', profile['endpoints'] ?? '');
-  const given = addressesOf(flag === undefined ? 'HOLDFAST_ENDPOINTS' : '--endpoints', text);
+  const given = addressesOf(flag === undefined ? 'HOLDFAST_ENDPOINTS' : `--${option}`, text);
   return given.every((address) => own.includes(address));
 }
 
+/** The variables that a profile overrides if `--profile` names it. */
+function overriddenVariables(profile: Profile): string[] {
+  const has = (key: string): boolean => Object.hasOwn(profile, key);
+  const keys = [...(IDENTITY.some(has) ? IDENTITY : []), ...['tls-ca'].filter(has)];
+  return keys.flatMap((key) => VARIABLES[key] ?? []);
+}
+
 /**
+ * Removes the variables that the profile overrides from `environment`. Otherwise the client library
+ * and the commands that this one starts would still use them.
+ *
  * In the result, the flag `profile` names the profile for commands that this one starts. It is
  * `none` if they must not fall back to the profile's principal. Throws OptionError.
  */
@@ -52,6 +65,7 @@ export function withProfile(
   const profile = profileNamed(profiles, flag === undefined ? source : '--profile', name);
   const isNamed = flag !== undefined;
   if (!isNamed && !staysWithin(profile, input, environment['HOLDFAST_ENDPOINTS'])) return input;
+  if (isNamed) for (const variable of overriddenVariables(profile)) delete environment[variable];
   const hasFlag = (key: string): boolean => input.text(key) !== undefined;
   const isGiven = (key: string): boolean =>
     hasFlag(key) || (!isNamed && Boolean(environment[VARIABLES[key] ?? '']));

@@ -51,6 +51,24 @@ t.test('the token of the default profile goes only to its own endpoints', async 
   t.strictSame(chosen({ endpoints: 'b:1' }), ['b:1', TOKEN]);
   t.strictSame(chosen({ endpoints: 'b:1,other:1' }), ['b:1,other:1', undefined]);
   t.strictSame(chosen({}, { HOLDFAST_ENDPOINTS: 'other:1' }), [undefined, undefined]);
+  t.strictSame(chosen({ 'layout-from': 'other:1' }), [undefined, undefined]);
+  t.strictSame(chosen({ 'layout-from': 'b:1' }), ['a:1,b:1', TOKEN]);
+});
+
+t.test('the variables that --profile overrides reach neither the client nor a job', async (t) => {
+  const base = path.join(home, 'other');
+  const certified = { endpoints: 'a:1', 'tls-ca': 'ca', 'tls-cert': 'crt', 'tls-key': 'key' };
+  const profiles = { certified, bare: { endpoints: 'a:1' } };
+  fs.mkdirSync(path.join(base, 'holdfast'), { recursive: true });
+  fs.writeFileSync(path.join(base, 'holdfast', 'profiles.json'), JSON.stringify({ profiles }));
+  const left = (profile: string): string[] => {
+    const environment = { XDG_CONFIG_HOME: base, HOLDFAST_AUTH_TOKEN: 'x', HOLDFAST_TLS_CA: 'y' };
+    const input = { text: (name: string) => (name === 'profile' ? profile : undefined) };
+    withProfile(input as unknown as CommandInput, environment);
+    return Object.keys(environment).slice(1);
+  };
+  t.strictSame(left('certified'), []);
+  t.strictSame(left('bare'), ['HOLDFAST_AUTH_TOKEN', 'HOLDFAST_TLS_CA']);
 });
 
 t.test('a mistake is refused and changes nothing', async (t) => {
