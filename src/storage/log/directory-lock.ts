@@ -15,6 +15,7 @@ import { LogError, LogErrorCode } from './log-error.js';
 
 const FILE = 'LOCK';
 const KERNEL_FILE = 'LOCK.kernel';
+const STATE_FILE = 'state/data.mdb';
 
 interface Holder {
   readonly pid: number;
@@ -151,12 +152,16 @@ export class DirectoryLock {
     }
   }
 
-  /** If this process is root, the directory's owner first gets every file that belongs to root. */
+  /**
+   * If this process is root, the directory's owner first gets every file that belongs to root. A
+   * directory without a node's state may have been named by mistake, so it is left as it was.
+   */
   async release(): Promise<void> {
     const { directory } = this;
     fs.rmSync(path.join(directory, FILE), { force: true });
+    const isOfNode = fs.existsSync(path.join(directory, STATE_FILE));
     // The last dot follows a symbolic link that the operator has given as the directory.
-    giveTo(ownerToKeep(directory), `${directory}/.`);
+    giveTo(ownerToKeep(directory), `${directory}/${isOfNode ? '.' : KERNEL_FILE}`);
     await this.unlock();
   }
 

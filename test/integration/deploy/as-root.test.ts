@@ -83,6 +83,14 @@ t.test('so do a backup and the data directories of a restore', async (t) => {
   t.strictSame(foreignIn(empty), []);
 });
 
+t.test('repair gives nothing away in a directory that is not a node’s', async (t) => {
+  const directory = serviceDirectory();
+  fs.mkdirSync(path.join(directory, 'log'));
+  fs.writeFileSync(path.join(directory, 'ca.key'), '', { mode: 0o600 });
+  await runInProcess(['repair', '--folder', directory, ...ENDPOINTS]);
+  t.strictSame(foreignIn(directory), ['ca.key', 'log']);
+});
+
 const follower = await cluster.follower();
 const data = cluster.dataDirectory(follower);
 
