@@ -23,6 +23,7 @@ import { LOCK_OPTIONS, type LockArguments, readLockArguments } from '../lock/loc
 import { explainRefusal, findObstacle } from '../lock/lock-refusals.js';
 import { type CommandLease, runUnderLock } from '../lock/lock-run.js';
 import { type OwnerTurn, takeOwnerTurn } from '../lock/owner-turn.js';
+import { variablesForJob } from '../profiles/with-profile.js';
 import { readProcess } from '../watchdog/process-table.js';
 
 /** How long to wait for the release after the command has exited. */
@@ -136,7 +137,7 @@ async function run(input: CommandInput): Promise<number> {
     sharesGroup: readProcess(process.pid)?.hasTerminal === true,
     ignoresHangUp: input.flag('ignore-hup'),
     endpoints: options.endpoints.map(formatEndpoint).join(','),
-    profile: input.text('profile'),
+    profileVariables: variablesForJob(input),
     withheldVariables: replacedVariables(input),
     acquire: acquireLease,
     close: () => connections.close().then(turn.end),

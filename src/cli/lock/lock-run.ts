@@ -53,8 +53,8 @@ export interface LockRun extends WatchdogOptions {
   readonly bytes?: readonly Buffer[];
   /** Variables of this process that the job must not inherit. */
   readonly withheldVariables?: readonly string[];
-  /** The value of HOLDFAST_PROFILE for the job; undefined to leave it as it is. */
-  readonly profile?: string | undefined;
+  /** Variables that give the job the profile of this command. */
+  readonly profileVariables?: Readonly<Record<string, string>>;
   /** The value of HOLDFAST_ENDPOINTS for the job. */
   readonly endpoints: string;
   /** Waits for the grant; rejects with the cluster's refusal, or when the signal aborts. */
@@ -171,7 +171,7 @@ function startCommand(
     HOLDFAST_TOKEN: String(lease.token),
     HOLDFAST_LEASE_ID: lease.leaseId,
     HOLDFAST_ENDPOINTS: run.endpoints,
-    ...(run.profile !== undefined && { HOLDFAST_PROFILE: run.profile }),
+    ...run.profileVariables,
   };
   const now = readInstant();
   const deadline = deadlineFrom(now, lease.remainingMs(), lease.ttlMs);

@@ -4,9 +4,10 @@
  * A flag always overrides the profile. A variable overrides it too, unless `--profile` named it.
  * Without that flag, the profile's credentials are sent only to its own endpoints.
  */
+import path from 'node:path';
 import { parseEndpointList } from '../../ops/cluster/cluster-options.js';
 import type { CommandInput } from '../../ops/terminal/command.js';
-import { unquoted } from '../../ops/terminal/typed-value.js';
+import { typedPath, unquoted } from '../../ops/terminal/typed-value.js';
 import { formatEndpoint } from '../../wire/client/transport.js';
 import { NO_PROFILE, type Profile, profileNamed, readProfiles } from './profile-file.js';
 
@@ -79,4 +80,12 @@ export function withProfile(
     text: (key) => (key === 'profile' ? passedOn : (input.text(key) ?? stored(key))),
     flag: (key) => input.flag(key) || stored(key) === 'true',
   };
+}
+
+/** `input` is a result of withProfile. A job that does not get the profile still needs its CA. */
+export function variablesForJob(input: CommandInput): Record<string, string> {
+  const [profile, ca] = [input.text('profile'), input.text('tls-ca')];
+  if (profile === undefined) return {};
+  if (profile !== NO_PROFILE || ca === undefined) return { HOLDFAST_PROFILE: profile };
+  return { HOLDFAST_PROFILE: profile, HOLDFAST_TLS_CA: path.resolve(typedPath('--tls-ca', ca)) };
 }

@@ -215,7 +215,11 @@ export async function findDataDirectory(
   if (problems.length > 0) return problems;
   const directory = fillPaths(values).all('data')[0]?.text ?? '';
   if (directory !== '' && !directory.includes(NODE_ID_PLACEHOLDER)) return directory;
-  return [problemOf('data', '', 'is required: name the node’s data directory, or its --config')];
+  const message =
+    directory === ''
+      ? 'is required: name the node’s data directory, or its --config'
+      : `has ${NODE_ID_PLACEHOLDER}, but the node’s id is unknown: set HOLDFAST_NODE_ID`;
+  return [problemOf('data', '', message)];
 }
 
 /** Prints a line for each problem, or one JSON object for all. Returns the exit code. */

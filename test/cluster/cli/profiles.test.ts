@@ -4,7 +4,7 @@ import fs from 'node:fs';
 import os from 'node:os';
 import path from 'node:path';
 import t from 'tap';
-import { withProfile } from '../../../src/cli/profiles/with-profile.js';
+import { variablesForJob, withProfile } from '../../../src/cli/profiles/with-profile.js';
 import type { CommandInput } from '../../../src/ops/terminal/command.js';
 import { startCluster } from '../../../src/testing/index.js';
 import { compiledFile } from '../../repo/paths.js';
@@ -69,6 +69,16 @@ t.test('the variables that --profile overrides reach neither the client nor a jo
   };
   t.strictSame(left('certified'), []);
   t.strictSame(left('bare'), ['HOLDFAST_AUTH_TOKEN', 'HOLDFAST_TLS_CA']);
+});
+
+t.test('a job that does not get the profile gets its CA', async (t) => {
+  const given: Record<string, string> = { profile: 'certified', 'auth-token-file': TOKEN };
+  const input = { text: (name: string) => given[name] } as unknown as CommandInput;
+  const filled = withProfile(input, { XDG_CONFIG_HOME: path.join(home, 'other') });
+  t.strictSame(variablesForJob(filled), {
+    HOLDFAST_PROFILE: 'none',
+    HOLDFAST_TLS_CA: path.resolve('ca'),
+  });
 });
 
 t.test('a mistake is refused and changes nothing', async (t) => {
