@@ -2,6 +2,7 @@
 import { once } from 'node:events';
 import t from 'tap';
 import { WebSocket } from 'ws';
+import { relocateLocalShards } from '../../../src/ops/local-cluster/local-shards.js';
 import { matchExactly } from '../../repo/match-exactly.js';
 import { HttpClient, SseClient } from '../harness/http-client.js';
 import { waitFor } from '../harness/wait-for.js';
@@ -210,8 +211,13 @@ t.test('a lost reply is UNKNOWN_OUTCOME, and a shard that is down has no effect'
 });
 
 t.test('a node of another cluster does not run a request, and the next is tried', async (t) => {
+  // `shard set` refuses such an address, but another cluster can get it later.
+  const place = (name: string, urls: string[]) => ({
+    at: shards.at(name).endpoints,
+    http: urls.map((url) => new URL(url).host),
+  });
   const setHttp = (...urls: string[]) =>
-    shards.json('shard', 'set', 'eu', '--http', urls.map((url) => new URL(url).host).join());
+    relocateLocalShards([place('main', [main]), place('eu', urls)], 'test', {});
   await setHttp(main);
   t.match((await post(`${main}/v1/sessions?shard=eu`)).error.message, /not a node of that shard/);
   for (const urls of [

@@ -108,16 +108,15 @@ export class Matrix {
 
   private async runBinary(caller: MatrixCaller, nodeId: number, where: string, isLeader: boolean) {
     const url = this.urlOf(nodeId, caller);
+    const { tls } = caller;
+    // Each is opened when its turn comes, because a node closes a connection that sends no hello.
     const transports = [
-      ['TCP', Wire.tcp(this.cluster.endpoint(nodeId), caller.tls?.ca, caller.tls), caller.token],
-      ['WebSocket', await Wire.webSocket(url, {}, caller.tls), caller.token],
-      [
-        'WebSocket with a header',
-        await Wire.webSocket(url, bearer(caller.token), caller.tls),
-        null,
-      ],
+      ['TCP', () => Wire.tcp(this.cluster.endpoint(nodeId), tls?.ca, tls), caller.token],
+      ['WebSocket', () => Wire.webSocket(url, {}, tls), caller.token],
+      ['WebSocket with a header', () => Wire.webSocket(url, bearer(caller.token), tls), null],
     ] as const;
-    for (const [name, wire, token] of transports) {
+    for (const [name, open, token] of transports) {
+      const wire = await open();
       const transport = `${name} to ${where}`;
       if (typeof wire === 'number') {
         const found = wire === 401 ? 'unauthenticated' : String(wire);

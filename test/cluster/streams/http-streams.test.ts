@@ -186,7 +186,10 @@ t.test('metrics have a row for every counter', async (t) => {
   const counters = Object.keys(status.counters);
   t.ok(counters.length > 20);
   const elsewhere = /^((match_index|feature_level)_\d+|grace_ms_left)$/;
-  const missing = counters.filter((name) => !measured.has(name) && !elsewhere.test(name));
+  const configured = ['http_port', 'heartbeat_ms', 'election_timeout_ms'];
+  const missing = counters.filter(
+    (name) => !measured.has(name) && !elsewhere.test(name) && !configured.includes(name),
+  );
   t.same(missing, []);
   const { text } = await client.get(`${cluster.httpUrl(status.nodeId)}/metrics`);
   t.match(text, /^holdfast_restore_grace_seconds 0$/m);
