@@ -32,7 +32,7 @@ t.test('a token without the verbs gets FORBIDDEN, not a timeout', async (t) => {
   const environment = { ...scratch(t).environment, HOLDFAST_AUTH_TOKEN: token };
   const end = await runCli(t, [...ONCE, '--endpoints', cluster.endpointList], environment);
   t.not(end.status, 0);
-  t.match(end.err, /FORBIDDEN.*holdfast-drill\//);
+  t.match(end.err, /FORBIDDEN: the principal worker lacks the verb lock/);
 });
 
 t.test('with shards it runs in the one that --shard names', async (t) => {

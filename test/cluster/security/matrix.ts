@@ -180,7 +180,8 @@ export class Matrix {
       socket.terminate();
       this.note(`WebSocket stream to ${where}`, what, caller, found, wanted);
     };
-    await Promise.all(cases.map(run));
+    // All callers run at once. With all their routes too, a request would wait behind thousands.
+    for (const each of cases) await run(each);
   }
 }
 
