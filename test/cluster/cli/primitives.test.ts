@@ -67,7 +67,8 @@ t.test('a semaphore shows its holders, permits and owners', async (t) => {
   t.match(busy.err, /LOCK_BUSY: pool is held .*8 of 10 permits taken, 2 holders/);
   void client.acquire('pool', { ...semaphore, permits: 9, owner: 'last', waitMs: 120_000 });
   await waitFor('the wait', async () => (await client.get('pool')).waiters === 1);
-  t.match((await holdfast('get pool')).out, /5 of 10 permits, owner "first"\n.*3 of 10 permits/);
+  const holders = /5 of 10 permits, owner "first" .* pid \d+\n.*3 of 10 permits/;
+  t.match((await holdfast('get pool')).out, holders);
   matchExactly(t, JSON.parse((await holdfast('get pool --json')).out), {
     permits_taken: 8,
     holders: [{ permits: 5, owner: 'first' }, { permits: 3 }],

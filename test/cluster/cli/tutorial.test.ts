@@ -28,10 +28,11 @@ function blocks(step: number, language: string): string[] {
     .map(({ text }) => text);
 }
 
-/** Output without what differs between runs: durations, numbers and the directory. */
+/** Output without what differs between runs: durations, numbers, the host and the directory. */
 function shape(output = ''): string {
   return output
     .replaceAll(DIRECTORY, '…')
+    .replace(/ on .* pid /, ' on HOST pid ')
     .replace(/([\d.]+(ms|s|m))+\b/g, 'TIME')
     .replace(/\d+/g, 'N');
 }
