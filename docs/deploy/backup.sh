@@ -12,5 +12,5 @@ name=$(date -u +%Y%m%dT%H%M%SZ)
 holdfast backup --to "$directory/$name" "$@"
 cd "$directory"
 ln -sfn "$name" latest
-# The names sort by time. The new backup is spared even if the clock has been set back.
+# The names sort by time. The new backup is kept even if the clock has been set back.
 ls | grep -Ex '[0-9]{8}T[0-9]{6}Z' | grep -vx "$name" | sort -r | tail -n "+$keep" | xargs rm -rf --
