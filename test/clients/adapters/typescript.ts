@@ -1,0 +1,125 @@
+/** The conformance adapter of the TypeScript client. */
+import { once } from 'node:events';
+import { readFileSync } from 'node:fs';
+import { createInterface } from 'node:readline';
+import type pg from 'pg';
+import { optionOfField } from '../../../src/client/field-options.js';
+import { type Client, connect, type Lease } from '../../../src/client/index.js';
+import { SystemClock } from '../../../src/client/time/clock.js';
+
+interface Request {
+  readonly id: number;
+  readonly op: string;
+  readonly endpoints: string[];
+  readonly deadline_ms: number;
+  readonly ca_file?: string;
+  readonly cert_file?: string;
+  readonly key_file?: string;
+  readonly token_file?: string;
+  readonly names: string[];
+  readonly name: string;
+  readonly value: string;
+  readonly lease: number;
+  readonly target: number;
+  readonly revision: number;
+  readonly database: string;
+  readonly sql: string;
+}
+
+const OPTION_FIELDS = /^(.*_ms.*|mode|permits|capacity|metadata)$/;
+const leases = new Map<number, Lease>();
+const aborts = new Map<number, AbortController>();
+let client: Client;
+let deadlineMs: number;
+let pool: pg.Pool | undefined;
+
+const send = (message: object) => console.log(JSON.stringify(message));
+const read = (file?: string) => file && readFileSync(file, 'utf8').trim();
+const isHeld = ({ state }: Lease) => state !== 'lost' && state !== 'released';
+
+function optionsOf(request: Request) {
+  const fields = Object.entries(request).filter(([field]) => OPTION_FIELDS.test(field));
+  const options = fields.map(([field, value]) => [optionOfField(field), value]);
+  return { ...Object.fromEntries(options), deadlineMs, signal: aborts.get(request.id)?.signal };
+}
+
+function keep({ id }: Request, lease: Lease) {
+  leases.set(id, lease);
+  return { token: lease.token };
+}
+
+const OPERATIONS: Record<string, (request: Request, lease: Lease) => unknown> = {
+  hello: () => ({ protocol: 'binary' }),
+  clock: () => ({ clock_ms: new SystemClock().read().uptimeMs }),
+  async connect({ endpoints, deadline_ms, ca_file, cert_file, key_file, token_file }) {
+    deadlineMs = deadline_ms;
+    const tls = ca_file ? { ca: read(ca_file), cert: read(cert_file), key: read(key_file) } : false;
+    const authToken = token_file && (() => read(token_file)!);
+    client = await connect({ endpoints, deadlineMs, tls, authToken });
+  },
+  async acquire(request) {
+    const { names } = request;
+    if (names.length === 1)
+      return keep(request, await client.acquire(names[0]!, optionsOf(request)));
+    return keep(request, await client.acquireAll(names, optionsOf(request)));
+  },
+  async elect(request) {
+    const { lease } = await client.elect(request.name, request.value, optionsOf(request));
+    return keep(request, lease);
+  },
+  abort: ({ target }) => aborts.get(target)?.abort(),
+  state: (_, lease) => ({ held: isHeld(lease), remaining_ms: lease.remainingMs() }),
+  spin({ id }, lease) {
+    const startMs = performance.now();
+    let heldAtMs = startMs;
+    send({ id, item: {} });
+    for (let nowMs = startMs; isHeld(lease); nowMs = performance.now()) heldAtMs = nowMs;
+    return { held_for_ms: heldAtMs - startMs };
+  },
+  async on_lost({ id }, { signal }) {
+    if (!signal.aborted) await once(signal, 'abort');
+    send({ id, item: {} });
+  },
+  async release(_, lease) {
+    await lease.release({ deadlineMs });
+  },
+  async get({ name }) {
+    const { holders, waiters } = await client.get(name, { deadlineMs });
+    return { tokens: holders.map(({ token }) => token), waiters };
+  },
+  async watch({ id, name, revision }) {
+    for await (const item of client.watch(name, { fromRevision: revision })) {
+      if ('token' in item) send({ id, item: { type: item.type, token: item.token } });
+    }
+  },
+  async observe({ id, name }) {
+    for await (const view of client.observe(name)) {
+      send({ id, item: view.type === 'leader' ? view : { token: 0, value: '' } });
+    }
+  },
+  async guarded({ database, sql }, lease) {
+    // Only the contention run needs these, and loading them would slow every scenario.
+    const { Pool } = (await import('pg')).default;
+    const { fenceOf, PostgresGuard } = await import('../../../src/guards/index.js');
+    pool ??= new Pool({ connectionString: database }).on('error', () => undefined);
+    const guard = new PostgresGuard<pg.PoolClient>(pool);
+    const { rows } = await guard.transaction(fenceOf(lease), (each) => each.query(sql));
+    return { value: rows[0].value };
+  },
+  close: () => client.close({ deadlineMs }),
+};
+
+async function serve(request: Request): Promise<void> {
+  const { id, op } = request;
+  aborts.set(id, new AbortController());
+  try {
+    send({ id, result: (await OPERATIONS[op]!(request, leases.get(request.lease)!)) ?? {} });
+  } catch (error) {
+    const { code, message } = error as NodeJS.ErrnoException;
+    send({ id, error: { code, message } });
+  }
+  aborts.delete(id);
+}
+
+for await (const line of createInterface(process.stdin)) void serve(JSON.parse(line));
+process.exit();

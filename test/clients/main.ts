@@ -1,0 +1,47 @@
+/** `npm run conformance`: runs clients through the suite. */
+import { Command, Option } from 'commander';
+import { buildAdapter, LANGUAGES, type Language } from './adapters/build.js';
+import { runPlanted } from './planted/run.js';
+import { SCENARIOS, Suite, subjectOf } from './suite.js';
+import { Teardown } from './teardown.js';
+
+const ids = SCENARIOS.map(({ id }) => id);
+const flags = new Command('npm run conformance --')
+  .addOption(new Option('--client <name...>', 'default: all').choices(LANGUAGES))
+  .addOption(new Option('--adapter <command>', 'the adapter of another client').conflicts('client'))
+  .addOption(new Option('--scenario <id...>', 'default: all').choices(ids))
+  .addOption(new Option('--planted', 'omit each safety rule in turn').conflicts('adapter'))
+  .parse()
+  .opts<{ client?: Language[]; adapter?: string; scenario?: string[]; planted?: true }>();
+const scenarios = SCENARIOS.filter(({ id }) => flags.scenario?.includes(id) ?? true);
+
+async function check(suite: Suite, name: string, command: string[]): Promise<void> {
+  const counts = { passed: 0, failed: 0, 'not applicable': 0 };
+  await suite.runAll(await subjectOf(command), scenarios, ({ id, rule }, { status, detail }) => {
+    counts[status] += 1;
+    console.log(`${status}  ${id}: ${rule}${detail && `\n        ${detail}`}`);
+  });
+  const totals = Object.entries(counts).map(([status, count]) => `${count} ${status}`);
+  console.log(`${name}: ${totals.join(', ')}`);
+  if (counts.failed > 0) process.exitCode = 1;
+}
+
+async function main(): Promise<void> {
+  await using teardown = new Teardown();
+  const suite = new Suite(teardown);
+  if (flags.adapter !== undefined) {
+    // With exec, the signals that pause the client reach it instead of the shell.
+    return await check(suite, flags.adapter, ['sh', '-c', `exec ${flags.adapter}`]);
+  }
+  for (const language of flags.client ?? LANGUAGES) {
+    if (!flags.planted) {
+      await check(suite, language, await buildAdapter(language, teardown.directory()));
+    } else if (language === 'typescript') {
+      console.log('typescript: its omissions are planted in the simulator, in test/sim/client');
+    } else if (!(await runPlanted(suite, teardown, language, flags.scenario ?? ids))) {
+      process.exitCode = 1;
+    }
+  }
+}
+
+await main();

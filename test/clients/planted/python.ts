@@ -1,0 +1,43 @@
+/** Each omission as patches to the Python client. */
+import type { Patch } from '../adapters/build.js';
+import type { Plants } from './omissions.js';
+
+const CLOCK = 'holdfast/_clock.py';
+const CORE = 'holdfast/_core.py';
+const LEASE = 'holdfast/_lease.py';
+const SESSION = 'holdfast/_session.py';
+const NO_CANCEL: Patch = [CORE, 'session.cancel_later(asked)', 'pass'];
+const FROM_RECEIPT: Patch = [CORE, 'grant, latest, sent_at)', 'grant, latest, _clock.now())'];
+const RELEASE_LOST = 'self.release_later(hold.id, hold.asked, "unfinished")';
+
+export const PYTHON: Plants = {
+  'a new key for each acquire': [[CORE, 'key = uuid.uuid4().hex', 'key = name']],
+  'the same key on a retry': [
+    ['holdfast/_transport.py', 'attempts += 1', 'attempts += 1; request.body["request_id"] += "x"'],
+  ],
+  'the cancel after an unknown outcome': [NO_CANCEL],
+  'the cancel after an abort': [NO_CANCEL],
+  'the release of a grant that won': [
+    [SESSION, 'self.release_later(lease_id, asked, "unused")', 'pass'],
+  ],
+  'the check of a replayed grant': [[CORE, 'grant["replay"] or ', '']],
+  'the renewal after a wait': [[CORE, ' or is_old', ''], FROM_RECEIPT],
+  'counting from the send of an acquire': [FROM_RECEIPT],
+  'counting from the send of a renewal': [
+    [SESSION, 'extend(reply.body, reply.sent_at)', 'extend(reply.body, _clock.now())'],
+  ],
+  'the margin': [[CLOCK, 'MARGIN_SHARE = 0.025', 'MARGIN_SHARE = 0']],
+  'the maximum hold': [[LEASE, 'self.grant["hold_ms_max"]', '0']],
+  'one renewal for all leases': [
+    [SESSION, 'self._compare()', '[self.verify(hold, {}) for hold in list(self._holds.values())]'],
+  ],
+  'a state that reads the clock': [
+    [LEASE, 'return self._hold.state()\n', 'return self._hold._state\n'],
+  ],
+  'a clock that counts a suspend': [[CLOCK, 'time.CLOCK_BOOTTIME', 'time.CLOCK_MONOTONIC']],
+  'the release of a lost lease': [[SESSION, RELEASE_LOST, 'pass']],
+  'marking that release as unfinished': [
+    [SESSION, RELEASE_LOST, RELEASE_LOST.replace('unfinished', '')],
+  ],
+  'the check for forced releases': [[SESSION, 'self._compare()', 'pass']],
+};

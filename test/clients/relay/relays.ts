@@ -1,0 +1,38 @@
+/** Starts one relay for each node of a cluster. */
+import { once } from 'node:events';
+import type { Socket } from 'node:net';
+import type { Cluster } from '../../cluster/harness/cluster.js';
+import { reservePorts } from '../../cluster/harness/ports.js';
+import type { Protocol } from '../adapter.js';
+import { binaryRelay } from './binary-relay.js';
+import { httpRelay } from './http-relay.js';
+import type { Traffic } from './traffic.js';
+
+export function endpointAt(protocol: Protocol, port: number): string {
+  return `${protocol === 'http' ? 'http://' : ''}127.0.0.1:${port}`;
+}
+
+/** The nodes' own endpoints, in the order of their ids. */
+export function endpointsOf(protocol: Protocol, cluster: Cluster): string[] {
+  return protocol === 'http' ? cluster.nodeIds.map((id) => cluster.httpUrl(id)) : cluster.endpoints;
+}
+
+export async function startRelays(protocol: Protocol, cluster: Cluster, traffic: Traffic) {
+  const targets = endpointsOf(protocol, cluster);
+  const ports = await reservePorts(targets.length);
+  const endpoints = ports.map((port) => endpointAt(protocol, port));
+  const addresses = new Map(targets.map((target, at) => [target, endpoints[at]!]));
+  const sockets: Socket[] = [];
+  const servers = targets.map((target, at) => {
+    const relay = protocol === 'http' ? httpRelay : binaryRelay;
+    const server = relay(traffic, at + 1, Number(target.split(':').at(-1)), addresses);
+    server.on('connection', (socket: Socket) => sockets.push(socket));
+    return server.listen(ports[at], '127.0.0.1');
+  });
+  await Promise.all(servers.map((server) => once(server, 'listening')));
+  const close = (): void => {
+    for (const server of servers) server.close();
+    for (const socket of sockets) socket.destroy();
+  };
+  return { endpoints, close };
+}

@@ -1,0 +1,78 @@
+/** The requests that a scenario's relays have seen, and the faults that they apply to them. */
+
+export type Kind = 'acquire' | 'renew' | 'release' | 'cancel' | 'watch' | 'leases' | 'other';
+export type Stage = 'request' | 'reply';
+/** `drop` also closes the client's connection, because TCP loses nothing in any other way. */
+export type Action = 'pass' | 'drop' | 'repeat';
+export type Fault = (stage: Stage, call: Call) => Action | Promise<Action>;
+
+/** One request. A retry is another call with the same key. */
+export interface Call {
+  readonly kind: Kind;
+  /** The request id, or '' for none. */
+  readonly key: string;
+  readonly nodeId: number;
+  /** The client sent the request at or before this time of `performance.now()`. */
+  readonly receivedAtMs: number;
+  /** True once a reply was passed to the client. */
+  isAnswered: boolean;
+}
+
+/** Messages that are being delayed. */
+export interface Gate {
+  readonly calls: readonly Call[];
+  /** Applies the action to the delayed messages, and lets later ones pass. */
+  open(action?: Action): void;
+}
+
+export class Traffic {
+  readonly calls: Call[] = [];
+  readonly faults = new Set<Fault>();
+
+  of(kind: Kind): Call[] {
+    return this.calls.filter((call) => call.kind === kind);
+  }
+
+  answered(kind: Kind): Call[] {
+    return this.of(kind).filter((call) => call.isAnswered);
+  }
+
+  record(kind: Kind, key: string, nodeId: number): Call {
+    const call = { kind, key, nodeId, receivedAtMs: performance.now(), isAnswered: false };
+    this.calls.push(call);
+    return call;
+  }
+
+  /** Resolves when no fault delays the message any longer. */
+  async decide(stage: Stage, call: Call): Promise<Action> {
+    for (const fault of [...this.faults]) {
+      const action = await fault(stage, call);
+      if (action !== 'pass') return action;
+    }
+    return 'pass';
+  }
+
+  /** Delays all such messages until the gate is opened. */
+  hold(stage: Stage, kind: Kind): Gate {
+    const calls: Call[] = [];
+    const waiting: ((action: Action) => void)[] = [];
+    const fault: Fault = (at, call) => {
+      if (at !== stage || call.kind !== kind) return 'pass';
+      calls.push(call);
+      return new Promise((resolve) => waiting.push(resolve));
+    };
+    this.faults.add(fault);
+    const open = (action: Action = 'pass'): void => {
+      this.faults.delete(fault);
+      for (const resolve of waiting) resolve(action);
+    };
+    return { calls, open };
+  }
+
+  /** Drops the next such message. */
+  dropNext(stage: Stage, kind: Kind): void {
+    const fault: Fault = (at, call) =>
+      at === stage && call.kind === kind && this.faults.delete(fault) ? 'drop' : 'pass';
+    this.faults.add(fault);
+  }
+}

@@ -1,0 +1,193 @@
+/** The safety rules about how long a client may rely on a lease. */
+import assert from 'node:assert/strict';
+import { spawnSync } from 'node:child_process';
+import { uptime } from 'node:os';
+import { setTimeout as delay } from 'node:timers/promises';
+import { waitFor } from '../../cluster/harness/wait-for.js';
+import { WHY } from '../../cluster/shards/sharded.js';
+import { orNull } from '../adapter.js';
+import type { Action } from '../relay/traffic.js';
+import {
+  type Grant,
+  inTime,
+  LONG_MS,
+  NotApplicable,
+  PATIENT,
+  ROUNDING_MS,
+  type Scenario,
+  type Scene,
+} from '../scene.js';
+
+/** What is left of a TTL after the margin for clock drift. */
+const SAFE_SHARE = 0.975;
+const SUSPEND_SECONDS = 1_000_000;
+
+/** Checks the safe deadline against the times at which the relay received the requests. */
+async function checkDeadline(scene: Scene, grant: Grant, ttlMs: number): Promise<boolean> {
+  const claimedUntilMs = await scene.claim(grant);
+  if (claimedUntilMs === 0) return false;
+  const requests = [...scene.traffic.answered('acquire'), ...scene.traffic.answered('renew')];
+  const sentAtMs = Math.max(...requests.map((call) => call.receivedAtMs));
+  const excessMs = Math.floor(claimedUntilMs - (sentAtMs + ttlMs * SAFE_SHARE));
+  assert.ok(excessMs <= ROUNDING_MS, `the safe deadline is ${excessMs} ms too late`);
+  return true;
+}
+
+/** Acquires while the relay delays the grant by a second, and then passes or drops it. */
+async function acquireSlowly(scene: Scene, action: Action) {
+  const client = await scene.connect();
+  const replies = scene.traffic.hold('reply', 'acquire');
+  const request = scene.request(client);
+  await scene.until('the grant', (lock) => lock.holderCount === 1);
+  const grantedByMs = performance.now();
+  await delay(1_000);
+  replies.open(action);
+  return { grant: await scene.granted(client, request), grantedByMs };
+}
+
+/** Checks the client's claims until the maximum hold has ended the lease. */
+async function outlastHold(scene: Scene, grant: Grant): Promise<void> {
+  while (await scene.claim(grant)) await delay(50);
+  await scene.lost(grant);
+  inTime(scene.traffic.answered('renew').length > 0, 'a renewal');
+}
+
+export const DEADLINES: readonly Scenario[] = [
+  {
+    id: 'margin',
+    rule: 'the safe deadline leaves 2.5 % of the TTL for clock drift',
+    async run(scene) {
+      assert.ok(await checkDeadline(scene, await scene.acquire(await scene.connect()), LONG_MS));
+    },
+  },
+  {
+    id: 'slow-grant',
+    rule: 'the safe deadline counts from when the acquire was sent',
+    async run(scene) {
+      const { grant } = await acquireSlowly(scene, 'pass');
+      assert.ok(await checkDeadline(scene, grant, LONG_MS));
+    },
+  },
+  {
+    id: 'slow-replay',
+    rule: 'a replayed grant is renewed, or counts from the first attempt',
+    async run(scene) {
+      const { grant, grantedByMs } = await acquireSlowly(scene, 'drop');
+      assert.ok(await checkDeadline(scene, grant, LONG_MS));
+      const fromMs = (await scene.claim(grant)) - LONG_MS * SAFE_SHARE;
+      const isRenewed = scene.traffic.answered('renew').length > 0;
+      assert.ok(isRenewed || fromMs <= grantedByMs + ROUNDING_MS, 'it counts from the retry');
+    },
+  },
+  {
+    id: 'slow-renewal',
+    rule: 'the safe deadline counts from when the renewal was sent',
+    async run(scene) {
+      const grant = await scene.acquireShort(await scene.connect());
+      scene.traffic.faults.add((stage, { kind }) =>
+        stage === 'reply' && kind === 'renew' ? delay(150, 'pass' as const) : 'pass',
+      );
+      while (scene.traffic.answered('renew').length < 3) {
+        inTime(await checkDeadline(scene, grant, scene.shortMs), 'renewals to keep the lease');
+        await delay(50);
+      }
+    },
+  },
+  {
+    id: 'long-wait',
+    rule: 'a grant after a wait longer than its TTL is renewed before it is used',
+    async run(scene) {
+      const client = await scene.connect();
+      const rival = await scene.rival();
+      const request = scene.request(client, { ttl_ms: scene.shortMs, wait_ms: LONG_MS });
+      await scene.queued();
+      await delay(scene.shortMs);
+      await rival.release(PATIENT);
+      const grant = await scene.granted(client, request).catch(orNull);
+      assert.ok(scene.traffic.of('renew').length > 0, 'the grant was not renewed');
+      inTime(grant && (await checkDeadline(scene, grant, scene.shortMs)), 'a usable lease');
+    },
+  },
+  {
+    id: 'late-grant',
+    rule: 'a grant after a wait that expired on its way is not trusted',
+    async run(scene) {
+      const client = await scene.connect();
+      const rival = await scene.rival();
+      const replies = scene.traffic.hold('reply', 'acquire');
+      const request = scene.request(client, { ttl_ms: scene.shortMs, wait_ms: LONG_MS });
+      await scene.queued();
+      const renewals = scene.traffic.hold('request', 'renew');
+      await rival.release(PATIENT);
+      await scene.free();
+      replies.open();
+      renewals.open();
+      await scene.granted(client, request).catch(orNull);
+    },
+  },
+  {
+    id: 'long-ttl',
+    rule: 'a lease with a longer TTL than its session is not trusted beyond the session',
+    async run(scene) {
+      const client = await scene.connect();
+      await scene.acquire(client, {}, `${scene.name}-first`);
+      await scene.acquire(client, { ttl_ms: 3 * LONG_MS });
+    },
+  },
+  {
+    id: 'maximum-hold',
+    rule: 'no renewal extends the safe deadline past the maximum hold',
+    async run(scene) {
+      const fields = { hold_ms_max: scene.shortMs * 1.25 };
+      await outlastHold(scene, await scene.acquireShort(await scene.connect(), fields));
+    },
+  },
+  {
+    id: 'policy-hold',
+    rule: 'a maximum hold that a policy imposes is accepted and observed',
+    async run(scene) {
+      const limits = { holdMsMax: scene.shortMs * 1.25 };
+      await scene.direct.policies.set(scene.prefix, limits, { ...WHY, ...PATIENT });
+      await outlastHold(scene, await scene.acquireShort(await scene.connect()));
+    },
+  },
+  {
+    id: 'paused',
+    rule: 'the state reads the clock, so a client that was paused never sees a stale `held`',
+    async run(scene) {
+      const client = await scene.connect();
+      const grant = await scene.acquireShort(client);
+      const askedAtMs = performance.now();
+      const spin = client.start('spin', { lease: grant.lease });
+      await waitFor('the client to read its state', () => spin.items.length > 0);
+      client.signal('SIGSTOP');
+      await scene.rival();
+      const takenByMs = performance.now();
+      await delay(300);
+      client.signal('SIGCONT');
+      const heldAtMs = askedAtMs + (await spin.result).held_for_ms;
+      assert.ok(heldAtMs <= takenByMs, 'the state was `held` while another client had the lock');
+      await scene.lost(grant);
+    },
+  },
+  {
+    id: 'suspend',
+    rule: 'the clock of safe deadlines includes the time for which the machine was suspended',
+    async run(scene) {
+      // In this namespace the clocks are those of a machine that has been suspended for so long.
+      const flags = ['--map-root-user', '--time', `--boottime=${SUSPEND_SECONDS}`, '--kill-child'];
+      if (spawnSync('unshare', [...flags, 'true']).status !== 0) {
+        throw new NotApplicable('unshare cannot create a time namespace');
+      }
+      const fromMs = (uptime() + SUSPEND_SECONDS - 1) * 1_000;
+      const reading = await scene
+        .spawn(['unshare', ...flags])
+        .call('clock')
+        .catch(orNull);
+      if (reading === null) throw new NotApplicable('the adapter cannot read the clock');
+      const toMs = (uptime() + SUSPEND_SECONDS + 1) * 1_000;
+      const isBootTime = fromMs <= reading.clock_ms && reading.clock_ms <= toMs;
+      assert.ok(isBootTime, `the clock shows ${reading.clock_ms} ms and omits the suspend`);
+    },
+  },
+];

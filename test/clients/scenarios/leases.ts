@@ -1,0 +1,89 @@
+/** The safety rules about keeping, losing and releasing leases. */
+import assert from 'node:assert/strict';
+import { setTimeout as delay } from 'node:timers/promises';
+import { waitFor } from '../../cluster/harness/wait-for.js';
+import { WHY } from '../../cluster/shards/sharded.js';
+import { orNull } from '../adapter.js';
+import { inTime, LONG_MS, PATIENT, type Scenario } from '../scene.js';
+
+export const LEASES: readonly Scenario[] = [
+  {
+    id: 'one-renewal',
+    rule: 'one renewal keeps all leases past their TTL',
+    async run(scene) {
+      const client = await scene.connect();
+      const acquire = (_: unknown, at: number) => {
+        const name = `${scene.name}-${at}`;
+        const request = scene.request(client, { names: [name], ttl_ms: scene.shortMs });
+        return scene.granted(client, request, name).catch(orNull);
+      };
+      const grants = await Promise.all(Array.from({ length: 40 }, acquire));
+      const before = scene.traffic.of('renew').length;
+      await delay(scene.shortMs * 1.2);
+      const renewals = scene.traffic.of('renew').length - before;
+      for (const grant of grants) inTime(grant && (await scene.claim(grant)), 'all leases to last');
+      assert.ok(renewals < grants.length, `${grants.length} leases took ${renewals} renewals`);
+    },
+  },
+  {
+    id: 'lost-unfinished',
+    rule: 'a lease without confirmed renewals is lost for good, and released as unfinished',
+    async run(scene) {
+      const grant = await scene.acquireShort(await scene.connect(), { lock_delay_ms: LONG_MS });
+      // The renewals take effect, so the lease outlives the client's safe deadline.
+      const replies = scene.traffic.hold('reply', 'renew');
+      await scene.lost(grant);
+      replies.open();
+      await waitFor('a release', () => scene.traffic.answered('release').length > 0);
+      await scene.free();
+      assert.equal((await scene.lock()).delay, 'lock_delay', 'no lock delay follows');
+      assert.equal(await scene.claim(grant), 0, 'a late renewal revived the lease');
+    },
+  },
+  {
+    id: 'forced-release',
+    rule: 'a forced release is noticed, although the session is still renewed',
+    async run(scene) {
+      const grant = await scene.acquireShort(await scene.connect());
+      const why = { ...WHY, ...PATIENT };
+      const forced = scene.direct.admin.forceRelease(scene.name, { any: true }, why);
+      inTime(await forced.catch(() => null), 'a lease to release by force');
+      await scene.lost(grant);
+    },
+  },
+  {
+    id: 'session-ended',
+    rule: 'the end of a session loses its leases, and the next acquire opens another',
+    isExclusive: true,
+    async run(scene) {
+      const client = await scene.connect();
+      const grant = await scene.acquireShort(client);
+      // Only the list of waits ties a lock's name to a session.
+      const name = `${scene.name}-busy`;
+      await scene.rival(name);
+      scene.request(client, { names: [name], ttl_ms: scene.shortMs, wait_ms: LONG_MS });
+      await scene.until('the client to queue', (lock) => lock.waiters === 1, name);
+      for await (const wait of scene.direct.admin.waits(PATIENT)) {
+        if (wait.name !== name) continue;
+        await scene.direct.admin.expireSession(wait.sessionId!, { ...WHY, ...PATIENT });
+      }
+      await scene.lost(grant);
+      await scene.acquire(client);
+    },
+  },
+  {
+    id: 'close',
+    rule: 'closing the client ends its waits, and releases held leases as unfinished',
+    async run(scene) {
+      const client = await scene.connect();
+      const grant = await scene.acquire(client, { lock_delay_ms: LONG_MS });
+      const request = scene.request(client, { wait_ms: LONG_MS });
+      await scene.queued();
+      await client.call('close');
+      assert.equal(await request.result.catch(orNull), null, 'a closed client got a lease');
+      assert.equal(await scene.claim(grant), 0);
+      await scene.free();
+      assert.equal((await scene.lock()).delay, 'lock_delay', 'no lock delay follows');
+    },
+  },
+];

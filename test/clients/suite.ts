@@ -1,0 +1,99 @@
+/** Runs scenarios against clusters that it starts at their first use. */
+import type { Client } from '../../src/client/index.js';
+import { Sharded } from '../cluster/shards/sharded.js';
+import { Adapter, ClientError } from './adapter.js';
+import { DEADLINES } from './scenarios/deadlines.js';
+import { FAILURES } from './scenarios/failures.js';
+import { FEATURES } from './scenarios/features.js';
+import { LEASES } from './scenarios/leases.js';
+import { REQUESTS } from './scenarios/requests.js';
+import { SECURED } from './scenarios/secured.js';
+import { STREAMS } from './scenarios/streams.js';
+import { LONG_MS, NotApplicable, type Scenario, Scene, type Subject, TooSlow } from './scene.js';
+import type { Teardown } from './teardown.js';
+
+export const SCENARIOS = [FAILURES, REQUESTS, DEADLINES, LEASES, FEATURES, STREAMS, SECURED].flat();
+
+const SHORT_MS_FIRST = 2_000;
+const SHORT_MS_MAX = 32_000;
+/** A scenario that takes longer hangs. */
+const SCENARIO_MS_MAX = 150_000;
+/** Scenarios mostly wait, so several run at once. */
+const LANES = 4;
+
+export interface Outcome {
+  readonly status: 'passed' | 'failed' | 'not applicable';
+  readonly detail: string;
+}
+
+async function unlessHung<T>(work: Promise<T>): Promise<T> {
+  let timer: NodeJS.Timeout | undefined;
+  const hung = new Promise<never>((_, reject) => {
+    timer = setTimeout(reject, SCENARIO_MS_MAX, new Error(`no result in ${SCENARIO_MS_MAX} ms`));
+  });
+  return Promise.race([work, hung]).finally(() => clearTimeout(timer));
+}
+
+/** Asks an adapter which protocol its client speaks. */
+export async function subjectOf(command: readonly string[]): Promise<Subject> {
+  const adapter = new Adapter(command);
+  const hello = await unlessHung(adapter.call('hello')).finally(() => adapter.signal('SIGKILL'));
+  if (['http', 'binary'].includes(hello?.protocol)) return { command, protocol: hello.protocol };
+  throw new Error(`the adapter's protocol is ${hello?.protocol}; it must be "http" or "binary"`);
+}
+
+export async function inLanes<T>(items: readonly T[], run: (item: T) => Promise<void>) {
+  const queue = items.values();
+  const lane = async (): Promise<void> => {
+    for (const item of queue) await run(item);
+  };
+  await Promise.all(Array.from({ length: LANES }, lane));
+}
+
+export class Suite {
+  private readonly sites = new Map<boolean, Promise<[Sharded, Client]>>();
+
+  constructor(private readonly test: Teardown) {}
+
+  async runAll(
+    subject: Subject,
+    scenarios: readonly Scenario[],
+    report: (scenario: Scenario, outcome: Outcome) => void,
+  ): Promise<void> {
+    const run = async (each: Scenario) => report(each, await this.run(subject, each));
+    await inLanes(
+      scenarios.filter((each) => !each.isExclusive),
+      run,
+    );
+    for (const each of scenarios) if (each.isExclusive) await run(each);
+  }
+
+  /** A violated rule fails at once. Only TooSlow leads to another run, with longer times. */
+  async run(subject: Subject, scenario: Scenario, shortMs = SHORT_MS_FIRST): Promise<Outcome> {
+    const isSecured = scenario.isSecured ?? false;
+    if (!this.sites.has(isSecured)) this.sites.set(isSecured, this.start(isSecured));
+    const scene = new Scene(subject, ...(await this.sites.get(isSecured)!), shortMs);
+    try {
+      await unlessHung(scenario.run(scene)).finally(() => scene.close());
+      return { status: 'passed', detail: shortMs > SHORT_MS_FIRST ? `needed ${shortMs} ms` : '' };
+    } catch (error) {
+      const { message } = error as Error;
+      if (error instanceof NotApplicable) return { status: 'not applicable', detail: message };
+      if (error instanceof TooSlow && shortMs < SHORT_MS_MAX) {
+        return this.run(subject, scenario, shortMs * 4);
+      }
+      const detail = error instanceof ClientError ? `${error.code}: ${message}` : message;
+      return { status: 'failed', detail };
+    }
+  }
+
+  private async start(isSecured: boolean): Promise<[Sharded, Client]> {
+    // A session with the usual TTL would need renewals, which could hide a wrong deadline.
+    const settings = { sessionTtlMsDefault: LONG_MS };
+    const options = { test: this.test, settings, hasSteadyLeader: true };
+    const shards = isSecured
+      ? await Sharded.start({ ...options, tls: 'required', auth: true }, 2)
+      : await Sharded.start({ ...options, nodes: 3 }, 1);
+    return [shards, await shards.connect()];
+  }
+}

@@ -1,0 +1,31 @@
+/** Credential files for a principal that has only the verb `lock`, and only on one prefix. */
+import { randomUUID } from 'node:crypto';
+import { writeFileSync } from 'node:fs';
+import path from 'node:path';
+import type { Client } from '../../src/client/index.js';
+import { TestCa, writePem } from '../cluster/harness/tls.js';
+import { type Sharded, WHY } from '../cluster/shards/sharded.js';
+import { PATIENT } from './scene.js';
+
+/** `withToken` and `withCertificate` are fields of the adapter's `connect`. */
+export async function createTenant({ main }: Sharded, { auth }: Client, prefix: string) {
+  const principal = `app-${randomUUID()}`;
+  const why = { ...WHY, ...PATIENT };
+  await auth.grant(principal, { verbs: ['lock'], prefix }, why);
+  await auth.setPrincipal(principal, { roles: [principal], tenant: principal }, why);
+  const directory = path.join(main.directory, principal);
+  const pem = writePem(directory, await TestCa.read(main.certsDirectory).client(principal));
+  const tokenFile = path.join(directory, 'token');
+  const writeToken = async (): Promise<string> => {
+    const { token } = await auth.createToken(principal, {}, why);
+    writeFileSync(tokenFile, `${token}\n`);
+    return token;
+  };
+  const first = await writeToken();
+  return {
+    withToken: { ca_file: pem.ca, token_file: tokenFile },
+    withCertificate: { ca_file: pem.ca, cert_file: pem.cert, key_file: pem.key },
+    writeToken,
+    revokeFirstToken: () => auth.revokeToken(first, why),
+  };
+}
