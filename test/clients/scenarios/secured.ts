@@ -3,6 +3,7 @@ import assert from 'node:assert/strict';
 import { writeFileSync } from 'node:fs';
 import { setTimeout as delay } from 'node:timers/promises';
 import { TestCa } from '../../cluster/harness/tls.js';
+import { orNull } from '../adapter.js';
 import { inTime, LONG_MS, PATIENT, type Scenario, type Scene } from '../scene.js';
 import { createTenant } from '../tenant.js';
 import { firstError } from './failures.js';
@@ -39,7 +40,7 @@ async function followMoves(scene: Scene, login: object): Promise<void> {
     last = await scene.acquire(client);
   }
   assert.ok(await scene.claim(staying));
-  await client.call('close');
+  inTime(await client.call('close').catch(orNull), 'a confirmed close');
   for (const { name } of [last, staying]) await scene.free(name);
 }
 

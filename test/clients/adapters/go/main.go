@@ -1,0 +1,198 @@
+// The conformance adapter of the Go client. Each request runs in a goroutine of its own.
+package main
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"os"
+	"sync"
+	"time"
+	_ "unsafe" // for go:linkname
+
+	"holdfast"
+)
+
+type object = map[string]any
+
+type request struct {
+	ID, Lease, Target, Permits, Capacity int
+	Op, Name, Value, Mode, Metadata      string
+	Database, SQL                        string
+	Endpoints, Names                     []string
+	Revision                             int64
+
+	CAFile      string `json:"ca_file"`
+	CertFile    string `json:"cert_file"`
+	KeyFile     string `json:"key_file"`
+	TokenFile   string `json:"token_file"`
+	DeadlineMs  int64  `json:"deadline_ms"`
+	TTLMs       int64  `json:"ttl_ms"`
+	WaitMs      int64  `json:"wait_ms"`
+	HoldMsMin   int64  `json:"hold_ms_min"`
+	HoldMsMax   int64  `json:"hold_ms_max"`
+	LockDelayMs int64  `json:"lock_delay_ms"`
+}
+
+var (
+	client         *holdfast.Client
+	leases, aborts sync.Map // by the id of the request
+	writing        sync.Mutex
+	guarded        func(context.Context, request) (object, error) // needs the build tag postgres
+)
+
+// clientClock is the client's unexported clock.
+//
+//go:linkname clientClock holdfast.now
+func clientClock() time.Duration
+
+func ms(count int64) time.Duration { return time.Duration(count) * time.Millisecond }
+
+func (r request) send(kind string, body object) {
+	writing.Lock()
+	defer writing.Unlock()
+	_ = json.NewEncoder(os.Stdout).Encode(object{"id": r.ID, kind: body})
+}
+
+func (r request) lease() *holdfast.Lease {
+	lease, _ := leases.Load(r.Lease)
+	return lease.(*holdfast.Lease)
+}
+
+func (r request) options() []holdfast.Option {
+	options := []holdfast.Option{
+		holdfast.WithTTL(ms(r.TTLMs)), holdfast.WithWait(ms(r.WaitMs)),
+		holdfast.WithMinHold(ms(r.HoldMsMin)), holdfast.WithLockDelay(ms(r.LockDelayMs)),
+	}
+	if r.HoldMsMax != 0 {
+		options = append(options, holdfast.WithMaxHold(ms(r.HoldMsMax)))
+	}
+	if r.Metadata != "" {
+		options = append(options, holdfast.WithMetadata(r.Metadata))
+	}
+	switch r.Mode {
+	case "shared":
+		options = append(options, holdfast.WithShared())
+	case "semaphore":
+		options = append(options, holdfast.WithPermits(r.Permits, r.Capacity))
+	}
+	return options
+}
+
+func (r request) keep(lease *holdfast.Lease, err error) (object, error) {
+	if err != nil {
+		return nil, err
+	}
+	leases.Store(r.ID, lease)
+	return object{"token": lease.Token()}, nil
+}
+
+func (r request) follow(watcher *holdfast.Watcher, err error) error {
+	for err == nil {
+		var event holdfast.Event
+		if event, err = watcher.Next(); event.Leader != nil {
+			r.send("item", object{"token": event.Leader.Token, "value": event.Leader.Value})
+		} else if err == nil {
+			r.send("item", object{"type": event.Type, "token": event.Token, "value": ""})
+		}
+	}
+	return err
+}
+
+func (r request) spin() object {
+	lease, start := r.lease(), time.Now()
+	r.send("item", object{})
+	var heldFor time.Duration
+	for elapsed := heldFor; lease.Err() == nil; elapsed = time.Since(start) {
+		heldFor = elapsed
+	}
+	return object{"held_for_ms": heldFor.Milliseconds()}
+}
+
+func (r request) run(ctx context.Context) (_ object, err error) {
+	switch r.Op {
+	case "hello":
+		return object{"protocol": "http"}, nil
+	case "clock":
+		return object{"clock_ms": clientClock().Milliseconds()}, nil
+	case "connect":
+		client, err = holdfast.Connect(ctx, holdfast.Config{
+			Endpoints: r.Endpoints, Timeout: ms(r.DeadlineMs), TokenFile: r.TokenFile,
+			CAFile: r.CAFile, CertFile: r.CertFile, KeyFile: r.KeyFile,
+		})
+	case "acquire":
+		return r.keep(client.AcquireAll(ctx, r.Names, r.options()...))
+	case "elect":
+		var leadership *holdfast.Leadership
+		if leadership, err = client.Elect(ctx, r.Name, r.Value, r.options()...); err == nil {
+			return r.keep(leadership.Lease, nil)
+		}
+	case "abort":
+		if cancel, ok := aborts.Load(r.Target); ok {
+			cancel.(context.CancelFunc)()
+		}
+	case "state":
+		lease := r.lease()
+		return object{"held": lease.Err() == nil, "remaining_ms": lease.Remaining().Milliseconds()}, nil
+	case "spin":
+		return r.spin(), nil
+	case "on_lost":
+		<-r.lease().Done()
+		r.send("item", object{})
+	case "release":
+		err = r.lease().Release(ctx)
+	case "get":
+		lock, err := client.Get(ctx, r.Name)
+		tokens := []int64{}
+		for _, holder := range lock.Holders {
+			tokens = append(tokens, holder.Token)
+		}
+		return object{"tokens": tokens, "waiters": lock.Waiters}, err
+	case "watch":
+		err = r.follow(client.Watch(ctx, r.Name, holdfast.WatchOptions{Revision: r.Revision}))
+	case "observe":
+		err = r.follow(client.Observe(ctx, r.Name))
+	case "guarded":
+		return guarded(ctx, r)
+	case "close":
+		err = client.Close()
+	default:
+		err = errors.New("unknown operation " + r.Op)
+	}
+	return object{}, err
+}
+
+func codeOf(err error) string {
+	var coded *holdfast.Error
+	switch {
+	case errors.Is(err, context.Canceled):
+		return "CANCELLED"
+	case errors.Is(err, holdfast.ErrClosed):
+		return "SHUTTING_DOWN"
+	case errors.As(err, &coded):
+		return coded.Code
+	}
+	return ""
+}
+
+func (r request) serve() {
+	ctx, cancel := context.WithCancel(context.Background())
+	defer cancel()
+	aborts.Store(r.ID, cancel)
+	defer aborts.Delete(r.ID)
+	if result, err := r.run(ctx); err != nil {
+		r.send("error", object{"code": codeOf(err), "message": err.Error()})
+	} else {
+		r.send("result", result)
+	}
+}
+
+func main() {
+	for input := json.NewDecoder(os.Stdin); input.More(); {
+		var r request
+		if err := input.Decode(&r); err != nil {
+			panic(err)
+		}
+		go r.serve()
+	}
+}
