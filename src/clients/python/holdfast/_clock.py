@@ -1,0 +1,24 @@
+"""The clock of all deadlines. It must count a suspend, because the cluster's time goes on."""
+
+import sys
+import time
+
+MARGIN_SHARE = 0.025
+"""It covers a clock rate error of 1 % at both ends."""
+MARGIN_MIN_S = 0.005
+
+
+def now() -> float:
+    """Return seconds. `time.monotonic` would stand still during a suspend on Linux and macOS."""
+    if sys.platform == "linux":
+        return time.clock_gettime(time.CLOCK_BOOTTIME)
+    elif sys.platform == "win32":
+        return time.monotonic()
+    else:
+        return time.clock_gettime(time.CLOCK_MONOTONIC)
+
+
+def safe_deadline(sent_at: float, period_ms: int) -> float:
+    """Return the local time until which a period lasts that began no earlier than `sent_at`."""
+    period = period_ms / 1000
+    return sent_at + period - max(period * MARGIN_SHARE, MARGIN_MIN_S)

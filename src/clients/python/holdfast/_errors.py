@@ -1,0 +1,121 @@
+"""The exceptions, and their mapping from the error codes of the HTTP API."""
+
+from typing import Any
+
+Json = dict[str, Any]
+
+
+class HoldfastError(Exception):
+    """The base of all errors. `details` has the members of the node's error, if there was one."""
+
+    code = ""
+    outcome = "none"
+    """It is "unknown" if the request may have taken effect."""
+
+    def __init__(self, message: str, details: Json | None = None) -> None:
+        super().__init__(message)
+        self.details = details or {}
+        self.code = self.details.get("code", self.code)
+
+
+class BadRequest(HoldfastError, ValueError):
+    """An argument is invalid, or outside the range that the cluster allows."""
+
+    code = "BAD_REQUEST"
+
+
+class LockBusy(HoldfastError):
+    """The lock is taken."""
+
+
+class WaitTimeout(LockBusy, TimeoutError):
+    """The lock was still taken when the wait ended."""
+
+
+class Deadlock(HoldfastError):
+    """Waiting would close a cycle of owners."""
+
+
+class LeaseLost(HoldfastError):
+    """The lease has ended, or may have. Stop the work that it protects."""
+
+    code = "LEASE_EXPIRED"
+
+
+class StaleToken(LeaseLost):
+    """A guard has seen a newer fencing token."""
+
+    code = "STALE_TOKEN"
+
+
+class Unavailable(HoldfastError, ConnectionError):
+    """No node decided the request in time."""
+
+    code = "NO_QUORUM"
+
+
+class TLSError(Unavailable):
+    """No TLS connection could be made, for example because the CA is the wrong one."""
+
+
+class Unauthenticated(HoldfastError):
+    """The credentials are missing or were refused."""
+
+    code = "UNAUTHENTICATED"
+
+
+class Forbidden(HoldfastError):
+    """The principal lacks a verb, or the node does not accept the endpoint's host name."""
+
+
+class LimitExceeded(HoldfastError):
+    """A quota or bound was reached."""
+
+
+class Compacted(HoldfastError):
+    """A watch cannot continue without a gap. Start another with `snapshot=True`."""
+
+
+class ClientClosed(HoldfastError):
+    """The client was closed."""
+
+    code = "SHUTTING_DOWN"
+
+
+_CLASSES: dict[str, type[HoldfastError]] = {
+    "BAD_REQUEST": BadRequest,
+    "CROSS_SHARD": BadRequest,
+    "TOO_LARGE": BadRequest,
+    "LOCK_BUSY": LockBusy,
+    "WAIT_TIMEOUT": WaitTimeout,
+    "DEADLOCK": Deadlock,
+    "STALE_LEASE": LeaseLost,
+    "SESSION_EXPIRED": LeaseLost,
+    "UNAUTHENTICATED": Unauthenticated,
+    "FORBIDDEN": Forbidden,
+    "LIMIT": LimitExceeded,
+    "COMPACTED": Compacted,
+    "NOT_LEADER": Unavailable,
+    "NO_QUORUM": Unavailable,
+    "NO_SPACE": Unavailable,
+    "OVERLOADED": Unavailable,
+    "UNKNOWN_OUTCOME": Unavailable,
+    "DEADLINE_PASSED": Unavailable,
+    "SHUTTING_DOWN": Unavailable,
+    "SHARD_MOVING": Unavailable,
+    "WRONG_SHARD": Unavailable,
+}
+
+
+def error_of(details: Json) -> HoldfastError:
+    """Convert the `error` member of a response."""
+    notes = [
+        f" ({key}: {details[key]!r})" for key in ("name", "field", "cause") if details.get(key)
+    ]
+    message = f"{details['code']}: {details['message']}{''.join(notes)}"
+    return _CLASSES.get(details["code"], HoldfastError)(message, details)
+
+
+def is_temporary(error: HoldfastError) -> bool:
+    """Whether the same request may succeed later. A limit without a time is a stored result."""
+    return isinstance(error, Unavailable) or "retry_after_ms" in error.details

@@ -1,0 +1,173 @@
+"""A held lock. A lease that is lost or released never becomes held again."""
+
+from __future__ import annotations
+
+import threading
+from collections.abc import Callable
+from typing import TYPE_CHECKING, Literal, Self
+
+from . import _clock
+from ._arguments import flag, text
+from ._config import log
+from ._errors import HoldfastError, Json, LeaseLost
+
+if TYPE_CHECKING:
+    from ._session import Session
+
+State = Literal["held", "lost", "released"]
+
+
+class Hold:
+    """The state of a lease, which its session maintains. The session's lock protects it."""
+
+    def __init__(
+        self, session: Session, asked: Json, grant: Json, latest: Json, sent_at: float
+    ) -> None:
+        """`latest` is the grant or a renewal of it, whose request was sent at `sent_at`."""
+        self.session, self.asked, self.grant = session, asked, grant
+        self.id: str = grant["lease_id"]
+        self.renewed_at = sent_at
+        self.expires_at: int = latest["expires_at"]
+        self.deadline = _clock.safe_deadline(sent_at, self.expires_at - latest["cluster_time"])
+        self.on_lost: list[Callable[[], object]] = []
+        self._state: State = "held"
+        self._reason = "it belongs to the parent process"
+        self._details: Json = {}
+
+    def state(self) -> State:
+        """Read the clock, so that a process that was paused never sees a stale "held"."""
+        if self.session.is_inherited():
+            return "lost"
+        with self.session.lock:
+            if self._state == "held" and _clock.now() >= self.deadline:
+                late = f"it was not renewed in time ({self.session.fault})"
+                is_at_limit = self.expires_at == self._limited(self.expires_at + 1)
+                self.lose("it reached its maximum hold" if is_at_limit else late)
+            return self._state
+
+    def _limited(self, expires_at: int) -> int:
+        hold_ms: int = self.grant["hold_ms_max"]
+        return min(expires_at, self.grant["cluster_time"] + hold_ms) if hold_ms else expires_at
+
+    def extend(self, renewal: Json, sent_at: float) -> None:
+        """Apply a renewal of the session. It revives no lease, neither here nor in the cluster."""
+        at = renewal["cluster_time"]
+        expires_at = self._limited(min(renewal["expires_at"], at + self.grant["ttl_ms"]))
+        self.renewed_at = max(self.renewed_at, sent_at)
+        if self.state() == "held" and at < self.expires_at < expires_at:
+            self.expires_at = expires_at
+            self.deadline = max(self.deadline, _clock.safe_deadline(sent_at, expires_at - at))
+
+    def error(self) -> LeaseLost:
+        return LeaseLost(
+            f"the lease on {self.grant['name']!r} has ended: {self._reason}", self._details
+        )
+
+    def lose(self, reason: str, details: Json | None = None) -> None:
+        with self.session.lock:
+            if self._state != "held":
+                return
+            self._state, self._reason, self._details = "lost", reason, details or {}
+            for callback in self.on_lost:
+                callback()
+            self.session.on_lost(self)
+
+    def stop(self) -> State:
+        """Stop relying on the lease, and return the state that it had."""
+        if (state := self.state()) != "held":
+            return state
+        with self.session.lock:
+            if (state := self._state) == "held":
+                self._state, self._reason = "released", "it was released"
+            return state
+
+
+class _Lost(threading.Event):
+    def __init__(self, hold: Hold) -> None:
+        super().__init__()
+        self._hold = hold
+        hold.on_lost.append(self.set)
+
+    def is_set(self) -> bool:
+        return self._hold.state() == "lost"
+
+    def wait(self, timeout: float | None = None) -> bool:
+        return self.is_set() or super().wait(timeout) or self.is_set()
+
+
+class BaseLease:
+    """What the leases of both clients have in common."""
+
+    def __init__(self, hold: Hold) -> None:
+        self._hold = hold
+        self.name: str = hold.grant["name"]
+        self.names: tuple[str, ...] = tuple(hold.grant["names"])
+        self.token: int = hold.grant["fencing_token"]
+        """The fencing token. Pass it to the guard of whatever you write to."""
+        self.mode: Literal["exclusive", "shared", "semaphore"] = hold.grant["mode"]
+        self.fencing: Literal["required", "best-effort"] = hold.grant["fencing"]
+        self.shard = hold.session.shard
+
+    def __repr__(self) -> str:
+        return f"<{type(self).__name__} {self.name!r} token={self.token}>"
+
+    @property
+    def state(self) -> State:
+        return self._hold.state()
+
+    def remaining(self) -> float:
+        """Return the seconds for which the lease is safe without another renewal."""
+        return max(0, self._hold.deadline - _clock.now()) if self.state == "held" else 0
+
+    def check(self) -> None:
+        """Raise `LeaseLost` unless the lease is held. This reads the clock and sends nothing."""
+        if self.state != "held":
+            raise self._hold.error()
+
+
+class Lease(BaseLease):
+    """A held lock, which the client renews until it is released. `with` releases it."""
+
+    def __init__(self, hold: Hold) -> None:
+        super().__init__(hold)
+        self.lost: threading.Event = _Lost(hold)
+        """It is set when the lease is lost or the client is closed, but not by a release."""
+
+    def release(self, *, unfinished: bool = False) -> None:
+        """Give the lock up, and raise `LeaseLost` if it was lost before.
+
+        With `unfinished`, the lock delay follows. If the cluster cannot be reached, this raises
+        `Unavailable` and the release goes on in the background. A second release does nothing.
+        """
+        hold = self._hold
+        kind = "unfinished" if flag("unfinished", unfinished) else ""
+        state = hold.stop()
+        if state == "lost":
+            raise hold.error()
+        if state == "held":
+            hold.session.release(hold, kind)
+
+    def __enter__(self) -> Self:
+        self.check()
+        return self
+
+    def __exit__(self, kind: object, error: BaseException | None, traceback: object) -> None:
+        try:
+            self.release()
+        except LeaseLost as lost:
+            if error is None:
+                raise
+            if not isinstance(error, LeaseLost):
+                error.add_note(str(lost))
+        except HoldfastError as failure:
+            log.warning("the release of %r is not confirmed yet: %s", self.name, failure)
+
+
+class Leadership(Lease):
+    """The lease of an election's leader. Release it to resign."""
+
+    def proclaim(self, value: str) -> None:
+        """Change the value that readers of the election see."""
+        body = {"metadata": text("value", value)}
+        self.check()
+        self._hold.session.verify(self._hold, body)

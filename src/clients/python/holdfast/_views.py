@@ -1,0 +1,65 @@
+"""What reads and watches return. `details` has all members of the HTTP API's object."""
+
+from dataclasses import dataclass, field
+
+from ._errors import Json
+
+
+@dataclass(frozen=True)
+class Holder:
+    token: int
+    metadata: str | None
+    expires_in: float
+    """Seconds, at the time of the read."""
+
+
+@dataclass(frozen=True)
+class LockState:
+    name: str
+    mode: str | None
+    holders: tuple[Holder, ...]
+    """The oldest come first. There are at most 100, and one in the snapshot of a prefix."""
+    waiters: int
+    details: Json = field(repr=False, compare=False)
+
+    @property
+    def holder(self) -> Holder | None:
+        return self.holders[0] if self.holders else None
+
+
+@dataclass(frozen=True)
+class Event:
+    """A change such as "granted" or "ended", or a part of a "snapshot", which has `locks`."""
+
+    type: str
+    revision: int
+    name: str
+    token: int
+    cause: str | None
+    locks: tuple[LockState, ...]
+    first: bool
+    """True for the first part of a snapshot. Discard what you knew before."""
+    details: Json = field(repr=False, compare=False)
+
+
+@dataclass(frozen=True)
+class Leader:
+    token: int
+    value: str | None
+
+
+def lock_of(data: Json) -> LockState:
+    rows = data.get("holders") or filter(None, [data["holder"]])
+    holders = (Holder(r["fencing_token"], r["metadata"], r["expires_in_ms"] / 1000) for r in rows)
+    return LockState(data["name"], data["mode"], tuple(holders), data["waiters"], data)
+
+
+def event_of(kind: str, data: Json) -> Event:
+    name, token, cause = data.get("name", ""), data.get("fencing_token", 0), data.get("cause")
+    locks = tuple(map(lock_of, data.get("locks", ())))
+    return Event(kind, data["revision"], name, token, cause, locks, data.get("first", False), data)
+
+
+def leader_of(_kind: str, data: Json) -> Leader | None:
+    leader = data["leader"]
+    return Leader(leader["fencing_token"], leader["value"]) if leader else None
