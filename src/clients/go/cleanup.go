@@ -1,0 +1,143 @@
+// A session also keeps alive a lease that no caller knows of. So every lease that is lost, and every
+// acquire whose outcome is unknown, must be cleaned up for as long as the session lives.
+
+package holdfast
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+)
+
+// A younger lease that the client does not know may be a grant that is still on its way.
+const orphanAgeMs = 30_000
+
+type releaseKind string
+
+const (
+	finished   releaseKind = ""
+	unfinished releaseKind = "unfinished" // the lock delay follows
+	unused     releaseKind = "unused"     // the minimum hold does not apply
+)
+
+func (s *session) release(ctx context.Context, id string, t terms, kind releaseKind) error {
+	r := s.request("DELETE", "/v1/leases/"+id, "released", nil, nil)
+	if (kind == unfinished && t.LockDelayMs > 0) || (kind == unused && t.HoldMsMin > 0) {
+		r.query.Set(string(kind), "true")
+	}
+	err := s.client.call(ctx, r)
+	if refusalOf(err).Code == "UNSUPPORTED_VERSION" && len(r.query) > 0 {
+		// Below feature level 7, the client keeps the lease for the lock delay itself.
+		s.client.spawn(func() {
+			if kind == unfinished {
+				sleep(s.ctx, fromMs(t.LockDelayMs))
+			}
+			s.releaseLater(id, t, finished)
+		})
+		return nil
+	}
+	if err == nil || errors.Is(err, ErrLeaseLost) {
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		delete(s.leases, id)
+	}
+	return err
+}
+
+func (s *session) releaseLater(id string, t terms, kind releaseKind) {
+	s.later(func() error { return s.release(s.ctx, id, t, kind) })
+}
+
+// cancelLater makes sure that an acquire is never granted, or releases it if it was.
+func (s *session) cancelLater(t terms) {
+	s.later(func() error {
+		var result grant
+		r := s.request("DELETE", "/v1/requests/"+t.RequestID, "cancelled", nil, &result)
+		r.key = t.RequestID
+		r.query.Set("shard", s.shard)
+		err := s.client.call(s.ctx, r)
+		if err == nil && result.ID != "" {
+			s.releaseLater(result.ID, t, unused)
+		}
+		return err
+	})
+}
+
+// compare reads a page of the leases. A renewal reports neither forced releases nor orphans.
+func (s *session) compare() {
+	if !s.comparing.TryLock() {
+		return
+	}
+	defer s.comparing.Unlock()
+	s.mu.Lock()
+	known := make(map[string]*Lease, len(s.leases))
+	for id, l := range s.leases {
+		known[id] = l
+	}
+	s.mu.Unlock()
+	var page struct {
+		period
+		NextToken int64 `json:"next_token"`
+		Leases    []struct {
+			terms
+			ID    string `json:"lease_id"`
+			Since int64
+		}
+	}
+	r := s.request("GET", "/v1/sessions/"+s.id+"/leases", "leases", nil, &page)
+	r.query.Set("after_token", fmt.Sprint(s.afterToken))
+	if s.client.call(s.ctx, r) != nil {
+		return
+	}
+	s.mu.Lock()
+	for _, row := range page.Leases {
+		if known[row.ID] == nil && s.leases[row.ID] == nil && page.ClusterTime-row.Since > orphanAgeMs {
+			s.orphans[row.ID] = true
+			s.releaseLater(row.ID, row.terms, unused)
+		}
+		delete(known, row.ID)
+	}
+	s.mu.Unlock()
+	for _, l := range known {
+		if l.Token() > s.afterToken && (page.NextToken == 0 || l.Token() <= page.NextToken) {
+			_ = l.verify(s.ctx, object{})
+		}
+	}
+	s.afterToken = page.NextToken
+}
+
+// chores is a queue that one goroutine works through. A chore stays in it while it runs.
+type chores struct {
+	mu    sync.Mutex
+	queue []func() error
+}
+
+func (c *chores) count() int {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return len(c.queue)
+}
+
+// later repeats a chore until it succeeds or the session ends.
+func (s *session) later(chore func() error) {
+	c := &s.chores
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.queue = append(c.queue, chore); len(c.queue) > 1 {
+		return
+	}
+	s.client.spawn(func() {
+		for next := chore; next != nil && s.ctx.Err() == nil; {
+			if err := next(); err != nil && !errors.Is(err, ErrLeaseLost) && !errors.Is(err, ErrBadRequest) {
+				s.later(next)
+				sleep(s.ctx, backoffMax)
+			}
+			c.mu.Lock()
+			if c.queue, next = c.queue[1:], nil; len(c.queue) > 0 {
+				next = c.queue[0]
+			}
+			c.mu.Unlock()
+		}
+	})
+}

@@ -1,0 +1,196 @@
+// Package holdfast is a client for Holdfast: distributed locks with leases and fencing tokens.
+//
+// Connect once, share the Client among goroutines, and run work under a lock with Client.WithLock.
+// The client renews leases, retries requests and fails over between nodes.
+package holdfast
+
+import (
+	"context"
+	"errors"
+	"net/url"
+	"sync"
+)
+
+// Client is a client of one cluster. Goroutines may share it, and they exclude each other as
+// separate processes do.
+type Client struct {
+	transport
+	stop       func()
+	closeOnce  sync.Once
+	goroutines sync.WaitGroup
+
+	mu       sync.Mutex // taken after a session's mutex, never before it
+	sessions map[string]*opening
+	shards   map[string]string // by the name of a lock; nil in a cluster without shards
+}
+
+// Connect returns a client as soon as a node has accepted the credentials. ctx limits only this call.
+func Connect(ctx context.Context, config Config) (*Client, error) {
+	if err := config.resolve(); err != nil {
+		return nil, err
+	}
+	c := &Client{sessions: map[string]*opening{}}
+	c.config, c.attempts = config, map[*request]func(){}
+	if err := c.reload(); err != nil {
+		return nil, err
+	}
+	c.closed, c.stop = context.WithCancel(context.Background())
+	shards, err := c.Shards(ctx)
+	if err != nil {
+		_ = c.Close()
+		return nil, err
+	}
+	if len(shards) > 1 || shards[0] != mainShard {
+		c.shards = map[string]string{}
+	}
+	return c, nil
+}
+
+// Close ends all calls, watches and goroutines, and gives up all locks. Leases that are still held
+// become lost. After an error, the cluster frees the locks when their leases expire.
+func (c *Client) Close() (err error) {
+	c.closeOnce.Do(func() {
+		var sessions []*session
+		c.mu.Lock()
+		c.stop()
+		for _, o := range c.sessions {
+			if o.session != nil {
+				sessions = append(sessions, o.session)
+			}
+		}
+		c.mu.Unlock()
+		for _, s := range sessions {
+			s.end("the client was closed")
+		}
+		c.interrupt()
+		for _, s := range sessions {
+			if failure := s.close(); failure != nil {
+				err = failure
+			}
+		}
+		c.goroutines.Wait()
+		c.interrupt()
+	})
+	return err
+}
+
+// String leaves out the credentials.
+func (c *Client) String() string { return "client of " + c.config.Endpoints[0] }
+
+// spawn starts a goroutine that Close waits for. A closed client starts none.
+func (c *Client) spawn(work func()) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.closed.Err() == nil {
+		c.goroutines.Add(1)
+		go func() {
+			defer c.goroutines.Done()
+			work()
+		}()
+	}
+}
+
+// Acquire takes a lock. It waits in the lock's queue until ctx ends, or for the time of WithWait.
+// ctx limits only this call: the lease lasts until it is released or lost.
+func (c *Client) Acquire(ctx context.Context, name string, options ...Option) (*Lease, error) {
+	return c.AcquireAll(ctx, []string{name}, options...)
+}
+
+// TryAcquire takes a lock, or fails with ErrLockBusy if that would mean waiting.
+func (c *Client) TryAcquire(ctx context.Context, name string, options ...Option) (*Lease, error) {
+	return c.Acquire(ctx, name, append(append([]Option{}, options...), WithWait(0))...)
+}
+
+// AcquireAll takes up to 64 locks of one shard at once, under one lease.
+func (c *Client) AcquireAll(ctx context.Context, names []string, options ...Option) (*Lease, error) {
+	t, err := termsOf(names, options)
+	if err != nil {
+		return nil, err
+	}
+	return c.acquire(ctx, names[0], t)
+}
+
+// Elect waits until this caller leads the election. Observers then see the value.
+func (c *Client) Elect(ctx context.Context, name, value string, options ...Option) (*Leadership, error) {
+	t, err := termsOf([]string{name}, append([]Option{WithMetadata(value)}, options...))
+	if err != nil {
+		return nil, err
+	} else if t.Mode != "" || t.Metadata != value {
+		return nil, badRequest("an election is exclusive, and its value is its metadata")
+	}
+	lease, err := c.acquire(ctx, name, t)
+	if err != nil {
+		return nil, err
+	}
+	return &Leadership{lease}, nil
+}
+
+// WithLock runs work under a lock, with a context that is cancelled if the lease is lost. It releases
+// the lock afterwards, even after a panic or when ctx has ended. It returns the error of work. If
+// the lease was lost, the result also matches ErrLeaseLost.
+func (c *Client) WithLock(ctx context.Context, name string, work func(context.Context, *Lease) error, options ...Option) error {
+	return c.WithLocks(ctx, []string{name}, work, options...)
+}
+
+// WithLocks is WithLock for a set of locks.
+func (c *Client) WithLocks(ctx context.Context, names []string, work func(context.Context, *Lease) error, options ...Option) (err error) {
+	if work == nil {
+		return badRequest("the work is nil")
+	}
+	lease, err := c.AcquireAll(ctx, names, options...)
+	if err != nil {
+		return err
+	}
+	ctx, cancel := lease.Context(ctx)
+	defer func() {
+		cancel()
+		var lost *Error
+		if errors.As(lease.Release(context.Background()), &lost) && lost.Is(ErrLeaseLost) && !errors.Is(err, ErrLeaseLost) {
+			both := *lost
+			if both.wrapped = err; err != nil {
+				both.Message += "; the work failed: " + err.Error()
+			}
+			err = &both
+		}
+	}()
+	return work(ctx, lease)
+}
+
+// Holder is a lease as readers of the lock see it.
+type Holder struct {
+	Token    int64 `json:"fencing_token"`
+	Metadata string
+}
+
+// LockState is a lock at the time of a read.
+type LockState struct {
+	Name    string
+	Mode    Mode     // empty for a free lock
+	Holder  *Holder  // the oldest holder, or nil
+	Holders []Holder // at most 100, and none in the snapshot of a prefix
+	Waiters int
+}
+
+// Get reads a lock's holders and the length of its queue. The read is linearizable.
+func (c *Client) Get(ctx context.Context, name string) (state LockState, err error) {
+	if err = checkName(name); err == nil {
+		err = c.read(ctx, "/v1/locks/"+segment(name), nil, "holders", &state)
+	}
+	return state, err
+}
+
+// Shards returns the names of the cluster's shards.
+func (c *Client) Shards(ctx context.Context) (names []string, err error) {
+	var found struct{ Shards []struct{ Name string } }
+	if err = c.read(ctx, "/v1/shards", nil, "shards", &found); err == nil && len(found.Shards) == 0 {
+		return []string{mainShard}, nil
+	}
+	for _, shard := range found.Shards {
+		names = append(names, shard.Name)
+	}
+	return names, err
+}
+
+func (c *Client) read(ctx context.Context, path string, query url.Values, expects string, answer any) error {
+	return c.call(ctx, &request{method: "GET", path: path, query: query, expects: expects, answer: answer, shard: mainShard})
+}

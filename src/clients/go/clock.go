@@ -1,0 +1,56 @@
+// The arithmetic of deadlines. Their clock must count a suspend, because the cluster's time goes on.
+
+package holdfast
+
+import (
+	"context"
+	"time"
+)
+
+// instant is a reading of the clock, from an arbitrary origin.
+type instant = time.Duration
+
+const (
+	marginShare = 0.025 // covers a clock rate error of 1 % at both ends
+	marginMin   = 5 * time.Millisecond
+	backoffMax  = 500 * time.Millisecond
+)
+
+// safeDeadline returns the local time until which a period lasts that began no earlier than sentAt.
+func safeDeadline(sentAt instant, periodMs int64) instant {
+	period := fromMs(periodMs)
+	return sentAt + period - greater(time.Duration(float64(period)*marginShare), marginMin)
+}
+
+func fromMs(ms int64) time.Duration { return time.Duration(ms) * time.Millisecond }
+
+func toMs(d time.Duration) int64 { return (d + time.Millisecond - 1).Milliseconds() }
+
+// backoff takes its jitter from the clock, because Go 1.19 does not seed math/rand.
+func backoff(failures int) time.Duration {
+	half := lesser(backoffMax, 20*time.Millisecond<<lesser(failures, 10)) / 2
+	return half + time.Duration(time.Now().Nanosecond())%half
+}
+
+func sleep(ctx context.Context, d time.Duration) {
+	timer := time.NewTimer(d)
+	defer timer.Stop()
+	select {
+	case <-timer.C:
+	case <-ctx.Done():
+	}
+}
+
+func lesser[T ~int | ~int64](a, b T) T {
+	if a < b {
+		return a
+	}
+	return b
+}
+
+func greater[T ~int | ~int64](a, b T) T {
+	if a > b {
+		return a
+	}
+	return b
+}

@@ -1,0 +1,177 @@
+// A client's endpoints and credentials, from its Config and the environment.
+
+package holdfast
+
+import (
+	"crypto/tls"
+	"crypto/x509"
+	"net"
+	"net/url"
+	"os"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"time"
+)
+
+// By default, a node's HTTP port is this far above its client port.
+const httpPortOffset = 100
+
+// Config says how to reach a cluster. Empty fields come from the HOLDFAST_ variables, and files are
+// read again when they change.
+type Config struct {
+	// Endpoints are the HTTP addresses of the nodes, such as "https://10.0.0.1:7501".
+	Endpoints []string
+	// Timeout is how long a call tries to reach the cluster, besides its wait. The default is 10 s.
+	Timeout time.Duration
+	// Token is a bearer token, and TokenFile a file that has one.
+	Token, TokenFile string
+	// CAFile has the CAs to trust. The default is the system's.
+	CAFile string
+	// CertFile and KeyFile are a client certificate and its key.
+	CertFile, KeyFile string
+	// AllowPlaintextToken sends the token without TLS even beyond loopback.
+	AllowPlaintextToken bool
+}
+
+// resolve fills in the defaults, and makes the endpoints URLs and the paths absolute.
+func (c *Config) resolve() (err error) {
+	if c.Timeout == 0 {
+		c.Timeout = 10 * time.Second
+	}
+	if c.CAFile == "" {
+		c.CAFile = os.Getenv("HOLDFAST_TLS_CA")
+	}
+	// Credentials come from one source, so that a variable cannot change the principal.
+	if c.Token+c.TokenFile+c.CertFile+c.KeyFile == "" {
+		c.Token = os.Getenv("HOLDFAST_AUTH_TOKEN")
+		c.CertFile, c.KeyFile = os.Getenv("HOLDFAST_TLS_CERT"), os.Getenv("HOLDFAST_TLS_KEY")
+	}
+	switch {
+	case c.Timeout < time.Millisecond || c.Timeout > day:
+		return badRequest("Timeout is %v; give 1ms to 24h, such as 10*time.Second", c.Timeout)
+	case c.Token != "" && c.TokenFile != "":
+		return badRequest("give either Token or TokenFile")
+	case (c.CertFile == "") != (c.KeyFile == ""):
+		return badRequest("a client certificate needs both CertFile and KeyFile")
+	case strings.Contains(c.CAFile+c.CertFile+c.KeyFile, "-----BEGIN"):
+		return badRequest("CAFile, CertFile and KeyFile are paths, and not the files' content")
+	}
+	for _, file := range []*string{&c.TokenFile, &c.CAFile, &c.CertFile, &c.KeyFile} {
+		if absolute, err := filepath.Abs(*file); *file != "" && err == nil {
+			*file = absolute
+		}
+	}
+	return c.resolveEndpoints()
+}
+
+func (c *Config) resolveEndpoints() error {
+	split := func(list string) []string { return strings.Fields(strings.ReplaceAll(list, ",", " ")) }
+	given, offset := c.Endpoints, 0
+	if len(given) == 0 {
+		given = split(os.Getenv("HOLDFAST_HTTP_ENDPOINTS"))
+	}
+	if len(given) == 0 {
+		given, offset = split(os.Getenv("HOLDFAST_ENDPOINTS")), httpPortOffset
+	}
+	if len(given) == 0 {
+		return badRequest("give the nodes' HTTP endpoints, or set HOLDFAST_ENDPOINTS")
+	}
+	var err error
+	c.Endpoints, err = c.urls(given, c.CAFile+c.CertFile != "", offset)
+	return err
+}
+
+// urls checks endpoints and removes duplicates. The last two arguments apply to a bare HOST:PORT.
+func (c *Config) urls(given []string, isTLS bool, portOffset int) (all []string, _ error) {
+	for _, each := range given {
+		if strings.Contains(each, "@") {
+			return nil, badRequest("an endpoint must not contain credentials; give a token instead")
+		}
+		u := parseEndpoint(each, isTLS, portOffset)
+		if u == nil {
+			return nil, badRequest("the endpoint %q is not like http://10.0.0.1:7501", each)
+		}
+		if u.Scheme == "http" && c.CAFile+c.CertFile != "" {
+			return nil, badRequest("a CA or certificate is configured, so %s must use https", u)
+		}
+		isLoopback := u.Hostname() == "localhost" || net.ParseIP(u.Hostname()).IsLoopback()
+		if u.Scheme == "http" && !isLoopback && c.Token+c.TokenFile != "" && !c.AllowPlaintextToken {
+			return nil, badRequest("the token would go to %s in plain text; use https, or set AllowPlaintextToken", u)
+		}
+		if text := strings.TrimRight(u.String(), "/"); indexOf(all, text) < 0 {
+			all = append(all, text)
+		}
+	}
+	return all, nil
+}
+
+func parseEndpoint(text string, isTLS bool, portOffset int) *url.URL {
+	isBare := !strings.Contains(text, "://")
+	if isBare {
+		text = map[bool]string{false: "http://", true: "https://"}[isTLS] + text
+	}
+	u, err := url.Parse(text)
+	if err != nil || (u.Scheme != "http" && u.Scheme != "https") || u.Hostname() == "" || strings.ContainsAny(text, "?#, ") {
+		return nil
+	}
+	port, _ := strconv.Atoi(u.Port())
+	if (isBare || u.Port() != "") && (port < 1 || port > 65535) {
+		return nil
+	}
+	if isBare {
+		u.Host = net.JoinHostPort(u.Hostname(), strconv.Itoa(port+portOffset))
+	}
+	return u
+}
+
+func (c *Config) loadToken() (string, error) {
+	token := c.Token
+	if c.TokenFile != "" {
+		content, err := os.ReadFile(c.TokenFile)
+		if err != nil {
+			return "", badRequest("cannot read the token: %v", err).wrapping(err)
+		}
+		token = strings.TrimPrefix(string(content), "\ufeff")
+	}
+	token = strings.TrimSpace(token)
+	isBad := strings.IndexFunc(token, func(r rune) bool { return r < '!' || r > '~' }) >= 0
+	if isBad || (token == "" && c.Token+c.TokenFile != "") {
+		return "", badRequest("the token must be one word of printable ASCII")
+	}
+	return token, nil
+}
+
+func (c *Config) loadTLS() (*tls.Config, error) {
+	config := &tls.Config{MinVersion: tls.VersionTLS12}
+	if c.CAFile != "" {
+		pem, err := os.ReadFile(c.CAFile)
+		if err != nil {
+			return nil, badRequest("cannot read the CA: %v", err).wrapping(err)
+		}
+		config.RootCAs = x509.NewCertPool()
+		if !config.RootCAs.AppendCertsFromPEM([]byte(strings.TrimPrefix(string(pem), "\ufeff"))) {
+			return nil, badRequest("the CA file %q has no certificate in PEM format", c.CAFile)
+		}
+	}
+	if c.CertFile != "" {
+		pair, err := tls.LoadX509KeyPair(c.CertFile, c.KeyFile)
+		if err != nil {
+			return nil, badRequest("cannot use %q with %q: %v", c.CertFile, c.KeyFile, err).wrapping(err)
+		}
+		// Go would silently leave out a certificate whose CA the node does not name.
+		config.GetClientCertificate = func(*tls.CertificateRequestInfo) (*tls.Certificate, error) {
+			return &pair, nil
+		}
+	}
+	return config, nil
+}
+
+func indexOf(list []string, text string) int {
+	for at, each := range list {
+		if each == text {
+			return at
+		}
+	}
+	return -1
+}

@@ -1,0 +1,235 @@
+// A held lock. A lease that is lost or released never becomes held again.
+
+package holdfast
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+)
+
+// Mode is the way in which a lock is held.
+type Mode string
+
+// The modes of a lock.
+const (
+	Exclusive Mode = "exclusive"
+	Shared    Mode = "shared"
+	Semaphore Mode = "semaphore"
+)
+
+// period has the cluster times of a grant or renewal, in ms.
+type period struct {
+	ClusterTime int64 `json:"cluster_time"`
+	ExpiresAt   int64 `json:"expires_at"`
+	TTLMs       int64 `json:"ttl_ms"`
+}
+
+type grant struct {
+	period
+	ID        string `json:"lease_id"`
+	Token     int64  `json:"fencing_token"`
+	HoldMsMax int64  `json:"hold_ms_max"`
+	Names     []string
+	Mode      Mode
+	Fencing   string
+	Replay    bool
+}
+
+// Lease is a held lock, which the client renews until it is released. Goroutines may share it.
+type Lease struct {
+	session *session
+	terms   terms
+	grant   grant
+	done    chan struct{}
+
+	// The session's mutex protects these.
+	renewedAt, deadline instant
+	expiresAt           int64
+	err                 error
+}
+
+// Token returns the fencing token. Pass it to the guard of whatever you write to.
+func (l *Lease) Token() int64 { return l.grant.Token }
+
+// Name returns the name of the lock, or the first name of a set.
+func (l *Lease) Name() string { return l.grant.Names[0] }
+
+// Names returns the names of all locks of the lease.
+func (l *Lease) Names() []string { return append([]string(nil), l.grant.Names...) }
+
+// Mode returns the way in which the lock is held.
+func (l *Lease) Mode() Mode { return l.grant.Mode }
+
+// Shard returns the name of the shard that granted the lease.
+func (l *Lease) Shard() string { return l.session.shard }
+
+// String leaves out the lease's id, with which a reader of a log could release the lock.
+func (l *Lease) String() string { return fmt.Sprintf("lease on %q with token %d", l.Name(), l.Token()) }
+
+// Err returns nil while the lease is held, and then ErrReleased or an error that matches
+// ErrLeaseLost. It reads the clock and sends nothing, so it is right even just after a pause.
+func (l *Lease) Err() error {
+	l.session.mu.Lock()
+	defer l.session.mu.Unlock()
+	return l.checkLocked()
+}
+
+// Done returns a channel that is closed when the lease is lost or released.
+func (l *Lease) Done() <-chan struct{} {
+	_ = l.Err()
+	return l.done
+}
+
+// Remaining returns how long the lease is safe without another renewal.
+func (l *Lease) Remaining() time.Duration {
+	l.session.mu.Lock()
+	defer l.session.mu.Unlock()
+	if l.checkLocked() != nil {
+		return 0
+	}
+	return greater(0, l.deadline-now())
+}
+
+// Context returns a child of parent that is cancelled when the lease is lost or released.
+func (l *Lease) Context(parent context.Context) (context.Context, context.CancelFunc) {
+	inner, cancel := withCancelCause(parent)
+	outer, _ := parent.Value(leaseKey{}).(*leaseContext)
+	ctx := &leaseContext{inner, l, cancel, outer}
+	go func() {
+		select {
+		case <-l.done:
+			ctx.refresh()
+		case <-inner.Done():
+		}
+	}()
+	return ctx, func() { cancel(nil) }
+}
+
+type leaseKey struct{}
+
+// leaseContext reads the clock, because after a pause its user may run before any timer does.
+type leaseContext struct {
+	context.Context
+	lease  *Lease
+	cancel func(error)
+	outer  *leaseContext // that of an enclosing WithLock, or nil
+}
+
+func (c *leaseContext) refresh() context.Context {
+	for each := c; each != nil && c.Context.Err() == nil; each = each.outer {
+		if err := each.lease.Err(); err != nil {
+			each.cancel(err)
+		}
+	}
+	return c.Context
+}
+
+func (c *leaseContext) Done() <-chan struct{} { return c.refresh().Done() }
+
+func (c *leaseContext) Err() error { return c.refresh().Err() }
+
+func (c *leaseContext) Value(key any) any {
+	if key == (leaseKey{}) {
+		return c
+	}
+	return c.Context.Value(key)
+}
+
+// Release gives the lock up. It returns an error that matches ErrLeaseLost if the lease was lost
+// before. If ctx ends or the cluster cannot be reached, the release goes on in the background. A
+// second release does nothing.
+func (l *Lease) Release(ctx context.Context) error { return l.release(ctx, finished) }
+
+// ReleaseUnfinished is Release for work that may still be under way, so the lock delay follows.
+func (l *Lease) ReleaseUnfinished(ctx context.Context) error { return l.release(ctx, unfinished) }
+
+func (l *Lease) release(ctx context.Context, kind releaseKind) error {
+	s := l.session
+	s.mu.Lock()
+	err := l.checkLocked()
+	l.endLocked(ErrReleased)
+	s.mu.Unlock()
+	if err == ErrReleased {
+		return nil
+	} else if err != nil {
+		return err
+	}
+	err = s.release(ctx, l.grant.ID, l.terms, kind)
+	switch cause := refusalOf(err).Cause; {
+	case cause == "EXPIRED" || cause == "SESSION_EXPIRED" || cause == "MAX_HOLD":
+		return nil // The work ended before the safe deadline, so a later expiry did not affect it.
+	case err != nil && !errors.Is(err, ErrLeaseLost):
+		s.releaseLater(l.grant.ID, l.terms, kind)
+	}
+	return err
+}
+
+// verify renews this lease alone, and marks it as lost if the cluster has ended it.
+func (l *Lease) verify(ctx context.Context, body object) error {
+	if err := l.Err(); err != nil {
+		return err
+	}
+	_, _, err := l.session.renewLease(ctx, l.grant.ID, body)
+	if errors.Is(err, ErrLeaseLost) {
+		l.session.mu.Lock()
+		defer l.session.mu.Unlock()
+		l.loseLocked("STALE_LEASE", "the cluster has ended it as "+refusalOf(err).Cause)
+	}
+	return err
+}
+
+func (l *Lease) checkLocked() error {
+	if l.err == nil && now() >= l.deadline {
+		reason := "it was not renewed in time (" + l.session.fault + ")"
+		if l.limited(l.expiresAt+1) == l.expiresAt {
+			reason = "it reached its maximum hold"
+		}
+		l.loseLocked("LEASE_EXPIRED", reason)
+	}
+	return l.err
+}
+
+func (l *Lease) limited(expiresAt int64) int64 {
+	if l.grant.HoldMsMax == 0 {
+		return expiresAt
+	}
+	return lesser(expiresAt, l.grant.ClusterTime+l.grant.HoldMsMax)
+}
+
+// extendLocked applies a renewal of the session. It revives no lease, here or in the cluster.
+func (l *Lease) extendLocked(renewal period, sentAt instant) {
+	at := renewal.ClusterTime
+	expiresAt := l.limited(lesser(renewal.ExpiresAt, at+l.grant.TTLMs))
+	l.renewedAt = greater(l.renewedAt, sentAt)
+	if l.checkLocked() == nil && at < l.expiresAt && l.expiresAt < expiresAt {
+		l.expiresAt = expiresAt
+		l.deadline = greater(l.deadline, safeDeadline(sentAt, expiresAt-at))
+	}
+}
+
+func (l *Lease) loseLocked(code, reason string) {
+	if l.err == nil {
+		l.endLocked(newError(code, "the %v is lost: %s", l, reason))
+		l.session.releaseLater(l.grant.ID, l.terms, unfinished)
+	}
+}
+
+func (l *Lease) endLocked(err error) {
+	if l.err == nil {
+		l.err = err
+		close(l.done)
+	}
+}
+
+// Leadership is the lease of an election's leader. Release it to resign.
+type Leadership struct{ *Lease }
+
+// Proclaim changes the value that readers of the election see.
+func (l *Leadership) Proclaim(ctx context.Context, value string) error {
+	if err := checkText("the value", value, 1024); err != nil {
+		return err
+	}
+	return l.verify(ctx, object{"metadata": value})
+}

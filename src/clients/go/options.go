@@ -1,0 +1,161 @@
+// The options of an acquire, and the checks that precede any request.
+
+package holdfast
+
+import (
+	"math"
+	"net/url"
+	"strings"
+	"time"
+	"unicode"
+	"unicode/utf8"
+)
+
+const (
+	day     = 24 * time.Hour
+	forever = 100 * 365 * day
+)
+
+// terms is the body of an acquire.
+type terms struct {
+	RequestID      string   `json:"request_id"`
+	SessionID      string   `json:"session_id"`
+	AcceptsHoldMax bool     `json:"accepts_hold_max"`
+	WaitMs         int64    `json:"wait_ms,omitempty"`
+	TTLMs          int64    `json:"ttl_ms,omitempty"`
+	HoldMsMin      int64    `json:"hold_ms_min,omitempty"`
+	HoldMsMax      int64    `json:"hold_ms_max,omitempty"`
+	LockDelayMs    int64    `json:"lock_delay_ms,omitempty"`
+	Mode           Mode     `json:"mode,omitempty"`
+	Permits        int      `json:"permits,omitempty"`
+	Capacity       int      `json:"capacity,omitempty"`
+	Metadata       string   `json:"metadata,omitempty"`
+	Owner          string   `json:"owner,omitempty"`
+	MoreNames      []string `json:"more_names,omitempty"`
+}
+
+// Option changes an acquire.
+type Option func(*terms) error
+
+// WithTTL sets how long the lease outlives its last renewal. The cluster's default is 30 seconds.
+func WithTTL(d time.Duration) Option {
+	return func(t *terms) error { return setMs(&t.TTLMs, "the TTL", d, 100*time.Millisecond, day) }
+}
+
+// WithWait limits the time in the lock's queue. Without it, an acquire waits until its context ends.
+func WithWait(d time.Duration) Option {
+	return func(t *terms) error { return setMs(&t.WaitMs, "the wait", lesser(d, forever), 0, forever) }
+}
+
+// WithMinHold keeps the lock taken this long after the grant, even if it is released earlier.
+func WithMinHold(d time.Duration) Option {
+	return func(t *terms) error { return setMs(&t.HoldMsMin, "the minimum hold", d, 0, day) }
+}
+
+// WithMaxHold ends the lease this long after the grant.
+func WithMaxHold(d time.Duration) Option {
+	return func(t *terms) error {
+		return setMs(&t.HoldMsMax, "the maximum hold", d, time.Millisecond, fromMs(math.MaxUint32))
+	}
+}
+
+// WithLockDelay keeps the lock unavailable this long after the lease is lost.
+func WithLockDelay(d time.Duration) Option {
+	return func(t *terms) error { return setMs(&t.LockDelayMs, "the lock delay", d, 0, day) }
+}
+
+// WithMetadata gives text that readers of the lock see.
+func WithMetadata(text string) Option {
+	return func(t *terms) error {
+		t.Metadata = text
+		return checkText("the metadata", text, 1024)
+	}
+}
+
+// WithOwner names the sequential task that acquires, for deadlock detection.
+func WithOwner(owner string) Option {
+	return func(t *terms) error {
+		t.Owner = owner
+		return checkLabel("the owner", owner, 128)
+	}
+}
+
+// WithShared holds the lock together with other readers.
+func WithShared() Option {
+	return func(t *terms) error {
+		t.Mode = Shared
+		return nil
+	}
+}
+
+// WithPermits uses the lock as a semaphore of the given capacity, and takes some of its permits.
+func WithPermits(permits, capacity int) Option {
+	return func(t *terms) error {
+		if permits < 1 || permits > capacity || capacity > 1_000_000 {
+			return badRequest("%d of %d permits; give 1 <= permits <= capacity <= 1000000", permits, capacity)
+		}
+		t.Permits, t.Capacity = permits, capacity
+		return nil
+	}
+}
+
+func termsOf(names []string, options []Option) (terms, error) {
+	t := terms{AcceptsHoldMax: true, WaitMs: toMs(forever)}
+	distinct, size := map[string]bool{}, 0
+	for _, name := range names {
+		if err := checkName(name); err != nil {
+			return t, err
+		}
+		distinct[name], size = true, size+len(name)
+	}
+	if len(names) == 0 || len(names) > 64 || len(distinct) < len(names) || size > 30_000 {
+		return t, badRequest("a set needs 1 to 64 distinct names, of at most 30,000 bytes in all")
+	}
+	t.MoreNames = names[1:]
+	for _, option := range options {
+		if option == nil {
+			return t, badRequest("an option is nil")
+		}
+		if err := option(&t); err != nil {
+			return t, err
+		}
+	}
+	if t.HoldMsMax > 0 && t.HoldMsMin > t.HoldMsMax {
+		return t, badRequest("the minimum hold must not be longer than the maximum hold")
+	}
+	if t.Capacity > 0 {
+		if t.Mode != "" || len(names) > 1 {
+			return t, badRequest("a semaphore cannot be shared or be part of a set")
+		}
+		t.Mode = Semaphore
+	}
+	return t, nil
+}
+
+// setMs also refuses a few nanoseconds, which are most likely a number without its unit.
+func setMs(field *int64, what string, d, least, most time.Duration) error {
+	if d < least || d > most || (d > 0 && d < 100*time.Microsecond) {
+		return badRequest("%s is %v; give %v to %v, such as 30*time.Second", what, d, least, most)
+	}
+	*field = toMs(d)
+	return nil
+}
+
+func checkText(what, text string, bytesMax int) error {
+	if !utf8.ValidString(text) || len(text) > bytesMax {
+		return badRequest("%s must be UTF-8 of at most %d bytes; it has %d", what, bytesMax, len(text))
+	}
+	return nil
+}
+
+func checkLabel(what, text string, bytesMax int) error {
+	if text == "" || strings.IndexFunc(text, unicode.IsControl) >= 0 {
+		return badRequest("%s is %q; it must not be empty or have control characters", what, text)
+	}
+	return checkText(what, text, bytesMax)
+}
+
+func checkName(name string) error { return checkLabel("the name", name, 512) }
+
+// segment encodes a lock's name for a path, where the bare names . and .. would be directories.
+func segment(name string) string { return strings.ReplaceAll(url.PathEscape(name), ".", "%2E") }

@@ -1,0 +1,207 @@
+// A session in one shard. One renewal keeps all its leases alive.
+
+package holdfast
+
+import (
+	"context"
+	"errors"
+	"net/url"
+	"sync"
+	"time"
+)
+
+const (
+	tickTime   = 250 * time.Millisecond // the longest timer, as timers stand still during a suspend
+	idleTime   = 30 * time.Second
+	closeTime  = 2 * time.Second
+	unanswered = "no renewal was answered"
+)
+
+type object = map[string]any
+
+type session struct {
+	client            *Client
+	shard, id, secret string
+	ctx               context.Context // ends with the session
+	cancel            func()
+	wake              chan struct{}
+	chores            chores
+
+	comparing  sync.Mutex
+	afterToken int64
+
+	mu                 sync.Mutex
+	leases             map[string]*Lease // including those whose release is not confirmed
+	orphans            map[string]bool
+	ttlMs, longestMs   int64
+	acquires, failures int
+	fault              string
+
+	renewedAt, triedAt, retryAt, usedAt, wakeAt instant
+}
+
+func (s *session) request(method, path, expects string, body, answer any) *request {
+	return &request{
+		method: method, path: path, query: url.Values{}, expects: expects,
+		body: body, answer: answer, shard: s.shard, secret: s.secret,
+	}
+}
+
+// countAcquires notes that an acquire begins or ends, and says whether the session is usable.
+func (s *session) countAcquires(more int) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.acquires, s.usedAt = s.acquires+more, now()
+	return s.ctx.Err() == nil
+}
+
+func (s *session) adopt(l *Lease) error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.ctx.Err() != nil || s.orphans[l.grant.ID] || l.deadline <= now() {
+		return newError("LEASE_EXPIRED", "the %v ended before it could be used", l)
+	}
+	s.leases[l.grant.ID] = l
+	if lesser(l.deadline, l.renewedAt+fromMs(l.grant.TTLMs)/3) < s.wakeAt {
+		s.wakeUp()
+	}
+	return nil
+}
+
+// lengthen raises the TTL if the cluster allows it, because no lease outlives its session.
+func (s *session) lengthen(ctx context.Context, ttlMs int64) (isRaised bool, err error) {
+	s.mu.Lock()
+	s.longestMs = greater(s.longestMs, ttlMs)
+	isShorter, longestMs := s.ttlMs < ttlMs, s.longestMs
+	s.mu.Unlock()
+	if isShorter {
+		if err = s.renew(ctx, object{"ttl_ms": longestMs}, false); errors.Is(err, ErrBadRequest) {
+			return false, nil
+		}
+	}
+	return isShorter, err
+}
+
+// end marks all leases as lost, and stops the session's goroutines.
+func (s *session) end(reason string) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.cancel()
+	for _, l := range s.leases {
+		l.loseLocked("SESSION_EXPIRED", reason)
+	}
+}
+
+// close frees the leases and waits of a session that has ended in this process.
+func (s *session) close() error {
+	r := s.request("DELETE", "/v1/sessions/"+s.id, "closed", nil, nil)
+	r.timeout = lesser(closeTime, s.client.config.Timeout)
+	s.mu.Lock()
+	for _, l := range s.leases {
+		if l.terms.LockDelayMs > 0 {
+			r.query.Set("unfinished", "true")
+		}
+	}
+	s.mu.Unlock()
+	if err := s.client.call(context.Background(), r); !errors.Is(err, ErrLeaseLost) {
+		return err
+	}
+	return nil
+}
+
+func (s *session) wakeUp() {
+	select {
+	case s.wake <- struct{}{}:
+	default:
+	}
+}
+
+func (s *session) supervise() {
+	for s.ctx.Err() == nil {
+		s.mu.Lock()
+		t := now()
+		if len(s.leases) > 0 || s.acquires > 0 || s.chores.count() > 0 {
+			s.usedAt = t
+		}
+		if t-s.usedAt > idleTime {
+			s.cancel()
+			s.mu.Unlock()
+			_ = s.close() // Otherwise it expires.
+			return
+		}
+		s.wakeAt = s.tickLocked(t)
+		timer := time.NewTimer(s.wakeAt - t)
+		s.mu.Unlock()
+		select {
+		case <-timer.C:
+		case <-s.wake:
+		case <-s.ctx.Done():
+		}
+		timer.Stop()
+	}
+}
+
+// tickLocked starts a renewal if one is due, and returns when to look again.
+func (s *session) tickLocked(t instant) instant {
+	interval := fromMs(s.ttlMs) / 3
+	due, next := s.renewedAt+interval, t+tickTime
+	for _, l := range s.leases {
+		if l.checkLocked() == nil {
+			own := fromMs(l.grant.TTLMs) / 3
+			interval, due, next = lesser(interval, own), lesser(due, l.renewedAt+own), lesser(next, l.deadline)
+		}
+	}
+	patience, isUnanswered := lesser(attemptTime, interval/2), s.triedAt > s.renewedAt
+	if isUnanswered {
+		due = greater(due, lesser(s.retryAt, s.triedAt+patience))
+	}
+	if t >= due {
+		// The earlier renewal goes on, because a late answer still counts.
+		if isUnanswered {
+			s.client.route(s.shard).skipNode()
+		}
+		s.triedAt, s.retryAt, due = t, t+patience, t+patience
+		s.client.spawn(s.renewInBackground)
+	}
+	return lesser(due, next)
+}
+
+func (s *session) renewInBackground() {
+	switch err := s.renew(s.ctx, object{}, true); {
+	case err == nil:
+		s.compare()
+	case errors.Is(err, ErrLeaseLost):
+		s.end("its session has ended")
+	default:
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		s.failures++
+		s.fault, s.retryAt = err.Error(), now()+backoff(s.failures)
+		s.wakeUp()
+	}
+}
+
+func (s *session) renew(ctx context.Context, body object, once bool) error {
+	var renewal period
+	r := s.request("POST", "/v1/sessions/"+s.id+"/renew", "ttl_ms", body, &renewal)
+	if r.once = once; once {
+		r.timeout = 10 * time.Second
+	}
+	if err := s.client.call(ctx, r); err != nil {
+		return err
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.ttlMs, s.failures, s.fault = renewal.TTLMs, 0, unanswered
+	s.renewedAt = greater(s.renewedAt, r.sentAt)
+	for _, l := range s.leases {
+		l.extendLocked(renewal, r.sentAt)
+	}
+	return nil
+}
+
+func (s *session) renewLease(ctx context.Context, id string, body object) (renewal period, sentAt instant, err error) {
+	r := s.request("POST", "/v1/leases/"+id+"/renew", "fencing_token", body, &renewal)
+	err = s.client.call(ctx, r)
+	return renewal, r.sentAt, err
+}

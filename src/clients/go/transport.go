@@ -1,0 +1,154 @@
+// Takes a request from node to node until one decides it. Every attempt has the same request id.
+
+package holdfast
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/url"
+	"sort"
+	"strings"
+	"sync"
+	"time"
+)
+
+const (
+	// The time that a node has to answer. It doubles when all nodes have been tried.
+	attemptTime = 2 * time.Second
+	// A wait looks like a dead connection, so it is sent again. It keeps its place in the queue.
+	resendWaitTime = 5 * time.Second
+)
+
+type transport struct {
+	connections
+	routes sync.Map // by the name of the shard
+}
+
+func (t *transport) route(shard string) *route {
+	found, ok := t.routes.Load(shard)
+	if !ok {
+		found, _ = t.routes.LoadOrStore(shard, newRoute(t.config.Endpoints))
+	}
+	return found.(*route)
+}
+
+// call retries for the timeout beyond the request's wait.
+func (t *transport) call(ctx context.Context, r *request) error {
+	if r.timeout == 0 {
+		r.timeout = t.config.Timeout
+	}
+	deadline := greater(now(), r.waitUntil) + r.timeout
+	patience := lesser(attemptTime, r.timeout/3)
+	if r.once {
+		patience = r.timeout
+	}
+	route, seen := t.route(r.shard), faults{}
+	at, attempts := route.first(), 0
+	for began := now(); began < deadline && ctx.Err() == nil; began = now() {
+		endpoint, wait := route.endpoints[at], lesser(resendWaitTime, greater(0, r.waitUntil-began))
+		fault := t.send(ctx, endpoint, r, lesser(patience, deadline-began)+wait)
+		switch {
+		case fault == nil:
+			route.onReply(at, r.header.Get("Holdfast-Node"), r.header.Get("Holdfast-Leader"))
+			return nil
+		case t.isRefused(r):
+			return ErrClosed
+		case !fault.isTemporary() && !fault.Is(ErrUnauthenticated):
+			return fault
+		case wait > 0 && (ctx.Err() != nil || now()-began >= patience+wait):
+			if ctx.Err() == nil {
+				seen, at, patience = faults{}, route.after(at), lesser(attemptTime, r.timeout/3)
+			}
+			continue
+		case fault.Code == "WRONG_SHARD" && len(fault.refusal.Addresses) > 0:
+			var err error
+			if route, err = t.redirect(r, fault.refusal, endpoint); err != nil {
+				return err
+			}
+			at = route.first()
+		default:
+			route.onFailure(at)
+			at = route.after(at)
+		}
+		seen[endpoint] = fault
+		pause := time.Duration(0)
+		if fault.refusal.RetryAfterMs != nil {
+			pause = fromMs(*fault.refusal.RetryAfterMs)
+		}
+		if attempts++; attempts%len(route.endpoints) == 0 {
+			if r.once || seen.refusal() != nil {
+				break
+			}
+			patience = lesser(2*patience, r.timeout)
+			pause += backoff(attempts / len(route.endpoints))
+		}
+		sleep(ctx, lesser(pause, deadline-now()))
+	}
+	return seen.failure(ctx, r)
+}
+
+// redirect follows the answer of a node that cannot pass the request on to the right shard.
+func (t *transport) redirect(r *request, answer refusal, from string) (*route, error) {
+	if r.query == nil {
+		r.query = url.Values{}
+	}
+	if r.query.Del("checked_epoch"); answer.CheckedEpoch > 0 {
+		r.query.Set("checked_epoch", fmt.Sprint(answer.CheckedEpoch))
+	}
+	// The given endpoints stay, because they can redirect again if these addresses change.
+	endpoints, err := t.config.urls(append(answer.Addresses, t.config.Endpoints...), strings.HasPrefix(from, "https:"), 0)
+	if err != nil {
+		return nil, err
+	}
+	shard := fmt.Sprint(answer.Shard)
+	route := t.route(shard)
+	if fmt.Sprint(route.endpoints) != fmt.Sprint(endpoints) || route.first() >= len(answer.Addresses) {
+		route = newRoute(endpoints)
+		t.routes.Store(shard, route)
+	}
+	return route, nil
+}
+
+// faults has the last failure of each endpoint.
+type faults map[string]*Error
+
+// refusal returns the error if all nodes that answered refuse the credentials or fail at TLS.
+func (f faults) refusal() (found *Error) {
+	for _, fault := range f {
+		if fault.Is(ErrUnauthenticated) || errors.Is(fault, ErrTLS) {
+			found = fault
+		} else if fault.refusal.Code != "" {
+			return nil
+		}
+	}
+	return found
+}
+
+func (f faults) failure(ctx context.Context, r *request) error {
+	if len(f) == 0 && ctx.Err() != nil {
+		return ctx.Err()
+	}
+	e := Error{Code: "NO_QUORUM"}
+	var reasons []string
+	for endpoint, fault := range f {
+		reasons = append(reasons, "; "+endpoint+": "+fault.Message)
+		if fault.refusal.Code != "" && fault.isTemporary() {
+			e = *fault
+		}
+	}
+	if refusal := f.refusal(); refusal != nil {
+		e = *refusal
+	}
+	sort.Strings(reasons)
+	e.Message, e.Outcome = "no node served the request"+strings.Join(reasons, ""), "none"
+	if ctx.Err() != nil {
+		e.Message, e.wrapped = ctx.Err().Error()+": "+e.Message, ctx.Err()
+	}
+	if r.isInDoubt {
+		if e.Outcome = "unknown"; e.Is(ErrUnavailable) {
+			e.Code = "UNKNOWN_OUTCOME"
+		}
+	}
+	return &e
+}

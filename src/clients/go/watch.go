@@ -1,0 +1,205 @@
+// Follows a stream of server-sent events across lost connections and nodes.
+
+package holdfast
+
+import (
+	"bufio"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net/url"
+	"strings"
+	"sync"
+	"time"
+)
+
+// A node that knows a leader reports its progress about every five seconds.
+const silenceTime = 15 * time.Second
+
+// Event is a change of a lock, a part of a snapshot, or a change of an election's leader.
+type Event struct {
+	Type     string // such as "granted", "ended" or "snapshot"; "leader" or "no_leader" from Observe
+	Revision int64
+	Name     string
+	Token    int64       `json:"fencing_token"`
+	Cause    string      // how a lease or wait ended
+	Locks    []LockState // of a snapshot
+	First    bool        // true for the first part of a snapshot; discard what you knew before
+	Leader   *Leader     // from Observe; nil if there is none
+}
+
+// Leader is the winner of an election.
+type Leader struct {
+	Token int64 `json:"fencing_token"`
+	Value string
+}
+
+// WatchOptions says what to watch. The zero value follows one lock from now on.
+type WatchOptions struct {
+	Prefix   bool   // follow all locks whose names begin with the name
+	Shard    string // follow this shard's part of a prefix that spans several
+	Revision int64  // the first revision
+	Snapshot bool   // begin with the current state, and bridge any later gap with another snapshot
+}
+
+// Watcher returns each change once and in order. It ends with its context, or with Close.
+type Watcher struct {
+	client      *Client
+	parent, ctx context.Context
+	cancel      func()
+	path        string
+	options     WatchOptions
+	prefix      string
+
+	mu       sync.Mutex
+	open     *request
+	lines    *bufio.Reader
+	unread   *Event
+	revision int64 // the next one; 0 if unknown
+}
+
+// Watch follows a lock or a prefix. No change after it returns is missed.
+func (c *Client) Watch(ctx context.Context, name string, options WatchOptions) (*Watcher, error) {
+	switch err := checkName(name); {
+	case err != nil && (name != "" || !options.Prefix):
+		return nil, err
+	case options.Revision < 0 || (options.Revision > 0 && options.Snapshot):
+		return nil, badRequest("give either a positive Revision or Snapshot")
+	case options.Prefix:
+		return c.start(ctx, &Watcher{path: "/v1/watch", options: options, prefix: name})
+	case options.Shard != "":
+		return nil, badRequest("Shard needs Prefix")
+	}
+	return c.start(ctx, &Watcher{path: "/v1/locks/" + segment(name) + "/watch", options: options})
+}
+
+// Observe reports the leader of an election, and then each change, in Event.Leader.
+func (c *Client) Observe(ctx context.Context, name string) (*Watcher, error) {
+	if err := checkName(name); err != nil {
+		return nil, err
+	}
+	return c.start(ctx, &Watcher{path: "/v1/elections/" + segment(name) + "/observe", options: WatchOptions{Snapshot: true}})
+}
+
+// start reads the first message, which fixes the starting point.
+func (c *Client) start(ctx context.Context, w *Watcher) (_ *Watcher, err error) {
+	w.client, w.parent, w.revision = c, ctx, w.options.Revision
+	w.ctx, w.cancel = context.WithCancel(ctx)
+	if w.unread, err = w.receive(now() + c.config.Timeout); err != nil {
+		w.cancel()
+		return nil, err
+	}
+	c.spawn(func() {
+		select {
+		case <-w.ctx.Done():
+		case <-c.closed.Done():
+		}
+		w.Close()
+	})
+	return w, nil
+}
+
+// Next waits for the next event, also through an outage of the cluster.
+func (w *Watcher) Next() (_ Event, err error) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	event := w.unread
+	for w.unread = nil; event == nil || event.Type == "progress"; {
+		if event, err = w.receive(forever); err != nil {
+			return Event{}, err
+		}
+	}
+	return *event, nil
+}
+
+// Close ends the watch. A Next that is waiting returns ErrClosed.
+func (w *Watcher) Close() {
+	w.cancel()
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.disconnect()
+}
+
+func (w *Watcher) disconnect() {
+	if w.open != nil {
+		w.open.endStream()
+	}
+	w.open, w.unread = nil, nil
+}
+
+func (w *Watcher) receive(giveUpAt instant) (*Event, error) {
+	for failures := 0; ; failures++ {
+		event, err := w.read()
+		if err == nil {
+			if event.Type != "snapshot" {
+				w.revision = event.Revision + 1
+			}
+			return event, nil
+		}
+		w.disconnect()
+		var fault *Error
+		switch {
+		case w.parent.Err() != nil:
+			return nil, w.parent.Err()
+		case w.ctx.Err() != nil:
+			return nil, ErrClosed
+		case errors.Is(err, ErrCompacted) && w.options.Snapshot:
+			w.revision = 0
+		case !errors.As(err, &fault) || !fault.isTemporary() || now() >= giveUpAt:
+			return nil, err
+		}
+		w.client.route(eventStream).skipNode()
+		sleep(w.ctx, backoff(failures))
+	}
+}
+
+func (w *Watcher) connect() error {
+	query := url.Values{}
+	if w.revision > 0 {
+		query.Set("revision", fmt.Sprint(w.revision))
+	} else if w.options.Snapshot {
+		query.Set("snapshot", "true")
+	}
+	for name, value := range map[string]string{"prefix": w.prefix, "shard": w.options.Shard} {
+		if value != "" {
+			query.Set(name, value)
+		}
+	}
+	// Streams have their own route, so that a broken one does not move other requests.
+	r := &request{method: "GET", path: w.path, query: query, expects: eventStream, shard: eventStream}
+	err := w.client.call(w.ctx, r)
+	if err == nil {
+		w.open, w.lines = r, bufio.NewReader(r.stream)
+	}
+	return err
+}
+
+func (w *Watcher) read() (*Event, error) {
+	if w.open == nil {
+		if err := w.connect(); err != nil {
+			return nil, err
+		}
+	}
+	defer time.AfterFunc(silenceTime, w.open.endStream).Stop()
+	var message struct {
+		Event
+		Error *refusal
+	}
+	for {
+		line, err := w.lines.ReadString('\n')
+		field, value, _ := strings.Cut(line, ":")
+		switch {
+		case err != nil || (field == "data" && json.Unmarshal([]byte(value), &message) != nil):
+			return nil, newError("NO_QUORUM", "the stream of events has ended or is silent")
+		case field == "event":
+			message.Type = strings.TrimSpace(value)
+		case message.Error != nil && message.Error.Code == "UNAUTHENTICATED":
+			return nil, newError("NO_QUORUM", "the stream's credentials have ended; there may be newer ones")
+		case message.Error != nil:
+			return nil, message.Error.toError()
+		case field == "data":
+			return &message.Event, nil
+		}
+	}
+}
