@@ -168,7 +168,9 @@ export class RoutedExchange {
     const asked = shardName(map, this.placement.shard);
     if (!this.request.hasSession) return this.misdirected(`the lock is not in ${asked}`);
     const where = `the session is in the shard ${asked}, and the lock in ${shardName(map, owner)}`;
-    return new Refusal(ErrorCode.CrossShard, `${where}; open a session with ?name=`);
+    return new Refusal(ErrorCode.CrossShard, `${where}; open a session with ?name=`, {
+      owner_shard: shardName(map, owner),
+    });
   }
 
   /** The 421 with which the caller can take the next hop itself. */
