@@ -55,6 +55,7 @@ export class Scene {
   readonly prefix = `${randomUUID()}/`;
   readonly name = `${this.prefix}lock`;
   readonly traffic = new Traffic();
+  private relays: ReturnType<typeof startRelays> | undefined;
   private readonly cleanups: (() => void)[] = [];
 
   constructor(
@@ -172,7 +173,8 @@ export class Scene {
   private async endpoints(): Promise<string[]> {
     const { main } = this.shards;
     if (main.credentials.tls) return endpointsOf(this.subject.protocol, main);
-    const relays = await startRelays(this.subject.protocol, main, this.traffic);
+    this.relays ??= startRelays(this.subject.protocol, main, this.traffic);
+    const relays = await this.relays;
     this.cleanups.push(relays.close);
     return relays.endpoints;
   }

@@ -50,6 +50,6 @@ export async function buildAdapter(
   // GOPATH mode finds Debian's lib/pq, and never uses the network.
   const env = { ...process.env, GO111MODULE: 'off', GOPATH: `${directory}:/usr/share/gocode` };
   const tags = hasPostgres ? ['-tags=postgres'] : [];
-  await promisify(execFile)('go', ['build', '-trimpath', ...tags, '-o', 'adapter'], { cwd, env });
+  await promisify(execFile)('go', ['build', ...tags, '-o', 'adapter'], { cwd, env });
   return [path.join(cwd, 'adapter')];
 }

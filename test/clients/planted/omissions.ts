@@ -7,7 +7,7 @@ export const OMISSIONS = {
   'the same key on a retry': ['same-key', /another request id/],
   'the cancel after an unknown outcome': ['cancel-unknown', /for a cancel/],
   'the cancel after an abort': ['abort-wait', /for a cancel/],
-  'the release of a grant that won': ['abort-granted', /lock to be free/],
+  'the release of a grant that won': ['abort-granted', /lock to be free|unused grant delays/],
   'the check of a replayed grant': ['replay-ended', /the client claims/],
   'the renewal after a wait': ['long-wait', /not renewed/],
   'counting from the send of an acquire': ['slow-grant', /too late/],

@@ -104,8 +104,9 @@ export const DEADLINES: readonly Scenario[] = [
       await delay(scene.shortMs);
       await rival.release(PATIENT);
       const grant = await scene.granted(client, request).catch(orNull);
+      inTime(grant, 'a lease after the wait');
       assert.ok(scene.traffic.of('renew').length > 0, 'the grant was not renewed');
-      inTime(grant && (await checkDeadline(scene, grant, scene.shortMs)), 'a usable lease');
+      inTime(await checkDeadline(scene, grant, scene.shortMs), 'a usable lease');
     },
   },
   {
@@ -155,19 +156,27 @@ export const DEADLINES: readonly Scenario[] = [
     id: 'paused',
     rule: 'the state reads the clock, so a client that was paused never sees a stale `held`',
     async run(scene) {
-      const client = await scene.connect();
-      const grant = await scene.acquireShort(client);
-      const askedAtMs = performance.now();
-      const spin = client.start('spin', { lease: grant.lease });
-      await waitFor('the client to read its state', () => spin.items.length > 0);
-      client.signal('SIGSTOP');
+      // After the pause, a timer may mark the lease as lost before the state is read. That would
+      // hide the fault in one process, but rarely in all of them.
+      const clients = await Promise.all(Array.from({ length: 6 }, () => scene.connect()));
+      const paused = [];
+      for (const client of clients) {
+        const grant = await scene.acquireShort(client, { mode: 'shared' });
+        const askedAtMs = performance.now();
+        const spin = client.start('spin', { lease: grant.lease });
+        await waitFor('the client to read its state', () => spin.items.length > 0);
+        client.signal('SIGSTOP');
+        paused.push({ grant, askedAtMs, spin });
+      }
       await scene.rival();
       const takenByMs = performance.now();
       await delay(300);
-      client.signal('SIGCONT');
-      const heldAtMs = askedAtMs + (await spin.result).held_for_ms;
-      assert.ok(heldAtMs <= takenByMs, 'the state was `held` while another client had the lock');
-      await scene.lost(grant);
+      for (const { grant, askedAtMs, spin } of paused) {
+        grant.client.signal('SIGCONT');
+        const heldAtMs = askedAtMs + (await spin.result).held_for_ms;
+        assert.ok(heldAtMs <= takenByMs, 'the state was `held` while another client had the lock');
+        await scene.lost(grant);
+      }
     },
   },
   {

@@ -33,6 +33,7 @@ export const LEASES: readonly Scenario[] = [
       // The renewals take effect, so the lease outlives the client's safe deadline.
       const replies = scene.traffic.hold('reply', 'renew');
       await scene.lost(grant);
+      inTime(replies.calls.length > 0, 'a renewal at the relay');
       replies.open();
       await waitFor('a release', () => scene.traffic.answered('release').length > 0);
       await scene.free();
