@@ -1,6 +1,6 @@
 /**
  * One HTTP request to the shard: attaches its session, sends the operation, and handles timeouts
- * and disconnects. The operation is resent only if another connection took the attachment, in which
+ * and disconnects. The operation is resent only if the leader has dropped the attachment, in which
  * case it was rejected before it reached the log.
  */
 

@@ -3,9 +3,16 @@
  * replicated: after a failover a client attaches again, and the newest attachment wins.
  */
 
+import { FORWARDER_NAME } from '../../wire/client/handshake.js';
+import { decodeText } from '../../wire/msgpack/utf8.js';
 import { KEEP_WAITS_VISITS_MAX } from '../limits.js';
 import type { Connection } from './connection.js';
 import { type Listener, ListenerTable } from './listener-table.js';
+
+/** True for a connection that carries the HTTP requests of many callers. */
+export function isGateway({ id, clientName }: Connection): boolean {
+  return id === 0 || decodeText(clientName) === FORWARDER_NAME;
+}
 
 export class Attachments {
   private readonly bySlot: (Connection | undefined)[] = [];
@@ -14,20 +21,22 @@ export class Attachments {
   private readonly listeners = new ListenerTable();
   /** The row of `listeners` at which implicitPlaces continues. */
   private walkAt = 0;
-  /** Slots that were attached to each open connection; some may be another's by now. */
-  private readonly slotsOf = new Map<Connection, Set<number>>();
+  /** The session numbers, by slot, that each open connection has attached at some time. */
+  private readonly slotsOf = new Map<Connection, Map<number, number>>();
 
-  /** Binds a session to a connection; the one it was bound to loses it. */
+  /** Binds a session to a connection. The one that it was bound to loses it, unless a gateway's. */
   attach(slot: number, number: number, connection: Connection): void {
     this.bySlot[slot] = connection;
     this.numbers[slot] = number;
     const slots = this.slotsOf.get(connection);
-    if (slots === undefined) this.slotsOf.set(connection, new Set([slot]));
-    else slots.add(slot);
+    if (slots === undefined) this.slotsOf.set(connection, new Map([[slot, number]]));
+    else slots.set(slot, number);
   }
 
   isAttached(slot: number, number: number, connection: Connection): boolean {
-    return this.bySlot[slot] === connection && this.numbers[slot] === number;
+    if (this.bySlot[slot] === connection && this.numbers[slot] === number) return true;
+    // Behind a load balancer, the requests of one session come through several gateways at once.
+    return this.slotsOf.get(connection)?.get(slot) === number && isGateway(connection);
   }
 
   /** The connection that a session is bound to, or null. */
@@ -95,7 +104,7 @@ export class Attachments {
 
   /** Detaches the sessions of a closed connection. */
   detach(connection: Connection): void {
-    for (const slot of this.slotsOf.get(connection) ?? []) {
+    for (const slot of this.slotsOf.get(connection)?.keys() ?? []) {
       if (this.bySlot[slot] === connection) this.bySlot[slot] = undefined;
     }
     this.slotsOf.delete(connection);

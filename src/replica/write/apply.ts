@@ -12,9 +12,8 @@ import { APPEND_BYTES_MAX } from '../../limits.js';
 import { CommandKind } from '../../schema/commands.js';
 import { ErrorCode, OutcomeCode } from '../../schema/errors.js';
 import type { SettingName } from '../../schema/settings.js';
-import { FORWARDER_NAME } from '../../wire/client/handshake.js';
-import { decodeText } from '../../wire/msgpack/utf8.js';
 import type { PendingBatch } from '../batches/pending.js';
+import { isGateway } from '../connections/attachments.js';
 import { badRequestMessage } from '../connections/bad-request.js';
 import { busyMessage, timeoutMessage } from '../connections/claimant-names.js';
 import type { Connection } from '../connections/connection.js';
@@ -268,8 +267,7 @@ function closeTakenOver(state: ApplyContext, caller: Connection | null): void {
   const { session0, session1, session2, session3 } = command;
   const slot = machine.sessionSlot(session0, session1, session2, session3);
   const old = attachments.connectionOf(slot, machine.sessionNumberAt(slot));
-  if (old === null || old === caller || old.id === 0) return;
-  if (decodeText(old.clientName) !== FORWARDER_NAME) old.transport.close();
+  if (old !== null && old !== caller && !isGateway(old)) old.transport.close();
 }
 
 /** Attaches a new session to the connection that opened it. */

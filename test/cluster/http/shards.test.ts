@@ -77,7 +77,8 @@ t.test('a session serves one shard, also during a detour', async (t) => {
     acquire(main, name, { session_id, request_id }, { 'holdfast-session-secret': secret });
   t.match((await inSession('eu/s', 's-1')).lease_id, IN_EU);
   t.equal((await inSession('eu/old', 'old')).error.code, 'REQUEST_MISMATCH');
-  t.equal((await inSession('other', 's-2')).error.code, 'CROSS_SHARD');
+  const elsewhere = await inSession('other', 's-2');
+  matchExactly(t, elsewhere.error, { code: 'CROSS_SHARD', owner_shard: 'main' });
   const { locks } = await get(`${main}/v1/search/locks?held_by=${session_id}`);
   t.equal(locks[0].holder.session_id, session_id);
   const { clients } = await get(`${main}/v1/admin/clients?session_ids=${session_id}`);

@@ -3,6 +3,7 @@ import t from 'tap';
 import { Attachments } from '../../../src/replica/connections/attachments.js';
 import type { Connection } from '../../../src/replica/connections/connection.js';
 import { KEEP_WAITS_VISITS_MAX } from '../../../src/replica/limits.js';
+import { FORWARDER_NAME } from '../../../src/wire/client/handshake.js';
 
 t.test('keep-alives reach every implicit wait, a bounded number at a time', async (t) => {
   const [attachments, connection] = [new Attachments(), { closed: false } as Connection];
@@ -32,4 +33,19 @@ t.test('the callers of one wait keep their order, and closed ones are dropped', 
   const correlations = attachments.takeListeners(7)?.map(({ correlation }) => correlation);
   t.strictSame(correlations, [1, 2, 4, 2 ** 32 - 1]);
   t.equal(attachments.takeListeners(7), undefined);
+});
+
+t.test('only a gateway keeps a session that another connection attaches', async (t) => {
+  const attachments = new Attachments();
+  const named = (id: number, name: string) =>
+    ({ id, clientName: new TextEncoder().encode(name) }) as Connection;
+  const local = named(0, '');
+  const all = [local, named(1, FORWARDER_NAME), named(2, 'old'), named(3, 'new')];
+  const attached = (number: number) => all.map((each) => attachments.isAttached(5, number, each));
+  t.strictSame(attached(70), [false, false, false, false]);
+  for (const each of all) attachments.attach(5, 70, each);
+  t.strictSame(attached(70), [true, true, false, true]);
+  t.strictSame(attached(71), [false, false, false, false], 'a later session in the same slot');
+  attachments.detach(local);
+  t.strictSame(attached(70), [false, true, false, true]);
 });
