@@ -39,11 +39,12 @@ function protocolNames(): string[] {
 /** Every property, parameter and enum value below a part of the OpenAPI document. */
 function schemaNames(path: string, part: unknown): string[] {
   if (typeof part !== 'object' || part === null) return [];
-  const { properties = {}, enum: values = [], ...rest } = part as Record<string, object>;
+  const { properties = {}, ...rest } = part as Record<string, object>;
+  const values = Object.values(rest['enum'] ?? rest['x-extensible-enum'] ?? []);
   const parameter = 'in' in part && 'name' in part ? [`${path} ${part.in} ${part.name}`] : [];
   return [
     ...parameter,
-    ...Object.values(values).map((value) => `${path} = ${value}`),
+    ...values.filter((value) => value !== null).map((value) => `${path} = ${value}`),
     ...Object.entries(properties).flatMap(([name, schema]) => [
       `${path}.${name}`,
       ...schemaNames(`${path}.${name}`, schema),

@@ -8,6 +8,7 @@ import https from 'node:https';
 import type { ValidateFunction } from 'ajv';
 import { Ajv2020 } from 'ajv/dist/2020.js';
 import { matchRoute } from '../../../src/gateway/http/route-match.js';
+import { withExactSchemas } from './exact-schemas.js';
 
 export interface HttpAnswer {
   readonly status: number;
@@ -36,7 +37,7 @@ export class HttpClient {
   /** Ids of the routes and statuses that were seen and validated: `acquire 200`. */
   readonly seen = new Set<string>();
   private document: OpenApi | null = null;
-  private readonly ajv = new Ajv2020({ strict: false, allErrors: true });
+  private readonly ajv = new Ajv2020({ strict: false, allErrors: true, validateFormats: false });
   private readonly checks = new Map<string, ValidateFunction>();
   private readonly agent = new http.Agent({ keepAlive: true });
   private readonly tlsAgent = new https.Agent({ keepAlive: true, maxSockets: 4 });
@@ -49,8 +50,8 @@ export class HttpClient {
   /** Loads /openapi.json, against which all later responses are validated. */
   async learn(base: string): Promise<OpenApi> {
     const { json } = await this.ask('GET', `${base}/openapi.json`);
-    this.document = json as OpenApi;
-    this.ajv.addSchema(json, 'openapi');
+    this.document = withExactSchemas(json) as OpenApi;
+    this.ajv.addSchema(this.document, 'openapi');
     return this.document;
   }
 

@@ -300,7 +300,8 @@ t.test('SSE, WebSocket and audit show the same events with their options', async
     sse.events.map((event) => event.data),
     messages,
   );
-  const ajv = new Ajv2020({ strict: false }).addSchema(document, 'openapi');
+  const ajv = new Ajv2020({ strict: false, validateFormats: false });
+  ajv.addSchema(document, 'openapi');
   t.ok(messages.every((event) => ajv.validate('openapi#/components/schemas/Event', event)));
   const audit = await get(`audit?prefix=seen&revision=${first.revision}&wait_ms=30000`);
   matchExactly(t, audit.events, messages);

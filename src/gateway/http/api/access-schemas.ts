@@ -9,6 +9,7 @@ import {
   FLAG,
   nullable,
   object,
+  openEnum,
   type Properties,
   ref,
   type Schema,
@@ -28,8 +29,8 @@ function page(name: string, row: Properties): Schema {
   return object({ [name]: list(object(row)), next_cursor: nullable(TEXT) });
 }
 
-const TLS = { enum: ['optional', 'required'] };
-const RULES = list(object({ prefix: TEXT, verbs: list({ enum: GRANTABLE_VERBS }) }));
+const TLS = openEnum(['optional', 'required']);
+const RULES = list(object({ prefix: TEXT, verbs: list(openEnum(GRANTABLE_VERBS)) }));
 const EXPIRY = { ...nullable(COUNT), description: 'wall clock, ms since 1970' };
 const TOKENS = list(object({ token_id: TEXT, expires_at: EXPIRY, last_used_at: EXPIRY }));
 const USAGE = object(each(['leases', 'waits', 'sessions', 'results'], COUNT));
@@ -61,7 +62,7 @@ export const ACCESS_SCHEMAS: Properties = {
   PrincipalPage: page('principals', {
     ...PRINCIPAL,
     tokens: TOKENS,
-    login: { enum: ['any', 'token', 'certificate'] },
+    login: openEnum(['any', 'token', 'certificate']),
     usage: USAGE,
   }),
   Issuers: object({
@@ -80,7 +81,7 @@ export const ACCESS_SCHEMAS: Properties = {
   }),
   RolePage: page('roles', { role: TEXT, rules: RULES }),
   QuotaPage: page('quotas', {
-    scope: { enum: Object.keys(QUOTA_SCOPES) },
+    scope: openEnum(Object.keys(QUOTA_SCOPES)),
     subject: TEXT,
     ...each(QUOTA_LIMITS, nullable(COUNT)),
     used: {

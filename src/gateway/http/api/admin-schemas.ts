@@ -2,13 +2,24 @@
 
 import { INVENTORY_ROWS } from '../../../schema/rows/inventory-rows.js';
 import type { InventoryKind } from '../../../wire/client/inventory.js';
-import { COUNT, FLAG, ID, nullable, object, type Schema, TEXT, TIME } from './json-schema.js';
+import {
+  COUNT,
+  FLAG,
+  ID,
+  INTEGER,
+  nullable,
+  object,
+  openEnum,
+  type Schema,
+  TEXT,
+  TIME,
+} from './json-schema.js';
 import { rowSchema } from './row-schema.js';
 
 const MEMBER = object({
   node_id: COUNT,
   address: TEXT,
-  role: { enum: ['voter', 'learner'] },
+  role: openEnum(['voter', 'learner']),
   zone: nullable(TEXT),
   feature_level: { ...COUNT, description: 'as announced; 0 if not connected to this node' },
 });
@@ -16,7 +27,7 @@ const MEMBER = object({
 export const STATUS = object({
   node: COUNT,
   cluster_id: ID,
-  role: { enum: ['follower', 'pre-candidate', 'candidate', 'leader'] },
+  role: openEnum(['follower', 'pre-candidate', 'candidate', 'leader']),
   term: COUNT,
   leader: nullable(object({ node_id: COUNT, address: TEXT })),
   serving: FLAG,
@@ -29,13 +40,13 @@ export const STATUS = object({
   grace_ms_left: { ...COUNT, description: 'after a restore: nothing is granted for this long' },
   members: { type: 'array', items: MEMBER },
   zone_majority: nullable(TEXT),
-  tls: { enum: ['off', 'optional', 'required'] },
+  tls: openEnum(['off', 'optional', 'required']),
   certificate_expires: nullable(TEXT),
   certificate_expired: FLAG,
   plain_text_connections: COUNT,
   encrypted: FLAG,
   warnings: { type: 'array', items: TEXT },
-  counters: { type: 'object', additionalProperties: { type: 'integer' } },
+  counters: { type: 'object', additionalProperties: INTEGER },
 });
 
 export const SCRUB = object({
@@ -53,7 +64,7 @@ export const SCRUB = object({
   faults: {
     type: 'array',
     items: object({
-      kind: { enum: ['log', 'snapshot', 'history'] },
+      kind: openEnum(['log', 'snapshot', 'history']),
       file: TEXT,
       index: COUNT,
       found: TEXT,

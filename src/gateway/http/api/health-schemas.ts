@@ -1,6 +1,6 @@
 /** The JSON Schemas of the cluster's health and traffic. */
 import { MEMBER_STATES, WARNING_SEVERITIES } from '../../health/health-json.js';
-import { COUNT, FLAG, ID, listOf, nullable, object, TEXT, TIME } from './json-schema.js';
+import { COUNT, FLAG, ID, listOf, nullable, object, openEnum, TEXT, TIME } from './json-schema.js';
 
 const MEMBER = object({
   node_id: COUNT,
@@ -9,7 +9,7 @@ const MEMBER = object({
   voter: FLAG,
   zone: nullable(TEXT),
   state: {
-    enum: MEMBER_STATES,
+    ...openEnum(MEMBER_STATES),
     description: 'down: it does not answer this node; cut_off: it does not hear the leader',
   },
   role: nullable(TEXT),
@@ -28,8 +28,8 @@ const MEMBER = object({
 });
 
 const WARNING = object({
-  code: { enum: Object.keys(WARNING_SEVERITIES) },
-  severity: { enum: ['critical', 'warning'] },
+  code: openEnum(Object.keys(WARNING_SEVERITIES)),
+  severity: openEnum(['critical', 'warning']),
   message: TEXT,
 });
 

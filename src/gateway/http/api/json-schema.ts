@@ -10,8 +10,10 @@ export type Schema = { readonly [key: string]: unknown };
 export type Properties = { readonly [name: string]: Schema };
 export type ObjectSchema = Schema & { readonly properties: Properties };
 
-export const COUNT: Schema = { type: 'integer', minimum: 0 };
-export const TIME: Schema = { type: 'integer', minimum: 0, description: 'cluster time, ms' };
+/** Without a format, generators choose 32 bits, which tokens and cluster times exceed. */
+export const INTEGER: Schema = { type: 'integer', format: 'int64' };
+export const COUNT: Schema = { ...INTEGER, minimum: 0 };
+export const TIME: Schema = { ...COUNT, description: 'cluster time, ms' };
 export const TEXT: Schema = { type: 'string' };
 export const FLAG: Schema = { type: 'boolean' };
 /** Outside the shard main, the id of a lease or session has two more digits. */
@@ -22,17 +24,29 @@ export const PLACE: Schema = {
 };
 export const METADATA: Schema = { type: ['string', 'null'] };
 
-export const MODE: Schema = { enum: MODE_NAMES };
-export const FENCING: Schema = { enum: FENCING_NAMES };
+export const MODE: Schema = openEnum(MODE_NAMES);
+export const FENCING: Schema = openEnum(FENCING_NAMES);
 
-/** An object whose properties are all required, except those in `optional`. */
-export function object(properties: Properties, optional: readonly string[] = []): ObjectSchema {
-  const required = Object.keys(properties).filter((name) => !optional.includes(name));
-  return { type: 'object', properties, required, additionalProperties: false };
+/** A string to whose values a release may add. Generated clients would enforce an `enum`. */
+export function openEnum(words: readonly string[]): Schema {
+  return { ...TEXT, 'x-extensible-enum': words };
 }
 
+/** An object whose properties are required, except those in `optional`. A release may add more. */
+export function object(properties: Properties, optional: readonly string[] = []): ObjectSchema {
+  const required = Object.keys(properties).filter((name) => !optional.includes(name));
+  return { type: 'object', properties, required };
+}
+
+/** Generators turn other forms, such as `anyOf`, into a class that cannot hold the value. */
 export function nullable(schema: Schema): Schema {
-  return { anyOf: [schema, { type: 'null' }] };
+  if ('$ref' in schema) return { oneOf: [schema, { type: 'null' }] };
+  const { type, enum: words } = schema;
+  return {
+    ...schema,
+    type: [type, 'null'],
+    ...(Array.isArray(words) && { enum: [...words, null] }),
+  };
 }
 
 export function listOf(items: Schema): Schema {
@@ -66,7 +80,7 @@ export function flatSchema(route: Route, command: CommandRow, more: Properties =
   const isReplayed = mayBeReplay(command);
   const properties = {
     ...(echoed !== '' && { [echoed]: echoed === 'name' ? TEXT : ID }),
-    ...(route.confirms !== undefined && { [route.confirms]: { const: true } }),
+    ...(route.confirms !== undefined && { [route.confirms]: { ...FLAG, const: true } }),
     ...propertiesOf(command.replyFields),
     cluster_time: TIME,
     ...(isReplayed && { replay: FLAG }),

@@ -23,6 +23,7 @@ import {
   MODE,
   nullable,
   object,
+  openEnum,
   PLACE,
   type Properties,
   propertiesOf,
@@ -55,10 +56,10 @@ const ERROR = object({
   error: {
     type: 'object',
     properties: {
-      code: { enum: [...ERROR_ROWS.map((row) => row.code), 'NOT_FOUND', 'METHOD_NOT_ALLOWED'] },
+      code: openEnum([...ERROR_ROWS.map((row) => row.code), 'NOT_FOUND', 'METHOD_NOT_ALLOWED']),
       message: TEXT,
       retryable: FLAG,
-      outcome: { enum: ['none', 'applied', 'unknown'] },
+      outcome: { ...TEXT, enum: ['none', 'applied', 'unknown'] },
       field: TEXT,
       retry_after_ms: COUNT,
       holder: nullable(object(propertiesOf(HOLDER_FIELDS), ['metadata_base64'])),
@@ -84,14 +85,13 @@ const ERROR = object({
       request_id: TEXT,
     },
     required: ['code', 'message', 'retryable', 'outcome'],
-    additionalProperties: false,
   },
 });
 
 const SHARD = object({
   number: COUNT,
   name: TEXT,
-  state: { enum: ['active', 'closed'] },
+  state: openEnum(['active', 'closed']),
   cluster_id: ID,
   addresses: listOf(TEXT),
   http: listOf(TEXT),
@@ -144,7 +144,7 @@ const STRUCTURED: Properties = {
   Lookup: object(
     {
       request_id: TEXT,
-      state: { enum: ['done', 'queued', 'unknown', 'forgotten'] },
+      state: openEnum(['done', 'queued', 'unknown', 'forgotten']),
       code: TEXT,
       place: PLACE,
       session_id: ID,
@@ -163,7 +163,7 @@ const STRUCTURED: Properties = {
   Election: ELECTION,
   Event: rowSchema(EVENT_ROW),
   Explanation: EXPLANATION,
-  AuditEvent: rowSchema(AUDIT_ROW, { schema: { const: AUDIT_SCHEMA } }),
+  AuditEvent: rowSchema(AUDIT_ROW, { schema: { ...COUNT, const: AUDIT_SCHEMA } }),
   AuditPage: object({
     events: { type: 'array', items: ref('AuditEvent') },
     next_revision: COUNT,
@@ -181,13 +181,13 @@ const STRUCTURED: Properties = {
     node: COUNT,
   }),
   ...ACCESS_SCHEMAS,
-  Transfer: object({ node_id: COUNT, asked: { const: true } }),
+  Transfer: object({ node_id: COUNT, asked: { ...FLAG, const: true } }),
   Status: STATUS,
   Health: HEALTH,
   Traffic: TRAFFIC,
   Scrub: SCRUB,
   Shards: SHARDS,
-  Live: object({ live: { const: true }, node: COUNT }),
+  Live: object({ live: { ...FLAG, const: true }, node: COUNT }),
   Ready: object({
     ready: FLAG,
     node: COUNT,
@@ -202,7 +202,7 @@ const STRUCTURED: Properties = {
 /** Members of flat responses that the schema of the command does not describe. */
 const REFINEMENTS: Readonly<Record<string, Properties>> = {
   NewToken: NEW_TOKEN,
-  Check: { verdict: { enum: ['current', 'stale'] } },
+  Check: { verdict: { ...TEXT, enum: ['current', 'stale'] } },
   Conversion: { mode: MODE },
   TakeOver: SESSION_LEASES,
   Grant: {

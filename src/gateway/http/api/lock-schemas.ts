@@ -3,7 +3,18 @@
 import { without } from '../../../schema/rows/define.js';
 import { HOLDER_ROW, LOCK_ROW, WAITER_ROW } from '../../../schema/rows/lock-rows.js';
 import { EXPLAIN_CAUSES } from '../../../views/explain/lock.js';
-import { COUNT, ID, listOf, METADATA, nullable, object, ref, TEXT, TIME } from './json-schema.js';
+import {
+  COUNT,
+  ID,
+  listOf,
+  METADATA,
+  nullable,
+  object,
+  openEnum,
+  ref,
+  TEXT,
+  TIME,
+} from './json-schema.js';
 import { rowSchema } from './row-schema.js';
 
 /** What a page of a session's leases, and the answer of a take-over, have. */
@@ -16,7 +27,7 @@ export const SESSION_LEASES = {
 };
 
 /** HTTP shows null for a lock without a record. */
-export const LAST_REVISION = { last_revision: { ...COUNT, type: ['integer', 'null'] } };
+export const LAST_REVISION = { last_revision: nullable(COUNT) };
 
 const OWNER = {
   session_id: { ...nullable(ID), description: 'null without a session or the verb inventory' },
@@ -37,7 +48,7 @@ export const FOUND_LOCK = rowSchema(LOCK_ROW, {
 
 const EXPLAINED = {
   name: nullable(TEXT),
-  cause: { enum: Object.keys(EXPLAIN_CAUSES) },
+  cause: openEnum(Object.keys(EXPLAIN_CAUSES)),
   says: { type: 'array', items: TEXT },
   frees: nullable(TEXT),
   events: { type: 'array', items: ref('Event') },
@@ -54,21 +65,21 @@ const EXPLAINED = {
   },
   request: nullable(
     object({
-      state: { enum: ['done', 'queued', 'unknown', 'forgotten', 'session_gone'] },
+      state: openEnum(['done', 'queued', 'unknown', 'forgotten', 'session_gone']),
       code: { type: ['string', 'null'] },
-      place: { type: ['integer', 'null'] },
-      fencing_token: { type: ['integer', 'null'] },
-      revision: { type: ['integer', 'null'] },
+      place: nullable(COUNT),
+      fencing_token: nullable(COUNT),
+      revision: nullable(COUNT),
     }),
   ),
   lease: nullable(
     object({
-      state: { enum: ['held', 'overdue', 'ended', 'unknown'] },
+      state: openEnum(['held', 'overdue', 'ended', 'unknown']),
       name: { type: ['string', 'null'] },
-      fencing_token: { type: ['integer', 'null'] },
-      expires_at: { type: ['integer', 'null'] },
+      fencing_token: nullable(COUNT),
+      expires_at: nullable(COUNT),
       cause: { type: ['string', 'null'] },
-      ended_revision: { type: ['integer', 'null'] },
+      ended_revision: nullable(COUNT),
     }),
   ),
   revision: COUNT,

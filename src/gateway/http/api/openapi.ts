@@ -1,7 +1,7 @@
 /** Generates the OpenAPI 3.1 document from the route table. */
 
 import { ERROR_ROWS } from '../../../schema/errors.js';
-import { ID, ref, type Schema } from './json-schema.js';
+import { COUNT, ID, nullable, ref, type Schema } from './json-schema.js';
 import { HTTP_SCHEMAS } from './json-schemas.js';
 import { HttpHeader, type Parameter, pathParameter, type Route } from './route.js';
 import { ROUTES } from './routes.js';
@@ -9,16 +9,19 @@ import { shardParametersOf, takesShard } from './shard-parameters.js';
 
 const SCHEMA_OF: { readonly [type in Parameter['type']]: Schema } = {
   text: { type: 'string' },
-  count: { type: 'integer', minimum: 0 },
+  count: COUNT,
   flag: { type: 'boolean' },
   id: ID,
   names: { type: 'array', items: { type: 'string' } },
 };
 
-const SECURITY_SCHEMES = {
-  bearer: { type: 'http', scheme: 'bearer' },
-  certificate: { type: 'mutualTLS' },
-};
+/** Client certificates are described in prose, because NSwag stops at the scheme `mutualTLS`. */
+const SECURITY_SCHEMES = { bearer: { type: 'http', scheme: 'bearer' } };
+
+const DESCRIPTION =
+  'A distributed lock service. Times are cluster time in ms, 0 at bootstrap. ' +
+  'While authentication is on, send a bearer token or present a TLS client certificate. ' +
+  'Later releases may add members to responses, and values to each x-extensible-enum.';
 
 /** The statuses of error responses. */
 const ERROR_STATUSES: readonly number[] = [
@@ -78,9 +81,11 @@ function parametersOf(route: Route): Schema[] {
 
 function bodyOf(route: Route): Schema {
   const properties: { [name: string]: Schema } = {};
-  for (const { name, type, meaning, field } of route.body) {
+  for (const { name, type, meaning, field, isNeeded } of route.body) {
     const words = field?.words ? { enum: field.words } : null;
-    properties[name] = { ...SCHEMA_OF[type], ...words, description: meaning };
+    const schema = { ...SCHEMA_OF[type], ...words, description: meaning };
+    // Null means absent. Without it, a generated client sends 0 for each number that is not set.
+    properties[name] = isNeeded ? schema : nullable(schema);
   }
   const required = route.body.filter((field) => field.isNeeded).map((field) => field.name);
   return json({ type: 'object', properties, required, additionalProperties: false });
@@ -122,13 +127,13 @@ export function openApiOf(version: string): Schema {
     info: {
       title: 'Holdfast',
       version,
-      description: 'A distributed lock service. Times are cluster time in ms, 0 at bootstrap.',
+      description: DESCRIPTION,
       license: { name: 'Apache-2.0', identifier: 'Apache-2.0' },
     },
     servers: [{ url: '/' }],
     paths,
     // Credentials are needed only while authentication is on.
-    security: [{}, { bearer: [] }, { certificate: [] }],
+    security: [{}, { bearer: [] }],
     components: { schemas: HTTP_SCHEMAS, securitySchemes: SECURITY_SCHEMES },
   };
 }

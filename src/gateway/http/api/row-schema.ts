@@ -9,6 +9,7 @@ import {
   listOf,
   nullable,
   object,
+  openEnum,
   type Properties,
   ref,
   type Schema,
@@ -29,10 +30,9 @@ const COMPONENTS = new Map<Row | null, Schema>([
 ]);
 
 function schemaOf({ type, words, of, isNullable, isSparse }: Property): Schema {
-  const one = words === null ? (COMPONENTS.get(of) ?? BY_TYPE[type] ?? TEXT) : { enum: words };
+  const one = words === null ? (COMPONENTS.get(of) ?? BY_TYPE[type] ?? TEXT) : openEnum(words);
   if (type === 'rows') return listOf(one);
-  if (!isNullable || isSparse) return one;
-  return one === TEXT || one === COUNT ? { type: [one['type'], 'null'] } : nullable(one);
+  return isNullable && !isSparse ? nullable(one) : one;
 }
 
 /** `more` adds or replaces properties. They are required, except those in `optional`. */
