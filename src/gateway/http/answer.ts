@@ -6,14 +6,18 @@ import type { Reply } from '../../wire/client/reply-decoder.js';
 import { detailOf, messageOf } from './api/refusals.js';
 import { isTemporary, retryStream } from './event-source.js';
 import type { Headers, HttpCall } from './http-call.js';
+import { withStatusHeader } from './status-headers.js';
 
 const JSON_TYPE = ['content-type', 'application/json'] as const;
 const NO_STORE = ['cache-control', 'no-store'] as const;
 const NO_SNIFF = ['x-content-type-options', 'nosniff'] as const;
 const NO_HEADERS: Headers = [];
-const UNAUTHORIZED = 401;
+const TIMEOUT = 408;
+const CONFLICT = 409;
 const TOO_MANY = 429;
 const UNAVAILABLE = 503;
+/** The User-Agent of Chromium, of its network library, and of Firefox. */
+const IGNORES_RETRY_AFTER = /(Chrome|Cronet|Firefox)\//;
 /** Matches a path whose name seems to contain an unescaped slash. */
 const SLASH_IN_NAME = /^\/v1\/(admin\/)?(locks|elections|requests)\/[^/]*\/./;
 const SLASH_ADVICE =
@@ -47,6 +51,15 @@ function jsonHeaders(node: NodeInfo): Headers {
   return common.headers;
 }
 
+/**
+ * A browser silently repeats a request after status 408 (RFC 9110 §15.5.9), whatever the headers
+ * say. Without the caller's own request id, each repeat would be a new request that waits again.
+ */
+function wouldWaitAgain({ head, drawnKey }: HttpCall, body: Json): boolean {
+  const hasOwnId = drawnKey === '' && 'request_id' in Object(body['error']);
+  return !hasOwnId && IGNORES_RETRY_AFTER.test(head.userAgent);
+}
+
 export function answerJson(
   call: HttpCall,
   node: NodeInfo,
@@ -59,12 +72,17 @@ export function answerJson(
     call.answer(200, [...stream.headers, NO_SNIFF, ...nodeHeaders(node)], stream.body);
     return;
   }
+  if (status === TIMEOUT && wouldWaitAgain(call, body)) {
+    const headers = more.filter(([name]) => name !== 'retry-after');
+    answerJson(call, node, CONFLICT, body, headers);
+    return;
+  }
   const { drawnKey } = call;
   const { error } = body;
   // With the key, the caller can look up or repeat a request whose outcome is unknown.
   const isNamed = drawnKey !== '' && error !== undefined;
   const named = isNamed ? { error: { ...error, request_id: drawnKey } } : body;
-  answerJsonText(call, node, status, JSON.stringify(named), more);
+  answerJsonText(call, node, status, JSON.stringify(named), withStatusHeader(status, more));
 }
 
 /** Sends a body that is JSON text already. */
@@ -89,19 +107,18 @@ export function errorBody(code: number, message: string, detail: Json): Json {
   return { error: { code: row.code, message: text, retryable, outcome, ...detail } };
 }
 
-/** Sends an error of the error table. Returns the status. */
+/** Sends an error of the error table. Returns its status there. A 401 may name its `challenge`. */
 export function answerError(
   call: HttpCall,
   node: NodeInfo,
   code: number,
   message = '',
   detail: Json = {},
-  challenge = 'Bearer realm="holdfast"',
+  challenge = '',
 ): number {
   const { status } = errorRow(code);
   const headers: [string, string][] = [];
-  // RFC 9110 §15.5.2 requires a challenge.
-  if (status === UNAUTHORIZED) headers.push(['www-authenticate', challenge]);
+  if (challenge !== '') headers.push(['www-authenticate', challenge]);
   if (status === TOO_MANY || status === UNAVAILABLE) {
     const after = typeof detail['retry_after_ms'] === 'number' ? detail['retry_after_ms'] : 0;
     headers.push(['retry-after', String(Math.max(1, Math.ceil(after / MS_PER_S)))]);

@@ -44,6 +44,7 @@ export class RequestHead {
   /** All Sec-WebSocket-Protocol headers, joined by commas. */
   websocketProtocols = '';
   authorization = '';
+  userAgent = '';
 
   /**
    * @param target the request target up to the question mark
@@ -104,6 +105,9 @@ export class RequestHead {
         break;
       case 'sec-websocket-protocol':
         this.websocketProtocols += this.websocketProtocols === '' ? value : `,${value}`;
+        break;
+      case 'user-agent':
+        this.userAgent ||= value;
         break;
       case 'authorization':
         this.authorization ||= value;

@@ -25,6 +25,7 @@ import {
 import { errorBody } from '../answer.js';
 import { type Headers, HttpCall, type ResponsePort, SSE_COMMENT } from '../http-call.js';
 import { RequestHead } from '../request-head.js';
+import { withStatusHeader } from '../status-headers.js';
 import { ConnectionShares } from './connection-shares.js';
 import type { HttpHandlers, HttpServer } from './engine.js';
 import { Pipeline } from './node-pipeline.js';
@@ -258,7 +259,7 @@ export class NodeServer implements HttpServer {
       const message = `at most ${HTTP_PIPELINED_MAX} requests may be pipelined on a connection`;
       const body = JSON.stringify(errorBody(ErrorCode.Overloaded, message, {}));
       const type = ['content-type', 'application/json'] as const;
-      call.answer(429, [type, ['retry-after', '1']], body);
+      call.answer(429, withStatusHeader(429, [type]), body);
     } else if (response.socket !== null) {
       this.handlers.onCall(call);
     } else {

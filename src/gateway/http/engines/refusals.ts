@@ -10,6 +10,7 @@ import { errorBody } from '../answer.js';
 import { isEventSource, isTemporary, retryStream } from '../event-source.js';
 import type { Headers, HttpCall } from '../http-call.js';
 import { tokenOf } from '../request-head.js';
+import { withStatusHeader } from '../status-headers.js';
 import type { HttpEngine } from './engine.js';
 
 type HttpRefusal = ToldRefusal | 'certificate';
@@ -36,7 +37,8 @@ function answerOf(refusal: HttpRefusal, wantsEvents = false): Answer {
   const { status } = errorRow(code);
   const error = errorBody(code, message, {});
   if (wantsEvents && isTemporary(status)) return { status: 200, ...retryStream(error) };
-  return { status, headers: [['content-type', 'application/json']], body: JSON.stringify(error) };
+  const headers = withStatusHeader(status, [['content-type', 'application/json']]);
+  return { status, headers, body: JSON.stringify(error) };
 }
 
 /** A whole response, for a connection that never reaches the parser. `head` is what it has sent. */
