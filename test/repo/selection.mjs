@@ -47,7 +47,7 @@ const SUITES = [
 const SURFACE = [
   /^test\/cluster\/(acceptance\/(npm-start|http)|http\/|streams\/(http-streams|stalled))/,
   /^test\/cluster\/(cli\/(commands|lock|shutdown|unreachable|dev|readme)|start-cluster)/,
-  /^test\/integration\/(http\/|package\/(consumers|release))/,
+  /^test\/integration\/(http\/(?!generated)|package\/(consumers|release))/,
   /^test\/cluster\/(security\/(matrix|tenants)|tls\/(secured|rotation)|io-threads)/,
   /^test\/unit\/(cli|gateway|ops\/(audit|drills|duration|local-cluster|verify))/,
 ];

@@ -30,3 +30,10 @@ export function findProgram(
   if (found !== undefined) return found;
   throw new Error(`${name} was not found. Install it (Debian package ${debianPackage}).`);
 }
+
+/** The path of a program from conda-forge, which installs .NET outside bin/. */
+export function toolPath(name: string): string {
+  const tools = process.env['HOLDFAST_TEST_TOOLS_BIN'] ?? '/nowhere';
+  const files = ['.', '../lib/dotnet'].map((directory) => path.resolve(tools, directory, name));
+  return files.find(isExecutable) ?? programsNamed(name)[0] ?? name;
+}

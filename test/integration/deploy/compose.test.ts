@@ -3,8 +3,9 @@ import fs from 'node:fs';
 import path from 'node:path';
 import t from 'tap';
 import { compiledFile } from '../../repo/paths.js';
+import { toolPath } from '../cluster/programs.js';
 import { Container, checkDeployment, installImageFiles, instruction } from './container.js';
-import { blocksOf, type Machine, Site, toolPath } from './site.js';
+import { blocksOf, type Machine, Site } from './site.js';
 
 interface Service {
   readonly hostname: string;

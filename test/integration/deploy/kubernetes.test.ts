@@ -8,8 +8,9 @@ import path from 'node:path';
 import t, { type Test } from 'tap';
 import { SHUTDOWN_MS_MAX } from '../../../src/server/main.js';
 import { matchExactly } from '../../repo/match-exactly.js';
+import { toolPath } from '../cluster/programs.js';
 import { Container, checkDeployment } from './container.js';
-import { blocksOf, type Machine, Site, toolPath } from './site.js';
+import { blocksOf, type Machine, Site } from './site.js';
 
 type Probe = 'startupProbe' | 'livenessProbe' | 'readinessProbe';
 

@@ -11,7 +11,6 @@ import path from 'node:path';
 import { Hopeless, waitFor } from '../../cluster/harness/wait-for.js';
 import { codeBlocks, readPage } from '../../docs/markdown.js';
 import { projectRoot } from '../../repo/paths.js';
-import { programsNamed } from '../cluster/programs.js';
 
 const PATH = '/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin';
 const NAMESPACES = ['--net', '--uts', '--mount'];
@@ -218,10 +217,4 @@ export function blocksOf(page: string, heading: string): string[] {
   const scripts = blocks.filter(({ language }) => language === 'sh').map(({ text }) => text);
   if (scripts.length === 0) throw new Error(`${page} has no commands under '${heading}'`);
   return scripts;
-}
-
-/** The path of a program from conda-forge. */
-export function toolPath(name: string): string {
-  const named = path.join(process.env['HOLDFAST_TEST_TOOLS_BIN'] ?? '/nowhere', name);
-  return fs.existsSync(named) ? named : (programsNamed(name)[0] ?? name);
 }
