@@ -17,7 +17,14 @@ function directories() {
   const onPath = (process.env.PATH ?? '').split(path.delimiter).filter(Boolean);
   const others = versions.map((v) => `${postgres}/${v}/bin`);
   const tools = process.env.HOLDFAST_TEST_TOOLS_BIN;
-  return [...onPath, '/usr/bin', '/usr/sbin', ...others, ...(tools ? [tools] : [])];
+  // conda-forge installs .NET outside bin/.
+  return [
+    ...onPath,
+    '/usr/bin',
+    '/usr/sbin',
+    ...others,
+    ...(tools ? [tools, `${tools}/../lib/dotnet`] : []),
+  ];
 }
 
 function installed(name) {
@@ -36,13 +43,32 @@ function condaProgram(name, condaPackage, files) {
   return { ...program(name, '', files), name: `${name} (conda-forge: ${condaPackage})` };
 }
 
+/** A module that one of the installed interpreters must have. */
+function pythonModule(name, packages, files) {
+  const isThere = () =>
+    installed('python3').some((file) => spawnSync(file, ['-c', `import ${name}`]).status === 0);
+  return { name: `python3 with ${name}`, packages, files, isThere };
+}
+
+function goLibrary(name, packages, files) {
+  return { name, packages, files, isThere: () => fs.existsSync(`/usr/share/gocode/src/${name}`) };
+}
+
+/** For tests that run Debian's interpreter, whichever one is first on PATH. */
+function debianModule(name, packages, files) {
+  const isThere = () => spawnSync('/usr/bin/python3', ['-c', `import ${name}`]).status === 0;
+  return { name: `/usr/bin/python3 with ${name}`, packages, files, isThere };
+}
+
+const clients = /^test\/integration\/clients\//;
+const checks = /^test\/integration\/clients\/checks/;
 const deploy = /^test\/integration\/deploy\//;
 const guards = /^test\/guards\//;
-const faults = /^test\/integration\/(cluster|storage)\//;
+const needsCompiler = /^test\/integration\/(clients|cluster|storage)\//;
 
 const PREREQUISITES = [
-  program('cc', 'gcc libc6-dev', faults),
-  program('mount', 'mount', faults),
+  program('cc', 'gcc libc6-dev', needsCompiler),
+  program('mount', 'mount', needsCompiler),
   program('ip', 'iproute2', /chaos|deploy\//),
   program('nsenter', 'util-linux', deploy),
   program('useradd', 'passwd', deploy),
@@ -65,7 +91,7 @@ const PREREQUISITES = [
   program('haproxy', 'haproxy', /proxies|deploy\/systemd/),
   program('chromium', 'chromium', /^test\/integration\/browser\//),
   program('promtool', 'prometheus', /monitoring|promtool|drills\/complete|deploy\/systemd/),
-  program('postgres', 'postgresql', guards),
+  program('postgres', 'postgresql', /^test\/(guards|integration\/clients)\//),
   program('redis-server', 'redis-server', /^test\/guards\/|peers/),
   program('sqlite3', 'sqlite3', guards),
   program('radosgw', 'radosgw', guards),
@@ -77,13 +103,21 @@ const PREREQUISITES = [
     files: /deploy\/|cluster\/(chaos|history-mount|two-containers|acceptance\/(full|low)-disk)/,
     isThere: () => process.getuid?.() === 0,
   },
+  pythonModule('msgpack', 'python3-msgpack', /python|terminal|completion/),
+  pythonModule('tomllib', 'python3', /package\/release/),
+  debianModule('ensurepip', 'python3-venv', clients),
+  debianModule('psycopg', 'python3-psycopg', clients),
+  debianModule('psycopg2', 'python3-psycopg2', clients),
   {
-    name: 'python3 with msgpack',
-    packages: 'python3-msgpack',
-    files: /python|terminal|completion/,
-    isThere: () =>
-      installed('python3').some((file) => spawnSync(file, ['-c', 'import msgpack']).status === 0),
+    // The current Go in HOLDFAST_TEST_TOOLS_BIN does not count, because it is not on PATH.
+    ...program('go', 'golang-go', clients),
+    isThere: () => spawnSync('go', ['version']).status === 0,
   },
+  goLibrary('github.com/lib/pq', 'golang-github-lib-pq-dev', clients),
+  goLibrary('go.etcd.io/etcd/clientv3', 'golang-etcd-server-dev', checks),
+  condaProgram('ruff', 'ruff', checks),
+  condaProgram('mypy', 'mypy', checks),
+  condaProgram('dotnet', 'dotnet-sdk=8 dotnet-aspnetcore=8', /generated-client/),
 ];
 
 /** What these test files need and this machine lacks: `{ name, packages }` each. */

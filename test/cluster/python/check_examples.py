@@ -12,9 +12,8 @@ import re
 import struct
 import sys
 
-import msgpack
-
 import holdfast_client as client
+import msgpack
 
 SESSION = bytes(range(0x20, 0x30))
 SECRET = bytes(range(0x30, 0x40))

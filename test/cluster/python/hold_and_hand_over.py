@@ -92,8 +92,12 @@ def main():
     check(again.is_replay and again.fields[0] == ended, "a second release answers released again")
     stale = refused(client.STALE_LEASE, lambda: first.call(client.renew(lease)))
     check(stale == [1, ended], "a renewal of it is stale, and says that it was released")
-    check(first.call([client.CHECK, name, token]).fields == ["stale", grant[1]], "its token is stale")
-    check(first.call([client.CHECK, name, grant[1]]).fields[0] == "current", "the new one is current")
+    check(
+        first.call([client.CHECK, name, token]).fields == ["stale", grant[1]], "its token is stale"
+    )
+    check(
+        first.call([client.CHECK, name, grant[1]]).fields[0] == "current", "the new one is current"
+    )
 
     check(second.release(grant[0]).code == client.OK, "the second client releases")
     state, result = first.call([client.LOOKUP, first.session, first.sequence]).fields

@@ -237,7 +237,7 @@ class Client:
                 if self.connection is None:
                     self.connect(end)
                 reply = self.attempt(operation, end, on_queued)
-            except (ConnectionError, socket.timeout, TimeoutError):
+            except (ConnectionError, TimeoutError):
                 self.close()
                 if time.monotonic() >= end:
                     raise
