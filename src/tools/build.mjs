@@ -21,9 +21,14 @@ function isAsset(file) {
   return assets.has(path.extname(file)) && !file.endsWith('tsconfig.json');
 }
 
+/** The clients for other languages are no part of dist/. */
+function listSources() {
+  return listFiles(['src']).filter((file) => file.split(path.sep)[1] !== 'clients');
+}
+
 function digestOfSources() {
   const hash = createHash('sha256');
-  for (const file of [...settings, ...listFiles(['src'])]) {
+  for (const file of [...settings, ...listSources()]) {
     hash
       .update(`${file}\0`)
       .update(fs.readFileSync(path.join(root, file)))
@@ -33,7 +38,7 @@ function digestOfSources() {
 }
 
 function deleteOrphans() {
-  const sources = new Set(listFiles(['src']));
+  const sources = new Set(listSources());
   for (const file of listFiles(['dist'])) {
     if (file.startsWith('dist/cjs/')) continue; // written anew by each build
     const stem = path
@@ -59,7 +64,7 @@ export function build(outputFd) {
     stdio: ['ignore', outputFd, outputFd],
   });
   deleteOrphans();
-  for (const file of listFiles(['src']).filter(isAsset)) {
+  for (const file of listSources().filter(isAsset)) {
     const target = path.join(root, 'dist', path.relative('src', file));
     fs.mkdirSync(path.dirname(target), { recursive: true });
     fs.copyFileSync(path.join(root, file), target);

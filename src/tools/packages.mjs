@@ -5,6 +5,7 @@
  * pin indirect dependencies, the packages therefore bundle the copies in node_modules.
  */
 
+import { execFileSync } from 'node:child_process';
 import fs from 'node:fs';
 import os from 'node:os';
 import path from 'node:path';
@@ -31,6 +32,20 @@ export function temporaryDirectory() {
   const directory = fs.mkdtempSync(path.join(os.tmpdir(), 'holdfast-pack-'));
   process.once('exit', () => fs.rmSync(directory, { recursive: true, force: true }));
   return directory;
+}
+
+/**
+ * @param {string} directory is packed with GNU tar, and gives the archive its name
+ * @param {string} output the directory that receives the archive
+ * @returns {string} the archive's file name
+ */
+export function writeArchive(directory, output) {
+  const { dir: parent, base: name } = path.parse(directory);
+  const ownership = ['--owner=0', '--group=0', '--mode=go=rX'];
+  execFileSync('tar', ['-czf', `${name}.tar.gz`, ...ownership, '-C', parent, name], {
+    cwd: output,
+  });
+  return `${name}.tar.gz`;
 }
 
 /** @type {(directory: string, file: string, text: string) => void} */

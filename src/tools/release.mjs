@@ -1,6 +1,7 @@
 /**
  * `npm run release [DIRECTORY]`: writes the two npm tarballs, a server archive for this machine's
- * architecture, and their checksums. The default directory is dist-release/.
+ * architecture, the packages for Python and Go, and their checksums. The default directory is
+ * dist-release/.
  */
 
 import { execFileSync } from 'node:child_process';
@@ -8,6 +9,7 @@ import fs from 'node:fs';
 import path from 'node:path';
 import { parseArgs } from 'node:util';
 import { buildIfStale } from './build.mjs';
+import { packLanguages } from './pack-languages.mjs';
 import * as packages from './packages.mjs';
 import { installMissing, readJson } from './project.mjs';
 
@@ -31,15 +33,12 @@ function isLoadable(file) {
 /** @returns {string} the archive's file name */
 function packServer() {
   const name = `holdfast-server-${readJson('package.json').version}-linux-${process.arch}`;
-  const parent = packages.temporaryDirectory();
-  const directory = path.join(parent, name);
+  const directory = path.join(packages.temporaryDirectory(), name);
   packages.copyProduct(directory);
   packages.copyDependencies(directory, packages.RUNTIME, isLoadable);
   fs.mkdirSync(path.join(directory, 'bin'));
   fs.symlinkSync('../dist/cli/main.js', path.join(directory, 'bin/holdfast'));
-  const ownership = ['--owner=0', '--group=0', '--mode=go=rX'];
-  run('tar', '-czf', `${name}.tar.gz`, ...ownership, '-C', parent, name);
-  return `${name}.tar.gz`;
+  return packages.writeArchive(directory, output);
 }
 
 if (process.platform !== 'linux') throw new Error('the server archive must be built on Linux');
@@ -52,5 +51,6 @@ for (const stage of [packages.stageWhole, packages.stageClient]) {
   await stage(directory);
   files.push(run('npm', 'pack', directory, '--loglevel=error').trim());
 }
+files.push(...packLanguages(output));
 fs.writeFileSync(path.join(output, 'SHA256SUMS'), run('sha256sum', ...files));
 for (const file of [...files, 'SHA256SUMS']) console.log(path.join(output, file));

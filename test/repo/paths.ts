@@ -21,6 +21,9 @@ export function compiledFile(name: string): string {
   return path.join(projectRoot, 'dist-test', name.replace(/\.ts$/, '.js'));
 }
 
+/** What Python's tools leave among the sources. */
+const CACHES = /\/(__pycache__|\.\w+_cache|\.venv)\//;
+
 /** Every file below a directory, both relative to the root; none if there is no such directory. */
 export function filesBelow(directory: string): string[] {
   const top = projectFile(directory);
@@ -28,5 +31,6 @@ export function filesBelow(directory: string): string[] {
   return readdirSync(top, { withFileTypes: true, recursive: true })
     .filter((entry) => entry.isFile())
     .map((entry) => path.relative(projectRoot, path.join(entry.parentPath, entry.name)))
+    .filter((file) => !CACHES.test(file))
     .sort();
 }

@@ -12,11 +12,14 @@ const SERVER = `holdfast-server-${version}-linux-${process.arch}`;
 const release = scratchDirectory(t);
 await run(projectRoot, ['npm', 'run', '--silent', 'release', '--', release]);
 
-t.test('the checksums cover the three artifacts', async (t) => {
+t.test('the checksums cover all artifacts', async (t) => {
   t.strictSame((await run(release, ['sha256sum', '-c', 'SHA256SUMS'])).match(/^[^:\n]+/gm), [
     `${SERVER}.tar.gz`,
     `holdfast-${version}.tgz`,
     `holdfast-client-${version}.tgz`,
+    `holdfast-${version}-py3-none-any.whl`,
+    `holdfast-${version}.tar.gz`,
+    `holdfast-go-${version}.tar.gz`,
   ]);
 });
 
