@@ -110,7 +110,8 @@ async function runTests(files, options, outputOf) {
   const results = [];
   await inParallel(groups, options.jobs, async (group) => {
     // The package tests install and build whole clones, at the speed of the registry.
-    const isLong = options.full || group[0].startsWith('test/integration/package/');
+    // The checks of the clients compile Go's standard library with the race detector.
+    const isLong = options.full || /^test\/integration\/(package\/|clients\/checks)/.test(group[0]);
     const timeMsMax = isLong ? LONG_FILE_MS_MAX : undefined;
     const file = group.length === 1 ? group[0] : `${path.dirname(group[0])}/`;
     const run = await runFile(programFor(group.map(outputOf)), isShown, timeMsMax);

@@ -56,7 +56,7 @@ function environmentOf(file) {
     environment.NODE_COMPILE_CACHE ??= path.join(root, 'dist-test/compile-cache');
   }
   // Node 20 parses these certificates at every start. Only tests that use a registry need them.
-  if (!/integration\/(package|deploy)\/|npm-start/.test(file)) {
+  if (!/integration\/(package|deploy)\/|npm-start|generated-client/.test(file)) {
     delete environment.NODE_EXTRA_CA_CERTS;
   }
   return environment;

@@ -26,7 +26,7 @@ with holdfast.Client([sys.argv[1]]) as client, client.lock("python", ttl=600, wa
         "hasToken": lease.token > 0,
         "isTyped": (importlib.resources.files("holdfast") / "py.typed").is_file(),
         "version": package.version,
-        "licence": package.read_text("licenses/LICENSE"),
+        "licence": next(f for f in package.files if f.name == "LICENSE").read_binary().decode(),
     }))
 `;
 

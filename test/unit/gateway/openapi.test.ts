@@ -17,6 +17,12 @@ function find(part: unknown, isWanted: (schema: Schema) => boolean, path = ''): 
   return isWanted(part as Schema) ? [path, ...below] : below;
 }
 
+t.test('every component is a valid JSON Schema', async (t) => {
+  const ajv = new Ajv2020();
+  const invalid = Object.values(responses as object).filter((each) => !ajv.validateSchema(each));
+  t.strictSame(invalid, []);
+});
+
 t.test('every integer has 64 bits', async (t) => {
   const isNarrow = ({ type, format }: Schema) =>
     [type].flat().includes('integer') && format !== 'int64';
