@@ -1,0 +1,118 @@
+/** The Python and Go examples of the manual run as printed, against a node and a PostgreSQL. */
+import { execFile } from 'node:child_process';
+import fs from 'node:fs';
+import os from 'node:os';
+import path from 'node:path';
+import { promisify } from 'node:util';
+import pg from 'pg';
+import t, { type Test } from 'tap';
+import { FEATURE_LEVEL_UNFINISHED } from '../../../src/schema/primitives.js';
+import { Cluster } from '../../cluster/harness/cluster.js';
+import { waitFor } from '../../cluster/harness/wait-for.js';
+import { codeBlocks, readPage } from '../../docs/markdown.js';
+import { addressOf, PostgresServer } from '../../guards/servers/postgres-server.js';
+import { RedisServer } from '../../guards/servers/redis-server.js';
+import { projectFile } from '../../repo/paths.js';
+import { goEnvironment } from './go-environment.js';
+
+const scratch = fs.mkdtempSync(path.join(os.tmpdir(), 'holdfast-guides-'));
+const directory = (name: string) => fs.mkdtempSync(path.join(scratch, name));
+const postgres = await PostgresServer.start(directory('postgres'));
+const db = new pg.Client(addressOf(postgres.port));
+t.teardown(async () => {
+  await db.end();
+  await postgres.close();
+  fs.rmSync(scratch, { recursive: true, force: true });
+});
+await db.connect();
+await db.query(readPage('src/guards/postgres/marks.sql'));
+await db.query('CREATE TABLE accounts AS SELECT 7 AS id, 0 AS balance');
+const databaseUrl = `postgres://postgres@127.0.0.1:${postgres.port}/postgres?sslmode=disable`;
+fs.cpSync(projectFile('src/clients/go'), `${scratch}/src/holdfast`, { recursive: true });
+
+async function run(program: string, args: string[], env = process.env): Promise<string> {
+  return (await promisify(execFile)(program, args, { env })).stdout;
+}
+
+function python(text: string): Promise<string> {
+  const env = { ...process.env, PYTHONPATH: projectFile('src/clients/python') };
+  return run('/usr/bin/python3', ['-B', '-c', text], env);
+}
+
+function go(text: string): Promise<string> {
+  const file = `${directory('go')}/main.go`;
+  fs.writeFileSync(file, text);
+  const debian = { GO111MODULE: 'off', GOFLAGS: '', GOPATH: `${scratch}:/usr/share/gocode` };
+  return run('go', ['run', file], { ...goEnvironment(), ...debian });
+}
+
+function examples(language: string): string[] {
+  return [`docs/guide/${language}.md`, 'README.md']
+    .flatMap((page) => codeBlocks(readPage(page)))
+    .flatMap((block) => (block.language === language ? block.text : []));
+}
+
+/** Puts each fragment in place of the first example's last statement, with the imports it needs. */
+function goPrograms([first = '', ...fragments]: string[]): string[] {
+  const frame = first.slice(first.indexOf('func main'), first.indexOf('\treturn client.WithLock'));
+  const programs = fragments.map((fragment) => {
+    const code = `${frame}{\n${fragment}}\n}\n`;
+    const imports = ['context', 'database/sql', 'errors', 'fmt', 'log', 'time', 'holdfast']
+      .filter((name) => code.includes(`${path.basename(name)}.`))
+      .map((name) => `import "${name}"\n`);
+    return `package main\nimport _ "github.com/lib/pq"\n${imports.join('')}${code}`;
+  });
+  return [first, ...programs];
+}
+
+/** Returns a function that runs a program against a new node, and a database without marks. */
+async function prepare(test: Test, execute: typeof python): Promise<typeof python> {
+  const cluster = await Cluster.start({ test, nodes: 1 });
+  await waitFor('the feature level', async () => {
+    return (await cluster.status(1)).featureLevel >= FEATURE_LEVEL_UNFINISHED;
+  });
+  await db.query('DELETE FROM holdfast.marks; UPDATE accounts SET balance = 100');
+  return (text) =>
+    execute(
+      text
+        .replace(/http:\/\/127\.0\.0\.1:750\d/g, cluster.httpUrl(1))
+        .replaceAll('postgres://localhost/app', databaseUrl),
+    );
+}
+
+for (const [language, execute, programs] of [
+  ['Python', python, examples('python')],
+  ['Go', go, goPrograms(examples('go'))],
+] as const) {
+  t.test(`the examples in ${language} do what the guide says`, async (t) => {
+    const start = await prepare(t, execute);
+    let output = '';
+    for (const program of programs) output += await start(program);
+    t.match(output, /writing the report under token \d+/);
+    t.match(output, /sending the invoices/);
+    t.match(output, /the leader is 10\.0\.0\.7:8080.*scheduling turn 2/s);
+    t.match(output, /the watch saw granted/);
+    const again = (word: string) => start(programs.find((each) => each.includes(word)) ?? '');
+    t.equal(await again('cron/'), 'another machine has the job\n');
+    await db.query("SELECT holdfast.raise_mark('accounts/7', 5000000000)");
+    await t.rejects(again('accounts/7'), /the database has seen a newer token/);
+    t.strictSame((await db.query('SELECT balance FROM accounts')).rows, [{ balance: 90 }]);
+  });
+}
+
+t.test('the guard of the Python client works with each driver, or says why not', async (t) => {
+  const start = await prepare(t, python);
+  t.equal(await start(readPage('test/integration/clients/guard_drivers.py')), 'checked\n');
+});
+
+t.test('the documented call of the Redis script refuses a stale token', async (t) => {
+  const redis = await RedisServer.start(directory('redis'));
+  t.teardown(() => redis.close());
+  const blocks = codeBlocks(readPage('docs/reference/guards.md'));
+  const call = blocks.find(({ text }) => text.startsWith('redis-cli EVAL'))?.text ?? '';
+  const shell = (line: string) =>
+    run('sh', ['-c', line.replace('redis-cli', `redis-cli -p ${redis.port}`)]);
+  t.equal(await shell(call), '1\n0\n0\nOK\n');
+  t.equal(await shell(call.replace(' 41 ', ' 40 ').replace('120', '7')), '0\n41\n1\n');
+  t.equal(await shell('redis-cli GET cursor'), '120\n');
+});
