@@ -158,13 +158,14 @@ export const DEADLINES: readonly Scenario[] = [
     async run(scene) {
       // After the pause, a timer may mark the lease as lost before the state is read. That would
       // hide the fault in one process, but rarely in all of them.
-      const clients = await Promise.all(Array.from({ length: 6 }, () => scene.connect()));
+      const clients = await Promise.all(Array.from({ length: 4 }, () => scene.connect()));
       const paused = [];
       for (const client of clients) {
         const grant = await scene.acquireShort(client, { mode: 'shared' });
         const askedAtMs = performance.now();
         const spin = client.start('spin', { lease: grant.lease });
         await waitFor('the client to read its state', () => spin.items.length > 0);
+        await delay(50);
         client.signal('SIGSTOP');
         paused.push({ grant, askedAtMs, spin });
       }

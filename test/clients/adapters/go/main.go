@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"errors"
 	"os"
+	"runtime"
 	"sync"
 	"time"
 	_ "unsafe" // for go:linkname
@@ -99,12 +100,18 @@ func (r request) follow(watcher *holdfast.Watcher, err error) error {
 	return err
 }
 
+// spin reads the state before any timer runs after a pause. For that it has the only processor, and
+// yields now and then, because the runtime would otherwise preempt it as soon as the pause ends.
 func (r request) spin() object {
+	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
 	lease, start := r.lease(), time.Now()
 	r.send("item", object{})
 	var heldFor time.Duration
-	for elapsed := heldFor; lease.Err() == nil; elapsed = time.Since(start) {
+	for elapsed, reads := heldFor, 0; lease.Err() == nil; elapsed = time.Since(start) {
 		heldFor = elapsed
+		if reads++; reads%1000 == 0 {
+			runtime.Gosched()
+		}
 	}
 	return object{"held_for_ms": heldFor.Milliseconds()}
 }
