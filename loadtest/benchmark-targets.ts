@@ -2,6 +2,7 @@
  * The speed targets, and where each finds its value among the kept runs. Most are ratios,
  * because the speed of a machine drifts.
  */
+import { CASES, HELD_LEASES, LANGUAGES } from './languages/plan.js';
 import { RECOVERY_S_MAX, ROUNDS_MIN } from './options.js';
 import type { Summary } from './rounds.js';
 import { nodesTitle } from './run-curve.js';
@@ -249,4 +250,18 @@ export const TARGETS: readonly Target[] = [
     kept('shards', ROUNDS, 'imbalance_points'),
   ),
   ...FLEET_TARGETS,
+  ...CASES.map(({ key, title, language }) =>
+    atLeast(
+      1,
+      `${title}: locks a second ÷ those of ${language.etcdLibrary}`,
+      kept('languages', ROUNDS, `${key}_over_etcd`),
+    ),
+  ),
+  ...LANGUAGES.map(({ key, name }) =>
+    atMost(
+      1,
+      `${name}, ${format(HELD_LEASES)} held leases: renewals per interval`,
+      kept('languages', ROUNDS, `${key}_renewals`),
+    ),
+  ),
 ];

@@ -12,6 +12,7 @@ import {
   TARGETS,
   type Target,
 } from './benchmark-targets.js';
+import { CASES, HELD_LEASES, LANGUAGES } from './languages/plan.js';
 import { CURVE_LABELS, curveMeasure, type Measure } from './measures.js';
 import { PROFILES, ROUNDS_MIN } from './options.js';
 import type { Summary } from './rounds.js';
@@ -110,7 +111,7 @@ function resultRow(run: Kept, isTarget: IsTarget): string[] {
 
 function resultsSection(history: readonly Kept[], isTarget: IsTarget): string[] {
   const profiles = Object.keys(PROFILES).filter(
-    (profile) => profile !== 'peers' && profile !== 'load-curve',
+    (profile) => !['peers', 'load-curve', 'languages'].includes(profile),
   );
   const head = ['profile', ...Object.values(COLUMNS), 'details', 'flags', 'commit'];
   const rows = profiles.flatMap((profile) => {
@@ -163,6 +164,26 @@ function comparisonSection(run: Kept | undefined, isTarget: IsTarget): string[] 
   ];
 }
 
+function languagesSection(runs: readonly Kept[]): string[] {
+  const parts = runs.flatMap(({ measures, command, commit, versions }) => {
+    const cell = (name: string): string => withRange(measures[name] as Measure);
+    return [
+      `\`${command}\` at \`${commit}\`, with ${(versions as string[]).join(', ')}. ` +
+        'A lock is an acquire and a release. The ratios and the renewals are among the targets.',
+      table(
+        ['locks a second', 'Holdfast', 'etcd'],
+        CASES.map(({ key, title }) => [title, cell(`${key}_on_holdfast`), cell(`${key}_on_etcd`)]),
+      ),
+      table(
+        [`${format(HELD_LEASES)} held leases`, 'requests per interval besides renewals'],
+        LANGUAGES.map(({ key, name }) => [name, cell(`${key}_other_requests`)]),
+      ),
+    ];
+  });
+  const none = `\`npm run bench -- --profile languages\`: ${NOT_MEASURED}.`;
+  return ['## Python and Go', ...(runs.length === 0 ? [none] : parts)];
+}
+
 function machineSection(runs: readonly Kept[]): string[] {
   if (runs.length === 0) return [];
   const machines = runs.map(({ machine, cluster }) => {
@@ -197,6 +218,7 @@ export function benchmarksPage(history: readonly Kept[], native: readonly Native
     ...resultsSection(history, isTarget),
     ...curveSection(currentRuns(history, 'load-curve')),
     ...comparisonSection(currentRuns(history, 'peers')[0], isTarget),
+    ...languagesSection(currentRuns(history, 'languages')),
     ...machineSection(Object.keys(PROFILES).flatMap((profile) => currentRuns(history, profile))),
   ];
   return `${GENERATED_MARK}\n${paragraphs.join('\n\n')}\n`;

@@ -1,4 +1,5 @@
 /** What each profile measures over its rounds, as paths into the report of one round. */
+import { CASES, LANGUAGES } from './languages/plan.js';
 import type { Report } from './report.js';
 import type { ConnectionStep } from './run-connections.js';
 import { type CurvePoint, nodesTitle } from './run-curve.js';
@@ -176,10 +177,27 @@ function curveDefinitions(points: readonly CurvePoint[]): Definitions {
   return found;
 }
 
+function languageDefinitions(): Definitions {
+  const found: Record<string, Definition> = {};
+  for (const { key, title } of CASES) {
+    const rate = (service: string): string => `languages.${service}.${key}.locks_per_second`;
+    found[`${key}_on_holdfast`] = [`${title}: Holdfast, locks/s`, rate('holdfast')];
+    found[`${key}_on_etcd`] = [`${title}: etcd, locks/s`, rate('etcd')];
+    found[`${key}_over_etcd`] = [`${title}: Holdfast ÷ etcd`, rate('holdfast'), rate('etcd')];
+  }
+  for (const { key, name } of LANGUAGES) {
+    const holding = `languages.holding.${key}`;
+    found[`${key}_renewals`] = [`${name}: renewals per interval`, `${holding}.renewals`];
+    found[`${key}_other_requests`] = [`${name}: other requests per interval`, `${holding}.others`];
+  }
+  return found;
+}
+
 function definitionsOf(report: Report): Definitions {
   const { profile } = report;
   if (profile === 'connections') return connectionDefinitions(report);
   if (profile === 'load-curve') return curveDefinitions(report['curve'] as CurvePoint[]);
+  if (profile === 'languages') return languageDefinitions();
   if (profile === 'idle') return { idle_cpu_percent: ['CPU, % of a core', 'idle_cpu_percent'] };
   return { ...COMMON, ...BY_PROFILE[profile] };
 }

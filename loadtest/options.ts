@@ -106,6 +106,10 @@ export const PROFILES: Readonly<Record<string, ProfileDefaults>> = {
     500,
     HTTP_DURATION_S,
   ),
+  languages: {
+    ...steady('the Python and Go clients, 1 and 64 callers; beside their etcd libraries', 0, 2),
+    warmUpS: 15,
+  },
 };
 
 export interface BenchOptions {
@@ -162,6 +166,7 @@ const OWN_NODES = [
   'security',
   'shards',
   'tenants',
+  'languages',
   'load-curve',
   'http',
   'http-fleet',
@@ -340,6 +345,7 @@ function checkCombination(values: Values, defaults: ProfileDefaults): void {
   refuse('inflight', defaults.rate !== null, `${profile} is an open loop, use --rate`);
   refuse('inflight', defaults.inflight === null, `${profile} sets the number in flight itself`);
   refuse('connections', profile === 'idle', 'idle has no connections');
+  refuse('connections', profile === 'languages', 'each library opens its own connections');
   refuse('endpoints', OWN_NODES.includes(profile), `${profile} needs nodes of its own`);
   refuse('snapshot-entries', hasEndpoints || isPeers, 'not with --endpoints or the profile peers');
   refuse('against', values.against === '', 'wanted a commit');
@@ -347,7 +353,7 @@ function checkCombination(values: Values, defaults: ProfileDefaults): void {
   refuse('against', hasEndpoints || isPeers, 'not with --endpoints or the profile peers');
   refuse(
     'against',
-    ['security', 'shards', 'tenants'].includes(profile),
+    ['security', 'shards', 'tenants', 'languages'].includes(profile),
     `not with the profile ${profile}`,
   );
   refuse('against', isHalfRate, 'both builds need the same rate, so give --rate a number');

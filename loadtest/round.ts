@@ -2,6 +2,7 @@
 
 import { SNAPSHOT_ENTRIES } from '../src/limits.js';
 import { measureBaseline } from './baseline.js';
+import { languagesRound } from './languages/languages-round.js';
 import type { Latency } from './latency.js';
 import { readLoad } from './machine.js';
 import type { Meter } from './meter.js';
@@ -59,6 +60,7 @@ export async function runRound(
   const measure: OnNodes = (runner, choices = {}) => onCluster(runner, options, round, choices);
   const ownRound = {
     peers: peersRound,
+    languages: languagesRound,
     security: securityRound,
     shards: shardsRound,
     tenants: tenantsRound,

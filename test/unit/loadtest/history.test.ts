@@ -3,7 +3,7 @@ import { type NativeRun, TARGETS } from '../../../loadtest/benchmark-targets.js'
 import { benchmarksPage, type Kept } from '../../../loadtest/benchmarks-page.js';
 import { readHistory } from '../../../loadtest/history.js';
 import { isSound } from '../../../loadtest/report.js';
-import { type Fields, keptOf, rates } from './kept-runs.js';
+import { type Fields, keptOf, LANGUAGE_FIELDS, rates } from './kept-runs.js';
 
 const FIVE = rates(130_000, 90_000, 101_000, 100_500, 120_000);
 const HEADLINE = '--profile headline';
@@ -99,6 +99,7 @@ t.test('the command of each target fills its row', async (t) => {
       leader_mib: 1,
       ...sample,
     })),
+    ...LANGUAGE_FIELDS,
     burst: { p99_back_after_s: 1 },
     cluster: { ...cluster, snapshots: { begun: 1, made: 1 } },
   };

@@ -1,5 +1,6 @@
 /** Made-up rounds of a benchmark, summarised by the real code. */
 import type { Kept } from '../../../loadtest/benchmarks-page.js';
+import { CASES } from '../../../loadtest/languages/plan.js';
 import { Meter } from '../../../loadtest/meter.js';
 import { parseBench } from '../../../loadtest/options.js';
 import { type Report, reportOf } from '../../../loadtest/report.js';
@@ -46,6 +47,22 @@ export function resultOf(line: string, rounds: Fields[], others: Fields[] = []):
 export function keptOf(line: string, rounds: Fields[], others: Fields[] = []): Kept {
   return { ...resultOf(line, rounds, others).report, note: '' };
 }
+
+function lockRates(perCaller: number): Record<string, unknown> {
+  return Object.fromEntries(
+    CASES.map(({ key, callers }) => [key, { locks_per_second: perCaller * callers }]),
+  );
+}
+
+/** A round of the profile `languages`. */
+export const LANGUAGE_FIELDS: Fields = {
+  versions: ['etcd 3'],
+  languages: {
+    holdfast: lockRates(30),
+    etcd: lockRates(20),
+    holding: { python: { renewals: 1, others: 1 }, go: { renewals: 2, others: 3 } },
+  },
+};
 
 export function rates(...values: number[]): Fields[] {
   return values.map((rate) => ({ ops_per_second: rate }));

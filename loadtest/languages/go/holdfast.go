@@ -1,0 +1,25 @@
+//go:build !etcd
+
+package main
+
+import (
+	"context"
+	"time"
+
+	"holdfast"
+)
+
+// connect opens one Holdfast client for all callers.
+func connect(endpoints []string, ttl time.Duration) (acquireFunc, func() error) {
+	ctx := context.Background()
+	client, err := holdfast.Connect(ctx, holdfast.Config{Endpoints: endpoints})
+	check(err)
+	return func(name string) func() {
+		lease, err := client.Acquire(ctx, name, holdfast.WithTTL(ttl))
+		check(err)
+		return func() {
+			check(lease.Err())
+			check(lease.Release(ctx))
+		}
+	}, client.Close
+}

@@ -1,0 +1,67 @@
+/** The parts of the `languages` profile that need neither Python, Go nor etcd. */
+import t from 'tap';
+import { benchmarksPage } from '../../../loadtest/benchmarks-page.js';
+import { requirePrograms } from '../../../loadtest/languages/programs.js';
+import { requestsIn, requestsPerInterval } from '../../../loadtest/languages/renewals.js';
+import { WorkerLoad } from '../../../loadtest/languages/worker-load.js';
+import { parseBench } from '../../../loadtest/options.js';
+import { keptOf, LANGUAGE_FIELDS } from './kept-runs.js';
+
+t.test('missing programs are named by their Debian packages', async (t) => {
+  const installed = { 'etcd-server': null, python3: 'Python 3', 'golang-go': null };
+  t.throws(() => requirePrograms(installed), /apt-get install etcd-server golang-go$/);
+  t.strictSame(requirePrograms({ python3: 'Python 3' }), ['Python 3']);
+});
+
+t.test('flags that would change only one side are refused', async (t) => {
+  for (const flag of ['--connections', '--inflight', '--nodes', '--against', '--endpoints']) {
+    t.throws(() => parseBench(['--profile', 'languages', flag, '1']), new RegExp(`^${flag}: `));
+  }
+});
+
+t.test('renewals of sessions and leases both count, and reading metrics does not', async (t) => {
+  const routes = ['/v1/sessions/{id}/renew', '/v1/leases/{id}/renew', '/v1/locks', '/metrics'];
+  const lines = routes.map((route, at) => {
+    return `holdfast_http_request_duration_seconds_count{route="${route}",status="200"} ${2 ** at}`;
+  });
+  t.strictSame(requestsIn(lines.join('\n')), { renewals: 3, others: 4 });
+});
+
+t.test('the count per interval does not depend on when the client renews', async (t) => {
+  const count = async (everyMs: number, startMs: number): Promise<number> => {
+    let nowMs = startMs;
+    const read = async () => ({ renewals: Math.floor(nowMs / everyMs), others: 0 });
+    const wait = async (ms: number): Promise<void> => {
+      nowMs += ms;
+    };
+    return (await requestsPerInterval(read, wait)).renewals;
+  };
+  for (const startMs of [0, 480, 989]) {
+    const counts = [990, 1_010, 500, 1, Infinity].map((everyMs) => count(everyMs, startMs));
+    t.strictSame(await Promise.all(counts), [1, 1, 2, 1_000, 0]);
+  }
+});
+
+t.test('a worker is read to its end, and its failure ends the run', async (t) => {
+  const loadOf = (script: string): WorkerLoad => {
+    const command = ['sh', '-c', script];
+    return new WorkerLoad({ title: 'sh', command, endpoints: [], callers: 1, ttlS: 1 });
+  };
+  const load = loadOf('echo acquire 1000; cat; echo release 1000; echo noise');
+  load.meter.isRecording = true;
+  await load.open();
+  await load.stop();
+  t.strictSame([load.meter.operations, load.meter.errors], [2, 1]);
+  await t.rejects(loadOf('exit 3').open(), /the worker failed \(exit code 3\)/);
+  const losing = loadOf('echo acquire 1000; cat; exit 1');
+  await losing.open();
+  await t.rejects(losing.stop(), /the worker failed \(exit code 1\)/);
+});
+
+t.test('the page shows both rates, their ratio and the requests of a holder', async (t) => {
+  const page = benchmarksPage([keptOf('--profile languages', Array(5).fill(LANGUAGE_FIELDS))], []);
+  t.match(page, '| Go, 64 callers | 1,920 | 1,280 |');
+  t.match(page, /\| Python, 1 caller: .* \| 1\.5 \| +\| at least 1 \| met/);
+  t.match(page, /\| Go, 1,000 held leases: renewals .* \| 2 \| +\| at most 1 \| \*\*missed/);
+  t.match(page, '| Go | 3 |');
+});
