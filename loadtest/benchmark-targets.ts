@@ -14,6 +14,7 @@ const UNTHREADED = 'cf2fba9';
 
 /** The part of a line of native-bench/history.jsonl that is read here. */
 export interface NativeRun {
+  readonly commit?: string;
   readonly rounds: number;
   readonly figures: readonly {
     readonly name: string;
@@ -26,6 +27,7 @@ export interface NativeRun {
 
 export interface Found extends Spread {
   readonly command: string;
+  readonly commit: string | undefined;
   /** The run and the measure that the value comes from, so that it is not listed twice. */
   readonly source?: { readonly run: Summary; readonly name: string };
 }
@@ -74,7 +76,7 @@ function kept(
       return isUsual && each.repeats.count >= ROUNDS_MIN && spreadIn(each) !== undefined;
     });
     if (run === undefined) return undefined;
-    const found = { ...(spreadIn(run) as Spread), command: run.command };
+    const found = { ...(spreadIn(run) as Spread), command: run.command, commit: run.commit };
     return isRatio ? found : { ...found, source: { run, name } };
   };
   return { command: `npm run bench -- --profile ${profile} ${flags}`, find };
@@ -86,10 +88,12 @@ const TURNS_COMMAND = 'npm run native-bench -- turns';
 function longestTurn(_: readonly Summary[], native: readonly NativeRun[]): Found | undefined {
   const turnsOf = ({ figures }: NativeRun): NativeRun['figures'] =>
     figures.filter(({ name, unit }) => /^longest turn/i.test(name) && unit === 'ms');
-  const turns = native.map(turnsOf).findLast((figures) => figures.length > 0) ?? [];
+  const run = native.findLast((each) => turnsOf(each).length > 0);
+  const turns = run === undefined ? [] : turnsOf(run);
   const [longest] = [...turns].sort((left, right) => right.value - left.value);
   if (longest === undefined) return undefined;
-  return { median: longest.value, min: longest.least, max: longest.most, command: TURNS_COMMAND };
+  const spread = { median: longest.value, min: longest.least, max: longest.most };
+  return { ...spread, command: TURNS_COMMAND, commit: run?.commit };
 }
 
 function atLeast(value: number, measure: string, source: Pick<Target, 'command' | 'find'>): Target {
@@ -112,7 +116,7 @@ function isHalfWithSnapshots({ measures }: Summary): boolean {
 }
 
 /** False if an HTTP load ended before its first stored results expired. */
-function isSustained({ verified }: Summary): boolean {
+export function isSustained({ verified }: Summary): boolean {
   return verified.every(({ name, isKept }) => name !== 'retention' || isKept === true);
 }
 

@@ -41,6 +41,7 @@ result in \`loadtest/history.jsonl\` and rewrites this page.`;
 
 const TARGETS_TEXT = `A machine's speed drifts within minutes, so a ratio divides the medians of at
 least ${ROUNDS_MIN} interleaved rounds of one run. Its range is that of the ratios within rounds.
+Each row shows the newest run that measured it.
 The longest turn is that of the slowest worst case, in the last run with \`--keep\`.`;
 
 /** The measures that have a column in the results. */
@@ -59,7 +60,9 @@ type IsTarget = (run: Summary, name: string) => boolean;
 function targetRow(target: Target, found: Found | undefined): string[] {
   const { measure, bound, value } = target;
   const wanted = `${bound} ${format(value)}`;
-  if (found === undefined) return [measure, '', '', wanted, NOT_MEASURED, `\`${target.command}\``];
+  if (found === undefined) {
+    return [measure, '', '', wanted, NOT_MEASURED, `\`${target.command}\``, ''];
+  }
   const isMet = bound === 'at least' ? found.median >= value : found.median <= value;
   const verdict = isMet ? 'met' : '**missed**';
   return [
@@ -69,6 +72,7 @@ function targetRow(target: Target, found: Found | undefined): string[] {
     wanted,
     verdict,
     `\`${found.command}\``,
+    found.commit === undefined ? '' : `\`${found.commit}\``,
   ];
 }
 
@@ -212,7 +216,7 @@ export function benchmarksPage(history: readonly Kept[], native: readonly Native
     '## Targets',
     TARGETS_TEXT,
     table(
-      ['measure', 'median', 'range', 'target', 'result', 'command'],
+      ['measure', 'median', 'range', 'target', 'result', 'command', 'commit'],
       TARGETS.map((target, at) => targetRow(target, found[at])),
     ),
     ...resultsSection(history, isTarget),

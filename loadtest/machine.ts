@@ -40,11 +40,16 @@ function git(...words: string[]): string {
   return result.status === 0 ? result.stdout.trim() : '';
 }
 
-/** The commit, with a `+` when files have changes; 'unknown' outside a clone. */
+/** Keeping a run changes these files, which must not mark the next run's code as changed. */
+const RESULT_FILES = ['*/history.jsonl', 'docs/BENCHMARKS.md'];
+
+/** The commit, with a `+` when other files have changes; 'unknown' outside a clone. */
 export function readCommit(): string {
   const commit = git('rev-parse', '--short', 'HEAD');
   if (commit === '') return 'unknown';
-  return git('status', '--porcelain', '--untracked-files=no') === '' ? commit : `${commit}+`;
+  const others = RESULT_FILES.map((file) => `:!${file}`);
+  const changes = git('status', '--porcelain', '--untracked-files=no', '--', ...others);
+  return changes === '' ? commit : `${commit}+`;
 }
 
 /** How the nodes are started beside each other on one machine. */

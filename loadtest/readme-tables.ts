@@ -1,6 +1,6 @@
 /** Renders the README's two tables of figures from the kept runs. */
 import { table } from '../test/docs/generate/markdown-table.js';
-import { isTuned } from './benchmark-targets.js';
+import { isSustained, isTuned } from './benchmark-targets.js';
 import { currentRuns, type Kept, NOT_MEASURED } from './benchmarks-page.js';
 import { FEW_IN_FLIGHT } from './peers/systems.js';
 import { format } from './spread.js';
@@ -14,7 +14,7 @@ const LOADS = [
   ['HTTP, 500 connections over all nodes', 'http-fleet', ''],
 ] as const;
 
-/** The newest run of each kind of load. */
+/** The newest run of each kind of load. Runs may differ in their commit, so each row names it. */
 export function loadSummary(history: readonly Kept[]): string {
   const rows = LOADS.map(([load, profile, suffix]) => {
     const current = currentRuns(history, profile);
@@ -25,9 +25,12 @@ export function loadSummary(history: readonly Kept[]): string {
     };
     const threads = run && isTuned(run.command) ? `, ${run['io_threads']} I/O threads` : '';
     const rate = median('ops_per_second') || NOT_MEASURED;
-    return [`${load}${threads}`, rate, median('busiest_thread_us_per_op')];
+    const brief = run && !isSustained(run) ? ' (short run, before stored results expire)' : '';
+    const commit = run === undefined ? '' : `\`${run.commit}\``;
+    return [`${load}${threads}${brief}`, rate, median('busiest_thread_us_per_op'), commit];
   });
-  return table(['five durable nodes', 'operations/s', 'busiest thread, µs an operation'], rows);
+  const head = ['five durable nodes', 'operations/s', 'busiest thread, µs an operation', 'commit'];
+  return table(head, rows);
 }
 
 /** The comparison with other services, with the commit that was measured. */

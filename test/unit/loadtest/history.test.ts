@@ -50,6 +50,13 @@ t.test('a ratio between builds counts only against the release', async (t) => {
   t.equal(row('raw ÷ raw at', against('1234567')), '; ; not measured');
 });
 
+t.test('a ratio between builds outlasts a run without one, and names its commit', async (t) => {
+  const older = { ...keptOf(`${HEADLINE} --against 37d15af`, FIVE, FIVE), commit: 'older' };
+  const page = benchmarksPage([older, { ...keptOf(HEADLINE, FIVE), commit: 'newer' }], []);
+  t.match(page, /^\| raw ÷ raw at .* met .* `older` \|$/m);
+  t.match(page, /^\| `headline`: operations .* `newer` \|$/m);
+});
+
 t.test('forced I/O threads count only for CPU time, and HTTP only if it lasts', async (t) => {
   const forced = keptOf(`${HEADLINE} --io-threads 2`, FIVE);
   t.equal(row('`headline`: operations', [forced]), '; ; not measured');

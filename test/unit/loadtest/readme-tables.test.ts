@@ -11,3 +11,12 @@ t.test('a load shows its newest run, and says if it had I/O threads', async (t) 
   t.match(loadSummary([threaded, plain]), 'in one process | 1,111 |');
   t.match(loadSummary([]), 'in one process | not measured |');
 });
+
+t.test('a load names its commit, and says if HTTP did not outlast its results', async (t) => {
+  const summary = (isKept: boolean | null): string => {
+    const verified = [{ name: 'retention', isKept, detail: '' }];
+    return loadSummary([keptOf('--profile http', [{ verified, commit: 'abc' }])]);
+  };
+  t.match(summary(true), 'to the leader | 4 | 2 | `abc` |');
+  t.match(summary(null), 'to the leader (short run');
+});
