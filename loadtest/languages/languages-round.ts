@@ -63,7 +63,7 @@ class LanguagesRound {
     }
     for (const language of LANGUAGES) meters.push(await this.hold(language, urls));
     const shape = { connections: HEAVIEST.callers, inflight: HEAVIEST.callers };
-    return { ...plain(windows.get(HEAVIEST) as Window), meters, shape };
+    return { ...plain(windows.get(HEAVIEST) as Window), meters, shape, isRepeating: true };
   }
 
   async onEtcd(): Promise<void> {

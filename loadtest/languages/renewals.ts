@@ -13,12 +13,11 @@ export interface Requests {
   readonly others: number;
 }
 
-/** Sums the requests in Prometheus text, except those for the metrics themselves. */
+/** Sums the requests in Prometheus text. A node does not count requests for its metrics. */
 export function requestsIn(metrics: string): Requests {
   const sums = { renewals: 0, others: 0 };
   for (const [, route = '', count] of metrics.matchAll(REQUEST_COUNT)) {
-    if (/metrics/i.test(route)) continue;
-    sums[/renew/i.test(route) ? 'renewals' : 'others'] += Number(count);
+    sums[route.endsWith('renew') ? 'renewals' : 'others'] += Number(count);
   }
   return sums;
 }

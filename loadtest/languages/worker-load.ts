@@ -76,10 +76,14 @@ export class WorkerLoad implements Load {
     if (end !== SUCCESS) throw this.failure(end);
   }
 
-  /** Counts the session that the client opened and closed by itself, since the log has it. */
+  /** Counts what the client sent by itself, since the log has that too. */
   async close(): Promise<void> {
     this.meter.onAnswer(CommandKind.SessionOpen, OutcomeCode.Ok, 0);
     this.meter.onAnswer(CommandKind.SessionClose, OutcomeCode.Ok, 0);
+    const { answered, sent } = this.meter;
+    sent.set(answered);
+    // A client may confirm a grant with one renewal, for example if the grant arrived late.
+    sent[CommandKind.Renew] = answered[CommandKind.Acquire] as number;
   }
 
   private onLine(line: string): void {

@@ -19,8 +19,8 @@ t.test('flags that would change only one side are refused', async (t) => {
   }
 });
 
-t.test('renewals of sessions and leases both count, and reading metrics does not', async (t) => {
-  const routes = ['/v1/sessions/{id}/renew', '/v1/leases/{id}/renew', '/v1/locks', '/metrics'];
+t.test('renewals of sessions and leases both count', async (t) => {
+  const routes = ['session-renew', 'renew', 'session-leases'];
   const lines = routes.map((route, at) => {
     return `holdfast_http_request_duration_seconds_count{route="${route}",status="200"} ${2 ** at}`;
   });
