@@ -12,6 +12,7 @@ import {
   TARGETS,
   type Target,
 } from './benchmark-targets.js';
+import { CASES, HELD_LEASES, LANGUAGES } from './languages/plan.js';
 import { CURVE_LABELS, curveMeasure, type Measure } from './measures.js';
 import { PROFILES, ROUNDS_MIN } from './options.js';
 import type { Summary } from './rounds.js';
@@ -40,6 +41,7 @@ result in \`loadtest/history.jsonl\` and rewrites this page.`;
 
 const TARGETS_TEXT = `A machine's speed drifts within minutes, so a ratio divides the medians of at
 least ${ROUNDS_MIN} interleaved rounds of one run. Its range is that of the ratios within rounds.
+Each row shows the newest run that measured it.
 The longest turn is that of the slowest worst case, in the last run with \`--keep\`.`;
 
 /** The measures that have a column in the results. */
@@ -58,7 +60,9 @@ type IsTarget = (run: Summary, name: string) => boolean;
 function targetRow(target: Target, found: Found | undefined): string[] {
   const { measure, bound, value } = target;
   const wanted = `${bound} ${format(value)}`;
-  if (found === undefined) return [measure, '', '', wanted, NOT_MEASURED, `\`${target.command}\``];
+  if (found === undefined) {
+    return [measure, '', '', wanted, NOT_MEASURED, `\`${target.command}\``, ''];
+  }
   const isMet = bound === 'at least' ? found.median >= value : found.median <= value;
   const verdict = isMet ? 'met' : '**missed**';
   return [
@@ -68,6 +72,7 @@ function targetRow(target: Target, found: Found | undefined): string[] {
     wanted,
     verdict,
     `\`${found.command}\``,
+    found.commit === undefined ? '' : `\`${found.commit}\``,
   ];
 }
 
@@ -110,7 +115,7 @@ function resultRow(run: Kept, isTarget: IsTarget): string[] {
 
 function resultsSection(history: readonly Kept[], isTarget: IsTarget): string[] {
   const profiles = Object.keys(PROFILES).filter(
-    (profile) => profile !== 'peers' && profile !== 'load-curve',
+    (profile) => !['peers', 'load-curve', 'languages'].includes(profile),
   );
   const head = ['profile', ...Object.values(COLUMNS), 'details', 'flags', 'commit'];
   const rows = profiles.flatMap((profile) => {
@@ -163,6 +168,26 @@ function comparisonSection(run: Kept | undefined, isTarget: IsTarget): string[] 
   ];
 }
 
+function languagesSection(runs: readonly Kept[]): string[] {
+  const parts = runs.flatMap(({ measures, command, commit, versions }) => {
+    const cell = (name: string): string => withRange(measures[name] as Measure);
+    return [
+      `\`${command}\` at \`${commit}\`, with ${(versions as string[]).join(', ')}. ` +
+        'A lock is an acquire and a release. The ratios and the renewals are among the targets.',
+      table(
+        ['locks a second', 'Holdfast', 'etcd'],
+        CASES.map(({ key, title }) => [title, cell(`${key}_on_holdfast`), cell(`${key}_on_etcd`)]),
+      ),
+      table(
+        [`${format(HELD_LEASES)} held leases`, 'requests per interval besides renewals'],
+        LANGUAGES.map(({ key, name }) => [name, cell(`${key}_other_requests`)]),
+      ),
+    ];
+  });
+  const none = `\`npm run bench -- --profile languages\`: ${NOT_MEASURED}.`;
+  return ['## Python and Go', ...(runs.length === 0 ? [none] : parts)];
+}
+
 function machineSection(runs: readonly Kept[]): string[] {
   if (runs.length === 0) return [];
   const machines = runs.map(({ machine, cluster }) => {
@@ -191,12 +216,13 @@ export function benchmarksPage(history: readonly Kept[], native: readonly Native
     '## Targets',
     TARGETS_TEXT,
     table(
-      ['measure', 'median', 'range', 'target', 'result', 'command'],
+      ['measure', 'median', 'range', 'target', 'result', 'command', 'commit'],
       TARGETS.map((target, at) => targetRow(target, found[at])),
     ),
     ...resultsSection(history, isTarget),
     ...curveSection(currentRuns(history, 'load-curve')),
     ...comparisonSection(currentRuns(history, 'peers')[0], isTarget),
+    ...languagesSection(currentRuns(history, 'languages')),
     ...machineSection(Object.keys(PROFILES).flatMap((profile) => currentRuns(history, profile))),
   ];
   return `${GENERATED_MARK}\n${paragraphs.join('\n\n')}\n`;
