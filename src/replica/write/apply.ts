@@ -13,6 +13,7 @@ import { CommandKind } from '../../schema/commands.js';
 import { ErrorCode, OutcomeCode } from '../../schema/errors.js';
 import type { SettingName } from '../../schema/settings.js';
 import type { PendingBatch } from '../batches/pending.js';
+import { decodeText } from '../../wire/msgpack/utf8.js';
 import { isGateway } from '../connections/attachments.js';
 import { badRequestMessage } from '../connections/bad-request.js';
 import { busyMessage, timeoutMessage } from '../connections/claimant-names.js';
