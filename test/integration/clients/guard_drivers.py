@@ -3,9 +3,10 @@
 import asyncio
 import unittest
 
-import holdfast
 import psycopg
 import psycopg2
+
+import holdfast
 from holdfast.postgres import guard, guard_async
 
 DATABASE = "postgres://localhost/app"

@@ -13,7 +13,7 @@ import { codeBlocks, readPage } from '../../docs/markdown.js';
 import { addressOf, PostgresServer } from '../../guards/servers/postgres-server.js';
 import { RedisServer } from '../../guards/servers/redis-server.js';
 import { projectFile } from '../../repo/paths.js';
-import { goEnvironment } from './go-environment.js';
+import { GO_ENVIRONMENT } from './go-environment.js';
 
 const scratch = fs.mkdtempSync(path.join(os.tmpdir(), 'holdfast-guides-'));
 const directory = (name: string) => fs.mkdtempSync(path.join(scratch, name));
@@ -42,8 +42,8 @@ function python(text: string): Promise<string> {
 function go(text: string): Promise<string> {
   const file = `${directory('go')}/main.go`;
   fs.writeFileSync(file, text);
-  const debian = { GO111MODULE: 'off', GOFLAGS: '', GOPATH: `${scratch}:/usr/share/gocode` };
-  return run('go', ['run', file], { ...goEnvironment(), ...debian });
+  const debian = { GO111MODULE: 'off', GOPATH: `${scratch}:/usr/share/gocode` };
+  return run('go', ['run', file], { ...process.env, ...GO_ENVIRONMENT, ...debian });
 }
 
 function examples(language: string): string[] {

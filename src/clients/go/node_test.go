@@ -1,0 +1,114 @@
+// A scripted node, for what real nodes cannot be made to do. The conformance suite has the rest.
+
+package holdfast
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+)
+
+type fakeNode struct {
+	*httptest.Server
+	requests, scripts sync.Map
+}
+
+// A script answers the requests whose line has its word. For nil, the usual answer follows.
+type script = func(*http.Request) object
+
+func silence(r *http.Request) object {
+	<-r.Context().Done()
+	return nil
+}
+
+func refuse(code, cause string) script {
+	return func(*http.Request) object {
+		return object{"error": object{"code": code, "cause": cause, "outcome": "none"}}
+	}
+}
+
+func (n *fakeNode) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	line, subject := r.Method+" "+r.RequestURI, append(strings.Split(r.URL.Path, "/"), "")[3]
+	answer := object{
+		"shards": nil, "session_id": "s", "secret": "hidden", "ttl_ms": 3.6e6, "expires_at": 3.6e6,
+		"names": []string{subject}, "lease_id": subject, "fencing_token": int64(1) << 50,
+		"held": true, "released": true, "closed": true, "cancelled": true, "leases": nil,
+	}
+	body, _ := io.ReadAll(r.Body)
+	_ = json.Unmarshal(body, &answer)
+	n.requests.Store(fmt.Sprint(line, " ", answer["request_id"]), true)
+	n.scripts.Range(func(word, each any) bool {
+		if strings.Contains(line, word.(string)) {
+			if scripted := each.(script)(r); scripted != nil {
+				answer = scripted
+			}
+		}
+		return true
+	})
+	if answer["error"] != nil {
+		w.WriteHeader(http.StatusConflict)
+	} else if strings.Contains(line, "/watch") {
+		w.Header().Set("Content-Type", eventStream)
+		fmt.Fprintf(w, "event: granted\ndata: {\"revision\":1,\"name\":%q}\n\n", subject)
+		w.(http.Flusher).Flush()
+		silence(r)
+	}
+	_ = json.NewEncoder(w).Encode(answer)
+}
+
+// saw counts different requests, so a retry on a slow machine does not count.
+func (n *fakeNode) saw(word string) (count int) {
+	n.requests.Range(func(line, _ any) bool {
+		if strings.Contains(line.(string), word) {
+			count++
+		}
+		return true
+	})
+	return count
+}
+
+func start(t *testing.T) (*fakeNode, *Client) {
+	node := &fakeNode{}
+	node.Server = httptest.NewServer(node)
+	t.Cleanup(node.Close)
+	client, err := Connect(context.Background(), Config{Endpoints: []string{node.URL}, Timeout: 10 * time.Minute})
+	wantError(t, err, nil)
+	t.Cleanup(func() { _ = client.Close() })
+	return node, client
+}
+
+func wantError(t *testing.T, err error, kinds ...error) {
+	t.Helper()
+	for _, kind := range kinds {
+		if !errors.Is(err, kind) {
+			t.Fatalf("the error is %v, and does not match %v", err, kind)
+		}
+	}
+}
+
+func waitFor(t *testing.T, what string, condition func() bool) {
+	t.Helper()
+	for deadline := time.Now().Add(2 * time.Minute); !condition(); time.Sleep(5 * time.Millisecond) {
+		if time.Now().After(deadline) {
+			t.Fatal("gave up waiting for", what)
+		}
+	}
+}
+
+// TestMain gives the examples a node.
+func TestMain(m *testing.M) {
+	os.Clearenv()
+	node := httptest.NewServer(&fakeNode{})
+	defer node.Close()
+	os.Setenv("HOLDFAST_ENDPOINTS", node.URL)
+	m.Run()
+}

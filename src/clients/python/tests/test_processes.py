@@ -1,0 +1,56 @@
+import signal
+import subprocess
+import sys
+from pathlib import Path
+
+from fake_node import NodeTest, wait_for
+
+PRELUDE = """
+import holdfast, os, signal, sys
+holdfast._transport.ATTEMPT_S = holdfast._session.CLOSE_S = 120
+client = holdfast.Client(sys.argv[1], timeout=600)
+"""
+FORK = """
+lease = client.acquire("parent")
+if os.fork() == 0:
+    try:
+        lease.release()
+    except holdfast.LeaseLost:
+        print(lease.state, client.acquire("child").state, flush=True)
+    client.close()
+    sys.exit()
+os.wait()
+print(lease.state, client.acquire("later").state)
+"""
+INTERRUPTED = """
+signal.signal(signal.SIGINT, signal.default_int_handler)
+try:
+    client.acquire("a", wait=None)
+except KeyboardInterrupt:
+    print(input())
+"""
+
+
+class Processes(NodeTest):
+    def start(self, program):
+        words = [sys.executable, "-B", "-c", PRELUDE + program, self.node.url]
+        pipes = {"stdin": subprocess.PIPE, "stdout": subprocess.PIPE}
+        child = subprocess.Popen(words, cwd=Path(__file__).parents[1], text=True, **pipes)
+        self.addCleanup(child.kill)
+        return child
+
+    def test_a_held_lease_does_not_keep_the_interpreter_alive(self):
+        child = self.start("print(client.acquire('a').state)")
+        self.assertEqual((child.communicate()[0], child.returncode), ("held\n", 0))
+
+    def test_a_child_has_its_own_session_and_leaves_that_of_its_parent_alone(self):
+        self.assertEqual(self.start(FORK).communicate()[0], "lost held\nheld held\n")
+        self.assertEqual(self.node.saw("DELETE"), ["DELETE /v1/sessions/s3"])
+
+    def test_an_interrupted_wait_is_cancelled(self):
+        self.hold_back("acquire")
+        child = self.start(INTERRUPTED)
+        wait_for(lambda: self.node.saw("acquire"))
+        child.send_signal(signal.SIGINT)
+        wait_for(lambda: self.node.saw("DELETE /v1/requests/"))
+        self.assertEqual(child.communicate("went on\n")[0], "went on\n")
