@@ -3,7 +3,7 @@ import { type NativeRun, TARGETS } from '../../../loadtest/benchmark-targets.js'
 import { benchmarksPage, type Kept } from '../../../loadtest/benchmarks-page.js';
 import { readHistory } from '../../../loadtest/history.js';
 import { isSound } from '../../../loadtest/report.js';
-import { type Fields, keptOf, rates } from './kept-runs.js';
+import { type Fields, keptOf, LANGUAGE_FIELDS, rates } from './kept-runs.js';
 
 const FIVE = rates(130_000, 90_000, 101_000, 100_500, 120_000);
 const HEADLINE = '--profile headline';
@@ -48,6 +48,13 @@ t.test('a ratio between builds counts only against the release', async (t) => {
   ];
   t.equal(row('raw ÷ raw at', against('37d15af')), '2; 0.5 to 8; met');
   t.equal(row('raw ÷ raw at', against('1234567')), '; ; not measured');
+});
+
+t.test('a ratio between builds outlasts a run without one, and names its commit', async (t) => {
+  const older = { ...keptOf(`${HEADLINE} --against 37d15af`, FIVE, FIVE), commit: 'older' };
+  const page = benchmarksPage([older, { ...keptOf(HEADLINE, FIVE), commit: 'newer' }], []);
+  t.match(page, /^\| raw ÷ raw at .* met .* `older` \|$/m);
+  t.match(page, /^\| `headline`: operations .* `newer` \|$/m);
 });
 
 t.test('forced I/O threads count only for CPU time, and HTTP only if it lasts', async (t) => {
@@ -99,6 +106,7 @@ t.test('the command of each target fills its row', async (t) => {
       leader_mib: 1,
       ...sample,
     })),
+    ...LANGUAGE_FIELDS,
     burst: { p99_back_after_s: 1 },
     cluster: { ...cluster, snapshots: { begun: 1, made: 1 } },
   };
