@@ -32,6 +32,8 @@ jobs:
           - guards -- --minutes 10
           - retries -- --operations 10000000 --clients 1000
           - audit-soak -- --minutes 10
+          - contention
+          - conformance -- --planted
           - churn -- --minutes 60
           - malformed -- --minutes 10
           - recovery -- --rounds 3

@@ -47,7 +47,6 @@ func (c *Client) acquire(ctx context.Context, name string, t terms) (*Lease, err
 			t.WaitMs = lesser(t.WaitMs, toMs(lesser(waitMax, greater(0, time.Until(deadline)))+time.Second))
 		}
 		lease, err := s.attempt(ctx, name, t)
-		s.countAcquires(-1)
 		switch answer := refusalOf(err); {
 		case err != nil && c.closed.Err() != nil:
 			return nil, ErrClosed
@@ -71,6 +70,7 @@ func (s *session) attempt(ctx context.Context, name string, t terms) (*Lease, er
 	r := s.request("POST", "/v1/locks/"+segment(name)+"/acquire", "held", &t, &l.grant)
 	sentAt := now()
 	r.key, r.waitUntil = t.RequestID, sentAt+fromMs(t.WaitMs)
+	s.setPending(pending{t, sentAt, t.WaitMs > 0})
 	err := s.client.call(ctx, r)
 	if err == nil {
 		err = s.confirm(ctx, l, sentAt)
@@ -80,6 +80,8 @@ func (s *session) attempt(ctx context.Context, name string, t terms) (*Lease, er
 	}
 	if r.isInDoubt && !errors.Is(err, ErrLockBusy) {
 		s.cancelLater(t)
+	} else {
+		s.settle(t)
 	}
 	return nil, err
 }
@@ -126,7 +128,7 @@ func (c *Client) noteShard(name, shard string) {
 	c.shards[name] = shard
 }
 
-// sessionOf returns the shard's session, with one more acquire counted. Callers share one opening.
+// sessionOf returns the shard's session. Callers share one opening.
 func (c *Client) sessionOf(ctx context.Context, shard string) (*session, error) {
 	for {
 		c.mu.Lock()
@@ -150,7 +152,7 @@ func (c *Client) sessionOf(ctx context.Context, shard string) (*session, error) 
 		}
 		if c.closed.Err() != nil {
 			return nil, ErrClosed
-		} else if o.err == nil && o.session.countAcquires(1) {
+		} else if o.err == nil && o.session.use() {
 			return o.session, nil
 		}
 		c.mu.Lock()
@@ -183,7 +185,7 @@ func (c *Client) open(ctx context.Context, shard string, o *opening) error {
 	t := now()
 	s := &session{
 		client: c, shard: shard, wake: make(chan struct{}, 1), fault: unanswered,
-		leases: map[string]*Lease{}, orphans: map[string]bool{}, renewedAt: t,
+		leases: map[string]*Lease{}, orphans: map[string]bool{}, pending: map[string]pending{}, renewedAt: t,
 	}
 	host, _ := os.Hostname()
 	r := s.request("POST", "/v1/sessions", "secret", nil, &opened)

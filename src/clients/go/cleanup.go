@@ -8,10 +8,13 @@ import (
 	"errors"
 	"fmt"
 	"sync"
+	"time"
 )
 
 // A younger lease that the client does not know may be a grant that is still on its way.
 const orphanAgeMs = 30_000
+
+var closeTime = 2 * time.Second
 
 type releaseKind string
 
@@ -49,19 +52,65 @@ func (s *session) releaseLater(id string, t terms, kind releaseKind) {
 	s.later(func() error { return s.release(s.ctx, id, t, kind) })
 }
 
-// cancelLater makes sure that an acquire is never granted, or releases it if it was.
+// withdraw makes sure that an acquire is never granted, or releases it if it was.
+func (s *session) withdraw(ctx context.Context, t terms) error {
+	var result grant
+	r := s.request("DELETE", "/v1/requests/"+t.RequestID, "cancelled", nil, &result)
+	r.key = t.RequestID
+	r.query.Set("shard", s.shard)
+	err := s.client.call(ctx, r)
+	if err == nil && result.ID != "" {
+		err = s.release(ctx, result.ID, t, unused)
+	}
+	if isFinal(err) {
+		s.settle(t)
+	}
+	return err
+}
+
 func (s *session) cancelLater(t terms) {
-	s.later(func() error {
-		var result grant
-		r := s.request("DELETE", "/v1/requests/"+t.RequestID, "cancelled", nil, &result)
-		r.key = t.RequestID
-		r.query.Set("shard", s.shard)
-		err := s.client.call(s.ctx, r)
-		if err == nil && result.ID != "" {
-			s.releaseLater(result.ID, t, unused)
+	s.setPending(pending{terms: t})
+	s.later(func() error { return s.withdraw(s.ctx, t) })
+}
+
+func isFinal(err error) bool {
+	return err == nil || errors.Is(err, ErrLeaseLost) || errors.Is(err, ErrBadRequest)
+}
+
+// close frees the leases and waits of a session that has ended in this process.
+func (s *session) close() error {
+	closing := context.WithValue(context.Background(), closingKey{}, true)
+	ctx, cancel := context.WithTimeout(closing, closeTime)
+	defer cancel()
+	r := s.request("DELETE", "/v1/sessions/"+s.id, "closed", nil, nil)
+	r.timeout = lesser(closeTime, s.client.config.Timeout)
+	// The close would give these the delays of work that was begun and not finished.
+	var acquires []terms
+	var leases []*Lease
+	s.mu.Lock()
+	for _, p := range s.pending {
+		if p.LockDelayMs+p.HoldMsMin > 0 {
+			acquires = append(acquires, p.terms)
 		}
+	}
+	for _, l := range s.leases {
+		if l.terms.LockDelayMs > 0 && l.isFinished {
+			leases = append(leases, l)
+		} else if l.terms.LockDelayMs > 0 {
+			r.query.Set("unfinished", "true")
+		}
+	}
+	s.mu.Unlock()
+	for _, t := range acquires {
+		_ = s.withdraw(ctx, t)
+	}
+	for _, l := range leases {
+		_ = s.release(ctx, l.grant.ID, l.terms, finished)
+	}
+	if err := s.client.call(closing, r); !errors.Is(err, ErrLeaseLost) {
 		return err
-	})
+	}
+	return nil
 }
 
 // compare reads a page of the leases. A renewal reports neither forced releases nor orphans.
@@ -113,12 +162,6 @@ type chores struct {
 	queue []func() error
 }
 
-func (c *chores) count() int {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	return len(c.queue)
-}
-
 // later repeats a chore until it succeeds or the session ends.
 func (s *session) later(chore func() error) {
 	c := &s.chores
@@ -129,7 +172,7 @@ func (s *session) later(chore func() error) {
 	}
 	s.client.spawn(func() {
 		for next := chore; next != nil && s.ctx.Err() == nil; {
-			if err := next(); err != nil && !errors.Is(err, ErrLeaseLost) && !errors.Is(err, ErrBadRequest) {
+			if !isFinal(next()) {
 				s.later(next)
 				sleep(s.ctx, backoffMax)
 			}

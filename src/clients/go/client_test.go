@@ -93,7 +93,7 @@ func TestALossWakesTheWork(t *testing.T) {
 
 func TestWithLockReportsAForcedReleaseBesideTheErrorOfTheWork(t *testing.T) {
 	node, client := start(t)
-	node.scripts.Store("/v1/leases", refuse("STALE_LEASE", "FORCED"))
+	node.scripts.Store("/v1/leases", refuse("STALE_LEASE", "forced"))
 	failure := errors.New("the work failed")
 	err := client.WithLock(background, "a", func(context.Context, *Lease) error { return failure })
 	wantError(t, err, ErrLeaseLost, failure)

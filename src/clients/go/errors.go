@@ -69,9 +69,13 @@ func (e *Error) Is(target error) bool { return errors.Is(kinds[e.Code], target) 
 // Unwrap returns the underlying error, such as that of a context.
 func (e *Error) Unwrap() error { return e.wrapped }
 
-// isTemporary says whether the same request may succeed later. A limit without a time is a stored
-// result.
-func (e *Error) isTemporary() bool { return e.Is(ErrUnavailable) || e.refusal.RetryAfterMs != nil }
+// isTemporary says whether the same request may succeed in a moment, or at another node.
+func (e *Error) isTemporary() bool {
+	if field := e.refusal.Field; e.Is(ErrLimit) {
+		return field == "rate" || field == "operations" || field == "connections"
+	}
+	return e.Is(ErrUnavailable)
+}
 
 func (e *Error) wrapping(err error) *Error {
 	e.wrapped = err

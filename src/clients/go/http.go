@@ -41,8 +41,9 @@ type request struct {
 
 // connections has the credentials, and the pool of the connections that were made with them.
 type connections struct {
-	config Config
-	closed context.Context
+	config  Config
+	closed  context.Context
+	answers atomic.Int64
 
 	mu       sync.Mutex
 	versions [4]os.FileInfo
@@ -99,9 +100,11 @@ func (c *connections) interrupt() {
 	c.pool.CloseIdleConnections()
 }
 
-// isRefused lets a closed client send nothing but the close of a session.
-func (c *connections) isRefused(r *request) bool {
-	return c.closed.Err() != nil && r.expects != "closed"
+// closingKey marks the context of the requests that a closed client may still send.
+type closingKey struct{}
+
+func (c *connections) isRefused(ctx context.Context) bool {
+	return c.closed.Err() != nil && ctx.Value(closingKey{}) == nil
 }
 
 // send makes one attempt. If it opens a stream, the caller must call r.endStream.
@@ -111,10 +114,11 @@ func (c *connections) send(ctx context.Context, endpoint string, r *request, tim
 	c.mu.Lock()
 	_ = c.reload()
 	pool, token := c.pool, c.token
-	if c.attempts[r] = cancel; c.isRefused(r) {
+	c.attempts[r] = cancel
+	c.mu.Unlock()
+	if c.isRefused(ctx) {
 		cancel()
 	}
-	c.mu.Unlock()
 	r.endStream = func() {
 		cancel()
 		c.mu.Lock()
@@ -123,11 +127,17 @@ func (c *connections) send(ctx context.Context, endpoint string, r *request, tim
 			pool.CloseIdleConnections()
 		}
 	}
+	answers := c.answers.Load()
 	var isSent atomic.Bool
 	trace := &httptrace.ClientTrace{GotConn: func(httptrace.GotConnInfo) { isSent.Store(true) }}
 	fault := explain(exchange(httptrace.WithClientTrace(ctx, trace), pool, endpoint, token, r))
 	if isSent.Load() && r.method != http.MethodGet && (fault == nil || fault.refusal.Outcome != "none") {
 		r.isInDoubt = true
+	}
+	if fault == nil || fault.refusal.Code != "" {
+		c.answers.Add(1)
+	} else if c.answers.Load() == answers {
+		pool.CloseIdleConnections() // Nothing shows that they still work.
 	}
 	if r.stream == nil {
 		r.endStream()

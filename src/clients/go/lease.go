@@ -48,6 +48,7 @@ type Lease struct {
 	renewedAt, deadline instant
 	expiresAt           int64
 	err                 error
+	isFinished          bool // released, and not as unfinished
 }
 
 // Token returns the fencing token. Pass it to the guard of whatever you write to.
@@ -149,7 +150,10 @@ func (l *Lease) release(ctx context.Context, kind releaseKind) error {
 	s := l.session
 	s.mu.Lock()
 	err := l.checkLocked()
-	l.endLocked(ErrReleased)
+	if err == nil {
+		l.isFinished = kind == finished
+		l.endLocked(ErrReleased)
+	}
 	s.mu.Unlock()
 	if err == ErrReleased {
 		return nil
@@ -158,7 +162,7 @@ func (l *Lease) release(ctx context.Context, kind releaseKind) error {
 	}
 	err = s.release(ctx, l.grant.ID, l.terms, kind)
 	switch cause := refusalOf(err).Cause; {
-	case cause == "EXPIRED" || cause == "SESSION_EXPIRED" || cause == "MAX_HOLD":
+	case cause == "expired" || cause == "session_expired" || cause == "max_hold":
 		return nil // The work ended before the safe deadline, so a later expiry did not affect it.
 	case err != nil && !errors.Is(err, ErrLeaseLost):
 		s.releaseLater(l.grant.ID, l.terms, kind)

@@ -107,6 +107,7 @@ func waitFor(t *testing.T, what string, condition func() bool) {
 // TestMain gives the examples a node.
 func TestMain(m *testing.M) {
 	os.Clearenv()
+	closeTime = 10 * time.Minute
 	node := httptest.NewServer(&fakeNode{})
 	defer node.Close()
 	os.Setenv("HOLDFAST_ENDPOINTS", node.URL)

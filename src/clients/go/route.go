@@ -33,8 +33,6 @@ func (r *route) first() int {
 
 func (r *route) after(at int) int { return (at + 1) % len(r.endpoints) }
 
-func (r *route) skipNode() { r.onFailure(r.first()) }
-
 func (r *route) onFailure(at int) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -13,7 +13,6 @@ import (
 const (
 	tickTime   = 250 * time.Millisecond // the longest timer, as timers stand still during a suspend
 	idleTime   = 30 * time.Second
-	closeTime  = 2 * time.Second
 	unanswered = "no renewal was answered"
 )
 
@@ -30,14 +29,34 @@ type session struct {
 	comparing  sync.Mutex
 	afterToken int64
 
-	mu                 sync.Mutex
-	leases             map[string]*Lease // including those whose release is not confirmed
-	orphans            map[string]bool
-	ttlMs, longestMs   int64
-	acquires, failures int
-	fault              string
+	mu               sync.Mutex
+	leases           map[string]*Lease // including those whose release is not confirmed
+	orphans          map[string]bool
+	ttlMs, longestMs int64
+	pending          map[string]pending // by request id
+	failures         int
+	fault            string
 
 	renewedAt, triedAt, retryAt, usedAt, wakeAt instant
+}
+
+// pending is an acquire that may yet be granted.
+type pending struct {
+	terms
+	since     instant
+	isWaiting bool
+}
+
+func (s *session) setPending(p pending) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.pending[p.RequestID] = p
+}
+
+func (s *session) settle(t terms) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	delete(s.pending, t.RequestID)
 }
 
 func (s *session) request(method, path, expects string, body, answer any) *request {
@@ -47,11 +66,11 @@ func (s *session) request(method, path, expects string, body, answer any) *reque
 	}
 }
 
-// countAcquires notes that an acquire begins or ends, and says whether the session is usable.
-func (s *session) countAcquires(more int) bool {
+// use keeps the session from being closed as idle, and says whether it is still usable.
+func (s *session) use() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.acquires, s.usedAt = s.acquires+more, now()
+	s.usedAt = now()
 	return s.ctx.Err() == nil
 }
 
@@ -62,6 +81,7 @@ func (s *session) adopt(l *Lease) error {
 		return newError("LEASE_EXPIRED", "the %v ended before it could be used", l)
 	}
 	s.leases[l.grant.ID] = l
+	delete(s.pending, l.terms.RequestID)
 	if lesser(l.deadline, l.renewedAt+fromMs(l.grant.TTLMs)/3) < s.wakeAt {
 		s.wakeUp()
 	}
@@ -76,6 +96,9 @@ func (s *session) lengthen(ctx context.Context, ttlMs int64) (isRaised bool, err
 	s.mu.Unlock()
 	if isShorter {
 		if err = s.renew(ctx, object{"ttl_ms": longestMs}, false); errors.Is(err, ErrBadRequest) {
+			s.mu.Lock()
+			defer s.mu.Unlock()
+			s.longestMs = 0
 			return false, nil
 		}
 	}
@@ -92,23 +115,6 @@ func (s *session) end(reason string) {
 	}
 }
 
-// close frees the leases and waits of a session that has ended in this process.
-func (s *session) close() error {
-	r := s.request("DELETE", "/v1/sessions/"+s.id, "closed", nil, nil)
-	r.timeout = lesser(closeTime, s.client.config.Timeout)
-	s.mu.Lock()
-	for _, l := range s.leases {
-		if l.terms.LockDelayMs > 0 {
-			r.query.Set("unfinished", "true")
-		}
-	}
-	s.mu.Unlock()
-	if err := s.client.call(context.Background(), r); !errors.Is(err, ErrLeaseLost) {
-		return err
-	}
-	return nil
-}
-
 func (s *session) wakeUp() {
 	select {
 	case s.wake <- struct{}{}:
@@ -120,7 +126,7 @@ func (s *session) supervise() {
 	for s.ctx.Err() == nil {
 		s.mu.Lock()
 		t := now()
-		if len(s.leases) > 0 || s.acquires > 0 || s.chores.count() > 0 {
+		if len(s.leases) > 0 || len(s.pending) > 0 {
 			s.usedAt = t
 		}
 		if t-s.usedAt > idleTime {
@@ -151,17 +157,28 @@ func (s *session) tickLocked(t instant) instant {
 			interval, due, next = lesser(interval, own), lesser(due, l.renewedAt+own), lesser(next, l.deadline)
 		}
 	}
+	// A wait may be granted unseen, and it relies on renewals to find a node that answers.
+	for _, p := range s.pending {
+		if own := resendWaitTime; p.isWaiting {
+			if p.TTLMs > 0 {
+				own = lesser(own, fromMs(p.TTLMs)/3)
+			}
+			interval, due = lesser(interval, own), lesser(due, greater(p.since, s.renewedAt)+own)
+		}
+	}
 	patience, isUnanswered := lesser(attemptTime, interval/2), s.triedAt > s.renewedAt
 	if isUnanswered {
 		due = greater(due, lesser(s.retryAt, s.triedAt+patience))
 	}
 	if t >= due {
 		// The earlier renewal goes on, because a late answer still counts.
-		if isUnanswered {
-			s.client.route(s.shard).skipNode()
-		}
 		s.triedAt, s.retryAt, due = t, t+patience, t+patience
-		s.client.spawn(s.renewInBackground)
+		s.client.spawn(func() {
+			if isUnanswered {
+				s.client.skipNode(s.shard)
+			}
+			s.renewInBackground()
+		})
 	}
 	return lesser(due, next)
 }

@@ -33,13 +33,28 @@ func (t *transport) route(shard string) *route {
 	return found.(*route)
 }
 
+// skipNode follows a silent connection, whose fault may have hit the idle ones too.
+func (t *transport) skipNode(shard string) {
+	route := t.route(shard)
+	route.onFailure(route.first())
+	t.mu.Lock()
+	pool := t.pool
+	t.mu.Unlock()
+	pool.CloseIdleConnections()
+}
+
 // call retries for the timeout beyond the request's wait.
 func (t *transport) call(ctx context.Context, r *request) error {
 	if r.timeout == 0 {
 		r.timeout = t.config.Timeout
 	}
+	// A short context must leave time for another node.
+	share := r.timeout / 3
+	if end, ok := ctx.Deadline(); ok {
+		share = lesser(share, greater(time.Until(end)/3, attemptTime/4))
+	}
 	deadline := greater(now(), r.waitUntil) + r.timeout
-	patience := lesser(attemptTime, r.timeout/3)
+	patience := lesser(attemptTime, share)
 	if r.once {
 		patience = r.timeout
 	}
@@ -52,13 +67,13 @@ func (t *transport) call(ctx context.Context, r *request) error {
 		case fault == nil:
 			route.onReply(at, r.header.Get("Holdfast-Node"), r.header.Get("Holdfast-Leader"))
 			return nil
-		case t.isRefused(r):
+		case t.isRefused(ctx):
 			return ErrClosed
 		case !fault.isTemporary() && !fault.Is(ErrUnauthenticated):
 			return fault
 		case wait > 0 && (ctx.Err() != nil || now()-began >= patience+wait):
 			if ctx.Err() == nil {
-				seen, at, patience = faults{}, route.after(at), lesser(attemptTime, r.timeout/3)
+				seen, at, attempts, patience = faults{}, route.first(), 0, lesser(attemptTime, share)
 			}
 			continue
 		case fault.Code == "WRONG_SHARD" && len(fault.refusal.Addresses) > 0:
@@ -77,7 +92,7 @@ func (t *transport) call(ctx context.Context, r *request) error {
 			pause = fromMs(*fault.refusal.RetryAfterMs)
 		}
 		if attempts++; attempts%len(route.endpoints) == 0 {
-			if r.once || seen.refusal() != nil {
+			if r.once || seen.isHopeless(r) {
 				break
 			}
 			patience = lesser(2*patience, r.timeout)
@@ -123,6 +138,16 @@ func (f faults) refusal() (found *Error) {
 		}
 	}
 	return found
+}
+
+// isHopeless is false if a node took the request, because that one may accept the credentials.
+func (f faults) isHopeless(r *request) bool {
+	for _, fault := range f {
+		if r.isInDoubt && !fault.Is(ErrUnauthenticated) && !errors.Is(fault, ErrTLS) {
+			return false
+		}
+	}
+	return f.refusal() != nil
 }
 
 func (f faults) failure(ctx context.Context, r *request) error {

@@ -149,7 +149,7 @@ func (w *Watcher) receive(giveUpAt instant) (*Event, error) {
 		case !errors.As(err, &fault) || !fault.isTemporary() || now() >= giveUpAt:
 			return nil, err
 		}
-		w.client.route(eventStream).skipNode()
+		w.client.skipNode(eventStream)
 		sleep(w.ctx, backoff(failures))
 	}
 }

@@ -13,7 +13,7 @@ export const GO: Plants = {
   'the same key on a retry': [['transport.go', ON_FAULT, `${ON_FAULT}; ${NEW_KEY}`]],
   'the cancel after an unknown outcome': [NO_CANCEL],
   'the cancel after an abort': [NO_CANCEL],
-  'the release of a grant that won': [['cleanup.go', 's.releaseLater(result.ID, t, unused)', '']],
+  'the release of a grant that won': [['cleanup.go', 'err = s.release(ctx, result.ID, t, unused)', '']],
   'the check of a replayed grant': [['acquire.go', 'l.grant.Replay || ', '']],
   'the renewal after a wait': [
     ['acquire.go', 's.confirm(ctx, l, sentAt)', 's.confirm(ctx, l, now())'],

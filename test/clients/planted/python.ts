@@ -2,11 +2,12 @@
 import type { Patch } from '../adapters/build.js';
 import type { Plants } from './omissions.js';
 
+const CLEANUP = 'holdfast/_cleanup.py';
 const CLOCK = 'holdfast/_clock.py';
 const CORE = 'holdfast/_core.py';
 const LEASE = 'holdfast/_lease.py';
 const SESSION = 'holdfast/_session.py';
-const NO_CANCEL: Patch = [CORE, 'session.cancel_later(asked)', 'pass'];
+const NO_CANCEL: Patch = [CORE, 'session.cleanup.cancel_later(asked)', 'del session.pending[key]'];
 const FROM_RECEIPT: Patch = [CORE, 'grant, latest, sent_at)', 'grant, latest, _clock.now())'];
 const RELEASE_LOST = 'self.release_later(hold.id, hold.asked, "unfinished")';
 
@@ -18,7 +19,7 @@ export const PYTHON: Plants = {
   'the cancel after an unknown outcome': [NO_CANCEL],
   'the cancel after an abort': [NO_CANCEL],
   'the release of a grant that won': [
-    [SESSION, 'self.release_later(lease_id, asked, "unused")', 'pass'],
+    [CLEANUP, 'self.release(scope, lease_id, asked, "unused")', 'pass'],
   ],
   'the check of a replayed grant': [[CORE, 'grant["replay"] or ', '']],
   'the renewal after a wait': [[CORE, ' or is_old', ''], FROM_RECEIPT],
@@ -29,15 +30,15 @@ export const PYTHON: Plants = {
   'the margin': [[CLOCK, 'MARGIN_SHARE = 0.025', 'MARGIN_SHARE = 0']],
   'the maximum hold': [[LEASE, 'self.grant["hold_ms_max"]', '0']],
   'one renewal for all leases': [
-    [SESSION, 'self._compare()', '[self.verify(hold, {}) for hold in list(self._holds.values())]'],
+    [SESSION, 'self.cleanup.compare()', '[self.verify(hold, {}) for hold in list(self.holds.values())]'],
   ],
   'a state that reads the clock': [
     [LEASE, 'return self._hold.state()\n', 'return self._hold._state\n'],
   ],
   'a clock that counts a suspend': [[CLOCK, 'time.CLOCK_BOOTTIME', 'time.CLOCK_MONOTONIC']],
-  'the release of a lost lease': [[SESSION, RELEASE_LOST, 'pass']],
+  'the release of a lost lease': [[CLEANUP, RELEASE_LOST, 'pass']],
   'marking that release as unfinished': [
-    [SESSION, RELEASE_LOST, RELEASE_LOST.replace('unfinished', '')],
+    [CLEANUP, RELEASE_LOST, RELEASE_LOST.replace('unfinished', '')],
   ],
-  'the check for forced releases': [[SESSION, 'self._compare()', 'pass']],
+  'the check for forced releases': [[SESSION, 'self.cleanup.compare()', 'pass']],
 };

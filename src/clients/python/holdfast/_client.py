@@ -17,9 +17,10 @@ from ._http import Request
 from ._lease import Hold, Leadership, Lease
 from ._scope import Scope
 from ._views import Event, Leader, LockState, event_of, leader_of, lock_of
-from ._watch import Watch, follow
+from ._watch import Watch
 
 T = TypeVar("T")
+L = TypeVar("L", bound=Lease)
 
 
 class Client:
@@ -58,7 +59,8 @@ class Client:
         self, name: Names, *, wait: Duration | None = 10, **options: Unpack[LockOptions]
     ) -> Iterator[Lease]:
         """Hold a lock during a `with` block, and raise `LeaseLost` at its end if it was lost."""
-        with self.acquire(name, wait=wait, **options) as lease:
+        scope = Scope(self._scope)
+        with Lease(self._hold(scope, name, wait, options)) as lease:
             yield lease
 
     def acquire(
@@ -68,12 +70,12 @@ class Client:
 
         This raises `WaitTimeout` when the wait ends, or `LockBusy` with `wait=0`.
         """
-        return Lease(self._hold(name, wait, options))
+        return self._lease(Lease, name, wait, options)
 
     def try_acquire(self, name: Names, **options: Unpack[LockOptions]) -> Lease | None:
         """Take a lock, or return None if that would mean waiting."""
         try:
-            return Lease(self._hold(name, 0, options))
+            return self._lease(Lease, name, 0, options)
         except LockBusy:
             return None
 
@@ -84,13 +86,20 @@ class Client:
         if any(options.get(key) for key in ("shared", "capacity", "metadata")):
             raise BadRequest("an election is exclusive, and its value is its metadata")
         options["metadata"] = check.text("value", value)
-        return Leadership(self._hold(check.label("name", name), wait, options))
+        return self._lease(Leadership, check.label("name", name), wait, options)
 
-    def _hold(self, name: Names, wait: Duration | None, options: LockOptions) -> Hold:
+    def _lease(self, kind: type[L], name: Names, wait: Duration | None, options: LockOptions) -> L:
+        scope = Scope(self._scope)
+        lease = kind(self._hold(scope, name, wait, options))
+        lease._hold.caller = None
+        return lease
+
+    def _hold(self, scope: Scope, name: Names, wait: Duration | None, options: LockOptions) -> Hold:
+        """Acquire a lease that is given up when nothing refers to `scope` any more."""
         names = check.names_of(name)
         body = check.acquire_body(names, options)
         wait_s = math.inf if wait is None else check.seconds("wait", wait, 0)
-        return self._core.acquire(self._scope, names[0], body, wait_s)
+        return self._core.acquire(scope, names[0], body, wait_s)
 
     def get(self, name: str) -> LockState:
         """Read a lock's holders and the length of its queue. The read is linearizable."""
@@ -128,8 +137,7 @@ class Client:
         return self._watch(f"/v1/elections/{segment(name)}/observe", _start(None, True), leader_of)
 
     def _watch(self, path: str, query: Json, convert: Callable[[str, Json], T]) -> Watch[T]:
-        scope = Scope(self._scope)
-        return Watch(scope, follow(self._core.transport, scope, path, query), convert)
+        return Watch(self._core.transport, Scope(self._scope), path, query, convert)
 
 
 def _start(revision: int | None, snapshot: bool) -> Json:

@@ -5,6 +5,8 @@ import os
 import socket
 import threading
 import uuid
+import weakref
+from contextlib import suppress
 
 from . import _clock
 from ._arguments import segment
@@ -13,7 +15,7 @@ from ._errors import BadRequest, HoldfastError, Json, LockBusy, Unavailable
 from ._http import Request
 from ._lease import Hold
 from ._scope import POLL_S, Scope
-from ._session import Session
+from ._session import Pending, Session
 from ._transport import Transport, backoff
 
 WAIT_MAX_S = 3600
@@ -27,7 +29,7 @@ class Core:
         self.scope = Scope()
         self._timeout = config.timeout
         self._sessions: dict[str, Session] = {}
-        self._opening: dict[str, threading.Lock] = {}
+        self._opening: dict[str, threading.RLock] = {}
         self._closing = threading.RLock()
         self._shards: dict[str, str] = {}
         self._may_have_shards = True
@@ -39,7 +41,7 @@ class Core:
             for session in sessions:
                 session.end("the client was closed", {"code": "SHUTTING_DOWN"})
             for session in sessions:
-                session.close()
+                session.cleanup.close()
             self.transport.connections.close()
 
     def shard_map(self, scope: Scope, **query: str) -> Json:
@@ -64,8 +66,6 @@ class Core:
                     raise
                 if _clock.now() > wait_until + self._timeout:
                     raise Unavailable(f"{name!r} was not acquired in time: {error}") from error
-            finally:
-                session.count_acquires(-1)
             scope.sleep_until(_clock.now() + backoff(restarts))
             restarts += 1
 
@@ -79,6 +79,8 @@ class Core:
         request = session.request("POST", f"/v1/locks/{segment(name)}/acquire", "held", asked)
         sent_at = _clock.now()
         request.wait_until = sent_at + wait
+        with session.lock:
+            session.pending[key] = Pending(asked, sent_at, weakref.ref(scope))
         try:
             latest = grant = self.transport.call(scope, request).body
             if outlives_session := grant["ttl_ms"] > session.ttl_ms:
@@ -89,11 +91,14 @@ class Core:
                 renewal = session.renew_lease(scope, grant["lease_id"], {})
                 latest, sent_at = renewal.body, renewal.sent_at
             hold = Hold(session, asked, grant, latest, sent_at)
+            hold.caller = weakref.ref(scope)
             session.adopt(hold)
             return hold
         except BaseException as error:
             if request.is_in_doubt and not isinstance(error, LockBusy):
-                session.cancel_later(asked)
+                session.cleanup.cancel_later(asked)
+            else:
+                del session.pending[key]
             raise
 
     def _shard_of(self, scope: Scope, name: str) -> str:
@@ -108,22 +113,23 @@ class Core:
         return shard
 
     def _session(self, scope: Scope, shard: str) -> Session:
-        """Return the shard's session, with one more acquire counted. One thread opens it."""
+        """Return the shard's session. One thread opens it."""
         deadline = _clock.now() + self._timeout
-        opening = self._opening.setdefault(shard, threading.Lock())
+        opening = self._opening.setdefault(shard, threading.RLock())
         while True:
             scope.check()
             session = self._sessions.get(shard)
-            if session and session.count_acquires(1):
+            if session and session.use():
                 return session
-            if opening.acquire(timeout=POLL_S):
-                try:
+            try:
+                if opening.acquire(timeout=POLL_S):
                     if self._sessions.get(shard) is session:
                         self._open(scope, shard, max(POLL_S, deadline - _clock.now()))
-                finally:
+                elif _clock.now() > deadline + POLL_S:
+                    raise Unavailable(f"no node of the shard {shard} opened a session in time")
+            finally:
+                with suppress(RuntimeError):  # Another thread has it.
                     opening.release()
-            elif _clock.now() > deadline + POLL_S:
-                raise Unavailable(f"no node of the shard {shard} opened a session in time")
 
     def _open(self, scope: Scope, shard: str, timeout: float) -> None:
         body = {"request_id": uuid.uuid4().hex, "metadata": f"{socket.gethostname()} {os.getpid()}"}

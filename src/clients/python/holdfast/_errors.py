@@ -117,5 +117,7 @@ def error_of(details: Json) -> HoldfastError:
 
 
 def is_temporary(error: HoldfastError) -> bool:
-    """Whether the same request may succeed later. A limit without a time is a stored result."""
-    return isinstance(error, Unavailable) or "retry_after_ms" in error.details
+    """Whether the same request may succeed in a moment, or at another node."""
+    if isinstance(error, LimitExceeded):
+        return error.details.get("field") in ("rate", "operations", "connections")
+    return isinstance(error, Unavailable)

@@ -48,9 +48,14 @@ class Connections:
         self._config = config
         self._idle: dict[Endpoint, list[tuple[HTTPConnection, object, float]]] = defaultdict(list)
         self._is_closed = False
+        self._answered_at = 0.0
 
     def close(self) -> None:
         self._is_closed = True
+        self.drop_idle()
+
+    def drop_idle(self) -> None:
+        """Call this when a connection is silent, because its fault may have hit all of them."""
         for idle in list(self._idle.values()):
             with suppress(IndexError):
                 while True:
@@ -62,14 +67,15 @@ class Connections:
         """Return a successful reply, or raise a `HoldfastError`. The caller closes a stream."""
         tls = self._config.tls.get() if endpoint.scheme == "https" else None
         connection = self._take(endpoint, tls, timeout)
-        is_kept = False
+        is_kept, began = False, _clock.now()
         try:
             if connection.sock is None:
                 connection.connect()
-            connection.sock.settimeout(timeout + wait)
+            timeout += wait
+            connection.sock.settimeout(timeout)
             with scope.using(connection.sock):
                 reply = self._exchange(connection, endpoint, request)
-            idle = self._idle[endpoint]
+            idle, self._answered_at = self._idle[endpoint], _clock.now()
             if request.expects == STREAM and not reply.body:
                 is_kept = True
             elif connection.sock and len(idle) < IDLE_CONNECTIONS_MAX and not self._is_closed:
@@ -81,7 +87,11 @@ class Connections:
         except HoldfastError:
             raise
         except (OSError, HTTPException, ValueError, LookupError, TypeError) as error:
+            if is_from_signal(error, began, timeout):
+                raise
             scope.check()
+            if self._answered_at < began:
+                self.drop_idle()
             raise _explain(error) from error
         finally:
             if not is_kept:
@@ -143,6 +153,12 @@ def _is_quiet(sock: socket.socket) -> bool:
     except OSError as error:
         return isinstance(error, BlockingIOError)
     return False
+
+
+def is_from_signal(error: Exception, began: float, timeout: float) -> bool:
+    """Tell the TimeoutError of a caller's own time limit from that of a socket."""
+    is_early = _clock.now() - began < timeout - 0.05
+    return isinstance(error, TimeoutError) and error.errno is None and is_early
 
 
 def _explain(error: Exception) -> Unavailable:

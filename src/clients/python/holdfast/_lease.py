@@ -3,18 +3,21 @@
 from __future__ import annotations
 
 import threading
+import weakref
 from collections.abc import Callable
 from typing import TYPE_CHECKING, Literal, Self
 
 from . import _clock
 from ._arguments import flag, text
 from ._config import log
-from ._errors import HoldfastError, Json, LeaseLost
+from ._errors import ClientClosed, HoldfastError, Json, LeaseLost
+from ._scope import Scope
 
 if TYPE_CHECKING:
     from ._session import Session
 
 State = Literal["held", "lost", "released"]
+ReleaseKind = Literal["", "unfinished", "unused"]
 
 
 class Hold:
@@ -30,6 +33,9 @@ class Hold:
         self.expires_at: int = latest["expires_at"]
         self.deadline = _clock.safe_deadline(sent_at, self.expires_at - latest["cluster_time"])
         self.on_lost: list[Callable[[], object]] = []
+        self.kind: ReleaseKind = "unfinished"
+        self.caller: weakref.ref[Scope] | None = None
+        """The scope of a call that must pass the lease on or release it before it ends."""
         self._state: State = "held"
         self._reason = "it belongs to the parent process"
         self._details: Json = {}
@@ -70,15 +76,15 @@ class Hold:
             self._state, self._reason, self._details = "lost", reason, details or {}
             for callback in self.on_lost:
                 callback()
-            self.session.on_lost(self)
+            self.session.cleanup.on_lost(self)
 
-    def stop(self) -> State:
+    def stop(self, kind: ReleaseKind) -> State:
         """Stop relying on the lease, and return the state that it had."""
         if (state := self.state()) != "held":
             return state
         with self.session.lock:
             if (state := self._state) == "held":
-                self._state, self._reason = "released", "it was released"
+                self._state, self._reason, self.kind = "released", "it was released", kind
             return state
 
 
@@ -140,12 +146,25 @@ class Lease(BaseLease):
         `Unavailable` and the release goes on in the background. A second release does nothing.
         """
         hold = self._hold
-        kind = "unfinished" if flag("unfinished", unfinished) else ""
-        state = hold.stop()
-        if state == "lost":
+        kind: ReleaseKind = "unfinished" if flag("unfinished", unfinished) else ""
+        scope, cleanup = Scope(hold.session.scope), hold.session.cleanup
+        if hold.state() == "held":
+            hold.caller = weakref.ref(scope)
+        if (state := hold.stop(kind)) == "lost":
             raise hold.error()
-        if state == "held":
-            hold.session.release(hold, kind)
+        try:
+            if state == "held":
+                cleanup.release(scope, hold.id, hold.asked, kind)
+                hold.caller = None
+        except LeaseLost as error:
+            # The work ended before the safe deadline, so an expiry since then did not affect it.
+            if error.details.get("cause") not in ("expired", "session_expired", "max_hold"):
+                raise
+        except ClientClosed:
+            pass  # The lease ends with its session.
+        except BaseException:
+            cleanup.give_up(hold)
+            raise
 
     def __enter__(self) -> Self:
         self.check()

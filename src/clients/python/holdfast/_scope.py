@@ -1,8 +1,10 @@
 """Lets one thread interrupt the blocking calls of others."""
 
+import math
 import socket
+import threading
 import time
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from contextlib import contextmanager, suppress
 
 from . import _clock
@@ -11,10 +13,15 @@ from ._errors import ClientClosed
 POLL_S = 0.05
 
 
+def start_thread(target: Callable[[], object]) -> None:
+    threading.Thread(target=target, name="holdfast", daemon=True).start()
+
+
 class Scope:
     """Cancelling a scope ends the calls in it and in the scopes below it with `ClientClosed`."""
 
-    def __init__(self, parent: "Scope | None" = None) -> None:
+    def __init__(self, parent: "Scope | None" = None, deadline: float = math.inf) -> None:
+        self.deadline = deadline
         self._parent = parent
         self._is_cancelled = False
         self._sockets: set[socket.socket] = set()

@@ -61,10 +61,11 @@ class Transport:
     def skip_node(self, shard: str) -> None:
         route = self.routes[shard]
         route.on_failure(route.preferred)
+        self.connections.drop_idle()
 
     def call(self, scope: Scope, request: Request, timeout: float = 0, once: bool = False) -> Reply:
         """Retry for `timeout` beyond the request's wait. With `once`, try no node twice."""
-        timeout = timeout or self.config.timeout
+        timeout = min(timeout or self.config.timeout, scope.deadline - _clock.now())
         deadline = max(_clock.now(), request.wait_until) + timeout
         patience = timeout if once else min(ATTEMPT_S, timeout / 3)
         route = self.routes[request.shard]
@@ -85,7 +86,7 @@ class Transport:
                 route.on_reply(endpoint, header("Holdfast-Node", ""), header("Holdfast-Leader", ""))
                 return reply
             if wait and _clock.now() - began >= patience + wait:
-                faults, endpoint = {endpoint: fault}, route.after(endpoint)
+                faults, endpoint, attempts = {endpoint: fault}, route.preferred, 0
                 patience = min(ATTEMPT_S, timeout / 3)
                 continue
             log.debug("%s: %s", endpoint, fault)
@@ -98,7 +99,7 @@ class Transport:
                 route.on_failure(endpoint)
                 endpoint = route.after(endpoint)
             if attempts % len(route.endpoints) == 0:
-                if once or _refusal(faults):
+                if once or _is_hopeless(request, faults):
                     break
                 patience = min(2 * patience, timeout)
                 pause += backoff(attempts // len(route.endpoints))
@@ -127,6 +128,12 @@ def _refusal(faults: dict[Endpoint, HoldfastError]) -> HoldfastError | None:
     answers = [each for each in faults.values() if each.details or isinstance(each, TLSError)]
     is_hopeless = all(isinstance(each, Unauthenticated | TLSError) for each in answers)
     return answers[0] if answers and is_hopeless else None
+
+
+def _is_hopeless(request: Request, faults: dict[Endpoint, HoldfastError]) -> bool:
+    """A node that took the request and has not answered may well accept the credentials."""
+    all_refuse = all(isinstance(each, Unauthenticated | TLSError) for each in faults.values())
+    return all_refuse or (not request.is_in_doubt and _refusal(faults) is not None)
 
 
 def _failure(request: Request, faults: dict[Endpoint, HoldfastError]) -> HoldfastError:

@@ -1,8 +1,9 @@
 """Follows a stream of server-sent events across lost connections and nodes."""
 
 import json
+import math
 import os
-from collections.abc import Callable, Generator, Iterator
+from collections.abc import Callable, Generator
 from contextlib import suppress
 from http.client import HTTPException
 from typing import Generic, Self, TypeVar
@@ -19,7 +20,7 @@ from ._errors import (
     error_of,
     is_temporary,
 )
-from ._http import STREAM, Request
+from ._http import STREAM, Request, is_from_signal
 from ._scope import Scope
 from ._transport import Transport, backoff
 
@@ -35,14 +36,18 @@ class Watch(Generic[T]):
 
     def __init__(
         self,
+        transport: Transport,
         scope: Scope,
-        messages: Generator[Message, None, None],
+        path: str,
+        query: Json,
         convert: Callable[[str, Json], T],
     ) -> None:
-        self._scope, self._messages, self._convert = scope, messages, convert
-        self._pid = os.getpid()
+        self._transport, self._scope, self._convert = transport, scope, convert
+        self._path, self._query, self._pid = path, query, os.getpid()
+        self._resume: Json = {}
+        self._messages = self._connect()
         # The first message fixes the starting point, so no change after this call is missed.
-        self._unread = [next(messages)]
+        self._unread = [self._receive(_clock.now() + transport.config.timeout)]
 
     def __iter__(self) -> Self:
         return self
@@ -52,7 +57,7 @@ class Watch(Generic[T]):
             raise ClientClosed("the watch belongs to the parent process")
         with suppress(ClientClosed):
             while not self._scope.is_cancelled:
-                kind, data = self._unread.pop() if self._unread else next(self._messages)
+                kind, data = self._unread.pop() if self._unread else self._receive(math.inf)
                 if kind != "progress":
                     return self._convert(kind, data)
         self.close()
@@ -71,48 +76,49 @@ class Watch(Generic[T]):
     def __exit__(self, *exception: object) -> None:
         self.close()
 
-
-def follow(
-    transport: Transport, scope: Scope, path: str, query: Json
-) -> Generator[Message, None, None]:
-    """Yield a stream's messages. One that began with a snapshot bridges a gap with another."""
-    give_up_at: float | None = _clock.now() + transport.config.timeout
-    resume: Json = {}
-    failures = 0
-    while True:
+    def _connect(self) -> Generator[Message, None, None]:
         # Streams have their own route, so that a broken one does not move other requests.
-        request = Request("GET", path, STREAM, None, query | resume, STREAM)
-        try:
-            for kind, data in _read(transport, scope, request):
-                give_up_at, failures = None, 0
+        request = Request("GET", self._path, STREAM, None, self._query | self._resume, STREAM)
+        return _read(self._transport, self._scope, request)
+
+    def _receive(self, give_up_at: float) -> Message:
+        failures = 0
+        while True:
+            try:
+                kind, data = next(self._messages)
+            except StopIteration:
+                self._messages = self._connect()  # An exception has ended the last connection.
+                continue
+            except Compacted:
+                if "snapshot" not in self._query:
+                    raise
+                self._resume = {}
+            except HoldfastError as error:
+                never_worked = give_up_at < math.inf and isinstance(error, TLSError)
+                if never_worked or _clock.now() >= give_up_at or not is_temporary(error):
+                    raise
+                log.debug("a watch reconnects: %s", error)
+            else:
                 if kind != "snapshot":
-                    resume = {"revision": data["revision"] + 1, "snapshot": "false"}
-                yield kind, data
-        except Compacted:
-            if "snapshot" not in query:
-                raise
-            resume = {}
-        except HoldfastError as error:
-            is_late = give_up_at is not None and (
-                _clock.now() >= give_up_at or isinstance(error, TLSError)
-            )
-            if is_late or not is_temporary(error):
-                raise
-            log.debug("a watch reconnects: %s", error)
-        transport.skip_node(STREAM)
-        failures += 1
-        scope.sleep_until(_clock.now() + backoff(failures))
+                    self._resume = {"revision": data["revision"] + 1, "snapshot": "false"}
+                return kind, data
+            self._transport.skip_node(STREAM)
+            failures += 1
+            self._scope.sleep_until(_clock.now() + backoff(failures))
 
 
-def _read(transport: Transport, scope: Scope, request: Request) -> Iterator[Message]:
+def _read(transport: Transport, scope: Scope, request: Request) -> Generator[Message, None, None]:
     reply = transport.call(scope, request)
     kind = ""
     with reply.sock, reply.response, scope.using(reply.sock):
         reply.sock.settimeout(SILENCE_S)
         while True:
+            began = _clock.now()
             try:
                 line = reply.response.readline()
-            except (OSError, HTTPException, ValueError):
+            except (OSError, HTTPException, ValueError) as error:
+                if is_from_signal(error, began, SILENCE_S):
+                    raise
                 line = b""
             if not line.endswith(b"\n"):
                 raise Unavailable("the stream of events has ended or is silent")

@@ -8,12 +8,13 @@ import asyncio
 from collections.abc import AsyncIterator, Callable
 from concurrent.futures import Future
 from contextlib import asynccontextmanager, suppress
+from itertools import islice
 from typing import Generic, Literal, Self, TypeVar, Unpack
 
 from . import _client, _lease, _watch
 from ._arguments import Duration, LockOptions, Names
 from ._config import ClientOptions, Endpoints
-from ._session import start_thread
+from ._scope import start_thread
 from ._views import Event, Leader, LockState
 
 __all__ = ["Client", "Leadership", "Lease", "Watch"]
@@ -37,7 +38,11 @@ def _submit(work: Callable[[], T]) -> Future[T]:
 
 
 async def _run(work: Callable[[], T]) -> T:
-    return await asyncio.wrap_future(_submit(work))
+    try:
+        future = _submit(work)
+    except RuntimeError:
+        return work()  # No thread can be started, and blocking is better than keeping a lock.
+    return await asyncio.wrap_future(future)
 
 
 def _discard(future: Future[T]) -> None:
@@ -45,8 +50,8 @@ def _discard(future: Future[T]) -> None:
     result = None if future.exception() else future.result()
     if isinstance(result, _watch.Watch):
         result.close()
-    elif isinstance(result, _lease.Lease) and (hold := result._hold).stop() == "held":
-        hold.session.release_later(hold.id, hold.asked, "unused")
+    elif isinstance(result, _lease.Lease):
+        result._hold.session.cleanup.give_up(result._hold, "unused")
 
 
 class _Lost(asyncio.Event):
@@ -99,21 +104,20 @@ class Watch(Generic[T]):
 
     def __init__(self, watch: _watch.Watch[T]) -> None:
         self._watch = watch
-        self._reading: Future[T] | None = None
+        self._reading: asyncio.Future[list[T]] | None = None
 
     def __aiter__(self) -> Self:
         return self
 
-    def _next(self) -> T:
-        for item in self._watch:
+    async def __anext__(self) -> T:
+        if self._reading is None:
+            self._reading = asyncio.wrap_future(_submit(lambda: list(islice(self._watch, 1))))
+        reading = self._reading
+        await asyncio.wait([reading])
+        self._reading = None
+        for item in reading.result():
             return item
         raise StopAsyncIteration
-
-    async def __anext__(self) -> T:
-        self._reading = self._reading or _submit(self._next)
-        item = await asyncio.wrap_future(self._reading)
-        self._reading = None
-        return item
 
     async def close(self) -> None:
         self._watch.close()

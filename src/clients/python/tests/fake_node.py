@@ -36,6 +36,8 @@ class Handler(BaseHTTPRequestHandler):
         line = f"{self.command} {self.path}"
         node = self.server
         node.requests.append(line)
+        node.peers.add(self.client_address)
+        node.last_body = body
         script = next((each for word, each in list(node.scripts.items()) if word in line), dict)
         answer = script() or node.usual(line, body)
         data = json.dumps(answer).encode()
@@ -57,7 +59,7 @@ class FakeNode(ThreadingHTTPServer):
     def __init__(self):
         super().__init__(("127.0.0.1", 0), Handler)
         self.url = f"http://127.0.0.1:{self.server_port}"
-        self.requests, self.scripts, self.numbers = [], {}, {}
+        self.requests, self.scripts, self.numbers, self.peers = [], {}, {}, set()
         threading.Thread(target=self.serve_forever, args=(0.01,), daemon=True).start()
         self._counter = itertools.count(1)
 
@@ -89,7 +91,7 @@ class NodeTest(unittest.TestCase):
         real_now, self.skipped = _clock.now, 0
         self.enterContext(mock.patch.object(_clock, "now", lambda: real_now() + self.skipped))
         self.enterContext(mock.patch("holdfast._transport.ATTEMPT_S", 120))
-        self.enterContext(mock.patch("holdfast._session.CLOSE_S", 120))
+        self.enterContext(mock.patch("holdfast._cleanup.CLOSE_S", 120))
         clean = {key: value for key, value in os.environ.items() if "HOLDFAST" not in key}
         self.enterContext(mock.patch.dict(os.environ, clean, clear=True))
         self.node = self.enterContext(FakeNode())

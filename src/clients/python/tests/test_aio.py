@@ -40,7 +40,7 @@ class Aio(NodeTest):
         gate = self.hold_back("acquire")
         await self.requests("acquire")
         gate.set()
-        wait_for(lambda: client._client._core._sessions["main"]._holds)  # This blocks the loop.
+        wait_for(lambda: client._client._core._sessions["main"].holds)  # This blocks the loop.
         await self.cancel(task)
         await self.requests("DELETE /v1/leases/a?unused=true")
 

@@ -18,10 +18,10 @@ class Leases(NodeTest):
             wait_for(lambda: self.node.saw("DELETE /v1/leases/a?unfinished=true"))
 
     def test_a_loss_does_not_hide_the_error_of_the_block(self):
-        self.node.scripts["/v1/leases"] = lambda: refusal("STALE_LEASE", cause="FORCED")
+        self.node.scripts["/v1/leases"] = lambda: refusal("STALE_LEASE", cause="forced")
         with self.assertRaises(KeyError) as raised, self.client.lock("a"):
             raise KeyError
-        self.assertIn("FORCED", raised.exception.__notes__[0])
+        self.assertIn("forced", raised.exception.__notes__[0])
 
     def test_a_second_release_sends_nothing(self):
         with self.client.lock("a") as lease:

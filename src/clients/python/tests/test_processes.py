@@ -7,7 +7,7 @@ from fake_node import NodeTest, wait_for
 
 PRELUDE = """
 import holdfast, os, signal, sys
-holdfast._transport.ATTEMPT_S = holdfast._session.CLOSE_S = 120
+holdfast._transport.ATTEMPT_S = holdfast._cleanup.CLOSE_S = 120
 client = holdfast.Client(sys.argv[1], timeout=600)
 """
 FORK = """

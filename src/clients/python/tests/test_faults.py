@@ -1,0 +1,128 @@
+"""Interruptions, exhausted resources and partial failures."""
+
+import asyncio
+import gc
+import signal
+import threading
+from unittest import mock
+
+from fake_node import TIMES, FakeNode, NodeTest, refusal, wait_for
+
+import holdfast
+import holdfast.aio
+
+
+def without_threads():
+    start = threading.Thread.start
+
+    def refuse(thread):
+        if thread.name == "holdfast":
+            raise RuntimeError("can't start new thread")
+        start(thread)
+
+    return mock.patch.object(threading.Thread, "start", refuse)
+
+
+class Faults(NodeTest):
+    def test_an_exception_from_a_signal_leaves_no_lock_behind(self):
+        for step in ("__init__", "__enter__", "__exit__"):
+            with mock.patch.object(holdfast.Lease, step, lambda *_: 1 / 0):
+                with self.assertRaises(ZeroDivisionError), self.client.lock(step):
+                    pass
+        self.client.acquire("kept")
+        gc.collect()
+        wait_for(lambda: len(set(self.node.saw("DELETE /v1/leases/__"))) == 3)
+        self.assertEqual(self.node.saw("leases/kept"), [])
+
+    def test_the_timeout_of_a_signal_handler_is_no_network_fault(self):
+        def handler(*_):
+            raise TimeoutError("my time limit")
+
+        def interrupt():
+            del self.node.scripts["acquire"]
+            signal.pthread_kill(threading.main_thread().ident, signal.SIGUSR1)
+
+        self.addCleanup(signal.signal, signal.SIGUSR1, signal.signal(signal.SIGUSR1, handler))
+        self.node.scripts["acquire"] = interrupt
+        with self.assertRaisesRegex(TimeoutError, "my time limit"):
+            self.client.acquire("a")
+
+    def test_a_watch_resumes_after_an_interrupted_read(self):
+        def read(transport, scope, request):
+            yield "granted", {"revision": request.query["revision"]}
+            raise KeyboardInterrupt
+
+        with mock.patch("holdfast._watch._read", read), self.client.watch("a", revision=7) as watch:
+            self.assertEqual(next(watch).revision, 7)
+            self.assertRaises(KeyboardInterrupt, next, watch)
+            self.assertEqual(next(watch).revision, 8)
+
+    def test_cleanup_resumes_when_threads_can_be_started_again(self):
+        lease = self.client.acquire("a")
+        with without_threads():
+            self.skipped += 3600
+            self.assertEqual(lease.state, "lost")
+        wait_for(lambda: self.node.saw("DELETE /v1/leases/a"))
+
+    def test_a_task_releases_even_without_a_thread(self):
+        async def work():
+            lease = holdfast.aio.Lease(self.client.acquire("a"))
+            with without_threads():
+                async with lease:
+                    pass
+
+        asyncio.run(work())
+        self.assertEqual(self.node.saw("DELETE"), ["DELETE /v1/leases/a"])
+
+    def test_only_a_passing_limit_is_retried(self):
+        limits = (refusal("LIMIT", field=each, retry_after_ms=1) for each in ("rate", "waiters"))
+        self.node.scripts["acquire"] = lambda: next(limits, None)
+        with self.assertRaisesRegex(holdfast.LimitExceeded, "waiters"):
+            self.client.acquire("a")
+
+    def test_an_expiry_after_the_work_is_no_loss(self):
+        self.node.scripts["/v1/leases"] = lambda: refusal("STALE_LEASE", cause="expired")
+        with self.client.lock("a") as lease:
+            pass
+        self.assertEqual(lease.state, "released")
+
+    def test_a_close_leaves_no_delay_for_unused_or_finished_leases(self):
+        lease = self.client.acquire("done", lock_delay=60)
+        self.node.scripts["/v1/"] = lambda: refusal("FORBIDDEN", outcome="unknown")
+        with mock.patch("holdfast._scope.Scope.sleep_until", lambda s, _: wait_for(s.check)):
+            self.assertRaises(holdfast.Forbidden, lease.release)
+            self.assertRaises(holdfast.Forbidden, self.client.acquire, "cron", min_hold=60)
+            wait_for(lambda: len(self.node.saw("DELETE")) > 1)
+            self.node.scripts = {"/v1/requests": lambda: {"cancelled": False, "lease_id": "cron"}}
+            self.client.close()
+        self.assertIn("DELETE /v1/leases/cron?unused=true", self.node.requests)
+        self.assertEqual(self.node.saw("DELETE /v1/sessions"), ["DELETE /v1/sessions/s1"])
+
+    def test_a_refused_ttl_of_the_session_is_forgotten(self):
+        session = self.client.acquire("a")._hold.session
+        self.node.scripts["renew"] = lambda: refusal("BAD_REQUEST")
+        session.lengthen(session.scope, 3 * TIMES["ttl_ms"])
+        session.lengthen(session.scope, 2 * TIMES["ttl_ms"])
+        self.assertEqual(self.node.last_body, {"ttl_ms": 2 * TIMES["ttl_ms"]})
+
+    def test_a_wait_stays_with_its_node_and_renews_the_session(self):
+        other = self.enterContext(FakeNode())
+        self.addCleanup(other.shutdown)
+        other.scripts["/"] = lambda: refusal("UNAUTHENTICATED")
+        client = self.enterContext(holdfast.Client([self.node.url, other.url], timeout=600))
+
+        def time_out_once():
+            del self.node.scripts["acquire"]
+            self.skipped += 130
+            wait_for(lambda: self.node.saw("/leases?"))
+            raise ConnectionError
+
+        self.node.scripts["acquire"] = time_out_once
+        self.assertEqual(client.acquire("a", ttl=300, wait=None).state, "held")
+        self.assertTrue(self.node.saw("/v1/sessions/s1/renew"))
+
+    def test_a_repeated_renewal_takes_a_new_connection(self):
+        self.client.acquire("a")
+        self.client._core.transport.skip_node("main")
+        self.client.shards()
+        self.assertEqual(len(self.node.peers), 2)
