@@ -42,18 +42,19 @@ export interface Grant {
   readonly token: number;
 }
 
-/** A short TTL or deadline ran out before the scenario reached the state that it tests. */
-export class TooSlow extends Error {}
 /** The scenario cannot run with this client or on this machine. */
 export class NotApplicable extends Error {}
 
+/** Asserts that a scenario reached the state that it tests before its short TTL ran out. */
 export function inTime(condition: unknown, what: string): asserts condition {
-  if (!condition) throw new TooSlow(`expected ${what}`);
+  assert.ok(condition, `expected ${what}`);
 }
 
 export class Scene {
   readonly prefix = `${randomUUID()}/`;
   readonly name = `${this.prefix}lock`;
+  /** A TTL or deadline that the scenario means to run out. */
+  readonly shortMs = 10_000;
   readonly traffic = new Traffic();
   private relays: ReturnType<typeof startRelays> | undefined;
   private readonly cleanups: (() => void)[] = [];
@@ -63,8 +64,6 @@ export class Scene {
     readonly shards: Sharded,
     /** An administrator's client, which bypasses the relays. */
     readonly direct: Client,
-    /** A TTL or deadline that the scenario means to run out. It grows after TooSlow. */
-    readonly shortMs: number,
   ) {}
 
   spawn(prefix: readonly string[] = []): Adapter {

@@ -9,13 +9,11 @@ import { LEASES } from './scenarios/leases.js';
 import { REQUESTS } from './scenarios/requests.js';
 import { SECURED } from './scenarios/secured.js';
 import { STREAMS } from './scenarios/streams.js';
-import { LONG_MS, NotApplicable, type Scenario, Scene, type Subject, TooSlow } from './scene.js';
+import { LONG_MS, NotApplicable, type Scenario, Scene, type Subject } from './scene.js';
 import type { Teardown } from './teardown.js';
 
 export const SCENARIOS = [FAILURES, REQUESTS, DEADLINES, LEASES, FEATURES, STREAMS, SECURED].flat();
 
-const SHORT_MS_FIRST = 2_000;
-const SHORT_MS_MAX = 32_000;
 /** A scenario that takes longer hangs. */
 const SCENARIO_MS_MAX = 150_000;
 /** Scenarios mostly wait, so several run at once. */
@@ -68,20 +66,16 @@ export class Suite {
     for (const each of scenarios) if (each.isExclusive) await run(each);
   }
 
-  /** A violated rule fails at once. Only TooSlow leads to another run, with longer times. */
-  async run(subject: Subject, scenario: Scenario, shortMs = SHORT_MS_FIRST): Promise<Outcome> {
+  async run(subject: Subject, scenario: Scenario): Promise<Outcome> {
     const isSecured = scenario.isSecured ?? false;
     if (!this.sites.has(isSecured)) this.sites.set(isSecured, this.start(isSecured));
-    const scene = new Scene(subject, ...(await this.sites.get(isSecured)!), shortMs);
+    const scene = new Scene(subject, ...(await this.sites.get(isSecured)!));
     try {
       await unlessHung(scenario.run(scene)).finally(() => scene.close());
-      return { status: 'passed', detail: shortMs > SHORT_MS_FIRST ? `needed ${shortMs} ms` : '' };
+      return { status: 'passed', detail: '' };
     } catch (error) {
       const { message } = error as Error;
       if (error instanceof NotApplicable) return { status: 'not applicable', detail: message };
-      if (error instanceof TooSlow && shortMs < SHORT_MS_MAX) {
-        return this.run(subject, scenario, shortMs * 4);
-      }
       const detail = error instanceof ClientError ? `${error.code}: ${message}` : message;
       return { status: 'failed', detail };
     }

@@ -13,11 +13,11 @@ export const GO: Plants = {
   'the same key on a retry': [['transport.go', ON_FAULT, `${ON_FAULT}; ${NEW_KEY}`]],
   'the cancel after an unknown outcome': [NO_CANCEL],
   'the cancel after an abort': [NO_CANCEL],
-  'the release of a grant that won': [['cleanup.go', 'err = s.release(ctx, result.ID, t, unused)', '']],
-  'the check of a replayed grant': [['acquire.go', 'l.grant.Replay || ', '']],
-  'the renewal after a wait': [
-    ['acquire.go', 's.confirm(ctx, l, sentAt)', 's.confirm(ctx, l, now())'],
+  'the release of a grant that won': [
+    ['cleanup.go', 'err = s.release(ctx, result.ID, t, unused)', ''],
   ],
+  'the check of a replayed grant': [['acquire.go', 'l.grant.Replay || ', '']],
+  'the renewal after a wait': [['acquire.go', '|| isOld', '|| isOld && false']],
   'counting from the send of an acquire': [FROM_RECEIPT],
   'counting from the send of a renewal': [
     ['session.go', 'extendLocked(renewal, r.sentAt)', 'extendLocked(renewal, now())'],

@@ -9,7 +9,7 @@ export const OMISSIONS = {
   'the cancel after an abort': ['abort-wait', /for a cancel/],
   'the release of a grant that won': ['abort-granted', /lock to be free|unused grant delays/],
   'the check of a replayed grant': ['replay-ended', /the client claims/],
-  'the renewal after a wait': ['long-wait', /not renewed/],
+  'the renewal after a wait': ['long-wait', /a lease after the wait/],
   'counting from the send of an acquire': ['slow-grant', /too late/],
   'counting from the send of a renewal': ['slow-renewal', /too late|the client claims/],
   'the margin': ['margin', /too late/],

@@ -22,7 +22,7 @@ export const PYTHON: Plants = {
     [CLEANUP, 'self.release(scope, lease_id, asked, "unused")', 'pass'],
   ],
   'the check of a replayed grant': [[CORE, 'grant["replay"] or ', '']],
-  'the renewal after a wait': [[CORE, ' or is_old', ''], FROM_RECEIPT],
+  'the renewal after a wait': [[CORE, ' or is_old', '']],
   'counting from the send of an acquire': [FROM_RECEIPT],
   'counting from the send of a renewal': [
     [SESSION, 'extend(reply.body, reply.sent_at)', 'extend(reply.body, _clock.now())'],
@@ -30,7 +30,11 @@ export const PYTHON: Plants = {
   'the margin': [[CLOCK, 'MARGIN_SHARE = 0.025', 'MARGIN_SHARE = 0']],
   'the maximum hold': [[LEASE, 'self.grant["hold_ms_max"]', '0']],
   'one renewal for all leases': [
-    [SESSION, 'self.cleanup.compare()', '[self.verify(hold, {}) for hold in list(self.holds.values())]'],
+    [
+      SESSION,
+      'self.cleanup.compare()',
+      '[self.verify(hold, {}) for hold in list(self.holds.values())]',
+    ],
   ],
   'a state that reads the clock': [
     [LEASE, 'return self._hold.state()\n', 'return self._hold._state\n'],

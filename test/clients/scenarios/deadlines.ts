@@ -106,7 +106,7 @@ export const DEADLINES: readonly Scenario[] = [
       const grant = await scene.granted(client, request).catch(orNull);
       inTime(grant, 'a lease after the wait');
       assert.ok(scene.traffic.of('renew').length > 0, 'the grant was not renewed');
-      inTime(await checkDeadline(scene, grant, scene.shortMs), 'a usable lease');
+      inTime(await scene.claim(grant), 'a usable lease');
     },
   },
   {

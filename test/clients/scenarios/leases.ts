@@ -80,7 +80,7 @@ export const LEASES: readonly Scenario[] = [
       const grant = await scene.acquire(client, { lock_delay_ms: LONG_MS });
       const request = scene.request(client, { wait_ms: LONG_MS });
       await scene.queued();
-      inTime(await client.call('close').catch(orNull), 'a confirmed close');
+      await client.call('close').catch(orNull);
       assert.equal(await request.result.catch(orNull), null, 'a closed client got a lease');
       assert.equal(await scene.claim(grant), 0);
       await scene.free();

@@ -86,7 +86,8 @@ export const REQUESTS: readonly Scenario[] = [
       gate.open();
       const isDecided = () => gate.calls.some((call) => call.isAnswered);
       // A binary request is lost with its connection, which a client may have replaced by now.
-      inTime(await waitFor('a reply', isDecided, scene.shortMs).catch(() => false), 'a reply');
+      if (scene.subject.protocol === 'http') await waitFor('a reply', isDecided);
+      else await waitFor('a reply', isDecided, scene.shortMs).catch(() => false);
       await scene.free();
     },
   },

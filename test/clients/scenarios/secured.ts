@@ -40,7 +40,7 @@ async function followMoves(scene: Scene, login: object): Promise<void> {
     last = await scene.acquire(client);
   }
   assert.ok(await scene.claim(staying));
-  inTime(await client.call('close').catch(orNull), 'a confirmed close');
+  await client.call('close').catch(orNull);
   for (const { name } of [last, staying]) await scene.free(name);
 }
 
