@@ -2,9 +2,12 @@ package holdfast
 
 import (
 	"context"
+	"encoding/pem"
 	"errors"
 	"fmt"
 	"net/http"
+	"net/http/httptest"
+	"os"
 	"runtime"
 	"strings"
 	"testing"
@@ -63,10 +66,21 @@ func TestABadConfigIsNamedWithoutItsSecret(t *testing.T) {
 		if err == nil {
 			_, err = config.loadToken()
 		}
-		if wantError(t, err, ErrBadRequest); !strings.Contains(err.Error(), words) || strings.Contains(err.Error(), "secret") {
+		if wantError(t, err, ErrBadRequest); !strings.Contains(err.Error(), words) || strings.Contains(fmt.Sprint(err, config), "secret") {
 			t.Error(words, err)
 		}
 	}
+}
+
+func TestACAAfterAByteOrderMarkIsTrusted(t *testing.T) {
+	node := httptest.NewTLSServer(&fakeNode{})
+	defer node.Close()
+	config := Config{Endpoints: []string{node.URL}, CAFile: t.TempDir() + "/ca", Timeout: time.Hour}
+	ca := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: node.Certificate().Raw})
+	wantError(t, os.WriteFile(config.CAFile, append([]byte("others\n\ufeff"), ca...), 0o600), nil)
+	client, err := Connect(background, config)
+	wantError(t, err, nil)
+	wantError(t, client.Close(), nil)
 }
 
 func TestTheContextOfNestedWorkReadsTheClock(t *testing.T) {

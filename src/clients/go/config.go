@@ -3,8 +3,10 @@
 package holdfast
 
 import (
+	"bytes"
 	"crypto/tls"
 	"crypto/x509"
+	"fmt"
 	"net"
 	"net/url"
 	"os"
@@ -32,6 +34,15 @@ type Config struct {
 	CertFile, KeyFile string
 	// AllowPlaintextToken sends the token without TLS even beyond loopback.
 	AllowPlaintextToken bool
+}
+
+// String leaves out the token, so that a Config can be logged.
+func (c Config) String() string {
+	type fields Config
+	if c.Token != "" {
+		c.Token = "(hidden)"
+	}
+	return fmt.Sprintf("%+v", fields(c))
 }
 
 // resolve fills in the defaults, and makes the endpoints URLs and the paths absolute.
@@ -128,16 +139,16 @@ func parseEndpoint(text string, isTLS bool, portOffset int) *url.URL {
 func (c *Config) loadToken() (string, error) {
 	token := c.Token
 	if c.TokenFile != "" {
-		content, err := os.ReadFile(c.TokenFile)
+		content, err := readText(c.TokenFile)
 		if err != nil {
 			return "", badRequest("cannot read the token: %v", err).wrapping(err)
 		}
-		token = strings.TrimPrefix(string(content), "\ufeff")
+		token = string(content)
 	}
 	token = strings.TrimSpace(token)
 	isBad := strings.IndexFunc(token, func(r rune) bool { return r < '!' || r > '~' }) >= 0
 	if isBad || (token == "" && c.Token+c.TokenFile != "") {
-		return "", badRequest("the token must be one word of printable ASCII")
+		return "", badRequest("the token is empty, or not one word of printable ASCII (TokenFile: %q)", c.TokenFile)
 	}
 	return token, nil
 }
@@ -145,17 +156,17 @@ func (c *Config) loadToken() (string, error) {
 func (c *Config) loadTLS() (*tls.Config, error) {
 	config := &tls.Config{MinVersion: tls.VersionTLS12}
 	if c.CAFile != "" {
-		pem, err := os.ReadFile(c.CAFile)
+		pem, err := readText(c.CAFile)
 		if err != nil {
 			return nil, badRequest("cannot read the CA: %v", err).wrapping(err)
 		}
 		config.RootCAs = x509.NewCertPool()
-		if !config.RootCAs.AppendCertsFromPEM([]byte(strings.TrimPrefix(string(pem), "\ufeff"))) {
+		if !config.RootCAs.AppendCertsFromPEM(pem) {
 			return nil, badRequest("the CA file %q has no certificate in PEM format", c.CAFile)
 		}
 	}
 	if c.CertFile != "" {
-		pair, err := tls.LoadX509KeyPair(c.CertFile, c.KeyFile)
+		pair, err := c.loadPair()
 		if err != nil {
 			return nil, badRequest("cannot use %q with %q: %v", c.CertFile, c.KeyFile, err).wrapping(err)
 		}
@@ -165,6 +176,24 @@ func (c *Config) loadTLS() (*tls.Config, error) {
 		}
 	}
 	return config, nil
+}
+
+func (c *Config) loadPair() (tls.Certificate, error) {
+	cert, err := readText(c.CertFile)
+	if err != nil {
+		return tls.Certificate{}, err
+	}
+	key, err := readText(c.KeyFile)
+	if err != nil {
+		return tls.Certificate{}, err
+	}
+	return tls.X509KeyPair(cert, key)
+}
+
+// readText removes byte order marks, of which a bundle may have several.
+func readText(file string) ([]byte, error) {
+	content, err := os.ReadFile(file)
+	return bytes.ReplaceAll(content, []byte("\ufeff"), nil), err
 }
 
 func indexOf(list []string, text string) int {

@@ -5,6 +5,7 @@ package holdfast
 import (
 	"errors"
 	"fmt"
+	"strings"
 )
 
 // Test for these with errors.Is. A call whose context ends also matches the context's error.
@@ -96,6 +97,11 @@ type refusal struct {
 }
 
 func (r *refusal) toError() *Error {
+	if onlyTLS := "this node accepts only TLS"; r.Code == "FORBIDDEN" && strings.HasPrefix(r.Message, onlyTLS) {
+		return newError("NO_QUORUM", "%s; give CAFile, HOLDFAST_TLS_CA or an https endpoint", onlyTLS).wrapping(ErrTLS)
+	} else if r.Field == "shard" {
+		r.Message = strings.ReplaceAll(r.Message, "?shard=", "WatchOptions.Shard")
+	}
 	e := &Error{Code: r.Code, Message: r.Message, Outcome: r.Outcome, Holder: r.Holder, refusal: *r}
 	for _, note := range [][2]string{{"name", r.Name}, {"field", r.Field}, {"cause", r.Cause}} {
 		if note[1] != "" {

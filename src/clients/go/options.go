@@ -134,7 +134,9 @@ func termsOf(names []string, options []Option) (terms, error) {
 
 // setMs also refuses a few nanoseconds, which are most likely a number without its unit.
 func setMs(field *int64, what string, d, least, most time.Duration) error {
-	if d < least || d > most || (d > 0 && d < 100*time.Microsecond) {
+	if d > 0 && d < 100*time.Microsecond {
+		return badRequest("%s is only %v; give a unit, as in 30*time.Second", what, d)
+	} else if d < least || d > most {
 		return badRequest("%s is %v; give %v to %v, such as 30*time.Second", what, d, least, most)
 	}
 	*field = toMs(d)
@@ -142,8 +144,10 @@ func setMs(field *int64, what string, d, least, most time.Duration) error {
 }
 
 func checkText(what, text string, bytesMax int) error {
-	if !utf8.ValidString(text) || len(text) > bytesMax {
-		return badRequest("%s must be UTF-8 of at most %d bytes; it has %d", what, bytesMax, len(text))
+	if !utf8.ValidString(text) {
+		return badRequest("%s is not valid UTF-8", what)
+	} else if len(text) > bytesMax {
+		return badRequest("%s may have at most %d bytes; it has %d", what, bytesMax, len(text))
 	}
 	return nil
 }

@@ -100,7 +100,7 @@ func (t *transport) call(ctx context.Context, r *request) error {
 		}
 		sleep(ctx, lesser(pause, deadline-now()))
 	}
-	return seen.failure(ctx, r)
+	return seen.failure(ctx, r, t.config.Token+t.config.TokenFile != "")
 }
 
 // redirect follows the answer of a node that cannot pass the request on to the right shard.
@@ -150,7 +150,7 @@ func (f faults) isHopeless(r *request) bool {
 	return f.refusal() != nil
 }
 
-func (f faults) failure(ctx context.Context, r *request) error {
+func (f faults) failure(ctx context.Context, r *request, hasToken bool) error {
 	if len(f) == 0 && ctx.Err() != nil {
 		return ctx.Err()
 	}
@@ -166,6 +166,9 @@ func (f faults) failure(ctx context.Context, r *request) error {
 		e = *refusal
 	}
 	sort.Strings(reasons)
+	if e.Is(ErrUnauthenticated) {
+		reasons = append(reasons, map[bool]string{true: "; the token was refused", false: "; no token is configured"}[hasToken])
+	}
 	e.Message, e.Outcome = "no node served the request"+strings.Join(reasons, ""), "none"
 	if ctx.Err() != nil {
 		e.Message, e.wrapped = ctx.Err().Error()+": "+e.Message, ctx.Err()

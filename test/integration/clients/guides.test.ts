@@ -100,6 +100,22 @@ for (const [language, execute, programs] of [
   });
 }
 
+t.test('a proclaimed value shows in the snapshot of a prefix', async (t) => {
+  const inPython = `import holdfast
+client = holdfast.Client("http://127.0.0.1:7501")
+client.elect("a b/c", "old").proclaim("new")
+print(next(client.watch_prefix("a b/", snapshot=True)).locks[0].holder.metadata)`;
+  const inGo = `leadership, _ := client.Elect(ctx, "a b/c", "old")
+leadership.Proclaim(ctx, "new")
+events, _ := client.Watch(ctx, "a b/", holdfast.WatchOptions{Prefix: true, Snapshot: true})
+event, err := events.Next()
+fmt.Println(event.Locks[0].Holder.Metadata)
+return err`;
+  const [, program = ''] = goPrograms([...examples('go').slice(0, 1), inGo]);
+  t.equal(await (await prepare(t, python))(inPython), 'new\n');
+  t.equal(await (await prepare(t, go))(program), 'new\n');
+});
+
 t.test('the guard of the Python client works with each driver, or says why not', async (t) => {
   const start = await prepare(t, python);
   t.equal(await start(readPage('test/integration/clients/guard_drivers.py')), 'checked\n');

@@ -50,7 +50,7 @@ _DURATIONS = {
 
 def check_keywords(given: Mapping[str, object], known: Collection[str]) -> None:
     for key in given.keys() - known:
-        raise TypeError(f"unexpected keyword argument {key!r}; known: {', '.join(known)}")
+        raise TypeError(f"unexpected keyword argument {key!r}; the options are {', '.join(known)}")
 
 
 def seconds(what: str, value: object, least: float, most: float = math.inf) -> float:
@@ -100,13 +100,17 @@ def names_of(given: Names) -> tuple[str, ...]:
     if isinstance(given, str | bytes) or not isinstance(given, Collection):
         return (label("name", given),)
     names = tuple(label("name", each) for each in given)
-    if not 1 <= len(set(names)) == len(names) <= 64 or len("".join(names).encode()) > 30_000:
+    if len(set(names)) < len(names):
+        raise BadRequest(f"the set has {max(names, key=names.count)!r} more than once")
+    if not 1 <= len(names) <= 64 or len("".join(names).encode()) > 30_000:
         raise BadRequest("a set needs 1 to 64 distinct names, of at most 30,000 bytes in all")
     return names
 
 
 def acquire_body(names: tuple[str, ...], options: LockOptions) -> Json:
-    check_keywords(options, LockOptions.__annotations__)
+    if "wait" in options:
+        raise TypeError("try_acquire never waits; use acquire")
+    check_keywords(options, ["wait", *LockOptions.__annotations__])
     given = {key: value for key, value in options.items() if value is not None}
     body: Json = {"accepts_hold_max": True, "more_names": names[1:]}
     for key, (field, least, most) in _DURATIONS.items():

@@ -1,12 +1,11 @@
 """The blocking client."""
 
-import copy
 import math
 import os
 import weakref
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
-from typing import Self, TypeVar, Unpack
+from typing import NoReturn, Self, TypeVar, Unpack
 
 from . import _arguments as check
 from ._arguments import Duration, LockOptions, Names, segment
@@ -38,10 +37,13 @@ class Client:
         self._core = Core(config)
         self._scope = self._core.scope
 
+    def __reduce__(self) -> NoReturn:
+        raise TypeError("a Client cannot be pickled or copied; create one in each process")
+
     def _cancellable(self) -> tuple[Self, Scope]:
         """Return a view of this client, and a scope that ends only the calls of that view."""
-        view = copy.copy(self)
-        view._scope = Scope(self._scope)
+        view = object.__new__(type(self))
+        view._core, view._scope = self._core, Scope(self._scope)
         return view, view._scope
 
     def close(self) -> None:

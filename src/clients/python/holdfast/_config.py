@@ -94,11 +94,17 @@ def _file(what: str, given: object) -> str | None:
 
 
 def _tls_context(ca: str | None, cert: str | None, key: str | None) -> ssl.SSLContext:
-    context = ssl.create_default_context(cafile=ca)
+    try:
+        context = ssl.create_default_context(cafile=ca)
+    except ssl.SSLError as error:
+        raise BadRequest("the CA file has no certificate in PEM format") from error
     context.verify_flags |= ssl.VERIFY_X509_PARTIAL_CHAIN
     if cert:
         # Without a password, OpenSSL would ask for that of an encrypted key at the terminal.
-        context.load_cert_chain(cert, key, password="")
+        try:
+            context.load_cert_chain(cert, key, password="")
+        except ssl.SSLError as error:
+            raise BadRequest("the certificate and key are no unencrypted pair in PEM") from error
     return context
 
 

@@ -82,6 +82,7 @@ class ClientClosed(HoldfastError):
     code = "SHUTTING_DOWN"
 
 
+_ONLY_TLS = "this node accepts only TLS"
 _CLASSES: dict[str, type[HoldfastError]] = {
     "BAD_REQUEST": BadRequest,
     "CROSS_SHARD": BadRequest,
@@ -113,6 +114,10 @@ def error_of(details: Json) -> HoldfastError:
         f" ({key}: {details[key]!r})" for key in ("name", "field", "cause") if details.get(key)
     ]
     message = f"{details['code']}: {details['message']}{''.join(notes)}"
+    if details["code"] == "FORBIDDEN" and details["message"].startswith(_ONLY_TLS):
+        return TLSError(f"{_ONLY_TLS}; give ca_file, HOLDFAST_TLS_CA or an https endpoint")
+    if details.get("field") == "shard":
+        message = message.replace("?shard=", "shard=")
     return _CLASSES.get(details["code"], HoldfastError)(message, details)
 
 

@@ -104,7 +104,7 @@ class Transport:
                 patience = min(2 * patience, timeout)
                 pause += backoff(attempts // len(route.endpoints))
             scope.sleep_until(min(deadline, _clock.now() + pause))
-        raise _failure(request, faults)
+        raise _failure(request, faults, bool(self.config.token.get()))
 
     def _redirect(self, request: Request, fault: HoldfastError, scheme: str) -> Route:
         """Follow the answer of a node that cannot pass the request on to the right shard."""
@@ -136,10 +136,14 @@ def _is_hopeless(request: Request, faults: dict[Endpoint, HoldfastError]) -> boo
     return all_refuse or (not request.is_in_doubt and _refusal(faults) is not None)
 
 
-def _failure(request: Request, faults: dict[Endpoint, HoldfastError]) -> HoldfastError:
+def _failure(
+    request: Request, faults: dict[Endpoint, HoldfastError], has_token: bool
+) -> HoldfastError:
     answers = (each for each in faults.values() if each.details and is_temporary(each))
     cause = _refusal(faults) or next(answers, Unavailable(""))
     reasons = "; ".join(f"{endpoint}: {fault}" for endpoint, fault in faults.items())
+    if isinstance(cause, Unauthenticated):
+        reasons += "; the token was refused" if has_token else "; no token is configured"
     error = type(cause)(f"no node served the request: {reasons or 'timed out'}", cause.details)
     if request.is_in_doubt:
         error.outcome = "unknown"

@@ -5,7 +5,7 @@ running. Renewals run in threads too, so a blocked event loop does not cost a le
 """
 
 import asyncio
-from collections.abc import AsyncIterator, Callable
+from collections.abc import AsyncIterator, Callable, Generator
 from concurrent.futures import Future
 from contextlib import asynccontextmanager, suppress
 from itertools import islice
@@ -129,6 +129,25 @@ class Watch(Generic[T]):
         await self.close()
 
 
+class _Opening(Generic[T]):
+    """A watch that starts when you await it, or enter it with `async with`."""
+
+    def __init__(
+        self, client: "Client", start: Callable[[_client.Client], _watch.Watch[T]]
+    ) -> None:
+        self._client, self._start = client, start
+
+    def __await__(self) -> Generator[object, None, Watch[T]]:
+        return self.__aenter__().__await__()
+
+    async def __aenter__(self) -> Watch[T]:
+        self._watch = Watch(await self._client._call(self._start))
+        return self._watch
+
+    async def __aexit__(self, *exception: object) -> None:
+        await self._watch.close()
+
+
 class Client:
     """Cancelling an acquire leaves the queue, and releases the lock if it was just granted."""
 
@@ -181,26 +200,23 @@ class Client:
     async def shards(self) -> list[str]:
         return await self._call(lambda c: c.shards())
 
-    async def watch(
+    def watch(
         self, name: str, *, revision: int | None = None, snapshot: bool = False
-    ) -> Watch[Event]:
-        return Watch(
-            await self._call(lambda c: c.watch(name, revision=revision, snapshot=snapshot))
-        )
+    ) -> _Opening[Event]:
+        return _Opening(self, lambda c: c.watch(name, revision=revision, snapshot=snapshot))
 
-    async def watch_prefix(
+    def watch_prefix(
         self,
         prefix: str,
         *,
         revision: int | None = None,
         snapshot: bool = False,
         shard: str | None = None,
-    ) -> Watch[Event]:
-        return Watch(
-            await self._call(
-                lambda c: c.watch_prefix(prefix, revision=revision, snapshot=snapshot, shard=shard)
-            )
+    ) -> _Opening[Event]:
+        return _Opening(
+            self,
+            lambda c: c.watch_prefix(prefix, revision=revision, snapshot=snapshot, shard=shard),
         )
 
-    async def observe(self, name: str) -> Watch[Leader | None]:
-        return Watch(await self._call(lambda c: c.observe(name)))
+    def observe(self, name: str) -> _Opening[Leader | None]:
+        return _Opening(self, lambda c: c.observe(name))

@@ -77,3 +77,11 @@ class Arguments(NodeTest):
             self.client.acquire("a")
         copy = pickle.loads(pickle.dumps(raised.exception))
         self.assertEqual((type(copy), copy.code), (holdfast.WaitTimeout, "WAIT_TIMEOUT"))
+
+    def test_common_mistakes_come_with_advice(self):
+        self.assertRaisesRegex(TypeError, "each process", pickle.dumps, self.client)
+        self.assertRaisesRegex(TypeError, "wait", self.client.acquire, "a", timeout=3)
+        self.node.scripts["/"] = lambda: refusal("UNAUTHENTICATED")
+        self.assertRaisesRegex(holdfast.Unauthenticated, "no token", self.client.get, "a")
+        self.node.scripts["/"] = lambda: refusal("FORBIDDEN", message="this node accepts only TLS")
+        self.assertRaisesRegex(holdfast.TLSError, "HOLDFAST_TLS_CA", self.client.get, "a")
