@@ -67,7 +67,8 @@ class Initialization {
     if (identity.bootstrapRecord) {
       if (isSecured) this.print(hexOf(identity.bootstrapRecord.clusterId));
       this.waitsFor =
-        'the cluster exists, but has not added the token: all members must be running';
+        'the cluster exists, but has not added the token: all members must be running, ' +
+        'and have certificates if this node requires TLS';
       return isSecured;
     }
     if (!isInitRequested(directory)) write(directory, () => writeInitRequest(directory));

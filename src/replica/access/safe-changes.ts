@@ -16,6 +16,9 @@ import { reachableMembers } from '../base/context.js';
 import { describeLevel } from '../members/feature-level.js';
 import type { AccessContext } from './context.js';
 
+/** Said of a member that uses plain text, and of one that is not connected at all. */
+export const NO_TLS_LINK = 'is not connected by TLS';
+
 function exposure({ access }: AccessContext, addresses: readonly string[]): string | null {
   const address = access.port.exposedAddress(addresses);
   return address && `${address} is not a loopback address, so authentication needs tls=required`;
@@ -102,5 +105,5 @@ function plainLinks({ access }: AccessContext): [string, string] | null {
   const plain = access.port.plainMembers();
   if (plain.length === 0) return null;
   const advice = 'start every member with --tls-cert, --tls-key and --tls-ca first';
-  return ['changes', `node ${plain.join(', ')} is not connected by TLS; ${advice}`];
+  return ['changes', `node ${plain.join(', ')} ${NO_TLS_LINK}; ${advice}`];
 }

@@ -6,6 +6,7 @@ import fs from 'node:fs';
 import path from 'node:path';
 import { hexOf } from '../../collections/bytes.js';
 import type { AccessGate } from '../../replica/access/gate.js';
+import { NO_TLS_LINK } from '../../replica/access/safe-changes.js';
 import { NO_CREDENTIAL } from '../../replica/connections/identity.js';
 import { Commands } from '../../schema/commands.js';
 import { codeName, ErrorCode } from '../../schema/errors.js';
@@ -108,7 +109,8 @@ export class FirstToken {
     const isWanted = (): boolean => readFirstToken(options.dataDirectory)?.hash === hash;
     const operation = operationOf(Commands.AuthInit, fields, { request: hash.slice(0, 32) });
     const reply = await this.requests.send(operation, isWanted);
-    if (reply === null) return '';
+    // A majority elects the first leader, so the link to the last member may come up later.
+    if (reply === null || reply.message.includes(NO_TLS_LINK)) return '';
     return reply.code === ErrorCode.Ok ? ACCEPTED : reply.message || codeName(reply.code);
   }
 }
