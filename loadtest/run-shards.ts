@@ -5,7 +5,7 @@
 import { execFileSync } from 'node:child_process';
 import { connect } from '../src/client/index.js';
 import { joinLocalShards } from '../src/ops/local-cluster/local-shards.js';
-import { SLOTS } from '../src/schema/shards/slot.js';
+import { HASH_SLOTS } from '../src/schema/shards/hash-slot.js';
 import { Cluster } from '../test/cluster/harness/cluster.js';
 import { LibraryLoad } from './library/library-load.js';
 import type { BenchOptions } from './options.js';
@@ -40,7 +40,7 @@ function partOf(target: Target, at: number, inflight: number): Part {
   const core = at % 2;
   const load = LibraryLoad.holdfast(target, inflight, false, null);
   // A move gives the lowest slots first, so main keeps the upper half.
-  load.slots = core === 0 ? [SLOTS / 2, SLOTS] : [0, SLOTS / 2];
+  load.slots = core === 0 ? [HASH_SLOTS / 2, HASH_SLOTS] : [0, HASH_SLOTS / 2];
   for (const pid of [target.cluster?.pid(1), load.pid]) pin(pid, core);
   return { title: TITLES[at] ?? '', target, load };
 }

@@ -7,8 +7,8 @@ import { LockMachine } from '../src/core/locks/lock-machine.js';
 import { Outcome } from '../src/core/locks/outcome.js';
 import { CommandKind } from '../src/schema/commands.js';
 import { OutcomeCode } from '../src/schema/errors.js';
+import { RequestKind } from '../src/schema/flat-fields.js';
 import { defaultSettings } from '../src/schema/settings.js';
-import { RequestKind } from '../src/schema/slots.js';
 import { cost, type Measurement } from './measurement.js';
 
 const SESSIONS = 1_000;

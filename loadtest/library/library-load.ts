@@ -4,7 +4,7 @@ import { type ChildProcess, fork } from 'node:child_process';
 import { pathToFileURL } from 'node:url';
 import { CommandKind } from '../../src/schema/commands.js';
 import { OutcomeCode } from '../../src/schema/errors.js';
-import { SLOTS } from '../../src/schema/shards/slot.js';
+import { HASH_SLOTS } from '../../src/schema/shards/hash-slot.js';
 import { formatEndpoint } from '../../src/wire/client/transport.js';
 import { compiledFile, projectFile } from '../../test/repo/paths.js';
 import { type CpuTime, cpuOf } from '../gauges.js';
@@ -31,7 +31,7 @@ export class LibraryLoad implements Load {
   readonly meter = new Meter();
   bytes = 0;
   /** Set it before `open`. */
-  slots: LibraryOptions['slots'] = [0, SLOTS];
+  slots: LibraryOptions['slots'] = [0, HASH_SLOTS];
   private readonly child: ChildProcess;
   /** Resolves with how the process ended. */
   private readonly ended: Promise<string>;

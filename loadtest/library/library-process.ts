@@ -6,7 +6,7 @@
 
 import { subscribe } from 'node:diagnostics_channel';
 import type { Socket } from 'node:net';
-import { slotOf } from '../../src/schema/shards/slot.js';
+import { hashSlotOf } from '../../src/schema/shards/hash-slot.js';
 import { type Library, openLibrary } from './libraries.js';
 import type { LibraryOptions, Notice, Step } from './messages.js';
 
@@ -54,7 +54,7 @@ class Callers {
   ) {
     const [start, end] = options.slots;
     this.names = Array.from({ length: options.names }, (_, at) => `load/${at}`).filter((name) => {
-      const slot = slotOf(Buffer.from(name));
+      const slot = hashSlotOf(Buffer.from(name));
       return slot >= start && slot < end;
     });
     setInterval(() => this.report(), REPORT_EVERY_MS);

@@ -197,7 +197,7 @@ export class Admin {
     const deadlineMs = checkDeadline(options.deadlineMs);
     const router = this.#router;
     const isOfNode = kind === 'connections' || kind === 'watches';
-    if (!isOfNode && router.directory.isSharded) await router.refresh(router.timeLeft(deadlineMs));
+    if (!isOfNode && router.mapCache.isSharded) await router.refresh(router.timeLeft(deadlineMs));
     for (const shard of isOfNode ? [router.home] : router.live) {
       const ask = (operation: PackValue[]): Promise<Reply> => shard.read(operation, deadlineMs);
       for await (const page of inventoryPages(ask, kind, options.pageSize)) {
@@ -255,7 +255,7 @@ export class Admin {
     const { bytes: target, shard } = checkPlacedId('session', id);
     const timeLeft = this.#router.timeLeft(checkDeadline(options.deadlineMs));
     const router = new Router(
-      this.#router.directory,
+      this.#router.mapCache,
       await this.#router.ofId('session', shard, timeLeft),
     );
     const rest = { ...options, deadlineMs: timeLeft.ms };
@@ -301,7 +301,7 @@ export function sendAdmin<Row extends CommandRow>(
   options: AdminCallOptions | undefined,
 ): Promise<Reply> {
   const given = checkRequestId(options?.requestId);
-  const head = { request: given ?? router.directory.context.clock.randomId() };
+  const head = { request: given ?? router.mapCache.context.clock.randomId() };
   const timeLeft = router.timeLeft(checkDeadline(options?.deadlineMs));
   if (command.fields.some(({ name }) => name === 'checked_epoch')) {
     return router.write(
@@ -313,7 +313,7 @@ export function sendAdmin<Row extends CommandRow>(
   }
   const operation = operationOf(command, fields, head);
   if (isConfigChange(command) && !router.isPinned)
-    return broadcast(router.directory, operation, timeLeft);
+    return broadcast(router.mapCache, operation, timeLeft);
   return router.home.leader.call({ operation, deadlineMs: timeLeft.ms, isLogged: true }).result;
 }
 

@@ -113,23 +113,23 @@ export class Client implements AsyncDisposable {
    * for await (const page of client.shard('eu').audit()) await deliver(page.events);
    */
   shard(name: string): Client {
-    const { directory } = this.#router;
-    return new Client(new Router(directory, shardNamed(directory, name)), this.#whole ?? this);
+    const { mapCache } = this.#router;
+    return new Client(new Router(mapCache, shardNamed(mapCache, name)), this.#whole ?? this);
   }
 
   /** Reads the list of shards. A cluster without shards has one, `main`. */
   shards(options: CallOptions = {}): Promise<ShardView[]> {
-    return markHandled(listShards(this.#router.directory, options));
+    return markHandled(listShards(this.#router.mapCache, options));
   }
 
   /** The name of the shard that owns a lock. If that does not answer, the others are believed. */
   shardOf(name: string, options: CallOptions = {}): Promise<string> {
-    return markHandled(findOwner(this.#router.directory, name, options));
+    return markHandled(findOwner(this.#router.mapCache, name, options));
   }
 
   /** Read-only counts of events in this client, including errors handled in the background. */
   get counters(): Readonly<Counters> {
-    return this.#router.directory.context.counters;
+    return this.#router.mapCache.context.counters;
   }
 
   /**
@@ -373,7 +373,7 @@ export class Client implements AsyncDisposable {
     const signal = checkSignal(checkOptions('observe', options, ['signal']).signal);
     const items = this.watch(name, { signal, snapshot: true, recovers: true });
     const get = (): Promise<LockView> => this.get(name);
-    return observe(items, () => readUntilAnswered(this.#router.directory.context, get, signal));
+    return observe(items, () => readUntilAnswered(this.#router.mapCache.context, get, signal));
   }
 
   /** The answering node's status: role, term, leader, indexes and counts. */
@@ -420,9 +420,9 @@ export class Client implements AsyncDisposable {
   }
 
   async #closeOnce(deadlineMs: number): Promise<void> {
-    const { directory } = this.#router;
-    const { context, opened } = directory;
-    directory.stop();
+    const { mapCache } = this.#router;
+    const { context, opened } = mapCache;
+    mapCache.stop();
     this.#locking.stop();
     this.#watches.close();
     for (const { audits, leader } of opened) {

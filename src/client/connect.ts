@@ -19,8 +19,8 @@ import { markHandled } from './mark-handled.js';
 import { checkLine } from './options.js';
 import { bytesOfId } from './reads.js';
 import { Deferred } from './results.js';
-import { Directory } from './shards/directory.js';
 import { discover } from './shards/discovery.js';
+import { ShardMapCache } from './shards/map-cache.js';
 import { Router } from './shards/router.js';
 import { type Clock, SystemClock } from './time/clock.js';
 import { TimeLeft } from './time/time-left.js';
@@ -183,7 +183,7 @@ export async function connectWith(
   const first = { endpoints, clusterId, onShard: () => metShard.resolve(true) };
   const { leaseUsers } = environment;
   const router = new Router(
-    new Directory({ context, dial, clientName, sessionLabel, tracing, leaseUsers }, first),
+    new ShardMapCache({ context, dial, clientName, sessionLabel, tracing, leaseUsers }, first),
   );
   const client = new Client(router);
   try {
@@ -192,7 +192,7 @@ export async function connectWith(
     const reaching = leader.reach(deadlineMs, needs === 'node');
     if (
       (await Promise.race([metShard.promise, reaching])) &&
-      (await discover(router.directory, first, timeLeft))
+      (await discover(router.mapCache, first, timeLeft))
     ) {
       if (needs === 'leader') await router.any((shard) => shard.leader.reach(timeLeft.ms, false));
       return client;

@@ -33,8 +33,8 @@ import { Deferred, type Resolver } from './results.js';
 import { Session, type SessionCredentials, type SessionOptions } from './session/session.js';
 import type { SessionCore } from './session/session-core.js';
 import { adoptLeases } from './session/take-over.js';
-import type { Directory } from './shards/directory.js';
 import { checkPlacedId } from './shards/ids.js';
+import type { ShardMapCache } from './shards/map-cache.js';
 import { checkNotAfter, RoutedAcquire, type SessionChoice } from './shards/routed-acquire.js';
 import type { Router } from './shards/router.js';
 import { SessionParts } from './shards/session-parts.js';
@@ -53,7 +53,7 @@ export interface TakenOver {
 
 export class Locking {
   readonly #router: Router;
-  readonly #directory: Directory;
+  readonly #mapCache: ShardMapCache;
   readonly #reentrancy: Reentrancy;
   readonly #owners: Owners;
   /** The leases that have no session. */
@@ -62,7 +62,7 @@ export class Locking {
   /** A client of one shard has the leases and owners of the `whole` client. */
   constructor(router: Router, whole?: Locking) {
     this.#router = router;
-    this.#directory = router.directory;
+    this.#mapCache = router.mapCache;
     this.#reentrancy = whole ? whole.#reentrancy : new Reentrancy();
     this.#owners = whole ? whole.#owners : new Owners();
     this.#alone = whole ? whole.#alone : new Set();
@@ -78,7 +78,7 @@ export class Locking {
   endAll(deadlineMs: number): Promise<unknown>[] {
     const error = clientClosed('applied');
     const releases = [...this.#alone].map((lease) => lease.release(deadlineMs, error).promise);
-    const closes = this.#directory.opened.flatMap(({ sessions }) => sessions.closeAll(deadlineMs));
+    const closes = this.#mapCache.opened.flatMap(({ sessions }) => sessions.closeAll(deadlineMs));
     return [...releases, ...closes];
   }
 
@@ -114,7 +114,7 @@ export class Locking {
       const wanted = 'wanted what openSession() resolved with, or null';
       throw badRequest('session', `session is ${shown(session)}, ${wanted}`);
     }
-    if (Session.partsOf(session).directory === this.#directory) return options;
+    if (Session.partsOf(session).mapCache === this.#mapCache) return options;
     throw badRequest('session', 'session was opened by another client');
   }
 
@@ -173,31 +173,31 @@ export class Locking {
   async acquireInOrder(names: readonly string[], given: InOrderOptions): Promise<LeaseSet> {
     const options = this.#checkAcquire('acquireInOrder', given, IN_ORDER_OPTIONS);
     const acquirer: Acquirer = {
-      context: this.#directory.context,
+      context: this.#mapCache.context,
       acquire: async (plan, each) => {
         const ownedLease = await this.#owned(plan, each);
         return [this.#lease(firstHandle(ownedLease), plan), ownedLease];
       },
       ownerFor: (all, owner) => this.#owners.ownerFor({ name: '', names: all }, owner),
-      isClosed: () => this.#directory.isClosed,
+      isClosed: () => this.#mapCache.isClosed,
     };
     return acquireInOrder(acquirer, names, options);
   }
 
   async openSession(given: SessionOptions): Promise<Session> {
     const options = checkOptions('openSession', given, ['ttlMs', 'metadata', 'deadlineMs']);
-    this.#directory.checkOpen();
+    this.#mapCache.checkOpen();
     checkTtl(options.ttlMs);
     const metadata = checkMetadata(options.metadata);
     let deadlineMs = checkDeadline(options.deadlineMs);
     let shard = this.#router.home;
-    if (this.#directory.isSharded) {
+    if (this.#mapCache.isSharded) {
       const timeLeft = this.#router.timeLeft(deadlineMs);
       shard = await this.#router.any(({ leader }) => leader.reach(timeLeft.ms, false));
       deadlineMs = timeLeft.ms;
     }
     const first = await shard.sessions.open({ ...options, deadlineMs });
-    return new Session(new SessionParts(this.#directory, shard, first, metadata));
+    return new Session(new SessionParts(this.#mapCache, shard, first, metadata));
   }
 
   async takeOverSession(credentials: SessionCredentials, given: CallOptions): Promise<TakenOver> {
@@ -205,15 +205,15 @@ export class Locking {
     const secret = bytesOfId('secret', propertyOf(credentials, 'secret'));
     const options = checkOptions('takeOverSession', given, CALL_OPTIONS);
     const timeLeft = this.#router.timeLeft(checkDeadline(options.deadlineMs));
-    this.#directory.checkOpen();
+    this.#mapCache.checkOpen();
     const shard = await this.#router.ofId('id', id.shard, timeLeft);
-    this.#directory.checkOpen();
+    this.#mapCache.checkOpen();
     const sessionCore = await shard.sessions.takeOver(id.bytes, secret, timeLeft.ms);
     try {
       const owned = await adoptLeases(shard, sessionCore, timeLeft);
       const leases = owned.map((ownedLease) => this.#lease(firstHandle(ownedLease), ownedLease));
       return {
-        session: new Session(new SessionParts(this.#directory, shard, sessionCore)),
+        session: new Session(new SessionParts(this.#mapCache, shard, sessionCore)),
         leases,
       };
     } catch (thrown) {
@@ -246,7 +246,7 @@ export class Locking {
     workScope: OwnerScope | undefined,
     result: Resolver<OwnedLease>,
   ): void {
-    this.#directory.checkOpen();
+    this.#mapCache.checkOpen();
     checkNotAfter(this.#router, plan);
     const ownerEntry = this.#owners.enter(plan, owner, workScope);
     if (ownerEntry === undefined) {
@@ -281,7 +281,7 @@ export class Locking {
         : parts === null
           ? null
           : parts.partAt(shard);
-    if (this.#directory.isSharded && (sessionCore === undefined || !shard.leader.hasLeader)) {
+    if (this.#mapCache.isSharded && (sessionCore === undefined || !shard.leader.hasLeader)) {
       this.#route(parts, plan, timeLeft, result);
     } else if (sessionCore !== undefined) {
       this.#ownIn(parts, shard, sessionCore, plan, timeLeft, result);
@@ -319,7 +319,7 @@ export class Locking {
     timeLeft: TimeLeft,
     result: AcquireResult,
   ): void {
-    if (this.#directory.isClosed) {
+    if (this.#mapCache.isClosed) {
       result.reject(clientClosed('none'));
       return;
     }
@@ -327,12 +327,12 @@ export class Locking {
     const reject = (error: unknown, refused?: Refused): void => {
       const isSession = error instanceof HoldfastError && error.number === ErrorCode.SessionExpired;
       if (refused && session !== 'routed') this.#route(session, plan, timeLeft, result, refused);
-      else if (isSession && this.#directory.isClosed) result.reject(clientClosed(error.outcome));
+      else if (isSession && this.#mapCache.isClosed) result.reject(clientClosed(error.outcome));
       else result.reject(error, refused);
       cleanup.endCall();
     };
     const resolve = (ownedLease: OwnedLease): void => {
-      if (this.#directory.isClosed) {
+      if (this.#mapCache.isClosed) {
         ownedLease.abandon(clientClosed('unknown'));
         releases.enqueue(ownedLease);
         reject(clientClosed('unknown'));
@@ -352,7 +352,7 @@ export class Locking {
   }
 
   #lease(handle: Handle, plan: Asked & CallOptions): Lease {
-    const { counters } = this.#directory.context;
+    const { counters } = this.#mapCache.context;
     return handle.ownedLease.mode === 'semaphore'
       ? new SemaphoreLease(handle, counters, plan.deadlineMs, plan)
       : new Lease(handle, counters, plan.deadlineMs, plan);

@@ -159,7 +159,7 @@ export class Reads {
   ): Promise<View> {
     const router = this.#router;
     let deadlineMs = checkDeadline(options.deadlineMs);
-    const { isSharded: isPinned } = router.directory;
+    const { isSharded: isPinned } = router.mapCache;
     const { leader } = router.ownerOf(name);
     if (!isPinned || leader.hasLeader) {
       const call = leader.call({ operation, deadlineMs, isLogged: false, isRead: true, isPinned });

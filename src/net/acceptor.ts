@@ -12,7 +12,7 @@ import type { ByteSocket } from './byte-socket.js';
 import { isLoopback } from './dial.js';
 import { LateFarewells } from './late-farewells.js';
 import { CLOSE_LINGER_MS, TLS_HANDSHAKE_MS_MAX } from './limits.js';
-import type { OpenPort, PortName, PortPolicy, Refusal } from './port-policy.js';
+import type { DropReason, OpenPort, PortName, PortPolicy } from './port-policy.js';
 import { addressOf, originOf, type SocketOrigin, setOrigin } from './socket-origin.js';
 import type { IoThreads } from './threads/io-threads.js';
 import { trustedOrigin } from './tls/caller-certificate.js';
@@ -27,7 +27,7 @@ const EXPIRIES_PER_TURN = 128;
 const NEVER = Number.POSITIVE_INFINITY;
 
 /** The refusals that a caller is told about. */
-export type ToldRefusal = Extract<Refusal, 'full' | 'address_limit' | 'plain_text'>;
+export type ToldDropReason = Extract<DropReason, 'full' | 'address_limit' | 'plain_text'>;
 
 export interface AcceptorOptions {
   readonly port: PortName;
@@ -41,7 +41,7 @@ export interface AcceptorOptions {
   readonly threads?: IoThreads | null;
   serve(socket: ByteSocket): void;
   /** The last bytes for a refused caller, in the port's protocol. */
-  farewell(refusal: ToldRefusal, head?: string): Uint8Array | string;
+  farewell(refusal: ToldDropReason, head?: string): Uint8Array | string;
   /** True if the farewell of a connection beyond a bound needs the head of its HTTP request. */
   readonly readsHead?: boolean;
   /** True if a token identifies this connection for good, so that its certificate may expire. */
@@ -143,14 +143,14 @@ export class Acceptor implements OpenPort {
   }
 
   /** Closes a connection at once, and counts it as refused. */
-  drop(socket: ByteSocket, refusal: Refusal): void {
+  drop(socket: ByteSocket, refusal: DropReason): void {
     this.count(socket, refusal);
     this.release(socket);
     socket.destroy();
   }
 
   /** Counts and logs a refusal that the protocol carries out itself. */
-  count(socket: ByteSocket, refusal: Refusal, detail?: string): void {
+  count(socket: ByteSocket, refusal: DropReason, detail?: string): void {
     const address = this.accepted.get(socket)?.source.address ?? addressOf(socket);
     this.options.policy.onRefused(this.options.port, refusal, address, detail);
   }
@@ -239,7 +239,7 @@ export class Acceptor implements OpenPort {
   }
 
   /** A node with TLS says nothing, because the caller might take plain text for a lack of TLS. */
-  private turnAway(socket: Socket, refusal: ToldRefusal): null {
+  private turnAway(socket: Socket, refusal: ToldDropReason): null {
     this.count(socket, refusal);
     const { options } = this;
     const isPlain = options.policy.certificate === null;
@@ -288,7 +288,7 @@ export class Acceptor implements OpenPort {
   }
 
   /** Keeps reading for a while, because closing with unread bytes would discard the reply. */
-  private refuse(entry: Accepted, refusal: ToldRefusal): void {
+  private refuse(entry: Accepted, refusal: ToldDropReason): void {
     const { socket } = entry;
     this.count(socket, refusal);
     clearTimeout(entry.timer);

@@ -19,7 +19,7 @@ export const REFUSALS = {
   certificate_revoked: 'its certificate was revoked, or its CA is no longer trusted',
   credentials: 'it may not take a backup',
 } as const;
-export type Refusal = keyof typeof REFUSALS;
+export type DropReason = keyof typeof REFUSALS;
 
 /** The open connections of one port. */
 export interface OpenPort {
@@ -46,7 +46,7 @@ export interface PortPolicy {
   /** Calls `then` once `mayBackUp` can judge this token, whose signature may need a check. */
   prepareToken?(origin: Origin, token: Uint8Array, then: () => void): void;
   /** Counts and logs a refusal. `detail` is for the operator only. */
-  onRefused(port: PortName, refusal: Refusal, address: string, detail?: string): void;
+  onRefused(port: PortName, refusal: DropReason, address: string, detail?: string): void;
   addPort(port: OpenPort): void;
 }
 

@@ -10,7 +10,7 @@ import { ErrorCode } from '../schema/errors.js';
 import { beginFrame, endFrame } from '../wire/client/frame.js';
 import { encodeRefusal } from '../wire/client/reply.js';
 import { OutBuffer } from '../wire/msgpack/out-buffer.js';
-import { Acceptor, type ToldRefusal } from './acceptor.js';
+import { Acceptor, type ToldDropReason } from './acceptor.js';
 import type { ByteSocket } from './byte-socket.js';
 import { ClientSocket, type ConnectionHandlers } from './client-socket.js';
 import {
@@ -26,7 +26,7 @@ import type { IoThreads } from './threads/io-threads.js';
 
 const BACKLOG = 1_024;
 const SWEEPS_A_TIMEOUT = 8;
-const NOTICES: Readonly<Record<ToldRefusal, readonly [number, string | null]>> = {
+const NOTICES: Readonly<Record<ToldDropReason, readonly [number, string | null]>> = {
   full: [ErrorCode.Overloaded, null],
   address_limit: [ErrorCode.Overloaded, 'this address has too many connections to the node'],
   plain_text: [
@@ -185,7 +185,7 @@ export class TcpServer {
   }
 }
 
-function noticeFrame(refusal: ToldRefusal): Uint8Array {
+function noticeFrame(refusal: ToldDropReason): Uint8Array {
   const out = new OutBuffer();
   const position = beginFrame(out);
   encodeRefusal(out, 0, ...NOTICES[refusal]);

@@ -52,13 +52,13 @@ export const RATE_BUCKETS_MAX = 100_000;
 export const RATE_DEBT_S_MAX = 60;
 /** Seconds of its rate that a tenant has as credit for acquiring sets. It refills in a minute. */
 export const SET_CREDIT_S = 10;
-/** The least tokens a second for watches that catch up, audit pages and lists of own leases. */
+/** The least rate for watches that catch up, audit pages and lists of own leases. */
 export const BULK_RATE_LEAST = 1_000;
-/** Tokens of a tenant's costly, unapplied operations: its rate ÷ the share, or the least. */
+/** The cost of a tenant's costly, unapplied operations: its rate ÷ the share, or the least. */
 export const UNAPPLIED_RATE_SHARE = 20;
-export const UNAPPLIED_TOKENS_LEAST = 64;
+export const UNAPPLIED_COST_LEAST = 64;
 /** … and of a tenant without a rate. Full: LIMIT `operations`. */
-export const UNAPPLIED_TOKENS_UNRATED = 8_192;
+export const UNAPPLIED_COST_UNRATED = 8_192;
 /** A session with fewer stored results may use the reserve above `sessionResultsMax`. */
 export const LIGHT_SESSION_RESULTS_MAX = 16;
 /** Bytes of records after which a page of principals, roles or quotas ends. */
@@ -102,8 +102,8 @@ export const WATCH_OUT_BYTES_MAX = 1 << 20;
 export const WATCH_ROWS_MAX = 512;
 /** Events and snapshot rows that one turn visits for watches that are catching up. */
 export const WATCH_CATCH_UP_MAX = 16_384;
-/** Tokens that a watch is charged for making the history replay from an earlier revision. */
-export const WATCH_SWEEP_TOKENS = 500;
+/** The cost that a watch is charged for making the history replay from an earlier revision. */
+export const WATCH_SWEEP_COST = 500;
 /** Events after which a turn pauses an entry, so that watches get them before the ring wraps. */
 export const WATCH_ENTRY_EVENTS_MAX = 6_144;
 /** Bytes that a turn copies to live watches, and the least for one message. The rest catch up. */

@@ -24,7 +24,7 @@ const SETTINGS = { ...CHANGE, verb: 'settings' } as const;
 const NAME = { max: ACCESS_NAME_BYTES_MAX };
 const LIST = { max: ACCESS_LIST_BYTES_MAX };
 
-/** A field that has another name in HTTP and in errors than in the decoder's slots. */
+/** A field that has another name in HTTP and in errors than in the decoder's properties. */
 function shownAs(json: string): { json: string; fault: string } {
   return { json, fault: json };
 }

@@ -1,17 +1,17 @@
 /**
- * What the cost of each command depends on, and the price of that work in tokens of a `rate` quota.
+ * What the cost of each command depends on, and what that work costs under a `rate` quota.
  * Each node charges by itself, so prices are not replicated and need no feature level.
  */
 import { CommandKind } from './commands.js';
 
-/** `perToken` of a unit cost as much as one plain request. */
+/** `perCost` of a unit cost as much as one plain request. */
 export const WORK_UNITS = {
-  names: { perToken: 16, meaning: 'lock names in the request' },
-  events: { perToken: 16, meaning: 'events that it causes' },
-  visits: { perToken: 128, meaning: 'leases and waits that it visits, as in a deadlock search' },
-  rows: { perToken: 256, meaning: 'locks, leases and events that it scans or streams' },
+  names: { perCost: 16, meaning: 'lock names in the request' },
+  events: { perCost: 16, meaning: 'events that it causes' },
+  visits: { perCost: 128, meaning: 'leases and waits that it visits, as in a deadlock search' },
+  rows: { perCost: 256, meaning: 'locks, leases and events that it scans or streams' },
   bytes: {
-    perToken: 2_048,
+    perCost: 2_048,
     meaning: 'bytes of the names in an acquire, or of the replies to a read',
   },
 } as const;
@@ -121,9 +121,9 @@ export function workUnitsOf(kind: number): readonly WorkUnit[] {
   return BY_NUMBER[kind] ?? FIXED;
 }
 
-/** The price of a command's work, in tokens. A request costs this, but at least one token. */
+/** Returns the cost of a command's work. A request is charged this, but at least 1. */
 export function priceOf(kind: number, work: Work): number {
-  let tokens = 0;
-  for (const unit of workUnitsOf(kind)) tokens += (work[unit] ?? 0) / WORK_UNITS[unit].perToken;
-  return tokens;
+  let cost = 0;
+  for (const unit of workUnitsOf(kind)) cost += (work[unit] ?? 0) / WORK_UNITS[unit].perCost;
+  return cost;
 }

@@ -1,16 +1,16 @@
-/** The slots of each command's fields, computed once for the decoder and the lock machine. */
+/** The properties of each command's fields, computed once for the decoder and the lock machine. */
 import { COMMAND_ROWS, type QueryCommands } from './commands.js';
 import { type CamelCase, type CommandRow, FEATURE_LEVEL_FIRST, type FieldRow } from './define.js';
 import { faultOf } from './faults.js';
-import { type FieldOf, type FieldSlots, type Slots, slotsOf } from './slots.js';
+import { type FieldOf, type FlatField, type FlatFields, flatFieldOf } from './flat-fields.js';
 
 type QueryField = FieldOf<QueryCommands>;
 type RangeField = Extract<QueryField, FieldRow<string, 'text' | 'bytes' | 'request'>>;
 
-/** The slots of a query, and a copy of each byte field under its name: empty when absent. */
-export type QuerySlots = Slots<QueryField> & Record<CamelCase<RangeField['name']>, Uint8Array>;
+/** The properties of a query, and a copy of each byte field under its name: empty when absent. */
+export type FlatQuery = FlatFields<QueryField> & Record<CamelCase<RangeField['name']>, Uint8Array>;
 
-export interface FieldLayout extends FieldSlots {
+export interface FieldLayout extends FlatField {
   readonly position: number;
   /** What the decoder returns when this field is wrong. */
   readonly fault: number;
@@ -25,7 +25,7 @@ export interface CommandLayout {
 
 function layOut(row: CommandRow): CommandLayout {
   const fields = row.fields.map((field, position) => {
-    const { names, absent } = slotsOf(field);
+    const { names, absent } = flatFieldOf(field);
     return { field, names, absent, position, fault: faultOf(field.fault) };
   });
   return { row, fields, gated: fields.filter(({ field }) => field.level > FEATURE_LEVEL_FIRST) };

@@ -1,8 +1,8 @@
 /** The metrics of the shard map. No label holds a prefix, which is part of a tenant's names. */
 import type { ShardState } from '../core/locks/shards/shard-state.js';
 import { type Family, gauge, type Sample } from '../observe/families.js';
+import { HASH_SLOTS } from '../schema/shards/hash-slot.js';
 import { shardName } from '../schema/shards/layout.js';
-import { SLOTS } from '../schema/shards/slot.js';
 import { summaryOf } from '../schema/shards/table.js';
 
 function sample(map: ShardState, value: number, more: Sample['labels'] = {}): Sample[] {
@@ -14,7 +14,7 @@ export const SHARD_METRICS: readonly Family<ShardState>[] = [
     sample(map, 1, { number: map.self }),
   ),
   gauge('holdfast_shard_slots', 'Slots of all prefixes, whichever shard owns them.', (map) =>
-    sample(map, map.tables.length * SLOTS),
+    sample(map, map.tables.length * HASH_SLOTS),
   ),
   gauge(
     'holdfast_shard_slots_owned',

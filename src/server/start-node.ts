@@ -18,14 +18,14 @@ import {
   markStandaloneDirectory,
 } from './bootstrap/standalone.js';
 import { CleanupStack } from './cleanup-stack.js';
+import { refuseNewerDirectory } from './disk/directory-level.js';
+import { openRedactionKey } from './disk/redaction-key.js';
+import { restoreStartInSlices } from './disk/start-state.js';
 import { openHttpEngine } from './http-engine.js';
 import { openIoThreads } from './io-threads.js';
 import { drawSeeds, Node } from './node.js';
 import { TransportSecurity } from './security/transport-security.js';
 import type { ServeOptions } from './serve-options.js';
-import { refuseNewerDirectory } from './shard/directory-level.js';
-import { openRedactionKey } from './shard/redaction-key.js';
-import { restoreStartInSlices } from './shard/start-state.js';
 import { StartupPort } from './startup-port.js';
 import type { SpanExport } from './tracing/span-export.js';
 import { readVersion } from './version.js';

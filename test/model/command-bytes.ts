@@ -5,8 +5,8 @@
 
 import type { Command } from '../../src/core/locks/command.js';
 import { CommandKind, commandRow } from '../../src/schema/commands.js';
+import { RequestKind, setAbsent } from '../../src/schema/flat-fields.js';
 import { allFields } from '../../src/schema/layouts.js';
-import { RequestKind, setAbsent } from '../../src/schema/slots.js';
 import type { ModelCommand } from './model-types.js';
 
 /** 128 bits as four big-endian u32. */

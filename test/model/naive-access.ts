@@ -14,8 +14,8 @@ import { type AccessState, accessText, type Principal } from './naive-records.js
 
 type Fields = Partial<ModelOutcome>;
 /** Undefined when the command is accepted. */
-type Refusal = Fields | undefined;
-type Rule = (access: AccessState, fields: AccessFields, settings: Settings) => Refusal;
+type Violation = Fields | undefined;
+type Rule = (access: AccessState, fields: AccessFields, settings: Settings) => Violation;
 
 const CLUSTER = 0;
 const BUILT_IN = 1;
@@ -127,7 +127,7 @@ const revokeToken: Rule = (access, { subject = '' }) => {
   return undefined;
 };
 
-function refuseRule({ subject = '', verbs, rulePrefix }: AccessFields): Refusal {
+function refuseRule({ subject = '', verbs, rulePrefix }: AccessFields): Violation {
   if (subject === 'admin' || !isName(subject)) return bad('role');
   if (verbs === undefined) return undefined;
   const words = items(verbs);

@@ -1,7 +1,7 @@
 /** Puts a lock machine's state on a simulated disk, as a backup or as the start of a cluster. */
 import path from 'node:path';
 import type { LockMachine } from '../../src/core/locks/lock-machine.js';
-import { restoreStart } from '../../src/server/shard/start-state.js';
+import { restoreStart } from '../../src/server/disk/start-state.js';
 import { openDirectory } from '../../src/storage/log/group-commit.js';
 import { StateStore } from '../../src/storage/log/state-store.js';
 import { openSnapshots, snapshotPath } from '../../src/storage/snapshots/snapshot-directory.js';

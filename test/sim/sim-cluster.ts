@@ -17,7 +17,7 @@ import { DEFAULT_POLICY } from '../../src/replica/snapshot/compaction-state.js';
 import { FEATURE_LEVEL_MAX } from '../../src/schema/commands.js';
 import { FEATURE_LEVEL_FIRST } from '../../src/schema/define.js';
 import { defaultSettings, type Settings } from '../../src/schema/settings.js';
-import { restoreStart } from '../../src/server/shard/start-state.js';
+import { restoreStart } from '../../src/server/disk/start-state.js';
 import { FailedWrite } from '../../src/storage/failed-write.js';
 import { LogError } from '../../src/storage/log/log-error.js';
 import { decodeState } from '../../src/storage/log/state-record.js';

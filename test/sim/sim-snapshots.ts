@@ -19,7 +19,7 @@ import {
   keepDraft,
   makeDraft,
   type Step,
-} from '../../src/server/shard/snapshot-jobs.js';
+} from '../../src/server/disk/snapshot-jobs.js';
 import { FailedWrite } from '../../src/storage/failed-write.js';
 import { incomingPath } from '../../src/storage/snapshots/snapshot-directory.js';
 import { OutBuffer } from '../../src/wire/msgpack/out-buffer.js';

@@ -26,7 +26,13 @@ import {
   verdictOf,
 } from '../status/health.js';
 import { optionLines } from '../status/node-options.js';
-import { askEveryone, confirmLeader, newestOf, type Row, statusesOf } from '../status/survey.js';
+import {
+  askEveryone,
+  confirmLeader,
+  newestOf,
+  type SurveyedNode,
+  statusesOf,
+} from '../status/survey.js';
 
 const HEADINGS = [
   'node',
@@ -66,7 +72,7 @@ export function explainLevel(leader: NodeStatus): string {
   return `feature level ${leader.featureLevel}: ${greatest} waits for node ${names}`;
 }
 
-function cells({ endpoint, nodeId, status, reason }: Row): string[] {
+function cells({ endpoint, nodeId, status, reason }: SurveyedNode): string[] {
   const address = formatEndpoint(endpoint);
   const id = nodeId === null ? '-' : String(nodeId);
   if (status === null) return [id, address, `unreachable (${reason})`];
@@ -84,7 +90,7 @@ function cells({ endpoint, nodeId, status, reason }: Row): string[] {
   ];
 }
 
-function nodeJson({ endpoint, nodeId, status, error }: Row): Record<string, unknown> {
+function nodeJson({ endpoint, nodeId, status, error }: SurveyedNode): Record<string, unknown> {
   const address = formatEndpoint(endpoint);
   if (status !== null) {
     return { endpoint: address, reachable: true, ...status.fields, digest: status.digest };
@@ -114,12 +120,12 @@ function explainEncryption(statuses: readonly NodeStatus[]): string[] {
 }
 
 /** The table. It has a column for TLS only if some node has certificates. */
-function tableOf(rows: readonly Row[]): string[] {
+function tableOf(rows: readonly SurveyedNode[]): string[] {
   const tlsOf = (status: NodeStatus): string => String(status.fields['tls'] ?? 'off');
   if (rows.every(({ status }) => status === null || tlsOf(status) === 'off')) {
     return formatTable([HEADINGS, ...rows.map(cells)]);
   }
-  const withTls = (row: Row): string[] => [
+  const withTls = (row: SurveyedNode): string[] => [
     ...cells(row),
     ...(row.status ? [tlsOf(row.status)] : []),
   ];

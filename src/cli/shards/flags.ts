@@ -8,7 +8,7 @@ import {
   toggle,
   whole,
 } from '../../ops/terminal/flag-rows.js';
-import { SLOTS } from '../../schema/shards/slot.js';
+import { HASH_SLOTS } from '../../schema/shards/hash-slot.js';
 
 /** It takes the place of the usual --timeout. */
 export const LONG_TIMEOUT = defaulted(
@@ -26,7 +26,11 @@ export const MOVE_FLAGS = {
     TIME,
     'hold back new acquires in busy slots for this long, at most 60s',
   ),
-  slotsMax: optional('slots', whole(1, SLOTS), `move at most this many of the ${SLOTS} slots`),
+  slotsMax: optional(
+    'slots',
+    whole(1, HASH_SLOTS),
+    `move at most this many of the ${HASH_SLOTS} slots`,
+  ),
   isNewPrefixMeant: toggle('new-prefix', 'add the prefix although it looks like a typing mistake'),
   allowsOldClients: toggle('allow-old-clients', 'move although some clients cannot follow'),
   timeoutMs: LONG_TIMEOUT,

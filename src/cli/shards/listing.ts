@@ -8,9 +8,9 @@ import type { CommandInput } from '../../ops/terminal/command.js';
 import { ExitCode } from '../../ops/terminal/exit-codes.js';
 import { formatTable } from '../../ops/terminal/output.js';
 import { Commands } from '../../schema/commands.js';
+import { HASH_SLOTS, hashSlotOf } from '../../schema/shards/hash-slot.js';
 import { liveShards, MAIN, type ShardRecord, shardName } from '../../schema/shards/layout.js';
-import { SLOTS, slotOf } from '../../schema/shards/slot.js';
-import { rowOf, summaryOf, tableOf } from '../../schema/shards/table.js';
+import { ownershipOf, summaryOf, tableOf } from '../../schema/shards/table.js';
 import { shownPrefix } from '../../wire/client/shard-map.js';
 import { operating } from './operating.js';
 
@@ -75,7 +75,9 @@ function describeAll(set: ShardSet): Promise<Described[]> {
 
 function sharesText(slots: Readonly<Record<string, number>>): string {
   const shares = Object.entries(slots);
-  return shares.map(([name, count]) => `${name} ${count === SLOTS ? 'all' : count}`).join(', ');
+  return shares
+    .map(([name, count]) => `${name} ${count === HASH_SLOTS ? 'all' : count}`)
+    .join(', ');
 }
 
 export function list(input: CommandInput): Promise<number> {
@@ -96,7 +98,7 @@ export function list(input: CommandInput): Promise<number> {
       ...formatTable([['shard', 'state', 'operations/s', 'leases', 'waits', 'addresses'], ...rows]),
       '',
       ...formatTable([
-        ['prefix', `slots, of ${SLOTS}`],
+        ['prefix', `slots, of ${HASH_SLOTS}`],
         ...prefixes.map(({ prefix, slots }) => [`'${prefix}'`, sharesText(slots)]),
       ]),
       ...shards.flatMap(({ error }) => error ?? []),
@@ -114,12 +116,12 @@ export function which(input: CommandInput): Promise<number> {
   const bytes = Buffer.from(name);
   return operating(input, async (set) => {
     const { tables } = set.view;
-    const { owner, epoch } = rowOf(tables, bytes);
+    const { owner, epoch } = ownershipOf(tables, bytes);
     const shard = shardName(set, owner);
     const claim = set.attached.find(({ map }) => map.shard === owner)?.map.tables;
-    const confirmed = claim !== undefined && rowOf(claim, bytes).owner === owner;
+    const confirmed = claim !== undefined && ownershipOf(claim, bytes).owner === owner;
     if (!confirmed) input.output.note(`${shard} does not confirm this; see holdfast shard list`);
-    const place = { prefix: shownPrefix(tableOf(tables, bytes)), slot: slotOf(bytes), epoch };
+    const place = { prefix: shownPrefix(tableOf(tables, bytes)), slot: hashSlotOf(bytes), epoch };
     input.output.result({ name, shard, ...place, confirmed }, [shard]);
     return ExitCode.Ok;
   });

@@ -3,7 +3,7 @@ import type { NodeStatus, StatusMember } from '../../ops/cluster/node-status.js'
 import { formatDuration } from '../../ops/terminal/duration.js';
 import { formatEndpoint } from '../../wire/client/transport.js';
 import { describeGrace, SHORTEN_GRACE_HINT } from '../grace-text.js';
-import { newestOf, type Row, statusesOf } from './survey.js';
+import { newestOf, type SurveyedNode, statusesOf } from './survey.js';
 
 export interface Health {
   /** The serving leader; 0 for none. */
@@ -15,7 +15,7 @@ export interface Health {
   /** Members that answer but do not follow the serving leader, so they add to no majority. */
   readonly detached: readonly StatusMember[];
   /** Rows that belong to no member. */
-  readonly strangers: readonly Row[];
+  readonly strangers: readonly SurveyedNode[];
   /** Null without a leader, or if the cluster serves through voters that do not answer here. */
   readonly failuresTolerated: number | null;
   readonly graceMsLeft: number;
@@ -25,7 +25,7 @@ function voters(members: readonly StatusMember[]): number {
   return members.filter(({ isLearner }) => !isLearner).length;
 }
 
-export function healthOf(rows: readonly Row[], leader: number): Health {
+export function healthOf(rows: readonly SurveyedNode[], leader: number): Health {
   const statuses = statusesOf(rows);
   const newest = newestOf(statuses);
   const members = newest?.members ?? [];
@@ -36,7 +36,8 @@ export function healthOf(rows: readonly Row[], leader: number): Health {
   });
   const majority = Math.floor(voters(members) / 2) + 1;
   const spare = voters(members) - voters(missing) - voters(detached) - majority;
-  const isMember = (row: Row): boolean => members.some(({ nodeId }) => nodeId === row.nodeId);
+  const isMember = (row: SurveyedNode): boolean =>
+    members.some(({ nodeId }) => nodeId === row.nodeId);
   return {
     leader,
     members,
@@ -88,7 +89,7 @@ function nameOf({ nodeId, endpoint, isLearner }: StatusMember): string {
   return `node ${nodeId}${isLearner ? ', a learner,' : ''} at ${formatEndpoint(endpoint)}`;
 }
 
-function describeStranger({ endpoint, status }: Row): string {
+function describeStranger({ endpoint, status }: SurveyedNode): string {
   const address = formatEndpoint(endpoint);
   if (status === null) return `${address} is not the advertised address of any member`;
   return `${address} answers as node ${status.nodeId}, which is not a member`;

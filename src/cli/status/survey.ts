@@ -8,7 +8,7 @@ import { reachReadPoint } from '../../ops/cluster/read-point.js';
 import { ExitCode, exitCodeOf } from '../../ops/terminal/exit-codes.js';
 import { type Endpoint, formatEndpoint } from '../../wire/client/transport.js';
 
-export interface Row {
+export interface SurveyedNode {
   readonly endpoint: Endpoint;
   /** Null if only the node's address is known. */
   readonly nodeId: number | null;
@@ -25,7 +25,7 @@ async function ask(
   endpoint: Endpoint,
   nodeId: number | null,
   options: ClusterOptions,
-): Promise<Row> {
+): Promise<SurveyedNode> {
   try {
     const call = await (nodeId === null
       ? NodeCall.open(endpoint, options.timeoutMs, options)
@@ -62,8 +62,8 @@ export function unaskedMembers(
 }
 
 /** Keeps one row per node, preferring one that answered. A node may have several addresses. */
-export function withoutTwins(rows: readonly Row[]): Row[] {
-  const answered = new Map<number, Row>();
+export function withoutTwins(rows: readonly SurveyedNode[]): SurveyedNode[] {
+  const answered = new Map<number, SurveyedNode>();
   for (const row of rows) {
     if (row.nodeId !== null && row.status !== null && !answered.has(row.nodeId)) {
       answered.set(row.nodeId, row);
@@ -76,7 +76,7 @@ export function withoutTwins(rows: readonly Row[]): Row[] {
 }
 
 /** Status of the node that answers first, null when none does. */
-async function firstToAnswer(asked: readonly Promise<Row>[]): Promise<NodeStatus | null> {
+async function firstToAnswer(asked: readonly Promise<SurveyedNode>[]): Promise<NodeStatus | null> {
   const answers = asked.map(async (row) => {
     const { status } = await row;
     if (status === null) throw new Error('it did not answer');
@@ -85,7 +85,7 @@ async function firstToAnswer(asked: readonly Promise<Row>[]): Promise<NodeStatus
   return Promise.any(answers).catch(() => null);
 }
 
-export function statusesOf(rows: readonly Row[]): NodeStatus[] {
+export function statusesOf(rows: readonly SurveyedNode[]): NodeStatus[] {
   return rows.flatMap(({ status }) => status ?? []);
 }
 
@@ -98,7 +98,7 @@ export function newestOf(statuses: readonly NodeStatus[]): NodeStatus | undefine
 }
 
 /** Gives a silent endpoint the id of the member that advertises it; any other has none. */
-function identified(row: Row, members: readonly StatusMember[]): Row {
+function identified(row: SurveyedNode, members: readonly StatusMember[]): SurveyedNode {
   if (row.status !== null) return row;
   const address = formatEndpoint(row.endpoint);
   const member = members.find(({ endpoint }) => formatEndpoint(endpoint) === address);
@@ -106,7 +106,7 @@ function identified(row: Row, members: readonly StatusMember[]): Row {
 }
 
 /** One row for each member, and for each endpoint that is none, in the order of node ids. */
-export async function askEveryone(options: ClusterOptions): Promise<Row[]> {
+export async function askEveryone(options: ClusterOptions): Promise<SurveyedNode[]> {
   const { endpoints } = options;
   const askMember = ({ nodeId, endpoint }: StatusMember) => ask(endpoint, nodeId, options);
   const given = endpoints.map((endpoint) => ask(endpoint, null, options));
@@ -128,7 +128,7 @@ const CONFIRM_MS_MAX = 2_000;
  * linearizable read only after a leader has confirmed its majority.
  */
 export async function confirmLeader(
-  rows: readonly Row[],
+  rows: readonly SurveyedNode[],
   options: ClusterOptions,
 ): Promise<number> {
   const isAbsent = (nodeId: number): boolean => !rows.some((row) => row.status?.nodeId === nodeId);

@@ -1,5 +1,5 @@
 /**
- * A token bucket that allows about one retry per ten requests, to prevent retry storms. Resends
+ * The budget allows about one retry per ten requests, to prevent retry storms. Resends
  * after a leader change or a lost connection are not counted, because the leader search paces them.
  */
 import { RETRIES_KEPT_MAX, RETRIES_PER_SECOND, RETRY_SHARE } from '../bounds.js';
@@ -7,7 +7,7 @@ import type { Clock } from '../time/clock.js';
 
 export class RetryBudget {
   readonly #clock: Clock;
-  #tokens = RETRIES_KEPT_MAX / 4;
+  #balance = RETRIES_KEPT_MAX / 4;
   #filledAtMs: number;
 
   constructor(clock: Clock) {
@@ -17,21 +17,21 @@ export class RetryBudget {
 
   /** Called when a request is sent for the first time. */
   deposit(): void {
-    this.#tokens = Math.min(this.#tokens + RETRY_SHARE, RETRIES_KEPT_MAX);
+    this.#balance = Math.min(this.#balance + RETRY_SHARE, RETRIES_KEPT_MAX);
   }
 
   /** Returns false when the budget is used up. */
   tryWithdraw(): boolean {
     this.#fill();
-    if (this.#tokens < 1) return false;
-    this.#tokens -= 1;
+    if (this.#balance < 1) return false;
+    this.#balance -= 1;
     return true;
   }
 
   #fill(): void {
     const now = this.#clock.nowMs();
     const earned = ((now - this.#filledAtMs) / 1_000) * RETRIES_PER_SECOND;
-    this.#tokens = Math.min(this.#tokens + earned, RETRIES_KEPT_MAX);
+    this.#balance = Math.min(this.#balance + earned, RETRIES_KEPT_MAX);
     this.#filledAtMs = now;
   }
 }

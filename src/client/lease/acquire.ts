@@ -355,7 +355,7 @@ class Acquisition implements CallListener, LeaseUser, SessionRequest {
 
   #cancelOperation({ checkedEpoch } = this.#route()): PackValue[] {
     const session = this.#sessionCore?.idBytes ?? null;
-    const isRouted = session === null && this.#router.directory.isSharded;
+    const isRouted = session === null && this.#router.mapCache.isSharded;
     const routing = isRouted && { lockName: this.#plan.name, checkedEpoch };
     return operationOf(Commands.Cancel, { target: this.#request, ...routing }, { session });
   }

@@ -9,7 +9,7 @@ import type { Reply } from '../../wire/client/reply-decoder.js';
 import type { PackValue } from '../../wire/msgpack/writer.js';
 import { asHoldfastError, HoldfastError, isBadRequest } from '../errors.js';
 import type { TimeLeft } from '../time/time-left.js';
-import type { Directory } from './directory.js';
+import type { ShardMapCache } from './map-cache.js';
 import type { Shard } from './shard.js';
 
 /** How a shard refuses to remove what it does not have. Its other refusals name the same fields. */
@@ -35,21 +35,21 @@ function isRemovedAlready(operation: PackValue[], error: HoldfastError): boolean
 type Answer = Reply | HoldfastError;
 
 async function answersOf(
-  directory: Directory,
+  mapCache: ShardMapCache,
   operation: PackValue[],
   timeLeft: TimeLeft,
 ): Promise<Map<Shard, Answer>> {
   const sent = new Map<Shard, Promise<Answer | undefined>>();
   const sendTo = async (shard: Shard): Promise<Reply | undefined> => {
     // Any shard may know of one that was added since the client last read a map.
-    await directory.whileCurrent(shard, directory.load(shard, timeLeft));
+    await mapCache.whileCurrent(shard, mapCache.load(shard, timeLeft));
     sendToNew();
-    if (!directory.isCurrent(shard)) return undefined;
-    directory.checkOpen();
+    if (!mapCache.isCurrent(shard)) return undefined;
+    mapCache.checkOpen();
     return shard.leader.call({ operation, deadlineMs: timeLeft.ms, isLogged: true }).result;
   };
   const sendToNew = (): void => {
-    for (const shard of [directory.home, ...directory.live]) {
+    for (const shard of [mapCache.home, ...mapCache.live]) {
       if (!sent.has(shard)) sent.set(shard, sendTo(shard).catch(asHoldfastError));
     }
   };
@@ -58,20 +58,20 @@ async function answersOf(
   for (const [shard, sending] of sent) {
     const answer = await sending;
     sendToNew();
-    if (answer !== undefined && directory.isCurrent(shard)) answers.set(shard, answer);
+    if (answer !== undefined && mapCache.isCurrent(shard)) answers.set(shard, answer);
   }
   return answers;
 }
 
 /** Resolves with the reply of a shard that changed. `details.shards` of an error names the rest. */
 export async function broadcast(
-  directory: Directory,
+  mapCache: ShardMapCache,
   operation: PackValue[],
   timeLeft: TimeLeft,
 ): Promise<Reply> {
   const replies: Reply[] = [];
   const refusals: { name: string; error: HoldfastError }[] = [];
-  for (const [{ name }, answer] of await answersOf(directory, operation, timeLeft)) {
+  for (const [{ name }, answer] of await answersOf(mapCache, operation, timeLeft)) {
     if (answer instanceof HoldfastError) refusals.push({ name, error: answer });
     else replies.push(answer);
   }
@@ -82,7 +82,7 @@ export async function broadcast(
   const cause = (lacking[0] ?? refusals[0])?.error as HoldfastError;
   const isUnanimous = !reply && refusals.every(({ error }) => error.message === cause.message);
   const isUntouched = !reply && refusals.every(({ error }) => error.outcome === 'none');
-  if (!directory.isSharded || lacking.length === 0 || (isUnanimous && isUntouched)) throw cause;
+  if (!mapCache.isSharded || lacking.length === 0 || (isUnanimous && isUntouched)) throw cause;
   const shards = lacking.map(({ name }) => name);
   const which = `the shard${shards.length > 1 ? 's' : ''} ${shards.join(', ')}`;
   throw new HoldfastError(cause.number, {

@@ -9,7 +9,7 @@ import { malformed } from '../connection/reply.js';
 import { badRequest } from '../errors.js';
 import { ignore, markHandled } from '../mark-handled.js';
 import type { TimeLeft } from '../time/time-left.js';
-import { type Directory, withMap } from './directory.js';
+import { type ShardMapCache, withMap } from './map-cache.js';
 
 const LISTENER: ConnectionListener = {
   onReply: (_connection, call, reply) => settleWith(call, reply),
@@ -44,20 +44,20 @@ function lists(layout: Layout | undefined, clusterId: string): boolean {
 }
 
 /**
- * Starts `directory` with the first map that lists the wanted cluster. Resolves with false if no
+ * Starts `mapCache` with the first map that lists the wanted cluster. Resolves with false if no
  * endpoint gave one. Rejects BAD_REQUEST `endpoints` if they lead to unrelated clusters.
  */
 export async function discover(
-  directory: Directory,
+  mapCache: ShardMapCache,
   { endpoints, clusterId }: AddressPlan,
   timeLeft: TimeLeft,
 ): Promise<boolean> {
-  const { dial, addresses } = directory.home.leader;
+  const { dial, addresses } = mapCache.home.leader;
   const handshakeMs = Math.min(timeLeft.ms, addresses.helloMs);
   const answers: Answer[] = [];
   const probes = endpoints.map((endpoint) => {
     const options = { dial, endpoint, clientName: 'holdfast-client', handshakeMs };
-    const connection = new Connection(directory.context, options, LISTENER);
+    const connection = new Connection(mapCache.context, options, LISTENER);
     const found = probe(connection, endpoint, timeLeft).then((answer) => {
       answers.push(answer);
       const { map } = answer;
@@ -73,7 +73,7 @@ export async function discover(
   for (const { connection } of probes) connection.close('the shard map was read');
   if (first === undefined) return false;
 
-  let { layout } = directory;
+  let { layout } = mapCache;
   const given = new Map<string, Endpoint[]>();
   for (const { endpoint, clusterId: found, map } of answers) {
     if (map?.shards.some((shard) => lists(first, shard.cluster_id))) {
@@ -84,6 +84,6 @@ export async function discover(
     }
     given.set(found, [...(given.get(found) ?? []), endpoint]);
   }
-  directory.start(layout, first.shard, given);
+  mapCache.start(layout, first.shard, given);
   return true;
 }

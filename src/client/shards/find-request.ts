@@ -26,19 +26,19 @@ export async function findRequest(
   { session, id, name }: SoughtRequest,
   timeLeft: TimeLeft,
 ): Promise<FoundRequest> {
-  const { directory } = router;
+  const { mapCache } = router;
   const ask = async (shard: Shard, routing?: Routing): Promise<FoundRequest> => {
     const fields = { session: session?.bytes, request: id, ...routing };
     const reply = await shard.read(operationOf(Commands.Lookup, fields), timeLeft.ms);
     return { shard, view: lookupViewOf(reply.fields) };
   };
   if (session !== null) return ask(await router.ofId('session', session.shard, timeLeft));
-  if (!directory.isSharded || router.isPinned) {
+  if (!mapCache.isSharded || router.isPinned) {
     const found = await ask(router.home);
     if (found.view.state !== 'unknown' || router.isPinned) return found;
     // Another process may have made the request in a shard that this client has not heard of.
     await router.refresh(timeLeft);
-    if (!directory.isSharded) return found;
+    if (!mapCache.isSharded) return found;
   }
   if (name !== null) {
     const route = new Route(router, name);

@@ -70,7 +70,7 @@ export class MergedList {
     const partial = this.#isPartial || null;
     const operation = operationOf(Commands.List, { ...plan, cursor, partial });
     const isObsolete = (): boolean => !router.ownersUnder(plan.prefix).includes(shard);
-    const page = await router.directory
+    const page = await router.mapCache
       .whileCurrent(shard, shard.read(operation, plan.deadlineMs), isObsolete)
       .catch((error: unknown) => {
         if (partial || !isHoldfastError(error, 'CROSS_SHARD')) throw error;

@@ -5,7 +5,7 @@ import { checkOptions, shown } from '../arguments.js';
 import { CALL_OPTIONS, type CallOptions, checkDeadline } from '../call-options.js';
 import { badRequest } from '../errors.js';
 import { checkName } from '../options.js';
-import type { Directory } from './directory.js';
+import type { ShardMapCache } from './map-cache.js';
 import { Router } from './router.js';
 import type { Shard } from './shard.js';
 
@@ -20,7 +20,7 @@ export interface ShardView {
 }
 
 /** Throws BAD_REQUEST `shard`. */
-export function shardNamed({ live }: Directory, name: string): Shard {
+export function shardNamed({ live }: ShardMapCache, name: string): Shard {
   const shard = live.find((each) => each.name === name);
   if (shard !== undefined) return shard;
   const given = typeof name === 'string' ? JSON.stringify(name) : shown(name);
@@ -28,24 +28,27 @@ export function shardNamed({ live }: Directory, name: string): Shard {
   throw badRequest('shard', `shard is ${given}, wanted one of: ${names}`);
 }
 
-export async function listShards(directory: Directory, given: CallOptions): Promise<ShardView[]> {
+export async function listShards(
+  mapCache: ShardMapCache,
+  given: CallOptions,
+): Promise<ShardView[]> {
   const { deadlineMs } = checkOptions('shards', given, CALL_OPTIONS);
-  const router = new Router(directory);
+  const router = new Router(mapCache);
   await router.refresh(router.timeLeft(checkDeadline(deadlineMs)));
-  return directory.live.map(({ name, number, leader }) => {
+  return mapCache.live.map(({ name, number, leader }) => {
     const { clusterId = '', all } = leader.addresses;
-    const listed = shardNumbered(directory.layout, number)?.addresses;
+    const listed = shardNumbered(mapCache.layout, number)?.addresses;
     return { name, number, clusterId, addresses: listed?.slice() ?? all.map(formatEndpoint) };
   });
 }
 
 export async function findOwner(
-  directory: Directory,
+  mapCache: ShardMapCache,
   name: string,
   given: CallOptions,
 ): Promise<string> {
   const { deadlineMs } = checkOptions('shardOf', given, CALL_OPTIONS);
-  const router = new Router(directory);
+  const router = new Router(mapCache);
   const timeLeft = router.timeLeft(checkDeadline(deadlineMs));
   checkName(name);
   for (;;) {

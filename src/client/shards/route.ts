@@ -7,12 +7,12 @@ import { ErrorCode, HoldfastError, type Redirect, withOutcome } from '../errors.
 import type { Clock } from '../time/clock.js';
 import type { TimeLeft } from '../time/time-left.js';
 import { withinDeadline } from '../time/within-deadline.js';
-import type { Directory } from './directory.js';
+import type { ShardMapCache } from './map-cache.js';
 import type { Shard } from './shard.js';
 
 /** The part of a Router that a route needs. */
-export interface Placement {
-  readonly directory: Directory;
+export interface RouteSource {
+  readonly mapCache: ShardMapCache;
   /** True for a client of one shard. */
   readonly isPinned: boolean;
   ownerOf(name: string): Shard;
@@ -40,9 +40,9 @@ export class Route {
   #leftAtMs: number | undefined;
 
   constructor(
-    private readonly placement: Placement,
+    private readonly source: RouteSource,
     private readonly name: string,
-    public shard = placement.ownerOf(name),
+    public shard = source.ownerOf(name),
   ) {}
 
   /**
@@ -50,11 +50,11 @@ export class Route {
    * `shard`, if a new map gives the name to another one meanwhile.
    */
   async unlessMoved<Value>(step: Promise<Value>): Promise<Value | undefined> {
-    const { placement, name, shard } = this;
-    const expected = placement.ownerOf(name);
-    const isObsolete = (): boolean => ![expected, shard].includes(placement.ownerOf(name));
-    const value = await placement.directory.whileCurrent(shard, step, isObsolete);
-    if (value === undefined) this.shard = placement.ownerOf(name);
+    const { source, name, shard } = this;
+    const expected = source.ownerOf(name);
+    const isObsolete = (): boolean => ![expected, shard].includes(source.ownerOf(name));
+    const value = await source.mapCache.whileCurrent(shard, step, isObsolete);
+    if (value === undefined) this.shard = source.ownerOf(name);
     return value;
   }
 
@@ -65,20 +65,20 @@ export class Route {
   async follow(error: unknown, timeLeft: TimeLeft, signal?: AbortSignal): Promise<void> {
     if (!(error instanceof HoldfastError)) throw error;
     const { redirect } = error.details;
-    const { directory, isPinned } = this.placement;
+    const { mapCache, isPinned } = this.source;
     if (redirect === undefined && error.number !== ErrorCode.ShardMoving) throw error;
     if (redirect !== undefined) {
       const isDetour = redirect.shard !== redirect.owner;
       // Every attempt under this id was refused, so the previous owner cannot have a result.
       if (isDetour && this.hasOwnId && !this.mayHaveEffect) this.checkedEpoch = redirect.epoch;
-      else if (isPinned) throw withOwner(error, shardName(directory.layout, redirect.owner));
+      else if (isPinned) throw withOwner(error, shardName(mapCache.layout, redirect.owner));
       else await this.#turn(redirect, timeLeft, signal);
       this.#hops += 1;
     }
     if (!redirect || this.#hops > HOPS_WITHOUT_PAUSE) await this.#pause(error, timeLeft, signal);
-    directory.checkOpen();
-    if (!directory.isCurrent(this.shard)) this.shard = this.placement.ownerOf(this.name);
-    this.#leftAtMs = directory.context.clock.nowMs();
+    mapCache.checkOpen();
+    if (!mapCache.isCurrent(this.shard)) this.shard = this.source.ownerOf(this.name);
+    this.#leftAtMs = mapCache.context.clock.nowMs();
   }
 
   /** `error` for a request that ends between two shards. */
@@ -88,30 +88,30 @@ export class Route {
   }
 
   async #turn(redirect: Redirect, timeLeft: TimeLeft, signal?: AbortSignal): Promise<void> {
-    const { directory } = this.placement;
+    const { mapCache } = this.source;
     const { name, shard: from } = this;
     if (redirect.checkedEpoch > 0) this.checkedEpoch = redirect.checkedEpoch;
-    if (shardNumbered(directory.layout, redirect.shard) === undefined) {
-      await withinDeadline(directory.context, directory.reload(from), {
+    if (shardNumbered(mapCache.layout, redirect.shard) === undefined) {
+      await withinDeadline(mapCache.context, mapCache.reload(from), {
         what: 'the read of the shard map',
         deadlineMs: timeLeft.ms,
         signal,
         codeAtDeadline: () => ErrorCode.ShardMoving,
       });
     }
-    const expected = directory.ownerOf(name);
-    if (expected.number !== redirect.owner) void directory.reload(from);
-    const named = directory.numbered(redirect.shard);
-    if (named === undefined) directory.suspect(from);
+    const expected = mapCache.ownerOf(name);
+    if (expected.number !== redirect.owner) void mapCache.reload(from);
+    const named = mapCache.numbered(redirect.shard);
+    if (named === undefined) mapCache.suspect(from);
     named?.leader.seek();
     // An older hint than the client's own is not worth a wait for a shard that may be stopped.
-    const isOlder = redirect.epoch < directory.cellOf(Cell.Epoch, name);
+    const isOlder = redirect.epoch < mapCache.cellOf(Cell.Epoch, name);
     this.shard = named === undefined || (isOlder && !named.leader.hasLeader) ? expected : named;
   }
 
   async #pause(cause: HoldfastError, timeLeft: TimeLeft, signal?: AbortSignal): Promise<void> {
-    const { directory } = this.placement;
-    const { clock } = directory.context;
+    const { mapCache } = this.source;
+    const { clock } = mapCache.context;
     const nowMs = clock.nowMs();
     // A request that the deadline cuts off has an unknown outcome, so time is left for an answer.
     const tookMs = Math.min(nowMs - (this.#leftAtMs ?? nowMs), MOVING_BACKOFF_MS_MAX);
@@ -122,6 +122,6 @@ export class Route {
       throw new HoldfastError(ErrorCode.ShardMoving, { message, cause });
     }
     this.pauses += 1;
-    await directory.pause(Math.min(spareMs, movingBackoffMs(clock, this.pauses)), signal);
+    await mapCache.pause(Math.min(spareMs, movingBackoffMs(clock, this.pauses)), signal);
   }
 }

@@ -66,7 +66,7 @@ export class RoutedAcquire {
   }
 
   get #elapsedMs(): number {
-    return this.router.directory.context.clock.nowMs() - this.startMs;
+    return this.router.mapCache.context.clock.nowMs() - this.startMs;
   }
 
   /** Waiting for a move counts as waiting for the lock, so it does not use up the deadline. */
@@ -77,7 +77,7 @@ export class RoutedAcquire {
   }
 
   #checkWanted(): void {
-    this.router.directory.checkOpen();
+    this.router.mapCache.checkOpen();
     if (this.plan.signal?.aborted === true) throw cancelled(this.plan, 'none');
   }
 
@@ -105,10 +105,10 @@ export class RoutedAcquire {
     const detour = isRedirect(error) ? error.details.redirect : undefined;
     if (detour === undefined || detour.shard === detour.owner || plan.requestId === null)
       return false;
-    if (!router.directory.numbered(detour.shard)) await router.refresh(this.#stepTime());
+    if (!router.mapCache.numbered(detour.shard)) await router.refresh(this.#stepTime());
     const lookup = operationOf(Commands.Lookup, { request: plan.requestId, lockName: plan.name });
     try {
-      await router.directory.numbered(detour.shard)?.read(lookup, this.#stepTime().ms);
+      await router.mapCache.numbered(detour.shard)?.read(lookup, this.#stepTime().ms);
       return false;
     } catch (answer) {
       if (!isRedirect(answer)) throw answer;

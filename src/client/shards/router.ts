@@ -5,8 +5,8 @@ import type { PackValue } from '../../wire/msgpack/writer.js';
 import { SHARD_SILENCE_MS } from '../bounds.js';
 import { badRequest, ErrorCode, HoldfastError, isRedirect } from '../errors.js';
 import { TimeLeft } from '../time/time-left.js';
-import type { Directory } from './directory.js';
-import { type Placement, Route } from './route.js';
+import type { ShardMapCache } from './map-cache.js';
+import { Route, type RouteSource } from './route.js';
 import type { Shard } from './shard.js';
 
 /** The refusal of something that is counted in the time or the revisions of one shard. */
@@ -15,11 +15,11 @@ export function needsOneShard(what: string): HoldfastError {
   return new HoldfastError(ErrorCode.CrossShard, { message });
 }
 
-export class Router implements Placement {
+export class Router implements RouteSource {
   readonly isPinned: boolean;
 
   constructor(
-    readonly directory: Directory,
+    readonly mapCache: ShardMapCache,
     private readonly pinned?: Shard,
   ) {
     this.isPinned = pinned !== undefined;
@@ -27,65 +27,65 @@ export class Router implements Placement {
 
   /** The shard for requests that name no lock. */
   get home(): Shard {
-    const { directory, pinned } = this;
-    return pinned === undefined ? directory.home : (directory.numbered(pinned.number) ?? pinned);
+    const { mapCache, pinned } = this;
+    return pinned === undefined ? mapCache.home : (mapCache.numbered(pinned.number) ?? pinned);
   }
 
   get live(): Shard[] {
-    return this.isPinned ? [this.home] : this.directory.live;
+    return this.isPinned ? [this.home] : this.mapCache.live;
   }
 
   ownerOf(name: string): Shard {
-    return this.isPinned ? this.home : this.directory.ownerOf(name);
+    return this.isPinned ? this.home : this.mapCache.ownerOf(name);
   }
 
   ownersUnder(prefix: string): Shard[] {
-    return this.isPinned ? [this.home] : this.directory.ownersUnder(prefix);
+    return this.isPinned ? [this.home] : this.mapCache.ownersUnder(prefix);
   }
 
   timeLeft(ms: number): TimeLeft {
-    return new TimeLeft(this.directory.context.clock, ms);
+    return new TimeLeft(this.mapCache.context.clock, ms);
   }
 
   /** The shard whose number an id ends in. Rejects BAD_REQUEST `field`. */
   async ofId(field: string, given: number | undefined, timeLeft: TimeLeft): Promise<Shard> {
-    const { directory, pinned } = this;
+    const { mapCache, pinned } = this;
     const number = given ?? pinned?.number ?? 0;
-    if (directory.numbered(number) === undefined) await this.refresh(timeLeft);
-    const shard = directory.numbered(number);
+    if (mapCache.numbered(number) === undefined) await this.refresh(timeLeft);
+    const shard = mapCache.numbered(number);
     if (shard === undefined || !this.live.includes(shard)) {
       const why = shard === undefined ? 'which does not exist' : `not of ${this.home.name}`;
-      const name = shardName(directory.layout, number);
+      const name = shardName(mapCache.layout, number);
       throw badRequest(field, `${field} is of the shard ${name}, ${why}`);
     }
-    if (!directory.isSharded || shard.leader.hasLeader) return shard;
-    await directory.whileCurrent(shard, shard.leader.reach(timeLeft.ms, true));
-    return directory.numbered(number) ?? shard;
+    if (!mapCache.isSharded || shard.leader.hasLeader) return shard;
+    await mapCache.whileCurrent(shard, shard.leader.reach(timeLeft.ms, true));
+    return mapCache.numbered(number) ?? shard;
   }
 
   /** Asks `first`, and the others too if it is slow. Resolves with the first that answers. */
   async any(ask: (shard: Shard) => Promise<unknown>, first = this.home): Promise<Shard> {
     const answered = (shard: Shard): Promise<Shard> => ask(shard).then(() => shard);
     const preferred = answered(first);
-    if (!this.directory.isSharded) return preferred;
-    if (await Promise.race([preferred, this.directory.pause(SHARD_SILENCE_MS)])) return first;
+    if (!this.mapCache.isSharded) return preferred;
+    if (await Promise.race([preferred, this.mapCache.pause(SHARD_SILENCE_MS)])) return first;
     const others = this.live.filter((shard) => shard !== first).map(answered);
     return Promise.any([preferred, ...others]).catch(() => preferred);
   }
 
   /** Reads the map of some shard. */
   refresh(timeLeft: TimeLeft, first = this.home): Promise<Shard> {
-    return this.any((shard) => this.directory.load(shard, timeLeft), first);
+    return this.any((shard) => this.mapCache.load(shard, timeLeft), first);
   }
 
   /** Sends a read that names no lock. */
   readHome(operation: PackValue[], deadlineMs: number): Promise<Reply> {
-    const { home, directory } = this;
+    const { home, mapCache } = this;
     const reply = home.read(operation, deadlineMs);
-    if (!directory.isSharded) return reply;
+    if (!mapCache.isSharded) return reply;
     const timeLeft = this.timeLeft(deadlineMs);
     const again = (): Promise<Reply> => this.readHome(operation, timeLeft.ms);
-    return directory.whileCurrent(home, reply).then((answer) => answer ?? again());
+    return mapCache.whileCurrent(home, reply).then((answer) => answer ?? again());
   }
 
   /** Repeats `ask` at `route.shard` until that serves the name. */
@@ -112,7 +112,7 @@ export class Router implements Placement {
     route.hasOwnId = hasOwnId;
     for (;;) {
       const { leader } = route.shard;
-      if (this.directory.isSharded && !leader.hasLeader) {
+      if (this.mapCache.isSharded && !leader.hasLeader) {
         await route.unlessMoved(leader.reach(timeLeft.ms, false).then(() => true)).catch(fail);
         continue;
       }
@@ -134,11 +134,11 @@ export class Router implements Placement {
    * away has the higher epoch for it, so no owner is missed.
    */
   async confirmedOwners(prefix: string, timeLeft: TimeLeft, stale = false): Promise<Shard[]> {
-    const { directory } = this;
+    const { mapCache } = this;
     const asked = new Set<Shard>();
     const ask = async (shard: Shard): Promise<void> => {
-      const loading = directory.load(shard, timeLeft, stale).then(() => asked.add(shard));
-      await directory.whileCurrent(shard, loading, () => !this.ownersUnder(prefix).includes(shard));
+      const loading = mapCache.load(shard, timeLeft, stale).then(() => asked.add(shard));
+      await mapCache.whileCurrent(shard, loading, () => !this.ownersUnder(prefix).includes(shard));
     };
     for (;;) {
       const owners = this.ownersUnder(prefix);

@@ -16,7 +16,7 @@ export class SessionParts {
 
   constructor(
     /** Identifies the client that opened it. */
-    readonly directory: object,
+    readonly mapCache: object,
     shard: Shard,
     readonly first: SessionCore,
     private readonly metadata: Uint8Array | null = null,

@@ -37,7 +37,7 @@ class RoutedWatch {
 
   /** Opens the streams. Throws CROSS_SHARD for `fromRevision` on a spread prefix. */
   open(): Pick<WatchStream, 'next'> {
-    this.router.directory.checkOpen();
+    this.router.mapCache.checkOpen();
     this.#shards = this.#owners();
     const isSpread = this.#shards.length > 1;
     if (isSpread && this.options.fromRevision !== undefined) throw needsOneShard('fromRevision');
@@ -54,7 +54,7 @@ class RoutedWatch {
 
   /** Resolves when the watch may be opened again after `error`, and rejects if it may not. */
   async recover(error: unknown): Promise<void> {
-    const { directory, isPinned } = this.router;
+    const { mapCache, isPinned } = this.router;
     const { recovers = false, signal } = this.options;
     for (const stream of this.#streams) stream.close();
     if (this.isClosed) return;
@@ -64,13 +64,13 @@ class RoutedWatch {
     const isUnplaced = isRefused || error instanceof Misplaced || this.#shards.length > 1;
     if (!(error instanceof SnapshotRestarted) && (this.hasDelivered || !isUnplaced)) {
       if (!recovers) throw isRefused ? new Misplaced() : error;
-      directory.context.counters.watchesCompacted += 1;
+      mapCache.context.counters.watchesCompacted += 1;
       this.options = { signal, recovers, snapshot: true };
       this.hasDelivered = false;
       this.#restarts = 0;
     }
-    for (const shard of this.#shards) void directory.reload(shard);
-    await directory.pause(movingBackoffMs(directory.context.clock, this.#restarts), signal);
+    for (const shard of this.#shards) void mapCache.reload(shard);
+    await mapCache.pause(movingBackoffMs(mapCache.context.clock, this.#restarts), signal);
     this.#restarts += 1;
   }
 
@@ -81,13 +81,13 @@ class RoutedWatch {
 
   #streamAt(shard: Shard, isSpread: boolean): WatchStream {
     const { router, target, options } = this;
-    const { directory } = router;
+    const { mapCache } = router;
     const { dial, addresses } = shard.leader;
     const onSilence = (): HoldfastError | undefined => {
-      directory.suspect(shard);
+      mapCache.suspect(shard);
       return this.#owners().includes(shard) ? undefined : new Misplaced();
     };
-    const isPartial = isSpread || (router.isPinned && directory.isSharded && target[0] === null);
+    const isPartial = isSpread || (router.isPinned && mapCache.isSharded && target[0] === null);
     const nodes = { dial, addresses, isPartial, onSilence };
     const recovers = options.recovers === true && !isSpread;
     return new WatchStream(shard.context, nodes, target, { ...options, recovers });
@@ -97,7 +97,7 @@ class RoutedWatch {
     const { router } = this;
     const timeLeft = router.timeLeft(REQUEST_DEADLINE_DEFAULT_MS);
     const confirming = router.confirmedOwners(this.target[1] ?? '', timeLeft);
-    const owners = await withinDeadline(router.directory.context, confirming, {
+    const owners = await withinDeadline(router.mapCache.context, confirming, {
       what: 'the read of the shard map',
       deadlineMs: timeLeft.ms,
       signal: this.options.signal ?? undefined,
@@ -107,7 +107,7 @@ class RoutedWatch {
       throw error.retryable || error.code === 'DEADLINE_PASSED' ? new Misplaced() : error;
     });
     if (owners.some((shard) => !this.#shards.includes(shard))) throw new Misplaced();
-    if (owners.some((shard) => router.directory.awaitsSlots(shard, this.target[1] ?? ''))) {
+    if (owners.some((shard) => router.mapCache.awaitsHashSlots(shard, this.target[1] ?? ''))) {
       void markHandled(this.#followUnfinishedMove());
     }
   }
@@ -117,15 +117,15 @@ class RoutedWatch {
    * no shard of this watch would notice that.
    */
   async #followUnfinishedMove(): Promise<void> {
-    const { directory } = this.router;
+    const { mapCache } = this.router;
     const streams = this.#streams;
     while (this.#streams === streams && !this.isClosed) {
       if (this.#owners().some((shard) => !this.#shards.includes(shard))) {
         for (const stream of streams) stream.close(new Misplaced());
         return;
       }
-      for (const shard of directory.live) void directory.reload(shard);
-      await directory.pause(MAP_SURVEY_GAP_MS / 2);
+      for (const shard of mapCache.live) void mapCache.reload(shard);
+      await mapCache.pause(MAP_SURVEY_GAP_MS / 2);
     }
   }
 }
@@ -140,10 +140,10 @@ export class Watches {
     target: Target,
     options: WatchOptions,
   ): AsyncGenerator<WatchItem, void, undefined> {
-    router.directory.checkOpen();
+    router.mapCache.checkOpen();
     if (options.signal?.aborted === true) return;
     const watch = new RoutedWatch(router, target, options);
-    const stop = router.directory.context.aborts.watch(options.signal, () => watch.close());
+    const stop = router.mapCache.context.aborts.watch(options.signal, () => watch.close());
     this.#open.add(watch);
     try {
       while (!watch.isClosed) {

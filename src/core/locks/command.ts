@@ -4,14 +4,14 @@
 import { Viewer } from '../../collections/viewer.js';
 import { ACKNOWLEDGED_SINGLES_MAX } from '../../limits.js';
 import type { LoggedCommands } from '../../schema/commands.js';
-import { allFields, type FieldLayout } from '../../schema/layouts.js';
 import {
-  defineSlots,
+  defineProperties,
   type FieldOf,
+  type FlatFields,
   RequestKind,
-  type Slots,
   setAbsent,
-} from '../../schema/slots.js';
+} from '../../schema/flat-fields.js';
+import { allFields, type FieldLayout } from '../../schema/layouts.js';
 
 /** The version of an operation's encoding in a log entry. */
 export const OPERATION_VERSION = 1;
@@ -25,7 +25,10 @@ const NO_BYTES = new Uint8Array(0);
 const NO_FIELDS: readonly FieldLayout[] = [];
 const ALL_FIELDS = allFields(true);
 
-/** The head of an operation. The slots of its fields come from the schema (schema/slots.ts). */
+/**
+ * The head of an operation. The properties of its fields come from the schema
+ * (schema/flat-fields.ts).
+ */
 class CommandRecord {
   /**
    * True for a release, and for an acquire with no fields but name, TTL and wait, and no number
@@ -59,7 +62,7 @@ class CommandRecord {
   acknowledgedCount = 0;
   traceOffset = -1;
 
-  // The slots of the fast path are declared here, so that V8 stores them inside the object.
+  // The properties of the fast path are declared here, so that V8 stores them inside the object.
   nameOffset = -1;
   nameBytes = 0;
   ttlMs = -1;
@@ -70,7 +73,7 @@ class CommandRecord {
   lease2 = 0;
   lease3 = 0;
 
-  /** True when the command has a prefix. It is then also in the slots of the name. */
+  /** True when the command has a prefix. It is then also in the properties of the name. */
   isPrefix = false;
   /**
    * The elements of an array field: places for KeepWaits, (setting, value) pairs for Settings, and
@@ -86,7 +89,7 @@ class CommandRecord {
   filled = 0;
 
   constructor() {
-    defineSlots(this, ALL_FIELDS);
+    defineProperties(this, ALL_FIELDS);
   }
 
   /** The number of names of an acquire. */
@@ -133,5 +136,5 @@ class CommandRecord {
   }
 }
 
-export type Command = CommandRecord & Slots<FieldOf<LoggedCommands>>;
+export type Command = CommandRecord & FlatFields<FieldOf<LoggedCommands>>;
 export const Command = CommandRecord as new () => Command;

@@ -7,8 +7,8 @@
 import type { StateDigest } from '../../collections/digest.js';
 import { commandRow, FEATURE_LEVEL_WHOLE_DIGEST } from '../../schema/commands.js';
 import { FEATURE_LEVEL_FIRST, type FieldRow } from '../../schema/define.js';
+import { isPresent } from '../../schema/flat-fields.js';
 import { type FieldLayout, layoutOf } from '../../schema/layouts.js';
-import { isPresent } from '../../schema/slots.js';
 import type { Command } from './command.js';
 import type { MachineState } from './machine-state.js';
 

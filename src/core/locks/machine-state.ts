@@ -10,7 +10,7 @@ import { sipHash128 } from '../../collections/sip-hash.js';
 import { NAME_SET_MAX } from '../../limits.js';
 import type { LeaseOptions } from '../../schema/rows/lease-options.js';
 import type { Settings } from '../../schema/settings.js';
-import type { SlotSet } from '../../schema/shards/slot.js';
+import type { HashSlotSet } from '../../schema/shards/hash-slot.js';
 import { AccessTable } from './access/access-table.js';
 import { LockRights } from './access/lock-rights.js';
 import { EventBatch } from './event.js';
@@ -51,9 +51,9 @@ class AcquireRequest {
 }
 
 /** What a `shard_give` has found out about its prefix. */
-export interface SlotScan {
+export interface HashSlotScan {
   /** The slots in which a lock has a holder, a waiter or a delay. */
-  readonly busy: SlotSet;
+  readonly busy: HashSlotSet;
   readonly detourMs: number;
 }
 
@@ -129,7 +129,7 @@ export class MachineState {
   isWindowChecked = false;
   isAckRefused = false;
   expelledSession = NONE;
-  slotScan: SlotScan | null = null;
+  hashSlotScan: HashSlotScan | null = null;
 
   constructor(
     readonly settings: Settings,

@@ -5,9 +5,9 @@ import { NAME_BYTES_MAX } from '../../limits.js';
 import type { Rights } from '../../replica/connections/rights.js';
 import { DETACHED } from '../../replica/connections/shard-replies.js';
 import { ErrorCode } from '../../schema/errors.js';
+import { hashSlotOf } from '../../schema/shards/hash-slot.js';
 import { liveShards, shardName } from '../../schema/shards/layout.js';
-import { slotOf } from '../../schema/shards/slot.js';
-import { rowOf, summaryOf, tableOf, tablesUnder } from '../../schema/shards/table.js';
+import { ownershipOf, summaryOf, tableOf, tablesUnder } from '../../schema/shards/table.js';
 import type { Json } from '../../views/event-json.js';
 import { shownPrefix } from '../../wire/client/shard-map.js';
 import { answerBad, answerError, answerJson, type NodeInfo } from '../http/answer.js';
@@ -34,9 +34,9 @@ function mapJson(map: ShardState, { rules }: Rights): Json {
 
 function lockJson(map: ShardState, name: string): Json {
   const bytes = Buffer.from(name);
-  const { owner, epoch } = rowOf(map.tables, bytes);
+  const { owner, epoch } = ownershipOf(map.tables, bytes);
   const prefix = shownPrefix(tableOf(map.tables, bytes));
-  return { name, shard: shardName(map, owner), prefix, slot: slotOf(bytes), epoch };
+  return { name, shard: shardName(map, owner), prefix, slot: hashSlotOf(bytes), epoch };
 }
 
 export function answerMap(

@@ -6,20 +6,20 @@ import { DETACHED } from '../../replica/connections/shard-replies.js';
 import { isConfigChange } from '../../schema/commands.js';
 import { ErrorCode } from '../../schema/errors.js';
 import { liveShards, MAIN, shardName, shardNumbered } from '../../schema/shards/layout.js';
-import { rowOf, runsOf, summaryUnder, type Table } from '../../schema/shards/table.js';
+import { ownershipOf, runsOf, summaryUnder, type Table } from '../../schema/shards/table.js';
 import type { Json } from '../../views/event-json.js';
 import type { Route } from '../http/api/route.js';
 import type { HttpCall } from '../http/http-call.js';
 import type { RoutedRequest } from './routed-request.js';
 
-export interface Placement {
+export interface Destination {
   readonly shard: number;
   /** True if no other shard may decide the request. */
   readonly isFixed: boolean;
 }
 
 /** An error that this node answers itself. */
-export class Refusal {
+export class RoutingError {
   constructor(
     readonly code: number,
     readonly message: string,
@@ -27,8 +27,8 @@ export class Refusal {
   ) {}
 }
 
-export function badParameter(field: string, message: string): Refusal {
-  return new Refusal(ErrorCode.BadRequest, `${field}: ${message}`, { field });
+export function badParameter(field: string, message: string): RoutingError {
+  return new RoutingError(ErrorCode.BadRequest, `${field}: ${message}`, { field });
 }
 
 /** Where a name lives would reveal a tenant's prefixes, so only such a caller may learn it. */
@@ -44,7 +44,8 @@ const MOVED = new WeakMap<readonly Table[], boolean>();
 function isSpread(map: ShardState): boolean {
   const { tables } = map;
   const hasMoved =
-    MOVED.get(tables) ?? tables.some((each) => [...runsOf(each)].some(({ row }) => row.epoch > 0));
+    MOVED.get(tables) ??
+    tables.some((each) => [...runsOf(each)].some(({ ownership }) => ownership.epoch > 0));
   MOVED.set(tables, hasMoved);
   return (hasMoved || !map.isAttached) && liveShards(map).length > 1;
 }
@@ -65,18 +66,18 @@ function whyShardIsNeeded({ route, hasNotAfter }: RoutedRequest): string {
 }
 
 /** The refusal of a request that means nothing without `?shard=`, and lacks it; else null. */
-export function missingShard(request: RoutedRequest, map: ShardState): Refusal | null {
+export function missingShard(request: RoutedRequest, map: ShardState): RoutingError | null {
   const why = request.shard === null ? whyShardIsNeeded(request) : '';
   return why === '' ? null : badParameter('shard', `${why}; ${advice(map)}`);
 }
 
-function missingName({ path }: Route, map: ShardState): Refusal | null {
+function missingName({ path }: Route, map: ShardState): RoutingError | null {
   if (!path.startsWith(REQUESTS_PATH) || !isSpread(map)) return null;
   return badParameter('name', `give ?name= with the lock of the request, or ${advice(map)}`);
 }
 
 /** The shard that `?shard=` or an id gives; null for neither. */
-function statedShard(request: RoutedRequest, map: ShardState): number | Refusal | null {
+function statedShard(request: RoutedRequest, map: ShardState): number | RoutingError | null {
   const { route, shard, name, hasSession } = request;
   const chosen = choices(map).find((each) => each.name === shard)?.number;
   if (shard !== null && chosen === undefined) {
@@ -86,43 +87,48 @@ function statedShard(request: RoutedRequest, map: ShardState): number | Refusal 
   const ids = name === null || hasSession || route.checksLeaseName ? request.idShards : [];
   const stated = chosen ?? (ids.length === 0 ? null : (ids[0] ?? 0));
   if (ids.some((each) => (each ?? chosen ?? 0) !== stated)) {
-    return new Refusal(ErrorCode.CrossShard, 'the ids and ?shard= must all be of one shard');
+    return new RoutingError(ErrorCode.CrossShard, 'the ids and ?shard= must all be of one shard');
   }
   if (stated === null || choices(map).some(({ number }) => number === stated)) return stated;
   // A removed shard was empty. This one then reports the lease or session as unknown.
   if (!map.isSharded || shardNumbered(map, stated) !== undefined) return map.self;
   // The shard may be newer than this node's layout, and then the lease or session may be live.
   const message = `the id is of the shard number ${stated}, which this node does not know`;
-  return new Refusal(ErrorCode.ShardMoving, `${message}; check the id, or ask another node`);
+  return new RoutingError(ErrorCode.ShardMoving, `${message}; check the id, or ask another node`);
 }
 
-function placeName(name: string, map: ShardState): Placement {
-  if (map.isAttached) return { shard: rowOf(map.tables, Buffer.from(name)).owner, isFixed: false };
-  // A detached shard has no rows, so another one must redirect.
+function placeName(name: string, map: ShardState): Destination {
+  if (map.isAttached)
+    return { shard: ownershipOf(map.tables, Buffer.from(name)).owner, isFixed: false };
+  // A detached shard has no ownership records, so another one must redirect.
   const other = choices(map).find(({ number }) => number !== map.self);
   return { shard: other?.number ?? map.self, isFixed: false };
 }
 
-function placePrefixes(prefixes: readonly Uint8Array[], map: ShardState): Placement | Refusal {
-  if (!map.isAttached) return new Refusal(ErrorCode.ShardMoving, DETACHED);
+function placePrefixes(
+  prefixes: readonly Uint8Array[],
+  map: ShardState,
+): Destination | RoutingError {
+  if (!map.isAttached) return new RoutingError(ErrorCode.ShardMoving, DETACHED);
   const all = prefixes.flatMap((prefix) => [...summaryUnder(map.tables, prefix).slots.keys()]);
   const owners = [...new Set(all)].sort((left, right) => left - right);
   if (owners.length <= 1) return { shard: owners[0] ?? map.self, isFixed: true };
   const message = `several shards have names under this prefix; ${advice(map, owners)}`;
-  return new Refusal(ErrorCode.CrossShard, message, { field: 'shard' });
+  return new RoutingError(ErrorCode.CrossShard, message, { field: 'shard' });
 }
 
 export function place(
   request: RoutedRequest,
   map: ShardState,
   rights: Rights,
-): Placement | Refusal {
+): Destination | RoutingError {
   const { route, name } = request;
   const here = { shard: map.self, isFixed: false };
   const missing = isSpread(map) ? missingShard(request, map) : null;
   if (missing !== null) return missing;
   const stated = statedShard(request, map);
-  if (stated !== null) return stated instanceof Refusal ? stated : { shard: stated, isFixed: true };
+  if (stated !== null)
+    return stated instanceof RoutingError ? stated : { shard: stated, isFixed: true };
   if (name !== null) return concerns(rights, name) ? placeName(name, map) : here;
   if (route.verb === 'list' || route.verb === 'watch') {
     return placePrefixes(rights.within(route.verb, Buffer.from(request.prefix)), map);
@@ -132,12 +138,12 @@ export function place(
   return missingName(route, map) ?? (isOfMain ? { shard: 0, isFixed: true } : here);
 }
 
-function redirectOf(name: string, map: ShardState, rights: Rights): Refusal | null {
+function redirectOf(name: string, map: ShardState, rights: Rights): RoutingError | null {
   if (!concerns(rights, name)) return null;
-  if (!map.isAttached) return new Refusal(ErrorCode.ShardMoving, DETACHED);
-  const { owner, epoch } = rowOf(map.tables, Buffer.from(name));
+  if (!map.isAttached) return new RoutingError(ErrorCode.ShardMoving, DETACHED);
+  const { owner, epoch } = ownershipOf(map.tables, Buffer.from(name));
   if (owner === map.self) return null;
-  return new Refusal(ErrorCode.WrongShard, '', { shard: owner, owner_shard: owner, epoch });
+  return new RoutingError(ErrorCode.WrongShard, '', { shard: owner, owner_shard: owner, epoch });
 }
 
 /**
@@ -149,7 +155,7 @@ export function recheckHop(
   route: Route,
   map: ShardState,
   rights: Rights,
-): Refusal | null {
+): RoutingError | null {
   // A hop is partial if its caller chose the shard.
   if (routing === null || routing.partial || !map.isSharded) return null;
   if (routing.lockName !== null) {
@@ -161,8 +167,8 @@ export function recheckHop(
   if (name !== null) return redirectOf(name, map, rights);
   if (query.has('held_by')) return null;
   const placed = placePrefixes(rights.within('list', Buffer.from(query.get('prefix') ?? '')), map);
-  if (placed instanceof Refusal) return placed;
+  if (placed instanceof RoutingError) return placed;
   if (placed.shard === map.self) return null;
   const message = `the names under this prefix have moved; ${advice(map, [placed.shard])}`;
-  return new Refusal(ErrorCode.CrossShard, message, { field: 'shard' });
+  return new RoutingError(ErrorCode.CrossShard, message, { field: 'shard' });
 }

@@ -8,14 +8,14 @@ import { PRINCIPAL_BUILT_IN } from '../../core/locks/command.js';
 import type { ShardState } from '../../core/locks/shards/shard-state.js';
 import { ErrorCode } from '../../schema/errors.js';
 import { type ShardRecord, shardName, shardNumbered } from '../../schema/shards/layout.js';
-import { rowOf } from '../../schema/shards/table.js';
+import { ownershipOf } from '../../schema/shards/table.js';
 import { HttpHeader } from '../http/api/route.js';
 import { takesEpoch } from '../http/api/shard-parameters.js';
 import type { HttpCaller } from '../http/authentication.js';
 import { type HttpCall, NO_ROUTING } from '../http/http-call.js';
 import { HOP_PAUSE_MS, HOP_PAUSE_MS_MAX, HOPS_AT_ONCE } from '../limits.js';
 import { type Hop, type HopError, type HopReply, localHop } from './hop.js';
-import { missingShard, type Placement, Refusal } from './placement.js';
+import { type Destination, missingShard, RoutingError } from './placement.js';
 import { HopFailure, type RemoteHops } from './remote-hops.js';
 import type { RoutedRequest } from './routed-request.js';
 
@@ -38,33 +38,33 @@ export class RoutedExchange {
     private readonly call: HttpCall,
     private readonly caller: HttpCaller,
     private readonly request: RoutedRequest,
-    private readonly placement: Placement,
+    private readonly destination: Destination,
     deadlineMs: number,
   ) {
-    this.shard = placement.shard;
+    this.shard = destination.shard;
     this.token = caller.isPrincipal ? caller.token : null;
     this.untilMs = performance.now() + deadlineMs;
   }
 
-  async run(): Promise<HopReply | Refusal> {
+  async run(): Promise<HopReply | RoutingError> {
     const { route, hop, name } = this.request;
     if (route.id !== 'explain-request' || name === null) return this.follow(hop);
     // An explanation takes no detour, so a lookup first finds the shard that has the result.
     const found = await this.follow({ ...hop, path: hop.path.replace(/\/explain$/, '') });
-    return found instanceof Refusal || found.status !== 200 ? found : this.ask(hop);
+    return found instanceof RoutingError || found.status !== 200 ? found : this.ask(hop);
   }
 
-  private async follow(first: Hop): Promise<HopReply | Refusal> {
-    const { call, request, placement } = this;
+  private async follow(first: Hop): Promise<HopReply | RoutingError> {
+    const { call, request, destination } = this;
     let hop = first;
-    const isBound = placement.isFixed && (request.hasSession || request.hasNotAfter);
-    const mayBeginHere = isBound || !placement.isFixed || this.isPreviousOwner();
+    const isBound = destination.isFixed && (request.hasSession || request.hasNotAfter);
+    const mayBeginHere = isBound || !destination.isFixed || this.isPreviousOwner();
     if (mayBeginHere && this.mayBeOnDetour()) this.shard = this.parts.map().self;
     for (let hops = 1; !call.isOver; hops += 1) {
-      const reply = await (isBound && this.shard !== placement.shard
+      const reply = await (isBound && this.shard !== destination.shard
         ? this.lookUp()
         : this.ask(hop));
-      if (reply instanceof Refusal || reply.error?.code !== 'WRONG_SHARD') return reply;
+      if (reply instanceof RoutingError || reply.error?.code !== 'WRONG_SHARD') return reply;
       // A redirect proves that a name has moved, which this node may not have heard of.
       const missing = missingShard(request, this.parts.map());
       if (missing !== null) return missing;
@@ -73,7 +73,7 @@ export class RoutedExchange {
       // An id that this node has just drawn has no result anywhere, so it needs no detour.
       const isNew = call.drawnKey !== '';
       this.shard = isNew ? owner : shard;
-      if (placement.isFixed && owner !== placement.shard) return this.refuseOtherOwner(owner);
+      if (destination.isFixed && owner !== destination.shard) return this.refuseOtherOwner(owner);
       hop = {
         ...hop,
         routing: { ...hop.routing, checkedEpoch: (isNew ? epoch : checked) || null },
@@ -85,17 +85,17 @@ export class RoutedExchange {
       await delay(pauseMs);
     }
     const message = 'the lock is between two shards; if this lasts, run holdfast shard sync';
-    return new Refusal(ErrorCode.ShardMoving, message, { retry_after_ms: HOP_PAUSE_MS_MAX });
+    return new RoutingError(ErrorCode.ShardMoving, message, { retry_after_ms: HOP_PAUSE_MS_MAX });
   }
 
   /** The answer to a request whose hop ended without a reply. */
-  lost({ mayHaveTakenEffect, reason }: HopFailure): Refusal {
+  lost({ mayHaveTakenEffect, reason }: HopFailure): RoutingError {
     const shard = `the shard ${shardName(this.parts.map(), this.shard)}`;
     if (!mayHaveTakenEffect) {
-      return new Refusal(ErrorCode.NoQuorum, `${shard} cannot be reached (${reason})`);
+      return new RoutingError(ErrorCode.NoQuorum, `${shard} cannot be reached (${reason})`);
     }
     const message = `${shard} did not answer (${reason}): retry with the same request id`;
-    return new Refusal(ErrorCode.UnknownOutcome, message);
+    return new RoutingError(ErrorCode.UnknownOutcome, message);
   }
 
   /** True for a caller that follows redirects itself. It may have come for this shard's epoch. */
@@ -109,11 +109,11 @@ export class RoutedExchange {
   private isPreviousOwner(): boolean {
     const { name } = this.request;
     const { tables, self } = this.parts.map();
-    const row = name === null ? null : rowOf(tables, Buffer.from(name));
-    return row?.previous === self && row.owner === this.placement.shard;
+    const ownership = name === null ? null : ownershipOf(tables, Buffer.from(name));
+    return ownership?.previous === self && ownership.owner === this.destination.shard;
   }
 
-  private async ask(hop: Hop): Promise<HopReply | Refusal> {
+  private async ask(hop: Hop): Promise<HopReply | RoutingError> {
     const { call, parts, token } = this;
     const map = parts.map();
     if (this.shard === map.self) {
@@ -126,7 +126,7 @@ export class RoutedExchange {
     const record = shardNumbered(map, this.shard);
     if (record === undefined || record.state === 'removed') {
       const message = 'the shards disagree about the layout; run holdfast shard sync';
-      return new Refusal(ErrorCode.ShardMoving, message);
+      return new RoutingError(ErrorCode.ShardMoving, message);
     }
     const obstacle = this.obstacleTo(record);
     if (obstacle !== '') return this.misdirected(obstacle);
@@ -137,19 +137,19 @@ export class RoutedExchange {
   }
 
   /** The detour of an acquire whose session or `not_after` means nothing to the previous owner. */
-  private async lookUp(): Promise<HopReply | Refusal> {
+  private async lookUp(): Promise<HopReply | RoutingError> {
     const { hop, key, name } = this.request;
     const path = `/v1/requests/${encodeURIComponent(key)}`;
     const routing = { ...NO_ROUTING, lockName: name };
     const read = { method: 'GET', query: '', headers: {}, body: Buffer.alloc(0), waitMs: 0 };
     const reply = await this.ask({ ...hop, ...read, path, routing });
-    if (reply instanceof Refusal || reply.status !== 200) return reply;
+    if (reply instanceof RoutingError || reply.status !== 200) return reply;
     const { state, code } = JSON.parse(reply.text) as { state: string; code?: string };
     // Only the owner says this, so the lock has gone back.
     if (state === 'unknown') return this.refuseOtherOwner(this.shard);
-    if (code === 'CANCELLED') return new Refusal(ErrorCode.Cancelled, '');
+    if (code === 'CANCELLED') return new RoutingError(ErrorCode.Cancelled, '');
     const message = 'this request id was used before the lock moved; look its result up';
-    return new Refusal(ErrorCode.RequestMismatch, message);
+    return new RoutingError(ErrorCode.RequestMismatch, message);
   }
 
   /** Why this node cannot ask that shard for the caller; '' if it can. */
@@ -163,22 +163,22 @@ export class RoutedExchange {
     return isSafe ? '' : 'this node has no TLS, and sends no token in plain text';
   }
 
-  private refuseOtherOwner(owner: number): Refusal {
+  private refuseOtherOwner(owner: number): RoutingError {
     const map = this.parts.map();
-    const asked = shardName(map, this.placement.shard);
+    const asked = shardName(map, this.destination.shard);
     if (!this.request.hasSession) return this.misdirected(`the lock is not in ${asked}`);
     const where = `the session is in the shard ${asked}, and the lock in ${shardName(map, owner)}`;
-    return new Refusal(ErrorCode.CrossShard, `${where}; open a session with ?name=`, {
+    return new RoutingError(ErrorCode.CrossShard, `${where}; open a session with ?name=`, {
       owner_shard: shardName(map, owner),
     });
   }
 
   /** The 421 with which the caller can take the next hop itself. */
-  private misdirected(why: string): Refusal {
+  private misdirected(why: string): RoutingError {
     const map = this.parts.map();
     const shard = shardName(map, this.shard);
     const { owner_shard: owner = this.shard, checked_epoch: checked = 0 } = this.redirect ?? {};
-    return new Refusal(ErrorCode.WrongShard, `ask the shard ${shard}: ${why}`, {
+    return new RoutingError(ErrorCode.WrongShard, `ask the shard ${shard}: ${why}`, {
       shard,
       owner_shard: shardName(map, owner),
       addresses: shardNumbered(map, this.shard)?.http ?? [],

@@ -35,7 +35,7 @@ import { HTTP_CALLS_MAX, HTTP_CALLS_RESERVE } from '../limits.js';
 import { tenantKeyOf } from '../upstream/caller-pools.js';
 import type { HopReply } from './hop.js';
 import { SHARD_ID_DIGITS, withShardIds } from './ids.js';
-import { badParameter, concerns, place, Refusal, recheckHop } from './placement.js';
+import { badParameter, concerns, place, RoutingError, recheckHop } from './placement.js';
 import { HopFailure, RemoteHops } from './remote-hops.js';
 import { type ExchangeParts, RoutedExchange } from './routed-exchange.js';
 import { type RoutedRequest, readRequest } from './routed-request.js';
@@ -150,18 +150,18 @@ export class ShardRouter {
     const map = this.parts.map();
     const needsMap = name !== null || request.shard !== null || request.idShards.some(Boolean);
     const isEarly = needsMap && !map.isSharded && this.isStarting();
-    const placement = isEarly
-      ? new Refusal(ErrorCode.ShardMoving, NO_MAP_YET)
+    const destination = isEarly
+      ? new RoutingError(ErrorCode.ShardMoving, NO_MAP_YET)
       : place(request, map, rights);
-    if (placement instanceof Refusal) {
-      this.refuse(call, placement, request.key);
+    if (destination instanceof RoutingError) {
+      this.refuse(call, destination, request.key);
       return;
     }
     // A hop on this node meets the gateway's own limits.
-    const release = placement.shard === map.self ? () => undefined : this.reserve(arrival);
+    const release = destination.shard === map.self ? () => undefined : this.reserve(arrival);
     if (release === null) return;
     const deadlineMs = deadlineOf(call.head);
-    const exchange = new RoutedExchange(this.parts, call, caller, request, placement, deadlineMs);
+    const exchange = new RoutedExchange(this.parts, call, caller, request, destination, deadlineMs);
     this.finish(arrival, exchange, request.key).finally(release).catch(call.onError);
   }
 
@@ -198,7 +198,7 @@ export class ShardRouter {
     };
     this.pending.add(giveUp);
     const reply = await exchange.run().finally(() => this.pending.delete(giveUp));
-    if (reply instanceof Refusal) return this.refuse(call, reply, key);
+    if (reply instanceof RoutingError) return this.refuse(call, reply, key);
     const { node, status, error, rest } = reply;
     const name = shardName(this.parts.map(), exchange.shard);
     const headers = [...reply.headers, ['holdfast-shard', name] as const];
@@ -241,7 +241,7 @@ export class ShardRouter {
     return isOpen;
   }
 
-  private refuse(call: HttpCall, { code, message, detail }: Refusal, key: string): void {
+  private refuse(call: HttpCall, { code, message, detail }: RoutingError, key: string): void {
     const named = key === '' ? detail : { ...detail, request_id: key };
     answerError(call, this.nodeInfo(), code, message, named);
   }

@@ -61,7 +61,7 @@ const PORT_MAX = 65_535;
 const GATEWAY_TIMEOUT = 504;
 
 /** An error response. */
-interface Refusal {
+interface ProxyErrorReply {
   readonly status: number;
   readonly code: string;
   readonly message: string;
@@ -264,32 +264,32 @@ export class WriteProxy {
   }
 }
 
-const TOO_LARGE: Refusal = {
+const TOO_LARGE: ProxyErrorReply = {
   status: 413,
   code: 'TOO_LARGE',
   message: 'send a smaller body: this one is larger than the proxy holds',
   retryable: false,
   outcome: 'none',
 };
-const OVERLOADED: Refusal = {
+const OVERLOADED: ProxyErrorReply = {
   status: 503,
   code: 'OVERLOADED',
   message: 'try later: too many writes wait for this lock',
   retryable: true,
   outcome: 'none',
 };
-const FULL: Refusal = {
+const FULL: ProxyErrorReply = {
   ...OVERLOADED,
   message: `try later: the proxy holds ${PROXY_REQUESTS_MAX} requests already`,
 };
-const UNREACHABLE: Refusal = {
+const UNREACHABLE: ProxyErrorReply = {
   status: 502,
   code: 'UPSTREAM_UNREACHABLE',
   message: '',
   retryable: true,
   outcome: 'none',
 };
-const UNANSWERED: Refusal = {
+const UNANSWERED: ProxyErrorReply = {
   status: 504,
   code: 'UNKNOWN_OUTCOME',
   message: '',
@@ -297,7 +297,7 @@ const UNANSWERED: Refusal = {
   outcome: 'unknown',
 };
 
-function refusalOfQuarantine({ lock, token, what, reason }: Quarantine): Refusal {
+function refusalOfQuarantine({ lock, token, what, reason }: Quarantine): ProxyErrorReply {
   const summary = `lock ${lock} is in quarantine: ${what} under token ${token} was not answered`;
   return {
     status: 503,
@@ -334,7 +334,11 @@ function fenceOfHeaders({ headers, headersDistinct }: IncomingMessage): Required
 }
 
 /** @param outcome the outcome to report if the response is too large to forward. */
-function pass(response: ServerResponse, reply: UpstreamAnswer, outcome: Refusal['outcome']): void {
+function pass(
+  response: ServerResponse,
+  reply: UpstreamAnswer,
+  outcome: ProxyErrorReply['outcome'],
+): void {
   const { status, headers, body } = reply;
   if (body === null) {
     const message = `the upstream answered ${status} with more than ${BODY_BYTES_MAX} bytes`;
@@ -346,11 +350,11 @@ function pass(response: ServerResponse, reply: UpstreamAnswer, outcome: Refusal[
   response.end(body);
 }
 
-function textOf({ status: _, details, ...error }: Refusal): string {
+function textOf({ status: _, details, ...error }: ProxyErrorReply): string {
   return JSON.stringify({ error: { ...error, ...details } });
 }
 
-function answer(response: ServerResponse, refusal: Refusal): void {
+function answer(response: ServerResponse, refusal: ProxyErrorReply): void {
   const { status } = refusal;
   const headers: Record<string, string> = { 'content-type': 'application/json' };
   if (status === 503 && refusal.retryable) headers['retry-after'] = '1';
@@ -377,7 +381,7 @@ function refuseTunnel({ url }: IncomingMessage, socket: Duplex): void {
 function fail(
   response: ServerResponse,
   error: unknown,
-  outcome: Refusal['outcome'] = 'none',
+  outcome: ProxyErrorReply['outcome'] = 'none',
 ): void {
   if (response.headersSent || response.destroyed) {
     response.destroy();

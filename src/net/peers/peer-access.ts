@@ -5,7 +5,7 @@
  * protects the port. A backup needs permission in both cases.
  */
 import { type PeerHelloReply, PeerVerdict } from '../../wire/peer/messages.js';
-import type { PortPolicy, Refusal } from '../port-policy.js';
+import type { DropReason, PortPolicy } from '../port-policy.js';
 import type { SocketOrigin } from '../socket-origin.js';
 
 const NOT_READY: PeerHelloReply = {
@@ -77,7 +77,7 @@ export class PeerAccess {
     return certificateName === null ? 'no node certificate' : 'a client certificate';
   }
 
-  private refuse(refusal: Refusal, text: string, detail?: string): PeerHelloReply {
+  private refuse(refusal: DropReason, text: string, detail?: string): PeerHelloReply {
     const { address, certificateFault } = this.origin;
     if (certificateFault !== undefined && this.#token === null) {
       this.policy.onRefused('peer', 'certificate', address, certificateFault);

@@ -20,7 +20,7 @@ import {
   type PeerHelloReply,
   PeerVerdict,
 } from '../../wire/peer/messages.js';
-import { Acceptor, type ToldRefusal } from '../acceptor.js';
+import { Acceptor, type ToldDropReason } from '../acceptor.js';
 import { KEEPALIVE_MS, PEER_CONNECTIONS_MAX, PEER_HANDSHAKE_MS_MAX } from '../limits.js';
 import { OPEN_POLICY, type PortPolicy } from '../port-policy.js';
 import { originOf, setOrigin } from '../socket-origin.js';
@@ -74,7 +74,7 @@ const NOT_BOOTSTRAPPED: PeerHelloReply = {
   text: 'it has no bootstrap record yet',
 };
 
-function farewell(refusal: ToldRefusal): Uint8Array {
+function farewell(refusal: ToldDropReason): Uint8Array {
   const out = new OutBuffer();
   const verdict = PeerVerdict.Unauthenticated;
   if (refusal === 'plain_text') {

@@ -1,6 +1,6 @@
 /** What the main thread and an I/O thread tell each other. Rare records carry JSON. */
 import type { MessagePort } from 'node:worker_threads';
-import type { PortName, Refusal } from '../port-policy.js';
+import type { DropReason, PortName } from '../port-policy.js';
 import type { SocketOrigin } from '../socket-origin.js';
 
 export const NO_BYTES: Uint8Array = new Uint8Array(0);
@@ -42,7 +42,7 @@ export const Report = {
 
 export type OpenOrder = readonly [descriptor: number, port: PortName, allowHalfOpen: boolean];
 export type SecureReport = readonly [origin: SocketOrigin];
-export type RefusedReport = readonly [PortName, Refusal, address: string, detail?: string];
+export type RefusedReport = readonly [PortName, DropReason, address: string, detail?: string];
 
 /** The `workerData` of an I/O thread. */
 export interface ThreadSetup {

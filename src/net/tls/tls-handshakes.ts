@@ -8,7 +8,7 @@ import type { X509Certificate } from 'node:crypto';
 import type { Socket } from 'node:net';
 import tls from 'node:tls';
 import { TLS_HANDSHAKES_MAX, TLS_HANDSHAKES_PER_TURN } from '../limits.js';
-import type { Refusal } from '../port-policy.js';
+import type { DropReason } from '../port-policy.js';
 import { addressOf, type SocketOrigin } from '../socket-origin.js';
 import { secureOriginOf } from './caller-certificate.js';
 import { serverOptionsOf, type TlsParts } from './node-certificate.js';
@@ -23,7 +23,7 @@ export interface HandshakeEvents {
   onSecure(raw: Socket, socket: tls.TLSSocket, origin: SocketOrigin): void;
   /** Too many handshakes are unfinished. The callee closes `oldest`. */
   onCrowded(oldest: Socket): void;
-  onFailed(refusal: Refusal, address: string, code: string): void;
+  onFailed(refusal: DropReason, address: string, code: string): void;
 }
 
 /** A TLS socket has no public link to the socket under it, but it has the same addresses. */

@@ -15,7 +15,7 @@ import { MS_PER_S } from '../../collections/units.js';
 import { OPERATION_VERSION, PRINCIPAL_CLUSTER } from '../../core/locks/command.js';
 import type { LockMachine } from '../../core/locks/lock-machine.js';
 import {
-  type Placement,
+  type RestoredLayout,
   type RestoreInputs,
   revisionBumpOf,
 } from '../../core/locks/snapshot/restored-state.js';
@@ -69,7 +69,7 @@ export interface NewClusterPlan {
   readonly revisionFloor: number;
   /** Null means the largest TTL in the restored state. */
   readonly graceMs: number | null;
-  readonly placement?: Placement | undefined;
+  readonly placement?: RestoredLayout | undefined;
   /** Recorded in the audit stream: what was restored, by whom and why. */
   readonly reason: string;
   /** With these, each member's directory is encrypted with a data key of its own. */

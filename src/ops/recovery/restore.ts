@@ -1,7 +1,7 @@
 /** Validates a backup and creates the data directories of a new cluster from it. */
 
 import { hostname, userInfo } from 'node:os';
-import type { Placement } from '../../core/locks/snapshot/restored-state.js';
+import type { RestoredLayout } from '../../core/locks/snapshot/restored-state.js';
 import type { Layout } from '../../schema/shards/layout.js';
 import type { MemberAddress } from '../../server/serve-options.js';
 import { checkBackup, isBackup } from '../../storage/backup/backup-directory.js';
@@ -32,7 +32,7 @@ export interface RestorePlan {
   readonly layout?: Layout | undefined;
 }
 
-function placementOf({ shard, layout }: RestorePlan, saved: Layout): Placement | undefined {
+function placementOf({ shard, layout }: RestorePlan, saved: Layout): RestoredLayout | undefined {
   if (shard === undefined) return undefined;
   const { shards, tables } = layout ?? saved;
   if (shards.length > 0)

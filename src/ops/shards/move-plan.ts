@@ -1,8 +1,8 @@
 /** Works out which shard gives how many slots to which, and checks that the move is meant. */
 import { textBytes } from '../../collections/byte-text.js';
 import { NAME_BYTES_MAX } from '../../limits.js';
+import { HASH_SLOTS } from '../../schema/shards/hash-slot.js';
 import { type Layout, PREFIXES_MAX } from '../../schema/shards/layout.js';
-import { SLOTS } from '../../schema/shards/slot.js';
 import { summaryOf, tableOf } from '../../schema/shards/table.js';
 import { shownPrefix, tablePrefixOf } from '../../wire/client/shard-map.js';
 import { isPrintable } from '../../wire/msgpack/utf8.js';
@@ -27,7 +27,7 @@ export function transfersOf(
 ): Transfer[] {
   const surplus = new Map(summaryOf([tableOf(tables, textBytes(prefix))]).slots);
   for (const [at, target] of [...targets].sort((a, b) => a - b).entries()) {
-    const share = Math.floor((SLOTS + targets.length - 1 - at) / targets.length);
+    const share = Math.floor((HASH_SLOTS + targets.length - 1 - at) / targets.length);
     surplus.set(target, (surplus.get(target) ?? 0) - share);
   }
   const transfers: Transfer[] = [];

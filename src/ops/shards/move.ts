@@ -1,13 +1,18 @@
 /**
  * Moves the slots of a prefix in passes. Each pass gives the idle slots at a source, and carries
- * their rows to the target. Slots in use stay with the source until a later pass.
+ * their ownership records to the target. Slots in use stay with the source until a later pass.
  */
 import { isHoldfastError } from '../../client/errors.js';
 import { TimeLeft } from '../../client/time/time-left.js';
 import { textBytes } from '../../collections/byte-text.js';
 import { LIST_ROWS_MAX } from '../../limits.js';
 import { Commands } from '../../schema/commands.js';
-import { addSlots, noSlots, SLOTS, type SlotSet } from '../../schema/shards/slot.js';
+import {
+  addHashSlots,
+  HASH_SLOTS,
+  type HashSlotSet,
+  noHashSlots,
+} from '../../schema/shards/hash-slot.js';
 import { runsOf, tableOf, tablesUnder } from '../../schema/shards/table.js';
 import { shownPrefix, tablePrefixOf } from '../../wire/client/shard-map.js';
 import { formatDuration } from '../terminal/duration.js';
@@ -23,7 +28,7 @@ const PASS_MS_LEAST = 20;
 const PASS_MS_MAX = 1_000;
 const PAUSED_PASS_MS_MAX = 100;
 const LOCKS_SHOWN_MAX = 10;
-const ALL_SLOTS = addSlots(noSlots(), 0, SLOTS);
+const ALL_HASH_SLOTS = addHashSlots(noHashSlots(), 0, HASH_SLOTS);
 
 export interface MovePlan {
   readonly prefix: string;
@@ -167,8 +172,9 @@ class Move {
     const { set, plan, tablePrefix } = this;
     const source = set.demandAttached(from);
     const pair = [set.demandAttached(toShard), source];
-    const give = { tablePrefix, slotSet: ALL_SLOTS, toShard, slotsMax, atomic: plan.isAtomic };
-    // The rows are carried also after an error, because the source may have given them.
+    const give = { tablePrefix, slotSet: ALL_HASH_SLOTS, toShard, slotsMax, atomic: plan.isAtomic };
+    // The ownership records are carried also after an error, because the source may have given
+    // them.
     const [, given = 0, detourMs = 0] = (await source.link
       .change(Commands.ShardGive, give)
       .finally(() => reconcile(set, { needed: pair, among: pair }))
@@ -189,19 +195,24 @@ class Move {
   }
 
   /** Up to twice as many as the source has left to give, because not all of them will drain. */
-  private slotsToPause({ map }: Shard): SlotSet {
-    const slots = noSlots();
+  private slotsToPause({ map }: Shard): HashSlotSet {
+    const slots = noHashSlots();
     let left = 2 * slotsIn(this.transfers.filter(({ from }) => from === map.shard));
-    for (const { start, end, row } of runsOf(tableOf(map.tables, this.tablePrefix))) {
-      if (row.owner !== map.shard) continue;
-      addSlots(slots, start, Math.min(end, start + left));
+    for (const { start, end, ownership } of runsOf(tableOf(map.tables, this.tablePrefix))) {
+      if (ownership.owner !== map.shard) continue;
+      addHashSlots(slots, start, Math.min(end, start + left));
       left -= end - start;
     }
     return slots;
   }
 
   private async endPauses(): Promise<void> {
-    const fields = { tablePrefix: this.tablePrefix, slotSet: ALL_SLOTS, slotsMax: 0, pauseMs: 0 };
+    const fields = {
+      tablePrefix: this.tablePrefix,
+      slotSet: ALL_HASH_SLOTS,
+      slotsMax: 0,
+      pauseMs: 0,
+    };
     // A pause also ends by itself.
     await Promise.allSettled(
       [...this.pauses].map(([{ link }, { toShard }]) =>

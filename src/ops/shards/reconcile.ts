@@ -1,14 +1,20 @@
 /**
- * Carries layouts and rows between shards until they agree. Every step can be repeated or lost, so
- * this also completes whatever an interrupted command has left.
+ * Carries layouts and ownership records between shards until they agree. Every step can be repeated
+ * or lost, so this also completes whatever an interrupted command has left.
  */
 
 import { isHoldfastError } from '../../client/errors.js';
 import { textBytes } from '../../collections/byte-text.js';
 import { Commands } from '../../schema/commands.js';
+import { addHashSlots, type HashSlotSet, noHashSlots } from '../../schema/shards/hash-slot.js';
 import { type Layout, layoutDigest, shardNumbered } from '../../schema/shards/layout.js';
-import { addSlots, noSlots, type SlotSet } from '../../schema/shards/slot.js';
-import { initialTable, type Row, runsOf, runsOfBoth, tableOf } from '../../schema/shards/table.js';
+import {
+  initialTable,
+  type LocalOwnership,
+  runsOf,
+  runsOfBoth,
+  tableOf,
+} from '../../schema/shards/table.js';
 import { mergeMaps, type ShardMap } from '../../wire/client/shard-map.js';
 import { conflict } from './refusal.js';
 import type { Shard, ShardSet } from './shard-set.js';
@@ -18,11 +24,11 @@ const ROUNDS_MAX = 8;
 
 interface Copy {
   readonly prefix: string;
-  readonly row: Row;
-  readonly slots: SlotSet;
+  readonly ownership: LocalOwnership;
+  readonly slots: HashSlotSet;
 }
 
-/** The layout that all should have, without rows. */
+/** The layout that all should have, without ownership records. */
 export function wantedLayout(set: ShardSet, added: readonly string[] = []): Layout {
   const known = set.available.flatMap(({ map }) => map.tables.map(({ prefix }) => prefix));
   return {
@@ -51,21 +57,30 @@ export async function writeLayout(set: ShardSet, shard: Shard, layout: Layout): 
   if (records.length + tables.length > 0) await set.refresh(shard);
 }
 
-/** The rows of `newest` that `map` lacks. Its own come first, because nobody serves them yet. */
+/**
+ * The ownership records of `newest` that `map` lacks. Its own come first, because nobody serves
+ * them yet.
+ */
 function copiesFor(map: ShardMap, newest: Layout): Copy[] {
   const copies = new Map<string, Copy>();
   for (const table of newest.tables) {
     const { prefix } = table;
     const own = tableOf(map.tables, textBytes(prefix));
-    for (const { start, end, row, other } of runsOfBoth(table, own)) {
-      if (row.epoch <= other.epoch) continue;
-      const key = [row.owner, row.previous, row.epoch, row.detourMs, prefix].join();
-      const copy = copies.get(key) ?? { prefix, row, slots: noSlots() };
+    for (const { start, end, ownership, other } of runsOfBoth(table, own)) {
+      if (ownership.epoch <= other.epoch) continue;
+      const key = [
+        ownership.owner,
+        ownership.previous,
+        ownership.epoch,
+        ownership.detourMs,
+        prefix,
+      ].join();
+      const copy = copies.get(key) ?? { prefix, ownership, slots: noHashSlots() };
       copies.set(key, copy);
-      addSlots(copy.slots, start, end);
+      addHashSlots(copy.slots, start, end);
     }
   }
-  const rank = ({ row }: Copy): number => Number(row.owner !== map.shard);
+  const rank = ({ ownership }: Copy): number => Number(ownership.owner !== map.shard);
   return [...copies.values()].sort((left, right) => rank(left) - rank(right));
 }
 
@@ -80,17 +95,17 @@ export function staleShards(set: ShardSet): Shard[] {
   );
 }
 
-/** The newest rows of maps that all have the same digest. */
-export function newestRows(shards: readonly Shard[]): Layout {
+/** The newest ownership records of maps that all have the same digest. */
+export function newestOwnership(shards: readonly Shard[]): Layout {
   const maps: Layout[] = shards.map(({ map }) => map);
   return maps.reduce((newest, map) => mergeMaps(newest, map) as Layout);
 }
 
 /**
- * Copies rows that were read under `digest`, and reads the shard again to verify them. Resolves
- * with false if its layout is no longer that one.
+ * Copies ownership records that were read under `digest`, and reads the shard again to verify them.
+ * Resolves with false if its layout is no longer that one.
  */
-export async function writeRows(
+export async function writeOwnership(
   set: ShardSet,
   shard: Shard,
   newest: Layout,
@@ -99,8 +114,8 @@ export async function writeRows(
   const copies = copiesFor(shard.map, newest);
   if (copies.length === 0) return true;
   try {
-    for (const { prefix, slots: slotSet, row } of copies) {
-      const { owner: toShard, previous: fromShard, epoch, detourMs } = row;
+    for (const { prefix, slots: slotSet, ownership } of copies) {
+      const { owner: toShard, previous: fromShard, epoch, detourMs } = ownership;
       const where = { layoutDigest: digest, tablePrefix: textBytes(prefix), slotSet };
       await shard.link.change(Commands.ShardCopy, {
         ...where,
@@ -119,7 +134,9 @@ export async function writeRows(
   await set.refresh(shard);
   const { map } = shard;
   const isBelowEpoch = map.tables.some((table) =>
-    [...runsOf(table)].some(({ row }) => row.owner === map.shard && row.epoch > map.revision),
+    [...runsOf(table)].some(
+      ({ ownership }) => ownership.owner === map.shard && ownership.epoch > map.revision,
+    ),
   );
   if (isBelowEpoch || copiesFor(map, newest).length > 0) {
     throw conflict('the rows that were copied to it do not read back');
@@ -148,10 +165,10 @@ export async function reconcile(set: ShardSet, plan: Reconciliation): Promise<vo
     const digest = layoutDigest(layout);
     if (left().length === 0) return;
     if (left().some(({ map }) => map.digest !== digest)) continue;
-    const newest = newestRows(left());
+    const newest = newestOwnership(left());
     let isDone = true;
     await set.each(left(), async (shard) => {
-      if (!(await writeRows(set, shard, newest, digest))) isDone = false;
+      if (!(await writeOwnership(set, shard, newest, digest))) isDone = false;
     });
     if (left().length === 0 || isDone) return;
   }

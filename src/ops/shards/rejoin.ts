@@ -17,7 +17,7 @@ import {
 } from '../../schema/shards/layout.js';
 import { type AskNode, addressesOf } from './addresses.js';
 import { copyConfig, demandEqualConfig } from './config-copy.js';
-import { newestRows, wantedLayout, writeLayout, writeRows } from './reconcile.js';
+import { newestOwnership, wantedLayout, writeLayout, writeOwnership } from './reconcile.js';
 import { conflict } from './refusal.js';
 import { nameOf, type Shard, type ShardSet } from './shard-set.js';
 
@@ -81,19 +81,26 @@ async function relocated(old: ShardRecord, shard: Shard, plan: RejoinPlan): Prom
   return { ...old, ...moved, cluster_id: shard.link.clusterId };
 }
 
-/** Once every shard has the new layout, rows that are still in transit fail their digest check. */
-async function exchangeRows(set: ShardSet, all: readonly Shard[], layout: Layout): Promise<void> {
+/**
+ * Once every shard has the new layout, ownership records that are still in transit fail their
+ * digest check.
+ */
+async function exchangeOwnership(
+  set: ShardSet,
+  all: readonly Shard[],
+  layout: Layout,
+): Promise<void> {
   const digest = layoutDigest(layout);
   for (const shard of all) await writeLayout(set, shard, layout);
   for (const shard of all) await set.refresh(shard);
   if (all.some(({ map }) => map.digest !== digest)) throw conflict(CHANGED);
-  const newest = newestRows(all);
+  const newest = newestOwnership(all);
   for (const shard of all) {
-    if (!(await writeRows(set, shard, newest, digest))) throw conflict(CHANGED);
+    if (!(await writeOwnership(set, shard, newest, digest))) throw conflict(CHANGED);
   }
 }
 
-/** It needs every shard, because any of them may have the only copy of a row. */
+/** It needs every shard, because any of them may have the only copy of an ownership record. */
 export async function rejoinShards(set: ShardSet, plan: RejoinPlan): Promise<Rejoined> {
   if (set.shards.length === 0) throw conflict('this cluster has no shards');
   const all = liveShards(set).map(({ number }) => set.demand(number));
@@ -120,7 +127,7 @@ export async function rejoinShards(set: ShardSet, plan: RejoinPlan): Promise<Rej
     set.put({ ...record, base, base_time: baseTime });
   }
   const layout = wantedLayout(set);
-  await exchangeRows(set, all, layout);
+  await exchangeOwnership(set, all, layout);
   for (const { link } of restored) {
     await link.change(Commands.ShardAttach, { layoutDigest: layoutDigest(layout), graceMs });
   }

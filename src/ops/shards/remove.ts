@@ -39,7 +39,10 @@ async function outwaitDetours(set: ShardSet, plan: RemovePlan): Promise<void> {
   }
 }
 
-/** It needs every shard, because afterwards no rejoin asks the removed one for its rows. */
+/**
+ * It needs every shard, because afterwards no rejoin asks the removed one for its ownership
+ * records.
+ */
 export async function removeShard(set: ShardSet, plan: RemovePlan): Promise<void> {
   const { name, isDryRun } = plan;
   if (name === MAIN) throw new OptionError('NAME', `the shard ${MAIN} cannot be removed`);
@@ -52,7 +55,8 @@ export async function removeShard(set: ShardSet, plan: RemovePlan): Promise<void
   demandEmpty(set, record);
   if (isDryRun) return;
   set.put({ ...record, state: 'closed' });
-  // Rows are read after each shard has closed it, so they include a give that came just before.
+  // Ownership records are read after each shard has closed it, so they include a give that came
+  // just before.
   await reconcile(set, { needed });
   demandEmpty(set, record);
   await outwaitDetours(set, plan);

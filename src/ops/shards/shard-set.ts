@@ -48,7 +48,7 @@ export class ShardSet {
     return this.available.filter(({ map }) => map.attached);
   }
 
-  /** For each slot, the newest row that any attached shard has. */
+  /** For each slot, the newest ownership record that any attached shard has. */
   get view(): Layout {
     const first: Layout = { shards: this.shards, tables: [initialTable('')] };
     return this.attached.reduce((view, { map }) => mergeMaps(view, map) ?? view, first);

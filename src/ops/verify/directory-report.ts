@@ -1,7 +1,7 @@
 /** Formats the result of `holdfast verify --folder`, as text and as JSON. */
 import { hexOf } from '../../collections/bytes.js';
 import { MIB } from '../../collections/units.js';
-import type { DirectoryReport, RowReport } from '../../storage/scrub/directory-check.js';
+import type { ChainReport, DirectoryReport } from '../../storage/scrub/directory-check.js';
 import { FAULT_ROWS, type ScrubFault } from '../../storage/scrub/fault.js';
 import type { StatePoint } from '../../storage/scrub/replay-check.js';
 
@@ -25,7 +25,7 @@ export function isSound({ faults, faultsLeftOut }: DirectoryReport): boolean {
   return faults.length + faultsLeftOut === 0;
 }
 
-function describeSegments({ first, last, segments }: RowReport): string {
+function describeSegments({ first, last, segments }: ChainReport): string {
   if (segments === 0) return 'none';
   const range = last < first ? `nothing from ${first} on` : `${first} to ${last}`;
   return `${range}, ${segments} segments`;

@@ -6,7 +6,7 @@ import { type Command, PRINCIPAL_BUILT_IN } from '../../core/locks/command.js';
 import { CommandKind } from '../../schema/commands.js';
 import type { CommandRow } from '../../schema/define.js';
 import { ErrorCode } from '../../schema/errors.js';
-import { RequestKind } from '../../schema/slots.js';
+import { RequestKind } from '../../schema/flat-fields.js';
 import { VERB_ROWS, type Verb } from '../../schema/verbs.js';
 import { UNNAMED_LOCK } from '../../views/explain/question.js';
 import type { Query } from '../../wire/client/query.js';

@@ -1,5 +1,5 @@
 /** A watch cannot continue across a move of its names, because the other shard has their events. */
-import { rowOf, summaryUnder } from '../../schema/shards/table.js';
+import { ownershipOf, summaryUnder } from '../../schema/shards/table.js';
 import { ownsAll } from '../connections/shard-replies.js';
 import type { WatchContext } from './context.js';
 import type { Topic, Watch } from './watch-table.js';
@@ -14,7 +14,7 @@ export function lastMoveOf(
   const { tables, isSharded } = machine.shards;
   if (!isSharded) return 0;
   return Math.max(
-    ...names.map((name) => (isPrefix ? summaryUnder : rowOf)(tables, name).changedAt),
+    ...names.map((name) => (isPrefix ? summaryUnder : ownershipOf)(tables, name).changedAt),
   );
 }
 

@@ -28,7 +28,7 @@ import {
   WATCH_OUT_BYTES_MAX,
   WATCH_ROWS_MAX,
 } from '../limits.js';
-import { ANY_COMMAND, chargeTokens, debtOf } from '../quotas/work-charges.js';
+import { ANY_COMMAND, chargeCost, debtOf } from '../quotas/work-charges.js';
 import { isForAuditors, isHiddenFrom } from './audit-only.js';
 import type { WatchContext } from './context.js';
 import { lastMoveOf, MOVED, takeMovedWatches } from './moved-watches.js';
@@ -166,7 +166,7 @@ function sendRows(state: WatchContext, topic: Topic, to: Iterable<Watch> = topic
 /** Live events are never held back. Their price slows the requests that cause them instead. */
 function chargeLive(state: WatchContext, { principal }: Connection, topic: Topic): void {
   const rows = Math.max(topic.rowCount, topic.rows.length / WATCH_BYTES_LEAST);
-  chargeTokens(state, principal, ANY_COMMAND, priceOf(CommandKind.Watch, { rows }));
+  chargeCost(state, principal, ANY_COMMAND, priceOf(CommandKind.Watch, { rows }));
 }
 
 function isFull(connection: Connection): boolean {
@@ -243,8 +243,8 @@ function sendNext(state: WatchContext, watch: Watch): number {
   if (isTakingSnapshot) visits = sendSnapshotPage(state, watch);
   else visits = older === null ? sendKept(state, watch) : sendOlder(state, watch, older);
   const rows = isTakingSnapshot || older !== null ? visits : state.events.takeRowsScanned();
-  const tokens = priceOf(CommandKind.Watch, { rows, bytes: connection.out.length - before });
-  chargeTokens(state, connection.principal, CommandKind.Watch, tokens);
+  const cost = priceOf(CommandKind.Watch, { rows, bytes: connection.out.length - before });
+  chargeCost(state, connection.principal, CommandKind.Watch, cost);
   return visits;
 }
 

@@ -7,9 +7,9 @@ import { CommandKind } from '../../schema/commands.js';
 import { EVENT_ROW } from '../../schema/rows/event-rows.js';
 import { AUDIT_AT, type AuditRow, revisionOf } from '../../wire/client/audit.js';
 import { positionOf } from '../../wire/client/rows.js';
-import { WATCH_ROWS_MAX, WATCH_SWEEP_TOKENS } from '../limits.js';
+import { WATCH_ROWS_MAX, WATCH_SWEEP_COST } from '../limits.js';
 import type { HistoryPage } from '../ports.js';
-import { chargeTokens } from '../quotas/work-charges.js';
+import { chargeCost } from '../quotas/work-charges.js';
 import { isAuditOnly } from './audit-only.js';
 import type { WatchContext } from './context.js';
 import type { OlderEvent, Watch } from './watch-table.js';
@@ -36,7 +36,7 @@ export function readOlder(state: WatchContext, overrun: readonly Watch[]): void 
   const first = sweep.readers.reduce((least, each) => (each.next < least.next ? each : least));
   if (isNew) {
     sweep.end = state.events.next;
-    chargeTokens(state, first.connection.principal, CommandKind.Watch, WATCH_SWEEP_TOKENS);
+    chargeCost(state, first.connection.principal, CommandKind.Watch, WATCH_SWEEP_COST);
   }
   sweep.next = first.next;
   const prefixes = prefixesOf(sweep.readers);

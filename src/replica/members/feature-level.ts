@@ -13,7 +13,7 @@ import type { BatchContext } from '../batches/context.js';
 type LevelContext = Pick<BatchContext, 'options' | 'machine' | 'raft'>;
 
 /** A rejection that does not go through the log. */
-export interface Refusal {
+export interface LevelRejection {
   readonly code: number;
   readonly text: string;
 }
@@ -57,7 +57,11 @@ export function describeLevel(state: LevelContext, what: string, wanted: number)
 }
 
 /** Why a command may not be logged yet, or null if it may. */
-export function refuseCommand(state: BatchContext, kind: number, name: string): Refusal | null {
+export function refuseCommand(
+  state: BatchContext,
+  kind: number,
+  name: string,
+): LevelRejection | null {
   const wanted = levelOfCommand(kind);
   if (state.machine.featureLevel >= wanted) return null;
   const { voters, learners } = state.raft.members;

@@ -58,7 +58,7 @@ function rateFor(rate: number, isHighPriority: boolean): number {
   return isHighPriority ? Math.max(PRIORITY_RATE_FACTOR * rate, PRIORITY_RATE_LEAST) : rate;
 }
 
-/** Takes a token from each of the connection's buckets, or replies and returns true. */
+/** Charges one request to each of the connection's buckets, or replies and returns true. */
 export function refuseOverRate(
   state: QuotaContext,
   connection: Connection,
@@ -78,18 +78,22 @@ export function refuseOverRate(
         replyLimit(state, connection, correlation, { field: 'rate', key, retryAfterMs: waitMs });
         return true;
       }
-      bucket.tokens -= pass;
+      bucket.balance -= pass;
     }
   }
   return false;
 }
 
-/** Takes a token from the bucket of `key`. Returns 0, or the ms until there is one. */
-export function takeToken({ accounts, options }: QuotaContext, key: string, rate: number): number {
+/** Charges one request to the bucket of `key`. Returns 0, or the ms until the bucket covers it. */
+export function chargeRequest(
+  { accounts, options }: QuotaContext,
+  key: string,
+  rate: number,
+): number {
   const nowUs = options.clock.nowUs();
   const bucket = accounts.buckets.of(key, nowUs);
   const waitMs = bucket.waitMs(rate, nowUs);
-  if (waitMs === 0) bucket.tokens -= 1;
+  if (waitMs === 0) bucket.balance -= 1;
   return waitMs;
 }
 
@@ -97,7 +101,11 @@ export function takeToken({ accounts, options }: QuotaContext, key: string, rate
 export function addressRetryMs(state: QuotaContext, address: string, isHigh: boolean): number {
   const { rate } = state.accounts.quotaOf('address', address);
   if (rate === undefined) return 0;
-  const waitMs = takeToken(state, `${isHigh ? '!' : ''}address:${address}`, rateFor(rate, isHigh));
+  const waitMs = chargeRequest(
+    state,
+    `${isHigh ? '!' : ''}address:${address}`,
+    rateFor(rate, isHigh),
+  );
   if (waitMs > 0) state.counters.rate_limited += 1;
   return waitMs;
 }
@@ -109,7 +117,7 @@ export function addressRetryMs(state: QuotaContext, address: string, isHigh: boo
 export function failedLoginRetryMs(state: QuotaContext, { address, isMember }: Origin): number {
   const { rate } = state.accounts.quotaOf('address', address);
   if (rate === undefined || isMember || address === '') return 0;
-  return takeToken(state, `logins:${address}`, rate);
+  return chargeRequest(state, `logins:${address}`, rate);
 }
 
 /** Replies and returns true if the connection, which is counted already, is one too many. */

@@ -22,9 +22,9 @@ import { PENDING_REQUESTS_MAX } from '../../limits.js';
 import { CommandKind } from '../../schema/commands.js';
 import type { CommandRow } from '../../schema/define.js';
 import { ErrorCode } from '../../schema/errors.js';
+import { RequestKind } from '../../schema/flat-fields.js';
 import { Mode } from '../../schema/primitives.js';
 import { SESSION_RESULTS_DEFAULT } from '../../schema/settings.js';
-import { RequestKind } from '../../schema/slots.js';
 import { type Account, NO_QUOTA } from '../connections/account.js';
 import type { Connection } from '../connections/connection.js';
 import { InFlight, Tally } from '../connections/in-flight.js';
@@ -32,7 +32,7 @@ import { replyRefusal } from '../connections/replies.js';
 import { LIGHT_SESSION_RESULTS_MAX } from '../limits.js';
 import { type Excess, type QuotaContext, settledIndex } from './context.js';
 import { bytesAddedBy, overMemory } from './memory-bound.js';
-import { replyLimit, takeToken } from './node-quotas.js';
+import { chargeRequest, replyLimit } from './node-quotas.js';
 import { mayBeCostly, overWork, tallyWork } from './operation-work.js';
 import { isOperating } from './operator-reserve.js';
 import { isBeyondShare } from './share.js';
@@ -254,7 +254,7 @@ function overLockQuota(
       return { field: 'waiters', key: 'lock:', limit: waits };
     }
     const key = `lock:${nameOf(command, at)}`;
-    const retryAfterMs = rate === undefined ? 0 : takeToken(state, key, rate);
+    const retryAfterMs = rate === undefined ? 0 : chargeRequest(state, key, rate);
     if (retryAfterMs > 0) return { field: 'rate', key: 'lock:', retryAfterMs, limit: rate };
   }
   return null;

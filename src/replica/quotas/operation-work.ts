@@ -9,11 +9,7 @@ import { CommandKind } from '../../schema/commands.js';
 import { priceOf } from '../../schema/costs.js';
 import type { Account } from '../connections/account.js';
 import { Tally } from '../connections/in-flight.js';
-import {
-  UNAPPLIED_RATE_SHARE,
-  UNAPPLIED_TOKENS_LEAST,
-  UNAPPLIED_TOKENS_UNRATED,
-} from '../limits.js';
+import { UNAPPLIED_COST_LEAST, UNAPPLIED_COST_UNRATED, UNAPPLIED_RATE_SHARE } from '../limits.js';
 import { type ChargeContext, type Excess, type QuotaContext, settledIndex } from './context.js';
 import { chargeSet, chargeWork, debtOf } from './work-charges.js';
 
@@ -39,8 +35,8 @@ function nameBytesOf(command: Command): number {
 }
 
 function unappliedBound({ quota: { rate }, hasShare }: Account): number {
-  if (rate !== undefined) return Math.max(UNAPPLIED_TOKENS_LEAST, rate / UNAPPLIED_RATE_SHARE);
-  return hasShare ? UNAPPLIED_TOKENS_UNRATED : Number.POSITIVE_INFINITY;
+  if (rate !== undefined) return Math.max(UNAPPLIED_COST_LEAST, rate / UNAPPLIED_RATE_SHARE);
+  return hasShare ? UNAPPLIED_COST_UNRATED : Number.POSITIVE_INFINITY;
 }
 
 /** The limit that keeps a costly operation out. The accounts must be settled. */
@@ -61,8 +57,8 @@ export function tallyWork(state: QuotaContext, accounts: readonly Account[]): vo
   const maySearch = noteOwner(state) && state.command.waitMs > 0;
   for (const account of accounts) {
     const visits = maySearch ? visitsOf(state, account) : 0;
-    const tokens = priceOf(kind, { names, bytes, events, visits });
-    if (tokens > 1) account.inFlight.addWork(Math.round(tokens));
+    const cost = priceOf(kind, { names, bytes, events, visits });
+    if (cost > 1) account.inFlight.addWork(Math.round(cost));
   }
 }
 

@@ -1,5 +1,5 @@
 /**
- * Token buckets by key. A bucket holds one second of its rate, so one that was unused for a second
+ * Rate buckets by key. A bucket holds one second of its rate, so one that was unused for a second
  * is full and can be forgotten, unless it is in debt.
  */
 
@@ -10,21 +10,21 @@ const RETRY_MS_MAX = 1_000;
 
 export class Bucket {
   constructor(
-    public tokens: number,
+    public balance: number,
     public filledUs: number,
   ) {}
 
   refill(rate: number, nowUs: number): void {
     const elapsedUs = Math.max(0, nowUs - this.filledUs);
-    this.tokens = Math.min(rate, this.tokens + (rate * elapsedUs) / US_PER_S);
+    this.balance = Math.min(rate, this.balance + (rate * elapsedUs) / US_PER_S);
     this.filledUs += elapsedUs;
   }
 
-  /** Refills the bucket. Returns 0 if it has `wanted` tokens, else the ms until it has them. */
+  /** Refills the bucket. Returns 0 if its balance covers `wanted`, else the ms until it does. */
   waitMs(rate: number, nowUs: number, wanted = 1): number {
     this.refill(rate, nowUs);
-    if (this.tokens >= wanted) return 0;
-    return Math.min(RETRY_MS_MAX, Math.ceil((RETRY_MS_MAX * (wanted - this.tokens)) / rate));
+    if (this.balance >= wanted) return 0;
+    return Math.min(RETRY_MS_MAX, Math.ceil((RETRY_MS_MAX * (wanted - this.balance)) / rate));
   }
 }
 
@@ -45,14 +45,14 @@ export class RateBuckets {
     return bucket;
   }
 
-  /** Takes tokens whether or not the bucket has them. Returns those beyond the greatest debt. */
-  charge(key: string, rate: number, tokens: number, nowUs: number): number {
+  /** Charges `cost` whatever the balance is. Returns the part that exceeds the greatest debt. */
+  charge(key: string, rate: number, cost: number, nowUs: number): number {
     const bucket = this.of(key, nowUs);
     bucket.refill(rate, nowUs);
-    const left = bucket.tokens - tokens;
-    bucket.tokens = Math.max(left, -rate * RATE_DEBT_S_MAX);
-    if (bucket.tokens < 0) this.indebted.set(key, bucket);
-    return bucket.tokens - left;
+    const left = bucket.balance - cost;
+    bucket.balance = Math.max(left, -rate * RATE_DEBT_S_MAX);
+    if (bucket.balance < 0) this.indebted.set(key, bucket);
+    return bucket.balance - left;
   }
 
   /** 0 if the bucket owes nothing, else the ms after which to ask again. */
@@ -69,8 +69,8 @@ export class RateBuckets {
     this.old = this.young;
     this.young = new Map();
     this.turnedUs = nowUs;
-    for (const [key, { tokens, filledUs }] of this.indebted) {
-      const isPaid = tokens >= 0 || nowUs - filledUs > (RATE_DEBT_S_MAX + 1) * US_PER_S;
+    for (const [key, { balance, filledUs }] of this.indebted) {
+      const isPaid = balance >= 0 || nowUs - filledUs > (RATE_DEBT_S_MAX + 1) * US_PER_S;
       if (isPaid) this.indebted.delete(key);
     }
   }

@@ -1,6 +1,6 @@
 /**
- * Charges the `rate` of a principal and its tenant for work (schema/costs.ts). Admission takes one
- * token. The rest is known only afterwards, and may leave a bucket in debt. The bucket for requests
+ * Charges the `rate` of a principal and its tenant for work (schema/costs.ts). Admission charges
+ * 1. The rest is known only afterwards, and may leave a bucket in debt. The bucket for requests
  * of high priority is never charged for work, so a debtor can still renew and release.
  */
 import { CommandKind } from '../../schema/commands.js';
@@ -31,28 +31,28 @@ function bucketOf(payer: Payer, kind: number): Payer {
   return { key: `${kind}:${payer.key}`, rate: Math.max(payer.rate, least) };
 }
 
-/** Takes tokens from the buckets that the principal uses for the command `kind`. */
-export function chargeTokens(
+/** Charges `cost` to the buckets that the principal uses for the command `kind`. */
+export function chargeCost(
   { accounts, nowUs }: ChargeContext,
   principal: number,
   kind: number,
-  tokens: number,
+  cost: number,
 ): void {
-  if (tokens <= 0) return;
+  if (cost <= 0) return;
   for (const payer of accounts.payersOf(principal)) {
     const { key, rate } = bucketOf(payer, kind);
-    accounts.buckets.charge(key, rate, tokens, nowUs);
+    accounts.buckets.charge(key, rate, cost, nowUs);
   }
 }
 
-/** Charges for what the request's own token does not cover. */
+/** Charges for the work beyond the cost of 1 that admission has charged. */
 export function chargeWork(
   state: ChargeContext,
   principal: number,
   kind: number,
   work: Work,
 ): void {
-  if (state.accounts.hasRates) chargeTokens(state, principal, kind, priceOf(kind, work) - 1);
+  if (state.accounts.hasRates) chargeCost(state, principal, kind, priceOf(kind, work) - 1);
 }
 
 /**
@@ -60,12 +60,12 @@ export function chargeWork(
  * once. The credit is what a slow bucket holds and may owe.
  */
 export function chargeSet({ accounts, nowUs }: ChargeContext, principal: number, work: Work): void {
-  const tokens = priceOf(CommandKind.Acquire, work) - 1;
-  if (tokens <= 0) return;
+  const cost = priceOf(CommandKind.Acquire, work) - 1;
+  if (cost <= 0) return;
   const { buckets } = accounts;
   for (const { key, rate } of accounts.payersOf(principal)) {
     const creditRate = (rate * SET_CREDIT_S) / (1 + RATE_DEBT_S_MAX);
-    buckets.charge(key, rate, buckets.charge(`sets:${key}`, creditRate, tokens, nowUs), nowUs);
+    buckets.charge(key, rate, buckets.charge(`sets:${key}`, creditRate, cost, nowUs), nowUs);
   }
 }
 

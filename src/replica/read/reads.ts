@@ -8,7 +8,7 @@ import { CommandKind, commandRow } from '../../schema/commands.js';
 import { workUnitsOf } from '../../schema/costs.js';
 import type { CommandRow } from '../../schema/define.js';
 import { ErrorCode, OutcomeCode } from '../../schema/errors.js';
-import { RequestKind } from '../../schema/slots.js';
+import { RequestKind } from '../../schema/flat-fields.js';
 import type { Query } from '../../wire/client/query.js';
 import {
   encodeAttached,

@@ -2,8 +2,8 @@
 import { NAME_BYTES_MAX, RESTORED_REVISION_MAX } from '../../limits.js';
 import { type CommandDeclaration, needed, optional } from '../define.js';
 import { ATTRIBUTION, revisionField } from '../fields.js';
+import { HASH_SLOT_SET_BYTES, HASH_SLOTS } from './hash-slot.js';
 import { FEATURE_LEVEL_SHARDS, PAUSE_MS_MAX, SHARDS_MAX } from './layout.js';
-import { SLOT_SET_BYTES, SLOTS } from './slot.js';
 
 const ROUTING = { level: FEATURE_LEVEL_SHARDS, json: null } as const;
 export const CHECKED_EPOCH = optional(
@@ -40,8 +40,8 @@ const DIGEST = needed('layout_digest', 'text', 'CONFLICT unless this shard has t
 const SLOTS_OF = [
   needed('table_prefix', 'text', 'a prefix of the layout', PREFIX),
   needed('slot_set', 'bytes', 'a bitmap of the slots, lowest bit first', {
-    min: SLOT_SET_BYTES,
-    max: SLOT_SET_BYTES,
+    min: HASH_SLOT_SET_BYTES,
+    max: HASH_SLOT_SET_BYTES,
     json: null,
   }),
 ] as const;
@@ -71,7 +71,7 @@ export const SHARD_COMMANDS = {
     fields: [
       ...SLOTS_OF,
       needed('to_shard', 'uint', 'the new owner', SHARD),
-      optional('slots_max', 'uint', 'the most slots to give; default: all', { max: SLOTS }),
+      optional('slots_max', 'uint', 'the most slots to give; default: all', { max: HASH_SLOTS }),
       optional('atomic', 'bool', 'true: give none while any is in use'),
       optional('pause_ms', 'uint', 'refuse new acquires in the slots that stay; 0 ends a pause', {
         max: PAUSE_MS_MAX,

@@ -118,7 +118,7 @@ export function withShard(shards: readonly ShardRecord[], record: ShardRecord): 
   return [...others, record].sort((left, right) => left.number - right.number);
 }
 
-/** A new prefix takes the rows of its parent, so it moves nothing. */
+/** A new prefix takes the ownership records of its parent, so it moves nothing. */
 export function withPrefix(tables: readonly Table[], prefix: string): readonly Table[] {
   const parent = tableOf(tables, textBytes(prefix));
   if (parent.prefix === prefix) return tables;
@@ -139,7 +139,10 @@ export function digestOfTexts(texts: Iterable<string>): string {
   return sum.toHex();
 }
 
-/** Rows have the same meaning in two shards only if this is equal. Addresses do not count. */
+/**
+ * Ownership records have the same meaning in two shards only if this is equal. Addresses do not
+ * count.
+ */
 export function layoutDigest({ shards, tables }: Layout): string {
   return digestOfTexts([
     ...shards.map((each) =>

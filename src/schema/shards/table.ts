@@ -1,11 +1,18 @@
 /**
- * The table of a prefix: a row for each slot, stored as runs of equal rows. A table is never
- * changed, so a new prefix shares the runs of its parent, and a change shows as a new identity.
+ * The table of a prefix: an ownership record for each hash slot, stored as runs of equal records. A
+ * table is never changed, so a new prefix shares the runs of its parent, and a change shows as a
+ * new identity.
  */
 import { startsWithText } from '../../collections/byte-text.js';
-import { hasSlot, SLOTS, type SlotSet, slotOf, slotOfTag } from './slot.js';
+import {
+  HASH_SLOTS,
+  type HashSlotSet,
+  hasHashSlot,
+  hashSlotOf,
+  hashSlotOfTag,
+} from './hash-slot.js';
 
-/** The part of a row that is copied between shards. */
+/** The part of an ownership record that is copied between shards. */
 export interface Ownership {
   readonly owner: number;
   readonly previous: number;
@@ -16,7 +23,7 @@ export interface Ownership {
 }
 
 /** The rest is in one shard's own time and revisions, and is 0 outside that shard. */
-export interface Row extends Ownership {
+export interface LocalOwnership extends Ownership {
   readonly detourUntil: number;
   readonly pausedUntil: number;
   /** The revision at which this shard last gave or took the slot. */
@@ -27,7 +34,7 @@ export interface Row extends Ownership {
 export interface Run {
   readonly start: number;
   readonly end: number;
-  readonly row: Row;
+  readonly ownership: LocalOwnership;
 }
 
 export interface Table {
@@ -56,18 +63,18 @@ export function initialTable(prefix: string): Table {
   return { prefix, cells: new Float64Array(RUN_CELLS) };
 }
 
-/** A row with nothing but this ownership. */
-export function rowWith({ owner, previous, epoch, detourMs }: Ownership): Row {
+/** An ownership record with nothing but this ownership. */
+export function localOwnership({ owner, previous, epoch, detourMs }: Ownership): LocalOwnership {
   return { owner, previous, epoch, detourMs, detourUntil: 0, pausedUntil: 0, changedAt: 0 };
 }
 
 /** The position in `cells` of the run that has this slot. */
-export function findRun({ cells }: Table, slot: number): number {
+export function findRun({ cells }: Table, hashSlot: number): number {
   let low = 0;
   let high = cells.length / RUN_CELLS - 1;
   while (low < high) {
     const middle = (low + high + 1) >> 1;
-    if ((cells[middle * RUN_CELLS] as number) <= slot) low = middle;
+    if ((cells[middle * RUN_CELLS] as number) <= hashSlot) low = middle;
     else high = middle - 1;
   }
   return low * RUN_CELLS;
@@ -75,10 +82,10 @@ export function findRun({ cells }: Table, slot: number): number {
 
 /** The same for a name. It allocates nothing, and hashes only if the table has several runs. */
 export function findName(table: Table, bytes: Uint8Array, offset: number, length: number): number {
-  return table.cells.length === RUN_CELLS ? 0 : findRun(table, slotOf(bytes, offset, length));
+  return table.cells.length === RUN_CELLS ? 0 : findRun(table, hashSlotOf(bytes, offset, length));
 }
 
-export function rowAt({ cells }: Table, at: number): Row {
+export function ownershipAt({ cells }: Table, at: number): LocalOwnership {
   return {
     owner: cells[at + Cell.Owner] as number,
     previous: cells[at + Cell.Previous] as number,
@@ -91,21 +98,28 @@ export function rowAt({ cells }: Table, at: number): Row {
 }
 
 function endOf({ cells }: Table, at: number): number {
-  return cells[at + RUN_CELLS] ?? SLOTS;
+  return cells[at + RUN_CELLS] ?? HASH_SLOTS;
 }
 
 export function* runsOf(table: Table): Generator<Run> {
   for (let at = 0; at < table.cells.length; at += RUN_CELLS) {
-    yield { start: table.cells[at] as number, end: endOf(table, at), row: rowAt(table, at) };
+    yield {
+      start: table.cells[at] as number,
+      end: endOf(table, at),
+      ownership: ownershipAt(table, at),
+    };
   }
 }
 
-/** The runs of `table`, split so that `other` too has one row in each. */
-export function* runsOfBoth(table: Table, other: Table): Generator<Run & { readonly other: Row }> {
-  for (let start = 0; start < SLOTS; ) {
+/** The runs of `table`, split so that `other` too has one ownership record in each. */
+export function* runsOfBoth(
+  table: Table,
+  other: Table,
+): Generator<Run & { readonly other: LocalOwnership }> {
+  for (let start = 0; start < HASH_SLOTS; ) {
     const [at, otherAt] = [findRun(table, start), findRun(other, start)];
     const end = Math.min(endOf(table, at), endOf(other, otherAt));
-    yield { start, end, row: rowAt(table, at), other: rowAt(other, otherAt) };
+    yield { start, end, ownership: ownershipAt(table, at), other: ownershipAt(other, otherAt) };
     start = end;
   }
 }
@@ -113,8 +127,8 @@ export function* runsOfBoth(table: Table, other: Table): Generator<Run & { reado
 /** Builds a table from runs in the order of their starts, and joins equal neighbours. */
 export function tableFrom(prefix: string, runs: Iterable<Omit<Run, 'end'>>): Table {
   const cells: number[] = [];
-  for (const { start, row } of runs) {
-    const { owner, previous, epoch, detourMs, detourUntil, pausedUntil, changedAt } = row;
+  for (const { start, ownership } of runs) {
+    const { owner, previous, epoch, detourMs, detourUntil, pausedUntil, changedAt } = ownership;
     const values = [owner, previous, epoch, detourMs, detourUntil, pausedUntil, changedAt];
     const last = cells.length - values.length;
     if (values.some((value, at) => value !== cells[last + at])) cells.push(start, ...values);
@@ -122,19 +136,22 @@ export function tableFrom(prefix: string, runs: Iterable<Omit<Run, 'end'>>): Tab
   return { prefix, cells: Float64Array.from(cells) };
 }
 
-/** A table in which `change` has replaced the rows of `slots`. It gets the number of such slots. */
+/**
+ * A table in which `change` has replaced the ownership records of `slots`. It gets the number of
+ * such slots.
+ */
 export function rewrite(
   table: Table,
-  slots: SlotSet,
-  change: (row: Row, count: number) => Row,
+  slots: HashSlotSet,
+  change: (ownership: LocalOwnership, count: number) => LocalOwnership,
 ): Table {
   const runs: Omit<Run, 'end'>[] = [];
-  for (const { start: first, end, row } of runsOf(table)) {
-    for (let slot = first; slot < end; ) {
-      const start = slot;
-      const isChosen = hasSlot(slots, slot);
-      while (slot < end && hasSlot(slots, slot) === isChosen) slot += 1;
-      runs.push({ start, row: isChosen ? change(row, slot - start) : row });
+  for (const { start: first, end, ownership } of runsOf(table)) {
+    for (let hashSlot = first; hashSlot < end; ) {
+      const start = hashSlot;
+      const isChosen = hasHashSlot(slots, hashSlot);
+      while (hashSlot < end && hasHashSlot(slots, hashSlot) === isChosen) hashSlot += 1;
+      runs.push({ start, ownership: isChosen ? change(ownership, hashSlot - start) : ownership });
     }
   }
   return tableFrom(table.prefix, runs);
@@ -152,14 +169,14 @@ export function tableOf(
   return tables[at] as Table;
 }
 
-export function rowOf(
+export function ownershipOf(
   tables: readonly Table[],
   bytes: Uint8Array,
   offset = 0,
   length = bytes.length,
-): Row {
+): LocalOwnership {
   const table = tableOf(tables, bytes, offset, length);
-  return rowAt(table, findName(table, bytes, offset, length));
+  return ownershipAt(table, findName(table, bytes, offset, length));
 }
 
 /** The tables that a name under `prefix` can belong to. */
@@ -170,8 +187,8 @@ export function tablesUnder(tables: readonly Table[], prefix: Uint8Array): Table
   );
 }
 
-/** What is true of some rows together. The times and the revision are the greatest. */
-export interface Summary extends Omit<Row, keyof Ownership> {
+/** What is true of some ownership records together. The times and the revision are the greatest. */
+export interface Summary extends Omit<LocalOwnership, keyof Ownership> {
   /** The number of slots by owner. */
   readonly slots: ReadonlyMap<number, number>;
 }
@@ -197,7 +214,8 @@ function summaryOfTable(table: Table): Summary {
   const known = SUMMARIES.get(table.cells);
   if (known !== undefined) return known;
   const sum = new Sum();
-  for (const { start, end, row } of runsOf(table)) sum.add(row.owner, end - start, row);
+  for (const { start, end, ownership } of runsOf(table))
+    sum.add(ownership.owner, end - start, ownership);
   SUMMARIES.set(table.cells, sum);
   return sum;
 }
@@ -213,8 +231,8 @@ export function summaryOf(tables: readonly Table[]): Summary {
 /** Of the slots that a name under `prefix` can have. A whole tag leaves one in each table. */
 export function summaryUnder(tables: readonly Table[], prefix: Uint8Array): Summary {
   const under = tablesUnder(tables, prefix);
-  const slot = slotOfTag(prefix);
-  if (slot < 0) return summaryOf(under);
-  const rows = under.map((table) => rowAt(table, findRun(table, slot)));
-  return rows.reduce((sum, row) => sum.add(row.owner, 1, row), new Sum());
+  const hashSlot = hashSlotOfTag(prefix);
+  if (hashSlot < 0) return summaryOf(under);
+  const records = under.map((table) => ownershipAt(table, findRun(table, hashSlot)));
+  return records.reduce((sum, ownership) => sum.add(ownership.owner, 1, ownership), new Sum());
 }

@@ -7,11 +7,11 @@ import { isIP } from 'node:net';
 import { closeDistrustedNodes, type PeerCredentials } from '../../net/peers/node-socket.js';
 import { RateLimitedLog } from '../../net/peers/rate-limited-log.js';
 import {
+  type DropReason,
   type OpenPort,
   type PortName,
   type PortPolicy,
   REFUSALS,
-  type Refusal,
 } from '../../net/port-policy.js';
 import { CertificateReloader, lifetimeMsOf } from '../../net/tls/certificate-reloader.js';
 import { chainParts, type NodeCertificate } from '../../net/tls/node-certificate.js';
@@ -45,9 +45,9 @@ export class TransportSecurity implements PortPolicy {
   readonly connectionsPerAddress: number;
   private node: SecuredNode | null = null;
   private readonly ports: OpenPort[] = [];
-  private readonly refused = new Map<`${PortName} ${Refusal}`, number>();
+  private readonly refused = new Map<`${PortName} ${DropReason}`, number>();
   /** One for each kind of refusal, so that a flood of one kind hides no other. */
-  private readonly logs = new Map<Refusal, RateLimitedLog>();
+  private readonly logs = new Map<DropReason, RateLimitedLog>();
   private readonly timer = setInterval(() => this.check(), CHECK_MS).unref();
   private readonly backupCredentials = new WeakMap<Uint8Array, Credential>();
   private logged: readonly string[] = [];
@@ -149,7 +149,7 @@ export class TransportSecurity implements PortPolicy {
     else then();
   }
 
-  onRefused(port: PortName, refusal: Refusal, address: string, detail?: string): void {
+  onRefused(port: PortName, refusal: DropReason, address: string, detail?: string): void {
     const key = `${port} ${refusal}` as const;
     this.refused.set(key, (this.refused.get(key) ?? 0) + 1);
     // A client that has found the leader abandons its other connections.

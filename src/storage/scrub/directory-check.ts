@@ -39,7 +39,7 @@ export interface DirectoryCheckOptions {
 }
 
 /** The range of records in the log or the history. */
-export interface RowReport {
+export interface ChainReport {
   /** First index, 0 where there is none. */
   readonly first: number;
   readonly last: number;
@@ -48,8 +48,8 @@ export interface RowReport {
 
 export interface DirectoryReport {
   readonly identity: Identity;
-  readonly log: RowReport;
-  readonly history: RowReport;
+  readonly log: ChainReport;
+  readonly history: ChainReport;
   /** Indexes of the intact snapshots, ascending. */
   readonly snapshots: readonly number[];
   readonly bytes: number;
@@ -108,13 +108,13 @@ class DirectoryCheck {
   }
 
   /** Checks a sequence of segments, each of which must continue the previous one. */
-  checkRow(
+  checkChain(
     segmentPaths: readonly SegmentPath[],
     before: ChainPoint | null,
     superseded: number,
-  ): Row {
+  ): SegmentChain {
     let point = before ?? startOf(segmentPaths[0]);
-    const row = { first: segmentPaths[0]?.first ?? 0, end: point, segments: segmentPaths.length };
+    const chain = { first: segmentPaths[0]?.first ?? 0, end: point, segments: segmentPaths.length };
     let isHidden = false;
     for (const [at, { first, directory, kind }] of segmentPaths.entries()) {
       if (first > point.index + 1 && isHidden) {
@@ -124,7 +124,7 @@ class DirectoryCheck {
           this.remarks.push(
             `what lies before ${directory} is superseded by a snapshot: the next start drops it`,
           );
-          row.first = first;
+          chain.first = first;
         } else {
           this.fault(kind, directory, point.index + 1, describeGap(point.index + 1, first));
         }
@@ -143,12 +143,12 @@ class DirectoryCheck {
       isHidden = isEndHidden;
       point = end;
     }
-    row.end = point;
-    return row;
+    chain.end = point;
+    return chain;
   }
 }
 
-interface Row {
+interface SegmentChain {
   first: number;
   end: ChainPoint;
   segments: number;
@@ -165,7 +165,7 @@ function describeGap(from: number, next: number): string {
   return `its name says that it begins at ${next}, and the segment before it ends at ${from - 1}`;
 }
 
-function reportOf({ first, end, segments }: Row): RowReport {
+function reportOf({ first, end, segments }: SegmentChain): ChainReport {
   return segments === 0
     ? { first: 0, last: 0, segments }
     : { first, last: Math.max(end.index, first - 1), segments };
@@ -175,7 +175,7 @@ function reportOf({ first, end, segments }: Row): RowReport {
 function checkStart(
   check: DirectoryCheck,
   dataDirectory: string,
-  log: Row,
+  log: SegmentChain,
   identity: Identity,
 ): void {
   const directory = logDirectory(dataDirectory);
@@ -227,13 +227,13 @@ export function checkDirectory(
   );
   const kept = listHistory(dataDirectory);
   const own = listLog(dataDirectory);
-  const history = check.checkRow(kept, null, 0);
+  const history = check.checkChain(kept, null, 0);
   const isJoined = kept.length > 0 && own[0]?.first === history.end.index + 1;
   if (kept.length > 0 && own.length > 0 && !isJoined) {
     const found = `history ends at ${history.end.index}, the log begins at ${own[0]?.first}`;
     check.fault(FaultKind.History, kept.at(-1)!.directory, history.end.index + 1, found);
   }
-  const log = check.checkRow(own, isJoined ? history.end : null, check.startIndex + 1);
+  const log = check.checkChain(own, isJoined ? history.end : null, check.startIndex + 1);
   checkStart(check, dataDirectory, log, identity);
   const { snapshots, committedIndex, faults, remarks, bytes } = check;
   const lastIndex = log.segments === 0 ? 0 : log.end.index;

@@ -41,7 +41,7 @@ export interface SegmentReading {
   readonly hasChanged: boolean;
 }
 
-class Row {
+class RecordChain {
   records = 0;
   commitIndex = 0;
   isGapExplained = false;
@@ -99,9 +99,9 @@ export function* checkSegment(
   isOldest: boolean,
   keys?: OptionalKeys,
 ): Generator<number, SegmentReading> {
-  const row = new Row(before, events, isOldest, keys);
+  const chain = new RecordChain(before, events, isOldest, keys);
   const reading = (hasChanged: boolean): SegmentReading => {
-    const { point: end, records, commitIndex, isGapExplained: isEndHidden } = row;
+    const { point: end, records, commitIndex, isGapExplained: isEndHidden } = chain;
     return { end, records, commitIndex, isEndHidden, hasChanged };
   };
   let file: PageFile;
@@ -110,18 +110,19 @@ export function* checkSegment(
   } catch (error) {
     if (!(error instanceof PageDamage)) throw error;
     events.onFault(0, error.message);
-    row.isGapExplained = true;
+    chain.isGapExplained = true;
     return reading(false);
   }
   try {
     let reportedBytes = 0;
     for (const item of file.walk()) {
       if (item.kind === 'damage') {
-        const behind = row.records === 0 ? '' : `, after the record of index ${row.point.index}`;
+        const behind =
+          chain.records === 0 ? '' : `, after the record of index ${chain.point.index}`;
         events.onFault(0, item.found + behind);
-        row.isGapExplained = true;
+        chain.isGapExplained = true;
       } else {
-        row.take(item.key, item.value);
+        chain.take(item.key, item.value);
       }
       const bytes = file.bytesRead - reportedBytes;
       if (bytes === 0) continue;

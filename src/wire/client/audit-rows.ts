@@ -5,9 +5,9 @@ import { TOKEN_ID_DIGITS } from '../../core/locks/access/records.js';
 import { Command, PRINCIPAL_CLUSTER } from '../../core/locks/command.js';
 import { TRACE_ID_BYTES } from '../../limits.js';
 import { CommandKind, commandRow, isAccessChange } from '../../schema/commands.js';
+import { isPresent, RequestKind } from '../../schema/flat-fields.js';
 import type { IdWords, Reading } from '../../schema/rows/define.js';
 import { AUDIT_ROW } from '../../schema/rows/event-rows.js';
-import { isPresent, RequestKind } from '../../schema/slots.js';
 import { EntryReader } from '../disk/entry.js';
 import { copyOf } from '../msgpack/copy.js';
 import { decodeText } from '../msgpack/utf8.js';
@@ -118,7 +118,9 @@ function detailOf(command: Command): Record<string, PackValue> {
   for (const layout of command.fields) {
     const { name, json, type } = layout.field;
     if (json === null || NOT_IN_DETAIL.has(name) || !isPresent(command, layout)) continue;
-    const [first = 0, second = 0] = layout.names.map((slot) => Number(Reflect.get(command, slot)));
+    const [first = 0, second = 0] = layout.names.map((property) =>
+      Number(Reflect.get(command, property)),
+    );
     if (type === 'text') detail[json] = textAt(command.bytes, first, second);
     else detail[json] = type === 'bool' ? first !== 0 : first;
   }

@@ -1,12 +1,13 @@
 /**
- * Decodes the fields of a request into slots, in place, by the types and bounds of the schema.
+ * Decodes the fields of a request into flat properties, in place, by the types and bounds of the
+ * schema.
  *
  * The functions here return the position after what they read, or a negated fault.
  */
 import { ID_BYTES, NAME_BYTES_MAX, NAME_BYTES_MIN } from '../../limits.js';
 import { Fault, faultOf } from '../../schema/faults.js';
+import { type FlatRecord, isPresent, RequestKind } from '../../schema/flat-fields.js';
 import type { CommandLayout, FieldLayout } from '../../schema/layouts.js';
-import { isPresent, RequestKind, type SlotRecord } from '../../schema/slots.js';
 import {
   arrayAt,
   arrayHeaderBytes,
@@ -23,7 +24,7 @@ import { isPrintable } from '../msgpack/utf8.js';
 const NIL_BYTE = 0xc0;
 const FAULT_SESSION = faultOf('session');
 
-/** A Command or a Query. Its slots are absent before decoding. */
+/** A Command or a Query. Its properties are absent before decoding. */
 export interface Decoded {
   /** Bit i is set when field i is not nil. */
   filled: number;
@@ -68,7 +69,7 @@ export function checkFields(
     const { field, names, fault } = fields[position] as FieldLayout;
     if (field.isNeeded && position >= count) return fault;
     if (field.type !== 'request' || target.hasSession) continue;
-    if (slots(target)[names[0] as string] === RequestKind.Sequence) return FAULT_SESSION;
+    if (flatRecordOf(target)[names[0] as string] === RequestKind.Sequence) return FAULT_SESSION;
   }
   return Fault.None;
 }
@@ -85,11 +86,14 @@ function checkOneOf(
   return faultOf(blamesSecond && has(second) ? second : first);
 }
 
-function slots(target: Decoded): SlotRecord {
-  return target as unknown as SlotRecord;
+function flatRecordOf(target: Decoded): FlatRecord {
+  return target as unknown as FlatRecord;
 }
 
-/** Returns a negative number when the value is wrong. The order of `names` is that of slots.ts. */
+/**
+ * Returns a negative number when the value is wrong. The order of `names` is that of
+ * flat-fields.ts.
+ */
 function decodeField(
   bytes: Uint8Array,
   at: number,
@@ -98,7 +102,7 @@ function decodeField(
   target: Decoded,
 ): number {
   const { field, names } = layout;
-  const record = slots(target);
+  const record = flatRecordOf(target);
   switch (field.type) {
     case 'uint': {
       const value = unsignedAt(bytes, at, end);
@@ -141,15 +145,15 @@ function decodeRange(
   at: number,
   end: number,
   { field, names }: FieldLayout,
-  firstSlot: number,
-  record: SlotRecord,
+  firstProperty: number,
+  record: FlatRecord,
 ): number {
   const length = rangeAt(bytes, at, end);
   if (length < field.min || length > field.max) return -1;
   const offset = at + rangeHeaderBytes(bytes[at]!);
   if (field.type === 'text' && !isPrintable(bytes, offset, offset + length)) return -1;
-  record[names[firstSlot] as string] = offset;
-  record[names[firstSlot + 1] as string] = length;
+  record[names[firstProperty] as string] = offset;
+  record[names[firstProperty + 1] as string] = length;
   return offset + length;
 }
 

@@ -1,7 +1,7 @@
 /** The wire format of inventory queries and cursors. Kind numbers must never change. */
 
 import { INVENTORY_CURSOR_BYTES_MAX, LIST_ROWS_DEFAULT } from '../../limits.js';
-import type { QuerySlots } from '../../schema/layouts.js';
+import type { FlatQuery } from '../../schema/layouts.js';
 import { decodeText } from '../msgpack/utf8.js';
 
 /** The inventory kinds, by their names in paths, JSON and the CLI. */
@@ -40,7 +40,7 @@ export function cursorText({ scope, position }: InventoryCursor): string {
 }
 
 /** Returns the name of a field that is wrong. */
-export function inventoryQueryOf(query: QuerySlots): InventoryQuery | string {
+export function inventoryQueryOf(query: FlatQuery): InventoryQuery | string {
   const kind = KIND_NAMES.find((word) => INVENTORY_KINDS[word] === query.kind);
   if (kind === undefined) return 'kind';
   const limit = query.limit < 0 ? LIST_ROWS_DEFAULT : query.limit;

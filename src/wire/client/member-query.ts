@@ -1,7 +1,7 @@
 /** A request to change the membership, and the operation that the leader logs for it. */
 import { Commands } from '../../schema/commands.js';
 import { MembersAction } from '../../schema/events.js';
-import type { QuerySlots } from '../../schema/layouts.js';
+import type { FlatQuery } from '../../schema/layouts.js';
 import { OutBuffer } from '../msgpack/out-buffer.js';
 import { decodeText } from '../msgpack/utf8.js';
 import { writeValue } from '../msgpack/writer.js';
@@ -29,7 +29,7 @@ export interface MembersChange extends MemberChange {
 }
 
 /** Returns the name of a field that is missing, or that only an addition may have. */
-export function memberQueryOf(query: QuerySlots): MemberQuery | string {
+export function memberQueryOf(query: FlatQuery): MemberQuery | string {
   const { action, nodeId, actor, reason, diskId0, diskId1, diskId2, diskId3 } = query;
   const isAdded = action === MembersAction.Added;
   if (query.hasDiskId !== isAdded) return 'disk_id';

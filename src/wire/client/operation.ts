@@ -13,8 +13,8 @@ import {
 import type { CommandRow } from '../../schema/define.js';
 import { Fault, faultOf } from '../../schema/faults.js';
 import { HEAD_ROWS } from '../../schema/fields.js';
+import { RequestKind } from '../../schema/flat-fields.js';
 import { layoutOf } from '../../schema/layouts.js';
-import { RequestKind } from '../../schema/slots.js';
 import {
   arrayAt,
   arrayHeaderBytes,

@@ -6,8 +6,8 @@
 import { AUDIT_ROWS_DEFAULT, LIST_ROWS_DEFAULT, OPERATION_BYTES_MAX } from '../../limits.js';
 import { CommandKind } from '../../schema/commands.js';
 import { Fault, faultOf } from '../../schema/faults.js';
-import { allFields, type FieldLayout, layoutOf, type QuerySlots } from '../../schema/layouts.js';
-import { defineSlots } from '../../schema/slots.js';
+import { defineProperties } from '../../schema/flat-fields.js';
+import { allFields, type FieldLayout, type FlatQuery, layoutOf } from '../../schema/layouts.js';
 import { copyOf } from '../msgpack/copy.js';
 import { arrayAt, arrayHeaderBytes, integerBytes, unsignedAt } from '../msgpack/reader.js';
 import { checkFields, decodeFields } from './field-decoder.js';
@@ -29,19 +29,20 @@ class QueryRecord {
   numbersCount = 0;
 }
 
-/** The slot that holds the offset of a field's bytes, or -1. */
-function offsetSlot({ field: { type } }: FieldLayout): number {
+/** The position in `names` of the property with the offset of a field's bytes, or -1. */
+function offsetProperty({ field: { type } }: FieldLayout): number {
   if (type === 'request') return 1;
   return type === 'text' || type === 'bytes' ? 0 : -1;
 }
 
-// The absent values are on the prototype, so a query has only the slots that its request fills.
-defineSlots(QueryRecord.prototype, allFields(false));
+// The absent values are on the prototype, so a query has only the properties that its request
+// fills.
+defineProperties(QueryRecord.prototype, allFields(false));
 for (const layout of allFields(false)) {
-  if (offsetSlot(layout) >= 0) Reflect.set(QueryRecord.prototype, layout.field.key, NO_BYTES);
+  if (offsetProperty(layout) >= 0) Reflect.set(QueryRecord.prototype, layout.field.key, NO_BYTES);
 }
 
-export type Query = QueryRecord & QuerySlots;
+export type Query = QueryRecord & FlatQuery;
 export const Query = QueryRecord as new () => Query;
 
 /** Decodes the operation at `start` … `end` into a new `query`. Returns a fault, or Fault.None. */
@@ -62,10 +63,10 @@ export function decodeQuery(bytes: Uint8Array, start: number, end: number, query
 }
 
 function copyRange(bytes: Uint8Array, layout: FieldLayout, query: Query): void {
-  const slot = offsetSlot(layout);
-  if (slot < 0 || (query.filled & (1 << layout.position)) === 0) return;
-  const offset: number = Reflect.get(query, layout.names[slot] as string);
-  const length: number = Reflect.get(query, layout.names[slot + 1] as string);
+  const property = offsetProperty(layout);
+  if (property < 0 || (query.filled & (1 << layout.position)) === 0) return;
+  const offset: number = Reflect.get(query, layout.names[property] as string);
+  const length: number = Reflect.get(query, layout.names[property + 1] as string);
   if (length > 0) Reflect.set(query, layout.field.key, copyOf(bytes, offset, offset + length));
 }
 

@@ -1,6 +1,7 @@
 /** The reply to `shard_map`: its pages, and the map that a caller builds from them. */
 import { byteText, textBytes } from '../../collections/byte-text.js';
 import { Commands } from '../../schema/commands.js';
+import { HASH_SLOTS } from '../../schema/shards/hash-slot.js';
 import {
   type Layout,
   mergeRecords,
@@ -8,12 +9,11 @@ import {
   shardNumbered,
   withShard,
 } from '../../schema/shards/layout.js';
-import { SLOTS } from '../../schema/shards/slot.js';
 import {
   findRun,
+  localOwnership,
   RUN_CELLS,
   type Run,
-  rowWith,
   runsOfBoth,
   type Table,
   tableFrom,
@@ -27,11 +27,17 @@ import { operationOf } from './encode.js';
 const PAGE_RUNS_MAX = 2_048;
 const UTF8 = new TextEncoder();
 
-/** One shard's copy. It is the authority for the slots that it owns; its other rows are hints. */
+/**
+ * One shard's copy. It is the authority for the slots that it owns; its other ownership records are
+ * hints.
+ */
 export interface ShardMap extends Layout {
   /** The shard that answered. */
   readonly shard: number;
-  /** False from a restore until the rejoin. The shard then owns nothing, whatever its rows say. */
+  /**
+   * False from a restore until the rejoin. The shard then owns nothing, whatever its ownership
+   * records say.
+   */
   readonly attached: boolean;
   readonly revision: number;
   readonly digest: string;
@@ -58,26 +64,26 @@ export function shownPrefix({ prefix }: Pick<Table, 'prefix'>): string {
 /** `position` counts the slots of all tables. */
 export function shardMapPage(map: ShardMap, position: number): ShardMapPage {
   const tables: { prefix: string; runs: number[] }[] = [];
-  let slot = position % SLOTS;
+  let hashSlot = position % HASH_SLOTS;
   let runsLeft = PAGE_RUNS_MAX;
-  for (let index = Math.floor(position / SLOTS); index < map.tables.length; index += 1) {
+  for (let index = Math.floor(position / HASH_SLOTS); index < map.tables.length; index += 1) {
     const table = map.tables[index] as Table;
     const runs: number[] = [];
     tables.push({ prefix: shownPrefix(table), runs });
-    for (let at = findRun(table, slot); at < table.cells.length; at += RUN_CELLS) {
-      const start = Math.max(slot, table.cells[at] as number);
-      if (runsLeft === 0) return { ...map, tables, next_position: index * SLOTS + start };
+    for (let at = findRun(table, hashSlot); at < table.cells.length; at += RUN_CELLS) {
+      const start = Math.max(hashSlot, table.cells[at] as number);
+      if (runsLeft === 0) return { ...map, tables, next_position: index * HASH_SLOTS + start };
       runs.push(start, ...table.cells.subarray(at + 1, at + WIRE_CELLS));
       runsLeft -= 1;
     }
-    slot = 0;
+    hashSlot = 0;
   }
   return { ...map, tables, next_position: null };
 }
 
 /**
- * Reads all pages. Each row was true at some time, but not all at the same time. `ask` resolves
- * with the fields of a successful reply.
+ * Reads all pages. Each ownership record was true at some time, but not all at the same time. `ask`
+ * resolves with the fields of a successful reply.
  */
 export async function readShardMap(
   ask: (operation: PackValue[]) => Promise<readonly unknown[]>,
@@ -99,7 +105,7 @@ export async function readShardMap(
     for (let at = 0; at < cells.length; at += WIRE_CELLS) {
       const run = cells.slice(at, at + WIRE_CELLS);
       const [start = 0, owner = 0, previous = 0, epoch = 0, detourMs = 0] = run;
-      runs.push({ start, row: rowWith({ owner, previous, epoch, detourMs }) });
+      runs.push({ start, ownership: localOwnership({ owner, previous, epoch, detourMs }) });
     }
   }
   const { shard, attached, revision, digest, shards } = pages.at(-1) as ShardMapPage;
@@ -114,7 +120,8 @@ function hasLaterBase(layout: Layout, other: Layout): boolean {
 
 /**
  * The best guess from the maps of attached shards: for each slot, the higher epoch. A restore can
- * lose a row, so rows from before a rejoin are dropped. Null if the maps are of different clusters.
+ * lose an ownership record, so records from before a rejoin are dropped. Null if the maps are of
+ * different clusters.
  */
 export function mergeMaps(known: Layout, fresh: Layout): Layout | null {
   let shards = known.shards;
@@ -130,7 +137,10 @@ export function mergeMaps(known: Layout, fresh: Layout): Layout | null {
     const runs = [...runsOfBoth(tableOf(known.tables, bytes), tableOf(fresh.tables, bytes))];
     return tableFrom(
       prefix,
-      runs.map(({ start, row, other }) => ({ start, row: row.epoch > other.epoch ? row : other })),
+      runs.map(({ start, ownership, other }) => ({
+        start,
+        ownership: ownership.epoch > other.epoch ? ownership : other,
+      })),
     );
   });
   return { shards, tables };

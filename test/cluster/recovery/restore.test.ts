@@ -12,7 +12,7 @@ import { planDev } from '../../../src/ops/local-cluster/dev-plan.js';
 import { BASE_PORT_DEFAULT, localNodes } from '../../../src/ops/local-cluster/layout.js';
 import { type RestorePlan, restoreBackup } from '../../../src/ops/recovery/restore.js';
 import { recoverUnsafely } from '../../../src/ops/recovery/unsafe-recover.js';
-import { restoreStart } from '../../../src/server/shard/start-state.js';
+import { restoreStart } from '../../../src/server/disk/start-state.js';
 import { openLog } from '../../../src/storage/log/log.js';
 import { checkDirectory } from '../../../src/storage/scrub/directory-check.js';
 import { matchExactly } from '../../repo/match-exactly.js';

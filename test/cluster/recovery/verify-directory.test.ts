@@ -6,7 +6,7 @@ import fs from 'node:fs';
 import path from 'node:path';
 import t from 'tap';
 import { adoptSnapshot } from '../../../src/ops/recovery/repair.js';
-import { restoreStart } from '../../../src/server/shard/start-state.js';
+import { restoreStart } from '../../../src/server/disk/start-state.js';
 import { historyDirectory } from '../../../src/storage/history/history-directory.js';
 import { openLog } from '../../../src/storage/log/log.js';
 import { incomingPath, snapshotPath } from '../../../src/storage/snapshots/snapshot-directory.js';

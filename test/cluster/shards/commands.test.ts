@@ -3,7 +3,7 @@ import path from 'node:path';
 import t from 'tap';
 import { connect } from '../../../src/client/index.js';
 import { Commands } from '../../../src/schema/commands.js';
-import { addSlots, noSlots, SLOTS } from '../../../src/schema/shards/slot.js';
+import { addHashSlots, HASH_SLOTS, noHashSlots } from '../../../src/schema/shards/hash-slot.js';
 import { operationOf } from '../../../src/wire/client/encode.js';
 import { matchExactly } from '../../repo/match-exactly.js';
 import { reservePorts } from '../harness/ports.js';
@@ -23,7 +23,7 @@ function revisions() {
 
 t.test('a prefix moves, and the empty one is spread evenly', async (t) => {
   matchExactly(t, await move('eu/', '--to', 's1'), {
-    moved: SLOTS,
+    moved: HASH_SLOTS,
     remaining: 0,
     new_prefix: true,
   });
@@ -33,7 +33,7 @@ t.test('a prefix moves, and the empty one is spread evenly', async (t) => {
   const { prefixes, stale, shards: listed } = await shards.json('shard', 'list');
   t.same(prefixes, [
     { prefix: '', slots: { main: 21_846, s1: 21_845, s2: 21_845 } },
-    { prefix: 'eu/', slots: { s1: SLOTS } },
+    { prefix: 'eu/', slots: { s1: HASH_SLOTS } },
   ]);
   t.same(stale, []);
   t.equal(`http://${listed[0].http}`, shards.main.httpUrl(1), 'the HTTP addresses were found');
@@ -49,7 +49,7 @@ t.test('a mistake or a dry run changes nothing', async (t) => {
   const nowhere = `127.0.0.1:${await reservePorts(1)}`;
   const before = await revisions();
   await shards.json('shard', 'add', 'x', '--at', other.endpointList, '--dry-run');
-  t.equal((await move('us/', '--to', 's2', '--dry-run')).remaining, SLOTS - 21_845);
+  t.equal((await move('us/', '--to', 's2', '--dry-run')).remaining, HASH_SLOTS - 21_845);
   await using user = await connect({ endpoints: other.endpoints });
   await user.withLock('a', LONG, () => undefined);
   for (const [words, status, message] of [
@@ -107,7 +107,12 @@ t.test('a held lock keeps its slot, and is named', async (t) => {
 t.test('sync completes a move that ended between give and copy', async (t) => {
   const wire = Wire.tcp(shards.at('s2').endpoint(1));
   await wire.hello(null, { versionMax: 2 });
-  const give = { tablePrefix: 'eu/', slotSet: addSlots(noSlots(), 0, SLOTS), toShard: 1, ...WHY };
+  const give = {
+    tablePrefix: 'eu/',
+    slotSet: addHashSlots(noHashSlots(), 0, HASH_SLOTS),
+    toShard: 1,
+    ...WHY,
+  };
   await wire.call(operationOf(Commands.ShardGive, give, { request: 'give' }));
   wire.close();
   t.same((await shards.json('shard', 'list')).stale, ['main', 's1']);

@@ -84,7 +84,7 @@ export const DEGRADATION: readonly DegradationRow[] = [
     mode: 'continue',
     does: 'deletes its ballast, takes a snapshot, drops history, transfers leadership',
     metric: 'holdfast_disk_low',
-    code: 'src/server/shard/disk-space.ts',
+    code: 'src/server/disk/disk-space.ts',
     test: 'test/integration/cluster/acceptance/low-disk.test.ts',
   },
   {
@@ -117,7 +117,7 @@ export const DEGRADATION: readonly DegradationRow[] = [
     mode: 'continue',
     does: 'reports the file and index; `holdfast repair` fixes the stopped node',
     metric: 'holdfast_scrub_faults',
-    code: 'src/server/shard/scrub.ts',
+    code: 'src/server/disk/scrub.ts',
     test: 'test/unit/server/scrub.test.ts',
   },
   {
@@ -128,7 +128,7 @@ export const DEGRADATION: readonly DegradationRow[] = [
     mode: 'continue',
     does: 'the log grows until a snapshot succeeds',
     metric: 'holdfast_snapshots_failed_total',
-    code: 'src/server/shard/snapshots.ts',
+    code: 'src/server/disk/snapshots.ts',
     test: 'test/unit/workers/compaction.test.ts',
   },
   {
@@ -139,7 +139,7 @@ export const DEGRADATION: readonly DegradationRow[] = [
     mode: 'reject',
     does: 'older pages are COMPACTED here; other nodes may have them; locks are unaffected',
     metric: 'holdfast_audits_compacted_total',
-    code: 'src/server/shard/history.ts',
+    code: 'src/server/disk/history.ts',
     test: 'test/unit/workers/history.test.ts',
   },
   {

@@ -37,10 +37,10 @@ function costOf({ number }: CommandRow): string {
 }
 
 function costTable(): string {
-  const rows = Object.entries(WORK_UNITS).map(([unit, { meaning, perToken }]) => {
-    return [`\`${unit}\``, meaning, perToken.toLocaleString('en-US')];
+  const rows = Object.entries(WORK_UNITS).map(([unit, { meaning, perCost }]) => {
+    return [`\`${unit}\``, meaning, perCost.toLocaleString('en-US')];
   });
-  return table(['unit', 'counts', 'for one token'], rows);
+  return table(['unit', 'counts', 'for a cost of 1'], rows);
 }
 
 function commandSection(row: CommandRow): string {
@@ -170,7 +170,7 @@ export function commandsPage(): string[] {
     verbTable(),
     '## Costs',
     'Under a [`rate` quota](../operations/quotas.md#what-a-request-costs), a request costs the ' +
-      'sum of the units that its command lists, and at least one token. A fixed cost is one token.',
+      'sum of the units that its command lists, and at least 1. A fixed cost is 1.',
     costTable(),
     '## Commands that any node answers',
     commandSections(false),

@@ -24,7 +24,7 @@ const BUGS: readonly Plant[] = [
     theme: 'moves',
     checker: 'claims at the owner',
     file: COMMANDS,
-    find: 'hasSlot(busy, slot) || ',
+    find: 'hasHashSlot(busy, hashSlot) || ',
     replace: '',
   },
   {
@@ -40,8 +40,8 @@ const BUGS: readonly Plant[] = [
     theme: 'late rows',
     checker: 'one owner',
     file: COMMANDS,
-    find: 'if (epoch <= row.epoch) return row;',
-    replace: 'if (epoch === row.epoch) return row;',
+    find: 'if (epoch <= ownership.epoch) return ownership;',
+    replace: 'if (epoch === ownership.epoch) return ownership;',
   },
   {
     name: 'a source that cannot finish takes its slots back',
@@ -50,8 +50,8 @@ const BUGS: readonly Plant[] = [
     file: COMMANDS,
     find: 'let table = before;',
     replace:
-      'let table = choice.count > 0 ? before : rewrite(before, slotsOf(command), (row) =>' +
-      ' row.previous === shards.self ? { ...row, owner: shards.self } : row);',
+      'let table = choice.count > 0 ? before : rewrite(before, hashSlotsOf(command), (each) =>' +
+      ' each.previous === shards.self ? { ...each, owner: shards.self } : each);',
   },
   {
     name: 'the last revision of a lock ignores the epoch',
@@ -96,7 +96,7 @@ const BUGS: readonly Plant[] = [
     theme: 'retries',
     checker: 'one effect',
     file: ROUTING,
-    find: '!isOwner && row.previous === shards.self',
+    find: '!isOwner && ownership.previous === shards.self',
     replace: '!isOwner',
   },
   {
@@ -104,7 +104,7 @@ const BUGS: readonly Plant[] = [
     theme: 'retries',
     checker: 'one effect',
     file: COMMANDS,
-    find: 'row.previous === command.toShard ? 0 : row.detourUntil - state.now',
+    find: 'ownership.previous === command.toShard ? 0 : ownership.detourUntil - state.now',
     replace: '0',
   },
   {
@@ -143,8 +143,8 @@ const BUGS: readonly Plant[] = [
     theme: 'restores',
     checker: 'one owner',
     file: REJOIN,
-    find: 'newestRows(all)',
-    replace: 'newestRows(all.slice(0, -1))',
+    find: 'newestOwnership(all)',
+    replace: 'newestOwnership(all.slice(0, -1))',
   },
   {
     name: 'a row from before a rejoin is accepted',
@@ -241,7 +241,7 @@ const BUGS: readonly Plant[] = [
     name: 'a client does not ask the others about a silent shard',
     theme: 'cut-off',
     checker: 'isolation',
-    file: 'client/shards/directory.ts',
+    file: 'client/shards/map-cache.ts',
     find: 'if (nowMs < this.#nextSurveyMs) return;',
     replace: 'if (nowMs > 0) return;',
   },

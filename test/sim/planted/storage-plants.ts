@@ -85,7 +85,7 @@ export const STORAGE_PLANTS: readonly Plant[] = [
   },
   {
     name: 'snapshots: log is dropped before the snapshot is durable',
-    file: 'server/shard/snapshot-jobs.ts',
+    file: 'server/disk/snapshot-jobs.ts',
     find:
       "  yield { kind: 'directory', job: 'publishDraft', index };\n" +
       '  snapshotSender.index = index;\n' +
@@ -141,13 +141,13 @@ export const STORAGE_PLANTS: readonly Plant[] = [
   },
   {
     name: 'snapshots: a draft whose write failed is made again',
-    file: 'server/shard/snapshot-jobs.ts',
+    file: 'server/disk/snapshot-jobs.ts',
     find: 'if (error instanceof FailedWrite) throw error;\n    logger.error(',
     replace: 'logger.error(',
   },
   {
     name: 'snapshots: one whose write failed is fetched again',
-    file: 'server/shard/snapshot-jobs.ts',
+    file: 'server/disk/snapshot-jobs.ts',
     find: 'if (error instanceof FailedWrite) throw error;\n    logger.warn(',
     replace: 'logger.warn(',
   },

@@ -4,8 +4,8 @@
  */
 import { crc32 } from 'node:zlib';
 import { causeName, eventType } from '../../../src/schema/events.js';
+import { HASH_SLOTS } from '../../../src/schema/shards/hash-slot.js';
 import { FEATURE_LEVEL_SHARDS } from '../../../src/schema/shards/layout.js';
-import { SLOTS } from '../../../src/schema/shards/slot.js';
 import { checkPrimitives } from '../checkers/primitives.js';
 import { pick } from '../client/plan.js';
 import type { SeedResult } from '../sweep.js';
@@ -69,7 +69,7 @@ async function play(scene: ShardsScene): Promise<void> {
   progress.demand(await scene.until(RECOVERY_MS_MAX, isIdle), () => 'a call or a command hangs');
   await scene.until(RECOVERY_MS_MAX, () => scene.world.nowUs > scene.lastLateChangeUs);
   await operator.insist(() => operator.sync());
-  const slots = SLOTS * scene.shard('main').machine.shards.tables.length;
+  const slots = HASH_SLOTS * scene.shard('main').machine.shards.tables.length;
   const { slotsOwned } = scene.ownership;
   progress.demand(slotsOwned === slots, () => `${slotsOwned} of ${slots} slots have an owner`);
   await demandService(scene, users);

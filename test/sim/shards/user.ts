@@ -59,7 +59,7 @@ export class User {
 
   /** A client cannot find the shards again once every cluster that it knows is lost. */
   get isStranded(): boolean {
-    const { shards } = Client.routerOf(this.client).directory.layout;
+    const { shards } = Client.routerOf(this.client).mapCache.layout;
     const known = [this.client.clusterId, ...shards.map((shard) => shard.cluster_id)];
     return ![...this.scene.shards.values()].some(({ clusterId }) => known.includes(clusterId));
   }

@@ -2,7 +2,7 @@
 
 import t from 'tap';
 import { createLogger } from '../../../src/observe/logger.js';
-import { discardDraft, type JobOptions } from '../../../src/server/shard/snapshot-jobs.js';
+import { discardDraft, type JobOptions } from '../../../src/server/disk/snapshot-jobs.js';
 import { DiskTimeline } from '../../chaos/disk-timeline.js';
 import { GatheredStream } from '../../chaos/gathered-stream.js';
 import { checkLived, type Lived } from '../../chaos/log-life.js';

@@ -1,7 +1,7 @@
 /** A node's copy of a small shard map. */
 import { ShardState } from '../../../src/core/locks/shards/shard-state.js';
 import type { ShardRecord } from '../../../src/schema/shards/layout.js';
-import { initialTable, rowWith, tableFrom } from '../../../src/schema/shards/table.js';
+import { initialTable, localOwnership, tableFrom } from '../../../src/schema/shards/table.js';
 
 export function recordOf(number: number, http: readonly string[] = []): ShardRecord {
   const name = number === 0 ? 'main' : 'eu';
@@ -14,8 +14,8 @@ export function shardsOf(owners: Readonly<Record<string, number>>): ShardState {
   const map = new ShardState();
   map.shards = [recordOf(0), recordOf(1)];
   const moved = Object.entries(owners).map(([prefix, owner]) => {
-    const row = rowWith({ owner, previous: 1 - owner, epoch: 7, detourMs: 0 });
-    return tableFrom(prefix, [{ start: 0, row }]);
+    const ownership = localOwnership({ owner, previous: 1 - owner, epoch: 7, detourMs: 0 });
+    return tableFrom(prefix, [{ start: 0, ownership }]);
   });
   map.setTables([initialTable(''), ...moved]);
   return map;

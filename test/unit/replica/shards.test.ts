@@ -7,15 +7,20 @@ import { Replayer } from '../../../src/replica/snapshot/replay.js';
 import { Commands } from '../../../src/schema/commands.js';
 import { Mode } from '../../../src/schema/primitives.js';
 import { defaultSettings } from '../../../src/schema/settings.js';
+import {
+  addHashSlots,
+  HASH_SLOTS,
+  hashSlotOf,
+  noHashSlots,
+} from '../../../src/schema/shards/hash-slot.js';
 import { layoutDigest } from '../../../src/schema/shards/layout.js';
-import { addSlots, noSlots, SLOTS, slotOf } from '../../../src/schema/shards/slot.js';
 import { summaryOf } from '../../../src/schema/shards/table.js';
 import { operationOf } from '../../../src/wire/client/encode.js';
 import { readShardMap } from '../../../src/wire/client/shard-map.js';
 import { ImageMemory, openImage } from '../../../src/workers/state-image.js';
 import { type Caller, LoneLeader, outcomeOf, times } from './access/lone-leader.js';
 
-const ALL = addSlots(noSlots(), 0, SLOTS);
+const ALL = addHashSlots(noHashSlots(), 0, HASH_SLOTS);
 const FAR = 2 ** 45 + 7;
 
 function recordOf(number: number, more = {}): string {
@@ -44,7 +49,7 @@ function shard(node = new LoneLeader()) {
 const mapOf = (caller: Caller) => readShardMap(async (operation) => caller.call(operation).fields);
 
 t.test('a slot is the CRC of the name, or of its first tag', async (t) => {
-  const slot = (name: string) => slotOf(Buffer.from(name));
+  const slot = (name: string) => hashSlotOf(Buffer.from(name));
   t.same(['123456789', 'jobs/7', 'a{jobs/7}{b}'].map(slot), [0x31c3, 49_329, 49_329]);
   for (const name of ['{}{jobs/7}', '{jobs/7', '}jobs/7{']) t.not(slot(name), 49_329);
 });
@@ -55,7 +60,7 @@ t.test('a holder, a waiter and a delay each keep their slot', async (t) => {
   acquire('eu/held', { moreNames: ['eu/awaited'], waitMs: 9_000 });
   node.ask(Commands.Release, { lease: acquire('eu/delayed', { holdMsMin: 9_000 }).fields[0] });
   t.equal(give({ atomic: true }).fields[1], 0);
-  t.equal(give().fields[1], SLOTS - 3);
+  t.equal(give().fields[1], HASH_SLOTS - 3);
   t.equal(outcomeOf(acquire('eu/idle')), 'WRONG_SHARD');
   t.equal(outcomeOf(acquire('us/a', { moreNames: ['eu/idle'] })), 'CROSS_SHARD');
 });
@@ -135,9 +140,9 @@ t.test('revisions jump under unrelated watches, and a move ends only its own', a
 
 t.test('a fragmented map is read in pages, and survives a snapshot', async (t) => {
   const { node, give } = shard();
-  give({ slotSet: noSlots().fill(1) });
+  give({ slotSet: noHashSlots().fill(1) });
   const { tables } = await mapOf(node.root);
-  t.equal(summaryOf(tables).slots.get(1), SLOTS / 8);
+  t.equal(summaryOf(tables).slots.get(1), HASH_SLOTS / 8);
   const key = wordsOf(new Uint8Array(16).fill(1));
   const machine = new LockMachine(defaultSettings(), key);
   const replayer = new Replayer(machine);

@@ -7,10 +7,7 @@ import { LockMachine } from '../../../src/core/locks/lock-machine.js';
 import { Entry, EntryKind } from '../../../src/core/raft/message.js';
 import { FEATURE_LEVEL_MAX } from '../../../src/schema/commands.js';
 import { defaultSettings } from '../../../src/schema/settings.js';
-import {
-  levelToAnnounce,
-  refuseNewerDirectory,
-} from '../../../src/server/shard/directory-level.js';
+import { levelToAnnounce, refuseNewerDirectory } from '../../../src/server/disk/directory-level.js';
 import { LogErrorCode } from '../../../src/storage/log/log-error.js';
 import { EntryWriter } from '../../../src/wire/disk/entry.js';
 import { matchExactly } from '../../repo/match-exactly.js';

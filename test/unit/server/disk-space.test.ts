@@ -8,8 +8,8 @@ import {
   LOG_FREE_BYTES_RECOVERED,
   SEGMENT_BYTES_MAX,
 } from '../../../src/limits.js';
+import { ballastFor, DiskSpace, spaceDevice } from '../../../src/server/disk/disk-space.js';
 import { BALLAST_PAUSE_MS } from '../../../src/server/limits.js';
-import { ballastFor, DiskSpace, spaceDevice } from '../../../src/server/shard/disk-space.js';
 import { giveBallastBack, readSpace, writeBallast } from '../../../src/storage/log/ballast.js';
 
 const MIB = 1 << 20;

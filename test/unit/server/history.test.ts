@@ -5,8 +5,8 @@ import t from 'tap';
 import { createLogger } from '../../../src/observe/logger.js';
 import type { HistoryPage, SnapshotEvents } from '../../../src/replica/ports.js';
 import { defaultSettings } from '../../../src/schema/settings.js';
-import { NodeHistory } from '../../../src/server/shard/history.js';
-import { NodeSnapshots, type NodeSnapshotsOptions } from '../../../src/server/shard/snapshots.js';
+import { NodeHistory } from '../../../src/server/disk/history.js';
+import { NodeSnapshots, type NodeSnapshotsOptions } from '../../../src/server/disk/snapshots.js';
 import { historyDirectory, keepSegments } from '../../../src/storage/history/history-directory.js';
 import { openLog } from '../../../src/storage/log/log.js';
 import {

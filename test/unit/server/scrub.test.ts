@@ -4,7 +4,7 @@ import fs from 'node:fs';
 import path from 'node:path';
 import t, { type Test } from 'tap';
 import { createLogger } from '../../../src/observe/logger.js';
-import { NodeScrub, type NodeScrubOptions } from '../../../src/server/shard/scrub.js';
+import { NodeScrub, type NodeScrubOptions } from '../../../src/server/disk/scrub.js';
 import { historyDirectory } from '../../../src/storage/history/history-directory.js';
 import { segmentDirectory } from '../../../src/storage/log/segment-files.js';
 import { snapshotPath } from '../../../src/storage/snapshots/snapshot-directory.js';

@@ -11,7 +11,7 @@ import {
   SAFE_INTEGER_MAX,
 } from '../../../src/limits.js';
 import { CommandKind } from '../../../src/schema/commands.js';
-import { RequestKind } from '../../../src/schema/slots.js';
+import { RequestKind } from '../../../src/schema/flat-fields.js';
 import { OutBuffer } from '../../../src/wire/msgpack/out-buffer.js';
 import { type PackValue, writeValue } from '../../../src/wire/msgpack/writer.js';
 import { fc } from '../../repo/fast-check.js';

@@ -10,7 +10,7 @@ import {
   type JobOptions,
   makeDraft,
   type Step,
-} from '../../../src/server/shard/snapshot-jobs.js';
+} from '../../../src/server/disk/snapshot-jobs.js';
 import { FailedWrite } from '../../../src/storage/failed-write.js';
 
 /** Drives a job until its first step of this kind, and lets that fail. */

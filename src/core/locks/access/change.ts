@@ -18,27 +18,27 @@ import {
 } from './records.js';
 
 /** Why a change was refused. The message has one character for each byte, and is not stored. */
-export interface Refusal {
+export interface RuleViolation {
   readonly code: number;
   readonly field: string;
   readonly message: string;
 }
 
-export function invalid(field: string, message: string): Refusal {
+export function invalid(field: string, message: string): RuleViolation {
   return { code: OutcomeCode.BadRequest, field, message };
 }
 
-export function tooMany(field: string, message: string): Refusal {
+export function tooMany(field: string, message: string): RuleViolation {
   return { code: OutcomeCode.Limit, field, message };
 }
 
 /** A rule makes its writes through `change`. They are undone if it returns a refusal. */
-export type AccessRule = (change: Change, command: Command) => Refusal | null;
+export type AccessRule = (change: Change, command: Command) => RuleViolation | null;
 
 const NAME = /^[A-Za-z0-9][A-Za-z0-9._@-]{0,63}$/;
 
 /** Checks the name of a principal, role or tenant. */
-export function refuseName(field: string, name: string): Refusal | null {
+export function refuseName(field: string, name: string): RuleViolation | null {
   if (NAME.test(name)) return null;
   const allowed = 'up to 64 letters, digits and . _ @ -, and begin with a letter or digit';
   return invalid(field, `${field} is "${name}"; it may have ${allowed}`);
@@ -108,13 +108,13 @@ export class Change {
   }
 
   /** Keeps the writes, unless `refusal` is given or they break an invariant. */
-  finish(refusal: Refusal | null): Refusal | null {
+  finish(refusal: RuleViolation | null): RuleViolation | null {
     const fault = refusal ?? (this.isEmpty ? null : this.check());
     if (fault !== null) for (const step of this.undo.reverse()) step();
     return fault;
   }
 
-  private check(): Refusal | null {
+  private check(): RuleViolation | null {
     const { access } = this;
     if (this.tooLarge === 'issuer') return tooMany('jwks', 'the key set is too large; give a URL');
     if (this.tooLarge) return tooMany('rules', 'the role has too many rules; use a second role');

@@ -2,10 +2,17 @@
 
 import { byteText } from '../../../collections/byte-text.js';
 import type { Command } from '../command.js';
-import { type Change, invalid, type Refusal, refuseName, subjectOf, tooMany } from './change.js';
+import {
+  type Change,
+  invalid,
+  type RuleViolation,
+  refuseName,
+  subjectOf,
+  tooMany,
+} from './change.js';
 import { type BindingRecord, bindingName, ISSUERS_MAX } from './records.js';
 
-function noIssuer(name: string): Refusal {
+function noIssuer(name: string): RuleViolation {
   return invalid('issuer_name', `there is no issuer "${name}"`);
 }
 
@@ -15,7 +22,7 @@ export function removeBindings(change: Change, of: 'issuer' | 'principal', name:
   }
 }
 
-export function setIssuer(change: Change, command: Command): Refusal | null {
+export function setIssuer(change: Change, command: Command): RuleViolation | null {
   const { bytes } = command;
   const name = subjectOf(command);
   const refusal = refuseName('issuer_name', name);
@@ -30,7 +37,7 @@ export function setIssuer(change: Change, command: Command): Refusal | null {
   return tooMany('issuers', `there are ${ISSUERS_MAX} issuers already; remove one`);
 }
 
-export function removeIssuer(change: Change, command: Command): Refusal | null {
+export function removeIssuer(change: Change, command: Command): RuleViolation | null {
   const name = subjectOf(command);
   if (change.access.get('issuer', name) === undefined) return noIssuer(name);
   change.put('issuer', name);
@@ -46,13 +53,13 @@ function bindingOf(command: Command): BindingRecord {
   return { principal: subjectOf(command), issuer, claim, value, byPrefix };
 }
 
-function refuseUri({ claim, value }: BindingRecord): Refusal | null {
+function refuseUri({ claim, value }: BindingRecord): RuleViolation | null {
   if (claim !== '') return invalid('claim', 'a claim needs an issuer');
   if (/^[a-z][a-z\d+.-]*:[!-~]+$/.test(value)) return null;
   return invalid('value', `"${value}" is not a URI, such as spiffe://example.org/worker`);
 }
 
-export function setBinding(change: Change, command: Command): Refusal | null {
+export function setBinding(change: Change, command: Command): RuleViolation | null {
   const { access } = change;
   const binding = bindingOf(command);
   const { principal, issuer } = binding;
@@ -67,7 +74,7 @@ export function setBinding(change: Change, command: Command): Refusal | null {
 }
 
 /** Refuses a binding that does not exist, because the operator may believe that another is gone. */
-export function removeBinding(change: Change, command: Command): Refusal | null {
+export function removeBinding(change: Change, command: Command): RuleViolation | null {
   const binding = bindingOf(command);
   if (change.access.get('binding', bindingName(binding))?.principal !== binding.principal) {
     return invalid('value', `${binding.principal} has no such binding`);

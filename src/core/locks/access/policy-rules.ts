@@ -4,7 +4,7 @@ import { byteText } from '../../../collections/byte-text.js';
 import type { Range } from '../../../schema/define.js';
 import type { Settings } from '../../../schema/settings.js';
 import type { Command } from '../command.js';
-import { type Change, invalid, type Refusal, subjectOf, tooMany } from './change.js';
+import { type Change, invalid, type RuleViolation, subjectOf, tooMany } from './change.js';
 import { POLICIES_MAX, POLICY_LIMITS, type PolicyRecord } from './records.js';
 
 export const BEST_EFFORT = 'best-effort';
@@ -12,7 +12,7 @@ export const BEST_EFFORT = 'best-effort';
 /** The policy of each name of a request; undefined where it has none. */
 export type Policies = readonly (PolicyRecord | undefined)[];
 
-function refusePolicy(policy: PolicyRecord): Refusal | null {
+function refusePolicy(policy: PolicyRecord): RuleViolation | null {
   const { fencing = 'required', ttlMsMin = 0, ttlMsMax = Number.POSITIVE_INFINITY } = policy;
   if (fencing !== 'required' && fencing !== BEST_EFFORT) {
     return invalid('fencing', `fencing is "${fencing}"; it must be required or ${BEST_EFFORT}`);
@@ -24,7 +24,11 @@ function refusePolicy(policy: PolicyRecord): Refusal | null {
 }
 
 /** `revision` is the one that the change will have. */
-export function setPolicy(change: Change, command: Command, revision: number): Refusal | null {
+export function setPolicy(
+  change: Change,
+  command: Command,
+  revision: number,
+): RuleViolation | null {
   const { bytes, fencingOffset, fencingBytes } = command;
   const given: [string, number | string][] = POLICY_LIMITS.flatMap((limit) =>
     command[limit] < 0 ? [] : [[limit, command[limit]]],

@@ -10,7 +10,7 @@ import {
   type Change,
   invalid,
   listOf,
-  type Refusal,
+  type RuleViolation,
   refuseName,
   subjectOf,
   tooMany,
@@ -26,17 +26,21 @@ import {
 
 const RESERVED_NAMES: readonly string[] = [ANONYMOUS, 'cluster'];
 
-function refuseRoles(access: AccessTable, field: string, roles: readonly string[]): Refusal | null {
+function refuseRoles(
+  access: AccessTable,
+  field: string,
+  roles: readonly string[],
+): RuleViolation | null {
   const unknown = roles.find((role) => role !== ADMIN_ROLE && !access.all('role').has(role));
   if (unknown === undefined) return null;
   return invalid(field, `there is no role "${unknown}"; granting it a verb creates it`);
 }
 
-function noPrincipal(name: string): Refusal {
+function noPrincipal(name: string): RuleViolation {
   return invalid('principal', `there is no principal "${name}"`);
 }
 
-export function setPrincipal(change: Change, command: Command): Refusal | null {
+export function setPrincipal(change: Change, command: Command): RuleViolation | null {
   const { access } = change;
   const { bytes, rolesOffset, rolesBytes, tenantOffset, tenantBytes } = command;
   const name = subjectOf(command);
@@ -72,7 +76,7 @@ function numberFor(change: Change, name: string): number {
 }
 
 /** Earlier tokens of this principal end, because anyone may have made them. */
-export function initializeAuth(change: Change, command: Command): Refusal | null {
+export function initializeAuth(change: Change, command: Command): RuleViolation | null {
   const { isAuthEnabled, isTlsRequired } = change.access.cluster;
   if (isAuthEnabled) return invalid('principal', 'authentication is on already');
   const name = subjectOf(command);
@@ -98,7 +102,7 @@ function removeLogins(change: Change, name: string): void {
   }
 }
 
-export function removePrincipal(change: Change, command: Command): Refusal | null {
+export function removePrincipal(change: Change, command: Command): RuleViolation | null {
   const { access } = change;
   const name = subjectOf(command);
   const known = access.get('principal', name);
@@ -113,7 +117,7 @@ export function removePrincipal(change: Change, command: Command): Refusal | nul
   return null;
 }
 
-export function addToken(change: Change, command: Command): Refusal | null {
+export function addToken(change: Change, command: Command): RuleViolation | null {
   const { access } = change;
   const { bytes, tokenHashOffset, tokenHashBytes, expiresAt } = command;
   const name = subjectOf(command);
@@ -133,7 +137,7 @@ export function addToken(change: Change, command: Command): Refusal | null {
   return null;
 }
 
-export function revokeToken(change: Change, command: Command): Refusal | null {
+export function revokeToken(change: Change, command: Command): RuleViolation | null {
   const id = subjectOf(command);
   const name = change.access.ownerOfToken(id) ?? '';
   const known = change.access.get('principal', name);
@@ -144,7 +148,7 @@ export function revokeToken(change: Change, command: Command): Refusal | null {
   return null;
 }
 
-export function enableAuth(change: Change, command: Command): Refusal | null {
+export function enableAuth(change: Change, command: Command): RuleViolation | null {
   const { access } = change;
   const { bytes, rolesOffset, rolesBytes, administratorsOffset, administratorsBytes } = command;
   const anonymousRole = byteText(bytes, rolesOffset, rolesBytes);

@@ -3,20 +3,27 @@
 import { byteText } from '../../../collections/byte-text.js';
 import { ADMIN_ROLE, GRANTABLE_VERBS, VERB_ROWS, type Verb } from '../../../schema/verbs.js';
 import type { Command } from '../command.js';
-import { type Change, invalid, listOf, type Refusal, refuseName, subjectOf } from './change.js';
+import {
+  type Change,
+  invalid,
+  listOf,
+  type RuleViolation,
+  refuseName,
+  subjectOf,
+} from './change.js';
 import type { Rule } from './records.js';
 
-function refuseRole(name: string): Refusal | null {
+function refuseRole(name: string): RuleViolation | null {
   if (name === ADMIN_ROLE) return invalid('role', `the role ${ADMIN_ROLE} is built in`);
   return refuseName('role', name);
 }
 
-function noRole(name: string): Refusal {
+function noRole(name: string): RuleViolation {
   return invalid('role', `there is no role "${name}"`);
 }
 
 /** The command's prefix and verbs. */
-function ruleOf({ featureLevel }: Change, command: Command): Rule | Refusal {
+function ruleOf({ featureLevel }: Change, command: Command): Rule | RuleViolation {
   const prefix = byteText(command.bytes, command.rulePrefixOffset, command.rulePrefixBytes);
   const words = listOf(command, command.verbsOffset, command.verbsBytes);
   const known = GRANTABLE_VERBS.filter((verb) => (VERB_ROWS[verb].level ?? 0) <= featureLevel);
@@ -42,7 +49,7 @@ function verbsAt(change: Change, name: string, prefix: string): readonly Verb[] 
   return change.access.get('role', name)?.rules.find((rule) => rule.prefix === prefix)?.verbs ?? [];
 }
 
-export function grantToRole(change: Change, command: Command): Refusal | null {
+export function grantToRole(change: Change, command: Command): RuleViolation | null {
   const name = subjectOf(command);
   const rule = refuseRole(name) ?? ruleOf(change, command);
   if ('code' in rule) return rule;
@@ -52,7 +59,7 @@ export function grantToRole(change: Change, command: Command): Refusal | null {
 }
 
 /** Refuses a verb that is not in the rule, because the operator may believe that it is gone. */
-export function revokeFromRole(change: Change, command: Command): Refusal | null {
+export function revokeFromRole(change: Change, command: Command): RuleViolation | null {
   const name = subjectOf(command);
   const rule = refuseRole(name) ?? ruleOf(change, command);
   if ('code' in rule) return rule;
@@ -71,7 +78,7 @@ export function revokeFromRole(change: Change, command: Command): Refusal | null
   return null;
 }
 
-export function removeRole(change: Change, command: Command): Refusal | null {
+export function removeRole(change: Change, command: Command): RuleViolation | null {
   const { access } = change;
   const name = subjectOf(command);
   const refusal = refuseRole(name) ?? (access.all('role').has(name) ? null : noRole(name));

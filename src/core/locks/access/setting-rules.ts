@@ -11,21 +11,28 @@ import {
   type Settings,
 } from '../../../schema/settings.js';
 import type { Command } from '../command.js';
-import { type Change, invalid, listOf, type Refusal, refuseName, subjectOf } from './change.js';
+import {
+  type Change,
+  invalid,
+  listOf,
+  type RuleViolation,
+  refuseName,
+  subjectOf,
+} from './change.js';
 import { QUOTA_LIMITS, QUOTA_SCOPES, type QuotaLimit, type QuotaScope, Switch } from './records.js';
 
 const OCTET = '(25[0-5]|2[0-4]\\d|1\\d\\d|[1-9]?\\d)';
 /** As a socket reports it: IPv4 without leading zeroes, or IPv6 in lower case. */
 const ADDRESS = new RegExp(`^(${OCTET}(\\.${OCTET}){3}|[0-9a-f]{0,4}(:[0-9a-f]{0,4}){2,7})$`);
 
-function refuseSubject(scope: QuotaScope, subject: string): Refusal | null {
+function refuseSubject(scope: QuotaScope, subject: string): RuleViolation | null {
   if (scope === 'lock' || subject === '*') return null;
   if (scope !== 'address') return refuseName('subject', subject);
   if (ADDRESS.test(subject)) return null;
   return invalid('subject', `"${subject}" is not one IP address, in lower case, or *`);
 }
 
-export function setQuota(change: Change, command: Command): Refusal | null {
+export function setQuota(change: Change, command: Command): RuleViolation | null {
   const word = byteText(command.bytes, command.scopeOffset, command.scopeBytes);
   if (!Object.hasOwn(QUOTA_SCOPES, word)) {
     const scopes = Object.keys(QUOTA_SCOPES).join(', ');
@@ -56,18 +63,23 @@ function refuseNumber(
   name: string,
   text: string,
   { least, greatest }: SettingRange,
-): Refusal | null {
+): RuleViolation | null {
   if (/^\d{1,15}$/.test(text) && Number(text) >= least && Number(text) <= greatest) return null;
   return invalid('changes', `${name} is "${text}"; it must be from ${least} to ${greatest}`);
 }
 
-function setEncryption(change: Change, text: string): Refusal | null {
+function setEncryption(change: Change, text: string): RuleViolation | null {
   change.put('switch', Switch.Encryption, text === 'required' || undefined);
   if (text === 'required' || text === 'optional') return null;
   return invalid('changes', `encryption is "${text}"; it must be required or optional`);
 }
 
-function setOne(change: Change, settings: Settings, name: string, text: string): Refusal | null {
+function setOne(
+  change: Change,
+  settings: Settings,
+  name: string,
+  text: string,
+): RuleViolation | null {
   if (name === 'tls') {
     change.putCluster({ isTlsRequired: text === 'required' });
     if (text === 'required' || text === 'optional') return null;
@@ -94,7 +106,7 @@ export function setSettings(
   command: Command,
   settings: Settings,
   featureLevel: number,
-): Refusal | null {
+): RuleViolation | null {
   const pairs = changesOf(command);
   if (pairs.length === 0 || new Set(pairs.map(([name]) => name)).size < pairs.length) {
     return invalid('changes', 'give NAME=VALUE, once for each setting');

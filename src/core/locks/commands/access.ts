@@ -5,7 +5,7 @@
 
 import { OutcomeCode } from '../../../schema/errors.js';
 import { EventKind } from '../../../schema/events.js';
-import { type AccessRule, Change, listOf, type Refusal } from '../access/change.js';
+import { type AccessRule, Change, listOf, type RuleViolation } from '../access/change.js';
 import { removeBinding, removeIssuer, setBinding, setIssuer } from '../access/identity-rules.js';
 import { setPolicy } from '../access/policy-rules.js';
 import {
@@ -35,7 +35,7 @@ function tryChange(
   rule: AccessRule,
 ): Change | null {
   const change = new Change(state.access, state.featureLevel);
-  const refusal: Refusal | null = change.finish(rule(change, command));
+  const refusal: RuleViolation | null = change.finish(rule(change, command));
   // A change may visit every record: too short for a job, but a slice must not do many of them.
   state.jobs.stepsLeft -= state.access.count >> 4;
   if (refusal === null) return change;

@@ -2,8 +2,8 @@
 
 import { byteText } from '../../../collections/byte-text.js';
 import { ErrorCode, OutcomeCode } from '../../../schema/errors.js';
+import { RequestKind } from '../../../schema/flat-fields.js';
 import { DEFAULT_OPTIONS } from '../../../schema/rows/lease-options.js';
-import { RequestKind } from '../../../schema/slots.js';
 import type { Command } from '../command.js';
 import { answerKnown, refuseField, storePending, storeResult } from '../dedup/requests.js';
 import { describeCycle, findCycle } from '../grants/deadlock.js';

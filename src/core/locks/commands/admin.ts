@@ -5,7 +5,7 @@
 
 import { OutcomeCode } from '../../../schema/errors.js';
 import { EventKind, LeaseEnd } from '../../../schema/events.js';
-import { RequestKind } from '../../../schema/slots.js';
+import { RequestKind } from '../../../schema/flat-fields.js';
 import type { Command } from '../command.js';
 import { answerKnown, refuseField, storeResult } from '../dedup/requests.js';
 import type { LockEvent } from '../event.js';

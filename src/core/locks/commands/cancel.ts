@@ -5,7 +5,7 @@
 
 import { CommandKind } from '../../../schema/commands.js';
 import { OutcomeCode } from '../../../schema/errors.js';
-import { RequestKind } from '../../../schema/slots.js';
+import { RequestKind } from '../../../schema/flat-fields.js';
 import type { Command } from '../command.js';
 import {
   answerKnown,

@@ -6,7 +6,7 @@
 import { assert } from '../../../collections/assert.js';
 import { OutcomeCode } from '../../../schema/errors.js';
 import { LeaseEnd } from '../../../schema/events.js';
-import { RequestKind } from '../../../schema/slots.js';
+import { RequestKind } from '../../../schema/flat-fields.js';
 import type { Command } from '../command.js';
 import { answerKnown, refuseField, sessionOf, storeResult } from '../dedup/requests.js';
 import { leaseDeadline, waitDeadline } from '../grants/deadlines.js';

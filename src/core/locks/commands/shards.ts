@@ -6,6 +6,13 @@ import { byteText } from '../../../collections/byte-text.js';
 import { OutcomeCode } from '../../../schema/errors.js';
 import { EventKind, ShardsAction } from '../../../schema/events.js';
 import {
+  addHashSlots,
+  HASH_SLOTS,
+  type HashSlotSet,
+  hasHashSlot,
+  noHashSlots,
+} from '../../../schema/shards/hash-slot.js';
+import {
   layoutDigest,
   liveShards,
   mergeRecords,
@@ -16,14 +23,13 @@ import {
   withPrefix,
   withShard,
 } from '../../../schema/shards/layout.js';
-import { addSlots, hasSlot, noSlots, SLOTS, type SlotSet } from '../../../schema/shards/slot.js';
-import { rewrite, rowWith, runsOf, type Table } from '../../../schema/shards/table.js';
-import { invalid, type Refusal, tooMany } from '../access/change.js';
+import { localOwnership, rewrite, runsOf, type Table } from '../../../schema/shards/table.js';
+import { invalid, type RuleViolation, tooMany } from '../access/change.js';
 import type { Command } from '../command.js';
 import { refuseField } from '../dedup/requests.js';
-import type { MachineState, SlotScan } from '../machine-state.js';
+import type { HashSlotScan, MachineState } from '../machine-state.js';
 import type { Outcome } from '../outcome.js';
-import { scanSlots } from '../shards/slot-scan.js';
+import { scanHashSlots } from '../shards/hash-slot-scan.js';
 import { namedEvent, once } from './admin.js';
 import type { Handler } from './handler.js';
 
@@ -32,11 +38,11 @@ const TABLE_STEPS = 1_024;
 const NO_TABLE = invalid('prefix', 'the layout does not have this prefix');
 const OTHER_LAYOUT = conflict('this shard has another layout');
 
-function conflict(message: string): Refusal {
+function conflict(message: string): RuleViolation {
   return { code: OutcomeCode.Conflict, field: '', message };
 }
 
-type Rule = (state: MachineState, command: Command, outcome: Outcome) => Refusal | null;
+type Rule = (state: MachineState, command: Command, outcome: Outcome) => RuleViolation | null;
 
 function changeBy(rule: Rule): Handler {
   return once((state, command, outcome) => {
@@ -67,7 +73,7 @@ function namedTable({ shards }: MachineState, command: Command): Table | undefin
   return shards.tables.find(({ prefix }) => prefix === named);
 }
 
-function slotsOf({ bytes, slotSetOffset, slotSetBytes }: Command): SlotSet {
+function hashSlotsOf({ bytes, slotSetOffset, slotSetBytes }: Command): HashSlotSet {
   return bytes.subarray(slotSetOffset, slotSetOffset + slotSetBytes);
 }
 
@@ -77,7 +83,7 @@ function hasLayout({ shards }: MachineState, command: Command): boolean {
 }
 
 /** The shards after the merge of one record. */
-function mergeShard(state: MachineState, text: string): readonly ShardRecord[] | Refusal {
+function mergeShard(state: MachineState, text: string): readonly ShardRecord[] | RuleViolation {
   const { shards } = state;
   const given = parseShardRecord(text);
   if (given === null) return invalid('shard_record', 'shard_record is not the JSON of a shard');
@@ -95,7 +101,11 @@ function mergeShard(state: MachineState, text: string): readonly ShardRecord[] |
   return namesakes.length > 1 ? conflict(`another shard has the name ${record.name}`) : merged;
 }
 
-function mergeLayout(state: MachineState, command: Command, outcome: Outcome): Refusal | null {
+function mergeLayout(
+  state: MachineState,
+  command: Command,
+  outcome: Outcome,
+): RuleViolation | null {
   const { shards } = state;
   const { bytes, shardRecordOffset: at, shardRecordBytes } = command;
   const records = at < 0 ? shards.shards : mergeShard(state, byteText(bytes, at, shardRecordBytes));
@@ -115,21 +125,21 @@ function mergeLayout(state: MachineState, command: Command, outcome: Outcome): R
 }
 
 /** The slots to give. During a detour a slot can only go back, or a retry would miss its result. */
-function choose(state: MachineState, command: Command, table: Table, busy: SlotSet): Choice {
-  const asked = slotsOf(command);
-  const limit = command.slotsMax < 0 ? SLOTS : command.slotsMax;
-  const choice = { slots: noSlots(), count: 0, kept: 0, detourMs: 0 };
-  for (const { start, end, row } of runsOf(table)) {
-    if (row.owner !== state.shards.self) continue;
-    const detourMs = row.previous === command.toShard ? 0 : row.detourUntil - state.now;
-    for (let slot = start; slot < end; slot += 1) {
-      if (!hasSlot(asked, slot)) continue;
+function choose(state: MachineState, command: Command, table: Table, busy: HashSlotSet): Choice {
+  const asked = hashSlotsOf(command);
+  const limit = command.slotsMax < 0 ? HASH_SLOTS : command.slotsMax;
+  const choice = { slots: noHashSlots(), count: 0, kept: 0, detourMs: 0 };
+  for (const { start, end, ownership } of runsOf(table)) {
+    if (ownership.owner !== state.shards.self) continue;
+    const detourMs = ownership.previous === command.toShard ? 0 : ownership.detourUntil - state.now;
+    for (let hashSlot = start; hashSlot < end; hashSlot += 1) {
+      if (!hasHashSlot(asked, hashSlot)) continue;
       choice.detourMs = Math.max(choice.detourMs, detourMs);
-      if (detourMs > 0 || hasSlot(busy, slot) || choice.count === limit) {
+      if (detourMs > 0 || hasHashSlot(busy, hashSlot) || choice.count === limit) {
         choice.kept += 1;
         continue;
       }
-      addSlots(choice.slots, slot);
+      addHashSlots(choice.slots, hashSlot);
       choice.count += 1;
     }
   }
@@ -137,12 +147,12 @@ function choose(state: MachineState, command: Command, table: Table, busy: SlotS
 }
 
 interface Choice {
-  readonly slots: SlotSet;
+  readonly slots: HashSlotSet;
   readonly count: number;
   readonly detourMs: number;
 }
 
-function give(state: MachineState, command: Command, outcome: Outcome): Refusal | null {
+function give(state: MachineState, command: Command, outcome: Outcome): RuleViolation | null {
   const { shards, now } = state;
   const { toShard, pauseMs } = command;
   const before = namedTable(state, command);
@@ -153,23 +163,23 @@ function give(state: MachineState, command: Command, outcome: Outcome): Refusal 
   if (!shards.isAttached) return conflict('this shard was restored, and has not rejoined');
   // A holder from before the restore may still be at work in a slot that looks idle.
   if (now < state.grantsFrom) return conflict('the grace period of a restore has not ended');
-  if (state.slotScan === null) state.jobs.before(scanSlots(state, before));
-  const { busy, detourMs } = state.slotScan as SlotScan;
-  state.slotScan = null;
+  if (state.hashSlotScan === null) state.jobs.before(scanHashSlots(state, before));
+  const { busy, detourMs } = state.hashSlotScan as HashSlotScan;
+  state.hashSlotScan = null;
   const choice = choose(state, command, before, busy);
   outcome.token = choice.count;
   outcome.ttlMs = choice.detourMs;
   let table = before;
   if (choice.count > 0) {
     const epoch = announce(state, command, ShardsAction.Given);
-    const row = rowWith({ owner: toShard, previous: shards.self, epoch, detourMs });
-    table = rewrite(table, choice.slots, () => ({ ...row, changedAt: epoch }));
+    const ownership = localOwnership({ owner: toShard, previous: shards.self, epoch, detourMs });
+    table = rewrite(table, choice.slots, () => ({ ...ownership, changedAt: epoch }));
     outcome.revision = epoch;
   }
   if (pauseMs >= 0) {
     const pausedUntil = pauseMs === 0 ? 0 : now + pauseMs;
-    table = rewrite(table, slotsOf(command), (row) =>
-      row.owner === shards.self ? { ...row, pausedUntil } : row,
+    table = rewrite(table, hashSlotsOf(command), (ownership) =>
+      ownership.owner === shards.self ? { ...ownership, pausedUntil } : ownership,
     );
     outcome.revision ||= announce(state, command, ShardsAction.Paused);
   }
@@ -177,7 +187,7 @@ function give(state: MachineState, command: Command, outcome: Outcome): Refusal 
   return null;
 }
 
-function copy(state: MachineState, command: Command, outcome: Outcome): Refusal | null {
+function copy(state: MachineState, command: Command, outcome: Outcome): RuleViolation | null {
   const { shards } = state;
   const { toShard: owner, fromShard: previous, epoch, detourMs } = command;
   if (!hasLayout(state, command)) return OTHER_LAYOUT;
@@ -192,13 +202,13 @@ function copy(state: MachineState, command: Command, outcome: Outcome): Refusal 
   const hasDetour = isTaken && detourMs > 0 && source.state !== 'removed';
   const detourUntil = hasDetour ? state.now + detourMs : 0;
   const takenAt = Math.max(state.revision, floor) + 1;
-  const copied = { ...rowWith({ owner, previous, epoch, detourMs }), detourUntil };
+  const copied = { ...localOwnership({ owner, previous, epoch, detourMs }), detourUntil };
   let [isNews, isOwn] = [false, false];
-  const table = rewrite(before, slotsOf(command), (row) => {
-    if (epoch <= row.epoch) return row;
+  const table = rewrite(before, hashSlotsOf(command), (ownership) => {
+    if (epoch <= ownership.epoch) return ownership;
     isNews = true;
-    isOwn ||= shards.isAttached && row.owner === shards.self;
-    return { ...copied, changedAt: isTaken ? takenAt : row.changedAt };
+    isOwn ||= shards.isAttached && ownership.owner === shards.self;
+    return { ...copied, changedAt: isTaken ? takenAt : ownership.changedAt };
   });
   if (isOwn) return conflict('this shard owns such a slot, and has not given it away');
   if (!isNews) return null;
@@ -207,7 +217,7 @@ function copy(state: MachineState, command: Command, outcome: Outcome): Refusal 
   return null;
 }
 
-function attach(state: MachineState, command: Command, outcome: Outcome): Refusal | null {
+function attach(state: MachineState, command: Command, outcome: Outcome): RuleViolation | null {
   const { shards } = state;
   if (!hasLayout(state, command)) return OTHER_LAYOUT;
   if (shards.isAttached) return null;

@@ -8,8 +8,8 @@
 import type { RecordHash } from '../../../collections/digest.js';
 import { COMMAND_ROWS, commandRow } from '../../../schema/commands.js';
 import type { CommandRow } from '../../../schema/define.js';
+import { isPresent, RequestKind } from '../../../schema/flat-fields.js';
 import { type FieldLayout, layoutOf } from '../../../schema/layouts.js';
-import { isPresent, RequestKind } from '../../../schema/slots.js';
 import type { Command } from '../command.js';
 import type { MachineState } from '../machine-state.js';
 

@@ -6,7 +6,7 @@
 import { assert } from '../../../collections/assert.js';
 import { textBytes } from '../../../collections/byte-text.js';
 import { OutcomeCode } from '../../../schema/errors.js';
-import { RequestKind } from '../../../schema/slots.js';
+import { RequestKind } from '../../../schema/flat-fields.js';
 import type { Command } from '../command.js';
 import type { Job } from '../jobs.js';
 import type { MachineState } from '../machine-state.js';

@@ -3,8 +3,8 @@
  * first, because a stored result is returned wherever its name has gone since (I6).
  */
 import { OutcomeCode } from '../../../schema/errors.js';
-import { Cell, rowOf } from '../../../schema/shards/table.js';
-import { RequestKind } from '../../../schema/slots.js';
+import { RequestKind } from '../../../schema/flat-fields.js';
+import { Cell, ownershipOf } from '../../../schema/shards/table.js';
 import type { Command } from '../command.js';
 import type { MachineState } from '../machine-state.js';
 import type { Outcome } from '../outcome.js';
@@ -27,14 +27,14 @@ export function redirects(
 ): boolean {
   const isOwner = shards.owns(bytes, offset, length);
   if (isOwner && (checkedEpoch === NO_DETOUR || now >= shards.detourUntil)) return false;
-  const row = rowOf(shards.tables, bytes, offset, length);
-  if (isOwner && (checkedEpoch === row.epoch || now >= row.detourUntil)) return false;
-  const isPrevious = !isOwner && row.previous === shards.self;
+  const ownership = ownershipOf(shards.tables, bytes, offset, length);
+  if (isOwner && (checkedEpoch === ownership.epoch || now >= ownership.detourUntil)) return false;
+  const isPrevious = !isOwner && ownership.previous === shards.self;
   outcome.code = OutcomeCode.WrongShard;
-  outcome.nextShard = isOwner ? row.previous : row.owner;
-  outcome.ownerShard = row.owner;
-  outcome.revision = row.epoch;
-  outcome.token = isPrevious ? row.epoch : 0;
+  outcome.nextShard = isOwner ? ownership.previous : ownership.owner;
+  outcome.ownerShard = ownership.owner;
+  outcome.revision = ownership.epoch;
+  outcome.token = isPrevious ? ownership.epoch : 0;
   return true;
 }
 

@@ -26,7 +26,7 @@ export class ShardState implements Layout {
   shards: readonly ShardRecord[] = [];
   /** Change it with setTables. */
   tables: readonly Table[] = [initialTable('')];
-  /** The latest of any row. */
+  /** The latest of any ownership record. */
   detourUntil = 0;
   pausedUntil = 0;
 
@@ -52,7 +52,7 @@ export class ShardState implements Layout {
     return this.isAttached && owner === this.self;
   }
 
-  /** One Cell of a name's row. */
+  /** One Cell of a name's ownership record. */
   cellOf(cell: number, bytes: Uint8Array, offset: number, length: number): number {
     const table = tableOf(this.tables, bytes, offset, length);
     return table.cells[findName(table, bytes, offset, length) + cell] as number;

@@ -24,7 +24,7 @@ export const RESTORE_REVISION_BUMP = 2 ** 40;
 /** Revisions for each second of the wall clock: no cluster grants faster. */
 export const REVISIONS_PER_SECOND = 2 ** 20;
 
-export interface Placement extends Layout {
+export interface RestoredLayout extends Layout {
   readonly self: number;
 }
 
@@ -39,7 +39,7 @@ export interface RestoreInputs {
   /** Cluster time in ms during which nothing is granted. */
   readonly graceMs: number;
   /** The layout, and which of its shards the new cluster is. By default, as in the old state. */
-  readonly placement?: Placement | undefined;
+  readonly placement?: RestoredLayout | undefined;
 }
 
 /**
@@ -117,7 +117,7 @@ export function restoredState(
  * A backup cannot know what its shard gave away later, so the rows are dropped and the shard owns
  * nothing until it rejoins. With its new cluster id, it accepts no row that was read before.
  */
-function detach(state: MachineState, from: Placement, graceMs: number): void {
+function detach(state: MachineState, from: RestoredLayout, graceMs: number): void {
   const { shards } = state;
   if (state.featureLevel < FEATURE_LEVEL_SHARDS) enterLevel(state, FEATURE_LEVEL_SHARDS);
   shards.self = from.self;

@@ -2,8 +2,8 @@
 import { byteText, textBytes } from '../../../collections/byte-text.js';
 import type { RowReader, RowWriter } from '../../../collections/row-bytes.js';
 import { NAME_BYTES_MAX } from '../../../limits.js';
+import { HASH_SLOTS } from '../../../schema/shards/hash-slot.js';
 import { parseShardRecord, shardNumbered, withShard } from '../../../schema/shards/layout.js';
-import { SLOTS } from '../../../schema/shards/slot.js';
 import { RUN_CELLS } from '../../../schema/shards/table.js';
 import type { ShardState } from '../shards/shard-state.js';
 import { RowKind } from './rows.js';
@@ -61,7 +61,7 @@ export class ShardReader {
         const before = last?.cells.at(-RUN_CELLS) ?? -1;
         const run = Array.from({ length: RUN_CELLS }, () => input.number());
         last?.cells.push(...run);
-        return last !== undefined && (run[0] as number) > before && (run[0] as number) < SLOTS;
+        return last !== undefined && (run[0] as number) > before && (run[0] as number) < HASH_SLOTS;
       }
       default:
         return false;

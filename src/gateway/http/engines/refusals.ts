@@ -1,7 +1,7 @@
 /** The HTTP answers to callers that are refused before any route: plain text, and connections. */
 
 import { STATUS_CODES } from 'node:http';
-import type { ToldRefusal } from '../../../net/acceptor.js';
+import type { ToldDropReason } from '../../../net/acceptor.js';
 import type { PortPolicy } from '../../../net/port-policy.js';
 import type { IoThreads } from '../../../net/threads/io-threads.js';
 import { CERTIFICATE_REFUSED } from '../../../replica/base/origin.js';
@@ -13,7 +13,7 @@ import { tokenOf } from '../request-head.js';
 import { withStatusHeader } from '../status-headers.js';
 import type { HttpEngine } from './engine.js';
 
-type HttpRefusal = ToldRefusal | 'certificate';
+type HttpRefusal = ToldDropReason | 'certificate';
 
 const ERRORS: Readonly<Record<HttpRefusal, readonly [number, string]>> = {
   full: [ErrorCode.Overloaded, 'this node has too many connections'],
@@ -42,7 +42,7 @@ function answerOf(refusal: HttpRefusal, wantsEvents = false): Answer {
 }
 
 /** A whole response, for a connection that never reaches the parser. `head` is what it has sent. */
-export function refusalResponse(refusal: ToldRefusal, head = ''): string {
+export function refusalResponse(refusal: ToldDropReason, head = ''): string {
   const method = API_REQUEST.exec(head)?.[1] ?? '';
   const accept = ACCEPT.exec(head)?.[1] ?? '';
   const { status, body, ...answer } = answerOf(refusal, isEventSource({ method, accept }));

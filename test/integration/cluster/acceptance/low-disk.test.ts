@@ -6,7 +6,7 @@ import t from 'tap';
 import { connect } from '../../../../src/client/index.js';
 import { LOG_FREE_BYTES_LOW } from '../../../../src/limits.js';
 import { ErrorCode } from '../../../../src/schema/errors.js';
-import { ballastFor } from '../../../../src/server/shard/disk-space.js';
+import { ballastFor } from '../../../../src/server/disk/disk-space.js';
 import { SmallDisk } from '../../../chaos/small-disk.js';
 import { HeldLocks } from '../../../cluster/acceptance/held-locks.js';
 import { noteMeasurement } from '../../../cluster/acceptance/measurements.js';

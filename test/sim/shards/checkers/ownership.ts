@@ -1,6 +1,11 @@
 /** I12 and I13, checked after each entry of any shard. */
 import type { ShardState } from '../../../../src/core/locks/shards/shard-state.js';
-import { rowOf, runsOfBoth, summaryUnder, tableOf } from '../../../../src/schema/shards/table.js';
+import {
+  ownershipOf,
+  runsOfBoth,
+  summaryUnder,
+  tableOf,
+} from '../../../../src/schema/shards/table.js';
 import { Verdict } from '../../checkers/verdict.js';
 import type { LedgerEntry } from '../../ledger.js';
 import { NAMES, PREFIXES } from '../plan.js';
@@ -18,7 +23,7 @@ function commonSlot(one: Holdings, two: Holdings): string | undefined {
   for (const prefix of new Set([...one.tables, ...two.tables].map((table) => table.prefix))) {
     const bytes = Buffer.from(prefix);
     for (const run of runsOfBoth(tableOf(one.tables, bytes), tableOf(two.tables, bytes))) {
-      if (run.row.owner === one.self && run.other.owner === two.self) {
+      if (run.ownership.owner === one.self && run.other.owner === two.self) {
         return `slot ${run.start} of '${prefix}'`;
       }
     }
@@ -73,7 +78,7 @@ export class Ownership {
       this.oneOwner.demand(!slot, () => `I12: ${site.name} and ${other.name} both own ${slot}`);
     }
     for (const name of NAMES) {
-      const { owner, previous, epoch } = rowOf(tables, Buffer.from(name));
+      const { owner, previous, epoch } = ownershipOf(tables, Buffer.from(name));
       const row = [name, owner, previous, epoch].join();
       this.oneOwner.demand(
         epoch === 0 || this.rows.has(row) || this.owns(site, name),

@@ -4,9 +4,9 @@ import type { ConnectOptions } from '../../../../src/client/connect.js';
 import { connectWith } from '../../../../src/client/connect.js';
 import { Connection } from '../../../../src/replica/connections/connection.js';
 import { Commands } from '../../../../src/schema/commands.js';
+import { addHashSlots, HASH_SLOTS, noHashSlots } from '../../../../src/schema/shards/hash-slot.js';
 import { layoutDigest } from '../../../../src/schema/shards/layout.js';
-import { addSlots, noSlots, SLOTS } from '../../../../src/schema/shards/slot.js';
-import { rowOf } from '../../../../src/schema/shards/table.js';
+import { ownershipOf } from '../../../../src/schema/shards/table.js';
 import { beginFrame, endFrame } from '../../../../src/wire/client/frame.js';
 import { encodeRequest } from '../../../../src/wire/client/request.js';
 import { OutBuffer } from '../../../../src/wire/msgpack/out-buffer.js';
@@ -16,7 +16,7 @@ import { FakeClock } from '../fake-clock.js';
 import { FakeNetwork, type FakeRequest, type FakeServer, type FakeWire } from '../fake-network.js';
 import { advanced, rejected } from '../fixture.js';
 
-const ALL = addSlots(noSlots(), 0, SLOTS);
+const ALL = addHashSlots(noHashSlots(), 0, HASH_SLOTS);
 const TICK_MS = 50;
 export const WHO = { actor: 'test', reason: 'a test' };
 
@@ -75,7 +75,7 @@ export class LoneShard implements FakeServer {
   }
 
   copy(tablePrefix: string, to: LoneShard): void {
-    const { owner, previous, epoch, detourMs } = rowOf(
+    const { owner, previous, epoch, detourMs } = ownershipOf(
       this.node.replica.shards.tables,
       Buffer.from(tablePrefix),
     );

@@ -1,6 +1,6 @@
 /** A rate is charged for work, and a tenant's unapplied work is bounded. */
 import t from 'tap';
-import { UNAPPLIED_TOKENS_LEAST } from '../../../../src/replica/limits.js';
+import { UNAPPLIED_COST_LEAST } from '../../../../src/replica/limits.js';
 import { Commands } from '../../../../src/schema/commands.js';
 import { Mode } from '../../../../src/schema/primitives.js';
 import { operationOf } from '../../../../src/wire/client/encode.js';
@@ -25,17 +25,17 @@ function tenants() {
   return { node, a: node.connect(tokenA), b: node.connect(tokenB), tokenA, limit, set };
 }
 
-/** Uses up the tokens that the caller has left, and returns their number. */
-function tokensOf(caller: Caller): number {
+/** Uses up the caller's balance, and returns what it was. */
+function balanceOf(caller: Caller): number {
   const check = operationOf(Commands.Check, { name: 'a/x', token: 1 });
   return 200 - (tally(caller.burst(times(200, () => check)))['LIMIT rate'] ?? 0);
 }
 
-t.test('a plain request costs one token, and a set its work, beyond a credit', async (t) => {
+t.test('a plain request costs 1, and a set its work, beyond a credit', async (t) => {
   const { node, a, b, limit, set } = tenants();
   limit(100);
   a.burst(times(10, (at) => node.acquire(`a/${at}`, { owner: 'o', waitMs: 100 })));
-  t.equal(tokensOf(a), 90);
+  t.equal(balanceOf(a), 90);
   limit(10);
   const sets = (stem: string) => tally(times(10, (at) => b.call(set(`b/${stem}${at}`))));
   t.strictSame(sets('x'), { OK: 10 });
@@ -51,7 +51,7 @@ t.test('a caller that leaves before its operations are applied still pays', asyn
   a.send([operationOf(Commands.SessionClose, {}, { session })]);
   a.close();
   node.pass(30);
-  t.ok(tokensOf(node.connect(tokenA)) <= 100 - 640 / 16);
+  t.ok(balanceOf(node.connect(tokenA)) <= 100 - 640 / 16);
 });
 
 t.test('deadlock searches are charged, and few are admitted at once', async (t) => {
@@ -62,7 +62,7 @@ t.test('deadlock searches are charged, and few are admitted at once', async (t) 
   const poll = (owner: string) => node.acquire('a/read', { owner, waitMs: 100 });
   a.call(poll('o'));
   node.settle();
-  t.ok(tokensOf(a) <= 100 - 4_096 / 128);
+  t.ok(balanceOf(a) <= 100 - 4_096 / 128);
   node.pass(1_000);
   t.equal(tally(a.burst(times(100, () => poll('o'))))['LIMIT rate'], 98);
   node.pass(2_000);
@@ -74,7 +74,7 @@ t.test('unapplied work is bounded, but holds no plain request back', async (t) =
   const { node, a, limit, set } = tenants();
   limit(1_000);
   const replies = a.burst([...times(100, (at) => set(`a/${at}`)), node.acquire('a/plain')]);
-  t.equal(tally(replies.slice(0, -1))['OK'], Math.ceil(UNAPPLIED_TOKENS_LEAST / 8));
+  t.equal(tally(replies.slice(0, -1))['OK'], Math.ceil(UNAPPLIED_COST_LEAST / 8));
   t.strictSame(replies.slice(-2).map(outcomeOf), ['LIMIT rate', 'OK']);
   t.equal(outcomeOf(a.call(set('a/later'))), 'OK');
 });
@@ -87,7 +87,7 @@ t.test('a debt outlasts a pause, and a debtor keeps and ends what it holds', asy
   limit(10);
   a.call(operationOf(Commands.SessionClose, {}, { session: large }));
   node.pass(5_000);
-  t.strictSame([tokensOf(a), tokensOf(b)], [0, 10]);
+  t.strictSame([balanceOf(a), balanceOf(b)], [0, 10]);
   const kept = [
     operationOf(Commands.Renew, { lease }),
     operationOf(Commands.Release, { lease }),
@@ -97,7 +97,7 @@ t.test('a debt outlasts a pause, and a debtor keeps and ends what it holds', asy
   ];
   t.strictSame(tally(kept.map((operation) => a.call(operation))), { OK: 5 });
   node.pass(7_000);
-  t.equal(tokensOf(a), 10);
+  t.equal(balanceOf(a), 10);
 });
 
 t.test('a take-over waits until the one before it is paid for', async (t) => {
@@ -138,10 +138,10 @@ t.test('an administrator in debt can read and remove the quota', async (t) => {
   const lease = node.root.call(set('set')).fields[0] as Uint8Array;
   node.root.call(operationOf(Commands.Release, { lease }));
   node.pass(1_000);
-  t.equal(tokensOf(node.root), 0);
+  t.equal(balanceOf(node.root), 0);
   t.equal(outcomeOf(node.root.call(operationOf(Commands.Quotas, {}))), 'OK');
   node.change(Commands.QuotaSet, { scope: 'principal', subject: '*' });
-  t.equal(tokensOf(node.root), 200);
+  t.equal(balanceOf(node.root), 200);
 });
 
 t.test('a search scans all its own locks, and none of another tenant', async (t) => {
@@ -150,6 +150,6 @@ t.test('a search scans all its own locks, and none of another tenant', async (t)
   a.call(node.acquire('a/only'));
   limit(100);
   const totalOf = (caller: Caller) => caller.call(operationOf(Commands.Search, {})).fields[2];
-  t.strictSame([totalOf(a), tokensOf(a)], [1, 99]);
+  t.strictSame([totalOf(a), balanceOf(a)], [1, 99]);
   t.equal(totalOf(b), 300 * 64);
 });

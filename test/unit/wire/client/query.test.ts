@@ -3,8 +3,8 @@ import t from 'tap';
 import type { LockReading } from '../../../../src/core/locks/queries/lock-state.js';
 import { CommandKind } from '../../../../src/schema/commands.js';
 import { faultField } from '../../../../src/schema/faults.js';
+import { RequestKind } from '../../../../src/schema/flat-fields.js';
 import { RESERVED_COMMANDS } from '../../../../src/schema/query-commands.js';
-import { RequestKind } from '../../../../src/schema/slots.js';
 import { decodeQuery, Query } from '../../../../src/wire/client/query.js';
 import {
   encodeAttached,

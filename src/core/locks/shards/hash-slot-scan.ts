@@ -1,6 +1,6 @@
 /** Finds out what a shard must know before it gives slots away. It changes no replicated state. */
 import { CommandKind } from '../../../schema/commands.js';
-import { addSlots, noSlots, slotOf } from '../../../schema/shards/slot.js';
+import { addHashSlots, hashSlotOf, noHashSlots } from '../../../schema/shards/hash-slot.js';
 import { type Table, tableOf } from '../../../schema/shards/table.js';
 import type { Job } from '../jobs.js';
 import type { MachineState } from '../machine-state.js';
@@ -18,16 +18,16 @@ const ROUTED_KINDS: readonly number[] = [
   CommandKind.ReportRefusal,
 ];
 
-/** Sets `state.slotScan`. A result does not record its lock, so those of all names count. */
-export function* scanSlots(state: MachineState, table: Table): Job {
+/** Sets `state.hashSlotScan`. A result does not record its lock, so those of all names count. */
+export function* scanHashSlots(state: MachineState, table: Table): Job {
   const { locks, results, store, shards, now } = state;
-  const busy = noSlots();
+  const busy = noHashSlots();
   for (let lock = 0; lock <= locks.slots.highest; lock += 1) {
     if (lock % LOCKS_PER_STEP === 0) yield;
     if (!locks.isLive(lock) || locks.isIdleAt(lock)) continue;
     const name = locks.name[lock] as number;
     const range = [store.pageOf(name), store.offsetOf(name), store.lengthOf(name)] as const;
-    if (tableOf(shards.tables, ...range) === table) addSlots(busy, slotOf(...range));
+    if (tableOf(shards.tables, ...range) === table) addHashSlots(busy, hashSlotOf(...range));
   }
   let detourMs = 0;
   for (let result = 0; result <= results.slots.highest; result += 1) {
@@ -36,5 +36,5 @@ export function* scanSlots(state: MachineState, table: Table): Job {
     if (!ROUTED_KINDS.includes(results.kind[result] as number)) continue;
     detourMs = Math.max(detourMs, results.retentionOf(result) - now);
   }
-  state.slotScan = { busy, detourMs };
+  state.hashSlotScan = { busy, detourMs };
 }

@@ -1,11 +1,11 @@
 /** The hash slot of a lock name, and sets of slots. The hash is part of the protocol. */
 
-export const SLOTS = 65_536;
-/** Bytes of a SlotSet. */
-export const SLOT_SET_BYTES = SLOTS / 8;
+export const HASH_SLOTS = 65_536;
+/** Bytes of a HashSlotSet. */
+export const HASH_SLOT_SET_BYTES = HASH_SLOTS / 8;
 
 /** A bitmap: slot n is bit n % 8 of byte n / 8, counted from the lowest bit. */
-export type SlotSet = Uint8Array;
+export type HashSlotSet = Uint8Array;
 
 const OPEN = 0x7b;
 const CLOSE = 0x7d;
@@ -27,7 +27,7 @@ function crcOf(bytes: Uint8Array, start: number, end: number): number {
 }
 
 /** The slot of the text between the first `{` and the next `}`; -1 if there is no such text. */
-export function slotOfTag(bytes: Uint8Array, offset = 0, length = bytes.length): number {
+export function hashSlotOfTag(bytes: Uint8Array, offset = 0, length = bytes.length): number {
   const end = offset + length;
   let open = offset;
   while (open < end && bytes[open] !== OPEN) open += 1;
@@ -37,23 +37,23 @@ export function slotOfTag(bytes: Uint8Array, offset = 0, length = bytes.length):
 }
 
 /** The slot of a name's tag, or else of the whole name. `jobs/7` gives 49329. */
-export function slotOf(bytes: Uint8Array, offset = 0, length = bytes.length): number {
-  const tagged = slotOfTag(bytes, offset, length);
+export function hashSlotOf(bytes: Uint8Array, offset = 0, length = bytes.length): number {
+  const tagged = hashSlotOfTag(bytes, offset, length);
   return tagged >= 0 ? tagged : crcOf(bytes, offset, offset + length);
 }
 
-export function noSlots(): SlotSet {
-  return new Uint8Array(SLOT_SET_BYTES);
+export function noHashSlots(): HashSlotSet {
+  return new Uint8Array(HASH_SLOT_SET_BYTES);
 }
 
-export function hasSlot(slots: SlotSet, slot: number): boolean {
-  return ((slots[slot >> 3] as number) & (1 << (slot & 7))) !== 0;
+export function hasHashSlot(slots: HashSlotSet, hashSlot: number): boolean {
+  return ((slots[hashSlot >> 3] as number) & (1 << (hashSlot & 7))) !== 0;
 }
 
 /** Adds the slots from `start` up to, but not including, `end`. */
-export function addSlots(slots: SlotSet, start: number, end = start + 1): SlotSet {
-  for (let slot = start; slot < end; slot += 1) {
-    slots[slot >> 3] = (slots[slot >> 3] as number) | (1 << (slot & 7));
+export function addHashSlots(slots: HashSlotSet, start: number, end = start + 1): HashSlotSet {
+  for (let hashSlot = start; hashSlot < end; hashSlot += 1) {
+    slots[hashSlot >> 3] = (slots[hashSlot >> 3] as number) | (1 << (hashSlot & 7));
   }
   return slots;
 }

@@ -45,7 +45,7 @@ interface Wait extends Resolver<undefined> {
   readonly isObsolete: () => boolean;
 }
 
-export class Directory {
+export class ShardMapCache {
   /** It has the client's counters and timers, and never a sample. */
   readonly context: ClientContext;
   /** Every shard that was used, also those that have been replaced. */
@@ -101,7 +101,7 @@ export class Directory {
     return this.#current[shard.number] === shard;
   }
 
-  /** One Cell of a name's row. */
+  /** One Cell of a name's ownership record. */
   cellOf(cell: number, name: string): number {
     const length = encodeName(name);
     const table = tableOf(this.layout.tables, NAME, 0, length);
@@ -119,7 +119,7 @@ export class Directory {
   }
 
   /** True if slots under `prefix` were given to `shard`, but had not arrived when it was asked. */
-  awaitsSlots(shard: Shard, prefix: string): boolean {
+  awaitsHashSlots(shard: Shard, prefix: string): boolean {
     const countIn = (tables: Layout['tables']): number | undefined =>
       summaryUnder(tables, UTF8.encode(prefix)).slots.get(shard.number);
     const own = this.#ownTables.get(shard);
@@ -278,7 +278,8 @@ function describe(shard: Shard, { number, name, addresses }: ShardRecord): void 
 
 /** Merges the map that the cluster `clusterId` gave. Throws BAD_REQUEST `endpoints`. */
 export function withMap(known: Layout, map: ShardMap, clusterId: string | undefined): Layout {
-  // A restore can lose a row, so the rows of a shard that has not heard of a rejoin are left out.
+  // A restore can lose an ownership record, so the records of a shard that has not heard of a
+  // rejoin are left out.
   const isBehind = map.shards.some(
     ({ number, base }) => base < (shardNumbered(known, number)?.base ?? 0),
   );
