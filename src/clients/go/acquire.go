@@ -14,7 +14,7 @@ import (
 )
 
 const (
-	waitMax       = time.Hour // the longest wait of one request; a longer wait queues again
+	waitMax       = time.Hour // One request waits at most this long; a longer wait queues again.
 	knownNamesMax = 10_000
 	mainShard     = "main"
 )
@@ -173,7 +173,7 @@ type opening struct {
 	done        chan struct{}
 	session     *session
 	err         error
-	isAbandoned bool // the context of the caller that opened has ended, so another takes over
+	isAbandoned bool // The opener's context has ended, so another caller takes over.
 }
 
 func (c *Client) open(ctx context.Context, shard string, o *opening) error {

@@ -11,7 +11,7 @@ import (
 	"time"
 )
 
-// A younger lease that the client does not know may be a grant that is still on its way.
+// An unknown lease is released only at this age, because its grant may still be on its way.
 const orphanAgeMs = 30_000
 
 var closeTime = 2 * time.Second
@@ -20,8 +20,8 @@ type releaseKind string
 
 const (
 	finished   releaseKind = ""
-	unfinished releaseKind = "unfinished" // the lock delay follows
-	unused     releaseKind = "unused"     // the minimum hold does not apply
+	unfinished releaseKind = "unfinished" // The lock delay follows.
+	unused     releaseKind = "unused"     // The minimum hold does not apply.
 )
 
 func (s *session) release(ctx context.Context, id string, t terms, kind releaseKind) error {
@@ -84,7 +84,7 @@ func (s *session) close() error {
 	defer cancel()
 	r := s.request("DELETE", "/v1/sessions/"+s.id, "closed", nil, nil)
 	r.timeout = lesser(closeTime, s.client.config.Timeout)
-	// The close would give these the delays of work that was begun and not finished.
+	// Closing the session would treat each grant as unfinished work, and apply its delays.
 	var acquires []terms
 	var leases []*Lease
 	s.mu.Lock()

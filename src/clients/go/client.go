@@ -19,9 +19,9 @@ type Client struct {
 	closeOnce  sync.Once
 	goroutines sync.WaitGroup
 
-	mu       sync.Mutex // taken after a session's mutex, never before it
+	mu       sync.Mutex // Take mu after a session's mutex, never before it.
 	sessions map[string]*opening
-	shards   map[string]string // by the name of a lock; nil in a cluster without shards
+	shards   map[string]string // shards maps lock names to shards. It is nil without shards.
 }
 
 // Connect returns a client as soon as a node has accepted the credentials. ctx limits only this call.
@@ -165,9 +165,9 @@ type Holder struct {
 // LockState is a lock at the time of a read.
 type LockState struct {
 	Name    string
-	Mode    Mode     // empty for a free lock
-	Holder  *Holder  // the oldest holder, or nil
-	Holders []Holder // at most 100, and none in the snapshot of a prefix
+	Mode    Mode     // Mode is empty for a free lock.
+	Holder  *Holder  // Holder is the oldest holder, or nil.
+	Holders []Holder // Holders has at most 100, and none in the snapshot of a prefix.
 	Waiters int
 }
 

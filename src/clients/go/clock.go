@@ -11,12 +11,12 @@ import (
 type instant = time.Duration
 
 const (
-	marginShare = 0.025 // covers a clock rate error of 1 % at both ends
+	marginShare = 0.025 // This margin covers a clock rate error of 1 % at both ends.
 	marginMin   = 5 * time.Millisecond
 	backoffMax  = 500 * time.Millisecond
 )
 
-// safeDeadline returns the local time until which a period lasts that began no earlier than sentAt.
+// safeDeadline returns the local time until which a period is safe, if it began at sentAt or later.
 func safeDeadline(sentAt instant, periodMs int64) instant {
 	period := fromMs(periodMs)
 	return sentAt + period - greater(time.Duration(float64(period)*marginShare), marginMin)

@@ -53,10 +53,10 @@ var kinds = map[string]error{
 
 // Error is a failure with one of Holdfast's error codes. Get it with errors.As.
 type Error struct {
-	Code    string // for example "LOCK_BUSY"
+	Code    string // Code is, for example, "LOCK_BUSY".
 	Message string
-	Outcome string  // "unknown" if the request may have taken effect, and otherwise "none"
-	Holder  *Holder // with LOCK_BUSY, the oldest holder, if there is one
+	Outcome string  // Outcome is "unknown" if the request may have taken effect, or else "none".
+	Holder  *Holder // With LOCK_BUSY, Holder is the oldest holder, if there is one.
 
 	refusal refusal
 	wrapped error
@@ -90,7 +90,7 @@ type refusal struct {
 	Holder       *Holder
 	RequestID    string `json:"request_id"`
 	RetryAfterMs *int64 `json:"retry_after_ms"`
-	Shard        any    // a name, but a number in the error of a stream
+	Shard        any    // Shard is a name, but a number in the error of a stream.
 	OwnerShard   any    `json:"owner_shard"`
 	Addresses    []string
 	CheckedEpoch int64 `json:"checked_epoch"`

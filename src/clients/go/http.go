@@ -25,15 +25,15 @@ type request struct {
 	method, path  string
 	query         url.Values
 	body, answer  any
-	expects       string // a member that the answer must have, or eventStream
-	key           string // the request id in the body, if there is one
+	expects       string // The answer must have this JSON member, unless this is eventStream.
+	key           string // key is the request id in the body, if there is one.
 	shard, secret string
-	timeout       time.Duration // 0 for that of the Config
+	timeout       time.Duration // A timeout of 0 selects that of the Config.
 	waitUntil     instant
-	once          bool // try no node twice
+	once          bool // With once, no node is tried twice.
 
-	sentAt    instant // of the last attempt
-	isInDoubt bool    // an attempt was sent whose result is unknown
+	sentAt    instant // The last attempt was sent at this time.
+	isInDoubt bool    // An attempt was sent whose result is unknown.
 	header    http.Header
 	stream    io.Reader
 	endStream func()
@@ -49,7 +49,7 @@ type connections struct {
 	versions [4]os.FileInfo
 	token    string
 	pool     *http.Transport
-	attempts map[*request]func() // how to interrupt each
+	attempts map[*request]func() // Each function interrupts its attempt.
 }
 
 // reload reads the files if one has changed. While they are half replaced, the former ones stay.
@@ -137,7 +137,7 @@ func (c *connections) send(ctx context.Context, endpoint string, r *request, tim
 	if fault == nil || fault.refusal.Code != "" {
 		c.answers.Add(1)
 	} else if c.answers.Load() == answers {
-		pool.CloseIdleConnections() // Nothing shows that they still work.
+		pool.CloseIdleConnections() // The idle connections may be dead too.
 	}
 	if r.stream == nil {
 		r.endStream()

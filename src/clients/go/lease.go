@@ -44,11 +44,12 @@ type Lease struct {
 	grant   grant
 	done    chan struct{}
 
-	// The session's mutex protects these.
-	renewedAt, deadline instant
-	expiresAt           int64
-	err                 error
-	isFinished          bool // released, and not as unfinished
+	// The session's mutex protects the following fields.
+	renewedAt  instant // The acquire, or the newest renewal that succeeded, was sent at this time.
+	deadline   instant // The lease counts as lost from this time, which precedes its expiry.
+	expiresAt  int64   // The cluster ends the lease at this cluster time, in ms.
+	err        error
+	isFinished bool // The lease was released, and not by ReleaseUnfinished.
 }
 
 // Token returns the fencing token. Pass it to the guard of whatever you write to.
@@ -115,7 +116,7 @@ type leaseContext struct {
 	context.Context
 	lease  *Lease
 	cancel func(error)
-	outer  *leaseContext // that of an enclosing WithLock, or nil
+	outer  *leaseContext // This is the context of an enclosing WithLock, or nil.
 }
 
 func (c *leaseContext) refresh() context.Context {

@@ -11,8 +11,8 @@ import (
 )
 
 const (
-	tickTime   = 250 * time.Millisecond // the longest timer, as timers stand still during a suspend
-	idleTime   = 30 * time.Second
+	tickTime   = 250 * time.Millisecond // No timer is longer, as timers stand still in a suspend.
+	idleTime   = 30 * time.Second       // An unused session closes itself after this long.
 	unanswered = "no renewal was answered"
 )
 
@@ -21,7 +21,7 @@ type object = map[string]any
 type session struct {
 	client            *Client
 	shard, id, secret string
-	ctx               context.Context // ends with the session
+	ctx               context.Context // This context ends with the session.
 	cancel            func()
 	wake              chan struct{}
 	chores            chores
@@ -30,20 +30,29 @@ type session struct {
 	afterToken int64
 
 	mu               sync.Mutex
-	leases           map[string]*Lease // including those whose release is not confirmed
+	leases           map[string]*Lease // A lease stays here until its release is confirmed.
 	orphans          map[string]bool
 	ttlMs, longestMs int64
-	pending          map[string]pending // by request id
+	pending          map[string]pending // The key is the request id.
 	failures         int
 	fault            string
 
-	renewedAt, triedAt, retryAt, usedAt, wakeAt instant
+	// renewedAt is when the newest renewal that succeeded, or else the opening, was sent.
+	renewedAt instant
+	// triedAt is when the newest background renewal began. It is unanswered while triedAt > renewedAt.
+	triedAt instant
+	// retryAt is when an unanswered or failed renewal is repeated, if one is still due.
+	retryAt instant
+	// usedAt is when the session last had a lease, an acquire or a new caller.
+	usedAt instant
+	// wakeAt is when the supervising goroutine next looks at the session, unless it is woken earlier.
+	wakeAt instant
 }
 
 // pending is an acquire that may yet be granted.
 type pending struct {
 	terms
-	since     instant
+	since     instant // The acquire was first sent at this time.
 	isWaiting bool
 }
 

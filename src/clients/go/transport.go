@@ -14,15 +14,15 @@ import (
 )
 
 const (
-	// The time that a node has to answer. It doubles when all nodes have been tried.
+	// A node has this long to answer. The time doubles when all nodes have been tried.
 	attemptTime = 2 * time.Second
-	// A wait looks like a dead connection, so it is sent again. It keeps its place in the queue.
+	// A wait is resent this often, as it looks like a dead connection. It keeps its queue position.
 	resendWaitTime = 5 * time.Second
 )
 
 type transport struct {
 	connections
-	routes sync.Map // by the name of the shard
+	routes sync.Map // The key is the name of the shard.
 }
 
 func (t *transport) route(shard string) *route {
@@ -33,7 +33,7 @@ func (t *transport) route(shard string) *route {
 	return found.(*route)
 }
 
-// skipNode follows a silent connection, whose fault may have hit the idle ones too.
+// skipNode leaves a silent node, and closes the idle connections, which may be dead too.
 func (t *transport) skipNode(shard string) {
 	route := t.route(shard)
 	route.onFailure(route.first())

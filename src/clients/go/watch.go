@@ -14,19 +14,19 @@ import (
 	"time"
 )
 
-// A node that knows a leader reports its progress about every five seconds.
+// A stream is dead after this silence, since a node reports progress about every five seconds.
 const silenceTime = 15 * time.Second
 
 // Event is a change of a lock, a part of a snapshot, or a change of an election's leader.
 type Event struct {
-	Type     string // such as "granted", "ended" or "snapshot"; "leader" or "no_leader" from Observe
+	Type     string // Type is "granted", "ended", "snapshot" and so on. Observe gives "leader" or "no_leader".
 	Revision int64
 	Name     string
 	Token    int64       `json:"fencing_token"`
-	Cause    string      // how a lease or wait ended
-	Locks    []LockState // of a snapshot
-	First    bool        // true for the first part of a snapshot; discard what you knew before
-	Leader   *Leader     // from Observe; nil if there is none
+	Cause    string      // Cause says how a lease or wait ended.
+	Locks    []LockState // Locks is a part of a snapshot.
+	First    bool        // First marks the first part of a snapshot. Discard what you knew before.
+	Leader   *Leader     // Observe sets Leader. It is nil if there is no leader.
 }
 
 // Leader is the winner of an election.
@@ -37,10 +37,10 @@ type Leader struct {
 
 // WatchOptions says what to watch. The zero value follows one lock from now on.
 type WatchOptions struct {
-	Prefix   bool   // follow all locks whose names begin with the name
-	Shard    string // follow this shard's part of a prefix that spans several
-	Revision int64  // the first revision
-	Snapshot bool   // begin with the current state, and bridge any later gap with another snapshot
+	Prefix   bool   // Prefix follows all locks whose names begin with the name.
+	Shard    string // Shard selects one shard's part of a prefix that spans several.
+	Revision int64  // Revision is the first revision to deliver.
+	Snapshot bool   // Snapshot begins with the current state, and bridges any later gap with another.
 }
 
 // Watcher returns each change once and in order. It ends with its context, or with Close.
@@ -56,7 +56,7 @@ type Watcher struct {
 	open     *request
 	lines    *bufio.Reader
 	unread   *Event
-	revision int64 // the next one; 0 if unknown
+	revision int64 // This is the next revision to deliver, or 0 if it is unknown.
 }
 
 // Watch follows a lock or a prefix. No change after it returns is missed.

@@ -1,4 +1,4 @@
-"""Releases and cancels for a session.
+"""Releases the leases and cancels the acquires of a session.
 
 A session also keeps alive a lease that no caller knows of. So every lease that is lost, and every
 acquire whose outcome is unknown, must be cleaned up for as long as the session lives.
@@ -23,7 +23,7 @@ if TYPE_CHECKING:
     from ._session import Session
 
 ORPHAN_AGE_MS = 30_000
-"""A younger lease that the client does not know may be a grant that is still on its way."""
+"""An unknown lease is released only at this age, because its grant may still be on its way."""
 CLOSE_S = 2
 
 
@@ -122,7 +122,7 @@ class Cleanup:
         """Free the leases and waits of a session that has ended in this process."""
         session = self._session
         holds = list(session.holds.values())
-        # The close would give these the delays of work that was begun and not finished.
+        # Closing the session would treat each grant as unfinished work, and apply its delays.
         scope = Scope(deadline=_clock.now() + CLOSE_S)
         for pending in list(session.pending.values()):
             if _has_delay(pending.asked):

@@ -4,7 +4,7 @@ import sys
 import time
 
 MARGIN_SHARE = 0.025
-"""It covers a clock rate error of 1 % at both ends."""
+"""This safety margin covers a clock rate error of 1 % at both ends."""
 MARGIN_MIN_S = 0.005
 
 
@@ -19,6 +19,6 @@ def now() -> float:
 
 
 def safe_deadline(sent_at: float, period_ms: int) -> float:
-    """Return the local time until which a period lasts that began no earlier than `sent_at`."""
+    """Return the local time until which a period is safe, if it began at `sent_at` or later."""
     period = period_ms / 1000
     return sent_at + period - max(period * MARGIN_SHARE, MARGIN_MIN_S)

@@ -1,4 +1,4 @@
-"""What a client owns in one process: it finds a lock's shard and session, and acquires the lock."""
+"""Finds a lock's shard and session, and acquires the lock. Each process has its own core."""
 
 import math
 import os
@@ -19,7 +19,7 @@ from ._session import Pending, Session
 from ._transport import Transport, backoff
 
 WAIT_MAX_S = 3600
-"""The longest wait of one request. A longer wait queues again."""
+"""One request waits at most this long. A longer wait queues again."""
 KNOWN_NAMES_MAX = 10_000
 
 
@@ -113,7 +113,7 @@ class Core:
         return shard
 
     def _session(self, scope: Scope, shard: str) -> Session:
-        """Return the shard's session. One thread opens it."""
+        """Return the shard's session. Only one thread opens it, and the others wait."""
         deadline = _clock.now() + self._timeout
         opening = self._opening.setdefault(shard, threading.RLock())
         while True:
@@ -128,7 +128,7 @@ class Core:
                 elif _clock.now() > deadline + POLL_S:
                     raise Unavailable(f"no node of the shard {shard} opened a session in time")
             finally:
-                with suppress(RuntimeError):  # Another thread has it.
+                with suppress(RuntimeError):  # Another thread holds the lock.
                     opening.release()
 
     def _open(self, scope: Scope, shard: str, timeout: float) -> None:

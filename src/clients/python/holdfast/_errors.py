@@ -10,7 +10,7 @@ class HoldfastError(Exception):
 
     code = ""
     outcome = "none"
-    """It is "unknown" if the request may have taken effect."""
+    """The outcome is "unknown" if the request may have taken effect."""
 
     def __init__(self, message: str, details: Json | None = None) -> None:
         super().__init__(message)
@@ -122,7 +122,7 @@ def error_of(details: Json) -> HoldfastError:
 
 
 def is_temporary(error: HoldfastError) -> bool:
-    """Whether the same request may succeed in a moment, or at another node."""
+    """Return whether the same request may succeed in a moment, or at another node."""
     if isinstance(error, LimitExceeded):
         return error.details.get("field") in ("rate", "operations", "connections")
     return isinstance(error, Unavailable)

@@ -17,7 +17,7 @@ from ._scope import Scope
 
 IDLE_CONNECTIONS_MAX = 128
 IDLE_MAX_S = 30
-"""A firewall may have silently dropped a connection that was idle for longer."""
+"""A connection is not reused after this idle time, because a firewall may have dropped it."""
 STREAM = "text/event-stream"
 
 
@@ -26,7 +26,7 @@ class Request:
     method: str
     path: str
     expects: str
-    """A member that the answer must have, or STREAM."""
+    """The answer must have this JSON member. STREAM means that it must be an event stream."""
     body: Json | None = None
     query: Json = field(default_factory=dict)
     shard: str = "main"
@@ -39,6 +39,7 @@ class Request:
 class Reply(NamedTuple):
     body: Json
     sent_at: float
+    """The attempt that got this reply was sent at this local time."""
     response: HTTPResponse
     sock: socket.socket
 
@@ -55,7 +56,7 @@ class Connections:
         self.drop_idle()
 
     def drop_idle(self) -> None:
-        """Call this when a connection is silent, because its fault may have hit all of them."""
+        """Close the idle connections. The fault of a silent connection may have hit them too."""
         for idle in list(self._idle.values()):
             with suppress(IndexError):
                 while True:
@@ -146,7 +147,7 @@ def _answers(body: object, request: Request) -> bool:
 
 
 def _is_quiet(sock: socket.socket) -> bool:
-    """An idle connection that is readable was closed by its peer, or is out of step."""
+    """Return False if an idle connection is readable, which means closed or out of step."""
     try:
         sock.settimeout(0)
         socket.socket.recv(sock, 1, socket.MSG_PEEK)

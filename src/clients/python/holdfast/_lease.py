@@ -30,8 +30,11 @@ class Hold:
         self.session, self.asked, self.grant = session, asked, grant
         self.id: str = grant["lease_id"]
         self.renewed_at = sent_at
+        """The acquire, or the newest renewal that succeeded, was sent at this local time."""
         self.expires_at: int = latest["expires_at"]
+        """The cluster ends the lease at this cluster time, in ms."""
         self.deadline = _clock.safe_deadline(sent_at, self.expires_at - latest["cluster_time"])
+        """The lease counts as lost from this local time, which precedes its expiry."""
         self.on_lost: list[Callable[[], object]] = []
         self.kind: ReleaseKind = "unfinished"
         self.caller: weakref.ref[Scope] | None = None
@@ -102,7 +105,7 @@ class _Lost(threading.Event):
 
 
 class BaseLease:
-    """What the leases of both clients have in common."""
+    """The base class of the blocking and the asyncio lease."""
 
     def __init__(self, hold: Hold) -> None:
         self._hold = hold
@@ -137,7 +140,7 @@ class Lease(BaseLease):
     def __init__(self, hold: Hold) -> None:
         super().__init__(hold)
         self.lost: threading.Event = _Lost(hold)
-        """It is set when the lease is lost or the client is closed, but not by a release."""
+        """This event is set when the lease is lost or the client closes, but not by a release."""
 
     def release(self, *, unfinished: bool = False) -> None:
         """Give the lock up, and raise `LeaseLost` if it was lost before.

@@ -1,4 +1,7 @@
-"""A session in one shard. One renewal keeps all its leases alive."""
+"""A session in one shard. One renewal keeps all its leases alive.
+
+Every timestamp in this module is a reading of `_clock.now()`, in seconds.
+"""
 
 import os
 import threading
@@ -18,6 +21,7 @@ from ._transport import ATTEMPT_S, RESEND_WAIT_S, Transport, backoff
 TICK_S = 0.25
 """Timers may stand still during a suspend, so no timer is longer than this."""
 IDLE_S = 30
+"""A session closes itself after this long without a lease or an acquire."""
 
 
 @dataclass
@@ -26,6 +30,7 @@ class Pending:
 
     asked: Json
     since: float
+    """The acquire was first sent at this time."""
     caller: weakref.ref[Scope] | None
 
 
@@ -44,8 +49,16 @@ class Session:
         self.pending: dict[str, Pending] = {}
         self.cleanup = Cleanup(self)
         self.wake = threading.Event()
-        self._renewed_at = self._tried_at = self._used_at = opened.sent_at
-        self._retry_at = self._wake_at = 0.0
+        self._renewed_at = opened.sent_at
+        """The newest renewal that succeeded, or else the opening, was sent at this time."""
+        self._tried_at = opened.sent_at
+        """The newest background renewal began at this time. Its answer moves `_renewed_at`."""
+        self._retry_at = 0.0
+        """An unanswered or failed renewal is repeated at this time, if one is still due."""
+        self._used_at = opened.sent_at
+        """The session last had a lease, an acquire or a new caller at this time."""
+        self._wake_at = 0.0
+        """The session's thread sleeps until this time, unless `wake` is set."""
         self._failures = self._longest_ms = 0
         start_thread(self._supervise)
 

@@ -11,9 +11,9 @@ from ._http import Connections, Reply, Request
 from ._scope import Scope
 
 ATTEMPT_S = 2
-"""The time that a node has to answer. It doubles when all nodes have been tried."""
+"""A node has this long to answer. The time doubles when all nodes have been tried."""
 RESEND_WAIT_S = 5
-"""A wait looks like a dead connection, so it is sent again. It keeps its place in the queue."""
+"""A wait is resent this often, as it looks like a dead connection. It keeps its queue position."""
 AVOID_S = 30
 BACKOFF_MAX_S = 0.5
 
@@ -131,7 +131,7 @@ def _refusal(faults: dict[Endpoint, HoldfastError]) -> HoldfastError | None:
 
 
 def _is_hopeless(request: Request, faults: dict[Endpoint, HoldfastError]) -> bool:
-    """A node that took the request and has not answered may well accept the credentials."""
+    """Return whether to give up. A node that has not answered may yet accept the credentials."""
     all_refuse = all(isinstance(each, Unauthenticated | TLSError) for each in faults.values())
     return all_refuse or (not request.is_in_doubt and _refusal(faults) is not None)
 

@@ -1,4 +1,4 @@
-"""What reads and watches return. `details` has all members of the HTTP API's object."""
+"""The results of reads and watches. `details` has all members of the HTTP API's object."""
 
 from dataclasses import dataclass, field
 
@@ -10,7 +10,7 @@ class Holder:
     token: int
     metadata: str | None
     expires_in: float
-    """Seconds, at the time of the read."""
+    """The lease had this many seconds left at the time of the read."""
 
 
 @dataclass(frozen=True)
@@ -18,7 +18,7 @@ class LockState:
     name: str
     mode: str | None
     holders: tuple[Holder, ...]
-    """The oldest come first. There are at most 100, and one in the snapshot of a prefix."""
+    """The oldest holders come first. There are at most 100, and one in the snapshot of a prefix."""
     waiters: int
     details: Json = field(repr=False, compare=False)
 

@@ -28,7 +28,7 @@ T = TypeVar("T")
 Message = tuple[str, Json]
 
 SILENCE_S = 15
-"""A node that knows a leader reports its progress about every five seconds."""
+"""A stream is dead after this silence, since a node reports progress about every five seconds."""
 
 
 class Watch(Generic[T]):

@@ -149,7 +149,7 @@ class _Opening(Generic[T]):
 
 
 class Client:
-    """Cancelling an acquire leaves the queue, and releases the lock if it was just granted."""
+    """The asyncio client. A cancelled acquire leaves the queue, or releases a late grant."""
 
     def __init__(self, endpoints: Endpoints = None, **options: Unpack[ClientOptions]) -> None:
         self._client = _client.Client(endpoints, **options)
