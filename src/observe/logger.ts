@@ -4,11 +4,9 @@
  * in one of NAME_FIELDS and never in the message, so that it can be redacted on request.
  */
 import { pino, stdTimeFunctions } from 'pino';
+import type { LogLevel } from './log-level.js';
 import { openLogOutput } from './log-output.js';
 import type { NameRedaction } from './name-redaction.js';
-
-export const LOG_LEVELS = ['debug', 'info', 'warn', 'error', 'fatal', 'silent'] as const;
-export type LogLevel = (typeof LOG_LEVELS)[number];
 
 /** Fields of one line beside the message; values must survive JSON. */
 export type LogFields = Readonly<Record<string, unknown>>;

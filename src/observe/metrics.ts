@@ -3,12 +3,18 @@
  * increments numbers, which are read at each scrape.
  */
 
+import { createRequire } from 'node:module';
 import { getHeapStatistics } from 'node:v8';
-import { type Metric, Registry } from 'prom-client';
+import type { Metric, Registry as RegistryClass } from 'prom-client';
 import { MS_PER_S, US_PER_S } from '../collections/units.js';
 import { counter, type Family, gauge, labelled } from './families.js';
 import { type DelayMetrics, LoopDelays } from './loop-delays.js';
 import { REQUEST_DURATIONS, RequestDurations } from './request-durations.js';
+
+/** The package's index would also load its default metrics and OpenTelemetry, about 80 files. */
+const Registry = createRequire(import.meta.url)(
+  'prom-client/lib/registry.js',
+) as typeof RegistryClass;
 
 /** Open requests, event streams and WebSockets of the HTTP gateway. */
 export interface GatewayMetrics {

@@ -4,7 +4,7 @@ import { MIB } from '../collections/units.js';
 import type { RaftTimers } from '../core/raft/state.js';
 import { HTTP_CONNECTIONS_MAX } from '../gateway/limits.js';
 import type { TlsParts } from '../net/tls/node-certificate.js';
-import type { LogLevel } from '../observe/logger.js';
+import type { LogLevel } from '../observe/log-level.js';
 import type { CompactionPolicy } from '../replica/base/options.js';
 import type { Settings } from '../schema/settings.js';
 import type { KeySources } from '../storage/encryption/key-source.js';

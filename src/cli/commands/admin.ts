@@ -4,6 +4,7 @@
  */
 
 import { LEASES_CHECKED_MAX, RENEWAL_TTL_SHARE } from '../../client/bounds.js';
+import { isHoldfastError } from '../../client/errors.js';
 import type {
   AdminChange,
   AdminOptions,
@@ -11,7 +12,6 @@ import type {
   ForcedRelease,
   LockView,
 } from '../../client/index.js';
-import { isHoldfastError } from '../../client/index.js';
 import { readClusterOptions } from '../../ops/cluster/cluster-options.js';
 import { readPlacedId } from '../../ops/cluster/shard-call.js';
 import {

@@ -2,7 +2,7 @@
  * Finds the completions of a command line in the command table. The shells' scripts ask for them at
  * every Tab, so a saved script stays right after an upgrade.
  */
-import { LOG_LEVELS } from '../../observe/logger.js';
+import { LOG_LEVELS } from '../../observe/log-level.js';
 import {
   CLUSTER_OPTIONS,
   type CommandSpec,

@@ -15,7 +15,7 @@ import {
   SNAPSHOT_ENTRIES,
   TICK_MS,
 } from '../../limits.js';
-import { LOG_LEVELS } from '../../observe/logger.js';
+import { LOG_LEVELS } from '../../observe/log-level.js';
 import type { OptionSpec } from '../../ops/terminal/command.js';
 import {
   ADDRESS,

@@ -1,10 +1,5 @@
 /** Turns authentication on in a local cluster, with one administrator whose token is returned. */
-import {
-  type AdminOptions,
-  type Client,
-  type ConnectOptions,
-  connect,
-} from '../../client/index.js';
+import type { AdminOptions, Client, ConnectOptions } from '../../client/index.js';
 import { newToken, tokenIdOf } from '../../net/bearer-token.js';
 import { ADMIN_ROLE } from '../../schema/verbs.js';
 
@@ -44,6 +39,7 @@ async function provideToken(
 
 /** Null if nothing was done. An anonymous role is kept. Rejects with the client's error. */
 export async function setUpAdministrator(plan: AdministratorPlan): Promise<string | null> {
+  const { connect } = await import('../../client/index.js');
   const { endpoints, tls, actor, temporary } = plan;
   // A cluster without authentication ignores the token. Giving one overrides the environment.
   let token = temporary?.token ?? newToken().token;
