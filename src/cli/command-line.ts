@@ -104,18 +104,27 @@ export interface CommandLine {
   readonly args: readonly string[];
 }
 
-export function arrangeArguments(
-  commands: readonly CommandSpec[],
+/** Arguments, split at the words that name a command or a group. */
+interface SplitArguments {
+  /** Those words, with aliases resolved. */
+  readonly path: readonly string[];
+  /** The options before and between them. */
+  readonly leading: readonly string[];
+  readonly rest: readonly string[];
+}
+
+/** Follows the arguments for as long as they match one of `paths`. */
+export function findCommandPath(
+  paths: readonly (readonly string[])[],
   given: readonly string[],
-): CommandLine {
+): SplitArguments {
   const rest = [...given];
   const leading: string[] = [];
   let path: string[] = [];
   const isKnown = (names: readonly string[]): boolean =>
-    commands.some((spec) => names.every((name, at) => spec.path[at] === name));
-  const isInside = (spec: CommandSpec): boolean => path.every((name, at) => spec.path[at] === name);
+    paths.some((each) => names.every((name, at) => each[at] === name));
   const hasSubcommands = (): boolean =>
-    commands.some((spec) => spec.path.length > path.length && isInside(spec));
+    paths.some((each) => each.length > path.length && path.every((name, at) => each[at] === name));
   while (rest.length > 0 && hasSubcommands()) {
     const length = optionLength(rest, 0, [...CLUSTER_OPTIONS, JSON_OPTION]);
     if (length > rest.length) break;
@@ -128,6 +137,15 @@ export function arrangeArguments(
     path = next;
     rest.shift();
   }
+  return { path, leading, rest };
+}
+
+export function arrangeArguments(
+  commands: readonly CommandSpec[],
+  given: readonly string[],
+): CommandLine {
+  const paths = commands.map((each) => each.path);
+  const { path, leading, rest } = findCommandPath(paths, given);
   const spec = commands.find((each) => each.path.join(' ') === path.join(' '));
   // Without a command, the parser should complain about the unknown word, not about the options.
   if (spec === undefined) return { spec, path, args: [...path, ...rest, ...leading] };

@@ -3,9 +3,10 @@
  * The `holdfast` program: runs the command that its arguments name and exits with its exit code.
  *
  * It sets up the standard streams. The commands are imported late, so that the inherited
- * descriptors and SIGUSR1 are dealt with before anything else runs.
+ * descriptors and SIGUSR1 are dealt with before anything else runs. Only the named command is
+ * imported, because loading files takes most of the time of a short command.
  */
-import { closeSync } from 'node:fs';
+import { closeSync, writeFileSync } from 'node:fs';
 import { isatty } from 'node:tty';
 import type { TextSink } from '../ops/terminal/output.js';
 import { terminalOf } from '../ops/terminal/progress-line.js';
@@ -14,6 +15,15 @@ import { readVersion } from '../server/version.js';
 import { findInheritedDescriptors, readArgumentBytes } from './invocation.js';
 
 const args = process.argv.slice(2);
+if (args.length === 1 && args[0] === '--version') {
+  try {
+    writeFileSync(1, `${readVersion()}\n`);
+    process.exit();
+  } catch {
+    // The parser below also knows --version. It writes again, and reports a failure.
+  }
+}
+
 const mayRunJob = args.includes('lock');
 const inheritedFds = mayRunJob ? findInheritedDescriptors() : [];
 // By default Node opens a debugger port on SIGUSR1.
@@ -26,11 +36,12 @@ process.stderr.on('error', () => undefined);
 const { _handle: pipe } = process.stderr as { _handle?: { setBlocking?(is: boolean): void } };
 if (mayRunJob) pipe?.setBlocking?.(true);
 
-const [{ COMMANDS }, { Program, reportFailure }, { ProcessOutput }] = await Promise.all([
-  import('./commands/table.js'),
+const [named, { Program, reportFailure }, { ProcessOutput }] = await Promise.all([
+  import('./commands/loaders.js').then(({ loadNamedCommands }) => loadNamedCommands(args)),
   import('./program.js'),
   import('../ops/terminal/output.js'),
 ]);
+const commands = named ?? (await import('./commands/table.js')).COMMANDS;
 
 let outputState: 'unused' | 'open' | 'failed' = 'unused';
 
@@ -56,7 +67,7 @@ const standardOutput: TextSink = {
   },
 };
 
-const program = new Program(COMMANDS, {
+const program = new Program(commands, {
   standardOutput,
   standardError: process.stderr,
   terminal: terminalOf(process.stderr, process.env),

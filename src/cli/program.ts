@@ -25,7 +25,6 @@ import { decodeText } from '../wire/msgpack/utf8.js';
 import { adviceFor, arrangeArguments } from './command-line.js';
 import { COMPLETE_WORD, completionLines } from './completion/candidates.js';
 import { GROUP_SUMMARIES, headingOf, rankOf } from './help-groups.js';
-import { withProfile } from './profiles/with-profile.js';
 
 /** The program's dependencies on its process. */
 export interface ProgramHost {
@@ -273,7 +272,9 @@ export class Program {
 /** Applies --profile and then --shard. */
 async function withCluster(spec: CommandSpec, given: CommandInput): Promise<CommandInput> {
   const hasProfile = spec.options.includes(PROFILE_OPTION) && spec.isOffline?.(given) !== true;
-  const input = hasProfile ? withProfile(given) : given;
+  const input = hasProfile
+    ? (await import('./profiles/with-profile.js')).withProfile(given)
+    : given;
   const name = spec.options.includes(SHARD_OPTION) ? input.text(SHARD_OPTION.name) : undefined;
   return name === undefined ? input : (await import('./shards/selection.js')).atShard(input, name);
 }

@@ -105,7 +105,7 @@ async function run(input: CommandInput): Promise<number> {
   const options = readClusterOptions(input);
   const lock = readLockArguments(input);
   const started = performance.now();
-  // The client is imported lazily, so that a node process does not load it.
+  // The client is imported lazily, so that the help does not load it.
   const { ClientHolder } = await import('../../ops/cluster/client-holder.js');
   const connections = new ClientHolder(options);
   const turn = await takeOwnerTurn(lock);
