@@ -4,7 +4,8 @@
  */
 
 import { Command } from '../../src/core/locks/command.js';
-import { LockMachine, type MachineCounts } from '../../src/core/locks/lock-machine.js';
+import { LockMachine } from '../../src/core/locks/lock-machine.js';
+import type { MachineCounts } from '../../src/core/locks/machine-reader.js';
 import { Outcome } from '../../src/core/locks/outcome.js';
 import type { LockPage } from '../../src/core/locks/queries/lock-state.js';
 import type { OwnLeasePage } from '../../src/core/locks/queries/lookups.js';

@@ -2,80 +2,31 @@
  * The replicated lock state machine. Each entry runs the expiry sweep and then its commands.
  *
  * It is deterministic: the same entries give the same digest on every node. A rejected command
- * yields an outcome code, not an exception.
+ * yields an outcome code, not an exception. The reads are in machine-reader.ts.
  *
  * Every call runs to its end, unless the caller limits the steps with `allowSteps`. It must then
  * call `resume` until that returns true, before each command and before the end of the entry.
  */
 
 import { assert } from '../../collections/assert.js';
-import type { IdWords } from '../../schema/rows/define.js';
 import type { Settings } from '../../schema/settings.js';
-import type { AccessTable } from './access/access-table.js';
 import type { Command } from './command.js';
 import { dispatch } from './commands/dispatch.js';
-import { recallResult } from './dedup/requests.js';
-import type { EventBatch, LockEvent } from './event.js';
+import type { EventBatch } from './event.js';
 import { enterLevel } from './feature-levels.js';
 import type { CompletionBatch } from './grants/completion.js';
 import { beginSweep } from './grants/sweep.js';
 import { OUT_OF_STEPS } from './jobs.js';
-import { MachineState, type MembersReading } from './machine-state.js';
+import { MachineReader } from './machine-reader.js';
+import { MachineState } from './machine-state.js';
 import type { Outcome } from './outcome.js';
-import { Claimants } from './queries/claimants.js';
-import type { ListedSession, ListedWait } from './queries/inventory.js';
-import { listSessions, listWaits, type Page, type PageBounds } from './queries/inventory.js';
-import { LockSearch, type SearchCriteria, sessionsOf } from './queries/lock-search.js';
-import {
-  isHolder,
-  type LockPage,
-  type LockReading,
-  listLocks,
-  type RuleReading,
-  readLock,
-  readRule,
-  readRules,
-} from './queries/lock-state.js';
-import {
-  type LeaseReading,
-  type LookupState,
-  listOwnLeases,
-  lookupFree,
-  lookupSequence,
-  type OwnLeasePage,
-  readLease,
-} from './queries/lookups.js';
-import {
-  isSecretOf,
-  namesInSession,
-  readSession,
-  type SessionGrowth,
-  type SessionReading,
-  sessionGrowth,
-} from './queries/sessions.js';
-import type { ShardState } from './shards/shard-state.js';
-import { sharedConfig } from './shards/shared-config.js';
-import { greatestTtl, type RestoreInputs, restoredState } from './snapshot/restored-state.js';
+import { type RestoreInputs, restoredState } from './snapshot/restored-state.js';
 import { writeSnapshot } from './snapshot/writer.js';
 import { digestOf, flushDigest } from './state-digest.js';
 import { DigestMode } from './tables/digest-column.js';
-import { idleBytes, metadataGrowth, stateBytes } from './tables/state-size.js';
-import { NONE, type Table } from './tables/table.js';
-import type { Usage } from './tables/usage.js';
+import type { Table } from './tables/table.js';
 
-const NO_NAME = new Uint8Array(0);
-
-/** How many records of each kind there are, for status and metrics. */
-export interface MachineCounts {
-  readonly locks: number;
-  readonly leases: number;
-  readonly waits: number;
-  readonly sessions: number;
-  readonly results: number;
-  readonly disabled: number;
-}
-
-export class LockMachine {
+export class LockMachine extends MachineReader {
   /** True if the last command was abandoned, so that the next `apply` repeats it. */
   private isInterrupted = false;
 
@@ -87,8 +38,10 @@ export class LockMachine {
     settings: Settings,
     digestKey: Uint32Array,
     hashSeeds: Uint32Array = new Uint32Array(2),
-    private readonly state = new MachineState({ ...settings }, digestKey, hashSeeds),
-  ) {}
+    state = new MachineState({ ...settings }, digestKey, hashSeeds),
+  ) {
+    super(state);
+  }
 
   /** An empty machine for a worker, which takes few digests: see DigestMode.OnDemand. */
   static forWorker(settings: Settings, digestKey: Uint32Array): LockMachine {
@@ -104,67 +57,6 @@ export class LockMachine {
   /** Waits that ended in the entry being applied; valid until the next beginEntry. */
   get completions(): CompletionBatch {
     return this.state.completions;
-  }
-  get revision(): number {
-    return this.state.revision;
-  }
-  /** Stamp of the last entry applied: cluster time in ms. */
-  get now(): number {
-    return this.state.now;
-  }
-  get appliedIndex(): number {
-    return this.state.appliedIndex;
-  }
-  get settings(): Readonly<Settings> {
-    return this.state.settings;
-  }
-  /** The active feature level, which decides what may be logged and how it is applied (I11). */
-  get featureLevel(): number {
-    return this.state.featureLevel;
-  }
-  /** The newest committed membership record; null until the membership first changes. */
-  get members(): MembersReading | null {
-    return this.state.members;
-  }
-  /**
-   * True while any record has a deadline. An idle leader then logs empty entries to advance time.
-   */
-  get hasDeadlines(): boolean {
-    const { leases, waits, sessions, results, shards, now } = this.state;
-    if (this.state.grantsFrom > 0) return true;
-    if (now < shards.detourUntil || now < shards.pausedUntil) return true;
-    return (
-      leases.count > 0 || waits.count > 0 || sessions.count > 0 || results.retentions.count > 0
-    );
-  }
-  /** False when more was overdue than the last entry could end. */
-  get isDrained(): boolean {
-    return this.state.isDrained;
-  }
-  get counts(): MachineCounts {
-    const { locks, leases, waits, sessions, results, disabled } = this.state;
-    return {
-      locks: locks.count,
-      leases: leases.liveCount,
-      waits: waits.count - waits.setEntryCount,
-      sessions: sessions.count,
-      results: results.count,
-      disabled: disabled.count,
-    };
-  }
-
-  get claimants(): Claimants {
-    return new Claimants(this.state);
-  }
-  /** An estimate of the memory that the tables take. It may differ a little between nodes. */
-  get stateBytes(): number {
-    return stateBytes(this.state);
-  }
-  get idleBytes(): number {
-    return idleBytes(this.state);
-  }
-  metadataGrowth(renewal: Command): number {
-    return metadataGrowth(this.state, renewal);
   }
 
   /** Activates a higher feature level, starting with the next entry. */
@@ -272,19 +164,6 @@ export class LockMachine {
   }
 
   /**
-   * Writes the event's lock name to `target` at `at`, which must have NAME_BYTES_MAX bytes free.
-   * Returns its length, 0 if the event has no lock.
-   */
-  copyName(event: LockEvent, target: DataView, at: number): number {
-    return event.name === 0 ? 0 : this.state.store.copyTo(event.name, target, at);
-  }
-
-  /** A copy of the lock name an event is about. */
-  eventName(event: LockEvent): Uint8Array {
-    return event.name === 0 ? NO_NAME : this.state.store.copyOf(event.name);
-  }
-
-  /**
    * 128 bits, in hex, over every logical record and counter: equal on two nodes exactly when their
    * states are (docs/ARCHITECTURE.md).
    */
@@ -306,16 +185,6 @@ export class LockMachine {
     return this.state.jobs.isIdle ? this.state.memoryScrub.step(slotsMax) : 0;
   }
 
-  /** Cluster time before which nothing is granted, 0 for no such time. */
-  get grantsFrom(): number {
-    return this.state.grantsFrom;
-  }
-
-  /** The largest TTL in the state, ms. */
-  get greatestTtlMs(): number {
-    return greatestTtl(this.state);
-  }
-
   /** The initial machine of a new cluster that is restored from this state (I2). */
   restored(inputs: RestoreInputs, digestKey: Uint32Array): LockMachine {
     const hashSeeds = new Uint32Array(2);
@@ -329,160 +198,5 @@ export class LockMachine {
    */
   writeSnapshot(chunkBytesMax: number, emit: (chunk: Uint8Array) => void): void {
     writeSnapshot(this.state, chunkBytesMax, emit);
-  }
-
-  /** The lock's holder and first `queueMax` waiters, or null when it has no record. */
-  get(bytes: Uint8Array, offset: number, length: number, queueMax: number): LockReading | null {
-    return readLock(this.state, bytes, offset, length, queueMax);
-  }
-
-  isHolder(name: Uint8Array, token: number): boolean {
-    return isHolder(this.state, name, token);
-  }
-
-  /** A page of the leases of the session in `slot`, with their ids. */
-  listOwnLeases(slot: number, afterToken: number): OwnLeasePage {
-    return listOwnLeases(this.state, slot, afterToken);
-  }
-
-  /** The oldest rule that disables the lock of this name, or null. */
-  readRule(bytes: Uint8Array, offset: number, length: number): RuleReading | null {
-    return readRule(this.state, bytes, offset, length);
-  }
-
-  /** Every rule that disables a name or prefix, oldest first. */
-  readRules(): RuleReading[] {
-    return readRules(this.state);
-  }
-
-  /** Held or waited-for locks under disjoint prefixes, in byte order: see listLocks. */
-  list(
-    prefixes: readonly Uint8Array[],
-    cursor: Uint8Array | null,
-    limit: number,
-    visitsMax: number,
-  ): LockPage {
-    return listLocks(this.state, prefixes, cursor, limit, visitsMax);
-  }
-
-  /** A scan for one sorted page of locks. It may be continued after further entries. */
-  search(criteria: SearchCriteria): LockSearch {
-    return new LockSearch(this.state, criteria);
-  }
-
-  /** The sessions of the holder and the waiters of a lock that was just read. */
-  sessionsOf(lock: LockReading): (IdWords | null)[] {
-    return sessionsOf(this.state, lock);
-  }
-
-  /** A page of the live sessions of all principals. */
-  listSessions(bounds: PageBounds): Page<ListedSession> {
-    return listSessions(this.state, bounds);
-  }
-
-  /** A page of the waits of all locks. */
-  listWaits(bounds: PageBounds): Page<ListedWait> {
-    return listWaits(this.state, bounds);
-  }
-
-  /** The session with this id, if `principal` owns it; four words of 32 bits. */
-  findSession(
-    principal: number,
-    id0: number,
-    id1: number,
-    id2: number,
-    id3: number,
-  ): SessionReading | null {
-    return readSession(this.state, principal, this.state.sessions.find(id0, id1, id2, id3));
-  }
-
-  /**
-   * Slot of the session with this id, of any principal, or -1. On the hot path: does not allocate.
-   */
-  sessionSlot(id0: number, id1: number, id2: number, id3: number): number {
-    return this.state.sessions.find(id0, id1, id2, id3);
-  }
-
-  mayUseSession(slot: number, principal: number): boolean {
-    return this.state.access.mayUse(this.state.sessions.principal[slot] as number, principal);
-  }
-
-  /** The number of the session in a slot, which detects that the slot has been reused. */
-  sessionNumberAt(slot: number): number {
-    return this.state.sessions.number[slot] as number;
-  }
-
-  isSecretOf(
-    slot: number,
-    secret0: number,
-    secret1: number,
-    secret2: number,
-    secret3: number,
-  ): boolean {
-    return isSecretOf(this.state, slot, [secret0, secret1, secret2, secret3]);
-  }
-
-  /** Looks up a session's sequence; fills `outcome` when it is done or queued. */
-  lookupSequence(slot: number, sequence: number, outcome: Outcome): LookupState {
-    outcome.reset();
-    return lookupSequence(this.state, slot, sequence, outcome);
-  }
-
-  /** Looks up a principal's free-form id; fills `outcome` when it is done or queued. */
-  lookupFree(principal: number, id: Uint8Array, outcome: Outcome): LookupState {
-    outcome.reset();
-    return lookupFree(this.state, principal, id, outcome);
-  }
-
-  /** Looks up the result of a command whose entry this node skipped: see recallResult. */
-  recall(command: Command, outcome: Outcome): boolean {
-    outcome.reset();
-    return recallResult(this.state, command, outcome);
-  }
-
-  /** Looks up a principal's lease, live or ended. */
-  readLease(principal: number, id0: number, id1: number, id2: number, id3: number): LeaseReading {
-    return readLease(this.state, principal, id0, id1, id2, id3);
-  }
-
-  /** True if this owner has a lease or a wait. */
-  hasOwner(principal: number, owner: Uint8Array): boolean {
-    return this.state.owners.find(principal, owner) !== NONE;
-  }
-
-  namesInSession(slot: number, countMax: number): number {
-    return namesInSession(this.state, slot, countMax);
-  }
-
-  /** True while the wait with this ticket is queued. */
-  hasWait(place: number): boolean {
-    return this.state.waits.findPlace(place) !== NONE;
-  }
-
-  /** Read-only for the caller, as are `shards` and `usage`. */
-  get access(): AccessTable {
-    return this.state.access;
-  }
-
-  get shards(): ShardState {
-    return this.state.shards;
-  }
-
-  get hasGranted(): boolean {
-    return this.state.hasGranted;
-  }
-
-  /** The configuration that all shards share. Tokens that expire by `unixMs` are left out. */
-  sharedConfig(unixMs: number): string[] {
-    return sharedConfig(this.state, unixMs);
-  }
-
-  get usage(): Usage {
-    return this.state.usage;
-  }
-
-  /** How a command changes the stored results of the session in `slot`. */
-  sessionGrowth(slot: number, command: Command): SessionGrowth {
-    return sessionGrowth(this.state, slot, command);
   }
 }
