@@ -1,4 +1,5 @@
 /** Lists the locks under a prefix, from all shards that have some, in byte order. */
+import { assert } from '../../collections/assert.js';
 import { Commands } from '../../schema/commands.js';
 import { operationOf } from '../../wire/client/encode.js';
 import { isHoldfastError } from '../errors.js';
@@ -66,6 +67,7 @@ export class MergedList {
   /** Drops all parts if the owners have changed. */
   async #fill(part: Part): Promise<void> {
     const { router, plan } = this;
+    assert(part.hasMore && part.locks.length === 0, 'a page replaces only one that is used up');
     const { shard, cursor } = part;
     const partial = this.#isPartial || null;
     const operation = operationOf(Commands.List, { ...plan, cursor, partial });
@@ -96,5 +98,7 @@ export class MergedList {
 }
 
 function nextName(locks: readonly LockSummary[]): Buffer {
-  return Buffer.from((locks.at(-1) as LockSummary).name);
+  const lock = locks.at(-1);
+  assert(lock !== undefined, 'only parts that have a lock are compared');
+  return Buffer.from(lock.name);
 }

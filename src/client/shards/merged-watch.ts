@@ -1,4 +1,5 @@
 /** Merges the watches of one prefix in several shards. Only the events of each name are ordered. */
+import { assert } from '../../collections/assert.js';
 import { ErrorCode, HoldfastError } from '../errors.js';
 import type { WatchItem, WatchStream } from '../streams/watch.js';
 
@@ -18,6 +19,7 @@ export async function* mergeWatches(
   streams: readonly WatchStream[],
   confirm: () => Promise<void>,
 ): AsyncGenerator<WatchItem, undefined, undefined> {
+  assert(streams.length > 1, 'only the streams of several shards are merged');
   const heads = await Promise.all(streams.map((stream) => stream.next()));
   if (heads.includes(undefined)) return;
   await confirm();
@@ -44,6 +46,7 @@ export async function* mergeWatches(
       if (item.type !== 'progress') yield item;
       else if (!revisions.includes(-1)) yield { ...item, revision: Math.min(...revisions) };
     }
+    assert(ready.length < streams.length, 'each stream has one read outstanding');
     const next = (streams[at] as WatchStream).next();
     const onSettled = (): void => {
       ready.push({ at, next });

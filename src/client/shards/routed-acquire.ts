@@ -4,6 +4,7 @@
  * A sequence gets here only when it can have no effect any more, so each hop takes a new one. A
  * free-form id stays the same on every hop.
  */
+import { assert } from '../../collections/assert.js';
 import { Commands } from '../../schema/commands.js';
 import { operationOf } from '../../wire/client/encode.js';
 import { ErrorCode, isRedirect } from '../errors.js';
@@ -143,6 +144,10 @@ export class RoutedAcquire {
 
   #attempt(sessionCore: SessionCore | null): Promise<OwnedLease | Refused> {
     const { plan } = this;
+    assert(
+      (sessionCore === null) === (this.session === null),
+      'an acquire has a session on every hop or on none',
+    );
     const { shard, checkedEpoch, mayHaveEffect, pauses } = this.#route;
     const timeLeft = this.#stepTime();
     // A shard compares the parameters of all requests with one id.

@@ -1,4 +1,5 @@
 /** The parts of an explicit session, one in each shard that it has used. They are lost together. */
+import { assert } from '../../collections/assert.js';
 import { REQUEST_DEADLINE_DEFAULT_MS } from '../../limits.js';
 import { CLOSE_DEADLINE_DEFAULT_MS } from '../bounds.js';
 import type { ClientDependencies } from '../dependencies.js';
@@ -61,6 +62,7 @@ export class SessionParts {
   }
 
   #add(shard: Shard, part: SessionCore): SessionCore {
+    assert(!this.#parts.has(shard), 'a session has one part in each shard');
     this.#parts.set(shard, part);
     part.afterLoss = (cause) => {
       // SESSION_EXPIRED would mean that the other parts need no close.

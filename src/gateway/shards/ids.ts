@@ -1,4 +1,5 @@
 /** Over HTTP, the id of a lease or session outside main ends in the number of its shard. */
+import { assert } from '../../collections/assert.js';
 
 export const SHARD_ID_DIGITS = 34;
 
@@ -15,6 +16,7 @@ export function splitId(text: unknown): { id: string; shard: number | null } | n
 /** Adds the shard's number to every lease and session id in a JSON text. */
 export function withShardIds(json: string, shard: number): string {
   if (shard === 0) return json;
+  assert(shard > 0 && shard <= 0xff, 'a shard number fits in two hexadecimal digits');
   const digits = shard.toString(16).padStart(2, '0');
   return json.replace(ID_MEMBER, (member) => member + digits);
 }

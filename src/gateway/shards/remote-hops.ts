@@ -2,9 +2,11 @@
  * Sends hops to the HTTP ports of other shards. The other end must have a node certificate, but
  * this node presents none, so a request never has more rights than its caller's token.
  */
+
 import http from 'node:http';
 import type { Socket } from 'node:net';
 import { text as readText } from 'node:stream/consumers';
+import { assert } from '../../collections/assert.js';
 import { isLoopback } from '../../net/dial.js';
 import { openNodeSocket, type PeerCredentials } from '../../net/peers/node-socket.js';
 import type { ShardRecord } from '../../schema/shards/layout.js';
@@ -92,6 +94,7 @@ export class RemoteHops {
     untilMs: number,
   ): Promise<HopReply | HopFailure> {
     const endpoints = this.endpointsOf(shard, 'authorization' in hop.headers);
+    assert(endpoints.length > 0, 'a hop is sent only to a shard with a usable address');
     const first = this.preferred.get(shard.number) ?? this.nodeId - 1;
     let refusal: HopReply | null = null;
     for (let tried = 1; ; tried += 1) {

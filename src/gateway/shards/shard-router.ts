@@ -4,6 +4,7 @@
  */
 
 import type { Readable } from 'node:stream';
+import { assert } from '../../collections/assert.js';
 import type { ShardState } from '../../core/locks/shards/shard-state.js';
 import { AGE_MS_UNKNOWN, REQUEST_DEADLINE_MAX_MS } from '../../limits.js';
 import { NO_CREDENTIALS } from '../../net/peers/node-socket.js';
@@ -103,6 +104,7 @@ export class ShardRouter {
 
   start(arrival: Arrival): void {
     const { call, route } = arrival;
+    assert(call.routing === null, 'a hop is never passed on');
     if (route.method === 'GET') {
       this.admit(arrival, NO_BODY);
       return;
@@ -182,6 +184,7 @@ export class ShardRouter {
     const count = (more: number): void => {
       const now = (this.proxiedByTenant.get(tenant) ?? 0) + more;
       this.proxied += more;
+      assert(now >= 0 && this.proxied >= now, 'each proxied request is counted and released once');
       if (now === 0) this.proxiedByTenant.delete(tenant);
       else this.proxiedByTenant.set(tenant, now);
     };

@@ -2,8 +2,10 @@
  * Moves the slots of a prefix in passes. Each pass gives the idle slots at a source, and carries
  * their ownership records to the target. Slots in use stay with the source until a later pass.
  */
+
 import { isHoldfastError } from '../../client/errors.js';
 import { TimeLeft } from '../../client/time/time-left.js';
+import { assert } from '../../collections/assert.js';
 import { textBytes } from '../../collections/byte-text.js';
 import { LIST_ROWS_MAX } from '../../limits.js';
 import { Commands } from '../../schema/commands.js';
@@ -170,6 +172,7 @@ class Move {
 
   private async pass({ from, to: toShard, slots: slotsMax }: Transfer): Promise<void> {
     const { set, plan, tablePrefix } = this;
+    assert(from !== toShard && slotsMax > 0, 'a transfer gives some slots to another shard');
     const source = set.demandAttached(from);
     const pair = [set.demandAttached(toShard), source];
     const give = { tablePrefix, slotSet: ALL_HASH_SLOTS, toShard, slotsMax, atomic: plan.isAtomic };

@@ -4,6 +4,7 @@
  */
 
 import { isHoldfastError } from '../../client/errors.js';
+import { assert } from '../../collections/assert.js';
 import { textBytes } from '../../collections/byte-text.js';
 import { Commands } from '../../schema/commands.js';
 import { addHashSlots, type HashSlotSet, noHashSlots } from '../../schema/shards/hash-slot.js';
@@ -97,6 +98,10 @@ export function staleShards(set: ShardSet): Shard[] {
 
 /** The newest ownership records of maps that all have the same digest. */
 export function newestOwnership(shards: readonly Shard[]): Layout {
+  assert(
+    new Set(shards.map(({ map }) => map.digest)).size === 1,
+    'ownership records are merged only under one layout',
+  );
   const maps: Layout[] = shards.map(({ map }) => map);
   return maps.reduce((newest, map) => mergeMaps(newest, map) as Layout);
 }
@@ -111,6 +116,7 @@ export async function writeOwnership(
   newest: Layout,
   digest: string,
 ): Promise<boolean> {
+  assert(shard.map.digest === digest, 'ownership records are compared only under one layout');
   const copies = copiesFor(shard.map, newest);
   if (copies.length === 0) return true;
   try {

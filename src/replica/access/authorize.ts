@@ -2,6 +2,7 @@
  * Decides whether a caller may run a command, by the command's verb in the schema. The decision
  * depends only on the request and the caller's rights, so a refusal says nothing about any lock.
  */
+import { assert } from '../../collections/assert.js';
 import { type Command, PRINCIPAL_BUILT_IN } from '../../core/locks/command.js';
 import { CommandKind } from '../../schema/commands.js';
 import type { CommandRow } from '../../schema/define.js';
@@ -53,6 +54,7 @@ export function mayRunCommand(
   row: CommandRow,
   command: Command,
 ): boolean {
+  assert(row.number === command.kind, 'a command is authorized by its own verb');
   if (row.isInternal) return identity.kind === 'node' && NODE_COMMANDS.has(row.number);
   if (state.access.identities.isOpen) return true;
   const { nameOffset, kind } = command;
@@ -78,6 +80,7 @@ export function mayRunCommand(
 /** A set needs the verb on every name. */
 function allowsNames(rights: Rights, verb: Verb, command: Command): boolean {
   const { bytes, nameCount } = command;
+  assert(nameCount >= 1, 'a command with a name is checked on at least one name');
   for (let at = 0; at < nameCount; at += 1) {
     if (!rights.allows(verb, bytes, command.nameOffsetAt(at), command.nameBytesAt(at)))
       return false;
@@ -120,6 +123,7 @@ export function mayRunQuery(
   row: CommandRow,
   query: Query,
 ): boolean {
+  assert(row.number === query.command, 'a query is authorized by its own verb');
   if (state.access.identities.isOpen || row.number === CommandKind.Hello) return true;
   if (identity.kind === 'holder') return HOLDER_COMMANDS.has(row.number);
   // WRONG_SHARD would show where another tenant's name is.

@@ -1,5 +1,6 @@
 /** Resolves credentials to identities, by the access state that this node has applied. */
 
+import { assert } from '../../collections/assert.js';
 import type { AccessTable } from '../../core/locks/access/access-table.js';
 import {
   type Rule,
@@ -7,6 +8,7 @@ import {
   TOKEN_ID_DIGITS,
   type TokenRecord,
 } from '../../core/locks/access/records.js';
+import { PRINCIPAL_BUILT_IN } from '../../core/locks/command.js';
 import { ADMIN_ROLE } from '../../schema/verbs.js';
 import {
   type SignedToken,
@@ -198,6 +200,7 @@ export class Identities {
     const record = this.table.get('principal', name);
     if (record === undefined) return NOBODY;
     const { number: principal, tenant, roles } = record;
+    assert(principal !== PRINCIPAL_BUILT_IN, 'a named principal is not the built-in one');
     const rights = this.rightsOf(roles);
     const records: unknown[] = [record];
     for (const role of roles) records.push(this.table.get('role', role));

@@ -7,6 +7,7 @@
  * applies nothing and holds its replies back. A connection that sends a request is reviewed first.
  */
 
+import { assert } from '../../collections/assert.js';
 import { US_PER_MS } from '../../collections/units.js';
 import { PRINCIPAL_BUILT_IN } from '../../core/locks/command.js';
 import { FEATURE_LEVEL_ISOLATION } from '../../schema/primitives.js';
@@ -86,6 +87,7 @@ function beginIfDue(state: AccessContext): boolean {
 
 function finishReview(state: AccessContext): void {
   for (const connection of state.access.unreviewed) reviewConnection(state, connection);
+  assert(!state.access.isReviewing, 'a finished review has reached every connection');
 }
 
 /** Call it before checking this quota: a new account counts only the reviewed connections. */
@@ -168,6 +170,10 @@ export function reviewConnection(state: AccessContext, connection: Connection): 
 /** From now on the connection acts as `identity`. */
 export function bind(state: AccessContext, connection: Connection, identity: Identity): void {
   const { access, watches } = state;
+  assert(
+    identity.kind !== 'open' || access.identities.isOpen,
+    'a caller has all rights without a login only while authentication is off',
+  );
   connection.identity = identity;
   connection.principal = identity.kind === 'open' ? connection.openPrincipal : identity.principal;
   state.accounts.assign(connection, watches.countOf(connection));
@@ -189,6 +195,7 @@ export function disconnect(
   const { watches, counters } = state;
   watches.removeAll(connection);
   bind(state, connection, NOBODY);
+  assert(connection.accounts.length === 0, 'a refused connection counts against no quota');
   connection.hasHandshake = false;
   const { credential, origin } = connection;
   // The gateway's shared connections stand for no caller.

@@ -3,6 +3,7 @@
  * Without authentication and without quotas there are no accounts.
  */
 
+import { assert } from '../../collections/assert.js';
 import { byteText } from '../../collections/byte-text.js';
 import type { AccessTable } from '../../core/locks/access/access-table.js';
 import type { QuotaRecord, QuotaScope } from '../../core/locks/access/records.js';
@@ -148,6 +149,7 @@ export class Accounts {
     for (const account of this.unused) {
       account.inFlight.settle(index);
       if (account.users === 0 && !account.inFlight.isEmpty) continue;
+      assert(this.byKey.get(account.key) === account, 'a key has only one account');
       this.unused.delete(account);
       if (account.users === 0) this.byKey.delete(account.key);
     }
@@ -159,10 +161,16 @@ export class Accounts {
   private count(connection: Connection, sign: 1 | -1, watches: number): void {
     const isSocket = connection.id !== 0 && !connection.origin.isMember;
     if (isSocket && connection.accounts.length > 0) this.sockets += sign;
+    assert(this.sockets >= 0, 'the number of sockets with an account is not negative');
     for (const account of connection.accounts) {
       account.users += sign;
       account.watches += sign * watches;
       if (isSocket) account.sockets += sign;
+      assert(
+        account.sockets >= 0 && account.users >= account.sockets,
+        'an account counts each connection once',
+      );
+      assert(account.watches >= 0, 'an account counts each watch once');
       if (account.users === 0) this.unused.add(account);
     }
   }

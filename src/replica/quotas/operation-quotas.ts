@@ -12,6 +12,7 @@
  * A retry of a decided acquire is admitted even at the quota, because it adds nothing (isExempt).
  */
 
+import { assert } from '../../collections/assert.js';
 import { byteText } from '../../collections/byte-text.js';
 import type { Command } from '../../core/locks/command.js';
 import { freeResultsBound, reservesOf, withReserves } from '../../core/locks/dedup/reserve.js';
@@ -157,9 +158,15 @@ function findExcess(
 ): Excess | null {
   const settled = settledIndex(state);
   state.accounts.inFlight.settle(settled);
+  assert(
+    state.accounts.inFlight.count(Tally.FreeResults) >= 0 &&
+      state.accounts.inFlight.count(Tally.SessionResults) >= 0,
+    'the number of results in flight is not negative',
+  );
   for (let at = 0; at < accounts.length; at += 1) {
     const account = accounts[at] as Account;
     account.inFlight.settle(settled);
+    assert(account.inFlight.count(Tally.Operations) >= 0, 'a count in flight is not negative');
     const excess =
       (account.quota === NO_QUOTA ? null : overQuota(state, account, tallies)) ??
       (account.hasShare ? overShare(state, account, tallies) : null);

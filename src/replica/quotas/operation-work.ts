@@ -2,6 +2,7 @@
  * The work of logged operations. The leader estimates it at admission, to bound how much of a
  * tenant's work can be ahead of another's renewal. It measures and charges it during apply.
  */
+import { assert } from '../../collections/assert.js';
 import { byteText } from '../../collections/byte-text.js';
 import type { Command } from '../../core/locks/command.js';
 import { DEADLOCK_VISITS_MAX } from '../../core/locks/grants/dependents.js';
@@ -56,6 +57,7 @@ export function tallyWork(state: QuotaContext, accounts: readonly Account[]): vo
   const [bytes, events] = [nameBytesOf(state.command), eventsOf(state)];
   const maySearch = noteOwner(state) && state.command.waitMs > 0;
   for (const account of accounts) {
+    assert(!account.inFlight.isEmpty, 'an operation is tallied before its work');
     const visits = maySearch ? visitsOf(state, account) : 0;
     const cost = priceOf(kind, { names, bytes, events, visits });
     if (cost > 1) account.inFlight.addWork(Math.round(cost));

@@ -3,6 +3,7 @@
  * is full and can be forgotten, unless it is in debt.
  */
 
+import { assert } from '../../collections/assert.js';
 import { US_PER_S } from '../../collections/units.js';
 import { RATE_BUCKETS_MAX, RATE_DEBT_S_MAX } from '../limits.js';
 
@@ -47,6 +48,7 @@ export class RateBuckets {
 
   /** Charges `cost` whatever the balance is. Returns the part that exceeds the greatest debt. */
   charge(key: string, rate: number, cost: number, nowUs: number): number {
+    assert(cost >= 0, 'a charge never adds to a balance');
     const bucket = this.of(key, nowUs);
     bucket.refill(rate, nowUs);
     const left = bucket.balance - cost;
